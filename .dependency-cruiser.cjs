@@ -30,12 +30,20 @@ const SQL_LAYERS = [
   'plan',
   'ddl',
   'pg-catalog',
-  'replication',
   'objects',
   'migrations',
   'statistics',
   'restore',
+  'sequences',
+  'notifications',
+  'activity',
   'session',
+  'login',
+  'replication',
+  'coord-extension',
+  'backup',
+  'monitoring',
+  'node',
 ];
 
 const sqlLayers = SQL_LAYERS.slice(0, -1).map((layer, i) => ({

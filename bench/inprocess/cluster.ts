@@ -22,7 +22,7 @@ import type { NodeConfig } from '../../src/app/node/config.ts';
 import { DEFAULT_SETTINGS } from '../../src/app/node/config.ts';
 import { QuorateNode } from '../../src/app/node/quorate-node.ts';
 import { Planner } from '../../sql/plan/planner.ts';
-import { SqlSessionFactory } from '../../sql/session/session-factory.ts';
+import { SqlSessionFactory } from '../../sql/node/session-factory.ts';
 import { MemEngine } from '../../storage/engine/mem-engine.ts';
 
 /** An in-memory network. Like a real one, it delivers frames only after the event-loop iteration that sent them. */

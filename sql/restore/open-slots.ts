@@ -7,7 +7,7 @@ import type { KvTxn } from '../../base/kv/kv-client.ts';
 import type { Steps } from '../../base/steps.ts';
 import { wait } from '../../base/steps.ts';
 import { isPublishable } from '../catalog/publications.ts';
-import { slotDefinitions } from '../replication/slots/slot-rows.ts';
+import { slotDefinitions } from '../catalog/replication/slot-rows.ts';
 import type { Restore, TableLoad } from './restore-plan.ts';
 
 /** Runs in the publishing transaction, so a slot that it does not see has the rows in its snapshot. */

@@ -8,7 +8,7 @@ import type { Subscription } from '../catalog/roles/subscriptions.ts';
 import { subscriptionsIn, subscriptionsOf } from '../catalog/roles/subscriptions.ts';
 import type { SchemaEditor } from '../ddl/schema-editor.ts';
 import { checkSubscriptionCount } from '../objects/subscription/subscription-plans.ts';
-import { SubscriptionRows } from '../replication/subscriptions/subscription-rows.ts';
+import { SubscriptionRows } from '../catalog/replication/subscription-rows.ts';
 import type { BackupDatabase } from './backup-catalog.ts';
 import type { Restore } from './restore-plan.ts';
 import type { RoleMap } from './role-map.ts';

@@ -3,21 +3,21 @@ import type { NodeScanCounts } from '../statistics/scan-counts.ts';
 import type { PeerQuestion } from '../../base/kv/peer-question.ts';
 import type { FirstRunsQuestion } from './conflicts/first-runs.ts';
 import type { ReadSite } from './conflicts/learned-reads.ts';
-import type { NodeView, SignalRequest, SignalResult } from './activity/peer-sessions.ts';
+import type { NodeView, SignalRequest, SignalResult } from '../activity/peer-sessions.ts';
 import type {
   NumbersAnswer,
   NumbersQuestion,
   UnusedQuestion,
-} from './sequences/sequence-questions.ts';
-import type { ReserveQuestion } from './sequences/sequence-reserves.ts';
+} from '../sequences/sequence-questions.ts';
+import type { ReserveQuestion } from '../sequences/sequence-reserves.ts';
 import type { ConflictStatsEntry } from './stats/conflict-stats.ts';
 import type {
   NodeStatementStats,
   StatementSelection,
   StatementStatsFilter,
-} from './stats/statement-stats.ts';
+} from '../activity/statement-stats.ts';
 import type { NodeStatusReport } from './session-api.ts';
-import type { RunnerReport } from './subscriptions/subscription-runner.ts';
+import type { RunnerReport } from '../replication/subscriptions/subscription-runner.ts';
 import type { ActiveSlotReport } from '../replication/slots/active-slots.ts';
 
 function question<Request extends object, Reply>(

@@ -14,7 +14,7 @@ import type { Datum } from '../types/datum.ts';
 import type { FormatContext, ReadContext } from '../types/format-context.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import type { SubscriptionStatus } from '../../base/subscription-status.ts';
-import type { ReplicationChannel } from '../replication/slots/replication-channel.ts';
+import type { ReplicationChannel } from './replication-channel.ts';
 
 /** The status in ReadyForQuery: 'I' outside a transaction block, 'T' inside one, and 'E' inside a failed one. */
 export type TransactionStatus = 'I' | 'T' | 'E';

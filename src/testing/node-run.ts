@@ -17,7 +17,7 @@ import type { MembershipRecord } from '../../cluster/membership/membership-recor
 import { FIRST_DATABASE_NAMES } from '../../sql/functions/system/databases.ts';
 import { Planner } from '../../sql/plan/planner.ts';
 import { GarbageSweeper } from '../../sql/objects/table/indexes/garbage-sweeper.ts';
-import { SqlSessionFactory } from '../../sql/session/session-factory.ts';
+import { SqlSessionFactory } from '../../sql/node/session-factory.ts';
 import { MemEngine } from '../../storage/engine/mem-engine.ts';
 import type { ClusterNetwork } from './cluster-network.ts';
 import type { ClientSocket, ClientSocketHandlers } from './memory-socket.ts';

@@ -4,7 +4,7 @@
  * waits date from before the change.
  */
 import { expect, it } from 'vitest';
-import { coordScript } from '../../sql/session/coord/all-functions.ts';
+import { coordScript } from '../../sql/coord-extension/all-functions.ts';
 import { must } from '../../base/assert.ts';
 import { ReplicationConsumer } from '../support/replication-consumer.ts';
 import { ACCESS_CALLS, type Right, type Scene } from './access-calls.ts';

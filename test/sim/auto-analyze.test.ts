@@ -3,7 +3,7 @@
  * transactions.
  */
 import { describe, expect, it } from 'vitest';
-import { SqlSessionFactory } from '../../sql/session/session-factory.ts';
+import { SqlSessionFactory } from '../../sql/node/session-factory.ts';
 import { readAllMaintenance } from '../../sql/statistics/table-maintenance.ts';
 import { assert, must } from '../../base/assert.ts';
 import { Setting } from './setting.ts';

@@ -1,6 +1,6 @@
 /** Checks row counts, sizes, scan counts and the names of ranges on a cluster of three nodes. */
 import { expect, it } from 'vitest';
-import { SqlSessionFactory } from '../../sql/session/session-factory.ts';
+import { SqlSessionFactory } from '../../sql/node/session-factory.ts';
 import { RangeNames } from '../../src/app/console/range-names.ts';
 import { SimClient } from '../../src/app/sim/client.ts';
 import { EmbeddedCluster } from '../../src/app/sim/cluster.ts';

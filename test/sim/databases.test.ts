@@ -6,7 +6,7 @@ import { expect, it } from 'vitest';
 import { FIRST_KEYS } from '../../sql/catalog/store/catalog-keys.ts';
 import { rowsIn } from '../../sql/catalog/store/txn-catalog.ts';
 import { GarbageSweeper } from '../../sql/objects/table/indexes/garbage-sweeper.ts';
-import { SqlSessionFactory } from '../../sql/session/session-factory.ts';
+import { SqlSessionFactory } from '../../sql/node/session-factory.ts';
 import { assert, must } from '../../base/assert.ts';
 import type { Span } from '../../base/span.ts';
 import { run } from '../../base/steps.ts';

@@ -2,8 +2,8 @@
 import { serialize } from 'pg-protocol';
 import { describe, expect, it } from 'vitest';
 import { GarbageSweeper } from '../../sql/objects/table/indexes/garbage-sweeper.ts';
-import { formatLsn, parseLsn } from '../../sql/replication/lsn.ts';
-import { SlotStore } from '../../sql/replication/slots/slot-store.ts';
+import { formatLsn, parseLsn } from '../../sql/catalog/replication/lsn.ts';
+import { SlotStore } from '../../sql/catalog/replication/slot-store.ts';
 import type { NodeSettings } from '../../src/app/node/config.ts';
 import { must } from '../../base/assert.ts';
 import { nodeId } from '../../base/ids.ts';

@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import { GarbageSweeper } from '../../sql/objects/table/indexes/garbage-sweeper.ts';
 import { Planner } from '../../sql/plan/planner.ts';
-import { SqlSessionFactory } from '../../sql/session/session-factory.ts';
+import { SqlSessionFactory } from '../../sql/node/session-factory.ts';
 import { withBulkSizes } from '../../src/app/sim/small-bulk.ts';
 import { must } from '../../base/assert.ts';
 import { bulkSizes } from '../../base/bulk-sizes.ts';

@@ -6,7 +6,7 @@
  */
 import { Planner } from '../../sql/plan/planner.ts';
 import type { Plan, PlanRequest } from '../../sql/plan/statement-planner.ts';
-import { SqlSessionFactory } from '../../sql/session/session-factory.ts';
+import { SqlSessionFactory } from '../../sql/node/session-factory.ts';
 import { SqlServer } from '../../src/app/pgwire/server.ts';
 import { seededRandom, silentLogger } from '../../src/app/sim/world.ts';
 import { Counters } from '../../base/counters.ts';

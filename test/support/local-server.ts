@@ -18,7 +18,7 @@ import { SqlServer } from '../../src/app/pgwire/server.ts';
 import { silentLogger } from '../../src/app/sim/world.ts';
 import { Planner } from '../../sql/plan/planner.ts';
 import type { ClientRules } from '../../sql/session/session-api.ts';
-import { SqlSessionFactory } from '../../sql/session/session-factory.ts';
+import { SqlSessionFactory } from '../../sql/node/session-factory.ts';
 import { LocalKv } from './local-kv.ts';
 import { memoryBackups } from './memory-backups.ts';
 

@@ -3,15 +3,15 @@ import { Counters } from '../../base/counters.ts';
 import { NodeMemory } from '../../sql/exec/node-memory.ts';
 import type { SqlError } from '../../sql/errors/sql-error.ts';
 import type { Session } from '../../sql/session/session-api.ts';
-import type { SessionEnv } from '../../sql/session/session-env.ts';
-import { SqlSessionFactory } from '../../sql/session/session-factory.ts';
+import type { SessionEnv } from '../../sql/exec/session-env.ts';
+import { SqlSessionFactory } from '../../sql/node/session-factory.ts';
 import { Planner } from '../../sql/plan/planner.ts';
 import type { LocalKvOptions } from './local-kv.ts';
 import { LocalKv } from './local-kv.ts';
 import type { MemoryStores } from '../../src/app/sim/memory-stores.ts';
 import { memoryBackups } from './memory-backups.ts';
 import { CollectingSink } from '../../src/app/sim/collecting-sink.ts';
-import type { SessionFactoryOptions } from '../../sql/session/session-factory.ts';
+import type { SessionFactoryOptions } from '../../sql/node/session-factory.ts';
 import type { Backups } from '../../base/kv/backups.ts';
 
 /** Timers that fire only when the test advances the clock. Deferred work runs in the next real event-loop iteration. */

@@ -3,7 +3,7 @@ import type { Subscription } from '../../catalog/roles/subscriptions.ts';
 import { subscriptionWithOid, subscriptionsOf } from '../../catalog/roles/subscriptions.ts';
 import { CLASS } from '../../catalog/system/oids.ts';
 import type { ObjectKind } from '../../ddl/object-kind.ts';
-import { SubscriptionRows } from '../../replication/subscriptions/subscription-rows.ts';
+import { SubscriptionRows } from '../../catalog/replication/subscription-rows.ts';
 import { noDependencies } from '../common-operations.ts';
 
 export const SUBSCRIPTION_KIND: ObjectKind<Subscription> = {

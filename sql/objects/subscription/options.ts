@@ -9,8 +9,8 @@ import {
   syntaxError,
 } from '../../errors/sql-error.ts';
 import type { StorageParameter } from '../../parser/ast/ast-schema.ts';
-import { parseLsn } from '../../replication/lsn.ts';
-import { checkSlotName } from '../../replication/slots/slot-errors.ts';
+import { parseLsn } from '../../catalog/replication/lsn.ts';
+import { checkSlotName } from '../../catalog/replication/slot-errors.ts';
 
 /** The options of ALTER SUBSCRIPTION ... SET. */
 export const SETTABLE_OPTIONS = [

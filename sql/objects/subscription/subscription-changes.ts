@@ -8,7 +8,7 @@ import { kindOf } from '../../catalog/tables/table-kinds.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import { SqlError, undefinedTable } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import { SubscriptionRows } from '../../replication/subscriptions/subscription-rows.ts';
+import { SubscriptionRows } from '../../catalog/replication/subscription-rows.ts';
 import { ownerMustBeSuperuser } from './subscription-plans.ts';
 
 const MISSING_SHOWN_MAX = 100;

@@ -17,8 +17,8 @@ import type {
   PublicationListChange,
   SubscriptionStatement,
 } from '../../parser/ast/ast-subscriptions.ts';
-import { formatLsn } from '../../replication/lsn.ts';
-import { SubscriptionRows } from '../../replication/subscriptions/subscription-rows.ts';
+import { formatLsn } from '../../catalog/replication/lsn.ts';
+import { SubscriptionRows } from '../../catalog/replication/subscription-rows.ts';
 import { CREATE_OPTIONS, SETTABLE_OPTIONS, SubscriptionOptions } from './options.ts';
 
 /** Subscriptions are limited because they are all stored in the roles descriptor. */

@@ -3,7 +3,7 @@ import type { PublisherConnection } from '../../../base/publishers.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { quoteAlways, quoteLiteral } from '../../parser/print/print.ts';
-import { parseLsn } from '../lsn.ts';
+import { parseLsn } from '../../catalog/replication/lsn.ts';
 import { malformed } from './source-messages.ts';
 
 interface Named {

@@ -22,7 +22,7 @@ import { codecOf } from '../../exec/tables/table-codec.ts';
 import { DatabaseFeed, readDescriptors, type DatabaseBatch } from '../../feed/database-feed.ts';
 import type { TableSelector } from '../../feed/followed-tables.ts';
 import type { RowChange } from '../../feed/row-change.ts';
-import { formatLsn, LSN_OFFSET, lsnOf, nextOffset, offsetWithin } from '../lsn.ts';
+import { formatLsn, LSN_OFFSET, lsnOf, nextOffset, offsetWithin } from '../../catalog/replication/lsn.ts';
 import { Pgoutput } from './pgoutput.ts';
 import { Output, type Plugin, type PluginHost } from './plugin.ts';
 import { withFullIdentity, type RelationChange } from './relation.ts';

@@ -17,7 +17,7 @@ import type { Datum, Row } from '../../types/datum.ts';
 import { typeOid, withoutDomain, type SqlType } from '../../types/sql-type.ts';
 import { catalogNameOf } from '../../types/type-registry.ts';
 import { namedPart, userTypeName } from '../../types/user-types.ts';
-import { commitMicros, LSN_OFFSET, lsnHigh, lsnLow, xidOf } from '../lsn.ts';
+import { commitMicros, LSN_OFFSET, lsnHigh, lsnLow, xidOf } from '../../catalog/replication/lsn.ts';
 import { OptionReader, writeText, type Output, type Plugin, type PluginHost } from './plugin.ts';
 import {
   perRelation,

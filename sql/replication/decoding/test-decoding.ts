@@ -7,7 +7,7 @@ import { quoteIdentifier } from '../../parser/print/print.ts';
 import type { Row } from '../../types/datum.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { catalogNameOf, displayName } from '../../types/type-registry.ts';
-import { LSN_OFFSET, xidOf } from '../lsn.ts';
+import { LSN_OFFSET, xidOf } from '../../catalog/replication/lsn.ts';
 import { OptionReader, publishWhole, type Plugin, type PluginHost } from './plugin.ts';
 import { perRelation, type Relation, type RelationChange } from './relation.ts';
 import { isUnquotedNumber, withTypeSchema, type Print } from './value-printer.ts';

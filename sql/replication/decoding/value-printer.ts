@@ -9,7 +9,7 @@ import { encodeText, isPlainString, textEncoderFor } from '../../types/text-form
 import type { TextEncoding } from '../../types/text/encoding.ts';
 import { catalogNameOf } from '../../types/type-registry.ts';
 import { namedPart, userTypeName } from '../../types/user-types.ts';
-import { commitMicros } from '../lsn.ts';
+import { commitMicros } from '../../catalog/replication/lsn.ts';
 import type { RelationChange } from './relation.ts';
 
 export type Print = (value: Datum) => string;

@@ -4,9 +4,9 @@
  */
 import { maxTimestamp, TICKS_PER_MS, type Timestamp } from '../../../base/timestamp.ts';
 import type { OutputMessage } from '../decoding/stream-api.ts';
-import { confirmedBy, lsnOf } from '../lsn.ts';
-import type { StatusUpdate } from './replication-channel.ts';
-import type { SlotProgress } from './slot-rows.ts';
+import { confirmedBy, lsnOf } from '../../catalog/replication/lsn.ts';
+import type { StatusUpdate } from '../../session/replication-channel.ts';
+import type { SlotProgress } from '../../catalog/replication/slot-rows.ts';
 
 const STAGES = ['write', 'flush', 'replay'] as const;
 

@@ -13,8 +13,8 @@ import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { OutputBatch } from '../decoding/stream-api.ts';
 import type { SlotScheduler } from './active-slots.ts';
 import type { ConsumerProgress, SenderReport } from './consumer-progress.ts';
-import type { ReplicationChannel, StatusUpdate } from './replication-channel.ts';
-import type { SlotProgress } from './slot-rows.ts';
+import type { ReplicationChannel, StatusUpdate } from '../../session/replication-channel.ts';
+import type { SlotProgress } from '../../catalog/replication/slot-rows.ts';
 
 const STORE_INTERVAL_MS = 1000;
 const TICK_MS_MIN = 10;

@@ -5,8 +5,8 @@ import { fromKv } from '../../errors/from-kv.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { quoteIdentifier } from '../../parser/print/print.ts';
-import { formatLsn } from '../lsn.ts';
-import type { WorkerError } from './subscription-rows.ts';
+import { formatLsn } from '../../catalog/replication/lsn.ts';
+import type { WorkerError } from '../../catalog/replication/subscription-rows.ts';
 import { SubscriptionStopped } from './worker-api.ts';
 
 /** Each text of an error is cut to this many characters, because it can quote a row. */

@@ -1,7 +1,7 @@
 /** The interface between the scheduler of subscriptions and the worker that copies and applies the rows of one. */
 import type { Subscription } from '../../catalog/roles/subscriptions.ts';
 import type { SqlError } from '../../errors/sql-error.ts';
-import type { SubscriptionRows } from './subscription-rows.ts';
+import type { SubscriptionRows } from '../../catalog/replication/subscription-rows.ts';
 
 /**
  * Runs until the signal is aborted or the worker fails, and settles only after it has closed its connections. At

@@ -8,7 +8,7 @@ import type { LongWork } from '../../../base/long-work.ts';
 import type { SystemTables } from '../../pg-catalog/system-catalog.ts';
 import { LatestTables, SystemCatalog } from '../../pg-catalog/system-catalog.ts';
 import type { TxnCatalog } from '../../catalog/store/txn-catalog.ts';
-import { LruCache } from '../node/lru-cache.ts';
+import { LruCache } from '../../../base/lru-cache.ts';
 import type { CatalogCache } from '../../catalog/store/catalog-cache.ts';
 import type { CatalogState, StatePorts } from './catalog-state.ts';
 import { readState } from './catalog-state.ts';

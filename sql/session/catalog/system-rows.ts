@@ -11,7 +11,7 @@ import type { TxnCatalog } from '../../catalog/store/txn-catalog.ts';
 import type { RowSource } from '../../exec/operators/scan-operators.ts';
 import { withCatalog, withNewestCatalog } from './table-lookup.ts';
 import type { CatalogContext, SessionWith } from '../state/session-context.ts';
-import { subscribedTableRows } from '../subscriptions/subscription-views.ts';
+import { subscribedTableRows } from '../../replication/subscriptions/subscription-views.ts';
 
 const PG_STATISTIC = 2619;
 const PG_SUBSCRIPTION_REL = 6102;

@@ -44,8 +44,8 @@ import { fullName, plainName, relationOfText } from '../../parser/names/relation
 import { enumOidOf } from '../../types/enumeration.ts';
 import { hasTypeDefinition, typeOid } from '../../types/sql-type.ts';
 import type { SqlType } from '../../types/sql-type.ts';
-import type { KnownSequence } from '../sequences/sequence-numbers.ts';
-import type { SequenceNames } from '../sequences/sequence-state.ts';
+import type { KnownSequence } from '../../sequences/sequence-numbers.ts';
+import type { SequenceNames } from '../state/sequence-state.ts';
 import type { SessionContext, CatalogContext, SessionWith } from '../state/session-context.ts';
 
 const LOOKUP_BYTES = 1 << 20;

@@ -17,7 +17,7 @@ import { TS_MAX, minTimestamp, unixMsOf } from '../../../base/timestamp.ts';
 import type { ColumnDescriptor, SequenceDescriptor } from '../../catalog/descriptors.ts';
 import type { ColumnUse } from '../../plan/column-uses.ts';
 import { isClockType, isNumberType } from '../../plan/column-uses.ts';
-import { microsOf } from '../session-env.ts';
+import { microsOf } from '../../exec/session-env.ts';
 import type { Moment } from '../state/message-time.ts';
 
 /** A conflict that only new values can resolve. */

@@ -2,7 +2,7 @@
 import { md5Hex } from '../../functions/crypto/md5.ts';
 import { liftLiterals } from '../../parser/literals.ts';
 import { shapeOf } from '../../parser/statement-shape.ts';
-import { LruCache } from '../node/lru-cache.ts';
+import { LruCache } from '../../../base/lru-cache.ts';
 
 const KNOWN_TEXTS_MAX = 512;
 

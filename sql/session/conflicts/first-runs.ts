@@ -9,8 +9,8 @@
  * This happens once for each site, and the wait is bounded and never ends with an error.
  */
 import type { KvClient } from '../../../base/kv/kv-client.ts';
-import { LruCache } from '../node/lru-cache.ts';
-import type { SessionEnv, SessionTimer } from '../session-env.ts';
+import { LruCache } from '../../../base/lru-cache.ts';
+import type { SessionEnv, SessionTimer } from '../../exec/session-env.ts';
 import { QUESTIONS } from '../questions.ts';
 
 const SITES_MAX = 16_384;

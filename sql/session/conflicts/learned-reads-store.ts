@@ -7,7 +7,7 @@ import type { KvClient } from '../../../base/kv/kv-client.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import { READ_SITES_KEY } from '../../catalog/store/catalog-keys.ts';
 import { readJson, writeJson } from '../../statistics/table-maintenance.ts';
-import type { SessionEnv, SessionTimer } from '../session-env.ts';
+import type { SessionEnv, SessionTimer } from '../../exec/session-env.ts';
 import type { LearnedReads, ReadSite } from './learned-reads.ts';
 import { SITES_MAX } from './learned-reads.ts';
 

@@ -14,7 +14,7 @@
  */
 import type { KvClient } from '../../../base/kv/kv-client.ts';
 import type { ReadOutcome, ReservationMode } from '../../../base/kv/read-advisor.ts';
-import type { SessionEnv } from '../session-env.ts';
+import type { SessionEnv } from '../../exec/session-env.ts';
 import { ReservationBenefit } from './reservation-benefit.ts';
 import { QUESTIONS } from '../questions.ts';
 

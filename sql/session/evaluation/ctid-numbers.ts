@@ -8,7 +8,7 @@
  *   large. The last numbers of the previous generation still identify their rows, but can no longer be ordered.
  */
 import type { Key } from '../../../base/span.ts';
-import type { SessionEnv } from '../session-env.ts';
+import type { SessionEnv } from '../../exec/session-env.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { CtidHooks } from '../../functions/session-hooks.ts';

@@ -28,15 +28,15 @@ import type {
   IntervalStyle,
 } from '../../types/format-context.ts';
 import type { TimeZone } from '../../types/zones/time-zone.ts';
-import { signalBackend } from '../activity/backend-signals.ts';
-import { LruCache } from '../node/lru-cache.ts';
+import { signalBackend } from './backend-signals.ts';
+import { LruCache } from '../../../base/lru-cache.ts';
 import type { Addresses } from '../../functions/system/socket-address.ts';
 import type { SessionContext } from '../state/session-context.ts';
-import { serverRows } from '../activity/live-rows.ts';
-import { LockView } from '../activity/lock-view.ts';
-import { allNodes } from '../activity/peer-sessions.ts';
-import type { SessionEnv } from '../session-env.ts';
-import { microsAtOrAfter, microsOf, timestampOfMicros } from '../session-env.ts';
+import { serverRows } from '../../monitoring/live-rows.ts';
+import { LockView } from '../../activity/lock-view.ts';
+import { allNodes } from '../../activity/peer-sessions.ts';
+import type { SessionEnv } from '../../exec/session-env.ts';
+import { microsAtOrAfter, microsOf, timestampOfMicros } from '../../exec/session-env.ts';
 import { SERVER_VERSION } from '../settings/setting-definitions.ts';
 import { changeSetting } from '../statements/setting-statements.ts';
 import { newestSystemCatalog, systemCatalog } from '../catalog/system-rows.ts';
@@ -50,12 +50,12 @@ import type { RolePrivileges } from '../../catalog/roles/role-privileges.ts';
 import { privilegesOfRole } from '../../catalog/roles/role-privileges.ts';
 import type { RoutineCall } from '../../algebra/routine-call.ts';
 import { requireExecutePrivilege } from '../statements/privilege-checks.ts';
-import { liveBytesOf } from '../stats/span-sizes.ts';
+import { liveBytesOf } from '../../statistics/span-sizes.ts';
 import { areIdentical } from '../../types/identity.ts';
 import { databaseWithOid } from '../../catalog/roles/databases.ts';
 import { exportSnapshot } from '../transaction/exported-snapshots.ts';
 import { hidePasswords } from '../../../base/hide-passwords.ts';
-import { slotHooks } from '../replication/slot-functions.ts';
+import { slotHooks } from '../../replication/slots/slot-functions.ts';
 import type { Moment } from '../state/message-time.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
 

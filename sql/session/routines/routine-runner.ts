@@ -46,7 +46,7 @@ import { bindCacheable, isBindingValid, planCacheable } from './cached-bindings.
 import { runPlanned, runUtility } from './nested-statements.ts';
 import type { QueryingWork } from '../../functions/eval-context.ts';
 import { NestedQueries } from './nested-queries.ts';
-import { coordFunction } from '../coord/all-functions.ts';
+import { coordFunction } from '../../coord-extension/all-functions.ts';
 import { fold } from '../../routines/folding.ts';
 import type { Firing } from '../../exec/triggers/trigger-host.ts';
 import { isStatementError } from '../../exec/triggers/trigger-host.ts';

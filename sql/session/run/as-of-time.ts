@@ -13,7 +13,7 @@ import { INTERVAL, TIMESTAMPTZ } from '../../types/sql-type.ts';
 import { addToTimestamptz } from '../../types/datetime/temporal.ts';
 import { decodeText } from '../../types/text-format.ts';
 import type { SessionContext } from '../state/session-context.ts';
-import { microsOfTimestamp, timestampOfMicros } from '../session-env.ts';
+import { microsOfTimestamp, timestampOfMicros } from '../../exec/session-env.ts';
 import { SessionEvalContext } from '../evaluation/session-eval-context.ts';
 
 /** The statement text that contains the clauses, and the parameters that they may refer to. */

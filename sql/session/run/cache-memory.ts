@@ -3,7 +3,7 @@
  * exceed their part of the node's memory, the largest cache evicts its least recently used entries.
  */
 import type { NodeMemory } from '../../exec/node-memory.ts';
-import { LruCache } from '../node/lru-cache.ts';
+import { LruCache } from '../../../base/lru-cache.ts';
 
 const CACHES_FRACTION = 1 / 4;
 /** Maximum size of one entry, as a fraction of the cache budget. A larger entry would evict too many others. */

@@ -15,7 +15,7 @@ import { PeerKeyPrograms } from '../../coord/keys/key-program.ts';
 import { isKeyProgram } from '../../coord/keys/program-codec.ts';
 import { SqlError, internalError } from '../../errors/sql-error.ts';
 import { ReceivedProgram, encodeResult, runProgram } from './row-program.ts';
-import { LruCache } from '../node/lru-cache.ts';
+import { LruCache } from '../../../base/lru-cache.ts';
 import {
   NO_SESSION,
   leaderContext,

@@ -4,7 +4,7 @@
  * and is bounded by count.
  */
 import type { LiftedStatement } from '../../parser/literals.ts';
-import { LruCache } from '../node/lru-cache.ts';
+import { LruCache } from '../../../base/lru-cache.ts';
 import type { ReadyPlan } from './plan-cache.ts';
 import { isReady } from './plan-cache.ts';
 import type { Settings } from '../settings/settings.ts';

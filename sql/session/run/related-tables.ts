@@ -12,7 +12,7 @@ import type { EvalContext } from '../../functions/eval-context.ts';
 import { referrerFilter } from '../../plan/filters/referrer-filter.ts';
 import type { Datum } from '../../types/datum.ts';
 import { withCatalog } from '../catalog/table-lookup.ts';
-import { SessionLockGuard } from '../coord/session-lock-guard.ts';
+import { SessionLockGuard } from '../../coord/fencing/session-lock-guard.ts';
 import { defaultSqlOf } from '../../catalog/types/embedded-types.ts';
 import { domainChecksOf } from '../../compile/domain-checks.ts';
 import type { CatalogContext, SessionWith } from '../state/session-context.ts';

@@ -4,7 +4,7 @@
  */
 import type { SettingDefinition } from './setting-kinds.ts';
 import { readOnly } from './setting-kinds.ts';
-import { SLOTS_MAX } from '../../replication/slots/slot-store.ts';
+import { SLOTS_MAX } from '../../catalog/replication/slot-store.ts';
 
 const BUILT_IN = [
   ['block_size', '8192'],

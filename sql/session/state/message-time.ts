@@ -5,7 +5,7 @@
  */
 import type { KvClient } from '../../../base/kv/kv-client.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
-import type { SessionEnv } from '../session-env.ts';
+import type { SessionEnv } from '../../exec/session-env.ts';
 
 /** A reading of the time of day, in Unix milliseconds, and the cluster's clock at that reading. */
 export interface Moment {

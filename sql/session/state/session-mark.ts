@@ -6,7 +6,7 @@
  * is reported to `Effects`, which prevents the rerun. `session-context.ts` makes the compiler ask which kind a new
  * member of the session is.
  */
-import type { SequenceMark } from '../sequences/sequence-state.ts';
+import type { SequenceMark } from './sequence-state.ts';
 import type { SettingsMark } from '../settings/settings.ts';
 import type { EffectCounts } from './effects.ts';
 import type { PortalsMark } from './session-portals.ts';

@@ -16,18 +16,18 @@ import type { RelatedTables } from '../../exec/constraints/referential-ports.ts'
 import { AdvisoryLocks } from '../transaction/advisory-locks.ts';
 import { StatementRecorder } from '../conflicts/statement-recorder.ts';
 import { ContentionRecord } from '../run/contention-record.ts';
-import { Notifications } from '../notifications/notifications.ts';
+import { Notifications } from './notifications.ts';
 import { SessionPortals } from './session-portals.ts';
 import { relatedTables } from '../run/related-tables.ts';
-import type { SequenceAllocator } from '../sequences/sequence-allocator.ts';
-import { SequenceState } from '../sequences/sequence-state.ts';
+import type { SequenceAllocator } from '../../sequences/sequence-allocator.ts';
+import { SequenceState } from './sequence-state.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { SqlState } from '../../errors/sqlstate.ts';
 import type { ParsedStatement } from '../../parser/ast/ast-statement.ts';
 import type { ResultSink, SessionOptions } from '../session-api.ts';
 import type { Notice } from '../../errors/notice.ts';
 import { MessageTime } from './message-time.ts';
-import { microsOfTimestamp } from '../session-env.ts';
+import { microsOfTimestamp } from '../../exec/session-env.ts';
 import { MESSAGE_LEVELS } from '../settings/setting-definitions.ts';
 import { SessionUser } from './session-user.ts';
 import { Settings } from '../settings/settings.ts';
@@ -51,7 +51,7 @@ import { SessionStatements } from './session-statements.ts';
 import { SessionOffloader } from '../evaluation/session-offloader.ts';
 import { CtidNumbers } from '../evaluation/ctid-numbers.ts';
 import type { BlockReplayer } from '../conflicts/block-replayer.ts';
-import type { IndexProgress } from '../activity/known-session.ts';
+import type { IndexProgress } from '../../activity/known-session.ts';
 import type { Meter } from '../../../base/kv/meter.ts';
 import type {
   NestedSession,
@@ -65,7 +65,7 @@ import type { Steps } from '../../../base/steps.ts';
 import { meteredScratch } from '../../exec/spill/metered-scratch.ts';
 import type { ScanTally } from '../../exec/scan-tally.ts';
 import { StatementTracker } from '../stats/statement-tracker.ts';
-import { SessionSlots } from '../replication/session-slots.ts';
+import { SessionSlots } from '../../replication/slots/session-slots.ts';
 import { Effects } from './effects.ts';
 import { SessionRandom } from './session-random.ts';
 

@@ -4,7 +4,7 @@
  */
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { SessionTimer } from '../session-env.ts';
+import type { SessionTimer } from '../../exec/session-env.ts';
 import type { SessionState } from './session-state.ts';
 
 /** A statement can finish before it notices the cancellation, which is then repeated. */

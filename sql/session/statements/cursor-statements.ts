@@ -10,7 +10,7 @@ import type { CloseCursor, DeclareCursor, FetchCursor } from '../../parser/ast/a
 import { changedRowTest } from '../run/changed-rows.ts';
 import type { Keeping, RowTest } from '../run/cursor-rows.ts';
 import { CursorRows } from '../run/cursor-rows.ts';
-import { microsOf } from '../session-env.ts';
+import { microsOf } from '../../exec/session-env.ts';
 import type { Opened } from '../run/planned-runner.ts';
 import { Portal } from '../run/portal.ts';
 import type { ResultColumn } from '../../types/result-column.ts';

@@ -11,16 +11,16 @@ import { FIRST_DATABASE } from '../../functions/system/databases.ts';
 import type { DatabaseStatement } from '../../parser/ast/ast-databases.ts';
 import { changeDatabase } from '../../objects/database/database-changes.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
-import { notAllowed } from '../activity/backend-signals.ts';
-import type { ReportedSession } from '../activity/peer-sessions.ts';
-import { allNodes, signalElsewhere, signalHere } from '../activity/peer-sessions.ts';
+import { notAllowed } from '../evaluation/backend-signals.ts';
+import type { ReportedSession } from '../../activity/peer-sessions.ts';
+import { allNodes, signalElsewhere, signalHere } from '../../activity/peer-sessions.ts';
 import type { SessionContext, PrivilegeContext, SessionWith } from '../state/session-context.ts';
 import type { RunMode, Job } from '../run/job.ts';
 import { commitBlock } from './transaction-statements.ts';
 import { insideTransactionBlock } from './block-checks.ts';
 import { must } from '../../../base/assert.ts';
 import { runSchemaChange } from './schema-changes.ts';
-import { deleteSlotsOf } from '../../replication/slots/slot-cleanup.ts';
+import { deleteSlotsOf } from '../../catalog/replication/slot-cleanup.ts';
 
 /**
  * How long to wait for other sessions to leave, polling with exponential backoff. A client that has just disconnected

@@ -42,7 +42,7 @@ import {
   renameTrigger,
 } from '../../objects/trigger/trigger-changes.ts';
 import { alterType, createType } from '../../objects/type/user-types.ts';
-import { coordScript } from '../coord/all-functions.ts';
+import { coordScript } from '../../coord-extension/all-functions.ts';
 import { describeCall, runCall, runDo } from '../routines/routine-statements.ts';
 import { explainOptions } from '../run/explain-options.ts';
 import type { Job, RunMode } from '../run/job.ts';
@@ -58,8 +58,8 @@ import {
   showBackupJobs,
   showBackups,
   verifyBackup,
-} from './backup-statements.ts';
-import { BACKUP_TABLE_COLUMNS, showBackupTables } from './backup-tables.ts';
+} from '../../backup/backup-statements.ts';
+import { BACKUP_TABLE_COLUMNS, showBackupTables } from '../../backup/backup-tables.ts';
 import { NODE_COLUMNS, alterCluster, showNodes } from './cluster-statements.ts';
 import { setConstraints } from './constraint-statements.ts';
 import { runCopy } from './copy-statements.ts';
@@ -93,17 +93,17 @@ import {
   releaseSavepoint,
   savepoint,
 } from './transaction-statements.ts';
-import { describeRestore, runRestore } from './restore-statement.ts';
-import { withRetryNotices } from './retry-notices.ts';
+import { describeRestore, runRestore } from '../../backup/restore-statement.ts';
+import { withRetryNotices } from '../../backup/retry-notices.ts';
 import {
   STATUS_COLUMNS,
   TABLE_RANGE_COLUMNS,
   showClusterStatus,
   showRangesByTable,
-} from './status-statements.ts';
+} from '../../monitoring/status-statements.ts';
 import { alterPublication, createPublication } from '../../objects/publication/publications.ts';
 import type { SubscriptionStatement } from '../../parser/ast/ast-subscriptions.ts';
-import { runSubscriptionStatement } from '../subscriptions/subscription-statements.ts';
+import { runSubscriptionStatement } from '../../replication/subscriptions/subscription-statements.ts';
 
 type StatementsByKind = { [S in Statement as S['kind']]: S };
 type Kind = keyof StatementsByKind;

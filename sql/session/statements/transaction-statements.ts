@@ -16,8 +16,8 @@ import type {
   SetTransaction,
   TransactionModes,
 } from '../../parser/ast/ast-statement.ts';
-import { blameStaleToken } from '../coord/stale-tokens.ts';
-import { explainNamedConflict, writeCommitted } from '../coord/named-commit.ts';
+import { blameStaleToken } from '../../coord/fencing/stale-tokens.ts';
+import { explainNamedConflict, writeCommitted } from '../../coord/outcomes/named-commit.ts';
 import { checkDeferred } from './deferred-checks.ts';
 import type { ResultSink } from '../session-api.ts';
 import { asOfTimestamp } from '../run/as-of-time.ts';

@@ -11,8 +11,8 @@ import type { SharedState } from '../node/shared-state.ts';
 import type { Portal } from '../run/portal.ts';
 import type { SessionOptions } from '../session-api.ts';
 import type { Settings } from '../settings/settings.ts';
-import { countCall, countFailure } from './run-counts.ts';
-import type { StatementEntry } from './statement-entry.ts';
+import { countCall, countFailure } from '../../activity/run-counts.ts';
+import type { StatementEntry } from '../../activity/statement-entry.ts';
 
 interface TrackerContext {
   readonly settings: Pick<Settings, 'config'>;

@@ -2,7 +2,7 @@
 import type { KvMark } from '../../../base/kv/kv-client.ts';
 import type { DeferredMark } from '../../exec/constraints/deferred-constraints.ts';
 import type { CatalogMark } from '../../catalog/store/txn-catalog.ts';
-import type { TableLock } from '../activity/known-session.ts';
+import type { TableLock } from '../../activity/known-session.ts';
 import type { Settings, SettingsMark } from '../settings/settings.ts';
 
 export interface SavepointRecord extends BlockMark {

@@ -11,9 +11,9 @@ import type { Timestamp } from '../../../base/timestamp.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import { sessionsOfNode } from '../activity/peer-sessions.ts';
+import { sessionsOfNode } from '../../activity/peer-sessions.ts';
 import { modesOf } from '../settings/transaction-modes.ts';
-import type { ExportedSnapshot } from '../activity/known-session.ts';
+import type { ExportedSnapshot } from '../../activity/known-session.ts';
 import type { SessionWith } from '../state/session-context.ts';
 
 const ID_PATTERN = /^([0-9A-F]{8})-[0-9A-F]+-[0-9A-F]{16}$/;

@@ -19,18 +19,18 @@ import type { TxnCatalog } from '../../catalog/store/txn-catalog.ts';
 import type { AdvisoryLocks } from './advisory-locks.ts';
 import type { BlockLog } from '../conflicts/block-log.ts';
 import type { StatementAdvisor } from '../conflicts/statement-advisor.ts';
-import type { Notifications } from '../notifications/notifications.ts';
+import type { Notifications } from '../state/notifications.ts';
 import type { SessionPortals } from '../state/session-portals.ts';
 import type {
   ReportedTransaction,
   ExportedSnapshot,
   TableLock,
-} from '../activity/known-session.ts';
+} from '../../activity/known-session.ts';
 import type { Settings, SettingsMark } from '../settings/settings.ts';
 import { ChangeCounts } from '../../statistics/change-counts.ts';
 import type { TransactionModes } from '../../parser/ast/ast-statement.ts';
 import type { TemporaryStore } from '../../catalog/temporary/temporary-store.ts';
-import type { FencingTokens } from './fencing-tokens.ts';
+import type { FencingTokens } from '../../coord/fencing/fencing-tokens.ts';
 import { TemporaryTxn } from './temporary-txn.ts';
 import type { SessionMemory } from '../state/session-memory.ts';
 import { bytesSince } from '../settings/settings.ts';

@@ -1,6 +1,6 @@
 /**
  * The types `pg_lsn` and `tid`, which identify positions in PostgreSQL's write-ahead log and heap files. Applications
- * can store them in columns. For Quorate's own LSNs, see sql/replication/lsn.ts. For the `ctid` of rows, see
+ * can store them in columns. For Quorate's own LSNs, see sql/catalog/replication/lsn.ts. For the `ctid` of rows, see
  * ctid-numbers.ts.
  */
 import { invalidTextRepresentation } from '../../errors/sql-error.ts';

@@ -10,7 +10,7 @@ import type { HttpAnswer } from '../../../base/env/http.ts';
 import type { HistoryPoints, HistoryQuery } from '../history/metrics-history.ts';
 import type { MetricsRecorder } from '../history/metrics-recorder.ts';
 import type { QuorateNode } from '../node/quorate-node.ts';
-import type { SqlInspector } from '../../../sql/session/activity/sql-inspector.ts';
+import type { SqlInspector } from '../../../sql/monitoring/sql-inspector.ts';
 import type { About } from './api.ts';
 import { LISTED_MAX } from './bounds.ts';
 import type { Call, Caller } from './calls.ts';

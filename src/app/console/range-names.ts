@@ -6,9 +6,9 @@
 import type { Env } from '../../../base/env/env.ts';
 import type { KvClient } from '../../../base/kv/kv-client.ts';
 import type { Span } from '../../../base/span.ts';
-import { RangeContents } from '../../../sql/session/activity/range-contents.ts';
-import type { SqlInspector } from '../../../sql/session/activity/sql-inspector.ts';
-import type { TableDirectory } from '../../../sql/session/activity/table-directory.ts';
+import { RangeContents } from '../../../sql/monitoring/range-contents.ts';
+import type { SqlInspector } from '../../../sql/monitoring/sql-inspector.ts';
+import type { TableDirectory } from '../../../sql/monitoring/table-directory.ts';
 
 const READ_EVERY_MS = 1000;
 const READ_MAX_MS = 3000;

@@ -4,7 +4,7 @@
  */
 import { fullName } from '../../../sql/parser/names/relation-names.ts';
 import { quoteLiteral } from '../../../sql/parser/print/print.ts';
-import { parseLsn } from '../../../sql/replication/lsn.ts';
+import { parseLsn } from '../../../sql/catalog/replication/lsn.ts';
 import { must } from '../../../base/assert.ts';
 import type { Migration } from './migration.ts';
 import { waitUntil } from './migration.ts';

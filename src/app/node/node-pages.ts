@@ -4,7 +4,7 @@
  * website cannot exploit that trust through a local browser.
  */
 import { SqlError } from '../../../sql/errors/sql-error.ts';
-import type { CatalogProblem } from '../../../sql/session/catalog-check.ts';
+import type { CatalogProblem } from '../../../sql/monitoring/catalog-check.ts';
 import type { Logger } from '../../../base/env/env.ts';
 import type { HttpAnswer, HttpRequest } from '../../../base/env/http.ts';
 import type { NodeStatus } from '../admin/status.ts';

@@ -3,13 +3,13 @@
  * client's carry status updates. A message that does not belong here ends the connection with 08P01.
  */
 import type { OutputMessage } from '../../../sql/replication/decoding/stream-api.ts';
-import { lsnHigh, lsnLow } from '../../../sql/replication/lsn.ts';
+import { lsnHigh, lsnLow } from '../../../sql/catalog/replication/lsn.ts';
 import type {
   ChannelListener,
   ReplicationChannel,
   StatusUpdate,
-} from '../../../sql/replication/slots/replication-channel.ts';
-import { microsOf } from '../../../sql/session/session-env.ts';
+} from '../../../sql/session/replication-channel.ts';
+import { microsOf } from '../../../sql/exec/session-env.ts';
 import type { BackendEncoder } from './backend-encoder.ts';
 import type { FrontendMessage } from './frontend-decoder.ts';
 import { ProtocolError } from './frontend-decoder.ts';

@@ -16,7 +16,7 @@ import type { Network } from '../../../base/env/env.ts';
 import type { KvClient } from '../../../base/kv/kv-client.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import { Planner } from '../../../sql/plan/planner.ts';
-import { SqlSessionFactory } from '../../../sql/session/session-factory.ts';
+import { SqlSessionFactory } from '../../../sql/node/session-factory.ts';
 import { EngineError } from '../../../storage/engine/engine.ts';
 import { LogCorruption } from '../../../storage/raftlog/recovery.ts';
 import type { StatementWatcher } from './client.ts';

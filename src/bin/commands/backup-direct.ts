@@ -10,7 +10,7 @@ import { setImmediate } from 'node:timers/promises';
 import {
   INTERVAL_COLUMNS,
   VERIFY_COLUMNS,
-} from '../../../sql/session/statements/backup-statements.ts';
+} from '../../../sql/backup/backup-statements.ts';
 import type { Archive } from '../../../storage/backup/archive.ts';
 import { BACKUP_SIZES, formatTime } from '../../../storage/backup/archive.ts';
 import { listChains } from '../../../storage/backup/chains.ts';

@@ -10,7 +10,7 @@ import { run } from '../../../base/steps.ts';
 import { parseHba } from '../../../src/app/pgwire/login/hba-file.ts';
 import { SqlError } from '../../../sql/errors/sql-error.ts';
 import { verifierOf } from '../../../sql/objects/role/passwords.ts';
-import { ScramExchange, parseVerifier } from '../../../sql/session/login/scram.ts';
+import { ScramExchange, parseVerifier } from '../../../sql/login/scram.ts';
 import { RawClient } from '../../e2e/raw-client.ts';
 import type { LocalServer } from '../../support/local-server.ts';
 import { startLocalServer } from '../../support/local-server.ts';

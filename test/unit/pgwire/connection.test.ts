@@ -12,7 +12,7 @@ import type { SocketHandlers, StreamSocket } from '../../../base/env/sockets.ts'
 import { SqlServer } from '../../../src/app/pgwire/server.ts';
 import { silentLogger } from '../../../src/app/sim/world.ts';
 import { Planner } from '../../../sql/plan/planner.ts';
-import { SqlSessionFactory } from '../../../sql/session/session-factory.ts';
+import { SqlSessionFactory } from '../../../sql/node/session-factory.ts';
 import { LocalKv } from '../../support/local-kv.ts';
 
 const READY_FOR_QUERY = 'Z';

@@ -26,7 +26,7 @@ import { decodeGarbage } from '../../../catalog/store/descriptor-codec.ts';
 import type { IndexBuild } from '../../../exec/indexes/index-filler.ts';
 import { dropIfAbandoned, buildsIn } from './index-build.ts';
 import { discardIfAbandoned, loadsIn } from './unpublished-tables.ts';
-import { sweepSlots } from '../../../replication/slots/slot-cleanup.ts';
+import { sweepSlots } from '../../../catalog/replication/slot-cleanup.ts';
 
 export interface SweeperEnv {
   readonly scheduler: { after(delayMs: number, fn: () => void): { cancel(): void } };

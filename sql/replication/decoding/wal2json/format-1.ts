@@ -4,7 +4,7 @@ import type { Timestamp } from '../../../../base/timestamp.ts';
 import { SqlError } from '../../../errors/sql-error.ts';
 import { SQLSTATE } from '../../../errors/sqlstate.ts';
 import type { Row } from '../../../types/datum.ts';
-import { formatLsn, LSN_OFFSET, lsnOf, xidOf } from '../../lsn.ts';
+import { formatLsn, LSN_OFFSET, lsnOf, xidOf } from '../../../catalog/replication/lsn.ts';
 import { writeText, type PluginHost } from '../plugin.ts';
 import { perRelation, type Relation, type RelationChange } from '../relation.ts';
 import { jsonColumnsOf, type JsonColumn } from './columns.ts';

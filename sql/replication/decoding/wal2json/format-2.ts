@@ -1,7 +1,7 @@
 /** Format 2 of `wal2json`: one JSON object for each change, and for the beginning and the end of a transaction. */
 import type { Timestamp } from '../../../../base/timestamp.ts';
 import type { Row } from '../../../types/datum.ts';
-import { formatLsn, LSN_OFFSET, lsnOf, xidOf } from '../../lsn.ts';
+import { formatLsn, LSN_OFFSET, lsnOf, xidOf } from '../../../catalog/replication/lsn.ts';
 import type { PluginHost } from '../plugin.ts';
 import { perRelation, type Relation, type RelationChange } from '../relation.ts';
 import { jsonColumnsOf, type JsonColumn } from './columns.ts';

@@ -3,11 +3,11 @@ import type { SpanMeasure } from '../../../../base/span-measure.ts';
 import type { Span } from '../../../../base/span.ts';
 import type { IndexDescriptor, TableDescriptor } from '../../../../sql/catalog/descriptors.ts';
 import { DatabaseKeys } from '../../../../sql/catalog/store/catalog-keys.ts';
-import { RangeContents } from '../../../../sql/session/activity/range-contents.ts';
-import type { TableDirectory } from '../../../../sql/session/activity/table-directory.ts';
-import type { ClusterScans } from '../../../../sql/session/stats/cluster-scans.ts';
-import { visibleIndexes } from '../../../../sql/session/stats/cluster-scans.ts';
-import { indexSpansOf } from '../../../../sql/session/stats/span-sizes.ts';
+import { RangeContents } from '../../../../sql/monitoring/range-contents.ts';
+import type { TableDirectory } from '../../../../sql/monitoring/table-directory.ts';
+import type { ClusterScans } from '../../../../sql/monitoring/cluster-scans.ts';
+import { visibleIndexes } from '../../../../sql/monitoring/cluster-scans.ts';
+import { indexSpansOf } from '../../../../sql/statistics/span-sizes.ts';
 import { TABLES_LISTED_MAX, UNUSED_LISTED_MAX } from '../bounds.ts';
 import { Refusal } from '../calls.ts';
 import type {

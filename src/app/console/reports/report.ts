@@ -3,7 +3,7 @@ import type { FeedStatus, KeptHistory } from '../../../../base/kv/feed-status.ts
 import type { MaybePromise } from '../../../../base/maybe-promise.ts';
 import type { PasswordClient } from '../../pgwire/login/password-login.ts';
 import type { Key } from '../../../../base/span.ts';
-import type { SqlInspector } from '../../../../sql/session/activity/sql-inspector.ts';
+import type { SqlInspector } from '../../../../sql/monitoring/sql-inspector.ts';
 import type { RecentError } from '../../pgwire/client-statistics.ts';
 import type { BackupJob, RangeLoad } from '../api.ts';
 import type { Viewer } from './viewer.ts';

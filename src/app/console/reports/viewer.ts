@@ -2,7 +2,7 @@
  * Runs the SQL of one report in the session of the person who views it, so that their privileges apply. A query that
  * fails leaves a note for the viewer and does not fail the report.
  */
-import type { SqlInspector } from '../../../../sql/session/activity/sql-inspector.ts';
+import type { SqlInspector } from '../../../../sql/monitoring/sql-inspector.ts';
 import type { Env, Timer } from '../../../../base/env/env.ts';
 import type { PromptClient } from '../prompt/prompt-client.ts';
 import type { ResultLimits } from '../prompt/query-outcome.ts';

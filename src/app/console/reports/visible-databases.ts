@@ -6,7 +6,7 @@ import { FIRST_OBJECT_ID } from '../../../../sql/catalog/store/catalog-keys.ts';
 import type {
   DatabaseTables,
   TableDirectory,
-} from '../../../../sql/session/activity/table-directory.ts';
+} from '../../../../sql/monitoring/table-directory.ts';
 import type { ReportPorts } from './report.ts';
 import type { Viewer } from './viewer.ts';
 

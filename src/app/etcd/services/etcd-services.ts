@@ -1,7 +1,7 @@
 /** Implements etcd's services on one node. It uses no socket, so the simulator can call it directly. */
 import { KeyMemory } from '../../../../sql/coord/keys/key-memory.ts';
 import type { NodeMemory } from '../../../../sql/exec/node-memory.ts';
-import type { SqlSessionFactory } from '../../../../sql/session/session-factory.ts';
+import type { SqlSessionFactory } from '../../../../sql/node/session-factory.ts';
 import type { Env } from '../../../../base/env/env.ts';
 import type { KvClient } from '../../../../base/kv/kv-client.ts';
 import { KvError } from '../../../../base/kv/kv-errors.ts';

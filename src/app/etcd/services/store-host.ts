@@ -16,7 +16,7 @@ import type {
   KeyCatalog,
   KeyCatalogVersion,
   KeyRole,
-} from '../../../../sql/session/coord/key-catalog.ts';
+} from '../../../../sql/coord-extension/key-catalog.ts';
 import type { Env, Timer } from '../../../../base/env/env.ts';
 import { KvError, SchemaMismatch } from '../../../../base/kv/kv-errors.ts';
 import type { SharedFeed } from '../../../../base/kv/shared-feed/shared-feed.ts';

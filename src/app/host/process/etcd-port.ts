@@ -1,7 +1,7 @@
 /** Assembles the server of etcd's API for a node that was started with `--etcd-port`. */
 import { FIRST_DATABASE_NAMES } from '../../../../sql/functions/system/databases.ts';
 import type { StretchPassword } from '../../../../sql/session/session-api.ts';
-import type { SqlSessionFactory } from '../../../../sql/session/session-factory.ts';
+import type { SqlSessionFactory } from '../../../../sql/node/session-factory.ts';
 import { serveHttp1 } from '../../../../base/env/node/net/http1-connection.ts';
 import { clientSockets } from '../../../../base/env/node/net/tcp-sockets.ts';
 import type { ServerCertificates } from '../../../../base/env/node/net/tls-upgrade.ts';

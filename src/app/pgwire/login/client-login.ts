@@ -28,7 +28,7 @@ import type { AccessRule, AccessRules, Caller } from './access-rules.ts';
 import { ruleFor } from './access-rules.ts';
 import { noteRefusal } from './refusals.ts';
 import type { LoginThrottle } from './login-throttle.ts';
-import { physicalReplicationRefused } from '../../../../sql/replication/slots/slot-errors.ts';
+import { physicalReplicationRefused } from '../../../../sql/catalog/replication/slot-errors.ts';
 
 const MECHANISM = 'SCRAM-SHA-256';
 /** SCRAM with TLS channel binding, which defeats a man in the middle who relays the exchange. */

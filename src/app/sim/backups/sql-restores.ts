@@ -4,7 +4,7 @@
  */
 import { formatTime } from '../../../../storage/backup/archive.ts';
 import { LOAD_SPAN } from '../../../../sql/catalog/store/catalog-keys.ts';
-import { microsOfTimestamp, timestampOfMicros } from '../../../../sql/session/session-env.ts';
+import { microsOfTimestamp, timestampOfMicros } from '../../../../sql/exec/session-env.ts';
 import { BackupError } from '../../../../base/kv/backups.ts';
 import { tablePrefix, tableSpan } from '../../../../base/kv/keyspace.ts';
 import type { KvRow } from '../../../../base/kv/kv-client.ts';

@@ -5,7 +5,7 @@
  * transactions, and those must add up to the table.
  */
 import { must } from '../../../../base/assert.ts';
-import { formatLsn, parseLsn } from '../../../../sql/replication/lsn.ts';
+import { formatLsn, parseLsn } from '../../../../sql/catalog/replication/lsn.ts';
 import type { SimClient } from '../client.ts';
 import type { Workload, WorkloadContext } from '../workload.ts';
 import { changeTable, createChangedTable } from './table-changes.ts';

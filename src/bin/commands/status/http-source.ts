@@ -1,7 +1,7 @@
 /** Reads the state of the nodes from their HTTP ports. */
 import fs from 'node:fs';
 import process from 'node:process';
-import type { CatalogProblem } from '../../../../sql/session/catalog-check.ts';
+import type { CatalogProblem } from '../../../../sql/monitoring/catalog-check.ts';
 import type { HttpAddress } from '../../../app/admin/query-node.ts';
 import { queryNode, queryStatus } from '../../../app/admin/query-node.ts';
 import type { WireClient } from '../../../app/client/wire-client.ts';

@@ -1,5 +1,5 @@
 /** Reads the state of all nodes through one SQL connection. The node that it reaches asks the others. */
-import type { CatalogProblem } from '../../../../sql/session/catalog-check.ts';
+import type { CatalogProblem } from '../../../../sql/monitoring/catalog-check.ts';
 import { diagnose } from '../../../app/admin/diagnose.ts';
 import type { Finding } from '../../../app/admin/findings.ts';
 import type { NodeStatus } from '../../../app/admin/status.ts';

@@ -1,5 +1,5 @@
 /** The interface through which `quorate status` and `quorate doctor` read the state of the nodes. */
-import type { CatalogProblem } from '../../../../sql/session/catalog-check.ts';
+import type { CatalogProblem } from '../../../../sql/monitoring/catalog-check.ts';
 import type { Finding } from '../../../app/admin/findings.ts';
 import type { QueriedNode } from '../../../app/admin/status.ts';
 import type { WireClient } from '../../../app/client/wire-client.ts';

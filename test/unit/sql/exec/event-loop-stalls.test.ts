@@ -9,7 +9,7 @@ import { RowsOperator } from '../../../../sql/exec/operators/row-operators.ts';
 import { SortOperator } from '../../../../sql/exec/operators/sort-operator.ts';
 import { TimeSlice } from '../../../../sql/exec/time-slice.ts';
 import type { Session } from '../../../../sql/session/session-api.ts';
-import type { SessionEnv } from '../../../../sql/session/session-env.ts';
+import type { SessionEnv } from '../../../../sql/exec/session-env.ts';
 import type { Datum, Row } from '../../../../sql/types/datum.ts';
 import { MemoryScratch } from '../../../../src/app/sim/memory-scratch.ts';
 import { VirtualTime, linesOf, sessionWith, virtualEnv } from '../../../support/sql-harness.ts';

@@ -6,7 +6,7 @@ import { coverSpans } from '../../../../sql/feed/followed-tables.ts';
 import { FIRST_DATABASE } from '../../../../sql/functions/system/databases.ts';
 import { LogicalStream } from '../../../../sql/replication/decoding/logical-stream.ts';
 import type { PluginName } from '../../../../sql/replication/decoding/stream-api.ts';
-import { confirmedBy, formatLsn, lsnHigh, lsnLow, lsnOf } from '../../../../sql/replication/lsn.ts';
+import { confirmedBy, formatLsn, lsnHigh, lsnLow, lsnOf } from '../../../../sql/catalog/replication/lsn.ts';
 import { initialSnapshot } from '../../../../sql/session/catalog/catalog-state.ts';
 import { DEFAULT_FORMAT } from '../../../../sql/types/format-context.ts';
 import { UTF8 } from '../../../../sql/types/text/encoding.ts';

@@ -15,7 +15,7 @@ import { CollectingSink } from '../../../../src/app/sim/collecting-sink.ts';
 import { silentLogger } from '../../../../src/app/sim/world.ts';
 import { Planner } from '../../../../sql/plan/planner.ts';
 import type { Plan, PlanRequest } from '../../../../sql/plan/statement-planner.ts';
-import { SqlSessionFactory } from '../../../../sql/session/session-factory.ts';
+import { SqlSessionFactory } from '../../../../sql/node/session-factory.ts';
 import { LocalKv } from '../../../support/local-kv.ts';
 
 /** One store that the SQL layers of two nodes share. */

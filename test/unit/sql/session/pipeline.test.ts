@@ -10,7 +10,7 @@ import { CollectingSink } from '../../../../src/app/sim/collecting-sink.ts';
 import { silentLogger } from '../../../../src/app/sim/world.ts';
 import { SqlError } from '../../../../sql/errors/sql-error.ts';
 import { Planner } from '../../../../sql/plan/planner.ts';
-import { SqlSessionFactory } from '../../../../sql/session/session-factory.ts';
+import { SqlSessionFactory } from '../../../../sql/node/session-factory.ts';
 import { LocalKv } from '../../../support/local-kv.ts';
 
 /** A store whose leader is unreachable: batched latest reads hang until they are canceled. */

@@ -6,14 +6,14 @@ import {
   noRuns,
   percentileMs,
   sumOfRuns,
-} from '../../../../sql/session/stats/run-counts.ts';
-import { StatementStats } from '../../../../sql/session/stats/statement-stats.ts';
+} from '../../../../sql/activity/run-counts.ts';
+import { StatementStats } from '../../../../sql/activity/statement-stats.ts';
 import type { Cluster } from '../../../../src/testing/index.ts';
 import { createCluster } from '../../../../src/testing/index.ts';
 import { CollectingSink } from '../../../../src/app/sim/collecting-sink.ts';
 import { linesOf, makeHarness } from '../../../support/sql-harness.ts';
-import { clusterStatements } from '../../../../sql/session/stats/cluster-statements.ts';
-import type { StatsContext } from '../../../../sql/session/stats/cluster-statements.ts';
+import { clusterStatements } from '../../../../sql/monitoring/cluster-statements.ts';
+import type { StatsContext } from '../../../../sql/monitoring/cluster-statements.ts';
 
 const MINUTE = 60_000;
 

@@ -1,0 +1,70 @@
+/** What a session shows of itself to other sessions, on this node and on others. */
+import type { Timestamp } from '../../base/timestamp.ts';
+import type { TableUse } from '../../base/kv/lock-queue.ts';
+import type { SessionEncryption } from '../session/session-api.ts';
+import type { CurrentUser } from '../session/state/session-user.ts';
+
+/** A session as other sessions can see and signal it. */
+export interface KnownSession {
+  /** OID of the session's database. */
+  readonly database: number;
+  readonly user: string;
+  readonly remote: string | undefined;
+  readonly encryption: SessionEncryption | undefined;
+  /** Returns the session user, ignoring SET ROLE. */
+  readonly role: () => CurrentUser;
+  cancel(): void;
+  terminate(): void;
+  readonly activity: () => SessionActivity;
+  /** Returns the objects that own the session's locks, as keys for `KvClient.txnIds`. */
+  readonly lockOwners: () => readonly unknown[];
+  /** Makes the session resolve its user again, after roles or privileges have changed. */
+  readonly renewUser: () => void;
+}
+
+/** A session's activity, as `pg_stat_activity` shows it. Times are Unix milliseconds. */
+export interface SessionActivity {
+  readonly state: 'active' | 'idle' | 'idle in transaction' | 'idle in transaction (aborted)';
+  /** The running query, or the last one if the session is idle. */
+  readonly query: string;
+  readonly applicationName: string;
+  readonly startedMs: number;
+  readonly queryMs: number;
+  readonly transactionMs: number | undefined;
+  readonly transaction: ReportedTransaction | undefined;
+  readonly indexBuild: IndexProgress | undefined;
+  readonly isReplication?: boolean | undefined;
+  /** The snapshot that CREATE_REPLICATION_SLOT has exported. */
+  readonly slotSnapshot?: ExportedSnapshot | undefined;
+}
+
+/** Progress of a CREATE INDEX that runs concurrently with writers. */
+export interface IndexProgress {
+  readonly tableId: number;
+  readonly indexOid: number;
+  /** Number of table rows scanned so far. */
+  readonly rowCount: number;
+}
+
+export interface ReportedTransaction {
+  readonly id: string;
+  readonly uses: readonly TableUse[];
+  readonly tableLocks: readonly TableLock[];
+  readonly hasChanges: boolean;
+  readonly exported?: ExportedSnapshot | undefined;
+}
+
+export interface TableLock {
+  readonly tableId: number;
+  /** PostgreSQL's name for the lock mode, such as `ShareLock`. */
+  readonly mode: string;
+}
+
+/** A transaction exports one snapshot, however often it calls the function. */
+export interface ExportedSnapshot {
+  /** The node id, the timestamp and a random number, in hexadecimal and separated by hyphens. */
+  readonly id: string;
+  readonly ts: Timestamp;
+  readonly isSerializable: boolean;
+  readonly isReadOnly: boolean;
+}

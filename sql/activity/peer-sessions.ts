@@ -1,0 +1,180 @@
+/**
+ * Lists and signals sessions across the cluster. Each node reports its own sessions to its peers, and cancels or
+ * terminates them on request. A node that does not respond in time appears to have no sessions.
+ */
+import type { NodeId } from '../../base/ids.ts';
+import type { LockQueue } from '../../base/kv/lock-queue.ts';
+import { privilegesOfRole } from '../catalog/roles/role-privileges.ts';
+import type { RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';
+import {
+  INITIAL_ROLES,
+  ROLES_ID,
+  READ_ALL_STATS,
+  SIGNAL_BACKEND,
+} from '../catalog/roles/roles-descriptor.ts';
+import type { BackendSignal } from '../functions/eval-context.ts';
+import type { SessionEncryption } from '../session/session-api.ts';
+import type { KnownSession, SessionActivity } from './known-session.ts';
+import type { SharedState } from '../session/node/shared-state.ts';
+import { QUESTIONS } from '../session/questions.ts';
+import type { PeerQuestion } from '../../base/kv/peer-question.ts';
+
+/** A session as reported by its node. */
+export interface ReportedSession extends SessionActivity {
+  readonly pid: number;
+  /** OID of the session's database. Omitted by nodes whose version supports only the first database. */
+  readonly database?: number;
+  readonly user: string;
+  readonly remote: string | undefined;
+  readonly encryption: SessionEncryption | undefined;
+  readonly role: number;
+  /** The ids under which the session's locks appear in lock queues. */
+  readonly lockIds: readonly string[];
+}
+
+export interface NodeView {
+  readonly sessions: readonly ReportedSession[];
+  /** Lock queues with waiters, in the ranges that the node leads. */
+  readonly queues: readonly LockQueue[];
+}
+
+export interface SignalRequest {
+  readonly pid: number;
+  readonly signal: BackendSignal;
+  /** OID of the role that sends the signal. */
+  readonly role: number;
+  readonly isSuperuser: boolean;
+}
+
+export type SignalResult = 'sent' | 'refused' | 'superuser' | 'nobody';
+
+/** Answers the peers' requests for this node's sessions, statistics or sequence values, or to signal a session. */
+export function answerPeers(shared: SharedState): void {
+  const {
+    kv: { peers },
+    statementCounts,
+    conflictCounts,
+    reserves,
+    databases,
+    learnedReads,
+    firstRuns,
+  } = shared;
+  const acknowledge = <Request extends object>(
+    question: PeerQuestion<Request, true>,
+    act: (request: Request) => void,
+  ): void =>
+    peers.onQuestion(question, (request) => {
+      act(request);
+      return true;
+    });
+  peers.onQuestion(QUESTIONS.sessions, () => localNodeView(shared));
+  peers.onQuestion(QUESTIONS.status, () => shared.nodeStatus?.());
+  peers.onQuestion(QUESTIONS.signal, (request) => signalHere(shared, request));
+  peers.onQuestion(QUESTIONS.statements, ({ selection }) => statementCounts.report(selection));
+  acknowledge(QUESTIONS.resetStatements, ({ place }) => statementCounts.reset(place));
+  peers.onQuestion(QUESTIONS.conflicts, () => conflictCounts.all());
+  acknowledge(QUESTIONS.resetConflicts, () => conflictCounts.reset());
+  peers.onQuestion(QUESTIONS.scans, () => shared.scanCounts.all());
+  peers.onQuestion(QUESTIONS.slots, () => shared.activeSlots.report());
+  acknowledge(QUESTIONS.readSites, ({ sites }) => learnedReads.merge(sites));
+  acknowledge(QUESTIONS.firstRuns, (request) => firstRuns.merge(request));
+  peers.onQuestion(QUESTIONS.reserve, (request) => reserves.answer(request));
+  peers.onQuestion(QUESTIONS.releaseReserves, () => reserves.releaseAll());
+  peers.onQuestion(QUESTIONS.numbers, (request) =>
+    databases.stateOf(request.database).sequences.answerNumbers(request),
+  );
+  peers.onQuestion(QUESTIONS.unusedNumbers, (request) =>
+    databases.stateOf(request.database).sequences.answerUnused(request),
+  );
+}
+
+function localNodeView({ sessions, kv }: Pick<SharedState, 'kv' | 'sessions'>): NodeView {
+  const txnIds = kv.txnIds();
+  const here = Array.from(
+    sessions,
+    ([
+      pid,
+      { database, user, remote, encryption, role, activity, lockOwners },
+    ]): ReportedSession => {
+      const seen = activity();
+      const ids = lockOwners().flatMap((owner) => txnIds.get(owner) ?? []);
+      const own = seen.transaction === undefined ? [] : [seen.transaction.id];
+      return {
+        pid,
+        database,
+        user,
+        remote,
+        encryption,
+        role: role().oid,
+        ...seen,
+        lockIds: [...new Set([...own, ...ids])],
+      };
+    },
+  );
+  return { sessions: here, queues: kv.lockQueues() };
+}
+
+/** Returns the sessions and lock queues of this node and of every peer that responds in time. */
+export async function allNodes(
+  shared: Pick<SharedState, 'kv' | 'sessions'>,
+): Promise<readonly NodeView[]> {
+  const others = await shared.kv.peers.askPeers(QUESTIONS.sessions, {});
+  return [localNodeView(shared), ...others];
+}
+
+/** Returns a predicate for whether `user` may see the activity of a role's sessions. */
+export function sessionVisibility(
+  roles: RolesDescriptor,
+  user: { readonly oid: number; readonly isSuperuser: boolean },
+): (role: number) => boolean {
+  const privileges = privilegesOfRole(roles, user.oid);
+  const seesAll = user.isSuperuser || privileges.hasPrivilegesOf(READ_ALL_STATS);
+  return (role) => seesAll || privileges.hasPrivilegesOf(role);
+}
+
+/** Returns the sessions of one node, or undefined if it does not respond in time. */
+export async function sessionsOfNode(
+  shared: Pick<SharedState, 'kv' | 'sessions'>,
+  node: NodeId,
+): Promise<readonly ReportedSession[] | undefined> {
+  if (node === shared.kv.nodeId) return localNodeView(shared).sessions;
+  return (await shared.kv.peers.askPeer(node, QUESTIONS.sessions, {}))?.sessions;
+}
+
+/**
+ * Signals a session on this node. Only a superuser may signal a superuser's session. Other sessions may also be
+ * signaled with the privileges of their role or of `pg_signal_backend`.
+ */
+export function signalHere(
+  { sessions, catalogCache }: Pick<SharedState, 'catalogCache' | 'sessions'>,
+  request: SignalRequest,
+): SignalResult {
+  const target = sessions.get(request.pid);
+  if (target === undefined) return 'nobody';
+  if (!request.isSuperuser) {
+    const { oid, isSuperuser } = target.role();
+    if (isSuperuser) return 'superuser';
+    const known = catalogCache.byId(ROLES_ID);
+    const privileges = privilegesOfRole(
+      known?.kind === 'roles' ? known : INITIAL_ROLES,
+      request.role,
+    );
+    if (!privileges.hasPrivilegesOf(oid) && !privileges.hasPrivilegesOf(SIGNAL_BACKEND))
+      return 'refused';
+  }
+  deliver(target, request.signal);
+  return 'sent';
+}
+
+function deliver(target: KnownSession, signal: BackendSignal): void {
+  if (signal === 'cancel') target.cancel();
+  else target.terminate();
+}
+
+export async function signalElsewhere(
+  { kv }: Pick<SharedState, 'kv'>,
+  request: SignalRequest,
+): Promise<SignalResult> {
+  const answers = await kv.peers.askPeers(QUESTIONS.signal, request);
+  return answers.find((answer) => answer !== 'nobody') ?? 'nobody';
+}

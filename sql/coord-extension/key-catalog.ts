@@ -1,0 +1,113 @@
+/**
+ * The tables of etcd's keys, and the privileges on them, for calls outside a session. They are computed once for each
+ * state of the node's catalog cache, which schema and role changes invalidate before they are acknowledged.
+ */
+import type { KvClient } from '../../base/kv/kv-client.ts';
+import type { MaybePromise } from '../../base/maybe-promise.ts';
+import { run, wait, type Steps } from '../../base/steps.ts';
+import { relationPrivileges } from '../catalog/roles/relation-privileges.ts';
+import { ownedObject, privilegesOfRole, roleWithOid } from '../catalog/roles/role-privileges.ts';
+import { ROLES_ID, type RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';
+import type { CatalogCache } from '../catalog/store/catalog-cache.ts';
+import { isSubjectToPolicies } from '../catalog/tables/row-security.ts';
+import { COORD } from '../coord/coord-schema.ts';
+import { newestCoordTable } from '../coord/coord-tables.ts';
+import { KeyTables } from '../coord/keys/key-tables.ts';
+import { databaseFor, knownRoles } from '../login/login.ts';
+import type { SharedState } from '../session/node/shared-state.ts';
+
+const USERS_MAX = 1024;
+
+export interface KeyRole {
+  readonly oid: number;
+  /** The ACL letters of the role's privileges on the keys. Undefined if it may not even use the extension. */
+  readonly privileges: string | undefined;
+}
+
+export class KeyCatalogVersion {
+  readonly cache: CatalogCache;
+  readonly generation: number;
+  readonly tables: KeyTables;
+  readonly #roles: RolesDescriptor;
+  readonly #users = new Map<number, KeyRole>();
+
+  constructor(cache: CatalogCache, generation: number, tables: KeyTables, roles: RolesDescriptor) {
+    this.cache = cache;
+    this.generation = generation;
+    this.tables = tables;
+    this.#roles = roles;
+  }
+
+  roleOf(oid: number): KeyRole {
+    let role = this.#users.get(oid);
+    if (role === undefined) {
+      if (this.#users.size === USERS_MAX) this.#users.clear();
+      this.#users.set(oid, (role = this.#describe(oid)));
+    }
+    return role;
+  }
+
+  #describe(oid: number): KeyRole {
+    if (roleWithOid(this.#roles, oid)?.canLogin !== true) return { oid, privileges: undefined };
+    const granted = privilegesOfRole(this.#roles, oid);
+    const database = ownedObject(this.#roles, 'd', this.cache.database);
+    const mayConnect = granted.privileges('d', database).includes('c');
+    if (!mayConnect || !granted.canUse(COORD)) return { oid, privileges: undefined };
+    const { table } = this.tables.keys;
+    const onTable = relationPrivileges(granted, table);
+    return { oid, privileges: isSubjectToPolicies(table, granted) ? '' : onTable };
+  }
+}
+
+export class KeyCatalog {
+  readonly kv: KvClient;
+  readonly #shared: SharedState;
+  readonly #database: string;
+  readonly #aliases: readonly string[];
+  #known: KeyCatalogVersion | undefined;
+
+  /** `shared` is the state of the first database, and `aliases` are its other names. */
+  constructor(shared: SharedState, database: string, aliases: readonly string[]) {
+    this.kv = shared.kv;
+    this.#shared = shared;
+    this.#database = database;
+    this.#aliases = aliases;
+  }
+
+  isCurrent({ cache, generation }: KeyCatalogVersion): boolean {
+    if (cache.generation !== generation) return false;
+    // The state of an idle database can be evicted, and its cache then gets no invalidations.
+    return this.#shared.databases.stateOf(cache.database).catalogCache === cache;
+  }
+
+  /** Fails with 42704 if the extension is not installed, and with 3D000 if the database does not exist. */
+  load(signal: AbortSignal): MaybePromise<KeyCatalogVersion> {
+    return run(this.#load(signal));
+  }
+
+  /** Must be called after a `SchemaMismatch`. */
+  forget(tableId: number): void {
+    this.#known?.cache.forget(tableId);
+  }
+
+  *#load(signal: AbortSignal): Steps<KeyCatalogVersion> {
+    for (;;) {
+      const first = yield* wait(knownRoles(this.#shared));
+      const { oid } = databaseFor(first, { database: this.#database, user: '' }, this.#aliases);
+      const state = this.#shared.databases.stateOf(oid);
+      const cache = state.catalogCache;
+      cache.put(first);
+      // The cache has the roles as this database sees them, and possibly a newer version.
+      const roles = cache.byId(ROLES_ID) as RolesDescriptor;
+      const { generation } = cache;
+      const tables = KeyTables.reusing(this.#known?.tables, {
+        keys: yield* newestCoordTable(state, 'kv', signal),
+        state: yield* newestCoordTable(state, 'kv_state', signal),
+        leases: yield* newestCoordTable(state, 'leases', signal),
+      });
+      // Reads that had to wait may have seen different installations of the extension.
+      if (cache.generation !== generation) continue;
+      return (this.#known = new KeyCatalogVersion(cache, generation, tables, roles));
+    }
+  }
+}

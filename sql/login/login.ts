@@ -1,0 +1,222 @@
+/**
+ * Login checks: which users may start a session, and what their password is verified against.
+ *
+ * A user name that matches a role logs in as that role. Any other name acts as a superuser, if the client
+ * authentication rules (src/app/pgwire/login) admit it without a role. By default they do so only for connections from
+ * the node's own machine, and only while no rules are configured.
+ */
+import { run } from '../../base/steps.ts';
+import type { Steps } from '../../base/steps.ts';
+import type { MaybePromise } from '../../base/maybe-promise.ts';
+import { KvError } from '../../base/kv/kv-errors.ts';
+import {
+  ownedObject,
+  privilegesOfRole,
+  roleNamed,
+  roleWithOid,
+} from '../catalog/roles/role-privileges.ts';
+import type { Database, Role, RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';
+import { BOOTSTRAP, INITIAL_ROLES, ROLES_ID } from '../catalog/roles/roles-descriptor.ts';
+import { databaseNamed, databaseWithOid, rolesIn } from '../catalog/roles/databases.ts';
+import { FIRST_DATABASE, FIRST_DATABASE_NAMES } from '../functions/system/databases.ts';
+import { newestById } from '../catalog/store/txn-catalog.ts';
+import { fromKv } from '../errors/from-kv.ts';
+import { SqlError } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
+import type { SqlState } from '../errors/sqlstate.ts';
+import { isClaimProven, isPassword, parseVerifier, proveClaim, ScramExchange } from './scram.ts';
+import type { Applicant, SessionOptions } from '../session/session-api.ts';
+import type { SharedState } from '../session/node/shared-state.ts';
+import { microsOf } from '../exec/session-env.ts';
+
+/** Timeout for reading the roles. It is longer than a range takes to elect a new leader after a failure. */
+const LOOKUP_MAX_MS = 10_000;
+
+/** Returns the node's cached roles, reading them on first use. The node that changes a role invalidates the cache. */
+export function knownRoles(
+  shared: Pick<SharedState, 'catalogCache' | 'env' | 'kv'>,
+): MaybePromise<RolesDescriptor> {
+  const known = shared.catalogCache.byId(ROLES_ID);
+  return known?.kind === 'roles' ? known : run(findRoles(shared));
+}
+
+function* findRoles({
+  kv,
+  env,
+  catalogCache,
+}: Pick<SharedState, 'catalogCache' | 'env' | 'kv'>): Steps<RolesDescriptor> {
+  const abort = new AbortController();
+  const timer = env.scheduler.after(LOOKUP_MAX_MS, () => abort.abort(rolesUnavailable()));
+  try {
+    const found = yield* newestById(kv, ROLES_ID, abort.signal);
+    const roles = found?.kind === 'roles' ? found : INITIAL_ROLES;
+    catalogCache.put(roles);
+    return roles;
+  } catch (error) {
+    if (abort.signal.aborted) throw rolesUnavailable();
+    const failure = error instanceof KvError ? fromKv(error) : error;
+    throw failure instanceof SqlError ? failure.with({ severity: 'FATAL' }) : failure;
+  } finally {
+    timer.cancel();
+  }
+}
+
+function rolesUnavailable(): SqlError {
+  return fatal(SQLSTATE.CANNOT_CONNECT_NOW, 'could not read the roles from the cluster');
+}
+
+/**
+ * Returns what authentication needs to know about a user who is logging in. `others` lists aliases of the first
+ * database, as in `databaseFor`.
+ */
+export function applicantOf(
+  { env }: Pick<SharedState, 'env'>,
+  roles: RolesDescriptor,
+  user: string,
+  others: readonly string[] | undefined,
+): Applicant {
+  const role = roleNamed(roles, user);
+  const secret = parseVerifier(role?.password ?? '');
+  const isExpired =
+    role?.validUntil !== undefined && role.validUntil < microsOf(env.clock.wallMs());
+  let noPassword: string | undefined;
+  if (role === undefined) noPassword = 'the role does not exist';
+  else if (role.password === undefined) noPassword = 'the role has no password';
+  else if (secret === undefined)
+    noPassword = 'the password is stored as an MD5 hash and must be set again';
+  else if (isExpired) noPassword = 'the password has expired';
+  const isMemberOf = (name: string): boolean => {
+    const above = roleNamed(roles, name);
+    if (role === undefined || above === undefined) return false;
+    return privilegesOfRole(roles, role.oid).reaches(above.oid);
+  };
+  const options = {
+    secret: noPassword === undefined ? secret : undefined,
+    saltKey: saltKeyOf(roles),
+    user,
+    randomBytes: (count: number) => env.random.bytes(count),
+  };
+  return {
+    roleOid: role?.oid,
+    noPassword,
+    isMemberOf,
+    databaseNames(database) {
+      const found = resolveDatabase(roles, { database, user }, others);
+      return found?.oid === FIRST_DATABASE ? FIRST_DATABASE_NAMES : [found?.name ?? database];
+    },
+    isSuperuser: role?.isSuperuser ?? true,
+    roleName: (role ?? roleWithOid(roles, BOOTSTRAP))?.name ?? user,
+    provePassword: ({ binding, isBound }) => new ScramExchange({ ...options, binding, isBound }),
+    isPassword: (password, stretch) => isPassword(password, options, stretch),
+    proveClaim: (claim, password, stretch) => proveClaim(claim, password, options, stretch),
+    isClaimProven: (claim, proof) => isClaimProven(claim, proof, options),
+    passwordExpiresMs: role?.validUntil === undefined ? undefined : Number(role.validUntil) / 1000,
+    checkLogin(database, mustBeRole) {
+      // Only a SQL client falls back from its own name to the first database.
+      const { oid } = databaseFor(roles, { database, user: '' }, others);
+      const login = { user, database, mustBeRole };
+      return requireLoginRights(rolesIn(roles, oid), login, oid)?.oid ?? BOOTSTRAP;
+    },
+    get mayMonitor() {
+      return role?.canLogin === true && (role.isSuperuser || isMemberOf('pg_monitor'));
+    },
+  };
+}
+
+/**
+ * Returns the secret from which mock SCRAM salts are derived. Roles last written by an older version have no `saltKey`,
+ * so a stored password verifier, which is equally secret, is used instead.
+ */
+function saltKeyOf({ saltKey, roles }: RolesDescriptor): string {
+  return saltKey ?? roles.find(({ password }) => password !== undefined)?.password ?? '';
+}
+
+function resolveDatabase(
+  roles: RolesDescriptor,
+  { database, user }: Pick<SessionOptions, 'database' | 'user'>,
+  others: readonly string[] | undefined,
+): Database | undefined {
+  // A client that is given no database name asks for the one named after the user.
+  const meansFirst = database === user || (others?.includes(database) ?? true);
+  const first = meansFirst ? databaseWithOid(roles, FIRST_DATABASE) : undefined;
+  return databaseNamed(roles, database) ?? first;
+}
+
+/**
+ * Returns the database that a session connects to. `others` lists aliases of the first database. If it is undefined,
+ * every unknown name is such an alias.
+ */
+export function databaseFor(
+  roles: RolesDescriptor,
+  options: Pick<SessionOptions, 'database' | 'user' | 'admittedTo'>,
+  others: readonly string[] | undefined,
+): Database {
+  const { database, admittedTo } = options;
+  const resolved = resolveDatabase(roles, options, others);
+  // The database may be created, renamed or dropped during authentication, so check that the name still resolves to the
+  // one that the client was admitted to.
+  const found = resolved?.name === (admittedTo ?? resolved?.name) ? resolved : undefined;
+  if (found === undefined) {
+    throw fatal(SQLSTATE.INVALID_CATALOG_NAME, `database "${database}" does not exist`);
+  }
+  if (found.allowsConnections) return found;
+  const message = `database "${database}" is not currently accepting connections`;
+  throw fatal(SQLSTATE.OBJECT_NOT_IN_PREREQUISITE_STATE, message);
+}
+
+/**
+ * Checks the LOGIN attribute, the CONNECT privilege and the connection limits. Returns the user's role, or undefined if
+ * the user is admitted without one.
+ */
+export function admit(
+  { sessions }: Pick<SharedState, 'sessions'>,
+  roles: RolesDescriptor,
+  options: SessionOptions,
+  { oid, connectionLimit }: Database,
+): Role | undefined {
+  const { user, database, admittedAs } = options;
+  const role = requireLoginRights(roles, options, oid);
+  if (admittedAs !== undefined && role?.oid !== admittedAs) {
+    const message = `role "${user}" was dropped or renamed during authentication`;
+    throw fatal(SQLSTATE.INVALID_AUTHORIZATION_SPECIFICATION, message);
+  }
+  if (role === undefined || role.isSuperuser) return role;
+  const count = [...sessions.values()].filter((session) => session.user === user).length;
+  if (role.connectionLimit >= 0 && count >= role.connectionLimit) {
+    throw fatal(SQLSTATE.TOO_MANY_CONNECTIONS, `too many connections for role "${user}"`);
+  }
+  const others = [...sessions.values()].filter((session) => session.database === oid).length;
+  if (connectionLimit >= 0 && others >= connectionLimit) {
+    throw fatal(SQLSTATE.TOO_MANY_CONNECTIONS, `too many connections for database "${database}"`);
+  }
+  return role;
+}
+
+function requireLoginRights(
+  roles: RolesDescriptor,
+  { user, database, mustBeRole }: Pick<SessionOptions, 'user' | 'database' | 'mustBeRole'>,
+  oid: number,
+): Role | undefined {
+  const role = roleNamed(roles, user);
+  if (role === undefined) {
+    if (mustBeRole !== true) return undefined;
+    const message = `role "${user}" does not exist`;
+    throw fatal(SQLSTATE.INVALID_AUTHORIZATION_SPECIFICATION, message);
+  }
+  if (!role.canLogin) {
+    const message = `role "${user}" is not permitted to log in`;
+    throw fatal(SQLSTATE.INVALID_AUTHORIZATION_SPECIFICATION, message);
+  }
+  if (role.isSuperuser) return role;
+  const isAllowed = privilegesOfRole(roles, role.oid).privileges('d', ownedObject(roles, 'd', oid));
+  if (!isAllowed.includes('c')) {
+    const message = `permission denied for database "${database}"`;
+    const detail = 'User does not have CONNECT privilege.';
+    throw fatal(SQLSTATE.INSUFFICIENT_PRIVILEGE, message).with({ detail });
+  }
+  return role;
+}
+
+function fatal(sqlState: SqlState, message: string): SqlError {
+  return new SqlError(sqlState, message, { severity: 'FATAL' });
+}

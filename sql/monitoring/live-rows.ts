@@ -1,0 +1,367 @@
+/**
+ * Produces the rows of the set-returning functions in sql/functions/system/server-sets.ts, such as those behind
+ * `pg_stat_activity` and `pg_locks`. The rows reflect the live state at the time of the statement.
+ */
+import { indexPrefix } from '../../base/kv/keyspace.ts';
+import { prefixSpan } from '../../base/span.ts';
+import { isTemporary } from '../catalog/temporary/temporary-ids.ts';
+import { scanRows } from './cluster-scans.ts';
+import { must } from '../../base/assert.ts';
+import type { MaybePromise } from '../../base/maybe-promise.ts';
+import { thenMaybe } from '../../base/maybe-promise.ts';
+import { COORD } from '../coord/coord-schema.ts';
+import { EXTENSIONS } from '../objects/extension/extensions.ts';
+import { rowMaker } from '../catalog/system/system-row.ts';
+import { serverSetColumns } from '../functions/system/server-sets.ts';
+import { socketAddress } from '../functions/system/socket-address.ts';
+import { listArray } from '../types/arrays/array.ts';
+import { columnOfText } from '../types/column-text.ts';
+import type { ArrayValue, Datum } from '../types/datum.ts';
+import type { TimeZone } from '../types/zones/time-zone.ts';
+import type { SystemRow } from '../catalog/system/system-row.ts';
+import { FIRST_DATABASE } from '../functions/system/databases.ts';
+import { databaseSizeRows } from './database-sizes.ts';
+import {
+  allAbbreviations,
+  allZones,
+  isDaylightSavingTime,
+  zoneByAbbreviation,
+} from '../types/zones/zone-names.ts';
+import { LockView, advisoryObject } from '../activity/lock-view.ts';
+import { allNodes, sessionVisibility } from '../activity/peer-sessions.ts';
+import type { SessionEncryption } from '../session/session-api.ts';
+import type {
+  SessionContext,
+  CatalogContext,
+  PrivilegeContext,
+  SessionWith,
+} from '../session/state/session-context.ts';
+import { microsOf } from '../exec/session-env.ts';
+import { ALL_SETTINGS } from '../session/settings/setting-definitions.ts';
+import type { SettingDefinition } from '../session/settings/setting-kinds.ts';
+import { SUPERUSER_SETTINGS } from '../session/settings/superuser-settings.ts';
+import { run } from '../../base/steps.ts';
+import { readAllMaintenance, maintenanceOf } from '../statistics/table-maintenance.ts';
+import { withCatalog } from '../session/catalog/table-lookup.ts';
+import { inetOfHost } from '../types/modules/inet.ts';
+import {
+  queryNodeRows,
+  queryRows,
+  statementStatsInfoRows,
+  statementStatsRows,
+  resetStatementStats,
+} from './statement-stats-rows.ts';
+import { conflictStatsRows, resetConflictStats } from './conflict-stats-rows.ts';
+import { PG_STAT_STATEMENTS } from '../objects/extension/stat-statements-extension.ts';
+import { INT8, OID } from '../types/sql-type.ts';
+import { requireExecutePrivilege } from '../session/statements/privilege-checks.ts';
+import { catalogProblemRows } from './catalog-check.ts';
+import { indexSuggestionRows } from './index-suggestion-rows.ts';
+import { subscriptionStateRows } from '../replication/subscriptions/subscription-views.ts';
+import { isSlotLock } from '../catalog/replication/slot-lock.ts';
+import { senderRows, slotRows, slotStatisticsRows } from '../replication/slots/slot-views.ts';
+
+type ServerRows = (
+  ctx: SessionContext,
+  args: readonly Datum[],
+) => MaybePromise<Iterable<SystemRow>>;
+
+const INTERVAL_ZERO = { months: 0, days: 0 };
+const MICROS_PER_SECOND = 1_000_000n;
+
+function* settingRows(ctx: Pick<SessionContext, 'settings'>): Iterable<SystemRow> {
+  for (const definition of ALL_SETTINGS) {
+    if (!ctx.settings.isVisible(definition.name)) continue;
+    const { name, defaultValue, description } = definition;
+    yield {
+      name,
+      setting: ctx.settings.show(name),
+      category: 'Quorate',
+      vartype: 'string',
+      short_desc: description ?? '',
+      boot_val: defaultValue,
+      reset_val: defaultValue,
+      context: contextOf(definition),
+      source: ctx.settings.show(name) === defaultValue ? 'default' : 'session',
+      pending_restart: false,
+    };
+  }
+}
+
+function contextOf({ name, fixed }: SettingDefinition): string {
+  if (fixed !== undefined) return 'internal';
+  return SUPERUSER_SETTINGS.has(name) ? 'superuser' : 'user';
+}
+
+function* preparedRows(ctx: Pick<SessionContext, 'prepared'>): Iterable<SystemRow> {
+  for (const [name, { text, source, description }] of ctx.prepared.all()) {
+    if (name === '') continue;
+    const types = description?.parameterTypes ?? [];
+    yield {
+      name,
+      statement: source ?? text,
+      parameter_types: types.map((type) => type.oid),
+      from_sql: source !== undefined,
+      generic_plans: 0n,
+      custom_plans: 0n,
+    };
+  }
+}
+
+/** Returns a predicate for whether the current user may see the activity of a role's sessions. */
+function canSeeSessionsOf({ settings, roles }: PrivilegeContext): (role: number) => boolean {
+  return sessionVisibility(roles, settings.config.user);
+}
+
+/** Returns the rows of `pg_stat_activity` for all nodes that respond in time. */
+async function activityRows(
+  ctx: PrivilegeContext & SessionWith<'shared.kv' | 'shared.sessions'>,
+): Promise<Iterable<SystemRow>> {
+  const micros = (ms: number | undefined): bigint | null =>
+    ms === undefined ? null : microsOf(ms);
+  const isSeen = canSeeSessionsOf(ctx);
+  const nodes = await allNodes(ctx.shared);
+  const locks = new LockView(nodes);
+  return nodes
+    .flatMap((node) => node.sessions)
+    .map((session) => {
+      const wait_event = locks.waitsFor(session.pid);
+      const { pid, user, role, remote, state, query, applicationName } = session;
+      const id = { datid: session.database ?? FIRST_DATABASE, pid, usesysid: role, usename: user };
+      if (!isSeen(role)) return { ...id, query: '<insufficient privilege>' };
+      const { startedMs, queryMs, transactionMs } = session;
+      const client = socketAddress(remote);
+      return {
+        ...id,
+        application_name: applicationName,
+        state,
+        query,
+        backend_type: session.isReplication === true ? 'walsender' : 'client backend',
+        client_addr: inetOfHost(client?.host),
+        client_port: client?.port,
+        wait_event,
+        wait_event_type: wait_event === undefined ? null : 'Lock',
+        ...encryptionOf(session.encryption),
+        gss_auth: false,
+        gss_enc: false,
+        backend_start: micros(startedMs),
+        query_start: micros(queryMs),
+        xact_start: micros(transactionMs),
+        state_change: micros(queryMs),
+      };
+    });
+}
+
+/**
+ * Returns the progress of index builds, in the numbered columns that PostgreSQL's view reads: `param7` is the index and
+ * `param10` is the phase.
+ */
+async function progressRows(
+  ctx: PrivilegeContext & SessionWith<'shared.kv' | 'shared.sessions'>,
+): Promise<Iterable<SystemRow>> {
+  const isSeen = canSeeSessionsOf(ctx);
+  const nodes = await allNodes(ctx.shared);
+  return nodes
+    .flatMap((node) => node.sessions)
+    .flatMap(
+      ({ pid, role, indexBuild, database: datid = FIRST_DATABASE }): readonly SystemRow[] => {
+        if (indexBuild === undefined) return [];
+        if (!isSeen(role)) return [{ pid, datid }];
+        const { tableId, indexOid, rowCount } = indexBuild;
+        const [command, phase] = [1n, 2n];
+        return [
+          {
+            pid,
+            datid,
+            relid: tableId,
+            param1: command,
+            param7: BigInt(indexOid),
+            param10: phase,
+            param13: BigInt(rowCount),
+          },
+        ];
+      },
+    );
+}
+
+/**
+ * Returns each table's row count, change count and ANALYZE history. Changes committed on other nodes are included once
+ * those nodes have reported them.
+ */
+async function maintenanceRows(
+  ctx: CatalogContext & SessionWith<'shared.changes'>,
+): Promise<Iterable<SystemRow>> {
+  const { kv, catalogCache, changes } = ctx.shared;
+  const stored = await readAllMaintenance(kv, ctx.signal);
+  const all = await run(withCatalog(ctx, (catalog) => catalog.withoutReadSet(catalog.all())));
+  const tables = all.filter((each) => each.kind === 'table');
+  const spans = tables.map(({ id, primary }) => prefixSpan(indexPrefix(id, primary.id)));
+  const sizes = await kv.cluster.liveSizes(spans, ctx.signal);
+  return tables.map((table, i) => {
+    const rows = isTemporary(table) ? undefined : sizes[i]?.rows;
+    const maintenance = maintenanceOf(table, stored.get(table.id));
+    return {
+      relid: table.id,
+      n_live_tup: BigInt(rows ?? catalogCache.statisticsOf(table)?.rows ?? 0),
+      n_mod_since_analyze: BigInt(maintenance.changes + (changes.byTable.get(table.id) ?? 0)),
+      last_analyze: table.analyses && microsOf(table.analyses.lastMs),
+      last_autoanalyze: maintenance.analyses && microsOf(maintenance.analyses.lastMs),
+      analyze_count: BigInt(table.analyses?.count ?? 0),
+      autoanalyze_count: BigInt(maintenance.analyses?.count ?? 0),
+    };
+  });
+}
+
+function encryptionOf(encryption: SessionEncryption | undefined): SystemRow {
+  if (encryption === undefined) return { ssl: false };
+  const { version, cipher, clientName } = encryption;
+  return {
+    ssl: true,
+    sslversion: version,
+    sslcipher: cipher,
+    sslbits: /AES_?128/.test(cipher) ? 128 : 256,
+    ssl_client_dn: clientName === undefined ? null : `/CN=${clientName}`,
+  };
+}
+
+/** Returns the rows of `pg_cursors`: declared cursors and named portals. */
+function* cursorRows(ctx: Pick<SessionContext, 'portals' | 'time'>): Iterable<SystemRow> {
+  for (const { name, prepared, declared, cursor } of ctx.portals.all()) {
+    if (name === '') continue;
+    yield {
+      name,
+      statement: declared?.text ?? prepared.text,
+      is_holdable: declared?.isHeld === true,
+      is_binary: declared?.isBinary === true,
+      is_scrollable: cursor?.canGoBack === true,
+      creation_time: declared?.createdMicros ?? microsOf(ctx.time.statementMs),
+    };
+  }
+}
+
+function ruleRows({ shared }: SessionWith<'shared.clientRules'>): Iterable<SystemRow> {
+  const rules = shared.clientRules?.written() ?? [];
+  return rules.map((rule) => ({
+    line_number: rule.line,
+    type: rule.type,
+    database: rule.databases,
+    user_name: rule.users,
+    address: rule.address,
+    netmask: rule.mask,
+    auth_method: rule.method,
+    options: rule.options,
+    error: rule.error,
+  }));
+}
+
+async function lockRows(
+  ctx: SessionWith<'shared.kv' | 'shared.sessions'>,
+): Promise<Iterable<SystemRow>> {
+  const { kv } = ctx.shared;
+  const [held, nodes] = await Promise.all([kv.listAdvisoryLocks(), allNodes(ctx.shared)]);
+  const ofClients = held.filter(({ name }) => !isSlotLock(name));
+  const advisory = ofClients.map(({ name, strength, processId }): SystemRow => {
+    const mode = strength === 'share' ? 'ShareLock' : 'ExclusiveLock';
+    return { ...advisoryObject(name), mode, pid: processId, granted: true, fastpath: false };
+  });
+  return [...advisory, ...new LockView(nodes).rows()];
+}
+
+function* zoneRows(ctx: Pick<SessionContext, 'time'>): Iterable<SystemRow> {
+  const now = Number(microsOf(ctx.time.statementMs) / MICROS_PER_SECOND);
+  for (const zone of allZones()) {
+    yield { name: zone.name, abbrev: zone.abbreviationAt(now), ...offsetOf(zone, now) };
+  }
+}
+
+function offsetOf(zone: TimeZone, now: number): SystemRow {
+  const micros = BigInt(zone.offsetAt(now)) * MICROS_PER_SECOND;
+  return { utc_offset: { ...INTERVAL_ZERO, micros }, is_dst: isDaylightSavingTime(zone, now) };
+}
+
+function* extensionRows(): Iterable<SystemRow> {
+  for (const [name, { version: default_version, comment }] of EXTENSIONS) {
+    yield { name, default_version, comment };
+  }
+}
+
+function* extensionVersionRows(): Iterable<SystemRow> {
+  for (const [name, { version, comment }] of EXTENSIONS) {
+    yield {
+      name,
+      version,
+      comment,
+      superuser: true,
+      trusted: name !== PG_STAT_STATEMENTS && name !== COORD,
+      relocatable: name !== COORD,
+      schema: name === COORD ? COORD : undefined,
+    };
+  }
+}
+
+function* abbreviationRows(ctx: Pick<SessionContext, 'time'>): Iterable<SystemRow> {
+  const now = Number(microsOf(ctx.time.statementMs) / MICROS_PER_SECOND);
+  for (const abbrev of allAbbreviations()) {
+    yield { abbrev, ...offsetOf(must(zoneByAbbreviation(abbrev)), now) };
+  }
+}
+
+const ROWS: Readonly<Record<string, ServerRows>> = {
+  pg_available_extension_versions: extensionVersionRows,
+  pg_available_extensions: extensionRows,
+  pg_cursor: cursorRows,
+  pg_get_replication_slots: slotRows,
+  pg_hba_file_rules: ruleRows,
+  pg_lock_status: lockRows,
+  // Spill files have no names, so there is nothing to list.
+  pg_ls_tmpdir: () => [],
+  pg_prepared_statement: preparedRows,
+  pg_show_all_settings: settingRows,
+  pg_stat_get_activity: activityRows,
+  pg_stat_get_conflicts: (ctx) => conflictStatsRows(ctx, canSeeSessionsOf(ctx)),
+  pg_stat_get_database_sizes: databaseSizeRows,
+  pg_stat_get_index_suggestions: (ctx) => indexSuggestionRows(ctx, canSeeSessionsOf(ctx)),
+  pg_stat_get_progress_info: progressRows,
+  pg_stat_get_queries: (ctx) => queryRows(ctx, canSeeSessionsOf(ctx)),
+  pg_stat_get_query_nodes: queryNodeRows,
+  pg_stat_get_replication_slots: slotStatisticsRows,
+  pg_stat_get_scans: scanRows,
+  pg_stat_get_subscriptions: (ctx) => run(subscriptionStateRows(ctx)),
+  pg_stat_get_table_upkeep: maintenanceRows,
+  pg_stat_get_wal_senders: senderRows,
+  pg_stat_reset_conflicts: (ctx) => {
+    requireExecutePrivilege(ctx, 'pg_stat_reset_conflicts', []);
+    return resetConflictStats(ctx);
+  },
+  pg_stat_reset_queries: (ctx) => {
+    requireExecutePrivilege(ctx, 'pg_stat_reset_queries', []);
+    return resetStatementStats(ctx, []);
+  },
+  pg_stat_statements: (ctx, args) => statementStatsRows(ctx, args, canSeeSessionsOf(ctx)),
+  pg_stat_statements_info: statementStatsInfoRows,
+  pg_stat_statements_reset: (ctx, args) => {
+    requireExecutePrivilege(
+      ctx,
+      'pg_stat_statements_reset',
+      [OID, OID, INT8].slice(0, args.length),
+    );
+    return resetStatementStats(ctx, args);
+  },
+  pg_timezone_abbrevs: abbreviationRows,
+  pg_timezone_names: zoneRows,
+  quorate_check_catalog: (ctx) => {
+    requireExecutePrivilege(ctx, 'quorate_check_catalog', []);
+    return catalogProblemRows(ctx);
+  },
+};
+
+export function serverRows(
+  ctx: SessionContext,
+  name: string,
+  args: readonly Datum[],
+): MaybePromise<readonly ArrayValue[]> {
+  const make = rowMaker({ name, columns: serverSetColumns(name).map(columnOfText) });
+  return thenMaybe(must(ROWS[name], name)(ctx, args), (rows) => {
+    return [...rows].map((row) => listArray(make(row)));
+  });
+}

@@ -1,0 +1,135 @@
+/**
+ * The per-database state of a node. Each database has its own `SharedState`, with its catalog cache and everything
+ * derived from it. The other parts of that state belong to the node and are shared.
+ *
+ * A state is created on first use. It is discarded when its database is dropped, or when it has neither sessions nor
+ * the coord extension and too many other states are idle. Sessions of a dropped database are terminated.
+ */
+import { run } from '../../base/steps.ts';
+import { CatalogCache } from '../catalog/store/catalog-cache.ts';
+import type { Descriptor, TableDescriptor } from '../catalog/descriptors.ts';
+import { databaseWithOid, databasesOf } from '../catalog/roles/databases.ts';
+import type { RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';
+import { INITIAL_ROLES, ROLES_ID } from '../catalog/roles/roles-descriptor.ts';
+import type { AutoStatistics, TableStatistics } from '../catalog/tables/statistics.ts';
+import { newestAnywhere } from '../catalog/store/txn-catalog.ts';
+import { FIRST_DATABASE } from '../functions/system/databases.ts';
+import type { KnownDatabases, SharedState } from '../session/node/shared-state.ts';
+
+/** Maximum number of database states kept without a session. */
+const IDLE_MAX = 32;
+
+export class NodeDatabases implements KnownDatabases {
+  readonly first: SharedState;
+  /** Called with each newer version of the roles. */
+  onNewRoles: (roles: RolesDescriptor) => void = () => undefined;
+  readonly #make: (cache: CatalogCache, databases: KnownDatabases) => SharedState;
+  /** States by database OID, oldest first. */
+  readonly #states = new Map<number, SharedState>();
+  /** The newest version of the roles seen so far. */
+  #roles = INITIAL_ROLES;
+
+  constructor(make: (cache: CatalogCache, databases: KnownDatabases) => SharedState) {
+    this.#make = make;
+    this.first = this.#add(new CatalogCache());
+  }
+
+  /** Returns the state of the database with this OID, creating it if needed. */
+  stateOf(database: number): SharedState {
+    const known = this.#states.get(database);
+    if (known !== undefined) return known;
+    this.#evictIdle();
+    const { catalogCache } = this.first;
+    const state = this.#add(new CatalogCache(database, catalogCache));
+    const roles = catalogCache.byId(ROLES_ID);
+    if (roles !== undefined) state.catalogCache.put(roles);
+    return state;
+  }
+
+  /** Returns the state of the database whose catalog cache contains the object, if any. */
+  cachedStateWith(id: number): SharedState | undefined {
+    if (this.first.catalogCache.byId(id) !== undefined) return this.first;
+    for (const state of this.#states.values()) {
+      if (state.catalogCache.byId(id) !== undefined) return state;
+    }
+    return undefined;
+  }
+
+  /**
+   * Returns the state of the database that contains the object, reading the catalog if the object is not cached.
+   * Returns undefined if the object does not exist.
+   */
+  async findStateWith(id: number, signal: AbortSignal): Promise<SharedState | undefined> {
+    const known = this.cachedStateWith(id);
+    if (known !== undefined) return known;
+    const found = await run(newestAnywhere(this.first.kv, id, signal));
+    return found && this.stateOf(found.database);
+  }
+
+  caches(): readonly CatalogCache[] {
+    return Array.from(this.#states.values(), ({ catalogCache }) => catalogCache);
+  }
+
+  // -- a single `CatalogCache` view, for services that span all databases -------------------------------------
+
+  byId(id: number): Descriptor | undefined {
+    return this.cachedStateWith(id)?.catalogCache.byId(id);
+  }
+
+  /** Removes a descriptor from its cache if it is older than `version`. */
+  forgetOlder(id: number, version: number): void {
+    const cache = this.cachedStateWith(id)?.catalogCache;
+    if ((cache?.byId(id)?.version ?? version) < version) cache?.forget(id);
+  }
+
+  readonly statisticsOf = (table: TableDescriptor): TableStatistics | undefined =>
+    this.first.catalogCache.statisticsOf(table);
+
+  putStatistics(tableId: number, found: AutoStatistics | undefined): void {
+    for (const cache of this.caches()) cache.putStatistics(tableId, found);
+  }
+
+  #add(cache: CatalogCache): SharedState {
+    const state = this.#make(cache, this);
+    this.#states.set(cache.database, state);
+    cache.onRoles = (roles) => this.#onRoles(cache, roles);
+    return state;
+  }
+
+  #evictIdle(): void {
+    const inUse = new Set(Array.from(this.first.sessions.values(), ({ database }) => database));
+    for (const { oid, hasCoord } of databasesOf(this.#roles)) if (hasCoord === true) inUse.add(oid);
+    const idle = [...this.#states.keys()].filter((id) => id !== FIRST_DATABASE && !inUse.has(id));
+    for (const oid of idle.slice(0, -IDLE_MAX)) this.#states.delete(oid);
+  }
+
+  /** Shares a new version of the roles, read through one database, with the caches of all databases. */
+  #onRoles({ database }: CatalogCache, roles: RolesDescriptor): void {
+    const before = this.#roles;
+    if (roles.version > before.version) {
+      this.#roles = roles;
+      this.#closeDroppedOrRenamed(before, roles);
+      for (const cache of this.caches()) cache.put(roles);
+      this.onNewRoles(roles);
+    }
+    for (const session of this.first.sessions.values()) {
+      if (session.database === database) session.renewUser();
+    }
+  }
+
+  /**
+   * Discards the state of each dropped or renamed database, and terminates its sessions. Sessions and plans depend on
+   * the database's name.
+   */
+  #closeDroppedOrRenamed(before: RolesDescriptor, roles: RolesDescriptor): void {
+    for (const oid of this.#states.keys()) {
+      const had = databaseWithOid(before, oid)?.name;
+      const has = databaseWithOid(roles, oid)?.name;
+      if (has !== undefined && (had ?? has) === has) continue;
+      this.#states.delete(oid);
+      for (const session of this.first.sessions.values()) {
+        if (session.database === oid) session.terminate();
+      }
+    }
+  }
+}

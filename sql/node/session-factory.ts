@@ -1,0 +1,302 @@
+/**
+ * Creates the sessions of a node, and owns what they share: parsed statements, plans, catalog caches and sequence
+ * allocators.
+ */
+import { cancellationOf } from '../../base/cancellation.ts';
+import type { MaybePromise } from '../../base/maybe-promise.ts';
+import { isPromise } from '../../base/maybe-promise.ts';
+import type { Publishers } from '../../base/publishers.ts';
+import type { ScratchFiles } from '../../base/scratch.ts';
+import type { Backups } from '../../base/kv/backups.ts';
+import type { KvClient } from '../../base/kv/kv-client.ts';
+import { CatalogInvalidator } from '../catalog/store/catalog-invalidator.ts';
+import { terminated } from '../session/evaluation/backend-signals.ts';
+import { CoordService } from '../coord-extension/coord-service.ts';
+import { FirstRuns } from '../session/conflicts/first-runs.ts';
+import { LearnedReads } from '../session/conflicts/learned-reads.ts';
+import { LearnedReadsStore } from '../session/conflicts/learned-reads-store.ts';
+import { Fingerprints } from '../session/conflicts/fingerprints.ts';
+import { admit, applicantOf, databaseFor, knownRoles } from '../login/login.ts';
+import { NotificationQueue } from '../notifications/notification-queue.ts';
+import { initialSettings } from '../objects/role/role-settings.ts';
+import type { RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';
+import { ROLES_ID } from '../catalog/roles/roles-descriptor.ts';
+import { NodeMemory } from '../exec/node-memory.ts';
+import { RunQueue } from '../exec/run-queue.ts';
+import { WatchFeeds } from '../coord/watch/feed-registry.ts';
+import { ObjectIds } from '../ddl/object-ids.ts';
+import { SqlError } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
+import { LeaderRunBackoff } from '../session/run/row-program.ts';
+import { PeerPrograms } from '../session/run/peer-programs.ts';
+import { scanRunner } from '../session/run/scan-runner.ts';
+import { PlanCache } from '../session/run/plan-cache.ts';
+import { PointTexts } from '../session/run/point-texts.ts';
+import { UnnamedStatements } from '../session/run/unnamed-statements.ts';
+import { SequenceAllocator } from '../sequences/sequence-allocator.ts';
+import { SequenceReserves } from '../sequences/sequence-reserves.ts';
+import type {
+  Applicant,
+  ClientRules,
+  Session,
+  SessionFactory,
+  SessionOptions,
+} from '../session/session-api.ts';
+import type { KnownSession } from '../activity/known-session.ts';
+import type { SharedState } from '../session/node/shared-state.ts';
+import type { SessionEnv } from '../exec/session-env.ts';
+import { QuorateSession } from '../session/session.ts';
+import { StatementCache } from '../session/run/statement-cache.ts';
+import { SystemCatalogs } from '../session/catalog/system-catalogs.ts';
+import type { StatementPlanner } from '../plan/statement-planner.ts';
+import type { AutoAnalyzeOptions } from '../statistics/auto-analyze.ts';
+import { AutoAnalyze } from '../statistics/auto-analyze.ts';
+import { ChangeCounts } from '../statistics/change-counts.ts';
+import { TableScanCounts } from '../statistics/scan-counts.ts';
+import { LongWork } from '../../base/long-work.ts';
+import { rolesIn } from '../catalog/roles/databases.ts';
+import { SystemTables } from '../pg-catalog/system-catalog.ts';
+import { NodeDatabases } from './node-databases.ts';
+import { ConflictStats } from '../session/stats/conflict-stats.ts';
+import { StatementStats } from '../activity/statement-stats.ts';
+import { SqlInspector } from '../monitoring/sql-inspector.ts';
+import { KeyCatalog } from '../coord-extension/key-catalog.ts';
+import { CacheMemory } from '../session/run/cache-memory.ts';
+import type { CallRunner } from '../functions/offloaded-call.ts';
+import { NO_SESSION } from '../session/evaluation/no-session.ts';
+import { filterDecoder } from '../plan/filters/filter-codec.ts';
+import { SessionState } from '../session/state/session-state.ts';
+import { answerPeers } from '../activity/peer-sessions.ts';
+import type { NodeId } from '../../base/ids.ts';
+import { runSubscription } from '../replication/apply/subscription-worker.ts';
+import { SubscriptionScheduler } from '../replication/subscriptions/subscription-scheduler.ts';
+import type { SubscriptionStatus } from '../../base/subscription-status.ts';
+import { ActiveSlots } from '../replication/slots/active-slots.ts';
+import { requireReplicationRole } from '../replication/slots/slot-access.ts';
+import { withTwoWayCheck } from '../replication/subscriptions/two-way-check.ts';
+
+export interface SessionFactoryOptions {
+  readonly planner: StatementPlanner;
+  /**
+   * Aliases of the first database, which apply unless another database has that name. If undefined, every unknown name
+   * is an alias.
+   */
+  readonly databases?: readonly string[];
+  /** Returns false until the cluster can serve requests. Until then, logins fail with 57P03. */
+  readonly isReady?: () => boolean;
+  /** The client authentication rules. Omitted if there are none that could be reloaded. */
+  readonly clientRules?: ClientRules;
+  /** Reports this node's status. Without it, `SHOW CLUSTER STATUS` fails. */
+  readonly nodeStatus?: SharedState['nodeStatus'];
+  /** Spill files for data that does not fit in memory. Without them, such statements fail. */
+  readonly scratch?: ScratchFiles;
+  /** The node's backup service. Without it, the statements for backups and restores fail. */
+  readonly backups?: Backups | undefined;
+  /** The client for the publishers of subscriptions. Without it, this node cannot connect to them. */
+  readonly publishers?: Publishers | undefined;
+  /** Runs calls that would block the event loop. Without it, they are computed inline. */
+  readonly callRunner?: CallRunner;
+  /** The memory limit for all statements and sessions together. Without it, only `work_mem` bounds them. */
+  readonly memory?: NodeMemory;
+  /** The size of the plan cache. With 0, every statement is planned, and none takes a single-row route. */
+  readonly plansMax?: number;
+  /** Settings whose values this node determines, such as its connection limit and its port. */
+  readonly serverSettings?: ReadonlyMap<string, string>;
+}
+
+export class SqlSessionFactory implements SessionFactory {
+  /** The service that expires leases. The host must start it, and `stop` stops it. */
+  readonly coord: CoordService;
+  /** Runs subscriptions on this node. The host must start it, and `stop` stops it. */
+  readonly subscriptions: SubscriptionScheduler;
+  readonly #databases: NodeDatabases;
+  /** The state of the first database. */
+  readonly #shared: SharedState;
+  readonly #options: SessionFactoryOptions;
+
+  constructor(kv: KvClient, env: SessionEnv, options: SessionFactoryOptions) {
+    this.#options = options;
+    const reserves = new SequenceReserves(kv, env);
+    const memory = options.memory ?? new NodeMemory();
+    const cacheMemory = new CacheMemory(memory);
+    this.coord = new CoordService({ kv, env, stateOf: (oid) => this.#databases.stateOf(oid) });
+    const ofNode = {
+      coord: this.coord,
+      kv,
+      env,
+      changes: new ChangeCounts(),
+      scanCounts: new TableScanCounts(env.clock),
+      planner: options.planner,
+      clientRules: options.clientRules,
+      nodeStatus: options.nodeStatus,
+      scratch: options.scratch,
+      backups: options.backups,
+      publishers: options.publishers,
+      subscriptions: { reportsOf: (node: NodeId) => this.subscriptions.reportsOf(node) },
+      callRunner: options.callRunner,
+      memory,
+      cacheMemory,
+      runQueue: new RunQueue(env),
+      startedMs: env.clock.wallMs(),
+      statements: new StatementCache(cacheMemory),
+      statementCounts: new StatementStats(env.clock),
+      conflictCounts: new ConflictStats(),
+      learnedReads: new LearnedReads(kv, env),
+      fingerprints: new Fingerprints(),
+      firstRuns: new FirstRuns(kv, env),
+      leaderRuns: new LeaderRunBackoff(),
+      sessions: new Map<number, KnownSession>(),
+      reserves,
+      objectIds: new ObjectIds(kv),
+      notifications: new NotificationQueue(kv, env),
+      activeSlots: new ActiveSlots(env.scheduler),
+      watchFeeds: new WatchFeeds({
+        kv,
+        memory,
+        scheduler: env.scheduler,
+        scratch: options.scratch,
+        onSchemaChange: (id, table) => this.#databases.forgetOlder(id, table?.version ?? Infinity),
+      }),
+    };
+    const work = new LongWork(env);
+    const systemTables = new SystemTables(work, env.counters);
+    this.#databases = new NodeDatabases((catalogCache, databases) => ({
+      databases,
+      catalogCache,
+      plans: new PlanCache(catalogCache, cacheMemory, this.#options.plansMax),
+      pointTexts: new PointTexts(),
+      unnamed: new UnnamedStatements(cacheMemory),
+      sequences: new SequenceAllocator({
+        kv,
+        env,
+        database: catalogCache.database,
+        keys: catalogCache.keys,
+        reserves,
+      }),
+      systemCatalogs: new SystemCatalogs(work, systemTables, catalogCache, env.counters),
+      ...ofNode,
+    }));
+    this.#shared = this.#databases.first;
+    this.subscriptions = new SubscriptionScheduler(
+      this.#shared,
+      withTwoWayCheck(this.#shared, (run) => runSubscription(this.#shared, run)),
+    );
+    this.#databases.onNewRoles = (roles) => {
+      this.coord.onRoles(roles);
+      this.subscriptions.onRoles(roles);
+    };
+    const invalidations = new CatalogInvalidator(kv, () => this.#databases.caches());
+    kv.onSchemaChange((table) => invalidations.invalidate(table));
+    answerPeers(this.#shared);
+    const peers = new PeerPrograms(this.#shared);
+    kv.onProgram((program, txn) => peers.run(program, txn));
+    kv.onScanProgram(scanRunner(this.#shared));
+    kv.onReadFilter(filterDecoder(NO_SESSION));
+  }
+
+  /** Creates the service that keeps table statistics current. The caller must start it. */
+  autoAnalyze(options: AutoAnalyzeOptions): AutoAnalyze {
+    const { kv, env, changes } = this.#shared;
+    return new AutoAnalyze({ kv, env, changes, catalogCache: this.#databases }, options);
+  }
+
+  /** Creates the service that keeps the learned reservations across restarts. The caller must start it. */
+  learnedReadsStore(onError: (error: unknown) => void): LearnedReadsStore {
+    return new LearnedReadsStore(this.#shared, onError);
+  }
+
+  /** Releases all preallocated sequence values, so that a restart from the stored state leaves no gaps. */
+  releaseSequenceReserves(): Promise<void> {
+    return this.#shared.reserves.releaseAll();
+  }
+
+  subscriptionStatus(): readonly SubscriptionStatus[] {
+    return this.subscriptions.status();
+  }
+
+  drain(): Promise<void> {
+    return this.subscriptions.drain();
+  }
+
+  async stop(): Promise<void> {
+    const stopped = this.subscriptions.stop();
+    this.coord.stop();
+    this.#shared.watchFeeds.close();
+    await Promise.all([
+      stopped,
+      this.#shared.reserves.stop(),
+      this.#shared.activeSlots.whenClosed(),
+    ]);
+  }
+
+  /** The node's SQL budget. */
+  get memory(): NodeMemory {
+    return this.#shared.memory;
+  }
+
+  /** Returns the catalog of etcd's keys in the database with this name. */
+  keyCatalog(database: string): KeyCatalog {
+    return new KeyCatalog(this.#shared, database, this.#options.databases ?? []);
+  }
+
+  inspector(): SqlInspector {
+    return new SqlInspector(this.#databases);
+  }
+
+  applicant(user: string): MaybePromise<Applicant> {
+    this.#checkReady();
+    const roles = knownRoles(this.#shared);
+    const { databases } = this.#options;
+    if (!isPromise(roles)) return applicantOf(this.#shared, roles, user, databases);
+    return roles.then((found) => applicantOf(this.#shared, found, user, databases));
+  }
+
+  /** Returns an object that is replaced when a role or database changes, or undefined if the roles are not cached. */
+  rolesVersion(): object | undefined {
+    return this.#shared.catalogCache.byId(ROLES_ID);
+  }
+
+  async open(options: SessionOptions): Promise<Session> {
+    this.#checkReady();
+    return this.#open(options, await knownRoles(this.#shared));
+  }
+
+  #checkReady(): void {
+    if (this.#options.isReady?.() !== false) return;
+    throw new SqlError(SQLSTATE.CANNOT_CONNECT_NOW, 'the cluster is starting up', {
+      severity: 'FATAL',
+      hint: 'Try again shortly, or connect to another node.',
+    });
+  }
+
+  #open(options: SessionOptions, known: RolesDescriptor): Session {
+    const { user, parameters, defaults = [] } = options;
+    const database = databaseFor(known, options, this.#options.databases);
+    const roles = rolesIn(known, database.oid);
+    const role = admit(this.#shared, roles, options, database);
+    if (options.isReplication === true && role !== undefined)
+      requireReplicationRole(roles, role, 'start walsender');
+    const shared = this.#databases.stateOf(database.oid);
+    shared.catalogCache.put(roles);
+    const ctx = new SessionState(shared, options, {
+      roleOid: role?.oid,
+      serverSettings: this.#options.serverSettings,
+    });
+    const ofRole = initialSettings(roles, role?.oid ?? 0);
+    ctx.settings.setDefaults(parameters, new Map([...defaults, ...ofRole]));
+    const session = new QuorateSession(ctx);
+    this.#shared.sessions.set(options.processId, {
+      database: database.oid,
+      user,
+      remote: options.remote,
+      encryption: options.encryption,
+      role: () => ctx.settings.config.sessionUser,
+      cancel: () => session.cancel(),
+      terminate: () => options.onFatal(terminated()),
+      activity: () => session.activity(),
+      lockOwners: () => [ctx.advisory.group, cancellationOf(ctx.signal)],
+      renewUser: () => ctx.settings.renewUser(),
+    });
+    return session;
+  }
+}

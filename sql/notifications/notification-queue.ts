@@ -1,0 +1,392 @@
+/**
+ * The cluster-wide queue behind LISTEN and NOTIFY. It is stored in the key space, and every node with listening
+ * sessions reads it in order.
+ *
+ *   0x04 s                  start and end of the queue, as byte offsets
+ *   0x04 e <offset>         a notification
+ *   0x04 p <node>           the offset up to which a node has read
+ *
+ * A transaction that sends notifications locks `s` and advances the end before it commits. Offsets therefore increase
+ * in commit order, regardless of timestamps, and a node that has read to the end has missed no earlier commit. A
+ * wake-up message tells the nodes that there is something to read. It may be lost, so they also poll.
+ *
+ * Entries that all nodes have read are removed. Each reading node holds an advisory lock (`KvAdvisoryLock`) to show that it is
+ * alive, and the read position of a dead node is removed. A node that finds its own position removed terminates its
+ * listening sessions, because they may have missed notifications.
+ */
+import type { Key } from '../../base/span.ts';
+import { prefixSpan } from '../../base/span.ts';
+import type { KvClient, KvTxn, LockOptions } from '../../base/kv/kv-client.ts';
+import { KvError } from '../../base/kv/kv-errors.ts';
+import type { KvAdvisoryLock } from '../../base/kv/kv-advisory-lock.ts';
+import { NOTIFICATIONS_SPAN } from '../../base/kv/keyspace.ts';
+import { SqlError } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
+import type { Notification } from '../session/session-api.ts';
+import type { SessionEnv } from '../exec/session-env.ts';
+
+const { start: PREFIX } = NOTIFICATIONS_SPAN;
+const STATE = `${PREFIX}s` as Key;
+const ENTRIES = `${PREFIX}e` as Key;
+const POSITIONS = `${PREFIX}p` as Key;
+
+const QUEUE_BYTES_MAX = 64 << 20;
+/** Overhead counted for each entry, in addition to its text. */
+const ENTRY_BYTES = 64;
+/** Polling interval, in case a wake-up message is lost. */
+const POLL_MS = 2000;
+const CLEANUP_MS = 5000;
+/** Maximum number of entries removed in one transaction. */
+const REMOVED_MAX = 1000;
+const TXN_BYTES = 1 << 20;
+const TRIES_MAX = 20;
+const LOCK: LockOptions = { strength: 'update', wait: 'block', timeoutMs: 0 };
+
+export interface Listener {
+  onNotification(notification: Notification): void;
+  /** Called when notifications may have been missed. The session must be terminated. */
+  onMissed(): void;
+}
+
+/**
+ * The queue's bounds: `tail` is the offset of the oldest entry, and `head` is the offset that the next entry will get.
+ */
+interface Extent {
+  readonly tail: number;
+  readonly head: number;
+}
+
+export class NotificationQueue {
+  readonly #kv: KvClient;
+  readonly #env: SessionEnv;
+  readonly #listeners = new Set<Listener>();
+  /**
+   * The offset up to which this node has read, or undefined while no session listens here. `#storedPosition` is the offset
+   * last stored in the key space.
+   */
+  #position: number | undefined;
+  #storedPosition = 0;
+  /** The advisory lock that shows this node is alive, and so protects its read position. */
+  #livenessLock: KvAdvisoryLock | undefined;
+  /** End of the promise chain that serializes reads of the queue. */
+  #last: Promise<unknown> = Promise.resolve();
+  #isReadQueued = false;
+  #isPollScheduled = false;
+  #isCleanupScheduled = false;
+  /** The slowest node and its read position, as of the last cleanup. */
+  #slowest = '';
+
+  constructor(kv: KvClient, env: SessionEnv) {
+    this.#kv = kv;
+    this.#env = env;
+    kv.onWake(() => this.#wake());
+  }
+
+  // -- sending ------------------------------------------------------------------------------------------------
+
+  /** Appends notifications within `txn`, just before it commits. Other senders block until it has committed. */
+  async put(txn: KvTxn, notifications: readonly Notification[]): Promise<void> {
+    const [state] = await txn.lock([STATE], undefined, LOCK);
+    const { tail, head } = extentOf(state?.value);
+    let next = head;
+    for (const notification of notifications) {
+      const bytes = encode(notification);
+      await txn.put(entryKey(next), bytes, undefined);
+      next += bytes.length + ENTRY_BYTES;
+    }
+    if (next - tail > QUEUE_BYTES_MAX) {
+      throw new SqlError(
+        SQLSTATE.PROGRAM_LIMIT_EXCEEDED,
+        'too many notifications in the NOTIFY queue',
+      );
+    }
+    await txn.put(STATE, textOf(`${tail} ${next}`), undefined);
+  }
+
+  /** Wakes the readers on all nodes after a transaction with notifications has committed. */
+  onCommitted(): void {
+    this.#kv.wakeNodes();
+    this.#wake();
+    this.#scheduleCleanup();
+  }
+
+  /** Returns how full the queue is, from 0 to 1. */
+  usage(): Promise<number> {
+    return this.#inTransaction(async (txn) => {
+      const { tail, head } = extentOf(await txn.get(STATE, undefined));
+      return (head - tail) / QUEUE_BYTES_MAX;
+    });
+  }
+
+  // -- listening ----------------------------------------------------------------------------------------------
+
+  /** Adds a listener. Once the promise resolves, the listener receives every notification that commits afterward. */
+  enter(listener: Listener): Promise<void> {
+    return this.#serialized(async () => {
+      if (this.#position === undefined) await this.#registerReader();
+      else await this.#read();
+      this.#listeners.add(listener);
+      this.#schedulePoll();
+    });
+  }
+
+  leave(listener: Listener): void {
+    if (!this.#listeners.delete(listener) || this.#listeners.size > 0) return;
+    void this.#serialized(async () => {
+      if (this.#listeners.size === 0) await this.#unregisterReader();
+    }).catch(() => undefined);
+  }
+
+  /** Resolves when all committed notifications have been delivered to this node's listeners. */
+  catchUp(): Promise<void> {
+    return this.#serialized(() => this.#read());
+  }
+
+  #serialized<T>(work: () => Promise<T>): Promise<T> {
+    const done = this.#last.then(work);
+    this.#last = done.catch(() => undefined);
+    return done;
+  }
+
+  #wake(): void {
+    if (this.#listeners.size === 0 || this.#isReadQueued) return;
+    this.#isReadQueued = true;
+    void this.#serialized(() => {
+      // Clear the flag before reading, because a commit from this point on needs another read.
+      this.#isReadQueued = false;
+      return this.#read();
+    }).catch(() => undefined);
+  }
+
+  #schedulePoll(): void {
+    if (this.#isPollScheduled) return;
+    this.#isPollScheduled = true;
+    this.#env.scheduler.after(POLL_MS, () => {
+      this.#isPollScheduled = false;
+      if (this.#listeners.size === 0) return;
+      this.#wake();
+      this.#schedulePoll();
+    });
+  }
+
+  async #registerReader(): Promise<void> {
+    this.#livenessLock = this.#livenessLockOf(this.#kv.nodeId);
+    const { signal } = new AbortController();
+    try {
+      await this.#livenessLock.acquire('update', { wait: 'block', timeoutMs: 0, signal });
+      this.#position = await this.#inTransaction(async (txn) => {
+        const { head } = extentOf(await txn.get(STATE, undefined));
+        await txn.put(positionKey(this.#kv.nodeId), textOf(String(head)), undefined);
+        return head;
+      });
+      this.#storedPosition = this.#position;
+    } catch (error) {
+      await this.#releaseLivenessLock();
+      throw error;
+    }
+  }
+
+  async #unregisterReader(): Promise<void> {
+    this.#position = undefined;
+    try {
+      await this.#inTransaction(async (txn) => txn.delete(positionKey(this.#kv.nodeId), undefined));
+    } finally {
+      await this.#releaseLivenessLock();
+    }
+  }
+
+  /**
+   * Releases the liveness lock, for which the next `#registerReader` would otherwise wait forever. A read position left
+   * without the lock is removed like that of a dead node.
+   */
+  async #releaseLivenessLock(): Promise<void> {
+    const presence = this.#livenessLock;
+    this.#livenessLock = undefined;
+    await presence?.release();
+  }
+
+  async #read(): Promise<void> {
+    const from = this.#position;
+    if (from === undefined) return;
+    const found: Notification[] = [];
+    const to = await this.#inTransaction(async (txn) => {
+      found.length = 0;
+      const isThere = (await txn.get(positionKey(this.#kv.nodeId), undefined)) !== undefined;
+      const { head } = extentOf(await txn.get(STATE, undefined));
+      if (!isThere || head === from) return isThere ? head : undefined;
+      const cursor = txn.scan({ start: entryKey(from), end: entryKey(head) }, undefined);
+      for (let rows = await cursor.next(); rows !== undefined; rows = await cursor.next()) {
+        for (const { value } of rows) found.push(decode(value));
+      }
+      return head;
+    });
+    if (to === undefined) {
+      this.#onMissed();
+      return;
+    }
+    this.#position = to;
+    for (const notification of found) {
+      for (const listener of this.#listeners) listener.onNotification(notification);
+    }
+    if (found.length > 0) this.#scheduleCleanup();
+  }
+
+  #onMissed(): void {
+    const missed = [...this.#listeners];
+    this.#listeners.clear();
+    this.#position = undefined;
+    void this.#releaseLivenessLock();
+    for (const listener of missed) listener.onMissed();
+  }
+
+  #livenessLockOf(node: number): KvAdvisoryLock {
+    // If the node loses this lock in a network partition, it takes the lock again. Its read position then shows whether
+    // the other nodes have treated it as dead.
+    const options = { group: {}, processId: 0, onLost: () => void this.#reacquireLivenessLock() };
+    return this.#kv.advisoryLock(`\x03${String(node).padStart(8, '0')}`, options);
+  }
+
+  async #reacquireLivenessLock(): Promise<void> {
+    const before = this.#livenessLock;
+    if (before === undefined) return;
+    const presence = this.#livenessLockOf(this.#kv.nodeId);
+    this.#livenessLock = presence;
+    await before.release();
+    // The last listener may have left meanwhile.
+    if (this.#livenessLock !== presence) return;
+    const { signal } = new AbortController();
+    await presence.acquire('update', { wait: 'block', timeoutMs: 0, signal }).catch(() => {
+      if (this.#livenessLock === presence) this.#onMissed();
+    });
+    this.#wake();
+  }
+
+  // -- cleanup ------------------------------------------------------------------------------------------------
+
+  #scheduleCleanup(): void {
+    if (this.#isCleanupScheduled) return;
+    this.#isCleanupScheduled = true;
+    this.#env.scheduler.after(CLEANUP_MS, () => {
+      void this.#cleanUp()
+        .catch(() => false)
+        .then((isDone) => {
+          this.#isCleanupScheduled = false;
+          if (!isDone) this.#scheduleCleanup();
+        });
+    });
+  }
+
+  /** Removes entries that all nodes have read. Returns true if the queue is now empty. */
+  async #cleanUp(): Promise<boolean> {
+    const place = this.#position;
+    if (place !== undefined && place !== this.#storedPosition) {
+      await this.#serialized(() => this.#storePosition());
+    }
+    const left = await this.#inTransaction(async (txn) => {
+      const [state] = await txn.lock([STATE], undefined, LOCK);
+      const { tail, head } = extentOf(state?.value);
+      if (tail === head) return { isEmpty: true, slowest: '' };
+      let upTo = head;
+      let slowest = '';
+      const places = txn.scan(prefixSpan(POSITIONS), undefined);
+      for (let rows = await places.next(); rows !== undefined; rows = await places.next()) {
+        for (const { key, value } of rows) {
+          const at = Number(Buffer.from(value).toString());
+          if (at < upTo) [upTo, slowest] = [at, `${key.slice(POSITIONS.length)} ${at}`];
+        }
+      }
+      const span = { start: entryKey(tail), end: entryKey(upTo) };
+      const removed = (await txn.scan(span, undefined, { limit: REMOVED_MAX }).next()) ?? [];
+      for (const { key } of removed) await txn.delete(key, undefined);
+      const last = removed.length < REMOVED_MAX ? undefined : removed.at(-1);
+      const next = last === undefined ? upTo : offsetOf(last.key) + 1;
+      await txn.put(STATE, textOf(`${next} ${head}`), undefined);
+      return { isEmpty: next === head, slowest: last === undefined ? slowest : '' };
+    });
+    // A node whose read position has not advanced since the last cleanup may be dead.
+    if (left.slowest !== '' && left.slowest === this.#slowest) await this.#dropDead(left.slowest);
+    this.#slowest = left.slowest;
+    return left.isEmpty;
+  }
+
+  async #storePosition(): Promise<void> {
+    const place = this.#position;
+    if (place === undefined) return;
+    const key = positionKey(this.#kv.nodeId);
+    await this.#inTransaction(async (txn) => {
+      const isThere = (await txn.get(key, undefined)) !== undefined;
+      if (isThere) await txn.put(key, textOf(String(place)), undefined);
+    });
+    this.#storedPosition = place;
+  }
+
+  async #dropDead(slowest: string): Promise<void> {
+    const node = Number(slowest.split(' ')[0]);
+    if (node === this.#kv.nodeId && this.#position !== undefined) return;
+    const { signal } = new AbortController();
+    const hold = this.#livenessLockOf(node);
+    try {
+      await hold.acquire('update', { wait: 'nowait', timeoutMs: 0, signal });
+      await this.#inTransaction(async (txn) => txn.delete(positionKey(node), undefined));
+    } catch (error) {
+      // Failing to get the lock means that the node is alive and only slow.
+      if (!(error instanceof KvError)) throw error;
+    } finally {
+      await hold.release();
+    }
+  }
+
+  /**
+   * Runs `work` in a small transaction. After a conflict or an ambiguous commit it tries again, up to `TRIES_MAX` tries
+   * in total.
+   */
+  async #inTransaction<T>(work: (txn: KvTxn) => Promise<T>): Promise<T> {
+    for (let tries = 1; ; tries++) {
+      const { signal } = new AbortController();
+      const txn = this.#kv.begin({ txnMaxBytes: TXN_BYTES, signal });
+      try {
+        const result = await work(txn);
+        await txn.commit();
+        return result;
+      } catch (error) {
+        txn.rollback();
+        const canRepeat =
+          error instanceof KvError && (error.retry === 'transaction' || error.code === 'ambiguous');
+        if (!canRepeat || tries >= TRIES_MAX) throw error;
+      }
+    }
+  }
+}
+
+function extentOf(value: Uint8Array | undefined): Extent {
+  if (value === undefined) return { tail: 0, head: 0 };
+  const [tail = 0, head = 0] = Buffer.from(value).toString().split(' ').map(Number);
+  return { tail, head };
+}
+
+/** Offsets are padded to 16 digits so that the keys sort in numeric order. */
+function entryKey(offset: number): Key {
+  return (ENTRIES + String(offset).padStart(16, '0')) as Key;
+}
+
+function offsetOf(key: Key): number {
+  return Number(key.slice(ENTRIES.length));
+}
+
+function positionKey(node: number): Key {
+  return (POSITIONS + String(node)) as Key;
+}
+
+function textOf(text: string): Uint8Array {
+  return Buffer.from(text);
+}
+
+function encode({ processId, channel, payload }: Notification): Uint8Array {
+  return textOf(JSON.stringify([processId, channel, payload]));
+}
+
+function decode(value: Uint8Array): Notification {
+  const parts = JSON.parse(Buffer.from(value).toString()) as [number, string, string];
+  const [processId, channel, payload] = parts;
+  return { processId, channel, payload };
+}

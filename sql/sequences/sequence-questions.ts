@@ -1,0 +1,69 @@
+/**
+ * The requests with which a node gets sequence values from the leader of the sequence's range, and returns unused ones.
+ * The asking session has already checked its privileges.
+ *
+ * A leader may decline. The asking node then runs its own
+ * transaction, which also produces the right error if the sequence is exhausted or has changed.
+ */
+import type { NodeId } from '../../base/ids.ts';
+import type { KvClient } from '../../base/kv/kv-client.ts';
+import { KvError } from '../../base/kv/kv-errors.ts';
+import type { SequenceDescriptor } from '../catalog/descriptors.ts';
+import type { TakenNumbers, UnusedNumbers } from './sequence-numbers.ts';
+import { numbersAfter } from './sequence-numbers.ts';
+import { QUESTIONS } from '../session/questions.ts';
+
+export interface NumbersQuestion extends Pick<SequenceDescriptor, 'id' | 'version' | 'stateId'> {
+  /** OID of the sequence's database. */
+  readonly database: number;
+  readonly count: number;
+}
+
+/** Consecutive values of the sequence, or the reason why there are none. */
+export type NumbersAnswer =
+  | { readonly first: bigint; readonly count: number; readonly takeId: string }
+  | 'locked'
+  | 'declined';
+
+/** The answer is false if the node has no open reserve, and has therefore done nothing. */
+export interface UnusedQuestion extends UnusedNumbers {
+  readonly database: number;
+  readonly stateId: string;
+}
+
+export class SequenceQuestions {
+  readonly #kv: KvClient;
+  readonly #database: number;
+
+  constructor(kv: KvClient, database: number) {
+    this.#kv = kv;
+    this.#database = database;
+  }
+
+  /** Returns undefined if the leader declines or its reply is lost. A lost reply leaves a gap. */
+  async take(
+    leader: NodeId,
+    sequence: SequenceDescriptor,
+    count: number,
+  ): Promise<TakenNumbers | undefined> {
+    const { id, version, stateId } = sequence;
+    const database = this.#database;
+    const question: NumbersQuestion = { database, id, version, stateId, count };
+    const answer = await this.#kv.peers.askPeer(leader, QUESTIONS.numbers, question);
+    if (answer === 'locked')
+      throw new KvError('lock_timeout', 'another transaction is changing the sequence');
+    if (typeof answer !== 'object') return undefined;
+    const values = numbersAfter(sequence, { last: answer.first, isCalled: false }, answer.count);
+    return { values, takeId: answer.takeId, from: leader };
+  }
+
+  /**
+   * Returns false only if the node certainly did not take the values back. After a lost reply they must not be returned
+   * again, because the node may have handed them out since.
+   */
+  async giveBack(node: NodeId, stateId: string, unused: UnusedNumbers): Promise<boolean> {
+    const database = this.#database;
+    const question: UnusedQuestion = { database, stateId, ...unused };
+    return (await this.#kv.peers.askPeer(node, QUESTIONS.unusedNumbers, question)) !== false;
+  }
+}

@@ -1,0 +1,33 @@
+/** The interface between a streaming slot and its connection, which is in CopyBoth mode. */
+import type { OutputMessage } from '../replication/decoding/stream-api.ts';
+
+/** The consumer's positions. Only `flush` confirms transactions. A position that it does not report is 0. */
+export interface StatusUpdate {
+  readonly write: bigint;
+  readonly flush: bigint;
+  readonly replay: bigint;
+  readonly wantsReply: boolean;
+}
+
+/** Receives the consumer's messages as they arrive, even while the consumer does not read. */
+export interface ChannelListener {
+  /** `update` is undefined for a message that only shows that the consumer is alive. */
+  onReply(update: StatusUpdate | undefined): void;
+  /** The consumer has sent CopyDone, or a malformed message. No further message is read. */
+  onEnd(error?: unknown): void;
+}
+
+export interface ReplicationChannel {
+  /** Sends CopyBothResponse, and begins to read. */
+  open(listener: ChannelListener): void;
+  /** Sets the send time of the following messages. */
+  setTime(unixMs: number): void;
+  /** Buffers a message, and flushes if much has accumulated. */
+  data(message: OutputMessage, bytes: Buffer): void;
+  keepalive(position: bigint, wantsReply: boolean): void;
+  flush(): void;
+  /** Set while the socket is full. It resolves when the consumer has caught up or is gone. */
+  readonly drained: Promise<void> | undefined;
+  /** Stops reading. The connection then handles its messages as usual again. */
+  close(): void;
+}
