@@ -168,7 +168,7 @@ module.exports = {
     only(
       'pgwire',
       '^src/app/pgwire/',
-      `^(${BASICS}|base/env/|src/app/pgwire/|sql/(session|types|errors|replication)/)`,
+      `^(${BASICS}|base/env/|src/app/pgwire/|sql/(session|types|errors|catalog/replication)/|sql/(activity/known-session|exec/session-env|notifications/notification-queue)\\.ts)`,
     ),
     {
       name: 'simulation-is-imported-by-its-commands-only',
@@ -191,7 +191,7 @@ module.exports = {
     only(
       'migrate',
       '^src/app/migrate/',
-      '^(base/|src/app/(client|migrate|terminal)/|sql/(errors/|parser/|routines/body-nodes\\.ts|replication/lsn\\.ts)|node_modules/@types|[a-z_/]+$)',
+      '^(base/|src/app/(client|migrate|terminal)/|sql/(errors/|parser/|routines/body-nodes\\.ts|catalog/replication/lsn\\.ts)|node_modules/@types|[a-z_/]+$)',
     ),
     only(
       'terminal',

@@ -15,6 +15,12 @@ export interface PeerQuestion<Request extends object, Reply> {
   readonly signature?: (request: Request) => Reply;
 }
 
+export function question<Request extends object, Reply>(
+  declared: PeerQuestion<Request, Reply>,
+): PeerQuestion<Request, Reply> {
+  return declared;
+}
+
 /** The part of `KvClient` through which the SQL layers of the nodes talk to each other. */
 export interface KvPeers {
   /**

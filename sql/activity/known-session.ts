@@ -1,8 +1,15 @@
 /** What a session shows of itself to other sessions, on this node and on others. */
 import type { Timestamp } from '../../base/timestamp.ts';
 import type { TableUse } from '../../base/kv/lock-queue.ts';
-import type { SessionEncryption } from '../session/session-api.ts';
-import type { CurrentUser } from '../session/state/session-user.ts';
+
+/** The TLS details that `pg_stat_ssl` shows. */
+export interface SessionEncryption {
+  /** Protocol version, such as `TLSv1.3`. */
+  readonly version: string;
+  readonly cipher: string;
+  /** The common name in the client's certificate, if it presented a valid one. */
+  readonly clientName: string | undefined;
+}
 
 /** A session as other sessions can see and signal it. */
 export interface KnownSession {
@@ -12,7 +19,7 @@ export interface KnownSession {
   readonly remote: string | undefined;
   readonly encryption: SessionEncryption | undefined;
   /** Returns the session user, ignoring SET ROLE. */
-  readonly role: () => CurrentUser;
+  readonly role: () => { readonly oid: number; readonly isSuperuser: boolean };
   cancel(): void;
   terminate(): void;
   readonly activity: () => SessionActivity;

@@ -13,11 +13,10 @@ import {
   SIGNAL_BACKEND,
 } from '../catalog/roles/roles-descriptor.ts';
 import type { BackendSignal } from '../functions/eval-context.ts';
-import type { SessionEncryption } from '../session/session-api.ts';
-import type { KnownSession, SessionActivity } from './known-session.ts';
-import type { SharedState } from '../session/node/shared-state.ts';
-import { QUESTIONS } from '../session/questions.ts';
-import type { PeerQuestion } from '../../base/kv/peer-question.ts';
+import type { SessionEncryption, KnownSession, SessionActivity } from './known-session.ts';
+import type { KvClient } from '../../base/kv/kv-client.ts';
+import type { CatalogCache } from '../catalog/store/catalog-cache.ts';
+import { question } from '../../base/kv/peer-question.ts';
 
 /** A session as reported by its node. */
 export interface ReportedSession extends SessionActivity {
@@ -48,47 +47,24 @@ export interface SignalRequest {
 
 export type SignalResult = 'sent' | 'refused' | 'superuser' | 'nobody';
 
-/** Answers the peers' requests for this node's sessions, statistics or sequence values, or to signal a session. */
-export function answerPeers(shared: SharedState): void {
-  const {
-    kv: { peers },
-    statementCounts,
-    conflictCounts,
-    reserves,
-    databases,
-    learnedReads,
-    firstRuns,
-  } = shared;
-  const acknowledge = <Request extends object>(
-    question: PeerQuestion<Request, true>,
-    act: (request: Request) => void,
-  ): void =>
-    peers.onQuestion(question, (request) => {
-      act(request);
-      return true;
-    });
-  peers.onQuestion(QUESTIONS.sessions, () => localNodeView(shared));
-  peers.onQuestion(QUESTIONS.status, () => shared.nodeStatus?.());
-  peers.onQuestion(QUESTIONS.signal, (request) => signalHere(shared, request));
-  peers.onQuestion(QUESTIONS.statements, ({ selection }) => statementCounts.report(selection));
-  acknowledge(QUESTIONS.resetStatements, ({ place }) => statementCounts.reset(place));
-  peers.onQuestion(QUESTIONS.conflicts, () => conflictCounts.all());
-  acknowledge(QUESTIONS.resetConflicts, () => conflictCounts.reset());
-  peers.onQuestion(QUESTIONS.scans, () => shared.scanCounts.all());
-  peers.onQuestion(QUESTIONS.slots, () => shared.activeSlots.report());
-  acknowledge(QUESTIONS.readSites, ({ sites }) => learnedReads.merge(sites));
-  acknowledge(QUESTIONS.firstRuns, (request) => firstRuns.merge(request));
-  peers.onQuestion(QUESTIONS.reserve, (request) => reserves.answer(request));
-  peers.onQuestion(QUESTIONS.releaseReserves, () => reserves.releaseAll());
-  peers.onQuestion(QUESTIONS.numbers, (request) =>
-    databases.stateOf(request.database).sequences.answerNumbers(request),
-  );
-  peers.onQuestion(QUESTIONS.unusedNumbers, (request) =>
-    databases.stateOf(request.database).sequences.answerUnused(request),
-  );
+export const SESSION_QUESTIONS = {
+  sessions: question<object, NodeView>({
+    kind: 'sessions',
+    purpose: "List the node's sessions and lock queues.",
+  }),
+  signal: question<SignalRequest, SignalResult>({
+    kind: 'signal',
+    purpose: 'Cancel or terminate a session.',
+  }),
+};
+
+interface NodeSessions {
+  readonly kv: KvClient;
+  /** The node's sessions, by process id. */
+  readonly sessions: ReadonlyMap<number, KnownSession>;
 }
 
-function localNodeView({ sessions, kv }: Pick<SharedState, 'kv' | 'sessions'>): NodeView {
+export function localNodeView({ sessions, kv }: NodeSessions): NodeView {
   const txnIds = kv.txnIds();
   const here = Array.from(
     sessions,
@@ -115,10 +91,8 @@ function localNodeView({ sessions, kv }: Pick<SharedState, 'kv' | 'sessions'>): 
 }
 
 /** Returns the sessions and lock queues of this node and of every peer that responds in time. */
-export async function allNodes(
-  shared: Pick<SharedState, 'kv' | 'sessions'>,
-): Promise<readonly NodeView[]> {
-  const others = await shared.kv.peers.askPeers(QUESTIONS.sessions, {});
+export async function allNodes(shared: NodeSessions): Promise<readonly NodeView[]> {
+  const others = await shared.kv.peers.askPeers(SESSION_QUESTIONS.sessions, {});
   return [localNodeView(shared), ...others];
 }
 
@@ -134,11 +108,11 @@ export function sessionVisibility(
 
 /** Returns the sessions of one node, or undefined if it does not respond in time. */
 export async function sessionsOfNode(
-  shared: Pick<SharedState, 'kv' | 'sessions'>,
+  shared: NodeSessions,
   node: NodeId,
 ): Promise<readonly ReportedSession[] | undefined> {
   if (node === shared.kv.nodeId) return localNodeView(shared).sessions;
-  return (await shared.kv.peers.askPeer(node, QUESTIONS.sessions, {}))?.sessions;
+  return (await shared.kv.peers.askPeer(node, SESSION_QUESTIONS.sessions, {}))?.sessions;
 }
 
 /**
@@ -146,7 +120,7 @@ export async function sessionsOfNode(
  * signaled with the privileges of their role or of `pg_signal_backend`.
  */
 export function signalHere(
-  { sessions, catalogCache }: Pick<SharedState, 'catalogCache' | 'sessions'>,
+  { sessions, catalogCache }: NodeSessions & { readonly catalogCache: CatalogCache },
   request: SignalRequest,
 ): SignalResult {
   const target = sessions.get(request.pid);
@@ -172,9 +146,9 @@ function deliver(target: KnownSession, signal: BackendSignal): void {
 }
 
 export async function signalElsewhere(
-  { kv }: Pick<SharedState, 'kv'>,
+  { kv }: NodeSessions,
   request: SignalRequest,
 ): Promise<SignalResult> {
-  const answers = await kv.peers.askPeers(QUESTIONS.signal, request);
+  const answers = await kv.peers.askPeers(SESSION_QUESTIONS.signal, request);
   return answers.find((answer) => answer !== 'nobody') ?? 'nobody';
 }

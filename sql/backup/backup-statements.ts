@@ -2,23 +2,13 @@
  * BACKUP, CANCEL BACKUP, SHOW BACKUPS, SHOW BACKUP JOBS and VERIFY BACKUP. They check the user and the options, and
  * leave the work to the node's backup service, outside of any transaction of the session.
  */
-import type {
-  BackupError,
-  BackupRequest,
-  Backups,
-  ReserveMemory,
-} from '../../base/kv/backups.ts';
+import type { BackupError, BackupRequest, Backups, ReserveMemory } from '../../base/kv/backups.ts';
 import type { Steps } from '../../base/steps.ts';
 import { wait } from '../../base/steps.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import type {
-  Backup,
-  CancelBackup,
-  ShowBackups,
-  VerifyBackup,
-} from '../parser/ast/ast-backup.ts';
+import type { Backup, CancelBackup, ShowBackups, VerifyBackup } from '../parser/ast/ast-backup.ts';
 import { parseInterval } from '../types/intervals/interval-parse.ts';
 import type { ResultColumn } from '../types/result-column.ts';
 import type { SqlType } from '../types/sql-type.ts';
@@ -35,7 +25,10 @@ import {
   requireLocation,
 } from './backup-access.ts';
 import { BUFFER_BYTES, withBackupMemory } from './backup-memory.ts';
-import { insideTransactionBlock, requireNoTransactionBlock } from '../session/statements/block-checks.ts';
+import {
+  insideTransactionBlock,
+  requireNoTransactionBlock,
+} from '../session/statements/block-checks.ts';
 
 type Context = BackupContext & SessionWith<'block' | 'signal' | 'notice' | 'keptMemory'>;
 

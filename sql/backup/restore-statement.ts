@@ -50,11 +50,8 @@ export function runRestore(
   job: Job,
   statement: RestoreStatement,
   mode: RunMode,
-  scripts: RestorePorts['scripts'],
 ): Steps<string> {
-  return withBackupMemory(ctx, (reserve) =>
-    restore(ctx, job, statement, mode, { scripts, reserve }),
-  );
+  return withBackupMemory(ctx, (reserve) => restore(ctx, job, statement, mode, reserve));
 }
 
 function* restore(
@@ -62,7 +59,7 @@ function* restore(
   job: Job,
   { target, location, asOf: clause, options: given }: RestoreStatement,
   mode: RunMode,
-  { scripts, reserve }: Pick<RestorePorts, 'scripts' | 'reserve'>,
+  reserve: RestorePorts['reserve'],
 ): Steps<string> {
   const backups = requireBackups(ctx, TAG);
   // In the extended protocol, the Sync that would show the statement to be alone may not have arrived yet.
@@ -94,7 +91,6 @@ function* restore(
       kv: shared.kv,
       objectIds: shared.objectIds,
       scheduler: shared.env.scheduler,
-      scripts,
       reserve,
       snapshot,
       signal,

@@ -9,8 +9,12 @@ import { LOCK_FUNCTIONS } from './lock-functions.ts';
 import { NAME_TRANSACTION_FUNCTION, TRANSACTION_OUTCOME_FUNCTION } from './transaction-outcomes.ts';
 import { LAST_REVISION_FUNCTION, REVISION_FUNCTION } from './revision.ts';
 import { WATCH_FUNCTION } from './watch/watch-function.ts';
+import type { Steps } from '../../base/steps.ts';
+import type { SchemaEditor } from '../ddl/schema-editor.ts';
+import { parseStatements } from '../parser/parse.ts';
+import { applyElement } from '../session/statements/statement-kinds.ts';
 
-const FUNCTIONS: readonly CoordFunction[] = [
+export const FUNCTIONS: readonly CoordFunction[] = [
   FENCE_FUNCTION,
   ...LEASE_FUNCTIONS,
   ...LOCK_FUNCTIONS,
@@ -26,10 +30,11 @@ export function coordFunction(symbol: string): CoordFunction {
   return must(FUNCTIONS.find((each) => each.symbol === symbol));
 }
 
-export function coordScript(): string {
+export function* runCoordScript(editor: SchemaEditor): Steps<void> {
   const functions = FUNCTIONS.map(
     ({ declaration, symbol }) =>
       `CREATE FUNCTION ${COORD}.${declaration} LANGUAGE internal AS '${symbol}';`,
   );
-  return [`CREATE SCHEMA ${COORD};`, COORD_TABLES, ...functions].join('\n');
+  const script = [`CREATE SCHEMA ${COORD};`, COORD_TABLES, ...functions].join('\n');
+  for (const { statement } of parseStatements(script)) yield* applyElement(editor, statement);
 }

@@ -7,13 +7,7 @@ import { coordTable } from '../coord/coord-tables.ts';
 import { KeyTables } from '../coord/keys/key-tables.ts';
 import { deleteKeysWithoutRevision } from '../coord/keys/revision-row.ts';
 import { detachLease, hasUserCascades } from '../coord/leases/lease-ender.ts';
-import {
-  leaseEnded,
-  leaseRow,
-  msOf,
-  usableLease,
-  type Lease,
-} from '../coord/leases/lease-rows.ts';
+import { leaseEnded, leaseRow, msOf, usableLease, type Lease } from '../coord/leases/lease-rows.ts';
 import { leaseTablesIn, type LeaseTables } from '../coord/leases/lease-tables.ts';
 import { deleteRow, putRow } from '../coord/native-rows.ts';
 import { SqlError } from '../errors/sql-error.ts';

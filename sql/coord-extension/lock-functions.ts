@@ -9,11 +9,7 @@ import type { RolePrivileges } from '../catalog/roles/role-privileges.ts';
 import { LOCK_NAME_BYTES_MAX } from '../catalog/tables/fenced-by.ts';
 import { coordTable } from '../coord/coord-tables.ts';
 import { msOf } from '../coord/leases/lease-rows.ts';
-import {
-  inOwnTransaction,
-  leaseTablesIn,
-  type LeaseTables,
-} from '../coord/leases/lease-tables.ts';
+import { inOwnTransaction, leaseTablesIn, type LeaseTables } from '../coord/leases/lease-tables.ts';
 import { claimToRelease, unlock, type UnlockRequest } from '../coord/locks/lock-queue.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';

@@ -17,6 +17,7 @@ import type { ResetVariable, SetVariable } from '../parser/ast/ast-statement.ts'
 import type { SchemaExpressions } from '../plan/schema-expressions.ts';
 import type { ObjectIds } from './object-ids.ts';
 import type { IndexBuild } from '../exec/indexes/index-filler.ts';
+import type { SchemaEditor } from './schema-editor.ts';
 
 /** The role whose privileges apply to a statement. */
 export interface ActingUser {
@@ -48,6 +49,8 @@ export interface SchemaPorts {
   readonly rows: SchemaRows;
   /** If absent, every change to the rows of a `fenced_by` table is refused. */
   readonly lockGuard?: LockGuard | undefined;
+  /** Creates the objects of the `coord` extension. Only the editor of a session has it. */
+  readonly runCoordScript?: (editor: SchemaEditor) => Steps<void>;
   readonly expressions: SchemaExpressions;
   readonly objectIds: ObjectIds;
   /** Set while an extension's script runs. The objects that the script creates become members of the extension. */

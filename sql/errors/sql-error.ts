@@ -283,3 +283,7 @@ export function isStackOverflow(error: unknown): boolean {
 export function internalError(message: string, cause?: unknown): SqlError {
   return new SqlError(SQLSTATE.INTERNAL_ERROR, message, { cause });
 }
+
+export function isSerializationFailure(error: unknown): error is SqlError {
+  return error instanceof SqlError && error.sqlState === SQLSTATE.SERIALIZATION_FAILURE;
+}

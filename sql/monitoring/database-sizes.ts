@@ -9,7 +9,11 @@ import type { SystemRow } from '../catalog/system/system-row.ts';
 import type { TxnCatalog } from '../catalog/store/txn-catalog.ts';
 import { withCatalog } from '../session/catalog/table-lookup.ts';
 import { indexSpansOf, liveBytesOf } from '../statistics/span-sizes.ts';
-import type { CatalogContext, PrivilegeContext, SessionWith } from '../session/state/session-context.ts';
+import type {
+  CatalogContext,
+  PrivilegeContext,
+  SessionWith,
+} from '../session/state/session-context.ts';
 
 /**
  * Returns one row per database. `bytes` is NULL unless the user has CONNECT on the database or the privileges of

@@ -7,16 +7,9 @@ import { prefixSpan } from '../../base/span.ts';
 import { isTemporary } from '../catalog/temporary/temporary-ids.ts';
 import { scanRows } from './cluster-scans.ts';
 import { must } from '../../base/assert.ts';
-import type { MaybePromise } from '../../base/maybe-promise.ts';
-import { thenMaybe } from '../../base/maybe-promise.ts';
 import { COORD } from '../coord/coord-schema.ts';
 import { EXTENSIONS } from '../objects/extension/extensions.ts';
-import { rowMaker } from '../catalog/system/system-row.ts';
-import { serverSetColumns } from '../functions/system/server-sets.ts';
 import { socketAddress } from '../functions/system/socket-address.ts';
-import { listArray } from '../types/arrays/array.ts';
-import { columnOfText } from '../types/column-text.ts';
-import type { ArrayValue, Datum } from '../types/datum.ts';
 import type { TimeZone } from '../types/zones/time-zone.ts';
 import type { SystemRow } from '../catalog/system/system-row.ts';
 import { FIRST_DATABASE } from '../functions/system/databases.ts';
@@ -29,7 +22,6 @@ import {
 } from '../types/zones/zone-names.ts';
 import { LockView, advisoryObject } from '../activity/lock-view.ts';
 import { allNodes, sessionVisibility } from '../activity/peer-sessions.ts';
-import type { SessionEncryption } from '../session/session-api.ts';
 import type {
   SessionContext,
   CatalogContext,
@@ -57,14 +49,9 @@ import { INT8, OID } from '../types/sql-type.ts';
 import { requireExecutePrivilege } from '../session/statements/privilege-checks.ts';
 import { catalogProblemRows } from './catalog-check.ts';
 import { indexSuggestionRows } from './index-suggestion-rows.ts';
-import { subscriptionStateRows } from '../replication/subscriptions/subscription-views.ts';
 import { isSlotLock } from '../catalog/replication/slot-lock.ts';
-import { senderRows, slotRows, slotStatisticsRows } from '../replication/slots/slot-views.ts';
-
-type ServerRows = (
-  ctx: SessionContext,
-  args: readonly Datum[],
-) => MaybePromise<Iterable<SystemRow>>;
+import type { SessionEncryption } from '../activity/known-session.ts';
+import type { ServerRows } from '../session/node/features.ts';
 
 const INTERVAL_ZERO = { months: 0, days: 0 };
 const MICROS_PER_SECOND = 1_000_000n;
@@ -306,11 +293,10 @@ function* abbreviationRows(ctx: Pick<SessionContext, 'time'>): Iterable<SystemRo
   }
 }
 
-const ROWS: Readonly<Record<string, ServerRows>> = {
+export const LIVE_ROWS: Readonly<Record<string, ServerRows>> = {
   pg_available_extension_versions: extensionVersionRows,
   pg_available_extensions: extensionRows,
   pg_cursor: cursorRows,
-  pg_get_replication_slots: slotRows,
   pg_hba_file_rules: ruleRows,
   pg_lock_status: lockRows,
   // Spill files have no names, so there is nothing to list.
@@ -324,11 +310,8 @@ const ROWS: Readonly<Record<string, ServerRows>> = {
   pg_stat_get_progress_info: progressRows,
   pg_stat_get_queries: (ctx) => queryRows(ctx, canSeeSessionsOf(ctx)),
   pg_stat_get_query_nodes: queryNodeRows,
-  pg_stat_get_replication_slots: slotStatisticsRows,
   pg_stat_get_scans: scanRows,
-  pg_stat_get_subscriptions: (ctx) => run(subscriptionStateRows(ctx)),
   pg_stat_get_table_upkeep: maintenanceRows,
-  pg_stat_get_wal_senders: senderRows,
   pg_stat_reset_conflicts: (ctx) => {
     requireExecutePrivilege(ctx, 'pg_stat_reset_conflicts', []);
     return resetConflictStats(ctx);
@@ -354,14 +337,3 @@ const ROWS: Readonly<Record<string, ServerRows>> = {
     return catalogProblemRows(ctx);
   },
 };
-
-export function serverRows(
-  ctx: SessionContext,
-  name: string,
-  args: readonly Datum[],
-): MaybePromise<readonly ArrayValue[]> {
-  const make = rowMaker({ name, columns: serverSetColumns(name).map(columnOfText) });
-  return thenMaybe(must(ROWS[name], name)(ctx, args), (rows) => {
-    return [...rows].map((row) => listArray(make(row)));
-  });
-}

@@ -18,7 +18,6 @@ import { knownRoles } from '../login/login.ts';
 import { newestAnywhere } from '../catalog/store/txn-catalog.ts';
 import { codecOf } from '../exec/tables/table-codec.ts';
 import { DEFAULT_FORMAT } from '../types/format-context.ts';
-import type { NodeDatabases } from '../node/node-databases.ts';
 import type { ClusterScans } from './cluster-scans.ts';
 import { clusterScans } from './cluster-scans.ts';
 import type { KnownSession } from '../activity/known-session.ts';
@@ -26,6 +25,7 @@ import { allNodes, sessionVisibility } from '../activity/peer-sessions.ts';
 import type { TableDirectory } from './table-directory.ts';
 import { TableDirectoryReader } from './table-directory.ts';
 import { formatRangeKey } from '../session/statements/range-statements.ts';
+import type { KnownDatabases } from '../session/node/shared-state.ts';
 
 /** A lock that has waiters. `holders` and `waiters` are session process ids. */
 export interface Wait {
@@ -51,10 +51,10 @@ export interface TransactionSession {
 }
 
 export class SqlInspector {
-  readonly #databases: NodeDatabases;
+  readonly #databases: KnownDatabases;
   readonly #directory: TableDirectoryReader;
 
-  constructor(databases: NodeDatabases) {
+  constructor(databases: KnownDatabases) {
     this.#databases = databases;
     this.#directory = new TableDirectoryReader(databases.first);
   }

@@ -17,15 +17,17 @@ import type { ResultColumn } from '../types/result-column.ts';
 import type { ResultSink } from '../session/session-api.ts';
 import type { PrivilegeContext, SessionWith } from '../session/state/session-context.ts';
 import { requireMonitorPrivilege } from '../session/statements/privilege-checks.ts';
+import type { FeatureStatements } from '../session/node/features.ts';
+import { returning } from '../session/statements/statement-kinds.ts';
 
-export const STATUS_COLUMNS: readonly ResultColumn[] = [
+const STATUS_COLUMNS: readonly ResultColumn[] = [
   { name: 'node_id', type: INT4, tableId: 0, columnNumber: 0 },
   { name: 'is_up', type: BOOL, tableId: 0, columnNumber: 0 },
   { name: 'is_current', type: BOOL, tableId: 0, columnNumber: 0 },
   { name: 'status', type: JSON_TYPE, tableId: 0, columnNumber: 0 },
 ];
 
-export const TABLE_RANGE_COLUMNS: readonly ResultColumn[] = [
+const TABLE_RANGE_COLUMNS: readonly ResultColumn[] = [
   { name: 'database', type: TEXT, tableId: 0, columnNumber: 0 },
   { name: 'table_name', type: TEXT, tableId: 0, columnNumber: 0 },
   { name: 'range_id', type: INT8, tableId: 0, columnNumber: 0 },
@@ -33,8 +35,19 @@ export const TABLE_RANGE_COLUMNS: readonly ResultColumn[] = [
   { name: 'end_key', type: TEXT, tableId: 0, columnNumber: 0 },
 ];
 
+export const STATUS_STATEMENTS = {
+  'show cluster status': {
+    run: ({ ctx }, _statement, _job, { sink }) => showClusterStatus(ctx, sink),
+    describe: () => returning(STATUS_COLUMNS),
+  },
+  'show ranges by table': {
+    run: ({ ctx }, _statement, _job, { sink }) => showRangesByTable(ctx, sink),
+    describe: () => returning(TABLE_RANGE_COLUMNS),
+  },
+} satisfies Partial<FeatureStatements>;
+
 /** Reads nothing from the key-value store, so it also works without a majority. */
-export function* showClusterStatus(
+function* showClusterStatus(
   ctx: PrivilegeContext & SessionWith<'shared.kv' | 'shared.nodeStatus'>,
   sink: ResultSink,
 ): Steps<string> {
@@ -57,7 +70,7 @@ export function* showClusterStatus(
 }
 
 /** Range bounds reveal key values, so the result has only the tables that the user owns, in any database. */
-export function* showRangesByTable(
+function* showRangesByTable(
   ctx: PrivilegeContext & SessionWith<'signal' | 'shared.kv' | 'shared.env'>,
   sink: ResultSink,
 ): Steps<string> {

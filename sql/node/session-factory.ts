@@ -1,6 +1,6 @@
 /**
- * Creates the sessions of a node, and owns what they share: parsed statements, plans, catalog caches and sequence
- * allocators.
+ * Assembles the SQL layer of a node, and creates its sessions. It owns what they share, such as plans and catalog
+ * caches, and connects them to the features above them.
  */
 import { cancellationOf } from '../../base/cancellation.ts';
 import type { MaybePromise } from '../../base/maybe-promise.ts';
@@ -66,14 +66,18 @@ import type { CallRunner } from '../functions/offloaded-call.ts';
 import { NO_SESSION } from '../session/evaluation/no-session.ts';
 import { filterDecoder } from '../plan/filters/filter-codec.ts';
 import { SessionState } from '../session/state/session-state.ts';
-import { answerPeers } from '../activity/peer-sessions.ts';
-import type { NodeId } from '../../base/ids.ts';
-import { runSubscription } from '../replication/apply/subscription-worker.ts';
-import { SubscriptionScheduler } from '../replication/subscriptions/subscription-scheduler.ts';
 import type { SubscriptionStatus } from '../../base/subscription-status.ts';
-import { ActiveSlots } from '../replication/slots/active-slots.ts';
 import { requireReplicationRole } from '../replication/slots/slot-access.ts';
-import { withTwoWayCheck } from '../replication/subscriptions/two-way-check.ts';
+import { answerPeers } from './answer-peers.ts';
+import type { SubscriptionScheduler } from '../replication/subscriptions/subscription-scheduler.ts';
+import type { Features } from '../session/node/features.ts';
+import { BACKUP_STATEMENTS } from '../backup/all-statements.ts';
+import { STATUS_STATEMENTS } from '../monitoring/status-statements.ts';
+import { LIVE_ROWS } from '../monitoring/live-rows.ts';
+import { coordFunction, runCoordScript } from '../coord-extension/all-functions.ts';
+import { ReplicationService } from '../replication/replication-service.ts';
+import { SUBSCRIPTION_STATEMENT } from '../replication/subscriptions/subscription-statements.ts';
+import { subscribedTableRows } from '../replication/subscriptions/subscription-views.ts';
 
 export interface SessionFactoryOptions {
   readonly planner: StatementPlanner;
@@ -109,6 +113,7 @@ export class SqlSessionFactory implements SessionFactory {
   readonly coord: CoordService;
   /** Runs subscriptions on this node. The host must start it, and `stop` stops it. */
   readonly subscriptions: SubscriptionScheduler;
+  readonly #replication: ReplicationService;
   readonly #databases: NodeDatabases;
   /** The state of the first database. */
   readonly #shared: SharedState;
@@ -120,6 +125,20 @@ export class SqlSessionFactory implements SessionFactory {
     const memory = options.memory ?? new NodeMemory();
     const cacheMemory = new CacheMemory(memory);
     this.coord = new CoordService({ kv, env, stateOf: (oid) => this.#databases.stateOf(oid) });
+    const features: Features = {
+      statements: {
+        ...BACKUP_STATEMENTS,
+        ...STATUS_STATEMENTS,
+        'create subscription': SUBSCRIPTION_STATEMENT,
+        'alter subscription': SUBSCRIPTION_STATEMENT,
+        'drop subscription': SUBSCRIPTION_STATEMENT,
+      },
+      serverSet: (name) => LIVE_ROWS[name] ?? this.#replication.serverSets[name],
+      coordFunction,
+      runCoordScript,
+      openReplication: (ctx) => this.#replication.open(ctx),
+      subscribedTableRows,
+    };
     const ofNode = {
       coord: this.coord,
       kv,
@@ -132,7 +151,6 @@ export class SqlSessionFactory implements SessionFactory {
       scratch: options.scratch,
       backups: options.backups,
       publishers: options.publishers,
-      subscriptions: { reportsOf: (node: NodeId) => this.subscriptions.reportsOf(node) },
       callRunner: options.callRunner,
       memory,
       cacheMemory,
@@ -149,7 +167,7 @@ export class SqlSessionFactory implements SessionFactory {
       reserves,
       objectIds: new ObjectIds(kv),
       notifications: new NotificationQueue(kv, env),
-      activeSlots: new ActiveSlots(env.scheduler),
+      features,
       watchFeeds: new WatchFeeds({
         kv,
         memory,
@@ -177,10 +195,8 @@ export class SqlSessionFactory implements SessionFactory {
       ...ofNode,
     }));
     this.#shared = this.#databases.first;
-    this.subscriptions = new SubscriptionScheduler(
-      this.#shared,
-      withTwoWayCheck(this.#shared, (run) => runSubscription(this.#shared, run)),
-    );
+    this.#replication = new ReplicationService(this.#shared);
+    this.subscriptions = this.#replication.subscriptions;
     this.#databases.onNewRoles = (roles) => {
       this.coord.onRoles(roles);
       this.subscriptions.onRoles(roles);
@@ -225,7 +241,7 @@ export class SqlSessionFactory implements SessionFactory {
     await Promise.all([
       stopped,
       this.#shared.reserves.stop(),
-      this.#shared.activeSlots.whenClosed(),
+      this.#replication.activeSlots.whenClosed(),
     ]);
   }
 

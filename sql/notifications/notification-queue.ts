@@ -22,8 +22,15 @@ import type { KvAdvisoryLock } from '../../base/kv/kv-advisory-lock.ts';
 import { NOTIFICATIONS_SPAN } from '../../base/kv/keyspace.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { Notification } from '../session/session-api.ts';
 import type { SessionEnv } from '../exec/session-env.ts';
+
+/** A message sent by NOTIFY. */
+export interface Notification {
+  /** Process id of the sending session. */
+  readonly processId: number;
+  readonly channel: string;
+  readonly payload: string;
+}
 
 const { start: PREFIX } = NOTIFICATIONS_SPAN;
 const STATE = `${PREFIX}s` as Key;

@@ -12,7 +12,6 @@ import { isScriptMember } from '../objects/extension/members.ts';
 import { referencesOf } from '../ddl/object-kind.ts';
 import type { SchemaEditor } from '../ddl/schema-editor.ts';
 import { codecOf } from '../exec/tables/table-codec.ts';
-import type { ExtensionScripts } from '../objects/extension/coord-extension.ts';
 import { createExtension } from '../objects/extension/extensions.ts';
 import type { BackupDatabase } from './backup-catalog.ts';
 
@@ -23,7 +22,6 @@ import type { BackupDatabase } from './backup-catalog.ts';
  */
 export function* installCoordIfUsed(
   editor: SchemaEditor,
-  scripts: ExtensionScripts,
   source: BackupDatabase,
   tables: Iterable<TableDescriptor>,
 ): Steps<void> {
@@ -37,18 +35,15 @@ export function* installCoordIfUsed(
     for (const edge of referencesOf(editor.ports.kinds, holder)) {
       const other = source.descriptors.get(otherEnd(edge, holder.id));
       if (other === undefined || other.id === holder.id) continue;
-      if (isScriptMember(other)) return yield* installCoordExtension(editor, scripts);
+      if (isScriptMember(other)) return yield* installCoordExtension(editor);
       if (other.kind !== 'table') needed.add(other);
     }
   }
 }
 
-export function installCoordExtension(
-  editor: SchemaEditor,
-  scripts: ExtensionScripts,
-): Steps<void> {
+export function installCoordExtension(editor: SchemaEditor): Steps<void> {
   const defaults = { schema: undefined, version: undefined, ifNotExists: false, position: 0 };
-  return createExtension(editor, { kind: 'create extension', name: COORD, ...defaults }, scripts);
+  return createExtension(editor, { kind: 'create extension', name: COORD, ...defaults });
 }
 
 /**

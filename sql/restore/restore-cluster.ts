@@ -13,7 +13,6 @@ import { dropAll } from '../ddl/drop.ts';
 import type { SchemaEditor } from '../ddl/schema-editor.ts';
 import { FIRST_DATABASE } from '../functions/system/databases.ts';
 import { writeDatabaseExists } from '../objects/database/contents.ts';
-import type { ExtensionScripts } from '../objects/extension/coord-extension.ts';
 import type { BackupDatabase } from './backup-catalog.ts';
 import { mergeRoles } from './cluster-roles.ts';
 import { installCoordExtension } from './coord-objects.ts';
@@ -34,7 +33,6 @@ export function* planCluster(
   editor: SchemaEditor,
   restore: Restore,
   sources: readonly BackupDatabase[],
-  scripts: ExtensionScripts,
 ): Steps<RestorePlan> {
   const { cluster, ids } = restore;
   const { txn, catalog, user } = editor.ports;
@@ -102,7 +100,7 @@ export function* planCluster(
       // The nodes install the extension only once, and go on serving etcd's API from it.
       const schemas = contents.get(catalog.database)?.source.schemas;
       if (unusedCoord !== undefined && schemas?.every(({ name }) => name !== COORD) === true)
-        yield* installCoordExtension(editor, scripts);
+        yield* installCoordExtension(editor);
     },
   };
 }

@@ -27,7 +27,6 @@ import type { SchemaEditor } from '../ddl/schema-editor.ts';
 import { inheritReplicaCount } from '../objects/table/table-replicas.ts';
 import { extensionOfFunction } from '../functions/extension-functions.ts';
 import { unusedFence } from '../objects/database/contents.ts';
-import type { ExtensionScripts } from '../objects/extension/coord-extension.ts';
 import { createExtension } from '../objects/extension/extensions.ts';
 import { extensionOfMember } from '../objects/extension/kind.ts';
 import { withObject } from '../objects/role/owners.ts';
@@ -57,7 +56,6 @@ export interface TablesRequest {
   readonly source: BackupDatabase;
   readonly tables: readonly RestoredTable[];
   readonly dropsForeignKeys: boolean;
-  readonly scripts: ExtensionScripts;
 }
 
 /** The objects to create, by their new ids. */
@@ -66,13 +64,13 @@ type Objects = Map<number, Ownable>;
 export function* planTables(
   editor: SchemaEditor,
   restore: Restore,
-  { source, tables: wanted, dropsForeignKeys, scripts }: TablesRequest,
+  { source, tables: wanted, dropsForeignKeys }: TablesRequest,
 ): Steps<RestorePlan> {
   const { ids } = restore;
   const live = new LiveObjects(editor, source);
   const roles = rolesByName(restore, yield* editor.rolesInTxn(), editor.ports.user.oid);
   const selected = selectTables(editor, restore, source, wanted);
-  yield* installCoordIfUsed(editor, scripts, source, selected.tables.values());
+  yield* installCoordIfUsed(editor, source, selected.tables.values());
   const needed = yield* findNeeded(editor, source, selected.tables, live);
   const sequences = yield* reusedSequences(editor, source, needed, live);
   const named = [...(yield* withNewNames(editor, selected, needed.created)).values()];

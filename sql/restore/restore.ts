@@ -20,7 +20,6 @@ import type { SchemaEditor } from '../ddl/schema-editor.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import { indexesOf } from '../objects/database/contents.ts';
-import type { ExtensionScripts } from '../objects/extension/coord-extension.ts';
 import type { SweeperEnv } from '../objects/table/indexes/garbage-sweeper.ts';
 import {
   beginLoad,
@@ -50,7 +49,6 @@ export interface RestorePorts extends BackupSource, SweeperEnv {
   readonly kv: KvClient;
   readonly objectIds: ObjectIds;
   readonly signal: AbortSignal;
-  readonly scripts: ExtensionScripts;
   pause(): Promise<void>;
   /** Runs `work` in a transaction and commits it. It is called again after a conflict. */
   inTransaction(work: (editor: SchemaEditor) => Steps<void>): Steps<void>;
@@ -128,7 +126,7 @@ function* plannerOf(
   if (target.kind === 'cluster') {
     const oids = databasesOf(restore.cluster.roles).map(({ oid }) => oid);
     const sources = yield* readDatabases(ports, oids, true);
-    return (editor) => planCluster(editor, restore, sources, ports.scripts);
+    return (editor) => planCluster(editor, restore, sources);
   }
   const database = databaseInBackup(restore, target.kind === 'database' ? target.name : name);
   const source = must((yield* readDatabases(ports, [database.oid], target.kind === 'database'))[0]);
@@ -138,7 +136,6 @@ function* plannerOf(
         source,
         tables: target.tables,
         dropsForeignKeys,
-        scripts: ports.scripts,
       });
   const oid = yield* wait(ports.objectIds.next());
   const wanted = { database, source, oid, name: target.newName ?? target.name };

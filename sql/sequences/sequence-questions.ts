@@ -11,7 +11,7 @@ import { KvError } from '../../base/kv/kv-errors.ts';
 import type { SequenceDescriptor } from '../catalog/descriptors.ts';
 import type { TakenNumbers, UnusedNumbers } from './sequence-numbers.ts';
 import { numbersAfter } from './sequence-numbers.ts';
-import { QUESTIONS } from '../session/questions.ts';
+import { question } from '../../base/kv/peer-question.ts';
 
 export interface NumbersQuestion extends Pick<SequenceDescriptor, 'id' | 'version' | 'stateId'> {
   /** OID of the sequence's database. */
@@ -31,6 +31,33 @@ export interface UnusedQuestion extends UnusedNumbers {
   readonly stateId: string;
 }
 
+export interface ReserveQuestion {
+  readonly takeId: string | undefined;
+  readonly closes: boolean;
+}
+
+export const SEQUENCE_QUESTIONS = {
+  reserve: question<ReserveQuestion, Uint8Array | undefined>({
+    kind: 'reserve',
+    purpose: "Report how much of a sequence's reserve is used, and optionally close it.",
+  }),
+  releaseReserves: question<object, unknown>({
+    kind: 'release reserves',
+    purpose: 'Release all sequence reserves, because a node is shutting down.',
+  }),
+  numbers: question<NumbersQuestion, NumbersAnswer>({
+    kind: 'numbers',
+    // Longer than the leader may wait for the sequence's row lock, for the previous batch and for this one. Giving up
+    // earlier would leave a gap. A request to a dead or partitioned leader fails as soon as the transport notices.
+    timeoutMs: 25_000,
+    purpose: "Get sequence values from the leader of the sequence's range.",
+  }),
+  unusedNumbers: question<UnusedQuestion, boolean>({
+    kind: 'unused numbers',
+    purpose: 'Return unused sequence values.',
+  }),
+};
+
 export class SequenceQuestions {
   readonly #kv: KvClient;
   readonly #database: number;
@@ -49,7 +76,7 @@ export class SequenceQuestions {
     const { id, version, stateId } = sequence;
     const database = this.#database;
     const question: NumbersQuestion = { database, id, version, stateId, count };
-    const answer = await this.#kv.peers.askPeer(leader, QUESTIONS.numbers, question);
+    const answer = await this.#kv.peers.askPeer(leader, SEQUENCE_QUESTIONS.numbers, question);
     if (answer === 'locked')
       throw new KvError('lock_timeout', 'another transaction is changing the sequence');
     if (typeof answer !== 'object') return undefined;
@@ -64,6 +91,8 @@ export class SequenceQuestions {
   async giveBack(node: NodeId, stateId: string, unused: UnusedNumbers): Promise<boolean> {
     const database = this.#database;
     const question: UnusedQuestion = { database, stateId, ...unused };
-    return (await this.#kv.peers.askPeer(node, QUESTIONS.unusedNumbers, question)) !== false;
+    return (
+      (await this.#kv.peers.askPeer(node, SEQUENCE_QUESTIONS.unusedNumbers, question)) !== false
+    );
   }
 }

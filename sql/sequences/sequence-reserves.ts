@@ -21,7 +21,8 @@ import type { SequenceDescriptor } from '../catalog/descriptors.ts';
 import type { State, TakenNumbers, UnusedNumbers } from './sequence-numbers.ts';
 import { decodeState, encodeState, numbersAfter, withoutUnused } from './sequence-numbers.ts';
 import type { SessionEnv } from '../exec/session-env.ts';
-import { QUESTIONS } from '../session/questions.ts';
+import type { ReserveQuestion } from './sequence-questions.ts';
+import { SEQUENCE_QUESTIONS } from './sequence-questions.ts';
 
 /** Size of the first reserve. When a reserve is used up, the next one is `AHEAD_GROWTH` times as large. */
 const AHEAD_MIN = 32;
@@ -54,11 +55,6 @@ interface Busy {
   reserves: readonly Reserve[];
   idleMs: number;
   readonly release: () => Promise<unknown>;
-}
-
-export interface ReserveQuestion {
-  readonly takeId: string | undefined;
-  readonly closes: boolean;
 }
 
 /** An allocation that is about to be committed. */
@@ -169,7 +165,7 @@ export class SequenceReserves {
     const said =
       keeper === this.#kv.nodeId
         ? this.answer(question)
-        : await this.#kv.peers.askPeer(keeper, QUESTIONS.reserve, question);
+        : await this.#kv.peers.askPeer(keeper, SEQUENCE_QUESTIONS.reserve, question);
     return said === undefined ? { last, isCalled, takeId } : decodeState(said);
   }
 
@@ -207,10 +203,10 @@ export class SequenceReserves {
         timer.cancel();
         resolve();
       };
-      Promise.all([this.releaseAll(), this.#kv.peers.askPeers(QUESTIONS.releaseReserves, {})]).then(
-        finish,
-        finish,
-      );
+      Promise.all([
+        this.releaseAll(),
+        this.#kv.peers.askPeers(SEQUENCE_QUESTIONS.releaseReserves, {}),
+      ]).then(finish, finish);
     });
   }
 

@@ -1,5 +1,17 @@
 /** The interface between a streaming slot and its connection, which is in CopyBoth mode. */
-import type { OutputMessage } from '../replication/decoding/stream-api.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
+
+export interface OutputMessage {
+  /** The commit timestamp. The message's LSN is `lsnOf(ts, offset)`, and its transaction id is `xidOf(ts)`. */
+  readonly ts: Timestamp;
+  /** The last message of a transaction usually has `LSN_OFFSET.end`, but a plugin's options can leave it out. */
+  readonly offset: number;
+  /** True for a Relation or Type message. The replication protocol sends it with the LSN 0, as PostgreSQL does. */
+  readonly isPreamble: boolean;
+  /** The message is `OutputBatch.bytes[start, end)`. */
+  readonly start: number;
+  readonly end: number;
+}
 
 /** The consumer's positions. Only `flush` confirms transactions. A position that it does not report is 0. */
 export interface StatusUpdate {

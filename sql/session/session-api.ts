@@ -15,17 +15,11 @@ import type { FormatContext, ReadContext } from '../types/format-context.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import type { SubscriptionStatus } from '../../base/subscription-status.ts';
 import type { ReplicationChannel } from './replication-channel.ts';
+import type { SessionEncryption } from '../activity/known-session.ts';
+import type { Notification } from '../notifications/notification-queue.ts';
 
 /** The status in ReadyForQuery: 'I' outside a transaction block, 'T' inside one, and 'E' inside a failed one. */
 export type TransactionStatus = 'I' | 'T' | 'E';
-
-/** A message sent by NOTIFY. */
-export interface Notification {
-  /** Process id of the sending session. */
-  readonly processId: number;
-  readonly channel: string;
-  readonly payload: string;
-}
 
 /** Receives the results of statements. Its methods are called in protocol order. */
 export interface ResultSink {
@@ -93,15 +87,6 @@ export interface PreparedDescription {
    * Generation of the catalog cache when the description was made. Undefined if the parameter types can never change.
    */
   readonly madeAt?: number | undefined;
-}
-
-/** The TLS details that `pg_stat_ssl` shows. */
-export interface SessionEncryption {
-  /** Protocol version, such as `TLSv1.3`. */
-  readonly version: string;
-  readonly cipher: string;
-  /** The common name in the client's certificate, if it presented a valid one. */
-  readonly clientName: string | undefined;
 }
 
 export interface SessionOptions {

@@ -14,6 +14,7 @@ import { fromKv } from '../errors/from-kv.ts';
 import {
   SqlError,
   inFailedTransaction,
+  isSerializationFailure,
   isStackOverflow,
   queryCanceled,
   statementTooComplex,
@@ -39,7 +40,6 @@ import {
 import { descriptionOf, StatementRunner } from './statements/statement-runner.ts';
 import type {
   BoundStatement,
-  Notification,
   ClientTimeouts,
   DecodeParameters,
   PipelineKind,
@@ -63,7 +63,6 @@ import type { StatementSource } from './conflicts/block-log.ts';
 import { sourceOf } from './conflicts/block-log.ts';
 import { Replayer } from './conflicts/replay.ts';
 import { explainConflict, cacheConflictTable } from './conflicts/conflict-message.ts';
-import { isSerializationFailure } from './conflicts/conflict-site.ts';
 import { recordConflict } from './stats/record-conflict.ts';
 import { checkTokensWhileIdle } from '../coord/fencing/idle-token-check.ts';
 import { blameStaleToken } from '../coord/fencing/stale-tokens.ts';
@@ -76,11 +75,10 @@ import { statementKind } from './statements/statement-kinds.ts';
 import type { SessionState } from './state/session-state.ts';
 import { TransactionTimeout } from './state/transaction-timeout.ts';
 import { hidePasswords } from '../../base/hide-passwords.ts';
-import { isReplicationCommand } from '../replication/slots/command-parser.ts';
-import { runReplicationCommand } from '../replication/slots/replication-commands.ts';
 import { NO_PARAMETERS } from './run/bound-parameters.ts';
 import { must } from '../../base/assert.ts';
 import { tryNewerSnapshot, wantsNewerSnapshot } from './run/newer-snapshot.ts';
+import type { Notification } from '../notifications/notification-queue.ts';
 
 const NO_NOTIFICATIONS: readonly Notification[] = [];
 
@@ -161,7 +159,7 @@ export class QuorateSession implements Session {
       transaction: block?.seen(),
       indexBuild,
       isReplication: this.#ctx.options.isReplication,
-      slotSnapshot: this.#ctx.slots.exported,
+      slotSnapshot: this.#ctx.replication.exported(),
     };
   }
 
@@ -172,9 +170,8 @@ export class QuorateSession implements Session {
     this.#ctx.time.answered();
     this.#ctx.time.received();
     if (this.#ctx.options.isReplication === true) {
-      this.#ctx.slots.exported = undefined;
-      if (isReplicationCommand(text))
-        return this.#enter(runReplicationCommand(this.#ctx, text, sink));
+      const command = this.#ctx.replication.runCommand(text, sink);
+      if (command !== undefined) return this.#enter(command);
     }
     const call = this.#points.callOfText(text);
     if (call === undefined) return this.#enter(this.#simple(text, sink));
@@ -337,7 +334,7 @@ export class QuorateSession implements Session {
     this.#ctx.portals.closeAll();
     this.#ctx.advisory.releaseSessionLocks();
     this.#ctx.notifications.close();
-    this.#ctx.slots.close();
+    this.#ctx.replication.close();
     this.#ctx.releaseMemory();
   }
 

@@ -4,7 +4,7 @@
  * waits date from before the change.
  */
 import { expect, it } from 'vitest';
-import { coordScript } from '../../sql/coord-extension/all-functions.ts';
+import { FUNCTIONS } from '../../sql/coord-extension/all-functions.ts';
 import { must } from '../../base/assert.ts';
 import { ReplicationConsumer } from '../support/replication-consumer.ts';
 import { ACCESS_CALLS, type Right, type Scene } from './access-calls.ts';
@@ -116,9 +116,7 @@ it.each(DENIALS)('refuses the calls that need %s after %s', async (right, denial
 });
 
 it('has a call for every function of the extension', () => {
-  const symbols = [...coordScript().matchAll(/LANGUAGE internal AS '(\w+)'/g)].map(
-    ([, name]) => name,
-  );
+  const symbols = FUNCTIONS.map(({ symbol }) => symbol);
   const words = ACCESS_CALLS.flatMap(([name]) => name.split(' '));
   expect(words).toEqual(expect.arrayContaining(symbols));
   expect(symbols).toContain('watch');

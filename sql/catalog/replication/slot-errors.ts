@@ -1,8 +1,8 @@
 /** The checks and errors of replication slots. SQLSTATEs and messages are PostgreSQL's, where it has the same case. */
 import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import { PLUGIN_NAMES, type PluginName } from '../../replication/decoding/stream-api.ts';
-import type { SlotLoss } from './slot-rows.ts';
+import type { PluginName, SlotLoss } from './slot-rows.ts';
+import { PLUGIN_NAMES } from './slot-rows.ts';
 
 const NAME_LENGTH_MAX = 63;
 

@@ -10,8 +10,11 @@ import { protectionIn, releaseIn } from '../../../base/kv/protection-rows.ts';
 import { slotProtectionOwner, type Protection } from '../../../base/kv/protections.ts';
 import { prefixSpan, type Key } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
-import type { PluginName } from '../../replication/decoding/stream-api.ts';
 import { lsnOf } from './lsn.ts';
+
+export const PLUGIN_NAMES = ['pgoutput', 'wal2json', 'test_decoding'] as const;
+
+export type PluginName = (typeof PLUGIN_NAMES)[number];
 
 const SLOTS_SPAN = prefixSpan(`${SYSTEM_SPAN.start}replication-slots/` as Key);
 

@@ -1,10 +1,7 @@
 /** Decides what a session may watch, and when. */
 import type { RelationDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
 import { permissionDenied } from '../../catalog/roles/denials.ts';
-import {
-  relationPrivileges,
-  requirePrivilege,
-} from '../../catalog/roles/relation-privileges.ts';
+import { relationPrivileges, requirePrivilege } from '../../catalog/roles/relation-privileges.ts';
 import type { RolePrivileges } from '../../catalog/roles/role-privileges.ts';
 import { isSystemRelation } from '../../catalog/system/system-table.ts';
 import { isSubjectToPolicies } from '../../catalog/tables/row-security.ts';

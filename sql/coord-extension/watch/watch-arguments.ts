@@ -19,7 +19,11 @@ import { INTERVAL, OID, REGCLASS, TEXT } from '../../types/sql-type.ts';
 import { elementOf, isArrayType, withModifier } from '../../types/sql-type.ts';
 import { decodeText, encodeText } from '../../types/text-format.ts';
 import { categoryOf, displayName } from '../../types/type-registry.ts';
-import { findRelation, isCurrentDatabase, withCatalog } from '../../session/catalog/table-lookup.ts';
+import {
+  findRelation,
+  isCurrentDatabase,
+  withCatalog,
+} from '../../session/catalog/table-lookup.ts';
 import type { CatalogContext } from '../../session/state/session-context.ts';
 import { requireWatchable } from './watch-access.ts';
 

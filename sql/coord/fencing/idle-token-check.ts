@@ -5,19 +5,16 @@
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import { run } from '../../../base/steps.ts';
 import type { SessionTimer } from '../../exec/session-env.ts';
-import type { SessionWith } from '../../session/state/session-context.ts';
 import type { FencingTokens } from './fencing-tokens.ts';
-import type { TransactionBlock } from '../../session/transaction/transaction-block.ts';
 import { findStaleToken, staleToken } from './stale-tokens.ts';
-
-type IdleContext = SessionWith<'signal' | 'shared.env' | 'shared.kv'>;
+import type { CoordBlock, CoordSession } from '../coord-services.ts';
 
 const CHECK_INTERVAL_MS = 500;
 
 /** Starts the checks if the block needs them. The session must cancel them when its next message arrives. */
 export function checkTokensWhileIdle(
-  ctx: IdleContext,
-  block: TransactionBlock | undefined,
+  ctx: CoordSession,
+  block: CoordBlock | undefined,
 ): SessionTimer | undefined {
   if (block?.fencingTokens === undefined || block.isReadOnly || block.abortedBy !== undefined)
     return undefined;
@@ -26,13 +23,13 @@ export function checkTokensWhileIdle(
 }
 
 class IdleTokenCheck implements SessionTimer {
-  readonly #ctx: IdleContext;
-  readonly #block: TransactionBlock;
+  readonly #ctx: CoordSession;
+  readonly #block: CoordBlock;
   readonly #tokens: FencingTokens;
   /** Undefined once the checks have been canceled. */
   #timer: SessionTimer | undefined;
 
-  constructor(ctx: IdleContext, block: TransactionBlock, tokens: FencingTokens) {
+  constructor(ctx: CoordSession, block: CoordBlock, tokens: FencingTokens) {
     this.#ctx = ctx;
     this.#block = block;
     this.#tokens = tokens;

@@ -18,9 +18,15 @@ import { fencedBy } from '../../catalog/tables/fenced-by.ts';
 import { coordTable } from '../coord-tables.ts';
 import type { LockGuard } from '../../exec/tables/lock-guard.ts';
 import { codecOf } from '../../exec/tables/table-codec.ts';
-import type { SessionWith } from '../../session/state/session-context.ts';
+import type { CoordBlock } from '../coord-services.ts';
 
-type GuardContext = SessionWith<'block' | 'settings'>;
+interface GuardContext {
+  readonly block: CoordBlock | undefined;
+  readonly settings: {
+    readonly config: { readonly user: { readonly oid: number } };
+    show(name: string): string;
+  };
+}
 
 const BIGINT_MAX = 2n ** 63n - 1n;
 

@@ -6,13 +6,10 @@ import { KvError, SchemaMismatch } from '../../../base/kv/kv-errors.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
 import { fromKv } from '../../errors/from-kv.ts';
-import { SqlError } from '../../errors/sql-error.ts';
+import { SqlError, isSerializationFailure } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import { isSerializationFailure } from '../../session/conflicts/conflict-site.ts';
-import type { SessionWith } from '../../session/state/session-context.ts';
 import type { FencingToken, FencingTokens } from './fencing-tokens.ts';
-
-type ReadingContext = SessionWith<'signal' | 'shared.kv'>;
+import type { CoordSession } from '../coord-services.ts';
 
 export function staleToken({ lock }: FencingToken): SqlError {
   return new SqlError(
@@ -30,7 +27,7 @@ export function staleToken({ lock }: FencingToken): SqlError {
  * `error`. It reads the grants again, because a transaction can have several conflicts and only one is reported.
  */
 export function* blameStaleToken(
-  ctx: ReadingContext,
+  ctx: CoordSession,
   tokens: FencingTokens | undefined,
   error: unknown,
 ): Steps<unknown> {
@@ -41,7 +38,7 @@ export function* blameStaleToken(
 
 /** Returns a token whose grant is gone. A grant that cannot be read counts as current, and COMMIT still checks it. */
 export function* findStaleToken(
-  ctx: ReadingContext,
+  ctx: CoordSession,
   tokens: FencingTokens,
 ): Steps<FencingToken | undefined> {
   try {
@@ -53,7 +50,7 @@ export function* findStaleToken(
 }
 
 /** Reads the grant outside the transaction. A latest read waits for a release that is still committing. */
-export function* isGrantedNow(ctx: ReadingContext, { key, table }: FencingToken): Steps<boolean> {
+export function* isGrantedNow(ctx: CoordSession, { key, table }: FencingToken): Steps<boolean> {
   const { kv } = ctx.shared;
   try {
     return (yield* wait(kv.latestGet(key, table, ctx.signal))) !== undefined;

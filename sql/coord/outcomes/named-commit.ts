@@ -5,7 +5,7 @@ import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
 import { addMs } from '../../../base/timestamp.ts';
 import { coordTable } from '../coord-tables.ts';
-import type { Outcome, OutcomeId } from './outcome-rows.ts';
+import type { Outcome, OutcomeId, TransactionName } from './outcome-rows.ts';
 import {
   RETENTION_MS,
   decodeOutcome,
@@ -17,15 +17,12 @@ import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { codecOf } from '../../exec/tables/table-codec.ts';
 import { microsOfTimestamp } from '../../exec/session-env.ts';
-import type { SessionContext } from '../../session/state/session-context.ts';
-import type { TransactionBlock, TransactionName } from '../../session/transaction/transaction-block.ts';
-
-type Context = Pick<SessionContext, 'shared' | 'signal'>;
+import type { CoordBlock, CoordSession } from '../coord-services.ts';
 
 /** Adds the outcome to the block's writes. It runs at commit, so that no savepoint can undo it. */
 export function* writeCommitted(
-  ctx: Context,
-  { txn, catalog }: TransactionBlock,
+  ctx: CoordSession,
+  { txn, catalog }: CoordBlock,
   name: TransactionName,
 ): Steps<void> {
   const outcomes = yield* coordTable(catalog, 'outcomes');
@@ -47,8 +44,8 @@ export function* writeCommitted(
 
 /** Replaces a commit's conflict with an error that is not retried, if the block's name has an outcome. */
 export function* explainNamedConflict(
-  ctx: Context,
-  block: TransactionBlock,
+  ctx: CoordSession,
+  block: CoordBlock,
   error: unknown,
 ): Steps<void> {
   const { name } = block;
@@ -58,8 +55,8 @@ export function* explainNamedConflict(
 
 /** Checks the newest committed state, without adding to the transaction's reads. */
 export function* requireUndecided(
-  ctx: Context,
-  { catalog }: TransactionBlock,
+  ctx: CoordSession,
+  { catalog }: CoordBlock,
   name: TransactionName,
 ): Steps<void> {
   const { kv, catalogCache } = ctx.shared;

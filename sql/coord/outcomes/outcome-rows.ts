@@ -8,6 +8,7 @@ import type { Key } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
 import type { TableCodec } from '../../exec/tables/table-codec.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
 
 /** The time for which an outcome is guaranteed to be kept. */
 export const RETENTION_MS = 24 * 3_600_000;
@@ -18,6 +19,13 @@ export interface OutcomeId {
   /** OID of the role. Each role has its own ids. */
   readonly owner: number;
   readonly id: string;
+}
+
+export interface TransactionName extends OutcomeId {
+  /** The id of `coord.outcomes`. */
+  readonly tableId: number;
+  /** When the name was given. */
+  readonly ts: Timestamp;
 }
 
 export function outcomeKey(outcomes: TableCodec, { owner, id }: OutcomeId): Key {

@@ -1,6 +1,6 @@
 /**
  * Set-returning functions that report on the server and its sessions. The calling session supplies their rows (see
- * live-rows.ts in sql/session). Most of them back a view in `pg_catalog`.
+ * live-rows.ts in sql/monitoring). Most of them back a view in `pg_catalog`.
  */
 import { columnOfText } from '../../types/column-text.ts';
 import type { SqlType } from '../../types/sql-type.ts';

@@ -7,15 +7,8 @@ import { COORD } from '../../coord/coord-schema.ts';
 import { SchemaEditor } from '../../ddl/schema-editor.ts';
 import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { Statement } from '../../parser/ast/ast-statement.ts';
-import { parseStatements } from '../../parser/parse.ts';
 import { nothing } from '../common-operations.ts';
-
-/** The parts of an installation that only the session layer has. */
-export interface ExtensionScripts {
-  coord(): string;
-  apply(editor: SchemaEditor, statement: Statement): Steps<void>;
-}
+import { must } from '../../../base/assert.ts';
 
 /** More ids than the script needs. With consecutive ids, no other table's rows lie between the extension's. */
 const SCRIPT_IDS = 512;
@@ -39,11 +32,7 @@ export function* checkCoordInstall(editor: SchemaEditor, schema: string | undefi
 }
 
 /** Runs the script. Its result does not depend on the session's user or settings. */
-export function* installCoord(
-  asked: SchemaEditor,
-  { oid }: ExtensionEntry,
-  scripts: ExtensionScripts,
-): Steps<void> {
+export function* installCoord(asked: SchemaEditor, { oid }: ExtensionEntry): Steps<void> {
   const { ports } = asked.asSuperuser();
   const editor = new SchemaEditor({
     ...ports,
@@ -54,8 +43,7 @@ export function* installCoord(
     buildLater: undefined,
     checkBody: nothing,
   });
-  for (const { statement } of parseStatements(scripts.coord()))
-    yield* scripts.apply(editor, statement);
+  yield* must(ports.runCoordScript)(editor);
   yield* setHasCoord(editor, true);
 }
 

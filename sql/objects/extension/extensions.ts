@@ -3,7 +3,6 @@
  * because dumps and clients expect that. Only an extension's types and views are actually created and dropped with it,
  * except for `coord`, which has a schema of its own (coord-extension.ts).
  */
-import { must } from '../../../base/assert.ts';
 import type { Steps } from '../../../base/steps.ts';
 import type { Address } from '../../catalog/dependencies.ts';
 import { addressAt } from '../../catalog/dependencies.ts';
@@ -23,12 +22,7 @@ import { forgetPrivileges, withObject } from '../role/owners.ts';
 import { dependOnRole } from '../../ddl/names/role-names.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import { installStatStatements, PG_STAT_STATEMENTS } from './stat-statements-extension.ts';
-import {
-  checkCoordInstall,
-  installCoord,
-  setHasCoord,
-  type ExtensionScripts,
-} from './coord-extension.ts';
+import { checkCoordInstall, installCoord, setHasCoord } from './coord-extension.ts';
 import { createTypeOfExtension } from '../type/user-types.ts';
 import { schemasIn } from '../schema/kind.ts';
 
@@ -74,7 +68,6 @@ const ALWAYS_INSTALLED = 'plpgsql';
 export function* createExtension(
   editor: SchemaEditor,
   { name, version, schema, ifNotExists }: CreateExtension,
-  scripts?: ExtensionScripts,
 ): Steps<void> {
   const { catalog, user } = editor.ports;
   const known = EXTENSIONS.get(name);
@@ -116,7 +109,7 @@ export function* createExtension(
   yield* invalidateOverloads(editor, name);
   if (name === PG_STAT_STATEMENTS)
     yield* installStatStatements(editor, { name, schema: home, oid });
-  if (name === COORD) yield* installCoord(editor, { name, schema: home, oid }, must(scripts));
+  if (name === COORD) yield* installCoord(editor, { name, schema: home, oid });
   yield* catalog.writeComment({ catalog: CLASS.extension, object: oid, text: known.comment });
   if (user.oid === BOOTSTRAP) return;
   dependOnRole(editor, yield* editor.roles(), user.oid);

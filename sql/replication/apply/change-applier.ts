@@ -16,12 +16,7 @@ import { ROWS_PER_WRITE, Yielder } from '../../exec/operator.ts';
 import type { RowWriter } from '../../exec/tables/table-writer.ts';
 import { RowChanger } from '../../exec/triggers/row-changer.ts';
 import type { DecodedChange } from './change-window.ts';
-import {
-  findByKey,
-  insertRunEnd,
-  prefetch,
-  withAssigned,
-} from './change-window.ts';
+import { findByKey, insertRunEnd, prefetch, withAssigned } from './change-window.ts';
 import { PrefetchedRows } from './prefetched-rows.ts';
 import type { SearchPorts } from './row-search.ts';
 import { RowSearch } from './row-search.ts';

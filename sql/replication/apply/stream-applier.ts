@@ -13,12 +13,7 @@ import { isPartitioned } from '../../catalog/partitions/inheritance-tree.ts';
 import type { SqlError } from '../../errors/sql-error.ts';
 import { parseStatements } from '../../parser/parse.ts';
 import { quoteAlways } from '../../parser/print/print.ts';
-import type {
-  RowChange,
-  SourceChange,
-  SourceRelation,
-  Truncation,
-} from './source-messages.ts';
+import type { RowChange, SourceChange, SourceRelation, Truncation } from './source-messages.ts';
 import type { SourceStream, SourceTransaction } from './source-stream.ts';
 import { formatLsn } from '../../catalog/replication/lsn.ts';
 import type { SubscribedTable } from '../../catalog/replication/subscription-rows.ts';

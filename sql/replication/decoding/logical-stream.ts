@@ -22,21 +22,23 @@ import { codecOf } from '../../exec/tables/table-codec.ts';
 import { DatabaseFeed, readDescriptors, type DatabaseBatch } from '../../feed/database-feed.ts';
 import type { TableSelector } from '../../feed/followed-tables.ts';
 import type { RowChange } from '../../feed/row-change.ts';
-import { formatLsn, LSN_OFFSET, lsnOf, nextOffset, offsetWithin } from '../../catalog/replication/lsn.ts';
+import {
+  formatLsn,
+  LSN_OFFSET,
+  lsnOf,
+  nextOffset,
+  offsetWithin,
+} from '../../catalog/replication/lsn.ts';
 import { Pgoutput } from './pgoutput.ts';
 import { Output, type Plugin, type PluginHost } from './plugin.ts';
 import { withFullIdentity, type RelationChange } from './relation.ts';
-import type {
-  LogicalStreamOptions,
-  LogicalStreamPorts,
-  OutputBatch,
-  PluginName,
-} from './stream-api.ts';
+import type { LogicalStreamOptions, LogicalStreamPorts, OutputBatch } from './stream-api.ts';
 import { streamNames } from './stream-names.ts';
 import { canSplitUpdates, isKeyChange, TableRoute } from './table-route.ts';
 import { TestDecoding } from './test-decoding.ts';
 import { ValuePrinter } from './value-printer.ts';
 import { wal2json } from './wal2json/plugin.ts';
+import type { PluginName } from '../../catalog/replication/slot-rows.ts';
 
 interface LazyRoute {
   /** A route is compiled at its table's first change. A conflict between publications is also reported only then. */

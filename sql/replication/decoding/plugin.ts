@@ -9,8 +9,10 @@ import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Descriptors } from '../../feed/followed-tables.ts';
 import type { Relation, RelationChange } from './relation.ts';
-import type { OutputBatch, OutputMessage, PluginName, PluginOptions } from './stream-api.ts';
+import type { OutputBatch, PluginOptions } from './stream-api.ts';
 import type { ValuePrinter } from './value-printer.ts';
+import type { PluginName } from '../../catalog/replication/slot-rows.ts';
+import type { OutputMessage } from '../../session/replication-channel.ts';
 
 /** `offset` is the position of a change within its transaction's LSNs. */
 export interface Plugin {

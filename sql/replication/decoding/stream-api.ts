@@ -6,10 +6,8 @@ import type { Timestamp } from '../../../base/timestamp.ts';
 import type { SchemaSnapshot } from '../../pg-catalog/schema-snapshot.ts';
 import type { FormatContext } from '../../types/format-context.ts';
 import type { TextEncoding } from '../../types/text/encoding.ts';
-
-export const PLUGIN_NAMES = ['pgoutput', 'wal2json', 'test_decoding'] as const;
-
-export type PluginName = (typeof PLUGIN_NAMES)[number];
+import type { PluginName } from '../../catalog/replication/slot-rows.ts';
+import type { OutputMessage } from '../../session/replication-channel.ts';
 
 /** Names and values in the consumer's order. An option without a value has undefined. */
 export type PluginOptions = readonly (readonly [name: string, value: string | undefined])[];
@@ -41,18 +39,6 @@ export interface LogicalStreamOptions {
   readonly onWarning?: ((message: string) => void) | undefined;
   /** Closes the stream. A pending `next` then throws `cancelled`. */
   readonly signal: AbortSignal;
-}
-
-export interface OutputMessage {
-  /** The commit timestamp. The message's LSN is `lsnOf(ts, offset)`, and its transaction id is `xidOf(ts)`. */
-  readonly ts: Timestamp;
-  /** The last message of a transaction usually has `LSN_OFFSET.end`, but a plugin's options can leave it out. */
-  readonly offset: number;
-  /** True for a Relation or Type message. The replication protocol sends it with the LSN 0, as PostgreSQL does. */
-  readonly isPreamble: boolean;
-  /** The message is `OutputBatch.bytes[start, end)`. */
-  readonly start: number;
-  readonly end: number;
 }
 
 export interface OutputBatch {

@@ -6,7 +6,10 @@ import { SqlError, notSupported, syntaxError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { PluginOptions } from '../decoding/stream-api.ts';
 import { parseLsn } from '../../catalog/replication/lsn.ts';
-import { physicalReplicationRefused, twoPhaseRefused } from '../../catalog/replication/slot-errors.ts';
+import {
+  physicalReplicationRefused,
+  twoPhaseRefused,
+} from '../../catalog/replication/slot-errors.ts';
 
 const SNAPSHOT_ACTIONS = ['export', 'nothing', 'use'] as const;
 

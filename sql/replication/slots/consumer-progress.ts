@@ -3,9 +3,8 @@
  * An acknowledgement is capped at what was sent, so the slot never passes a commit that the consumer has not received.
  */
 import { maxTimestamp, TICKS_PER_MS, type Timestamp } from '../../../base/timestamp.ts';
-import type { OutputMessage } from '../decoding/stream-api.ts';
 import { confirmedBy, lsnOf } from '../../catalog/replication/lsn.ts';
-import type { StatusUpdate } from '../../session/replication-channel.ts';
+import type { OutputMessage, StatusUpdate } from '../../session/replication-channel.ts';
 import type { SlotProgress } from '../../catalog/replication/slot-rows.ts';
 
 const STAGES = ['write', 'flush', 'replay'] as const;

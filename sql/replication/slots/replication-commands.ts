@@ -14,6 +14,7 @@ import type { SessionContext } from '../../session/state/session-context.ts';
 import { requireReplicationLogin } from './slot-access.ts';
 import { checkSnapshotAction, startSnapshot } from './slot-snapshots.ts';
 import { startReplication } from './start-replication.ts';
+import type { SessionSlots } from './session-slots.ts';
 
 /** Consumers compare the identifier with the one that they have stored, to notice that they face another cluster. */
 const SYSTEM_ID_KEY = `${SYSTEM_SPAN.start}system-identifier${ROW_END}` as Key;
@@ -21,6 +22,7 @@ const TIMELINE = 1;
 
 export function* runReplicationCommand(
   ctx: SessionContext,
+  slots: SessionSlots,
   text: string,
   sink: ResultSink,
 ): Steps<void> {
@@ -32,13 +34,13 @@ export function* runReplicationCommand(
       yield* wait(identifySystem(ctx, sink));
       break;
     case 'CREATE_REPLICATION_SLOT':
-      yield* wait(createSlot(ctx, command, sink));
+      yield* wait(createSlot(ctx, slots, command, sink));
       break;
     case 'DROP_REPLICATION_SLOT':
-      yield* wait(ctx.slots.drop(command.name, command.waits, () => requireReplicationLogin(ctx)));
+      yield* wait(slots.drop(command.name, command.waits, () => requireReplicationLogin(ctx)));
       break;
     case 'START_REPLICATION':
-      yield* wait(startReplication(ctx, command, sink));
+      yield* wait(startReplication(ctx, slots, command, sink));
   }
   sink.complete(command.kind);
 }
@@ -62,18 +64,19 @@ async function identifySystem(ctx: SessionContext, sink: ResultSink): Promise<vo
 
 async function createSlot(
   ctx: SessionContext,
+  slots: SessionSlots,
   command: CreateSlotCommand,
   sink: ResultSink,
 ): Promise<void> {
   const { snapshot } = command;
   checkSnapshotAction(ctx, snapshot);
-  const slot = await ctx.slots.create({ ...command, hasSnapshot: snapshot !== 'nothing' });
+  const slot = await slots.create({ ...command, hasSnapshot: snapshot !== 'nothing' });
   ctx.signal.throwIfAborted();
-  if (snapshot !== 'nothing') startSnapshot(ctx, slot, snapshot);
+  if (snapshot !== 'nothing') startSnapshot(ctx, slots, slot, snapshot);
   await sendRow(sink, {
     slot_name: slot.name,
     consistent_point: formatLsn(lsnOf(slot.createdTs)),
-    snapshot_name: ctx.slots.exported?.id ?? null,
+    snapshot_name: slots.exported?.id ?? null,
     output_plugin: slot.plugin,
   });
 }

@@ -6,7 +6,7 @@ import type { KvAdvisoryLock } from '../../../base/kv/kv-advisory-lock.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { ActiveSlot } from './active-slots.ts';
+import type { ActiveSlot, ActiveSlots } from './active-slots.ts';
 import {
   checkSlotName,
   requirePlugin,
@@ -23,7 +23,7 @@ import type { SessionOptions } from '../../session/session-api.ts';
 import type { AdvisoryLocks } from '../../session/transaction/advisory-locks.ts';
 
 interface SlotSession {
-  readonly shared: Pick<SharedState, 'activeSlots' | 'catalogCache' | 'env' | 'kv'>;
+  readonly shared: Pick<SharedState, 'catalogCache' | 'env' | 'kv'>;
   readonly options: SessionOptions;
   readonly advisory: AdvisoryLocks;
   readonly signal: AbortSignal;
@@ -55,12 +55,14 @@ export class SessionSlots {
   /** The snapshot that the last command has exported. */
   exported: ExportedSnapshot | undefined;
   readonly #ctx: SlotSession;
+  readonly #active: ActiveSlots;
   /** The session's temporary slots by id. */
   readonly #temporary = new Map<string, HeldSlot>();
   #running: Promise<unknown> | undefined;
 
-  constructor(ctx: SlotSession) {
+  constructor(ctx: SlotSession, active: ActiveSlots) {
     this.#ctx = ctx;
+    this.#active = active;
   }
 
   create(options: NewSlotOptions): Promise<Slot> {
@@ -120,7 +122,7 @@ export class SessionSlots {
   close(): void {
     this.exported = undefined;
     if (this.#running === undefined && this.#temporary.size === 0) return;
-    this.#ctx.shared.activeSlots.noteClosing(this.#dropTemporary());
+    this.#active.noteClosing(this.#dropTemporary());
   }
 
   async #dropTemporary(): Promise<void> {
@@ -134,8 +136,7 @@ export class SessionSlots {
   }
 
   async #run<T>(operation: () => Promise<T>): Promise<T> {
-    const { activeSlots } = this.#ctx.shared;
-    const running = activeSlots.whenClosed().then(() => {
+    const running = this.#active.whenClosed().then(() => {
       this.#ctx.signal.throwIfAborted();
       return operation();
     });
@@ -192,13 +193,13 @@ export class SessionSlots {
       return { slotId, pid: processId, sender };
     };
     const held = { definition, lock, report };
-    shared.activeSlots.held.add(held);
+    this.#active.held.add(held);
     return held;
   }
 
   async #release(held: HeldSlot): Promise<void> {
     await held.lock.release();
-    this.#ctx.shared.activeSlots.held.delete(held);
+    this.#active.held.delete(held);
   }
 
   async #releaseTemporary(id: string): Promise<void> {

@@ -12,14 +12,14 @@ import type { LogicalStream } from '../decoding/logical-stream.ts';
 import { confirmedBy, formatLsn, lsnOf, xidOf } from '../../catalog/replication/lsn.ts';
 import { twoPhaseRefused } from '../../catalog/replication/slot-errors.ts';
 import type { SessionContext } from '../../session/state/session-context.ts';
-import type { ClaimedSlot } from './session-slots.ts';
+import type { ClaimedSlot, SessionSlots } from './session-slots.ts';
 import { openDecoder, requireReplicationRole } from './slot-access.ts';
 
 /** The estimated heap size of a change, without its data. */
 const CHANGE_BYTES = 128;
 
-export function slotHooks(ctx: SessionContext): SlotHooks {
-  const { slots, shared } = ctx;
+export function slotHooks(ctx: SessionContext, slots: SessionSlots): SlotHooks {
+  const { shared } = ctx;
   const perform = <T>(action: string, work: () => Promise<T>): T =>
     once(action, () => {
       requireSlotUser(ctx);

@@ -13,6 +13,7 @@ import { modesOf } from '../../session/settings/transaction-modes.ts';
 import type { SessionContext } from '../../session/state/session-context.ts';
 import { replaceWithHistorical } from '../../session/statements/transaction-statements.ts';
 import { snapshotId } from '../../session/transaction/exported-snapshots.ts';
+import type { SessionSlots } from './session-slots.ts';
 
 const RENEWAL_MS = 1000;
 
@@ -37,7 +38,12 @@ function problemOf(ctx: SessionContext, action: SnapshotAction): string | undefi
 }
 
 /** An exported snapshot lasts until the connection's next command, and a used one until its transaction ends. */
-export function startSnapshot(ctx: SessionContext, slot: Slot, action: 'export' | 'use'): void {
+export function startSnapshot(
+  ctx: SessionContext,
+  slots: SessionSlots,
+  slot: Slot,
+  action: 'export' | 'use',
+): void {
   const ts = slot.createdTs;
   if (action === 'use') {
     const block = replaceWithHistorical(ctx, must(ctx.block), ts);
@@ -46,8 +52,8 @@ export function startSnapshot(ctx: SessionContext, slot: Slot, action: 'export' 
     return;
   }
   const exported = { id: snapshotId(ctx, ts), ts, isSerializable: true, isReadOnly: false };
-  ctx.slots.exported = exported;
-  renewWhile(ctx, slot, () => ctx.slots.exported === exported);
+  slots.exported = exported;
+  renewWhile(ctx, slot, () => slots.exported === exported);
 }
 
 function renewWhile(ctx: SessionContext, slot: Slot, isInUse: () => boolean): void {

@@ -4,29 +4,32 @@ import { TICKS_PER_MS, type Timestamp } from '../../../base/timestamp.ts';
 import { READ_ALL_STATS } from '../../catalog/roles/roles-descriptor.ts';
 import type { SystemRow } from '../../catalog/system/system-row.ts';
 import { confirmedBy, lsnOf } from '../../catalog/replication/lsn.ts';
-import type { ActiveSlotReport } from './active-slots.ts';
+import type { ActiveSlotReport, ActiveSlots } from './active-slots.ts';
 import type { ListedSlot } from '../../catalog/replication/slot-store.ts';
 import { SlotStore } from '../../catalog/replication/slot-store.ts';
 import { LSN_BIAS } from '../../types/modules/positions.ts';
 import { sessionVisibility } from '../../activity/peer-sessions.ts';
-import { QUESTIONS } from '../../session/questions.ts';
 import { microsOf } from '../../exec/session-env.ts';
 import type { PrivilegeContext, SessionWith } from '../../session/state/session-context.ts';
+import { REPLICATION_QUESTIONS } from '../questions.ts';
 
-type ViewContext = SessionWith<'signal' | 'shared.activeSlots' | 'shared.kv'>;
+type ViewContext = SessionWith<'signal' | 'shared.kv'>;
 
-async function activeSlots({ shared }: ViewContext): Promise<readonly ActiveSlotReport[]> {
-  const others = shared.kv.peers.askPeers(QUESTIONS.slots, {});
-  return [...(await shared.activeSlots.report()), ...(await others).flat()];
+async function activeSlots(
+  { shared }: ViewContext,
+  here: ActiveSlots,
+): Promise<readonly ActiveSlotReport[]> {
+  const others = shared.kv.peers.askPeers(REPLICATION_QUESTIONS.slots, {});
+  return [...(await here.report()), ...(await others).flat()];
 }
 
 function allSlots({ shared, signal }: ViewContext): Promise<readonly ListedSlot[]> {
   return new SlotStore(shared.kv, signal).list();
 }
 
-export async function slotRows(ctx: ViewContext): Promise<Iterable<SystemRow>> {
+export async function slotRows(ctx: ViewContext, here: ActiveSlots): Promise<Iterable<SystemRow>> {
   // In this order, an inactive slot shows the position that its last consumer has stored.
-  const active = await activeSlots(ctx);
+  const active = await activeSlots(ctx, here);
   const slots = await allSlots(ctx);
   const kept = ctx.shared.kv.space.keptHistory();
   return slots.map(({ id, name, plugin, database, isTemporary, confirmed, loss }) => {
@@ -62,9 +65,10 @@ export async function slotStatisticsRows(ctx: ViewContext): Promise<Iterable<Sys
 
 export async function senderRows(
   ctx: PrivilegeContext & ViewContext,
+  here: ActiveSlots,
 ): Promise<Iterable<SystemRow>> {
   const isVisible = sessionVisibility(ctx.roles, ctx.settings.config.user)(READ_ALL_STATS);
-  return (await activeSlots(ctx)).flatMap(({ pid, sender }): SystemRow[] => {
+  return (await activeSlots(ctx, here)).flatMap(({ pid, sender }): SystemRow[] => {
     if (sender === undefined) return [];
     if (!isVisible) return [{ pid }];
     const row: Record<string, SystemRow[string]> = {

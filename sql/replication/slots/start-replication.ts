@@ -12,15 +12,17 @@ import { durationMs } from '../../session/settings/setting-kinds.ts';
 import type { SessionContext } from '../../session/state/session-context.ts';
 import { insideTransactionBlock } from '../../session/statements/block-checks.ts';
 import { openDecoder, requireReplicationLogin } from './slot-access.ts';
+import type { SessionSlots } from './session-slots.ts';
 
 export async function startReplication(
   ctx: SessionContext,
+  slots: SessionSlots,
   { name, position, options }: StartCommand,
   sink: ResultSink,
 ): Promise<void> {
   if (ctx.block !== undefined) throw insideTransactionBlock('START_REPLICATION');
   const { kv, env } = ctx.shared;
-  await ctx.slots.consume(name, async ({ slot, store }) => {
+  await slots.consume(name, async ({ slot, store }) => {
     const startedTs = await publishedTimestamp(kv, ctx.signal);
     if (confirmedBy(position) > startedTs) throw aheadOfClock(position, lsnOf(startedTs));
     const progress = new ConsumerProgress(slot, position);
@@ -43,10 +45,10 @@ export async function startReplication(
       const request = { after: progress.resolved, requested: position, options, signal };
       decoder = await openDecoder(ctx, slot, request);
       decoder.resolveSoon(startedTs);
-      ctx.slots.sender = { slotId: slot.id, stream: sender };
+      slots.sender = { slotId: slot.id, stream: sender };
       await sender.run(decoder);
     } finally {
-      ctx.slots.sender = undefined;
+      slots.sender = undefined;
       sender.stop();
       decoder?.close();
     }

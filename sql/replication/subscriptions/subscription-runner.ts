@@ -6,10 +6,7 @@ import type { Subscription } from '../../catalog/roles/subscriptions.ts';
 import { resumeHint, workerErrorOf } from './subscription-errors.ts';
 import type { WorkerError } from '../../catalog/replication/subscription-rows.ts';
 import { ClaimLost, SubscriptionRows } from '../../catalog/replication/subscription-rows.ts';
-import type {
-  SubscriptionWorker,
-  WorkerStatus,
-} from './worker-api.ts';
+import type { SubscriptionWorker, WorkerStatus } from './worker-api.ts';
 import { SubscriptionStopped } from './worker-api.ts';
 import type { SessionEnv } from '../../exec/session-env.ts';
 import type { SubscriptionClaims } from './subscription-claims.ts';

@@ -22,11 +22,11 @@ import type { Claim } from '../../catalog/replication/subscription-rows.ts';
 import type { SubscriptionWorker } from './worker-api.ts';
 import { knownRoles } from '../../login/login.ts';
 import type { SharedState } from '../../session/node/shared-state.ts';
-import { QUESTIONS } from '../../session/questions.ts';
 import type { SessionTimer } from '../../exec/session-env.ts';
 import { SubscriptionClaims } from './subscription-claims.ts';
 import type { RunnerPorts, RunnerReport } from './subscription-runner.ts';
 import { SubscriptionRunner } from './subscription-runner.ts';
+import { REPLICATION_QUESTIONS } from '../questions.ts';
 
 const TICK_MS = 1000;
 /** The interval instead of `TICK_MS` while an enabled subscription seems to have no worker. */
@@ -61,7 +61,7 @@ export class SubscriptionScheduler {
     this.#node = node;
     this.#claims = new SubscriptionClaims(node.kv, node.catalogCache);
     this.#worker = worker;
-    node.kv.peers.onQuestion(QUESTIONS.subscriptions, () => this.#ownReports());
+    node.kv.peers.onQuestion(REPLICATION_QUESTIONS.subscriptions, () => this.#ownReports());
   }
 
   start(log: RunnerPorts['log']): void {
@@ -99,7 +99,7 @@ export class SubscriptionScheduler {
   async reportsOf(node: NodeId): Promise<readonly RunnerReport[] | undefined> {
     const { kv } = this.#node;
     if (node === kv.nodeId) return this.#ownReports();
-    return kv.peers.askPeer(node, QUESTIONS.subscriptions, {});
+    return kv.peers.askPeer(node, REPLICATION_QUESTIONS.subscriptions, {});
   }
 
   /** Returns the subscriptions that this node runs, and all that are stopped. It waits for nothing. */

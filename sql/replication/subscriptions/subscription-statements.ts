@@ -31,18 +31,14 @@ import { commitBlock } from '../../session/statements/transaction-statements.ts'
 import { PublisherCommands, checkConnectionString } from './publisher-commands.ts';
 import { refreshSequences } from './refresh-sequences.ts';
 import { slotsIn, twoWayError } from './two-way-check.ts';
+import type { Behavior } from '../../session/statements/statement-kinds.ts';
 
 /** How long a failed CREATE SUBSCRIPTION tries to drop the slot that it has created. */
 const CLEAN_UP_MS = 10_000;
 
-export function runSubscriptionStatement(
-  ctx: SessionContext,
-  job: Job,
-  statement: SubscriptionStatement,
-  mode: RunMode,
-): Steps<string> {
-  return new SubscriptionCommand(ctx, job, statement, mode).run();
-}
+export const SUBSCRIPTION_STATEMENT: Behavior<SubscriptionStatement> = {
+  run: ({ ctx }, statement, job, mode) => new SubscriptionCommand(ctx, job, statement, mode).run(),
+};
 
 class SubscriptionCommand {
   readonly #ctx: SessionContext;

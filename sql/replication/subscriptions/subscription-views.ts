@@ -8,20 +8,18 @@ import { subscriptionsIn, subscriptionsOf } from '../../catalog/roles/subscripti
 import type { SystemRow } from '../../catalog/system/system-row.ts';
 import type { SchemaSnapshot } from '../../pg-catalog/schema-snapshot.ts';
 import { resumeHint, summaryOf } from './subscription-errors.ts';
-import type {
-  SubscribedTable,
-  WorkerError,
-} from '../../catalog/replication/subscription-rows.ts';
+import type { SubscribedTable, WorkerError } from '../../catalog/replication/subscription-rows.ts';
 import { SubscriptionRows } from '../../catalog/replication/subscription-rows.ts';
 import { LSN_BIAS } from '../../types/modules/positions.ts';
 import { microsOf } from '../../exec/session-env.ts';
 import { withCatalog } from '../../session/catalog/table-lookup.ts';
 import type { CatalogContext, SessionWith } from '../../session/state/session-context.ts';
 import type { RunnerReport } from './subscription-runner.ts';
+import type { SubscriptionScheduler } from './subscription-scheduler.ts';
 
 const READ_BYTES = 1 << 20;
 
-type ViewContext = CatalogContext & SessionWith<'shared.subscriptions' | 'shared.systemCatalogs'>;
+type ViewContext = CatalogContext & SessionWith<'shared.systemCatalogs'>;
 
 /** Returns the rows of `pg_subscription_rel` as the session's transaction sees them. */
 export function* subscribedTableRows(
@@ -43,7 +41,10 @@ export function* subscribedTableRows(
 }
 
 /** Returns the rows of `pg_stat_get_subscriptions()`. Only those of the current database count tables and rows. */
-export function* subscriptionStateRows(ctx: ViewContext): Steps<SystemRow[]> {
+export function* subscriptionStateRows(
+  ctx: ViewContext,
+  scheduler: SubscriptionScheduler,
+): Steps<SystemRow[]> {
   const all = subscriptionsOf(ctx.roles);
   if (all.length === 0) return [];
   const { schema } = yield* withCatalog(ctx, (catalog) =>
@@ -55,9 +56,7 @@ export function* subscriptionStateRows(ctx: ViewContext): Steps<SystemRow[]> {
       all.map(({ oid }) => oid),
     );
     const nodes = [...new Set(claims.flatMap((claim) => (claim?.stop ? [] : (claim?.node ?? []))))];
-    const answers = yield* wait(
-      Promise.all(nodes.map((node) => ctx.shared.subscriptions.reportsOf(node))),
-    );
+    const answers = yield* wait(Promise.all(nodes.map((node) => scheduler.reportsOf(node))));
     const found: SystemRow[] = [];
     for (const [i, subscription] of all.entries()) {
       const { oid, database, name, isEnabled } = subscription;

@@ -13,10 +13,7 @@ import { quoteIdentifier, quoteLiteral } from '../../parser/print/print.ts';
 import { lsnOf, parseLsn } from '../../catalog/replication/lsn.ts';
 import type { Slot } from '../../catalog/replication/slot-rows.ts';
 import { readSlots, slotDefinitions } from '../../catalog/replication/slot-rows.ts';
-import type {
-  SubscriptionRun,
-  SubscriptionWorker,
-} from './worker-api.ts';
+import type { SubscriptionRun, SubscriptionWorker } from './worker-api.ts';
 import { SubscriptionStopped } from './worker-api.ts';
 import { knownRoles } from '../../login/login.ts';
 import type { SharedState } from '../../session/node/shared-state.ts';

@@ -11,7 +11,6 @@ import type { TxnCatalog } from '../../catalog/store/txn-catalog.ts';
 import type { RowSource } from '../../exec/operators/scan-operators.ts';
 import { withCatalog, withNewestCatalog } from './table-lookup.ts';
 import type { CatalogContext, SessionWith } from '../state/session-context.ts';
-import { subscribedTableRows } from '../../replication/subscriptions/subscription-views.ts';
 
 const PG_STATISTIC = 2619;
 const PG_SUBSCRIPTION_REL = 6102;
@@ -35,7 +34,7 @@ export function newestSystemCatalog(
  * selects a historical catalog.
  */
 export function openSystemRows(
-  ctx: CatalogContext & SessionWith<'shared.systemCatalogs'>,
+  ctx: CatalogContext & SessionWith<'shared.features' | 'shared.systemCatalogs'>,
   then?: TxnCatalog,
 ): RowSource {
   const find = (): MaybePromise<SystemCatalog> =>
@@ -71,7 +70,10 @@ export function openSystemRows(
   };
 }
 
-function* subscribedTables(ctx: CatalogContext, catalog: SystemCatalog): Steps<SortedRows> {
-  const rows = yield* subscribedTableRows(ctx, catalog.schema);
+function* subscribedTables(
+  ctx: CatalogContext & SessionWith<'shared.features'>,
+  catalog: SystemCatalog,
+): Steps<SortedRows> {
+  const rows = yield* ctx.shared.features.subscribedTableRows(ctx, catalog.schema);
   return yield* catalog.withRows(PG_SUBSCRIPTION_REL, rows);
 }

@@ -16,14 +16,14 @@ import { ReadConflict, SchemaMismatch, KvError } from '../../../base/kv/kv-error
 import type { IndexDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
 import { privilegesOfRole } from '../../catalog/roles/role-privileges.ts';
 import type { SqlError } from '../../errors/sql-error.ts';
-import { RETRY_HINT } from '../../errors/sql-error.ts';
+import { RETRY_HINT, isSerializationFailure } from '../../errors/sql-error.ts';
 import { keyText } from '../../exec/constraints/constraint-details.ts';
 import { IndexCodec } from '../../exec/tables/table-codec.ts';
 import { compileKeyDecoder, keyKeepsValue } from '../../rowcodec/row-key.ts';
 import type { Datum } from '../../types/datum.ts';
 import type { SessionContext, PrivilegeContext, SessionWith } from '../state/session-context.ts';
 import type { BlockStatement } from './block-statement.ts';
-import { cachedTable, conflictTableId, readerOf, isSerializationFailure } from './conflict-site.ts';
+import { cachedTable, conflictTableId, readerOf } from './conflict-site.ts';
 import { replayFailureOf } from './replay-failure.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { newestIn } from '../../catalog/store/txn-catalog.ts';

@@ -6,14 +6,9 @@ import { CATALOG_SPAN, tableIdOf } from '../../../base/kv/keyspace.ts';
 import { KvError, LeaderChange, ReadConflict, SchemaMismatch } from '../../../base/kv/kv-errors.ts';
 import { spanContains } from '../../../base/span.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
-import { SqlError } from '../../errors/sql-error.ts';
-import { SQLSTATE } from '../../errors/sqlstate.ts';
+import { isSerializationFailure } from '../../errors/sql-error.ts';
 import { BlockStatement } from './block-statement.ts';
 import type { SharedState } from '../node/shared-state.ts';
-
-export function isSerializationFailure(error: unknown): error is SqlError {
-  return error instanceof SqlError && error.sqlState === SQLSTATE.SERIALIZATION_FAILURE;
-}
 
 /** Returns the key-value layer's error behind a 40001, or the error itself if it has not been translated. */
 function causeOf(error: unknown): unknown {

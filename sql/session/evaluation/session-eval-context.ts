@@ -32,7 +32,6 @@ import { signalBackend } from './backend-signals.ts';
 import { LruCache } from '../../../base/lru-cache.ts';
 import type { Addresses } from '../../functions/system/socket-address.ts';
 import type { SessionContext } from '../state/session-context.ts';
-import { serverRows } from '../../monitoring/live-rows.ts';
 import { LockView } from '../../activity/lock-view.ts';
 import { allNodes } from '../../activity/peer-sessions.ts';
 import type { SessionEnv } from '../../exec/session-env.ts';
@@ -55,9 +54,13 @@ import { areIdentical } from '../../types/identity.ts';
 import { databaseWithOid } from '../../catalog/roles/databases.ts';
 import { exportSnapshot } from '../transaction/exported-snapshots.ts';
 import { hidePasswords } from '../../../base/hide-passwords.ts';
-import { slotHooks } from '../../replication/slots/slot-functions.ts';
 import type { Moment } from '../state/message-time.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
+import { rowMaker } from '../../catalog/system/system-row.ts';
+import { serverSetColumns } from '../../functions/system/server-sets.ts';
+import { columnOfText } from '../../types/column-text.ts';
+import { must } from '../../../base/assert.ts';
+import { listArray } from '../../types/arrays/array.ts';
 
 const COMPUTED_MAX = 1000;
 /** The longest delay that a timer accepts. Longer sleeps are cut to this, which is about 25 days. */
@@ -302,7 +305,9 @@ export class SessionEvalContext implements EvalContext {
   }
 
   *#findServerRows(key: string, name: string, args: readonly Datum[]): Steps<void> {
-    const rows = yield* wait(serverRows(this.#ctx, name, args));
+    const make = rowMaker({ name, columns: serverSetColumns(name).map(columnOfText) });
+    const rowsOf = must(this.#ctx.shared.features.serverSet(name), name);
+    const rows = Array.from(yield* wait(rowsOf(this.#ctx, args)), (row) => listArray(make(row)));
     (this.#serverRows ??= new Map()).set(key, rows);
   }
 
@@ -420,7 +425,7 @@ export class SessionEvalContext implements EvalContext {
   }
 
   get slots(): EvalContext['slots'] {
-    return slotHooks(this.#ctx);
+    return this.#ctx.replication.hooks();
   }
 
   sleep(seconds: number): void {

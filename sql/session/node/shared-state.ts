@@ -31,12 +31,13 @@ import type { StatementStats } from '../../activity/statement-stats.ts';
 import type { CacheMemory } from '../run/cache-memory.ts';
 import type { CallRunner } from '../../functions/offloaded-call.ts';
 import type { KnownSession } from '../../activity/known-session.ts';
-import type { NodeId } from '../../../base/ids.ts';
-import type { RunnerReport } from '../../replication/subscriptions/subscription-runner.ts';
-import type { ActiveSlots } from '../../replication/slots/active-slots.ts';
+import type { Features } from './features.ts';
+import type { Descriptor } from '../../catalog/descriptors.ts';
 
 /** Looks up per-database state. Implemented by `NodeDatabases`. */
 export interface KnownDatabases {
+  readonly first: SharedState;
+  byId(id: number): Descriptor | undefined;
   stateOf(database: number): SharedState;
   cachedStateWith(id: number): SharedState | undefined;
   findStateWith(id: number, signal: AbortSignal): Promise<SharedState | undefined>;
@@ -72,7 +73,7 @@ export interface SharedState {
   readonly notifications: NotificationQueue;
   readonly coord: CoordServices;
   readonly watchFeeds: WatchFeeds;
-  readonly activeSlots: ActiveSlots;
+  readonly features: Features;
   readonly planner: StatementPlanner;
   readonly systemCatalogs: SystemCatalogs;
   readonly clientRules: ClientRules | undefined;
@@ -80,10 +81,6 @@ export interface SharedState {
   readonly scratch: ScratchFiles | undefined;
   readonly backups: Backups | undefined;
   readonly publishers: Publishers | undefined;
-  readonly subscriptions: {
-    /** Returns what a node says about the subscriptions that it runs, or undefined if it does not answer. */
-    reportsOf(node: NodeId): Promise<readonly RunnerReport[] | undefined>;
-  };
   readonly callRunner: CallRunner | undefined;
   readonly memory: NodeMemory;
   readonly runQueue: RunQueue;

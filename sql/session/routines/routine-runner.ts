@@ -46,7 +46,6 @@ import { bindCacheable, isBindingValid, planCacheable } from './cached-bindings.
 import { runPlanned, runUtility } from './nested-statements.ts';
 import type { QueryingWork } from '../../functions/eval-context.ts';
 import { NestedQueries } from './nested-queries.ts';
-import { coordFunction } from '../../coord-extension/all-functions.ts';
 import { fold } from '../../routines/folding.ts';
 import type { Firing } from '../../exec/triggers/trigger-host.ts';
 import { isStatementError } from '../../exec/triggers/trigger-host.ts';
@@ -185,7 +184,7 @@ export class RoutineRunner implements SessionRoutines {
       if (!this.inserts.isEmpty) yield* this.inserts.write();
       if (routine.volatility === 'volatile') yield* this.#flushBufferedRows();
       if (!this.isRunning) this.#evalContext = undefined;
-      const native = coordFunction(routine.body);
+      const native = this.#ctx.shared.features.coordFunction(routine.body);
       if (native.hasLastingEffects === true)
         this.#ctx.effects.noteRestartable(`it called ${routine.schema}.${name}()`);
       return yield* native.run(this.#ctx, args, { routine, types: call.types, pastTs });
@@ -216,7 +215,10 @@ export class RoutineRunner implements SessionRoutines {
   *#currentVersionOf(id: number, name: string): Steps<RoutineDescriptor> {
     for (;;) {
       const routine = yield* this.routine(id, 0, name);
-      if (routine.language === 'internal' && coordFunction(routine.body).isUnfenced === true)
+      if (
+        routine.language === 'internal' &&
+        this.#ctx.shared.features.coordFunction(routine.body).isUnfenced === true
+      )
         return routine;
       try {
         yield* this.checkSchemaFence(routine);

@@ -16,7 +16,13 @@ import type { Execution, HistoricalSource } from '../../plan/execution.ts';
 export type ExecutionContext = CatalogContext &
   YieldContext &
   SessionWith<
-    'kvOfPlans' | 'openSystemRows' | 'presentBlock' | 'related' | 'tally' | 'shared.systemCatalogs'
+    | 'kvOfPlans'
+    | 'openSystemRows'
+    | 'presentBlock'
+    | 'related'
+    | 'tally'
+    | 'shared.features'
+    | 'shared.systemCatalogs'
   >;
 
 /** How long DDL waits for other schema changes when `lock_timeout` is not set. */
@@ -61,7 +67,7 @@ export function executionOf(
  * because most statements have no policy that reads a table.
  */
 function presentOf(
-  ctx: CatalogContext & SessionWith<'presentBlock' | 'shared.systemCatalogs'>,
+  ctx: CatalogContext & SessionWith<'presentBlock' | 'shared.features' | 'shared.systemCatalogs'>,
 ): Execution['present'] {
   let source: HistoricalSource | undefined;
   return () => {

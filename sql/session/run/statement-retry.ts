@@ -6,8 +6,7 @@
  * conflict runs again from its first statement, provided that none of its results has left the node, and that the
  * session can be rewound (TXN-25). It is retried at most 10 times, and for at most 5 seconds.
  */
-import { SqlError } from '../../errors/sql-error.ts';
-import { isSerializationFailure } from '../conflicts/conflict-site.ts';
+import { SqlError, isSerializationFailure } from '../../errors/sql-error.ts';
 import { recordConflict } from '../stats/record-conflict.ts';
 import type { SessionContext } from '../state/session-context.ts';
 import type { ResultSink } from '../session-api.ts';

@@ -44,10 +44,10 @@ import type { SharedState } from '../node/shared-state.ts';
 import type { Steps } from '../../../base/steps.ts';
 import type { ScanTally } from '../../exec/scan-tally.ts';
 import type { StatementTracker } from '../stats/statement-tracker.ts';
-import type { SessionSlots } from '../../replication/slots/session-slots.ts';
 import type { Effects } from './effects.ts';
 import type { SessionMark } from './session-mark.ts';
 import type { SessionRandom } from './session-random.ts';
+import type { SessionReplication } from '../node/features.ts';
 
 export interface NewBlock {
   /** Overrides the setting `txn_max_bytes`. */
@@ -87,7 +87,7 @@ export interface SessionContext {
   readonly sequences: SequenceState;
   readonly advisory: AdvisoryLocks;
   readonly notifications: Notifications;
-  readonly slots: SessionSlots;
+  readonly replication: SessionReplication;
   readonly temporary: TemporaryStore;
   /** The plan caches to use. They are the node's shared ones until the session has temporary objects. */
   readonly kept: PlanCaches;
@@ -194,7 +194,7 @@ export type WithoutRerunRule = Exclude<
 /** A rollback of the transaction or of the statement restores these. */
 type Transactional = 'block' | 'notifications' | 'roles' | 'clientPrivileges' | 'temporary';
 /** These report to `effects` every change that a rollback does not undo. */
-type ReportsEffects = 'advisory' | 'prepared' | 'slots' | 'lastCommitTs' | 'noteCommit';
+type ReportsEffects = 'advisory' | 'prepared' | 'replication' | 'lastCommitTs' | 'noteCommit';
 /** These describe the running message or statement, and each run sets them up again. */
 type OfOneRun =
   | 'time'

@@ -65,9 +65,9 @@ import type { Steps } from '../../../base/steps.ts';
 import { meteredScratch } from '../../exec/spill/metered-scratch.ts';
 import type { ScanTally } from '../../exec/scan-tally.ts';
 import { StatementTracker } from '../stats/statement-tracker.ts';
-import { SessionSlots } from '../../replication/slots/session-slots.ts';
 import { Effects } from './effects.ts';
 import { SessionRandom } from './session-random.ts';
+import type { SessionReplication } from '../node/features.ts';
 
 /** Maps severities to their level in `client_min_messages`, where the names differ. INFO is always sent. */
 const LEVELS: Partial<Record<Notice['severity'], string>> = { INFO: 'error', DEBUG: 'debug1' };
@@ -91,7 +91,7 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
   readonly sequences: SequenceState;
   readonly advisory: AdvisoryLocks;
   readonly notifications: Notifications;
-  readonly slots: SessionSlots = new SessionSlots(this);
+  readonly replication: SessionReplication;
   readonly temporary: TemporaryStore;
   kept: PlanCaches;
   block: TransactionBlock | undefined;
@@ -174,6 +174,7 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
     this.related = relatedTables(this);
     this.advisory = new AdvisoryLocks(this);
     this.notifications = new Notifications(this);
+    this.replication = shared.features.openReplication(this);
   }
 
   /** Releases the session's memory after it has ended. */

@@ -57,6 +57,7 @@ export function makeEditor(
     user: { oid: user.oid, sessionOid: sessionUser.oid, login: ctx.options.user },
     truncating: (tables, truncate) => truncating(ctx, block, tables, truncate),
     lockGuard: ctx.related.lockGuard,
+    runCoordScript: ctx.shared.features.runCoordScript,
     kinds: KINDS,
     checkBody: (routine) => checkBody(ctx, routine, job.text),
     isChanging: (tableId) => ctx.routines.isChanging(tableId),

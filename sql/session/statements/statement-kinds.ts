@@ -42,24 +42,11 @@ import {
   renameTrigger,
 } from '../../objects/trigger/trigger-changes.ts';
 import { alterType, createType } from '../../objects/type/user-types.ts';
-import { coordScript } from '../../coord-extension/all-functions.ts';
 import { describeCall, runCall, runDo } from '../routines/routine-statements.ts';
 import { explainOptions } from '../run/explain-options.ts';
 import type { Job, RunMode } from '../run/job.ts';
 import type { PreparedStatement } from '../run/prepared-statement.ts';
 import type { PreparedDescription } from '../session-api.ts';
-import {
-  BACKUP_COLUMNS,
-  INTERVAL_COLUMNS,
-  JOB_COLUMNS,
-  VERIFY_COLUMNS,
-  backUp,
-  cancelBackup,
-  showBackupJobs,
-  showBackups,
-  verifyBackup,
-} from '../../backup/backup-statements.ts';
-import { BACKUP_TABLE_COLUMNS, showBackupTables } from '../../backup/backup-tables.ts';
 import { NODE_COLUMNS, alterCluster, showNodes } from './cluster-statements.ts';
 import { setConstraints } from './constraint-statements.ts';
 import { runCopy } from './copy-statements.ts';
@@ -93,22 +80,13 @@ import {
   releaseSavepoint,
   savepoint,
 } from './transaction-statements.ts';
-import { describeRestore, runRestore } from '../../backup/restore-statement.ts';
-import { withRetryNotices } from '../../backup/retry-notices.ts';
-import {
-  STATUS_COLUMNS,
-  TABLE_RANGE_COLUMNS,
-  showClusterStatus,
-  showRangesByTable,
-} from '../../monitoring/status-statements.ts';
 import { alterPublication, createPublication } from '../../objects/publication/publications.ts';
-import type { SubscriptionStatement } from '../../parser/ast/ast-subscriptions.ts';
-import { runSubscriptionStatement } from '../../replication/subscriptions/subscription-statements.ts';
+import type { FeatureKind, FeatureStatements } from '../node/features.ts';
 
-type StatementsByKind = { [S in Statement as S['kind']]: S };
+export type StatementsByKind = { [S in Statement as S['kind']]: S };
 type Kind = keyof StatementsByKind;
 
-interface Behavior<S> {
+export interface Behavior<S> {
   /** Returns the command tag, or undefined if the portal was suspended at its row limit. */
   readonly run: (
     runner: Runner,
@@ -152,17 +130,29 @@ function ddl<S extends Statement>(
   });
 }
 
-function applyElement(editor: SchemaEditor, element: Statement): Steps<void> {
-  return must(statementKind(element.kind).apply)(editor, element);
+/** Defines a statement that a feature above the session implements. */
+function ofFeature<K extends FeatureKind>(
+  kind: K,
+  traits?: Partial<StatementTraits>,
+): StatementKind<StatementsByKind[K]> {
+  const behavior = ({ ctx }: Runner): FeatureStatements[K] => ctx.shared.features.statements[kind];
+  return define({
+    ...traits,
+    run: (runner, ...rest) => behavior(runner).run(runner, ...rest),
+    describe: (runner, ...rest) =>
+      behavior(runner).describe?.(runner, ...rest) ?? returning(undefined),
+  });
 }
 
-const SCRIPTS = { coord: coordScript, apply: applyElement };
+export function applyElement(editor: SchemaEditor, element: Statement): Steps<void> {
+  return must(statementKind(element.kind).apply)(editor, element);
+}
 
 function routineTag({ kind, word }: { readonly kind: string; readonly word: string }): string {
   return kind.replace('routine', word);
 }
 
-function returning(columns: PreparedDescription['columns']): Steps<PreparedDescription> {
+export function returning(columns: PreparedDescription['columns']): Steps<PreparedDescription> {
   return wait({ columns, parameterTypes: [] });
 }
 
@@ -186,14 +176,12 @@ const CHANGE = define({ ...QUERY, dataStatement: 'with effects', isReadOnly: fal
 const DATABASE = define<DatabaseStatement>({
   run: ({ ctx }, statement, job, mode) => runDatabaseStatement(ctx, job, statement, mode),
 });
-const SUBSCRIPTION = define<SubscriptionStatement>({
-  run: ({ ctx }, statement, job, mode) => runSubscriptionStatement(ctx, job, statement, mode),
-});
 const MEMBERSHIP = define<AlterNode | AlterCluster>({
   run: ({ ctx }, statement) => alterCluster(ctx, statement),
 });
 const ALTER_TABLE = ddl(alterTableWithDescendants, ({ objectType }) => `alter ${objectType}`);
 
+const TOP_LEVEL = { inRoutine: 'top level' } as const;
 const SETTING = { replay: 'repeated', keepsBlockFresh: true } as const;
 const IN_BLOCK = { ...SETTING, inRoutine: 'transaction control' } as const;
 /** With AND CHAIN, COMMIT and ROLLBACK leave a new, unused transaction block. */
@@ -410,24 +398,19 @@ const STATEMENT_KINDS: { readonly [K in Kind]: StatementKind<StatementsByKind[K]
   'create database': define({ ...DATABASE, inRoutine: 'top level' }),
   'alter database': DATABASE,
   'drop database': define({ ...DATABASE, inRoutine: 'top level' }),
-  restore: define({
-    inRoutine: 'top level',
-    run: ({ ctx }, statement, job, mode) =>
-      withRetryNotices(ctx, statement, mode.sink, runRestore(ctx, job, statement, mode, SCRIPTS)),
-    describe: (_runner, _statement, prepared) => wait(describeRestore(prepared)),
-  }),
+  restore: ofFeature('restore', TOP_LEVEL),
   'create schema': ddl((editor, statement) => createSchemaWith(editor, statement, applyElement)),
   'alter schema': ddl((editor, { name, owner }) => alterSchemaOwner(editor, name, owner)),
   'rename schema': ddl(renameSchema, () => 'alter schema'),
-  'create extension': ddl((editor, statement) => createExtension(editor, statement, SCRIPTS)),
+  'create extension': ddl(createExtension),
   'drop extension': ddl(dropExtension),
   drop: ddl(dropObjects, ({ objectType }) => `drop ${objectType}`),
   comment: ddl(commentOn),
 
   // Subscriptions
-  'create subscription': SUBSCRIPTION,
-  'alter subscription': SUBSCRIPTION,
-  'drop subscription': SUBSCRIPTION,
+  'create subscription': ofFeature('create subscription'),
+  'alter subscription': ofFeature('alter subscription'),
+  'drop subscription': ofFeature('drop subscription'),
 
   // Roles and privileges
   'create role': ddl(createRole),
@@ -457,54 +440,20 @@ const STATEMENT_KINDS: { readonly [K in Kind]: StatementKind<StatementsByKind[K]
   }),
 
   // Backups
-  backup: define({
-    inRoutine: 'top level',
-    run: ({ ctx }, statement, job, mode) =>
-      withRetryNotices(ctx, statement, mode.sink, backUp(ctx, statement, job, mode)),
-    describe: () => returning(BACKUP_COLUMNS),
-  }),
-  'cancel backup': define({
-    inRoutine: 'top level',
-    run: ({ ctx }, statement, job, mode) => cancelBackup(ctx, statement, job, mode),
-  }),
-  'show backups': define({
-    inRoutine: 'top level',
-    run: ({ ctx }, statement, _job, { sink }) =>
-      withRetryNotices(ctx, statement, sink, showBackups(ctx, statement, sink)),
-    describe: () => returning(INTERVAL_COLUMNS),
-  }),
-  'show backup jobs': define({
-    inRoutine: 'top level',
-    run: ({ ctx }, _statement, _job, { sink }) => showBackupJobs(ctx, sink),
-    describe: () => returning(JOB_COLUMNS),
-  }),
-  'show backup tables': define({
-    inRoutine: 'top level',
-    run: ({ ctx }, statement, job, { sink }) =>
-      withRetryNotices(ctx, statement, sink, showBackupTables(ctx, statement, job, sink)),
-    describe: (_runner, _statement, prepared) =>
-      wait({ ...describeRestore(prepared), columns: BACKUP_TABLE_COLUMNS }),
-  }),
-  'verify backup': define({
-    inRoutine: 'top level',
-    run: ({ ctx }, statement, _job, { sink }) =>
-      withRetryNotices(ctx, statement, sink, verifyBackup(ctx, statement, sink)),
-    describe: () => returning(VERIFY_COLUMNS),
-  }),
+  backup: ofFeature('backup', TOP_LEVEL),
+  'cancel backup': ofFeature('cancel backup', TOP_LEVEL),
+  'show backups': ofFeature('show backups', TOP_LEVEL),
+  'show backup jobs': ofFeature('show backup jobs', TOP_LEVEL),
+  'show backup tables': ofFeature('show backup tables', TOP_LEVEL),
+  'verify backup': ofFeature('verify backup', TOP_LEVEL),
 
   // Nodes and ranges
   'show nodes': define({
     run: ({ ctx }, _statement, _job, { sink }) => showNodes(ctx, sink),
     describe: () => returning(NODE_COLUMNS),
   }),
-  'show cluster status': define({
-    run: ({ ctx }, _statement, _job, { sink }) => showClusterStatus(ctx, sink),
-    describe: () => returning(STATUS_COLUMNS),
-  }),
-  'show ranges by table': define({
-    run: ({ ctx }, _statement, _job, { sink }) => showRangesByTable(ctx, sink),
-    describe: () => returning(TABLE_RANGE_COLUMNS),
-  }),
+  'show cluster status': ofFeature('show cluster status'),
+  'show ranges by table': ofFeature('show ranges by table'),
   'show ranges': define({
     run: ({ ctx }, statement, _job, { sink }) => showRanges(ctx, statement, sink),
     describe: () => returning(RANGE_COLUMNS),

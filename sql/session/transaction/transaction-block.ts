@@ -10,7 +10,7 @@ import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import type { SessionTxn, SetAside } from '../../../base/kv/kv-client.ts';
-import type { OutcomeId } from '../../coord/outcomes/outcome-rows.ts';
+import type { TransactionName } from '../../coord/outcomes/outcome-rows.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { DeferredPorts } from '../../exec/constraints/deferred-constraints.ts';
@@ -41,13 +41,6 @@ import type { Moment } from '../state/message-time.ts';
 const SAVEPOINTS_MAX = 10000;
 const SAVEPOINT_BYTES = 512;
 const NO_LOCKS: readonly TableLock[] = [];
-
-export interface TransactionName extends OutcomeId {
-  /** The id of `coord.outcomes`. */
-  readonly tableId: number;
-  /** When the name was given. */
-  readonly ts: Timestamp;
-}
 
 export class TransactionBlock {
   /** True if BEGIN started the block. False for a multi-statement message or an autocommit statement. */

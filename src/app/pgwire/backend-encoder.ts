@@ -9,10 +9,10 @@ import { assert } from '../../../base/assert.ts';
 import { SqlError } from '../../../sql/errors/sql-error.ts';
 import type { TextEncoding } from '../../../sql/types/text/encoding.ts';
 import { UTF8 } from '../../../sql/types/text/encoding.ts';
-import type { Notification } from '../../../sql/session/session-api.ts';
 import type { SqlType } from '../../../sql/types/sql-type.ts';
 import { typeLength } from '../../../sql/types/type-registry.ts';
 import { copyBytes } from '../../../base/bytes.ts';
+import type { Notification } from '../../../sql/notifications/notification-queue.ts';
 
 /** The properties of a result column that RowDescription reports. */
 export interface ColumnDescription {

@@ -2,10 +2,10 @@
  * The CopyBoth mode of START_REPLICATION. The server's CopyData messages carry XLogData and keepalives, and the
  * client's carry status updates. A message that does not belong here ends the connection with 08P01.
  */
-import type { OutputMessage } from '../../../sql/replication/decoding/stream-api.ts';
 import { lsnHigh, lsnLow } from '../../../sql/catalog/replication/lsn.ts';
 import type {
   ChannelListener,
+  OutputMessage,
   ReplicationChannel,
   StatusUpdate,
 } from '../../../sql/session/replication-channel.ts';

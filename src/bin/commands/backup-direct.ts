@@ -7,10 +7,7 @@ import os from 'node:os';
 import path from 'node:path';
 import process from 'node:process';
 import { setImmediate } from 'node:timers/promises';
-import {
-  INTERVAL_COLUMNS,
-  VERIFY_COLUMNS,
-} from '../../../sql/backup/backup-statements.ts';
+import { INTERVAL_COLUMNS, VERIFY_COLUMNS } from '../../../sql/backup/backup-statements.ts';
 import type { Archive } from '../../../storage/backup/archive.ts';
 import { BACKUP_SIZES, formatTime } from '../../../storage/backup/archive.ts';
 import { listChains } from '../../../storage/backup/chains.ts';

@@ -6,10 +6,16 @@ import { QUESTIONS } from '../../../sql/session/questions.ts';
 import { BACKUP_QUESTIONS } from '../../../src/app/backup/questions.ts';
 import { CONSOLE_MESSAGES } from '../../../src/app/console/console-messages.ts';
 import { ETCD_QUESTIONS } from '../../../src/app/etcd/server/members.ts';
+import { SESSION_QUESTIONS } from '../../../sql/activity/peer-sessions.ts';
+import { REPLICATION_QUESTIONS } from '../../../sql/replication/questions.ts';
+import { SEQUENCE_QUESTIONS } from '../../../sql/sequences/sequence-questions.ts';
 
 const CALLS_AND_CASTS = [...Object.values(MESSAGES), ...Object.values(CONSOLE_MESSAGES)];
 const ALL_QUESTIONS = [
+  ...Object.values(SESSION_QUESTIONS),
   ...Object.values(QUESTIONS),
+  ...Object.values(REPLICATION_QUESTIONS),
+  ...Object.values(SEQUENCE_QUESTIONS),
   ...Object.values(BACKUP_QUESTIONS),
   ...Object.values(ETCD_QUESTIONS),
 ];

@@ -3,10 +3,7 @@ import { rolesIn } from '../../../../sql/catalog/roles/databases.ts';
 import type { RolePrivileges } from '../../../../sql/catalog/roles/role-privileges.ts';
 import { ownedObject, privilegesOfRole } from '../../../../sql/catalog/roles/role-privileges.ts';
 import { FIRST_OBJECT_ID } from '../../../../sql/catalog/store/catalog-keys.ts';
-import type {
-  DatabaseTables,
-  TableDirectory,
-} from '../../../../sql/monitoring/table-directory.ts';
+import type { DatabaseTables, TableDirectory } from '../../../../sql/monitoring/table-directory.ts';
 import type { ReportPorts } from './report.ts';
 import type { Viewer } from './viewer.ts';
 

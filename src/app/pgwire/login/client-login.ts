@@ -17,7 +17,6 @@ import { SqlError } from '../../../../sql/errors/sql-error.ts';
 import type {
   Applicant,
   PasswordExchange,
-  SessionEncryption,
   SessionFactory,
 } from '../../../../sql/session/session-api.ts';
 import type { BackendEncoder } from '../backend-encoder.ts';
@@ -29,6 +28,7 @@ import { ruleFor } from './access-rules.ts';
 import { noteRefusal } from './refusals.ts';
 import type { LoginThrottle } from './login-throttle.ts';
 import { physicalReplicationRefused } from '../../../../sql/catalog/replication/slot-errors.ts';
+import type { SessionEncryption } from '../../../../sql/activity/known-session.ts';
 
 const MECHANISM = 'SCRAM-SHA-256';
 /** SCRAM with TLS channel binding, which defeats a man in the middle who relays the exchange. */

@@ -5,8 +5,13 @@ import { describe, expect, it, vi } from 'vitest';
 import { coverSpans } from '../../../../sql/feed/followed-tables.ts';
 import { FIRST_DATABASE } from '../../../../sql/functions/system/databases.ts';
 import { LogicalStream } from '../../../../sql/replication/decoding/logical-stream.ts';
-import type { PluginName } from '../../../../sql/replication/decoding/stream-api.ts';
-import { confirmedBy, formatLsn, lsnHigh, lsnLow, lsnOf } from '../../../../sql/catalog/replication/lsn.ts';
+import {
+  confirmedBy,
+  formatLsn,
+  lsnHigh,
+  lsnLow,
+  lsnOf,
+} from '../../../../sql/catalog/replication/lsn.ts';
 import { initialSnapshot } from '../../../../sql/session/catalog/catalog-state.ts';
 import { DEFAULT_FORMAT } from '../../../../sql/types/format-context.ts';
 import { UTF8 } from '../../../../sql/types/text/encoding.ts';
@@ -16,6 +21,7 @@ import { tableSpan } from '../../../../base/kv/keyspace.ts';
 import { spanContains, type Span } from '../../../../base/span.ts';
 import type { Timestamp } from '../../../../base/timestamp.ts';
 import { linesOf, makeHarness, virtualEnv } from '../../../support/sql-harness.ts';
+import type { PluginName } from '../../../../sql/catalog/replication/slot-rows.ts';
 
 /** Describes pgoutput's messages in short lines. Key columns have a star, and Begin and Commit are left out. */
 function describePgoutput(messages: Buffer[]): string[] {

@@ -1,0 +1,44 @@
+/** Answers the peers' requests for this node's sessions, statistics or sequence values, or to signal a session. */
+import type { PeerQuestion } from '../../base/kv/peer-question.ts';
+import { SESSION_QUESTIONS, localNodeView, signalHere } from '../activity/peer-sessions.ts';
+import { SEQUENCE_QUESTIONS } from '../sequences/sequence-questions.ts';
+import type { SharedState } from '../session/node/shared-state.ts';
+import { QUESTIONS } from '../session/questions.ts';
+
+export function answerPeers(shared: SharedState): void {
+  const {
+    kv: { peers },
+    statementCounts,
+    conflictCounts,
+    reserves,
+    databases,
+    learnedReads,
+    firstRuns,
+  } = shared;
+  const acknowledge = <Request extends object>(
+    question: PeerQuestion<Request, true>,
+    act: (request: Request) => void,
+  ): void =>
+    peers.onQuestion(question, (request) => {
+      act(request);
+      return true;
+    });
+  peers.onQuestion(SESSION_QUESTIONS.sessions, () => localNodeView(shared));
+  peers.onQuestion(QUESTIONS.status, () => shared.nodeStatus?.());
+  peers.onQuestion(SESSION_QUESTIONS.signal, (request) => signalHere(shared, request));
+  peers.onQuestion(QUESTIONS.statements, ({ selection }) => statementCounts.report(selection));
+  acknowledge(QUESTIONS.resetStatements, ({ place }) => statementCounts.reset(place));
+  peers.onQuestion(QUESTIONS.conflicts, () => conflictCounts.all());
+  acknowledge(QUESTIONS.resetConflicts, () => conflictCounts.reset());
+  peers.onQuestion(QUESTIONS.scans, () => shared.scanCounts.all());
+  acknowledge(QUESTIONS.readSites, ({ sites }) => learnedReads.merge(sites));
+  acknowledge(QUESTIONS.firstRuns, (request) => firstRuns.merge(request));
+  peers.onQuestion(SEQUENCE_QUESTIONS.reserve, (request) => reserves.answer(request));
+  peers.onQuestion(SEQUENCE_QUESTIONS.releaseReserves, () => reserves.releaseAll());
+  peers.onQuestion(SEQUENCE_QUESTIONS.numbers, (request) =>
+    databases.stateOf(request.database).sequences.answerNumbers(request),
+  );
+  peers.onQuestion(SEQUENCE_QUESTIONS.unusedNumbers, (request) =>
+    databases.stateOf(request.database).sequences.answerUnused(request),
+  );
+}
