@@ -4,14 +4,17 @@
  * The exit code is 1 if a data check fails. A missed target is a result and not an error.
  */
 import fs from 'node:fs';
+import path from 'node:path';
 import process from 'node:process';
 import { QuorateError } from '../base/errors.ts';
 import { ANALYTICS_GROUPS } from './targets/analytics-targets.ts';
 import { APPLICATION_GROUPS } from './targets/application-targets.ts';
-import type { BenchmarkTargetResult, Group } from './targets/benchmark-target.ts';
+import type { Group } from './targets/benchmark-target.ts';
+import { comparedWith } from './targets/benchmark-target.ts';
 import {
   ETCD_GROUP,
   ONE_CLIENT_GROUP,
+  SIX_NODES_GROUP,
   SWITCH_GROUP,
   TRANSFER_GROUP,
 } from './targets/driver-targets.ts';
@@ -25,6 +28,10 @@ import { isNamed, runGroups } from './targets/run-groups.ts';
 import { SYSBENCH_GROUP } from './targets/sysbench-targets.ts';
 import { TPCC_GROUP } from './targets/tpcc-targets.ts';
 import { describeBuild, describeMachine } from './driver/machine.ts';
+import { findInstallation } from './peers/postgres.ts';
+import { versionOf } from './peers/programs.ts';
+import type { TargetsResult } from './result-file.ts';
+import { TARGETS_FORMAT, writeResult } from './result-file.ts';
 import { ROUTINE_GROUP } from './targets/routine-targets.ts';
 import type { PeersFlags } from '../src/bin/cli/bench-commands.ts';
 import { UsageError } from '../src/bin/cli/flag-parser.ts';
@@ -32,9 +39,10 @@ import { didYouMean } from '../base/similar-words.ts';
 
 /** Groups that do not use etcd or PostgreSQL need no port for it. */
 type PeerPort = 'etcd-port' | 'postgres-port';
-type GroupFlags = Omit<PeersFlags, PeerPort> & Partial<Pick<PeersFlags, PeerPort>>;
+type GroupFlags = Omit<PeersFlags, PeerPort | 'baseline'> &
+  Partial<Pick<PeersFlags, PeerPort> & { cold: number }>;
 
-const GROUPS: readonly Group[] = [
+export const GROUPS: readonly Group[] = [
   ...APPLICATION_GROUPS,
   TPCC_GROUP,
   PGBENCH_GROUP,
@@ -42,6 +50,7 @@ const GROUPS: readonly Group[] = [
   SYSBENCH_GROUP,
   ONE_CLIENT_GROUP,
   TRANSFER_GROUP,
+  SIX_NODES_GROUP,
   SWITCH_GROUP,
   INTROSPECTION_GROUP,
   ...ANALYTICS_GROUPS,
@@ -68,10 +77,21 @@ export async function runComparePeersCommand(
     );
   }
   const only = chosen.only ?? selection;
-  return runAndReport(GROUPS, { ...chosen, only }, ['bench', 'bars', ...args]);
+  const groups = chosen.baseline === undefined ? GROUPS : againstBuild(chosen.baseline);
+  return runAndReport(groups, { ...chosen, only }, ['bench', 'bars', ...args]);
 }
 
-/** Runs the selected targets of the groups and prints their table. Returns the exit code. */
+function againstBuild(dir: string): Group[] {
+  const program = path.resolve(dir, 'dist/src/bin/quorate.js');
+  if (!fs.existsSync(program))
+    throw new QuorateError('config', `${program} does not exist; run "npm run build" in ${dir}`);
+  return GROUPS.map((group) => comparedWith(group, 'the baseline', { program }));
+}
+
+/**
+ * Runs the selected targets of the groups and prints their table. Returns the exit code. The result file is written
+ * after each group, so that an interrupted run keeps the finished groups.
+ */
 export async function runAndReport(
   groups: readonly Group[],
   chosen: GroupFlags,
@@ -79,25 +99,31 @@ export async function runAndReport(
 ): Promise<number> {
   const { only, out } = chosen;
   const names = only === undefined ? undefined : namesOf(groups, only);
-  if (out !== undefined) checkWritable(out);
-  const date = new Date().toISOString();
+  let result = emptyResult(chosen, command);
+  const save = (): void => (out === undefined ? undefined : writeResult(out, result));
+  // A bad path must fail before an hour of measuring.
+  save();
   const { repeat, seconds, warmup } = chosen;
   print(`${repeat} repetitions of ${seconds} s, after ${warmup} s of warm-up`);
   let resources: Resources | undefined;
   const makeResources = (): Resources => (resources = new Resources(portsOf(chosen)));
+  // Every running server adds an exit listener.
+  process.setMaxListeners(0);
   for (const [signal, code] of [['SIGINT', 130] as const, ['SIGTERM', 143] as const]) {
     process.once(signal, () => void stopAndExit(code, resources));
   }
-  const { targets, violations } = await runGroups(groups, makeResources, {
-    repeat,
-    seconds,
-    warmUpSeconds: warmup,
-    only: names,
-    print,
-  });
+  const options = { repeat, seconds, warmUpSeconds: warmup, only: names, print };
+  for (const group of groups) {
+    const { targets, violations } = await runGroups([group], makeResources, options);
+    const bars = [...result.bars, ...targets];
+    result = { ...result, bars, violations: [...result.violations, ...violations] };
+    save();
+  }
+  result = { ...result, minutes: Math.ceil((Date.now() - Date.parse(result.date)) / 60_000) };
+  save();
+  const { bars: targets, violations } = result;
   process.stdout.write(`${formatDetails(targets)}\n${formatBenchmarkTargets(targets)}`);
   for (const violation of violations) print(`VIOLATED: ${violation}`);
-  if (out !== undefined) writeResult(out, { date, command, chosen, targets, violations });
   return violations.length === 0 ? 0 : 1;
 }
 
@@ -137,40 +163,23 @@ function portsOf(chosen: GroupFlags): ConstructorParameters<typeof Resources>[0]
   };
 }
 
-/** Checks that the result file is writable, so that a bad path fails before an hour of measuring. */
-function checkWritable(file: string): void {
-  try {
-    fs.closeSync(fs.openSync(file, 'a'));
-  } catch (cause) {
-    const code = (cause as NodeJS.ErrnoException).code ?? String(cause);
-    throw new QuorateError('config', `cannot write ${file}: ${code}`);
-  }
-}
-
-interface ResultFileContent {
-  readonly date: string;
-  readonly command: readonly string[];
-  readonly chosen: GroupFlags;
-  readonly targets: readonly BenchmarkTargetResult[];
-  readonly violations: readonly string[];
-}
-
-function writeResult(
-  file: string,
-  { date, command, chosen, targets, violations }: ResultFileContent,
-): void {
-  const { repeat, seconds, warmup } = chosen;
-  const result = {
-    format: 'quorate-bars/1',
-    date,
+function emptyResult(chosen: GroupFlags, command: readonly string[]): TargetsResult {
+  const postgres = findInstallation(undefined);
+  return {
+    format: TARGETS_FORMAT,
+    date: new Date().toISOString(),
     machine: describeMachine(),
     build: describeBuild(),
+    versions: {
+      PostgreSQL: typeof postgres === 'string' ? undefined : versionOf(`${postgres.bin}/postgres`),
+      ...Object.fromEntries(['etcd', 'pgbench', 'sysbench'].map((name) => [name, versionOf(name)])),
+    },
     command,
-    repeat,
-    seconds,
-    warmUpSeconds: warmup,
-    bars: targets,
-    violations,
+    repeat: chosen.repeat,
+    seconds: chosen.seconds,
+    warmUpSeconds: chosen.warmup,
+    coldSeconds: chosen.cold,
+    bars: [],
+    violations: [],
   };
-  fs.writeFileSync(file, `${JSON.stringify(result, undefined, 1)}\n`);
 }

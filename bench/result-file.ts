@@ -3,27 +3,56 @@ import fs from 'node:fs';
 import { QuorateError } from '../base/errors.ts';
 import type { RunResult } from './driver/result.ts';
 import { RESULT_FORMAT } from './driver/result.ts';
+import type { BenchmarkTargetResult } from './targets/benchmark-target.ts';
+
+export const TARGETS_FORMAT = 'quorate-bars/1';
+
+/** The result of a run of benchmark targets. */
+export interface TargetsResult extends Pick<RunResult, 'date' | 'machine' | 'build' | 'command'> {
+  readonly format: typeof TARGETS_FORMAT;
+  /** The versions of the installed peers and tools, by name. */
+  readonly versions: Readonly<Record<string, string | undefined>>;
+  readonly repeat: number;
+  readonly seconds: number;
+  readonly warmUpSeconds: number;
+  readonly coldSeconds?: number | undefined;
+  /** How long the run took. Undefined if it was interrupted. */
+  readonly minutes?: number | undefined;
+  readonly bars: readonly BenchmarkTargetResult[];
+  readonly violations: readonly string[];
+}
 
 export function readResult(file: string): RunResult {
-  let text: string;
+  return readJson(file, RESULT_FORMAT, 'measurements') as RunResult;
+}
+
+export function readTargetsResult(file: string): TargetsResult {
+  return readJson(file, TARGETS_FORMAT, 'bars') as TargetsResult;
+}
+
+function readJson(file: string, format: string, list: string): unknown {
+  const text = readText(file);
+  let value: Record<string, unknown> | null;
   try {
-    text = fs.readFileSync(file, 'utf8');
-  } catch (cause) {
-    throw new QuorateError('config', `cannot read ${file}: ${codeOf(cause)}`);
-  }
-  let value: Partial<RunResult> | null;
-  try {
-    value = JSON.parse(text) as Partial<RunResult> | null;
+    value = JSON.parse(text) as Record<string, unknown> | null;
   } catch {
     throw new QuorateError('config', `${file} is not JSON`);
   }
-  if (value?.format !== RESULT_FORMAT || !Array.isArray(value.measurements)) {
-    throw new QuorateError('config', `${file} is not a result of quorate bench (${RESULT_FORMAT})`);
+  if (value?.['format'] !== format || !Array.isArray(value[list])) {
+    throw new QuorateError('config', `${file} is not a result of quorate bench (${format})`);
   }
-  return value as RunResult;
+  return value;
 }
 
-export function writeResult(file: string, result: RunResult): void {
+export function readText(file: string): string {
+  try {
+    return fs.readFileSync(file, 'utf8');
+  } catch (cause) {
+    throw new QuorateError('config', `cannot read ${file}: ${codeOf(cause)}`);
+  }
+}
+
+export function writeResult(file: string, result: RunResult | TargetsResult): void {
   writeText(file, `${JSON.stringify(result, undefined, 1)}\n`);
 }
 

@@ -49,7 +49,7 @@ export function runCoordCommand(flags: CoordBenchFlags, args: readonly string[])
   return runAndReport([group], flags, ['bench', 'coord', ...args]);
 }
 
-function keyParts(flags: CoordBenchFlags): Part[] {
+export function keyParts(flags: CoordBenchFlags): Part[] {
   const sides = etcdApiSides(flags, EtcdCoordinator);
   return (['put', 'get'] as const).flatMap((operation) =>
     (['leader', 'spread'] as const).map((placement) => {

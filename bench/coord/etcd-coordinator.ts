@@ -12,7 +12,7 @@ import type {
   Write,
 } from './coordinator.ts';
 
-/** The clients of one member share this many connections, which suits etcd best (`peers/etcd.ts`). */
+/** Among 1, 4 and 64 shared connections, 4 gave etcd's best put throughput, and 64 used twice the CPU time. */
 const CONNECTIONS_PER_MEMBER = 4;
 
 export class EtcdCoordinator implements Coordinator {

@@ -5,8 +5,6 @@ import { QuorateError } from '../../base/errors.ts';
 import type { CoordBenchFlags } from '../../src/bin/cli/bench-commands.ts';
 import type { LocalCluster } from '../driver/cluster.ts';
 import { withSession } from '../driver/measure.ts';
-import type { Etcd } from '../peers/etcd.ts';
-import { startEtcd } from '../peers/etcd.ts';
 import type { CellRun, Sample } from '../targets/benchmark-target.ts';
 import type { Resources } from '../targets/resources.ts';
 import { SqlFailure } from '../workload.ts';
@@ -39,10 +37,9 @@ export interface Measurement<C extends Coordinator = Coordinator> {
   readonly run: (trial: Trial<C>) => Promise<Sample>;
 }
 
-/** Starts each system on first use. */
+/** Quorate with its etcd port, which starts on first use, and the number of measurements so far. */
 class Servers {
   quorate: Promise<LocalCluster> | undefined;
-  etcd: Promise<Etcd> | undefined;
   trials = 0;
 
   static of(resources: Resources): Servers {
@@ -50,9 +47,7 @@ class Servers {
   }
 
   async stop(): Promise<void> {
-    for (const starting of [this.quorate, this.etcd]) {
-      await (await starting?.catch(() => undefined))?.stop();
-    }
+    await (await this.quorate?.catch(() => undefined))?.stop();
   }
 }
 
@@ -65,10 +60,20 @@ function pidsOf({ target }: LocalCluster): number[] {
   return target.nodes.map(({ pid }) => must(pid));
 }
 
+type ClientClass<C> = new (urls: readonly string[], onFailure: OnFailure) => C;
+
+export function etcdSide<C extends Coordinator>(Client: ClientClass<C>): Side<C> {
+  const start: Side<C>['start'] = async (resources) => {
+    const { urls, pids } = await resources.etcd();
+    return { pids, connect: (onFailure) => new Client(urls, onFailure) };
+  };
+  return { name: 'etcd', start };
+}
+
 /** Returns Quorate's etcd port and etcd, both with the given client. */
 export function etcdApiSides<C extends Coordinator>(
   flags: CoordBenchFlags,
-  Client: new (urls: readonly string[], onFailure: OnFailure) => C,
+  Client: ClientClass<C>,
 ): readonly [quorate: Side<C>, etcd: Side<C>] {
   const quorate: Side<C>['start'] = async (resources) => {
     const cluster = await quorateOf(resources, flags);
@@ -76,14 +81,7 @@ export function etcdApiSides<C extends Coordinator>(
     const urls = cluster.target.nodes.map(({ host }, i) => `http://${host}:${port + i}`);
     return { pids: pidsOf(cluster), connect: (onFailure) => new Client(urls, onFailure) };
   };
-  const etcd: Side<C>['start'] = async (resources) => {
-    const { urls, pids } = await (Servers.of(resources).etcd ??= startEtcd(flags['etcd-port']));
-    return { pids, connect: (onFailure) => new Client(urls, onFailure) };
-  };
-  return [
-    { name: 'Quorate', start: quorate },
-    { name: 'etcd', start: etcd },
-  ];
+  return [{ name: 'Quorate', start: quorate }, etcdSide(Client)];
 }
 
 export function sqlSide(flags: CoordBenchFlags, table: KeyTable): Side {

@@ -8,8 +8,8 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import process from 'node:process';
-import { fileURLToPath } from 'node:url';
 import { QuorateError } from '../../base/errors.ts';
+import { programPath } from '../../src/app/host/package.ts';
 import { countersOf, cpuSecondsOf, fetchStatus, pausesOf, rssBytesOf } from './observe.ts';
 import { connectSession } from './session.ts';
 import type { DriverSession, Endpoint, Observation, Target } from './target.ts';
@@ -37,6 +37,10 @@ export interface ClusterOptions {
   readonly flags?: readonly string[] | undefined;
   /** Flags for the Node.js processes, such as `['--prof']`. */
   readonly nodeFlags?: readonly string[] | undefined;
+  /** The Node.js executable that runs the cluster. The default is this process's. */
+  readonly node?: string;
+  /** The built `quorate` program. The default is this package's. */
+  readonly program?: string;
 }
 
 export const DEFAULT_NODE_COUNT = 3;
@@ -112,6 +116,8 @@ export function clusterIn(dir: string): QuorateTarget {
 export interface LocalCluster {
   readonly target: QuorateTarget;
   readonly dir: string;
+  /** Replaces the processes with new ones, on the same data and ports. */
+  restart(): Promise<void>;
   /** Shuts the processes down cleanly and removes their data. */
   stop(): Promise<void>;
 }
@@ -119,10 +125,9 @@ export interface LocalCluster {
 /** Starts a cluster in a new temporary directory. If it fails to start, rejects with the cluster's output. */
 export async function startCluster(options: ClusterOptions): Promise<LocalCluster> {
   const dir = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-bench-'));
-  const main = fileURLToPath(new URL('../../src/bin/quorate.js', import.meta.url));
   const args = [
     ...(options.nodeFlags ?? []),
-    main,
+    options.program ?? programPath(),
     ...(options.isDemo === false ? ['start', '--nodes-per-host'] : ['demo', '--nodes']),
     String(options.nodes),
     '--data',
@@ -137,15 +142,24 @@ export async function startCluster(options: ClusterOptions): Promise<LocalCluste
     String(options.peerPort),
     ...(options.flags ?? []),
   ];
-  const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'pipe'] });
+  let child: ChildProcess;
   const stop = async (): Promise<void> => {
     await ended(child);
     fs.rmSync(dir, { recursive: true, force: true });
   };
-  stopWithThisProcess(child, stop);
-  try {
+  const start = async (): Promise<QuorateTarget> => {
+    child = spawn(options.node ?? process.execPath, args, { stdio: ['ignore', 'pipe', 'pipe'] });
+    stopWithThisProcess(child, stop);
     await untilServes(child);
-    return { target: clusterIn(dir), dir, stop };
+    return clusterIn(dir);
+  };
+  try {
+    const restart = async (): Promise<void> => {
+      await ended(child);
+      cluster.target = await start();
+    };
+    const cluster = { target: await start(), dir, restart, stop };
+    return cluster;
   } catch (error) {
     await stop();
     throw error;

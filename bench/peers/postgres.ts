@@ -6,7 +6,6 @@
  *
  * It is tuned in its favor, with 1 GB of shared buffers and infrequent checkpoints.
  */
-import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
 import process from 'node:process';
@@ -14,7 +13,7 @@ import { QuorateError } from '../../base/errors.ts';
 import { connectSession } from '../driver/session.ts';
 import type { DriverSession, Endpoint, Observation, Target } from '../driver/target.ts';
 import { treeCpuSeconds, treeRssBytes } from './processes.ts';
-import { Server, findProgram, runProgram, temporaryDirectory } from './programs.ts';
+import { Server, findProgram, runProgram, temporaryDirectory, versionOf } from './programs.ts';
 
 const VERSIONS = ['18', '17', '16', '15'];
 const HOST = '127.0.0.1';
@@ -134,18 +133,16 @@ export function findInstallation(version: string | undefined): Installation | st
   const directories = versions.map((each) => `/usr/lib/postgresql/${each}/bin`);
   const named = version === undefined ? undefined : process.env[`POSTGRES_${version}_BIN`];
   const initdb = findProgram('initdb', [named ?? '', ...directories]);
-  if (initdb === undefined || (version !== undefined && majorVersionOf(initdb) !== version))
+  if (
+    initdb === undefined ||
+    (version !== undefined && versionOf(initdb)?.split('.')[0] !== version)
+  )
     return ['PostgreSQL', version, 'is not installed'].filter(Boolean).join(' ');
   const bin = path.dirname(fs.realpathSync(initdb));
   if (process.getuid?.() !== 0) return { bin, user: undefined };
   const line = /^postgres:[^:]*:(\d+):(\d+):/m.exec(fs.readFileSync('/etc/passwd', 'utf8'));
   if (line === null) return 'PostgreSQL cannot run as root, and the user "postgres" does not exist';
   return { bin, user: { uid: Number(line[1]), gid: Number(line[2]) } };
-}
-
-function majorVersionOf(program: string): string | undefined {
-  const { stdout } = spawnSync(program, ['--version'], { encoding: 'utf8' });
-  return /\(PostgreSQL\) (\d+)/.exec(stdout)?.[1];
 }
 
 async function initialize({ bin, user }: Installation, dir: string, more: string): Promise<void> {

@@ -3,7 +3,7 @@
  * it exits.
  */
 import type { ChildProcess, SpawnOptions } from 'node:child_process';
-import { spawn } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
@@ -23,6 +23,11 @@ export function findProgram(name: string, directories: readonly string[] = []): 
     .filter((directory) => directory !== '')
     .map((directory) => path.join(directory, name))
     .find((file) => isExecutable(file));
+}
+
+/** Returns the version number that a program prints, or undefined if the program cannot run. */
+export function versionOf(program: string): string | undefined {
+  return /\d+(\.\d+)*/.exec(String(spawnSync(program, ['--version']).stdout))?.[0];
 }
 
 function isExecutable(file: string): boolean {

@@ -36,8 +36,6 @@ const FIRST_WARM_UP_S = 10;
 const QUICK_FIRST_WARM_UP_S = 6;
 const WARM_UP_CLIENTS = 64;
 const WARM_UP_S = 1.5;
-/** Roughly the duration of a leadership transfer. */
-const RETRY_MS = 250;
 /** Estimated seconds per group for starting, loading, checking and stopping. */
 const GROUP_S = 7;
 const CELL_S = 1;
@@ -142,12 +140,7 @@ function workloadOf(cell: Cell): Workload {
   const definition = findWorkload(WORKLOAD);
   if (definition === undefined) throw new QuorateError('bench', `unknown workload "${WORKLOAD}"`);
   const workload = definition.make({ rows: ROWS, bytes: BYTES, pipeline: cell.pipeline });
-  return new SplitTable(workload, {
-    rows: ROWS,
-    ranges: cell.ranges,
-    nodes: DEFAULT_NODE_COUNT,
-    retryMs: RETRY_MS,
-  });
+  return new SplitTable(workload, { rows: ROWS, ranges: cell.ranges });
 }
 
 /** Loads the table and warms up the cluster. */

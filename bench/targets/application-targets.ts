@@ -30,25 +30,27 @@ const ONE_CLIENT: Concurrency = { clients: 1, limits: { bar: 0.5, aim: 1 } };
 
 /** An application's data on one side, with the script runs that have changed it. */
 class Deployment {
-  readonly side: Side;
+  readonly #side: Side;
+  readonly #resources: Resources;
   readonly #application: Application;
   readonly #runs = new Map<Script, Runs>();
   /** Scripts whose pgbench ended with an error, so that the number of their runs is unknown. */
   readonly #uncounted = new Set<Script>();
 
-  constructor(application: Application, side: Side) {
-    this.#application = application;
-    this.side = side;
+  static of(resources: Resources, application: Application, side: Side): Deployment {
+    const deployment = new Deployment(resources, application, side);
+    return resources.own(deployment.#loadStep, () => deployment);
   }
 
-  async run(
-    resources: Resources,
-    script: Script,
-    clients: number,
-    seconds: number,
-  ): Promise<PgbenchOutcome> {
-    await resources.once(this.#loadStep, () => this.#load(resources));
-    const { endpoints } = await targetOf(resources, this.side);
+  private constructor(resources: Resources, application: Application, side: Side) {
+    this.#resources = resources;
+    this.#application = application;
+    this.#side = side;
+  }
+
+  async run(script: Script, clients: number, seconds: number): Promise<PgbenchOutcome> {
+    await this.#resources.once(this.#loadStep, () => this.#load());
+    const { endpoints } = await targetOf(this.#resources, this.#side);
     try {
       const outcome = await runScript(endpoints, script, clients, seconds);
       const { succeeded = 0, failed = 0 } = this.#runs.get(script) ?? {};
@@ -63,24 +65,22 @@ class Deployment {
     }
   }
 
-  async check(resources: Resources): Promise<string[]> {
-    if (!resources.isDone(this.#loadStep)) return [];
+  async check(): Promise<string[]> {
+    if (!this.#resources.isDone(this.#loadStep)) return [];
     const runs = new Map([...this.#runs].filter(([script]) => !this.#uncounted.has(script)));
-    const violations = await withSession(await targetOf(resources, this.side), (session) =>
+    const violations = await withSession(await targetOf(this.#resources, this.#side), (session) =>
       checkApplication(session, this.#application, runs),
     );
     return violations.map((violation) => `${this.#loadStep}: ${violation}`);
   }
 
   get #loadStep(): string {
-    return `${this.#application.name} on ${this.side}`;
+    return `${this.#application.name} on ${this.#side}`;
   }
 
-  async #load(resources: Resources): Promise<void> {
-    this.#runs.clear();
-    this.#uncounted.clear();
+  async #load(): Promise<void> {
     const { tables, data } = this.#application;
-    await withSession(await targetOf(resources, this.side), async (session) => {
+    await withSession(await targetOf(this.#resources, this.#side), async (session) => {
       for (const sql of [...tables, ...data, 'vacuum analyze']) await session.query(sql);
     });
   }
@@ -122,21 +122,27 @@ async function runOnEachNodeInTurn(
   return { ...sum, throughput: sum.throughput / NODES };
 }
 
-function cellOf(name: string, deployment: Deployment, script: Script, clients: number): Cell {
+function cellOf(
+  name: string,
+  application: Application,
+  side: Side,
+  script: Script,
+  clients: number,
+): Cell {
   return {
-    name: cellName(name, deployment.side),
+    name: cellName(name, side),
     // The faster side inserts more rows, which would slow down its reads if they ran afterward.
     phase: script.isReadOnly ? 0 : 1,
     measure: async (resources, { warmUpSeconds, seconds }) => {
-      if (warmUpSeconds > 0) await deployment.run(resources, script, clients, warmUpSeconds);
-      const { throughput, failed } = await deployment.run(resources, script, clients, seconds);
+      const deployment = Deployment.of(resources, application, side);
+      if (warmUpSeconds >= 1) await deployment.run(script, clients, warmUpSeconds);
+      const { throughput, failed } = await deployment.run(script, clients, seconds);
       return { value: throughput, failed, violations: [] };
     },
   };
 }
 
 function groupOf(application: Application, concurrencies: readonly Concurrency[]): Group {
-  const deployments = SIDES.map((side) => new Deployment(application, side));
   const comparisons = application.scripts.flatMap((script) =>
     concurrencies.map(({ clients, limits }) => ({
       name: `${application.name}-${script.name}-c${clients}`,
@@ -148,14 +154,15 @@ function groupOf(application: Application, concurrencies: readonly Concurrency[]
   );
   return {
     cells: comparisons.flatMap(({ name, script, clients }) =>
-      deployments.map((deployment) => cellOf(name, deployment, script, clients)),
+      SIDES.map((side) => cellOf(name, application, side, script, clients)),
     ),
     targets: comparisons.map(({ name, title, limits }) =>
       throughputTargetOf({ name, title, limits, missing: whyNoPgbench }),
     ),
     check: async (resources) => {
       const violations: string[] = [];
-      for (const deployment of deployments) violations.push(...(await deployment.check(resources)));
+      for (const side of SIDES)
+        violations.push(...(await Deployment.of(resources, application, side).check()));
       return violations;
     },
   };

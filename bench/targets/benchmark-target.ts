@@ -5,7 +5,7 @@
  * - A *group* is a list of cells that share servers and data. Each repetition measures every cell once, in order, so
  *   the two sides alternate.
  */
-import type { Resources } from './resources.ts';
+import type { Resources, Variant } from './resources.ts';
 
 export interface Sample {
   /** The measured value, in the unit of the target. */
@@ -16,9 +16,12 @@ export interface Sample {
   readonly violations: readonly string[];
   /** Further figures that explain the value, by their column headings. */
   readonly details?: Readonly<Record<string, number>>;
+  /** The result in the first seconds of new node processes. Only a cell's first sample can have it. */
+  readonly cold?: Pick<Sample, 'value' | 'failed'>;
 }
 
 export interface CellRun {
+  /** pgbench and sysbench accept only whole seconds, and skip a shorter warm-up. */
   readonly warmUpSeconds: number;
   readonly seconds: number;
   /** The repetition number, starting at 1. */
@@ -31,6 +34,8 @@ export interface Cell {
   readonly phase?: number;
   /** If true, the cell runs only in the first repetition. */
   readonly isMeasuredOnce?: boolean;
+  /** If set, the cell runs on that variant's cluster. */
+  readonly variant?: Variant;
   /** Takes one sample. Any missing data is loaded first, outside the measurement window. */
   readonly measure: (resources: Resources, run: CellRun) => Promise<Sample>;
 }
@@ -93,6 +98,7 @@ export interface CellResult {
   readonly median: number;
   readonly samples: readonly number[];
   readonly failed: number;
+  readonly cold?: Sample['cold'];
   /** The details of each sample that has any. */
   readonly details?: readonly Readonly<Record<string, number>>[];
 }
@@ -109,6 +115,26 @@ export function verdictOf(
     unit === 'per second' ? ratio >= limit : ratio <= limit;
   if (limits.aim !== undefined && reaches(limits.aim)) return 'aim';
   return reaches(limits.bar) ? 'bar' : 'missed';
+}
+
+/** Returns a group that compares Quorate's side of each target with the same cell on a variant, named `peer`. */
+export function comparedWith(group: Group, peer: string, variant: Variant): Group {
+  const rename = (name: string): string => `${name}, ${peer}`;
+  const { cells, means = [], targets } = group;
+  return {
+    ...group,
+    cells: cells.flatMap((cell) => [
+      cell,
+      { ...cell, name: rename(cell.name), variant: { ...cell.variant, ...variant } },
+    ]),
+    means: [...means, ...means.map(({ name, of }) => ({ name: rename(name), of: of.map(rename) }))],
+    targets: targets.map((each) => ({
+      ...each,
+      peer,
+      theirs: rename(each.ours),
+      limits: undefined,
+    })),
+  };
 }
 
 /** Cells and targets that become part of a group. */

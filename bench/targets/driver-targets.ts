@@ -1,24 +1,26 @@
 /**
  * Benchmark targets that Quorate's own load driver measures: Quorate against etcd, cross-range against single-range
- * transactions, Raft with and without batching and pipelining, and one client against the machine's latency floor. Each
- * run recreates its tables, so that its check knows every write.
+ * transactions, six nodes against three, Raft with and without batching and pipelining, and one client against the
+ * machine's latency floor. Most runs recreate their tables, so that their check knows every write.
  */
-import { measure } from '../driver/measure.ts';
+import { EtcdCoordinator } from '../coord/etcd-coordinator.ts';
+import type { KeyOperation } from '../coord/key-rates.ts';
+import { measureKeyRate } from '../coord/key-rates.ts';
+import { etcdSide, measureOn } from '../coord/sides.ts';
+import type { Trial } from '../coord/window.ts';
+import { measure, withSession } from '../driver/measure.ts';
 import type { Measurement } from '../driver/result.ts';
-import type { Target } from '../driver/target.ts';
-import { EtcdWorkload } from '../peers/etcd-workload.ts';
-import type { EtcdOperation } from '../peers/etcd-workload.ts';
 import { whyNoEtcd } from '../peers/etcd.ts';
 import { SplitTable } from '../pipeline/split-table.ts';
 import type { Workload } from '../workload.ts';
 import { Bank } from '../workloads/bank.ts';
 import { pointRead, pointWrite } from '../workloads/key-value.ts';
+import { untilOnAllNodes } from '../workloads/ranges.ts';
 import type { BenchmarkTarget, Cell, CellRun, Group, Sample } from './benchmark-target.ts';
 import { measureFloor } from './floor.ts';
 import type { Resources } from './resources.ts';
 
 const MANY = 64;
-const NODES = 3;
 /**
  * Number of connections that the clients share on both sides, chosen to suit etcd best. With one connection per client,
  * the driver would use a third of the machine's CPU.
@@ -35,7 +37,6 @@ const NO_CHECK = (): Promise<readonly string[]> => Promise.resolve([]);
 interface Driven {
   readonly name: string;
   readonly clients: number;
-  readonly target: (resources: Resources) => Promise<Target>;
   readonly workload: () => Workload;
   /** Number of connections that the clients share. If undefined, each client has its own. */
   readonly connections?: number;
@@ -43,20 +44,21 @@ interface Driven {
   readonly figureOf?: (measured: Measurement) => number;
 }
 
-function driven({ name, clients, connections, target, workload, figureOf }: Driven): Cell {
+function driven({ name, clients, connections, workload, figureOf }: Driven): Cell {
   return {
     name,
     measure: async (resources: Resources, run: CellRun): Promise<Sample> => {
       const options = { ...run, clients, connections };
-      const measured = await measure(await target(resources), workload(), options);
-      const { throughput, errors, violations } = measured;
-      const failed = Object.values(errors).reduce((sum, count) => sum + count, 0);
-      return { value: figureOf?.(measured) ?? throughput, failed, violations };
+      return sampleOf(await measure(await resources.quorate(), workload(), options), figureOf);
     },
   };
 }
 
-const quorate = (resources: Resources): Promise<Target> => resources.quorate();
+export function sampleOf(measured: Measurement, figureOf?: Driven['figureOf']): Sample {
+  const { throughput, errors, violations } = measured;
+  const failed = Object.values(errors).reduce((sum, count) => sum + count, 0);
+  return { value: figureOf?.(measured) ?? throughput, failed, violations };
+}
 
 function upsert(): Workload {
   return pointWrite.make({ rows: ROWS, bytes: BYTES, pipeline: 1, by: 'upsert' });
@@ -64,13 +66,14 @@ function upsert(): Workload {
 
 /* ---------- etcd ---------- */
 
-function etcdCell(operation: EtcdOperation): Cell {
-  return driven({
+function etcdCell(operation: KeyOperation): Cell {
+  const run = (trial: Trial<EtcdCoordinator>): Promise<Sample> =>
+    measureKeyRate(trial, operation, 'leader', Math.round(ROWS / MANY));
+  return {
     name: `etcd ${operation}`,
-    clients: MANY,
-    target: (resources) => resources.etcd(),
-    workload: () => new EtcdWorkload({ operation, rows: ROWS, bytes: BYTES }),
-  });
+    measure: (resources, times) =>
+      measureOn(etcdSide(EtcdCoordinator), { data: 'keys', run }, resources, times),
+  };
 }
 
 const ETCD_TARGETS: readonly BenchmarkTarget[] = [
@@ -108,19 +111,12 @@ const ETCD_TARGETS: readonly BenchmarkTarget[] = [
 
 export const ETCD_GROUP: Group = {
   cells: [
-    driven({
-      name: 'upsert',
-      clients: MANY,
-      connections: SHARED,
-      target: quorate,
-      workload: upsert,
-    }),
+    driven({ name: 'upsert', clients: MANY, connections: SHARED, workload: upsert }),
     etcdCell('put'),
     driven({
       name: 'point read',
       clients: MANY,
       connections: SHARED,
-      target: quorate,
       workload: () => pointRead.make({ rows: ROWS, bytes: BYTES, pipeline: 1 }),
     }),
     etcdCell('get'),
@@ -128,7 +124,6 @@ export const ETCD_GROUP: Group = {
       name: 'update',
       clients: MANY,
       connections: SHARED,
-      target: quorate,
       workload: () => pointWrite.make({ rows: ROWS, bytes: BYTES, pipeline: 1, by: 'update' }),
     }),
     etcdCell('txn'),
@@ -141,7 +136,7 @@ export const ETCD_GROUP: Group = {
 
 function transfers(name: string, cross: number): Cell {
   const shape = { rows: 30_000, ranges: 3, cross, trips: 'each' };
-  return driven({ name, clients: MANY, target: quorate, workload: () => new Bank(shape) });
+  return driven({ name, clients: MANY, workload: () => new Bank(shape) });
 }
 
 export const TRANSFER_GROUP: Group = {
@@ -161,25 +156,54 @@ export const TRANSFER_GROUP: Group = {
   check: NO_CHECK,
 };
 
+/** The table is loaded once, because its replicas take a while to reach all nodes. */
+function splitTransfers(nodes: number): Cell {
+  const shape = { rows: 30_000, ranges: 12, cross: 100, trips: 'each' };
+  const measureCell: Cell['measure'] = async (resources, run) => {
+    const [target, bank] = [
+      await resources.quorate(),
+      resources.own('bank', () => new Bank(shape)),
+    ];
+    await resources.once('bank', () =>
+      withSession(target, async (session) => {
+        await bank.load(session);
+        await untilOnAllNodes(session, 'bench_bank', nodes);
+      }),
+    );
+    return sampleOf(await measure(target, bank, { ...run, clients: 24, isLoading: false }));
+  };
+  return { name: `transfers on ${nodes} nodes`, variant: { nodes }, measure: measureCell };
+}
+
+export const SIX_NODES_GROUP: Group = {
+  cells: [splitTransfers(6), splitTransfers(3)],
+  targets: [
+    {
+      name: 'six-nodes',
+      title: 'transfers across 12 ranges on six nodes, c24',
+      peer: 'Quorate on three nodes',
+      limits: undefined,
+      ours: 'transfers on 6 nodes',
+      theirs: 'transfers on 3 nodes',
+      unit: 'per second',
+      missing: NEVER,
+    },
+  ],
+  check: NO_CHECK,
+};
+
 /* ---------- batching and pipelining ---------- */
 
+const SWITCHED_ON = driven({
+  name: 'upsert, switched on',
+  clients: MANY,
+  connections: SHARED,
+  workload: upsert,
+});
+const SWITCHED_OFF = { flags: ['--raft-batch', 'off', '--raft-pipeline', 'off'] };
+
 export const SWITCH_GROUP: Group = {
-  cells: [
-    driven({
-      name: 'upsert, switched on',
-      clients: MANY,
-      connections: SHARED,
-      target: quorate,
-      workload: upsert,
-    }),
-    driven({
-      name: 'upsert, switched off',
-      clients: MANY,
-      connections: SHARED,
-      workload: upsert,
-      target: (resources) => resources.quorate('switched off'),
-    }),
-  ],
+  cells: [SWITCHED_ON, { ...SWITCHED_ON, name: 'upsert, switched off', variant: SWITCHED_OFF }],
   targets: [
     {
       name: 'raft-switches',
@@ -199,7 +223,7 @@ export const SWITCH_GROUP: Group = {
 
 /** Returns the upsert workload with the range's leader placed on the node that the single client connects to. */
 function upsertAtLeader(): Workload {
-  return new SplitTable(upsert(), { rows: ROWS, ranges: 1, nodes: NODES, retryMs: 500 });
+  return new SplitTable(upsert(), { rows: ROWS, ranges: 1 });
 }
 
 const FLOOR: Cell = {
@@ -215,7 +239,6 @@ export const ONE_CLIENT_GROUP: Group = {
     driven({
       name: 'upsert c1, p50',
       clients: 1,
-      target: quorate,
       workload: upsertAtLeader,
       figureOf: ({ latency }) => latency['write']?.p50 ?? Number.NaN,
     }),

@@ -52,7 +52,7 @@ function cellOf(wanted: Wanted): Cell {
     measure: async (resources, { warmUpSeconds, seconds }) => {
       const nodes = await loaded(resources, side);
       const run = { script: SCRIPTS[script], scale: SCALE, clients };
-      if (warmUpSeconds > 0) await runPgbench(nodes, { ...run, seconds: warmUpSeconds });
+      if (warmUpSeconds >= 1) await runPgbench(nodes, { ...run, seconds: warmUpSeconds });
       const { throughput, failed } = await runPgbench(nodes, { ...run, seconds });
       return { value: throughput, failed, violations: [] };
     },

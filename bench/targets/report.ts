@@ -57,7 +57,7 @@ function sideOf(side: CellResult | undefined, unit: BenchmarkTargetResult['unit'
 }
 
 /** Appends half the range of the samples, as a percentage of their median. */
-function withSpread(figure: string, samples: readonly number[]): string {
+export function withSpread(figure: string, samples: readonly number[]): string {
   const { count, median, min, max } = spreadOf(samples);
   return count === 1 ? figure : `${figure} ± ${(((max - min) / median) * 50).toFixed(0)} %`;
 }

@@ -2,7 +2,7 @@
  * Manages the servers that benchmark targets are measured on. A server starts on first use and stops when its group is
  * finished. While one side is measured, the other is idle and uses a few percent of a core.
  */
-import type { LocalCluster } from '../driver/cluster.ts';
+import type { ClusterOptions, LocalCluster } from '../driver/cluster.ts';
 import { startCluster } from '../driver/cluster.ts';
 import type { Target } from '../driver/target.ts';
 import type { Etcd } from '../peers/etcd.ts';
@@ -19,29 +19,46 @@ export interface Ports {
   readonly etcd: number;
 }
 
-/** Selects a Quorate cluster: the default configuration, or one with Raft batching and pipelining turned off. */
-export type Settings = 'default' | 'switched off';
+/** How a Quorate cluster differs from the default: three nodes of this build, with default settings. */
+export type Variant = Partial<Pick<ClusterOptions, 'nodes' | 'flags' | 'node' | 'program'>>;
 
 interface Stoppable {
   stop(): Promise<void>;
 }
 
 export const NODES = 3;
-const SWITCHED_OFF = ['--raft-batch', 'off', '--raft-pipeline', 'off'];
-/** Offset between the ports of the first and second cluster or server of one kind. */
+/** Offset between the ports of the first and second PostgreSQL server. */
 const PORT_STEP = 10;
+/** Offset between the ports of Quorate's variants. It clears all default ports. */
+const VARIANT_PORT_STEP = 200;
 
 export class Resources {
   readonly #ports: Ports;
-  readonly #clusters = new Map<Settings, Promise<LocalCluster>>();
+  readonly #variant: Variant;
+  readonly #variants = new Map<string, Resources>();
+  #quorate: Promise<LocalCluster> | undefined;
+  #lastStarted: LocalCluster | undefined;
   /** PostgreSQL servers, keyed by their number of standbys. */
   readonly #postgres = new Map<0 | 2, Promise<Postgres>>();
   #etcd: Promise<Etcd> | undefined;
-  readonly #owned = new Map<string, Stoppable>();
+  readonly #owned = new Map<string, Partial<Stoppable>>();
   readonly #done = new Set<string>();
 
-  constructor(ports: Ports) {
+  constructor(ports: Ports, variant: Variant = {}) {
     this.#ports = ports;
+    this.#variant = variant;
+  }
+
+  /** Returns the resources of a variant, which has its own cluster and its own setup steps. */
+  of(variant: Variant | undefined): Resources {
+    if (variant === undefined) return this;
+    const key = JSON.stringify(variant);
+    const step = (this.#variants.size + 1) * VARIANT_PORT_STEP;
+    const { sql, http, peer } = this.#ports;
+    const ports = { ...this.#ports, sql: sql + step, http: http + step, peer: peer + step };
+    const resources = this.#variants.get(key) ?? new Resources(ports, variant);
+    this.#variants.set(key, resources);
+    return resources;
   }
 
   /** Runs a setup step, such as loading data, unless the step named `what` has already run. */
@@ -51,30 +68,29 @@ export class Resources {
     this.#done.add(what);
   }
 
-  /** Returns the server named `what`, which `make` creates on first use. It is stopped with the others. */
-  own<T extends Stoppable>(what: string, make: () => T): T {
+  /** Returns the server or state named `what`, which `make` creates on first use. It is stopped with the others. */
+  own<T extends object>(what: string, make: () => T): T {
     if (!this.#owned.has(what)) this.#owned.set(what, make());
     return this.#owned.get(what) as T;
   }
 
-  /** Starts a cluster that the caller must stop. With a `portStep` of 0, it has the ports of the default cluster. */
-  startQuorate(flags: readonly string[], portStep = 0): Promise<LocalCluster> {
-    const { sql, http, peer } = this.#ports;
-    return startCluster({
-      nodes: NODES,
-      sqlPort: sql + portStep,
-      httpPort: http + portStep,
-      peerPort: peer + portStep,
-      flags,
-    });
+  /** Starts a cluster that the caller must stop. It has the ports of the default cluster. */
+  async startQuorate(flags: readonly string[]): Promise<LocalCluster> {
+    const { sql: sqlPort, http: httpPort, peer: peerPort } = this.#ports;
+    const options = { nodes: NODES, sqlPort, httpPort, peerPort, flags, ...this.#variant };
+    return (this.#lastStarted = await startCluster(options));
+  }
+
+  async restartQuorate(): Promise<void> {
+    await this.#lastStarted?.restart();
   }
 
   isDone(what: string): boolean {
     return this.#done.has(what);
   }
 
-  async quorate(settings: Settings = 'default'): Promise<Target> {
-    return (await this.#cluster(settings)).target;
+  async quorate(): Promise<Target> {
+    return (await (this.#quorate ??= this.startQuorate([]))).target;
   }
 
   /** `settings` apply to the target's sessions. `configuration` applies to the server, if this call starts it. */
@@ -88,33 +104,24 @@ export class Resources {
     return (await started).target('postgres', settings);
   }
 
-  async etcd(): Promise<Target> {
-    this.#etcd ??= startEtcd(this.#ports.etcd);
-    return (await this.#etcd).target;
+  etcd(): Promise<Etcd> {
+    return (this.#etcd ??= startEtcd(this.#ports.etcd));
   }
 
   /** Stops all servers, skipping those that failed to start. */
   async stop(): Promise<void> {
     const none = Promise.resolve(undefined);
-    const running = [...this.#clusters.values(), ...this.#postgres.values(), this.#etcd ?? none];
-    this.#clusters.clear();
+    const running = [this.#quorate ?? none, ...this.#postgres.values(), this.#etcd ?? none];
+    this.#quorate = this.#lastStarted = undefined;
     this.#postgres.clear();
     this.#etcd = undefined;
     this.#done.clear();
-    const owned = [...this.#owned.values()];
+    const owned = [...this.#owned.values(), ...this.#variants.values()];
     this.#owned.clear();
-    for (const server of owned) await server.stop();
+    this.#variants.clear();
+    for (const server of owned) await server.stop?.();
     for (const server of await Promise.allSettled(running)) {
       if (server.status === 'fulfilled') await server.value?.stop();
     }
-  }
-
-  #cluster(settings: Settings): Promise<LocalCluster> {
-    const known = this.#clusters.get(settings);
-    if (known !== undefined) return known;
-    const started =
-      settings === 'default' ? this.startQuorate([]) : this.startQuorate(SWITCHED_OFF, PORT_STEP);
-    this.#clusters.set(settings, started);
-    return started;
   }
 }

@@ -42,6 +42,8 @@ const LATER_WARM_UP_SECONDS = 2;
 interface CellSamples {
   readonly samples: Sample[];
   failure?: string;
+  /** True if the failure is a bug in the benchmark, and not an error of a server or a tool. */
+  isBug?: boolean;
 }
 
 export async function runGroups(
@@ -92,12 +94,20 @@ async function runGroup(
         for (const cell of phase) {
           const of = must(noted.get(cell.name));
           if (of.failure === undefined && (repetition === 1 || cell.isMeasuredOnce !== true))
-            await runCell(cell, of, resources, { ...options, repetition });
+            await runCell(cell, of, resources.of(cell.variant), { ...options, repetition });
         }
       }
     }
-    const samples = [...noted.values()].flatMap((each) => each.samples);
-    return [...samples.flatMap((sample) => sample.violations), ...(await group.check(resources))];
+    const violations = [...noted].flatMap(([name, { samples, failure, isBug }]) => [
+      ...samples.flatMap((sample) => sample.violations),
+      ...(isBug === true ? [`the benchmark ${name} crashed: ${failure}`] : []),
+    ]);
+    const unchecked = (error: unknown): string[] => [
+      `a data check could not run: ${String(error)}`,
+    ];
+    for (const each of new Set(cells.map(({ variant }) => resources.of(variant))))
+      violations.push(...(await group.check(each).catch(unchecked)));
+    return violations;
   } finally {
     await resources.stop();
   }
@@ -123,13 +133,13 @@ async function runCell(
     const sample = await cell.measure(resources, { warmUpSeconds, seconds, repetition });
     noted.samples.push(sample);
     const failed = sample.failed === 0 ? '' : `, ${sample.failed} failed`;
-    print(`${repetition}: ${cell.name}: ${sample.value.toFixed(0)}${failed}`);
+    const cold = sample.cold === undefined ? '' : `, cold ${sample.cold.value.toFixed(0)}`;
+    print(`${repetition}: ${cell.name}: ${sample.value.toFixed(0)}${failed}${cold}`);
     for (const violation of sample.violations) print(`   VIOLATED: ${violation}`);
   } catch (error) {
-    // Any other error is a bug in the benchmark and must not be reported as a result.
-    if (!(error instanceof QuorateError) && !hasSqlState(error)) throw error;
+    noted.isBug = !(error instanceof QuorateError) && !hasSqlState(error);
     noted.failure = (error as Error).message;
-    print(`${repetition}: ${cell.name}: ${noted.failure}`);
+    print(`${repetition}: ${cell.name}: ${noted.isBug ? (error as Error).stack : noted.failure}`);
   }
 }
 
@@ -173,7 +183,8 @@ function resultOf(
 function cellResult(cell: string, { samples }: CellSamples): CellResult {
   const values = samples.map(({ value }) => value);
   const failed = samples.reduce((sum, sample) => sum + sample.failed, 0);
-  const result = { cell, median: spreadOf(values).median, samples: values, failed };
+  const { median } = spreadOf(values);
+  const result = { cell, median, samples: values, failed, cold: samples[0]?.cold };
   const details = samples.map((sample) => sample.details).filter((each) => each !== undefined);
   return details.length === 0 ? result : { ...result, details };
 }

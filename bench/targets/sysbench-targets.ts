@@ -3,10 +3,9 @@ import type { Endpoint } from '../driver/target.ts';
 import { SERIALIZABLE, whyNoPostgres } from '../peers/postgres.ts';
 import { loadSysbench, runSysbench, whyNoSysbench } from '../peers/sysbench.ts';
 import type { BenchmarkTarget, Cell, Group, Limits } from './benchmark-target.ts';
+import type { Side } from './postgres-comparison.ts';
+import { SIDES } from './postgres-comparison.ts';
 import type { Resources } from './resources.ts';
-
-const SIDES = ['quorate', 'postgres'] as const;
-type Side = (typeof SIDES)[number];
 
 function cellName(threads: number, side: Side): string {
   return `sysbench ${threads} threads, ${side}`;
@@ -17,7 +16,7 @@ function cellOf(threads: number, side: Side): Cell {
     name: cellName(threads, side),
     measure: async (resources, { warmUpSeconds, seconds }) => {
       const nodes = await loaded(resources, side);
-      if (warmUpSeconds > 0) await runSysbench(nodes, { threads, seconds: warmUpSeconds });
+      if (warmUpSeconds >= 1) await runSysbench(nodes, { threads, seconds: warmUpSeconds });
       const { throughput, failed } = await runSysbench(nodes, { threads, seconds });
       return { value: throughput, failed, violations: [] };
     },

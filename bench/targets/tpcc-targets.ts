@@ -7,6 +7,7 @@ import { measure, withSession } from '../driver/measure.ts';
 import type { Workload } from '../workload.ts';
 import { tpcc } from '../workloads/tpcc/definition.ts';
 import type { Cell, Group } from './benchmark-target.ts';
+import { sampleOf } from './driver-targets.ts';
 import type { Side } from './postgres-comparison.ts';
 import { SIDES, cellName, targetOf, throughputTargetOf } from './postgres-comparison.ts';
 
@@ -36,9 +37,7 @@ function cellOf(side: Side): Cell {
         }),
       );
       const options = { ...run, clients: CLIENTS, isLoading: false, isChecking: false };
-      const { throughput, errors } = await measure(target, workload(), options);
-      const failed = Object.values(errors).reduce((sum, count) => sum + count, 0);
-      return { value: throughput, failed, violations: [] };
+      return sampleOf(await measure(target, workload(), options));
     },
   };
 }

@@ -8,6 +8,7 @@ import { SqlFailure } from '../workload.ts';
 
 const SYNTAX_ERROR = '42601';
 const LEADERS_MAX_MS = 15_000;
+const REPLICAS_MAX_MS = 60_000;
 
 interface Range {
   readonly id: string;
@@ -43,6 +44,23 @@ export async function spreadTable(
     for (const { range, node } of moves) await transfer(session, range, node);
     await sleep(100);
   }
+}
+
+/** Waits until the cluster has spread a table's replicas evenly over `nodes` nodes. */
+export async function untilOnAllNodes(
+  session: Session,
+  table: string,
+  nodes: number,
+): Promise<void> {
+  const deadline = performance.now() + REPLICAS_MAX_MS;
+  while (performance.now() < deadline) {
+    const replicas = (await rangesOf(session, table)).flatMap((range) => range.replicas);
+    const countOn = (i: number): number => replicas.filter((id) => id === String(i + 1)).length;
+    const counts = Array.from({ length: nodes }, (_, i) => countOn(i));
+    if (Math.min(...counts) >= replicas.length / nodes - 1.5) return;
+    await sleep(500);
+  }
+  throw new SqlFailure('58000', `the replicas of ${table} did not spread over ${nodes} nodes`);
 }
 
 async function rangesOf(session: Session, table: string): Promise<readonly Range[]> {

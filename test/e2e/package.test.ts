@@ -70,7 +70,7 @@ it('has the compiled program, and neither tests nor sources', () => {
       !compiled.test(file) &&
       !data.test(file) &&
       !file.startsWith(page) &&
-      !/^(docs|examples)\//.test(file),
+      !/^(docs|examples)\/|^bench\/results\.md$/.test(file),
   );
   expect(others.sort()).toEqual([
     'CONTRIBUTING.md',

@@ -41,6 +41,10 @@ const PEERS_FLAGS = {
   repeat: integer('Number of repetitions.', 3, 1, 100),
   seconds: integer('Length of each measurement.', 15, 1, 3600),
   warmup: integer('Seconds of warm-up before the first measurement of each system.', 8, 0, 3600),
+  baseline: {
+    value: 'dir',
+    description: 'Compare with the build of Quorate in this directory, instead of with the peers.',
+  },
   out: RESULT_FILE,
   ...portFlags(65_000),
   'postgres-port': port('First port for PostgreSQL.', 17_550, 65_000),
@@ -122,6 +126,31 @@ const COORD_FLAGS = {
 } as const satisfies Flags;
 
 export type CoordBenchFlags = FlagValues<typeof COORD_FLAGS>;
+
+const RESULTS_FLAGS = {
+  only: PEERS_FLAGS.only,
+  node: {
+    value: 'path',
+    description: 'Another Node.js executable to compare with this one.',
+    isRepeatable: true,
+  },
+  repeat: PEERS_FLAGS.repeat,
+  seconds: integer('Length of each measurement.', 2, 1, 3600),
+  cold: integer('Seconds to measure directly after the nodes start.', 10, 1, 3600),
+  warmup: integer('Further seconds of warm-up. Writes get a multiple of it.', 5, 0, 3600),
+  render: { description: 'Do not measure. Generate the pages from the saved results.' },
+  out: {
+    value: 'dir',
+    description: 'Directory that contains the `README.md` to update.',
+    shownDefault: 'the root of the repository',
+  },
+  ...portFlags(64_000),
+  'postgres-port': PEERS_FLAGS['postgres-port'],
+  'etcd-port': PEERS_FLAGS['etcd-port'],
+  'quorate-etcd-port': COORD_FLAGS['quorate-etcd-port'],
+} as const satisfies Flags;
+
+export type ResultsFlags = FlagValues<typeof RESULTS_FLAGS>;
 
 const RUN_FLAGS = {
   clients: integer('Number of sessions, spread over the nodes.', 16, 1, 10_000),
@@ -300,6 +329,17 @@ export const BENCH: CommandDefinition = {
           { targets, commands: (BENCH.subcommands ?? []).map(({ name }) => name) },
           args,
         ),
+    }),
+    command({
+      name: 'results',
+      summary: 'Measure and generate the published results',
+      details:
+        'Writes `bench/results.json`, `bench/results.md` and the table in `README.md`. The exit code is 1 if a row ' +
+        'was not measured or a data check fails.',
+      examples: ['bench results --node /opt/node24/bin/node'],
+      flags: RESULTS_FLAGS,
+      run: async ({ flags, args }) =>
+        (await import('../../../bench/results/results-command.ts')).runResultsCommand(flags, args),
     }),
     command({
       name: 'run',

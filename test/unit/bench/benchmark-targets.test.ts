@@ -14,7 +14,7 @@ import type {
   CellRun,
   Group,
 } from '../../../bench/targets/benchmark-target.ts';
-import { verdictOf } from '../../../bench/targets/benchmark-target.ts';
+import { comparedWith, verdictOf } from '../../../bench/targets/benchmark-target.ts';
 import { ETCD_GROUP, SWITCH_GROUP } from '../../../bench/targets/driver-targets.ts';
 import { PGBENCH_GROUP } from '../../../bench/targets/pgbench-targets.ts';
 import { formatBenchmarkTargets, formatDetails } from '../../../bench/targets/report.ts';
@@ -158,6 +158,36 @@ describe('groups of benchmark cells', () => {
     expect(found.targets[0]?.ours?.samples.map(Math.round)).toEqual([2, 4, 6]);
     expect(found.targets[1]?.why).toBe('it broke');
     expect(journal.runs).toContain('b3');
+  });
+
+  it('can compare two builds alternately, each with its own data and its own check', async () => {
+    const used: Resources[] = [];
+    const measure: Cell['measure'] = (resources) => {
+      used.push(resources);
+      return Promise.resolve({ value: resources === used[0] ? 30 : 20, failed: 0, violations: [] });
+    };
+    const cells = [{ name: 'a', measure }, cellOf({ runs: [], warmUps: [] }, 'peer', [])];
+    const check = (resources: Resources) => Promise.resolve([`side ${used.indexOf(resources)}`]);
+    const group = { cells, targets: [targetOf('x', 'a', 'peer')], check };
+    const { targets, violations } = await run(comparedWith(group, 'old', { program: 'old.js' }));
+    expect(used.map((resources) => used.indexOf(resources))).toEqual([0, 1, 0, 1, 0, 1]);
+    expect(targets).toMatchObject([{ peer: 'old', ratio: 1.5, verdict: 'compared' }]);
+    expect(violations).toEqual(['side 0', 'side 1']);
+  });
+
+  it('keep their samples if a cell or the check crashes, and report that as a violation', async () => {
+    const crash = () => Promise.reject(new TypeError('a bug'));
+    const cells = [
+      { name: 'a', measure: crash },
+      cellOf({ runs: [], warmUps: [] }, 'b', [1, 1, 1]),
+    ];
+    const targets = [targetOf('x', 'a', 'b'), targetOf('y', 'b', 'b')];
+    const found = await run({ cells, targets, check: crash });
+    expect(found.targets.map(({ verdict }) => verdict)).toEqual(['not measured', 'bar']);
+    expect(found.violations).toEqual([
+      'the benchmark a crashed: a bug',
+      'a data check could not run: TypeError: a bug',
+    ]);
   });
 
   it('continue without a cell that failed or whose program is missing', async () => {

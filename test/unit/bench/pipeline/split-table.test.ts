@@ -25,7 +25,7 @@ function database(leaders: number[]): { session: Session; said: string[] } {
       return Promise.reject(new SqlFailure('58000', 'not now'));
     }
     if (range !== undefined) leaders[Number(range) - 10] = Number(node);
-    const rows = leaders.map((leader, i) => [String(10 + i), 'a', 'b', String(leader)]);
+    const rows = leaders.map((leader, i) => [String(10 + i), 'a', 'b', String(leader), '1,2,3']);
     return Promise.resolve([{ rows, tag: '' }]);
   };
   const unused = (): never => {
@@ -38,7 +38,7 @@ describe('a split table', () => {
   it('is loaded, then split into equal ranges, whose leaders are spread', async () => {
     const leaders = [2, 2, 2, 2];
     const { session, said } = database(leaders);
-    await new SplitTable(INNER, { rows: 100, ranges: 4, nodes: 3, retryMs: 0 }).load(session);
+    await new SplitTable(INNER, { rows: 100, ranges: 4 }).load(session);
     expect(said.slice(0, 4)).toEqual([
       'LOAD',
       'ALTER TABLE bench_kv SPLIT AT VALUES (25)',
@@ -51,7 +51,7 @@ describe('a split table', () => {
 
   it('otherwise delegates to the wrapped workload', async () => {
     const { session } = database([1]);
-    const table = new SplitTable(INNER, { rows: 1, ranges: 1, nodes: 3, retryMs: 0 });
+    const table = new SplitTable(INNER, { rows: 1, ranges: 1 });
     expect(table.name).toBe('inner');
     expect(await table.check(session)).toEqual(['wrong']);
   });

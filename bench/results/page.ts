@@ -1,0 +1,85 @@
+/** Generates the results page and the README's section from the saved results of one run. */
+import type { TargetsResult } from '../result-file.ts';
+import { spreadOf } from '../statistics.ts';
+import type { BenchmarkTargetResult } from '../targets/benchmark-target.ts';
+import { aligned, withSpread } from '../targets/report.ts';
+
+export function renderPage(run: TargetsResult): string {
+  const { machine, repeat, seconds, coldSeconds = 0 } = run;
+  const versions = Object.entries(run.versions).map((each) => each.join(' '));
+  const rows = run.bars.map((row) => {
+    const { cold } = row.ours ?? {};
+    const sides = [row.ours, row.theirs].map((side) => figureOf(row, side, seconds));
+    const first = figureOf(row, cold && { ...cold, samples: [cold.value] }, coldSeconds);
+    return [row.title, row.peer.replace(' ANY 1', ''), first, ...sides, ratioOf(row)];
+  });
+  const header = ['workload', 'compared with', `Quorate, first ${coldSeconds} s`, 'Quorate, warm'];
+  const problems = problemsOf(run).join('\n');
+  return `# Benchmark results
+
+> This page is generated from \`results.json\` by \`quorate bench results\`. Do not edit it.
+
+All figures are from one run on ${run.date.slice(0, 10)}. [Benchmarks](README.md) explains the method.
+
+\`\`\`text
+commit    ${commitOf(run)}
+machine   ${machine.cpus} cores (${machine.cpuModel}), ${Math.round(machine.memoryBytes / 2 ** 30)} GiB, ${machine.os}
+versions  Node.js ${machine.node.slice(1)}, ${versions.join(', ')}
+command   quorate ${run.command.join(' ')}
+minutes   ${run.minutes ?? 'unknown'}
+\`\`\`
+${problems && `\n**Parts of this run failed:**\n\n\`\`\`text\n${problems}\n\`\`\`\n`}
+Rates are operations per second, and times are those of one query. A warm figure is the median of ${repeat} windows, with half
+of their range. The ratio is Quorate's warm speed divided by the other side's, so below 1 Quorate is slower. No client
+retries a failed transaction. If any failed, their share follows the rate of the successful ones.
+
+${aligned([[...header, 'other', 'ratio'], ...rows])}`;
+}
+
+export function renderSummary(run: TargetsResult): string {
+  const rows = run.bars
+    .filter(({ name }) => !name.includes('-node-'))
+    .map((row) => {
+      const [cold, other] = [row.ours?.cold?.value, row.theirs?.cold?.value ?? row.theirs?.median];
+      const first = cold === undefined || other === undefined ? '-' : (cold / other).toFixed(2);
+      return [row.title, row.peer.replace(' ANY 1', ''), first, ratioOf(row)];
+    });
+  return `
+Each figure is Quorate's speed divided by the other side's, so below 1 Quorate is slower. PostgreSQL has two synchronous
+standbys. A new node is slower until Node.js has compiled its code. All figures are from one run of commit
+${commitOf(run)}, with all processes on ${run.machine.cpus} cores and Node.js ${run.machine.node.slice(1)}.
+${problemsOf(run).length > 0 ? '\n**Parts of this run failed.**\n' : ''}
+${aligned([['Workload', 'Compared with', `First ${run.coldSeconds} s`, 'Warm'], ...rows])}
+The ratios vary by a factor of two between machines of the same size, so measure on your own hardware. See
+[the full results](bench/results.md), and [the method and the commands](bench/README.md).
+
+`;
+}
+
+/** Returns the reasons why the run is not fit to publish. */
+export function problemsOf({ bars, violations, minutes }: TargetsResult): string[] {
+  const failures = bars.flatMap(({ name, why }) => (why === undefined ? [] : `${name}: ${why}`));
+  const interruption = minutes === undefined ? ['the run was interrupted'] : [];
+  return [...interruption, ...failures, ...violations];
+}
+
+type Windows = { readonly samples: readonly number[]; readonly failed: number } | undefined;
+
+function figureOf({ unit }: BenchmarkTargetResult, windows: Windows, seconds: number): string {
+  if (windows === undefined) return '-';
+  const { samples, failed } = windows;
+  const { median } = spreadOf(samples);
+  if (unit === 'microseconds') return withSpread(`${(median / 1000).toFixed(1)} ms`, samples);
+  const all = samples.reduce((sum, rate) => sum + rate * seconds, failed);
+  const share = failed === 0 ? '' : `, ${((100 * failed) / all).toFixed(2)} % failed`;
+  return withSpread(median.toFixed(0), samples) + share;
+}
+
+function ratioOf({ ratio, unit }: BenchmarkTargetResult): string {
+  return typeof ratio === 'number' ? (unit === 'per second' ? ratio : 1 / ratio).toFixed(2) : '-';
+}
+
+function commitOf({ build: { commit } }: TargetsResult): string {
+  const tree = commit?.endsWith('-dirty') === true ? 'with uncommitted changes' : 'clean tree';
+  return commit === undefined ? 'unknown' : `${commit.slice(0, 8)} (${tree})`;
+}

@@ -1,0 +1,50 @@
+/**
+ * `quorate bench results` measures the published rows, saves the raw results, and generates the results page and the
+ * README's table from them. The exit code is 1 if any part of the run failed. The other parts are still published.
+ */
+import path from 'node:path';
+import process from 'node:process';
+import { QuorateError } from '../../base/errors.ts';
+import { packageRoot } from '../../src/app/host/package.ts';
+import type { ResultsFlags } from '../../src/bin/cli/bench-commands.ts';
+import { runAndReport } from '../compare-peers-command.ts';
+import { versionOf } from '../peers/programs.ts';
+import { makeDirectory, readTargetsResult, readText, writeText } from '../result-file.ts';
+import { problemsOf, renderPage, renderSummary } from './page.ts';
+import { resultGroups } from './rows.ts';
+
+const GENERATED = /(?<=<!-- The command `quorate bench results` generates .*-->\n)[^]*?(?=<!--)/;
+
+export async function runResultsCommand(
+  flags: ResultsFlags,
+  args: readonly string[],
+): Promise<number> {
+  const root = flags.out ?? packageRoot();
+  const [readme, raw] = [path.join(root, 'README.md'), path.join(root, 'bench/results.json')];
+  if (!GENERATED.test(readText(readme)))
+    throw new QuorateError('config', `${readme} lacks the comments around the generated table`);
+  if (!flags.render) {
+    const nodes = new Map<string, string>();
+    let command = ['bench', 'results', ...args];
+    for (const node of flags.node ?? []) {
+      const version = versionOf(node);
+      if (version === undefined) throw new QuorateError('config', `cannot run --node ${node}`);
+      nodes.set(version, node);
+      // A local path means nothing to the page's readers.
+      const shown = `node-v${version}/bin/node`;
+      command = command.map((arg) => (node.includes('/') ? arg.replace(node, shown) : arg));
+    }
+    makeDirectory(path.dirname(raw));
+    await runAndReport(resultGroups(flags, nodes), { ...flags, out: raw }, command);
+  }
+  const run = readTargetsResult(raw);
+  const page = path.join(root, 'bench/results.md');
+  writeText(page, renderPage(run));
+  writeText(
+    readme,
+    readText(readme).replace(GENERATED, () => renderSummary(run)),
+  );
+  const problems = problemsOf(run).map((problem) => `FAILED: ${problem}\n`);
+  process.stdout.write(`wrote ${page} and ${readme}\n${problems.join('')}`);
+  return problems.length === 0 ? 0 : 1;
+}

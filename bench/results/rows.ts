@@ -1,0 +1,97 @@
+/**
+ * The rows of the published results, and how they are measured. A row is a benchmark target. Each throughput row
+ * restarts Quorate's nodes on the loaded data, so it does not depend on the code that earlier rows have warmed up.
+ */
+import { must } from '../../base/assert.ts';
+import type { ResultsFlags } from '../../src/bin/cli/bench-commands.ts';
+import { GROUPS } from '../compare-peers-command.ts';
+import { keyParts } from '../coord/coord-command.ts';
+import type { Cell, Group } from '../targets/benchmark-target.ts';
+import { joined } from '../targets/benchmark-target.ts';
+
+/** `warmUps` multiplies `--warmup`, because more code takes longer to compile. Queries have their own warm-up. */
+type Row = readonly [target: string, title: string, warmUps?: number];
+
+export const ROWS: readonly Row[] = [
+  ['webapp-feed-c15', 'Web application: join with `LIMIT 20`', 1],
+  ['webapp-comment-c15', 'Web application: transaction of four statements', 6],
+  ['webapp-touch-c15', 'Web application: update of one row', 1],
+  ['webapp-insert-c15', 'Web application: insert with a foreign key', 2],
+  ['webapp-queue-c15', 'Web application: job queue', 2],
+  ['tpcc', 'TPC-C', 6],
+  ['pgbench-S-c16', 'Point reads (`pgbench -S`)', 1],
+  ['pgbench-N-c16', 'Small transactions (`pgbench -N`)', 3],
+  ['sysbench-16', 'sysbench `oltp_read_write`', 3],
+  ['six-nodes', 'Transfers across 12 ranges, on six nodes', 3],
+  ['raft-switches', 'Upserts of 256 bytes', 1],
+  ['put-leader', "Puts through etcd's API", 1],
+  ['analytics-filter', 'Sum over half of a million rows'],
+  ['analytics-group', 'GROUP BY over a million rows'],
+  ['analytics-join', 'Join of a million rows with 100,000'],
+  ['analytics-index', '1,000 scattered rows by an index'],
+];
+
+/** The rows that also run on other versions of Node.js. They come first, so that all versions have the same data. */
+const ON_ALL_VERSIONS = ['webapp-feed-c15', 'webapp-comment-c15'];
+/** PostgreSQL and etcd compile nothing at run time, and only need to fill their caches. */
+const PEER_WARM_UP_SECONDS = 2;
+/** Later windows only need to open their connections. */
+const LATER_WARM_UP_SECONDS = 0.5;
+
+/** `nodes` has the path of each other Node.js executable, by its version. */
+export function resultGroups(flags: ResultsFlags, nodes: ReadonlyMap<string, string>): Group[] {
+  const etcd = { ...joined(...keyParts(flags)), check: () => Promise.resolve([]) };
+  return [...GROUPS, etcd].flatMap((group) => {
+    const parts = ROWS.flatMap(([name, title, warmUps], phase) => {
+      const target = group.targets.find((each) => each.name === name);
+      if (target === undefined) return [];
+      const [theirs, ours] = [target.theirs, target.ours].map((wanted) =>
+        must(group.cells.find((cell) => cell.name === wanted)),
+      ) as [Cell, Cell];
+      // The peer comes first, so that it loads its data before any window of Quorate.
+      const [cells, targets] = [[theirs, ours], [{ ...target, title }]];
+      for (const [version, node] of ON_ALL_VERSIONS.includes(name) ? nodes : []) {
+        const id = `${name}-node-${version}`;
+        cells.push({ ...ours, name: id, variant: { node } });
+        targets.push({ ...target, name: id, title: `${title}, on Node.js ${version}`, ours: id });
+      }
+      const measured = (cell: Cell): Cell => {
+        if (warmUps === undefined) return cell;
+        const isPeer = cell === theirs && cell.variant === undefined;
+        return isPeer ? asPeer(cell) : fromStart(cell, flags.cold, warmUps * flags.warmup);
+      };
+      return { cells: cells.map((cell) => ({ ...measured(cell), phase })), targets };
+    });
+    return parts.length === 0 ? [] : { ...joined(...parts), check: group.check };
+  });
+}
+
+function asPeer(cell: Cell): Cell {
+  const measure: Cell['measure'] = (resources, run) => {
+    const warmUpSeconds = run.repetition === 1 ? PEER_WARM_UP_SECONDS : LATER_WARM_UP_SECONDS;
+    return cell.measure(resources, { ...run, warmUpSeconds });
+  };
+  return { ...cell, measure };
+}
+
+/** Returns a cell that restarts the nodes, measures their first seconds and warms them up, before its first window. */
+export function fromStart(cell: Cell, coldSeconds: number, warmUpSeconds: number): Cell {
+  const measure: Cell['measure'] = async (resources, run) => {
+    if (run.repetition > 1)
+      return cell.measure(resources, { ...run, warmUpSeconds: LATER_WARM_UP_SECONDS });
+    const violations: string[] = [];
+    const take = async (warmUp: number, seconds: number) => {
+      const sample = await cell.measure(resources, { ...run, warmUpSeconds: warmUp, seconds });
+      violations.push(...sample.violations);
+      return sample;
+    };
+    // A cell loads its data when it first runs, and loading warms the nodes up.
+    await resources.once('load before the restart', async () => {
+      await take(0, 1);
+    });
+    await resources.restartQuorate();
+    const { value, failed } = await take(0, coldSeconds);
+    return { ...(await take(warmUpSeconds, run.seconds)), violations, cold: { value, failed } };
+  };
+  return { ...cell, measure };
+}

@@ -1,0 +1,134 @@
+/** Tests `quorate bench results`: its rows, the order of a row's steps, and the pages that it generates. */
+import fs from 'node:fs';
+import os from 'node:os';
+import path from 'node:path';
+import { afterAll, expect, it, vi } from 'vitest';
+import type { TargetsResult } from '../../../bench/result-file.ts';
+import { ROWS, fromStart, resultGroups } from '../../../bench/results/rows.ts';
+import type { BenchmarkTargetResult, Cell } from '../../../bench/targets/benchmark-target.ts';
+import { Resources } from '../../../bench/targets/resources.ts';
+import type { ResultsFlags } from '../../../src/bin/cli/bench-commands.ts';
+import { runCommandLine } from '../../support/command-line.ts';
+import { ROOT } from '../../support/project-root.ts';
+
+const dir = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-results-'));
+afterAll(() => fs.rmSync(dir, { recursive: true }));
+
+const read = (root: string, file: string): string => fs.readFileSync(path.join(root, file), 'utf8');
+
+const WRITES: BenchmarkTargetResult = {
+  name: 'writes',
+  title: 'Writes',
+  peer: 'PostgreSQL ANY 1, serializable',
+  unit: 'per second',
+  limits: undefined,
+  ours: {
+    cell: 'a',
+    median: 200,
+    samples: [180, 200, 220],
+    failed: 0,
+    cold: { value: 99, failed: 10 },
+  },
+  theirs: { cell: 'b', median: 400, samples: [400, 400, 400], failed: 1200 },
+  ratio: 0.5,
+  verdict: 'compared',
+};
+
+const RUN: TargetsResult = {
+  format: 'quorate-bars/1',
+  date: '2026-01-02T03:04:05Z',
+  machine: { cpus: 2, cpuModel: 'Xeon', memoryBytes: 2 ** 33, os: 'Linux', node: 'v20.19.0' },
+  build: { version: '0.1.0', commit: '0123456789abcdef' },
+  versions: { PostgreSQL: '15.1' },
+  command: ['bench', 'results'],
+  repeat: 3,
+  seconds: 3,
+  warmUpSeconds: 5,
+  coldSeconds: 10,
+  minutes: 19,
+  bars: [
+    WRITES,
+    { ...WRITES, name: 'writes-node-24.1.0', title: 'Writes, on Node.js 24.1.0' },
+    {
+      ...WRITES,
+      title: 'Scan',
+      unit: 'microseconds',
+      ours: { cell: 'c', median: 8000, samples: [8000], failed: 0 },
+      theirs: { cell: 'd', median: 2000, samples: [2000], failed: 0 },
+      ratio: 4,
+    },
+  ],
+  violations: [],
+};
+
+/** Generates the pages from `run`, beside a copy of the real README. Returns them without the tables' padding. */
+async function render(run: TargetsResult): Promise<{ code: number; page: string; readme: string }> {
+  fs.mkdirSync(path.join(dir, 'bench'), { recursive: true });
+  fs.writeFileSync(path.join(dir, 'README.md'), read(ROOT, 'README.md'));
+  fs.writeFileSync(path.join(dir, 'bench/results.json'), JSON.stringify(run));
+  const output = vi.spyOn(process.stdout, 'write').mockReturnValue(true);
+  const code = await runCommandLine('bench', 'results', '--render', '--out', dir);
+  output.mockRestore();
+  const squeezed = (file: string): string => read(dir, file).replace(/ +/g, ' ');
+  return { code, page: squeezed('bench/results.md'), readme: squeezed('README.md') };
+}
+
+it('shows cold and warm rates, failures and ratios, and changes only its part of the README', async () => {
+  const { code, page, readme } = await render(RUN);
+  expect(code).toBe(0);
+  expect(page).toContain('\n> This page is generated from');
+  expect(page).toContain('commit 01234567 (clean tree)');
+  expect(page).toContain('Node.js 20.19.0, PostgreSQL 15.1');
+  expect(page).toContain('| 99, 1.00 % failed | 200 ± 10 % | 400 ± 0 %, 25.00 % failed | 0.50 |');
+  expect(page).toContain('| - | 8.0 ms | 2.0 ms | 0.25 |');
+  expect(page).toContain('on Node.js 24.1.0');
+  expect(readme).toContain('| Writes | PostgreSQL, serializable | 0.25 | 0.50 |');
+  expect(readme).not.toContain('24.1.0');
+  expect(page + readme).not.toContain('Parts of this run failed');
+  const outside = (root: string): string =>
+    read(root, 'README.md').replace(/<!-- The command[^]*<!-- End/, '');
+  expect(outside(dir)).toBe(outside(ROOT));
+});
+
+it.each<[string, Partial<TargetsResult>]>([
+  ['the run was interrupted', { minutes: undefined }],
+  ['the sums differ', { violations: ['the sums differ'] }],
+  [
+    'reads: it broke',
+    { bars: [WRITES, { ...WRITES, name: 'reads', ours: undefined, why: 'it broke' }] },
+  ],
+])('keeps the other rows and says that %s', async (problem, change) => {
+  const { code, page, readme } = await render({ ...RUN, ...change });
+  expect(code).toBe(1);
+  expect(page).toContain(problem);
+  expect(page).toContain('200 ± 10 %');
+  expect(readme).toContain('Parts of this run failed');
+});
+
+it('loads, restarts the nodes, and measures them cold before it warms them up', async () => {
+  const steps: string[] = [];
+  const resources = new Resources({ sql: 1, http: 1, peer: 1, postgres: 1, etcd: 1 });
+  resources.restartQuorate = () => Promise.resolve(void steps.push('restart'));
+  const measure: Cell['measure'] = (_resources, { warmUpSeconds, seconds }) => {
+    steps.push(`${warmUpSeconds}+${seconds}`);
+    return Promise.resolve({ value: seconds, failed: 0, violations: seconds > 3 ? ['lost'] : [] });
+  };
+  const cell = fromStart({ name: 'a', measure }, 10, 30);
+  const first = await cell.measure(resources, { warmUpSeconds: 5, seconds: 3, repetition: 1 });
+  await cell.measure(resources, { warmUpSeconds: 2, seconds: 3, repetition: 2 });
+  expect(steps).toEqual(['0+1', 'restart', '0+10', '30+3', '0.5+3']);
+  expect(first).toMatchObject({ value: 3, cold: { value: 10 }, violations: ['lost'] });
+});
+
+it('finds the cells of every row, and runs two rows on each other version of Node.js', () => {
+  const flags = { cold: 10, warmup: 5 } as ResultsFlags;
+  const groups = resultGroups(flags, new Map([['24.1.0', '/node']]));
+  const targets = groups.flatMap((group) => group.targets);
+  expect(targets).toHaveLength(ROWS.length + 2);
+  for (const group of groups) {
+    const compared = group.targets.flatMap(({ ours, theirs }) => [ours, theirs]);
+    expect(group.cells.map(({ name }) => name).sort()).toEqual([...new Set(compared)].sort());
+  }
+  const cells = groups.flatMap((group) => group.cells);
+  expect(cells.filter(({ variant }) => variant?.node === '/node')).toHaveLength(2);
+});
