@@ -1,0 +1,556 @@
+/**
+ * Assembles the part of a node that serves the key-value interface: its clock, transport, membership, ranges and
+ * gateway. All components get their dependencies from here, and none uses a real clock, socket or file directly. Tests
+ * can therefore run whole clusters in one process. `QuorateNode` adds SQL and the node's life cycle.
+ */
+import type { NodeId, RangeId } from '../../../base/ids.ts';
+import { nodeId } from '../../../base/ids.ts';
+import { isBroken } from '../../../base/sim-hooks/mutant.ts';
+import { TS_ZERO } from '../../../base/timestamp.ts';
+import type { Env } from '../../../base/env/env.ts';
+import type { NodeInfo } from '../../../base/kv/kv-client.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
+import { isQuorum } from '../../../cluster/clock/acceptors.ts';
+import { ClockCeiling } from '../../../cluster/clock/clock-ceiling.ts';
+import { ClockGuard } from '../../../cluster/clock/clock-guard.ts';
+import { Hlc } from '../../../cluster/clock/hlc.ts';
+import type { RoundAnswer, RoundRequest } from '../../../cluster/protocol/bodies/clock-rounds.ts';
+import { QuorumClock } from '../../../cluster/clock/quorum-clock.ts';
+import { SuspendDetector } from '../../../cluster/clock/suspend-detector.ts';
+import { waitsForLocks } from '../../../cluster/protocol/request-traits.ts';
+import type { GroupLog } from '../../../cluster/store/raft-group.ts';
+import { SnapshotTransfer } from '../../../cluster/store/snapshot-transfer.ts';
+import { VersionAges } from '../../../cluster/replica/age-marks.ts';
+import { Store } from '../../../cluster/store/store.ts';
+import type { ClusterKvClient } from '../../../cluster/gateway/cluster-kv-client.ts';
+import { OpenSnapshots } from '../../../cluster/gateway/reads/open-snapshots.ts';
+import { SnapshotFloor } from '../../../cluster/gateway/reads/snapshot-floor.ts';
+import { ClosedTimestamps } from '../../../cluster/store/closed-timestamps.ts';
+import { RangeChanges } from '../../../cluster/membership/range-changes.ts';
+import { RangeLocator } from '../../../cluster/membership/range-locator.ts';
+import { MembershipAdmin } from '../../../cluster/membership/membership-admin.ts';
+import { MembershipManager } from '../../../cluster/membership/membership-manager.ts';
+import type {
+  NodeAddress,
+  MembershipRecord,
+} from '../../../cluster/membership/membership-record.ts';
+import {
+  MEMBERSHIP_KEY,
+  bootstrapMembership,
+  isBootstrapVersion,
+  isRemoved,
+  nodeIn,
+} from '../../../cluster/membership/membership-record.ts';
+import { ReplicaGc } from '../../../cluster/membership/replica-gc.ts';
+import { MembershipMaintenance } from '../../../cluster/membership/maintenance.ts';
+import { takesReplicas } from '../../../cluster/placement/disk-space.ts';
+import { Placement } from '../../../cluster/placement/placement.ts';
+import { ClusterSpace } from '../../../cluster/space/cluster-space.ts';
+import { DiskMonitor } from '../../../cluster/space/disk-monitor.ts';
+import { Distances } from '../../../cluster/transport/distances.ts';
+import { PeerEcho } from '../../../cluster/transport/peer-echo.ts';
+import { MajorityMonitor } from '../../../cluster/transport/majority-monitor.ts';
+import { Transport } from '../../../cluster/transport/transport.ts';
+import type { MvccStore } from '../../../storage/mvcc/mvcc-store.ts';
+import type { RaftLogStore } from '../../../storage/raftlog/raft-log-store.ts';
+import type { NodeConfig } from './config.ts';
+import type { DurableState } from './durable-state.ts';
+import { LeaderFitnessMonitor } from './leader-fitness-monitor.ts';
+import type { Gateway } from './gateway.ts';
+import { makeGateway } from './gateway.ts';
+import { Membership } from './membership.ts';
+import type { Admission, NodePorts } from './node-ports.ts';
+import { leaseMsOf, raftOptionsOf } from './raft-settings.ts';
+import { Rebuild } from './rebuild.ts';
+import { MESSAGES } from '../../../cluster/protocol/peer-messages.ts';
+import { ClusterVersion } from '../../../cluster/membership/cluster-version.ts';
+
+/**
+ * How far the boot clock may drift from the monotonic clock during a lease before the machine counts as having been
+ * suspended.
+ */
+const SUSPEND_TOLERANCE_MS = 50;
+
+export abstract class KvNode {
+  protected readonly config: NodeConfig;
+  protected readonly ports: NodePorts;
+  readonly env: Env;
+  readonly #self: NodeId;
+  readonly hlc: Hlc;
+  readonly clock: QuorumClock;
+  readonly store: Store;
+  readonly transport: Transport;
+  readonly membership: MembershipManager;
+  readonly version: ClusterVersion;
+  readonly admin: MembershipAdmin;
+  readonly changes: RangeChanges;
+  readonly #locator: RangeLocator;
+  readonly #transfers: SnapshotTransfer;
+  readonly #maintenance: MembershipMaintenance;
+  readonly #guard: ClockGuard;
+  readonly #majority: MajorityMonitor;
+  protected readonly echo: PeerEcho;
+  protected readonly ownMembership: Membership;
+  readonly placement: Placement;
+  readonly kv: ClusterKvClient;
+  readonly mvcc: MvccStore;
+  protected readonly raftLog: RaftLogStore;
+  readonly #snapshots = new OpenSnapshots();
+  readonly #floor: SnapshotFloor;
+  readonly #closedTimes: ClosedTimestamps;
+  readonly #gateway: Gateway;
+  readonly #fitness: LeaderFitnessMonitor;
+  readonly #disks: DiskMonitor;
+  readonly space: ClusterSpace;
+  /** True once the transport has stopped and the node's files are being closed. */
+  #isClosing = false;
+
+  protected constructor(config: NodeConfig, ports: NodePorts, durable: DurableState) {
+    const { env, network } = ports;
+    this.config = config;
+    this.ports = ports;
+    this.env = env;
+    this.#self = nodeId(config.nodeId);
+    this.mvcc = durable.mvcc;
+    this.raftLog = durable.log;
+    this.hlc = new Hlc(env.clock, durable.floor);
+    const membership = config.roster ?? bootstrapMembership(config.members);
+    this.#guard = new ClockGuard(
+      { clock: env.clock, hlc: this.hlc },
+      this.#self,
+      membership.acceptors.members,
+      config.settings.maxClockAheadMs,
+    );
+    this.transport = new Transport(env, network, {
+      self: this.#self,
+      versionOf: (peer) => this.version.of(peer),
+      readHlc: () => this.hlc.read(),
+      onStamp: (from, hlc, wallMs) => {
+        // The HLC on an append's frame is at least as high as its entries, so it would also advance an acceptor's
+        // clock. The CLOCK-2 mutant must therefore disable this forwarding too.
+        if (!isBroken('CLOCK-2')) this.hlc.forward(hlc);
+        this.#guard.onWallReading(from, wallMs);
+      },
+      onGeneration: (generation) => this.clock.onGeneration(generation),
+    });
+    this.echo = new PeerEcho(this.transport, env.clock);
+    const { transport } = this;
+    this.membership = this.#makeMembership(membership);
+    this.version = new ClusterVersion(this.membership, durable.record.clusterVersion);
+    const peers = (): readonly NodeId[] => this.membership.peers;
+    this.ownMembership = new Membership(
+      {
+        env,
+        transport,
+        disk: ports.disk,
+        membership: this.membership,
+        version: this.version,
+        onVersion: (version) => network.setClusterVersion?.(version),
+        rebuild: new Rebuild({
+          self: this.#self,
+          transport,
+          log: durable.log,
+          store: () => this.store,
+          locator: () => this.#locator,
+        }),
+        gather: () => this.clock.tryPublish(TS_ZERO),
+        isLossAccepted: ports.isLossAccepted,
+        onOlder: () => this.store.stepDown(),
+        onFatal: this.#onFatal,
+      },
+      {
+        self: this.#self,
+        record: durable.record,
+        locality: config.settings.locality,
+      },
+    );
+    this.#majority = new MajorityMonitor(env.clock, () =>
+      isQuorum(this.membership.current.acceptors, (node) => this.#isUp(node)),
+    );
+    this.transport.onPeerChange(() => this.#majority.onChange());
+    const ceiling = new ClockCeiling(
+      { appendCeiling: (ts) => durable.log.append({ ranges: [], clockCeiling: ts }) },
+      durable.floor,
+    );
+    this.clock = this.#makeClock(ceiling);
+    this.#floor = new SnapshotFloor({
+      env,
+      transport: this.transport,
+      clock: this.clock,
+      snapshots: this.#snapshots,
+      peers,
+      // Once a node may have only some of the ranges, its highest applied timestamp can stall while other ranges
+      // advance. Use the clock instead.
+      appliedTs: () =>
+        isBootstrapVersion(this.membership.current) ? this.mvcc.highestTs() : this.hlc.read(),
+    });
+    this.#transfers = this.#makeTransfers();
+    this.#disks = this.#makeDiskMonitor();
+    this.store = this.#makeStore(ceiling, durable.recovered);
+    this.#closedTimes = new ClosedTimestamps({
+      env,
+      transport,
+      clock: this.clock,
+      hlc: this.hlc,
+      self: this.#self,
+      store: this.store,
+      onPublished: (ts) => this.#snapshots.notePublished(ts),
+    });
+    this.#locator = new RangeLocator(transport, this.store);
+    this.#gateway = this.#makeGateway();
+    this.kv = this.#gateway.kv;
+    this.space = this.#makeSpace();
+    this.admin = this.#makeAdmin();
+    this.changes = this.#makeChanges();
+    this.#maintenance = this.#makeMaintenance();
+    this.placement = this.#makePlacement();
+    this.#fitness = new LeaderFitnessMonitor({
+      log: env.log,
+      guard: this.#guard,
+      echo: this.echo,
+      maxAheadMs: config.settings.maxClockAheadMs,
+      transport,
+      store: this.store,
+      leaders: this.placement.leaders,
+    });
+    this.#applyMembership(membership);
+    this.membership.onChange((changed) => this.#applyMembership(changed));
+  }
+
+  #makeMembership(membership: MembershipRecord): MembershipManager {
+    const { saveMembership, onRemoved } = this.ports;
+    const save = async (changed: MembershipRecord): Promise<void> => {
+      await saveMembership(changed);
+      if (isRemoved(changed, this.#self)) onRemoved();
+    };
+    return new MembershipManager(
+      {
+        env: this.env,
+        self: this.#self,
+        transport: this.transport,
+        save,
+        appliedRow: () => this.store.newestAt(MEMBERSHIP_KEY),
+        isVotingMember: () => this.ownMembership.isVotingMember,
+        onFatal: this.#onFatal,
+      },
+      membership,
+    );
+  }
+
+  #applyMembership(membership: MembershipRecord): void {
+    const { acceptors } = membership;
+    this.ports.network.setPeers?.(membership);
+    this.transport.setGeneration(acceptors.generation);
+    this.clock.setAcceptors(acceptors);
+    this.#guard.setAcceptors(acceptors.members);
+    this.#majority.onChange();
+  }
+
+  #makeAdmin(): MembershipAdmin {
+    const { kv, membership, clock, hlc } = this;
+    return new MembershipAdmin({
+      kv,
+      membership,
+      clock,
+      hlc,
+      version: this.version,
+    });
+  }
+
+  #makeChanges(): RangeChanges {
+    const { transport, store, admin } = this;
+    return new RangeChanges({
+      env: this.env,
+      self: this.#self,
+      transport,
+      store,
+      admin,
+      locator: this.#locator,
+      isUp: (peer) => this.#isUp(peer),
+      isSendingTo: (peer) => this.#transfers.isSendingTo(peer),
+      isLeaving: (peer) => nodeIn(this.membership.current, peer)?.isLeaving ?? true,
+      transferLeadership: ({ group }, able) => {
+        const to = this.placement.leaders.successorOf(group, able);
+        if (to !== undefined) store.transferLeadership(group, to);
+      },
+    });
+  }
+
+  #makeMaintenance(): MembershipMaintenance {
+    const { store, membership, admin, changes } = this;
+    const replicaGc = new ReplicaGc(this.#self, store, this.#locator);
+    const { env } = this.ports;
+    return new MembershipMaintenance({
+      env,
+      store,
+      membership,
+      admin,
+      changes,
+      replicaGc,
+      onFatal: this.#onFatal,
+    });
+  }
+
+  #makeDiskMonitor(): DiskMonitor {
+    return new DiskMonitor({
+      env: this.env,
+      self: this.#self,
+      transport: this.transport,
+      peers: () => this.membership.peers,
+      space: () => this.ports.usage().disk,
+      unflushedBytes: () => this.mvcc.unflushed().bytes,
+      isFreeing: (roomBytes) => this.space.reclaimer.isFreeing(roomBytes),
+    });
+  }
+
+  #makeSpace(): ClusterSpace {
+    return new ClusterSpace({
+      env: this.env,
+      self: this.#self,
+      transport: this.transport,
+      peers: () => this.membership.peers,
+      store: this.store,
+      mvcc: this.mvcc,
+      log: this.raftLog,
+      disk: this.#disks,
+      kv: this.kv,
+      feedRetentionMs: this.config.settings.feedRetentionMs,
+      onFatal: this.#onFatal,
+    });
+  }
+
+  #makeTransfers(): SnapshotTransfer {
+    return new SnapshotTransfer({
+      env: this.env,
+      self: this.#self,
+      transport: this.transport,
+      mvcc: this.mvcc,
+      store: () => this.store,
+      hasDiskSpace: () => takesReplicas(this.ports.usage().disk),
+    });
+  }
+
+  #makeClock(ceiling: ClockCeiling): QuorumClock {
+    const { transport } = this;
+    const peers = {
+      sendRound: (to: NodeId, request: RoundRequest) =>
+        transport.cast(to, MESSAGES.clockRound, request),
+      sendAnswer: (to: NodeId, answer: RoundAnswer) =>
+        transport.cast(to, MESSAGES.clockAnswer, answer),
+      isPartitioned: () => this.#majority.isPartitioned,
+      leadsEverything: () => this.store.leadsEverything(),
+      isVotingMember: () => this.ownMembership.isVotingMember,
+    };
+    const clock = new QuorumClock(
+      { env: this.env, hlc: this.hlc, ceiling, peers },
+      this.#self,
+      this.membership.current.acceptors,
+    );
+    // Like Raft messages, clock messages are ignored until the peer has announced itself. The peer may know that this
+    // node runs on an outdated directory.
+    transport.register(MESSAGES.clockRound, (body, { from }) => {
+      if (this.ownMembership.accepts(from)) clock.onRound(from, body);
+    });
+    transport.register(MESSAGES.clockAnswer, (body, { from }) => {
+      if (this.ownMembership.accepts(from)) clock.onAnswer(from, body);
+    });
+    return clock;
+  }
+
+  #makeStore(ceiling: ClockCeiling, recovered: Map<RangeId, GroupLog>): Store {
+    const { transport } = this;
+    const { settings } = this.config;
+    const env = this.env;
+    const snapshots = this.#transfers;
+    const store = new Store(
+      {
+        env,
+        ceiling,
+        recovered,
+        mvcc: this.mvcc,
+        log: this.raftLog,
+        transport,
+        accepts: (peer) => this.ownMembership.accepts(peer),
+        sendRaft: (to, range, bytes) => transport.sendRaft(to, range, bytes),
+        flushSends: () => transport.flush(),
+        flushAnswers: () => this.flushAnswers(),
+        sendSnapshot: (group, to) => snapshots.send(group, to),
+        requestSnapshot: (range, leader) => snapshots.request(range, leader),
+        locate: (keys) => this.#locator.locate(keys),
+        successorOf: (group, able) => this.placement.leaders.successorOf(group, able),
+        isVotingMember: () => this.ownMembership.isVotingMember,
+        onFatal: this.#onFatal,
+      },
+      {
+        self: this.#self,
+        env,
+        hlc: this.hlc,
+        clock: this.clock,
+        mvcc: this.mvcc,
+        settings: { leaseMs: leaseMsOf(settings) },
+        ages: new VersionAges(settings.retentionMs, settings.historyMs),
+        suspendWatch: new SuspendDetector(env.clock, SUSPEND_TOLERANCE_MS),
+        takeCensus: (gateway, range, txnIds) => {
+          if (this.#isUp(gateway)) this.#gateway.census.sendCensus(gateway, range, txnIds);
+          else this.store.group(range)?.replica.releaseLocksOf(gateway);
+        },
+        snapshotFloor: () => this.#floor.lowest(),
+        protectedFrom: (range) => this.space.follower.limitOf(range),
+        isDiskNearlyFull: ({ replicas }) => replicas.some((id) => this.#disks.isNearlyFullAt(id)),
+        runProgram: (program, txn) => this.kv.runProgram(program, txn),
+        decodeFilter: (bytes, budget) => this.kv.decodeFilter(bytes, budget),
+        recover: (attemptId, anchor, span) =>
+          void this.#gateway.recovery.recoverAt(attemptId, anchor, span),
+      },
+      {
+        ...raftOptionsOf(settings),
+        quietAfterMs: settings.quietAfterMs,
+        tailsBytesMax: settings.raftTailsBytes,
+        preferredLeader: this.ports.preferredLeader,
+      },
+    );
+    transport.onRaft((from, range, bytes) => {
+      if (this.ownMembership.accepts(from)) store.onRaftMessage(from, range, bytes);
+    });
+    transport.register(MESSAGES.range, (request, context) => {
+      const cancellation = waitsForLocks(request) ? context.cancellation() : undefined;
+      return store.handle(request, cancellation, context.from);
+    });
+    transport.onPeerChange((peer, isUp) => {
+      if (!isUp) store.onPeerDown(peer);
+    });
+    return store;
+  }
+
+  #makeGateway(): Gateway {
+    const { hlc, clock, transport, membership, store } = this;
+    return makeGateway({
+      self: this.#self,
+      env: this.env,
+      settings: this.config.settings,
+      hlc,
+      clock,
+      transport,
+      membership,
+      version: this.version,
+      store,
+      mvcc: this.mvcc,
+      scratch: this.ports.scratch,
+      locator: this.#locator,
+      majority: this.#majority,
+      snapshots: this.#snapshots,
+      closedTimes: this.#closedTimes,
+      nodeInfo: (node) => this.#nodeInfo(node),
+      disks: this.#disks,
+      whole: () => ({ placement: this.placement, space: this.space }),
+    });
+  }
+
+  #makePlacement(): Placement {
+    const { transport, store, kv, membership, admin, changes } = this;
+    return new Placement({
+      env: this.env,
+      self: this.#self,
+      settings: this.config.settings,
+      transport,
+      store,
+      kv,
+      roster: membership,
+      admin,
+      changes,
+      disk: () => this.ports.usage().disk,
+      wholeSpans: () => this.space.follower.spans(),
+      onFatal: this.#onFatal,
+      localityOf: (node) => this.ownMembership.localityOf(node),
+      isFit: (peer) => transport.isAsConnected(peer) && !this.#guard.isTooFarAhead(peer),
+      distances: new Distances({
+        transport,
+        echo: this.echo,
+        self: this.#self,
+        hosts: () => new Map(this.membership.current.nodes.map(({ id, host }) => [id, host])),
+      }),
+    });
+  }
+
+  #nodeInfo(nodeId: NodeId): NodeInfo {
+    return { nodeId, isUp: this.#isUp(nodeId), locality: this.ownMembership.localityOf(nodeId) };
+  }
+
+  #isUp(node: NodeId): boolean {
+    return node === this.#self || this.transport.isUp(node);
+  }
+
+  /** Admits a new node to the cluster. Throws `MembershipError` or `KvError`. */
+  async join(address: NodeAddress): Promise<Admission> {
+    if (!this.ownMembership.isVotingMember)
+      throw new KvError('unavailable', 'this node is not a voting member yet');
+    return { ...(await this.admin.join(address)), founders: this.ownMembership.founders };
+  }
+
+  protected async startRanges(): Promise<void> {
+    await this.transport.start();
+    this.ownMembership.start();
+    this.store.start();
+    this.#disks.start();
+    this.#floor.start();
+    this.#closedTimes.start();
+    this.#maintenance.start();
+    this.placement.start();
+  }
+
+  /** Runs the periodic checks of the parts. */
+  protected poll(): void {
+    this.raftLog.sealIfIdle().catch(this.#onFatal);
+    this.#fitness.check();
+    this.#disks.forgetSilent();
+    this.space.reclaimer.poll();
+    this.space.monitor.poll();
+  }
+
+  /** `stopClients` runs after the background work has been told to stop, while the node can still commit. */
+  protected async stopRanges(stopClients: () => Promise<void>): Promise<void> {
+    this.ownMembership.stop();
+    this.#floor.stop();
+    this.#closedTimes.stop();
+    this.#maintenance.stop();
+    this.placement.stop();
+    this.#disks.stop();
+    this.space.follower.stop();
+    this.space.monitor.stop();
+    const reclaimed = this.space.reclaimer.stop();
+    await stopClients();
+    await this.store.stop();
+    await reclaimed;
+    await this.transport.stop();
+    this.#isClosing = true;
+    await this.raftLog.close();
+    await this.ports.engine.close();
+  }
+
+  /** Sends the replies that wait for the end of an iteration of the store's loop. */
+  protected abstract flushAnswers(): void;
+
+  get id(): NodeId {
+    return this.#self;
+  }
+
+  /** True once the node has been cut off from the majority for a short time. */
+  get isPartitioned(): boolean {
+    return this.#majority.isPartitioned;
+  }
+
+  /**
+   * Reports a fatal error, except while the files are being closed. Work that fails then is interrupted as in a crash,
+   * and the next start recovers from that.
+   */
+  readonly #onFatal = (error: unknown): void => {
+    if (!this.#isClosing) this.ports.onFatal(error);
+    else
+      this.env.log.warn({ error: String(error) }, 'node: shutdown interrupted a background task');
+  };
+
+  /** Starts measuring round-trip times to the peers. The results appear in a later `status`. */
+  measurePeers(): void {
+    this.echo.measure();
+  }
+}
