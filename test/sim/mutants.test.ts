@@ -12,7 +12,6 @@ import { describe, expect, it } from 'vitest';
 import { must } from '../../base/assert.ts';
 import type { Rule } from '../../base/sim-hooks/mutant.ts';
 import type { NodeSettings } from '../../src/app/node/config.ts';
-import type { Fault } from '../../src/app/sim/faults.ts';
 import { withBroken } from '../../src/app/sim/mutants.ts';
 import type { Reshape } from '../../src/app/sim/reshaper.ts';
 import type { SimulationOptions } from '../../src/app/sim/simulation.ts';
@@ -22,6 +21,7 @@ import { TXN_SCRIPTS, txnInterpreter } from '../golden/txn/txn-interpreter.ts';
 import type { Interpreter } from '../support/goldenscript.ts';
 import { runScript } from '../support/goldenscript.ts';
 import { ROOT } from '../support/project-root.ts';
+import type { Fault } from '../../src/app/sim/fault-kinds.ts';
 
 /** Some violations show in only one of about forty seeds. */
 const SEEDS_MAX = 300;

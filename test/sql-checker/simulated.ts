@@ -3,7 +3,6 @@
  * checks the recordings after the simulation, so it cannot affect the trace, and a broken rule does not affect it.
  */
 import type { EmbeddedCluster } from '../../src/app/sim/cluster.ts';
-import { FAULTS } from '../../src/app/sim/faults.ts';
 import { withBroken } from '../../src/app/sim/mutants.ts';
 import type { SimulationOptions } from '../../src/app/sim/simulation.ts';
 import { simulate } from '../../src/app/sim/simulation.ts';
@@ -21,6 +20,7 @@ import { referenceEndpoint } from './reference.ts';
 import type { Round } from './script.ts';
 import type { Failure } from './shrink.ts';
 import { REPETITIONS, SHRINKS_MAX, reportOf, shrink } from './shrink.ts';
+import { FAULTS } from '../../src/app/sim/fault-kinds.ts';
 
 export interface SimulatedOptions {
   readonly seed: number;

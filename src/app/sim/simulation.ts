@@ -19,8 +19,7 @@ import { ClockChecker } from './clock-checker.ts';
 import { ReplicaChecker } from './checkers.ts';
 import { ConnectionLost, SimClient, isExpected } from './client.ts';
 import { EmbeddedCluster } from './cluster.ts';
-import type { Fault } from './faults.ts';
-import { FAULTS, FaultInjector, LOSSES, drawBatching } from './faults.ts';
+import { FaultInjector, drawBatching } from './faults.ts';
 import {
   SHORT_HORIZONS_MS,
   shortenOutcomeHorizon,
@@ -41,6 +40,8 @@ import type { Workload, WorkloadContext } from './workload.ts';
 import { Violation } from './workload.ts';
 import { WORKLOADS } from './workloads/index.ts';
 import { SimWorld, seededRandom } from './world.ts';
+import type { Fault } from './fault-kinds.ts';
+import { FAULTS, LOSSES } from './fault-kinds.ts';
 
 export interface SimulationOptions {
   readonly seed: number;

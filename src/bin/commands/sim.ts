@@ -14,8 +14,6 @@ import { PROBES } from '../../../base/sim-hooks/probe.ts';
 import type { Replay } from '../../app/console/replay.ts';
 import { SCENARIOS, SEED_MAX, isScenario } from '../../app/console/replay.ts';
 import { resolveAlias } from '../../app/sim/aliases.ts';
-import type { Fault } from '../../app/sim/faults.ts';
-import { FAULTS, LASTING_FAULTS } from '../../app/sim/faults.ts';
 import { withBroken } from '../../app/sim/mutants.ts';
 import { playScenario } from '../../app/sim/replay/play-scenario.ts';
 import { recordRun } from '../../app/sim/replay/record-run.ts';
@@ -30,6 +28,8 @@ import { replayWriter } from './replay-page.ts';
 import type { SimFlags } from '../cli/testing-commands.ts';
 import { SEED_RUN_FLAGS } from '../cli/seed-run-flags.ts';
 import { didYouMean } from '../../../base/similar-words.ts';
+import type { Fault } from '../../app/sim/fault-kinds.ts';
+import { FAULTS, LASTING_FAULTS } from '../../app/sim/fault-kinds.ts';
 
 class UsageError extends QuorateError<'usage'> {
   override readonly name = 'UsageError';

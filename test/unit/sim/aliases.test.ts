@@ -1,8 +1,8 @@
 /** Tests that the former names of faults and workloads still select one. */
 import { expect, it } from 'vitest';
 import { resolveAlias } from '../../../src/app/sim/aliases.ts';
-import { FAULTS, LASTING_FAULTS } from '../../../src/app/sim/faults.ts';
 import { WORKLOADS } from '../../../src/app/sim/workloads/index.ts';
+import { FAULTS, LASTING_FAULTS } from '../../../src/app/sim/fault-kinds.ts';
 
 const ALL_FAULTS = [...FAULTS, ...LASTING_FAULTS];
 
