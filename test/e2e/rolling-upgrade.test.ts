@@ -1,6 +1,6 @@
 /**
- * Tests a rolling upgrade from an earlier release to the current build, while clients at every node transfer money. The
- * two versions must work together throughout. Old nodes must reject features that only the new version has.
+ * Tests a rolling upgrade from the previous release to the current build, while clients at every node transfer money. The
+ * two versions must work together throughout.
  */
 import fs from 'node:fs';
 import path from 'node:path';
@@ -8,48 +8,52 @@ import { afterEach, expect, it } from 'vitest';
 import { MAIN, ProcessCluster, until } from '../support/process-cluster.ts';
 import { releasedProgram } from '../support/released-program.ts';
 import { BankWorkload } from './bank-workload.ts';
-import { RELEASE_VERSION } from '../../base/version.ts';
+import { OLDEST_PEER_VERSION, RELEASE_VERSION } from '../../base/version.ts';
 
-/** The releases whose nodes can run in a cluster with this one. */
-const RELEASES = [
-  { version: 2, commit: 'a5d7bf9' },
-  { version: 3, commit: 'c7906ddc' },
-];
+/** The commit of version `OLDEST_PEER_VERSION`. */
+const PREVIOUS_RELEASE = '5eff1fb8';
 const NODES = [1, 2, 3];
 
 let cluster: ProcessCluster | undefined;
 afterEach(() => cluster?.stop());
 
-/**
- * Checks that an old node without row security rejects statements on a secured table, but can still lead the table's
- * ranges.
- */
-async function securesTable(cluster: ProcessCluster): Promise<void> {
-  const client = await cluster.connect(1);
-  const older = await cluster.connect(2);
-  await client.query('CREATE TABLE secured (id int PRIMARY KEY, v int)');
-  await client.query('INSERT INTO secured VALUES (1, 0)');
-  const read = (): Promise<unknown> => older.query('SELECT * FROM secured');
-  await read();
-  await client.query('ALTER TABLE secured ENABLE ROW LEVEL SECURITY');
-  await expect(read()).rejects.toMatchObject({ code: 'XX000' });
-  await expect(older.query('UPDATE secured SET v = 1')).rejects.toMatchObject({ code: 'XX000' });
-  const [ranges] = await client.query('SHOW RANGES FROM TABLE secured');
-  for (const [range] of ranges?.rows ?? []) {
-    await client.query(`ALTER RANGE ${range} TRANSFER LEADER TO 2`);
+/** Checks that each release reads the functions that the other one has embedded in a table, under either leader. */
+async function alternatesWrites(cluster: ProcessCluster): Promise<void> {
+  const clients = [await cluster.connect(1), await cluster.connect(2)];
+  for (const [i, maker] of clients.entries()) {
+    await maker.query(`
+      CREATE FUNCTION small${i}(n int) RETURNS boolean IMMUTABLE RETURN n < 100;
+      CREATE TABLE checked${i} (id int PRIMARY KEY, v int CHECK (small${i}(v)))`);
+    const [ranges] = await maker.query(`SHOW RANGES FROM TABLE checked${i}`);
+    let id = 0;
+    for (const leader of [1, 2]) {
+      await maker.query(`ALTER RANGE ${ranges?.rows[0]?.[0]} TRANSFER LEADER TO ${leader}`);
+      // A statement that is repeated runs at the leader.
+      for (const client of [...clients, ...clients, ...clients]) {
+        await client.query(`INSERT INTO checked${i} VALUES (${++id}, 0)`);
+        await client.query(`UPDATE checked${i} SET v = v + 1 WHERE id = ${id}`);
+        const tooLarge = client.query(`UPDATE checked${i} SET v = v + 100 WHERE id = ${id}`);
+        await expect(tooLarge).rejects.toMatchObject({ code: '23514' });
+        const duplicate = client.query(`INSERT INTO checked${i} VALUES (${id}, 0)`);
+        await expect(duplicate).rejects.toMatchObject({ code: '23505' });
+      }
+    }
+    const [total] = await maker.query(`SELECT sum(v) FROM checked${i}`);
+    expect(total?.rows).toEqual([[String(id)]]);
   }
-  for (let i = 0; i < 5; i++) await client.query('UPDATE secured SET v = v + 1 WHERE id = 1');
-  const [rows] = await client.query('SELECT v FROM secured');
-  expect(rows?.rows).toEqual([['5']]);
-  // The old leader refuses an insert that arrives as checked writes, so it runs as an ordinary transaction.
-  for (let id = 2; id < 8; id++) await client.query(`INSERT INTO secured VALUES (${id}, 1)`);
-  const duplicate = client.query('INSERT INTO secured VALUES (2, 1)');
-  await expect(duplicate).rejects.toMatchObject({ code: '23505' });
-  const [total] = await client.query('SELECT sum(v) FROM secured');
-  expect(total?.rows).toEqual([['11']]);
-  await older.query('SELECT 1');
-  older.close();
-  client.close();
+  for (const client of clients) client.close();
+}
+
+/** Checks that a deadlock between clients of the two releases aborts one of them. */
+async function breaksDeadlock(cluster: ProcessCluster): Promise<void> {
+  const clients = [await cluster.connect(1), await cluster.connect(2)];
+  const lock = (id: number): string => `SELECT FROM checked0 WHERE id = ${id} FOR UPDATE`;
+  for (const [i, client] of clients.entries()) await client.query(`BEGIN; ${lock(1 + i)}`);
+  const ends = await Promise.allSettled(clients.map((client, i) => client.query(lock(2 - i))));
+  expect(ends.filter(({ status }) => status === 'rejected')).toMatchObject([
+    { reason: { code: '40P01' } },
+  ]);
+  for (const client of clients) client.close();
 }
 
 async function untilClusterVersion(
@@ -109,38 +113,39 @@ async function alternatesSchemaChanges(cluster: ProcessCluster): Promise<void> {
   }
   await older.query('CREATE FUNCTION counted() RETURNS bigint RETURN (SELECT count(*) FROM t0)');
   await newer.query('ALTER TABLE t0 RENAME TO renamed');
-  const [count, problems] = await newer.query(
-    'SELECT counted(); SELECT * FROM quorate_check_catalog()',
-  );
-  expect([count?.rows, problems?.rows]).toEqual([[['1']], []]);
-  for (const client of clients) client.close();
+  for (const client of clients) {
+    const [count, problems] = await client.query(
+      'SELECT counted(); SELECT * FROM quorate_check_catalog()',
+    );
+    expect([count?.rows, problems?.rows]).toEqual([[['1']], []]);
+    client.close();
+  }
 }
 
-it.for(RELEASES)(
-  'is upgraded from version $version node by node without losing data',
-  { timeout: 300_000 },
-  async ({ version, commit }, { skip }) => {
-    const program = await releasedProgram(commit);
-    if (program === undefined) skip('this clone has no history back to that release');
-    cluster = await ProcessCluster.start({ program });
-    const bank = new BankWorkload(cluster);
-    await bank.setUp();
-    bank.start();
+it('is upgraded node by node without losing data', { timeout: 300_000 }, async ({ skip }) => {
+  const program = await releasedProgram(PREVIOUS_RELEASE);
+  if (program === undefined) skip('this clone has no history back to that release');
+  cluster = await ProcessCluster.start({ program });
+  const bank = new BankWorkload(cluster);
+  await bank.setUp();
+  bank.start();
+  await bank.progress(10, ...NODES);
+  for (const id of NODES) {
+    await cluster.kill(id, 'SIGTERM');
+    await bank.progress(5, ...NODES.filter((other) => other !== id));
+    cluster.startNode(id, MAIN);
     await bank.progress(10, ...NODES);
-    for (const id of NODES) {
-      await cluster.kill(id, 'SIGTERM');
-      await bank.progress(5, ...NODES.filter((other) => other !== id));
-      cluster.startNode(id, MAIN);
-      await bank.progress(10, ...NODES);
-      if (id === 1 && version === 2) await securesTable(cluster);
-      if (id === 1 && version === 3) await alternatesSchemaChanges(cluster);
-      await untilClusterVersion(cluster, id, id === 3 ? RELEASE_VERSION : version);
+    if (id === 1) {
+      await alternatesWrites(cluster);
+      await breaksDeadlock(cluster);
+      await alternatesSchemaChanges(cluster);
     }
-    await bank.stop();
-    await untilClusterVersion(cluster, 1, RELEASE_VERSION);
-    await refusesOldProgram(cluster, program);
-    expect(bank.violations).toEqual([]);
-    const nothing = { lost: [], doubled: [], uncommitted: [], wrongAccounts: [] };
-    for (const id of NODES) expect(await bank.verify(id)).toEqual(nothing);
-  },
-);
+    await untilClusterVersion(cluster, id, id === 3 ? RELEASE_VERSION : OLDEST_PEER_VERSION);
+  }
+  await bank.stop();
+  await untilClusterVersion(cluster, 1, RELEASE_VERSION);
+  await refusesOldProgram(cluster, program);
+  expect(bank.violations).toEqual([]);
+  const nothing = { lost: [], doubled: [], uncommitted: [], wrongAccounts: [] };
+  for (const id of NODES) expect(await bank.verify(id)).toEqual(nothing);
+});

@@ -3,7 +3,8 @@
  * directory (`.tar.br`) together with the query results that its release returned (`.txt`).
  *
  * - `format-N`: a node that wrote storage format version N. It has tables of all types, indexes, a sequence, deleted
- *   rows, splits, a checkpoint and a few later changes, and was ended by `kill -9`.
+ *   rows, splits, a checkpoint and a few later changes, and was ended by `kill -9`. From version 3 on, the release
+ *   opened the previous fixture and added to it.
  * - `objects`: the catalog objects added during format version 2, such as enum types, views and foreign keys.
  * - `privileges`: roles, ownership, privileges and citext.
  * - `applications`: a second database with routines, triggers, partitions, user-defined types of all kinds and GIN
@@ -17,12 +18,13 @@ import path from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import zlib from 'node:zlib';
 import { afterEach, expect, it } from 'vitest';
+import { RELEASE_VERSION } from '../../base/version.ts';
 import type { WireClient } from '../../src/app/client/wire-client.ts';
 import type { Launch } from '../support/process-cluster.ts';
 import { ProcessCluster } from '../support/process-cluster.ts';
 
 const FIXTURES = path.resolve(import.meta.dirname, '../fixtures');
-const VERSIONS = [1, 2, 3, 4];
+const VERSIONS = [1, 2, 3, 4, 5];
 const QUERIES = [
   'SELECT * FROM kinds ORDER BY id',
   'SELECT count(*), min(id), max(id), sum(id), sum(age) FROM people',
@@ -108,7 +110,10 @@ async function unpack(name: string, ...options: string[]): Promise<Launch> {
 function open(name: string): Promise<ProcessCluster> {
   return ProcessCluster.start({
     nodes: 1,
-    prepare: ({ dir }) => unpack(name, '--strip-components=1', '-C', dir),
+    prepare: async ({ dir }) => ({
+      ...(await unpack(name, '--strip-components=1', '-C', dir)),
+      flags: ['--backup-dir', path.join(dir, '../backups')],
+    }),
   });
 }
 
@@ -193,7 +198,7 @@ async function checkBulkLoad(client: WireClient): Promise<void> {
   ).toBe('7 | changed\n3000 | xxx3000');
 }
 
-/** Checks the dependency graph that `format-4` stores. */
+/** Checks the dependency graph that is stored since `format-4`. */
 async function checkDependencyGraph(client: WireClient): Promise<void> {
   expect(await rowsOf(client, 'SELECT * FROM quorate_check_catalog()')).toBe('');
   await expect(client.query('DROP TABLE graph.item')).rejects.toThrow('other objects depend on it');
@@ -203,13 +208,27 @@ async function checkDependencyGraph(client: WireClient): Promise<void> {
   expect(await rowsOf(client, 'SELECT * FROM graph.report')).toBe('35');
 }
 
+/** Checks the table of a version whose check calls a function. */
+async function checkEmbeddedFunction(client: WireClient, version: number): Promise<void> {
+  const table = `embedded${version}`;
+  await client.query(`ALTER FUNCTION small${version} RENAME TO tiny${version}`);
+  await client.query(`INSERT INTO ${table} VALUES (3, 3)`);
+  await expect(client.query(`INSERT INTO ${table} VALUES (4, 100)`)).rejects.toThrow('check');
+  expect(await rowsOf(client, `SELECT sum(v) FROM ${table}`)).toBe('15');
+}
+
 it.each(VERSIONS)('version %i', async (version) => {
   cluster = await open(`format-${version}`);
   const read = (): Promise<string> => answers(QUERIES);
   await expect(await read()).toMatchFileSnapshot(path.join(FIXTURES, `format-${version}.txt`));
   const client = await cluster.connect(1);
   if (version === 3) await checkBulkLoad(client);
-  if (version === 4) await checkDependencyGraph(client);
+  // The backup precedes the first schema change, so RESTORE has to migrate the catalog too.
+  await client.query("BACKUP TO 'file:old'");
+  await client.query("RESTORE DATABASE postgres AS restored FROM 'file:old'");
+  expect(await answers(QUERIES, 'restored')).toBe(await read());
+  if (version >= 4) await checkDependencyGraph(client);
+  for (let each = 4; each <= version; each++) await checkEmbeddedFunction(client, each);
   expect(await rowsOf(client, "SELECT nextval('tickets')")).toBe('115');
   await client.query(
     "INSERT INTO people (name, age) VALUES ('new', 1); DELETE FROM people WHERE name = 'new'",
@@ -234,6 +253,17 @@ it('a cluster whose members have changed', async () => {
   expect(await rowsOf(client, counts)).toBe('90 | 4590 | 4');
   expect(await rowsOf(client, "UPDATE t SET v = 'new' WHERE v = 'v75!' RETURNING id")).toBe('75');
   await expect(client.query('ALTER NODE 4 RECOMMISSION')).rejects.toThrow('no longer a member');
+  await cluster.until('the rise of the cluster version', async () => {
+    return (await must(cluster).status(2))?.clusterVersion === RELEASE_VERSION;
+  });
+  const added = await cluster.addNode();
+  await cluster.until('the new member', () =>
+    rowsOf(client, 'SHOW NODES').then((rows) => /^5 /m.test(rows)),
+  );
+  await cluster.whenReady(added.id);
+  const atAdded = await cluster.connect(added.id);
+  expect(await rowsOf(atAdded, 'SELECT count(*) FROM t')).toBe('90');
+  atAdded.close();
   client.close();
 });
 
