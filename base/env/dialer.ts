@@ -27,8 +27,8 @@ export interface DialedSocket {
 export interface DialHandlers {
   /** The handler may keep the bytes. */
   onData(bytes: Buffer): void;
-  /** Called once, when the connection has failed or ended. */
-  onClose(reason: string): void;
+  /** Called once, when the connection has failed or ended. `cause` is the system's error, if there is one. */
+  onClose(reason: string, cause?: Error): void;
 }
 
 export interface Dialer {

@@ -1,34 +1,20 @@
-/**
- * A minimal PostgreSQL wire protocol client for an in-memory connection to a node. It sends one request at a time and
- * receives results in text format.
- */
+/** An in-memory connection to a node. It sends one request at a time and receives results in text format. */
 import { serialize } from 'pg-protocol';
-import type { Field, DatabaseError as WireError } from 'pg-protocol/dist/messages.js';
-import { Parser } from 'pg-protocol/dist/parser.js';
+import type { Answer, PlainSocket } from '../app/client/client-connection.ts';
+import { ClientConnection } from '../app/client/client-connection.ts';
+import type { ServerMessage } from '../app/client/server-messages.ts';
 import { DatabaseError } from './database-error.ts';
-import type { ClientSocket } from './memory-socket.ts';
 import type { WireValue } from './parameters.ts';
 import type { ClusterRuntime } from './cluster-runtime.ts';
 import { clearRealTimeout, setRealTimeout } from './real-time.ts';
+
+export type { Answer, TextResult } from '../app/client/client-connection.ts';
 
 export interface Request {
   readonly text: string;
   readonly values: readonly WireValue[];
   /** The name of the prepared statement. Any name, even an empty one, selects the extended protocol. */
   readonly name?: string;
-}
-
-export interface TextResult {
-  readonly fields: readonly Field[];
-  readonly rows: (string | null)[][];
-  /** The command tag, such as `INSERT 0 1`. */
-  tag: string;
-}
-
-export interface Answer {
-  /** Results of the statements that succeeded. */
-  readonly results: TextResult[];
-  error: Error | undefined;
 }
 
 export interface LinkListener {
@@ -64,34 +50,17 @@ export interface Link {
   close(why: () => Error): void;
 }
 
-/** The pg-protocol backend messages that this client handles. */
-type Message =
-  | { readonly name: 'rowDescription'; readonly fields: readonly Field[] }
-  | { readonly name: 'dataRow'; readonly fields: (string | null)[] }
-  | { readonly name: 'commandComplete'; readonly text: string }
-  | { readonly name: 'readyForQuery'; readonly status: string }
-  | { readonly name: 'backendKeyData'; readonly processID: number }
-  | { readonly name: 'notice' | 'notification' }
-  | { readonly name: 'parseComplete' | 'copyInResponse' | 'copyOutResponse' }
-  | ({ readonly name: 'error' } & Omit<WireError, 'name'>);
-
 export const USER = 'quorate';
 
 const TIMER_MAX_MS = 2 ** 31 - 1;
+const USE_A_DRIVER = 'connect a driver to the cluster URL instead';
 
 export class Connection implements Link {
   readonly node: number;
   listener: LinkListener | undefined;
-  processId: number | undefined;
-  status = 'I';
   readonly #runtime: ClusterRuntime;
-  readonly #socket: ClientSocket;
-  #pending: { readonly answer: Answer; readonly resolve: (answer: Answer) => void } | undefined;
-  #result: TextResult | undefined;
+  readonly #connection: ClientConnection<PlainSocket>;
   #last: Promise<unknown> = Promise.resolve();
-  readonly #prepared = new Set<string>();
-  /** The statement name in the latest request of the extended protocol. */
-  #preparing = '';
   #loan: { readonly borrower: Borrower; readonly resolve: () => void } | undefined;
   #onClosed: ((connection: Connection) => void) | undefined;
   /** Set once the connection is closed. Creates the error for pending and later requests. */
@@ -105,26 +74,43 @@ export class Connection implements Link {
   ): Promise<Connection> {
     const connection = new Connection(room, node);
     connection.#onClosed = onClosed;
-    const { error } = await connection.#exchange(serialize.startup({ user: USER, database: USER }));
+    const { error } = await room.timeline.waitFor(
+      connection.#connection.logIn({ user: USER, password: undefined }, { database: USER }),
+    );
     if (error !== undefined) throw error;
     return connection;
   }
 
   private constructor(room: ClusterRuntime, node: number) {
-    const parser = new Parser();
+    const lost = (): Error =>
+      room.failure ??
+      new DatabaseError('08006', `the connection to node ${node} was lost`, { severity: 'FATAL' });
     this.node = node;
     this.#runtime = room;
-    this.#socket = room.connect(node, {
-      onData: (bytes) => {
-        this.#loan?.borrower.onData(Buffer.from(bytes));
-        parser.parse(bytes, (message) => this.#onMessage(message as Message));
-        return true;
+    this.#connection = new ClientConnection(
+      (handlers) => {
+        const socket = room.connect(node, {
+          onData: (bytes) => {
+            this.#loan?.borrower.onData(Buffer.from(bytes));
+            handlers.onData(bytes);
+            const { failure } = this.#connection;
+            if (failure !== undefined) this.close(() => failure);
+            return true;
+          },
+          onClose: () => this.close(lost),
+        });
+        return { write: (bytes) => socket.send(bytes), close: () => socket.close() };
       },
-      onClose: () => {
-        const lost = `the connection to node ${node} was lost`;
-        this.close(() => room.failure ?? new DatabaseError('08006', lost, { severity: 'FATAL' }));
-      },
-    });
+      { lost, onMessage: (message, answer) => this.#onMessage(message, answer) },
+    );
+  }
+
+  get processId(): number {
+    return this.#connection.processId;
+  }
+
+  get status(): string {
+    return this.#connection.status;
   }
 
   get isOpen(): boolean {
@@ -136,11 +122,11 @@ export class Connection implements Link {
   }
 
   hasPrepared(name: string): boolean {
-    return this.#prepared.has(name);
+    return this.#connection.prepared.has(name);
   }
 
   ask(request: Request): Promise<Answer> {
-    const answer = this.#last.then(() => this.#exchange(this.#messagesOf(request)));
+    const answer = this.#last.then(() => this.#send(request));
     this.#last = answer;
     return answer;
   }
@@ -153,7 +139,10 @@ export class Connection implements Link {
       this.#runtime.timeline.countSocket(1);
       try {
         await new Promise<void>((resolve) => {
-          this.#loan = { borrower: borrow((bytes) => this.#socket.send(bytes), resolve), resolve };
+          this.#loan = {
+            borrower: borrow((bytes) => this.#connection.write(bytes), resolve),
+            resolve,
+          };
         });
       } finally {
         this.#loan = undefined;
@@ -168,100 +157,35 @@ export class Connection implements Link {
   close(why: () => Error): void {
     if (this.#end !== undefined) return;
     this.#end = why;
-    this.#socket.close();
-    if (this.#pending !== undefined) this.#pending.answer.error ??= why();
-    this.#answer();
+    this.#connection.close(why());
     this.#loan?.borrower.onLost(why());
     this.#loan?.resolve();
     this.#onClosed?.(this);
     this.listener?.onLost(why());
   }
 
-  #messagesOf({ text, values, name }: Request): Buffer {
-    if (values.length === 0 && name === undefined) return serialize.query(text);
-    const statement = name ?? '';
-    this.#preparing = statement;
-    return Buffer.concat([
-      ...(this.#prepared.has(statement) ? [] : [serialize.parse({ text, name: statement })]),
-      serialize.bind({ statement, values: [...values] }),
-      serialize.describe({ type: 'P' }),
-      serialize.execute(),
-      serialize.sync(),
-    ]);
-  }
-
-  #exchange(bytes: Buffer): Promise<Answer> {
+  #send({ text, values, name }: Request): Promise<Answer> {
     if (this.#end !== undefined) return Promise.resolve({ results: [], error: this.#end() });
-    const answered = new Promise<Answer>((resolve) => {
-      this.#pending = { answer: { results: [], error: undefined }, resolve };
-    });
-    this.#socket.send(bytes);
-    return this.#runtime.timeline.waitFor(answered);
+    return this.#runtime.timeline.waitFor(
+      values.length === 0 && name === undefined
+        ? this.#connection.query(text)
+        : this.#connection.execute([[{ name: name ?? '', text }, values]], true),
+    );
   }
 
-  #answer(): void {
-    this.#pending?.resolve(this.#pending.answer);
-    this.#pending = undefined;
-    this.#result = undefined;
-  }
-
-  #onMessage(message: Message): void {
-    switch (message.name) {
-      case 'rowDescription':
-        this.#result = { fields: message.fields, rows: [], tag: '' };
-        return;
-      case 'dataRow':
-        this.#result?.rows.push(message.fields);
-        return;
-      case 'commandComplete': {
-        const { fields = [], rows = [] } = this.#result ?? {};
-        this.#pending?.answer.results.push({ fields, rows, tag: message.text });
-        this.#result = undefined;
-        return;
-      }
-      case 'parseComplete':
-        if (this.#preparing !== '' && this.#loan === undefined) this.#prepared.add(this.#preparing);
-        return;
-      case 'backendKeyData':
-        this.processId = message.processID;
-        return;
-      case 'notice':
-      case 'notification':
-        this.listener?.onMessage(message);
-        return;
-      case 'copyInResponse':
-        if (this.#loan !== undefined) return;
-        this.#socket.send(
-          serialize.copyFail(
-            'query() cannot send COPY data; connect a driver to the cluster URL instead',
-          ),
-        );
-        return;
-      case 'copyOutResponse':
-        this.#onError(
-          new DatabaseError(
-            '0A000',
-            'query() does not support COPY; connect a driver to the cluster URL instead',
-          ),
-        );
-        return;
-      case 'error': {
-        const error = (): Error =>
-          new DatabaseError(message.code ?? 'XX000', message.message, message);
-        this.#onError(error());
-        if (message.severity === 'FATAL') this.close(error);
-        return;
-      }
-      case 'readyForQuery':
-        this.status = message.status;
-        this.#answer();
-        return;
-      default:
-        return;
+  /** `answer` is undefined between requests, and while a borrower reads the messages. */
+  #onMessage(message: ServerMessage, answer: Answer | undefined): void {
+    if (message.name === 'notice' || message.name === 'notification') {
+      this.listener?.onMessage(message);
+    } else if (message.name === 'error') {
+      const error = (): Error =>
+        new DatabaseError(message.code ?? 'XX000', message.message, message);
+      if (answer !== undefined) answer.error ??= error();
+      if (message.severity === 'FATAL') this.close(error);
+    } else if (answer !== undefined && message.name === 'copyInResponse') {
+      this.#connection.write(serialize.copyFail(`query() cannot send COPY data; ${USE_A_DRIVER}`));
+    } else if (answer !== undefined && message.name === 'copyOutResponse') {
+      answer.error ??= new DatabaseError('0A000', `query() does not support COPY; ${USE_A_DRIVER}`);
     }
-  }
-
-  #onError(error: Error): void {
-    if (this.#pending !== undefined) this.#pending.answer.error ??= error;
   }
 }

@@ -1,17 +1,10 @@
 /** The client's answers to a server's authentication requests. It performs no I/O. */
 import { createHash } from 'node:crypto';
 import { serialize } from 'pg-protocol';
-import type { BackendMessage } from 'pg-protocol/dist/messages.js';
-import { QuorateError } from '../../../base/errors.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { ScramClient } from './scram-client.ts';
-
-type LoginErrorCode = 'timeout' | 'closed' | 'protocol' | 'no_tls' | 'no_password' | 'method';
-
-/** A failure that the client has detected. An error from the server is a `DatabaseError`. */
-export class LoginError extends QuorateError<LoginErrorCode> {
-  override readonly name = 'LoginError';
-}
+import type { ServerMessage } from './server-messages.ts';
+import { ClientError } from './server-messages.ts';
 
 export interface Credentials {
   readonly user: string;
@@ -22,13 +15,6 @@ export interface Credentials {
   readonly binding?: Uint8Array | undefined;
   readonly requiresBinding?: boolean;
 }
-
-/** The members that authentication requests may have. */
-type Request = BackendMessage & {
-  readonly mechanisms: readonly string[];
-  readonly data: string;
-  readonly salt: Buffer;
-};
 
 const SCRAM = 'SCRAM-SHA-256';
 const SCRAM_PLUS = 'SCRAM-SHA-256-PLUS';
@@ -42,17 +28,16 @@ export class Authenticator {
   }
 
   /** Must see every message up to ReadyForQuery. Returns the bytes to send, if any, and throws if the login fails. */
-  answer(message: BackendMessage): MaybePromise<Buffer | undefined> {
-    const request = message as Request;
+  answer(message: ServerMessage): MaybePromise<Buffer> | undefined {
     switch (message.name) {
       case 'authenticationSASL':
-        return this.#beginScram(request.mechanisms);
+        return this.#beginScram(message.mechanisms);
       case 'authenticationSASLContinue':
         return this.#scram
-          ?.final(request.data)
+          ?.final(message.data)
           .then((text) => serialize.sendSCRAMClientFinalMessage(text));
       case 'authenticationSASLFinal':
-        this.#scram?.check(request.data);
+        this.#scram?.check(message.data);
         this.#requireServerProof();
         return undefined;
       case 'authenticationOk':
@@ -63,7 +48,7 @@ export class Authenticator {
         return serialize.password(this.#weakPassword());
       case 'authenticationMD5Password': {
         const stored = md5(this.#weakPassword() + this.#credentials.user, Buffer.of());
-        return serialize.password(`md5${md5(stored, request.salt)}`);
+        return serialize.password(`md5${md5(stored, message.salt)}`);
       }
       default:
         return undefined;
@@ -81,18 +66,21 @@ export class Authenticator {
   #password(): string {
     const { password } = this.#credentials;
     if (password !== undefined) return password;
-    throw new LoginError('no_password', 'the server requires a password');
+    throw new ClientError('no_password', 'the server requires a password');
   }
 
   #weakPassword(): string {
     this.#allowNoBinding();
     if (this.#credentials.allowsWeakMethods === true) return this.#password();
-    throw new LoginError('method', 'the server asks for the password without SCRAM-SHA-256');
+    throw new ClientError('method', 'the server asks for the password without SCRAM-SHA-256');
   }
 
   #allowNoBinding(): void {
     if (this.#credentials.requiresBinding !== true) return;
-    throw new LoginError('method', 'channel binding is required, but the server does not offer it');
+    throw new ClientError(
+      'method',
+      'channel binding is required, but the server does not offer it',
+    );
   }
 
   #requireServerProof(): void {

@@ -1,16 +1,15 @@
 /**
- * The client's side of a connection's startup: the socket, TLS and authentication. By default a password is used only
+ * Opens the connections of commands, benchmarks and tests, over TCP or a Unix socket. By default a password is used only
  * in SCRAM, which does not reveal it to the server.
  */
-import net from 'node:net';
+import type { DatabaseError } from 'pg-protocol';
 import { serialize } from 'pg-protocol';
-import type { BackendMessage, DatabaseError } from 'pg-protocol/dist/messages.js';
-import { Parser } from 'pg-protocol/dist/parser.js';
 import type { ClientTls } from '../../../base/env/dialer.ts';
-import { startTls } from '../../../base/env/node/net/tcp-dialer.ts';
-import { isPromise } from '../../../base/maybe-promise.ts';
+import { TcpClientSocket } from '../../../base/env/node/net/tcp-dialer.ts';
 import { passwordForms } from '../../../base/saslprep.ts';
-import { Authenticator, LoginError } from './authenticator.ts';
+import type { ConnectionHooks } from './client-connection.ts';
+import { ClientConnection } from './client-connection.ts';
+import { ClientError } from './server-messages.ts';
 
 export interface ConnectOptions {
   /** A host name or IP address, or the directory that contains the server's Unix socket. */
@@ -34,60 +33,74 @@ export interface TlsOptions extends ClientTls {
   readonly isOptional?: boolean;
 }
 
-/** A session that is ready for its first query. The caller must add its listeners to the socket at once. */
-export interface OpenSession {
-  readonly socket: net.Socket;
-  readonly options: ConnectOptions;
-  readonly parameters: Map<string, string>;
-  readonly processId: number;
-  readonly secretKey: number;
-}
+export type TcpConnection = ClientConnection<TcpClientSocket>;
+type Hooks = Omit<ConnectionHooks, 'lost'>;
 
-/** The members that the messages of the startup phase may have. */
-type StartupMessage = BackendMessage & {
-  readonly parameterName: string;
-  readonly parameterValue: string;
-  readonly processID: number;
-  readonly secretKey: number;
-};
+export const CLOSED = 'the connection was closed';
 
 /**
  * Older versions normalized some passwords differently. SCRAM allows one attempt per connection, so trying that older
  * form takes a second connection.
  */
-export async function logIn(options: ConnectOptions): Promise<OpenSession> {
-  const [password, older] = options.password === undefined ? [] : passwordForms(options.password);
-  const attempt = (form: string | undefined): Promise<OpenSession> =>
-    withSocket(options, (socket) => authenticate(socket, options, form));
+export async function logIn(options: ConnectOptions, hooks: Hooks = {}): Promise<TcpConnection> {
+  const { user, database, settings, allowsWeakMethods = false } = options;
+  const [current, older] = options.password === undefined ? [] : passwordForms(options.password);
+  const attempt = (password: string | undefined): Promise<TcpConnection> =>
+    connect(options, hooks, async (connection) => {
+      const credentials = { user, password, allowsWeakMethods };
+      return (await connection.logIn(credentials, { database, ...settings })).error;
+    });
   try {
-    return await attempt(password);
+    return await attempt(current);
   } catch (error) {
     if (older === undefined || (error as Partial<DatabaseError>).code !== '28P01') throw error;
     return await attempt(older);
   }
 }
 
-/** Opens a socket, with TLS if the options ask for it. The time limit includes `use`. A failure closes the socket. */
-export async function withSocket<T>(
+/** Asks the server, on a new connection, to cancel the running query of `session`. The query then fails with 57014. */
+export async function cancelQuery(options: ConnectOptions, session: TcpConnection): Promise<void> {
+  const request = serialize.cancel(session.processId, session.secretKey);
+  const { socket } = await connect(options, {}, (connection) => connection.socket.send(request));
+  socket.end();
+  // A server that has stopped answering must not keep the process from exiting.
+  socket.unref();
+}
+
+/**
+ * Opens a connection, with TLS if the options ask for it, and runs `start`, which resolves to its error if it fails.
+ * The time limit includes `start`. A failure closes the connection.
+ */
+async function connect(
   options: ConnectOptions,
-  use: (socket: net.Socket) => Promise<T>,
-): Promise<T> {
-  const { host, port, timeoutMs } = options;
+  hooks: Hooks,
+  start: (connection: TcpConnection) => Promise<Error | null | undefined>,
+): Promise<TcpConnection> {
+  const { host, port, tls, timeoutMs } = options;
   const address = host.startsWith('/') ? { path: socketPathOf(options) } : { host, port };
-  let socket = net.connect({ ...address, noDelay: true });
+  let hasStarted = false;
+  const connection = new ClientConnection((handlers) => new TcpClientSocket(address, handlers), {
+    ...hooks,
+    // Commands retry after losing a session, but give up on a `QuorateError`.
+    lost: (_, cause) =>
+      cause ?? (hasStarted ? new Error(CLOSED) : new ClientError('closed', CLOSED)),
+  });
   const expire = (): void =>
-    void socket.destroy(new LoginError('timeout', `no answer within ${timeoutMs} ms`));
+    connection.close(new ClientError('timeout', `no answer within ${timeoutMs} ms`));
   const timer = timeoutMs === undefined ? undefined : setTimeout(expire, timeoutMs);
   try {
-    await event(socket, 'connect');
-    if (options.tls !== undefined && (await requestTls(socket, options.tls))) {
-      socket = startTls(socket, host, options.tls);
-      await event(socket, 'secureConnect');
+    if (tls !== undefined) {
+      if (await connection.requestTls()) await connection.socket.encrypt(tls);
+      else if (tls.isOptional !== true)
+        throw new ClientError('no_tls', 'the server does not support TLS');
     }
-    return await use(socket);
+    const error = await start(connection);
+    if (error !== undefined && error !== null) throw error;
+    hasStarted = true;
+    return connection;
   } catch (error) {
-    socket.destroy();
-    throw error;
+    connection.close(error as Error);
+    throw connection.failure ?? error;
   } finally {
     clearTimeout(timer);
   }
@@ -95,85 +108,4 @@ export async function withSocket<T>(
 
 export function socketPathOf({ host, port }: Pick<ConnectOptions, 'host' | 'port'>): string {
   return `${host.replace(/\/+$/, '')}/.s.PGSQL.${port}`;
-}
-
-/** Returns whether the server has agreed to TLS. */
-async function requestTls(socket: net.Socket, { isOptional }: TlsOptions): Promise<boolean> {
-  socket.write(serialize.requestSsl());
-  const answer = String(await event(socket, 'data'));
-  if (answer === 'S') return true;
-  if (answer !== 'N') throw wrongProtocol();
-  if (isOptional === true) return false;
-  throw new LoginError('no_tls', 'the server does not support TLS');
-}
-
-function authenticate(
-  socket: net.Socket,
-  options: ConnectOptions,
-  password: string | undefined,
-): Promise<OpenSession> {
-  const authenticator = new Authenticator({
-    user: options.user,
-    password,
-    allowsWeakMethods: options.allowsWeakMethods === true,
-  });
-  const parameters = new Map<string, string>();
-  const session = { socket, options, parameters, processId: 0, secretKey: 0 };
-  const parser = new Parser();
-  return new Promise((resolve, reject) => {
-    const onMessage = (message: StartupMessage): void => {
-      const answer = authenticator.answer(message);
-      if (isPromise(answer)) answer.then((bytes) => bytes && socket.write(bytes), reject);
-      else if (answer !== undefined) socket.write(answer);
-      switch (message.name) {
-        case 'parameterStatus':
-          parameters.set(message.parameterName, message.parameterValue);
-          return;
-        case 'backendKeyData':
-          session.processId = message.processID;
-          session.secretKey = message.secretKey;
-          return;
-        case 'error':
-          throw message as unknown as DatabaseError;
-        case 'readyForQuery':
-          socket.off('data', onData).off('close', onClose);
-          resolve(session);
-          return;
-        default:
-          return;
-      }
-    };
-    const onData = (bytes: Buffer): void => {
-      try {
-        parser.parse(bytes, (message) => onMessage(message as StartupMessage));
-      } catch (error) {
-        socket.off('data', onData);
-        reject(error instanceof Error ? error : new Error(String(error)));
-      }
-    };
-    const onClose = (): void => reject(closed());
-    socket.once('data', (bytes: Buffer) => {
-      // The first message is an authentication request or an error, and its length is below 16 MiB.
-      if (!/^[RE](?:\0|$)/.test(bytes.toString('latin1', 0, 2))) reject(wrongProtocol());
-    });
-    socket.on('data', onData).on('close', onClose).on('error', reject);
-    const { user, database, settings } = options;
-    socket.write(serialize.startup({ user, database, ...settings }));
-  });
-}
-
-/** Waits for a socket event and returns its argument. Rejects if the socket fails or ends first. */
-function event(socket: net.Socket, name: string): Promise<unknown> {
-  return new Promise((resolve, reject) => {
-    const onEnd = (): void => reject(closed());
-    socket.once(name, resolve).once('error', reject).once('end', onEnd);
-  });
-}
-
-function closed(): LoginError {
-  return new LoginError('closed', 'the connection was closed');
-}
-
-function wrongProtocol(): LoginError {
-  return new LoginError('protocol', "the server does not speak PostgreSQL's protocol");
 }

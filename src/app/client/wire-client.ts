@@ -1,13 +1,13 @@
 /**
- * A minimal client for the PostgreSQL wire protocol, built on pg-protocol's codec. `quorate sql`, the benchmarks and
- * the end-to-end tests use it. It runs one query at a time and returns values as text. It has no connection pooling and
- * no type conversion.
+ * The client of the commands, such as `quorate sql`, and of the end-to-end tests. It runs one query at a time and returns
+ * values as text. It has no connection pooling and no type conversion.
  */
-import type net from 'node:net';
-import { parse, serialize } from 'pg-protocol';
-import type { BackendMessage, DatabaseError, Field } from 'pg-protocol/dist/messages.js';
-import type { ConnectOptions, OpenSession } from './login.ts';
-import { logIn, withSocket } from './login.ts';
+import type { DatabaseError } from 'pg-protocol';
+import { serialize } from 'pg-protocol';
+import type { Answer, Reader, TextResult } from './client-connection.ts';
+import { collect, emptyResult } from './client-connection.ts';
+import type { ConnectOptions, TcpConnection } from './login.ts';
+import { cancelQuery, CLOSED, logIn } from './login.ts';
 
 export interface QueryResult {
   readonly columns: readonly string[];
@@ -26,257 +26,147 @@ export interface QueryStream {
   /** The bytes are valid only during the call. */
   onCopyData(bytes: Buffer): void;
   /** The input is read to its end even if the server rejects it earlier. */
-  copyInput(isBinary: boolean): AsyncIterable<Buffer>;
-}
-
-interface OpenResult {
-  readonly columns: string[];
-  readonly types: [number, number][];
-  readonly rows: (string | null)[][];
-  readonly copied: string[];
-  tag: string;
-}
-
-interface Pending {
-  readonly results: OpenResult[];
-  readonly stream: QueryStream | undefined;
-  parameterTypes: readonly number[];
-  error: DatabaseError | undefined;
-  readonly resolve: (answered: Pending) => void;
-  readonly reject: (error: Error) => void;
+  copyInput(isBinary: boolean): AsyncIterable<Buffer> | Iterable<Buffer>;
 }
 
 export class WireClient {
-  readonly #socket: net.Socket;
-  #pending: Pending | undefined;
-  #closed: Error | undefined;
-  readonly parameters: Map<string, string>;
-  #copyInput = '';
-  /** Settles when the input of the latest streamed `COPY` has been read. */
-  #copying: Promise<void> | undefined;
+  readonly options: ConnectOptions;
+  readonly parameters: ReadonlyMap<string, string>;
   readonly processId: number;
   readonly secretKey: number;
-  /** `I` if idle, `T` in a transaction block, and `E` in a failed one. */
-  transactionStatus = 'I';
   /** Receives notices and warnings, which have the fields of an error. */
   onNotice: ((notice: DatabaseError) => void) | undefined;
-  readonly options: ConnectOptions;
+  readonly #connection: TcpConnection;
 
-  constructor({ socket, options, parameters, processId, secretKey }: OpenSession) {
-    this.#socket = socket;
+  private constructor(connection: TcpConnection, options: ConnectOptions) {
+    this.#connection = connection;
     this.options = options;
-    this.parameters = parameters;
-    this.processId = processId;
-    this.secretKey = secretKey;
-    socket.on('error', (error) => this.#onClose(error));
-    socket.on('close', () => this.#onClose(new Error('the connection was closed')));
-    void parse(socket, (message) => this.#onMessage(message));
+    this.parameters = connection.parameters;
+    this.processId = connection.processId;
+    this.secretKey = connection.secretKey;
   }
 
   static async connect(options: ConnectOptions): Promise<WireClient> {
-    return new WireClient(await logIn(options));
+    let client: WireClient | undefined = undefined;
+    const connection = await logIn(options, {
+      onMessage(message) {
+        if (message.name === 'notice') client?.onNotice?.(message);
+      },
+    });
+    client = new WireClient(connection, options);
+    return client;
+  }
+
+  /** `I` if idle, `T` in a transaction block, and `E` in a failed one. */
+  get transactionStatus(): string {
+    return this.#connection.status;
+  }
+
+  get isOpen(): boolean {
+    return this.#connection.failure === undefined;
   }
 
   /** Runs a simple query and returns one result per statement. Rejects with pg-protocol's `DatabaseError`. */
-  async query(text: string): Promise<QueryResult[]> {
-    return (await this.#exchange(serialize.query(text))).results;
-  }
-
-  /** Runs a simple query whose text is already in the client's encoding. Rejects as `query` does. */
-  async stream(text: Buffer, stream: QueryStream): Promise<void> {
-    const head = Buffer.from('Q\0\0\0\0');
-    head.writeInt32BE(text.length + 5, 1);
-    this.#copying = undefined;
-    await this.#exchange(Buffer.concat([head, text, Buffer.of(0)]), stream).finally(
-      () => this.#copying,
-    );
-  }
-
-  /** Returns the type OIDs that the server infers for a statement's parameters. */
-  async parameterTypes(text: string): Promise<readonly number[]> {
-    return (await this.#prepare(text)).parameterTypes;
-  }
-
-  /** Returns the result columns of a statement without running it. */
-  async describe(text: string): Promise<Pick<QueryResult, 'columns' | 'types'>> {
-    return (await this.#prepare(text)).results[0] ?? openResult();
-  }
-
-  #prepare(text: string): Promise<Pending> {
-    const messages = [serialize.parse({ text }), serialize.describe({ type: 'S' })];
-    return this.#exchange(Buffer.concat([...messages, serialize.sync()]));
-  }
-
-  /** Runs one statement through the extended query protocol, with parameters in text format. */
-  async execute(text: string, values: readonly (string | null)[]): Promise<QueryResult> {
-    const { results } = await this.#exchange(
-      Buffer.concat([
-        serialize.parse({ text }),
-        serialize.bind({ values: [...values] }),
-        serialize.describe({ type: 'P' }),
-        serialize.execute(),
-        serialize.sync(),
-      ]),
-    );
-    return results[0] ?? openResult();
+  query(text: string): Promise<QueryResult[]> {
+    return this.copyIn(text, '');
   }
 
   /** Runs a `COPY FROM STDIN` statement with `data` as its input. */
   copyIn(text: string, data: string): Promise<QueryResult[]> {
-    this.#copyInput = data;
-    return this.query(text);
+    return this.#gather((reader) => this.#connection.query(text, reader), data);
   }
 
-  /** Asks the server, on a new connection, to cancel the running query. The query then fails with 57014. */
+  /** Runs one statement through the extended query protocol, with parameters in text format. */
+  async execute(text: string, values: readonly (string | null)[]): Promise<QueryResult> {
+    const executions = [[{ name: '', text }, values] as const];
+    const [result] = await this.#gather(
+      (reader) => this.#connection.execute(executions, true, reader),
+      '',
+    );
+    return result ?? resultOf(emptyResult());
+  }
+
+  /** Runs a simple query whose text is already in the client's encoding. Rejects as `query` does. */
+  stream(text: Buffer, stream: QueryStream): Promise<void> {
+    return this.#stream((reader) => this.#connection.query(text, reader), stream);
+  }
+
+  /** Returns the types that the server infers for a statement's parameters and columns, without running it. */
+  async describe(
+    text: string,
+  ): Promise<Pick<QueryResult, 'columns' | 'types'> & { parameterTypes: readonly number[] }> {
+    const bytes = Buffer.concat([
+      serialize.parse({ text }),
+      serialize.describe({ type: 'S' }),
+      serialize.sync(),
+    ]);
+    let parameterTypes: readonly number[] = [];
+    let { fields } = emptyResult();
+    await this.#ask(() =>
+      this.#connection.request(bytes, (message) => {
+        if (message.name === 'parameterDescription') parameterTypes = message.dataTypeIDs;
+        else if (message.name === 'rowDescription') fields = message.fields;
+      }),
+    );
+    return { ...resultOf({ fields, rows: [], tag: '' }), parameterTypes };
+  }
+
+  async parameterTypes(text: string): Promise<readonly number[]> {
+    return (await this.describe(text)).parameterTypes;
+  }
+
   cancel(): Promise<void> {
-    return withSocket(this.options, (socket) => {
-      socket.on('error', () => socket.destroy());
-      // A server that has stopped answering must not keep the process from exiting.
-      socket.resume().end(serialize.cancel(this.processId, this.secretKey), () => socket.unref());
-      return Promise.resolve();
-    });
-  }
-
-  get isOpen(): boolean {
-    return this.#closed === undefined;
+    return cancelQuery(this.options, this.#connection);
   }
 
   close(): void {
-    if (this.#closed === undefined) this.#socket.end(serialize.end());
+    this.#connection.write(serialize.end());
+    this.#connection.socket.end();
   }
 
   /** Closes the socket without a Terminate message, like a client that crashes. A running query fails with `error`. */
-  destroy(error?: Error): void {
-    this.#socket.destroy(error);
+  destroy(error: Error = new Error(CLOSED)): void {
+    this.#connection.close(error);
   }
 
-  #exchange(bytes: Buffer, stream?: QueryStream): Promise<Pending> {
-    if (this.#closed !== undefined) return Promise.reject(this.#closed);
-    if (this.#pending !== undefined)
-      return Promise.reject(new Error('another query is already running on this connection'));
-    return new Promise((resolve, reject) => {
-      this.#pending = {
-        results: [],
-        stream,
-        parameterTypes: [],
-        error: undefined,
-        resolve,
-        reject,
-      };
-      this.#socket.write(bytes);
+  async #gather(send: (reader: Reader) => Promise<Answer>, input: string): Promise<QueryResult[]> {
+    const results: QueryResult[] = [];
+    const copied: string[] = [];
+    await this.#stream(send, {
+      onResult: (result) => results.push({ ...result, copied: copied.splice(0) }),
+      onCopyData: (bytes) => copied.push(bytes.toString()),
+      copyInput: () => [Buffer.from(input)],
     });
+    return results;
   }
 
-  #onMessage(message: BackendMessage): void {
-    const pending = this.#pending;
-    switch (message.name) {
-      case 'parameterStatus': {
-        const status = message as BackendMessage & {
-          parameterName: string;
-          parameterValue: string;
-        };
-        this.parameters.set(status.parameterName, status.parameterValue);
-        return;
+  async #stream(send: (reader: Reader) => Promise<Answer>, stream: QueryStream): Promise<void> {
+    let copying: Promise<void> | undefined;
+    const reader: Reader = (message, answer) => {
+      collect(message, answer);
+      if (message.name === 'commandComplete') {
+        for (const result of answer.results.splice(0)) stream.onResult(resultOf(result));
+      } else if (message.name === 'copyData') stream.onCopyData(message.chunk);
+      else if (message.name === 'copyInResponse') {
+        const input = stream.copyInput(message.binary);
+        copying = this.#connection.copyIn(input, () => 'the client cannot read the input');
+        // The failure is reported once the server has answered.
+        copying.catch(() => undefined);
       }
-      case 'rowDescription': {
-        const { fields } = message as BackendMessage & { fields: readonly Field[] };
-        const columns = fields.map((each) => each.name);
-        const types = fields.map((each): [number, number] => [
-          each.dataTypeID,
-          each.dataTypeModifier,
-        ]);
-        pending?.results.push(openResult(columns, types));
-        return;
-      }
-      case 'parameterDescription':
-        if (pending !== undefined) {
-          pending.parameterTypes = (
-            message as BackendMessage & { dataTypeIDs: readonly number[] }
-          ).dataTypeIDs;
-        }
-        return;
-      case 'copyOutResponse':
-        pending?.results.push(openResult());
-        return;
-      case 'copyData': {
-        const { chunk } = message as BackendMessage & { chunk: Buffer };
-        if (pending?.stream !== undefined) pending.stream.onCopyData(chunk);
-        else pending?.results.at(-1)?.copied.push(chunk.toString());
-        return;
-      }
-      case 'dataRow': {
-        const { fields } = message as BackendMessage & { fields: (string | null)[] };
-        pending?.results.at(-1)?.rows.push(fields);
-        return;
-      }
-      case 'copyInResponse':
-        if (pending?.stream !== undefined) {
-          const { binary } = message as BackendMessage & { binary: boolean };
-          this.#copying = this.#copyFrom(pending.stream.copyInput(binary), pending);
-          // `stream` reports a failure once the server has answered.
-          this.#copying.catch(() => undefined);
-          return;
-        }
-        this.#socket.write(serialize.copyData(Buffer.from(this.#copyInput)));
-        this.#socket.write(serialize.copyDone());
-        return;
-      case 'commandComplete':
-        this.#onComplete((message as BackendMessage & { text: string }).text);
-        return;
-      case 'error':
-        if (pending !== undefined) pending.error ??= message as unknown as DatabaseError;
-        return;
-      case 'notice':
-        this.onNotice?.(message as unknown as DatabaseError);
-        return;
-      case 'readyForQuery':
-        this.transactionStatus = (message as BackendMessage & { status: string }).status;
-        this.#onReady();
-        return;
-      default:
-        return;
-    }
+    };
+    await this.#ask(() => send(reader)).finally(() => copying);
   }
 
-  async #copyFrom(input: AsyncIterable<Buffer>, pending: Pending): Promise<void> {
-    try {
-      for await (const bytes of input) {
-        if (!this.isOpen) return;
-        if (pending.error !== undefined) continue;
-        await new Promise((resolve) => this.#socket.write(serialize.copyData(bytes), resolve));
-      }
-      if (this.isOpen) this.#socket.write(serialize.copyDone());
-    } catch (error) {
-      if (this.isOpen) this.#socket.write(serialize.copyFail('the client cannot read the input'));
-      throw error;
-    }
-  }
-
-  #onComplete(tag: string): void {
-    const results = this.#pending?.results;
-    const last = results?.at(-1);
-    if (last?.tag === '') last.tag = tag;
-    else results?.push({ ...openResult(), tag });
-    const stream = this.#pending?.stream;
-    if (stream !== undefined) results?.splice(0).forEach((result) => stream.onResult(result));
-  }
-
-  #onReady(): void {
-    const pending = this.#pending;
-    this.#pending = undefined;
-    if (pending === undefined) return;
-    if (pending.error === undefined) pending.resolve(pending);
-    else pending.reject(pending.error);
-  }
-
-  #onClose(error: Error): void {
-    this.#closed ??= error;
-    const pending = this.#pending;
-    this.#pending = undefined;
-    pending?.reject(pending.error ?? error);
+  async #ask(send: () => Promise<Answer>): Promise<void> {
+    if (this.#connection.isBusy)
+      throw new Error('another query is already running on this connection');
+    const { error } = await send();
+    if (error !== undefined) throw error;
   }
 }
 
-function openResult(columns: string[] = [], types: [number, number][] = []): OpenResult {
-  return { columns, types, rows: [], copied: [], tag: '' };
+function resultOf({ fields, rows, tag }: TextResult): QueryResult {
+  const columns = fields.map((each) => each.name);
+  const types = fields.map((each) => [each.dataTypeID, each.dataTypeModifier] as const);
+  return { columns, types, rows, copied: [], tag };
 }

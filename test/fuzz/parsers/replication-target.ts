@@ -13,7 +13,6 @@ import { ColumnMapping } from '../../../sql/replication/apply/column-mapping.ts'
 import type { SourceChange } from '../../../sql/replication/apply/source-messages.ts';
 import { SourceStream } from '../../../sql/replication/apply/source-stream.ts';
 import type { WorkerStatus } from '../../../sql/replication/subscriptions/worker-api.ts';
-import { MessageChannel } from '../../../src/app/client/publisher/message-channel.ts';
 import { PublisherSession } from '../../../src/app/client/publisher/publisher-session.ts';
 import { must } from '../../../base/assert.ts';
 import type { Dialer } from '../../../base/env/dialer.ts';
@@ -119,7 +118,7 @@ async function subscribe(
     };
   };
   const ports = { dialer: { dial } as Dialer, scheduler: nodeScheduler };
-  const channel = new MessageChannel(ports, { path: 'sample' }, new AbortController().signal);
+  const session = new PublisherSession(ports, { path: 'sample' }, new AbortController().signal);
   const decode = (change: SourceChange): void => {
     result.changes++;
     if (change.kind === 'truncate') return;
@@ -130,7 +129,7 @@ async function subscribe(
   };
   let source: SourceStream | undefined;
   try {
-    const stream = await new PublisherSession(channel, 15).startReplication('');
+    const stream = await session.startReplication('');
     const run = { subscription: NO_LIMITS, status: {} as WorkerStatus };
     const env = { clock: nodeClock, scheduler: nodeScheduler };
     source = new SourceStream(stream, env, run, { appliedLsn: 0n, start: 0n });
@@ -146,7 +145,7 @@ async function subscribe(
     if (!isProper) throw error;
   } finally {
     source?.close();
-    channel.close();
+    session.abort();
   }
   return result;
 }

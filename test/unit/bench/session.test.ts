@@ -41,7 +41,7 @@ async function stateOf(call: Promise<unknown>): Promise<string> {
 
 describe('WireSession', () => {
   it('runs named prepared statements repeatedly', async () => {
-    expect(await session.execute(PUT, ['1', 'one'])).toEqual({ rows: [], tag: 'INSERT 0 1' });
+    expect(await session.execute(PUT, ['1', 'one'])).toMatchObject({ rows: [], tag: 'INSERT 0 1' });
     await session.execute(PUT, ['2', null]);
     expect((await session.execute(GET, ['1'])).rows).toEqual([['one']]);
     expect((await session.execute(GET, ['2'])).rows).toEqual([[null]]);

@@ -1,4 +1,4 @@
-/** The real outgoing connections of a node, over TCP or Unix sockets. */
+/** The real outgoing connections of a node or a command, over TCP or Unix sockets. */
 import { errorMonitor, type EventEmitter } from 'node:events';
 import fs from 'node:fs/promises';
 import net from 'node:net';
@@ -44,7 +44,7 @@ export function startTls(socket: net.Socket, host: string, security: ClientTls):
   return encrypted;
 }
 
-class TcpClientSocket implements DialedSocket {
+export class TcpClientSocket implements DialedSocket {
   /** The TCP socket, replaced by the TLS socket on top of it once encryption starts. */
   #socket: net.Socket;
   readonly #host: string;
@@ -65,6 +65,21 @@ class TcpClientSocket implements DialedSocket {
 
   write(bytes: Uint8Array): void {
     if (this.#socket.writable) this.#socket.write(bytes);
+  }
+
+  /** Like `write`, but waits until the system has taken the bytes. Resolves to the error if that fails. */
+  send(bytes: Uint8Array): Promise<Error | null | undefined> {
+    return new Promise((resolve) => this.#socket.write(bytes, resolve));
+  }
+
+  /** Stops sending, and leaves it to the server to close the connection. */
+  end(): void {
+    this.#socket.end();
+  }
+
+  /** Lets the process exit while the connection is open. */
+  unref(): void {
+    this.#socket.unref();
   }
 
   pause(): void {
@@ -94,14 +109,16 @@ class TcpClientSocket implements DialedSocket {
     this.#socket
       .on('data', (bytes: Buffer) => this.#handlers.onData(bytes))
       // The error for a name with several addresses has a code but no message.
-      .on('error', (error: NodeJS.ErrnoException) => this.#onClose(error.message || error.code))
+      .on('error', (error: NodeJS.ErrnoException) =>
+        this.#onClose(error.message || error.code, error),
+      )
       .on('close', () => this.#onClose());
   }
 
-  #onClose(reason = CLOSED): void {
+  #onClose(reason = CLOSED, cause?: Error): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    this.#handlers.onClose(reason);
+    this.#handlers.onClose(reason, cause);
   }
 }
 

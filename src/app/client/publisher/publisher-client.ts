@@ -1,6 +1,4 @@
 /** Connects to the publishers of subscriptions: tries the hosts in turn, negotiates TLS, logs in and fixes settings. */
-import { serialize } from 'pg-protocol';
-import type { ParameterStatusMessage } from 'pg-protocol/dist/messages.js';
 import type { ClientTls } from '../../../../base/env/dialer.ts';
 import type {
   PublisherConnection,
@@ -8,18 +6,17 @@ import type {
   Publishers,
 } from '../../../../base/publishers.ts';
 import { PublisherError } from '../../../../base/publishers.ts';
-import { Authenticator } from '../authenticator.ts';
+import type { ClientConnection } from '../client-connection.ts';
 import type { Address } from '../connection-parameters.ts';
 import { socketPathOf } from '../login.ts';
-import type { ChannelPorts } from './message-channel.ts';
+import type { PublisherPorts } from './publisher-session.ts';
 import {
   CONNECTION_FAILURE,
-  errorOf,
-  MessageChannel,
+  failure,
+  publisherErrorOf,
+  PublisherSession,
   silence,
-  wrongProtocol,
-} from './message-channel.ts';
-import { PublisherSession } from './publisher-session.ts';
+} from './publisher-session.ts';
 import type { PublisherSettings } from './publisher-settings.ts';
 import { publisherSettingsOf } from './publisher-settings.ts';
 
@@ -63,9 +60,9 @@ interface Attempt {
 }
 
 export class PublisherClient implements Publishers {
-  readonly #ports: ChannelPorts;
+  readonly #ports: PublisherPorts;
 
-  constructor(ports: ChannelPorts) {
+  constructor(ports: PublisherPorts) {
     this.#ports = ports;
   }
 
@@ -115,25 +112,27 @@ export class PublisherClient implements Publishers {
   async #attempt(address: Address, login: Login, attempt: Attempt): Promise<PublisherConnection> {
     const { timeoutMs, target } = login.settings;
     const place = address.host.startsWith('/') ? { path: socketPathOf(address) } : address;
-    const channel = new MessageChannel(this.#ports, place, login.options.signal);
+    const session = new PublisherSession(this.#ports, place, login.options.signal);
+    const { connection } = session;
     const timer =
       timeoutMs === undefined
         ? undefined
-        : this.#ports.scheduler.after(timeoutMs, () => channel.close(silence(timeoutMs)));
+        : this.#ports.scheduler.after(timeoutMs, () => session.abort(silence(timeoutMs)));
     try {
-      const binding = attempt.asksForTls ? await negotiateTls(channel, login, attempt) : undefined;
-      const reported = await authenticate(channel, login, binding);
-      checkTarget(target, reported);
-      const version = Number.parseInt(reported.get('server_version') ?? '0', 10);
+      const binding = attempt.asksForTls
+        ? await negotiateTls(connection, login, attempt)
+        : undefined;
+      await logIn(connection, login, binding);
+      checkTarget(target, connection.parameters);
+      const { version } = session;
       if (!(version >= VERSION_MIN))
         throw failure(`the publisher is older than PostgreSQL ${VERSION_MIN}`);
-      const session = new PublisherSession(channel, version);
       const known = FIXED_SETTINGS.filter(([, since = 0]) => since <= version);
       await session.query(known.map(([assignment]) => `SET ${assignment}`).join('; '));
       return session;
     } catch (error) {
-      channel.close();
-      throw error;
+      session.abort();
+      throw publisherErrorOf(error);
     } finally {
       timer?.cancel();
     }
@@ -168,14 +167,13 @@ class TlsError extends Error {}
 
 /** Returns the channel binding, if the connection is now encrypted and has one. */
 async function negotiateTls(
-  channel: MessageChannel,
+  connection: ClientConnection,
   { settings, tls }: Login,
   attempt: Attempt,
 ): Promise<Uint8Array | undefined> {
-  channel.write(serialize.requestSsl());
-  attempt.isEncrypted = await channel.readTlsAnswer();
+  attempt.isEncrypted = await connection.requestTls();
   if (attempt.isEncrypted) {
-    return channel.encrypt(tls).catch((error: unknown) => {
+    return connection.socket.encrypt(tls).catch((error: unknown) => {
       throw new TlsError(`TLS failed: ${(error as Error).message}`);
     });
   }
@@ -183,43 +181,27 @@ async function negotiateTls(
   throw failure(`the server does not support TLS, which sslmode=${settings.sslMode} requires`);
 }
 
-/** Sends the startup message and logs in. Returns the settings that the server has reported. */
-async function authenticate(
-  channel: MessageChannel,
+async function logIn(
+  connection: ClientConnection,
   { settings, options }: Login,
   binding: Uint8Array | undefined,
-): Promise<ReadonlyMap<string, string>> {
+): Promise<void> {
   const { values, channelBinding } = settings;
   const user = values.user ?? options.user;
-  const authenticator = new Authenticator({
+  const credentials = {
     user,
     password: values.password,
     allowsWeakMethods: true,
     binding: channelBinding === 'disable' ? undefined : binding,
     requiresBinding: channelBinding === 'require',
+  };
+  const { error } = await connection.logIn(credentials, {
+    database: values.dbname ?? user,
+    replication: 'database',
+    application_name: values.application_name ?? options.applicationName,
+    ...(values.options !== undefined && { options: values.options }),
   });
-  // pg-protocol adds `client_encoding=UTF8`.
-  channel.write(
-    serialize.startup({
-      user,
-      database: values.dbname ?? user,
-      replication: 'database',
-      application_name: values.application_name ?? options.applicationName,
-      ...(values.options !== undefined && { options: values.options }),
-    }),
-  );
-  const reported = new Map<string, string>();
-  for (;;) {
-    const message = await channel.read(undefined);
-    if (Array.isArray(message)) throw wrongProtocol();
-    if (message.name === 'error') throw errorOf(message);
-    const answer = await authenticator.answer(message);
-    if (answer !== undefined) channel.write(answer);
-    if (message.name === 'readyForQuery') return reported;
-    if (message.name !== 'parameterStatus') continue;
-    const { parameterName, parameterValue } = message as Readonly<ParameterStatusMessage>;
-    reported.set(parameterName, parameterValue);
-  }
+  if (error !== undefined) throw error;
 }
 
 function checkTarget(target: string, reported: ReadonlyMap<string, string>): void {
@@ -233,8 +215,4 @@ function checkTarget(target: string, reported: ReadonlyMap<string, string>): voi
 function placeOf(address: Address): string {
   if (address.host.startsWith('/')) return `on socket "${socketPathOf(address)}"`;
   return `at "${address.host}", port ${address.port}`;
-}
-
-function failure(message: string): PublisherError {
-  return new PublisherError(CONNECTION_FAILURE, message);
 }

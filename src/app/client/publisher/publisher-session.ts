@@ -1,112 +1,234 @@
-/** Queries, `COPY TO` and the replication stream on a connection that has logged in to a publisher. */
-import { serialize } from 'pg-protocol';
-import type { BackendMessage, DataRowMessage } from 'pg-protocol/dist/messages.js';
+/**
+ * A connection to a publisher: its login, queries, `COPY TO` and the replication stream. The reader pulls: the socket
+ * is paused while more than `UNREAD_BYTES_MAX` are unread.
+ */
+import { DatabaseError, serialize } from 'pg-protocol';
+import type { Dialer } from '../../../../base/env/dialer.ts';
+import type { Scheduler } from '../../../../base/env/env.ts';
 import type {
   PublisherConnection,
   PublisherRow,
   ReplicationStream,
 } from '../../../../base/publishers.ts';
 import { PublisherError } from '../../../../base/publishers.ts';
-import type { MessageChannel } from './message-channel.ts';
-import { CONNECTION_FAILURE, errorOf, wrongProtocol } from './message-channel.ts';
+import type { Answer } from '../client-connection.ts';
+import { ClientConnection } from '../client-connection.ts';
+import type { ServerMessage } from '../server-messages.ts';
+import { ClientError, WRONG_PROTOCOL } from '../server-messages.ts';
+
+export const CONNECTION_FAILURE = '08006';
+const PROTOCOL_VIOLATION = '08P01';
+const PROGRAM_LIMIT_EXCEEDED = '54000';
 
 /** PostgreSQL's default for `wal_receiver_timeout`. */
 const RECEIVE_TIMEOUT_MS = 60_000;
 /** Queries only read the publisher's catalogs. */
 const RESULT_BYTES_MAX = 64 << 20;
-const PROGRAM_LIMIT_EXCEEDED = '54000';
+const UNREAD_BYTES_MAX = 1 << 20;
+
+export interface PublisherPorts {
+  readonly dialer: Dialer;
+  readonly scheduler: Pick<Scheduler, 'after'>;
+}
+
+/** A running command. */
+interface Command {
+  /** Set once the command has ended. */
+  answer: Answer | undefined;
+  /** True once the server has reported an error. Only ReadyForQuery can follow. */
+  hasFailed: boolean;
+}
 
 export class PublisherSession implements PublisherConnection {
-  readonly #channel: MessageChannel;
-  readonly version: number;
+  readonly connection: ClientConnection;
+  readonly #scheduler: PublisherPorts['scheduler'];
+  readonly #signal: AbortSignal;
+  /** The contents of CopyData messages. A failure of the connection is reported after them. */
+  #unread: Buffer[] = [];
+  /** The bytes that have arrived since the reader last asked for more. */
+  #unreadBytes = 0;
+  #isPaused = false;
+  #wake: (() => void) | undefined;
 
-  constructor(channel: MessageChannel, version: number) {
-    this.#channel = channel;
-    this.version = version;
+  constructor(ports: PublisherPorts, address: Parameters<Dialer['dial']>[0], signal: AbortSignal) {
+    signal.throwIfAborted();
+    this.#scheduler = ports.scheduler;
+    this.#signal = signal;
+    this.connection = new ClientConnection(
+      (handlers) =>
+        ports.dialer.dial(address, {
+          onData: (bytes) => {
+            handlers.onData(bytes);
+            this.#onBytes(bytes.length);
+          },
+          onClose: (reason) => {
+            signal.removeEventListener('abort', this.#onAbort);
+            handlers.onClose(reason);
+          },
+        }),
+      {
+        lost: failure,
+        onMessage: (message, answer) => {
+          // Between commands, an error is the server's reason for disconnecting.
+          if (answer === undefined && message.name === 'error') this.connection.close(message);
+        },
+      },
+    );
+    signal.addEventListener('abort', this.#onAbort);
+  }
+
+  get version(): number {
+    return Number.parseInt(this.connection.parameters.get('server_version') ?? '0', 10);
   }
 
   async query(
     text: string,
     options?: { readonly mayBlock: boolean },
   ): Promise<readonly PublisherRow[]> {
-    const timeoutMs = options?.mayBlock === true ? undefined : RECEIVE_TIMEOUT_MS;
     const rows: PublisherRow[] = [];
     let bytes = 0;
-    this.#channel.write(serialize.query(text));
-    for (;;) {
-      const message = await this.#read(timeoutMs);
-      if (Array.isArray(message)) throw this.#closeWith(wrongProtocol());
-      if (message.name === 'readyForQuery') return rows;
-      if (message.name !== 'dataRow') continue;
-      rows.push((message as Readonly<DataRowMessage>).fields as PublisherRow);
+    const command = this.#start(text, (message) => {
+      if (message.name === 'copyData') this.abort(wrongProtocol());
+      if (message.name !== 'dataRow') return;
+      rows.push(message.fields);
       bytes += message.length;
-      if (bytes <= RESULT_BYTES_MAX) continue;
+      if (bytes <= RESULT_BYTES_MAX) return;
       const problem = 'the result of a query on the publisher exceeds 64 MiB';
-      throw this.#closeWith(new PublisherError(PROGRAM_LIMIT_EXCEEDED, problem));
-    }
+      this.abort(new PublisherError(PROGRAM_LIMIT_EXCEEDED, problem));
+    });
+    while (await this.#more(command, options?.mayBlock === true));
+    return rows;
   }
 
   async *copyOut(text: string): AsyncIterable<Buffer> {
+    const command = this.#start(text, (message) => {
+      if (message.name === 'copyData') this.#unread.push(message.chunk);
+    });
     let isComplete = false;
-    this.#channel.write(serialize.query(text));
     try {
-      while (!isComplete) {
+      do {
+        while (this.#unread.length > 0) yield Buffer.concat(this.#take());
         // A table lock or a selective row filter can keep the publisher silent for any time.
-        const message = await this.#read(undefined);
-        if (Array.isArray(message)) yield Buffer.concat(message);
-        else isComplete = message.name === 'readyForQuery';
-      }
+      } while (await this.#more(command, true));
+      isComplete = true;
     } finally {
-      if (!isComplete) this.#channel.close();
+      if (!isComplete) this.abort();
     }
   }
 
   async startReplication(text: string): Promise<ReplicationStream> {
-    this.#channel.write(serialize.query(text));
-    for (;;) {
-      const message = await this.#read(RECEIVE_TIMEOUT_MS);
-      if (Array.isArray(message) || message.name === 'readyForQuery') {
-        throw this.#closeWith(wrongProtocol());
-      }
-      if (message.name === 'replicationStart') break;
-    }
+    const stream = { hasStarted: false };
+    const command = this.#start(text, (message) => {
+      const { name } = message;
+      if (!stream.hasStarted) {
+        stream.hasStarted = name === 'replicationStart';
+        if (name === 'copyData') this.abort(wrongProtocol());
+      } else if (name === 'copyData') this.#unread.push(message.chunk);
+      else if (name === 'error') this.connection.close(message);
+      else if (name !== 'notice' && name !== 'parameterStatus')
+        this.connection.close(failure('the publisher has ended the stream'));
+    });
+    const more = async (): Promise<void> => {
+      if (!(await this.#more(command, false))) throw this.abort(wrongProtocol());
+    };
+    while (!stream.hasStarted) await more();
     return {
-      read: () => this.#readStream(),
-      send: (message) => this.#channel.write(serialize.copyData(message)),
+      read: async () => {
+        while (this.#unread.length === 0) await more();
+        return this.#take();
+      },
+      send: (message) => this.connection.write(serialize.copyData(message)),
     };
   }
 
   close(): void {
-    this.#channel.write(serialize.end());
-    this.#channel.close();
+    this.connection.write(serialize.end());
+    this.abort();
   }
 
-  async #readStream(): Promise<readonly Buffer[]> {
-    for (;;) {
-      const message = await this.#channel.read(RECEIVE_TIMEOUT_MS);
-      if (Array.isArray(message)) return message;
-      if (message.name === 'error') throw this.#closeWith(errorOf(message));
-      if (message.name === 'notice' || message.name === 'parameterStatus') continue;
-      throw this.#closeWith(
-        new PublisherError(CONNECTION_FAILURE, 'the publisher has ended the stream'),
-      );
-    }
-  }
-
-  /** Reads the next part of a query's response. After an error, it reads up to ReadyForQuery and throws the error. */
-  async #read(timeoutMs: number | undefined): Promise<Buffer[] | BackendMessage> {
-    const message = await this.#channel.read(timeoutMs);
-    if (Array.isArray(message) || message.name !== 'error') return message;
-    for (;;) {
-      // The connection closes after a fatal error, which is the better explanation.
-      const next = await this.#channel.read(RECEIVE_TIMEOUT_MS).catch(() => undefined);
-      const isOver = next === undefined || (!Array.isArray(next) && next.name === 'readyForQuery');
-      if (isOver) throw errorOf(message);
-    }
-  }
-
-  #closeWith(error: PublisherError): PublisherError {
-    this.#channel.close(error);
+  /** Closes the socket and discards unread data. Calls then reject with `error`, which is returned. */
+  abort(error: Error = failure('the connection is closed')): Error {
+    this.#unread = [];
+    this.#signal.removeEventListener('abort', this.#onAbort);
+    this.connection.close(error);
     return error;
   }
+
+  #start(text: string, onMessage: (message: ServerMessage) => void): Command {
+    const command: Command = { answer: undefined, hasFailed: false };
+    const answered = this.connection.query(text, (message) => {
+      command.hasFailed ||= message.name === 'error';
+      onMessage(message);
+    });
+    void answered.then((answer) => {
+      command.answer = answer;
+      this.#notify();
+    });
+    return command;
+  }
+
+  /** Waits for more bytes or for the end of the command. Returns false if it had already ended, or throws its error. */
+  async #more({ answer, hasFailed }: Command, mayBlock: boolean): Promise<boolean> {
+    if (answer?.error !== undefined) throw publisherErrorOf(answer.error);
+    this.#resume();
+    if (answer !== undefined) return false;
+    const expire = (): void => void this.abort(silence(RECEIVE_TIMEOUT_MS));
+    const timer =
+      mayBlock && !hasFailed ? undefined : this.#scheduler.after(RECEIVE_TIMEOUT_MS, expire);
+    await new Promise<void>((resolve) => (this.#wake = resolve));
+    timer?.cancel();
+    return true;
+  }
+
+  #take(): Buffer[] {
+    this.#resume();
+    return this.#unread.splice(0);
+  }
+
+  #onBytes(count: number): void {
+    this.#unreadBytes += count;
+    if (this.#unreadBytes >= UNREAD_BYTES_MAX && this.#wake === undefined) {
+      this.#isPaused = true;
+      this.connection.socket.pause();
+    }
+    this.#notify();
+  }
+
+  #resume(): void {
+    if (this.#isPaused) this.connection.socket.resume();
+    this.#isPaused = false;
+    this.#unreadBytes = 0;
+  }
+
+  #notify(): void {
+    this.#wake?.();
+    this.#wake = undefined;
+  }
+
+  readonly #onAbort = (): void => void this.abort(this.#signal.reason as Error);
+}
+
+/** Translates the errors of the server and of the protocol. */
+export function publisherErrorOf(error: unknown): unknown {
+  if (error instanceof DatabaseError) {
+    return new PublisherError(error.code ?? PROTOCOL_VIOLATION, error.message, error);
+  }
+  if (!(error instanceof ClientError)) return error;
+  if (error.code === 'protocol' || error.code === 'malformed') return wrongProtocol();
+  if (error.code !== 'unknown_method') return error;
+  return new PublisherError(CONNECTION_FAILURE, error.message, {
+    hint: 'Use scram-sha-256, md5, password, cert or trust in pg_hba.conf of the publisher.',
+  });
+}
+
+export function failure(message: string): PublisherError {
+  return new PublisherError(CONNECTION_FAILURE, message);
+}
+
+export function silence(timeoutMs: number): PublisherError {
+  return failure(`no answer within ${timeoutMs / 1000} s`);
+}
+
+function wrongProtocol(): PublisherError {
+  return new PublisherError(PROTOCOL_VIOLATION, WRONG_PROTOCOL);
 }

@@ -5,14 +5,11 @@
  */
 import { must } from '../../../../base/assert.ts';
 import { withPort } from '../../../../base/ip-address.ts';
+import type { DialHandlers } from '../../../../base/env/dialer.ts';
 import type { Scheduler } from '../../../../base/env/env.ts';
 import type { Encryption, SocketHandlers, StreamSocket } from '../../../../base/env/sockets.ts';
+import type { PlainSocket } from '../../client/client-connection.ts';
 import type { Caller } from '../calls.ts';
-
-export interface InnerClient {
-  onData(bytes: Buffer): void;
-  onClose(): void;
-}
 
 /** The high-water mark for backpressure. Above it, the server waits for the next event-loop iteration. */
 const BUFFERED_BYTES_HIGH = 64 * 1024;
@@ -23,7 +20,7 @@ export class InnerSocket implements StreamSocket {
   readonly local = undefined;
   readonly #encryption: Caller['encryption'];
   readonly #scheduler: Scheduler;
-  readonly #client: InnerClient;
+  #client: DialHandlers | undefined;
   #handlers: SocketHandlers | undefined;
   #buffered: Buffer[] = [];
   #bufferedBytes = 0;
@@ -32,19 +29,23 @@ export class InnerSocket implements StreamSocket {
   isReporting = false;
   readonly isUntracked = (): boolean => this.isReporting;
 
-  constructor({ address, encryption }: Caller, scheduler: Scheduler, client: InnerClient) {
+  constructor({ address, encryption }: Caller, scheduler: Scheduler) {
     this.address = address;
     this.remote = withPort(address, 0);
     this.#encryption = encryption;
     this.#scheduler = scheduler;
-    this.#client = client;
   }
 
-  /** Sends bytes from the client to the server. */
-  send(bytes: Buffer): void {
-    this.#scheduler.defer(() => {
-      if (!this.#isClosed) this.#handlers?.onData(bytes);
-    });
+  /** Returns the client's end of the connection. */
+  dial(client: DialHandlers): PlainSocket {
+    this.#client = client;
+    return {
+      write: (bytes) =>
+        this.#scheduler.defer(() => {
+          if (!this.#isClosed) this.#handlers?.onData(bytes);
+        }),
+      close: () => this.destroy(),
+    };
   }
 
   write(bytes: Uint8Array): boolean {
@@ -58,7 +59,7 @@ export class InnerSocket implements StreamSocket {
     const [buffered, wasFull] = [this.#buffered, this.#bufferedBytes > BUFFERED_BYTES_HIGH];
     this.#buffered = [];
     this.#bufferedBytes = 0;
-    for (const bytes of buffered) this.#client.onData(bytes);
+    for (const bytes of buffered) this.#client?.onData(bytes);
     if (wasFull && !this.#isClosed) this.#handlers?.onDrain();
   }
 
@@ -84,7 +85,7 @@ export class InnerSocket implements StreamSocket {
     this.#isClosed = true;
     this.#scheduler.defer(() => {
       this.#handlers?.onClose();
-      this.#client.onClose();
+      this.#client?.onClose('the session has ended');
     });
   }
 

@@ -1,11 +1,12 @@
 /**
- * The wire protocol client behind the console's SQL prompt. It logs in and runs one query at a time. Errors are
- * returned as results, so its promises never reject.
+ * The client behind the console's SQL prompt. It logs in and runs one query at a time. Errors are returned as results,
+ * so its promises never reject.
  */
-import { serialize } from 'pg-protocol';
-import type * as Said from 'pg-protocol/dist/messages.js';
-import { Parser } from 'pg-protocol/dist/parser.js';
-import { ScramClient } from '../../client/scram-client.ts';
+import { DatabaseError, serialize } from 'pg-protocol';
+import type { PlainSocket } from '../../client/client-connection.ts';
+import { ClientConnection } from '../../client/client-connection.ts';
+import type { ServerMessage } from '../../client/server-messages.ts';
+import { ClientError, malformed } from '../../client/server-messages.ts';
 import type { Env } from '../../../../base/env/env.ts';
 import type { StreamSocket } from '../../../../base/env/sockets.ts';
 import type { QueryDone, SqlProblem } from '../api.ts';
@@ -26,56 +27,45 @@ export interface Login {
   readonly password: string | undefined;
 }
 
-interface Pending {
-  readonly outcome: QueryOutcome;
-  readonly beganMs: number;
-  readonly resolve: (done: QueryDone) => void;
-}
-
 /** OIDs of the numeric types: int8, int2, int4, oid, float4, float8 and numeric. */
 const NUMBERS: readonly number[] = [20, 21, 23, 26, 700, 701, 1700];
 const TRANSACTIONS: Readonly<Record<string, QueryDone['transaction']>> = { T: 'open', E: 'failed' };
 /** Maximum length of each text field of an error or notice, in characters. */
 const PROBLEM_MAX = 4096;
+const NO_COPY = 'the console does not support COPY FROM STDIN: use psql or "quorate import"';
 
 export class PromptClient {
   readonly #ports: ClientPorts;
   readonly #socket: InnerSocket;
-  readonly #parser = new Parser();
-  /** The SCRAM exchange. Set only during a login with a password. */
-  #scram: ScramClient | undefined;
-  /** The startup message, held back until the server sends its one-byte response to the SSLRequest. */
-  #afterTls: Buffer | undefined;
-  #pending: Pending | undefined;
-  #key: Readonly<Said.BackendKeyDataMessage> | undefined;
-  #isOpen = true;
-  /** The latest value of `is_superuser` that the server has reported. */
-  isSuperuser = false;
+  readonly #connection: ClientConnection<PlainSocket>;
+  #isClosing = false;
 
   constructor(ports: ClientPorts, caller: Caller) {
+    const socket = new InnerSocket(caller, ports.env.scheduler);
     this.#ports = ports;
-    this.#socket = new InnerSocket(caller, ports.env.scheduler, {
-      onData: (bytes) => this.#onData(bytes),
-      onClose: () => this.#onClose(),
+    this.#socket = socket;
+    this.#connection = new ClientConnection((handlers) => socket.dial(handlers), {
+      lost: (reason) => new ClientError('closed', reason),
     });
   }
 
   /** Logs in. Returns the error if the login is rejected, or undefined on success. */
   async logIn({ user, database, password }: Login): Promise<SqlProblem | undefined> {
-    this.#scram = password === undefined ? undefined : new ScramClient(password);
     this.#ports.accept(this.#socket);
-    const startup = serialize.startup({ user, database, application_name: 'console' });
-    if (this.#socket.canEncrypt) this.#afterTls = startup;
-    const { error } = await this.#exchange(
-      this.#socket.canEncrypt ? serialize.requestSsl() : startup,
-    );
-    this.#scram = undefined;
-    return error;
+    // If this fails, so does the login, with the same error.
+    if (this.#socket.canEncrypt) await this.#connection.requestTls().catch(() => false);
+    const settings = { database, application_name: 'console' };
+    const { error } = await this.#connection.logIn({ user, password }, settings);
+    return error && failureOf(error);
   }
 
   /** The session's process id, or 0 before the login. */
   get processId(): number {
-    return this.#key?.processID ?? 0;
+    return this.#connection.processId;
+  }
+
+  get isSuperuser(): boolean {
+    return this.#connection.parameters.get('is_superuser') === 'on';
   }
 
   /** The connection as the authentication rules see it. */
@@ -84,144 +74,93 @@ export class PromptClient {
   }
 
   get isOpen(): boolean {
-    return this.#isOpen;
+    return !this.#isClosing && this.#connection.failure === undefined;
   }
 
   /** Runs a query. The connection must be open, and no other query may be running. */
-  query(sql: string): Promise<QueryDone> {
-    return this.#exchange(serialize.query(sql));
+  async query(sql: string, limits?: ResultLimits): Promise<QueryDone> {
+    const { clock } = this.#ports.env;
+    const beganMs = clock.monotonicMs();
+    const outcome = new QueryOutcome(limits);
+    const connection = this.#connection;
+    const { error } = await connection.query(sql, (message) => this.#read(message, outcome));
+    if (error !== undefined) outcome.onError(failureOf(error));
+    const transaction = connection.failure === undefined ? TRANSACTIONS[connection.status] : 'idle';
+    const ms = Math.round((clock.monotonicMs() - beganMs) * 10) / 10;
+    return outcome.done(transaction ?? 'idle', ms);
   }
 
   /** Like `query`, for the console's own SQL, which the statement statistics leave out. */
   async queryForReport(sql: string, limits: ResultLimits): Promise<QueryDone> {
     this.#socket.isReporting = true;
-    const done = await this.#exchange(serialize.query(sql), limits);
+    const done = await this.query(sql, limits);
     this.#socket.isReporting = false;
     return done;
   }
 
   cancel(): void {
-    if (this.#key === undefined) return;
+    if (this.processId === 0) return;
     const secret = Buffer.alloc(4);
-    secret.writeInt32BE(this.#key.secretKey);
-    this.#ports.cancel(this.#key.processID, secret);
+    secret.writeInt32BE(this.#connection.secretKey);
+    this.#ports.cancel(this.processId, secret);
   }
 
   /** Closes the connection, which cancels a running statement and rolls back an open transaction. */
   close(): void {
-    this.#isOpen = false;
+    this.#isClosing = true;
     this.#socket.destroy();
   }
 
-  #exchange(bytes: Buffer, limits?: ResultLimits): Promise<QueryDone> {
-    const beganMs = this.#ports.env.clock.monotonicMs();
-    return new Promise((resolve) => {
-      this.#pending = { outcome: new QueryOutcome(limits), beganMs, resolve };
-      if (this.#isOpen) this.#socket.send(bytes);
-      else this.#onClose();
-    });
-  }
-
-  #onData(bytes: Buffer): void {
-    if (this.#afterTls !== undefined) {
-      this.#socket.send(this.#afterTls);
-      this.#afterTls = undefined;
-      return;
-    }
-    try {
-      this.#parser.parse(bytes, (message) => this.#onMessage(message));
-    } catch (error) {
-      // A decoding failure, such as a value too long for a string, must not crash the node.
-      this.#fail('XX000', `could not parse the response from the server: ${String(error)}`);
-    }
-  }
-
-  #onMessage(message: Said.BackendMessage): void {
-    const outcome = this.#pending?.outcome;
+  #read(message: ServerMessage, outcome: QueryOutcome): void {
     switch (message.name) {
-      case 'backendKeyData':
-        this.#key = message as Readonly<Said.BackendKeyDataMessage>;
-        return;
-      case 'parameterStatus': {
-        const { parameterName, parameterValue } = message as Readonly<Said.ParameterStatusMessage>;
-        if (parameterName === 'is_superuser') this.isSuperuser = parameterValue === 'on';
-        return;
-      }
-      case 'rowDescription': {
-        const { fields } = message as Readonly<Said.RowDescriptionMessage>;
-        outcome?.onColumns(
-          fields.map(({ name, dataTypeID }) => ({ name, isNumber: NUMBERS.includes(dataTypeID) })),
+      case 'rowDescription':
+        outcome.onColumns(
+          message.fields.map(({ name, dataTypeID }) => ({
+            name,
+            isNumber: NUMBERS.includes(dataTypeID),
+          })),
         );
         return;
-      }
       case 'dataRow':
-        outcome?.onRow((message as Readonly<Said.DataRowMessage>).fields as (string | null)[]);
+        outcome.onRow(message.fields);
         return;
       case 'copyOutResponse':
-        outcome?.onColumns([{ name: 'copy', isNumber: false }]);
+        outcome.onColumns([{ name: 'copy', isNumber: false }]);
         return;
       case 'copyData':
-        outcome?.onRow([
-          (message as Readonly<Said.CopyDataMessage>).chunk.toString().replace(/\n$/, ''),
-        ]);
+        try {
+          outcome.onRow([message.chunk.toString().replace(/\n$/, '')]);
+        } catch (error) {
+          // A row that is too long for a string must not crash the node.
+          this.#connection.close(malformed(error));
+        }
         return;
       case 'copyInResponse':
-        this.#socket.send(
-          serialize.copyFail(
-            'the console does not support COPY FROM STDIN: use psql or "quorate import"',
-          ),
-        );
+        this.#connection.write(serialize.copyFail(NO_COPY));
         return;
       case 'commandComplete':
-        outcome?.onComplete((message as Readonly<Said.CommandCompleteMessage>).text);
+        outcome.onComplete(message.text);
         return;
       case 'notice':
-        outcome?.onNotice(problemOf(message as Readonly<Said.NoticeMessage>));
-        return;
-      case 'error':
-        outcome?.onError(problemOf(message as Readonly<Said.NoticeMessage>));
-        return;
-      case 'readyForQuery':
-        this.#finish(
-          TRANSACTIONS[(message as Readonly<Said.ReadyForQueryMessage>).status] ?? 'idle',
-        );
+        outcome.onNotice(problemOf(message));
         return;
       default:
-        this.#provePassword(message);
+        return;
     }
   }
+}
 
-  #provePassword(message: Said.BackendMessage): void {
-    const { name, data = '' } = message as Said.BackendMessage & { readonly data?: string };
-    if (name === 'authenticationSASL') {
-      const first = this.#scram?.first();
-      if (first === undefined) this.#fail('28P01', 'a password is required');
-      else this.#socket.send(serialize.sendSASLInitialResponseMessage('SCRAM-SHA-256', first));
-    } else if (name === 'authenticationSASLContinue') {
-      this.#scram?.final(data).then(
-        (proof) => this.#socket.send(serialize.sendSCRAMClientFinalMessage(proof)),
-        (error: unknown) => this.#fail('28P01', String(error)),
-      );
-    }
-  }
-
-  #fail(code: string, message: string): void {
-    this.#pending?.outcome.onError({ severity: 'FATAL', code, message });
-    this.close();
-  }
-
-  #onClose(): void {
-    this.#fail('08006', 'the session has ended');
-    this.#finish('idle');
-  }
-
-  #finish(transaction: QueryDone['transaction']): void {
-    const pending = this.#pending;
-    this.#pending = undefined;
-    if (pending === undefined) return;
-    const ms = this.#ports.env.clock.monotonicMs() - pending.beganMs;
-    pending.resolve(pending.outcome.done(transaction, Math.round(ms * 10) / 10));
-  }
+function failureOf(error: Error): SqlProblem {
+  if (error instanceof DatabaseError) return problemOf(error);
+  const fatal = (code: string, message: string): SqlProblem => ({
+    severity: 'FATAL',
+    code,
+    message,
+  });
+  // Only SCRAM throws other errors.
+  if (!(error instanceof ClientError)) return fatal('28P01', String(error));
+  if (error.code === 'no_password') return fatal('28P01', 'a password is required');
+  return fatal(error.code === 'closed' ? '08006' : 'XX000', error.message);
 }
 
 function problemOf({
@@ -231,11 +170,11 @@ function problemOf({
   detail,
   hint,
   position,
-}: Readonly<Said.NoticeMessage>): SqlProblem {
+}: Omit<DatabaseError, 'name'>): SqlProblem {
   return {
     severity: severity ?? 'ERROR',
     code: code ?? 'XX000',
-    message: message?.slice(0, PROBLEM_MAX) ?? '',
+    message: message.slice(0, PROBLEM_MAX),
     detail: detail?.slice(0, PROBLEM_MAX),
     hint: hint?.slice(0, PROBLEM_MAX),
     position: position === undefined ? undefined : Number(position),

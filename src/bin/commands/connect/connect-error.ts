@@ -50,6 +50,7 @@ const ADVICE: Readonly<Record<string, string>> = {
   method: 'Quorate uses only SCRAM-SHA-256. Check that this is the address of a Quorate node.',
   no_tls: 'Start the node with --certs, or use sslmode=prefer on a trusted network.',
   protocol: WRONG_PORT,
+  malformed: WRONG_PORT,
   closed: WRONG_PORT,
   '08P01': WRONG_PORT,
   ENOTFOUND: 'Check the spelling of the host. Give a port with -p, or in a URL.',
@@ -66,7 +67,7 @@ export function formatAddress(address: Address): string {
     : withPort(address.host, address.port);
 }
 
-/** Returns the SQLSTATE, the code of a `LoginError` or that of a system error. */
+/** Returns the SQLSTATE, the code of a `ClientError` or that of a system error. */
 export function codeOf(error: unknown): string {
   return String((error as { code?: unknown }).code);
 }

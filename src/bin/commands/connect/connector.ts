@@ -3,8 +3,7 @@ import os from 'node:os';
 import path from 'node:path';
 import type { Address } from '../../../app/client/connection-parameters.ts';
 import { connectOptionsOf, sslModeOf } from '../../../app/client/connection-parameters.ts';
-import type { ConnectOptions, OpenSession } from '../../../app/client/login.ts';
-import { logIn } from '../../../app/client/login.ts';
+import type { ConnectOptions } from '../../../app/client/login.ts';
 import { passwordInFile } from '../../../app/client/password-file.ts';
 import { WireClient } from '../../../app/client/wire-client.ts';
 import { warn } from '../../../app/terminal/output.ts';
@@ -40,16 +39,14 @@ export class Connector {
     return addressesNamedBy(this.#name);
   }
 
-  /** Throws `ConnectError`. */
-  async connect(addresses?: readonly Address[]): Promise<WireClient> {
-    return new WireClient(await this.open(addresses));
-  }
-
-  /** As in libpq, a rejected login ends the search, and any other failure leads to the next address. */
-  async open(
+  /**
+   * Throws `ConnectError`. As in libpq, a rejected login ends the search, and any other failure leads to the next
+   * address.
+   */
+  async connect(
     addresses: readonly Address[] = this.addresses,
     extras: LoginExtras = {},
-  ): Promise<OpenSession> {
+  ): Promise<WireClient> {
     const failures: Failure[] = [];
     for (const address of addresses) {
       const named = this.optionsFor(address);
@@ -57,21 +54,21 @@ export class Connector {
       const outcome = await this.#try(options);
       const { fallback } = this.#name;
       if (fallback !== undefined && (await isOtherProduct(outcome))) {
-        if ('socket' in outcome) new WireClient(outcome).close();
+        if (outcome instanceof WireClient) outcome.close();
         const from = `${formatAddress(address)} (from ${addressOrigin(this.#name)})`;
         this.#name = fallback;
         warn(
           `${from} is not a Quorate node: using ${this.addresses.map(formatAddress).join()} instead`,
         );
-        return this.open(this.addresses, extras);
+        return this.connect(this.addresses, extras);
       }
-      if ('socket' in outcome) return outcome;
+      if (outcome instanceof WireClient) return outcome;
       if (codeOf(outcome.error) === 'no_password' && this.#mayPrompt) {
         this.#mayPrompt = false;
         const label = `Password for user ${options.user} at ${formatAddress(address)}: `;
         this.#typedPassword = await promptForPassword(label);
         if (this.#typedPassword !== undefined)
-          return this.open(addresses.slice(failures.length), extras);
+          return this.connect(addresses.slice(failures.length), extras);
       }
       failures.push(outcome);
       if (isAboutLogin(outcome.error)) break;
@@ -91,13 +88,13 @@ export class Connector {
   }
 
   /** The modes `allow` and `prefer` switch to the other kind of connection if the server's rules reject the first. */
-  async #try(options: ConnectOptions): Promise<OpenSession | Failure> {
+  async #try(options: ConnectOptions): Promise<WireClient | Failure> {
     if (options.tls?.isOptional !== true) return attempt(options);
     const plain = { ...options, tls: undefined };
     const prefersTls = sslModeOf(this.#name.parameters) === 'prefer';
     const first = await attempt(prefersTls ? options : plain);
     const refusal = prefersTls ? /, SSL encryption$/ : /, no encryption$/;
-    if ('socket' in first || !refusal.test(first.error.message)) return first;
+    if (first instanceof WireClient || !refusal.test(first.error.message)) return first;
     const second = await attempt(prefersTls ? plain : options);
     return 'error' in second && codeOf(second.error) === '28000' ? first : second;
   }
@@ -108,21 +105,25 @@ export class Connector {
   }
 }
 
-function attempt(options: ConnectOptions): Promise<OpenSession | Failure> {
-  return logIn(options).catch((error: unknown) => ({ options, error: error as Error }));
+function attempt(options: ConnectOptions): Promise<WireClient | Failure> {
+  return WireClient.connect(options).catch((error: unknown) => ({
+    options,
+    error: error as Error,
+  }));
 }
 
 /**
  * Recognizes a server such as PostgreSQL by its version, or by the source file that it names in every error. If the
  * login stopped for lack of a password, a second one without a user name provokes such an error.
  */
-async function isOtherProduct(outcome: OpenSession | Failure): Promise<boolean> {
-  if ('socket' in outcome) return !/quorate/i.test(outcome.parameters.get('server_version') ?? '');
+async function isOtherProduct(outcome: WireClient | Failure): Promise<boolean> {
+  if (outcome instanceof WireClient)
+    return !/quorate/i.test(outcome.parameters.get('server_version') ?? '');
   const { options, error } = outcome;
   const isUndecided = ['no_password', 'method'].includes(codeOf(error));
   const answer = isUndecided
     ? await attempt({ ...options, user: '', password: undefined })
     : outcome;
-  if ('socket' in answer) answer.socket.destroy();
+  if (answer instanceof WireClient) answer.destroy();
   return 'error' in answer && (answer.error as { file?: string }).file !== undefined;
 }

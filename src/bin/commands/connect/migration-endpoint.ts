@@ -14,7 +14,7 @@ import {
 import type { ConnectionString, Keyword } from '../../../app/client/connection-string.ts';
 import { VARIABLES } from '../../../app/client/connection-string.ts';
 import type { ConnectOptions } from '../../../app/client/login.ts';
-import { WireClient } from '../../../app/client/wire-client.ts';
+import type { WireClient } from '../../../app/client/wire-client.ts';
 import type { ClusterFlags } from '../../cli/cluster-flags.ts';
 import { parametersIn } from './cluster-name.ts';
 import { ConnectError, codeOf, formatAddress, reasonOf } from './connect-error.ts';
@@ -51,20 +51,19 @@ export class Endpoint {
 
   async connect(settings: Readonly<Record<string, string>>): Promise<WireClient> {
     const isPostgres = this.#server === 'PostgreSQL';
-    const session = await this.#connector
-      .open(undefined, { settings, allowsWeakMethods: isPostgres })
+    const client = await this.#connector
+      .connect(undefined, { settings, allowsWeakMethods: isPostgres })
       .catch((error: unknown) => {
         throw error instanceof ConnectError ? this.#explain(error) : error;
       });
-    const client = new WireClient(session);
-    if (/quorate/i.test(session.parameters.get('server_version') ?? '') === isPostgres) {
+    if (/quorate/i.test(client.parameters.get('server_version') ?? '') === isPostgres) {
       client.close();
       throw new MigrationError(
-        `${formatAddress(session.options)} is not ${this.#server}. ` +
+        `${formatAddress(client.options)} is not ${this.#server}. ` +
           'Give the URL of PostgreSQL as the argument, and name the Quorate cluster with --url or --data.',
       );
     }
-    this.#options = session.options;
+    this.#options = client.options;
     return client;
   }
 
