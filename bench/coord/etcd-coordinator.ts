@@ -92,7 +92,8 @@ export class RecipeCoordinator extends EtcdCoordinator {
     const key = Buffer.from(`${name}/${lease}`);
     const unlock = (): Promise<number> => client.delete(key);
     const oldest = await client.enqueue(name, String(lease), lease);
-    if (oldest.key?.equals(key) === true) return { revision: oldest.revision, unlock };
+    if (oldest.key !== undefined && key.equals(oldest.key))
+      return { revision: oldest.revision, unlock };
     for (;;) {
       const { key: ahead, revision } = await client.predecessor(name, oldest.revision);
       if (ahead === undefined) return { revision, unlock };
@@ -100,7 +101,7 @@ export class RecipeCoordinator extends EtcdCoordinator {
     }
   }
 
-  async #untilDeleted(client: EtcdClient, key: Buffer, revision: number): Promise<void> {
+  async #untilDeleted(client: EtcdClient, key: Uint8Array, revision: number): Promise<void> {
     const stream = this.#streams.get(client) ?? client.openWatchStream(this.onFailure);
     this.#streams.set(client, stream);
     let onDelete: () => void;

@@ -55,7 +55,7 @@ export async function measureLeaseExpiry({ coordinator, leader, prefix }: Trial)
   }));
   const watchers = leases.map((lease) => ({
     key: lease.key,
-    onEvent: ({ isDelete }: Readonly<WatchEvent>): void => {
+    onEvent: ({ isDelete }: WatchEvent): void => {
       if (isDelete) lease.deletedMs = Math.min(lease.deletedMs, performance.now());
     },
   }));

@@ -106,13 +106,10 @@ async function poll(
     const { rows } = await session.execute(statement, [after]);
     for (const [revision = null, op, key, value] of rows) {
       after = revision;
-      const bytes = Buffer.from(value ?? '');
       const event = {
         isDelete: op === 'delete',
         revision: Number(revision),
-        bytes,
-        valueStart: 0,
-        valueEnd: bytes.length,
+        value: Buffer.from(value ?? ''),
       };
       for (const watcher of watchers) if (watcher.key === key) watcher.onEvent(event);
     }

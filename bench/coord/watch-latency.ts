@@ -61,13 +61,11 @@ export class DeliveryCheck {
   }
 
   /** Returns the number of the event's write, or -1 if the event is invalid. */
-  received(watcher: number, event: Readonly<WatchEvent>): number {
-    const { bytes, valueStart, valueEnd, revision } = event;
+  received(watcher: number, event: WatchEvent): number {
+    const { value, revision } = event;
     let write = 0;
-    for (let i = 0; i < NUMBER_DIGITS; i++)
-      write = write * 10 + (bytes[valueStart + i] ?? 0) - ZERO;
-    const isExpected =
-      valueEnd - valueStart === VALUE_BYTES && write % this.#keys === watcher % this.#keys;
+    for (let i = 0; i < NUMBER_DIGITS; i++) write = write * 10 + (value[i] ?? 0) - ZERO;
+    const isExpected = value.length === VALUE_BYTES && write % this.#keys === watcher % this.#keys;
     if (!isExpected || !this.#hasRevision(write, revision)) {
       this.#wrong++;
       return -1;
@@ -107,7 +105,7 @@ export async function measureWatchLatency(
   const keyOf = (n: number): string => `${prefix}/${n % keys}`;
   const watchers = Array.from({ length: shape.watchers }, (_, watcher) => ({
     key: keyOf(watcher),
-    onEvent: (event: Readonly<WatchEvent>): void => {
+    onEvent: (event: WatchEvent): void => {
       const write = check.received(watcher, event);
       if (write >= firstMeasured) window.record(sentMs[write] ?? 0);
     },

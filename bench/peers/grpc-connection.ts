@@ -17,7 +17,7 @@ import {
 } from '../../src/app/etcd/http2/frames.ts';
 import { HpackDecoder } from '../../src/app/etcd/http2/hpack.ts';
 import { SqlFailure } from '../workload.ts';
-import { framed, messageSplitter, type OnMessage } from './grpc-frames.ts';
+import { messageSplitter, type OnMessage } from './grpc-frames.ts';
 
 /** The receive windows. They are larger than any response here, so flow control never blocks the server. */
 const WINDOW_BYTES = 16 << 20;
@@ -26,9 +26,9 @@ const NEWEST_INDEX = 62;
 const NO_BYTES = Buffer.alloc(0);
 
 export interface GrpcStream {
-  write(message: Buffer): void;
+  write(frame: Buffer): void;
   /** Sends the last message, if there is one. */
-  end(message?: Buffer): void;
+  end(frame?: Buffer): void;
 }
 
 /** The flow control state of a stream or of the connection. */
@@ -97,8 +97,8 @@ export class GrpcConnection {
     this.#streams.set(id, stream);
     this.#frame(FRAME.HEADERS, FLAG.END_HEADERS, id, this.#blocks.get(path) ?? this.#encode(path));
     return {
-      write: (message) => this.#send(stream, framed(message), 0),
-      end: (message) => this.#send(stream, message ? framed(message) : NO_BYTES, FLAG.END_STREAM),
+      write: (frame) => this.#send(stream, frame, 0),
+      end: (frame = NO_BYTES) => this.#send(stream, frame, FLAG.END_STREAM),
     };
   }
 

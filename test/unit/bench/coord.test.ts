@@ -3,7 +3,8 @@ import { describe, expect, it } from 'vitest';
 import { expirySample } from '../../../bench/coord/lease-expiry.ts';
 import { ExclusionCheck } from '../../../bench/coord/lock-rates.ts';
 import { DeliveryCheck, numberedValue } from '../../../bench/coord/watch-latency.ts';
-import { framed, messageSplitter } from '../../../bench/peers/grpc-frames.ts';
+import { decode, encode, messageSplitter } from '../../../bench/peers/grpc-frames.ts';
+import { etcdMessages } from '../../../src/app/etcd/messages/etcd-messages.ts';
 
 describe('the check of watch events', () => {
   type Delivery = readonly [watcher: number, write: number, revision: number];
@@ -17,8 +18,7 @@ describe('the check of watch events', () => {
     ];
     check.acknowledged(0, 10);
     for (const [watcher, write, revision] of [...others, ...deliveries]) {
-      const bytes = Buffer.from(`ab${numberedValue(write)}`);
-      const event = { isDelete: false, revision, bytes, valueStart: 2, valueEnd: bytes.length };
+      const event = { isDelete: false, revision, value: Buffer.from(numberedValue(write)) };
       check.received(watcher, event);
     }
     return check.violations();
@@ -92,13 +92,12 @@ describe('lease expiry', () => {
 
 describe('gRPC messages', () => {
   it('are found for every size of the chunks', () => {
-    const messages = ['first', '', 'the third'];
-    const stream = Buffer.concat(messages.map((text) => framed(Buffer.from(text))));
+    const messages = ['first', '', 'the third'].map((service) => ({ service }));
+    const type = etcdMessages().healthRequest;
+    const stream = Buffer.concat(messages.map((message) => encode(type, message)));
     for (let size = 1; size <= stream.length; size++) {
-      const found: string[] = [];
-      const split = messageSplitter((bytes, start, end) => {
-        found.push(bytes.toString('utf8', start, end));
-      });
+      const found: unknown[] = [];
+      const split = messageSplitter((frame) => found.push(decode(type, frame)));
       for (let at = 0; at < stream.length; at += size) split(stream.subarray(at, at + size));
       expect(found).toEqual(messages);
     }

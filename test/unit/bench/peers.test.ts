@@ -1,8 +1,7 @@
-/** Tests parsing the output of other benchmark tools, the distribution of clients, and the messages sent to etcd. */
+/** Tests parsing the output of other benchmark tools, and the distribution of clients. */
 import { describe, expect, it } from 'vitest';
 import { parsePgbench, shares, sumOutcomes } from '../../../bench/peers/pgbench.ts';
 import { findProgram, runProgram } from '../../../bench/peers/programs.ts';
-import { encodeProto, fieldsOf, idOf } from '../../../bench/peers/protobuf.ts';
 import { parseSysbench } from '../../../bench/peers/sysbench.ts';
 
 describe('the output of external tools', () => {
@@ -58,43 +57,5 @@ describe('programs', () => {
     const fail = ['-c', 'echo all is lost; exit 3'];
     await expect(runProgram('/bin/sh', fail)).rejects.toThrow('sh failed: all is lost');
     await expect(runProgram('/no/such/file', [])).rejects.toThrow('ENOENT');
-  });
-});
-
-describe('protobuf', () => {
-  it('round-trips a message', () => {
-    const inner = encodeProto([[1, Buffer.from('key')]]);
-    const message = encodeProto([
-      [1, 127],
-      [1, 128],
-      [1, 300],
-      [2, inner],
-      [2, Buffer.alloc(200, 'v')],
-      [5, 0],
-      [20, 2 ** 40],
-    ]);
-    expect(fieldsOf(message, 1)).toEqual([127, 128, 300]);
-    expect(fieldsOf(message, 2)).toEqual([inner, Buffer.alloc(200, 'v')]);
-    expect(fieldsOf(message, 5)).toEqual([]);
-    expect(fieldsOf(message, 20)).toEqual([2 ** 40]);
-  });
-
-  it('encodes the bytes that the specification gives', () => {
-    expect(encodeProto([[1, 150]]).toString('hex')).toBe('089601');
-    expect(encodeProto([[2, Buffer.from('testing')]]).toString('hex')).toBe('120774657374696e67');
-  });
-
-  it('keeps 64-bit ids exact', () => {
-    const id = 2n ** 63n + 2n ** 53n + 1n;
-    expect(idOf(encodeProto([[4, id]]), 4)).toBe(id);
-    expect(encodeProto([[1, -1n]]).toString('hex')).toBe('08ffffffffffffffffff01');
-  });
-
-  it('skips fixed-width fields, and rejects truncated input', () => {
-    const fixed = Buffer.from('090102030405060708' + '0d01020304' + '1005', 'hex');
-    expect(fieldsOf(fixed, 2)).toEqual([5]);
-    expect(() => fieldsOf(Buffer.from('1205aa', 'hex'), 2)).toThrow(RangeError);
-    expect(() => fieldsOf(Buffer.from('0880', 'hex'), 1)).toThrow(RangeError);
-    expect(() => fieldsOf(Buffer.from('0b', 'hex'), 1)).toThrow(RangeError);
   });
 });
