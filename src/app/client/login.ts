@@ -1,6 +1,6 @@
 /**
- * Opens the connections of commands, benchmarks and tests, over TCP or a Unix socket. By default a password is used only
- * in SCRAM, which does not reveal it to the server.
+ * Opens the connections of commands, benchmarks and tests, over TCP or a Unix socket. By default a password is used
+ * only in SCRAM, which does not reveal it to the server.
  */
 import type { DatabaseError } from 'pg-protocol';
 import { serialize } from 'pg-protocol';

@@ -1,6 +1,6 @@
 /**
- * The client of the commands, such as `quorate sql`, and of the end-to-end tests. It runs one query at a time and returns
- * values as text. It has no connection pooling and no type conversion.
+ * The client of the commands, such as `quorate sql`, and of the end-to-end tests. It runs one query at a time and
+ * returns values as text. It has no connection pooling and no type conversion.
  */
 import type { DatabaseError } from 'pg-protocol';
 import { serialize } from 'pg-protocol';

@@ -38,7 +38,7 @@ it('answers pipelined requests in order, however the bytes are split', async () 
       const { connection, receive } = open();
       const run = (name: string) => connection.execute([[{ name, text: name }, []]], false);
       const answers = Promise.all([connection.query('a'), run('bad'), run('good')]);
-      for (let rest = responses; rest !== ''; ) {
+      for (let rest = responses; rest !== '';) {
         const size = sizes.next().value as number;
         receive(rest.slice(0, size));
         rest = rest.slice(size);
