@@ -4,25 +4,12 @@
  * estimate uses a fixed selectivity for each kind of condition.
  */
 import { must } from '../../base/assert.ts';
-import type {
-  BinaryScalar,
-  ColumnId,
-  ColumnScalar,
-  LogicalScalar,
-  QuantifiedScalar,
-  Scalar,
-} from '../algebra/scalar.ts';
-import { scalarKey } from '../algebra/scalar-key.ts';
+import type { ColumnId, Scalar } from '../algebra/scalar.ts';
 import type { ScanRel, SortKeyRel } from '../algebra/rel.ts';
-import { outputIds } from '../algebra/rel.ts';
-import { columnsIn, isVolatile } from '../algebra/walk.ts';
-import { constant } from '../binder/expressions/coerce.ts';
+import { columnsIn } from '../algebra/walk.ts';
 import type { IndexColumn, IndexDescriptor } from '../catalog/descriptors.ts';
 import { isPlainIndex } from '../catalog/descriptors.ts';
 import { isSystemRelation } from '../catalog/system/system-table.ts';
-import { commutatorOf } from '../functions/operators/operators.ts';
-import { likePrefix } from '../functions/text/like.ts';
-import { regexOf } from '../functions/text/regex-functions.ts';
 import { conjunctsOf } from './conditions.ts';
 import {
   TABLE_ROWS,
@@ -37,35 +24,17 @@ import {
   tableRows,
 } from './estimate.ts';
 import { virtualIndexFor } from './index-terms.ts';
-import type { ArrayValue } from '../types/datum.ts';
-import type { SqlType, TypeName } from '../types/sql-type.ts';
-import { TEXT, isIntegerType } from '../types/sql-type.ts';
 import { keyKeepsValue } from '../rowcodec/row-key.ts';
-import { CIDR, INET } from '../types/modules/inet.ts';
-import { endsOfNetwork, containingNetworks } from './network-bounds.ts';
 import { includedColumns } from '../catalog/tables/index-parts.ts';
 import { ascending } from '../catalog/tables/table-builder.ts';
-import { keyUnderRowKey } from '../algebra/ctid.ts';
+import { ARRAY_COMBINATIONS, conditionsByColumn, isSingle } from './index-conditions.ts';
+import type { Condition, KeyPart } from './index-conditions.ts';
 
 export interface Bound {
   readonly expr: Scalar;
   readonly isInclusive: boolean;
   /** Bounds on the following index column, for the rows that are equal to `expr`. They come from a row comparison. */
   readonly within?: { readonly low: Bound | undefined; readonly high: Bound | undefined };
-}
-
-/**
- * The values to look up in one leading index column: one for `=`, several for IN. An undefined value stands for `IS
- * NULL`.
- */
-export interface KeyPart {
-  readonly values: readonly (Scalar | undefined)[];
-  /** True for `= ANY (array)`. The single value is then an array, whose elements are the values to look up. */
-  readonly isArray: boolean;
-}
-
-export function isSingle({ values, isArray }: KeyPart): boolean {
-  return values.length === 1 && !isArray;
 }
 
 export interface AccessPath {
@@ -133,12 +102,8 @@ export const ENTRY_COST = 1.05;
  * parameters fits.
  */
 const COMBINATIONS_MAX = 65_536;
-/**
- * For an array of unknown length, the element count assumed for costing. `ARRAY_COMBINATIONS` is the count charged
- * against `COMBINATIONS_MAX`.
- */
+/** For an array of unknown length, the element count assumed for costing. */
 const ARRAY_ELEMENTS = 10;
-const ARRAY_COMBINATIONS = 1000;
 
 /**
  * Chooses the cheapest access path for the conditions `others` and the scan's row security guard. `wanted` lists the
@@ -318,320 +283,6 @@ function costOf(path: AccessPath, wish: RequestedOrder | undefined, rowsPerMatch
   const { limit } = wish;
   const read = limit === undefined ? path.rows : Math.min(path.rows, limit * rowsPerMatch);
   return read * perRow * 0.9;
-}
-
-// -- conditions ---------------------------------------------------------------------------------------------------
-
-/** An indexable condition, which compares one column with values that do not depend on the scanned row. */
-interface Condition extends KeyPart {
-  readonly conjunct: Scalar;
-  readonly kind: 'equal' | 'low' | 'high' | 'present';
-  readonly isInclusive: boolean;
-  /** False if the index bounds only approximate the condition, so it must be rechecked on each row. */
-  readonly isExact: boolean;
-  /** For an inclusive bound, further conditions that hold for the rows that are equal to it. */
-  readonly atBound?: readonly Found[] | undefined;
-}
-
-function conditionsByColumn(
-  scan: ScanRel,
-  conjuncts: readonly Scalar[],
-): ReadonlyMap<ColumnId, Condition[]> {
-  const own = outputIds(scan);
-  const byColumn = new Map<ColumnId, Condition[]>();
-  const add = (column: ColumnScalar, condition: Condition): void => {
-    const list = byColumn.get(column.id);
-    if (list === undefined) byColumn.set(column.id, [condition]);
-    else list.push(condition);
-  };
-  for (const conjunct of conjuncts) {
-    for (const { column, condition } of conditionsOf(conjunct, own)) add(column, condition);
-  }
-  return byColumn;
-}
-
-interface Found {
-  readonly column: ColumnScalar;
-  readonly condition: Condition;
-}
-
-function conditionsOf(conjunct: Scalar, own: ReadonlySet<ColumnId>): Found[] {
-  switch (conjunct.kind) {
-    case 'column':
-      // A bare boolean column.
-      return own.has(conjunct.id)
-        ? [isEqual(conjunct, conjunct, [constant(conjunct.type, true)])]
-        : [];
-    case 'not': {
-      const { operand } = conjunct;
-      if (operand.kind !== 'column' || !own.has(operand.id)) return [];
-      return [isEqual(operand, conjunct, [constant(operand.type, false)])];
-    }
-    case 'is null': {
-      const { operand, negated } = conjunct;
-      if (operand.kind !== 'column' || !own.has(operand.id)) return [];
-      const found = isEqual(operand, conjunct, [undefined]);
-      if (!negated) return [found];
-      return [{ ...found, condition: { ...found.condition, kind: 'present', values: [] } }];
-    }
-    case 'in': {
-      const column = keyColumn(conjunct.operand, own);
-      const isUsable =
-        column !== undefined &&
-        !conjunct.negated &&
-        conjunct.items.every(
-          (item) => isIndependentOfRow(item, own) && fits(column.type, item.type),
-        );
-      return isUsable ? [isEqual(column, conjunct, conjunct.items)] : [];
-    }
-    case 'quantified':
-      return elements(conjunct, own);
-    case 'binary':
-      return comparison(conjunct, own);
-    case 'or':
-      return ofAlternatives(conjunct, own);
-    default:
-      return [];
-  }
-}
-
-/**
- * Derives index conditions from an OR whose branches all constrain the same column. `a = 1 OR a = 2` gives a list of
- * two values. `a > 1 OR (a = 1 AND b > 2)`, the expansion of `(a, b) > (1, 2)`, gives `a >= 1`, and `b > 2`
- * where `a = 1`.
- */
-function ofAlternatives(conjunct: LogicalScalar, own: ReadonlySet<ColumnId>): Found[] {
-  let together: Either[] = [];
-  const branches: Found[][] = [];
-  for (const [i, operand] of conjunct.operands.entries()) {
-    const found = conjunctsOf(operand).flatMap((each) => conditionsOf(each, own));
-    branches.push(found);
-    if (i === 0) together = found.map((each) => ({ ...each, values: [...each.condition.values] }));
-    else together = together.flatMap((one) => orAnyOf(one, found) ?? []);
-    if (together.length === 0) return [];
-  }
-  const isExact = conjunct.operands.every((operand) => operand.kind !== 'and');
-  return together.map(({ column, condition, values }) => {
-    const all = { ...condition, conjunct, values, isExact: isExact && condition.isExact };
-    return { column, condition: { ...all, atBound: branchAtBound(column, all, branches) } };
-  });
-}
-
-/** Returns the conditions of the only OR branch that admits rows equal to the bound, if there is just one. */
-function branchAtBound(
-  { id }: ColumnScalar,
-  { kind, values: [value] }: Condition,
-  branches: readonly Found[][],
-): readonly Found[] | undefined {
-  if ((kind !== 'low' && kind !== 'high') || value === undefined) return undefined;
-  const key = scalarKey(value);
-  const excludesBound = ({ column, condition }: Found): boolean =>
-    column.id === id &&
-    condition.kind === kind &&
-    !condition.isInclusive &&
-    scalarKey(must(condition.values[0])) === key;
-  const admitting = branches.filter((branch) => !branch.some(excludesBound));
-  return admitting.length === 1 ? admitting[0] : undefined;
-}
-
-interface Either extends Found {
-  /** The values collected from the OR branches seen so far. */
-  readonly values: (Scalar | undefined)[];
-}
-
-function orAnyOf(one: Either, found: readonly Found[]): Either | undefined {
-  for (const { column, condition } of found) {
-    const either = column.id === one.column.id ? eitherOf(one, condition) : undefined;
-    if (either !== undefined) return { ...one, condition: either };
-  }
-  return undefined;
-}
-
-function eitherOf({ condition, values }: Either, other: Condition): Condition | undefined {
-  if (condition.isArray || other.isArray) return undefined;
-  if (condition.kind === 'equal' && other.kind === 'equal') {
-    values.push(...other.values);
-    return condition;
-  }
-  const [open, second] = condition.kind === 'equal' ? [other, condition] : [condition, other];
-  const isBound = open.kind === 'low' || open.kind === 'high';
-  if (!isBound || (second.kind !== 'equal' && second.kind !== open.kind)) return undefined;
-  const keys = new Set([...values, ...other.values].map((value) => value && scalarKey(value)));
-  if (keys.size > 1 || keys.has(undefined)) return undefined;
-  return {
-    ...open,
-    isInclusive: open.isInclusive || second.isInclusive,
-    isExact: open.isExact && second.isExact,
-  };
-}
-
-function isEqual(
-  column: ColumnScalar,
-  conjunct: Scalar,
-  values: readonly (Scalar | undefined)[],
-  isArray = false,
-): Found {
-  return {
-    column,
-    condition: { conjunct, kind: 'equal', values, isArray, isInclusive: true, isExact: true },
-  };
-}
-
-/** Derives an index condition from `column = ANY (array)`. A small constant array is treated like an IN list. */
-function elements(conjunct: QuantifiedScalar, own: ReadonlySet<ColumnId>): Found[] {
-  const { left, right, operator, quantifier } = conjunct;
-  const column = keyColumn(left, own);
-  const type = operator.rightType;
-  if (quantifier !== 'any' || operator.symbol !== '=' || column === undefined) return [];
-  if (!isIndependentOfRow(right, own) || !fits(column.type, type)) return [];
-  const known = right.kind === 'constant' ? (right.value as ArrayValue | null) : null;
-  if (known === null || known.elements.length > ARRAY_COMBINATIONS) {
-    return [isEqual(column, conjunct, [right], true)];
-  }
-  const values = known.elements.map((value) => constant(type, value));
-  return [isEqual(column, conjunct, values)];
-}
-
-function comparison(conjunct: BinaryScalar, own: ReadonlySet<ColumnId>): Found[] {
-  const { left, right, operator } = conjunct;
-  const prefixOf = PREFIXES[operator.symbol];
-  if (prefixOf !== undefined) return prefixRange(conjunct, own, prefixOf);
-  if (operator.leftType.oid === INET.oid && /^(<<|>>)=?$/.test(operator.symbol))
-    return containment(conjunct, own);
-  const onLeft = keyColumn(left, own);
-  const onRight = keyColumn(right, own);
-  if (onLeft !== undefined && isIndependentOfRow(right, own) && fits(onLeft.type, right.type)) {
-    return compared(onLeft, conjunct, operator.symbol, right);
-  }
-  const turned = commutatorOf(operator.symbol);
-  if (turned === undefined || onRight === undefined) return [];
-  if (!isIndependentOfRow(left, own) || !fits(onRight.type, left.type)) return [];
-  return compared(onRight, conjunct, turned, left);
-}
-
-function compared(column: ColumnScalar, conjunct: Scalar, symbol: string, value: Scalar): Found[] {
-  const make = (kind: Condition['kind'], isInclusive: boolean): Found[] => [
-    {
-      column,
-      condition: { conjunct, kind, values: [value], isArray: false, isInclusive, isExact: true },
-    },
-  ];
-  switch (symbol) {
-    case '=':
-      return make('equal', true);
-    case '<':
-      return make('high', false);
-    case '<=':
-      return make('high', true);
-    case '>':
-      return make('low', false);
-    case '>=':
-      return make('low', true);
-    default:
-      return [];
-  }
-}
-
-/** For each pattern operator, a function that returns the literal prefix of all matches. */
-const PREFIXES: Readonly<Record<string, (pattern: string) => string>> = {
-  '~~': likePrefix,
-  '~': (pattern) => regexOf(pattern).prefix,
-};
-
-/**
- * Derives index bounds from a pattern's literal prefix. For example, `column LIKE 'abc%'` and `column ~ '^abc'` give
- * `column >= 'abc' AND column < 'abd'`.
- */
-function prefixRange(
-  conjunct: BinaryScalar,
-  own: ReadonlySet<ColumnId>,
-  prefixOf: (pattern: string) => string,
-): Found[] {
-  const column = keyColumn(conjunct.left, own);
-  const { right } = conjunct;
-  if (column === undefined || !TEXTS.has(column.type.name)) return [];
-  if (right.kind !== 'constant' || typeof right.value !== 'string') return [];
-  const prefix = prefixOf(right.value);
-  if (prefix === '') return [];
-  const base = { column, conjunct, isArray: false, isExact: false };
-  const found: Found[] = [
-    {
-      column,
-      condition: { ...base, kind: 'low', values: [constant(TEXT, prefix)], isInclusive: true },
-    },
-  ];
-  const next = nextText(prefix);
-  if (next !== undefined) {
-    const values = [constant(TEXT, next)];
-    found.push({ column, condition: { ...base, kind: 'high', values, isInclusive: false } });
-  }
-  return found;
-}
-
-/**
- * Derives index conditions from a network containment test such as `address << network`, where one operand is a column.
- */
-function containment(conjunct: BinaryScalar, own: ReadonlySet<ColumnId>): Found[] {
-  const { left, right, operator } = conjunct;
-  const [inner, outer] = operator.symbol.startsWith('<') ? [left, right] : [right, left];
-  const [address, network] = [keyColumn(inner, own), keyColumn(outer, own)];
-  const base = { conjunct, isArray: false, isInclusive: true, isExact: false };
-  if (address !== undefined && isIndependentOfRow(outer, own)) {
-    const ends = endsOfNetwork(outer);
-    return (['low', 'high'] as const).map((kind) => {
-      return { column: address, condition: { ...base, kind, values: [ends[kind]] } };
-    });
-  }
-  if (network?.type.oid !== CIDR.oid || !isIndependentOfRow(inner, own)) return [];
-  const values = [containingNetworks(inner)];
-  return [{ column: network, condition: { ...base, kind: 'equal', values, isArray: true } }];
-}
-
-const LAST_CODE_POINT = 0x10ffff;
-
-/**
- * Returns the smallest text, in code point order, that is greater than every text starting with `prefix`. Returns
- * undefined if there is none.
- */
-function nextText(prefix: string): string | undefined {
-  const points = Array.from(prefix, (char) => char.codePointAt(0) ?? 0);
-  const last = points.pop();
-  if (last === undefined) return undefined;
-  const head = String.fromCodePoint(...points);
-  if (last === LAST_CODE_POINT) return nextText(head);
-  // Skip the surrogate range, which contains no valid characters.
-  const next = last === 0xd7ff ? 0xe000 : last + 1;
-  return head + String.fromCodePoint(next);
-}
-
-/**
- * Returns the scanned column that the expression refers to. It looks through binary-compatible casts, such as `varchar`
- * to `text`, which do not change index keys.
- */
-function keyColumn(scalar: Scalar, own: ReadonlySet<ColumnId>): ColumnScalar | undefined {
-  if (scalar.kind === 'column') return own.has(scalar.id) ? scalar : undefined;
-  const key = keyUnderRowKey(scalar);
-  if (key?.kind === 'column' && own.has(key.id)) return { ...key, type: scalar.type };
-  if (scalar.kind !== 'cast' || !scalar.cast.isRelabel) return undefined;
-  const column = keyColumn(scalar.operand, own);
-  return column !== undefined && fits(column.type, scalar.type) ? column : undefined;
-}
-
-function isIndependentOfRow(scalar: Scalar, own: ReadonlySet<ColumnId>): boolean {
-  for (const id of columnsIn(scalar)) if (own.has(id)) return false;
-  return !isVolatile(scalar);
-}
-
-const TEXTS: ReadonlySet<TypeName> = new Set(['text', 'varchar', 'name']);
-
-/**
- * Returns true if values of type `value` can be encoded as keys of the column and still sort as the operator compares
- * them.
- */
-function fits(column: SqlType, value: SqlType): boolean {
-  if (column.name === value.name) return true;
-  if (isIntegerType(column) && isIntegerType(value)) return true;
-  return TEXTS.has(column.name) && TEXTS.has(value.name);
 }
 
 // -- paths --------------------------------------------------------------------------------------------------------

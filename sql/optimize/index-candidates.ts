@@ -13,7 +13,8 @@ import { ascendingKey, keyExpression, suggestIndex } from '../catalog/tables/sug
 import { isComparable } from '../types/compare.ts';
 import { TSVECTOR } from '../types/modules/text-search.ts';
 import { TEXT, isArrayType } from '../types/sql-type.ts';
-import { idOf, isBounded, isSingle, pathByIndex } from './access-path.ts';
+import { idOf, isBounded, pathByIndex } from './access-path.ts';
+import { isSingle } from './index-conditions.ts';
 import { chooseInverted } from './inverted-path.ts';
 import { distinctIn } from './estimate.ts';
 

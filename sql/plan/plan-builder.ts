@@ -6,18 +6,14 @@ import { must, unreachable } from '../../base/assert.ts';
 import type { ColumnId, Scalar } from '../algebra/scalar.ts';
 import type {
   AggregateRel,
-  DistinctRel,
   FilterRel,
   FunctionRel,
   JoinRel,
   LimitRel,
   LockRel,
-  ProjectItem,
   ProjectRel,
   Rel,
   ScanRel,
-  SetRel,
-  SortRel,
   ValuesRel,
 } from '../algebra/rel.ts';
 import { outputColumns, outputIds } from '../algebra/rel.ts';
@@ -32,28 +28,22 @@ import {
   scalarsOf,
   relsIn,
 } from '../algebra/walk.ts';
-import { columnScalar } from '../binder/bind-context.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
 import { and } from '../binder/expressions/predicates.ts';
-import { DistinctOperator, SetOperator } from '../exec/operators/hash-operators.ts';
 import {
-  AppendOperator,
   FilterOperator,
   IterableOperator,
   OneByOneOperator,
   ProjectOperator,
   SlowStartOperator,
 } from '../exec/operators/row-operators.ts';
-import { SortOperator } from '../exec/operators/sort-operator.ts';
-import { rowKeyFor } from '../exec/row-keys.ts';
-import type { RowKeyOf } from '../exec/row-keys.ts';
 import { pushFilterBelowProjection } from '../exec/vectors/row-tests.ts';
 import { conjunctsOf } from '../optimize/conditions.ts';
-import { keepsOrder, orderBelow } from '../optimize/order-preservation.ts';
+import { orderBelow } from '../optimize/order-preservation.ts';
 import { filtered, isOneTime, split } from '../optimize/push-filters.ts';
 import { deferSubqueryFilters } from '../optimize/semi-joins.ts';
 import { withSubqueryKey } from '../optimize/subquery-join-keys.ts';
-import { isSingle } from '../optimize/access-path.ts';
+import { isSingle } from '../optimize/index-conditions.ts';
 import type { RequestedOrder } from '../optimize/access-path.ts';
 import { buildAggregate, precomputed } from './build/build-aggregate.ts';
 import { buildJoin } from './build/build-join.ts';
@@ -62,7 +52,7 @@ import type { TableCheck } from './changes/change-writing.ts';
 import { addLockColumns, buildLock, candidatesGoal, isSkipping } from './build/build-lock.ts';
 import { oneTimeFilter } from './build/one-time-filter.ts';
 import { buildProjectSet } from './build/build-project-set.ts';
-import { buildInput, buildKeyed } from './build/build-keyed.ts';
+import { buildKeyed } from './build/build-keyed.ts';
 import { withAdaptiveCache } from './build/adaptive-cache.ts';
 import { buildRevisionScan, needsRevision } from './build/build-revision.ts';
 import type { ScanNeeds, ScanNode } from './build/build-scan.ts';
@@ -70,15 +60,14 @@ import { buildPartialIndexScans } from './build/partial-index-scans.ts';
 import type { SharedPlan } from './build/build-shared.ts';
 import { buildRecursion, buildWorking } from './build/build-recursion.ts';
 import { buildShared, buildWith } from './build/build-shared.ts';
-import { buildWindow, comesInOrder } from './build/build-window.ts';
+import { buildWindow } from './build/build-window.ts';
 import { buildScan } from './build/build-scan.ts';
 import type { Subplan } from './build/build-subquery.ts';
 import { compileSubquery, planSubquery } from './build/build-subquery.ts';
 import type { Compiled } from '../compile/frame.ts';
 import type { Frame } from './frame.ts';
-import { limitCost, sortCost, widthOf } from './explain/explain-costs.ts';
+import { limitCost, widthOf } from './explain/explain-costs.ts';
 import type { ExplainedSubplan } from './explain/explained.ts';
-import type { PushedReduction } from './fragments/distribute-scan.ts';
 import type { Instruments } from './explain/measured-node.ts';
 import { measured } from './explain/measured-node.ts';
 import type { PlanNode } from './plan-node.ts';
@@ -94,13 +83,11 @@ import {
   ValueRows,
   compileSetCalls,
 } from './build/row-sources.ts';
-import { setAsJoin } from './build/repeated-joins.ts';
-import { formatScalar, formatSortKey, markedConstant } from './explain/format-scalar.ts';
+import { formatScalar } from './explain/format-scalar.ts';
 import { compileSortKeys } from './build/sort-keys.ts';
 import type { InheritanceBuilder } from './build/build-inheritance.ts';
 import { buildInheritanceScan } from './build/build-inheritance.ts';
 import { mayOffload } from '../compile/costly-calls.ts';
-import { withCostlyColumns } from './build/costly-columns.ts';
 import type { CutoffRequest } from './filters/cutoff.ts';
 import { cutoffBelow, requestCutoff, withCutoff } from './filters/cutoff.ts';
 import { narrowedScan, subqueryComparisons } from './filters/narrowed-scan.ts';
@@ -110,19 +97,13 @@ import { countParametersOf, goalBelow, goalOfLimit } from './row-goal.ts';
 import { FILTER_FRACTION } from '../optimize/estimate.ts';
 import { isPartitioned } from '../catalog/partitions/inheritance-tree.ts';
 import type { Advisors } from './build/note-scan-uses.ts';
-import { noteExtremes, noteSort } from './build/note-scan-uses.ts';
+import { noteExtremes } from './build/note-scan-uses.ts';
 import { IndexAdvisor } from './scans/index-advisor.ts';
-
-/**
- * Counts, for each sort, how often its input was planned in the hope of getting ordered rows and turned out unordered.
- * The input is then planned again, including all nested sorts, so without a limit the planning work would double with
- * each level of nesting.
- */
-const failedOrders = new WeakMap<SortRel, number>();
-const ORDER_ATTEMPTS_MAX = 4;
+import { buildSort, exactLimitOf } from './build/build-sort.ts';
+import { buildDistinct, buildSetOperation } from './build/build-set-operation.ts';
 
 /** The columns, order and row count that a parent node requires of a relation. */
-interface Needs {
+export interface Needs {
   readonly columns: ReadonlySet<ColumnId>;
   readonly order?: RequestedOrder | undefined;
   /** Number of rows that the parent will read, or Infinity for all rows. */
@@ -153,8 +134,6 @@ interface PlanSummary {
   /** True if a scan reads `row_revision`, which needs a transaction. */
   readsRevisions: boolean;
 }
-
-const SET_FRACTION = 0.5;
 
 type ChecksOf = (table: TableDescriptor) => readonly TableCheck[];
 
@@ -206,7 +185,7 @@ export class PlanBuilder {
     return this.#outer !== undefined || this.found.working.size > 0;
   }
 
-  readonly #newId = (): ColumnId => -++this.found.made;
+  readonly newId = (): ColumnId => -++this.found.made;
 
   /** Builds a plan node that outputs at least `columns`. */
   build(
@@ -216,7 +195,7 @@ export class PlanBuilder {
     limit = Infinity,
     goal?: RowGoal,
   ): PlanNode {
-    return this.#build(rel, { columns, order, limit, goal });
+    return this.buildFor(rel, { columns, order, limit, goal });
   }
 
   /**
@@ -246,7 +225,7 @@ export class PlanBuilder {
     return { node, outer, env, isVolatile: isVolatileRel(rel) };
   }
 
-  #build(rel: Rel, needs: Needs): PlanNode {
+  buildFor(rel: Rel, needs: Needs): PlanNode {
     const first = this.subqueries.length;
     return this.#explainable(rel, this.#nodeOf(rel, needs), first);
   }
@@ -286,17 +265,17 @@ export class PlanBuilder {
       case 'window':
         return buildWindow(this, rel, needs.columns, needs.order?.keys);
       case 'sort':
-        return this.#sort(rel, needs);
+        return buildSort(this, rel, needs);
       case 'limit':
         return this.#limit(rel, needs);
       case 'distinct':
-        return this.#distinct(rel, needs);
+        return buildDistinct(this, rel, needs);
       case 'set operation':
-        return this.#setOperation(rel, needs);
+        return buildSetOperation(this, rel, needs);
       case 'lock':
         return this.#lock(rel, needs);
       case 'with':
-        return buildWith(this, rel, (input) => this.#build(input, needs));
+        return buildWith(this, rel, (input) => this.buildFor(input, needs));
       case 'shared':
         return buildShared(this, rel);
       case 'recursion':
@@ -362,7 +341,7 @@ export class PlanBuilder {
             makeEnv,
             watched,
             scanOne,
-            newId: this.#newId,
+            newId: this.newId,
           });
     if (compared.length === 0) return this.#explainable(rel, node, first);
     const covered = rel.tree === undefined ? this.found.scans.at(-1)?.path.covered : undefined;
@@ -374,7 +353,7 @@ export class PlanBuilder {
   #filter(rel: FilterRel, needs: Needs): PlanNode {
     const { yes: oneTime, no: others } = split(conjunctsOf(rel.condition), isOneTime);
     if (oneTime.length > 0) {
-      const input = this.#build(filtered(rel.input, others), needs);
+      const input = this.buildFor(filtered(rel.input, others), needs);
       return oneTimeFilter(input, and(oneTime), this.env([]));
     }
     const { input: scan } = rel;
@@ -386,8 +365,8 @@ export class PlanBuilder {
         ? withAdaptiveCache(this, node, { scan, conjuncts: others }, needs)
         : node;
     }
-    const tied = withSubqueryKey(rel, this.#newId);
-    if (tied !== undefined) return this.#build(tied, needs);
+    const tied = withSubqueryKey(rel, this.newId);
+    if (tied !== undefined) return this.buildFor(tied, needs);
     const columns = columnsIn(rel.condition, new Set(needs.columns));
     // A filter above a join often looks for rare rows, such as those without a match. Lookups would then be slow.
     const hasJoin = relsIn(rel.input).some(({ kind }) => kind === 'join');
@@ -397,7 +376,7 @@ export class PlanBuilder {
       cutoff: undefined,
       goal: hasJoin ? undefined : goalBelow(needs.goal, FILTER_FRACTION),
     };
-    const input = this.#build(rel.input, { ...needs, columns, ...all });
+    const input = this.buildFor(rel.input, { ...needs, columns, ...all });
     const compiled = this.env(input.columns).compileOffloading(rel.condition);
     const how = { mayWait: mayWait(rel.condition), withSideEffects: hasSideEffects(rel.condition) };
     return {
@@ -415,8 +394,8 @@ export class PlanBuilder {
   }
 
   #join(rel: JoinRel, needs: Needs): PlanNode {
-    const tied = withSubqueryKey(rel, this.#newId);
-    if (tied !== undefined) return this.#build(tied, needs);
+    const tied = withSubqueryKey(rel, this.newId);
+    if (tied !== undefined) return this.buildFor(tied, needs);
     return buildJoin(this, deferSubqueryFilters(rel), needs.columns, needs.order, needs.goal);
   }
 
@@ -430,7 +409,7 @@ export class PlanBuilder {
     const order = orderBelow(rel, needs.order);
     const { limit, limitOf, goal } = needs;
     const cutoff = cutoffBelow(items, needs.cutoff);
-    const input = this.#build(rel.input, { columns, order, limit, limitOf, goal, cutoff });
+    const input = this.buildFor(rel.input, { columns, order, limit, limitOf, goal, cutoff });
     const ids = items.map((item) => item.column.id);
     const env = this.env(input.columns);
     const facts = {
@@ -520,154 +499,13 @@ export class PlanBuilder {
     };
   }
 
-  // -- grouping -------------------------------------------------------------------------------------------------
-
   #aggregate(rel: AggregateRel, needs: Needs): PlanNode {
-    const ready = precomputed(rel, this.#newId);
+    const ready = precomputed(rel, this.newId);
     const extremes = readExtremes(ready);
-    if (extremes !== undefined) return this.#build(extremes, needs);
-    const node = buildAggregate(this, ready, needs, this.#newId);
+    if (extremes !== undefined) return this.buildFor(extremes, needs);
+    const node = buildAggregate(this, ready, needs, this.newId);
     noteExtremes(this.found.advisors, ready);
     return node;
-  }
-
-  #distinct(rel: DistinctRel, needs: Needs): PlanNode {
-    const outputs = outputColumns(rel.input);
-    const on = rel.on ?? outputs.map(columnScalar);
-    const columns = new Set(needs.columns);
-    for (const scalar of on) columnsIn(scalar, columns);
-    const input = this.#build(rel.input, { columns, limit: Infinity });
-    const keyOf = this.#keyOf(on, input);
-    return {
-      columns: input.columns,
-      isOrdered: false,
-      children: [input],
-      rows: Math.max(1, input.rows * SET_FRACTION),
-      title: 'Distinct',
-      details: rel.on === undefined ? [] : [`On: ${on.map(formatScalar).join(', ')}`],
-      open: (frame) => new DistinctOperator(input.open(frame), keyOf(frame), frame.execution),
-    };
-  }
-
-  /** Compiles `scalars` into a function that computes the hash key of a row of `input`. */
-  #keyOf(scalars: readonly Scalar[], input: PlanNode): (frame: Frame) => RowKeyOf {
-    const env = this.env(input.columns);
-    const compiled = scalars.map((scalar) => env.compile(scalar));
-    const keyOf = rowKeyFor(scalars.map((scalar) => scalar.type));
-    return (frame) => (row) => keyOf(compiled.map((c) => c(row, frame)));
-  }
-
-  #setOperation(rel: SetRel, needs: Needs): PlanNode {
-    const joined = setAsJoin(this, rel);
-    if (joined !== undefined) return this.build(joined, needs.columns);
-    const { operator, isAll } = rel;
-    const inputs = rel.inputs.map((input) => this.#operand(rel, input));
-    const facts = {
-      columns: rel.columns.map((column) => column.id),
-      isOrdered: false,
-      details: [],
-      children: inputs,
-    };
-    const keyOf = rowKeyFor(rel.columns.map((column) => column.type));
-    if (operator === 'union') {
-      return {
-        ...facts,
-        rows: inputs.reduce((sum, input) => sum + input.rows, 0),
-        title: isAll ? 'Append' : 'Union',
-        open: (frame) => {
-          const all = new AppendOperator(inputs.map((input) => input.open(frame)));
-          return isAll ? all : new DistinctOperator(all, keyOf, frame.execution);
-        },
-      };
-    }
-    const [left, right] = [must(inputs[0]), must(inputs[1])];
-    return {
-      ...facts,
-      rows: Math.max(1, left.rows * SET_FRACTION),
-      title: `${operator === 'intersect' ? 'Intersect' : 'Except'}${isAll ? ' All' : ''}`,
-      open: (frame) =>
-        new SetOperator(
-          { left: left.open(frame), right: right.open(frame) },
-          { kind: operator, isAll },
-          keyOf,
-          frame.execution,
-        ),
-    };
-  }
-
-  /** Plans one input of a set operation, with its columns in the order of the operation's output. */
-  #operand(rel: SetRel, side: Rel): PlanNode {
-    const given = outputColumns(side);
-    const items = rel.columns.map((column, i): ProjectItem => {
-      return { column, expr: columnScalar(must(given[i])) };
-    });
-    const input: Rel = { kind: 'project', input: side, items };
-    return buildInput(this, { whole: rel, input }, outputIds(input));
-  }
-
-  // -- order and limits -------------------------------------------------------------------------------------------
-
-  #sort(rel: SortRel, needs: Needs): PlanNode {
-    if (needs.lockCutoff !== undefined) return this.#sorted(rel, needs, needs.lockCutoff);
-    const limitOf = exactLimitOf(needs);
-    const cutoff = limitOf && requestCutoff(rel.keys);
-    const node = this.#sorted(rel, needs, cutoff);
-    if (limitOf === undefined || cutoff?.sort.isUsed !== true) return node;
-    return withCutoff(node, cutoff, this.env(node.columns), limitOf);
-  }
-
-  #sorted(rel: SortRel, needs: Needs, cutoff: CutoffRequest | undefined): PlanNode {
-    const columns = new Set(needs.columns);
-    for (const key of rel.keys) columnsIn(key.expr, columns);
-    const limit = Number.isFinite(needs.limit) ? needs.limit : undefined;
-    const { goal } = needs;
-    const order = { keys: rel.keys, limit: limit ?? goal?.rows };
-    const isGiven = comesInOrder(rel.input, order);
-    const failures = failedOrders.get(rel) ?? 0;
-    const mayBeOrdered = isGiven || isOverScan(rel.input) || keepsOrder(rel.input, order);
-    if (mayBeOrdered && failures < ORDER_ATTEMPTS_MAX) {
-      const known = this.found.scans.length;
-      const input = this.#build(rel.input, { columns, order, limit: needs.limit, goal, cutoff });
-      if (input.isOrdered) return input;
-      this.found.scans.length = known;
-      failedOrders.set(rel, failures + 1);
-    }
-    // A limit must not be pushed below a sort.
-    const all = this.#build(rel.input, { columns, limit: Infinity, cutoff });
-    noteSort(this.found.advisors, rel.input, order);
-    const made: ProjectItem[] = [];
-    const localKeys = rel.keys.map((key) => {
-      if (!mayOffload([key.expr])) return key;
-      const column = { id: this.#newId(), name: 'key', type: key.expr.type };
-      made.push({ column, expr: key.expr });
-      return { ...key, expr: columnScalar(column) };
-    });
-    const sortedColumns = [...all.columns, ...made.map(({ column }) => column.id)];
-    const env = this.env(sortedColumns);
-    const extend = withCostlyColumns(all.columns, made, env);
-    const keys = compileSortKeys(localKeys, env);
-    return {
-      columns: sortedColumns,
-      rows: all.rows,
-      isOrdered: false,
-      title: 'Sort',
-      cost: sortCost(limit),
-      details: [
-        `Sort Key: ${rel.keys.map(formatSortKey).join(', ')}`,
-        ...(limit === undefined ? [] : [`First: ${markedConstant(String(limit))}`]),
-      ],
-      children: [all],
-      open: (frame) => {
-        const sortKeys = keys.map((key) => key(frame));
-        const most = goal?.isExact === true ? goal.at(frame) : needs.limit;
-        const pushed: PushedReduction | undefined =
-          most === Infinity
-            ? undefined
-            : { reduction: { kind: 'first', keys: rel.keys, limit: most }, env, rows: most };
-        const rows = (pushed && all.spread?.(frame, pushed)) ?? all.open(frame);
-        return new SortOperator(extend(rows, frame), sortKeys, frame.execution, most);
-      },
-    };
   }
 
   #limit(rel: LimitRel, needs: Needs): PlanNode {
@@ -685,7 +523,7 @@ export class PlanBuilder {
       const found = rowCounts(counts, frame, undefined);
       return found.limit + found.offset;
     };
-    const input = this.#build(rel.input, {
+    const input = this.buildFor(rel.input, {
       columns,
       order: needs.order,
       limit: isKnown ? limit + offset : Infinity,
@@ -734,7 +572,7 @@ export class PlanBuilder {
     const hasFirstRows = isSkipping(rel) && rel.input.kind === 'sort' && most !== undefined;
     const lockCutoff = hasFirstRows ? requestCutoff(rel.input.keys, true) : undefined;
     const below = { ...needs, columns, limit, goal, cutoff: undefined, lockCutoff };
-    const input = this.#build(rel.input, below);
+    const input = this.buildFor(rel.input, below);
     const { limitOf = () => needs.limit } = needs;
     const env = this.env(input.columns);
     const hasCutoff = lockCutoff?.sort.isUsed === true;
@@ -768,30 +606,5 @@ export class PlanBuilder {
     if (this.found.scans.slice(scan.tree === undefined ? -1 : kept).every(isKnown)) return node;
     this.found.scans.length = kept;
     return undefined;
-  }
-}
-
-/** Returns a function for the most rows that the parent reads, if that is known before the first row. */
-function exactLimitOf({ limit, goal }: Needs): ((frame: Frame) => number) | undefined {
-  if (Number.isFinite(limit)) return () => limit;
-  return goal?.isExact === true ? goal.at : undefined;
-}
-
-/**
- * Returns true if the relation reads a single table. An index may then supply the order, and planning the relation
- * twice is cheap.
- */
-function isOverScan(rel: Rel): boolean {
-  switch (rel.kind) {
-    case 'scan':
-      return true;
-    case 'filter':
-    case 'project':
-    case 'lock':
-    case 'limit':
-    case 'aggregate':
-      return isOverScan(rel.input);
-    default:
-      return false;
   }
 }

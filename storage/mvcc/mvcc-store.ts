@@ -24,7 +24,7 @@
  * timestamps. See mvcc-key.ts for the layout, mvcc-checkpoint.ts and mvcc-install.ts for crash safety, and mvcc-scan.ts
  * for scans during writes.
  */
-import { assert, must } from '../../base/assert.ts';
+import { assert } from '../../base/assert.ts';
 import type { BulkSizes } from '../../base/bulk-sizes.ts';
 import { bulkSizes } from '../../base/bulk-sizes.ts';
 import type { AttemptId, RangeId } from '../../base/ids.ts';
@@ -32,17 +32,16 @@ import type { MaybePromise } from '../../base/maybe-promise.ts';
 import { isPromise } from '../../base/maybe-promise.ts';
 import type { DecodedColumns } from '../../base/packed-rows.ts';
 import { isBroken } from '../../base/sim-hooks/mutant.ts';
-import { reached } from '../../base/sim-hooks/probe.ts';
 import type { Key, Span } from '../../base/span.ts';
 import { KEY_MAX, KEY_MIN, keyAfter } from '../../base/span.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
 import { maxTimestamp, TS_ZERO } from '../../base/timestamp.ts';
 import type { Scheduler } from '../../base/env/env.ts';
-import { ChunkWrites, chunkSpan } from '../codec/write-chunk.ts';
+import { chunkSpan } from '../codec/write-chunk.ts';
 import type { Engine, EngineWrite } from '../engine/engine.ts';
 import { ignoreDamagedEntry } from '../engine/engine.ts';
 import { readEntries } from '../engine/read-entries.ts';
-import { BatchWriter, yieldToEventLoop } from './maintenance/batch-writer.ts';
+import { BatchWriter } from './maintenance/batch-writer.ts';
 import { CheckpointPacer } from './maintenance/checkpoint-pace.ts';
 import { DeadSpans } from './cache/dead-spans.ts';
 import { ExtentEngine } from './extents/extent-engine.ts';
@@ -66,7 +65,6 @@ import {
   headTimestamp,
   headValue,
   HIGHEST_TS_KEY,
-  historySpan,
   LOCAL_SPAN,
   localFromEngine,
   stagedPrefix,
@@ -104,6 +102,9 @@ import type { MemVersion, VersionId } from './memtable/version-rows.ts';
 import { readChanges } from './scan/changes.ts';
 import { MergedVersionStream } from './scan/version-stream.ts';
 import { WriterLock } from './maintenance/writer-lock.ts';
+import { applyStagedParts } from './memtable/staged-commit.ts';
+import type { CommitTarget } from './memtable/staged-commit.ts';
+import { engineBytesIn } from './maintenance/engine-size.ts';
 
 /** Writers wait while the active memtable is this many times its nominal size. */
 const FULL_FACTOR = 1.25;
@@ -125,13 +126,6 @@ const MVCC_DEFAULTS: Omit<MvccOptions, keyof BulkSizes> = {
  * Options for a batch that the Raft log or a peer will depend on. Its loss is detected at the next start (ENGINE-6).
  */
 const RELIED_ON = { sync: true, isReliedOn: true };
-/**
- * A cost ratio for the staged parts of a large transaction. Looking up this many memtable entries in a part costs as
- * much as inserting one of the part's rows into the memtable.
- */
-const ENTRIES_PER_ROW = 2;
-/** A number of rows that typically exceeds one block of the engine's files. */
-const SMALL_ROWS = 200;
 /** A scan with a larger limit is background work, such as measuring a range, and does not load pages. */
 const SHORT_SCAN_ROWS = 1000;
 const NO_HEAD_CACHE = new HeadCache(0);
@@ -377,15 +371,14 @@ export class MvccStore implements Mvcc {
     this.#maybeRequestCheckpoint();
   }
 
-  async applyStaged(names: readonly Key[], ts: Timestamp, attemptId: AttemptId): Promise<void> {
-    const id = { ts, attemptId };
-    for (const name of names) {
-      if (this.isFull()) await this.whenNotFull();
-      const part = must(this.staged(name), 'a staged part is missing');
-      if (this.#tryAddPart(part, id)) await yieldToEventLoop(this.#scheduler);
-      else if (this.#fitsAmongEntries(part)) await this.#addPartAmongEntries(part, id);
-      else await this.#applyRows(new ChunkWrites(part), ts, attemptId);
-    }
+  applyStaged(names: readonly Key[], ts: Timestamp, attemptId: AttemptId): Promise<void> {
+    const target: CommitTarget = {
+      store: this,
+      scheduler: this.#scheduler,
+      active: () => this.#active,
+      tryAddPart: (part, id, from) => this.#tryAddPart(part, id, from),
+    };
+    return applyStagedParts(target, names, { ts, attemptId });
   }
 
   #tryAddPart(part: Buffer, id: VersionId, from?: Key): boolean {
@@ -396,51 +389,6 @@ export class MvccStore implements Mvcc {
     this.#highestTs = maxTimestamp(this.#highestTs, id.ts);
     this.#maybeRequestCheckpoint();
     return true;
-  }
-
-  /**
-   * Returns whether the memtable can keep a staged part of a large transaction in encoded form. The part's span must
-   * overlap no other part, and contain few enough ordinary memtable entries.
-   */
-  #fitsAmongEntries(part: Buffer): boolean {
-    const span = chunkSpan(part);
-    if (this.#active.bulk.firstIn(span) !== undefined) return false;
-    return this.#active.entriesIn(span) <= new ChunkWrites(part).count * ENTRIES_PER_ROW;
-  }
-
-  /**
-   * Adds a staged part whose span already contains ordinary memtable entries. Such an entry hides the part's row with
-   * the same key, so those rows are first applied as ordinary versions. No new entry can appear in the span meanwhile,
-   * because a range applies one commit at a time.
-   */
-  async #addPartAmongEntries(part: Buffer, id: VersionId): Promise<void> {
-    reached('bulk: a staged part was kept whole among memtable entries');
-    const table = this.#active;
-    const rows = new ChunkWrites(part);
-    const span = chunkSpan(part);
-    let { start } = span;
-    while (table === this.#active) {
-      const keys = table.keysIn({ start, end: span.end }, bulkSizes.turnWrites);
-      const last = keys.at(-1);
-      if (last === undefined) break;
-      this.apply(rows.among(keys), id.ts, id.attemptId);
-      start = keyAfter(last);
-      if (keys.length < bulkSizes.turnWrites) break;
-      if (this.isFull()) await this.whenNotFull();
-      await yieldToEventLoop(this.#scheduler);
-    }
-    const from = table === this.#active ? start : undefined;
-    if (this.#tryAddPart(part, id, from)) await yieldToEventLoop(this.#scheduler);
-    else await this.#applyRows(rows, id.ts, id.attemptId);
-  }
-
-  async #applyRows(rows: ChunkWrites, ts: Timestamp, attemptId: AttemptId): Promise<void> {
-    reached('bulk: a staged part was applied row by row');
-    for (let from = 0; from < rows.count; from += bulkSizes.turnWrites) {
-      if (this.isFull()) await this.whenNotFull();
-      this.apply(rows.slice(from, from + bulkSizes.turnWrites), ts, attemptId);
-      await yieldToEventLoop(this.#scheduler);
-    }
   }
 
   isFull(): boolean {
@@ -650,15 +598,8 @@ export class MvccStore implements Mvcc {
   }
 
   async sizeOf(span: Span): Promise<number> {
-    const heads = headSpan(span);
-    const history = historySpan(span);
     const inMemory = this.#unflushedBytesIn(span);
-    if (this.#isEngineEmpty) return inMemory;
-    const headBytes =
-      (await this.#engine.approximateSize(heads.start, heads.end)) ||
-      (await this.#smallSize(heads));
-    const historyBytes = await this.#engine.approximateSize(history.start, history.end);
-    return inMemory + headBytes + historyBytes;
+    return this.#isEngineEmpty ? inMemory : inMemory + (await engineBytesIn(this.#engine, span));
   }
 
   async headBytes(span: Span, precision: 'rough' | 'precise'): Promise<number> {
@@ -670,20 +611,6 @@ export class MvccStore implements Mvcc {
   #unflushedBytesIn(span: Span): number {
     const frozen = this.#isFrozenFlushed ? 0 : (this.#frozen?.bytesIn(span) ?? 0);
     return this.#active.bytesIn(span) + frozen;
-  }
-
-  /**
-   * Measures a small span by reading it. The engine estimates a size of zero for a span that fits into one or two of
-   * its blocks.
-   */
-  async #smallSize({ start, end }: ReturnType<typeof headSpan>): Promise<number> {
-    const cursor = this.#engine.iterate(start, end, { limit: SMALL_ROWS, expected: 1 });
-    try {
-      const entries = (await cursor.nextBatch(SMALL_ROWS).catch(ignoreDamagedEntry)) ?? [];
-      return entries.reduce((bytes, [key, value]) => bytes + key.length + value.length, 0);
-    } finally {
-      await cursor.close();
-    }
   }
 
   #dropCaches(span: Span): void {

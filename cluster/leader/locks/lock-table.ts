@@ -36,28 +36,18 @@ import type { LockWaits } from '../../protocol/requests.ts';
 import type {
   EpochName,
   TransferredLocks,
-  HeldLocks,
   QueuePosition,
-  SpanLock,
 } from '../../replica/transferred-locks.ts';
-import {
-  areSharedBySplit,
-  isSameName,
-  namesAfterMerge,
-  newName,
-  namesAfterSplit,
-} from './epoch-names.ts';
-import { SpanLocks, spansRightOf } from './span-locks.ts';
+import { areSharedBySplit, isSameName, namesAfterMerge, newName } from './epoch-names.ts';
+import { SpanLocks } from './span-locks.ts';
+import { exportAll, exportRightHalf } from './lock-export.ts';
+import type { LockContents, MovedFence } from './lock-export.ts';
 
 /**
  * From this many locks on, `release` tries to clear the whole table at once, because releasing them one by one would
  * block the event loop.
  */
 const MANY_LOCKS = 1000;
-/** The limit on key bytes passed to the next leader. A transaction that does not fit loses its locks and cannot commit. */
-const TRANSFERRED_BYTES_MAX = 4 << 20;
-/** The maximum number of queue positions passed to the next leader. Further waiters rejoin their queues at the end. */
-const TRANSFERRED_WAITERS_MAX = 1000;
 
 interface Waiting {
   readonly txnId: TxnId;
@@ -69,7 +59,7 @@ interface Waiting {
 /**
  * The locks that a transaction has held in this range without a break, from its first lock until it releases them all.
  */
-interface LockEpoch {
+export interface LockEpoch {
   /** A sequence number, assigned when the epoch begins here or arrives from another leader. */
   readonly number: number;
   /** The names under which this epoch's grants are valid. New grants use the first. */
@@ -86,18 +76,9 @@ interface LockEpoch {
   spanKeys?: Set<Key>;
 }
 
-interface Lock {
+export interface Lock {
   readonly holders: Map<TxnId, LockStrength>;
   queue: Waiting[];
-}
-
-/**
- * The schema fence of a table that straddles a range boundary. `key` is its key in this range, and `as` is its key in
- * the range that receives the locks.
- */
-export interface MovedFence {
-  readonly key: Key;
-  readonly as: Key;
 }
 
 /** Returns the span of the table whose schema fence is at this key, or undefined if the key is not a fence. */
@@ -513,77 +494,21 @@ export class LockTable {
 
   /* ---------- transfer to the next leader ---------- */
 
-  /**
-   * Returns the locks and queue positions to pass to the next leader, except those of the transactions in `ending`.
-   * Epochs without locks are included, because a grant from before a split may still name them.
-   */
   exportAll(ending: ReadonlySet<TxnId>, fence?: MovedFence): TransferredLocks {
-    const there = (key: Key): Key => (key === fence?.key ? fence.as : key);
-    const held = this.#held(ending, there, (txnId) => this.#spans.of(txnId));
-    return { held, places: this.#waiting(ending, there) };
+    return exportAll(this.#contents, ending, fence);
   }
 
-  /**
-   * Returns the locks and queue positions for the right half when `range` splits at `at`. Holders of the split table's
-   * schema fence also get the right half's fence.
-   */
   exportRightHalf(
     at: Key,
     range: Span,
     ending: ReadonlySet<TxnId>,
     fence?: MovedFence,
   ): TransferredLocks {
-    const row = (key: Key): Key | undefined => (key >= at ? key : undefined);
-    const there = (key: Key): Key | undefined => (key === fence?.key ? fence.as : row(key));
-    const spansThere = (txnId: TxnId): SpanLock[] => spansRightOf(at, this.#spans.of(txnId));
-    const staying = new Set(ending);
-    for (const [txnId, epoch] of this.#txns) {
-      const isThere =
-        areSharedBySplit(epoch.names) ||
-        spansThere(txnId).length > 0 ||
-        [...epoch.keys].some((key) => there(key) !== undefined);
-      if (isThere) epoch.names = namesAfterSplit(epoch.names, range);
-      else staying.add(txnId);
-    }
-    return { held: this.#held(staying, there, spansThere), places: this.#waiting(ending, row) };
+    return exportRightHalf(this.#contents, at, range, ending, fence);
   }
 
-  #held(
-    but: ReadonlySet<TxnId>,
-    there: (key: Key) => Key | undefined,
-    spansThere: (txnId: TxnId) => readonly SpanLock[],
-  ): HeldLocks[] {
-    const found: HeldLocks[] = [];
-    let bytes = 0;
-    for (const [txnId, { names, keys: all }] of this.#txns) {
-      if (but.has(txnId)) continue;
-      const keys: [Key, LockStrength][] = [];
-      let ownBytes = 0;
-      for (const key of all) {
-        const name = there(key);
-        const strength = this.#locks.get(key)?.holders.get(txnId);
-        if (name === undefined || strength === undefined) continue;
-        keys.push([name, strength]);
-        ownBytes += name.length;
-      }
-      if (bytes + ownBytes > TRANSFERRED_BYTES_MAX) continue;
-      bytes += ownBytes;
-      const spans = spansThere(txnId);
-      found.push(spans.length === 0 ? { txnId, names, keys } : { txnId, names, keys, spans });
-    }
-    return found;
-  }
-
-  #waiting(but: ReadonlySet<TxnId>, there: (key: Key) => Key | undefined): QueuePosition[] {
-    const found: QueuePosition[] = [];
-    for (const [here, { queue }] of this.#locks) {
-      const key = queue.length === 0 ? undefined : there(here);
-      if (key === undefined) continue;
-      for (const { txnId, strength } of queue) {
-        if (!but.has(txnId)) found.push({ key, txnId, strength });
-      }
-    }
-    return found.slice(0, TRANSFERRED_WAITERS_MAX);
+  get #contents(): LockContents {
+    return { locks: this.#locks, txns: this.#txns, spans: this.#spans };
   }
 
   /**

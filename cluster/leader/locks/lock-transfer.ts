@@ -11,7 +11,7 @@ import { fenceBefore } from '../../replica/apply.ts';
 import type { TransferredLocks } from '../../replica/transferred-locks.ts';
 import type { Replica } from '../../replica/replica.ts';
 import type { LeaderState } from '../leader-state.ts';
-import type { MovedFence } from './lock-table.ts';
+import type { MovedFence } from './lock-export.ts';
 
 /**
  * How long the new leader reserves a waiter's queue position for it to resend its request. A waiter that never returns

@@ -1,0 +1,96 @@
+/**
+ * Applies the staged parts of a large transaction to the memtable. A part stays in encoded form where possible. The
+ * work yields between parts, so a checkpoint may replace the active memtable meanwhile.
+ */
+import { must } from '../../../base/assert.ts';
+import { bulkSizes } from '../../../base/bulk-sizes.ts';
+import { reached } from '../../../base/sim-hooks/probe.ts';
+import type { Key } from '../../../base/span.ts';
+import { keyAfter } from '../../../base/span.ts';
+import type { Scheduler } from '../../../base/env/env.ts';
+import { ChunkWrites, chunkSpan } from '../../codec/write-chunk.ts';
+import { yieldToEventLoop } from '../maintenance/batch-writer.ts';
+import type { Memtable } from './memtable.ts';
+import type { Mvcc } from '../mvcc.ts';
+import type { VersionId } from './version-rows.ts';
+
+/**
+ * A cost ratio for the staged parts of a large transaction. Looking up this many memtable entries in a part costs as
+ * much as inserting one of the part's rows into the memtable.
+ */
+const ENTRIES_PER_ROW = 2;
+
+export interface CommitTarget {
+  readonly store: Pick<Mvcc, 'apply' | 'staged' | 'isFull' | 'whenNotFull'>;
+  readonly scheduler: Scheduler;
+  active(): Memtable;
+  /** Adds a part to the active memtable in encoded form. Returns false if the memtable cannot keep it so. */
+  tryAddPart(part: Buffer, id: VersionId, from?: Key): boolean;
+}
+
+export async function applyStagedParts(
+  target: CommitTarget,
+  names: readonly Key[],
+  id: VersionId,
+): Promise<void> {
+  for (const name of names) {
+    if (target.store.isFull()) await target.store.whenNotFull();
+    const part = must(target.store.staged(name), 'a staged part is missing');
+    if (target.tryAddPart(part, id)) await yieldToEventLoop(target.scheduler);
+    else if (fitsAmongEntries(target, part)) await addPartAmongEntries(target, part, id);
+    else await applyRows(target, new ChunkWrites(part), id);
+  }
+}
+
+/**
+ * Returns whether the memtable can keep a staged part of a large transaction in encoded form. The part's span must
+ * overlap no other part, and contain few enough ordinary memtable entries.
+ */
+function fitsAmongEntries(target: CommitTarget, part: Buffer): boolean {
+  const span = chunkSpan(part);
+  if (target.active().bulk.firstIn(span) !== undefined) return false;
+  return target.active().entriesIn(span) <= new ChunkWrites(part).count * ENTRIES_PER_ROW;
+}
+
+/**
+ * Adds a staged part whose span already contains ordinary memtable entries. Such an entry hides the part's row with
+ * the same key, so those rows are first applied as ordinary versions. No new entry can appear in the span meanwhile,
+ * because a range applies one commit at a time.
+ */
+async function addPartAmongEntries(
+  target: CommitTarget,
+  part: Buffer,
+  id: VersionId,
+): Promise<void> {
+  reached('bulk: a staged part was kept whole among memtable entries');
+  const table = target.active();
+  const rows = new ChunkWrites(part);
+  const span = chunkSpan(part);
+  let { start } = span;
+  while (table === target.active()) {
+    const keys = table.keysIn({ start, end: span.end }, bulkSizes.turnWrites);
+    const last = keys.at(-1);
+    if (last === undefined) break;
+    target.store.apply(rows.among(keys), id.ts, id.attemptId);
+    start = keyAfter(last);
+    if (keys.length < bulkSizes.turnWrites) break;
+    if (target.store.isFull()) await target.store.whenNotFull();
+    await yieldToEventLoop(target.scheduler);
+  }
+  const from = table === target.active() ? start : undefined;
+  if (target.tryAddPart(part, id, from)) await yieldToEventLoop(target.scheduler);
+  else await applyRows(target, rows, id);
+}
+
+async function applyRows(
+  target: CommitTarget,
+  rows: ChunkWrites,
+  { ts, attemptId }: VersionId,
+): Promise<void> {
+  reached('bulk: a staged part was applied row by row');
+  for (let from = 0; from < rows.count; from += bulkSizes.turnWrites) {
+    if (target.store.isFull()) await target.store.whenNotFull();
+    target.store.apply(rows.slice(from, from + bulkSizes.turnWrites), ts, attemptId);
+    await yieldToEventLoop(target.scheduler);
+  }
+}
