@@ -25,6 +25,8 @@ export interface PublisherOptions {
   /** The user and the application name, unless the connection string has its own. */
   readonly user: string;
   readonly applicationName: string;
+  /** Completes "could not" in the error of a failed attempt. The default is `connect to the publisher`. */
+  readonly purpose?: string | undefined;
   /** Closes the connection. Calls then reject with the signal's reason. */
   readonly signal: AbortSignal;
 }

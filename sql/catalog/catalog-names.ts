@@ -78,8 +78,13 @@ export interface CatalogNames {
 export type FindCollation = (schema: string | undefined, name: string) => Collation | undefined;
 export type FindType = (schema: string | undefined, name: string) => SqlType | undefined;
 
-/** The name with which a `CatalogMiss` requests the list of installed extensions. */
-export const EXTENSIONS_KEY = '\u0001';
+/** A catalog entry that the binder needs. `name` is a catalog key name (see `keyNameOf`). */
+type CatalogEntry =
+  | { readonly kind: 'named'; readonly schema: string | undefined; readonly name: string }
+  | { readonly kind: 'descriptor'; readonly id: number }
+  | { readonly kind: 'schema'; readonly schema: string }
+  | { readonly kind: 'extensions' }
+  | { readonly kind: 'roles' };
 
 /**
  * Thrown when planning needs a catalog entry that is not cached. The session reads the entry and plans the statement
@@ -87,16 +92,13 @@ export const EXTENSIONS_KEY = '\u0001';
  */
 export class CatalogMiss extends Error {
   override readonly name = 'CatalogMiss';
-  readonly schema: string | undefined;
-  /** The name or id to look up. An empty name asks whether the schema exists. */
-  readonly relation: string | number;
+  readonly entry: CatalogEntry;
   /** The index of the AS OF SYSTEM TIME clause at whose time the lookup must be made. */
   readonly asOf: number | undefined;
 
-  constructor(schema: string | undefined, relation: string | number, asOf?: number) {
-    super(`relation "${relation}" must be looked up before binding can continue`);
-    this.schema = schema;
-    this.relation = relation;
+  constructor(entry: CatalogEntry, asOf?: number) {
+    super('a catalog entry must be looked up before binding can continue');
+    this.entry = entry;
     this.asOf = asOf;
   }
 }

@@ -128,7 +128,7 @@ export function bindOverRow(
   const scalar = bind(new ExpressionBinder(ctx, new Scope({ tables, columns }).in(clause)));
   if (hasSubquery(scalar)) {
     throw ctx.refused(
-      `cannot use subquery in ${clause.replace('generation expressions', 'generation expression')}`,
+      `cannot use subquery in ${clause === 'generation expressions' ? 'generation expression' : clause}`,
       expr.position,
     );
   }

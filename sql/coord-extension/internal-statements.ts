@@ -7,7 +7,7 @@ import { plannedOf } from '../parser/planned-statement.ts';
 import type { Plan } from '../plan/statement-planner.ts';
 import { listArray } from '../types/arrays/array.ts';
 import type { Datum, Row } from '../types/datum.ts';
-import { sequenceNames } from '../session/catalog/table-lookup.ts';
+import { sequenceNames } from '../session/catalog/sequence-names.ts';
 import { PlannedRunner } from '../session/run/planned-runner.ts';
 import type { SessionContext } from '../session/state/session-context.ts';
 

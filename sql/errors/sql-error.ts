@@ -10,6 +10,12 @@ import type { SqlState } from './sqlstate.ts';
 
 export type SqlSeverity = 'ERROR' | 'FATAL' | 'PANIC';
 
+/** What an error's texts were made of, for a caller that words it differently. Clients do not receive it. */
+type ErrorFacts =
+  | { readonly kind: 'near token'; readonly problem: string; readonly token: string }
+  | { readonly kind: 'missing key'; readonly key: string }
+  | { readonly kind: 'trailing bytes' };
+
 export interface SqlErrorFields {
   readonly severity?: SqlSeverity | undefined;
   /** The 1-based position in the client's query text, counted in code points (see `errorPosition`). */
@@ -30,6 +36,7 @@ export interface SqlErrorFields {
    * apart.
    */
   readonly routine?: string | undefined;
+  readonly facts?: ErrorFacts | undefined;
   readonly cause?: unknown;
 }
 
@@ -47,6 +54,7 @@ export class SqlError extends QuorateError<SqlState> {
   readonly context: string | undefined;
   readonly internal: SqlErrorFields['internal'];
   readonly routine: string | undefined;
+  readonly facts: ErrorFacts | undefined;
 
   constructor(sqlState: SqlState, message: string, fields: SqlErrorFields = {}) {
     const ambiguous = sqlState === SQLSTATE.STATEMENT_COMPLETION_UNKNOWN;
@@ -63,6 +71,7 @@ export class SqlError extends QuorateError<SqlState> {
     this.context = fields.context;
     this.internal = fields.internal;
     this.routine = fields.routine;
+    this.facts = fields.facts;
   }
 
   get sqlState(): SqlState {
@@ -102,6 +111,7 @@ export class SqlError extends QuorateError<SqlState> {
       context: this.context,
       internal: this.internal,
       routine: this.routine,
+      facts: this.facts,
       cause: this.cause,
       ...fields,
     });
@@ -131,6 +141,26 @@ export function errorPosition(text: string, offset: number): number {
 
 export function syntaxError(message: string, position?: number, hint?: string): SqlError {
   return new SqlError(SQLSTATE.SYNTAX_ERROR, message, { position, hint });
+}
+
+/**
+ * Returns a syntax error that quotes a token, or that points to the end of the input if `token` is empty. Quote a
+ * statement's text only in this way, because `withoutQuotedPassword` must know the token.
+ */
+export function syntaxErrorNear(problem: string, token: string, position?: number): SqlError {
+  if (token === '') return syntaxError(`${problem} at end of input`, position);
+  const facts = { kind: 'near token', problem, token } as const;
+  return new SqlError(SQLSTATE.SYNTAX_ERROR, `${problem} at or near "${token}"`, {
+    position,
+    facts,
+  });
+}
+
+/** The error for a binary value that continues after its last field. */
+export function trailingBytes(): SqlError {
+  return new SqlError('22P03', 'incorrect binary data format', {
+    facts: { kind: 'trailing bytes' },
+  });
 }
 
 /** Builds error 0A000. `message` should say what is unsupported, and `hint` what to do instead. */

@@ -29,7 +29,7 @@ import type {
   IndexExpression,
   TableDescriptor,
 } from '../catalog/descriptors.ts';
-import type { SchemaExpressions } from './schema-expressions.ts';
+import type { SchemaExpressions, ValueUse } from './schema-expressions.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { Predicate } from '../compile/row-env.ts';
@@ -151,8 +151,8 @@ export class ConstantPlanner {
       return { expr, scalar: bind(expr).scalar };
     };
     return {
-      defaultSql: (expr, column, type, named = []) =>
-        defaultSql(expr, { name: column, type }, text, [type, ...named]),
+      defaultSql: (expr, column, type, named = [], use = 'DEFAULT expressions') =>
+        defaultSql(expr, { name: column, type }, text, [type, ...named], use),
       checkSql: (expr, table) => {
         bindRow(table, expr, text, 'check constraints');
         return withOwnReferences(printExpression(toStore(expr, table)), table);
@@ -169,11 +169,11 @@ export class ConstantPlanner {
         }
         return textInIndex(toStore(expr, table));
       },
-      indexExpression: (written, table) => {
+      indexExpression: (written, table, use = 'index') => {
         const { expr, scalar } = bindFixed(written, (each) =>
           bindValue(table, each, text, 'index expressions'),
         );
-        requireImmutable(checkImmutable(scalar, table), 'expression');
+        requireImmutable(checkImmutable(scalar, table), `${use} expression`);
         return {
           sql: textInIndex(toStore(expr, table)),
           type: scalar.type,
@@ -183,7 +183,7 @@ export class ConstantPlanner {
         const { expr, scalar } = bindFixed(written, (each) =>
           bindRow(table, each, text, 'index predicates'),
         );
-        requireImmutable(checkImmutable(scalar, table), 'predicate');
+        requireImmutable(checkImmutable(scalar, table), 'index predicate');
         return textInIndex(toStore(expr, table));
       },
       withType,
@@ -378,11 +378,19 @@ function boundDefault(
   return bindDefaultIn(contextOf(text, [column.type, ...named]), expr, column);
 }
 
-function bindDefaultIn(ctx: BindContext, expr: Expr, column: NamedType): Scalar {
-  const binder = new ExpressionBinder(ctx, new Scope().in('DEFAULT expressions'));
+function bindDefaultIn(
+  ctx: BindContext,
+  expr: Expr,
+  column: NamedType,
+  use: ValueUse = 'DEFAULT expressions',
+): Scalar {
+  const binder = new ExpressionBinder(ctx, new Scope().in(use));
   const placed = binder.placed(expr);
   if (hasSubquery(placed.scalar)) {
-    throw ctx.refused('cannot use subquery in DEFAULT expression', expr.position);
+    throw ctx.refused(
+      `cannot use subquery in ${use === 'partition bound' ? use : 'DEFAULT expression'}`,
+      expr.position,
+    );
   }
   return defaultFor(ctx, placed, column);
 }
@@ -410,13 +418,14 @@ function defaultSql(
   column: NamedType,
   text: string,
   types: readonly Embedded[],
+  use: ValueUse,
 ): string {
   if (expr.kind === 'column ref') {
     const ctx = contextOf(text);
-    const message = 'cannot use column reference in DEFAULT expression';
-    throw ctx.refused(message, expr.position);
+    const place = use === 'partition bound' ? use : 'DEFAULT';
+    throw ctx.refused(`cannot use column reference in ${place} expression`, expr.position);
   }
-  boundDefault(expr, column, text, types);
+  bindDefaultIn(contextOf(text, [column.type, ...types]), expr, column, use);
   return printExpression(withTypeSchemas(expr, types));
 }
 

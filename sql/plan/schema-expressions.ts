@@ -17,18 +17,28 @@ import type { CreateTrigger } from '../parser/ast/ast-routine.ts';
 import type { TableWithConfigurations } from '../catalog/types/search-objects.ts';
 import type { RowFilter } from '../catalog/publications.ts';
 
+/** What an expression is part of, as its errors name it. */
+export type KeyUse = 'index' | 'partition key';
+export type ValueUse = 'DEFAULT expressions' | 'partition bound';
+
 /** Binds and checks the expressions of DDL statements, and converts them to the form that the catalog stores. */
 export interface SchemaExpressions {
   /**
    * Checks that a default expression can be assigned to the column, and returns its SQL text. `named` lists the
    * user-defined types that the expression names.
    */
-  defaultSql(expr: Expr, column: string, type: SqlType, named?: readonly Embedded[]): string;
+  defaultSql(
+    expr: Expr,
+    column: string,
+    type: SqlType,
+    named?: readonly Embedded[],
+    use?: ValueUse,
+  ): string;
   checkSql(expr: Expr, table: TableDescriptor): string;
   /** Like the next two methods, throws `EvaluationWait` if a new expression has a literal such as `'int4'::regtype`. */
   generatedSql(expr: Expr, table: TableDescriptor, column: ColumnDescriptor): string;
   /** Binds an index expression. Fails with 42P17 if the expression is not immutable. */
-  indexExpression(expr: Expr, table: TableWithConfigurations): IndexExpression;
+  indexExpression(expr: Expr, table: TableWithConfigurations, use?: KeyUse): IndexExpression;
   indexCondition(expr: Expr, table: TableDescriptor): string;
   /**
    * Returns the table's columns, checks and indexes with the embedded type `before` replaced by `after`. Stored

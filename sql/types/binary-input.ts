@@ -1,6 +1,6 @@
 /** A sequential reader for the binary form of one value. Missing bytes throw 08P01, and leftover bytes throw 22P03. */
 import { asBuffer } from '../../base/bytes.ts';
-import { SqlError } from '../errors/sql-error.ts';
+import { SqlError, trailingBytes } from '../errors/sql-error.ts';
 import type { TextEncoding } from './text/encoding.ts';
 
 export class BinaryInput {
@@ -64,7 +64,7 @@ export class BinaryInput {
   }
 
   end(): void {
-    if (this.remaining > 0) throw new SqlError('22P03', 'incorrect binary data format');
+    if (this.remaining > 0) throw trailingBytes();
   }
 
   /** Consumes `length` bytes, and returns the offset of the first. */

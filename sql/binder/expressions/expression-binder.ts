@@ -61,6 +61,7 @@ import { withUserOperators } from '../calls/user-aggregates-operators.ts';
 const NO_SUBQUERIES: ReadonlyMap<string, string> = new Map([
   ['check constraints', 'check constraint'],
   ['DEFAULT expressions', 'DEFAULT expression'],
+  ['partition bound', 'partition bound'],
 ]);
 export class ExpressionBinder implements ExprBinder {
   readonly ctx: BindContext;
@@ -231,7 +232,7 @@ export class ExpressionBinder implements ExprBinder {
     throw ctx.error(SQLSTATE.UNDEFINED_PARAMETER, `there is no parameter $${number}`, position);
   }
 
-  /** Rejects a subquery in a check constraint or a default expression. */
+  /** Rejects a subquery in a check constraint, a default expression or a partition bound. */
   #refuseSubquery({ position }: Expr): void {
     const place = NO_SUBQUERIES.get(this.scope.clause);
     if (place !== undefined) throw this.ctx.refused(`cannot use subquery in ${place}`, position);

@@ -155,6 +155,6 @@ export function requireImmutable(isImmutable: boolean, what: string): void {
   if (isImmutable) return;
   throw new SqlError(
     SQLSTATE.INVALID_OBJECT_DEFINITION,
-    `functions in index ${what} must be marked IMMUTABLE`,
+    `functions in ${what} must be marked IMMUTABLE`,
   );
 }

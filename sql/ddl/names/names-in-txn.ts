@@ -4,7 +4,7 @@
  */
 import type { Steps } from '../../../base/steps.ts';
 import type { CatalogNames, FindCollation, FindType } from '../../catalog/catalog-names.ts';
-import { CatalogMiss, EXTENSIONS_KEY } from '../../catalog/catalog-names.ts';
+import { CatalogMiss } from '../../catalog/catalog-names.ts';
 import type { Descriptor, RelationDescriptor } from '../../catalog/descriptors.ts';
 import { asRelation, collationOfDescriptor } from '../../catalog/descriptors.ts';
 import { keyName, parseKeyName } from '../../catalog/namespaces.ts';
@@ -25,6 +25,7 @@ import { routinesNamed } from './overloads.ts';
 import type { SchemaEditor } from '../schema-editor.ts';
 import { retryBinding } from '../../catalog/binding-retry.ts';
 import { wait } from '../../../base/steps.ts';
+import { assert } from '../../../base/assert.ts';
 
 /**
  * Runs `bind` with names resolved in the transaction, and checks USAGE on the types that it names. `replace` transforms
@@ -97,13 +98,14 @@ class NamesInTxn implements CatalogNames {
   }
 
   extensionSchema(name: string): string | undefined {
-    if (this.#extensions === undefined) throw new CatalogMiss(undefined, EXTENSIONS_KEY);
+    if (this.#extensions === undefined) throw new CatalogMiss({ kind: 'extensions' });
     return this.#extensions.find((each) => each.name === name)?.schema;
   }
 
   routines(schema: string | undefined, name: string): readonly RoutineDescriptor[] {
     const known = this.#routines.get(`${schema ?? ''}\0${name}`);
-    if (known === undefined) throw new CatalogMiss(schema, keyName('routine', name));
+    if (known === undefined)
+      throw new CatalogMiss({ kind: 'named', schema, name: keyName('routine', name) });
     return known;
   }
 
@@ -119,31 +121,30 @@ class NamesInTxn implements CatalogNames {
   #named(schema: string | undefined, name: string): Descriptor | undefined {
     const key = `${schema ?? ''}\0${name}`;
     if (this.#found.has(key)) return this.#found.get(key);
-    throw new CatalogMiss(schema, name);
+    throw new CatalogMiss({ kind: 'named', schema, name });
   }
 
   byId(id: number): Descriptor | undefined {
     const key = String(id);
     if (this.#found.has(key)) return this.#found.get(key);
-    throw new CatalogMiss(undefined, id);
+    throw new CatalogMiss({ kind: 'descriptor', id });
   }
 
-  *lookUp(
-    { schema, relation }: CatalogMiss,
-    replace?: (found: Descriptor) => Descriptor,
-  ): Steps<void> {
-    if (relation === EXTENSIONS_KEY) {
+  *lookUp({ entry }: CatalogMiss, replace?: (found: Descriptor) => Descriptor): Steps<void> {
+    if (entry.kind === 'extensions') {
       this.#extensions = yield* this.#editor.ports.catalog.extensions();
       return;
     }
-    if (typeof relation === 'number') {
-      const found = yield* this.#editor.ports.catalog.descriptorInTxn(relation);
-      this.#found.set(String(relation), found && replace ? replace(found) : found);
+    if (entry.kind === 'descriptor') {
+      const found = yield* this.#editor.ports.catalog.descriptorInTxn(entry.id);
+      this.#found.set(String(entry.id), found && replace ? replace(found) : found);
       return;
     }
-    const { namespace, name } = parseKeyName(relation);
+    assert(entry.kind === 'named', 'DDL knows the roles and asks for no schema');
+    const { schema } = entry;
+    const { namespace, name } = parseKeyName(entry.name);
     const editor = this.#editor;
-    const key = `${schema ?? ''}\0${relation}`;
+    const key = `${schema ?? ''}\0${entry.name}`;
     if (namespace === 'routine') {
       this.#routines.set(`${schema ?? ''}\0${name}`, yield* routinesNamed(editor, schema, name));
     } else if (namespace === 'relation') {

@@ -247,12 +247,15 @@ export class ForeignKeyLink implements ScanSite {
 
   notPresent(row: Row, ctx: ReadContext & DetailContext): SqlError {
     const { from, key, to } = this;
-    const detail =
-      this.referenceOf(row, ctx) === 'mixed'
-        ? 'MATCH FULL does not allow mixing of null and nonnull key values.'
-        : `${describeKey(from, this.fromOrdinals, row, ctx)} is not present in table "${to.name}".`;
     const message = `insert or update on table "${from.name}" violates foreign key constraint "${key.name}"`;
-    return this.#violation(message, detail);
+    if (this.referenceOf(row, ctx) === 'mixed')
+      return this.#violation(
+        message,
+        'MATCH FULL does not allow mixing of null and nonnull key values.',
+      );
+    const shown = describeKey(from, this.fromOrdinals, row, ctx);
+    const error = this.#violation(message, `${shown} is not present in table "${to.name}".`);
+    return error.with({ facts: { kind: 'missing key', key: shown } });
   }
 
   stillReferenced(referenced: Row, ctx: DetailContext): SqlError {

@@ -45,7 +45,7 @@ export class CopyLines {
   #isQuoted = false;
   #isEscaped = false;
   #lineEnd: LineEnd | undefined;
-  #line = 0;
+  #line: number;
   #isBegun = false;
   #isFirst = true;
   /** True once the client has sent all of its data. */
@@ -54,6 +54,7 @@ export class CopyLines {
   #isOver = false;
 
   constructor(format: TextCopyFormat) {
+    this.#line = format.linesBefore ?? 0;
     this.#isCsv = format.format === 'csv';
     this.#quote = format.quote.charCodeAt(0);
     this.#escape = format.escape === format.quote ? NONE : format.escape.charCodeAt(0);

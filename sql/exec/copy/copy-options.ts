@@ -22,6 +22,8 @@ export interface TextCopyFormat {
   readonly forceQuote: '*' | ReadonlySet<string>;
   readonly forceNotNull: ReadonlySet<string>;
   readonly forceNull: ReadonlySet<string>;
+  /** The number of lines that precede this input, if it continues another. Errors count them. */
+  readonly linesBefore?: number;
 }
 
 export type CopyFormat = TextCopyFormat | BinaryCopyFormat;

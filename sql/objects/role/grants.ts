@@ -60,10 +60,12 @@ interface Change extends GrantChange {
   readonly rights: RolePrivileges;
 }
 
-/** The object of a GRANT or REVOKE. `shown` is its name in messages. */
+/** The object of a GRANT or REVOKE. */
 interface Target {
   readonly kind: AclKind;
-  readonly shown: string;
+  /** The name of the object or, for a column, of its relation. */
+  readonly name: string;
+  readonly column?: string;
   readonly owned: Owned;
   /**
    * For a table, the ACLs of its columns, and for a column, the ACL of its table. They count when deciding whether the
@@ -149,7 +151,7 @@ export function* grantPrivileges(editor: SchemaEditor, statement: Grant): Steps<
       }
       const change = complete();
       for (const routine of own) {
-        const granted = { kind: 'f', shown: `"${routine.name}"`, owned: routine } as const;
+        const granted = { kind: 'f', name: routine.name, owned: routine } as const;
         const acl = aclAfterChange(editor, granted, change, lettersOf('f', change.privileges));
         yield* replaceRoutine(editor, routine, { acl });
       }
@@ -223,7 +225,7 @@ function* grantOnRelation(
   const kind = isSequence ? 's' : 'r';
   const letters = relationLetters(editor, relation, ofAll);
   const columnAcls = columnsByName(relation).flatMap(({ acl }) => acl ?? []);
-  const target = { kind, shown: `"${relation.name}"`, owned: relation, other: columnAcls } as const;
+  const target = { kind, name: relation.name, owned: relation, other: columnAcls } as const;
   const acl = letters === '' ? relation.acl : aclAfterChange(editor, target, change, letters);
   const after = { ...relation, acl };
   if (isSequence) {
@@ -244,9 +246,14 @@ function* grantOnRelation(
     const each = wanted.get(column.name) ?? '';
     const all = column.acl === undefined ? each : each + without(lost, each);
     if (all === '') return column;
-    const shown = `column "${column.name}" of relation "${relation.name}"`;
     const own = { owner: relation.owner, acl: column.acl };
-    const at = { kind: 'c', shown, owned: own, other: aclOf('r', relation) } as const;
+    const at = {
+      kind: 'c',
+      name: relation.name,
+      column: column.name,
+      owned: own,
+      other: aclOf('r', relation),
+    } as const;
     const next = aclAfterChange(editor, at, change, all);
     return { ...column, acl: next.length === 0 ? undefined : next };
   });
@@ -302,7 +309,7 @@ function* grantOnTypes(
   }
   const change = complete();
   for (const type of own) {
-    const target = { kind: 'T', shown: `"${type.name}"`, owned: type } as const;
+    const target = { kind: 'T', name: type.name, owned: type } as const;
     const acl = aclAfterChange(editor, target, change, lettersOf('T', change.privileges));
     yield* editor.write({ ...type, acl, version: type.version + 1 });
   }
@@ -318,7 +325,7 @@ function* grantOnObjects(
   const letters = lettersOf(kind, change.privileges);
   for (const [of, name] of objects) {
     const roles = yield* editor.roles();
-    const target = { kind, shown: `"${name}"`, owned: ownedObject(roles, kind, of) };
+    const target = { kind, name, owned: ownedObject(roles, kind, of) };
     const allowed = allowedChange(editor, target, change, letters);
     const { grantor, privileges } = allowed;
     editor.dependOn(roles, `grantor ${grantor} ${privileges} ${kind} ${of}`, (now) => {
@@ -447,14 +454,13 @@ function bestGrantor(acl: Acl, owner: number, privileges: RolePrivileges, wanted
  */
 function warnOfSkippedPrivileges(
   editor: SchemaEditor,
-  { kind, shown, owned, other }: Target,
+  { kind, name, column, owned, other }: Target,
   { rights, isGrant, privileges }: Change,
   allowed: string,
 ): void {
   const isNothing = allowed === '';
   const has = rights.privileges(kind, owned) + rights.grantedBy(other ?? []);
   if (isNothing && has === '') {
-    const name = /"([^"]*)"$/.exec(shown)?.[1] ?? '';
     const message = `permission denied for ${NOUNS[kind === 'c' ? 'r' : kind]} ${name}`;
     throw new SqlError(SQLSTATE.INSUFFICIENT_PRIVILEGE, message);
   }
@@ -462,6 +468,7 @@ function warnOfSkippedPrivileges(
   const howMany = isNothing ? 'no' : 'not all';
   const done = isGrant ? 'were granted' : 'could be revoked';
   const code = isGrant ? SQLSTATE.PRIVILEGE_NOT_GRANTED : SQLSTATE.PRIVILEGE_NOT_REVOKED;
+  const shown = column === undefined ? `"${name}"` : `column "${column}" of relation "${name}"`;
   editor.ports.warn(code, `${howMany} privileges ${done} for ${shown}`);
 }
 

@@ -34,6 +34,7 @@ import {
   undefinedSearchObject,
   builtInOid,
 } from '../../ddl/names/search-lookup.ts';
+import { COLUMN_KIND, DEFAULT_KIND } from '../table/columns/kind.ts';
 
 export function* changeSearchObject(
   editor: SchemaEditor,
@@ -130,7 +131,9 @@ export function* rejectIfInStoredValues(
     ({ address }) => address.kind === 'index' || address.kind === 'default',
   );
   if (user === undefined) return;
-  const what = describeObject(editor, user).replace(/^default value for /, '');
+  const column =
+    user.address.kind === 'default' ? yield* DEFAULT_KIND.find(editor, user.address) : undefined;
+  const what = column ? COLUMN_KIND.describe(editor, column) : describeObject(editor, user);
   throw notSupported(
     `changing ${describeDescriptor(editor, configuration)} is not supported while ${what} uses it`,
     'Drop the dependent object, and create it again afterwards.',

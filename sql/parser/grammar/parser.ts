@@ -18,6 +18,7 @@ import {
   SqlError,
   statementTooComplex,
   syntaxError,
+  syntaxErrorNear,
 } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { AsOf, Expr } from '../ast/ast.ts';
@@ -262,7 +263,7 @@ export class Parser extends EmbeddedActionsParser {
       return syntaxError('syntax error at end of input', position);
     }
     const position = errorPosition(this.#source, token.startOffset);
-    return syntaxError(`syntax error at or near "${token.image}"`, position);
+    return syntaxErrorNear('syntax error', token.image, position);
   }
 
   /** Returns a syntax error (42601) with a custom message. */

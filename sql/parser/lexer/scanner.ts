@@ -6,8 +6,7 @@
  * `standard_conforming_strings` is always treated as on.
  */
 import type { TokenType } from 'chevrotain';
-import { errorPosition, SqlError } from '../../errors/sql-error.ts';
-import { SQLSTATE } from '../../errors/sqlstate.ts';
+import { errorPosition, SqlError, syntaxErrorNear } from '../../errors/sql-error.ts';
 import { decodeUnicode } from './unicode-escapes.ts';
 import { decodeEscapes, unicodeError } from './string-escapes.ts';
 import * as T from './tokens.ts';
@@ -206,19 +205,13 @@ class Scanner {
     return true;
   }
 
-  #invalid(start: number, end: number, message: string): false {
-    return this.#fail(start, end, SQLSTATE.SYNTAX_ERROR, message);
-  }
-
   /**
    * Ends scanning with an error in PostgreSQL's format, `message at or near "text"`, which quotes the text from `start`
    * to `end`.
    */
-  #fail(start: number, end: number, state: typeof SQLSTATE.SYNTAX_ERROR, message: string): false {
-    const image = this.#text.slice(start, end);
-    const where = image === '' ? 'at end of input' : `at or near "${image}"`;
+  #invalid(start: number, end: number, message: string): false {
     const position = errorPosition(this.#text, start);
-    return this.#failWith(start, new SqlError(state, `${message} ${where}`, { position }));
+    return this.#failWith(start, syntaxErrorNear(message, this.#text.slice(start, end), position));
   }
 
   #failWith(start: number, error: SqlError): false {

@@ -2,7 +2,7 @@
  * Decodes the backslash escapes of E'' strings (section 4.1.2.2 of PostgreSQL's manual). Octal and hexadecimal escapes
  * are UTF-8 bytes. `\u` and `\U` are code points, and two consecutive surrogates form one character.
  */
-import { errorPosition, SqlError } from '../../errors/sql-error.ts';
+import { errorPosition, SqlError, syntaxErrorNear } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { UnicodeProblem } from './unicode-escapes.ts';
 
@@ -102,7 +102,7 @@ function invalidUnicode(raw: string, fault: UnicodeFault, text: string, from: nu
   }
   const rest = raw.slice(fault.at);
   const near = CODE_POINT.exec(rest)?.[0] ?? Array.from(rest)[0] ?? "'";
-  return new SqlError(SQLSTATE.SYNTAX_ERROR, `${message} at or near "${near}"`, { position });
+  return syntaxErrorNear(message, near, position);
 }
 
 /** Decodes the bytes. Returns an error if the escapes produced invalid UTF-8 or a zero byte. */

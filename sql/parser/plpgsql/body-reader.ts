@@ -3,7 +3,12 @@
  * SQL ends at a keyword of the enclosing statement. The body is therefore parsed by hand, and each piece of embedded
  * SQL is passed to the SQL grammar.
  */
-import { SqlError, errorPosition, statementTooComplex } from '../../errors/sql-error.ts';
+import {
+  SqlError,
+  errorPosition,
+  statementTooComplex,
+  syntaxErrorNear,
+} from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { SqlState } from '../../errors/sqlstate.ts';
 import { parseStatements } from '../parse.ts';
@@ -201,9 +206,7 @@ export class BodyReader {
   }
 
   syntaxError(message = 'syntax error'): SqlError {
-    const token = this.peek();
-    const place = token === undefined ? 'at end of input' : `at or near "${token.image}"`;
-    return this.error(`${message} ${place}`);
+    return syntaxErrorNear(message, this.peek()?.image ?? '').at(this.text, this.offset);
   }
 
   error(message: string, offset = this.offset, state: SqlState = SQLSTATE.SYNTAX_ERROR): SqlError {

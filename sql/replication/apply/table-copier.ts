@@ -119,15 +119,8 @@ export class TableCopier {
 
   /** `lsn` is set for the last batch. */
   async #commit(batch: Batch, columns: readonly string[], lsn: bigint | undefined): Promise<void> {
-    try {
-      await this.#session.transaction((block) => this.#writeBatch(block, batch, columns, lsn));
-      this.#run.status.rowsCopying = 0;
-    } catch (error) {
-      if (!(error instanceof SqlError)) throw error;
-      const inTable = (_: string, line: string): string =>
-        `, line ${batch.rowsBefore + Number(line)}`;
-      throw error.with({ context: error.context?.replace(/, line (\d+)/, inTable) });
-    }
+    await this.#session.transaction((block) => this.#writeBatch(block, batch, columns, lsn));
+    this.#run.status.rowsCopying = 0;
   }
 
   *#writeBatch(
@@ -171,6 +164,7 @@ export class TableCopier {
     const ordinals = ordinalsByName(table, columns);
     const format = new SessionEvalContext(ctx);
     if (table.columns.some(({ type }) => containsObjectNames(type))) yield* format.findObjects();
+    const firstLine = { linesBefore: batch.rowsBefore };
     const ports = { ...execPorts(ctx), format, warn: () => undefined };
     const count = yield* ReplicaStatement.run(ctx, undefined, function* (statement) {
       const writer = yield* statement.writerOf(written, ordinals);
@@ -187,7 +181,7 @@ export class TableCopier {
       return yield* copyFrom(
         target,
         streamOf(batch.pieces),
-        resolveCopyOptions(TEXT_OPTIONS, 'from'),
+        { ...resolveCopyOptions(TEXT_OPTIONS, 'from'), ...firstLine },
         ports,
       );
     });

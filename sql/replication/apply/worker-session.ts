@@ -15,7 +15,7 @@ import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { initialSettings } from '../../objects/role/role-settings.ts';
 import type { SubscriptionRun } from '../subscriptions/worker-api.ts';
 import { SubscriptionStopped } from '../subscriptions/worker-api.ts';
-import { sequenceNames } from '../../session/catalog/table-lookup.ts';
+import { sequenceNames } from '../../session/catalog/sequence-names.ts';
 import { knownRoles } from '../../login/login.ts';
 import type { SharedState } from '../../session/node/shared-state.ts';
 import { QuorateSession } from '../../session/session.ts';

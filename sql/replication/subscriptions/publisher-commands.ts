@@ -33,12 +33,13 @@ export class PublisherCommands {
     { publishers }: Node,
     { connection, name, owner }: Subscription,
     { roles, signal }: { readonly roles: RolesDescriptor; readonly signal: AbortSignal },
+    purpose?: string,
   ): Promise<PublisherCommands> {
     if (publishers === undefined) throw notSupported('this node cannot connect to publishers');
     const user = roleWithOid(roles, owner)?.name ?? '';
     try {
       return new PublisherCommands(
-        await publishers.connect(connection, { user, applicationName: name, signal }),
+        await publishers.connect(connection, { user, applicationName: name, purpose, signal }),
       );
     } catch (error) {
       throw asSqlError(error);

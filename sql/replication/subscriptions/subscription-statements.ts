@@ -187,18 +187,17 @@ class SubscriptionCommand {
   *#drop(subscription: Subscription): Steps<void> {
     const slot = must(subscription.slotName);
     const outcome = { isDisabled: false };
+    const purpose = `connect to publisher when attempting to drop replication slot "${slot}"`;
     try {
-      yield* this.#withPublisher(subscription, (each) =>
-        this.#dropSlot(each, subscription, outcome),
+      yield* this.#withPublisher(
+        subscription,
+        (each) => this.#dropSlot(each, subscription, outcome),
+        purpose,
       );
     } catch (error) {
       if (!(error instanceof SqlError) || this.#ctx.signal.aborted) throw error;
       const alter = `ALTER SUBSCRIPTION ${quoteIdentifier(subscription.name)}`;
       throw error.with({
-        message: error.message.replace(
-          /^could not connect to the publisher/,
-          () => `could not connect to publisher when attempting to drop replication slot "${slot}"`,
-        ),
         detail: outcome.isDisabled ? 'The subscription has been disabled.' : error.detail,
         hint:
           `To drop the subscription without its slot, run ${alter} DISABLE and ${alter} SET (slot_name = NONE) ` +
@@ -230,9 +229,12 @@ class SubscriptionCommand {
   *#withPublisher(
     subscription: Subscription,
     work: (publisher: PublisherCommands) => Steps<void>,
+    purpose?: string,
   ): Steps<void> {
     const ctx = this.#ctx;
-    const publisher = yield* wait(PublisherCommands.connect(ctx.shared, subscription, ctx));
+    const publisher = yield* wait(
+      PublisherCommands.connect(ctx.shared, subscription, ctx, purpose),
+    );
     try {
       yield* work(publisher);
     } finally {

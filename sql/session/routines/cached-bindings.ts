@@ -21,7 +21,7 @@ import { inStages } from '../run/long-texts.ts';
 import { plannedOf } from '../../parser/planned-statement.ts';
 import type { SessionContext, SessionWith } from '../state/session-context.ts';
 import { SessionEvalContext } from '../evaluation/session-eval-context.ts';
-import type { StatementNames } from '../catalog/table-lookup.ts';
+import type { StatementNames } from '../catalog/planner-names.ts';
 import { PlanDependencies } from '../run/plan-dependencies.ts';
 import { isTemporaryId } from '../../catalog/temporary/temporary-ids.ts';
 

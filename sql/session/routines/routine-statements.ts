@@ -24,7 +24,7 @@ import type { ResultColumn } from '../../types/result-column.ts';
 import type { SessionContext } from '../state/session-context.ts';
 import { SessionEvalContext } from '../evaluation/session-eval-context.ts';
 import type { Job, RunMode } from '../run/job.ts';
-import { sequenceNames } from '../catalog/table-lookup.ts';
+import { sequenceNames } from '../catalog/sequence-names.ts';
 import { bindCacheable, planCacheable } from './cached-bindings.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { reportExtraCheck } from '../../routines/language-options.ts';

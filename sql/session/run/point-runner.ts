@@ -31,7 +31,7 @@ import { readyPlanFor } from './prepared-statement.ts';
 import type { ResultSink } from '../session-api.ts';
 import type { SessionContext } from '../state/session-context.ts';
 import { SessionEvalContext } from '../evaluation/session-eval-context.ts';
-import { sequenceNames } from '../catalog/table-lookup.ts';
+import { sequenceNames } from '../catalog/sequence-names.ts';
 import { unitAt } from './statement-retry.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
 import type { StatementStart } from './statement-restart.ts';

@@ -8,7 +8,7 @@ import type { SessionContext } from '../state/session-context.ts';
 import { SessionEvalContext } from '../evaluation/session-eval-context.ts';
 import { restarting } from '../run/statement-restart.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
-import { sequenceNames } from '../catalog/table-lookup.ts';
+import { sequenceNames } from '../catalog/sequence-names.ts';
 
 export function* checkDeferred(
   ctx: SessionContext,

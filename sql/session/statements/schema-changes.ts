@@ -8,7 +8,7 @@ import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { propagateToChildren } from '../../objects/table/partitions/inheritance-propagation.ts';
 import { noParameter } from '../../parser/parse.ts';
-import { sequenceNames } from '../catalog/table-lookup.ts';
+import { sequenceNames } from '../catalog/sequence-names.ts';
 import type { Job, RunMode } from '../run/job.ts';
 import { restarting } from '../run/statement-restart.ts';
 import type { SessionContext } from '../state/session-context.ts';

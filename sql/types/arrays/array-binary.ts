@@ -4,7 +4,7 @@
  * (-1 for NULL).
  */
 import type { ByteWriter } from '../../../base/bytes.ts';
-import { SqlError } from '../../errors/sql-error.ts';
+import { SqlError, trailingBytes } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import {
   EMPTY_ARRAY,
@@ -119,7 +119,7 @@ function readerOf(bytes: Buffer): PartReader {
     return bytes.subarray(at - size, at);
   };
   const end = (): void => {
-    if (at < bytes.length) throw invalid('incorrect binary data format');
+    if (at < bytes.length) throw trailingBytes();
   };
   return { take, integer: () => take(4).readInt32BE(), end };
 }

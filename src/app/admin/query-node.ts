@@ -22,7 +22,11 @@ export interface NodeAnswer {
   readonly isOk: boolean;
   readonly text: string;
   /** Absent if there was no HTTP response. */
-  readonly response?: { readonly status: number; readonly type: string };
+  readonly response?: {
+    readonly status: number;
+    readonly type: string;
+    readonly headers: http.IncomingHttpHeaders;
+  };
 }
 
 const ANSWER_MAX_MS = 3000;
@@ -76,7 +80,7 @@ export async function queryNode(
       response.on('end', () => {
         const { statusCode: status = 0, headers } = response;
         const type = headers['content-type'] ?? '';
-        resolve({ isOk: status === 200, text, response: { status, type } });
+        resolve({ isOk: status === 200, text, response: { status, type, headers } });
       });
       response.on('error', fail);
     };

@@ -51,7 +51,7 @@ export function clusterMetricsOf({ atMs, members, readings }: Readings): Cluster
     ...unread
       .filter((id) => !isHeard(id))
       .map((id) => ({ address: `node ${id}`, nodeId: id, problem: NO_RESPONSE_WARNING })),
-  ]).findings.map(forConsole);
+  ]).findings;
   const statuses = readings.map(({ status }) => status);
   const problems = [
     ...diagnosed.filter(({ severity }) => severity !== 'notice'),
@@ -73,11 +73,6 @@ export function clusterMetricsOf({ atMs, members, readings }: Readings): Cluster
       return { id, state: isHeard(id) ? 'no metrics' : 'down', lagMs };
     }),
   };
-}
-
-/** The texts are written for the command line, which has to say where a tab is. */
-function forConsole(finding: Finding): Finding {
-  return { ...finding, text: finding.text.replaceAll(/the console's (\w+ tab)/g, 'the $1') };
 }
 
 function healthOf({ status, metrics }: Reading): NodeHealth {

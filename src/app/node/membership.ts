@@ -35,6 +35,7 @@ import { isLaterIncarnation, writeRecord } from './member-record.ts';
 import type { Rebuild } from './rebuild.ts';
 import { MESSAGES } from '../../../cluster/protocol/peer-messages.ts';
 import type { ClusterVersion } from '../../../cluster/membership/cluster-version.ts';
+import { DATA_DIR } from './wait-reason.ts';
 
 export interface MembershipPorts {
   readonly env: Env;
@@ -160,10 +161,20 @@ export class Membership {
    * bootstrapped cluster. Undefined if neither applies.
    */
   get waitsFor(): string | undefined {
+    const { done, known } = this.#ports.rebuild.progress;
+    return this.#describeWait(`; ${done} of ${known} ranges are done`);
+  }
+
+  /** Like `waitsFor`, but without the progress of a rebuild, so that it changes rarely. */
+  get waitReason(): string | undefined {
+    return this.#describeWait('');
+  }
+
+  #describeWait(progress: string): string | undefined {
     const { state } = this.#record;
     const strangers = new Set([...this.#foreignPeers, ...this.#rejectedPeers]);
     if (strangers.size > 0) {
-      return `this node and ${nodesOf([...strangers])} belong to clusters that were bootstrapped separately: if you confirmed "quorate recover" on only some nodes, stop the others and confirm it there too; otherwise compare their data, and rebuild the side that you want to discard with "quorate rebuild --data DIR"`;
+      return `this node and ${nodesOf([...strangers])} belong to clusters that were bootstrapped separately: if you confirmed "quorate recover" on only some nodes, stop the others and confirm it there too; otherwise compare their data, and rebuild the side that you want to discard with "quorate rebuild --data ${DATA_DIR}"`;
     }
     if (state === 'member') return undefined;
     const majority = this.#majority;
@@ -171,23 +182,22 @@ export class Membership {
       const silent = this.#others().filter((id) => !this.#ports.transport.isUp(id));
       return `this node has no data; bootstrapping the cluster needs ${majority} of its ${this.#memberCount} members, and there is no answer from ${nodesOf(silent)}`;
     }
-    const { done, known } = this.#ports.rebuild.progress;
     const missing = this.#others().filter(
       (id) => !this.#ports.transport.isUp(id) || this.#announcements.get(id)?.state !== 'member',
     );
     const present = this.#memberCount - 1 - missing.length;
     if (this.#memberCount === 1) {
-      return 'this node has lost data, and no other node has a copy; run "quorate accept-loss --data DIR" to continue with the remaining data';
+      return `this node has lost data, and no other node has a copy; run "quorate accept-loss --data ${DATA_DIR}" to continue with the remaining data`;
     }
     const what = `this node has lost data and cannot vote until it is rebuilt from the other nodes`;
-    if (present >= majority) return `${what}; ${done} of ${known} ranges are done`;
+    if (present >= majority) return what + progress;
     if (missing.length === 0) {
       const other = nodesOf(this.#others());
-      return `${what}; for ranges with replicas on both nodes, ${other} alone is not a majority: run "quorate accept-loss --data DIR" to continue with the data of ${other}`;
+      return `${what}; for ranges with replicas on both nodes, ${other} alone is not a majority: run "quorate accept-loss --data ${DATA_DIR}" to continue with the data of ${other}`;
     }
     return (
       `${what}; the rebuild needs ${majority} other voting members, and is waiting for ${nodesOf(missing)}; if they are permanently lost, ` +
-      `run "quorate accept-loss --data DIR" to continue with the remaining data`
+      `run "quorate accept-loss --data ${DATA_DIR}" to continue with the remaining data`
     );
   }
 
@@ -462,8 +472,7 @@ export class Membership {
   #logWaitReason(): void {
     // Peers rejected during the handshake are already logged by the network layer.
     const isSaid = this.#record.state === 'rebuilding' || this.#foreignPeers.size > 0;
-    const text = isSaid ? (this.waitsFor ?? '') : '';
-    const subject = text.replace(/; \d+ of \d+ ranges.*/, '');
+    const subject = isSaid ? (this.waitReason ?? '') : '';
     if (subject === this.#loggedReason) return;
     this.#loggedReason = subject;
     if (subject !== '') this.#ports.env.log.warn({}, `member: ${subject}`);

@@ -14,10 +14,11 @@ import type { PasswordClient, PasswordVerdict } from '../pgwire/login/password-l
 import { metricsOf } from './metrics.ts';
 import { callerOf, rejectUnknownHost, rejectCrossSite, text } from './page-callers.ts';
 import type { QuorateNode } from './quorate-node.ts';
+import { WAITS_FOR_HEADER } from './wait-reason.ts';
 
 export interface PagePorts {
   readonly log: Logger;
-  readonly node: Pick<QuorateNode, 'isReady' | 'waitsFor' | 'measurePeers'>;
+  readonly node: Pick<QuorateNode, 'isReady' | 'waitsFor' | 'waitReason' | 'measurePeers'>;
   readonly status: () => NodeStatus;
   readonly checkCatalogs: () => Promise<readonly CatalogProblem[]>;
   readonly logIn: (client: PasswordClient) => Promise<PasswordVerdict>;
@@ -74,8 +75,14 @@ export class NodePages {
   async #page(path: string): Promise<HttpAnswer> {
     const { node, status } = this.#ports;
     switch (path) {
-      case '/health':
-        return text(200, node.waitsFor === undefined ? 'alive' : `alive; ${node.waitsFor}`);
+      case '/health': {
+        const { waitsFor, waitReason } = node;
+        if (waitsFor === undefined) return text(200, 'alive');
+        return {
+          ...text(200, `alive; ${waitsFor}`),
+          headers: { [WAITS_FOR_HEADER]: waitReason ?? waitsFor },
+        };
+      }
       case '/ready':
         return node.isReady ? text(200, 'ready') : text(503, 'not ready');
       case '/status':

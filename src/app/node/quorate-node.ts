@@ -197,6 +197,10 @@ export class QuorateNode extends KvNode {
     return `this node is draining, and stops when its clients have finished their transactions; open connections: ${this.#sql.connectionCount}`;
   }
 
+  get waitReason(): string | undefined {
+    return this.ownMembership.waitReason;
+  }
+
   /**
    * Stops accepting clients, and waits up to `maxMs` for the connected ones to finish their current transactions. Call
    * it before `stop` if clients can fail over to other nodes.

@@ -32,7 +32,6 @@ type ExtendedMessage = Extract<
 >;
 
 const NO_FORMATS: readonly number[] = [];
-const WRONG_FORM = 'incorrect binary data format';
 
 export class ExtendedProtocol {
   readonly #session: Session;
@@ -237,7 +236,7 @@ function withParameterContext(
   format: number,
 ): SqlError {
   const where = portal === '' ? 'unnamed portal' : `portal "${portal}"`;
-  const what = error.message === WRONG_FORM ? ` in bind parameter ${number}` : '';
+  const what = error.facts?.kind === 'trailing bytes' ? ` in bind parameter ${number}` : '';
   return error.with({
     message: error.message + what,
     context: `${where} parameter $${number}${format === 0 ? " = '...'" : ''}`,

@@ -4,8 +4,6 @@
  */
 import type { NodeId } from '../../../base/ids.ts';
 import type { Random } from '../../../base/env/env.ts';
-import type { NodeSettings } from '../node/config.ts';
-import { DEFAULT_SETTINGS } from '../node/config.ts';
 import type { RaftGroup } from '../../../cluster/store/raft-group.ts';
 import type { DiskCopy, EmbeddedCluster, Machine } from './cluster.ts';
 import { SplitElectionDelay } from './split-election-delay.ts';
@@ -17,6 +15,7 @@ import { ValueFlips } from './value-flips.ts';
 import type { SimWorld } from './world.ts';
 import type { Fault } from './fault-kinds.ts';
 import { FAULTS } from './fault-kinds.ts';
+import { drawRaftSettings } from './drawn-settings.ts';
 
 /** Approximate duration of an uncontended `COMMIT`. */
 const COMMIT_MS = 4;
@@ -45,7 +44,7 @@ export class FaultInjector {
   readonly #split: () => void;
   readonly #reshaper: Reshaper;
   readonly flips: ValueFlips | undefined;
-  readonly #onTrace: ((line: string) => void) | undefined;
+  readonly #onTrace: ((line: string, what: string) => void) | undefined;
   /** Number of the current round. Scheduled faults compare it to cancel themselves once their round is over. */
   #round = 0;
   readonly counts = new Map<Fault, number>();
@@ -62,7 +61,7 @@ export class FaultInjector {
       /** A separate random stream for newer kinds of faults, so that they do not change what existing seeds produce. */
       readonly ownRandom: Random;
       readonly split: () => void;
-      readonly onStory?: ((line: string) => void) | undefined;
+      readonly onStory?: ((line: string, what: string) => void) | undefined;
     },
   ) {
     this.#world = world;
@@ -156,7 +155,7 @@ export class FaultInjector {
   #trace(what: string): void {
     const line = `${(this.#world.nowMs / 1000).toFixed(3)} s: ${what}`;
     this.story.push(line);
-    this.#onTrace?.(line);
+    this.#onTrace?.(line, what);
   }
 
   async #begin(kind: Fault, victim: Machine): Promise<void> {
@@ -641,31 +640,6 @@ export class FaultInjector {
       process?.run(() => void node.kv.transferLeader(range, to, signal).catch(() => undefined));
     }
   }
-}
-
-/**
- * Draws the batching settings. Each keeps its default with probability `usualShare`, and is otherwise reduced or
- * disabled, so that all combinations occur.
- */
-export function drawBatching(random: Random, usualShare: number): Partial<NodeSettings> {
-  const [batch, pipeline] = [random.next(), random.next()];
-  const limit = (drawn: number, usual: number, limited: number): number =>
-    drawn < usualShare ? usual : drawn < (1 + usualShare) / 2 ? limited : 1;
-  return {
-    raftBatch: limit(batch, DEFAULT_SETTINGS.raftBatch, 3),
-    raftPipeline: limit(pipeline, DEFAULT_SETTINGS.raftPipeline, 2),
-    // The lower digits of `batch` serve as an independent random number.
-    groupCommit: (batch * 1000) % 1 < usualShare,
-  };
-}
-
-/** Draws Raft settings that may differ between the nodes of a cluster. */
-function drawRaftSettings(random: Random): Partial<NodeSettings> {
-  return {
-    ...drawBatching(random, 0.5),
-    checkpointSpreadMs: random.int(0, 5000),
-    raftTailBytes: 10 ** random.int(3, 7),
-  };
 }
 
 /** Flips one random bit in the written part of a Raft log segment. Returns false if there are no segments. */

@@ -19,7 +19,8 @@ import { ClockChecker } from './clock-checker.ts';
 import { ReplicaChecker } from './checkers.ts';
 import { ConnectionLost, SimClient, isExpected } from './client.ts';
 import { EmbeddedCluster } from './cluster.ts';
-import { FaultInjector, drawBatching } from './faults.ts';
+import { FaultInjector } from './faults.ts';
+import { drawBatching } from './drawn-settings.ts';
 import {
   SHORT_HORIZONS_MS,
   shortenOutcomeHorizon,
@@ -70,7 +71,7 @@ export interface SimulationOptions {
   /** How long the clients go on after the faults have ended. This is most of a short run's cost. */
   readonly calmMs?: number;
   /** Called with each line of the fault log as it is written. */
-  readonly onStory?: ((line: string) => void) | undefined;
+  readonly onStory?: ((line: string, what: string) => void) | undefined;
   readonly watcher?: ((cluster: EmbeddedCluster) => RunWatcher) | undefined;
 }
 

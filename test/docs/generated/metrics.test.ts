@@ -22,8 +22,7 @@ const NOTES: Partial<Record<keyof typeof COUNTER_DESCRIPTIONS, string>> = {
     '`netMessagesSent / netFramesSent` shows how many messages share a write.',
   'Requests to ranges': 'Each remote request costs a network round trip.',
   'SQL clients': '`sqlAnswerMs / sqlAnswers` is the average response time.',
-  'Statements by route':
-    '`EXPLAIN` shows the [route](query-performance.md#routes) of a statement.',
+  'Statements by route': '`EXPLAIN` shows the [route](query-performance.md#routes) of a statement.',
 };
 
 function counterSections(): string[] {

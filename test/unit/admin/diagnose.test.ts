@@ -267,9 +267,9 @@ it('explains an outage that is over by its cause', () => {
   expect(unrelated).toContain('check the logs');
 });
 
-it('names the console only outside the console', () => {
+it('gives the console the same findings as the command line', () => {
   const status = node(1, { peers: [], ...recently({ errors: { '40001': 1 } }) });
   const shown = clusterMetricsOf({ atMs: 0, members: [1], readings: [{ status, metrics: {} }] });
   expect(textsOf([{ address: 'a', status }])[0]).toContain("the console's Activity tab");
-  expect(shown.findings[0]?.text).toContain(': the Activity tab');
+  expect(shown.findings[0]?.text).toContain(": the console's Activity tab");
 });

@@ -59,6 +59,7 @@ afterAll(async () => {
 const node = {
   isReady: true,
   waitsFor: undefined,
+  waitReason: undefined,
   measurePeers: () => undefined,
 } as unknown as PagePorts['node'];
 
@@ -147,6 +148,16 @@ describe('requests from the local machine', () => {
 });
 
 describe('requests from other machines', () => {
+  it('/health has what the node waits for in a header, without the progress', async () => {
+    Object.assign(node, { waitsFor: 'rebuilding; 1 of 2', waitReason: 'rebuilding' });
+    const answer = await ask({ from: elsewhere(), path: '/health' });
+    Object.assign(node, { waitsFor: undefined, waitReason: undefined });
+    expect(answer).toMatchObject({
+      text: 'alive; rebuilding; 1 of 2\n',
+      headers: { 'quorate-waits-for': 'rebuilding' },
+    });
+  });
+
   it.each(['/health', '/ready'])('%s needs no login', async (path) => {
     const headers = { host: 'balancer.example' };
     expect((await ask({ from: elsewhere(), path, headers })).status).toBe(200);

@@ -20,12 +20,14 @@ import { withConfigurations } from '../../../ddl/names/search-lookup.ts';
 import { withEmbeddedTypes } from '../../../catalog/types/embedded-types.ts';
 import type { IndexDescriptor } from '../../../catalog/descriptors.ts';
 import type { Expr } from '../../../parser/ast/ast.ts';
+import type { KeyUse } from '../../../plan/schema-expressions.ts';
 
 export function* indexColumnsOf(
   editor: SchemaEditor,
   table: TableDescriptor,
   elements: readonly IndexElement[],
   method: IndexMethod = 'btree',
+  use: KeyUse = 'index',
 ): Steps<IndexColumn[]> {
   if (elements.length > INDEX_COLUMNS_MAX) {
     const message = `cannot use more than ${INDEX_COLUMNS_MAX} columns in an index`;
@@ -33,7 +35,7 @@ export function* indexColumnsOf(
   }
   const columns: IndexColumn[] = [];
   for (const element of elements.map(withCollateOutside)) {
-    const { type, ...value } = yield* indexedValue(editor, table, element);
+    const { type, ...value } = yield* indexedValue(editor, table, element, use);
     const { descending, nullsFirst = descending } = element;
     const collation = element.collation && (yield* findCollation(editor, element.collation, type));
     const isOfValue = collation?.oid === collationOf(type);
@@ -60,6 +62,7 @@ function* indexedValue(
   editor: SchemaEditor,
   table: TableDescriptor,
   element: IndexElement,
+  use: KeyUse,
 ): Steps<Pick<IndexColumn, 'columnId' | 'expression'> & { readonly type: SqlType }> {
   const name = nameOfElement(element);
   if (name !== undefined) {
@@ -70,7 +73,9 @@ function* indexedValue(
   const { expr, configurations } = yield* withConfigurations(editor, must(element.expr));
   const types = yield* typesNamedTransitively(editor, expr, table.columns);
   const naming = { ...withEmbeddedTypes(table, types), configurations };
-  const bound = yield* evaluating(() => editor.ports.expressions.indexExpression(expr, naming));
+  const bound = yield* evaluating(() =>
+    editor.ports.expressions.indexExpression(expr, naming, use),
+  );
   const expression = { ...bound, configurations, types };
   const { type } = expression;
   // ORDER BY would match this expression and wrongly assume that the index is sorted in the collation's order.

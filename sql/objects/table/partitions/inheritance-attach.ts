@@ -120,8 +120,10 @@ function* detach(
       if (!(error instanceof SqlError) || error.sqlState !== SQLSTATE.FOREIGN_KEY_VIOLATION)
         throw error;
       const message = `removing partition "${child.name}" violates foreign key constraint "${key.name}"`;
-      const still = `is still referenced from table "${from.name}".`;
-      const detail = error.detail?.replace(/is not present in table .*$/, still);
+      const detail =
+        error.facts?.kind === 'missing key'
+          ? `${error.facts.key} is still referenced from table "${from.name}".`
+          : error.detail;
       throw new SqlError(error.sqlState, message, { detail });
     }
   }

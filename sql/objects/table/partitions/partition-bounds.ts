@@ -50,13 +50,8 @@ export function* partitionKeyOf(
     throw new SqlError(INVALID_OBJECT_DEFINITION, message);
   }
   for (const element of elements) checkElement(editor, table, element);
-  let key: PartitionKey;
-  try {
-    key = { strategy, columns: yield* indexColumnsOf(editor, table, elements) };
-  } catch (error) {
-    if (!(error instanceof SqlError) || error.sqlState !== INVALID_OBJECT_DEFINITION) throw error;
-    throw new SqlError(error.sqlState, error.message.replace('index', 'partition key'));
-  }
+  const columns = yield* indexColumnsOf(editor, table, elements, 'btree', 'partition key');
+  const key: PartitionKey = { strategy, columns };
   for (const [i, type] of typesOfKey(table, key).entries()) {
     if (!isComparable(type)) throw withoutOrder(displayName(type), strategy);
     const isCollated = (elements[i]?.collation ?? type.collation?.locale) !== undefined;
@@ -258,16 +253,13 @@ function* valueOf(
   yield* requireExecuteOnExpression(editor, { types });
   let sql: string;
   try {
-    sql = expressions.defaultSql(expr, name, type, types);
+    sql = expressions.defaultSql(expr, name, type, types, 'partition bound');
   } catch (error) {
     if (!(error instanceof SqlError)) throw error;
     const message =
       error.sqlState === SQLSTATE.DATATYPE_MISMATCH
         ? `specified value cannot be cast to type ${displayName(type)} for column "${name}"`
-        : error.message
-            .replace('subquery in DEFAULT expression', 'subquery in partition bound')
-            .replace(/DEFAULT expressions$/, 'partition bound')
-            .replace('DEFAULT', 'partition bound');
+        : error.message;
     const { sqlState, position } = error;
     const isPlaced = position !== undefined || sqlState === SQLSTATE.STRING_DATA_RIGHT_TRUNCATION;
     if (isPlaced) throw new SqlError(sqlState, message, { position });

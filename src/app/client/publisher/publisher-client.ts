@@ -85,7 +85,7 @@ export class PublisherClient implements Publishers {
         if (error instanceof PublisherError) hint ??= error.hint;
       }
     }
-    const message = `could not connect to the publisher: ${failures.join('; ')}`;
+    const message = `could not ${options.purpose ?? 'connect to the publisher'}: ${failures.join('; ')}`;
     throw new PublisherError(CONNECTION_FAILURE, message, { hint });
   }
 

@@ -48,6 +48,7 @@ import { ConfigError } from '../../node/config.ts';
 import { addressOf } from '../../node/members.ts';
 import { allocatorSettings, heapFlags } from '../../node/memory-shares.ts';
 import { NODES_ON_HOST, containerBudget } from '../process/container-memory.ts';
+import { DATA_DIR, WAITS_FOR_HEADER } from '../../node/wait-reason.ts';
 
 export interface HostOptions {
   readonly dataDir: string;
@@ -465,7 +466,7 @@ class Supervisor {
     const { isGivingUp, dataDir } = this.#options;
     const begun = performance.now();
     const deadline = begun + READY_MAX_MS;
-    const saidReasons = new Set<string>();
+    const printed = new Set<string>();
     let isSaid = false;
     while (!this.#isStopping) {
       const pending = [...this.#nodes.values()].filter(({ id }) => !this.#down.has(id));
@@ -474,8 +475,8 @@ class Supervisor {
       if (pending.length > 0 && waiting.length === 0) return true;
       const reasons = waiting.filter((each) => each !== undefined);
       if (performance.now() > begun + REASONS_AFTER_MS) {
-        for (const reason of reasons) if (!saidReasons.has(reason)) print(reason);
-        for (const reason of reasons) saidReasons.add(reason);
+        for (const reason of reasons) if (!printed.has(reason)) print(reason);
+        for (const reason of reasons) printed.add(reason);
       }
       if (performance.now() > deadline) {
         if (waiting.length < pending.length) return true;
@@ -550,9 +551,9 @@ function clusterIdOf(dataDir: string): string {
 /** Returns 'ready', or what the node is waiting for, or undefined if it does not report a reason. */
 async function healthOf(node: HostNode, dir: string): Promise<string | undefined> {
   if ((await queryNode(node, '/ready')).isOk) return 'ready';
-  const health = await queryNode(node, '/health');
-  const reason = /^alive; (.*?)(; \d+ of \d+ ranges are done)?$/m.exec(health.text)?.[1];
-  return reason === undefined ? undefined : `node ${node.id}: ${reason.replace('DIR', dir)}`;
+  const reason = (await queryNode(node, '/health')).response?.headers[WAITS_FOR_HEADER];
+  if (typeof reason !== 'string') return undefined;
+  return `node ${node.id}: ${reason.replace(DATA_DIR, () => dir)}`;
 }
 
 function print(text: string): void {

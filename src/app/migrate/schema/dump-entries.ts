@@ -8,6 +8,9 @@ export interface DumpEntry {
   readonly id: string;
   /** Such as `table public.orders` or `extension ltree`. */
   readonly object: string;
+  /** The type and the name in pg_dump's header. A comment or grant is named after its object, as in `table orders`. */
+  readonly type: string;
+  readonly name: string;
   /** The OID of the object's system catalog in PostgreSQL, and its own OID there. */
   readonly catalog: string;
   readonly oid: string;
@@ -54,9 +57,9 @@ export function parseDump(script: Buffer): Dump {
 
 /** pg_dump does not record that a user mapping needs its foreign server. */
 function withServerDependency(entry: DumpEntry, entries: readonly DumpEntry[]): DumpEntry {
-  const [, name] = /^user mapping .* SERVER (.*)/.exec(entry.object) ?? [];
-  if (name === undefined) return entry;
-  const servers = entries.filter(({ object }) => object === `server ${name}`);
+  if (entry.type !== 'USER MAPPING') return entry;
+  const [, server] = /^.* SERVER (.*)/.exec(entry.name) ?? [];
+  const servers = entries.filter(({ type, name }) => type === 'SERVER' && name === server);
   return { ...entry, dependencies: servers.map(({ id }) => id) };
 }
 
@@ -64,16 +67,19 @@ function entryOf(header: string, statements: readonly string[]): DumpEntry {
   const [, id = '', catalog = '', oid = ''] =
     /^-- TOC entry (\d+) \(class (\d+) OID (\d+)\)/.exec(header) ?? [];
   const [, dependencies] = /^-- Dependencies: (.*)/m.exec(header) ?? [];
-  const [, name = '', type = '', schema = '-'] =
+  const [, written = '', type = '', schema = '-'] =
     /^-- Name: (.*); Type: ([A-Z ]+); Schema: (.*); Owner: /m.exec(header) ?? [];
-  // A comment or grant is named after its object, as in `TABLE orders`.
-  const object = /^(?:COMMENT|ACL|SECURITY LABEL)$/.test(type)
-    ? `${type === 'ACL' ? 'privileges' : type.toLowerCase()} on ${name.replace(/^[A-Z ]+ /, (kind) => kind.toLowerCase())}`
+  const isOnObject = /^(?:COMMENT|ACL|SECURITY LABEL)$/.test(type);
+  const name = isOnObject ? written.replace(/^[A-Z ]+ /, (kind) => kind.toLowerCase()) : written;
+  const object = isOnObject
+    ? `${type === 'ACL' ? 'privileges' : type.toLowerCase()} on ${name}`
     : `${type.toLowerCase()} ${schema === '-' ? '' : `${schema}.`}${name}`;
   const relation = catalog === PG_CLASS ? oid : undefined;
   return {
     id,
     object,
+    type,
+    name,
     catalog,
     oid,
     relation,

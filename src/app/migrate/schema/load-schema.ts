@@ -28,8 +28,8 @@ interface Cause {
 
 const DUPLICATE_OBJECT = /^(?:42P06|42P07|42710|42723)$/;
 /** Parts of another object, which a list of dependents need not name. */
-const PART =
-  /^(?:comment|privileges|default|sequence owned by|index attach|table attach|user mapping) /;
+const PART_TYPES =
+  /^(?:COMMENT|ACL|DEFAULT|DEFAULT ACL|SEQUENCE OWNED BY|INDEX ATTACH|TABLE ATTACH|USER MAPPING)$/;
 
 /** Runs statements in a savepoint, and returns the error if Quorate refuses one of them. */
 export async function attempt(
@@ -91,19 +91,17 @@ export async function loadSchema(
  * Whether the entry sets privileges on a member of an extension or on a system object. The dump has no entry for those.
  */
 function isAboutBuiltIn(
-  { object, dependencies: [target] }: DumpEntry,
+  { type, name, dependencies: [target] }: DumpEntry,
   ids: ReadonlySet<string>,
 ): boolean {
-  return /^privileges on (?!schema )/.test(object) && target !== undefined && !ids.has(target);
+  return type === 'ACL' && !name.startsWith('schema ') && target !== undefined && !ids.has(target);
 }
 
 function lostPrivileges(entries: readonly DumpEntry[]): Finding[] {
   const revokes = ({ statements }: DumpEntry): boolean =>
     statements.some((each) => each.startsWith('REVOKE '));
   const report = (some: readonly DumpEntry[], what: string, advice: string): Finding[] => {
-    const names = listed([
-      ...new Set(some.map(({ object }) => object.replace(/^privileges on |\(.*/gs, ''))),
-    ]);
+    const names = listed([...new Set(some.map(({ name }) => name.replace(/\(.*/s, '')))]);
     const text = `Quorate has fixed privileges on these objects, so ${what} not copied: ${names}.`;
     return some.length === 0 ? [] : [warning('privileges on built-in objects', text, advice)];
   };
@@ -122,7 +120,9 @@ function lostPrivileges(entries: readonly DumpEntry[]): Finding[] {
 }
 
 function findingOf({ entry: { object }, error, dependents }: Cause): Finding {
-  const names = listed(dependents.map((each) => each.object).filter((name) => !PART.test(name)));
+  const names = listed(
+    dependents.filter(({ type }) => !PART_TYPES.test(type)).map(({ object }) => object),
+  );
   if (error === undefined) {
     const also = names === '' ? '' : `\nSo are the objects that depend on it: ${names}.`;
     return warning(object, `The object is left out.${also}`, 'The application must not need it.');

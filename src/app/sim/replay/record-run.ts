@@ -54,7 +54,7 @@ export async function recordRun(
   const report = await withBroken(broken, () =>
     simulate({
       ...options,
-      onStory: (line) => made.recorder?.onStory(line),
+      onStory: (_line, what) => made.recorder?.onStory(what),
       watcher: (cluster) => (made.recorder = new RunRecorder(cluster, first)),
     }),
   );
@@ -123,9 +123,8 @@ class RunRecorder implements RunWatcher {
     };
   }
 
-  onStory(line: string): void {
+  onStory(what: string): void {
     if (this.#linesToSkip-- > 0) return;
-    const what = line.slice(line.indexOf(': ') + 2);
     this.#pendingSteps.push({
       says: `${what.charAt(0).toUpperCase()}${what.slice(1)}.`,
       mark: 'fault',

@@ -7,7 +7,7 @@ import { findLongLists } from '../../../../sql/parser/grammar/long-lists.ts';
 import { scan } from '../../../../sql/parser/lexer/scanner.ts';
 import { runToCompletion } from '../../../../base/work.ts';
 import type { Session } from '../../../../sql/session/session-api.ts';
-import { StatementNames } from '../../../../sql/session/catalog/table-lookup.ts';
+import { StatementNames } from '../../../../sql/session/catalog/planner-names.ts';
 import {
   VirtualTime,
   linesOf,

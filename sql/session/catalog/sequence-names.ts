@@ -1,0 +1,106 @@
+/** The lookups and privilege checks of `nextval` and the other sequence functions. */
+import type { Steps } from '../../../base/steps.ts';
+import type { SequenceDescriptor } from '../../catalog/descriptors.ts';
+import { permissionDenied } from '../../catalog/roles/denials.ts';
+import { requirePrivilege } from '../../catalog/roles/relation-privileges.ts';
+import { privilegesOfRole } from '../../catalog/roles/role-privileges.ts';
+import { isTemporary } from '../../catalog/temporary/temporary-ids.ts';
+import { SqlError, undefinedTable } from '../../errors/sql-error.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
+import { EvaluationWait } from '../../exec/evaluation-wait.ts';
+import { fullName, plainName, relationOfText } from '../../parser/names/relation-names.ts';
+import type { KnownSequence } from '../../sequences/sequence-numbers.ts';
+import type { SequenceNames } from '../state/sequence-state.ts';
+import type { CatalogContext } from '../state/session-context.ts';
+import {
+  findRelation,
+  isCurrentDatabase,
+  requireSchemaUsage,
+  withCatalog,
+} from './table-lookup.ts';
+
+/** Returns the sequence lookups for `nextval` and related functions, which take SQL identifiers in a string. */
+export function sequenceNames(ctx: CatalogContext): SequenceNames {
+  let names = SEQUENCE_NAMES.get(ctx);
+  if (names === undefined) SEQUENCE_NAMES.set(ctx, (names = newSequenceNames(ctx)));
+  return names;
+}
+
+/** Every statement needs its session's lookups, and creating generator functions is slow. */
+const SEQUENCE_NAMES = new WeakMap<CatalogContext, SequenceNames>();
+
+function newSequenceNames(ctx: CatalogContext): SequenceNames {
+  const isCurrent = (database: string): boolean => isCurrentDatabase(ctx, database);
+  return {
+    *sequence(name: string): Steps<KnownSequence> {
+      const { schema, name: relation } = relationOfText(name, isCurrent);
+      const schemas = schema === undefined ? ctx.settings.config.searchPath : [schema];
+      // Outside a transaction block, a cached descriptor saves opening a transaction for the lookup.
+      if (ctx.block === undefined && ctx.temporary.byName(relation) === undefined) {
+        const descriptor = ctx.shared.catalogCache.inPath(schemas, relation);
+        if (descriptor?.kind === 'sequence') return { descriptor, isOwn: false };
+      }
+      const found = yield* withCatalog(ctx, (catalog) =>
+        catalog.newestOrUncommitted(schemas, relation),
+      );
+      if (found === undefined) throw undefinedTable(plainName(name));
+      const { descriptor, isOwn } = found;
+      if (descriptor.kind === 'sequence') return { descriptor, isOwn };
+      throw new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, `"${relation}" is not a sequence`);
+    },
+    requirePrivilege(descriptor, letters): void {
+      if (ctx.block?.isReadOnly === true && letters.includes('w') && !isTemporary(descriptor)) {
+        const message = `cannot execute ${letters === 'w' ? 'setval' : 'nextval'}() in a read-only transaction`;
+        throw new SqlError(SQLSTATE.READ_ONLY_SQL_TRANSACTION, message);
+      }
+      const { oid, isSuperuser } = ctx.settings.config.user;
+      if (isSuperuser) return;
+      const privileges = privilegesOfRole(ctx.roles, oid);
+      const has = privileges.privileges('s', descriptor);
+      if (Array.from(letters).some((letter) => has.includes(letter))) return;
+      // The INSERT privilege on a table is enough to use the sequence of its identity column.
+      const { tableId, columnId } = descriptor.ownedBy ?? {};
+      const table = tableId === undefined ? undefined : ctx.shared.catalogCache.byId(tableId);
+      const column =
+        table?.kind === 'table' ? table.columns.find(({ id }) => id === columnId) : undefined;
+      if (table?.kind !== 'table' || column?.identity === undefined || !letters.includes('U')) {
+        throw permissionDenied('sequence', descriptor.name);
+      }
+      requirePrivilege(privileges, table, 'a', []);
+    },
+    checkSchemaUsage(name): void {
+      const { oid, isSuperuser } = ctx.settings.config.user;
+      if (isSuperuser || !name.includes('.')) return;
+      const { schema } = relationOfText(name);
+      if (schema === undefined || privilegesOfRole(ctx.roles, oid).canUse(schema)) return;
+      throw new EvaluationWait(() => throwSchemaError(ctx, schema));
+    },
+    forget: (id) => ctx.shared.catalogCache.forget(id),
+    *sequenceById(id): Steps<SequenceDescriptor | undefined> {
+      const found = yield* withCatalog(ctx, (catalog) => catalog.byId(id));
+      return found?.kind === 'sequence' ? found : undefined;
+    },
+    *serialSequence(table: string, column: string): Steps<string | null> {
+      const { schema, name: relation } = relationOfText(table, isCurrent);
+      const found = yield* findRelation(ctx, schema, relation);
+      if (found?.kind !== 'table') throw undefinedTable(plainName(table));
+      const owned = found.columns.find((c) => c.name === column && !c.isHidden);
+      if (owned === undefined) {
+        throw new SqlError(
+          SQLSTATE.UNDEFINED_COLUMN,
+          `column "${column}" of relation "${relation}" does not exist`,
+        );
+      }
+      const id = owned.ownedSequenceId;
+      if (id === undefined) return null;
+      const sequence = yield* withCatalog(ctx, (catalog) => catalog.byId(id));
+      return sequence === undefined ? null : fullName(sequence);
+    },
+  };
+}
+
+/** Throws the error for a schema that the user cannot use: permission denied if it exists, and 3F000 otherwise. */
+function* throwSchemaError(ctx: CatalogContext, schema: string): Steps<void> {
+  yield* requireSchemaUsage(ctx, schema);
+  throw new SqlError(SQLSTATE.INVALID_SCHEMA_NAME, `schema "${schema}" does not exist`);
+}

@@ -1,0 +1,29 @@
+/** Draws random node settings for a simulation. */
+import type { Random } from '../../../base/env/env.ts';
+import type { NodeSettings } from '../node/config.ts';
+import { DEFAULT_SETTINGS } from '../node/config.ts';
+
+/**
+ * Draws the batching settings. Each keeps its default with probability `usualShare`, and is otherwise reduced or
+ * disabled, so that all combinations occur.
+ */
+export function drawBatching(random: Random, usualShare: number): Partial<NodeSettings> {
+  const [batch, pipeline] = [random.next(), random.next()];
+  const limit = (drawn: number, usual: number, limited: number): number =>
+    drawn < usualShare ? usual : drawn < (1 + usualShare) / 2 ? limited : 1;
+  return {
+    raftBatch: limit(batch, DEFAULT_SETTINGS.raftBatch, 3),
+    raftPipeline: limit(pipeline, DEFAULT_SETTINGS.raftPipeline, 2),
+    // The lower digits of `batch` serve as an independent random number.
+    groupCommit: (batch * 1000) % 1 < usualShare,
+  };
+}
+
+/** Draws Raft settings that may differ between the nodes of a cluster. */
+export function drawRaftSettings(random: Random): Partial<NodeSettings> {
+  return {
+    ...drawBatching(random, 0.5),
+    checkpointSpreadMs: random.int(0, 5000),
+    raftTailBytes: 10 ** random.int(3, 7),
+  };
+}
