@@ -21,7 +21,7 @@ import type { Descriptor } from '../catalog/descriptors.ts';
 import { rejectTemporaryDependency } from '../catalog/temporary/temporary-checks.ts';
 import { isTemporaryId } from '../catalog/temporary/temporary-ids.ts';
 import type { TxnCatalog } from '../catalog/store/txn-catalog.ts';
-import { rowsIn } from '../catalog/store/txn-catalog.ts';
+import { rowsIn } from '../catalog/store/catalog-reads.ts';
 import { internalError } from '../errors/sql-error.ts';
 import type { SchemaEditor } from './schema-editor.ts';
 import type { CatalogObject, ObjectKinds } from './object-kind.ts';

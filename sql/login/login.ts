@@ -19,7 +19,7 @@ import type { Database, Role, RolesDescriptor } from '../catalog/roles/roles-des
 import { BOOTSTRAP, INITIAL_ROLES, ROLES_ID } from '../catalog/roles/roles-descriptor.ts';
 import { databaseNamed, databaseWithOid, rolesIn } from '../catalog/roles/databases.ts';
 import { FIRST_DATABASE, FIRST_DATABASE_NAMES } from '../functions/system/databases.ts';
-import { newestById } from '../catalog/store/txn-catalog.ts';
+import { newestById } from '../catalog/store/catalog-reads.ts';
 import { fromKv } from '../errors/from-kv.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';

@@ -5,7 +5,7 @@
 import { run } from '../../base/steps.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
 import { isPartition } from '../catalog/partitions/inheritance-tree.ts';
-import { newestAnywhere } from '../catalog/store/txn-catalog.ts';
+import { newestAnywhere } from '../catalog/store/catalog-reads.ts';
 import type { SystemRow } from '../catalog/system/system-row.ts';
 import { indexDefinition, isSuperseded } from '../catalog/tables/suggested-index.ts';
 import { quoteIdentifier } from '../parser/print/print.ts';

@@ -3,7 +3,7 @@ import { indexPrefix, indexPrefixOf, TABLES_SPAN, tableSpan } from '../../base/k
 import type { Key, Span } from '../../base/span.ts';
 import { prefixSpan, spansOverlap } from '../../base/span.ts';
 import type { IndexDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
-import { FIRST_SCHEMA } from '../catalog/store/txn-catalog.ts';
+import { FIRST_SCHEMA } from '../catalog/store/catalog-entries.ts';
 import { quoteIdentifier } from '../parser/print/print.ts';
 import { DEFAULT_FORMAT } from '../types/format-context.ts';
 import { formatIndexKey } from '../session/statements/range-statements.ts';

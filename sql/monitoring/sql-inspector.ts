@@ -15,7 +15,7 @@ import { databaseWithOid } from '../catalog/roles/databases.ts';
 import { roleWithOid } from '../catalog/roles/role-privileges.ts';
 import { FIRST_DATABASE } from '../functions/system/databases.ts';
 import { knownRoles } from '../login/login.ts';
-import { newestAnywhere } from '../catalog/store/txn-catalog.ts';
+import { newestAnywhere } from '../catalog/store/catalog-reads.ts';
 import { codecOf } from '../exec/tables/table-codec.ts';
 import { DEFAULT_FORMAT } from '../types/format-context.ts';
 import type { ClusterScans } from './cluster-scans.ts';

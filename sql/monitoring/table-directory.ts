@@ -15,7 +15,7 @@ import type { Database, RolesDescriptor } from '../catalog/roles/roles-descripto
 import { INITIAL_ROLES, ROLES_ID } from '../catalog/roles/roles-descriptor.ts';
 import { DatabaseKeys, FIRST_KEYS } from '../catalog/store/catalog-keys.ts';
 import { DecodedDescriptors } from '../catalog/store/decoded-descriptors.ts';
-import { rowsIn } from '../catalog/store/txn-catalog.ts';
+import { rowsIn } from '../catalog/store/catalog-reads.ts';
 import type { SharedState } from '../session/node/shared-state.ts';
 import type { SessionTimer } from '../exec/session-env.ts';
 

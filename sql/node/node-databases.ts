@@ -12,7 +12,7 @@ import { databaseWithOid, databasesOf } from '../catalog/roles/databases.ts';
 import type { RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';
 import { INITIAL_ROLES, ROLES_ID } from '../catalog/roles/roles-descriptor.ts';
 import type { AutoStatistics, TableStatistics } from '../catalog/tables/statistics.ts';
-import { newestAnywhere } from '../catalog/store/txn-catalog.ts';
+import { newestAnywhere } from '../catalog/store/catalog-reads.ts';
 import { FIRST_DATABASE } from '../functions/system/databases.ts';
 import type { KnownDatabases, SharedState } from '../session/node/shared-state.ts';
 

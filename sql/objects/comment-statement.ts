@@ -13,7 +13,7 @@ import type { Owned } from '../catalog/roles/role-privileges.ts';
 import { ownedObject } from '../catalog/roles/role-privileges.ts';
 import { CLASS } from '../catalog/system/oids.ts';
 import { systemRelationInPath } from '../catalog/system/system-table.ts';
-import type { CatalogComment } from '../catalog/store/txn-catalog.ts';
+import type { CatalogComment } from '../catalog/store/catalog-entries.ts';
 import { SqlError, notSupported, undefinedTable } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import { namedObject } from './built-in-objects.ts';

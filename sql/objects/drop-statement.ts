@@ -2,7 +2,7 @@
 import type { Steps } from '../../base/steps.ts';
 import type { Address } from '../catalog/dependencies.ts';
 import { isPartitioned } from '../catalog/partitions/inheritance-tree.ts';
-import { SYSTEM_SCHEMAS } from '../catalog/store/txn-catalog.ts';
+import { SYSTEM_SCHEMAS } from '../catalog/store/catalog-entries.ts';
 import { dropAll } from '../ddl/drop.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';

@@ -1,7 +1,7 @@
 /** Collects the comments set by COMMENT ON, in the form in which `pg_description` lists them. */
 import type { Descriptor } from '../catalog/descriptors.ts';
 import { isOwnable } from '../catalog/descriptors.ts';
-import type { CatalogComment, SchemaEntry } from '../catalog/store/txn-catalog.ts';
+import type { CatalogComment, SchemaEntry } from '../catalog/store/catalog-entries.ts';
 import { classOf, CLASS, SHARED_CLASSES } from '../catalog/system/oids.ts';
 import type { SystemRow } from '../catalog/system/system-row.ts';
 import type { AddComment, IntrospectedKinds } from './introspection.ts';

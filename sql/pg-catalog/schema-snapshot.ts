@@ -29,8 +29,12 @@ import {
   TEMPORARY_SCHEMA_DISPLAY_NAME,
   TEMPORARY_SCHEMA,
 } from '../catalog/temporary/temporary-ids.ts';
-import type { CatalogComment, ExtensionEntry, SchemaEntry } from '../catalog/store/txn-catalog.ts';
-import { withBuiltInSchemas } from '../catalog/store/txn-catalog.ts';
+import type {
+  CatalogComment,
+  ExtensionEntry,
+  SchemaEntry,
+} from '../catalog/store/catalog-entries.ts';
+import { withBuiltInSchemas } from '../catalog/store/catalog-entries.ts';
 import { enumOidOf } from '../types/enumeration.ts';
 import type { SqlType, DomainCheck } from '../types/sql-type.ts';
 import { typeOid } from '../types/sql-type.ts';

@@ -18,8 +18,12 @@ import { DatabaseKeys, FIRST_KEYS, SUBSCRIPTIONS_SPAN } from '../catalog/store/c
 import type { NameEntry } from '../catalog/store/descriptor-codec.ts';
 import { decodeDescriptor } from '../catalog/store/descriptor-codec.ts';
 import { hasGraphStamp } from '../catalog/store/schema-version.ts';
-import type { CatalogComment, ExtensionEntry, SchemaEntry } from '../catalog/store/txn-catalog.ts';
-import { decodeComment, decodeExtension, decodeSchema } from '../catalog/store/txn-catalog.ts';
+import type {
+  CatalogComment,
+  ExtensionEntry,
+  SchemaEntry,
+} from '../catalog/store/catalog-entries.ts';
+import { decodeComment, decodeExtension, decodeSchema } from '../catalog/store/catalog-entries.ts';
 import { SHARED_CLASSES } from '../catalog/system/oids.ts';
 import { withLinkedNames } from '../migrations/catalog-migration.ts';
 import type { LocalDescriptor } from '../objects/database/contents.ts';

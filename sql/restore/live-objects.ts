@@ -10,7 +10,7 @@ import { asRelation, columnsByName, isOwnable, namedIndexes } from '../catalog/d
 import { keyName, keyNameOf } from '../catalog/namespaces.ts';
 import type { RoutineDescriptor } from '../catalog/routines/routines.ts';
 import { inputTypes } from '../catalog/routines/routines.ts';
-import { withBuiltInSchemas } from '../catalog/store/txn-catalog.ts';
+import { withBuiltInSchemas } from '../catalog/store/catalog-entries.ts';
 import { typeOfDescriptor } from '../catalog/types/row-types.ts';
 import { routinesInSchema } from '../ddl/names/overloads.ts';
 import type { SchemaEditor } from '../ddl/schema-editor.ts';

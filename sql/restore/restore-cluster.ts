@@ -6,7 +6,7 @@ import { addressAt } from '../catalog/dependencies.ts';
 import { databaseWithOid, databasesOf, rolesIn } from '../catalog/roles/databases.ts';
 import type { RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';
 import { DatabaseKeys } from '../catalog/store/catalog-keys.ts';
-import { rowsIn } from '../catalog/store/txn-catalog.ts';
+import { rowsIn } from '../catalog/store/catalog-reads.ts';
 import { CLASS } from '../catalog/system/oids.ts';
 import { COORD } from '../coord/coord-schema.ts';
 import { dropAll } from '../ddl/drop.ts';

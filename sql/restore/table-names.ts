@@ -8,7 +8,7 @@ import type { Steps } from '../../base/steps.ts';
 import type { IndexDescriptor, Ownable, TableDescriptor } from '../catalog/descriptors.ts';
 import { ownedSequenceIds } from '../catalog/descriptors.ts';
 import { childIdsOf } from '../catalog/partitions/inheritance-tree.ts';
-import { SYSTEM_SCHEMAS } from '../catalog/store/txn-catalog.ts';
+import { SYSTEM_SCHEMAS } from '../catalog/store/catalog-entries.ts';
 import { withRowRenamed } from '../catalog/tables/own-references.ts';
 import { TEMPORARY_SCHEMA } from '../catalog/temporary/temporary-ids.ts';
 import type { Place } from '../ddl/object-kind.ts';

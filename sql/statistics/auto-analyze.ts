@@ -14,7 +14,7 @@ import type { CatalogCache } from '../catalog/store/catalog-cache.ts';
 import { MAINTENANCE_SPAN, statisticsKey, maintenanceKey } from '../catalog/store/catalog-keys.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
 import type { AutoStatistics } from '../catalog/tables/statistics.ts';
-import { newestById } from '../catalog/store/txn-catalog.ts';
+import { newestById } from '../catalog/store/catalog-reads.ts';
 import { statisticsOf } from '../exec/tables/table-sample.ts';
 import { analyzeThreshold } from '../objects/table/storage-parameters.ts';
 import type { ChangeCounts } from './change-counts.ts';

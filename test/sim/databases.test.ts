@@ -4,7 +4,7 @@
  */
 import { expect, it } from 'vitest';
 import { FIRST_KEYS } from '../../sql/catalog/store/catalog-keys.ts';
-import { rowsIn } from '../../sql/catalog/store/txn-catalog.ts';
+import { rowsIn } from '../../sql/catalog/store/catalog-reads.ts';
 import { GarbageSweeper } from '../../sql/objects/table/indexes/garbage-sweeper.ts';
 import { SqlSessionFactory } from '../../sql/node/session-factory.ts';
 import { assert, must } from '../../base/assert.ts';

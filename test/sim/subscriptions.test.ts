@@ -1,7 +1,7 @@
 /** Tests the statements, views and scheduling of subscriptions. The publisher is the cluster's first database. */
 import { describe, expect, it } from 'vitest';
 import { SUBSCRIPTIONS_SPAN } from '../../sql/catalog/store/catalog-keys.ts';
-import { rowsIn } from '../../sql/catalog/store/txn-catalog.ts';
+import { rowsIn } from '../../sql/catalog/store/catalog-reads.ts';
 import { must } from '../../base/assert.ts';
 import { runTransaction } from '../../base/kv/run-transaction.ts';
 import { run } from '../../base/steps.ts';

@@ -2,7 +2,7 @@
 import type { CatalogPart } from '../../sql/catalog/store/catalog-keys.ts';
 import { FIRST_KEYS } from '../../sql/catalog/store/catalog-keys.ts';
 import { encodeSchemaVersion } from '../../sql/catalog/store/schema-version.ts';
-import { rowsIn } from '../../sql/catalog/store/txn-catalog.ts';
+import { rowsIn } from '../../sql/catalog/store/catalog-reads.ts';
 import type { KvClient, KvRow, KvTxn } from '../../base/kv/kv-client.ts';
 import { run } from '../../base/steps.ts';
 

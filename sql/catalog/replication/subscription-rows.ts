@@ -15,7 +15,7 @@ import { prefixSpan } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
 import { copyJournalKey, subscriptionKey } from '../store/catalog-keys.ts';
-import { rowsIn } from '../store/txn-catalog.ts';
+import { rowsIn } from '../store/catalog-reads.ts';
 import { CopyJournal } from './copy-journal.ts';
 
 export interface Claim {

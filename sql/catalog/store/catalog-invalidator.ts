@@ -9,7 +9,7 @@ import type { KvClient, TableFence } from '../../../base/kv/kv-client.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { CatalogCache } from './catalog-cache.ts';
 import { ROLES_ID } from '../roles/roles-descriptor.ts';
-import { newestAnywhere, newestIn } from './txn-catalog.ts';
+import { newestAnywhere, newestIn } from './catalog-reads.ts';
 import { isFixedOid } from '../../types/enumeration.ts';
 
 export class CatalogInvalidator {

@@ -11,15 +11,14 @@
  * change.
  */
 import { must } from '../../../base/assert.ts';
-import type { KvClient, KvRow, KvTxn, SessionTxn } from '../../../base/kv/kv-client.ts';
-import type { Key, Span } from '../../../base/span.ts';
+import type { KvClient, KvRow, SessionTxn } from '../../../base/kv/kv-client.ts';
+import type { Key } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { keyAfter } from '../../../base/span.ts';
 import { wait } from '../../../base/steps.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { FIRST_DATABASE } from '../../functions/system/databases.ts';
-import { isFixedOid } from '../../types/enumeration.ts';
 import type { Descriptor } from '../descriptors.ts';
 import { rolesIn } from '../roles/databases.ts';
 import type { RoleMark } from '../roles/role-dependencies.ts';
@@ -29,7 +28,6 @@ import type { RolesDescriptor } from '../roles/roles-descriptor.ts';
 import { INITIAL_ROLES, ROLES_ID } from '../roles/roles-descriptor.ts';
 import { withCurrentPrivileges, requireCurrentSchemaUsage } from '../roles/snapshot-privileges.ts';
 import { SHARED_CLASSES } from '../system/oids.ts';
-import { derivedSchemaOid } from '../tables/part-oids.ts';
 import { checkTemporarySchema, requirePermanentSchema } from '../temporary/temporary-checks.ts';
 import { TEMPORARY_SCHEMA, isTemporary, isTemporaryId } from '../temporary/temporary-ids.ts';
 import type { TemporaryStore } from '../temporary/temporary-store.ts';
@@ -40,55 +38,26 @@ import { changedIds } from './catalog-changes.ts';
 import type { CatalogPart, DatabaseKeys } from './catalog-keys.ts';
 import { FIRST_KEYS, FIRST_OBJECT_ID, databaseKey, owningDatabaseKey } from './catalog-keys.ts';
 import type { NameEntry } from './descriptor-codec.ts';
-import { decodeDescriptor, decodeName, encodeDescriptor, encodeName } from './descriptor-codec.ts';
+import { decodeName, encodeDescriptor, encodeName } from './descriptor-codec.ts';
 import { encodeSchemaVersion, hasGraphStamp } from './schema-version.ts';
+import {
+  SYSTEM_SCHEMAS,
+  FIRST_SCHEMA,
+  DROPPED,
+  decodeSchema,
+  decodeExtension,
+} from './catalog-entries.ts';
+import type { SchemaEntry, ExtensionEntry, CatalogComment } from './catalog-entries.ts';
+import {
+  READ_BYTES,
+  newestIn,
+  writeOwningDatabase,
+  rowsIn,
+  commentsIn,
+  readDescriptor,
+} from './catalog-reads.ts';
 
-/** Schemas that always exist. */
-export const SYSTEM_SCHEMAS: readonly string[] = ['pg_catalog', 'information_schema'];
-/**
- * The schema that every database starts with. It has no stored entry at first, so dropping it stores the marker
- * `DROPPED`.
- */
-export const FIRST_SCHEMA = 'public';
-const DROPPED = 'dropped';
 export const ROLES_KEY: Key = FIRST_KEYS.descriptor(ROLES_ID);
-
-export interface SchemaEntry {
-  readonly name: string;
-  readonly oid: number;
-  readonly comment?: string | undefined;
-  /** True for the marker of a dropped `public` schema, which would otherwise exist implicitly. */
-  readonly isDropped?: boolean;
-}
-
-const BUILT_IN_SCHEMAS: readonly SchemaEntry[] = [
-  { name: 'pg_catalog', oid: 11 },
-  { name: 'public', oid: 2200, comment: 'standard public schema' },
-  { name: 'information_schema', oid: 13207 },
-];
-
-/** Returns the schemas that exist, given the stored entries. A built-in schema always has its fixed OID. */
-export function withBuiltInSchemas(stored: readonly SchemaEntry[]): readonly SchemaEntry[] {
-  const builtIn = BUILT_IN_SCHEMAS.map((schema): SchemaEntry => {
-    const said = stored.find(({ name }) => name === schema.name);
-    return said === undefined ? schema : { ...said, oid: schema.oid };
-  });
-  const others = stored.filter(({ name }) => builtIn.every((each) => each.name !== name));
-  return [...builtIn, ...others].filter(({ isDropped }) => isDropped !== true);
-}
-
-export interface ExtensionEntry {
-  readonly name: string;
-  readonly oid: number;
-  readonly schema: string;
-}
-
-/** A comment on an object, identified by the object's OID and the OID of its catalog table. */
-export interface CatalogComment {
-  readonly catalog: number;
-  readonly object: number;
-  readonly text: string | undefined;
-}
 
 export interface CatalogMark {
   readonly changes: readonly Descriptor[];
@@ -103,14 +72,6 @@ export interface NamedDescriptor {
   /** The named object or, if the name is that of an index, its table. */
   readonly descriptor: Descriptor;
 }
-
-export interface PlacedDescriptor {
-  /** The OID of the database that contains the descriptor. */
-  readonly database: number;
-  readonly descriptor: Descriptor;
-}
-
-const READ_BYTES = 1 << 20;
 
 interface Caller {
   readonly signal: AbortSignal;
@@ -273,8 +234,9 @@ export class TxnCatalog {
     schemas: readonly string[],
     name: string,
   ): Steps<{ readonly descriptor: Descriptor; readonly isOwn: boolean } | undefined> {
-    const meant = this.temporary?.byName(name) && (yield* this.inPath(schemas, name));
-    if (meant !== undefined && isTemporary(meant)) return { descriptor: meant, isOwn: true };
+    const resolved = this.temporary?.byName(name) && (yield* this.inPath(schemas, name));
+    if (resolved !== undefined && isTemporary(resolved))
+      return { descriptor: resolved, isOwn: true };
     const own = this.#hasChanged ? yield* this.#firstNamed(schemas, name) : undefined;
     if (this.#hasChanged && own === undefined) return undefined;
     if (own !== undefined && this.#changes.some(({ id }) => id === own.id)) {
@@ -611,8 +573,8 @@ export class TxnCatalog {
   *#requireDatabaseExists(): Steps<void> {
     const { database } = this;
     if (database === FIRST_DATABASE) return;
-    const said = yield* wait(this.#txn.get(databaseKey(database), undefined));
-    if (database < FIRST_OBJECT_ID ? said === undefined : said !== undefined) return;
+    const entry = yield* wait(this.#txn.get(databaseKey(database), undefined));
+    if (database < FIRST_OBJECT_ID ? entry === undefined : entry !== undefined) return;
     throw new SqlError(SQLSTATE.INVALID_CATALOG_NAME, 'the current database has been dropped');
   }
 
@@ -742,101 +704,4 @@ export class TxnCatalog {
     this.#local.set(id, descriptor);
     return descriptor;
   }
-}
-
-/** Reads the newest descriptor with this id from the database of `cache`, bypassing the cache's contents. */
-export function* newestIn(
-  kv: KvClient,
-  cache: CatalogCache,
-  id: number,
-  signal: AbortSignal,
-): Steps<Descriptor | undefined> {
-  const reader = kv.begin({ txnMaxBytes: READ_BYTES, signal });
-  try {
-    return yield* readDescriptor(reader, cache, id);
-  } finally {
-    reader.rollback();
-  }
-}
-
-/** Reads the newest descriptor with this id from whichever database contains it. */
-export function* newestById(
-  kv: KvClient,
-  id: number,
-  signal: AbortSignal,
-): Steps<Descriptor | undefined> {
-  return (yield* newestAnywhere(kv, id, signal))?.descriptor;
-}
-
-export function* newestAnywhere(
-  kv: KvClient,
-  id: number,
-  signal: AbortSignal,
-): Steps<PlacedDescriptor | undefined> {
-  const reader = kv.begin({ txnMaxBytes: READ_BYTES, signal });
-  try {
-    return yield* readAnywhere(reader, id);
-  } finally {
-    reader.rollback();
-  }
-}
-
-export function* readAnywhere(txn: KvTxn, id: number): Steps<PlacedDescriptor | undefined> {
-  const ofFirst = yield* wait(txn.get(FIRST_KEYS.descriptor(id), undefined));
-  if (ofFirst !== undefined) {
-    return { database: FIRST_DATABASE, descriptor: decodeDescriptor(ofFirst) };
-  }
-  const home = id === ROLES_ID ? undefined : yield* wait(txn.get(owningDatabaseKey(id), undefined));
-  if (home === undefined) return undefined;
-  const database = Number(Buffer.from(home).toString('latin1'));
-  const descriptor = yield* readDescriptor(txn, new CatalogCache(database), id);
-  return descriptor && { database, descriptor };
-}
-
-/** Records which database contains a descriptor, so that it can be found by its id alone. */
-export function* writeOwningDatabase(txn: KvTxn, id: number, database: number): Steps<void> {
-  if (database === FIRST_DATABASE || isFixedOid(id)) return;
-  yield* wait(txn.put(owningDatabaseKey(id), Buffer.from(String(database), 'latin1'), undefined));
-}
-
-export function* rowsIn(txn: KvTxn, span: Span): Steps<KvRow[]> {
-  const found: KvRow[] = [];
-  const cursor = txn.scan(span, undefined);
-  for (let rows = yield* wait(cursor.next()); rows; rows = yield* wait(cursor.next())) {
-    for (const row of rows) found.push(row);
-  }
-  return found;
-}
-
-export function decodeSchema(keys: DatabaseKeys, { key, value }: KvRow): SchemaEntry {
-  const name = keys.nameOf(key);
-  const [number = '', ...words] = Buffer.from(value).toString('utf8').split(' ');
-  if (number === DROPPED) return { name, oid: 0, isDropped: true };
-  const oid = Number(number);
-  const comment = words.length === 0 ? undefined : words.join(' ');
-  return { name, oid: oid < FIRST_OBJECT_ID ? derivedSchemaOid(name) : oid, comment };
-}
-
-export function decodeExtension(keys: DatabaseKeys, { key, value }: KvRow): ExtensionEntry {
-  const [oid = '', ...schema] = Buffer.from(value).toString('utf8').split(' ');
-  return { name: keys.nameOf(key), oid: Number(oid), schema: schema.join(' ') };
-}
-
-export function decodeComment({ value }: KvRow): CatalogComment {
-  const [catalog, object, ...words] = Buffer.from(value).toString('utf8').split(' ');
-  return { catalog: Number(catalog), object: Number(object), text: words.join(' ') };
-}
-
-function* commentsIn(txn: KvTxn, keys: DatabaseKeys): Steps<CatalogComment[]> {
-  return (yield* rowsIn(txn, keys.span('comments'))).map(decodeComment);
-}
-
-function* readDescriptor(
-  txn: KvTxn,
-  { database, keys, decoded }: CatalogCache,
-  id: number,
-): Steps<Descriptor | undefined> {
-  const key = (id === ROLES_ID ? FIRST_KEYS : keys).descriptor(id);
-  const value = yield* wait(txn.get(key, undefined));
-  return value && seenFrom(database, decoded.of({ key, value }).descriptor);
 }

@@ -18,7 +18,7 @@ import {
   systemRelationAfterPath,
   systemRelationInPath,
 } from '../../catalog/system/system-table.ts';
-import type { ExtensionEntry } from '../../catalog/store/txn-catalog.ts';
+import type { ExtensionEntry } from '../../catalog/store/catalog-entries.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { requireTypeUsage } from './type-usage.ts';
 import { routinesNamed } from './overloads.ts';

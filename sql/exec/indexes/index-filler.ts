@@ -17,7 +17,7 @@ import { indexPrefix } from '../../../base/kv/keyspace.ts';
 import type { KvRow, KvTxn } from '../../../base/kv/kv-client.ts';
 import { SchemaMismatch } from '../../../base/kv/kv-errors.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
-import { newestById } from '../../catalog/store/txn-catalog.ts';
+import { newestById } from '../../catalog/store/catalog-reads.ts';
 import type { DetailContext } from '../constraints/constraint-details.ts';
 import { uniqueIndexBuildFailure } from '../constraints/constraint-details.ts';
 import { visitEntries } from './index-entries.ts';

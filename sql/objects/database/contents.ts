@@ -27,7 +27,7 @@ import {
 import type { Descriptor, IndexDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
 import type { RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
 import { CLASS, SHARED_CLASSES } from '../../catalog/system/oids.ts';
-import { rowsIn, writeOwningDatabase } from '../../catalog/store/txn-catalog.ts';
+import { rowsIn, writeOwningDatabase } from '../../catalog/store/catalog-reads.ts';
 import { graphRowsOf, writeGraphRows } from '../../ddl/dependency-graph.ts';
 import type { IdMap, ObjectKinds } from '../../ddl/object-kind.ts';
 import { kindOfDescriptor } from '../../ddl/object-kind.ts';

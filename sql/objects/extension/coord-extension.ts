@@ -2,7 +2,7 @@
 import type { Steps } from '../../../base/steps.ts';
 import { databaseWithOid, withDatabase } from '../../catalog/roles/databases.ts';
 import { denied } from '../../catalog/roles/denials.ts';
-import type { ExtensionEntry } from '../../catalog/store/txn-catalog.ts';
+import type { ExtensionEntry } from '../../catalog/store/catalog-entries.ts';
 import { COORD } from '../../coord/coord-schema.ts';
 import { SchemaEditor } from '../../ddl/schema-editor.ts';
 import { SqlError, notSupported } from '../../errors/sql-error.ts';

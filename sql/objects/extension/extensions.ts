@@ -10,7 +10,7 @@ import { notOwner } from '../../catalog/roles/denials.ts';
 import { ownedObject } from '../../catalog/roles/role-privileges.ts';
 import { BOOTSTRAP } from '../../catalog/roles/roles-descriptor.ts';
 import { CLASS } from '../../catalog/system/oids.ts';
-import type { ExtensionEntry } from '../../catalog/store/txn-catalog.ts';
+import type { ExtensionEntry } from '../../catalog/store/catalog-entries.ts';
 import { COORD } from '../../coord/coord-schema.ts';
 import { dropAll } from '../../ddl/drop.ts';
 import { requireNoFencedTables } from '../table/fenced-tables.ts';

@@ -4,7 +4,7 @@ import { wait } from '../../../base/steps.ts';
 import { addressAt, dependency } from '../../catalog/dependencies.ts';
 import { OPERATOR_CLASS_LIST } from '../../catalog/tables/operator-classes.ts';
 import { CLASS } from '../../catalog/system/oids.ts';
-import type { ExtensionEntry } from '../../catalog/store/txn-catalog.ts';
+import type { ExtensionEntry } from '../../catalog/store/catalog-entries.ts';
 import type { ObjectKind } from '../../ddl/object-kind.ts';
 import { COORD } from '../../coord/coord-schema.ts';
 import { schemaAddress } from '../schema/kind.ts';

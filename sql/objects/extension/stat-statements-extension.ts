@@ -4,7 +4,7 @@ import type { Steps } from '../../../base/steps.ts';
 import { PUBLIC, defaultAcl } from '../../catalog/roles/acl.ts';
 import { denied } from '../../catalog/roles/denials.ts';
 import { BOOTSTRAP } from '../../catalog/roles/roles-descriptor.ts';
-import type { ExtensionEntry } from '../../catalog/store/txn-catalog.ts';
+import type { ExtensionEntry } from '../../catalog/store/catalog-entries.ts';
 import { parseStatements } from '../../parser/parse.ts';
 import { createView } from '../view/create-view.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';

@@ -31,7 +31,7 @@ import {
   union,
   without,
 } from '../../catalog/roles/acl.ts';
-import { SYSTEM_SCHEMAS } from '../../catalog/store/txn-catalog.ts';
+import { SYSTEM_SCHEMAS } from '../../catalog/store/catalog-entries.ts';
 import { withObject } from './owners.ts';
 import type { Owned, RolePrivileges } from '../../catalog/roles/role-privileges.ts';
 import { aclOf, ownedObject, ownerOf } from '../../catalog/roles/role-privileges.ts';

@@ -11,7 +11,7 @@ import { PUBLIC } from '../../catalog/roles/acl.ts';
 import { databaseWithOid, databasesOf, rolesIn } from '../../catalog/roles/databases.ts';
 import type { OwnedObject, RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
 import { PREDEFINED } from '../../catalog/roles/roles-descriptor.ts';
-import type { ExtensionEntry, SchemaEntry } from '../../catalog/store/txn-catalog.ts';
+import type { ExtensionEntry, SchemaEntry } from '../../catalog/store/catalog-entries.ts';
 import { allFunctions, signatureOf } from '../../catalog/system/function-rows.ts';
 import { CLASS } from '../../catalog/system/oids.ts';
 import { derivedSchemaOid } from '../../catalog/tables/part-oids.ts';

@@ -3,7 +3,7 @@
  */
 import type { Steps } from '../../../base/steps.ts';
 import { isOwnable } from '../../catalog/descriptors.ts';
-import { FIRST_SCHEMA, SYSTEM_SCHEMAS } from '../../catalog/store/txn-catalog.ts';
+import { FIRST_SCHEMA, SYSTEM_SCHEMAS } from '../../catalog/store/catalog-entries.ts';
 import { moveObject } from '../../ddl/alter-object.ts';
 import { checkSchemaChange } from '../extension/members.ts';
 import { SqlError, notSupported } from '../../errors/sql-error.ts';

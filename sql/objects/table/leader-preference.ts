@@ -17,7 +17,7 @@ import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
-import { readAnywhere } from '../../catalog/store/txn-catalog.ts';
+import { readAnywhere } from '../../catalog/store/catalog-reads.ts';
 
 /** Sets a table's leader preference. An empty `places` removes it. */
 export function* preferLeaders(

@@ -22,7 +22,8 @@ import {
   systemRelationInPath,
 } from '../../catalog/system/system-table.ts';
 import { isTemporary, pathOfRoutines } from '../../catalog/temporary/temporary-ids.ts';
-import type { ExtensionEntry, TxnCatalog } from '../../catalog/store/txn-catalog.ts';
+import type { TxnCatalog } from '../../catalog/store/txn-catalog.ts';
+import type { ExtensionEntry } from '../../catalog/store/catalog-entries.ts';
 import { enumOidOf } from '../../types/enumeration.ts';
 import { hasTypeDefinition, typeOid } from '../../types/sql-type.ts';
 import type { SqlType } from '../../types/sql-type.ts';

@@ -26,7 +26,7 @@ import type { BlockStatement } from './block-statement.ts';
 import { cachedTable, conflictTableId, readerOf } from './conflict-site.ts';
 import { replayFailureOf } from './replay-failure.ts';
 import type { Steps } from '../../../base/steps.ts';
-import { newestIn } from '../../catalog/store/txn-catalog.ts';
+import { newestIn } from '../../catalog/store/catalog-reads.ts';
 import { hidePasswords, mayContainPassword } from '../../../base/hide-passwords.ts';
 import { shortenStatement } from '../../../base/shorten-statement.ts';
 

@@ -10,7 +10,7 @@ import { run } from '../../../base/steps.ts';
 import { CheckedWrites } from '../../../base/kv/checked-writes.ts';
 import type { KvTxn, LockOptions, ProgramRunner, TableFence } from '../../../base/kv/kv-client.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
-import { newestAnywhere } from '../../catalog/store/txn-catalog.ts';
+import { newestAnywhere } from '../../catalog/store/catalog-reads.ts';
 import { PeerKeyPrograms } from '../../coord/keys/key-program.ts';
 import { isKeyProgram } from '../../coord/keys/program-codec.ts';
 import { SqlError, internalError } from '../../errors/sql-error.ts';

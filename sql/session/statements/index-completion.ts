@@ -4,7 +4,7 @@
  */
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
-import { newestById } from '../../catalog/store/txn-catalog.ts';
+import { newestById } from '../../catalog/store/catalog-reads.ts';
 import type { NamedBuild } from '../../ddl/schema-ports.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';

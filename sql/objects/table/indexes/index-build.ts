@@ -20,7 +20,8 @@ import { decodeGarbage, encodeGarbage } from '../../../catalog/store/descriptor-
 import type { IndexDescriptor, TableDescriptor } from '../../../catalog/descriptors.ts';
 import { BOOTSTRAP } from '../../../catalog/roles/roles-descriptor.ts';
 import { TableBuilder } from '../../../catalog/tables/table-builder.ts';
-import { TxnCatalog, readAnywhere } from '../../../catalog/store/txn-catalog.ts';
+import { TxnCatalog } from '../../../catalog/store/txn-catalog.ts';
+import { readAnywhere } from '../../../catalog/store/catalog-reads.ts';
 import { internalError } from '../../../errors/sql-error.ts';
 import type { IndexBuild } from '../../../exec/indexes/index-filler.ts';
 import { KINDS } from '../../all-kinds.ts';

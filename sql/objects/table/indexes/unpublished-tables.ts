@@ -16,7 +16,7 @@ import { run } from '../../../../base/steps.ts';
 import { LOAD_SPAN, garbageKey } from '../../../catalog/store/catalog-keys.ts';
 import type { Garbage } from '../../../catalog/store/descriptor-codec.ts';
 import { encodeGarbage } from '../../../catalog/store/descriptor-codec.ts';
-import { rowsIn } from '../../../catalog/store/txn-catalog.ts';
+import { rowsIn } from '../../../catalog/store/catalog-reads.ts';
 import { unusedFence } from '../../database/contents.ts';
 import { BuildLock, ifUnlocked } from './index-build.ts';
 

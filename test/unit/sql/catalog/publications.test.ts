@@ -7,7 +7,7 @@ import type { Publishing } from '../../../../sql/catalog/publications.ts';
 import { publishingOf } from '../../../../sql/catalog/publications.ts';
 import { FIRST_KEYS } from '../../../../sql/catalog/store/catalog-keys.ts';
 import { decodeDescriptor } from '../../../../sql/catalog/store/descriptor-codec.ts';
-import { rowsIn } from '../../../../sql/catalog/store/txn-catalog.ts';
+import { rowsIn } from '../../../../sql/catalog/store/catalog-reads.ts';
 import { compileRowFilters } from '../../../../sql/compile/row-filters.ts';
 import { harnessOver, linesOf, makeHarness } from '../../../support/sql-harness.ts';
 

@@ -1,0 +1,101 @@
+/** Reads of the catalog that need no `TxnCatalog`, and the key that finds a descriptor's database from its id. */
+import type { KvClient, KvRow, KvTxn } from '../../../base/kv/kv-client.ts';
+import type { Span } from '../../../base/span.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
+import { FIRST_DATABASE } from '../../functions/system/databases.ts';
+import { isFixedOid } from '../../types/enumeration.ts';
+import type { Descriptor } from '../descriptors.ts';
+import { ROLES_ID } from '../roles/roles-descriptor.ts';
+import { CatalogCache, seenFrom } from './catalog-cache.ts';
+import type { DatabaseKeys } from './catalog-keys.ts';
+import { FIRST_KEYS, owningDatabaseKey } from './catalog-keys.ts';
+import { decodeDescriptor } from './descriptor-codec.ts';
+import { decodeComment } from './catalog-entries.ts';
+import type { CatalogComment } from './catalog-entries.ts';
+
+export interface PlacedDescriptor {
+  /** The OID of the database that contains the descriptor. */
+  readonly database: number;
+  readonly descriptor: Descriptor;
+}
+
+export const READ_BYTES = 1 << 20;
+
+/** Reads the newest descriptor with this id from the database of `cache`, bypassing the cache's contents. */
+export function* newestIn(
+  kv: KvClient,
+  cache: CatalogCache,
+  id: number,
+  signal: AbortSignal,
+): Steps<Descriptor | undefined> {
+  const reader = kv.begin({ txnMaxBytes: READ_BYTES, signal });
+  try {
+    return yield* readDescriptor(reader, cache, id);
+  } finally {
+    reader.rollback();
+  }
+}
+
+/** Reads the newest descriptor with this id from whichever database contains it. */
+export function* newestById(
+  kv: KvClient,
+  id: number,
+  signal: AbortSignal,
+): Steps<Descriptor | undefined> {
+  return (yield* newestAnywhere(kv, id, signal))?.descriptor;
+}
+
+export function* newestAnywhere(
+  kv: KvClient,
+  id: number,
+  signal: AbortSignal,
+): Steps<PlacedDescriptor | undefined> {
+  const reader = kv.begin({ txnMaxBytes: READ_BYTES, signal });
+  try {
+    return yield* readAnywhere(reader, id);
+  } finally {
+    reader.rollback();
+  }
+}
+
+export function* readAnywhere(txn: KvTxn, id: number): Steps<PlacedDescriptor | undefined> {
+  const ofFirst = yield* wait(txn.get(FIRST_KEYS.descriptor(id), undefined));
+  if (ofFirst !== undefined) {
+    return { database: FIRST_DATABASE, descriptor: decodeDescriptor(ofFirst) };
+  }
+  const home = id === ROLES_ID ? undefined : yield* wait(txn.get(owningDatabaseKey(id), undefined));
+  if (home === undefined) return undefined;
+  const database = Number(Buffer.from(home).toString('latin1'));
+  const descriptor = yield* readDescriptor(txn, new CatalogCache(database), id);
+  return descriptor && { database, descriptor };
+}
+
+/** Records which database contains a descriptor, so that it can be found by its id alone. */
+export function* writeOwningDatabase(txn: KvTxn, id: number, database: number): Steps<void> {
+  if (database === FIRST_DATABASE || isFixedOid(id)) return;
+  yield* wait(txn.put(owningDatabaseKey(id), Buffer.from(String(database), 'latin1'), undefined));
+}
+
+export function* rowsIn(txn: KvTxn, span: Span): Steps<KvRow[]> {
+  const found: KvRow[] = [];
+  const cursor = txn.scan(span, undefined);
+  for (let rows = yield* wait(cursor.next()); rows; rows = yield* wait(cursor.next())) {
+    for (const row of rows) found.push(row);
+  }
+  return found;
+}
+
+export function* commentsIn(txn: KvTxn, keys: DatabaseKeys): Steps<CatalogComment[]> {
+  return (yield* rowsIn(txn, keys.span('comments'))).map(decodeComment);
+}
+
+export function* readDescriptor(
+  txn: KvTxn,
+  { database, keys, decoded }: CatalogCache,
+  id: number,
+): Steps<Descriptor | undefined> {
+  const key = (id === ROLES_ID ? FIRST_KEYS : keys).descriptor(id);
+  const value = yield* wait(txn.get(key, undefined));
+  return value && seenFrom(database, decoded.of({ key, value }).descriptor);
+}
