@@ -118,7 +118,7 @@ describe('tidy', () => {
     const kind = `'(?:${kinds.join('|')}|[a-zA-Z])'`;
     const named = new RegExp(`(?:kind [!=]== |case |\\[(?='\\w+',))${kind}`, 'g');
     const generic = sources.filter(
-      (file) => path.dirname(file) === 'sql/ddl' && !/object-kind|older-releases/.test(file),
+      (file) => path.dirname(file) === 'sql/ddl' && !/object-kind|uses-keys/.test(file),
     );
     const wrong = [...generic, 'sql/objects/role/owned-objects.ts'].flatMap((file) =>
       (read(file).match(named) ?? []).map((text) => `${file}: ${text}`),

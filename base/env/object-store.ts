@@ -50,9 +50,9 @@ export interface StoreRetries {
 export interface BackupPorts {
   /**
    * Returns the store at a location from a statement, without any I/O. Throws `bad_location` or `not_configured`. While
-   * `isPatient` returns true, the store may retry a call for minutes. By default it gives up after a few attempts.
+   * `mayRetryLong` returns true, the store may retry a call for minutes. By default it gives up after a few attempts.
    */
-  open(location: string, isPatient?: () => boolean): ObjectStore;
+  open(location: string, mayRetryLong?: () => boolean): ObjectStore;
   /** Absent if the stores never wait. */
   readonly retries?: StoreRetries;
   /** Returns the 32 bytes of a key from the node's configuration. Rejects with `wrong_key`. */

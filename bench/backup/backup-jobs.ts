@@ -56,10 +56,10 @@ export async function startContinuous(target: Target, location: string): Promise
 export async function checkPgbench(session: Session, scale: number): Promise<string[]> {
   const isComplete = `select count(*) = ${scale * 100_000} from pgbench_accounts`;
   const violations: string[] = [];
-  for (const [says, sql] of [...PGBENCH_INVARIANTS, ['all accounts exist', isComplete]]) {
+  for (const [description, sql] of [...PGBENCH_INVARIANTS, ['all accounts exist', isComplete]]) {
     const [result] = await session.query(sql);
     if (result?.rows[0]?.[0] !== 't')
-      violations.push(`after a restore, the check "${says}" failed`);
+      violations.push(`after a restore, the check "${description}" failed`);
   }
   return violations;
 }

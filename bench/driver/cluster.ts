@@ -194,18 +194,18 @@ async function ended(child: ChildProcess): Promise<void> {
  */
 function untilServes(child: ChildProcess): Promise<void> {
   return new Promise((resolve, reject) => {
-    let said = '';
+    let output = '';
     const hear = (chunk: Buffer): void => {
       const text = chunk.toString();
-      said += said.length < 10_000 ? text : '';
+      output += output.length < 10_000 ? text : '';
       if (text.includes('ended:')) process.stderr.write(text);
-      if (said.includes('the cluster serves')) resolve();
+      if (output.includes('the cluster serves')) resolve();
     };
     child.stdout?.on('data', hear);
     child.stderr?.on('data', hear);
     child.once('error', reject);
     child.once('exit', () => {
-      reject(new QuorateError('bench', `the cluster did not start:\n${said.trim()}`));
+      reject(new QuorateError('bench', `the cluster did not start:\n${output.trim()}`));
     });
   });
 }

@@ -44,8 +44,8 @@ export async function callInNewProcess<Result>(
     const { ${name} } = await import(${JSON.stringify(urlInDist(file))});
     const result = await ${name}(${JSON.stringify(argument)});
     process.stdout.write('result ' + JSON.stringify(result) + '\\n', () => process.exit(0));`;
-  const said = await runProgram(process.execPath, ['--input-type=module', '--eval', program]);
-  return JSON.parse(/^result (.*)/m.exec(said)?.[1] ?? said) as Result;
+  const output = await runProgram(process.execPath, ['--input-type=module', '--eval', program]);
+  return JSON.parse(/^result (.*)/m.exec(output)?.[1] ?? output) as Result;
 }
 
 export function cellOf(samples: readonly number[]): string {

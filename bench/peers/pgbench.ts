@@ -97,7 +97,7 @@ function pgbench(address: Endpoint, args: readonly string[]): Promise<string> {
  * TPC-B's invariants, as queries that return true. They must hold even if transactions failed. The `-N` script
  * exercises only the second one.
  */
-export const PGBENCH_INVARIANTS: readonly (readonly [says: string, sql: string])[] = [
+export const PGBENCH_INVARIANTS: readonly (readonly [description: string, sql: string])[] = [
   [
     'branches and tellers agree',
     `select (select sum(bbalance) from pgbench_branches) =

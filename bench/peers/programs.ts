@@ -130,8 +130,8 @@ export class Server {
       } catch (cause) {
         const hasEnded = this.#child.pid === undefined || this.#child.exitCode !== null;
         if (hasEnded || performance.now() > deadline) {
-          const said = fs.readFileSync(this.#log, 'utf8').trim().slice(-2000);
-          throw failure(this.#name, said === '' ? String(cause) : said);
+          const output = fs.readFileSync(this.#log, 'utf8').trim().slice(-2000);
+          throw failure(this.#name, output === '' ? String(cause) : output);
         }
       }
       await sleep(START_POLL_MS);

@@ -206,10 +206,10 @@ export const PGBENCH_GROUP: Group = {
 async function checkInvariants(side: Side, session: DriverSession): Promise<string[]> {
   const violations: string[] = [];
   try {
-    for (const [says, sql] of PGBENCH_INVARIANTS) {
+    for (const [description, sql] of PGBENCH_INVARIANTS) {
       const [result] = await session.query(sql);
       if (result?.rows[0]?.[0] !== 't')
-        violations.push(`pgbench on ${side}: the check "${says}" failed`);
+        violations.push(`pgbench on ${side}: the check "${description}" failed`);
     }
   } finally {
     session.close();

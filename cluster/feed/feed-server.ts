@@ -87,7 +87,7 @@ export class FeedServer {
     }
     const isDue = (): boolean => {
       const { parts, lacksExpected } = led;
-      if (lacksExpected || parts.some((part) => this.#hasNews(part))) return true;
+      if (lacksExpected || parts.some((part) => this.#mayHaveNewChanges(part))) return true;
       const behind = parts.filter(({ after }) => after < demand.ts);
       return behind.length > 0 && behind.every(({ resolved }) => resolved >= demand.ts);
     };
@@ -153,7 +153,7 @@ export class FeedServer {
   /**
    * Whether the part may have changes to report. Writes elsewhere in its range do not count if that is cheap to tell.
    */
-  #hasNews(part: Part): boolean {
+  #mayHaveNewChanges(part: Part): boolean {
     if (!mayHaveChanges(part)) return false;
     return this.#ports.mvcc.hasChangesInMemory(part, part.after) ?? true;
   }

@@ -47,8 +47,8 @@ export class RangeLocator {
    */
   async within(span: Span): Promise<readonly RangeDescriptor[]> {
     const transport = this.#transport;
-    const told = await transport.askAll(transport.peersUp(), MESSAGES.rangesWithin, span);
-    return [...this.#localDescriptors(span), ...told.flatMap((answer) => answer ?? [])];
+    const answers = await transport.askAll(transport.peersUp(), MESSAGES.rangesWithin, span);
+    return [...this.#localDescriptors(span), ...answers.flatMap((answer) => answer ?? [])];
   }
 
   #localDescriptors(span: Span): readonly RangeDescriptor[] {

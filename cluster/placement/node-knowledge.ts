@@ -19,7 +19,7 @@ export interface KnowledgePorts {
   readonly self: NodeId;
   readonly store: Store;
   readonly transport: Transport;
-  readonly roster: { readonly current: MembershipRecord };
+  readonly membership: { readonly current: MembershipRecord };
   readonly localityOf: (node: NodeId) => string | undefined;
   readonly deadAfterMs: number;
 }
@@ -41,15 +41,15 @@ export class NodeKnowledge {
   }
 
   get defaultCopies(): number {
-    return this.#ports.roster.current.copies;
+    return this.#ports.membership.current.copies;
   }
 
   get membershipVersion(): number {
-    return this.#ports.roster.current.version;
+    return this.#ports.membership.current.version;
   }
 
   memberIds(): readonly NodeId[] {
-    return this.#ports.roster.current.nodes.map(({ id }) => id);
+    return this.#ports.membership.current.nodes.map(({ id }) => id);
   }
 
   /** Passes the current members to the failure detector. Called periodically. */
@@ -85,7 +85,7 @@ export class NodeKnowledge {
    */
   nodesBy(answers: ReadonlyMap<NodeId, SurveyResponse>): readonly NodeView[] {
     for (const { peersUp } of answers.values()) this.#health.noteReachable(peersUp);
-    return this.#ports.roster.current.nodes.map((member) => {
+    return this.#ports.membership.current.nodes.map((member) => {
       const answer = answers.get(member.id);
       const node = this.#viewOf(member, answer?.roomBytes ?? 0);
       return answer === undefined && node.health === 'up' ? { ...node, health: 'down' } : node;
@@ -97,11 +97,11 @@ export class NodeKnowledge {
    * unreachable node is down or dead.
    */
   nodes(): ReadonlyMap<NodeId, NodeView> {
-    const views = this.#ports.roster.current.nodes.map((member): NodeView => {
-      const told = this.#bulletinEntryOf(member.id);
-      const node = this.#viewOf(member, told?.roomBytes ?? Infinity);
-      if (told === undefined || node.health === 'up') return node;
-      return { ...node, health: told.isDead ? 'dead' : 'down' };
+    const views = this.#ports.membership.current.nodes.map((member): NodeView => {
+      const entry = this.#bulletinEntryOf(member.id);
+      const node = this.#viewOf(member, entry?.roomBytes ?? Infinity);
+      if (entry === undefined || node.health === 'up') return node;
+      return { ...node, health: entry.isDead ? 'dead' : 'down' };
     });
     return new Map(views.map((node) => [node.id, node]));
   }

@@ -31,7 +31,7 @@ export interface OverviewPorts {
   readonly transport: Transport;
   readonly store: Store;
   readonly kv: Pick<KvClient, 'listRanges'>;
-  readonly roster: { readonly current: MembershipRecord };
+  readonly membership: { readonly current: MembershipRecord };
   readonly knowledge: NodeKnowledge;
   readonly led: LedRangeTracker;
 }
@@ -73,7 +73,7 @@ export class Overview {
   }
 
   async showNodes(): Promise<readonly NodeOverview[]> {
-    const { roster: membership, knowledge } = this.#ports;
+    const { membership: membership, knowledge } = this.#ports;
     const replicas = new Map<NodeId, number>();
     const leaders = new Map<NodeId | undefined, number>();
     for (const { descriptor, leader } of await this.#collectReports(undefined)) {
@@ -107,7 +107,7 @@ export class Overview {
       hasMajority ? [] : { ...descriptor, ...NO_LEADER, why },
     );
     const unled = [...missing, ...stuck];
-    const whys = new Map(explained.map(({ descriptor, why }) => [descriptor.rangeId, why]));
+    const reasons = new Map(explained.map(({ descriptor, why }) => [descriptor.rangeId, why]));
     const shown: RangeOverview[] = [];
     for (let at = span.start; at < span.end; at = shown.at(-1)?.end ?? span.end) {
       const from = at;
@@ -117,7 +117,7 @@ export class Overview {
         continue;
       }
       const found = await this.#ports.kv.listRanges(pointSpan(from), signal);
-      for (const range of found) shown.push({ ...range, why: whys.get(range.rangeId) });
+      for (const range of found) shown.push({ ...range, why: reasons.get(range.rangeId) });
     }
     return shown;
   }

@@ -12,7 +12,7 @@ export interface RangeFacts {
   readonly load: number;
   /**
    * Nodes that could take over leadership and serve the range's clients equally well. Undefined if the range has little
-   * traffic.
+   * traffic. These are the transfer targets. The field keeps its name because it travels between nodes.
    */
   readonly heirs: readonly NodeId[] | undefined;
   /**

@@ -69,15 +69,15 @@ export class SplitDecider {
   }
 
   /**
-   * Returns the key for a load-based split, or undefined if none is due. `hasRelief` returns whether moving half of the
+   * Returns the key for a load-based split, or undefined if none is due. `wouldMoveHelp` returns whether moving half of the
    * load to another node would help.
    */
-  cutByLoad(hasRelief: () => boolean): Key | undefined {
+  cutByLoad(wouldMoveHelp: () => boolean): Key | undefined {
     if (this.#halving === undefined || this.#halving.periods < PERIODS_MIN) return undefined;
     const { at } = this.#halving;
     if (this.#wouldSplitCommits([at]))
       this.whyNotSplit = `the range is busy, but ${WOULD_SPLIT_COMMITS}`;
-    else if (hasRelief()) return at;
+    else if (wouldMoveHelp()) return at;
     else
       this.whyNotSplit = 'the range is busy, but no other node has the capacity to lead half of it';
     return undefined;

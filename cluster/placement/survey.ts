@@ -71,8 +71,8 @@ export class SurveyResponder {
     const before = isAll ? new Map<RangeId, RangeReport>() : this.#reports;
     const now = new Map(led.map((report) => [report.descriptor.rangeId, report]));
     const changed = led.filter(({ descriptor, facts }) => {
-      const told = before.get(descriptor.rangeId);
-      return told?.descriptor !== descriptor || told.facts !== facts;
+      const previous = before.get(descriptor.rangeId);
+      return previous?.descriptor !== descriptor || previous.facts !== facts;
     });
     const gone = [...before.keys()].filter((id) => !now.has(id));
     this.#reports = now;

@@ -191,7 +191,7 @@ export class Leadership {
    * Advances the timers and sends heartbeats. Returns false if the leader must step down, because a transfer timed out
    * or it lost contact with a quorum.
    */
-  tick(outlet: Outbox): boolean {
+  tick(outbox: Outbox): boolean {
     for (const progress of this.#peers) {
       progress.quietTicks++;
       // Entries that were held back for a follower outside the quorum must be sent even if no new proposal arrives.
@@ -207,7 +207,7 @@ export class Leadership {
       this.#checkTicks = 0;
       if (!this.#takeActiveQuorum()) return false;
     }
-    if (++this.#heartbeatTicks >= this.#options.heartbeatTicks) this.heartbeat(outlet);
+    if (++this.#heartbeatTicks >= this.#options.heartbeatTicks) this.heartbeat(outbox);
     return true;
   }
 
@@ -345,7 +345,7 @@ export class Leadership {
    * Sends a peer the entries that were read for a `logReads` request. An empty `entries` means that the log no longer
    * has them, so the peer needs a snapshot.
    */
-  entriesRead(read: LogRead, entries: readonly Entry[], outlet: Outbox): void {
+  entriesRead(read: LogRead, entries: readonly Entry[], outbox: Outbox): void {
     const progress = this.progressOf(read.peer);
     if (read.term !== this.term || progress?.isReading !== true) return;
     progress.isReading = false;
@@ -364,7 +364,7 @@ export class Leadership {
       .slice(0, this.#options.appendEntriesMax);
     const { index, term } = sent.at(-1) ?? first;
     progress.lastRead = { index, term };
-    this.#pushAppend(progress, outlet, { prevIndex, prevTerm, entries: sent });
+    this.#pushAppend(progress, outbox, { prevIndex, prevTerm, entries: sent });
   }
 
   /* ---------- replies ---------- */
@@ -391,7 +391,7 @@ export class Leadership {
     return isInvalidation;
   }
 
-  onHeartbeatReply(message: HeartbeatReply, outlet: Outbox): void {
+  onHeartbeatReply(message: HeartbeatReply, outbox: Outbox): void {
     const progress = this.progressOf(message.from);
     if (progress === undefined || !this.#noteHeard(progress, message)) return;
     if (progress.state === 'probe') progress.isPaused = false;
@@ -407,7 +407,7 @@ export class Leadership {
     if (progress.next > this.#log.lastIndex) {
       const { lastIndex, lastTerm } = this.#log;
       const part = { prevIndex: lastIndex, prevTerm: lastTerm, entries: [] };
-      this.#pushAppend(progress, outlet, part);
+      this.#pushAppend(progress, outbox, part);
     }
   }
 

@@ -60,11 +60,11 @@ class Replay {
       state.appliedIndex = index;
       state.appliedTerm = term;
       // If the right half has its own log, this node has applied the split before, so the split is committed.
-      const isSure = isMerge || (right !== undefined && this.#logs.has(right.rangeId));
-      if (isSure) replica.sureGeneration = state.descriptor.generation;
+      const isCertain = isMerge || (right !== undefined && this.#logs.has(right.rangeId));
+      if (isCertain) replica.sureGeneration = state.descriptor.generation;
       if (right === undefined) continue;
       const { sureGeneration } = replica;
-      const madeBy = isSure ? undefined : state.rangeId;
+      const madeBy = isCertain ? undefined : state.rangeId;
       this.replicas.set(right.rangeId, { state: right, sureGeneration, madeBy });
     }
   }

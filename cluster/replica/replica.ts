@@ -140,7 +140,7 @@ const SNAPSHOT_READS_RECENT_MS = 2000;
  * `isApplyingLarge` stays true this long after a large commit, so that a gateway whose request timed out can still
  * learn why.
  */
-const APPLIED_LATELY_MS = 5000;
+const RECENTLY_APPLIED_MS = 5000;
 /** Number of `tick` calls between checks that the transactions holding locks are still running. */
 const CENSUS_TICKS = 5;
 
@@ -301,7 +301,8 @@ export class Replica {
       const isLarge = command.kind !== 'split';
       if (isLarge) this.#applyingUntilMs = Number.POSITIVE_INFINITY;
       return result.then((applied) => {
-        if (isLarge) this.#applyingUntilMs = this.host.env.clock.monotonicMs() + APPLIED_LATELY_MS;
+        if (isLarge)
+          this.#applyingUntilMs = this.host.env.clock.monotonicMs() + RECENTLY_APPLIED_MS;
         this.#applied(entry, command);
         return applied;
       });

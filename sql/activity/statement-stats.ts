@@ -90,11 +90,11 @@ export class StatementStats {
   }
 
   reset({ user, database, id }: StatementStatsFilter): void {
-    const isMeant = (each: StatementEntry): boolean =>
+    const isSelected = (each: StatementEntry): boolean =>
       (user ?? each.user) === each.user &&
       (id ?? each.id) === each.id &&
       (database ?? each.database) === each.database;
-    this.#keepOnly(this.#entries.filter((each) => !isMeant(each)));
+    this.#keepOnly(this.#entries.filter((each) => !isSelected(each)));
     this.consoleSnapshot = undefined;
     if ((user ?? database ?? id ?? null) !== null) return;
     this.#dropCount = 0;

@@ -53,7 +53,7 @@ export function* isRowAllowed(
     parsed: probe.parsed,
     variables: () => probe.variables,
     parameters: row,
-    plan: (isAnew) => planOf(ctx, probe, isAnew),
+    plan: (mustRebind) => planOf(ctx, probe, mustRebind),
     isInterleaved: false,
   });
   return (yield* outcomeOf(opening, 1)).count > 0;
@@ -105,11 +105,11 @@ function newProbe({ name, columns }: TableDescriptor, probedCommand: Command): P
 function* planOf(
   { routines, settings }: SessionContext,
   probe: Probe,
-  isAnew: boolean,
+  mustRebind: boolean,
 ): Steps<HostPlan> {
   const { searchPath } = settings.config;
   const known = probe.plans.get(searchPath);
-  if (!isAnew && known !== undefined && routines.isValid(known)) return known.value;
+  if (!mustRebind && known !== undefined && routines.isValid(known)) return known.value;
   const planned = yield* routines.plan(probe, probe.variables);
   probe.plans.set(searchPath, planned);
   return planned.value;

@@ -169,7 +169,7 @@ export function* evaluatingWhile(
 ): Steps<void> {
   let waits = 0;
   const record = new EvaluationRecord();
-  const goesOn = (): boolean => {
+  const continues = (): boolean => {
     while (step()) {
       record.clear();
       waits = 0;
@@ -179,7 +179,7 @@ export function* evaluatingWhile(
   };
   for (;;) {
     try {
-      if (!recorded(record, goesOn)) return;
+      if (!recorded(record, continues)) return;
       yield* pace.yieldNow();
     } catch (error) {
       if (!(error instanceof EvaluationWait) || waits++ >= WAITS_MAX) throw error;

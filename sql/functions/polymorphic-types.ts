@@ -89,8 +89,8 @@ function withFields(given: readonly SqlType[]): (type: SqlType, i: number) => Sq
   return (type, i) => {
     const own = given[i];
     if (own === undefined || !hasTypeDefinition(own) || type.domain !== undefined) return type;
-    const isMeant = type.oid === RECORD.oid ? own.name === 'record' : own.oid === type.oid;
-    return isMeant && hasTypeDefinition(type) ? withoutDomain(own) : type;
+    const isSameType = type.oid === RECORD.oid ? own.name === 'record' : own.oid === type.oid;
+    return isSameType && hasTypeDefinition(type) ? withoutDomain(own) : type;
   };
 }
 

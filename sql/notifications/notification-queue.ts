@@ -218,9 +218,9 @@ export class NotificationQueue {
     const found: Notification[] = [];
     const to = await this.#inTransaction(async (txn) => {
       found.length = 0;
-      const isThere = (await txn.get(positionKey(this.#kv.nodeId), undefined)) !== undefined;
+      const exists = (await txn.get(positionKey(this.#kv.nodeId), undefined)) !== undefined;
       const { head } = extentOf(await txn.get(STATE, undefined));
-      if (!isThere || head === from) return isThere ? head : undefined;
+      if (!exists || head === from) return exists ? head : undefined;
       const cursor = txn.scan({ start: entryKey(from), end: entryKey(head) }, undefined);
       for (let rows = await cursor.next(); rows !== undefined; rows = await cursor.next()) {
         for (const { value } of rows) found.push(decode(value));
@@ -321,8 +321,8 @@ export class NotificationQueue {
     if (place === undefined) return;
     const key = positionKey(this.#kv.nodeId);
     await this.#inTransaction(async (txn) => {
-      const isThere = (await txn.get(key, undefined)) !== undefined;
-      if (isThere) await txn.put(key, textOf(String(place)), undefined);
+      const exists = (await txn.get(key, undefined)) !== undefined;
+      if (exists) await txn.put(key, textOf(String(place)), undefined);
     });
     this.#storedPosition = place;
   }

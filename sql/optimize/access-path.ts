@@ -112,11 +112,11 @@ const ARRAY_ELEMENTS = 10;
 export function chooseAccess(
   scan: ScanRel,
   others: readonly Scalar[],
-  wish?: RequestedOrder,
+  requested?: RequestedOrder,
   wanted?: ReadonlySet<ColumnId>,
 ): AccessPath {
   const conjuncts = [...conjunctsOf(scan.guard), ...others];
-  const path = cheapestAccess(scan, conjuncts, wish, wanted);
+  const path = cheapestAccess(scan, conjuncts, requested, wanted);
   if (!isAnalyzed(scan) || isLarge(scan)) return path;
   const rows = path.isPoint ? path.rows : tableRows(scan) * fractionOf(scan, [...path.covered]);
   return { ...path, rows: Math.max(1, rows) };
@@ -125,7 +125,7 @@ export function chooseAccess(
 function cheapestAccess(
   scan: ScanRel,
   conjuncts: readonly Scalar[],
-  wish: RequestedOrder | undefined,
+  requested: RequestedOrder | undefined,
   wanted: ReadonlySet<ColumnId> | undefined,
 ): AccessPath {
   const { table } = scan;
@@ -134,24 +134,25 @@ function cheapestAccess(
   const paths = [table.primary, ...complete]
     .flatMap((index) =>
       isPlainIndex(index)
-        ? pathOf(scan, index, conditions, wish)
-        : (pathByPartialOrExpressionIndex(scan, index, conjuncts, wish) ?? []),
+        ? pathOf(scan, index, conditions, requested)
+        : (pathByPartialOrExpressionIndex(scan, index, conjuncts, requested) ?? []),
     )
     .map((path) => {
       const isIndexOnly = wanted !== undefined && isCoveringIndex(scan, path, conjuncts, wanted);
       return isIndexOnly ? { ...path, isIndexOnly, rowCost: ENTRY_COST } : path;
     });
-  const byRowKey = pathByRowKey(scan, conditions, wish);
+  const byRowKey = pathByRowKey(scan, conditions, requested);
   if (byRowKey !== undefined) return byRowKey;
   let best = must(paths[0]);
   const fewestRows = Math.min(...paths.map(({ rows }) => rows));
   const cost = (path: AccessPath): number => {
-    if (wish?.limit === undefined) return costOf(path, wish, 1);
+    if (requested?.limit === undefined) return costOf(path, requested, 1);
     const rest = conjuncts.filter((each) => !path.covered.has(each));
-    return costOf(path, wish, rowsReadPerMatch(scan, rest, path.rows / fewestRows));
+    return costOf(path, requested, rowsReadPerMatch(scan, rest, path.rows / fewestRows));
   };
   for (const path of paths) if (cost(path) < cost(best)) best = path;
-  const stopsEarly = wish !== undefined && wish.keys.length > 0 && wish.limit !== undefined;
+  const stopsEarly =
+    requested !== undefined && requested.keys.length > 0 && requested.limit !== undefined;
   if (isBounded(best) || (best.isOrdered && stopsEarly) || isLarge(scan)) return best;
   const secondary = paths.filter(({ isPrimary, isPoint }) => !isPrimary && !isPoint);
   const open =
@@ -165,12 +166,12 @@ function cheapestAccess(
 function pathByRowKey(
   scan: ScanRel,
   conditions: ReadonlyMap<ColumnId, readonly Condition[]>,
-  wish: RequestedOrder | undefined,
+  requested: RequestedOrder | undefined,
 ): AccessPath | undefined {
   const chosen = conditions.get(scan.keyColumn.id)?.find(({ kind }) => kind === 'equal');
   if (chosen === undefined) return undefined;
   return {
-    ...pathOf(scan, scan.table.primary, new Map(), wish),
+    ...pathOf(scan, scan.table.primary, new Map(), requested),
     equal: [chosen],
     isByRowKey: true,
     isPoint: true,
@@ -236,15 +237,15 @@ function pathByPartialOrExpressionIndex(
   scan: ScanRel,
   index: IndexDescriptor,
   conjuncts: readonly Scalar[],
-  wish: RequestedOrder | undefined,
+  requested: RequestedOrder | undefined,
 ): AccessPath | undefined {
   const standIn = virtualIndexFor(scan, index, conjuncts);
   if (standIn === undefined) return undefined;
   const { replace } = standIn;
   const written = new Map(conjuncts.map((conjunct) => [replace(conjunct), conjunct]));
   const conditions = conditionsByColumn(standIn.scan, [...written.keys()]);
-  const keys = wish?.keys.map((key) => ({ ...key, expr: replace(key.expr) })) ?? [];
-  const path = pathOf(standIn.scan, standIn.index, conditions, wish && { ...wish, keys });
+  const keys = requested?.keys.map((key) => ({ ...key, expr: replace(key.expr) })) ?? [];
+  const path = pathOf(standIn.scan, standIn.index, conditions, requested && { ...requested, keys });
   const covered = new Set([...path.covered].flatMap((conjunct) => written.get(conjunct) ?? []));
   const isFewer = index.where !== undefined && isBounded(path);
   const rows = isFewer ? Math.max(1, path.rows * PARTIAL_INDEX_FRACTION) : path.rows;
@@ -277,10 +278,14 @@ function rowsReadPerMatch(scan: ScanRel, filters: readonly Scalar[], widthRatio:
   return Math.max(byFilters, SKEW_FACTOR * widthRatio);
 }
 
-function costOf(path: AccessPath, wish: RequestedOrder | undefined, rowsPerMatch: number): number {
+function costOf(
+  path: AccessPath,
+  requested: RequestedOrder | undefined,
+  rowsPerMatch: number,
+): number {
   const perRow = path.rowCost;
-  if (wish === undefined || !path.isOrdered) return path.rows * perRow;
-  const { limit } = wish;
+  if (requested === undefined || !path.isOrdered) return path.rows * perRow;
+  const { limit } = requested;
   const read = limit === undefined ? path.rows : Math.min(path.rows, limit * rowsPerMatch);
   return read * perRow * 0.9;
 }
@@ -291,7 +296,7 @@ function pathOf(
   scan: ScanRel,
   index: IndexDescriptor,
   conditions: ReadonlyMap<ColumnId, readonly Condition[]>,
-  wish: RequestedOrder | undefined,
+  requested: RequestedOrder | undefined,
 ): AccessPath {
   const isPrimary = index === scan.table.primary;
   const covered = new Set<Scalar>();
@@ -336,7 +341,7 @@ function pathOf(
   } else if (low !== undefined && high !== undefined) rows *= RANGE_FRACTION;
   else if (low !== undefined || high !== undefined) rows *= OPEN_RANGE_FRACTION;
   const following = index.columns[equal.length + 1];
-  const order = wish === undefined ? undefined : orderOf(scan, index, equal, wish.keys);
+  const order = requested === undefined ? undefined : orderOf(scan, index, equal, requested.keys);
   return {
     index,
     isPrimary,

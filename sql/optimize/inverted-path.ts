@@ -114,11 +114,11 @@ function columnsOf(
   const own = outputIds(standIn.scan);
   return index.columns.flatMap((column, place): SearchedColumn[] => {
     const { keys } = classOfColumn(scan.table, index, column);
-    const standing = must(standIn.index.columns[place]);
+    const virtualColumn = must(standIn.index.columns[place]);
     if (keys === 'none') return [];
     if (keys === 'value') {
       const alone = { id: index.id, name: index.name, isUnique: false, isConstraint: false };
-      const indexes = [{ ...alone, columns: [{ ...standing, expression: undefined }] }];
+      const indexes = [{ ...alone, columns: [{ ...virtualColumn, expression: undefined }] }];
       const single = { ...standIn.scan, table: { ...standIn.scan.table, indexes } };
       const pathTerm: SearchedColumn['termOf'] = (conditions) => {
         const path = boundedPaths(single, conditions.map(standIn.replace)).find(
@@ -130,7 +130,7 @@ function columnsOf(
       return [{ termOf: pathTerm }];
     }
     const type = indexedType(scan.table, column);
-    const keyed = { id: idOf(standIn.scan, standing), type, own, rules: KEY_RULES[keys] };
+    const keyed = { id: idOf(standIn.scan, virtualColumn), type, own, rules: KEY_RULES[keys] };
     const keysTerm: SearchedColumn['termOf'] = ([condition]) => {
       const found = condition && keysFor(standIn.replace(condition), keyed);
       return found && { kind: 'keys', index, place, ...found };

@@ -44,12 +44,12 @@ export function orderJoins(rel: Rel): Rel {
   return ordered(rel, undefined);
 }
 
-/** Orders the joins in `rel`. `wish` is set below a LIMIT, and gives the order in which the first rows are needed. */
-function ordered(rel: Rel, wish: RequestedOrder | undefined): Rel {
+/** Orders the joins in `rel`. `requested` is set below a LIMIT, and gives the order in which the first rows are needed. */
+function ordered(rel: Rel, requested: RequestedOrder | undefined): Rel {
   const joined: FlattenedJoins = { leaves: [], conditions: [], late: [] };
   flatten(rel, joined);
   if (joined.leaves.length + joined.late.length <= 2) {
-    const below = requestedInputOrder(rel, wish);
+    const below = requestedInputOrder(rel, requested);
     return mapInputs(rel, (input) => ordered(input, below));
   }
   const leaves = joined.leaves.map((leaf) => ({ ...leaf, rel: orderJoins(leaf.rel) }));
@@ -57,7 +57,7 @@ function ordered(rel: Rel, wish: RequestedOrder | undefined): Rel {
   const inner =
     leaves.length === 1 && only !== undefined
       ? only.rel
-      : joinInBestOrder(leaves, joined.conditions, wish);
+      : joinInBestOrder(leaves, joined.conditions, requested);
   return joined.late.reduce((left, join) => {
     return { ...join, left, right: orderJoins(join.right), rows: undefined };
   }, inner);
@@ -65,15 +65,15 @@ function ordered(rel: Rel, wish: RequestedOrder | undefined): Rel {
 
 function requestedInputOrder(
   rel: Rel,
-  wish: RequestedOrder | undefined,
+  requested: RequestedOrder | undefined,
 ): RequestedOrder | undefined {
   switch (rel.kind) {
     case 'limit':
       return rel.limit === undefined ? undefined : { keys: [], limit: expectedRows(rel) };
     case 'sort':
-      return wish && { ...wish, keys: rel.keys };
+      return requested && { ...requested, keys: rel.keys };
     case 'project':
-      return wish?.keys.length === 0 ? wish : undefined;
+      return requested?.keys.length === 0 ? requested : undefined;
     default:
       return undefined;
   }
@@ -387,15 +387,15 @@ interface Built {
 function joinInBestOrder(
   leaves: readonly Leaf[],
   conditions: readonly Scalar[],
-  wish: RequestedOrder | undefined,
+  requested: RequestedOrder | undefined,
 ): Rel {
   const ties = classifyConditions(leaves, conditions);
   const graph = graphOf(leaves, ties);
-  if (wish !== undefined && wish.keys.length > 0) {
-    const [first] = ties.leavesOf(wish.keys.flatMap(({ expr }) => [...columnsIn(expr)]));
+  if (requested !== undefined && requested.keys.length > 0) {
+    const [first] = ties.leavesOf(requested.keys.flatMap(({ expr }) => [...columnsIn(expr)]));
     const tree = first === undefined ? undefined : leftDeepTreeFrom(first, graph);
     const joined = tree === undefined ? undefined : buildJoins(tree, leaves, ties);
-    if (joined !== undefined && keepsOrder(joined, wish)) return joined;
+    if (joined !== undefined && keepsOrder(joined, requested)) return joined;
   }
   return buildJoins(searchOrder(graph).tree, leaves, ties);
 }

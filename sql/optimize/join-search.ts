@@ -94,14 +94,14 @@ export function leftDeepTreeFrom(
   { nodes, equalities, ties }: JoinGraph,
 ): JoinTree | undefined {
   const there = new Set([first]);
-  const isThere = (node: number): boolean => there.has(node);
+  const isJoined = (node: number): boolean => there.has(node);
   const isTied = (node: number): boolean =>
-    equalities.some((values) => values.has(node) && [...values.keys()].some(isThere)) ||
-    ties.some((tie) => tie.nodes.includes(node) && tie.nodes.some(isThere));
+    equalities.some((values) => values.has(node) && [...values.keys()].some(isJoined)) ||
+    ties.some((tie) => tie.nodes.includes(node) && tie.nodes.some(isJoined));
   let tree: JoinTree = first;
   while (there.size < nodes.length) {
     const next = nodes.findIndex(
-      (node, i) => !there.has(i) && node.needs.every(isThere) && isTied(i),
+      (node, i) => !there.has(i) && node.needs.every(isJoined) && isTied(i),
     );
     if (next < 0) return undefined;
     tree = { left: tree, right: next };

@@ -111,9 +111,9 @@ function earlyJoins(rel: JoinRel, limit: number): EarlyJoin[] {
     const isOneKey = conjunctsOf(join.condition).length === 1;
     const isUnfiltered = join.joinKind === 'inner' && isOneKey && conjuncts.length === 0;
     const matching = matchingIn(join);
-    const isSure =
+    const isCertain =
       join.joinKind === 'left' || (isUnfiltered && (join === rel || matching >= MATCHING_MIN));
-    if (isSure) return { join, matching: 1 };
+    if (isCertain) return { join, matching: 1 };
     const isKnown =
       isOneKey && isAnalyzed(scan) && conjuncts.every((each) => hasEstimate(scan, each));
     const isCheap =

@@ -34,13 +34,13 @@ const SELECTIVE_SIDE = { rows: 100_000, part: 1 / 4 };
 export interface GroupOrder {
   readonly order: RequestedOrder;
   /** True if the groups also come out in the requested order. */
-  readonly isWished: boolean;
+  readonly isRequestedOrder: boolean;
 }
 
 /** Returns the order in which to read the input for a streaming aggregation, or undefined to use hash aggregation. */
 export function groupOrder(
   rel: AggregateRel,
-  wish: RequestedOrder | undefined,
+  requested: RequestedOrder | undefined,
 ): GroupOrder | undefined {
   const found = scanOf(rel.input);
   const columns = rel.groupBy.map(({ expr }) => expr).filter((expr) => expr.kind === 'column');
@@ -52,18 +52,23 @@ export function groupOrder(
   const wanted = new Set<ColumnId>();
   for (const scalar of scalarsOf(rel)) columnsIn(scalar, wanted);
   const areMany = isLarge(found.scan) && rowsOf(rel) >= GROUPS_MIN;
-  const wished = orderBelow({ kind: 'project', input: rel.input, items: rel.groupBy }, wish);
+  const requestedBelow = orderBelow(
+    { kind: 'project', input: rel.input, items: rel.groupBy },
+    requested,
+  );
   const starts = [
-    ...(wished !== undefined && (areMany || wished.limit !== undefined) ? [wished.keys] : []),
+    ...(requestedBelow !== undefined && (areMany || requestedBelow.limit !== undefined)
+      ? [requestedBelow.keys]
+      : []),
     ...(areMany ? indexesOf(found.scan).map((index) => keysBy(found.scan, index, columns)) : []),
   ];
   for (const start of starts) {
-    const isWished = start === wished?.keys;
+    const isRequestedOrder = start === requestedBelow?.keys;
     const rest = columns.filter(({ id }) => !start.some(({ expr }) => columnsIn(expr).has(id)));
-    const groups = isWished ? wished.limit : undefined;
+    const groups = isRequestedOrder ? requestedBelow.limit : undefined;
     const limit = groups && (groups * rowsOf(rel.input)) / rowsOf(rel);
     const order = { keys: [...start, ...rest.map(ascending)], limit };
-    if (givesOrder(found, order, wanted)) return { order, isWished };
+    if (givesOrder(found, order, wanted)) return { order, isRequestedOrder };
   }
   return undefined;
 }

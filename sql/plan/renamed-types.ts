@@ -35,8 +35,8 @@ export function withTypeRenamed(
     if (isRangeConstructorCall(node, before))
       return { ...node, schema: now.schema, args: change(node.args) };
     if (!isTypeName(node)) return mapChildren(node, change);
-    const isMeant = node.name === old.name && node.schema === old.schema;
-    return isMeant ? { ...node, schema: now.schema, name: now.name } : node;
+    const isOldName = node.name === old.name && node.schema === old.schema;
+    return isOldName ? { ...node, schema: now.schema, name: now.name } : node;
   };
   return printExpression(
     change(withLabelsRenamed(parseExpression(sql), ctx, before, after)) as Expr,

@@ -58,14 +58,14 @@ export function requireRunnableWithoutSession(
     const hasOwnPath = settings.length > 0 || standardPath !== undefined;
     for (const { schema, name } of nodes.filter(isCall)) {
       if (schema === 'pg_catalog') continue;
-      const meant = held(schema, name);
+      const embedded = held(schema, name);
       const isOfSystem = isSystemFunctionName(name) || typeByName(name) !== undefined;
-      if (meant.length === 0 && !isOfSystem)
+      if (embedded.length === 0 && !isOfSystem)
         refuse(`The function calls ${name}, which cannot be resolved in this context.`);
-      if (meant.length > 0 && hasOwnPath && schema === undefined) {
+      if (embedded.length > 0 && hasOwnPath && schema === undefined) {
         refuse(`The function has its own search path. Qualify ${name} with its schema.`);
       }
-      for (const each of meant) all.set(each.id, each);
+      for (const each of embedded) all.set(each.id, each);
     }
   }
 }

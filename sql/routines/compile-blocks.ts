@@ -72,14 +72,14 @@ function collatedType(
   declaration: Declaration,
 ): (activation: Activation) => SqlType {
   const typeOf = declaredType(declaration);
-  const said = declaration.collation && compiler.expression(declaration.collation);
+  const declared = declaration.collation && compiler.expression(declaration.collation);
   return (activation) => {
     const type = typeOf(activation);
     const collation =
-      said?.typed(activation).type.collation ?? type.collation ?? activation.collation;
+      declared?.typed(activation).type.collation ?? type.collation ?? activation.collation;
     if (collation === type.collation || collation === undefined) return type;
     if (isCollatable(type)) return { ...type, collation: { ...collation, isExplicit: false } };
-    if (said === undefined) return type;
+    if (declared === undefined) return type;
     throw datatypeMismatch(`collations are not supported by type ${displayName(type)}`);
   };
 }

@@ -47,11 +47,11 @@ export function compileLoop(
   const kind = iteration.kind === 'rows' ? iteration.source.kind : iteration.kind;
   code.place = `line ${line} at ${TITLES[kind]}`;
   const exit = code.address();
-  const turn = (goesOn: (activation: Activation) => boolean): void => {
+  const turn = (continues: (activation: Activation) => boolean): void => {
     const start = code.mark(code.address());
     compiler.labels.set(label, { exit, continue: start });
     code.emit((activation) => {
-      if (!goesOn(activation)) activation.jump(exit);
+      if (!continues(activation)) activation.jump(exit);
     });
     compiler.statements(statements);
     code.jump(start);

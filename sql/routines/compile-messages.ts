@@ -19,27 +19,27 @@ export function compileRaise(compiler: Compiler, statement: Raise): void {
     return { name, value: compiler.expression(value) };
   });
   compiler.code.emit((activation) => {
-    const said = new Map<string, string>();
-    if (condition !== undefined) said.set('errcode', condition.name);
+    const given = new Map<string, string>();
+    if (condition !== undefined) given.set('errcode', condition.name);
     if (format !== undefined) {
       const texts = values.map((value) => value.text(activation) ?? '<NULL>');
-      said.set('message', format.map((text, i) => text + (texts[i] ?? '')).join(''));
+      given.set('message', format.map((text, i) => text + (texts[i] ?? '')).join(''));
     }
-    for (const { name, value } of options) setRaiseOption(said, name, value.text(activation));
-    const code = said.get('errcode');
+    for (const { name, value } of options) setRaiseOption(given, name, value.text(activation));
+    const code = given.get('errcode');
     const usual = { exception: SQLSTATE.RAISE_EXCEPTION, warning: SQLSTATE.WARNING }[
       level as string
     ];
     const sqlState = code === undefined || code === '00000' ? (usual ?? '00000') : sqlStateOf(code);
-    const message = said.get('message') ?? code ?? sqlState;
+    const message = given.get('message') ?? code ?? sqlState;
     const fields = {
-      detail: said.get('detail'),
-      hint: said.get('hint'),
-      column: said.get('column'),
-      constraint: said.get('constraint'),
-      dataType: said.get('datatype'),
-      table: said.get('table'),
-      schema: said.get('schema'),
+      detail: given.get('detail'),
+      hint: given.get('hint'),
+      column: given.get('column'),
+      constraint: given.get('constraint'),
+      dataType: given.get('datatype'),
+      table: given.get('table'),
+      schema: given.get('schema'),
     };
     if (level === 'exception') throw new SqlError(sqlState as SqlState, message, fields);
     const severity = level.toUpperCase() as Notice['severity'];
@@ -54,15 +54,15 @@ export function compileRaise(compiler: Compiler, statement: Raise): void {
   });
 }
 
-function setRaiseOption(said: Map<string, string>, option: string, text: string | null): void {
+function setRaiseOption(given: Map<string, string>, option: string, text: string | null): void {
   if (text === null) {
     throw new SqlError(SQLSTATE.NULL_VALUE_NOT_ALLOWED, 'RAISE statement option cannot be null');
   }
-  if (said.has(option)) {
+  if (given.has(option)) {
     const message = `RAISE option already specified: ${option.toUpperCase()}`;
     throw new SqlError(SQLSTATE.SYNTAX_ERROR, message);
   }
-  said.set(option, text);
+  given.set(option, text);
 }
 
 function sqlStateOf(code: string): string {

@@ -54,8 +54,8 @@ export function bodyOf(routine: RoutineDescriptor): Body {
     const own = withName(withFound, routine.name, { slot: result, name: '$0' });
     const names = parameterNames(routine, given, own);
     const { returnsSet } = routine;
-    const surroundings = { names, slotCount: spare + 1, returns: returnsOf(routine), returnsSet };
-    bodies.set(routine, (body = parseBody(routine.body, surroundings)));
+    const enclosing = { names, slotCount: spare + 1, returns: returnsOf(routine), returnsSet };
+    bodies.set(routine, (body = parseBody(routine.body, enclosing)));
   }
   return body;
 }

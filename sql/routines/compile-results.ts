@@ -21,18 +21,18 @@ import { unmixed } from '../types/records/mixed-records.ts';
 export function compileReturn(compiler: Compiler, sql: Sql | undefined): void {
   const { code, end, routine } = compiler;
   const expression = sql && compiler.expression(sql);
-  const misfit = isTriggerFunction(routine)
+  const mismatch = isTriggerFunction(routine)
     ? 'returned row structure does not match the structure of the triggering table'
     : 'returned record type does not match expected record type';
   code.emit((activation) => {
     if (expression !== undefined) {
-      activation.result = asResult(activation, expression.typed(activation), misfit);
+      activation.result = asResult(activation, expression.typed(activation), mismatch);
     }
     activation.jump(end);
   });
 }
 
-function asResult({ resultType, host }: Activation, given: Typed, misfit: string): Datum {
+function asResult({ resultType, host }: Activation, given: Typed, mismatch: string): Datum {
   const { type, value } = given.value === null ? given : unmixed(given.type, given.value);
   const wanted = resultType.fields;
   if (wanted !== undefined && value !== null && type !== resultType) {
@@ -41,7 +41,7 @@ function asResult({ resultType, host }: Activation, given: Typed, misfit: string
       throw new SqlError(SQLSTATE.DATATYPE_MISMATCH, message);
     }
     const detail = columnCountMismatch(type.fields, wanted);
-    if (detail !== undefined) throw new SqlError(SQLSTATE.DATATYPE_MISMATCH, misfit, { detail });
+    if (detail !== undefined) throw new SqlError(SQLSTATE.DATATYPE_MISMATCH, mismatch, { detail });
   }
   return convert(value, type, resultType, host.evalContext);
 }
@@ -72,12 +72,12 @@ function recordAs({ host }: Activation, { type, value }: Typed, wanted: SqlType)
 
 export function compileReturnNext(compiler: Compiler, sql: Sql | undefined): void {
   const expression = sql && compiler.expression(sql);
-  const misfit = 'wrong record type supplied in RETURN NEXT';
+  const mismatch = 'wrong record type supplied in RETURN NEXT';
   compiler.code.emit((activation) => {
     activation.addRow(
       expression === undefined
         ? outputsOf(activation, compiler)
-        : asResult(activation, expression.typed(activation), misfit),
+        : asResult(activation, expression.typed(activation), mismatch),
     );
   });
 }

@@ -102,10 +102,10 @@ export function compileSql(
     const outcome = activation.host.once(() => lastOutcome(statements, limit));
     const { columns, count } = outcome;
     if (into !== undefined) {
-      const misfit = rowCountError(outcome, into, isChange || isChecked);
-      if (misfit !== undefined) {
+      const mismatch = rowCountError(outcome, into, isChange || isChecked);
+      if (mismatch !== undefined) {
         const prints = compiler.printsStrictParameters ?? options.printsStrictParameters;
-        const error = prints ? withParameterDetail(misfit, activation, statements) : misfit;
+        const error = prints ? withParameterDetail(mismatch, activation, statements) : mismatch;
         if (into.isStrict || isChange) throw error;
         reportExtraCheck(activation.host, 'too_many_rows', error);
       }

@@ -37,9 +37,9 @@ export interface NestedStatement<Plan = HostPlan> extends StatementText {
   variables(): Variables;
   readonly parameters: readonly Datum[];
   /**
-   * Returns the plan of a query or change. Pass `isAnew` if the previous plan was stale, to plan the statement again.
+   * Returns the plan of a query or change. Pass `mustRebind` if the previous plan was stale, to plan the statement again.
    */
-  plan(isAnew: boolean): Steps<Plan>;
+  plan(mustRebind: boolean): Steps<Plan>;
   /** True if other statements may run before this statement's last row is fetched. */
   readonly isInterleaved: boolean;
 }

@@ -53,8 +53,8 @@ export class StaticStatement {
     const unplanned = (statement: Statement): Runnable =>
       plannedOnce(activation, { text, parsed: { ...parsed, statement } }, variables(), parameters);
     if (withCursor !== undefined) return unplanned(withCursor);
-    const plan = (isAnew: boolean): Steps<HostPlan> =>
-      isAnew ? this.#plans.rebind(activation) : this.#plans.findOrBind(activation);
+    const plan = (mustRebind: boolean): Steps<HostPlan> =>
+      mustRebind ? this.#plans.rebind(activation) : this.#plans.findOrBind(activation);
     return {
       text,
       parsed,

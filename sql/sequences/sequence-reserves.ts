@@ -162,11 +162,11 @@ export class SequenceReserves {
     const { last, isCalled, takeId, keeper } = stored;
     if (keeper === undefined) return stored;
     const question: ReserveQuestion = { takeId, closes };
-    const said =
+    const reply =
       keeper === this.#kv.nodeId
         ? this.answer(question)
         : await this.#kv.peers.askPeer(keeper, SEQUENCE_QUESTIONS.reserve, question);
-    return said === undefined ? { last, isCalled, takeId } : decodeState(said);
+    return reply === undefined ? { last, isCalled, takeId } : decodeState(reply);
   }
 
   /**

@@ -135,9 +135,12 @@ export type TypeMap = (type: SqlType) => SqlType;
 
 /**
  * Returns a function that replaces each embedded older version of a type with `now`. Types that do not embed it are
- * returned unchanged. `retold` can update the expressions of each domain that embeds it.
+ * returned unchanged. `updateDomain` can update the expressions of each domain that embeds it.
  */
-export function typeReplacer(now: SqlType, retold = (domain: Domain): Domain => domain): TypeMap {
+export function typeReplacer(
+  now: SqlType,
+  updateDomain = (domain: Domain): Domain => domain,
+): TypeMap {
   const oid = userTypeName(now)?.oid ?? 0;
   const map: TypeMap = (type) => {
     if (!embedsType(type, oid)) return type;
@@ -145,7 +148,7 @@ export function typeReplacer(now: SqlType, retold = (domain: Domain): Domain => 
     const collated = (made: SqlType): SqlType =>
       collation === undefined ? made : { ...made, collation };
     if (userTypeName(type)?.oid === oid) return collated(now);
-    if (domain !== undefined) return collated(domainType(mapDomain(retold(domain), map)));
+    if (domain !== undefined) return collated(domainType(mapDomain(updateDomain(domain), map)));
     if (element !== undefined) return collated(arrayOf(map(element)) ?? type);
     return { ...type, fields: mapFields(fields, map) };
   };

@@ -122,9 +122,9 @@ export class ClusterPool extends EndpointPool {
 
   close(): Promise<void> {
     if (this.#closing !== undefined) return this.#closing;
-    const doors = this.#endpoints().map((endpoint) => endpoint.closeListener());
+    const listeners = this.#endpoints().map((endpoint) => endpoint.closeListener());
     const forks = [...this.#forks].map((fork) => fork.close());
-    this.#closing = Promise.all([...doors, ...forks]).then(() => undefined);
+    this.#closing = Promise.all([...listeners, ...forks]).then(() => undefined);
     this.#stop(CLOSED);
     this.#onClose();
     return this.#closing;

@@ -76,8 +76,8 @@ export class SessionTracker {
    * undefined.
    */
   cancelRequestFor(bytes: Buffer): Buffer | undefined {
-    const isMeant = this.#clientKey?.equals(bytes.subarray(CANCEL_HEAD_BYTES)) === true;
-    if (!isMeant || this.#key === undefined) return undefined;
+    const isOwnKey = this.#clientKey?.equals(bytes.subarray(CANCEL_HEAD_BYTES)) === true;
+    if (!isOwnKey || this.#key === undefined) return undefined;
     return Buffer.concat([bytes.subarray(0, CANCEL_HEAD_BYTES), this.#key]);
   }
 

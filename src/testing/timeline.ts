@@ -304,9 +304,9 @@ export class Timeline {
   #finishFastForwards(): boolean {
     if (this.#fastForwards.length === 0 || this.#owedMs > 0) return false;
     const over = this.#fastForwards.filter(
-      (hurry) => hurry.untilMs <= this.#nowMs || hurry.isDone(),
+      (fastForward) => fastForward.untilMs <= this.#nowMs || fastForward.isDone(),
     );
-    this.#fastForwards = this.#fastForwards.filter((hurry) => !over.includes(hurry));
+    this.#fastForwards = this.#fastForwards.filter((fastForward) => !over.includes(fastForward));
     for (const { resolve } of over) resolve();
     return over.length > 0;
   }
@@ -316,12 +316,12 @@ export class Timeline {
    * false if there is no reason to move them.
    */
   #skip(): boolean {
-    const [hurry] = this.#fastForwards;
+    const [fastForward] = this.#fastForwards;
     if (this.#owedMs > 0) {
       this.#owedMs -= this.#leap(this.#owedMs) || this.#step(this.#owedMs);
-    } else if (hurry !== undefined) {
+    } else if (fastForward !== undefined) {
       const leftMs = Math.min(...this.#fastForwards.map((each) => each.untilMs)) - this.#nowMs;
-      if (!hurry.movesWall) this.#wallOffsetMs -= this.#step(leftMs);
+      if (!fastForward.movesWall) this.#wallOffsetMs -= this.#step(leftMs);
       else if (this.#leap(leftMs) === 0) this.#step(leftMs);
     } else if (this.pace === 'virtual' && this.#waitingCount > 0 && this.#alarms.length > 0) {
       const isLong = this.#nowMs - this.#lastInputMs > WALK_MS && this.#earlierAlarms().length > 0;
@@ -348,7 +348,7 @@ export class Timeline {
     const leapMs = Math.floor(Math.min(freeMs, leftMs - WALK_MS));
     if (leapMs <= 0) return 0;
     for (const alarm of earlier) alarm.atMs -= leapMs;
-    for (const hurry of this.#fastForwards) hurry.untilMs -= leapMs;
+    for (const fastForward of this.#fastForwards) fastForward.untilMs -= leapMs;
     this.#alarms.sort((a, b) => b.atMs - a.atMs || b.number - a.number);
     this.#wallOffsetMs += leapMs;
     return leapMs;

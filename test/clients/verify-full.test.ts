@@ -67,7 +67,7 @@ const DRIVERS: readonly Driver[] = [
   },
 ];
 
-function isThere({ probe }: Driver): boolean {
+function exists({ probe }: Driver): boolean {
   if (probe === undefined) return true;
   try {
     execFileSync(probe[0] ?? '', probe.slice(1), { stdio: 'ignore' });
@@ -114,7 +114,7 @@ async function versionBy({ command, scheme = 'postgres' }: Driver, host: string)
 
 const MINUTES = 300_000;
 for (const driver of DRIVERS) {
-  it.skipIf(!isThere(driver))(
+  it.skipIf(!exists(driver))(
     driver.name,
     async () => {
       expect(await versionBy(driver, 'localhost')).toBe('TLSv1.3');

@@ -98,8 +98,8 @@ it('nodes with certificates serve clients, reload certificates, and reject a pee
   const bare = startAt(there, 1, 'off');
   const reason = 'node 2 does not use TLS: start it with --certs DIR';
   const logs = (): string[] => [logOf(here, 1), logOf(there, 2)];
-  const isSaid = (): boolean => logs().every((log) => log.includes(reason));
-  await until('refusals in both logs', isSaid, () => logs().join('\n'));
+  const isLogged = (): boolean => logs().every((log) => log.includes(reason));
+  await until('refusals in both logs', isLogged, () => logs().join('\n'));
   bare.child.kill('SIGTERM');
   await bare.exit;
 });

@@ -16,7 +16,7 @@ import { testStatementsTab } from './console-tabs/statements.ts';
 describe.skipIf(!wantsChromium())('the console in a browser', () => {
   let demo: DemoConsole;
   let tab: ConsolePage;
-  const says = (text: string | RegExp): Promise<void> =>
+  const waitForText = (text: string | RegExp): Promise<void> =>
     tab.page.getByRole('status', { name: 'Cluster status' }).getByText(text).first().waitFor();
   const choose = async (table: string): Promise<void> => {
     await tab.panel('Ranges').getByRole('option', { name: table }).last().click();
@@ -27,7 +27,7 @@ describe.skipIf(!wantsChromium())('the console in a browser', () => {
     demo = await DemoConsole.start();
     // Drawing the animations without a GPU keeps a core busy, so only the partition test turns them on.
     tab = await demo.open({ reducedMotion: 'reduce' });
-    await says('All 3 nodes are connected');
+    await waitForText('All 3 nodes are connected');
   });
   afterEach(() => expect(tab.mishaps).toEqual([]));
   afterAll(() => demo.stop());
@@ -65,7 +65,7 @@ describe.skipIf(!wantsChromium())('the console in a browser', () => {
     await tab.ask('SELECT name FROM pets', alone);
 
     await tab.press('isolate', tab.page.getByRole('group', { name: `Node ${alone}` }));
-    await says(`Node ${alone} has no quorum (1 of 3 nodes) and cannot accept writes.`);
+    await waitForText(`Node ${alone} has no quorum (1 of 3 nodes) and cannot accept writes.`);
     const taken = await tab.ask("UPDATE pets SET name = 'Bo' WHERE id = 1", other);
     expect(await taken.innerText()).toContain('UPDATE 1');
     const refused = await tab.ask("UPDATE pets SET name = 'Lost' WHERE id = 1", alone);
@@ -135,7 +135,7 @@ describe.skipIf(!wantsChromium())('the console in a browser', () => {
         await tab.panel('Raft logs').locator('.log .entry.differs').first().waitFor();
     });
     expect(story).toContain('999 was never visible');
-    await says('All 3 nodes are connected');
+    await waitForText('All 3 nodes are connected');
     await tab.press('Close');
     await until('the end of its table', async () => {
       const count = await tab.ask("SELECT count(*) FROM pg_tables WHERE tablename LIKE 'tour%'");

@@ -68,7 +68,7 @@ class Console {
     return until(what, look, () => JSON.stringify(last?.sentences));
   }
 
-  says(sentence: RegExp): Promise<ClusterSnapshot> {
+  reports(sentence: RegExp): Promise<ClusterSnapshot> {
     return this.shows(String(sentence), ({ sentences }) =>
       sentences.some(({ text }) => sentence.test(text)),
     );
@@ -80,7 +80,7 @@ describe('in a demo cluster', () => {
   let demo: Command;
   let port = 0;
   let at: Console;
-  const whole = () => at.says(/^All 3 nodes are connected/);
+  const whole = () => at.reports(/^All 3 nodes are connected/);
   const otherThan = (node: number): number => (node % 3) + 1;
 
   beforeAll(async () => {
@@ -125,7 +125,7 @@ describe('in a demo cluster', () => {
     const [first, second, watcher] = await Promise.all([at.open(1), at.open(2), at.open(3)]);
     await first.query('BEGIN; SELECT * FROM account WHERE id = 9 FOR UPDATE');
     const waiting = second.query('BEGIN; SELECT * FROM account WHERE id = 9 FOR UPDATE');
-    const { transactions } = await at.says(
+    const { transactions } = await at.reports(
       /^Transaction 2\.\d+ is waiting for a lock in range 2, blocked by 1\.\d+/,
     );
     expect(transactions.find(({ gateway }) => gateway === 1)?.ranges).toMatchObject([
@@ -158,7 +158,7 @@ describe('in a demo cluster', () => {
       (await outside.query('UPDATE account SET money = money WHERE id = 9')).error,
     ).toBeUndefined();
     expect((await refused).error).toBeDefined();
-    const { details } = await new Console(port + leader).says(
+    const { details } = await new Console(port + leader).reports(
       RegExp(`^Node ${leader} has no quorum`),
     );
     expect(details[1]?.replicas).toHaveLength(3);
@@ -175,7 +175,7 @@ describe('in a demo cluster', () => {
       ['40'],
       ['60'],
     ]);
-    await at.says(RegExp(`^Node ${leader} is down`));
+    await at.reports(RegExp(`^Node ${leader} is down`));
     await at.cause({ kind: 'restart', node: leader });
   });
 
@@ -255,7 +255,7 @@ describe('in a cluster that is not a demo', () => {
   afterAll(() => cluster.stop());
 
   it('shows all nodes, and rejects fault injection', async () => {
-    expect(await at.says(/^All 3 nodes/)).toMatchObject({ seenFrom: 1 });
+    expect(await at.reports(/^All 3 nodes/)).toMatchObject({ seenFrom: 1 });
     expect(await at.post('fault', { kind: 'kill', node: 2 })).toMatch(
       /^403 fault injection is available only in the console of "quorate demo"/,
     );
@@ -316,7 +316,7 @@ describe('in a cluster that is not a demo', () => {
       );
     });
     await cluster.kill(2);
-    await at.says(/^Node 1 has no quorum/);
-    await at.says(/^This is the view from node 1/);
+    await at.reports(/^Node 1 has no quorum/);
+    await at.reports(/^This is the view from node 1/);
   });
 });

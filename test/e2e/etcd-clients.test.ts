@@ -265,8 +265,8 @@ describe('the etcd3 package', () => {
     // The verifier gets a new salt.
     await sql(`ALTER ROLE app PASSWORD '${PASSWORD}'`);
     expect(await client.get('mine')).toBe('1');
-    const stranger = connect({ auth: { username: 'app', password: 'wrong' } });
-    await expect(stranger.get('mine').string()).rejects.toThrow(EtcdAuthenticationFailedError);
+    const outsider = connect({ auth: { username: 'app', password: 'wrong' } });
+    await expect(outsider.get('mine').string()).rejects.toThrow(EtcdAuthenticationFailedError);
   });
 
   it('resumes a watch without a gap after its node is killed', async () => {

@@ -143,7 +143,7 @@ it('loads every module using only its declared dependencies', () => {
 });
 
 it('exports the same API to import and require, with line numbers and names in stack traces', () => {
-  const said = runModule(`
+  const output = runModule(`
     import { createRequire } from 'node:module';
     import { createCluster } from 'quorate/testing';
     const require = createRequire(process.cwd() + '/');
@@ -160,7 +160,7 @@ it('exports the same API to import and require, with line numbers and names in s
       deep: typeof require('quorate/dist/src/base/errors.js').QuorateError,
       withoutEnding: typeof require('quorate/dist/src/base/errors').QuorateError,
     }));`);
-  expect(JSON.parse(said)).toEqual({
+  expect(JSON.parse(output)).toEqual({
     rows: [{ word: 'größer', stem: "'node':1" }],
     isSame: true,
     stack: expect.stringMatching(/at createCluster \(.*testing\.cjs:\d{3,}:/),
@@ -171,12 +171,12 @@ it('exports the same API to import and require, with line numbers and names in s
 });
 
 it('exports the same coordination client to import and require, without pg', () => {
-  const said = runModule(`
+  const output = runModule(`
     import { createRequire } from 'node:module';
     import * as imported from 'quorate/coord';
     const required = createRequire(process.cwd() + '/')('quorate/coord');
     console.log(Object.keys(required).filter((name) => required[name] === imported[name]).sort().join());`);
-  expect(said).toBe(
+  expect(output).toBe(
     'CoordError,ReleaseError,campaign,lease,observeLeader,transaction,watch,withLock\n',
   );
 });
@@ -230,8 +230,8 @@ it.each([
 });
 
 it('measures a start, a fork and a reset', () => {
-  const said = quorate('bench', 'embedded', '--repeat', '1', '--tables', '2', '--rows', '10');
-  expect(said.match(/^\| [a-z, ]+ \| [\d.]+ \(/gm)).toHaveLength(6);
+  const output = quorate('bench', 'embedded', '--repeat', '1', '--tables', '2', '--rows', '10');
+  expect(output.match(/^\| [a-z, ]+ \| [\d.]+ \(/gm)).toHaveLength(6);
 });
 
 it('prints its version and its help', () => {

@@ -45,28 +45,29 @@ describe('quorate sim', () => {
           'request',
           (request) => request.isNavigationRequest() || mishaps.push(request.url()),
         );
-        const said = (text: string) => page.getByRole('status').getByText(text).first().waitFor();
+        const waitForStatus = (text: string) =>
+          page.getByRole('status').getByText(text).first().waitFor();
         const secondOf = (node: number) =>
           page.locator(`.log [data-node="${node}"] .entry`).nth(1).getAttribute('aria-label');
 
         await page.goto(pathToFileURL(at('scenario.html')).href);
         await page.keyboard.press('End');
-        await said('its entry 2 is overwritten too');
+        await waitForStatus('its entry 2 is overwritten too');
         expect(await secondOf(1)).toContain('term 3, applied');
         await page.keyboard.press('ArrowLeft');
-        await said('overwrites that entry');
+        await waitForStatus('overwrites that entry');
         expect(await secondOf(1)).toContain('term 2');
         await page.getByRole('button', { name: 'Previous fault' }).click();
-        await said('why this rule is needed');
+        await waitForStatus('why this rule is needed');
         await page.getByRole('slider').fill('0');
         await page.getByRole('button', { name: 'Play' }).click();
         await page.getByLabel('Speed').selectOption('10');
-        await said('its entry 2 is overwritten too');
+        await waitForStatus('its entry 2 is overwritten too');
 
         await page.goto(pathToFileURL(at('seed.html')).href);
         expect(await page.title()).toContain('Seed 4: a check failed');
         await page.keyboard.press('v');
-        await said('A check failed');
+        await waitForStatus('A check failed');
         expect(await page.locator('.violation pre').textContent()).toBe(MARKUP);
         expect(await page.locator('img').count()).toBe(0);
         expect(mishaps).toEqual([]);
@@ -83,7 +84,7 @@ describe('quorate sim', () => {
     ]);
     const { steps } = unpackReplay(JSON.parse(json));
     expect(text.output.replace(/\s+/g, ' ')).toContain(
-      `${steps.length}. ${steps.at(-1)!.says} node 2,`,
+      `${steps.length}. ${steps.at(-1)!.caption} node 2,`,
     );
   });
 

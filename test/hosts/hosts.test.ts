@@ -97,8 +97,8 @@ describe.skipIf(whyNot !== undefined)('a cluster of three hosts', () => {
         PGSSLMODE: 'verify-full',
         PGSSLROOTCERT: path.join(authority, 'ca.crt'),
       };
-      const said = execFileSync(ip, [...rest, ...psql], { env, encoding: 'utf8' });
-      expect(said).toBe(`${network.address(2)}|40000\n`);
+      const output = execFileSync(ip, [...rest, ...psql], { env, encoding: 'utf8' });
+      expect(output).toBe(`${network.address(2)}|40000\n`);
       cluster.startNode(1);
       await progress(...NODES);
     },

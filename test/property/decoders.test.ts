@@ -76,7 +76,7 @@ it('certificates', () => {
 
 describe('between nodes', () => {
   const hello = { protocol: 2, clusterId: 'one', from: A, to: B, introduction: 'x' };
-  const own = { protocol: 2, self: B, clusterId: 'one', members: [A, B], isStruckOff: () => false };
+  const own = { protocol: 2, self: B, clusterId: 'one', members: [A, B], isRemoved: () => false };
 
   it('mutated handshake messages', () => {
     const samples = [encodeHello(hello), encodeRefusal('the reason')];
@@ -88,9 +88,9 @@ describe('between nodes', () => {
           const frame = splitter.next(HELLO_BYTES_MAX);
           if (frame === undefined) continue;
           if (frame === 'bad') return;
-          const said = decodeHello(frame);
-          if (said === undefined) decodeRefusal(frame);
-          else if (helloProblem(said, own) === undefined) expect(said.from).toBe('1');
+          const decoded = decodeHello(frame);
+          if (decoded === undefined) decodeRefusal(frame);
+          else if (helloProblem(decoded, own) === undefined) expect(decoded.from).toBe('1');
         }
       }),
       { seed: SEED, numRuns: 2000 },

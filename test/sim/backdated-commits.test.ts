@@ -55,12 +55,12 @@ describe.each(Object.entries(LAYOUTS))('a commit after a locking scan, with %s',
     worker = await connect(at.others[0]);
     producer = await connect(at.leader);
     observer = await connect(at.others[1]);
-    const said = await at.all(producer, [
+    const output = await at.all(producer, [
       'CREATE TABLE notes (id int PRIMARY KEY)',
       'CREATE TABLE jobs (id int PRIMARY KEY, state text)',
       ...layout(at),
     ]);
-    expect(said.filter((tag) => /^\d/.test(tag))).toEqual([]);
+    expect(output.filter((tag) => /^\d/.test(tag))).toEqual([]);
     for (const client of [worker, observer]) await run(client, 'SET read_reservations = off');
     await at.world.run(3000);
   });

@@ -19,12 +19,12 @@ const at = (gateway: 0 | 1 | 2, text: string): Promise<string> =>
 
 /** Runs a statement at each gateway in turn, `rounds` times. Returns the results without their command tags. */
 async function around(text: string, rounds = 2): Promise<string> {
-  const said: string[] = [];
+  const output: string[] = [];
   for (let i = 0; i < rounds * 3; i++) {
     const answer = await at((i % 3) as 0 | 1 | 2, text);
-    said.push(answer.replace(/^(SELECT 1|INSERT 0 1) /, ''));
+    output.push(answer.replace(/^(SELECT 1|INSERT 0 1) /, ''));
   }
-  return said.join(' ');
+  return output.join(' ');
 }
 
 describe('a sequence', () => {
@@ -188,11 +188,11 @@ describe('a statement that a gateway has planned or prepared', () => {
     }
     let id = 0;
     const add = async (): Promise<string> => {
-      const said: string[] = [];
+      const output: string[] = [];
       for (const gateway of [0, 1, 2] as const) {
-        said.push(await at(gateway, `EXECUTE add_one(${++id})`));
+        output.push(await at(gateway, `EXECUTE add_one(${++id})`));
       }
-      return said.join(' ').replaceAll('INSERT 0 1 ', '');
+      return output.join(' ').replaceAll('INSERT 0 1 ', '');
     };
     expect(await add()).toBe('1 1 1');
     await at(1, 'ALTER TABLE p ALTER a SET DEFAULT 2');

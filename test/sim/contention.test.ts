@@ -14,10 +14,10 @@ const CREATE = ['CREATE TABLE t (k int PRIMARY KEY, v int)', `INSERT INTO t VALU
  */
 async function attempt(client: Client, texts: readonly string[]): Promise<string> {
   for (const text of ['BEGIN', ...texts]) {
-    const said = await client.run(text);
-    if (/^\d{5}$/.test(said) || said.startsWith('40')) {
+    const output = await client.run(text);
+    if (/^\d{5}$/.test(output) || output.startsWith('40')) {
       await client.run('ROLLBACK');
-      return said;
+      return output;
     }
   }
   return client.run('COMMIT');
@@ -77,7 +77,8 @@ describe('sessions that conflict with each other', () => {
     wave(texts: (i: number) => readonly string[]): Promise<number> {
       let tries = 0;
       const getThrough = async (client: Client, i: number): Promise<void> => {
-        for (let said = ''; said !== 'COMMIT'; tries++) said = await attempt(client, texts(i));
+        for (let output = ''; output !== 'COMMIT'; tries++)
+          output = await attempt(client, texts(i));
       };
       const wave = Promise.all(this.clients.map(getThrough)).then(() => tries);
       return this.#at.world.settle(wave);

@@ -40,15 +40,15 @@ function beginPayment({ at, client }: Started): Promise<string[]> {
 }
 
 /** Runs COMMIT until the gateway has sent its first prepare request. */
-async function beginCommit({ at, gateway, client }: Started): Promise<{ said: Promise<string> }> {
+async function beginCommit({ at, gateway, client }: Started): Promise<{ output: Promise<string> }> {
   const prepares = (): number => {
     const { counters } = must(at.cluster.at(gateway).node).status();
     return counters['rangePreparesRemote'] ?? 0;
   };
   const before = prepares();
-  const said = client.run('COMMIT');
+  const output = client.run('COMMIT');
   await at.world.run(1000, () => prepares() > before);
-  return { said };
+  return { output };
 }
 
 describe('the outcome of a named transaction', () => {
@@ -56,9 +56,9 @@ describe('the outcome of a named transaction', () => {
     const started = await start(1);
     const { at, gateway, other } = started;
     await beginPayment(started);
-    const { said } = await beginCommit(started);
+    const { output } = await beginCommit(started);
     for (const id of [1, 2, 3] as NodeId[]) if (id !== gateway) at.cluster.net.cut(id, gateway);
-    expect(await at.world.settle(said)).toBe('40003');
+    expect(await at.world.settle(output)).toBe('40003');
     expect(await at.all(other, [ASK, 'TABLE t'])).toEqual(['SELECT 1 committed', 'SELECT 1 1']);
     at.cluster.net.heal();
     await at.world.run(3000);
@@ -103,14 +103,14 @@ describe('a counter', () => {
     const insert = "INSERT INTO t VALUES (coord.next('t'))";
     const work = async (id: number): Promise<string[]> => {
       const client = await at.connect(1 + (id % 3), 'quorate', 'u', 10 + id);
-      const said: string[] = [];
+      const output: string[] = [];
       for (let i = 0; i < 4; i++)
         for (const text of [insert, 'BEGIN', insert, i % 2 === 0 ? 'COMMIT' : 'ROLLBACK'])
-          said.push(await client.run(text));
-      return said;
+          output.push(await client.run(text));
+      return output;
     };
-    const said = await at.world.settle(Promise.all([0, 1, 2, 3, 4, 5].map(work)));
-    expect(new Set(said.flat())).toEqual(new Set(['INSERT 0 1', 'BEGIN', 'COMMIT', 'ROLLBACK']));
+    const output = await at.world.settle(Promise.all([0, 1, 2, 3, 4, 5].map(work)));
+    expect(new Set(output.flat())).toEqual(new Set(['INSERT 0 1', 'BEGIN', 'COMMIT', 'ROLLBACK']));
     expect(await at.all(other, ['SELECT count(*), max(k) FROM t'])).toEqual(['SELECT 1 36 36']);
   });
 

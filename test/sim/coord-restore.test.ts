@@ -12,11 +12,11 @@ it('keeps the permanent data in a copy, and ends the leases only there', async (
   const etcd = await EtcdSetting.start({}, 1);
   const inDatabase = async (database: string, ...texts: string[]): Promise<string[]> => {
     const client = await etcd.settle(etcd.setting.connect(1, database));
-    const said = await etcd.setting.all(client, texts);
+    const output = await etcd.setting.all(client, texts);
     client.session.close();
-    return said;
+    return output;
   };
-  const lastValue = (said: string[]): string | undefined => said.at(-1)?.split(' ').at(-1);
+  const lastValue = (output: string[]): string | undefined => output.at(-1)?.split(' ').at(-1);
 
   await etcd.sql('CREATE DATABASE shop');
   const lease = lastValue(

@@ -27,9 +27,9 @@ async function holders(count: number): Promise<{ at: Setting; clients: Client[] 
 
 /** Locks the row and rolls back. Returns the result of the locking statement. */
 async function lockAndEnd(client: Client, id: number): Promise<string> {
-  const said = await client.run(lock(id));
+  const output = await client.run(lock(id));
   await client.run('rollback');
-  return said;
+  return output;
 }
 
 function messagesSent({ cluster }: Setting): number {
@@ -40,8 +40,8 @@ function messagesSent({ cluster }: Setting): number {
 /** Makes the clients wait for each other in a cycle. Returns the indexes of those that were aborted with 40P01. */
 async function ring(at: Setting, clients: readonly Client[]): Promise<number[]> {
   const waits = clients.map((client, i) => lockAndEnd(client, (i + 1) % clients.length));
-  const said = await at.world.settle(Promise.all(waits));
-  return said.flatMap((each, i) => (each === '40P01' ? [i] : []));
+  const output = await at.world.settle(Promise.all(waits));
+  return output.flatMap((each, i) => (each === '40P01' ? [i] : []));
 }
 
 describe('deadlock detection', () => {
@@ -87,8 +87,8 @@ describe('deadlock detection', () => {
   it('aborts all but one of many transactions that upgrade the same shared lock', async () => {
     const { at, clients } = await holders(12);
     for (const client of clients) await at.all(client, ['select 1 from t where id = 12 for share']);
-    const said = await at.world.settle(Promise.all(clients.map((each) => lockAndEnd(each, 12))));
-    expect(said).toEqual(['SELECT 1 1', ...Array<string>(11).fill('40P01')]);
+    const output = await at.world.settle(Promise.all(clients.map((each) => lockAndEnd(each, 12))));
+    expect(output).toEqual(['SELECT 1 1', ...Array<string>(11).fill('40P01')]);
   });
 
   it('aborts nothing for a cycle that exists only in a stale report', async () => {

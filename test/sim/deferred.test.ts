@@ -61,20 +61,20 @@ describe('a deferred update of a contended row', () => {
       'INSERT INTO s VALUES (1)',
     ]);
     await at.all(one, [stamp, stamp, stamp, returning]);
-    let said: string[] = [];
+    let output: string[] = [];
     const counted = await at.counted(at.others[0], async () => {
-      said = await at.all(one, ['BEGIN', returning, stamp, 'SELECT now()', 'COMMIT']);
+      output = await at.all(one, ['BEGIN', returning, stamp, 'SELECT now()', 'COMMIT']);
     });
     expect(counted).toMatchObject({ changesDeferred: 1, deferralsUndone: 0 });
-    expect(said[1]).toBe('UPDATE 1 2');
-    expect(await at.all(one, ['SELECT at FROM s'])).toEqual([said[3]]);
+    expect(output[1]).toBe('UPDATE 1 2');
+    expect(await at.all(one, ['SELECT at FROM s'])).toEqual([output[3]]);
   });
 
   it('is visible to later statements in its transaction', async () => {
     const { at, clients } = await start(2);
     for (const client of clients) {
-      const said = await at.all(client, ['BEGIN', add(1, 5), read(1), add(1, 5), 'COMMIT']);
-      expect(said[2]).toBe(`SELECT 1 ${5 + 10 * clients.indexOf(client)}`);
+      const output = await at.all(client, ['BEGIN', add(1, 5), read(1), add(1, 5), 'COMMIT']);
+      expect(output[2]).toBe(`SELECT 1 ${5 + 10 * clients.indexOf(client)}`);
     }
     const [here] = clients;
     const scan = await at.all(here, ['BEGIN', add(2, 7), 'SELECT sum(v) FROM t', 'ROLLBACK']);
@@ -87,8 +87,8 @@ describe('a deferred update of a contended row', () => {
     for (const client of clients) {
       const texts = [add(9, 1), add(1, 100), 'UPDATE t SET v = v / 0 WHERE k = 1'];
       for (const [i, expected] of ['UPDATE 0', '23514', '22012'].entries()) {
-        const said = await at.all(client, ['BEGIN', add(2, 1), texts[i] ?? '', 'ROLLBACK']);
-        expect(said).toEqual(['BEGIN', 'UPDATE 1', expected, 'ROLLBACK']);
+        const output = await at.all(client, ['BEGIN', add(2, 1), texts[i] ?? '', 'ROLLBACK']);
+        expect(output).toEqual(['BEGIN', 'UPDATE 1', expected, 'ROLLBACK']);
       }
     }
   });
@@ -230,9 +230,9 @@ describe('a deferred update of a contended row', () => {
     await at.all(one, ['BEGIN', `${read(2)} FOR UPDATE`, add(1, 1)]);
     await at.all(two, ['BEGIN', `${read(1)} FOR UPDATE`]);
     const waiting = two.run(`${read(2)} FOR UPDATE`);
-    const said = [await at.world.settle(one.run('COMMIT')), await at.world.settle(waiting)];
+    const output = [await at.world.settle(one.run('COMMIT')), await at.world.settle(waiting)];
     // The youngest transaction in the cycle is aborted.
-    expect(said).toEqual(['COMMIT', '40P01']);
+    expect(output).toEqual(['COMMIT', '40P01']);
   });
 
   it('is run before the commit of a transaction over two ranges', async () => {

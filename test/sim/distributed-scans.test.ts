@@ -70,8 +70,14 @@ it('its transaction sees its own writes, keeps its snapshot, and aborts if its r
     'INSERT 0 1',
     '40001',
   ]);
-  const said = await at.all(client, ['BEGIN', 'DELETE FROM t WHERE k = 120', SUM, 'ROLLBACK', SUM]);
-  expect([said[2], said[4]]).toEqual(['SELECT 1 300', 'SELECT 1 1300']);
+  const output = await at.all(client, [
+    'BEGIN',
+    'DELETE FROM t WHERE k = 120',
+    SUM,
+    'ROLLBACK',
+    SUM,
+  ]);
+  expect([output[2], output[4]]).toEqual(['SELECT 1 300', 'SELECT 1 1300']);
 });
 
 it('row security policies apply to a pushed-down scan', async () => {

@@ -157,12 +157,12 @@ describe("etcd's locks and elections", () => {
     const etcd = await EtcdSetting.start({}, 1);
     const api = etcd.at(1);
     await grant(etcd, [1n, 2n]);
-    const said = await etcd.sql(
+    const output = await etcd.sql(
       'CREATE ROLE admin SUPERUSER LOGIN',
       'ALTER ROLE postgres NOLOGIN',
       `SELECT oid FROM pg_roles WHERE rolname = 'admin'`,
     );
-    const admin = Number(said.at(-1)?.split(' ').at(-1));
+    const admin = Number(output.at(-1)?.split(' ').at(-1));
     await etcd.settle(api.lock({ name, lease: 1n }, callBy(admin)));
     const cancel = new AbortController();
     const waiting = api.lock({ name, lease: 2n }, callBy(admin, cancel));

@@ -153,12 +153,12 @@ describe("etcd's keys", () => {
     expect(kvs).toMatchObject([
       { createRevision: created, modRevision: header.revision, version: 2 },
     ]);
-    const said = await etcd.sql(
+    const output = await etcd.sql(
       `UPDATE coord.kv SET key = 'b'`,
       `BEGIN; INSERT INTO coord.kv VALUES ('c', ''); DELETE FROM coord.kv WHERE key = 'c'; COMMIT`,
       'TRUNCATE coord.kv',
     );
-    expect(said.at(-1)).toBe('0A000');
+    expect(output.at(-1)).toBe('0A000');
     await etcd.pass(100);
     expect(watch.texts).toEqual(['a=2', '-a', 'b=2']);
     expect(watch.events[0]?.prevKv).toMatchObject({

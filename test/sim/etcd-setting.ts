@@ -168,8 +168,8 @@ export class EtcdSetting {
 
   async sql(...texts: string[]): Promise<string[]> {
     const client = await this.settle(this.setting.connect(1));
-    const said = await this.setting.all(client, texts);
+    const output = await this.setting.all(client, texts);
     client.session.close();
-    return said;
+    return output;
   }
 }

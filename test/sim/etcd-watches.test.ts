@@ -159,8 +159,8 @@ describe("etcd's watches", () => {
     await etcd.put(1, 'a', 'saved');
     await etcd.sql(`BACKUP TO 'file:keys'`);
     const lost = await etcd.put(1, 'a', 'lost');
-    const said = await etcd.sql(`RESTORE DATABASE quorate AS restored FROM 'file:keys'`);
-    expect(said[0]).toMatch(/^RESTORE/);
+    const output = await etcd.sql(`RESTORE DATABASE quorate AS restored FROM 'file:keys'`);
+    expect(output[0]).toMatch(/^RESTORE/);
 
     const api = etcd.serve(1, 'restored');
     const { header, kvs } = await etcd.settle(api.range(range('a'), ROOT));

@@ -35,10 +35,10 @@ it.each([
     for (let room = 1; room <= 8; room++) {
       const first = one.run(book(1 + room, room, '[0,10)'));
       await world.run(room - 1);
-      const said = await world.settle(
+      const output = await world.settle(
         Promise.all([first, two.run(book(101 + room, room, '[9,20)'))]),
       );
-      expect(said.toSorted()).toEqual(['23P01', 'INSERT 0 1']);
+      expect(output.toSorted()).toEqual(['23P01', 'INSERT 0 1']);
     }
 
     // Two concurrent updates that would make their rows overlap.

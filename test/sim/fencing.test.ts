@@ -13,9 +13,9 @@ const run = (client: Client, text: string): Promise<string> =>
   setting.world.settle(client.run(text));
 
 async function valueOf(client: Client, expression: string): Promise<string> {
-  const said = await run(client, `SELECT ${expression}`);
-  expect(said).toMatch(/^SELECT 1 /);
-  return said.slice('SELECT 1 '.length);
+  const output = await run(client, `SELECT ${expression}`);
+  expect(output).toMatch(/^SELECT 1 /);
+  return output.slice('SELECT 1 '.length);
 }
 
 interface Grant {
@@ -39,12 +39,12 @@ beforeAll(async () => {
   const [one, two] = setting.others;
   holder = await setting.world.settle(setting.connect(one));
   successor = await setting.world.settle(setting.connect(two));
-  const said = await setting.all(holder, [
+  const output = await setting.all(holder, [
     'CREATE EXTENSION coord',
     "CREATE TABLE invoices (id int PRIMARY KEY, n int) WITH (fenced_by = 'billing')",
     'ALTER TABLE invoices SPLIT AT VALUES (0), (1000)',
   ]);
-  expect(said).toEqual(['CREATE EXTENSION', 'CREATE TABLE', 'ALTER TABLE']);
+  expect(output).toEqual(['CREATE EXTENSION', 'CREATE TABLE', 'ALTER TABLE']);
 });
 
 /** The holder writes row `id`, and pauses until its lease has expired and a successor has written. Then it commits. */
@@ -75,7 +75,7 @@ describe('a holder that pauses before COMMIT', () => {
     [60, ['COMMIT'], ['55Q01']],
     [62, ['SELECT 1', 'ROLLBACK TO s', 'COMMIT'], ['55Q01', '55Q01', '55Q01']],
     [64, ['ROLLBACK'], ['ROLLBACK']],
-  ])('does not keep its successor from row %i, and then runs %j', async (id, late, said) => {
+  ])('does not keep its successor from row %i, and then runs %j', async (id, late, output) => {
     const upsert = (n: number, { fence }: Grant) =>
       `INSERT INTO invoices SELECT ${id}, ${n} WHERE ${fence} ON CONFLICT (id) DO UPDATE SET n = ${n}`;
     const first = await acquire(holder, '2 s');
@@ -85,7 +85,7 @@ describe('a holder that pauses before COMMIT', () => {
     await run(successor, "SET lock_timeout = '1 s'");
     expect(await run(successor, upsert(3, next))).toBe('INSERT 0 1');
     await run(successor, 'RESET lock_timeout');
-    expect(await setting.all(holder, late)).toEqual(said);
+    expect(await setting.all(holder, late)).toEqual(output);
     expect(await valueOf(holder, `n FROM invoices WHERE id = ${id}`)).toBe('3');
     await run(successor, revoke(next));
   });

@@ -41,9 +41,9 @@ async function writerWaits({
   const owner = await at.world.settle(at.connect(1, 'quorate', 'u', 1));
   const tenant = await at.world.settle(at.connect(1, 'quorate', 'u', 2));
   const teaching = isLearned ? ['BEGIN', held, 'UPDATE t SET v = 1', 'COMMIT'] : [];
-  const said = await at.all(owner, [SCHEMA, ...setup.toSpliced(1, 0, ROWS), ...teaching]);
-  said.push(...(await at.all(tenant, ['SET ROLE tenant', 'BEGIN', held])));
-  expect(said.filter((each) => /^\d/.test(each))).toEqual([]);
+  const output = await at.all(owner, [SCHEMA, ...setup.toSpliced(1, 0, ROWS), ...teaching]);
+  output.push(...(await at.all(tenant, ['SET ROLE tenant', 'BEGIN', held])));
+  expect(output.filter((each) => /^\d/.test(each))).toEqual([]);
   let result: string | undefined;
   void owner.run(write).then((each) => (result = each));
   await at.world.run(200);

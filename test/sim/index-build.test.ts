@@ -47,9 +47,9 @@ async function writing(
         `INSERT INTO t VALUES (${id}, ${id % 100}, ${id})`,
       ]) {
         const from = world.nowMs;
-        const said = await writer.run(text);
+        const output = await writer.run(text);
         slowestMs = Math.max(slowestMs, world.nowMs - from);
-        if (/^\d/.test(said)) failures.push(`${text}: ${said}`);
+        if (/^\d/.test(output)) failures.push(`${text}: ${output}`);
       }
     }
   };
@@ -64,21 +64,21 @@ describe('an index of a large table', () => {
     const progress = `SELECT relid::regclass, i.relname, command, phase, tuples_done
       FROM pg_stat_progress_create_index JOIN pg_class i ON i.oid = index_relid`;
     const watch = (): Promise<string> => setting.world.settle(watching.run(progress));
-    const stranger = await connect(3);
-    await setting.all(stranger, ['CREATE ROLE stranger', 'SET ROLE stranger']);
+    const outsider = await connect(3);
+    await setting.all(outsider, ['CREATE ROLE stranger', 'SET ROLE stranger']);
     const shown = new Set<string>();
     const creating = client.run('CREATE INDEX t_seen ON t (u)');
     const seen = new Set<string>();
     void creating.finally(() => seen.add('done'));
     while (!seen.has('done')) {
       seen.add(await watch());
-      const [said = ''] = await setting.all(stranger, [
+      const [output = ''] = await setting.all(outsider, [
         'SELECT datname, relid, index_relid, tuples_done FROM pg_stat_progress_create_index',
       ]);
-      shown.add(said);
+      shown.add(output);
     }
     // A user who may not see the session's details still sees that an index build exists.
-    expect([...shown].filter((said) => said !== 'SELECT 0')).toEqual(['SELECT 1 postgres   ']);
+    expect([...shown].filter((output) => output !== 'SELECT 0')).toEqual(['SELECT 1 postgres   ']);
     expect([...seen]).toContain('SELECT 1 t t_seen CREATE INDEX building index 8000');
     expect(await watch()).toBe('SELECT 0');
     await run('DROP INDEX t_seen');

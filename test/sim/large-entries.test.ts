@@ -38,8 +38,10 @@ it('a commit that is slow to apply succeeds, and so do the reads that wait for i
   for (const id of [1, 2, 3]) slowDownLargeCommits(at, id, 40_000);
   const loading = writer.run(LOAD);
   await at.world.run(2000);
-  const said = await at.world.settle(Promise.all([loading, reader.run('select count(*) from t')]));
-  expect(said).toEqual(['INSERT 0 250', 'SELECT 1 250']);
+  const output = await at.world.settle(
+    Promise.all([loading, reader.run('select count(*) from t')]),
+  );
+  expect(output).toEqual(['INSERT 0 250', 'SELECT 1 250']);
 });
 
 it('a restarted node is ready only when it has applied its log', async () => {

@@ -18,7 +18,7 @@ const adds = (...ids: number[]): Call[] => ids.map((id) => ['add', id]);
 
 /** Executes the calls as a connection does when all of them are in its input buffer. It stops at an error. */
 async function pipeline({ session }: Client, calls: readonly Call[]): Promise<string[]> {
-  const said: string[] = [];
+  const output: string[] = [];
   for (const [i, [name, id]] of calls.entries()) {
     session.upcoming = () =>
       calls.slice(i + 1).map(([statement, next]) => ({ statement, parameters: () => [next] }));
@@ -29,11 +29,11 @@ async function pipeline({ session }: Client, calls: readonly Call[]): Promise<st
       await session.execute('', 0, false, sink);
     } catch (error) {
       if (!(error instanceof SqlError)) throw error;
-      return [...said, error.sqlState];
+      return [...output, error.sqlState];
     }
-    said.push(sink.results.map(({ rows }) => rows.join()).join());
+    output.push(sink.results.map(({ rows }) => rows.join()).join());
   }
-  return said;
+  return output;
 }
 
 /** Returns a client of a node that does not lead, in a block that has its snapshot. Its plans are cached. */
@@ -58,11 +58,11 @@ async function open() {
   await setting.all(client, ['ROLLBACK', 'BEGIN', 'SELECT n FROM item WHERE id = 1']);
   /** Returns the results, and the number of lock requests. */
   const counted = async (calls: readonly Call[]): Promise<[string[], number]> => {
-    let said: string[] = [];
+    let output: string[] = [];
     const counts = await setting.counted(gateway, async () => {
-      said = await pipeline(client, calls);
+      output = await pipeline(client, calls);
     });
-    return [said, counts['rangeLocksRemote']!];
+    return [output, counts['rangeLocksRemote']!];
   };
   const tryLock = async (id: number): Promise<string> =>
     (await setting.all(other, [`SELECT FROM item WHERE id = ${id} FOR UPDATE NOWAIT`]))[0]!;

@@ -15,8 +15,8 @@ it('waits for transactions that have changed rows, and blocks new writers', asyn
   await world.settle(writer.run('BEGIN; UPDATE t SET v = 2'));
   const order: string[] = [];
   const note = (name: string) => (): number => order.push(name);
-  const locking = locker.run('BEGIN; LOCK TABLE t; SELECT v FROM t').then((said) => {
-    order.push(said);
+  const locking = locker.run('BEGIN; LOCK TABLE t; SELECT v FROM t').then((output) => {
+    order.push(output);
   });
   await world.run(1000);
   const changing = late.run('UPDATE t SET v = v + 10').then(note('changed'));

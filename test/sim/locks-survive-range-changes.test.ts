@@ -50,8 +50,8 @@ async function start(options: Parameters<typeof Reshaping.start>[0] = {}): Promi
 
 async function begin(at: Reshaping, node: number, ...texts: string[]): Promise<Client> {
   const client = await at.connect(node);
-  const said = await at.setting.all(client, ['begin', ...texts]);
-  expect(said.filter((each) => /^\d/.test(each))).toEqual([]);
+  const descriptions = await at.setting.all(client, ['begin', ...texts]);
+  expect(descriptions.filter((each) => /^\d/.test(each))).toEqual([]);
   return client;
 }
 
@@ -126,7 +126,9 @@ describe('a lock wait', () => {
     await begin(at, 2, lock(150));
     const client = await begin(at, 3, `set lock_timeout = '4s'`);
     const sinceMs = at.world.nowMs;
-    const ended = client.run(lock(150)).then((said) => [said, at.world.nowMs - sinceMs < 4300]);
+    const ended = client
+      .run(lock(150))
+      .then((descriptions) => [descriptions, at.world.nowMs - sinceMs < 4300]);
     for (const change of [merge, split, transfer]) {
       await at.world.run(700);
       await change(at);

@@ -39,7 +39,7 @@ describe('a scan of many ranges', () => {
 
   it("returns every row once, in both directions, including its transaction's own writes", async () => {
     const { at, client } = await start(2);
-    const said = await at.all(client, [
+    const output = await at.all(client, [
       'BEGIN',
       'DELETE FROM t WHERE k % 100 <> 5',
       'INSERT INTO t VALUES (999, 1)',
@@ -48,7 +48,7 @@ describe('a scan of many ranges', () => {
       'COMMIT',
       'SELECT count(*), sum(k) FROM t',
     ]);
-    expect(said.slice(3)).toEqual([
+    expect(output.slice(3)).toEqual([
       'SELECT 4 5 105 205 999',
       'SELECT 4 999 205 105 5',
       'COMMIT',
@@ -60,7 +60,7 @@ describe('a scan of many ranges', () => {
     const at = await Setting.start(4);
     const client = await at.world.settle(at.connect(at.leader));
     const sum = 'SELECT sum(k), sum(v) FROM t';
-    const said = await at.all(client, [
+    const output = await at.all(client, [
       'CREATE TABLE t (k int PRIMARY KEY, v int)',
       'INSERT INTO t SELECT i, 1 FROM generate_series(1, 2000) i',
       'ANALYZE',
@@ -68,7 +68,7 @@ describe('a scan of many ranges', () => {
       'ALTER TABLE t SPLIT AT VALUES (500)',
       ...Array<string>(4).fill(sum),
     ]);
-    expect(said.slice(5)).toEqual(Array(4).fill('SELECT 1 2001000 2000'));
+    expect(output.slice(5)).toEqual(Array(4).fill('SELECT 1 2001000 2000'));
   });
 
   it('continues when ranges are split before it reaches them', async () => {

@@ -129,7 +129,7 @@ it("does not use the clock of a member that has not yet reported this node's las
  * Sets up a node with an empty disk that has received all ranges, but still needs the clock of a follower whose
  * `member.state` messages are dropped. Also returns a function that lets those messages through again.
  */
-async function rebuiltUnheard(): Promise<{ setting: Setting; lost: number; mend: () => void }> {
+async function rebuiltUnheard(): Promise<{ setting: Setting; lost: number; repair: () => void }> {
   const setting = await Setting.start(6);
   const { world, cluster } = setting;
   const [lost, other] = setting.others;
@@ -141,12 +141,12 @@ async function rebuiltUnheard(): Promise<{ setting: Setting; lost: number; mend:
   cluster.replaceDisk(lost);
   await cluster.boot(lost);
   expect(await world.run(2000, () => cluster.at(lost).node?.isReady === true)).toBe(false);
-  return { setting, lost, mend: () => (transport.cast = cast) };
+  return { setting, lost, repair: () => (transport.cast = cast) };
 }
 
 it("keeps polling its peers' state while it waits for their clocks", async () => {
-  const { setting, lost, mend } = await rebuiltUnheard();
-  mend();
+  const { setting, lost, repair } = await rebuiltUnheard();
+  repair();
   const isReady = (): boolean => setting.cluster.at(lost).node?.isReady === true;
   expect(await setting.world.run(1000, isReady)).toBe(true);
 });

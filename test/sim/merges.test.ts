@@ -17,8 +17,8 @@ it('does not affect a transaction that has read one range and holds locks in the
   const client = await at.connect(2);
   await at.setting.all(client, ['begin', SUM, 'update t set n = 2 where id = 1']);
   expect(await at.world.settle((await at.beginMerge()).done)).toBeUndefined();
-  const said = await at.setting.all(client, [SUM, 'update t set n = 2 where id = 150', 'commit']);
-  expect(said).toEqual(['SELECT 1 200 201', 'UPDATE 1', 'COMMIT']);
+  const output = await at.setting.all(client, [SUM, 'update t set n = 2 where id = 150', 'commit']);
+  expect(output).toEqual(['SELECT 1 200 201', 'UPDATE 1', 'COMMIT']);
   await at.checkReplicas();
   expect(at.holders(RIGHT)).toEqual([]);
 

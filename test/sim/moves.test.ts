@@ -17,8 +17,8 @@ describe('a range that moves', () => {
     await at.setting.all(holder, ['begin', 'select n from t where id = 150 for update']);
     const waiting = rival.run('update t set n = n * 10 where id = 150 returning n');
     for (const range of [RIGHT, LEFT, SYSTEM]) await at.move(range, [4, 5, 6]);
-    const said = await at.setting.all(holder, ['update t set n = 2 where id = 150', 'commit']);
-    expect([...said, await at.world.settle(waiting)]).toEqual([
+    const output = await at.setting.all(holder, ['update t set n = 2 where id = 150', 'commit']);
+    expect([...output, await at.world.settle(waiting)]).toEqual([
       'UPDATE 1',
       'COMMIT',
       'UPDATE 1 20',

@@ -262,7 +262,7 @@ const STORIES: readonly (readonly [Rule, string, string])[] = [
  * Runs a golden script with `rule` broken once the cluster has started. Returns its output, or the error that stopped
  * it.
  */
-async function retold(script: string, rule: Rule): Promise<string> {
+async function replayed(script: string, rule: Rule): Promise<string> {
   const interpret = txnInterpreter();
   const run: Interpreter = (command) =>
     command.name === 'cluster'
@@ -317,6 +317,6 @@ describe('the simulator detects a broken protocol rule', () => {
   it.each(STORIES)('%s, in scenario %s', async (rule, name, step) => {
     const script = readFileSync(path.join(ROOT, `test/golden/txn/${name}.txt`), 'utf8');
     expect(script).not.toContain(step);
-    expect(await retold(script, rule)).toContain(step);
+    expect(await replayed(script, rule)).toContain(step);
   });
 });

@@ -45,8 +45,8 @@ describe('notifications', () => {
     await world.settle(listener.run('LISTEN a'));
     await setting.all(sender, ["NOTIFY a, '1'", "NOTIFY a, '2'"]);
     cluster.crash(leader);
-    let said = '';
-    while (said !== 'NOTIFY') said = await world.settle(sender.run("NOTIFY a, '3'"));
+    let output = '';
+    while (output !== 'NOTIFY') output = await world.settle(sender.run("NOTIFY a, '3'"));
     await world.run(10_000);
     expect(heard(listener)).toEqual(['a 1', 'a 2', 'a 3']);
   });

@@ -157,8 +157,8 @@ describe('read filters', () => {
           AS $$ BEGIN PERFORM nextval('s'); RETURN n; END $$`);
       await reader.run('SET transaction_replay = off; SET read_reservations = off');
       const callsIn = async (query: string): Promise<number> => {
-        const said = await reader.run(`SELECT nextval('s'); ${query}; SELECT nextval('s')`);
-        const numbers = said.split('; ').map((each) => Number(each.split(' ')[2]));
+        const output = await reader.run(`SELECT nextval('s'); ${query}; SELECT nextval('s')`);
+        const numbers = output.split('; ').map((each) => Number(each.split(' ')[2]));
         return must(numbers.at(-1)) - must(numbers[0]);
       };
       const endOf = async (query: string): Promise<string> => {

@@ -36,11 +36,12 @@ describe('a recorded run', () => {
     expect(report.failure).toBeUndefined();
     const faults = steps.filter(({ mark }) => mark === 'fault');
     expect(faults.length).toBeGreaterThan(1);
-    expect(faults.map(({ says }) => says.slice(1, -1))).toEqual(
+    expect(faults.map(({ caption }) => caption.slice(1, -1))).toEqual(
       report.story.map((line) => line.replace(/^.*? s: ./, '')),
     );
-    for (const { says, picture: snapshot } of faults) {
-      const [, id, what = ''] = /^Node (\d) (is killed|is paused|is partitioned)/.exec(says) ?? [];
+    for (const { caption, picture: snapshot } of faults) {
+      const [, id, what = ''] =
+        /^Node (\d) (is killed|is paused|is partitioned)/.exec(caption) ?? [];
       const state = snapshot.nodes.find((node) => `${node.id}` === id)?.state;
       if (what === 'is killed') expect(state).toBe('down');
       if (what === 'is paused') expect(state).not.toBe('up');
@@ -66,7 +67,7 @@ describe('a recorded run', () => {
     const { replay, report } = await recorded(() => ({ ...SMALL, workloads }));
     const last = replay.steps.at(-1)!;
     expect(last).toMatchObject({ mark: 'violation', atMs: Math.round(report.failedAtMs!) });
-    expect(last.says).toMatch(/^A check failed: got 42\. .* client 1 at node \d returned 42\.$/);
+    expect(last.caption).toMatch(/^A check failed: got 42\. .* client 1 at node \d returned 42\.$/);
     expect(replay.violation).toBe('got 42');
   });
 
@@ -90,7 +91,9 @@ describe('a recorded run', () => {
     };
     const { replay, report } = await recorded(() => ({ ...SMALL, workloads: staleRead() }));
     const marked = replay.steps.filter(({ mark }) => mark !== undefined);
-    expect(marked.map(({ mark, says }) => `${mark} ${says.replace(/node \d/, 'node n')}`)).toEqual([
+    expect(
+      marked.map(({ mark, caption }) => `${mark} ${caption.replace(/node \d/, 'node n')}`),
+    ).toEqual([
       'evidence T0 (client 1 at node n) begins: write 1 to x.',
       'evidence T0 (client 1 at node n) ends: write 1 to x; committed.',
       'evidence T1 (client 1 at node n) begins: read x.',

@@ -9,7 +9,7 @@ const write = (k: number, v: number): string => `update t set v = ${v} where k =
 
 interface Started {
   /** The statement's result, or undefined while it waits. */
-  said: string | undefined;
+  output: string | undefined;
 }
 
 class Shop {
@@ -48,17 +48,17 @@ class Shop {
 
   /** Starts a statement and gives it 100 ms, which is enough unless it waits. */
   async start(client: number, text: string): Promise<Started> {
-    const started: Started = { said: undefined };
+    const started: Started = { output: undefined };
     void must(this.clients[client])
       .run(text)
-      .then((said) => (started.said = said));
+      .then((output) => (started.output = output));
     await this.at.world.run(100);
     return started;
   }
 
   async after(ms: number, started: Started): Promise<string | undefined> {
     await this.at.world.run(ms);
-    return started.said;
+    return started.output;
   }
 
   count(name: 'reservationWaits' | 'reservationTimeouts' | 'reservationCycles'): number {
@@ -89,7 +89,7 @@ describe('a read that no transaction has run before', () => {
     const shop = await begun();
     const [second, third] = [await shop.start(3, read(1)), await shop.start(6, read(1))];
     await shop.run(0, write(1, 10), 'commit');
-    expect([await shop.after(100, second), third.said]).toEqual(['SELECT 1 10', undefined]);
+    expect([await shop.after(100, second), third.output]).toEqual(['SELECT 1 10', undefined]);
     expect(await shop.run(3, write(1, 11), 'commit')).toBe('COMMIT');
     expect(await shop.after(100, third)).toBe('SELECT 1 11');
   });
@@ -114,24 +114,24 @@ describe('a read that no transaction has run before', () => {
   it('lets all waiters go when the first execution ends without a write', async () => {
     const shop = await begun();
     const [second, third] = [await shop.start(3, read(1)), await shop.start(6, read(1))];
-    expect([second.said, third.said]).toEqual([undefined, undefined]);
+    expect([second.output, third.output]).toEqual([undefined, undefined]);
     await shop.run(0, 'rollback');
-    expect([await shop.after(20, second), third.said]).toEqual(['SELECT 1 0', 'SELECT 1 0']);
+    expect([await shop.after(20, second), third.output]).toEqual(['SELECT 1 0', 'SELECT 1 0']);
   });
 
   it('waits only once for an idle first execution', async () => {
     const shop = await begun();
     const second = await shop.start(3, read(1));
-    expect([second.said, await shop.after(450, second)]).toEqual([undefined, 'SELECT 1 0']);
+    expect([second.output, await shop.after(450, second)]).toEqual([undefined, 'SELECT 1 0']);
     await shop.run(0, 'select 1');
-    expect((await shop.start(6, read(1))).said).toBe('SELECT 1 0');
+    expect((await shop.start(6, read(1))).output).toBe('SELECT 1 0');
   });
 
   it('stops waiting for a busy first execution after the timeout', async () => {
     const shop = await begun();
     const second = await shop.start(3, read(1));
     let waitedMs = 0;
-    for (; second.said === undefined; waitedMs += 250) {
+    for (; second.output === undefined; waitedMs += 250) {
       await shop.run(0, 'select 1');
       await shop.at.world.run(250);
     }
@@ -148,9 +148,9 @@ describe('a read that no transaction has run before', () => {
   it('obeys statement_timeout, and does not wait in a read-only block', async () => {
     const shop = await begun();
     await shop.run(3, 'set statement_timeout = 30');
-    expect((await shop.start(3, read(1))).said).toMatch(/57014/);
+    expect((await shop.start(3, read(1))).output).toMatch(/57014/);
     await shop.run(6, 'set transaction read only');
-    expect((await shop.start(6, read(1))).said).toBe('SELECT 1 0');
+    expect((await shop.start(6, read(1))).output).toBe('SELECT 1 0');
   });
 });
 
@@ -159,7 +159,7 @@ describe('a read that is followed by a write', () => {
     const shop = await reserved();
     const [second, third] = [await shop.start(1, read(1)), await shop.start(2, read(1))];
     await shop.run(0, write(1, 10), 'commit');
-    expect([await shop.after(100, second), third.said]).toEqual(['SELECT 1 10', undefined]);
+    expect([await shop.after(100, second), third.output]).toEqual(['SELECT 1 10', undefined]);
     expect(await shop.run(1, write(1, 11), 'commit')).toBe('COMMIT');
     expect(await shop.after(100, third)).toBe('SELECT 1 11');
     expect(await shop.run(0, 'select sum(reservation_waits) from pg_stat_conflicts')).toBe(
@@ -235,13 +235,13 @@ describe('a read that is followed by a write', () => {
     await shop.teach(find(0), add(0));
     for (const client of [0, 1, 2]) await shop.run(client, 'begin');
     await shop.run(0, find(1));
-    expect((await shop.start(1, find(2))).said).toBe('SELECT 1 0');
-    expect((await shop.start(3, add(3))).said).toBe('INSERT 0 1');
+    expect((await shop.start(1, find(2))).output).toBe('SELECT 1 0');
+    expect((await shop.start(3, add(3))).output).toBe('INSERT 0 1');
     const [same, matching] = [await shop.start(2, find(1)), await shop.start(3, add(2))];
-    expect([same.said, matching.said]).toEqual([undefined, undefined]);
+    expect([same.output, matching.output]).toEqual([undefined, undefined]);
     await shop.run(0, add(1), 'commit');
     await shop.run(1, 'rollback');
-    expect([await shop.after(100, same), matching.said]).toEqual(['SELECT 1 1', 'INSERT 0 1']);
+    expect([await shop.after(100, same), matching.output]).toEqual(['SELECT 1 1', 'INSERT 0 1']);
   });
 
   it.each([
@@ -256,10 +256,10 @@ describe('a read that is followed by a write', () => {
     await shop.teach(find(0), add(0));
     for (const client of [0, 1, 2]) await shop.run(client, 'begin');
     await shop.run(0, find(1));
-    expect((await shop.start(1, find(2))).said).toMatch(/^SELECT 1/);
-    expect((await shop.start(3, add(3))).said).toBe('INSERT 0 1');
+    expect((await shop.start(1, find(2))).output).toMatch(/^SELECT 1/);
+    expect((await shop.start(3, add(3))).output).toBe('INSERT 0 1');
     const [same, matching] = [await shop.start(2, find(1)), await shop.start(3, add(2))];
-    expect([same.said, matching.said]).toEqual([undefined, undefined]);
+    expect([same.output, matching.output]).toEqual([undefined, undefined]);
   });
 
   it('stops reserving once most of its blocks only read', async () => {
@@ -267,7 +267,7 @@ describe('a read that is followed by a write', () => {
     await shop.teach(read(0), write(0, 1));
     for (let i = 0; i < 4; i++) await shop.teach(read(0));
     await shop.run(0, 'begin', read(1));
-    expect((await shop.start(1, write(1, 1))).said).toBe('UPDATE 1');
+    expect((await shop.start(1, write(1, 1))).output).toBe('UPDATE 1');
   });
 });
 
@@ -307,7 +307,7 @@ describe('a reservation', () => {
       await shop.run(0, `create function ${name}() returns int language sql as '${body}'`);
     }
     await shop.run(2, 'rollback');
-    for (const [text, said] of [
+    for (const [text, output] of [
       ['select take()', 'SELECT 1 1'],
       ['select mark()', 'SELECT 1 1'],
       ['select grab()', '55P03'],
@@ -315,7 +315,7 @@ describe('a reservation', () => {
     ] as const) {
       await shop.run(0, 'begin', write(0, 2));
       await shop.run(1, 'begin');
-      expect((await shop.start(1, text)).said, text.slice(0, 20)).toBe(said);
+      expect((await shop.start(1, text)).output, text.slice(0, 20)).toBe(output);
       for (const client of [0, 1]) await shop.run(client, 'rollback');
     }
   });
@@ -334,7 +334,7 @@ describe('a reservation', () => {
     for (const client of [0, 1]) await shop.run(client, 'begin');
     expect(await shop.run(first, must(reads[first]))).toBe('SELECT 1 0');
     const waiting = await shop.start(second, must(reads[second]));
-    expect(waiting.said).toBeUndefined();
+    expect(waiting.output).toBeUndefined();
     expect(await shop.run(first, write(1, 1), 'commit')).toBe('COMMIT');
     expect(await shop.after(100, waiting)).toBe('SELECT 1 1');
     expect(await shop.run(second, write(1, 2), 'commit')).toBe('COMMIT');
@@ -356,10 +356,10 @@ describe('a reservation', () => {
 
       await shop.run(0, 'begin', dequeue, write(9, 1));
       await shop.run(2, 'begin');
-      expect((await shop.start(2, dequeue)).said).toBe(ofLocked);
+      expect((await shop.start(2, dequeue)).output).toBe(ofLocked);
       await shop.run(2, 'rollback');
       const enqueue = await shop.start(1, 'insert into t values (11, 0)');
-      expect(enqueue.said).toBeUndefined();
+      expect(enqueue.output).toBeUndefined();
       expect(await shop.run(2, read(9))).toBe('SELECT 1 0');
       expect(await shop.run(0, 'commit')).toBe('COMMIT');
       expect(await shop.after(100, enqueue)).toBe('INSERT 0 1');
@@ -375,7 +375,7 @@ describe('a reservation', () => {
       await shop.run(0, 'select 1');
       await shop.at.world.run(400);
     }
-    expect(waiting.said).toBeUndefined();
+    expect(waiting.output).toBeUndefined();
     cluster.crash(leader);
     expect(await shop.after(5000, waiting)).toBe('SELECT 1 0');
   });
@@ -386,7 +386,7 @@ describe('a reservation', () => {
     expect(await shop.after(500, waiting)).toBeUndefined();
     expect(await shop.after(500, waiting)).toBe('SELECT 1 0');
     await shop.run(1, write(1, 1), 'commit');
-    expect((await shop.start(2, read(1))).said).toBe('SELECT 1 1');
+    expect((await shop.start(2, read(1))).output).toBe('SELECT 1 1');
     await shop.run(2, 'rollback');
     expect(await shop.run(0, write(1, 1))).toBe('40001');
     expect(shop.count('reservationTimeouts')).toBe(1);
@@ -425,7 +425,7 @@ describe('a reservation', () => {
     await shop.run(0, 'begin', read(1));
     await shop.run(1, 'begin', write(7, 1));
     const [writer, holder] = [await shop.start(1, write(1, 1)), await shop.start(0, write(7, 2))];
-    expect([await shop.after(withinMs, writer), holder.said]).toEqual(['UPDATE 1', undefined]);
+    expect([await shop.after(withinMs, writer), holder.output]).toEqual(['UPDATE 1', undefined]);
     expect(shop.count('reservationCycles')).toBe(1);
   });
 
@@ -461,7 +461,7 @@ describe('a reservation', () => {
     const [holder, waiter] = [await shop.start(1, read(7)), await shop.start(2, read(1))];
     for (let i = 0; i < 5; i++) {
       await shop.run(0, 'select 1');
-      expect([await shop.after(400, waiter), holder.said]).toEqual([undefined, undefined]);
+      expect([await shop.after(400, waiter), holder.output]).toEqual([undefined, undefined]);
     }
   });
 
@@ -486,7 +486,7 @@ describe('a reservation', () => {
     expect(await shop.after(100, waiting)).toBe('SELECT 1 0');
     await shop.run(2, 'select k, v from t where k = 2', 'insert into log values (1)');
     const writer = await shop.start(0, write(2, 2));
-    expect([writer.said, await shop.run(2, 'commit')]).toEqual([undefined, 'COMMIT']);
+    expect([writer.output, await shop.run(2, 'commit')]).toEqual([undefined, 'COMMIT']);
     expect(await shop.after(100, writer)).toBe('UPDATE 1');
   });
 
@@ -494,14 +494,14 @@ describe('a reservation', () => {
     const shop = await reserved();
     const first = await shop.start(1, write(1, 1));
     let waitedMs = 0;
-    for (; first.said === undefined; waitedMs += 500) {
+    for (; first.output === undefined; waitedMs += 500) {
       await shop.run(0, 'select 1');
       await shop.at.world.run(500);
     }
     expect(waitedMs).toBe(10_000);
     await shop.run(1, 'commit');
     await shop.run(0, 'select 1');
-    expect((await shop.start(2, write(1, 2))).said).toBe('UPDATE 1');
+    expect((await shop.start(2, write(1, 2))).output).toBe('UPDATE 1');
   });
 
   it('covers the table after rows were read in opposite orders, in all its ranges', async () => {
@@ -515,6 +515,6 @@ describe('a reservation', () => {
     expect(await shop.run(1, write(2, 3))).toBe('40001');
     await shop.run(1, 'rollback', 'begin', read(3));
     await shop.run(2, 'begin');
-    expect((await shop.start(2, read(7))).said).toBeUndefined();
+    expect((await shop.start(2, read(7))).output).toBeUndefined();
   });
 });

@@ -22,10 +22,10 @@ async function open(deferral = '') {
   ]);
   /** Returns the statement's result, and the gateway's requests for reads, locks and commits. */
   const counted = async (text: string): Promise<unknown[]> => {
-    let said = '';
-    const counts = await setting.counted(gateway, async () => (said = await client.run(text)));
+    let output = '';
+    const counts = await setting.counted(gateway, async () => (output = await client.run(text)));
     const reads = counts['rangeReadsRemote']! + counts['rangeReadsSettled']!;
-    return [said, reads, counts['rangeLocksRemote'], counts['rangePreparesRemote']];
+    return [output, reads, counts['rangeLocksRemote'], counts['rangePreparesRemote']];
   };
   return { setting, client, other, counted };
 }

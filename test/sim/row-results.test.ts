@@ -39,11 +39,11 @@ async function start(seed: number): Promise<Pair> {
 
 /** Runs a statement, checks that it was one request to the leader, and returns its response. */
 async function inOneRequest({ at, gateway, far }: Pair, text: string): Promise<string> {
-  let said = '';
-  const counted = await at.counted(gateway, async () => (said = await far.run(text)));
+  let output = '';
+  const counted = await at.counted(gateway, async () => (output = await far.run(text)));
   expect(counted).toMatchObject({ routeRowAtLeader: 1, rangePreparesRemote: 1 });
   expect(counted).toMatchObject({ rangeLocksRemote: 0, rangeReadsRemote: 0, clockRounds: 0 });
-  return said;
+  return output;
 }
 
 /** Pipelines a statement once for each key, and returns the rows or the SQLSTATE of each execution. */
@@ -51,31 +51,31 @@ async function pipelined({ session }: Client, keys: readonly number[]): Promise<
   const text = 'UPDATE t SET v = v + 1 WHERE k = $1 RETURNING v';
   await session.parse('', text, []);
   await session.describeStatement('');
-  const said: string[] = [];
+  const output: string[] = [];
   const sink = new CollectingSink(() => session.format());
   await session.pipeline(
     keys.map((k) => ({ statement: '', parameters: [k] })),
     {
       begin: () => sink,
       end: (error) => {
-        said.push(
+        output.push(
           error instanceof SqlError ? error.sqlState : must(sink.results.pop()).rows.join(),
         );
         return true;
       },
     },
   );
-  return said;
+  return output;
 }
 
 describe('RETURNING at the leader', () => {
   it('takes one request', async () => {
     const pair = await start(1);
-    const said: string[] = [];
+    const output: string[] = [];
     for (const text of [add(1), upsert(1), upsert(50), remove(1), append(3)]) {
-      said.push(await inOneRequest(pair, text));
+      output.push(await inOneRequest(pair, text));
     }
-    expect(said).toEqual([
+    expect(output).toEqual([
       'UPDATE 1 1 2',
       'INSERT 0 1 1 2',
       'INSERT 0 1 50 5',
@@ -119,13 +119,13 @@ describe('RETURNING at the leader', () => {
   it('gives each pipelined statement its own row', async () => {
     const { at, gateway, far, near } = await start(4);
     for (let i = 0; i < 6; i++) await at.world.settle(pipelined(far, [20]));
-    let said: string[] = [];
+    let output: string[] = [];
     const counted = await at.counted(
       gateway,
-      async () => (said = await pipelined(far, [1, 1, 2, 1])),
+      async () => (output = await pipelined(far, [1, 1, 2, 1])),
     );
     expect(counted['sqlPipelined']).toBe(3);
-    expect(said).toEqual(['1', '2', '1', '3']);
+    expect(output).toEqual(['1', '2', '1', '3']);
     expect(await at.world.settle(pipelined(near, [1, 99, 1, 1]))).toEqual(['4', '', '5', '6']);
   });
 
@@ -248,13 +248,13 @@ describe('a BEFORE trigger at the leader', () => {
     const { at, leader, near } = await start(11);
     const trigger = 'CREATE TRIGGER f BEFORE UPDATE ON t FOR EACH ROW EXECUTE FUNCTION f()';
     await at.all(near, ['CREATE DOMAIN moment AS timestamp', body(text), trigger]);
-    let said: string[] = [];
+    let output: string[] = [];
     const counted = await at.counted(
       leader,
-      async () => (said = await at.all(near, Array(6).fill(add(1)))),
+      async () => (output = await at.all(near, Array(6).fill(add(1)))),
     );
     expect(counted).toMatchObject({ routeRowAtLeader: 0, routeImplicitTxn: 6 });
-    expect(said.at(-1)).toBe('UPDATE 1 6 12');
+    expect(output.at(-1)).toBe('UPDATE 1 6 12');
   });
 });
 

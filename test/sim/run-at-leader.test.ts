@@ -10,17 +10,17 @@ import { Setting } from './setting.ts';
 
 /** Pipelines the statements, and returns the command tag or SQLSTATE of each. */
 async function pipelined(session: Session, units: readonly BoundStatement[]): Promise<string[]> {
-  const said: string[] = [];
+  const output: string[] = [];
   let sink = new CollectingSink(() => session.format());
   await session.pipeline(units, {
     begin: () => (sink = new CollectingSink(() => session.format())),
     end: (error) => {
       const tags = sink.results.map(({ tag }) => tag).join();
-      said.push(error instanceof SqlError ? error.sqlState : tags);
+      output.push(error instanceof SqlError ? error.sqlState : tags);
       return true;
     },
   });
-  return said;
+  return output;
 }
 
 const CREATE = "CREATE TABLE t (k int PRIMARY KEY, v text CHECK (v <> 'no'))";
@@ -110,12 +110,12 @@ describe('a statement on one row', () => {
       for (let i = 0; i < 6; i++) await at.world.settle(pipelined(client.session, [put(0, 'x')]));
       const units = [put(1, 'a'), put(2, 'b'), put(1, 'c'), put(3, 'no')];
       for (const v of ['d', 'e', 'f', 'g']) units.push(put(2, v));
-      let said: readonly string[] = [];
+      let output: readonly string[] = [];
       const counted = await at.counted(id, async () => {
-        said = await pipelined(client.session, units);
+        output = await pipelined(client.session, units);
       });
       const done = 'INSERT 0 1';
-      expect(said).toEqual([done, done, done, '23514', done, done, done, done]);
+      expect(output).toEqual([done, done, done, '23514', done, done, done, done]);
       // The counter omits the first statement of each batch. One batch of three precedes the failure. After it, one
       // statement runs separately and three more form a batch.
       expect(counted['sqlPipelined']).toBe(2 + 2);

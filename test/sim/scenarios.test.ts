@@ -10,14 +10,14 @@ import { playScenario } from '../../src/app/sim/replay/play-scenario.ts';
 async function played(name: ScenarioName) {
   const { steps } = await playScenario(name);
   return (words: string) => {
-    const found = steps.filter(({ says }) => says.includes(words));
+    const found = steps.filter(({ caption }) => caption.includes(words));
     expect(found, words).toHaveLength(1);
-    const { says, picture: snapshot, boards } = found[0]!;
+    const { caption, picture: snapshot, boards } = found[0]!;
     const replicas = (range = 1): readonly ReplicaDetail[] => snapshot.details[range - 1]!.replicas;
     const rows = (title: string) => boards.find((board) => board.title.startsWith(title))!.rows;
     const up = snapshot.nodes.filter(({ state }) => state === 'up').map(({ id }) => id);
     return {
-      says,
+      caption,
       picture: snapshot,
       replicas,
       rows,
@@ -29,7 +29,7 @@ async function played(name: ScenarioName) {
       }),
       leaders: replicas().flatMap(({ node, role }) => (role === 'leader' ? node : [])),
       /** Returns the nodes that have sent this answer to a candidate's vote request. */
-      saying: (answer: 'yes' | 'no') =>
+      withAnswer: (answer: 'yes' | 'no') =>
         rows('Messages in flight (Raft)')
           .filter(([, text]) => (answer === 'no' ? /denied|^rejected/ : /granted/).test(text!))
           .map(([link]) => parseInt(link!))
@@ -53,7 +53,7 @@ const all = (count: number, log: string): string[] => Array.from({ length: count
 describe('a scenario', () => {
   it('split-vote: one term has no leader, and the next term elects one', async () => {
     const at = await played('split-vote');
-    expect(at('arrive too late').saying('no')).toEqual([2, 3, 4, 5]);
+    expect(at('arrive too late').withAnswer('no')).toEqual([2, 3, 4, 5]);
     const tie = at('two votes');
     expect(
       tie
@@ -67,22 +67,22 @@ describe('a scenario', () => {
       [2, 5],
     ]);
     expect(tie.leaders).toEqual([]);
-    expect(at('no other candidate').saying('yes')).toHaveLength(3);
+    expect(at('no other candidate').withAnswer('yes')).toHaveLength(3);
     const won = at('leader of term 3');
-    expect(won.says).toContain(`Node ${won.leaders.join()} is the leader`);
+    expect(won.caption).toContain(`Node ${won.leaders.join()} is the leader`);
     expect(at('delayed the election').logs).toEqual(['1|', ...all(4, '13|')]);
   });
 
   it('figure-7: which nodes get votes, and how six logs converge to the leader’s', async () => {
     const at = await played('figure-7');
-    expect(at('All nodes deny').saying('no')).toEqual([1, 2, 3, 4, 5, 6]);
-    expect(at('gives node 1 a majority').saying('no')).toEqual([4, 5]);
-    expect(at('gives node 1 a majority').saying('yes')).toEqual([2, 3, 6, 7]);
+    expect(at('All nodes deny').withAnswer('no')).toEqual([1, 2, 3, 4, 5, 6]);
+    expect(at('gives node 1 a majority').withAnswer('no')).toEqual([4, 5]);
+    expect(at('gives node 1 a majority').withAnswer('yes')).toEqual([2, 3, 6, 7]);
     const whole = '11144556668';
     const having = (words: string) =>
       at(words).logs.flatMap((log, i) => (log === `|${whole}` ? i + 1 : []));
     expect(having('delete their conflicting')).toEqual([1, 4, 5]);
-    expect(at('other followers reject').saying('no')).toEqual([2, 3, 6, 7]);
+    expect(at('other followers reject').withAnswer('no')).toEqual([2, 3, 6, 7]);
     expect(having('only behind')).toEqual([1, 2, 3, 4, 5]);
     expect(having('overwritten')).toEqual([1, 2, 3, 4, 5, 6, 7]);
     expect(at('That commits it').logs).toEqual([`${whole}|`, ...all(6, `|${whole}`)]);
@@ -101,8 +101,8 @@ describe('a scenario', () => {
   it('figure-8-committed: an entry of the leader’s own term commits the older entry permanently', async () => {
     const at = await played('figure-8-committed');
     expect(at('That commits entry 2').logs).toEqual(['124|', '1|2', '1|24', '1|24', '1|3']);
-    expect(at('cannot be elected').saying('yes')).toEqual([2]);
-    expect(at('cannot be elected').saying('no')).toEqual([3, 4]);
+    expect(at('cannot be elected').withAnswer('yes')).toEqual([2]);
+    expect(at('cannot be elected').withAnswer('no')).toEqual([3, 4]);
     expect(at('elected leader of term 5').leaders).toEqual([3]);
     expect(at('Leader Completeness').logs).toEqual(all(5, '1245|'));
   });
@@ -122,7 +122,7 @@ describe('a scenario', () => {
       expect(valuesAt('so coffee is chosen')).toEqual(['tea', 'coffee', 'coffee']);
       expect(valuesAt('agree on coffee')).toEqual(all(3, 'coffee'));
     }
-    expect(at('the protocols differ').saying('no')).toEqual([2]);
+    expect(at('the protocols differ').withAnswer('no')).toEqual([2]);
     expect(at('highest-numbered proposal').rows('Paxos')[0]).toContain(
       'wants tea, proposes coffee',
     );

@@ -158,10 +158,10 @@ describe('a schema change', () => {
     const work = async (client: Client, id: number): Promise<void> => {
       for (let round = 0; !isOver; round++) {
         for (const text of statements(id, round)) {
-          const said = await client.run(text);
-          if (/^\d/.test(said)) failures.push(`${text}: ${said}`);
-          if (said === 'UPDATE 1') added++;
-          if (said === 'INSERT 0 2') added += 2;
+          const output = await client.run(text);
+          if (/^\d/.test(output)) failures.push(`${text}: ${output}`);
+          if (output === 'UPDATE 1') added++;
+          if (output === 'INSERT 0 2') added += 2;
         }
       }
     };
@@ -175,14 +175,14 @@ describe('a schema change', () => {
       'ALTER TABLE busy DROP COLUMN a',
       'ALTER TABLE busy RENAME COLUMN b TO c',
     ];
-    const said: string[] = [];
+    const results: string[] = [];
     for (const text of changes) {
-      said.push(await run(text));
+      results.push(await run(text));
       await world.run(50);
     }
     isOver = true;
     await world.settle(Promise.all(writers));
-    expect(said).toEqual(changes.map((text) => text.split(' ').slice(0, 2).join(' ')));
+    expect(results).toEqual(changes.map((text) => text.split(' ').slice(0, 2).join(' ')));
     expect(failures).toEqual([]);
     expect(await run('SELECT sum(n) FROM busy')).toBe(`SELECT 1 ${added}`);
   });

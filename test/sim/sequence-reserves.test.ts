@@ -28,9 +28,9 @@ const at = (client: Client, text: string): Promise<string> =>
 
 /** Calls `nextval` `count` times, and returns the last value. */
 async function take(client: Client, sequence: string, count = 1): Promise<string> {
-  let said = '';
-  for (let i = 0; i < count; i++) said = await client.run(`SELECT nextval('${sequence}')`);
-  return said.replace('SELECT 1 ', '');
+  let output = '';
+  for (let i = 0; i < count; i++) output = await client.run(`SELECT nextval('${sequence}')`);
+  return output.replace('SELECT 1 ', '');
 }
 
 const next = (client: Client, sequence: string, count = 1): Promise<string> =>
@@ -66,8 +66,8 @@ describe('the cost of a sequence', () => {
     const clients = [manager, other, third];
     const counted = await cost(async () => {
       for (let i = 1; i <= 100; i++) {
-        const said = await must(clients[i % 3]).run('INSERT INTO t (v) VALUES (0) RETURNING id');
-        expect(said).toBe(`INSERT 0 1 ${i}`);
+        const output = await must(clients[i % 3]).run('INSERT INTO t (v) VALUES (0) RETURNING id');
+        expect(output).toBe(`INSERT 0 1 ${i}`);
       }
     });
     expect(counted).toEqual({ entries: 100 + 3, requests: 67 });
@@ -154,8 +154,8 @@ describe('a sequence with a reserve', () => {
 
   it('wraps around with CYCLE', async () => {
     await busy('wheel', 'MAXVALUE 22 CYCLE');
-    const said = await at(other, `SELECT nextval('wheel') FROM generate_series(1, 4)`);
-    expect([said, await next(manager, 'wheel', 21)]).toEqual(['SELECT 4 21 22 1 2', '1']);
+    const output = await at(other, `SELECT nextval('wheel') FROM generate_series(1, 4)`);
+    expect([output, await next(manager, 'wheel', 21)]).toEqual(['SELECT 4 21 22 1 2', '1']);
   });
 
   it('is served by a transaction if the leader does not know the request, like an older release', async () => {
@@ -167,9 +167,9 @@ describe('a sequence with a reserve', () => {
       .mockImplementation((node, question, request) =>
         question.kind === 'numbers' ? Promise.resolve(undefined) : askPeer(node, question, request),
       );
-    const said = [await next(other, 'mixed', 3), await next(manager, 'mixed')];
+    const output = [await next(other, 'mixed', 3), await next(manager, 'mixed')];
     spy.mockRestore();
-    expect(said).toEqual(['23', '24']);
+    expect(output).toEqual(['23', '24']);
   });
 
   it('stops at its MAXVALUE', async () => {

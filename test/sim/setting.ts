@@ -85,8 +85,8 @@ export class Setting {
   }
 
   async all(client: Client, texts: readonly string[]): Promise<string[]> {
-    const said: string[] = [];
-    for (const text of texts) said.push(await this.world.settle(client.run(text)));
-    return said;
+    const output: string[] = [];
+    for (const text of texts) output.push(await this.world.settle(client.run(text)));
+    return output;
   }
 }

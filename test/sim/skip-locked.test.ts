@@ -33,18 +33,18 @@ async function work(at: Setting, client: Client, limit: number, tally: Tally): P
   for (;;) {
     await client.run('BEGIN');
     const from = at.world.nowMs;
-    const said = await client.run(
+    const output = await client.run(
       `SELECT id FROM jobs WHERE ${WANTED} LIMIT ${limit} FOR UPDATE SKIP LOCKED`,
     );
     tally.slowestMs = Math.max(tally.slowestMs, at.world.nowMs - from);
     tally.transactions++;
-    const ids = said.split(' ').slice(2).map(Number);
+    const ids = output.split(' ').slice(2).map(Number);
     if (ids.length > 0) {
       await client.run(`UPDATE jobs SET state = 'done' WHERE id IN (${ids.join()})`);
     }
     const end = await client.run('COMMIT');
-    if (end !== 'COMMIT') tally.errors.push(`${said}: ${end}`);
-    else if (said === 'SELECT 0') return;
+    if (end !== 'COMMIT') tally.errors.push(`${output}: ${end}`);
+    else if (output === 'SELECT 0') return;
     else tally.done.push(...ids);
   }
 }

@@ -33,8 +33,8 @@ function scene(title: string, play: (scene: Scene) => Promise<void>): void {
       ]);
       const locked = async (...ids: number[]): Promise<number[]> => {
         const texts = ids.map((id) => `select from t where id = ${id} for update nowait`);
-        const said = await at.all(other, texts);
-        return ids.filter((_, i) => said[i] === '55P03');
+        const output = await at.all(other, texts);
+        return ids.filter((_, i) => output[i] === '55P03');
       };
       await play({ at, big, other, locked });
     }),
@@ -145,11 +145,11 @@ describe('span locks', () => {
       const big = await test.connect(2);
       await test.setting.all(big, ['begin', 'update t set n = 2 where id between 50 and 150']);
       expect(await test.world.settle((await test.beginMerge()).done)).toBeUndefined();
-      const said = [];
+      const output = [];
       for (const id of [49, 99, 100, 150, 151]) {
-        said.push(await test.sql(3, `select from t where id = ${id} for update nowait`));
+        output.push(await test.sql(3, `select from t where id = ${id} for update nowait`));
       }
-      expect(said).toEqual(['SELECT 1', '55P03', '55P03', '55P03', 'SELECT 1']);
+      expect(output).toEqual(['SELECT 1', '55P03', '55P03', '55P03', 'SELECT 1']);
       expect(await test.setting.all(big, ['commit'])).toEqual(['COMMIT']);
     }));
 

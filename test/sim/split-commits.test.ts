@@ -28,10 +28,10 @@ it.each([
     ]);
     const learn = Reflect.get(RangeDirectory.prototype, 'learn');
     const learning = vi.spyOn(RangeDirectory.prototype, 'learn');
-    learning.mockImplementation(function (this: RangeDirectory, invalidations) {
+    learning.mockImplementation(function (this: RangeDirectory, descriptors) {
       learn.call(
         this,
-        invalidations.filter(({ end }) => end !== KEY_MAX),
+        descriptors.filter(({ end }) => end !== KEY_MAX),
       );
     });
     await setting.all(writer, ['BEGIN', `INSERT INTO t VALUES (-1, 6, ''), (1, 7, ${data})`]);

@@ -198,8 +198,8 @@ export async function runScript(
     }
     out.push(line);
     if (line === '' || line.startsWith('#')) continue;
-    const said = await runCommand(parseLine(line, i + 1), interpret, options);
-    output = [...(output ?? []), ...said];
+    const results = await runCommand(parseLine(line, i + 1), interpret, options);
+    output = [...(output ?? []), ...results];
   }
   const text = `${out.join('\n').trimEnd()}\n`;
   return options.finish?.(text) ?? text;

@@ -266,9 +266,9 @@ export class LocalTxn implements SessionTxn, LockOwner {
       keys.map((k) => {
         const own = this.#buffer.get(k);
         if (own !== undefined) return own !== null;
-        const isThere = this.#get(k, table) !== undefined;
-        if (isThere) this.#reads.splice(-1, 1, existenceCheckOf(k));
-        return isThere;
+        const exists = this.#get(k, table) !== undefined;
+        if (exists) this.#reads.splice(-1, 1, existenceCheckOf(k));
+        return exists;
       }),
     );
   }

@@ -13,7 +13,7 @@ export interface Endpoint {
   readonly frames: { from: NodeId; bytes: Buffer }[];
   readonly events: string[];
   /** The warnings that the endpoint has logged. */
-  readonly said: string[];
+  readonly logLines: string[];
   /** Called whenever a frame, event or warning is recorded. */
   onNote: () => void;
 }
@@ -45,9 +45,9 @@ export async function startEndpoint(
   const peers = [...ports].map(([id, port]) => ({ id, host: LOOPBACK, port }));
   const port = ports.get(self) ?? 0;
   const identity = { self, clusterId, certificates };
-  const said: string[] = [];
+  const logLines: string[] = [];
   const warn = (_: unknown, text: string): void => {
-    said.push(text);
+    logLines.push(text);
     end.onNote();
   };
   const network = new TcpNetwork(
@@ -62,7 +62,7 @@ export async function startEndpoint(
     },
     { ...silentLogger, warn },
   );
-  const end: Endpoint = { network, frames: [], events: [], said, onNote: () => undefined };
+  const end: Endpoint = { network, frames: [], events: [], logLines, onNote: () => undefined };
   const note = (text: string): void => {
     end.events.push(text);
     end.onNote();

@@ -11,7 +11,7 @@ export interface Application {
   readonly data: readonly string[];
   readonly scripts: readonly Script[];
   /** Queries that count the rows that violate an invariant. */
-  readonly invariants: readonly (readonly [says: string, sql: string])[];
+  readonly invariants: readonly (readonly [description: string, sql: string])[];
 }
 
 export interface Script {
@@ -45,9 +45,9 @@ export async function checkApplication(
   runs: ReadonlyMap<Script, Runs>,
 ): Promise<string[]> {
   const violations: string[] = [];
-  for (const [says, sql] of invariants) {
+  for (const [description, sql] of invariants) {
     const rows = await numberOf(session, sql);
-    if (rows !== 0) violations.push(`the check "${says}" failed for ${rows} of the rows`);
+    if (rows !== 0) violations.push(`the check "${description}" failed for ${rows} of the rows`);
   }
   for (const [{ total }, { succeeded, failed }] of runs) {
     if (total === undefined) continue;

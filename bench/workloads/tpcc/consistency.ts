@@ -9,7 +9,7 @@ import { deliveredOrders } from './scale.ts';
 interface Condition {
   /** The condition's number in clause 3.3.2. */
   readonly number: number;
-  readonly says: string;
+  readonly description: string;
   /** Returns a query whose result rows are violations. */
   readonly query: (warehouse: number, scale: Scale) => string;
 }
@@ -23,7 +23,7 @@ const VIOLATIONS_SHOWN_MAX = 3;
 const CONDITIONS: readonly Condition[] = [
   {
     number: 1,
-    says: 'w_ytd is the sum of d_ytd',
+    description: 'w_ytd is the sum of d_ytd',
     query: (w) =>
       `select w_id, w_ytd, d from warehouse,
          (select sum(d_ytd) as d from district where d_w_id = ${w}) s
@@ -31,7 +31,8 @@ const CONDITIONS: readonly Condition[] = [
   },
   {
     number: 2,
-    says: 'd_next_o_id - 1 is the largest o_id, and the largest no_o_id if there are new orders',
+    description:
+      'd_next_o_id - 1 is the largest o_id, and the largest no_o_id if there are new orders',
     query: (w) =>
       `select d_w_id, d_id, d_next_o_id, o, n from district
        join (select o_d_id, max(o_id) as o from orders where o_w_id = ${w} group by o_d_id) a
@@ -42,14 +43,14 @@ const CONDITIONS: readonly Condition[] = [
   },
   {
     number: 3,
-    says: 'new orders are numbered without gaps',
+    description: 'new orders are numbered without gaps',
     query: (w) =>
       `select no_d_id, min(no_o_id), max(no_o_id), count(*) from new_order where no_w_id = ${w}
        group by no_d_id having max(no_o_id) - min(no_o_id) + 1 <> count(*)`,
   },
   {
     number: 4,
-    says: 'the sum of o_ol_cnt is the number of order lines',
+    description: 'the sum of o_ol_cnt is the number of order lines',
     query: (w) =>
       `select o_d_id, a, b from
          (select o_d_id, sum(o_ol_cnt) as a from orders where o_w_id = ${w} group by o_d_id) x
@@ -59,7 +60,7 @@ const CONDITIONS: readonly Condition[] = [
   },
   {
     number: 8,
-    says: 'w_ytd is the sum of the payments to the warehouse',
+    description: 'w_ytd is the sum of the payments to the warehouse',
     query: (w) =>
       `select w_id, w_ytd, h from warehouse,
          (select sum(h_amount) as h from history where h_w_id = ${w}) s
@@ -67,7 +68,7 @@ const CONDITIONS: readonly Condition[] = [
   },
   {
     number: 9,
-    says: 'd_ytd is the sum of the payments to the district',
+    description: 'd_ytd is the sum of the payments to the district',
     query: (w) =>
       `select d_id, d_ytd, h from district
        join (select h_d_id, sum(h_amount) as h from history where h_w_id = ${w} group by h_d_id) s
@@ -76,7 +77,7 @@ const CONDITIONS: readonly Condition[] = [
   },
   {
     number: 10,
-    says: 'c_balance is the delivered amount minus the payments',
+    description: 'c_balance is the delivered amount minus the payments',
     // This query checks only the payments. Together with condition 12, which checks the deliveries, it implies
     // condition 10. The split lets the history be read once per warehouse instead of once per district.
     query: (w) =>
@@ -87,7 +88,7 @@ const CONDITIONS: readonly Condition[] = [
   },
   {
     number: 11,
-    says: 'the number of orders minus new orders equals the number of deliveries',
+    description: 'the number of orders minus new orders equals the number of deliveries',
     // The specification's formula holds only for a freshly loaded database, so the customers' delivery counts are
     // added.
     query: (w, scale) =>
@@ -104,7 +105,7 @@ const CONDITIONS: readonly Condition[] = [
 const DISTRICT_CONDITIONS: readonly DistrictCondition[] = [
   {
     number: 5,
-    says: 'an order has no carrier exactly when it is in new_order',
+    description: 'an order has no carrier exactly when it is in new_order',
     query: (w, d) =>
       `select o_id, o_carrier_id, no_o_id from orders
        left join (select no_o_id from new_order where no_w_id = ${w} and no_d_id = ${d}) n
@@ -113,7 +114,7 @@ const DISTRICT_CONDITIONS: readonly DistrictCondition[] = [
   },
   {
     number: 6,
-    says: 'o_ol_cnt is the number of lines in the order',
+    description: 'o_ol_cnt is the number of lines in the order',
     query: (w, d) =>
       `select o_id, o_ol_cnt, n from orders
        left join (select ol_o_id, count(*) as n from order_line
@@ -122,7 +123,7 @@ const DISTRICT_CONDITIONS: readonly DistrictCondition[] = [
   },
   {
     number: 7,
-    says: 'a line is delivered exactly when its order has a carrier',
+    description: 'a line is delivered exactly when its order has a carrier',
     query: (w, d) =>
       `select o_id, o_carrier_id, lines, delivered from orders
        left join (select ol_o_id, count(*) as lines, count(ol_delivery_d) as delivered
@@ -133,7 +134,7 @@ const DISTRICT_CONDITIONS: readonly DistrictCondition[] = [
   },
   {
     number: 12,
-    says: 'c_balance plus c_ytd_payment is the delivered amount',
+    description: 'c_balance plus c_ytd_payment is the delivered amount',
     query: (w, d) =>
       `select c_id, c_balance, c_ytd_payment, delivered from customer
        left join ${delivered(w, d)} on o_c_id = c_id
@@ -157,13 +158,17 @@ function delivered(w: number, d: number): string {
 /** Checks all conditions. Returns one sentence for each violated condition in each warehouse or district. */
 export async function checkConsistency(session: Session, scale: Scale): Promise<string[]> {
   const violations: string[] = [];
-  const ask = async (condition: { number: number; says: string }, sql: string, where: string) => {
+  const ask = async (
+    condition: { number: number; description: string },
+    sql: string,
+    where: string,
+  ) => {
     const [result] = await session.query(`${sql} limit ${VIOLATIONS_SHOWN_MAX}`);
     const rows = result?.rows ?? [];
     if (rows.length === 0) return;
     const shown = rows.map((row) => `(${row.map((cell) => cell ?? 'null').join(', ')})`).join(' ');
     violations.push(
-      `condition ${condition.number} (${condition.says}) does not hold in ${where}: ${shown}`,
+      `condition ${condition.number} (${condition.description}) does not hold in ${where}: ${shown}`,
     );
   };
   for (let w = 1; w <= scale.warehouses; w++) {

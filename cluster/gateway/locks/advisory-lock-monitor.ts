@@ -124,8 +124,8 @@ export class AdvisoryLockMonitor {
   async isGone(txnId: TxnId): Promise<boolean> {
     const node = txnNode(txnId);
     if (node === this.#self) return !this.#confirmHeld(txnId);
-    const isThere = await this.#transport.ask(node, MESSAGES.holdThere, txnId);
-    if (isThere !== undefined) return !isThere;
+    const isHeld = await this.#transport.ask(node, MESSAGES.holdThere, txnId);
+    if (isHeld !== undefined) return !isHeld;
     const { acceptors } = this.#clock;
     if (!this.#areAcceptorsStable(acceptors)) return false;
     const others = this.#peers().filter((peer) => peer !== node);

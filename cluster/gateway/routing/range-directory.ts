@@ -65,8 +65,8 @@ export class RangeDirectory {
   }
 
   /** Adds each descriptor that is newer than all cached descriptors that it overlaps, and evicts those. */
-  learn(invalidations: readonly RangeDescriptor[]): void {
-    for (const descriptor of invalidations) {
+  learn(descriptors: readonly RangeDescriptor[]): void {
+    for (const descriptor of descriptors) {
       const first = this.#indexOf(descriptor.start);
       const end = this.#endOf(descriptor, first);
       const overlapping = this.#descriptors.slice(first, end);

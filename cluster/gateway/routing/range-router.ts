@@ -148,9 +148,9 @@ export class RangeRouter {
    * Adds newer descriptors to the cache. Unknown spans next to them are filled in from this node's own replicas, where
    * possible.
    */
-  learn(invalidations: readonly RangeDescriptor[]): void {
-    this.#directory.learn(invalidations);
-    for (const descriptor of invalidations) {
+  learn(descriptors: readonly RangeDescriptor[]): void {
+    this.#directory.learn(descriptors);
+    for (const descriptor of descriptors) {
       for (const guess of this.#directory.guessesNextTo(descriptor)) {
         this.#directory.learn(this.#sender.localDescriptors(guess));
       }

@@ -65,11 +65,11 @@ export function exportRightHalf(
   const spansThere = (txnId: TxnId): SpanLock[] => spansRightOf(at, table.spans.of(txnId));
   const staying = new Set(ending);
   for (const [txnId, epoch] of table.txns) {
-    const isThere =
+    const isInRightHalf =
       areSharedBySplit(epoch.names) ||
       spansThere(txnId).length > 0 ||
       [...epoch.keys].some((key) => there(key) !== undefined);
-    if (isThere) epoch.names = namesAfterSplit(epoch.names, range);
+    if (isInRightHalf) epoch.names = namesAfterSplit(epoch.names, range);
     else staying.add(txnId);
   }
   return {

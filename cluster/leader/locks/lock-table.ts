@@ -515,19 +515,23 @@ export class LockTable {
    * Installs the previous leader's locks. The table must still be empty, which guarantees that no conflicting lock was
    * granted meanwhile.
    */
-  adopt(handed: TransferredLocks, tableOf: TableOf): void {
+  adopt(transferred: TransferredLocks, tableOf: TableOf): void {
     assert(this.#locks.size === 0, 'transferred locks require an empty lock table');
-    this.#import(handed, tableOf);
+    this.#import(transferred, tableOf);
   }
 
   /**
    * Adds the right half's locks after a merge. The only key that both halves can have locked is a schema fence, which
    * then has the same owner in both.
    */
-  join(handed: TransferredLocks, [left, right]: readonly [Span, Span], tableOf: TableOf): void {
+  join(
+    transferred: TransferredLocks,
+    [left, right]: readonly [Span, Span],
+    tableOf: TableOf,
+  ): void {
     const ofLeft = new Map(Array.from(this.#txns, ([txnId, { names }]) => [txnId, names]));
-    const ofRight = new Map(handed.held.map(({ txnId, names }) => [txnId, names]));
-    this.#import(handed, tableOf);
+    const ofRight = new Map(transferred.held.map(({ txnId, names }) => [txnId, names]));
+    this.#import(transferred, tableOf);
     for (const [txnId, epoch] of this.#txns) {
       const names = namesAfterMerge(
         { span: left, names: ofLeft.get(txnId) ?? [] },

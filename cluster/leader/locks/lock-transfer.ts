@@ -76,7 +76,7 @@ function endingTxns(leader: LeaderState): ReadonlySet<TxnId> {
 export function installTransferredLocks(
   replica: Replica,
   leader: LeaderState,
-  handed: TransferredLocks,
+  transferred: TransferredLocks,
   halves?: readonly [Span, Span],
 ): void {
   const { locks } = leader;
@@ -85,9 +85,9 @@ export function installTransferredLocks(
     const table = isFenceKey(key, start) ? tableIdOf(key) : undefined;
     return table === undefined ? undefined : tableSpan(table);
   };
-  if (halves === undefined) locks.adopt(handed, tableOf);
-  else locks.join(handed, halves, tableOf);
-  const { held, places } = handed;
+  if (halves === undefined) locks.adopt(transferred, tableOf);
+  else locks.join(transferred, halves, tableOf);
+  const { held, places } = transferred;
   if (held.length + places.length === 0) return;
   reached(
     halves === undefined

@@ -25,9 +25,9 @@ const LOAD_MARGIN = 0.2;
 const COUNT_MARGIN = 0.05;
 
 export function planLeaderBalance(plan: Plan): void {
-  const burdens = plan.view.nodes.flatMap(({ id }) => (plan.isFit(id) ? [plan.usageOf(id)] : []));
-  if (burdens.some(({ load }) => load >= plan.view.limits.busyRequests)) planByLoad(plan);
-  const counts = burdens.map(({ leaders }) => leaders);
+  const usages = plan.view.nodes.flatMap(({ id }) => (plan.isFit(id) ? [plan.usageOf(id)] : []));
+  if (usages.some(({ load }) => load >= plan.view.limits.busyRequests)) planByLoad(plan);
+  const counts = usages.map(({ leaders }) => leaders);
   if (surplusOf(Math.max(...counts), Math.min(...counts)) > 0) planByCount(plan);
 }
 

@@ -67,8 +67,8 @@ function stepOf(plan: Plan, left: RangeView, right: RangeView): Step | undefined
   const aim = `to prepare a merge with range ${rangeId}`;
   const lacking = voters.filter((id) => !right.descriptor.replicas.includes(id));
   if (lacking.length > 0) {
-    const takers = plan.replicaTargets(right).map(({ id }) => id);
-    const isPossible = lacking.every((id) => takers.includes(id) && !plan.isAtArrivalLimit(id));
+    const targets = plan.replicaTargets(right).map(({ id }) => id);
+    const isPossible = lacking.every((id) => targets.includes(id) && !plan.isAtArrivalLimit(id));
     if (!isPossible || !canAddRebalanceMove(plan)) return undefined;
     return { kind: 'move', range: right, voters, why: `moving replicas, ${aim}` };
   }

@@ -69,12 +69,12 @@ export class Plan {
   }
 
   usageOf(id: NodeId): NodeUsage {
-    let burden = this.#usage.get(id);
-    if (burden === undefined) {
-      burden = { weight: 0, leaders: 0, load: 0, arrivals: 0 };
-      this.#usage.set(id, burden);
+    let usage = this.#usage.get(id);
+    if (usage === undefined) {
+      usage = { weight: 0, leaders: 0, load: 0, arrivals: 0 };
+      this.#usage.set(id, usage);
     }
-    return burden;
+    return usage;
   }
 
   /**
@@ -170,9 +170,9 @@ export class Plan {
   }
 
   #lead(range: RangeView, id: NodeId, sign: 1 | -1): void {
-    const burden = this.usageOf(id);
-    burden.leaders += sign;
-    burden.load += sign * this.loadOf(range);
+    const usage = this.usageOf(id);
+    usage.leaders += sign;
+    usage.load += sign * this.loadOf(range);
   }
 }
 

@@ -11,13 +11,13 @@ import { bestOf, without } from './plan.ts';
 import { crowding } from './spread.ts';
 
 export function planRepairs(plan: Plan): void {
-  const amiss = plan.view.ranges.filter(
+  const needingRepair = plan.view.ranges.filter(
     (range) => needsRepair(plan, range) && plan.canRepair(range),
   );
   const spare = new Map(
-    amiss.map((range) => [range, failuresTolerated(plan, range.descriptor.replicas)]),
+    needingRepair.map((range) => [range, failuresTolerated(plan, range.descriptor.replicas)]),
   );
-  for (const range of amiss.sort((a, b) => (spare.get(a) ?? 0) - (spare.get(b) ?? 0))) {
+  for (const range of needingRepair.sort((a, b) => (spare.get(a) ?? 0) - (spare.get(b) ?? 0))) {
     if (!plan.canAdd('move')) return;
     const move = repairOf(plan, range);
     if (
@@ -50,8 +50,8 @@ function failuresTolerated(plan: Plan, voters: readonly NodeId[]): number {
 
 function repairOf(plan: Plan, range: RangeView): Move | undefined {
   const { replicas } = range.descriptor;
-  const going = replicas.filter((id) => !isStaying(plan.node(id)));
-  const gone = bestOf(going, (id) => [Number(plan.node(id)?.health === 'up')]);
+  const leaving = replicas.filter((id) => !isStaying(plan.node(id)));
+  const gone = bestOf(leaving, (id) => [Number(plan.node(id)?.health === 'up')]);
   if (replicas.length > range.copies) {
     const from = gone ?? replicaToRemove(plan, range);
     const why = `removing the replica on node ${from} to reach the target of ${range.copies}`;

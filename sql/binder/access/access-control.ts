@@ -71,10 +71,10 @@ class AccessControl {
       if (this.#isRead(access))
         requirePrivilege(privileges, relation, 'r', this.#namesRead(access));
       for (const need of this.#needs.get(access) ?? []) {
-        const meant = columns.filter(({ column }) =>
+        const matching = columns.filter(({ column }) =>
           need.columns.some(({ id }) => id === column.id),
         );
-        const names = meant.map(({ name }) => name);
+        const names = matching.map(({ name }) => name);
         requirePrivilege(privileges, relation, need.letter, names);
       }
     }

@@ -20,8 +20,8 @@ export function bindRangeConstructor(binder: ExprBinder, call: FunctionCall): Sc
   const { ctx } = binder;
   const { schema, name, position } = call;
   if (isSystemFunctionName(name) || call.argNames.some(Boolean)) return undefined;
-  const isThere = schema === undefined || ctx.catalog.hasSchema?.(schema) !== false;
-  const type = isThere ? ctx.catalog.type(schema, name) : undefined;
+  const exists = schema === undefined || ctx.catalog.hasSchema?.(schema) !== false;
+  const type = exists ? ctx.catalog.type(schema, name) : undefined;
   if (type?.subtype === undefined || type.domain !== undefined) return undefined;
   const multirange = type.name === 'range' ? must(multirangeTypeOf(type)) : type;
   const entries = constructorsOf(multirange).filter((entry) => entry.name === name);

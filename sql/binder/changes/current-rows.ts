@@ -43,9 +43,9 @@ export function withRowKeys(rel: Rel): WithKeys {
 function passKeys(rel: Rel, locked: ReadonlySet<number> | undefined): WithKeys | undefined {
   switch (rel.kind) {
     case 'scan': {
-      const isMeant = locked === undefined || locked.has(rel.keyColumn.id);
+      const isLockTarget = locked === undefined || locked.has(rel.keyColumn.id);
       const [isLocked, isInTree] = [locked !== undefined, rel.tree !== undefined];
-      if (!isMeant || rel.asOf !== undefined || isSystemRelation(rel.table)) return undefined;
+      if (!isLockTarget || rel.asOf !== undefined || isSystemRelation(rel.table)) return undefined;
       if (isInTree && !isLocked) return undefined;
       const columns = isInTree ? [rel.keyColumn] : keyOf(rel);
       const behind = { tableId: rel.table.id, columns, isLocked, isInTree };

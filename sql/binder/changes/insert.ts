@@ -489,8 +489,8 @@ function noArbiter({ schema, name: table }: TableDescriptor, { name }: IndexDesc
 
 function conflictKey(ctx: BindContext, table: TableDescriptor, element: IndexElement): string {
   const name = nameOfElement(element);
-  const isThere = table.columns.some((column) => column.name === name && !column.isHidden);
-  if (name === undefined || isThere) return keyOfElement(element);
+  const exists = table.columns.some((column) => column.name === name && !column.isHidden);
+  if (name === undefined || exists) return keyOfElement(element);
   throw undefinedColumn(name).at(ctx.text, element.position);
 }
 

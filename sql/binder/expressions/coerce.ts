@@ -329,11 +329,11 @@ export function coerceCommon(
 /** Returns the common type of the values. An error points at the first value that does not fit. */
 export function commonTypeOf(ctx: BindContext, values: readonly Placed[], what: string): SqlType {
   const types = values.map(({ scalar }) => scalar.type);
-  let misfit = values.length - 1;
+  let mismatch = values.length - 1;
   try {
-    return commonType(types, what, (index) => (misfit = index));
+    return commonType(types, what, (index) => (mismatch = index));
   } catch (error) {
-    return ctx.at(values[misfit]?.position ?? 0, () => {
+    return ctx.at(values[mismatch]?.position ?? 0, () => {
       throw error;
     });
   }

@@ -162,8 +162,8 @@ class SelectBinder {
       this.#rel = { kind: 'filter', input: this.#rel, condition: filter.scalar };
     }
     this.#rel = this.#setCalls.expand(this.#rel, windows.keys);
-    const told = distinct === 'all' ? items.map((item) => item.expr) : distinctOn;
-    const ranked = [...groupBy, ...told].map((expr): SortKeyRel => {
+    const distinctKeys = distinct === 'all' ? items.map((item) => item.expr) : distinctOn;
+    const ranked = [...groupBy, ...distinctKeys].map((expr): SortKeyRel => {
       return { expr, isDescending: false, isNullsFirst: false };
     });
     this.#rel = windows.over(this.#ctx, this.#rel, [...keys, ...ranked]);
@@ -298,8 +298,8 @@ class SelectBinder {
     if (expr.kind !== 'column ref' || expr.parts.length !== 1) return undefined;
     const [name = ''] = expr.parts;
     const { columns, tables } = this.#scope;
-    const isMeant = (column: ScopeColumn): boolean => isNamed(column, name);
-    const isInput = columns.some(isMeant) || tables.some(({ hidden }) => hidden?.some(isMeant));
+    const hasName = (column: ScopeColumn): boolean => isNamed(column, name);
+    const isInput = columns.some(hasName) || tables.some(({ hidden }) => hidden?.some(hasName));
     return isInput ? undefined : this.#named(items, name, 'GROUP BY', expr.position);
   }
 
@@ -455,10 +455,14 @@ class SelectBinder {
     readonly keys: readonly SortKeyRel[];
     readonly distinctOn: readonly Scalar[];
   } {
-    const isDelicate = (expr: Scalar): boolean => isVolatile(expr) || mayWait(expr);
+    const isVolatileOrWaits = (expr: Scalar): boolean => isVolatile(expr) || mayWait(expr);
     // PostgreSQL evaluates the select list before DISTINCT ON, unless the rows must be sorted first.
     const isFirst = isUnordered && items.some((item) => isVolatile(item.expr));
-    if (!isFirst && !keys.some((key) => isDelicate(key.expr)) && !distinctOn.some(isDelicate)) {
+    if (
+      !isFirst &&
+      !keys.some((key) => isVolatileOrWaits(key.expr)) &&
+      !distinctOn.some(isVolatileOrWaits)
+    ) {
       return { input: this.#rel, items, keys, distinctOn };
     }
     const made: ProjectItem[] = [];
@@ -469,7 +473,7 @@ class SelectBinder {
     };
     const ofKeys = new Map<string, Scalar>();
     const asKey = (expr: Scalar): Scalar => {
-      if (!isDelicate(expr)) return expr;
+      if (!isVolatileOrWaits(expr)) return expr;
       if (isImplicitCollate(expr)) return { ...expr, operand: asKey(expr.operand) };
       const column = ofKeys.get(scalarKey(expr)) ?? computed(expr);
       ofKeys.set(scalarKey(expr), column);
@@ -480,7 +484,7 @@ class SelectBinder {
     // An item shares the value of an equal sort key, but not that of another item.
     const outputs = items.map((item) => {
       const { expr } = item;
-      return isDelicate(expr)
+      return isVolatileOrWaits(expr)
         ? { ...item, expr: ofKeys.get(scalarKey(expr)) ?? computed(expr) }
         : item;
     });

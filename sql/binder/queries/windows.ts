@@ -314,8 +314,8 @@ export class BoundWindows {
     };
     const keys = (list: readonly SortKeyRel[]): SortKeyRel[] =>
       list.map((key) => {
-        const isDelicate = isVolatile(key.expr) || mayWait(key.expr);
-        return isDelicate ? { ...key, expr: below(key.expr, true) } : key;
+        const isVolatileOrWaits = isVolatile(key.expr) || mayWait(key.expr);
+        return isVolatileOrWaits ? { ...key, expr: below(key.expr, true) } : key;
       });
     this.#windows = this.#windows.map(({ partitionBy, orderBy, frame, calls }) => ({
       partitionBy: keys(partitionBy),

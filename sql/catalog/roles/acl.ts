@@ -41,16 +41,16 @@ const NAMES: Readonly<Record<string, string>> = {
 };
 
 /** For each kind of object, all of its privileges and those that PUBLIC has by default. */
-const KINDS: Readonly<Record<AclKind, { readonly all: string; readonly ofAnyone: string }>> = {
-  c: { all: 'arwx', ofAnyone: '' },
-  r: { all: 'arwdDxt', ofAnyone: '' },
-  s: { all: 'rwU', ofAnyone: '' },
-  d: { all: 'CTc', ofAnyone: 'Tc' },
-  f: { all: 'X', ofAnyone: 'X' },
-  l: { all: 'U', ofAnyone: 'U' },
-  n: { all: 'UC', ofAnyone: '' },
-  t: { all: 'C', ofAnyone: '' },
-  T: { all: 'U', ofAnyone: 'U' },
+const KINDS: Readonly<Record<AclKind, { readonly all: string; readonly ofPublic: string }>> = {
+  c: { all: 'arwx', ofPublic: '' },
+  r: { all: 'arwdDxt', ofPublic: '' },
+  s: { all: 'rwU', ofPublic: '' },
+  d: { all: 'CTc', ofPublic: 'Tc' },
+  f: { all: 'X', ofPublic: 'X' },
+  l: { all: 'U', ofPublic: 'U' },
+  n: { all: 'UC', ofPublic: '' },
+  t: { all: 'C', ofPublic: '' },
+  T: { all: 'U', ofPublic: 'U' },
 };
 
 export function isAclKind(letter: string): letter is AclKind {
@@ -73,11 +73,11 @@ export function privilegeLetter(name: string): string | undefined {
 
 /** Returns the ACL that an object has before any GRANT or REVOKE. */
 export function defaultAcl(kind: AclKind, owner: number): Acl {
-  const { all, ofAnyone } = KINDS[kind];
+  const { all, ofPublic } = KINDS[kind];
   if (kind === 'c') return [];
   const own: AclItem = { grantee: owner, grantor: owner, privileges: all, options: '' };
-  if (ofAnyone === '') return [own];
-  return [{ grantee: PUBLIC, grantor: owner, privileges: ofAnyone, options: '' }, own];
+  if (ofPublic === '') return [own];
+  return [{ grantee: PUBLIC, grantor: owner, privileges: ofPublic, options: '' }, own];
 }
 
 /** Returns the privilege letters that are in `a` or `b`, in canonical order. */

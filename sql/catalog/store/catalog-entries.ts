@@ -30,8 +30,8 @@ const BUILT_IN_SCHEMAS: readonly SchemaEntry[] = [
 /** Returns the schemas that exist, given the stored entries. A built-in schema always has its fixed OID. */
 export function withBuiltInSchemas(stored: readonly SchemaEntry[]): readonly SchemaEntry[] {
   const builtIn = BUILT_IN_SCHEMAS.map((schema): SchemaEntry => {
-    const said = stored.find(({ name }) => name === schema.name);
-    return said === undefined ? schema : { ...said, oid: schema.oid };
+    const output = stored.find(({ name }) => name === schema.name);
+    return output === undefined ? schema : { ...output, oid: schema.oid };
   });
   const others = stored.filter(({ name }) => builtIn.every((each) => each.name !== name));
   return [...builtIn, ...others].filter(({ isDropped }) => isDropped !== true);

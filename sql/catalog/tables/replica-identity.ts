@@ -48,7 +48,7 @@ export function writeRefusalsOf(
   for (const operation of REFUSABLE_OPERATIONS) {
     const reasons = publications.flatMap((publication) => {
       const as = publication.operations.includes(operation) && publishedAs(publication, lineage);
-      return as ? (misfitOf(table, as, listingOf(publication, as.id)) ?? []) : [];
+      return as ? (mismatchOf(table, as, listingOf(publication, as.id)) ?? []) : [];
     });
     const reason = REASONS.find((each) => reasons.includes(each));
     if (reason !== undefined) refusals[operation] = reason;
@@ -57,7 +57,7 @@ export function writeRefusalsOf(
 }
 
 /** `listing` is the publication's entry for `as`, which is the table or one of its ancestors. */
-function misfitOf(
+function mismatchOf(
   table: TableDescriptor,
   as: TableDescriptor,
   listing: PublishedTable | undefined,

@@ -64,10 +64,10 @@ export class WatchFeed {
   acquire(prefixes: Prefixes, after: Timestamp): WatchCursor {
     this.#callCount++;
     for (const [cursor, timer] of this.#parked) {
-      const isMeant =
+      const isSelected =
         cursor.position === after &&
         this.#tableIds.every((id) => cursor.prefixes.get(id) === prefixes.get(id));
-      if (!isMeant) continue;
+      if (!isSelected) continue;
       timer.cancel();
       this.#parked.delete(cursor);
       return cursor;

@@ -75,8 +75,8 @@ export function* newOwner(editor: SchemaEditor, spec: RoleSpec): Steps<Role> {
   const roles = yield* editor.newestRoles();
   const privileges = yield* editor.userPrivileges();
   const { who, name } = spec;
-  const isNobody = who === undefined && roleNamed(roles, name) === undefined;
-  if (isNobody && name !== ports.user.login && privileges.isSuperuser) {
+  const isUnknown = who === undefined && roleNamed(roles, name) === undefined;
+  if (isUnknown && name !== ports.user.login && privileges.isSuperuser) {
     const bootstrap = must(roleWithOid(roles, BOOTSTRAP));
     const owner = `using "${bootstrap.name}" as the owner instead`;
     ports.warn(SQLSTATE.WARNING, `role "${name}" does not exist: ${owner}`);

@@ -147,8 +147,8 @@ function otherColumns(header: string, { format, table, columns }: Source): strin
   const fields = fieldsOfLine(header, format) ?? [];
   const names = fields.map(folded);
   const known = new Set(columns.map(({ name }) => folded(name)));
-  const strange = names.filter((name) => !known.has(name));
-  if (strange.length === names.length) {
+  const unknown = names.filter((name) => !known.has(name));
+  if (unknown.length === names.length) {
     const filled = fields.filter((field) => field !== null).length;
     if (fields.length === columns.length && filled > 1) return undefined;
     return (
@@ -156,9 +156,9 @@ function otherColumns(header: string, { format, table, columns }: Source): strin
       'If it is a title, remove it.'
     );
   }
-  if (strange.length > 0) {
-    if (strange.every((name) => name === '')) return undefined;
-    const shown = strange.filter((name) => name !== '').slice(0, NAMES_SHOWN_MAX);
+  if (unknown.length > 0) {
+    if (unknown.every((name) => name === '')) return undefined;
+    const shown = unknown.filter((name) => name !== '').slice(0, NAMES_SHOWN_MAX);
     return `The header has columns that COPY does not read: ${shown.map((name) => `"${name}"`).join(', ')}.`;
   }
   const isSame =

@@ -58,9 +58,9 @@ export class TextCopyInput implements CopyInput {
     if (header === undefined) return undefined;
     const { table, columns } = this.#source;
     // A string column accepts any text, so at least one column of another type is needed to recognize a data row.
-    const isTelling = columns.some(({ type }) => !isStringCategory(type));
+    const hasTypedColumns = columns.some(({ type }) => !isStringCategory(type));
     return warningForHeader({ format: this.#format, table, columns }, header, (fields) =>
-      columns.every((column, i) => isTelling && this.#isValidFor(column, fields[i] ?? null)),
+      columns.every((column, i) => hasTypedColumns && this.#isValidFor(column, fields[i] ?? null)),
     );
   }
 

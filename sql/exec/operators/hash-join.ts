@@ -81,15 +81,15 @@ export class HashJoinOperator extends JoinBase {
     if (this.#isPrepared) return;
     this.#isPrepared = true;
     yield* visitRows(this.#right, (row) => this.#addRight(row), this.yielder);
-    const aside = this.#spilled;
-    if (aside === undefined) return;
+    const spilled = this.#spilled;
+    if (spilled === undefined) return;
     for (const { row } of this.rightRows()) {
-      aside.addRight(row, this.#keys.right(row));
+      spilled.addRight(row, this.#keys.right(row));
       if (this.yielder.isDue()) yield* this.yielder.yieldNow();
     }
     this.#table = new JoinTable();
     this.#budget.reset();
-    yield* visitRows(this.left, (row) => aside.addLeft(row, this.#keys.left(row)), this.yielder);
+    yield* visitRows(this.left, (row) => spilled.addLeft(row, this.#keys.left(row)), this.yielder);
   }
 
   #addRight(row: Row): void {

@@ -30,7 +30,7 @@ export class LoopJoinOperator extends JoinBase {
 
   override *next(): Steps<Batch | undefined> {
     yield* this.prepare();
-    return yield* this.#kept.aside === undefined ? super.next() : this.#kept.aside.next();
+    return yield* this.#kept.spilled === undefined ? super.next() : this.#kept.spilled.next();
   }
 
   override *visit(visit: Visit): Steps<void> {

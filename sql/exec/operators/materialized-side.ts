@@ -19,7 +19,7 @@ export interface RowIndex {
 
 export class MaterializedSide {
   rows: RightRow[] = [];
-  aside: ChunkedJoin | undefined;
+  spilled: ChunkedJoin | undefined;
   readonly #inputs: { readonly left: Operator; readonly right: Operator };
   readonly #shape: JoinShape;
   readonly #ports: ExecPorts;
@@ -48,8 +48,8 @@ export class MaterializedSide {
     const { left, right } = this.#inputs;
     for (let b = yield* right.next(); b !== undefined; b = yield* right.next()) {
       for (const row of b) {
-        if (this.aside === undefined && !this.#budget.tryAddRows([row])) yield* this.#spill();
-        if (this.aside !== undefined) this.aside.addRight(row);
+        if (this.spilled === undefined && !this.#budget.tryAddRows([row])) yield* this.#spill();
+        if (this.spilled !== undefined) this.spilled.addRight(row);
         else {
           const entry = { row, isMatched: false };
           this.rows.push(entry);
@@ -58,10 +58,10 @@ export class MaterializedSide {
       }
       yield* this.#yielder.after(b.length);
     }
-    const { aside } = this;
-    if (aside === undefined) return;
+    const { spilled } = this;
+    if (spilled === undefined) return;
     const add = (row: Row): void => {
-      aside.addLeft(row);
+      spilled.addLeft(row);
     };
     yield* visitRows(left, add, this.#yielder);
   }
@@ -75,16 +75,16 @@ export class MaterializedSide {
     this.#isFilled = true;
     this.rows = [];
     this.#index?.clear();
-    this.aside?.close();
+    this.spilled?.close();
     this.#budget.reset();
   }
 
   *#spill(): Steps<void> {
     const { scratch } = this.#ports;
     if (scratch === undefined) this.#budget.fail();
-    const aside = new ChunkedJoin(scratch, this.#shape, undefined, this.#ports);
-    this.aside = aside;
-    yield* this.#yielder.each(this.rows, ({ row }) => aside.addRight(row));
+    const spilled = new ChunkedJoin(scratch, this.#shape, undefined, this.#ports);
+    this.spilled = spilled;
+    yield* this.#yielder.each(this.rows, ({ row }) => spilled.addRight(row));
     this.rows = [];
     this.#index?.clear();
     this.#budget.reset();

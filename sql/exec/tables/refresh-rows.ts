@@ -58,12 +58,12 @@ export function* fillRows(next: NextRow, ports: RefreshPorts): Steps<number> {
 export function* changeRows(next: NextRow, ports: RefreshPorts): Steps<number> {
   const budget = MemoryBudget.forUnspillable('REFRESH', ports);
   const staying = new KeySet();
-  const coming = new RowStore(new MemoryBudget('REFRESH', ports), ports);
+  const newRows = new RowStore(new MemoryBudget('REFRESH', ports), ports);
   try {
     yield* eachBatch(next, ports, function* (rows): Steps<void> {
       for (const [i, key] of (yield* sameRows(rows, ports)).entries()) {
         const row = must(rows[i]);
-        if (key === undefined) coming.add(row);
+        if (key === undefined) newRows.add(row);
         else if (staying.has(key)) throw duplicateRowError(row, ports);
         else {
           staying.add(key);
@@ -74,16 +74,16 @@ export function* changeRows(next: NextRow, ports: RefreshPorts): Steps<number> {
     const gone = yield* removeOthers(staying, ports);
     const yielder = new Yielder(ports, ROWS_PER_WRITE);
     const meter = new BatchMeter(ports, WRITE_BATCH);
-    for (let at = 0; at < coming.count;) {
+    for (let at = 0; at < newRows.count;) {
       const rows: Row[] = [];
-      while (at < coming.count && !meter.isFull) rows.push(meter.add(yield* coming.get(at++)));
+      while (at < newRows.count && !meter.isFull) rows.push(meter.add(yield* newRows.get(at++)));
       yield* ports.writer.insert(rows, false);
       meter.reset();
       yield* yielder.after(rows.length);
     }
-    return gone + coming.count;
+    return gone + newRows.count;
   } finally {
-    coming.close();
+    newRows.close();
     budget.reset();
   }
 }

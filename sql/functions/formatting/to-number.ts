@@ -23,11 +23,11 @@ const SHIFT_SCALE = 16;
 export function numberFromTemplate(text: string, templateText: string): Decimal | null {
   if (templateText === '') return null;
   const template = numberTemplate(templateText);
-  for (const [pattern, isThere] of [
+  for (const [pattern, exists] of [
     ['EEEE', template.isScientific],
     ['RN', template.isRoman],
   ] as const) {
-    if (isThere) throw new SqlError('0A000', `"${pattern}" not supported for input`);
+    if (exists) throw new SqlError('0A000', `"${pattern}" not supported for input`);
   }
   const { digits, fractionPlaces } = new NumberReader(text, template).read();
   const { wholePlaces, shift, hasShift } = template;

@@ -159,9 +159,12 @@ function lexemeDatum(lexeme: string | undefined): ArrayValue | null {
 function* debugRows(configuration: Configuration, document: string): Iterable<ArrayValue> {
   for (const { kind, text } of tokensOf(document)) {
     const dictionaries = configuration[kind] ?? [];
-    const knowing = dictionaries.find((each) => lexize(each, text) !== undefined);
+    const recognizing = dictionaries.find((each) => lexize(each, text) !== undefined);
     const asked = listArray(dictionaries.map(({ oid }) => oid));
-    const answer = [knowing?.oid ?? null, lexemeDatum(knowing && lexize(knowing, text))];
+    const answer = [
+      recognizing?.oid ?? null,
+      lexemeDatum(recognizing && lexize(recognizing, text)),
+    ];
     yield listArray([kind, TOKEN_KINDS[kind], text, asked, ...answer]);
   }
 }

@@ -29,8 +29,12 @@ function concatenated(...texts: readonly (string | null)[]): string | null {
   const [first] = parts;
   if (first === undefined) return null;
   const version = parts.every((part) => part.version === first.version) ? first.version : undefined;
-  const says = parts.map(({ standalone }) => standalone);
-  const standalone = says.includes(undefined) ? undefined : says.includes('no') ? 'no' : 'yes';
+  const declared = parts.map(({ standalone }) => standalone);
+  const standalone = declared.includes(undefined)
+    ? undefined
+    : declared.includes('no')
+      ? 'no'
+      : 'yes';
   return declarationText(version, standalone) + parts.map(({ content }) => content).join('');
 }
 

@@ -34,11 +34,13 @@ export function hasKey(key: string): KeyQuery {
 }
 
 export function allOf(operands: readonly KeyQuery[]): KeyQuery {
-  const telling = operands.flatMap((each) => {
+  const restrictive = operands.flatMap((each) => {
     if (each.kind === 'any') return [];
     return each.kind === 'all' ? each.operands : [each];
   });
-  return telling.length > 1 ? { kind: 'all', operands: telling } : (telling[0] ?? ANY_VALUE);
+  return restrictive.length > 1
+    ? { kind: 'all', operands: restrictive }
+    : (restrictive[0] ?? ANY_VALUE);
 }
 
 /** Limit on the alternatives of one query. The index scan reads each alternative and buffers some of its entries. */
@@ -49,8 +51,8 @@ export function anyOf(operands: readonly KeyQuery[]): KeyQuery {
 }
 
 export function someOf(operands: readonly KeyQuery[], least: number): KeyQuery {
-  const tellsNothing = least < 1 || operands.some(({ kind }) => kind === 'any');
-  if (tellsNothing || operands.length > ALTERNATIVES_MAX) return ANY_VALUE;
+  const matchesAnything = least < 1 || operands.some(({ kind }) => kind === 'any');
+  if (matchesAnything || operands.length > ALTERNATIVES_MAX) return ANY_VALUE;
   return least === operands.length ? allOf(operands) : { kind: 'some', least, operands };
 }
 

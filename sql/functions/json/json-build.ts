@@ -128,11 +128,11 @@ type Texts = ArrayValue<string | null>;
  * array, or an array of keys and an array of values.
  */
 function textPairs({ lengths, elements }: Texts, others: Texts | undefined): readonly TextPair[] {
-  const isMisshapen =
+  const isMalformed =
     others === undefined
       ? lengths.length > 2
       : lengths.length > 1 || others.lengths.length !== lengths.length;
-  if (isMisshapen) {
+  if (isMalformed) {
     throw misshapen('wrong number of array subscripts');
   }
   if (others !== undefined) {

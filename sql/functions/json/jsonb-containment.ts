@@ -141,8 +141,8 @@ class Search {
     for (const key of part.scalars) if (!whole.scalars.has(key) && key !== '') return false;
     const equals = whole.containers.length > LINEAR_SEARCH_MAX ? whole.containerKeys : undefined;
     return part.containers.every((each) => {
-      const isThere = equals?.has(each.key) === true;
-      return isThere || whole.containers.some((other) => this.contains(other, each));
+      const exists = equals?.has(each.key) === true;
+      return exists || whole.containers.some((other) => this.contains(other, each));
     });
   }
 

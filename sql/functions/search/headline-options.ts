@@ -55,7 +55,7 @@ export function headlineOptions(text: string): HeadlineOptions {
     'ShortWord should be >= 0': options.shortword < 0,
     'MaxFragments should be >= 0': options.maxfragments < 0,
   };
-  const [fault] = Object.entries(faults).find(([, isThere]) => isThere) ?? [];
+  const [fault] = Object.entries(faults).find(([, exists]) => exists) ?? [];
   if (fault !== undefined && !options.highlightall) throw new SqlError('22023', fault);
   return options;
 }

@@ -74,12 +74,12 @@ class Excerpts {
    * query), then the most query words, then one that does not end in a short word or a non-word.
    */
   best(): TokenRange {
-    let best = { stretch: this.#beginning(), merit: -1 };
+    let best = { stretch: this.#beginning(), score: -1 };
     for (const cover of this.#covers()) {
       const stretch = this.#around(cover);
       const whole = stretch.last >= cover.last ? this.pieces.length + 1 : 0;
-      const merit = 2 * (whole + this.#hitsIn(stretch)) + (this.#isBadEnd(stretch.last) ? 0 : 1);
-      if (merit > best.merit) best = { stretch, merit };
+      const score = 2 * (whole + this.#hitsIn(stretch)) + (this.#isBadEnd(stretch.last) ? 0 : 1);
+      if (score > best.score) best = { stretch, score };
     }
     return best.stretch;
   }
@@ -142,7 +142,7 @@ class Excerpts {
     let { first } = cover;
     let last = this.#reaching(first, cover.last, maxwords);
     const words = (): number => this.#wordsIn({ first, last });
-    const goesOn = (end: number): boolean => {
+    const continues = (end: number): boolean => {
       this.#steps.take(1);
       return words() < maxwords && (words() < minwords || this.#isBadEnd(end));
     };
@@ -155,8 +155,8 @@ class Excerpts {
       }
       return { first, last };
     }
-    while (last < this.pieces.length - 1 && goesOn(last)) last++;
-    if (words() < minwords) while (first > 0 && goesOn(first)) first--;
+    while (last < this.pieces.length - 1 && continues(last)) last++;
+    if (words() < minwords) while (first > 0 && continues(first)) first--;
     return { first, last };
   }
 

@@ -35,13 +35,13 @@ export function* wordCounts(source: string, letters = ''): QueryingWork<ArrayVal
   const weights = WEIGHT_LETTERS.split('').filter((letter) =>
     letters.toUpperCase().includes(letter),
   );
-  const isMeant = (place: number): boolean =>
+  const isSelected = (place: number): boolean =>
     weights.includes(WEIGHT_LETTERS.charAt(weightOf(place)));
   const counts = new Map<string, { documents: number; entries: number }>();
   for (const [text = null] of result.rows) {
     for (const { word, places } of text === null ? [] : lexemesOf(parseVector(text))) {
       const entries =
-        weights.length === 0 ? Math.max(places.length, 1) : places.filter(isMeant).length;
+        weights.length === 0 ? Math.max(places.length, 1) : places.filter(isSelected).length;
       if (entries === 0) continue;
       const count = counts.get(word) ?? { documents: 0, entries: 0 };
       count.documents++;

@@ -381,8 +381,8 @@ const PROPERTIES: readonly FunctionEntry[] = [
     [REGCLASS, TEXT],
     BOOL,
     (index, property, { objectNames }) => {
-      const isThere = objectNames.indexDefinition(index, 0, false) !== null;
-      return isThere ? INDEX_PROPERTIES.has(property.toLowerCase()) || null : null;
+      const exists = objectNames.indexDefinition(index, 0, false) !== null;
+      return exists ? INDEX_PROPERTIES.has(property.toLowerCase()) || null : null;
     },
   ),
   entry('pg_indexam_has_property', [OID, TEXT], BOOL, (method, property) => {

@@ -76,9 +76,9 @@ export function* createExtension(
       hint: `The available extensions are: ${[...EXTENSIONS.keys()].join(', ')}.`,
     });
   }
-  const isThere =
+  const exists =
     name === ALWAYS_INSTALLED || (yield* catalog.extensions()).some((each) => each.name === name);
-  if (isThere) {
+  if (exists) {
     const message = `extension "${name}" already exists`;
     if (!ifNotExists) throw new SqlError(SQLSTATE.DUPLICATE_OBJECT, message);
     editor.ports.notice('42710', `${message}, skipping`);

@@ -67,9 +67,11 @@ function initialAcl(
   made: { owner: number; kind: DefaultPrivileges['kind']; schema: string | undefined },
 ): Acl | undefined {
   const { owner, kind, schema } = made;
-  const said = defaults.filter((each) => each.role === owner && each.kind === kind);
-  const general = said.find((each) => each.schema === undefined)?.acl;
-  const inSchema = said.find((each) => each.schema !== undefined && each.schema === schema)?.acl;
+  const applicable = defaults.filter((each) => each.role === owner && each.kind === kind);
+  const general = applicable.find((each) => each.schema === undefined)?.acl;
+  const inSchema = applicable.find(
+    (each) => each.schema !== undefined && each.schema === schema,
+  )?.acl;
   if (general === undefined && inSchema === undefined) return undefined;
   const builtIn = defaultAcl(DEFAULT_KINDS[kind], owner);
   const acl = (inSchema ?? []).reduce<Acl>((all, item) => {
@@ -136,9 +138,9 @@ export function* forgetPrivileges(
 /** Updates a schema's ownership, privileges and default privileges for its new name. */
 export function withSchemaName(roles: RolesDescriptor, name: string, to: string): RolesDescriptor {
   const isAbout = (each: OwnedObject): boolean => each.kind === 'n' && each.of === name;
-  const isSaid =
+  const isMentioned =
     roles.objects.some(isAbout) || roles.defaults.some(({ schema }) => schema === name);
-  if (!isSaid) return roles;
+  if (!isMentioned) return roles;
   return {
     ...roles,
     objects: roles.objects.map((each) => (isAbout(each) ? { ...each, of: to } : each)),

@@ -237,10 +237,10 @@ function renamed(
 ): RolesDescriptor {
   const { ports } = editor;
   const { user } = ports;
-  const isOneself =
+  const isCurrentUser =
     role.oid === user.sessionOid ? 'session' : role.oid === user.oid ? 'current' : undefined;
-  if (isOneself !== undefined) {
-    throw new SqlError(SQLSTATE.FEATURE_NOT_SUPPORTED, `${isOneself} user cannot be renamed`);
+  if (isCurrentUser !== undefined) {
+    throw new SqlError(SQLSTATE.FEATURE_NOT_SUPPORTED, `${isCurrentUser} user cannot be renamed`);
   }
   const name = newRoleName(editor, spec);
   if (roleNamed(roles, name) !== undefined) {
@@ -311,10 +311,10 @@ export function* dropRole(editor: SchemaEditor, statement: DropRole): Steps<void
       continue;
     }
     const { oid, name } = role;
-    const isOneself =
+    const isCurrentUser =
       oid === user.oid ? 'current' : oid === user.sessionOid ? 'session' : undefined;
-    if (isOneself !== undefined) {
-      throw new SqlError(SQLSTATE.OBJECT_IN_USE, `${isOneself} user cannot be dropped`);
+    if (isCurrentUser !== undefined) {
+      throw new SqlError(SQLSTATE.OBJECT_IN_USE, `${isCurrentUser} user cannot be dropped`);
     }
     if (role.isSuperuser && !privileges.isSuperuser) {
       throw denied('must be superuser to drop superusers');

@@ -146,8 +146,8 @@ function* aggregateOf(editor: SchemaEditor, statement: CreateAggregate): Steps<D
     const wanted = displayName(stateType);
     throw datatypeMismatch(`return type of transition function ${stepName.name} is not ${wanted}`);
   }
-  const said = optionOf(options, 'initcond', 'initcond1');
-  const initial = said?.text ?? said?.named?.name;
+  const given = optionOf(options, 'initcond', 'initcond1');
+  const initial = given?.text ?? given?.named?.name;
   if (initial !== undefined && !isPolymorphic(stateType))
     decodeText(stateType, initial, FOLD_CONTEXT);
   if (step.callee.isStrict && initial === undefined && types[0]?.oid !== stateType.oid) {

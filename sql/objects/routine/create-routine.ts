@@ -142,8 +142,8 @@ function bodyOf(
   { options, standardBody }: CreateRoutine,
 ): Pick<RoutineDescriptor, 'language' | 'body' | 'standardPath'> {
   const texts = options.find((option) => option.kind === 'as')?.value;
-  const said = options.find((option) => option.kind === 'language')?.value;
-  const language = said ?? (standardBody === undefined ? undefined : 'sql');
+  const declared = options.find((option) => option.kind === 'language')?.value;
+  const language = declared ?? (standardBody === undefined ? undefined : 'sql');
   if (language === undefined) throw invalidDefinition('no language specified');
   if (language === 'c' || (language === 'internal' && ports.extensionOid === undefined)) {
     const hint = 'Write the function in SQL or PL/pgSQL.';
@@ -176,13 +176,13 @@ function signatureOf(ctx: BindContext, statement: CreateRoutine): Signature {
   const outputs = parameters.filter(isOutput);
   const isRow = outputs.length > (statement.word === 'procedure' ? 0 : 1);
   const implied = isRow ? RECORD : outputs[0]?.type;
-  const said = statement.result && plainType(ctx, statement.result);
-  if (said !== undefined && implied !== undefined && !areSameTypes([said], [implied])) {
+  const declared = statement.result && plainType(ctx, statement.result);
+  if (declared !== undefined && implied !== undefined && !areSameTypes([declared], [implied])) {
     throw invalidDefinition(
       `function result type must be ${displayName(implied)} because of OUT parameters`,
     );
   }
-  const result = said ?? implied ?? (statement.word === 'procedure' ? VOID : undefined);
+  const result = declared ?? implied ?? (statement.word === 'procedure' ? VOID : undefined);
   if (result === undefined) throw invalidDefinition('function result type must be specified');
   return { parameters, result };
 }

@@ -25,7 +25,7 @@ export function* findRoutine(
 ): Steps<RoutineDescriptor | undefined> {
   const named = yield* routinesNamed(editor, name.schema, name.name);
   const shown = writtenName(name);
-  const isOfWord = (routine: RoutineDescriptor): boolean => isMeantBy(word, routine);
+  const isOfWord = (routine: RoutineDescriptor): boolean => matchesWord(word, routine);
   if (args === undefined) {
     const [found, ...others] = named.filter(isOfWord);
     const isTwin = (other: RoutineDescriptor): boolean =>
@@ -70,11 +70,11 @@ export function* routinesIn(
   const all = schemas.length === 0 ? [] : yield* ports.catalog.all();
   return all
     .filter((each) => each.kind === 'routine')
-    .filter((routine) => schemas.includes(routine.schema) && isMeantBy(word, routine));
+    .filter((routine) => schemas.includes(routine.schema) && matchesWord(word, routine));
 }
 
 /** Returns true if the keyword `word` can refer to the routine. FUNCTION also covers aggregates. */
-function isMeantBy(word: RoutineWord, routine: RoutineDescriptor): boolean {
+function matchesWord(word: RoutineWord, routine: RoutineDescriptor): boolean {
   if (word === 'routine') return routine.word !== 'operator' && routine.word !== 'cast';
   return routine.word === word || (word === 'function' && routine.word === 'aggregate');
 }

@@ -132,12 +132,12 @@ function withCurrentRoutine<T>(node: T, now: RoutineDescriptor, over: readonly C
       if (typeof sql !== 'string') continue;
       const expr = parseExpression(sql);
       const notes = resolveCalls(expr, types, over);
-      const isMeant = (call: Partial<FunctionCall>): boolean =>
+      const isCallOfRoutine = (call: Partial<FunctionCall>): boolean =>
         call.kind === 'function call' &&
         call.name === old.name &&
         call.schema === old.schema &&
         (notes.calledBy(call) ?? old).id === old.id;
-      made[field] = printExpression(withCallsRenamed(expr, isMeant, now) as Expr);
+      made[field] = printExpression(withCallsRenamed(expr, isCallOfRoutine, now) as Expr);
     }
   }
   return made as T;
@@ -155,10 +155,12 @@ function copyReplacing(old: RoutineDescriptor, now: RoutineDescriptor): RoutineD
 
 function withCallsRenamed(
   node: unknown,
-  isMeant: (node: object) => boolean,
+  isCallOfRoutine: (node: object) => boolean,
   now: RoutineDescriptor,
 ): unknown {
   if (typeof node !== 'object' || node === null) return node;
-  const changed = mapChildren(node, (part) => withCallsRenamed(part, isMeant, now)) as object;
-  return isMeant(node) ? { ...changed, schema: now.schema, name: now.name } : changed;
+  const changed = mapChildren(node, (part) =>
+    withCallsRenamed(part, isCallOfRoutine, now),
+  ) as object;
+  return isCallOfRoutine(node) ? { ...changed, schema: now.schema, name: now.name } : changed;
 }

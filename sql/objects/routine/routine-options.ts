@@ -20,17 +20,17 @@ export function withOptions(
   options: readonly RoutineOption[],
   isSuperuser: boolean,
 ): RoutineDescriptor {
-  const said = new Set<RoutineOption['kind']>();
+  const seen = new Set<RoutineOption['kind']>();
   return options.reduce((routine, option) => {
     editor.ports.at(option.position, () => {
       if (routine.word === 'procedure' && !PROCEDURE_OPTIONS.has(option.kind)) {
         throw invalidDefinition('invalid attribute in procedure definition');
       }
-      if (said.has(option.kind) && !option.kind.startsWith('set')) {
+      if (seen.has(option.kind) && !option.kind.startsWith('set')) {
         throw new SqlError(SQLSTATE.SYNTAX_ERROR, 'conflicting or redundant options');
       }
     });
-    said.add(option.kind);
+    seen.add(option.kind);
     if (option.kind === 'leakproof' && option.value && !isSuperuser) {
       throw denied('only superuser can define a leakproof function');
     }

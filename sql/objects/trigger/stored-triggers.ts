@@ -72,9 +72,9 @@ export function* updateTriggerRoutineVersion(
     if (relation.kind !== 'table' && relation.kind !== 'view') continue;
     const { triggers = [] } = relation;
     if (!triggers.some(({ routine }) => routine === id)) continue;
-    const told = triggers.map((each) => {
+    const updated = triggers.map((each) => {
       return each.routine === id ? { ...each, routineVersion: version } : each;
     });
-    yield* writeTriggers(editor, relation, told);
+    yield* writeTriggers(editor, relation, updated);
   }
 }

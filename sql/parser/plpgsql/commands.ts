@@ -39,7 +39,7 @@ const STACKED_ITEMS = [
   'pg_exception_context',
 ];
 
-export function readCommand(reader: BodyReader, surroundings: EnclosingRoutine): Command {
+export function readCommand(reader: BodyReader, enclosing: EnclosingRoutine): Command {
   if (isAssignmentNext(reader)) return readAssignment(reader);
   const word = reader.word();
   const { offset } = reader;
@@ -47,7 +47,7 @@ export function readCommand(reader: BodyReader, surroundings: EnclosingRoutine):
   const read = COMMANDS.get(word);
   if (read === undefined) return readSql(reader);
   reader.next();
-  return read(reader, { ...surroundings, offset });
+  return read(reader, { ...enclosing, offset });
 }
 
 /** Parses a statement whose first keyword has been consumed. `offset` is the position of that keyword. */

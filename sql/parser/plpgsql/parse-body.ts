@@ -30,9 +30,9 @@ const ENDS = new Set(['end', 'else', 'elsif', 'elseif', 'when', 'exception', '']
  */
 const CASE_OPERAND = '__Case__Variable__';
 
-export function parseBody(text: string, surroundings: EnclosingRoutine): Body {
+export function parseBody(text: string, enclosing: EnclosingRoutine): Body {
   try {
-    return new BodyParser(text, surroundings).body();
+    return new BodyParser(text, enclosing).body();
   } catch (error) {
     throw withoutQuotedPassword(error, text);
   }
@@ -40,13 +40,13 @@ export function parseBody(text: string, surroundings: EnclosingRoutine): Body {
 
 class BodyParser {
   readonly #reader: BodyReader;
-  readonly #surroundings: EnclosingRoutine;
+  readonly #enclosing: EnclosingRoutine;
   /** Labels of the enclosing blocks and loops, with the innermost last. */
   readonly #labels: Label[] = [];
 
-  constructor(text: string, surroundings: EnclosingRoutine) {
-    this.#reader = new BodyReader(text, surroundings.names, surroundings.slotCount);
-    this.#surroundings = surroundings;
+  constructor(text: string, enclosing: EnclosingRoutine) {
+    this.#reader = new BodyReader(text, enclosing.names, enclosing.slotCount);
+    this.#enclosing = enclosing;
   }
 
   body(): Body {
@@ -103,9 +103,9 @@ class BodyParser {
     const { offset } = reader;
     const end = reader.name();
     if (end === name) return;
-    const misfit =
+    const mismatch =
       name === undefined ? 'specified for unlabeled block' : `differs from block's label "${name}"`;
-    throw reader.error(`end label "${end}" ${misfit}`, offset);
+    throw reader.error(`end label "${end}" ${mismatch}`, offset);
   }
 
   #exceptions(label: string | undefined): Exceptions {
@@ -140,7 +140,7 @@ class BodyParser {
       const { line } = reader;
       const control = this.#control(label);
       if (control === undefined && label !== undefined) throw reader.syntaxError();
-      statements.push({ line, ...(control ?? readCommand(reader, this.#surroundings)) });
+      statements.push({ line, ...(control ?? readCommand(reader, this.#enclosing)) });
       if (reader.isAtEnd && control === undefined) {
         throw reader.syntaxError('unexpected end of function definition');
       }
@@ -310,7 +310,7 @@ class BodyParser {
 
   #return(): Control {
     const reader = this.#reader;
-    const { returns, returnsSet } = this.#surroundings;
+    const { returns, returnsSet } = this.#enclosing;
     reader.next();
     if (returns === 'value' && !returnsSet)
       return { kind: 'return', value: reader.expression(';') };

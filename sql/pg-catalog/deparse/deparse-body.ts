@@ -142,8 +142,8 @@ function mapColumns<T>(
   }
   const part = node as unknown as Expr | QueryBody;
   if (part.kind === 'column ref') {
-    const isMeant = part.parts.length > 1 && part.parts[0] === qualifier;
-    return isMeant ? { ...node, parts: change(part.parts) } : node;
+    const isQualified = part.parts.length > 1 && part.parts[0] === qualifier;
+    return isQualified ? { ...node, parts: change(part.parts) } : node;
   }
   const select = part.kind === 'query' ? part.body : part;
   if (select.kind === 'select' && select.from.some((item) => hasTable(item, qualifier)))

@@ -54,15 +54,15 @@ export function standardBodyOf(
   const uses = new Map<string, CatalogAddress>();
   let sql = body;
   for (const { what, name } of mentions.sort((a, b) => b.name.position - a.name.position)) {
-    const { schema: said, position } = name;
-    if (what === 'relation' && said === undefined && common.includes(name.name)) continue;
-    const homes = said === undefined ? path : [said];
-    const home = homes.find((each) => addressesOf(schema, what, each, name.name).length > 0);
+    const { schema: qualifier, position } = name;
+    if (what === 'relation' && qualifier === undefined && common.includes(name.name)) continue;
+    const schemas = qualifier === undefined ? path : [qualifier];
+    const home = schemas.find((each) => addressesOf(schema, what, each, name.name).length > 0);
     if (home === undefined || home === 'pg_catalog') continue;
     for (const place of addressesOf(schema, what, home, name.name)) {
       if (place[1] !== id) uses.set(place.join(), place);
     }
-    if (said !== undefined) continue;
+    if (qualifier !== undefined) continue;
     sql = `${sql.slice(0, position)}${quoteIdentifier(home)}.${sql.slice(position)}`;
   }
   return { sql, uses: [...uses.values()] };

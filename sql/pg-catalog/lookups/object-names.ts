@@ -150,8 +150,8 @@ export class CatalogObjectNames implements CatalogLookups {
 
   #lacksUsage(schema: string): boolean {
     const { roles, schemas } = this.#schema;
-    const isThere = schemas.some(({ name }) => name === schema);
-    return isThere && !privilegesOfRole(roles, this.#user.oid).canUse(schema);
+    const exists = schemas.some(({ name }) => name === schema);
+    return exists && !privilegesOfRole(roles, this.#user.oid).canUse(schema);
   }
 
   relationNamed(schema: string | undefined, name: string): Relation | undefined {

@@ -77,11 +77,11 @@ export class OperatorNames {
    * Returns the operators with this symbol in the given schemas. An operator hides those with the same operand types in
    * later schemas.
    */
-  #candidates(homes: readonly string[], symbol: string): RoutineDescriptor[] {
+  #candidates(schemas: readonly string[], symbol: string): RoutineDescriptor[] {
     const named = this.#schema.routines.filter(
       ({ word, name }) => word === 'operator' && name === symbol,
     );
-    const inOrder = homes.flatMap((home) => named.filter(({ schema }) => schema === home));
+    const inOrder = schemas.flatMap((home) => named.filter(({ schema }) => schema === home));
     return [
       ...new Map(inOrder.toReversed().map((each) => [operandsOf(each).join(), each])).values(),
     ];

@@ -46,7 +46,7 @@ interface Wanted {
 export function buildAggregate(
   builder: Builder,
   given: AggregateRel,
-  { columns: wanted, order: wish }: Wanted,
+  { columns: wanted, order: requested }: Wanted,
   newId: () => ColumnId,
 ): PlanNode {
   const beside = dependentGroupItems(given);
@@ -57,7 +57,7 @@ export function buildAggregate(
   const keys = items.flatMap((item, i) => (beside.has(item) ? [] : [i]));
   const columns = new Set<ColumnId>();
   for (const scalar of scalarsOf(rel)) columnsIn(scalar, columns);
-  const sorted = groupOrder(rel, wish);
+  const sorted = groupOrder(rel, requested);
   const input = builder.build(rel.input, columns, sorted?.order);
   const isSorted = sorted !== undefined && input.isOrdered;
   const { rel: local, made } = hoisted(rel, newId, (expr) => mayOffload([expr]));
@@ -90,7 +90,7 @@ export function buildAggregate(
   return {
     columns: outputColumns(rel).map((column) => column.id),
     rows,
-    isOrdered: isSorted && sorted.isWished,
+    isOrdered: isSorted && sorted.isRequestedOrder,
     children: [input],
     title: isWhole ? 'Aggregate' : isSorted ? 'Group Aggregate' : 'Hash Aggregate',
     cost: isSorted ? undefined : aggregateCost,

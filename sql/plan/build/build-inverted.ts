@@ -137,8 +137,8 @@ function postingsOf(query: KeyQuery, start: string, ports: PostingPorts): Postin
 }
 
 function intersectPostings(lists: readonly (Postings | undefined)[]): Postings | undefined {
-  const telling = lists.filter((list) => list !== undefined);
-  return telling.length > 1 ? new AllPostings(telling) : telling[0];
+  const restrictive = lists.filter((list) => list !== undefined);
+  return restrictive.length > 1 ? new AllPostings(restrictive) : restrictive[0];
 }
 
 function unionPostings(

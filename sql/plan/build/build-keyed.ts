@@ -80,8 +80,8 @@ export function buildInput(
   { whole, input }: { readonly whole: Rel; readonly input: Rel },
   columns: ReadonlySet<ColumnId>,
 ): PlanNode {
-  const isDear = builder.mayRepeat && input.kind !== 'scan' && input.kind !== 'values';
-  if (!isDear || !isVarying(whole, builder.found) || !canCache(input, builder)) {
+  const isExpensive = builder.mayRepeat && input.kind !== 'scan' && input.kind !== 'values';
+  if (!isExpensive || !isVarying(whole, builder.found) || !canCache(input, builder)) {
     return builder.build(input, columns);
   }
   const keys = { ways: [], covered: new Set<Scalar>() };

@@ -111,8 +111,8 @@ function outerEqualityBetween(
 ): OuterEquality | undefined {
   const isOf = (scalar: Scalar, isOwn: boolean): boolean => {
     const ids = [...columnsIn(scalar)];
-    const isThere = ids.length > 0 && ids.every((id) => own.has(id) === isOwn);
-    return isThere && !mayWait(scalar) && !isVolatile(scalar);
+    const exists = ids.length > 0 && ids.every((id) => own.has(id) === isOwn);
+    return exists && !mayWait(scalar) && !isVolatile(scalar);
   };
   if (!isOf(inner, true) || !isOf(outer, false)) return undefined;
   const type = keyType(inner.type, kind === 'element' ? elementOf(outer.type) : outer.type);

@@ -62,8 +62,8 @@ export function* findRelation(
 export function* requireSchemaUsage(ctx: CatalogContext, schema: string | undefined): Steps<void> {
   const { oid, isSuperuser } = ctx.settings.config.user;
   if (schema !== undefined && !isSuperuser && !privilegesOfRole(ctx.roles, oid).canUse(schema)) {
-    const isThere = yield* withCatalog(ctx, (catalog) => catalog.hasSchema(schema));
-    if (isThere) throw permissionDenied('schema', schema);
+    const exists = yield* withCatalog(ctx, (catalog) => catalog.hasSchema(schema));
+    if (exists) throw permissionDenied('schema', schema);
   }
 }
 
@@ -122,9 +122,9 @@ export function* resolveMaintenanceTargets(
       found(relation);
       continue;
     }
-    const isThere =
+    const exists =
       schema === undefined || (yield* withCatalog(ctx, (catalog) => catalog.hasSchema(schema)));
-    if (isThere) throw undefinedTable(schema === undefined ? name : `${schema}.${name}`);
+    if (exists) throw undefinedTable(schema === undefined ? name : `${schema}.${name}`);
     throw new SqlError(SQLSTATE.INVALID_SCHEMA_NAME, `schema "${schema}" does not exist`);
   }
 }

@@ -243,15 +243,15 @@ export class SessionEvalContext implements EvalContext {
 
   get currentSchemas(): readonly string[] {
     return this.#ctx.settings.config.namedPath.filter((name) => {
-      const isThere = this.#schemas?.get(name);
-      if (isThere === undefined) throw new EvaluationWait(() => this.#findSchema(name));
-      return isThere;
+      const exists = this.#schemas?.get(name);
+      if (exists === undefined) throw new EvaluationWait(() => this.#findSchema(name));
+      return exists;
     });
   }
 
   *#findSchema(name: string): Steps<void> {
-    const isThere = yield* withCatalog(this.#ctx, (catalog) => catalog.hasSchema(name));
-    (this.#schemas ??= new Map()).set(name, isThere);
+    const exists = yield* withCatalog(this.#ctx, (catalog) => catalog.hasSchema(name));
+    (this.#schemas ??= new Map()).set(name, exists);
   }
 
   get objectNames(): CatalogObjectNames {

@@ -41,11 +41,11 @@ export function asOfTimestamp(ctx: SessionContext, clause: AsOf, source: AsOfSou
     if (value === null) {
       throw new SqlError(SQLSTATE.NULL_VALUE_NOT_ALLOWED, 'AS OF SYSTEM TIME must not be null');
     }
-    const said = type.name === 'text' ? readText(value as string, evalContext) : { type, value };
-    const isInterval = said.type.name === 'interval';
+    const given = type.name === 'text' ? readText(value as string, evalContext) : { type, value };
+    const isInterval = given.type.name === 'interval';
     const micros = isInterval
-      ? addToTimestamptz(microsOfTimestamp(now), said.value as Interval, evalContext.timeZone)
-      : (said.value as bigint);
+      ? addToTimestamptz(microsOfTimestamp(now), given.value as Interval, evalContext.timeZone)
+      : (given.value as bigint);
     const ts = timestampIfPast(micros, now);
     if (ts === undefined) throw inTheFuture(isInterval);
     return ts;

@@ -162,12 +162,12 @@ export function canCoerce(from: SqlType, to: SqlType, context: CastContext): boo
 export function commonType(
   types: readonly SqlType[],
   what: string,
-  onMisfit: (index: number) => void = () => undefined,
+  onMismatch: (index: number) => void = () => undefined,
 ): SqlType {
   const [first] = types;
   if (first !== undefined && types.some(({ domain }) => domain !== undefined)) {
     const isOne = types.every(({ domain }) => domain?.oid === first.domain?.oid);
-    return isOne ? first : commonType(types.map(withoutDomain), what, onMisfit);
+    return isOne ? first : commonType(types.map(withoutDomain), what, onMismatch);
   }
   let chosen: SqlType | undefined;
   for (const [i, type] of types.entries()) {
@@ -185,7 +185,7 @@ export function commonType(
       continue;
     }
     if (categoryOf(chosen) !== categoryOf(type)) {
-      onMisfit(i);
+      onMismatch(i);
       throw new SqlError(
         '42804',
         `${what} types ${formatBare(chosen)} and ${formatBare(type)} cannot be matched`,
@@ -199,18 +199,18 @@ export function commonType(
     }
   }
   if (chosen === undefined) return TEXT;
-  return requireCoercible(types, chosen, what, onMisfit);
+  return requireCoercible(types, chosen, what, onMismatch);
 }
 
 function requireCoercible(
   types: readonly SqlType[],
   chosen: SqlType,
   what: string,
-  onMisfit: (index: number) => void,
+  onMismatch: (index: number) => void,
 ): SqlType {
   for (const [i, type] of types.entries()) {
     if (!canCoerce(type, chosen, 'implicit')) {
-      onMisfit(i);
+      onMismatch(i);
       throw new SqlError(
         '42846',
         `${what} could not convert type ${formatBare(type)} to ${formatBare(chosen)}`,

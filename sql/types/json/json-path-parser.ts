@@ -97,9 +97,9 @@ class Parser {
   }
 
   #takeSign(text: string): boolean {
-    const isThere = this.#isSign(text);
-    if (isThere) this.#at++;
-    return isThere;
+    const isNext = this.#isSign(text);
+    if (isNext) this.#at++;
+    return isNext;
   }
 
   #expectSign(text: string): void {
@@ -113,9 +113,9 @@ class Parser {
   }
 
   #takeWord(word: string): boolean {
-    const isThere = this.#isWord(word);
-    if (isThere) this.#at++;
-    return isThere;
+    const isNext = this.#isWord(word);
+    if (isNext) this.#at++;
+    return isNext;
   }
 
   #expectWord(word: string): void {

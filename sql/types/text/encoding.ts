@@ -196,9 +196,9 @@ function firstInvalid(bytes: Buffer, text: string): Uint8Array | undefined {
   for (const match of text.matchAll(/[\ufffd\0]/g)) {
     offset += Buffer.byteLength(text.slice(from, match.index));
     from = match.index;
-    const isMeant =
+    const matches =
       bytes[offset] === 0xef && bytes[offset + 1] === 0xbf && bytes[offset + 2] === 0xbd;
-    if (isMeant) continue;
+    if (matches) continue;
     return bytes.subarray(offset, offset + sequenceLength(bytes[offset] ?? 0));
   }
   return undefined;

@@ -31,19 +31,19 @@ export interface BackupHost {
 const SIGNAL_LISTENERS_MAX = 100;
 
 /**
- * Throws `bad_location` or `not_configured`. The store waits out an outage while `isPatient` returns true. After an
+ * Throws `bad_location` or `not_configured`. The store waits out an outage while `mayRetryLong` returns true. After an
  * abort it no longer does, not even in uninterruptible steps.
  */
 export function archiveAt(
   host: BackupHost,
   location: string,
   signal: AbortSignal,
-  isPatient = (): boolean => true,
+  mayRetryLong = (): boolean => true,
 ): Archive {
   const { env, ports, scratch, sizes = BACKUP_SIZES } = host;
   setMaxListeners(SIGNAL_LISTENERS_MAX, signal);
   return {
-    store: ports.open(location, () => !signal.aborted && isPatient()),
+    store: ports.open(location, () => !signal.aborted && mayRetryLong()),
     ports,
     scratch,
     sizes,

@@ -87,7 +87,7 @@ class ChainWriter {
     this.#chain = chain;
     this.#end = chain.end;
     this.#lastFull = chain.lastFull;
-    this.#archive = archiveAt(run.host, run.job.location, this.#abort.signal, run.isPatient);
+    this.#archive = archiveAt(run.host, run.job.location, this.#abort.signal, run.mayRetryLong);
   }
 
   async write(): Promise<never> {

@@ -108,7 +108,7 @@ export class JobRun {
     this.#job = claimed.job;
     this.#key = claimed.key;
     this.#onChange = onChange;
-    this.archive = archiveAt(host, claimed.job.location, this.#abort.signal, this.isPatient);
+    this.archive = archiveAt(host, claimed.job.location, this.#abort.signal, this.mayRetryLong);
     this.wakeup = new Wakeup(host.env);
   }
 
@@ -126,7 +126,7 @@ export class JobRun {
   }
 
   /** An established continuous job loses nothing by failing a segment, and can then move to a node that does better. */
-  readonly isPatient = (): boolean =>
+  readonly mayRetryLong = (): boolean =>
     this.#job.kind !== 'continuous' || this.#job.pending !== undefined || this.isTakingFull;
 
   abort(): void {

@@ -52,7 +52,7 @@ export function describeSnapshot(seen: SnapshotData): readonly EventDescription[
 
 /* ---------- connectivity ---------- */
 
-function canTalk(a: NodeDetail, b: NodeDetail, seen: SnapshotData): boolean {
+function areConnected(a: NodeDetail, b: NodeDetail, seen: SnapshotData): boolean {
   return a.hears.includes(b.id) && b.hears.includes(a.id) && !isCut(seen, a.id, b.id);
 }
 
@@ -64,7 +64,7 @@ function sidesOf(seen: SnapshotData): readonly (readonly number[])[] {
     const side = [first];
     left.delete(first);
     for (const node of side) {
-      const near = [...left].filter((other) => canTalk(node, other, seen));
+      const near = [...left].filter((other) => areConnected(node, other, seen));
       for (const other of near) left.delete(other);
       side.push(...near);
     }
@@ -126,7 +126,7 @@ function describeLinks(
   return up.flatMap((a) =>
     up.flatMap((b) => {
       const isOneSide = sides.some((side) => side.includes(a.id) && side.includes(b.id));
-      if (a.id >= b.id || !isOneSide || canTalk(a, b, seen)) return [];
+      if (a.id >= b.id || !isOneSide || areConnected(a, b, seen)) return [];
       const text = `Nodes ${a.id} and ${b.id} cannot reach each other: leadership moves to a node that can reach both.`;
       return [described('note', [a.id, b.id], text)];
     }),
@@ -224,33 +224,33 @@ function describeRange(
   const newest = live.filter(({ role }) => role === 'leader').sort((a, b) => b.term - a.term)[0];
   return live.flatMap((replica) => {
     const { node, role, term, commitIndex, lastIndex } = replica;
-    const said: EventDescription[] = [];
-    const tell = (level: EventDescription['level'], text: string): void =>
-      void said.push(described(level, [node], text));
+    const descriptions: EventDescription[] = [];
+    const add = (level: EventDescription['level'], text: string): void =>
+      void descriptions.push(described(level, [node], text));
     if (role === 'candidate') {
-      tell(
+      add(
         'note',
         `Node ${node} is a candidate for range ${id} in term ${term}: it needs ${needed} votes.`,
       );
     }
     if (role === 'leader' && newest !== undefined && term < newest.term) {
       const truth = `node ${newest.node} was elected in term ${newest.term}`;
-      tell('note', `Node ${node} is a stale leader of range ${id}: ${truth}.`);
+      add('note', `Node ${node} is a stale leader of range ${id}: ${truth}.`);
     }
     const doomedFrom = newest === undefined ? undefined : firstDivergentIndex(replica, newest);
     if (doomedFrom !== undefined) {
       const what = `${entriesNamed(doomedFrom, lastIndex)} of range ${id}`;
 
-      tell(
+      add(
         'note',
         `Node ${node} will discard uncommitted ${what}: its log conflicts with the new leader’s.`,
       );
     } else if (lastIndex > commitIndex && (replica === newest || newest === undefined)) {
       const what = `${entriesNamed(commitIndex + 1, lastIndex)} of range ${id}`;
       const why = `a leader commits an entry once ${needed} replicas have it on disk`;
-      tell(replica === newest ? 'fine' : 'note', `Node ${node} has uncommitted ${what}: ${why}.`);
+      add(replica === newest ? 'fine' : 'note', `Node ${node} has uncommitted ${what}: ${why}.`);
     }
-    return said;
+    return descriptions;
   });
 }
 
@@ -306,13 +306,13 @@ function described(
 }
 
 function listed(all: readonly (number | string)[]): string {
-  const told =
+  const shown =
     all.length > LISTED_MAX
       ? [...all.slice(0, LISTED_MAX - 1), `${all.length - LISTED_MAX + 1} more`]
       : all;
-  return told.length === 1
-    ? told.join()
-    : `${told.slice(0, -1).join(', ')} and ${told.at(-1) ?? ''}`;
+  return shown.length === 1
+    ? shown.join()
+    : `${shown.slice(0, -1).join(', ')} and ${shown.at(-1) ?? ''}`;
 }
 
 export function nodesNamed(ids: readonly number[]): string {

@@ -165,13 +165,13 @@ function transactionsOf(parts: readonly NodeReport[]): readonly TxnDetail[] {
   const byId = new Map<string, NodeReport['transactions'][number][]>();
   const all = parts.flatMap((part) => part.transactions).sort((a, b) => a.begunAt - b.begunAt);
   for (const each of all) byId.set(each.id, [...(byId.get(each.id) ?? []), each]);
-  return [...byId].slice(0, TXNS_MAX).map(([id, said]) => ({
+  return [...byId].slice(0, TXNS_MAX).map(([id, reports]) => ({
     id,
-    gateway: said[0]?.gateway,
-    ranges: [...new Set(said.map(({ range }) => range))]
+    gateway: reports[0]?.gateway,
+    ranges: [...new Set(reports.map(({ range }) => range))]
       .sort((a, b) => a - b)
       .map((range) => {
-        const here = said.filter((each) => each.range === range);
+        const here = reports.filter((each) => each.range === range);
         return {
           range,
           locks: Math.max(...here.map(({ locks }) => locks)),
@@ -179,6 +179,6 @@ function transactionsOf(parts: readonly NodeReport[]): readonly TxnDetail[] {
           vote: VOTES.findLast((vote) => here.some((each) => each.vote === vote)) ?? 'none',
         };
       }),
-    waitsFor: [...new Set(said.flatMap(({ waitsFor }) => waitsFor))],
+    waitsFor: [...new Set(reports.flatMap(({ waitsFor }) => waitsFor))],
   }));
 }

@@ -33,7 +33,7 @@ import type { NodeId } from '../../../base/ids.ts';
 export interface ConsolePorts extends Pick<PromptPorts, 'verifyPassword'> {
   readonly node: QuorateNode;
   readonly recorder: MetricsRecorder;
-  readonly onlooker: SqlInspector;
+  readonly inspector: SqlInspector;
   readonly makeReplay: MakeReplay;
   /**
    * Returns why this caller may not use the SQL prompt at all, or undefined to leave the decision to the client
@@ -58,10 +58,10 @@ export class NodeConsole {
   #measureAtMs = 0;
 
   constructor(ports: ConsolePorts) {
-    const { node, onlooker } = ports;
+    const { node, inspector } = ports;
     this.#ports = ports;
     this.#replays = new ReplayCache(ports.makeReplay, node.env.scheduler);
-    this.#names = new RangeNames({ env: node.env, kv: node.kv, inspector: onlooker });
+    this.#names = new RangeNames({ env: node.env, kv: node.kv, inspector: inspector });
     this.#reporter = new NodeReporter(node, (range) => this.#names.of(range));
     const { transport } = node;
     transport.register(CONSOLE_MESSAGES.report, (look) => this.part(look));
@@ -87,7 +87,7 @@ export class NodeConsole {
       accept: (socket) => node.accept(socket),
       cancel: (processId, secret) => node.login.onCancelRequest(processId, secret),
       reports: {
-        inspector: onlooker,
+        inspector: inspector,
         notableRanges: () => this.#notableRanges(),
         rulesAdmit: (client, database) => admissionTest(node.login, client, database),
         nowMs: () => node.env.clock.wallMs(),

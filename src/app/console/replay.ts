@@ -18,12 +18,12 @@ export interface Replay {
 }
 
 export interface ReplayStep {
-  readonly says: string;
+  readonly caption: string;
   /** The step's virtual time. Absent in scenarios that are driven by a script instead of a clock. */
   readonly atMs?: number | undefined;
   /** Marks a step that the user can jump to. `evidence` marks an event that is part of the violation. */
   readonly mark?: 'fault' | 'evidence' | 'violation' | undefined;
-  /** The cluster at this step. Its descriptions are shown after `says`, and may be empty. */
+  /** The cluster at this step. Its descriptions are shown after `caption`, and may be empty. */
   readonly picture: ClusterSnapshot;
   readonly boards: readonly StateTable[];
 }

@@ -34,7 +34,7 @@ export interface RowSource {
    * True if strings in this format are deliberate, as in JSON, so that a string of digits is not a number. This does
    * not hold for workbooks, where numbers become text by accident.
    */
-  readonly tellsTexts?: boolean;
+  readonly hasExplicitStrings?: boolean;
   /** Set for delimited text only. Empty if the file has a single column. */
   readonly separator?: string;
   /** Reads the rows from the beginning, in batches. */

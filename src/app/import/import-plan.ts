@@ -43,7 +43,7 @@ export function planNewTable(
   survey: Survey,
   textColumns: readonly string[] = [],
 ): ImportPlan {
-  const { columns, tellsTexts, rowCount } = survey;
+  const { columns, hasExplicitStrings, rowCount } = survey;
   if (rowCount === 0) {
     throw new ImportError(
       'the file has no data rows, so the column types of a new table cannot be inferred',
@@ -59,7 +59,7 @@ export function planNewTable(
     columns: columns.map((source) => {
       const { type, note }: FoundType = textColumns.includes(source.name)
         ? { type: 'text' }
-        : findType(source.profile, source.name, tellsTexts);
+        : findType(source.profile, source.name, hasExplicitStrings);
       const convert = converterTo(type, readingOf(source));
       if (!SYSTEM_COLUMNS.includes(source.name))
         return { source, name: source.name, type, note, convert };

@@ -20,7 +20,7 @@ export interface Survey {
   /** The file's columns, except those that have neither a name nor any value. */
   readonly columns: readonly SurveyedColumn[];
   /** True if the format reliably distinguishes strings from numbers, as JSON does. */
-  readonly tellsTexts: boolean;
+  readonly hasExplicitStrings: boolean;
   readonly rows: TableRows;
   readonly rowCount: number;
   readonly skipped: readonly SkippedRow[];
@@ -72,7 +72,7 @@ async function surveyRows(
   return {
     header,
     columns: used,
-    tellsTexts: source.tellsTexts ?? false,
+    hasExplicitStrings: source.hasExplicitStrings ?? false,
     rows,
     rowCount,
     skipped: [...header.skipped, ...rows.below],

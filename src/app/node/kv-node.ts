@@ -455,7 +455,7 @@ export abstract class KvNode {
       transport,
       store,
       kv,
-      roster: membership,
+      membership,
       admin,
       changes,
       disk: () => this.ports.usage().disk,

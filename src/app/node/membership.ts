@@ -172,9 +172,9 @@ export class Membership {
 
   #describeWait(progress: string): string | undefined {
     const { state } = this.#record;
-    const strangers = new Set([...this.#foreignPeers, ...this.#rejectedPeers]);
-    if (strangers.size > 0) {
-      return `this node and ${nodesOf([...strangers])} belong to clusters that were bootstrapped separately: if you confirmed "quorate recover" on only some nodes, stop the others and confirm it there too; otherwise compare their data, and rebuild the side that you want to discard with "quorate rebuild --data ${DATA_DIR}"`;
+    const foreign = new Set([...this.#foreignPeers, ...this.#rejectedPeers]);
+    if (foreign.size > 0) {
+      return `this node and ${nodesOf([...foreign])} belong to clusters that were bootstrapped separately: if you confirmed "quorate recover" on only some nodes, stop the others and confirm it there too; otherwise compare their data, and rebuild the side that you want to discard with "quorate rebuild --data ${DATA_DIR}"`;
     }
     if (state === 'member') return undefined;
     const majority = this.#majority;
@@ -471,8 +471,8 @@ export class Membership {
   /** Logs what this node is waiting for, once for each distinct reason. */
   #logWaitReason(): void {
     // Peers rejected during the handshake are already logged by the network layer.
-    const isSaid = this.#record.state === 'rebuilding' || this.#foreignPeers.size > 0;
-    const subject = isSaid ? (this.waitReason ?? '') : '';
+    const shouldLog = this.#record.state === 'rebuilding' || this.#foreignPeers.size > 0;
+    const subject = shouldLog ? (this.waitReason ?? '') : '';
     if (subject === this.#loggedReason) return;
     this.#loggedReason = subject;
     if (subject !== '') this.#ports.env.log.warn({}, `member: ${subject}`);

@@ -144,8 +144,8 @@ export class ReplicaChecker {
     for (const { id, node } of this.#cluster.alive()) {
       for (const [range, { replicas }] of ranges) {
         const group = node?.store.group(range);
-        const isThere = group?.hasData === true && !group.data.needsSnapshot;
-        if (replicas.includes(id) && !isThere)
+        const hasData = group?.hasData === true && !group.data.needsSnapshot;
+        if (replicas.includes(id) && !hasData)
           left.push(`node ${id}: the replica of range ${range} is missing or has no data`);
       }
       for (const { rangeId } of node?.store.groups() ?? []) {

@@ -63,7 +63,7 @@ export interface Machine {
   readonly admission: Admission | undefined;
   /** The membership record that the node has saved durably. */
   roster: MembershipRecord | undefined;
-  isStruckOff: boolean;
+  isRemoved: boolean;
   process: SimProcess | undefined;
   /** When the machine's last process exited, by its own monotonic clock. */
   aloneSinceMs: number;
@@ -144,7 +144,7 @@ export class EmbeddedCluster {
       isLost: false,
       admission,
       roster: admission?.roster,
-      isStruckOff: false,
+      isRemoved: false,
       process: undefined,
       aloneSinceMs: 0,
       node: undefined,
@@ -203,7 +203,7 @@ export class EmbeddedCluster {
 
   /** Returns the machines that have not been removed from the cluster. */
   members(): Machine[] {
-    return this.machines.filter((machine) => !machine.isStruckOff);
+    return this.machines.filter((machine) => !machine.isRemoved);
   }
 
   alive(): Machine[] {
@@ -283,7 +283,7 @@ export class EmbeddedCluster {
       },
       onRemoved: () => {
         if (!process.isAlive) return;
-        machine.isStruckOff = true;
+        machine.isRemoved = true;
         this.destroy(id);
       },
       onFatal: (error) => {

@@ -141,7 +141,7 @@ export class FaultInjector {
   }
 
   async #boot(machine: Machine): Promise<void> {
-    if (machine.isStruckOff) return;
+    if (machine.isRemoved) return;
     const isUp = await this.#cluster.boot(machine.id);
     this.#splitElections?.watchNodes();
     if (!isUp) this.#trace(`node ${machine.id} fails to start because its stored data is corrupt`);

@@ -49,11 +49,11 @@ export class Reshaper {
   readonly #kinds: readonly Reshape[];
   readonly #log: (what: string) => void;
 
-  constructor(cluster: EmbeddedCluster, kinds: readonly Reshape[], tell: (what: string) => void) {
+  constructor(cluster: EmbeddedCluster, kinds: readonly Reshape[], log: (what: string) => void) {
     this.#world = cluster.world;
     this.#cluster = cluster;
     this.#kinds = kinds;
-    this.#log = tell;
+    this.#log = log;
   }
 
   /** Starts random topology changes between faults, so that the next faults hit them in progress. */
@@ -99,10 +99,10 @@ export class Reshaper {
   #loseNode(): void {
     const members = this.#cluster.members();
     const victim = this.#pick(members);
-    const isSound = members.every(({ node, isDamaged }) => {
+    const isHealthy = members.every(({ node, isDamaged }) => {
       return !isDamaged && node !== undefined && node.waitsFor === undefined;
     });
-    if (victim === undefined || !isSound) return;
+    if (victim === undefined || !isHealthy) return;
     this.#log(`node ${victim.id} is permanently lost`);
     victim.isDamaged = true;
     this.#cluster.destroy(victim.id);

@@ -38,12 +38,12 @@ export class ValueFlips {
   constructor(
     cluster: EmbeddedCluster,
     { random, atOnce }: { readonly random: Random; readonly atOnce: number },
-    tell: (what: string) => void,
+    log: (what: string) => void,
   ) {
     this.#cluster = cluster;
     this.#random = random;
     this.#atOnce = atOnce;
-    this.#log = tell;
+    this.#log = log;
   }
 
   /** Runs one round: injects new damage if all earlier damage is repaired. Must be called while all nodes are up. */

@@ -78,14 +78,14 @@ export class MemberSql {
   async stallReasons(): Promise<readonly string[]> {
     try {
       const { columns, rows } = await this.queryWithRetries('SHOW RANGES');
-      const whys = new Map<string, string>();
+      const reasons = new Map<string, string>();
       for (const row of rows) {
         const why = row[columns.indexOf('why')];
-        if (typeof why !== 'string' || whys.has(why)) continue;
+        if (typeof why !== 'string' || reasons.has(why)) continue;
         const [id, start, end] = row;
-        whys.set(why, id === null ? `keys [${start}, ${end}): ${why}` : `range ${id}: ${why}`);
+        reasons.set(why, id === null ? `keys [${start}, ${end}): ${why}` : `range ${id}: ${why}`);
       }
-      return [...whys.values()].slice(0, STALL_REASONS_MAX);
+      return [...reasons.values()].slice(0, STALL_REASONS_MAX);
     } catch (error) {
       if (error instanceof QuorateError) return [error.message];
       throw error;

@@ -127,7 +127,7 @@ async function decommission(target: Target, id: number, isReplaced: boolean): Pr
 }
 
 async function untilGone({ sql, dir }: Target, id: number): Promise<void> {
-  let said: number | undefined;
+  let printedCount: number | undefined;
   for (let quiet = 0; ; quiet++) {
     const node = await sql.node(id).catch((error: unknown) => {
       // The query also fails on success, if the only node that could be queried is the one that has just left.
@@ -138,9 +138,9 @@ async function untilGone({ sql, dir }: Target, id: number): Promise<void> {
     if (node === undefined) return;
     if (node.isStaying)
       throw new ConfigError(`node ${id} stays in the cluster: its decommissioning was canceled`);
-    if (node.replicas !== said) {
+    if (node.replicas !== printedCount) {
       print(`node ${id}: ${node.replicas} replica${node.replicas === 1 ? '' : 's'} left`);
-      said = node.replicas;
+      printedCount = node.replicas;
       quiet = 0;
     }
     if (quiet === POLLS_BEFORE_EXPLAINING) for (const why of await sql.stallReasons()) print(why);

@@ -22,11 +22,11 @@ export async function runRebuild(dataDir: string): Promise<number> {
   }
   const lock = await lockDirectory(dir);
   if (lock === undefined) throw new ConfigError(`a process is running on ${dir}: stop it first`);
-  const aside = await moveDataToBackup(dir, BACKUP_PREFIX);
+  const backupDir = await moveDataToBackup(dir, BACKUP_PREFIX);
   await lock.release();
   makeRequest(dir, 'rebuilt');
   process.stdout.write(
-    `quorate: the node will be rebuilt from the other members at its next start; its old data is in ${aside} ` +
+    `quorate: the node will be rebuilt from the other members at its next start; its old data is in ${backupDir} ` +
       'and can be deleted once the node is ready\n',
   );
   return 0;

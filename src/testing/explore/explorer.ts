@@ -170,9 +170,9 @@ async function startOf(scenario: Scenario, nodes: number): Promise<Start> {
 }
 
 function thrownIn(history: readonly HistoryEvent[]): Finding | undefined {
-  for (const happening of history) {
-    if (happening.kind !== 'threw' || isCausedByTransientError(happening.error)) continue;
-    const { client, error: cause } = happening;
+  for (const event of history) {
+    if (event.kind !== 'threw' || isCausedByTransientError(event.error)) continue;
+    const { client, error: cause } = event;
     return { kind: 'client', what: `${client} throws ${errorText(cause)}`, cause };
   }
   return undefined;

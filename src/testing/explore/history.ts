@@ -64,13 +64,13 @@ export function isCausedByTransientError(error: unknown, depth = 0): boolean {
 export function transactionsOf(history: readonly HistoryEvent[]): Transaction[] {
   const open = new Map<string, { readonly exchanges: Exchange[]; readonly begin: number }>();
   const transactions: Transaction[] = [];
-  for (const [at, happening] of history.entries()) {
-    if (happening.kind !== 'sent' && happening.kind !== 'answered') continue;
-    const { exchange } = happening;
+  for (const [at, event] of history.entries()) {
+    if (event.kind !== 'sent' && event.kind !== 'answered') continue;
+    const { exchange } = event;
     const key = sessionKeyOf(exchange);
     const begun = open.get(key) ?? { exchanges: [], begin: at };
     open.set(key, begun);
-    if (happening.kind === 'sent') begun.exchanges.push(exchange);
+    if (event.kind === 'sent') begun.exchanges.push(exchange);
     else if (exchange.isLast) {
       open.delete(key);
       const { error, results = [] } = exchange.answer ?? {};

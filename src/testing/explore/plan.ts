@@ -81,13 +81,14 @@ export class PlanGenerator implements Plan {
     const random = this.#random;
     const last = this.steps.at(-1);
     // Faults are most revealing while a statement is in flight, so they are twice as likely then.
-    const hasty = last?.kind === 'send' && last.waitMs < ANSWER_WAIT_MS ? last.client : undefined;
-    const rate = this.#faultRate * (hasty === undefined ? 0.5 : 1);
+    const waitingClient =
+      last?.kind === 'send' && last.waitMs < ANSWER_WAIT_MS ? last.client : undefined;
+    const rate = this.#faultRate * (waitingClient === undefined ? 0.5 : 1);
     const isFault = this.#faultsLeft > 0 && random.next() < rate;
     const waitMs =
       random.next() < this.#overlapRate ? random.next() * OVERLAP_WAIT_MAX_MS : ANSWER_WAIT_MS;
     const step: Step = isFault
-      ? { ...this.#fault(hasty), waitMs: this.#oneOf([0, AFTERMATH_MS]) }
+      ? { ...this.#fault(waitingClient), waitMs: this.#oneOf([0, AFTERMATH_MS]) }
       : { kind: 'send', client: this.#oneOf(names), waitMs };
     this.steps.push(step);
     return step;

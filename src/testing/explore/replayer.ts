@@ -77,8 +77,8 @@ export class Replayer {
    */
   async judge(transactions: readonly Transaction[], connection: Connection): Promise<Verdict> {
     const texts = transactions.flatMap((each) => each.exchanges.map(({ request }) => request.text));
-    const said = texts.join(' ').toLowerCase();
-    const columns = this.#columns.filter(({ name }) => said.includes(name.toLowerCase()));
+    const lowered = texts.join(' ').toLowerCase();
+    const columns = this.#columns.filter(({ name }) => lowered.includes(name.toLowerCase()));
     const tables = [...new Set(columns.map(({ written }) => written))];
     const rows = await this.#rowsOf(tables, connection);
     const found = await findSerialOrder(transactions, async (order) => {
@@ -168,13 +168,13 @@ export class Replayer {
 
   /** Converts an answer to text for comparison. Rows are sorted, because few statements specify a total order. */
   #textOf({ results, error }: Answer): string {
-    const said = results.map(({ fields, rows, tag }) => {
+    const lowered = results.map(({ fields, rows, tag }) => {
       const isKept = fields.map(
         (field) => !this.#nondeterministicColumns.has(`${field.tableID}:${field.columnID}`),
       );
       return [tag, rows.map((row) => JSON.stringify(row.filter((_, i) => isKept[i]))).sort()];
     });
-    return JSON.stringify([said, error instanceof DatabaseError ? error.code : error?.message]);
+    return JSON.stringify([lowered, error instanceof DatabaseError ? error.code : error?.message]);
   }
 }
 

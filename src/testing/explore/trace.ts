@@ -13,17 +13,16 @@ const TEXT_MAX = 200;
 const LINES_MAX = 200;
 
 export function formatTrace(history: readonly HistoryEvent[]): string[] {
-  const told = history.slice(0, history.findLastIndex((each) => !isRemedy(each)) + 1);
-  const hasFaults = told.some(({ kind }) => kind === 'crash' || kind === 'partition');
+  const relevant = history.slice(0, history.findLastIndex((each) => !isRemedy(each)) + 1);
+  const hasFaults = relevant.some(({ kind }) => kind === 'crash' || kind === 'partition');
   const nameOf = sessionNamer();
-  const lines = told.flatMap((happening, at): [who: string, what: string][] => {
-    if (happening.kind === 'threw')
-      return [[happening.client, `throws ${errorText(happening.error)}`]];
-    if (!('exchange' in happening)) return [['', `-- ${faultText(happening)}`]];
-    const { exchange } = happening;
+  const lines = relevant.flatMap((event, at): [who: string, what: string][] => {
+    if (event.kind === 'threw') return [[event.client, `throws ${errorText(event.error)}`]];
+    if (!('exchange' in event)) return [['', `-- ${faultText(event)}`]];
+    const { exchange } = event;
     const who = hasFaults ? `${nameOf(exchange)} at node ${exchange.node}` : nameOf(exchange);
-    const isSent = happening.kind === 'sent';
-    const beside = told[isSent ? at + 1 : at - 1];
+    const isSent = event.kind === 'sent';
+    const beside = relevant[isSent ? at + 1 : at - 1];
     const isAtOnce = beside !== undefined && 'exchange' in beside && beside.exchange === exchange;
     const answer = `→ ${answerText(exchange.answer)}`;
     if (isSent) return [[who, `${requestText(exchange.request)}  ${isAtOnce ? answer : '…'}`]];

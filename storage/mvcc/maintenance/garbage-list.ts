@@ -47,7 +47,7 @@ const STEP_ENTRIES = 4096;
  */
 export class GarbageLists {
   readonly #engine: Engine;
-  readonly #dues = new Map<number, Timestamp>();
+  readonly #dueTimes = new Map<number, Timestamp>();
   /** No list with a lower number exists in the engine. */
   #first: number;
   /** The numbers of the lists that are not in `#dues` yet. */
@@ -78,19 +78,19 @@ export class GarbageLists {
   }
 
   add(entries: PendingGarbage): EngineWrite {
-    this.#dues.set(this.#next, entries.due);
+    this.#dueTimes.set(this.#next, entries.due);
     return { key: listKey(this.#next++), value: entries.encode() };
   }
 
   /** Records that the list has been deleted from the engine. */
   forget(number: number): void {
-    this.#dues.delete(number);
+    this.#dueTimes.delete(number);
   }
 
   /** Returns whether any list may be due at this GC threshold. */
   hasDue(threshold: Timestamp): boolean {
     if (this.#unread.from < this.#unread.end) return true;
-    for (const due of this.#dues.values()) if (due <= threshold) return true;
+    for (const due of this.#dueTimes.values()) if (due <= threshold) return true;
     return false;
   }
 
@@ -104,20 +104,20 @@ export class GarbageLists {
       next++
     ) {
       const isUnread = next >= this.#unread.from && next < this.#unread.end;
-      const isWanted = isUnread || (this.#dues.get(next) ?? Infinity) <= threshold;
+      const isWanted = isUnread || (this.#dueTimes.get(next) ?? Infinity) <= threshold;
       const [value] = isWanted ? await this.#engine.getMany([listKey(next)]) : [];
       if (value !== undefined) {
         const list = decode(next, value);
-        this.#dues.set(next, list.due);
+        this.#dueTimes.set(next, list.due);
         if (list.due <= threshold) lists.push(list);
         bytes += value.length;
         count += list.engineKeys.length;
       } else if (isWanted) {
-        this.#dues.delete(next);
+        this.#dueTimes.delete(next);
         count++;
       }
       if (next === this.#unread.from && isUnread) this.#unread.from++;
-      if (next === this.#first && !this.#dues.has(next)) this.#first++;
+      if (next === this.#first && !this.#dueTimes.has(next)) this.#first++;
     }
     return { lists, next };
   }

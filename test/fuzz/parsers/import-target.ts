@@ -58,7 +58,7 @@ function damagedFile(random: Random): Buffer {
  */
 export const importFiles: Target = (random, attempt) =>
   withServer(async ({ server }) => {
-    const surroundings = {
+    const context = {
       connect: () => connect(server),
       print: () => undefined,
       progress: new ProgressLine({ write: () => true }),
@@ -75,7 +75,7 @@ export const importFiles: Target = (random, attempt) =>
           throw error;
         }
         const options = { into: `t${i}`, isDryRun: false, skipsUnknown: false, restarts: false };
-        if (isWritten) await importFile(file, options, surroundings);
+        if (isWritten) await importFile(file, options, context);
       });
     }
   });

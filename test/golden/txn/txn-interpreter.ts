@@ -35,7 +35,7 @@ const MESSAGE_MS = 10;
 /** A statement counts as blocked on a later command after this long without a new trace line. */
 const QUIET_MS = 400;
 /** How long `until` waits for its trace line. */
-const PATIENCE_MS = 60_000;
+const TIMEOUT_MS = 60_000;
 const GATEWAY = 3;
 
 const SET_UP = [
@@ -157,9 +157,9 @@ class TxnScript {
         throw command.unknown();
     }
     if (this.#failure !== undefined) throw this.#failure;
-    const isTold = command.tag('told');
+    const isReported = command.tag('told');
     return this.#trace.lines
-      .filter(({ text }) => !isTold || /^\w+: /.test(text))
+      .filter(({ text }) => !isReported || /^\w+: /.test(text))
       .map(({ atMs, text }) => `${String(Math.round(atMs - fromMs)).padStart(4)}  ${text}`)
       .join('\n');
   }
@@ -178,7 +178,7 @@ class TxnScript {
     if (client.isWaiting) throw command.error(`${name} is still waiting for its previous statement`);
     client.isWaiting = true;
     const text = command.text ?? '';
-    const print = (said: string): void => this.#trace.print(`${name}: ${said}`);
+    const print = (line: string): void => this.#trace.print(`${name}: ${line}`);
     const isPipelined = command.tag('pipelined');
     const running = this.#trace.as(name, async () => {
       if (isPipelined) await pipeline(client, text.split('; '), print);
@@ -190,8 +190,8 @@ class TxnScript {
   }
 
   async #until(command: Command, text: string): Promise<void> {
-    const isSaid = (): boolean => this.#trace.lines.some((line) => line.text.includes(text));
-    if (!(await this.#pass(PATIENCE_MS, isSaid))) throw command.error(`the trace never showed: ${text}`);
+    const isPrinted = (): boolean => this.#trace.lines.some((line) => line.text.includes(text));
+    if (!(await this.#pass(TIMEOUT_MS, isPrinted))) throw command.error(`the trace never showed: ${text}`);
   }
 
   async #untilQuiet(): Promise<void> {
@@ -236,7 +236,7 @@ async function answerTo(session: Session, text: string): Promise<string> {
 async function pipeline(
   { session, parsed }: Connected,
   texts: readonly string[],
-  print: (said: string) => void,
+  print: (text: string) => void,
 ): Promise<void> {
   for (const text of texts) {
     if (parsed.has(text)) continue;

@@ -29,9 +29,10 @@ it('arbitrary authentication rules are parsed or rejected line by line', () => {
   fc.assert(
     fc.property(fc.array(line, { maxLength: 6 }), (lines) => {
       const { rules, faults } = parseHba(lines.join('\n'));
-      const told = [...rules, ...faults].map((each) => each.line);
-      expect(new Set(told).size).toBe(told.length);
-      for (const at of told) expect(at).toBeLessThanOrEqual(lines.join('\n').split('\n').length);
+      const lineNumbers = [...rules, ...faults].map((each) => each.line);
+      expect(new Set(lineNumbers).size).toBe(lineNumbers.length);
+      for (const at of lineNumbers)
+        expect(at).toBeLessThanOrEqual(lines.join('\n').split('\n').length);
     }),
     { seed: SEED, numRuns: 1000 },
   );

@@ -78,7 +78,7 @@ afterAll(async () => {
 });
 
 /** Runs `send` on a new connection. Returns all of its responses, and the final rows of the table. */
-async function said(send: (client: RawClient) => Promise<string[]>): Promise<string[]> {
+async function outputOf(send: (client: RawClient) => Promise<string[]>): Promise<string[]> {
   const client = await RawClient.connect({ host: '127.0.0.1', sqlPort: server.port });
   const query = async (text: string): Promise<string[]> => {
     client.send(serialize.query(text));
@@ -109,7 +109,7 @@ describe('pipelined statements', () => {
         fc.array(arbItem, { minLength: 1, maxLength: 90, size: 'max' }),
         fc.array(fc.nat(), { maxLength: 4 }),
         async (items, cuts) => {
-          const alone = await said(async (client) => {
+          const alone = await outputOf(async (client) => {
             const answers: string[] = [];
             for (const item of items) {
               client.send(bytesOf(item));
@@ -117,7 +117,7 @@ describe('pipelined statements', () => {
             }
             return answers;
           });
-          const together = await said(async (client) => {
+          const together = await outputOf(async (client) => {
             const bytes = Buffer.concat(items.map(bytesOf));
             const at = [
               0,

@@ -129,20 +129,20 @@ function textOf(step: Step): string {
 
 async function run(host: ScriptHost, session: Session, text: string): Promise<string> {
   const sink = new CollectingSink(() => session.format());
-  let said: string | undefined;
+  let output: string | undefined;
   const answer = async (): Promise<void> => {
     try {
       await session.simpleQuery(text, sink);
-      said = sink.results.map(({ tag, rows }) => [tag, ...rows.flat()].join(' ')).join('; ');
+      output = sink.results.map(({ tag, rows }) => [tag, ...rows.flat()].join(' ')).join('; ');
     } catch (error) {
       if (!(error instanceof SqlError)) throw error;
-      said = error.sqlState;
+      output = error.sqlState;
     }
   };
   const answering = answer();
-  await host.run(() => (said === undefined ? 1 : 0));
+  await host.run(() => (output === undefined ? 1 : 0));
   await answering;
-  return said ?? '';
+  return output ?? '';
 }
 
 async function check(host: ScriptHost, script: readonly Step[], isKept: boolean): Promise<void> {

@@ -4,16 +4,16 @@ import { Cancellation, cancellationOf } from '../../../base/cancellation.ts';
 describe('cancellation', () => {
   it('notifies registered listeners once', () => {
     const cancellation = new Cancellation();
-    const told: string[] = [];
-    const gone = (): void => void told.push('gone');
-    cancellation.onCancel(() => told.push('a'));
+    const reported: string[] = [];
+    const gone = (): void => void reported.push('gone');
+    cancellation.onCancel(() => reported.push('a'));
     cancellation.onCancel(gone);
     cancellation.offCancel(gone);
     expect(cancellation.isCancelled).toBe(false);
     cancellation.cancel();
     cancellation.cancel();
     expect(cancellation.isCancelled).toBe(true);
-    expect(told).toEqual(['a']);
+    expect(reported).toEqual(['a']);
   });
 
   it('of an AbortSignal is cached, and is canceled when the signal aborts', () => {

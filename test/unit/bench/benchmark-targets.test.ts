@@ -200,8 +200,8 @@ describe('groups of benchmark cells', () => {
     const absent = { ...targetOf('z', 'a', 'd'), missing: () => 'd is not installed' };
     const targets = [targetOf('x', 'a', 'b'), targetOf('y', 'a', 'c'), absent];
     const found = await run({ cells, targets, check: () => Promise.resolve([]) });
-    const told = found.targets.map(({ verdict, why }) => [verdict, why]);
-    expect(told).toEqual([
+    const verdicts = found.targets.map(({ verdict, why }) => [verdict, why]);
+    expect(verdicts).toEqual([
       ['not measured', 'it broke'],
       ['bar', undefined],
       ['not measured', 'd is not installed'],

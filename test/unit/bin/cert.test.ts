@@ -18,9 +18,9 @@ afterEach(() => fs.rmSync(dir, { recursive: true }));
 
 /** Runs `quorate cert` and returns its output. `DIR` stands for the test's directory in both arguments and output. */
 async function cert(...args: string[]): Promise<string> {
-  let said = '';
+  let output = '';
   const spy = vi.spyOn(process.stdout, 'write').mockImplementation((text) => {
-    said += String(text);
+    output += String(text);
     return true;
   });
   try {
@@ -28,7 +28,7 @@ async function cert(...args: string[]): Promise<string> {
   } finally {
     spy.mockRestore();
   }
-  return said.replaceAll(dir, 'DIR');
+  return output.replaceAll(dir, 'DIR');
 }
 
 /** Runs a `quorate cert` command that must fail, and returns its error message. */
@@ -71,8 +71,8 @@ describe('certificates, as verified by openssl:', () => {
 
   it('a client certificate names the role, and is not valid as a server', async () => {
     await cert('ca', '--certs', 'DIR');
-    const said = await cert('client', 'ann/ä', '--certs', 'DIR');
-    expect(said).toContain(
+    const output = await cert('client', 'ann/ä', '--certs', 'DIR');
+    expect(output).toContain(
       'role ann/ä can connect with: sslmode=verify-full sslrootcert=DIR/ca.crt ' +
         'sslcert=DIR/client.ann%2F%C3%A4.crt sslkey=DIR/client.ann%2F%C3%A4.key',
     );

@@ -46,7 +46,7 @@ afterAll(async () => {
   fs.rmSync(dir, { recursive: true });
 });
 
-async function said(...args: string[]): Promise<string> {
+async function outputOf(...args: string[]): Promise<string> {
   const write = vi.spyOn(process.stdout, 'write').mockReturnValue(true);
   expect(await runCommandLine('status', ...args)).toBe(1);
   const text = write.mock.calls.join('');
@@ -58,15 +58,15 @@ async function said(...args: string[]): Promise<string> {
 
 it('uses plain HTTP by default, and HTTPS when logging in', async () => {
   vi.stubEnv('PGPASSWORD', 'ge:heim');
-  expect(await said('--http', at)).toBe('plain');
-  expect(await said('--http', at, '--user', 'ann', '--ca', ca)).toBe('TLS ann:ge:heim');
-  expect(await said('--http', `https://${at}`, '--ca', ca)).toBe('TLS');
-  expect(await said('--http', `http://${at}/`, '--user', 'ann')).toBe('plain ann:ge:heim');
+  expect(await outputOf('--http', at)).toBe('plain');
+  expect(await outputOf('--http', at, '--user', 'ann', '--ca', ca)).toBe('TLS ann:ge:heim');
+  expect(await outputOf('--http', `https://${at}`, '--ca', ca)).toBe('TLS');
+  expect(await outputOf('--http', `http://${at}/`, '--user', 'ann')).toBe('plain ann:ge:heim');
 });
 
 it('does not send the password to a node with an untrusted certificate', async () => {
   vi.stubEnv('PGPASSWORD', 'x');
-  expect(await said('--http', at, '--user', 'ann')).toMatch(/^does not answer: .*certificate/);
+  expect(await outputOf('--http', at, '--user', 'ann')).toMatch(/^does not answer: .*certificate/);
 });
 
 it('explains a missing password, an unreadable CA file and an invalid address', async () => {
@@ -96,7 +96,7 @@ it.each([
   const other = net.createServer((socket) => socket.once('data', () => socket.end(bytes)));
   await new Promise<void>((resolve) => other.listen(0, '127.0.0.1', resolve));
   onTestFinished(() => void other.close());
-  const line = await said('--http', `127.0.0.1:${(other.address() as net.AddressInfo).port}`);
+  const line = await outputOf('--http', `127.0.0.1:${(other.address() as net.AddressInfo).port}`);
   expect(line).toContain(reason);
   expect(line).toMatch(/--http-port.*7480/);
 });

@@ -15,7 +15,7 @@ import type {
 const THREE = [1, 2, 3];
 const FIVE = [1, 2, 3, 4, 5];
 
-type Said = Partial<Pick<NodeReport, 'members' | 'hears' | 'wallMs' | 'transactions'>> &
+type ReportFields = Partial<Pick<NodeReport, 'members' | 'hears' | 'wallMs' | 'transactions'>> &
   Partial<Pick<ReplicaDetail, 'role' | 'term' | 'commitIndex'>> & {
     /** The term of each log entry. */
     readonly terms?: readonly number[];
@@ -23,10 +23,10 @@ type Said = Partial<Pick<NodeReport, 'members' | 'hears' | 'wallMs' | 'transacti
   };
 
 /** Builds one node's report for a cluster with a single range, which node 1 leads by default. */
-function part(id: number, said: Said = {}): NodeReport {
-  const { members = THREE, terms = [1], term = 1, commitIndex = 1, voters = members } = said;
+function part(id: number, fields: ReportFields = {}): NodeReport {
+  const { members = THREE, terms = [1], term = 1, commitIndex = 1, voters = members } = fields;
   const { role = id === 1 ? 'leader' : 'follower', hears = members.filter((each) => each !== id) } =
-    said;
+    fields;
   const both = { term, commitIndex, lastIndex: terms.length, isQuiet: false };
   const log = terms.map((term, i) => ({ index: i + 1, term, words: 'commit' }));
   return {
@@ -34,12 +34,12 @@ function part(id: number, said: Said = {}): NodeReport {
     members,
     hears,
     isReady: true,
-    wallMs: said.wallMs ?? 0,
+    wallMs: fields.wallMs ?? 0,
     replicaCount: 1,
     ranges: [{ ...both, id: 1, start: 'a key', table: 7, voters, isLeader: role === 'leader' }],
     replicas: [{ ...both, range: 1, node: id, role, leaseMs: 0, appliedIndex: 1, log }],
     messages: [],
-    transactions: said.transactions ?? [],
+    transactions: fields.transactions ?? [],
   };
 }
 
@@ -47,7 +47,10 @@ function pictureOf(parts: readonly NodeReport[], more: Partial<CollectedReports>
   return mergeReports({ atMs: 0, look: [], parts, ...more });
 }
 
-function told(parts: readonly NodeReport[], more?: Partial<CollectedReports>): readonly string[] {
+function describeChanges(
+  parts: readonly NodeReport[],
+  more?: Partial<CollectedReports>,
+): readonly string[] {
   return pictureOf(parts, more).sentences.map(({ text }) => text);
 }
 
@@ -61,8 +64,10 @@ const whole = THREE.map((id) => part(id));
 
 describe('the event descriptions', () => {
   it('for a healthy cluster', () => {
-    expect(told(whole)).toEqual(['All 3 nodes are connected, and the range has a leader.']);
-    expect(told([part(1, { members: [1] })])).toEqual([
+    expect(describeChanges(whole)).toEqual([
+      'All 3 nodes are connected, and the range has a leader.',
+    ]);
+    expect(describeChanges([part(1, { members: [1] })])).toEqual([
       'This single-node cluster is available: one node is a quorum.',
     ]);
   });
@@ -72,14 +77,14 @@ describe('the event descriptions', () => {
       'Node 3 has no quorum (1 of 3 nodes) and cannot accept writes.',
       'Nodes 1 and 2 have a quorum (2 of 3 nodes) and remain available.',
     ];
-    expect(told(whole, after(THREE, { kind: 'cutOff', nodes: [3] }))).toEqual(expected);
+    expect(describeChanges(whole, after(THREE, { kind: 'cutOff', nodes: [3] }))).toEqual(expected);
     expect(
-      told([part(1, { hears: [2] }), part(2, { hears: [1] }), part(3, { hears: [] })]),
+      describeChanges([part(1, { hears: [2] }), part(2, { hears: [1] }), part(3, { hears: [] })]),
     ).toEqual(expected);
   });
 
   it('for a partitioned node, as seen from that node', () => {
-    expect(told([part(3, { hears: [] })], { seenFrom: 3 })).toEqual([
+    expect(describeChanges([part(3, { hears: [] })], { seenFrom: 3 })).toEqual([
       'Node 3 has no quorum (1 of 3 nodes) and cannot accept writes.',
       'This is the view from node 3: the nodes that it cannot reach may still have a quorum.',
       'Node 1 is not responding to node 3: it may be down, starting, busy or partitioned.',
@@ -88,44 +93,44 @@ describe('the event descriptions', () => {
   });
 
   it('do not call a node isolated if its peers are connected but have not reported', () => {
-    expect(told([part(3)], { seenFrom: 3 }).join()).not.toMatch(/no quorum|leader/);
-    expect(told([part(1), part(2)], { seenFrom: 1 })).toEqual([
+    expect(describeChanges([part(3)], { seenFrom: 3 }).join()).not.toMatch(/no quorum|leader/);
+    expect(describeChanges([part(1), part(2)], { seenFrom: 1 })).toEqual([
       'Node 3 is connected, but is not responding to node 1: it is busy, or runs a version without the console.',
     ]);
   });
 
   it('for one broken network link', () => {
-    expect(told(whole, after(THREE, { kind: 'cut', a: 3, b: 2 }))).toEqual([
+    expect(describeChanges(whole, after(THREE, { kind: 'cut', a: 3, b: 2 }))).toEqual([
       'Nodes 2 and 3 cannot reach each other: leadership moves to a node that can reach both.',
     ]);
   });
 
   it('for partitions of three against two, and half against half', () => {
     const five = FIVE.map((id) => part(id, { members: FIVE }));
-    expect(told(five, after(FIVE, { kind: 'cutOff', nodes: [1, 2] }))).toEqual([
+    expect(describeChanges(five, after(FIVE, { kind: 'cutOff', nodes: [1, 2] }))).toEqual([
       'Nodes 1 and 2 have no quorum (2 of 5 nodes) and cannot accept writes.',
       'Nodes 3, 4 and 5 have a quorum (3 of 5 nodes) and remain available.',
       'Range 1 needs a leader: a follower starts an election after about a second without a heartbeat.',
     ]);
     const members = [1, 2, 3, 4];
     const four = members.map((id) => part(id, { members }));
-    expect(told(four, after(members, { kind: 'cutOff', nodes: [1, 2] })).join()).not.toMatch(
-      /have a quorum/,
-    );
+    expect(
+      describeChanges(four, after(members, { kind: 'cutOff', nodes: [1, 2] })).join(),
+    ).not.toMatch(/have a quorum/);
   });
 
   it('for a majority that has too few replicas of a range', () => {
     const five = FIVE.map((id) => part(id, { members: FIVE, voters: THREE }));
-    expect(told(five, after(FIVE, { kind: 'cutOff', nodes: [1, 2] }))[1]).toBe(
+    expect(describeChanges(five, after(FIVE, { kind: 'cutOff', nodes: [1, 2] }))[1]).toBe(
       'Nodes 3, 4 and 5 have a quorum (3 of 5 nodes) and remain available, except for range 1, with too few replicas on these nodes.',
     );
   });
 
   it('for an uncommitted entry, an election, and the entries that a deposed leader loses', () => {
-    expect(told([part(1, { terms: [1, 1] }), part(2), part(3)])).toContain(
+    expect(describeChanges([part(1, { terms: [1, 1] }), part(2), part(3)])).toContain(
       'Node 1 has uncommitted entry 2 of range 1: a leader commits an entry once 2 of 3 replicas have it on disk.',
     );
-    expect(told([part(1, { role: 'candidate', term: 2 }), part(2), part(3)])).toContain(
+    expect(describeChanges([part(1, { role: 'candidate', term: 2 }), part(2), part(3)])).toContain(
       'Node 1 is a candidate for range 1 in term 2: it needs 2 of 3 votes.',
     );
     const next = { term: 2, terms: [1, 1, 2], commitIndex: 3 };
@@ -137,7 +142,7 @@ describe('the event descriptions', () => {
     expect(pictureOf(parts).ranges).toMatchObject([
       { leader: 2, term: 2, commitIndex: 3, lastIndex: 4 },
     ]);
-    expect(told(parts).slice(0, 2)).toEqual([
+    expect(describeChanges(parts).slice(0, 2)).toEqual([
       'Node 1 is a stale leader of range 1: node 2 was elected in term 2.',
       expect.stringMatching(/^Node 1 will discard uncommitted entries 3 to 4 of range 1: /),
     ]);
@@ -151,16 +156,16 @@ describe('the event descriptions', () => {
       { kind: 'pause', node: 2 },
       { kind: 'kill', node: 3 },
     );
-    expect(told([part(1)], faults).map((text) => text.split(':')[0])).toEqual([
+    expect(describeChanges([part(1)], faults).map((text) => text.split(':')[0])).toEqual([
       'Node 1 has no quorum (1 of 3 nodes) and cannot accept writes.',
       'Node 1 has a clock that is an hour behind',
       'Node 1 has a slow disk (500 ms extra per fsync)',
       'Node 2 is paused',
       'Node 3 is down',
     ]);
-    expect(told([part(1), part(2, { wallMs: 9000 }), part(3, { wallMs: 300 })])).toEqual([
-      expect.stringMatching(/^Node 2 has a clock that is 8.7 s ahead/),
-    ]);
+    expect(describeChanges([part(1), part(2, { wallMs: 9000 }), part(3, { wallMs: 300 })])).toEqual(
+      [expect.stringMatching(/^Node 2 has a clock that is 8.7 s ahead/)],
+    );
   });
 });
 

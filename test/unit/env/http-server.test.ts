@@ -71,8 +71,8 @@ it('sends headers that forbid caching and cross-origin access', async () => {
 });
 
 it('tells a SQL client that it has the wrong port, and logs it', async () => {
-  const said: string[] = [];
-  const warn = (_: unknown, text: string): void => void said.push(text);
+  const logLines: string[] = [];
+  const warn = (_: unknown, text: string): void => void logLines.push(text);
   const refusals = new RefusalLog({ ...silentLogger, warn });
   const port = await serve({ refusals });
   const client = new pg.Client({ host: HOST, port, user: 'postgres' });
@@ -81,7 +81,7 @@ it('tells a SQL client that it has the wrong port, and logs it', async () => {
     message:
       'this is the HTTP port: connect SQL clients to the port set by --sql-port (7432 by default)',
   });
-  expect(said).toEqual([`network: refused ${HOST} at the HTTP port: it is a SQL client`]);
+  expect(logLines).toEqual([`network: refused ${HOST} at the HTTP port: it is a SQL client`]);
   const wary = new pg.Client({ host: HOST, port, user: 'postgres', ssl: true });
   await expect(wary.connect()).rejects.toThrow('does not support SSL');
 });
@@ -93,10 +93,10 @@ it('rejects oversized headers with 431', async () => {
 
 it.each(['', 'GET / HTTP/1.1\r\nHost: x\r\n', '\x16'])(
   'disconnects a client that stalls after sending %j',
-  async (said) => {
+  async (logLines) => {
     const certificates = { forClients: tls.createSecureContext() };
     const client = net.connect(await serve({ certificates, connectionMaxMs: 30 }), HOST);
-    client.write(said);
+    client.write(logLines);
     await once(client.resume(), 'close');
   },
 );

@@ -44,14 +44,14 @@ function writePair({ certificate, key }: IssuedPair): void {
 
 interface Watched {
   readonly certificates: NodeCertificates;
-  readonly said: string[];
+  readonly logLines: string[];
   /** Sets the wall clock to `ms`, and triggers the periodic check of the certificate files. */
   readonly lookAt: (ms: number) => Promise<void>;
 }
 
 async function watch(): Promise<Watched> {
-  const said: string[] = [];
-  const note = (_: unknown, text: string): void => void said.push(text);
+  const logLines: string[] = [];
+  const note = (_: unknown, text: string): void => void logLines.push(text);
   let nowMs = NOW;
   let due = (): void => undefined;
   const certificates = await NodeCertificates.open(dir, HOST, {
@@ -74,7 +74,7 @@ async function watch(): Promise<Watched> {
     due();
     while (due === before) await new Promise((resolve) => setImmediate(resolve));
   };
-  return { certificates, said, lookAt };
+  return { certificates, logLines, lookAt };
 }
 
 const renewal = (): string =>
@@ -206,7 +206,7 @@ describe('active certificates', () => {
   });
 
   it('are reloaded from new files, while invalid files are ignored and logged once', async () => {
-    const { certificates, said, lookAt } = await watch();
+    const { certificates, logLines, lookAt } = await watch();
     const { forPeers, forClients } = certificates;
     await lookAt(NOW + 1);
     expect(certificates.forPeers).toBe(forPeers);
@@ -221,7 +221,7 @@ describe('active certificates', () => {
       `${dir}/node.key does not match ${dir}/node.crt: copy both files again, or ${renewal()}; ` +
         'the previous certificates stay in use until 2027-12-24 12:00 UTC',
     );
-    expect(said).toEqual([`certificates: ${warning}`]);
+    expect(logLines).toEqual([`certificates: ${warning}`]);
 
     write('node.key', next.key);
     await lookAt(NOW + 3);
@@ -229,11 +229,11 @@ describe('active certificates', () => {
     expect(certificates.forClients).not.toBe(forClients);
     expect(certificates.own.fingerprint256).not.toBe('');
     expect(certificates.status).toEqual({ expiresMs: NOW + 500 * DAY_MS, warning: undefined });
-    expect(said.slice(1)).toEqual(['certificates: loaded the new certificate files']);
+    expect(logLines.slice(1)).toEqual(['certificates: loaded the new certificate files']);
   });
 
   it('warn daily from 30 days before expiry, and on expiry', async () => {
-    const { certificates, said, lookAt } = await watch();
+    const { certificates, logLines, lookAt } = await watch();
     await lookAt(NOW + 335 * DAY_MS);
     expect(certificates.status.warning).toBeUndefined();
     await lookAt(NOW + 335 * DAY_MS + 1);
@@ -241,7 +241,7 @@ describe('active certificates', () => {
     await lookAt(NOW + 364 * DAY_MS);
     await lookAt(NOW + 365 * DAY_MS);
     const on = 'on 2027-12-24 12:00 UTC';
-    expect(said).toEqual([
+    expect(logLines).toEqual([
       `certificates: ${dir}/node.crt expires in 29 days, ${on}: ${renewal()}`,
       `certificates: ${dir}/node.crt expires in 1 day, ${on}: ${renewal()}`,
       `certificates: ${dir}/node.crt expired ${on}, and the time on this machine is 2027-12-24 12:00 UTC: ` +

@@ -49,11 +49,11 @@ async function pair(a: PeerCertificates | undefined, b: PeerCertificates | undef
 }
 
 /** Returns an endpoint's warnings, with port numbers masked because they differ between runs. */
-const saidBy = ({ said }: Endpoint): string[] =>
-  said.map((text) => text.replace(/:\d{4,5}\b/, ':PORT'));
+const loggedBy = ({ logLines }: Endpoint): string[] =>
+  logLines.map((text) => text.replace(/:\d{4,5}\b/, ':PORT'));
 
 async function heard(end: Endpoint, ...texts: string[]): Promise<void> {
-  await until(end, () => texts.every((text) => saidBy(end).includes(`network: ${text}`)));
+  await until(end, () => texts.every((text) => loggedBy(end).includes(`network: ${text}`)));
 }
 
 describe('nodes with certificates', () => {
@@ -65,7 +65,7 @@ describe('nodes with certificates', () => {
     for (const frame of sent) a.network.send(B, frame);
     await until(b, () => b.frames.length === sent.length);
     expect(b.frames.every(({ from, bytes }, i) => from === A && bytes.equals(sent[i]!))).toBe(true);
-    expect([...a.said, ...b.said]).toEqual([]);
+    expect([...a.logLines, ...b.logLines]).toEqual([]);
   });
 
   it('use new certificates for new connections, and keep existing connections', async () => {
@@ -85,7 +85,7 @@ describe('nodes with certificates', () => {
     const next = issueForNode(other, [LOOPBACK], YEAR);
     const later = await startEndpoint(B, at, { certificates: shown(next, other.certificate) });
     await until(later, () => later.events.includes('up 1'));
-    expect(later.said).toEqual([]);
+    expect(later.logLines).toEqual([]);
   });
 });
 
@@ -127,14 +127,14 @@ describe('both nodes log the cause of a rejection:', () => {
   it('a certificate that is not yet valid because of clock skew', async () => {
     const late = issueForNode(authority, [LOOPBACK], { nowMs: Date.now() + 2 * DAY_MS, days: 1 });
     const { a, b } = await pair(shown(good), shown(late));
-    const isSaid = (end: Endpoint): boolean =>
-      end.said.some((text) =>
+    const isLogged = (end: Endpoint): boolean =>
+      end.logLines.some((text) =>
         /refused .*: the certificate of node 2 is not valid before .* UTC according to the clock of node 1: correct/.test(
           text,
         ),
       );
-    await until(a, () => isSaid(a));
-    await until(b, () => isSaid(b));
+    await until(a, () => isLogged(a));
+    await until(b, () => isLogged(b));
   });
 
   it('no certificates at one end', async () => {
@@ -164,7 +164,7 @@ describe('connections that are not from a member', () => {
       socket.resume().write(hello);
       await once(socket, 'close');
     }
-    expect(saidBy(a)).toEqual([
+    expect(loggedBy(a)).toEqual([
       `network: refused ${LOOPBACK}: the certificate of node 2 is not a node certificate: create one with "quorate cert node"`,
       `network: refused ${LOOPBACK}: node 2 presented no certificate: start it with --certs DIR`,
     ]);

@@ -110,7 +110,7 @@ describe('peers', () => {
     const rest =
       'which cannot run beside version 5 of node 1: stop all nodes, then start them all with version 5; ' +
       'or upgrade node 2 to version 4 first';
-    expect(a.said).toEqual([
+    expect(a.logLines).toEqual([
       `network: refused 127.0.0.1: node 2 runs version 1, ${rest}`,
       `network: refused 127.0.0.1: node 2 runs version 3, ${rest}`,
       'network: refused 127.0.0.1: node 1 runs version 5, but the cluster needs version 6: upgrade node 1',
@@ -123,10 +123,10 @@ describe('peers', () => {
     const b = await startEndpoint(B, at, { clusterId: 'two' });
     const own = 'node 1 belongs to cluster "one", but node 2 belongs to "two"';
     const other = 'node 2 belongs to cluster "two", but node 1 belongs to "one"';
-    const isSaid = (end: Endpoint, said: string): boolean =>
-      end.said.some((each) => each.includes(said));
-    await until(a, () => isSaid(a, `: ${own}`) && isSaid(a, `refused 127.0.0.1: ${other}`));
-    await until(b, () => isSaid(b, `: ${other}`) && isSaid(b, `refused 127.0.0.1: ${own}`));
+    const isLogged = (end: Endpoint, logLines: string): boolean =>
+      end.logLines.some((each) => each.includes(logLines));
+    await until(a, () => isLogged(a, `: ${own}`) && isLogged(a, `refused 127.0.0.1: ${other}`));
+    await until(b, () => isLogged(b, `: ${other}`) && isLogged(b, `refused 127.0.0.1: ${own}`));
     expect([...a.events, ...b.events]).toEqual([]);
   });
 
@@ -144,7 +144,7 @@ describe('peers', () => {
     const [answer] = (await once(socket, 'data')) as [Buffer];
     expect(answer.subarray(4).toString()).toBe('refused\nnot "theirs"');
     await closed(socket);
-    expect(a.said).toEqual(['network: refused 127.0.0.1: not "theirs"']);
+    expect(a.logLines).toEqual(['network: refused 127.0.0.1: not "theirs"']);
     expect(a.events).toEqual(['up 2']);
   });
 
@@ -156,8 +156,8 @@ describe('peers', () => {
     const a = await startEndpoint(A, new Map([...at, [c, at.get(B)!]]));
     const reason =
       'node 1 connected to node 2 instead of node 3: check the addresses in --init-nodes';
-    await until(b, () => b.said.includes(`network: refused 127.0.0.1: ${reason}`));
-    await until(a, () => a.said.some((each) => each.endsWith(`: ${reason}`)));
+    await until(b, () => b.logLines.includes(`network: refused 127.0.0.1: ${reason}`));
+    await until(a, () => a.logLines.some((each) => each.endsWith(`: ${reason}`)));
     await until(a, () => a.events.includes('up 2'));
     expect(a.events).toEqual(['up 2']);
   });
@@ -294,7 +294,7 @@ describe('connections from non-members', () => {
     await expect(client.connect()).rejects.toThrow(answer);
     const asked = await httpRequest({ port: a.network.port });
     expect([asked.status, asked.text]).toEqual([400, expect.stringContaining(answer)]);
-    expect(a.said).toEqual([
+    expect(a.logLines).toEqual([
       `network: refused ${LOOPBACK}: a SQL client connected to the peer port`,
       `network: refused ${LOOPBACK}: an HTTP client connected to the peer port`,
     ]);

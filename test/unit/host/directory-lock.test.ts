@@ -53,14 +53,14 @@ it.each(PREFIXES)(
       stdio: ['ignore', 'pipe', 'ignore'],
     });
     const ended = new Promise<void>((resolve) => child.once('exit', () => resolve()));
-    const said = await Promise.race([
+    const output = await Promise.race([
       new Promise<string>((resolve) =>
         child.stdout.once('data', (bytes: Buffer) => resolve(bytes.toString())),
       ),
       ended.then(() => 'no namespaces here'),
     ]);
-    if (prefix.length > 0 && said === 'no namespaces here') return;
-    expect(said).toBe('locked');
+    if (prefix.length > 0 && output === 'no namespaces here') return;
+    expect(output).toBe('locked');
     expect(await lockDirectory(dir)).toBeUndefined();
     child.kill('SIGKILL');
     await ended;

@@ -111,8 +111,8 @@ describe('the shares of a memory budget', () => {
   it('match the heap limit that V8 reports', () => {
     const budget = 512 * MIB;
     const print = 'process.stdout.write(String(v8.getHeapStatistics().heap_size_limit))';
-    const said = execFileSync(process.execPath, [...heapFlags(budget), '-e', print]);
-    expect(Number(said)).toBe(heapBytesOf(sharesOf(budget)));
+    const output = execFileSync(process.execPath, [...heapFlags(budget), '-e', print]);
+    expect(Number(output)).toBe(heapBytesOf(sharesOf(budget)));
   });
 });
 

@@ -28,10 +28,10 @@ describe('a listening client', () => {
   it("is notified while idle, with the sender's process id", async () => {
     const [listener, sender] = [await connect(), await connect()];
     await listener.query('LISTEN jobs');
-    const told = once(listener, 'notification');
+    const notified = once(listener, 'notification');
     const { rows } = await sender.query<{ pid: number }>('SELECT pg_backend_pid() AS pid');
     await sender.query("SELECT pg_notify('jobs', $1)", ['42']);
-    const [message] = (await told) as [{ processId: number; channel: string; payload: string }];
+    const [message] = (await notified) as [{ processId: number; channel: string; payload: string }];
     expect(message).toMatchObject({ channel: 'jobs', payload: '42', processId: rows[0]?.pid });
   });
 

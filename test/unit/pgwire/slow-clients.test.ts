@@ -85,22 +85,22 @@ describe('before the login', () => {
     vi.advanceTimersByTime(1);
     vi.useRealTimers();
     // The response to an SSLRequest is a single byte that breaks message framing, so include the unparsed bytes.
-    const said = [...(await silent.closed()).map(({ body }) => body), await silent.rest()];
-    expect(Buffer.concat(said).toString()).toContain('canceling authentication due to timeout');
+    const output = [...(await silent.closed()).map(({ body }) => body), await silent.rest()];
+    expect(Buffer.concat(output).toString()).toContain('canceling authentication due to timeout');
     witness.send(serialize.query('SELECT 1'));
     expect(await witness.until('Z')).toHaveLength(4);
     witness.destroy();
   });
 
   it('input after an error is not read', async () => {
-    const stranger = await RawClient.open({ host: '127.0.0.1', sqlPort: server.port });
-    stranger.send(Buffer.alloc(8, 0xff));
-    await stranger.until('E');
+    const outsider = await RawClient.open({ host: '127.0.0.1', sqlPort: server.port });
+    outsider.send(Buffer.alloc(8, 0xff));
+    await outsider.until('E');
     const before = server.counters.sqlBytesReceived;
-    stranger.send(Buffer.alloc(1_000_000));
+    outsider.send(Buffer.alloc(1_000_000));
     await connect();
     expect(server.counters.sqlBytesReceived - before).toBeLessThan(1000);
-    stranger.destroy();
+    outsider.destroy();
   });
 });
 

@@ -65,13 +65,16 @@ export function serveHttp(options: HttpServerOptions, handle: HttpHandler): Prom
   // The HTTP server below does not listen, but is handed connections. This set tracks those that have already sent a
   // request.
   const asked = new WeakSet<Duplex>();
-  const speaker = http.createServer({ maxHeaderSize: HEADERS_MAX_BYTES }, (request, response) => {
-    // Ignore pipelined requests, because the response to the first one closes the connection.
-    if (asked.has(request.socket)) return;
-    asked.add(request.socket);
-    void answer(request, response, handle);
-  });
-  const speak = (stream: Duplex): void => void speaker.emit('connection', stream);
+  const httpServer = http.createServer(
+    { maxHeaderSize: HEADERS_MAX_BYTES },
+    (request, response) => {
+      // Ignore pipelined requests, because the response to the first one closes the connection.
+      if (asked.has(request.socket)) return;
+      asked.add(request.socket);
+      void answer(request, response, handle);
+    },
+  );
+  const serve = (stream: Duplex): void => void httpServer.emit('connection', stream);
   const sockets = new Set<net.Socket>();
   const server = net.createServer({ noDelay: true }, (socket) => {
     sockets.add(socket);
@@ -85,7 +88,7 @@ export function serveHttp(options: HttpServerOptions, handle: HttpHandler): Prom
     if (sockets.size > connectionsMax) {
       firstOfLargestGroup(sockets, ({ remoteAddress }) => remoteAddress)?.destroy();
     }
-    detectProtocol(socket, options, speak);
+    detectProtocol(socket, options, serve);
   });
   return new Promise((resolve, reject) => {
     server.once('error', (error: NodeJS.ErrnoException) => {
@@ -116,7 +119,7 @@ export function serveHttp(options: HttpServerOptions, handle: HttpHandler): Prom
 function detectProtocol(
   socket: net.Socket,
   { certificates, refusals }: Pick<HttpServerOptions, 'certificates' | 'refusals'>,
-  speak: (stream: Duplex) => void,
+  serve: (stream: Duplex) => void,
 ): void {
   socket.once('data', (bytes: Buffer) => {
     if (protocolOf(bytes) === 'sql') {
@@ -131,7 +134,7 @@ function detectProtocol(
     socket.pause();
     socket.unshift(bytes);
     if (bytes[0] !== TLS_HANDSHAKE || certificates === undefined) {
-      speak(socket);
+      serve(socket);
       socket.resume();
       return;
     }
@@ -142,7 +145,7 @@ function detectProtocol(
     });
     encrypted.on('error', () => socket.destroy());
     encrypted.once('close', () => socket.destroy());
-    encrypted.once('secure', () => speak(encrypted));
+    encrypted.once('secure', () => serve(encrypted));
   });
 }
 

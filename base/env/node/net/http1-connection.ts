@@ -206,10 +206,10 @@ class Exchange implements HttpExchange {
     this.#afterResponse = action;
   }
 
-  abort(tellsHandler = true): void {
+  abort(notifiesHandler = true): void {
     const { handler } = this;
     this.handler = undefined;
     this.isOpen = false;
-    if (tellsHandler) handler?.onAbort();
+    if (notifiesHandler) handler?.onAbort();
   }
 }

@@ -112,8 +112,8 @@ export async function requestJoin(
     if (problem !== undefined) return { kind: 'refused', text: problem };
     return { kind: 'later', text: 'it does not answer' };
   }
-  const [magic, said, text = ''] = answer;
-  const kind = KINDS.find((each) => each === said);
+  const [magic, status, text = ''] = answer;
+  const kind = KINDS.find((each) => each === status);
   if (magic === JOIN_RESPONSE && kind !== undefined) return { kind, text };
   return { kind: 'refused', text: 'it does not use the Quorate peer protocol' };
 }

@@ -62,7 +62,7 @@ export function helloProblem(
     readonly self: NodeId;
     readonly clusterId: string;
     readonly members: readonly NodeId[];
-    readonly isStruckOff: (id: number) => boolean;
+    readonly isRemoved: (id: number) => boolean;
   },
 ): string | undefined {
   const self = String(own.self);
@@ -74,7 +74,7 @@ export function helloProblem(
     return `node ${from} connected to node ${self} instead of node ${to}: ${advice}`;
   }
   if (from === self) return `two nodes claim to be node ${self}: give each node its own --id`;
-  if (own.isStruckOff(Number(from))) return removedNodeReason(from);
+  if (own.isRemoved(Number(from))) return removedNodeReason(from);
   if (!own.members.some((id) => String(id) === from)) {
     const cause = `if it joined while node ${self} was down, node ${self} will learn of it from the other members, or when started with --join; otherwise, all nodes need the same --init-nodes`;
     return `node ${from} is not a member known to node ${self}: ${cause}`;

@@ -372,14 +372,14 @@ export class TcpNetwork implements Network {
     const { self, clusterId } = this.#options;
     if (hello !== undefined) {
       const members = this.#peers.map(({ id }) => id);
-      const isStruckOff = (id: number): boolean =>
+      const isRemoved = (id: number): boolean =>
         id < (this.#membership?.nextId ?? 0) && !members.some((member) => member === id);
       return helloProblem(hello, {
         protocol: this.#clusterVersion,
         self,
         clusterId,
         members,
-        isStruckOff,
+        isRemoved,
       });
     }
     if (first[0] !== TLS_HANDSHAKE) return 'it does not use the Quorate peer protocol';

@@ -58,8 +58,8 @@ export function* takeOverIndex(
 ): Steps<UniqueConstraint | undefined> {
   const { at, catalog } = editor.ports;
   const { schema } = builder;
-  const isThere = yield* editor.isNameTaken(schema, indexName);
-  const index = at(constraint.position, () => fitIndex(builder, indexName, isThere));
+  const exists = yield* editor.isNameTaken(schema, indexName);
+  const index = at(constraint.position, () => fitIndex(builder, indexName, exists));
   if (builder.family?.key !== undefined) {
     throw notSupported(
       'ALTER TABLE / ADD CONSTRAINT USING INDEX is not supported on partitioned tables',
@@ -92,7 +92,7 @@ export function* takeOverIndex(
   };
 }
 
-function fitIndex(builder: TableBuilder, name: string, isThere: boolean): IndexDescriptor {
+function fitIndex(builder: TableBuilder, name: string, exists: boolean): IndexDescriptor {
   const index = [builder.primary, ...builder.indexes].find((each) => each.name === name);
   const wrongState = (what: string): SqlError =>
     new SqlError(SQLSTATE.OBJECT_NOT_IN_PREREQUISITE_STATE, `index "${name}" ${what}`);
@@ -100,7 +100,7 @@ function fitIndex(builder: TableBuilder, name: string, isThere: boolean): IndexD
     new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, message, {
       detail: 'Cannot create a primary key or unique constraint using such an index.',
     });
-  if (!isThere) throw new SqlError(SQLSTATE.UNDEFINED_OBJECT, `index "${name}" does not exist`);
+  if (!exists) throw new SqlError(SQLSTATE.UNDEFINED_OBJECT, `index "${name}" does not exist`);
   if (index === undefined) throw wrongState(`does not belong to table "${builder.name}"`);
   if (index.isConstraint) throw wrongState('is already associated with a constraint');
   if (index.isBuilding === true) throw wrongState('is not valid');

@@ -84,9 +84,9 @@ function* tablesIn(
 export function* rebuildIndexes(
   editor: SchemaEditor,
   table: TableDescriptor,
-  isMeant: (index: IndexDescriptor) => boolean,
+  isSelected: (index: IndexDescriptor) => boolean,
 ): Steps<void> {
-  const old = table.indexes.filter((index) => isMeant(index) && index.isBuilding !== true);
+  const old = table.indexes.filter((index) => isSelected(index) && index.isBuilding !== true);
   if (old.length === 0) return;
   editor.requireNotInUse(table, 'REINDEX');
   const builder = TableBuilder.change(table);

@@ -95,7 +95,7 @@ export function* alterDescendant(
       const { before = parent, drops: dropped = [] } = done.get(parent.id) ?? {};
       return has(before, drop) && !dropped.some((other) => isSameDrop(other, drop));
     });
-  const strangers = parents.filter((parent) => !done.has(parent.id));
+  const otherParents = parents.filter((parent) => !done.has(parent.id));
   yield* alterWith(editor, child, function* (alteration): Steps<boolean> {
     const { builder } = alteration;
     if (isPartition(child)) yield* dropOrphanedParts(alteration, parents);
@@ -109,7 +109,7 @@ export function* alterDescendant(
     const validations = actions.filter(({ kind }) => kind === 'validate constraint');
     const others = actions.filter((action) => !validations.includes(action));
     yield* applyInOrder(alteration, others, function* (action): Steps<boolean> {
-      rejectIfInheritedElsewhere(child, strangers, action);
+      rejectIfInheritedElsewhere(child, otherParents, action);
       yield* refuseInPartitioned(editor, child, action);
       // An earlier DROP COLUMN may already have dropped this CHECK constraint or, with CASCADE, this generated column.
       const isDrop = action.kind === 'drop column' || action.kind === 'drop constraint';
@@ -162,15 +162,15 @@ function makeLocal({ builder }: Alteration, drop: Drop): void {
 }
 
 /**
- * Rejects renaming or retyping something that the child also inherits from `strangers`, its parents that the statement
+ * Rejects renaming or retyping something that the child also inherits from `otherParents`, its parents that the statement
  * does not alter.
  */
 function rejectIfInheritedElsewhere(
   child: TableDescriptor,
-  strangers: readonly TableDescriptor[],
+  otherParents: readonly TableDescriptor[],
   action: AlterTableAction,
 ): void {
-  const isShared = (name: string): boolean => strangers.some((each) => columnNamed(each, name));
+  const isShared = (name: string): boolean => otherParents.some((each) => columnNamed(each, name));
   if (action.kind === 'set type' && isShared(action.column.name)) {
     const { name } = action.column;
     throw invalidTable(`cannot alter inherited column "${name}" of relation "${child.name}"`);
@@ -179,7 +179,7 @@ function rejectIfInheritedElsewhere(
     throw invalidTable(`cannot rename inherited column "${action.from.name}"`);
   }
   if (action.kind !== 'rename constraint') return;
-  if (strangers.some((each) => hasInheritableCheck(each, action.from.name))) {
+  if (otherParents.some((each) => hasInheritableCheck(each, action.from.name))) {
     throw invalidTable(`cannot rename inherited constraint "${action.from.name}"`);
   }
 }

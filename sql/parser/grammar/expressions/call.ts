@@ -142,8 +142,8 @@ export function callGrammar($: Parser) {
         DISTINCT: args.isDistinct,
         VARIADIC: args.isVariadic,
       };
-      for (const [other, isThere] of Object.entries(others)) {
-        if (isThere) throw $.errorAt(position, `cannot use ${other} with WITHIN GROUP`);
+      for (const [other, exists] of Object.entries(others)) {
+        if (exists) throw $.errorAt(position, `cannot use ${other} with WITHIN GROUP`);
       }
       return items;
     },

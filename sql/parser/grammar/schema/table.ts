@@ -442,10 +442,10 @@ export function tableGrammar($: Parser) {
       ]);
       const at = $.here();
       const attributes = $.SUBRULE(rules.attributes);
-      const misfit = $.RECORDING_PHASE
+      const mismatch = $.RECORDING_PHASE
         ? undefined
         : invalidAttributeMessage(constraint, attributes);
-      if (misfit !== undefined) $.refuseAs(at, misfit);
+      if (mismatch !== undefined) $.refuseAs(at, mismatch);
       if (constraint.kind === 'not null') return constraint;
       if (constraint.kind === 'check') {
         const { notValid, noInherit } = attributes;
@@ -628,9 +628,9 @@ function applyTiming($: Parser, constraints: ColumnConstraint[], timing: Timing)
   if (last?.kind !== 'unique' && last?.kind !== 'foreign key') {
     throw $.errorAt($.LA(0).startOffset, 'misplaced DEFERRABLE clause');
   }
-  const said = timings.get(last) ?? {};
+  const earlier = timings.get(last) ?? {};
   const changed = { ...last, ...timing };
-  timings.set(changed, combineTimings($, said, timing));
+  timings.set(changed, combineTimings($, earlier, timing));
   constraints[constraints.length - 1] = changed;
 }
 

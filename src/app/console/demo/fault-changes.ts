@@ -29,8 +29,8 @@ export function withFault(
   nodes: readonly number[],
   believedAhead: readonly number[],
 ): Changed {
-  const stranger = namedIn(fault).find((node) => !nodes.includes(node));
-  if (stranger !== undefined) throw new Refusal(400, `the demo has no node ${stranger}`);
+  const unknown = namedIn(fault).find((node) => !nodes.includes(node));
+  if (unknown !== undefined) throw new Refusal(400, `the demo has no node ${unknown}`);
   const changed = (change: Partial<Faults>, text: string): Changed => ({
     faults: { ...faults, ...change },
     text,

@@ -106,14 +106,14 @@ export class WatchStream implements RequestStream<WatchRequest>, WatcherOutput {
   }
 
   async notifyProgress(): Promise<void> {
-    const wanting = [...this.#watchers.values()].filter(({ request }) => request.progressNotify);
-    if (wanting.length === 0 || this.#isNotifying) return;
+    const subscribed = [...this.#watchers.values()].filter(({ request }) => request.progressNotify);
+    if (subscribed.length === 0 || this.#isNotifying) return;
     this.#isNotifying = true;
     try {
       const { revision } = await this.#host.call(this.#caller, 'r', ({ reads }) =>
         reads.position(),
       );
-      for (const watcher of wanting) watcher.notify(revision);
+      for (const watcher of subscribed) watcher.notify(revision);
     } finally {
       this.#isNotifying = false;
     }

@@ -99,10 +99,10 @@ async function awaitMembership(
   const { dir, settings } = joining;
   const certificates = await openCertificates(settings, own, dir);
   const place = listed.findIndex((member) => addressOf(member) === addressOf(own)) + 1;
-  const said = new Set<string>();
+  const printed = new Set<string>();
   const printOnce = (text: string): void => {
-    if (!said.has(text)) process.stdout.write(`quorate: ${text}\n`);
-    said.add(text);
+    if (!printed.has(text)) process.stdout.write(`quorate: ${text}\n`);
+    printed.add(text);
   };
   printOnce(
     place === 0

@@ -160,7 +160,7 @@ export async function runNode(started: NodeProcess): Promise<number> {
   const own = new NodeConsole({
     node,
     recorder,
-    onlooker: sessions.inspector(),
+    inspector: sessions.inspector(),
     verifyPassword:
       consoleSql === 'trust' ? undefined : (client) => verifyPassword(node.login, client, stretch),
     makeReplay,
@@ -203,7 +203,7 @@ export async function runNode(started: NodeProcess): Promise<number> {
   const { sqlPort, httpPort, etcdPort } = config;
   log.info({ sqlPort, httpPort, etcdPort }, 'node: started');
   process.on('SIGHUP', () => reloadRules(node, started, log));
-  const why = await Promise.race([nextSignal(), waitForRequest(dir, 'drain'), known.struckOff]);
+  const why = await Promise.race([nextSignal(), waitForRequest(dir, 'drain'), known.whenRemoved]);
   log.info({ why: why ?? 'drain' }, 'node: stopping');
   sweeper.stop();
   autoAnalyze.stop();
@@ -292,9 +292,9 @@ interface OpenedNode {
 async function openNode(
   started: NodeProcess,
   watched: { readonly log: Logger; readonly counters: Counters },
-  surroundings: ProcessServices,
+  services: ProcessServices,
 ): Promise<OpenedNode> {
-  const { certificates, known, repair, onFatal, faulty } = surroundings;
+  const { certificates, known, repair, onFatal, faulty } = services;
   await repair.begin();
   const { config, dir, lockedMs, rules, admission } = started;
   const { log } = watched;
@@ -356,7 +356,7 @@ async function openNode(
       const more = { repairsLastDay: repair.countToday, diskUsedBytes: dataSize() };
       return { ...used, counters: { ...used.counters, ...(more satisfies DescribedCounters) } };
     },
-    networkStatus: () => networkStatusOf(surroundings),
+    networkStatus: () => networkStatusOf(services),
     makeSessions: (kv, isReady, backups) =>
       (opened.sessions = new SqlSessionFactory(kv, env, {
         planner: new Planner(),
@@ -392,7 +392,7 @@ async function openNode(
           ['port', String(config.sqlPort)],
         ]),
       })),
-    flushAnswers: surroundings.flushAnswers,
+    flushAnswers: services.flushAnswers,
     aloneSinceMs: lockedMs,
     admission,
     saveMembership: (membership) => known.save(membership),
@@ -420,7 +420,7 @@ async function openNode(
         `quorate: ${error.message}; rebuilding the node from the other members\n`,
       );
       await engine.close();
-      return openNode({ ...started, admission: undefined }, watched, surroundings);
+      return openNode({ ...started, admission: undefined }, watched, services);
     }
     if (isDiskFailure(error)) onFatal(error);
     throw error;

@@ -21,7 +21,7 @@ export class SavedMembership {
   readonly #log: Logger;
   #config: NodeConfig;
   #onRemoved: (() => void) | undefined;
-  readonly struckOff = new Promise<'struck off'>((resolve) => {
+  readonly whenRemoved = new Promise<'struck off'>((resolve) => {
     this.#onRemoved = () => resolve('struck off');
   });
 

@@ -14,11 +14,11 @@ const DAMAGE: readonly unknown[] = ['log_corrupt', 'engine_corrupt', 'disk_damag
 
 /** Moves the data of a closed node into a new directory `name-N`, and returns that directory's path. */
 export async function moveDataToBackup(dir: string, name: string): Promise<string> {
-  const aside = unused(path.join(dir, name));
-  fs.mkdirSync(aside);
+  const backupDir = unused(path.join(dir, name));
+  fs.mkdirSync(backupDir);
   for (const part of DATA) {
     const from = path.join(dir, part);
-    if (fs.existsSync(from)) fs.renameSync(from, path.join(aside, part));
+    if (fs.existsSync(from)) fs.renameSync(from, path.join(backupDir, part));
   }
   // Mark the directory as rebuilding instead of blank. Otherwise several nodes rebuilt at once could bootstrap a new
   // cluster.
@@ -26,12 +26,12 @@ export async function moveDataToBackup(dir: string, name: string): Promise<strin
     hasLog: false,
     hasState: true,
   });
-  return aside;
+  return backupDir;
 }
 
 /** Renames a directory of moved data so that it is never deleted automatically. */
-export function keepBackup(aside: string): void {
-  fs.renameSync(aside, unused(path.join(path.dirname(aside), BACKUP_PREFIX)));
+export function keepBackup(backupDir: string): void {
+  fs.renameSync(backupDir, unused(path.join(path.dirname(backupDir), BACKUP_PREFIX)));
 }
 
 function unused(name: string): string {

@@ -124,19 +124,19 @@ export async function recoverDirectory(
   token: string,
 ): Promise<void> {
   const { dir, config } = survivor;
-  const [built, aside] = [builtIn(dir, token), backupDirIn(dir, token)];
+  const [built, backupDir] = [builtIn(dir, token), backupDirIn(dir, token)];
   if (!isBuilt(dir, token)) {
     await build(survivor, plan, token);
     fs.renameSync(path.join(dir, WORK), built);
   }
-  fs.mkdirSync(aside, { recursive: true });
+  fs.mkdirSync(backupDir, { recursive: true });
   syncDirectoryNow({ directory: dir });
   for (const part of fs.readdirSync(built)) {
     const place = path.join(dir, part);
-    if (fs.existsSync(place)) fs.renameSync(place, path.join(aside, part));
+    if (fs.existsSync(place)) fs.renameSync(place, path.join(backupDir, part));
     fs.renameSync(path.join(built, part), place);
   }
-  syncDirectoryNow({ directory: aside });
+  syncDirectoryNow({ directory: backupDir });
   keepDamagedData(dir);
   if (plan.ranges.some(({ isComplete }) => !isComplete)) noteRecovered(dir);
   saveConfig(dir, { ...config, roster: plan.roster });

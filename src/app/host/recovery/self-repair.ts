@@ -75,9 +75,9 @@ export class SelfRepair {
       this.#repairs = [...this.#today(), { atMs: nodeClock.wallMs(), damage }];
       const file = path.join(this.#dir, REPAIRS);
       fs.writeFileSync(file, JSON.stringify(this.#repairs), { flush: true });
-      const aside = await moveDataToBackup(this.#dir, BACKUP_PREFIX);
+      const backupDir = await moveDataToBackup(this.#dir, BACKUP_PREFIX);
       this.#log.warn(
-        { damage, aside },
+        { damage, aside: backupDir },
         'node: moved damaged data to a backup directory, rebuilding from the other members',
       );
     }
@@ -89,9 +89,12 @@ export class SelfRepair {
     if (damagedIn(this.#dir).length === 0) return;
     while (!node.isReady || !(await servesAll(node)))
       await sleep(POLL_MS, undefined, { ref: false });
-    for (const aside of damagedIn(this.#dir)) {
-      await fs.promises.rm(aside, { recursive: true }).catch((error: unknown) => {
-        this.#log.warn({ aside, error: String(error) }, 'node: could not delete damaged data');
+    for (const backupDir of damagedIn(this.#dir)) {
+      await fs.promises.rm(backupDir, { recursive: true }).catch((error: unknown) => {
+        this.#log.warn(
+          { aside: backupDir, error: String(error) },
+          'node: could not delete damaged data',
+        );
       });
     }
     this.#log.info({}, 'node: repair complete');
@@ -119,7 +122,7 @@ export class SelfRepair {
  * may then hold writes that no other node has.
  */
 export function keepDamagedData(dir: string): void {
-  for (const aside of damagedIn(dir)) keepBackup(aside);
+  for (const backupDir of damagedIn(dir)) keepBackup(backupDir);
   fs.rmSync(path.join(dir, FOUND), { force: true });
 }
 

@@ -45,7 +45,7 @@ export class NodeBackupPorts implements BackupPorts {
     this.#directoryQueue = new FileQueue(timeouts?.idleMs);
   }
 
-  open(text: string, isPatient: () => boolean = () => false): ObjectStore {
+  open(text: string, mayRetryLong: () => boolean = () => false): ObjectStore {
     const location = parseBackupLocation(text);
     const required = (value: string | undefined, flag: string): string => {
       if (value !== undefined) return value;
@@ -65,7 +65,7 @@ export class NodeBackupPorts implements BackupPorts {
     return new S3Store(
       location,
       client,
-      new S3Retries(location.canonical, client, this.retries, isPatient),
+      new S3Retries(location.canonical, client, this.retries, mayRetryLong),
     );
   }
 

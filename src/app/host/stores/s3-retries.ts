@@ -21,15 +21,15 @@ export class S3Retries {
   readonly #location: string;
   readonly #client: S3Client;
   readonly #board: RetryBoard;
-  readonly #isPatient: () => boolean;
+  readonly #mayRetryLong: () => boolean;
   /** Once a call has waited in vain, the clean-up that follows does not wait again. A success resets this. */
   #hasGivenUp = false;
 
-  constructor(location: string, client: S3Client, board: RetryBoard, isPatient: () => boolean) {
+  constructor(location: string, client: S3Client, board: RetryBoard, mayRetryLong: () => boolean) {
     this.#location = location;
     this.#client = client;
     this.#board = board;
-    this.#isPatient = isPatient;
+    this.#mayRetryLong = mayRetryLong;
   }
 
   /** `what` begins the message of an error. `doneBytes` returns how much the attempts so far have downloaded. */
@@ -60,7 +60,7 @@ export class S3Retries {
           const { code, message, hint, retry } = this.#client.failureOf(error);
           const failedMs = performance.now() - since.ms;
           const isOver = failedMs >= retryMs;
-          const waits = retry === 'patiently' && !this.#hasGivenUp && this.#isPatient();
+          const waits = retry === 'patiently' && !this.#hasGivenUp && this.#mayRetryLong();
           const hasAttempts = call.attempts < ATTEMPTS_MAX && call.timeouts < TIMEOUTS_MAX;
           if (retry === 'never' || isOver || !(waits || hasAttempts)) {
             this.#hasGivenUp ||= isOver;

@@ -405,9 +405,11 @@ class Supervisor {
       this.#spawn(node);
       this.#writeClusterFile();
     } else {
-      const said = code === COULD_NOT_START ? `${ended} (${failure.cause})` : ended;
+      const descriptions = code === COULD_NOT_START ? `${ended} (${failure.cause})` : ended;
       print(
-        restartAfterMs === 0 ? said : `${said}; starting it again in ${restartAfterMs / 1000} s`,
+        restartAfterMs === 0
+          ? descriptions
+          : `${descriptions}; starting it again in ${restartAfterMs / 1000} s`,
       );
       if (restartAfterMs > 0) this.#startLater(node);
     }
@@ -467,11 +469,13 @@ class Supervisor {
     const begun = performance.now();
     const deadline = begun + READY_MAX_MS;
     const printed = new Set<string>();
-    let isSaid = false;
+    let hasPrintedLogs = false;
     while (!this.#isStopping) {
       const pending = [...this.#nodes.values()].filter(({ id }) => !this.#down.has(id));
-      const said = await Promise.all(pending.map((node) => healthOf(node, this.#nodeDir(node))));
-      const waiting = said.filter((each) => each !== 'ready');
+      const descriptions = await Promise.all(
+        pending.map((node) => healthOf(node, this.#nodeDir(node))),
+      );
+      const waiting = descriptions.filter((each) => each !== 'ready');
       if (pending.length > 0 && waiting.length === 0) return true;
       const reasons = waiting.filter((each) => each !== undefined);
       if (performance.now() > begun + REASONS_AFTER_MS) {
@@ -482,8 +486,9 @@ class Supervisor {
         if (waiting.length < pending.length) return true;
         // Keep waiting if a node reports what it is waiting for, because stopping it would not help.
         if (isGivingUp && reasons.length === 0) return false;
-        if (!isSaid) print(`still waiting; the logs are in ${path.join(dataDir, 'node*', 'log')}`);
-        isSaid = true;
+        if (!hasPrintedLogs)
+          print(`still waiting; the logs are in ${path.join(dataDir, 'node*', 'log')}`);
+        hasPrintedLogs = true;
       }
       await sleep(50);
     }

@@ -15,17 +15,21 @@ export interface FoundType {
 const TEXT = 'text';
 
 /**
- * Infers a column's type. If `tellsTexts` is true, the format distinguishes strings from numbers, so numeric strings
+ * Infers a column's type. If `hasExplicitStrings` is true, the format distinguishes strings from numbers, so numeric strings
  * stay text.
  */
-export function findType(profile: ColumnProfile, column: string, tellsTexts: boolean): FoundType {
+export function findType(
+  profile: ColumnProfile,
+  column: string,
+  hasExplicitStrings: boolean,
+): FoundType {
   const { valueCount, numbers, moments } = profile;
   if (valueCount === 0) return { type: TEXT, note: 'no values' };
   if (profile.structureCount === profile.filledCount) return { type: 'jsonb' };
   if (profile.structureCount > 0)
     return { type: TEXT, note: 'only some values are objects or arrays' };
   if (profile.booleanCount === valueCount) return { type: 'boolean' };
-  if (numbers.hitCount === valueCount) return numberType(profile, column, tellsTexts);
+  if (numbers.hitCount === valueCount) return numberType(profile, column, hasExplicitStrings);
   if (moments.hitCount === valueCount) return momentType(profile, column);
   const missed = [numbers, moments].find(({ hitCount }) => hitCount * 2 > valueCount)?.firstMiss;
   return { type: TEXT, note: missed && `because of ${describe(missed)}` };
@@ -65,11 +69,15 @@ export function checkUnambiguous(profile: ColumnProfile, column: string): void {
   }
 }
 
-function numberType(profile: ColumnProfile, column: string, tellsTexts: boolean): FoundType {
+function numberType(
+  profile: ColumnProfile,
+  column: string,
+  hasExplicitStrings: boolean,
+): FoundType {
   const { numbers, firstSpaced, currency } = profile;
   const odd = profile.firstCode ?? profile.otherCurrency;
   if (odd !== undefined) return { type: TEXT, note: `because of ${describe(odd)}` };
-  if (tellsTexts && profile.knownNumberCount < profile.valueCount) {
+  if (hasExplicitStrings && profile.knownNumberCount < profile.valueCount) {
     return { type: TEXT, note: 'the file stores these numbers as strings' };
   }
   const minus = profile.signs.doubt;

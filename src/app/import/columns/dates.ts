@@ -122,8 +122,8 @@ function readNamedMonth(text: string): string | undefined {
 function dateOf(year: string, month: number | undefined, day: string): string | undefined {
   const fullYear = year.length === 2 ? centuryOf(Number(year)) : Number(year);
   if (fullYear === undefined || month === undefined || month < 1 || month > 12) return undefined;
-  const isThere = Number(day) >= 1 && Number(day) <= daysIn(fullYear, month);
-  if (!isThere || fullYear < 1) return undefined;
+  const isValid = Number(day) >= 1 && Number(day) <= daysIn(fullYear, month);
+  if (!isValid || fullYear < 1) return undefined;
   return `${String(fullYear).padStart(4, '0')}-${twoDigits(month)}-${twoDigits(Number(day))}`;
 }
 

@@ -41,7 +41,7 @@ export async function openJsonLines(file: string, chosen?: string): Promise<RowS
   return {
     description: `JSON Lines, ${encoding}`,
     names: [...names],
-    tellsTexts: true,
+    hasExplicitStrings: true,
     async *rows() {
       let rows: Row[] = [];
       for await (const { value, line } of objectsOf(file, encoding)) {

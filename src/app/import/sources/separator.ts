@@ -41,10 +41,10 @@ export function detectSeparator(
   isWhole: boolean,
   { separator: chosen, quotes = 'csv', header }: SeparatorOptions,
 ): Separator {
-  const said = SEP_DIRECTIVE.exec(sample);
-  const skippedChars = said?.[0].length ?? 0;
+  const directive = SEP_DIRECTIVE.exec(sample);
+  const skippedChars = directive?.[0].length ?? 0;
   if (chosen !== undefined) return { character: separatorNamed(chosen), skippedChars };
-  if (said !== null) return { character: said[1] ?? ',', skippedChars };
+  if (directive !== null) return { character: directive[1] ?? ',', skippedChars };
   let best: { character: string; rowCount: number; question?: ImportError | false } = {
     character: '',
     rowCount: 0,

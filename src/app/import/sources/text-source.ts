@@ -23,8 +23,8 @@ export async function openText(file: string, options: TextOptions): Promise<RowS
     description: `${encoding}, ${describeSeparator(separator)}`,
     separator: separator.character,
     async *rows() {
-      const isSaid = separator.skippedChars > 0;
-      const text = new DelimitedText(dialect, isSaid ? 2 : 1);
+      const hasDirective = separator.skippedChars > 0;
+      const text = new DelimitedText(dialect, hasDirective ? 2 : 1);
       let skippedChars = separator.skippedChars;
       for await (const piece of decodedText(file, encoding)) {
         yield text.push(piece.slice(skippedChars));

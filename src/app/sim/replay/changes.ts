@@ -9,10 +9,13 @@ const STATES: Readonly<Record<NodeState, string>> = {
 };
 
 export function changesBetween(before: ClusterSnapshot, after: ClusterSnapshot): string {
-  const said = [...describeNodeChanges(before, after), ...describeRangeChanges(before, after)];
+  const descriptions = [
+    ...describeNodeChanges(before, after),
+    ...describeRangeChanges(before, after),
+  ];
   if (before.cuts.length > 0 && after.cuts.length === 0)
-    said.unshift('The network partition has healed.');
-  return [...said, describeCommits(before, after)].join(' ');
+    descriptions.unshift('The network partition has healed.');
+  return [...descriptions, describeCommits(before, after)].join(' ');
 }
 
 function describeNodeChanges(before: ClusterSnapshot, after: ClusterSnapshot): string[] {

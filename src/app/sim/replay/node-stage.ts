@@ -83,10 +83,10 @@ export class NodeStage {
     return this.#cluster.world.nowMs - this.#beganAtMs;
   }
 
-  narrate(says: string, mark?: ReplayStep['mark']): void {
+  narrate(caption: string, mark?: ReplayStep['mark']): void {
     const boards = [...this.#shown, this.#transcript.board()];
     this.steps.push({
-      says,
+      caption,
       mark,
       atMs: Math.round(this.nowMs),
       picture: this.#snapshot(),
@@ -94,8 +94,8 @@ export class NodeStage {
     });
   }
 
-  fault(says: string): void {
-    this.narrate(says, 'fault');
+  fault(caption: string): void {
+    this.narrate(caption, 'fault');
   }
 
   /** Runs `query` once and shows its rows in all later steps. */

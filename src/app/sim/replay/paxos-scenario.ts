@@ -47,7 +47,7 @@ class PaxosAndRaftStage {
       accepted === undefined ? '' : describeProposal(accepted),
       attempt === undefined
         ? ''
-        : `wants ${attempt.wish}${attempt.value === undefined ? '' : `, proposes ${attempt.value}`}`,
+        : `wants ${attempt.ownValue}${attempt.value === undefined ? '' : `, proposes ${attempt.value}`}`,
       chosen ?? '',
     ]);
     const messages = this.#wire.map((message) => [

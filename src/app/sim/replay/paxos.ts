@@ -25,7 +25,7 @@ export type PaxosMessage = Body & { readonly from: number; readonly to: number }
 
 interface Attempt {
   readonly ballot: number;
-  readonly wish: string;
+  readonly ownValue: string;
   /** Promises received, by acceptor id. Each value is the proposal that the acceptor had last accepted, if any. */
   readonly promises: Map<number, Proposal | undefined>;
   readonly acceptors: Set<number>;
@@ -54,10 +54,16 @@ export class PaxosNode {
    * Starts the prepare phase with a ballot above any that this node has seen. Ballots are unique to a node: node 1 of 3
    * uses 1, 4, 7 and so on.
    */
-  propose(wish: string): PaxosMessage[] {
+  propose(ownValue: string): PaxosMessage[] {
     let ballot = this.id;
     while (ballot <= Math.max(this.promised, this.#refusedFor)) ballot += this.#size;
-    this.attempt = { ballot, wish, promises: new Map(), acceptors: new Set(), value: undefined };
+    this.attempt = {
+      ballot,
+      ownValue,
+      promises: new Map(),
+      acceptors: new Set(),
+      value: undefined,
+    };
     return this.#toAll({ kind: 'prepare', ballot });
   }
 
@@ -106,7 +112,7 @@ export class PaxosNode {
     if (attempt.promises.size <= this.#size / 2) return [];
     const reported = [...attempt.promises.values()].filter((each) => each !== undefined);
     const [newest] = reported.sort((a, b) => b.ballot - a.ballot);
-    attempt.value = newest?.value ?? attempt.wish;
+    attempt.value = newest?.value ?? attempt.ownValue;
     return this.#toAll({ kind: 'accept', ballot, value: attempt.value });
   }
 

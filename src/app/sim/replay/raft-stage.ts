@@ -57,7 +57,7 @@ export class RaftStage {
     this.#boards = boards;
   }
 
-  narrate(says: string, mark?: ReplayStep['mark']): void {
+  narrate(caption: string, mark?: ReplayStep['mark']): void {
     const messages = this.#cluster.wire.map((message) => {
       const number = this.#numbers.get(message) ?? this.#numbers.size;
       this.#numbers.set(message, number);
@@ -71,15 +71,15 @@ export class RaftStage {
       cuts: [...this.#cuts],
     });
     this.steps.push({
-      says,
+      caption,
       mark,
       picture: snapshot,
       boards: [messageBoard(messages), ...this.#boards()],
     });
   }
 
-  fault(says: string): void {
-    this.narrate(says, 'fault');
+  fault(caption: string): void {
+    this.narrate(caption, 'fault');
   }
 
   /* ---------- nodes ---------- */

@@ -97,7 +97,7 @@ class RunRecorder implements RunWatcher {
   /** Times at which cluster snapshots are due, in descending order. */
   readonly #dueAtMs: number[];
   /** Steps produced by the current simulator event. They are recorded when the event has finished. */
-  #pendingSteps: Pick<ReplayStep, 'says' | 'mark'>[] = [];
+  #pendingSteps: Pick<ReplayStep, 'caption' | 'mark'>[] = [];
   #linesToSkip: number;
   /** A suspect transaction that has just begun. The next statement sent is its first, and identifies its client. */
   #beginning: Suspect | undefined;
@@ -116,7 +116,9 @@ class RunRecorder implements RunWatcher {
     cluster.world.onBetweenEvents = () => this.#onRest();
     this.#transcript.onAsked = ({ client }) => {
       if (!this.#hasBegun)
-        this.#pendingSteps.push({ says: 'The cluster is up. The workloads create their tables.' });
+        this.#pendingSteps.push({
+          caption: 'The cluster is up. The workloads create their tables.',
+        });
       this.#hasBegun = true;
       if (this.#beginning !== undefined)
         this.#begin(this.#beginning, this.#transcript.labelOf(client));
@@ -126,7 +128,7 @@ class RunRecorder implements RunWatcher {
   onStory(what: string): void {
     if (this.#linesToSkip-- > 0) return;
     this.#pendingSteps.push({
-      says: `${what.charAt(0).toUpperCase()}${what.slice(1)}.`,
+      caption: `${what.charAt(0).toUpperCase()}${what.slice(1)}.`,
       mark: 'fault',
     });
     // A fault is reported just before it is injected, and may be over before the next event. Take the snapshot in a
@@ -143,20 +145,20 @@ class RunRecorder implements RunWatcher {
     }
     suspect.state = 'ended';
     const { txn, who } = suspect;
-    const says = `${nameOf(txn)} (${who}) ends: ${describeOutcome(txn)}.`;
+    const caption = `${nameOf(txn)} (${who}) ends: ${describeOutcome(txn)}.`;
     if (this.#suspects.some(({ state }) => state !== 'ended')) {
-      this.#pendingSteps.push({ says, mark: 'evidence' });
+      this.#pendingSteps.push({ caption, mark: 'evidence' });
       return;
     }
-    this.#end(`${says} No strictly serializable order explains these transactions.`);
+    this.#end(`${caption} No strictly serializable order explains these transactions.`);
   }
 
   #begin(suspect: Suspect, who: string): void {
     this.#beginning = undefined;
     suspect.who = who;
     suspect.state = 'in progress';
-    const says = `${nameOf(suspect.txn)} (${who}) begins: ${describeOps(suspect.txn, false)}.`;
-    this.#pendingSteps.push({ says, mark: 'evidence' });
+    const caption = `${nameOf(suspect.txn)} (${who}) begins: ${describeOps(suspect.txn, false)}.`;
+    this.#pendingSteps.push({ caption, mark: 'evidence' });
   }
 
   onFailure(message: string): void {
@@ -164,18 +166,18 @@ class RunRecorder implements RunWatcher {
     // A workload fails right after an answer, but a checker fails on a timer. Mention the last read only in the first
     // case.
     const read = answered?.atMs === this.#nowMs ? answered.read : undefined;
-    const said = [`A check failed: ${shortened(message.split('\n')[0] ?? '')}.`];
+    const sentences = [`A check failed: ${shortened(message.split('\n')[0] ?? '')}.`];
     if (read !== undefined) {
-      said.push(
+      sentences.push(
         `The last read by ${this.#transcript.labelOf(read.client)} returned ${read.answer ?? ''}.`,
       );
     }
-    this.#end(said.join(' '));
+    this.#end(sentences.join(' '));
   }
 
   finish(failure: string | undefined): readonly ReplayStep[] {
     if (failure !== undefined) this.onFailure(failure);
-    else this.#take({ says: 'All faults have ended, and all checks passed.' });
+    else this.#take({ caption: 'All faults have ended, and all checks passed.' });
     return this.#steps;
   }
 
@@ -183,10 +185,10 @@ class RunRecorder implements RunWatcher {
     return this.#cluster.world.nowMs;
   }
 
-  #end(says: string): void {
+  #end(caption: string): void {
     if (this.#isOver) return;
     this.#recordPendingSteps();
-    this.#take({ says, mark: 'violation' });
+    this.#take({ caption, mark: 'violation' });
     this.blamed = this.#transcript.answered?.read?.text ?? '';
     this.#isOver = true;
   }
@@ -205,7 +207,7 @@ class RunRecorder implements RunWatcher {
   }
 
   /** Records a step. Without `event`, the step describes what has changed since the previous step. */
-  #take(event?: Pick<ReplayStep, 'says' | 'mark'>): void {
+  #take(event?: Pick<ReplayStep, 'caption' | 'mark'>): void {
     const ranges = this.#cluster.alive().flatMap(({ node }) => node?.store.inKeyOrder() ?? []);
     const before = this.#steps.at(-1)?.picture;
     const known =
@@ -216,7 +218,7 @@ class RunRecorder implements RunWatcher {
     const boards = [this.#transcript.board()];
     if (this.#suspects.length > 0) boards.unshift(suspectsBoard(this.#suspects));
     this.#steps.push({
-      says: event?.says ?? changesBetween(before ?? snapshot, snapshot),
+      caption: event?.caption ?? changesBetween(before ?? snapshot, snapshot),
       mark: event?.mark,
       atMs: snapshot.atMs,
       picture: snapshot,

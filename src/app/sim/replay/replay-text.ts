@@ -11,14 +11,14 @@ const LEGEND =
   'before it are committed. Each step shows only what has changed.';
 
 export function replayText({ title, about, steps }: Replay): string {
-  const told = steps.map((step, i) => {
+  const paragraphs = steps.map((step, i) => {
     const before = steps[i - 1];
     const known = new Set(before === undefined ? [] : linesOf(before));
     const lines = linesOf(step).filter((line) => !known.has(line));
-    const head = wrapped(`${i + 1}. ${step.says}`);
+    const head = wrapped(`${i + 1}. ${step.caption}`);
     return [head, ...lines.map((line) => `      ${line}`)].join('\n');
   });
-  return `${[title, ...about.map(wrapped), wrapped(LEGEND), ...told].join('\n\n')}\n`;
+  return `${[title, ...about.map(wrapped), wrapped(LEGEND), ...paragraphs].join('\n\n')}\n`;
 }
 
 function linesOf({ picture: snapshot, boards }: ReplayStep): string[] {

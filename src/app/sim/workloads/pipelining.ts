@@ -126,15 +126,15 @@ async function checkObservations(
   const rows = await client.query('SELECT stream, pos FROM streams WHERE value = 1');
   const done = byStream(rows);
   const isDone = (stream: number, pos: number): boolean => done.get(stream)?.has(pos) === true;
-  for (const [what, isThere] of [
+  for (const [what, exists] of [
     [acknowledged, true],
     [refused, false],
   ] as const) {
     for (const name of what) {
       const [stream = 0, pos = 0] = name.split(' ').map(Number);
-      if (isDone(stream, pos) === isThere) continue;
+      if (isDone(stream, pos) === exists) continue;
       fail(
-        `pipelining: update ${name} of table streams was ${isThere ? 'acknowledged, but is missing' : 'reported as aborted, but is visible'}`,
+        `pipelining: update ${name} of table streams was ${exists ? 'acknowledged, but is missing' : 'reported as aborted, but is visible'}`,
       );
     }
   }

@@ -105,8 +105,8 @@ async function takeName(
   holders.set(name, owner);
   await pause(random.int(1, 300));
   holders.delete(name);
-  const gaveBack = await client.single(`DELETE FROM names WHERE owner = ${owner}`);
-  if (gaveBack.kind === 'ok' && gaveBack.value.tag !== 'DELETE 1') {
+  const released = await client.single(`DELETE FROM names WHERE owner = ${owner}`);
+  if (released.kind === 'ok' && released.value.tag !== 'DELETE 1') {
     fail(`skew: the name ${name} that owner ${owner} had inserted is missing`);
   }
 }

@@ -150,13 +150,13 @@ async function hasReached(
   { fail }: WorkloadContext,
   lsn = '0/0',
 ): Promise<boolean> {
-  const [[state, error, isThere] = []] = await subscriber.query(
+  const [[state, error, exists] = []] = await subscriber.query(
     `SELECT state, error, (SELECT bool_and(srsubstate = 'r' AND applied_lsn >= greatest(srsublsn, '${lsn}'))
                            FROM pg_subscription_rel)
      FROM quorate_subscriptions`,
   );
   if (state === 'stopped') fail(`the subscription has stopped: ${error}`);
-  return isThere === 't';
+  return exists === 't';
 }
 
 /** Cuts the connections once the copy has committed some rows, unless faults keep it from starting. */

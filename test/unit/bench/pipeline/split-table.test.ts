@@ -15,11 +15,11 @@ const INNER: Workload = {
 };
 
 /** Returns a fake database whose ranges have the given leaders. It rejects the first leadership transfer. */
-function database(leaders: number[]): { session: Session; said: string[] } {
-  const said: string[] = [];
+function database(leaders: number[]): { session: Session; output: string[] } {
+  const output: string[] = [];
   let refusals = 1;
   const query = (text: string): Promise<Result[]> => {
-    said.push(text);
+    output.push(text);
     const [, range, node] = /^ALTER RANGE (\d+) TRANSFER LEADER TO (\d+)$/.exec(text) ?? [];
     if (range !== undefined && refusals-- > 0) {
       return Promise.reject(new SqlFailure('58000', 'not now'));
@@ -31,22 +31,22 @@ function database(leaders: number[]): { session: Session; said: string[] } {
   const unused = (): never => {
     throw new Error('not expected');
   };
-  return { session: { query, execute: unused, pipeline: unused, copyIn: unused }, said };
+  return { session: { query, execute: unused, pipeline: unused, copyIn: unused }, output };
 }
 
 describe('a split table', () => {
   it('is loaded, then split into equal ranges, whose leaders are spread', async () => {
     const leaders = [2, 2, 2, 2];
-    const { session, said } = database(leaders);
+    const { session, output } = database(leaders);
     await new SplitTable(INNER, { rows: 100, ranges: 4 }).load(session);
-    expect(said.slice(0, 4)).toEqual([
+    expect(output.slice(0, 4)).toEqual([
       'LOAD',
       'ALTER TABLE bench_kv SPLIT AT VALUES (25)',
       'ALTER TABLE bench_kv SPLIT AT VALUES (50)',
       'ALTER TABLE bench_kv SPLIT AT VALUES (75)',
     ]);
     expect(leaders).toEqual([1, 2, 3, 1]);
-    expect(said.filter((text) => text.startsWith('ALTER RANGE 11'))).toEqual([]);
+    expect(output.filter((text) => text.startsWith('ALTER RANGE 11'))).toEqual([]);
   });
 
   it('otherwise delegates to the wrapped workload', async () => {

@@ -282,8 +282,8 @@ describe("a client's mistake is explained to the client and in the log:", () => 
     const client = await RawClient.open({ host: '127.0.0.1', sqlPort: server.port });
     client.send(bytes);
     client.endSending();
-    const said = [...(await client.closed()).map(({ body }) => body), await client.rest()];
-    expect(Buffer.concat(said).toString('latin1')).toContain(answer);
+    const output = [...(await client.closed()).map(({ body }) => body), await client.rest()];
+    expect(Buffer.concat(output).toString('latin1')).toContain(answer);
     expect(server.warnings.at(-1)).toMatchObject({ address: '127.0.0.1', reason });
     // This mistake does not count as a failed password attempt.
     expect(server.login.wrongTries.waitMs(parseIp('127.0.0.1'))).toBe(0);

@@ -35,7 +35,7 @@ hostssl all all      ${HOST}/32 cert
 const DAY_MS = 86_400_000;
 const life = { nowMs: Date.now(), days: 9 };
 const authority = issueAuthority(life);
-const stranger = issueAuthority(life);
+const outsider = issueAuthority(life);
 
 let dir: string;
 let certificates: NodeCertificates;
@@ -108,7 +108,7 @@ describe('a client', () => {
   });
 
   it('aborts if it does not trust the authority or expects another host name', async () => {
-    expect(await seen('ann', { ca: stranger.certificate })).toContain('SELF_SIGNED_CERT_IN_CHAIN');
+    expect(await seen('ann', { ca: outsider.certificate })).toContain('SELF_SIGNED_CERT_IN_CHAIN');
     const other = { ...trusted, servername: 'other.example' };
     expect(await seen('ann', other)).toContain('ERR_TLS_CERT_ALTNAME_INVALID');
     expect(await seen('ann', { ...trusted, servername: 'db.example' })).toBe('t TLSv1.3');
@@ -140,7 +140,7 @@ describe('a client', () => {
     ],
     [
       'one of another authority',
-      issueForClient(stranger, 'bob', life),
+      issueForClient(outsider, 'bob', life),
       // OpenSSL words the reason. Nothing may follow it, such as Node.js's advice on its own flags.
       expect.stringMatching(/^28000 .* is not valid: [a-z ]*(verify|issuer)[a-z ]*\.$/),
     ],
@@ -195,7 +195,7 @@ describe('direct TLS negotiation', () => {
 });
 
 it('an outgoing connection reports an untrusted server without advice on how to start Node.js', async () => {
-  const { certificate: cert, key } = issueForNode(stranger, [HOST], life);
+  const { certificate: cert, key } = issueForNode(outsider, [HOST], life);
   const untrusted = tls.createServer({ cert, key }).listen(0, HOST);
   await once(untrusted, 'listening');
   const socket = net.connect((untrusted.address() as net.AddressInfo).port, HOST);

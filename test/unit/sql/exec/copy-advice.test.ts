@@ -30,8 +30,8 @@ describe('COPY FROM', () => {
     client.send(serialize.query(`COPY item FROM STDIN (${options})`));
     client.send(serialize.copyData(Buffer.from(data as string)), serialize.copyDone());
     const messages = await client.until('Z');
-    const told = messages.find(({ type }) => type === 'E' || type === 'N');
-    return told === undefined ? {} : fieldsOf(told.body);
+    const report = messages.find(({ type }) => type === 'E' || type === 'N');
+    return report === undefined ? {} : fieldsOf(report.body);
   };
 
   const csv = 'FORMAT csv, HEADER';
@@ -181,10 +181,10 @@ describe('COPY FROM', () => {
       'The first line ends with LF',
     ],
   ])('names the cause: %s', async (_what, data, options, code, context, hint) => {
-    const told = await copy(data, options);
-    expect([told.S, told.C]).toEqual(['ERROR', code]);
-    expect(told.W).toContain(context);
-    expect(told.H).toContain(hint);
+    const report = await copy(data, options);
+    expect([report.S, report.C]).toEqual(['ERROR', code]);
+    expect(report.W).toContain(context);
+    expect(report.H).toContain(hint);
   });
 
   it('warns about a probable header mistake, but still loads the data', async () => {

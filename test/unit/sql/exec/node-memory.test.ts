@@ -79,12 +79,14 @@ it.each<[sql: string, error?: string]>([
 });
 
 it('reports when statements start and stop holding many rows in memory', async () => {
-  const told: boolean[] = [];
-  const session = await nodeWith(new NodeMemory(Infinity, (holdsMany) => told.push(holdsMany)))();
+  const reported: boolean[] = [];
+  const session = await nodeWith(
+    new NodeMemory(Infinity, (holdsMany) => reported.push(holdsMany)),
+  )();
   await execute(session, 'SELECT i FROM generate_series(1, 100) AS i ORDER BY -i');
-  expect(told).toEqual([]);
+  expect(reported).toEqual([]);
   await execute(session, `BEGIN; DECLARE c CURSOR FOR ${SORTED}; FETCH 1 FROM c`);
-  expect(told).toEqual([true]);
+  expect(reported).toEqual([true]);
   await execute(session, 'COMMIT');
-  expect(told).toEqual([true, false]);
+  expect(reported).toEqual([true, false]);
 });

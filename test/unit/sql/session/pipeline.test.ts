@@ -48,18 +48,18 @@ describe('a pipeline of reads', () => {
     await session.bind('', 'get', [1]);
     await session.execute('', 0, true, newSink());
     await session.sync();
-    const said: (string | undefined)[] = [];
+    const output: (string | undefined)[] = [];
     let sink = newSink();
     const get = { statement: 'get', parameters: [1] };
     const running = session.pipeline([get, get], {
       begin: () => (sink = newSink()),
       end: (error) => {
-        said.push(error instanceof SqlError ? error.sqlState : sink.results[0]?.tag);
+        output.push(error instanceof SqlError ? error.sqlState : sink.results[0]?.tag);
         return true;
       },
     });
     session.cancel();
     await running;
-    expect(said).toEqual(['57014', 'SELECT 1']);
+    expect(output).toEqual(['57014', 'SELECT 1']);
   });
 });

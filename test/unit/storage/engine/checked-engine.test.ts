@@ -49,8 +49,11 @@ describe('a checked engine', () => {
     for (let seed = 1; seed <= 50; seed++) {
       const { disk, stored } = await written();
       stored.flipBit(seededRandom(seed));
-      const told: unknown[] = [];
-      const checked = new CheckedEngine(stored, { disk, onDamage: (error) => told.push(error) });
+      const reported: unknown[] = [];
+      const checked = new CheckedEngine(stored, {
+        disk,
+        onDamage: (error) => reported.push(error),
+      });
       await checked.open();
       const cursor = checked.iterate('key', 'kez');
       const read = cursor.nextBatch(BATCHES + 1);
@@ -58,7 +61,7 @@ describe('a checked engine', () => {
         (entries) => expect(entries.map(([, value]) => value.toString())).toContain('value 0'),
         () => damageCount++,
       );
-      expect(told).toHaveLength(await read.then(() => 0).catch(() => 1));
+      expect(reported).toHaveLength(await read.then(() => 0).catch(() => 1));
     }
     // The remaining flips hit batch markers, which hold no data.
     expect(damageCount).toBeGreaterThan(10);
@@ -66,13 +69,13 @@ describe('a checked engine', () => {
 
   it('reports a failed batch write to onDamage as well as to the caller', async () => {
     const { disk, stored } = await written();
-    const told: unknown[] = [];
-    const checked = new CheckedEngine(stored, { disk, onDamage: (error) => told.push(error) });
+    const reported: unknown[] = [];
+    const checked = new CheckedEngine(stored, { disk, onDamage: (error) => reported.push(error) });
     await checked.open();
     const full = new EngineError('engine_io', 'No space left on device');
     stored.batch = () => Promise.reject(full);
     await expect(checked.batch([], { sync: true })).rejects.toBe(full);
-    expect(told).toEqual([full]);
+    expect(reported).toEqual([full]);
   });
 
   it('upgrades the format version on open, before any write', async () => {

@@ -37,13 +37,13 @@ export function between(from: Point, to: Point, share: number): Point {
 }
 
 /**
- * Returns the line segment between the edges of two cards, shifted `aside` to the right of the line between their
+ * Returns the line segment between the edges of two cards, shifted `offset` to the right of the line between their
  * centers.
  */
-export function segmentBetween(from: Point, to: Point, aside = 0): readonly [Point, Point] {
+export function segmentBetween(from: Point, to: Point, offset = 0): readonly [Point, Point] {
   const [dx, dy] = [to.x - from.x, to.y - from.y];
   const inCard = Math.min(CARD.width / 2 / Math.abs(dx), CARD.height / 2 / Math.abs(dy), 0.5);
-  const shift = aside / (Math.hypot(dx, dy) || 1);
+  const shift = offset / (Math.hypot(dx, dy) || 1);
   const at = (share: number): Point => {
     const { x, y } = between(from, to, share);
     return { x: x - dy * shift, y: y + dx * shift };

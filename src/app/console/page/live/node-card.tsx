@@ -59,11 +59,11 @@ export function roleLabelOf(node: NodeDetail, replica: ReplicaDetail | undefined
 }
 
 export function problemsOf({ state, isReady, clockOffsetMs, diskDelayMs }: NodeDetail): string[] {
-  const ailments: string[] = [];
-  if (state === 'up' && !isReady) ailments.push('not ready');
+  const problems: string[] = [];
+  if (state === 'up' && !isReady) problems.push('not ready');
   if (Math.abs(clockOffsetMs) >= OFFSET_SHOWN_MS) {
-    ailments.push(`clock ${clockOffsetMs > 0 ? '+' : '−'}${formatMs(Math.abs(clockOffsetMs))}`);
+    problems.push(`clock ${clockOffsetMs > 0 ? '+' : '−'}${formatMs(Math.abs(clockOffsetMs))}`);
   }
-  if (diskDelayMs > 0) ailments.push('slow disk');
-  return ailments;
+  if (diskDelayMs > 0) problems.push('slow disk');
+  return problems;
 }

@@ -37,7 +37,7 @@ export function Controls({ steps, at, onGo }: Place) {
 
   useEffect(() => {
     if (!isPlaying) return undefined;
-    const stayMs = STEP_MIN_MS + LETTER_MS * (steps[at]?.says.length ?? 0);
+    const stayMs = STEP_MIN_MS + LETTER_MS * (steps[at]?.caption.length ?? 0);
     const timer = setTimeout(() => {
       onGo(Math.min(at + 1, last));
       if (at + 1 >= last || steps[at + 1]?.mark === 'violation') setPlaying(false);

@@ -53,8 +53,8 @@ export function Player({ replay, isShown = true }: { replay: Replay; isShown?: b
   );
 }
 
-function descriptionOf({ says, mark }: ReplayStep): EventDescription {
-  return { level: mark === undefined ? 'note' : 'trouble', text: says, nodes: [] };
+function descriptionOf({ caption, mark }: ReplayStep): EventDescription {
+  return { level: mark === undefined ? 'note' : 'trouble', text: caption, nodes: [] };
 }
 
 function StateTableView({ board: { title, columns, rows } }: { board: StateTable }) {

@@ -25,15 +25,16 @@ export function StepList({ steps, at, onGo }: Place) {
   return (
     <Panel title="Steps" name="steps">
       <ol ref={list}>
-        {listed.map(({ step: { says, mark, atMs }, place }, i) => (
+        {listed.map(({ step: { caption, mark, atMs }, place }, i) => (
           <li key={place} class={mark}>
             <button
-              title={says}
+              title={caption}
               tabIndex={i === current ? 0 : -1}
               aria-current={i === current ? 'step' : undefined}
               onClick={() => onGo(place)}
             >
-              <span class="faint">{atMs === undefined ? place + 1 : secondsOf(atMs)}</span> {says}
+              <span class="faint">{atMs === undefined ? place + 1 : secondsOf(atMs)}</span>{' '}
+              {caption}
             </button>
           </li>
         ))}

@@ -35,8 +35,10 @@ export function leaderAfter(
 
 /** Returns true if all nodes are ready and connected to each other, and every range has a leader. */
 export function isHealthy({ nodes, cuts, ranges }: ClusterSnapshot): boolean {
-  const areWell = nodes.every(({ isReady, hears }) => isReady && hears.length === nodes.length - 1);
-  return areWell && cuts.length === 0 && ranges.every(({ leader }) => leader !== undefined);
+  const areHealthy = nodes.every(
+    ({ isReady, hears }) => isReady && hears.length === nodes.length - 1,
+  );
+  return areHealthy && cuts.length === 0 && ranges.every(({ leader }) => leader !== undefined);
 }
 
 /**

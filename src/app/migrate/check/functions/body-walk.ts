@@ -13,7 +13,7 @@ import { printType, quoteAlways } from '../../../../../sql/parser/print/print.ts
 import type { ResultColumn } from '../../server.ts';
 import type { Failure } from './late-failures.ts';
 import { lateFailuresIn } from './late-failures.ts';
-import type { NamedType, Surroundings, VariableType } from './standalone-sql.ts';
+import type { NamedType, BodyContext, VariableType } from './standalone-sql.ts';
 import { standalone } from './standalone-sql.ts';
 import type { Outcome, StatementTrial } from './statement-trial.ts';
 
@@ -29,7 +29,7 @@ const INTEGER: NamedType = { name: 'integer', isRow: false };
 
 type Columns = readonly ResultColumn[] | undefined;
 
-export interface WalkOptions extends Surroundings {
+export interface WalkOptions extends BodyContext {
   readonly trial: StatementTrial;
   /** Whether the first two slots are NEW and OLD. */
   readonly isTrigger: boolean;

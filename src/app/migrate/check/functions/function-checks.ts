@@ -211,15 +211,13 @@ async function walkBody(
     isTrigger: trigger !== undefined,
   });
   try {
-    const surroundings = {
+    const enclosing = {
       names,
       slotCount,
       returns: returnsOf(row, parameters),
       returnsSet: row.returns_set === 't',
     };
-    await (isSql
-      ? walk.script(row.body, names)
-      : walk.block(parseBody(row.body, surroundings).block));
+    await (isSql ? walk.script(row.body, names) : walk.block(parseBody(row.body, enclosing).block));
   } catch (error) {
     if (!(error instanceof SqlError)) throw error;
     const line = Array.from(row.body)

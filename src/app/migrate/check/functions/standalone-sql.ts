@@ -28,7 +28,7 @@ export type VariableType =
   | NamedType
   | { readonly fields: ReadonlyMap<string, NamedType | undefined> };
 
-export interface Surroundings {
+export interface BodyContext {
   /** By slot. A variable whose type is unknown is missing. */
   readonly types: ReadonlyMap<number, VariableType>;
   /** The table that stands for each transition table of a trigger. */
@@ -53,7 +53,7 @@ const SYSTEM_COLUMNS = new Set(['tableoid', 'ctid', 'xmin', 'xmax', 'cmin', 'cma
  */
 export function standalone(
   { text, parsed, names }: Sql,
-  { types, transitionTables }: Surroundings,
+  { types, transitionTables }: BodyContext,
   values: 'parameters' | 'nulls' = 'parameters',
 ): Standalone {
   const source = text.slice(parsed.start, parsed.end);

@@ -53,7 +53,7 @@ export class Candidates {
         ['no leader'],
       );
       if (asked.kind === 'ok') {
-        keys.told(asked.value.header.revision, 'the leader of an election', start);
+        keys.noteRevision(asked.value.header.revision, 'the leader of an election', start);
         this.#requireLeader(asked.value, asked.value.kv);
       }
       const observing = connection((api, call) => {
@@ -104,7 +104,8 @@ export class Candidates {
     const outcome = await nodes.call((api, call) =>
       rev === 0 ? api.unlock({ key }, call) : api.resign({ leader }, call),
     );
-    if (outcome.kind === 'ok') keys.told(outcome.value.header.revision, 'a resignation', start);
+    if (outcome.kind === 'ok')
+      keys.noteRevision(outcome.value.header.revision, 'a resignation', start);
   }
 
   /** Waits for a while to win by Campaign or by Lock. Lock does not return the create revision, so `rev` is then 0. */
@@ -129,7 +130,7 @@ export class Candidates {
       if (hasFailedWith(outcome, NO_LEASE)) lease.refusedMs ??= run.nowMs;
       if (outcome.kind !== 'ok') return;
       const { key, rev } = (winner = outcome.value.leader);
-      keys.told(outcome.value.header.revision, 'the end of a campaign', start);
+      keys.noteRevision(outcome.value.header.revision, 'the end of a campaign', start);
       this.#requireLeader(outcome.value, isLock ? { key } : { key, createRevision: rev });
     });
     return winner;
@@ -157,8 +158,8 @@ export class Candidates {
       const queue = keysIn(keys.model.keysAt(revision), CANDIDATES);
       const lowest = Math.min(...queue.map(({ createRevision }) => createRevision));
       const leaders = queue.filter(({ createRevision }) => createRevision === lowest);
-      const told = { ...leaders[0], ...(plain(reported) as Partial<ModelKey>) };
-      requireEqual([told], leaders, `the list of leaders at ${revision}`);
+      const reportedKey = { ...leaders[0], ...(plain(reported) as Partial<ModelKey>) };
+      requireEqual([reportedKey], leaders, `the list of leaders at ${revision}`);
     });
   }
 }

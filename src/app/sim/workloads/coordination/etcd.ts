@@ -28,7 +28,7 @@ async function start(run: CoordRun): Promise<CoordClients> {
   const [nodes, keys] = [new EtcdNodes(run), new KeyChecker(run, leases)];
   // The first call waits until the store has its own range.
   const status = await nodes.call((api, call) => api.status({}, call));
-  if (status.kind === 'ok') keys.told(status.value.header.revision, 'the status');
+  if (status.kind === 'ok') keys.noteRevision(status.value.header.revision, 'the status');
   const setting = { run, nodes, keys, leases, granted: [] };
   const clients = new KeyClients(setting);
   const candidates = new Candidates(setting);

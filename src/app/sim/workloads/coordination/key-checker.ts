@@ -39,14 +39,14 @@ export class KeyChecker {
   }
 
   /** Notes the header of a response. Without `start`, the call is allowed to be stale. */
-  told(revision: number, what: string, start?: CallStart): void {
+  noteRevision(revision: number, what: string, start?: CallStart): void {
     const problem = `${what} has revision ${revision}, but began after a response with ${start?.revision}`;
     requireThat(revision >= (start?.revision ?? 0), problem);
     if (revision > this.begin().revision) this.revisions.push(revision);
   }
 
   /** A client has been told that `revision` is compacted. */
-  toldCompacted(revision: number, what: string): void {
+  noteCompacted(revision: number, what: string): void {
     const isExplained =
       revision < this.compaction.sent || this.#run.isOlderThan(revision, HISTORY_MS);
     requireThat(isExplained, `${what} found revision ${revision} compacted, but it is not`);
@@ -56,7 +56,7 @@ export class KeyChecker {
     const { revision } = response.header;
     const what = `the response to ${shown(plain(request))} at ${revision}`;
     const writes = hasWrites(response);
-    this.told(revision, what, start);
+    this.noteRevision(revision, what, start);
     if (writes) this.wrote(request, revision, start);
     this.#run.defer(() => {
       const expected = this.model.apply(request, writes ? revision - 1 : revision, revision);
@@ -70,7 +70,7 @@ export class KeyChecker {
     requireThat(!this.#written.has(revision), `${what} shares revision ${revision} with another`);
     requireThat(revision > (start?.revision ?? 0), `${what} got the old revision ${revision}`);
     this.#written.add(revision);
-    this.told(revision, what);
+    this.noteRevision(revision, what);
     this.#run.defer(() => {
       const { keys } = this.model.apply(request, revision - 1, revision);
       requireEqual(this.model.keysAt(revision), keys, `the store after ${what} at ${revision}`);

@@ -74,7 +74,7 @@ export class KeyClients {
       return;
     }
     keys.unanswered(value, outcome);
-    if (hasFailedWith(outcome, COMPACTED)) keys.toldCompacted(past, 'a read');
+    if (hasFailedWith(outcome, COMPACTED)) keys.noteCompacted(past, 'a read');
     if (hasFailedWith(outcome, NO_LEASE) && lease !== undefined) lease.refusedMs ??= run.nowMs;
   }
 
@@ -109,7 +109,7 @@ export class KeyClients {
     compaction.sent = Math.max(compaction.sent, revision);
     const outcome = await nodes.call((api, call) => api.compact({ revision }, call), [COMPACTED]);
     if (outcome.kind !== 'ok') return;
-    keys.told(outcome.value.header.revision, 'a compaction', start);
+    keys.noteRevision(outcome.value.header.revision, 'a compaction', start);
     compaction.acknowledged = Math.max(compaction.acknowledged, revision);
   }
 

@@ -90,24 +90,24 @@ export class KeyWatches {
     const { revision } = response.header;
     if (response.watchId === ALL_WATCHES) {
       requireThat(response.canceled !== true, `a watch was refused: ${response.cancelReason}`);
-      keys.told(revision, 'the answer to a progress request', start);
+      keys.noteRevision(revision, 'the answer to a progress request', start);
       for (const watch of active) this.#advance(watch, response);
       return;
     }
     const watch = must(this.#watches[Number(response.watchId) - 1]);
     if (response.created === true) {
-      if (watch.position === undefined) keys.told(revision, 'a new watch', start);
+      if (watch.position === undefined) keys.noteRevision(revision, 'a new watch', start);
       watch.position ??= revision;
       active.add(watch);
     } else if (response.canceled === true) {
       const { compactRevision = 0, cancelReason } = response;
       requireThat(compactRevision > 0, `a watch was canceled: ${cancelReason}`);
       reached('etcd: a watch was compacted');
-      keys.toldCompacted(must(watch.position) + 1, 'a watch');
+      keys.noteCompacted(must(watch.position) + 1, 'a watch');
       watch.position = compactRevision - 1;
       active.delete(watch);
     } else {
-      keys.told(revision, 'a watch response');
+      keys.noteRevision(revision, 'a watch response');
       this.#advance(watch, response);
     }
   }

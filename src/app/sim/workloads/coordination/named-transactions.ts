@@ -67,7 +67,7 @@ export class NamedTransactions {
     const outcome = await client.transaction(work, also);
     if (outcome.kind === 'unknown' && named !== undefined) this.#unknown.push(named);
     if (outcome.kind === 'ok' || hasFailedWith(outcome, NAMED_TRANSACTION_COMMITTED))
-      this.#told(name, 'committed');
+      this.#checkReported(name, 'committed');
     run.defer(() => {
       const { length } = this.#tickets.changes.filter(({ row }) => row?.write_id === id);
       requireCommits(length, outcome, `attempt ${id} of transaction ${name}`);
@@ -81,13 +81,13 @@ export class NamedTransactions {
     if (named === undefined) return;
     const text = `SELECT coord.transaction_outcome('${named.name}', '${named.startedAt}')`;
     const answer = firstValue(await attempt(client, text, [FORGOTTEN]));
-    if (answer !== undefined) this.#told(named.name, answer);
+    if (answer !== undefined) this.#checkReported(named.name, answer);
     if (unknown === undefined) return;
     if (answer === undefined) this.#unknown.push(unknown);
     else reached('coord: an unknown outcome was resolved');
   }
 
-  #told(name: string, answer: string): void {
+  #checkReported(name: string, answer: string): void {
     this.#run.defer(() => {
       const { length } = this.#tickets.changes.filter(({ row }) => row?.name === name);
       const what = `the number of commits of transaction ${name}, which was reported as ${answer},`;
