@@ -37,8 +37,8 @@ export interface Reservation {
    */
   readonly hasSnapshot: boolean;
   /**
-   * The read's filter (`ReservedRows`). Rows that it excludes are not reserved. With `isRestricted`, which version 4 may
-   * ignore, neither are rows that the leader cannot test.
+   * The read's filter (`ReservedRows`). Rows that it excludes are not reserved. With `isRestricted`, which version 4
+   * may ignore, neither are rows that the leader cannot test.
    */
   readonly filter:
     | { readonly id: string; readonly bytes: Uint8Array; readonly isRestricted: boolean }

@@ -494,11 +494,6 @@ export function referencedIndex(
   });
 }
 
-/** Checks whether the table has a DEFERRABLE key, which is checked at the end of the statement or at COMMIT. */
-export function hasDeferrableKeys({ indexes }: TableDescriptor): boolean {
-  return indexes.some(({ timing }) => timing !== undefined);
-}
-
 /** An object that a query can name in FROM. */
 export type RelationDescriptor = TableDescriptor | SequenceDescriptor | ViewDescriptor;
 export type Descriptor =

@@ -314,7 +314,7 @@ export class TxnReservations {
     }
   }
 
-  /** A report travels as a read of no keys, which older releases answer without effect. */
+  /** A report travels as a read of no keys, which is the form that version 4 sends and expects. */
   #report(rangeId: number): void {
     const { router, sender, self, hlc } = this.#services;
     const leader = router.leaderOf(rangeId);

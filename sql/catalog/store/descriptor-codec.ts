@@ -1,6 +1,6 @@
 /**
- * Encodes descriptors as JSON with a format number. Built-in types are stored as OID and modifier, user-defined types in
- * full, and big integers as text. A column's `missing` value is stored as an encoded one-column row.
+ * Encodes descriptors as JSON with a format number. Built-in types are stored as OID and modifier, user-defined types
+ * in full, and big integers as text. A column's `missing` value is stored as an encoded one-column row.
  */
 import { internalError } from '../../errors/sql-error.ts';
 import { compileRowDecoder, compileRowEncoder } from '../../rowcodec/row-value.ts';

@@ -147,8 +147,9 @@ describe('concurrent schema changes', () => {
   });
 
   it('migrate an older catalog only once, even on two nodes', async () => {
-    const { kv, time, open } = makeHarness();
-    await linesOf(await open(), 'CREATE TYPE mood AS ENUM ()');
+    const harness = makeHarness();
+    const { kv, time } = harness;
+    await linesOf(await harness.open(), 'CREATE TYPE mood AS ENUM ()');
     await removeDependencyGraph(kv);
     const [a, b] = [await harnessOver(kv, time).open(), await harnessOver(kv, time).open()];
     await linesOf(a, 'BEGIN; CREATE TABLE a ()');
