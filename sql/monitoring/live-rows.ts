@@ -1,6 +1,7 @@
 /**
  * Produces the rows of the set-returning functions in sql/functions/system/server-sets.ts, such as those behind
- * `pg_stat_activity` and `pg_locks`. The rows reflect the live state at the time of the statement.
+ * `pg_stat_activity` and `pg_locks`. The rows reflect the live state at the time of the statement. Those of replication
+ * are in `ReplicationService`.
  */
 import { indexPrefix } from '../../base/kv/keyspace.ts';
 import { prefixSpan } from '../../base/span.ts';

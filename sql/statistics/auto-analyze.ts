@@ -20,17 +20,11 @@ import { analyzeThreshold } from '../objects/table/storage-parameters.ts';
 import type { ChangeCounts } from './change-counts.ts';
 import type { TableMaintenance } from './table-maintenance.ts';
 import { readAllMaintenance, readJson, maintenanceOf, writeJson } from './table-maintenance.ts';
-
-interface Timer {
-  cancel(): void;
-}
+import type { SessionEnv, SessionTimer } from '../exec/session-env.ts';
 
 interface AutoAnalyzePorts {
   readonly kv: KvClient;
-  readonly env: {
-    readonly clock: { wallMs(): number; monotonicMs(): number };
-    readonly scheduler: { after(delayMs: number, fn: () => void): Timer };
-  };
+  readonly env: SessionEnv;
   readonly catalogCache: Pick<CatalogCache, 'byId' | 'statisticsOf' | 'putStatistics'>;
   readonly changes: ChangeCounts;
 }
@@ -67,7 +61,7 @@ export class AutoAnalyze {
   readonly #abort = new AbortController();
   /** Maps a table ID to the number of the latest analysis whose statistics this node has loaded. */
   readonly #loadedAnalyses = new Map<number, number>();
-  #timer: Timer | undefined;
+  #timer: SessionTimer | undefined;
   /** True while tables are being analyzed, which can take many rounds. */
   #isBusy = false;
 

@@ -2,14 +2,13 @@
 import type { SessionTxn } from '../../../base/kv/kv-client.ts';
 import { KvError, SchemaMismatch } from '../../../base/kv/kv-errors.ts';
 import { runTransaction } from '../../../base/kv/run-transaction.ts';
-import type { Counters } from '../../../base/counters.ts';
-import type { Timer } from '../../../base/kv/shared-feed/change-source.ts';
 import { run, type Steps } from '../../../base/steps.ts';
 import type { TxnCatalog } from '../../catalog/store/txn-catalog.ts';
 import type { TableCodec } from '../../exec/tables/table-codec.ts';
 import type { CoordTableName } from '../coord-schema.ts';
 import { coordTable, newestCoordTable, type CoordDatabase } from '../coord-tables.ts';
 import type { KeyCodecs } from '../keys/key-tables.ts';
+import type { SessionEnv } from '../../exec/session-env.ts';
 
 export interface LeaseTables extends KeyCodecs {
   readonly renewals: TableCodec;
@@ -17,19 +16,9 @@ export interface LeaseTables extends KeyCodecs {
   readonly queue: TableCodec;
 }
 
-export interface LeaseEnv {
-  readonly clock: { wallMs(): number; monotonicMs(): number };
-  readonly random: { bytes(count: number): Uint8Array };
-  readonly scheduler: {
-    after(delayMs: number, fn: () => void): Timer;
-    defer(fn: () => void): void;
-  };
-  readonly counters: Counters;
-}
-
 export interface LeasePorts {
   readonly database: CoordDatabase;
-  readonly env: LeaseEnv;
+  readonly env: SessionEnv;
   /** Aborted when the node stops. */
   readonly signal: AbortSignal;
   /** Logs a failure of background work. */

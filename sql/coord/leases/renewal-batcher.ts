@@ -8,11 +8,11 @@ import { must } from '../../../base/assert.ts';
 import { untilAborted } from '../../../base/cancellation.ts';
 import type { KvTxn } from '../../../base/kv/kv-client.ts';
 import { wait, type Steps } from '../../../base/steps.ts';
-import { POSTGRES_EPOCH_UNIX_MS } from '../../../base/timestamp.ts';
 import type { RolePrivileges } from '../../catalog/roles/role-privileges.ts';
 import { putRow } from '../native-rows.ts';
 import { isLive, leaseDenied, mayUse, readLease, type Lease } from './lease-rows.ts';
 import { inOwnTransaction, type LeasePorts, type LeaseTables } from './lease-tables.ts';
+import { microsOf } from '../../exec/session-env.ts';
 
 const RENEWAL_BATCH_MAX = 1000;
 
@@ -85,9 +85,7 @@ export class RenewalBatcher {
   ): Steps<(Lease | undefined)[]> {
     const keys = batch.map(({ id }) => leases.primaryKey([id]));
     const values = yield* wait(txn.getMany(keys, leases.fence));
-    const now = BigInt(
-      Math.floor((this.#ports.env.clock.wallMs() - POSTGRES_EPOCH_UNIX_MS) * 1000),
-    );
+    const now = microsOf(this.#ports.env.clock.wallMs());
     const found = values.map((value, i) => {
       const lease = value && readLease(leases, { key: must(keys[i]), value });
       return lease !== undefined && isLive(leases, lease) ? lease : undefined;

@@ -18,6 +18,7 @@ import { SqlError } from '../../errors/sql-error.ts';
 import type { CoordDatabase } from '../coord-tables.ts';
 import { newestCoordTable } from '../coord-tables.ts';
 import { RETENTION_MS } from './outcome-rows.ts';
+import type { SessionEnv } from '../../exec/session-env.ts';
 
 /** Rows are kept this much longer than promised, in case a client's clock is ahead when it states `started_at`. */
 const MARGIN_MS = 3_600_000;
@@ -30,14 +31,6 @@ const TXN_BYTES = 1 << 22;
 /** The cluster's clock may run this much faster than the monotonic clock. */
 const RATE_MAX = 1.1;
 
-export interface SweeperEnv {
-  readonly clock: { monotonicMs(): number };
-  readonly scheduler: {
-    after(delayMs: number, fn: () => void): { cancel(): void };
-    defer(fn: () => void): void;
-  };
-}
-
 interface Batch {
   readonly keptCount: number;
   /** The start of the next batch, or undefined at the end of the table. */
@@ -46,12 +39,12 @@ interface Batch {
 
 export class OutcomeSweeper {
   readonly #database: CoordDatabase;
-  readonly #env: SweeperEnv;
+  readonly #env: SessionEnv;
   readonly #abort = new AbortController();
   readonly #start: { readonly ts: Timestamp; readonly monotonicMs: number };
   #timer: { cancel(): void } | undefined;
 
-  constructor(database: CoordDatabase, env: SweeperEnv) {
+  constructor(database: CoordDatabase, env: SessionEnv) {
     this.#database = database;
     this.#env = env;
     this.#start = { ts: database.kv.now(), monotonicMs: env.clock.monotonicMs() };

@@ -6,11 +6,12 @@
  */
 import { bulkSizes } from '../../../base/bulk-sizes.ts';
 import type { ReplicationStream } from '../../../base/publishers.ts';
-import { POSTGRES_EPOCH_UNIX_MS } from '../../../base/timestamp.ts';
 import type { Subscription } from '../../catalog/roles/subscriptions.ts';
 import type { WorkerStatus } from '../subscriptions/worker-api.ts';
 import type { SourceChange, SourceMessage } from './source-messages.ts';
 import { malformed, SourceParser, timeAt } from './source-messages.ts';
+import { microsOf } from '../../exec/session-env.ts';
+import type { SessionEnv, SessionTimer } from '../../exec/session-env.ts';
 
 /** The worker reports this often, also while it is busy, so that the publisher does not end the connection. */
 const REPORT_MS = 500;
@@ -42,18 +43,9 @@ export type SourceBatch =
     }
   | { readonly kind: 'large'; readonly transaction: SourceTransaction };
 
-interface Timer {
-  cancel(): void;
-}
-
-export interface SourcePorts {
-  readonly clock: { wallMs(): number; monotonicMs(): number };
-  readonly scheduler: { after(delayMs: number, fn: () => void): Timer };
-}
-
 export class SourceStream {
   readonly #stream: ReplicationStream;
-  readonly #env: SourcePorts;
+  readonly #env: Pick<SessionEnv, 'clock' | 'scheduler'>;
   readonly #subscription: Pick<Subscription, 'skipLsn' | 'stopLsn'>;
   readonly #status: WorkerStatus;
   readonly #parser = new SourceParser();
@@ -66,12 +58,12 @@ export class SourceStream {
   #appliedMs = -Infinity;
   #heardMs: number;
   #reading: Promise<readonly Buffer[]> | undefined;
-  #timer: Timer;
+  #timer: SessionTimer;
 
   /** `appliedLsn` is the stored position. The stream begins at `start`, which is higher if the slot is new. */
   constructor(
     stream: ReplicationStream,
-    env: SourcePorts,
+    env: Pick<SessionEnv, 'clock' | 'scheduler'>,
     run: {
       readonly subscription: Pick<Subscription, 'skipLsn' | 'stopLsn'>;
       readonly status: WorkerStatus;
@@ -136,7 +128,7 @@ export class SourceStream {
   /** Handles the messages that arrive within `waitMs`, if any do. */
   async #receive(waitMs: number | undefined): Promise<void> {
     const reading = (this.#reading ??= this.#stream.read());
-    let timer: Timer | undefined;
+    let timer: SessionTimer | undefined;
     const messages = await new Promise<readonly Buffer[] | undefined>((resolve, reject) => {
       reading.then(resolve, reject);
       if (waitMs !== undefined) timer = this.#env.scheduler.after(waitMs, () => resolve(undefined));
@@ -217,8 +209,7 @@ export class SourceStream {
     message.writeBigUInt64BE(this.#position, 1);
     message.writeBigUInt64BE(this.#applied, 9);
     message.writeBigUInt64BE(this.#applied, 17);
-    const micros = Math.floor((this.#env.clock.wallMs() - POSTGRES_EPOCH_UNIX_MS) * 1000);
-    message.writeBigInt64BE(BigInt(micros), 25);
+    message.writeBigInt64BE(microsOf(this.#env.clock.wallMs()), 25);
     message[33] = wantsReply ? 1 : 0;
     this.#stream.send(message);
   }

@@ -1,5 +1,6 @@
 /** The slots that the sessions of one node hold, for the views and for an orderly shutdown. */
 import type { SenderReport } from './consumer-progress.ts';
+import type { SessionEnv } from '../../exec/session-env.ts';
 
 /** How long readers and a shutdown wait for closed sessions to give up their slots. */
 const CLOSING_MS_MAX = 2000;
@@ -15,16 +16,12 @@ export interface ActiveSlot {
   report(): ActiveSlotReport;
 }
 
-export interface SlotScheduler {
-  after(delayMs: number, fn: () => void): { cancel(): void };
-}
-
 export class ActiveSlots {
   readonly held = new Set<ActiveSlot>();
-  readonly #scheduler: SlotScheduler;
+  readonly #scheduler: SessionEnv['scheduler'];
   readonly #closing = new Set<Promise<unknown>>();
 
-  constructor(scheduler: SlotScheduler) {
+  constructor(scheduler: SessionEnv['scheduler']) {
     this.#scheduler = scheduler;
   }
 

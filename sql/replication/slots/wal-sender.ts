@@ -11,10 +11,10 @@ import type { Timestamp } from '../../../base/timestamp.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { OutputBatch } from '../decoding/stream-api.ts';
-import type { SlotScheduler } from './active-slots.ts';
 import type { ConsumerProgress, SenderReport } from './consumer-progress.ts';
 import type { ReplicationChannel, StatusUpdate } from '../../session/replication-channel.ts';
 import type { SlotProgress } from '../../catalog/replication/slot-rows.ts';
+import type { SessionEnv, SessionTimer } from '../../exec/session-env.ts';
 
 const STORE_INTERVAL_MS = 1000;
 const TICK_MS_MIN = 10;
@@ -27,7 +27,7 @@ const IDLE_MS = 60_000;
 export interface SenderPorts {
   readonly kv: Pick<KvClient, 'checkAdvisoryLocks' | 'now'>;
   readonly clock: { wallMs(): number };
-  readonly scheduler: SlotScheduler;
+  readonly scheduler: SessionEnv['scheduler'];
   readonly channel: ReplicationChannel;
   readonly progress: ConsumerProgress;
   readonly store: (progress: SlotProgress) => Promise<void>;
@@ -44,7 +44,7 @@ export class WalSender {
   readonly #stopping = new AbortController();
   /** The reason for a stop, unless the consumer has ended the stream with CopyDone. */
   #failure: { readonly error: unknown } | undefined;
-  #timer: ReturnType<SlotScheduler['after']> | undefined;
+  #timer: SessionTimer | undefined;
   #storing: Promise<void> | undefined;
   #stored: bigint;
   #replyMs: number | undefined;
