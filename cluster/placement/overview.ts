@@ -73,7 +73,7 @@ export class Overview {
   }
 
   async showNodes(): Promise<readonly NodeOverview[]> {
-    const { membership: membership, knowledge } = this.#ports;
+    const { membership, knowledge } = this.#ports;
     const replicas = new Map<NodeId, number>();
     const leaders = new Map<NodeId | undefined, number>();
     for (const { descriptor, leader } of await this.#collectReports(undefined)) {

@@ -22,16 +22,19 @@ import {
   descriptorOperations,
   noComment,
   partOperations,
+  nothing,
 } from '../common-operations.ts';
 import { noteRepublished } from './write-refusals.ts';
-import { wait } from '../../../base/steps.ts';
 
 export const PUBLICATION_KIND: DescriptorKind<PublicationDescriptor> = {
   ...descriptorOperations('publication'),
   describe: (_editor, { name }) => `publication ${name}`,
   checkMove: (editor, _publication, { name }) => requireFreePublicationName(editor, name),
   checkOwner: checkPublicationOwner,
-  afterWrite: (editor, before, { id }) => wait(noteRepublished(editor, id, before)),
+  afterWrite(editor, before, { id }) {
+    noteRepublished(editor, id, before);
+    return nothing();
+  },
   *drop(editor, publication) {
     yield* editor.remove(publication);
     noteRepublished(editor, publication.id, publication);

@@ -6,7 +6,8 @@
  * `standard_conforming_strings` is always treated as on.
  */
 import type { TokenType } from 'chevrotain';
-import { errorPosition, SqlError, syntaxErrorNear } from '../../errors/sql-error.ts';
+import type { SqlError } from '../../errors/sql-error.ts';
+import { errorPosition, syntaxErrorNear } from '../../errors/sql-error.ts';
 import { decodeUnicode } from './unicode-escapes.ts';
 import { decodeEscapes, unicodeError } from './string-escapes.ts';
 import * as T from './tokens.ts';

@@ -278,7 +278,7 @@ export class CollectingSink implements ResultSink {
   }
 
   readonly notice: ResultSink['notice'] = (notice) => this.#ctx.sink?.notice(notice);
-  readonly parameter: ResultSink['parameter'] = (...said) => this.#ctx.sink?.parameter(...said);
+  readonly parameter: ResultSink['parameter'] = (...args) => this.#ctx.sink?.parameter(...args);
   readonly hasSentResults = (): boolean => true;
   readonly complete = notForRoutines;
   readonly suspended = notForRoutines;

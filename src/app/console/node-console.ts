@@ -61,7 +61,7 @@ export class NodeConsole {
     const { node, inspector } = ports;
     this.#ports = ports;
     this.#replays = new ReplayCache(ports.makeReplay, node.env.scheduler);
-    this.#names = new RangeNames({ env: node.env, kv: node.kv, inspector: inspector });
+    this.#names = new RangeNames({ env: node.env, kv: node.kv, inspector });
     this.#reporter = new NodeReporter(node, (range) => this.#names.of(range));
     const { transport } = node;
     transport.register(CONSOLE_MESSAGES.report, (look) => this.part(look));
@@ -87,7 +87,7 @@ export class NodeConsole {
       accept: (socket) => node.accept(socket),
       cancel: (processId, secret) => node.login.onCancelRequest(processId, secret),
       reports: {
-        inspector: inspector,
+        inspector,
         notableRanges: () => this.#notableRanges(),
         rulesAdmit: (client, database) => admissionTest(node.login, client, database),
         nowMs: () => node.env.clock.wallMs(),
