@@ -68,6 +68,35 @@ const RETIRED_TERMS: Readonly<Record<string, string>> = {
   unasked: 'automatically',
 };
 
+/** Words that are acceptable in a sentence, but not in a name. Each has an example of a better word. */
+const RETIRED_IN_NAMES: Readonly<Record<string, string>> = {
+  amiss: 'needingRepair',
+  dear: 'expensive',
+  delicate: 'volatile',
+  heir: 'transferTarget',
+  heirs: 'transferTargets',
+  mend: 'repair',
+  misfit: 'mismatch',
+  news: 'changes, invalidation',
+  onlooker: 'inspector',
+  said: 'output, reply, declared',
+  says: 'description, caption',
+  stranger: 'outsider, unknown',
+  struck: 'removed',
+  tell: 'report, notify',
+  telling: 'restrictive',
+  tells: 'reports, notifies',
+  told: 'reported',
+  wish: 'requested',
+  wished: 'requested',
+};
+
+/** Fields that keep a retired word, because nodes of the previous release send them. */
+const RELEASED_NAMES: ReadonlySet<string> = new Set(['heirs']);
+
+const COMMENT_OR_STRING =
+  /\/\/.*|\/\*[^]*?\*\/|'(?:[^'\\\n]|\\.)*'|"(?:[^"\\\n]|\\.)*"|`(?:[^`\\]|\\[^])*`/g;
+
 /** A comment that begins with one of these words has no subject. */
 const NO_SUBJECT = /(?:\/\*\*|(?<!\/\/.*\n\s*)\/\/)\s+(?:\* )?(?:Of|Who|Whoever|The same)\b.*/g;
 
@@ -110,9 +139,28 @@ describe('tidy', () => {
     expect(wrong).toEqual([]);
   });
 
+  it('identifiers and file names use the usual terms', () => {
+    const terms = Object.entries({ ...RETIRED_TERMS, ...RETIRED_IN_NAMES });
+    const usual = new Map(terms.map(([word, term]) => [word.toLowerCase(), term]));
+    const self = path.join('test', 'tidy.test.ts');
+    const files = [...sources, ...tests].filter((file) => file.endsWith('.ts') && file !== self);
+    const wrong = files.flatMap((file) => {
+      const code = `${file} ${read(file).replace(COMMENT_OR_STRING, ' ')}`;
+      const names = [...new Set(code.match(/\w+/g))].filter((name) => !RELEASED_NAMES.has(name));
+      return names.flatMap((name) =>
+        (name.match(/[A-Z]+(?![a-z])|[A-Z]?[a-z]+/g) ?? []).flatMap((word) => {
+          const term = usual.get(word.toLowerCase());
+          return term === undefined ? [] : `${file}: ${name} (${term})`;
+        }),
+      );
+    });
+    expect(wrong).toEqual([]);
+  });
+
   it('generic DDL names no kind of object', () => {
     const registry = read('sql/objects/all-kinds.ts').matchAll(/^ {2}'?([a-z ]+)'?: \{/gm);
-    // Columns belong to the address of every object, and object-kind.ts maps addresses to kinds.
+    // Columns belong to the address of every object. object-kind.ts maps addresses to kinds, and uses-keys.ts writes
+    // a released format.
     const kinds = [...registry].map(([, kind]) => kind).filter((kind) => kind !== 'column');
     expect(kinds).toContain('publication');
     const kind = `'(?:${kinds.join('|')}|[a-zA-Z])'`;
