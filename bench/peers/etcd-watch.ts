@@ -1,6 +1,7 @@
 /** One stream of etcd's Watch service, which carries any number of watches. */
-import type { WatchResponse } from '../../src/app/etcd/etcd-api.ts';
+import type { KeyEvent } from '../../sql/coord/keys/key-requests.ts';
 import { etcdMessages } from '../../src/app/etcd/messages/etcd-messages.ts';
+import { MessageType } from '../../src/app/etcd/messages/message-type.ts';
 import { SqlFailure } from '../workload.ts';
 import { decode, encode } from './grpc-frames.ts';
 
@@ -11,6 +12,25 @@ export interface WatchEvent {
 }
 
 export type OnEvent = (event: WatchEvent) => void;
+
+interface Response {
+  readonly id: number;
+  readonly created: boolean;
+  readonly canceled: boolean;
+  readonly cancelReason: string;
+  readonly events: readonly KeyEvent[];
+}
+
+/** Only the fields that are read, because the time to decode an event counts toward the latency of the next ones. */
+const PAIR = new MessageType().define({ modRevision: [3, 'int'], value: [5, 'bytes'] });
+const EVENT = new MessageType().define({ type: [1, ['PUT', 'DELETE']], kv: [2, PAIR] });
+const RESPONSE = new MessageType().define<Response>({
+  id: [2, 'int'],
+  created: [3, 'bool'],
+  canceled: [4, 'bool'],
+  cancelReason: [6, 'string'],
+  events: [11, EVENT, { isRepeated: true }],
+});
 
 export class WatchStream {
   readonly #send: (frame: Buffer) => void;
@@ -36,8 +56,8 @@ export class WatchStream {
 
   /** Handles one response. Throws if the server has ended a watch. */
   receive(frame: Buffer): void {
-    const response = decode(this.#types.watchResponse, frame) as Required<WatchResponse>;
-    const id = Number(response.watchId);
+    const response = decode(RESPONSE, frame) as Response;
+    const { id } = response;
     if (response.created) this.#confirm(id);
     for (const { type, kv } of response.events) {
       this.#watches.get(id)?.({
