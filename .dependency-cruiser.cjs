@@ -27,6 +27,7 @@ const SQL_LAYERS = [
   'exec',
   'feed',
   'coord',
+  'programs',
   'plan',
   'ddl',
   'pg-catalog',
@@ -147,6 +148,12 @@ module.exports = {
       `^(${BASICS}|base/kv/|sql/|node_modules/(chevrotain|@chevrotain|@types|snowball-stemmers|@orama|@noble|fflate)|module$)`,
     ),
     ...sqlLayers,
+    {
+      name: 'leaders-parse-no-statements',
+      severity: 'error',
+      from: { path: '^sql/programs/' },
+      to: { path: '^sql/(parser|binder|optimize|plan)/' },
+    },
     {
       name: 'every-sql-folder-has-a-layer',
       severity: 'error',

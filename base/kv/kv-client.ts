@@ -32,6 +32,12 @@ import type { ClusterAdmin } from './cluster-admin.ts';
 import type { KvPeers } from './peer-question.ts';
 import type { Protections } from './protections.ts';
 import type { ReadConflict } from './kv-errors.ts';
+import type {
+  BoundProgram,
+  DeferrableProgram,
+  ProgramCommit,
+  ProgramRunner,
+} from './row-programs.ts';
 
 export interface KvRow {
   readonly key: Key;
@@ -254,8 +260,8 @@ export interface LeaderReads {
 }
 
 export interface KvTxn {
-  /** Absent for the restricted transactions that run row programs. */
-  readonly snapshotTs?: Timestamp | undefined;
+  /** Undefined until the transaction's first read. */
+  readonly snapshotTs: Timestamp | undefined;
   /**
    * Reads a key at the snapshot, overlaid with the transaction's own writes. The key is added to the read set whether
    * or not it has a value. `filter` has the same meaning as in `ScanOptions`.
@@ -355,7 +361,7 @@ export interface KvTxn {
    * true, the transaction commits only if the statement changes exactly one row. If it returns false, the caller must
    * run the statement now.
    */
-  tryDefer(program: RowProgram): boolean;
+  tryDefer(program: DeferrableProgram): boolean;
 
   /** Marks the start of a statement or savepoint. */
   mark(): KvMark;
@@ -411,8 +417,6 @@ export interface SessionTxn extends KvTxn {
   /** Identifies the transaction in lock queues (see `LockParty`). */
   readonly txnId: string;
   readonly hasWrites: boolean;
-  /** Undefined until the transaction's first read. */
-  readonly snapshotTs: Timestamp | undefined;
   /** Takes the snapshot if there is none yet, and returns its timestamp. It can still advance. */
   takeSnapshot(): MaybePromise<Timestamp>;
   /**
@@ -469,47 +473,7 @@ export interface SessionTxn extends KvTxn {
   lockTable(tableId: number, options: LockOptions): Promise<void>;
 }
 
-/**
- * A single-row statement compiled to a function of its transaction. It can run at the row's leader and commit in one
- * request (`KvClient.runAtLeader`), or run as part of its transaction's commit (`KvTxn.tryDefer`).
- */
-export interface RowProgram {
-  /** The only table that the program writes. */
-  readonly table: TableFence;
-  /** How long to wait for row locks. 0 means no limit. */
-  readonly lockTimeoutMs: number;
-  /**
-   * Runs the statement, accessing data only through `txn`. It may be called several times, and starts from the
-   * beginning each time. Returns false if the statement cannot run this way, fails, or changes nothing.
-   *
-   * If a call on `txn` would have to wait, that run is abandoned and never resumed.
-   */
-  run(txn: KvTxn): MaybePromise<boolean>;
-  /**
-   * Serializes the program for the `ProgramRunner` of another node. Returns undefined if the program depends on session
-   * state.
-   */
-  encode(): Uint8Array | undefined;
-  /**
-   * True if the statement returns a row. The program keeps the result of its latest run. After a commit, that is the
-   * result of the run that committed.
-   */
-  readonly hasResult?: boolean;
-  /** Receives the commit timestamp before `runAtLeader` returns true. */
-  onCommitted?(ts: Timestamp): void;
-  /** Takes over the result of a run on another node. */
-  setResult?(bytes: Uint8Array): void;
-  /** Like `run`, but uses only what `encode` sends, and cannot be canceled. It recovers a result that was lost. */
-  repeat?(txn: KvTxn): MaybePromise<boolean>;
-}
-
 export type SchemaListener = (table: TableFence | undefined) => Promise<void>;
-
-/**
- * Runs a row program that another node has encoded, with the same contract as `RowProgram.run`. A program that has a
- * result returns it, encoded, instead of true.
- */
-export type ProgramRunner = (program: Uint8Array, txn: KvTxn) => MaybePromise<boolean | Uint8Array>;
 
 /**
  * Runs an encoded scan program over a cursor and returns its encoded result, or undefined if it cannot run the program.
@@ -605,16 +569,19 @@ export interface KvClient {
   ): MaybePromise<LatestScan>;
 
   /**
-   * Runs the program and commits it, in one request to one leader. Returns false if it had no effect, and the caller
+   * Runs the program and commits it, in one request to one leader. Returns undefined if it had no effect, and the caller
    * must then run it as an ordinary transaction. Throws `lock_timeout`, `cancelled` or `ambiguous`.
    */
-  runAtLeader(program: RowProgram, signal: AbortSignal): MaybePromise<boolean>;
+  runAtLeader(program: BoundProgram, signal: AbortSignal): MaybePromise<ProgramCommit | undefined>;
   /**
    * Pipelines several programs of one client, each as with `runAtLeader` (TXN-15). A program commits only if all
-   * earlier ones do, and is serialized after them. If a result is false, neither that program nor any later one had an
+   * earlier ones do, and is serialized after them. If a result is undefined, neither that program nor any later one had an
    * effect.
    */
-  runAllAtLeader(programs: readonly RowProgram[], signal: AbortSignal): Promise<boolean>[];
+  runAllAtLeader(
+    programs: readonly BoundProgram[],
+    signal: AbortSignal,
+  ): Promise<ProgramCommit | undefined>[];
   /** Registers the function that runs row programs sent by other nodes. */
   onProgram(runner: ProgramRunner): void;
   onScanProgram(runner: ScanRunner): void;

@@ -16,14 +16,11 @@ import type { ClusterAdmin } from '../../base/kv/cluster-admin.ts';
 import type {
   BeginOptions,
   KvClient,
-  KvTxn,
   LatestGet,
   LatestScan,
   LatestScanOptions,
   NodeInfo,
-  ProgramRunner,
   RangeInfo,
-  RowProgram,
   ScanRunner,
   SchemaListener,
   SessionTxn,
@@ -54,6 +51,12 @@ import { REQUEST_TIMEOUT_MS } from './txn-services.ts';
 import type { FilterBudget, FilterDecoder, RowMatcher } from '../../base/kv/read-filter.ts';
 import type { KvPeers } from '../../base/kv/peer-question.ts';
 import { ProtectionRows } from '../../base/kv/protection-rows.ts';
+import type {
+  BoundProgram,
+  ProgramCommit,
+  ProgramRunner,
+  RowTxn,
+} from '../../base/kv/row-programs.ts';
 
 /** A latest scan must fit in one batch of this size. A larger scan is repeated as a snapshot read. */
 const LATEST_ROWS = 1000;
@@ -144,11 +147,14 @@ export class ClusterKvClient implements KvClient {
 
   /* ---------- row programs ---------- */
 
-  runAtLeader(program: RowProgram, signal: AbortSignal): MaybePromise<boolean> {
+  runAtLeader(program: BoundProgram, signal: AbortSignal): MaybePromise<ProgramCommit | undefined> {
     return runAtLeader(this.#services, program, signal);
   }
 
-  runAllAtLeader(programs: readonly RowProgram[], signal: AbortSignal): Promise<boolean>[] {
+  runAllAtLeader(
+    programs: readonly BoundProgram[],
+    signal: AbortSignal,
+  ): Promise<ProgramCommit | undefined>[] {
     return runAllAtLeader(this.#services, programs, signal);
   }
 
@@ -169,7 +175,7 @@ export class ClusterKvClient implements KvClient {
   }
 
   /** Runs a row program that another gateway has sent to this node as the leader of its row. */
-  runProgram(program: Uint8Array, txn: KvTxn): ReturnType<ProgramRunner> {
+  runProgram(program: Uint8Array, txn: RowTxn): ReturnType<ProgramRunner> {
     return this.#runner?.(program, txn) ?? false;
   }
 

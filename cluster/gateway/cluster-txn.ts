@@ -32,7 +32,6 @@ import type {
   LockOptions,
   LockedRow,
   NewFence,
-  RowProgram,
   ScanOptions,
   SessionTxn,
   SetAside,
@@ -79,6 +78,7 @@ import { meterOf } from '../../base/kv/meter.ts';
 import { meterRound } from './routing/metering.ts';
 import { TxnLocks } from './locks/txn-locks.ts';
 import type { LockingTxn } from './locks/txn-locks.ts';
+import type { DeferrableProgram } from '../../base/kv/row-programs.ts';
 
 /** Locking scans that follow this many reads do not prepare for backdating, which looks at every read. */
 const BACKDATED_READS_MAX = 2000;
@@ -614,7 +614,7 @@ export class ClusterTxn implements SessionTxn, LockingTxn {
     return this.#options.hasLostLately !== true && this.#deferred.mayAdd(table);
   }
 
-  tryDefer(program: RowProgram): boolean {
+  tryDefer(program: DeferrableProgram): boolean {
     this.checkActive();
     const { table } = program;
     const isKnown = (row: Key): boolean =>
@@ -820,6 +820,7 @@ export class ClusterTxn implements SessionTxn, LockingTxn {
     if (this.#deferred.isEmpty) return commitTxn(this.#services, this.#commitInput(readTs));
     const done = commitDeferred(this.#services, this.#commitInput(readTs));
     return thenMaybe(done, (ts) => {
+      this.#deferred.noteSent(ts !== undefined);
       if (ts !== undefined) return ts;
       this.#services.env.counters.deferralsUndone++;
       // The last statement has finished and cannot be restarted. After this mark, a change to what it read is reported

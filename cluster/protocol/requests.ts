@@ -9,11 +9,12 @@ import type { AttemptId, NodeId, TxnId } from '../../base/ids.ts';
 import type { DecodedColumns, PackedPart } from '../../base/packed-rows.ts';
 import type { Key, Span } from '../../base/span.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
-import type { KvRow, LockWait, NewFence, RowProgram, TableFence } from '../../base/kv/kv-client.ts';
+import type { KvRow, LockWait, NewFence, TableFence } from '../../base/kv/kv-client.ts';
 import type { LockStrength } from '../../base/kv/lock-strength.ts';
 import type { FilteredRead } from '../../base/kv/read-filter.ts';
 import type { ReservationMode } from '../../base/kv/read-advisor.ts';
 import type { RangeDescriptor } from './range-descriptor.ts';
+import type { BoundProgram } from '../../base/kv/row-programs.ts';
 
 interface Routed {
   readonly rangeId: number;
@@ -171,7 +172,7 @@ export interface DeferredProgram {
   /** The row that the program locks, reads and writes. */
   readonly key: Key;
   /** The compiled program. Undefined if the request came from another node, in which case `bytes` is used. */
-  readonly run: RowProgram['run'] | undefined;
+  readonly run: BoundProgram['run'] | undefined;
   readonly bytes: Uint8Array;
 }
 
@@ -254,7 +255,7 @@ export interface RunRequest extends Routed {
   /** Lock wait timeout. With 0, only the leader's own limit (`WAIT_MAX_MS`) applies. */
   readonly timeoutMs: number;
   /** The compiled program for a local request, or its encoded form for a remote one. */
-  readonly program: Pick<RowProgram, 'run'> | { readonly bytes: Uint8Array };
+  readonly program: Pick<BoundProgram, 'run'> | { readonly bytes: Uint8Array };
 }
 
 /**
@@ -518,11 +519,19 @@ export interface AbortedReply {
 }
 /**
  * The request was refused. For a prepare, the refusal is final only if the prepare was sent exactly once (TXN-11). The
- * reason `unknown` means that the attempt is below the outcome horizon (TXN-12).
+ * reason `unknown` means that the attempt is below the outcome horizon (TXN-12). `elsewhere` means that a row program
+ * cannot run at this leader, and `needsBody` that it can only if it is sent with its body.
  */
 export interface RefusedReply {
   readonly kind: 'refused';
-  readonly reason: 'conflict' | 'lockLost' | 'moved' | 'unknown' | 'stagedLost' | 'elsewhere';
+  readonly reason:
+    | 'conflict'
+    | 'lockLost'
+    | 'moved'
+    | 'unknown'
+    | 'stagedLost'
+    | 'elsewhere'
+    | 'needsBody';
   readonly descriptors: readonly RangeDescriptor[];
   /** A key inside a read that is no longer valid, if the leader found one. */
   readonly changedKey?: Key | undefined;

@@ -23,7 +23,7 @@ import { TS_ZERO, addMs, maxTimestamp, minTimestamp } from '../../base/timestamp
 import type { Env } from '../../base/env/env.ts';
 import type { Mvcc } from '../../storage/mvcc/mvcc.ts';
 import type { Hlc } from '../clock/hlc.ts';
-import type { ProgramRunner } from '../../base/kv/kv-client.ts';
+import type { ProgramRunner } from '../../base/kv/row-programs.ts';
 import type { QuorumClock } from '../clock/quorum-clock.ts';
 import type { SuspendDetector } from '../clock/suspend-detector.ts';
 import type { RangeDescriptor } from '../protocol/range-descriptor.ts';

@@ -21,11 +21,11 @@ export type Compiled = (row: Row, frame: ScalarFrame) => Datum;
 
 export const NO_ROW: Row = [];
 
-/** The memo of a point plan, which caches nothing. */
+/** The memo of a row program, which caches nothing. */
 export const NO_MEMO = new Map<object, unknown>();
 
 /**
- * Returns false for point plans and for expressions that are evaluated outside a plan. Their memo outlives the
+ * Returns false for row programs and for expressions that are evaluated outside a plan. Their memo outlives the
  * parameters, so it must not cache values.
  */
 export function hasOwnMemo({ memo, execution }: ScalarFrame): boolean {

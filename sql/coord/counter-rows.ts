@@ -14,12 +14,16 @@ import { nameArgument } from './name-argument.ts';
 /** The symbol of `coord.next()`. */
 export const NEXT = 'next';
 const NAME_BYTES_MAX = 1024;
-const VALUE_MAX = 2n ** 63n - 1n;
+export const VALUE_MAX = 2n ** 63n - 1n;
 
 export interface Increment {
   /** The counter's row with its new value. */
   readonly row: readonly [name: string, value: bigint];
   readonly isNew: boolean;
+}
+
+export function counterName(given: Datum | undefined): string {
+  return nameArgument(given, 'counter name', NAME_BYTES_MAX);
 }
 
 /** Locks a counter, and computes its next value without writing it. */
@@ -29,7 +33,7 @@ export function lockCounter(
   given: Datum | undefined,
   options: LockOptions,
 ): MaybePromise<Increment> {
-  const name = nameArgument(given, 'counter name', NAME_BYTES_MAX);
+  const name = counterName(given);
   const key = counters.primaryKey([name]);
   return thenMaybe(txn.lock([key], counters.fence, options), ([locked]): Increment => {
     const value = locked?.value;

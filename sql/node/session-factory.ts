@@ -27,14 +27,15 @@ import { WatchFeeds } from '../coord/watch/feed-registry.ts';
 import { ObjectIds } from '../ddl/object-ids.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import { LeaderRunBackoff } from '../session/run/row-program.ts';
-import { PeerPrograms } from '../session/run/peer-programs.ts';
-import { scanRunner } from '../session/run/scan-runner.ts';
-import { PlanCache } from '../session/run/plan-cache.ts';
-import { PointTexts } from '../session/run/point-texts.ts';
-import { UnnamedStatements } from '../session/run/unnamed-statements.ts';
-import { SequenceAllocator } from '../sequences/sequence-allocator.ts';
-import { SequenceReserves } from '../sequences/sequence-reserves.ts';
+import { LeaderRunBackoff } from './run/leader-backoff.ts';
+import { ProgramServer } from '../programs/program-server.ts';
+import { programHost } from './run/program-host.ts';
+import { scanRunner } from './run/scan-runner.ts';
+import { PlanCache } from './run/plan-cache.ts';
+import { ProgramTexts } from './run/program-texts.ts';
+import { UnnamedStatements } from './run/unnamed-statements.ts';
+import { SequenceAllocator } from './sequences/sequence-allocator.ts';
+import { SequenceReserves } from './sequences/sequence-reserves.ts';
 import type {
   Applicant,
   ClientRules,
@@ -63,7 +64,7 @@ import { SqlInspector } from '../monitoring/sql-inspector.ts';
 import { KeyCatalog } from '../coord-extension/key-catalog.ts';
 import { CacheMemory } from '../session/run/cache-memory.ts';
 import type { CallRunner } from '../functions/offloaded-call.ts';
-import { NO_SESSION } from '../session/evaluation/no-session.ts';
+import { NO_SESSION } from '../programs/no-session.ts';
 import { filterDecoder } from '../plan/filters/filter-codec.ts';
 import { SessionState } from '../session/state/session-state.ts';
 import type { SubscriptionStatus } from '../../base/subscription-status.ts';
@@ -182,7 +183,7 @@ export class SqlSessionFactory implements SessionFactory {
       databases,
       catalogCache,
       plans: new PlanCache(catalogCache, cacheMemory, this.#options.plansMax),
-      pointTexts: new PointTexts(),
+      programTexts: new ProgramTexts(),
       unnamed: new UnnamedStatements(cacheMemory),
       sequences: new SequenceAllocator({
         kv,
@@ -204,8 +205,7 @@ export class SqlSessionFactory implements SessionFactory {
     const invalidations = new CatalogInvalidator(kv, () => this.#databases.caches());
     kv.onSchemaChange((table) => invalidations.invalidate(table));
     answerPeers(this.#shared);
-    const peers = new PeerPrograms(this.#shared);
-    kv.onProgram((program, txn) => peers.run(program, txn));
+    kv.onProgram(new ProgramServer(programHost(this.#shared)).run);
     kv.onScanProgram(scanRunner(this.#shared));
     kv.onReadFilter(filterDecoder(NO_SESSION));
   }

@@ -6,9 +6,7 @@ import type { Scalar } from '../algebra/scalar.ts';
 import {
   columnsIn,
   hasSubquery,
-  isSettingChange,
   isVolatile,
-  looksUpObjectNames,
   mayWait,
   routinesCalledBy,
   someScalar,
@@ -56,7 +54,7 @@ import type { Datum } from '../types/datum.ts';
 import { hasTypeDefinition } from '../types/sql-type.ts';
 import { displayName, formatType } from '../types/type-registry.ts';
 import type { Embedded, SqlType } from '../types/sql-type.ts';
-import type { TableCheck } from './changes/change-writing.ts';
+import { checkOf } from '../compile/table-checks.ts';
 import type { Computed, TimeInputs } from './statement-planner.ts';
 import { withTypeSchemas } from '../binder/type-schemas.ts';
 import { mapChildren, withTypeRenamed } from './renamed-types.ts';
@@ -76,7 +74,6 @@ interface BoundExpression {
 }
 
 export class ConstantPlanner {
-  readonly #checks = new WeakMap<TableDescriptor, Map<string, TableCheck>>();
   readonly #defaults = new Map<string, Computed>();
 
   constant(expr: Expr, type: SqlType, text: string): Computed {
@@ -124,7 +121,7 @@ export class ConstantPlanner {
   }
 
   check(table: TableDescriptor, check: CheckDescriptor, evalContext: EvalContext): Predicate {
-    const found = this.#compiledCheck(table, check);
+    const found = checkOf(table, check);
     const frame = frameOf(evalContext);
     return (row) => found.condition(row, frame) !== false;
   }
@@ -229,29 +226,6 @@ export class ConstantPlanner {
       conversion: (table, column, type, using) =>
         conversion(table, { column, type, using }, text, evalContext),
     };
-  }
-
-  /**
-   * Returns the compiled check constraints sorted by name, because PostgreSQL reports the first violation in that
-   * order.
-   */
-  protected checksOf(table: TableDescriptor): readonly TableCheck[] {
-    const checks = table.checks.toSorted((a, b) => (a.name < b.name ? -1 : 1));
-    return checks.map((check) => this.#compiledCheck(table, check));
-  }
-
-  #compiledCheck(table: TableDescriptor, { name, sql }: CheckDescriptor): TableCheck {
-    let byName = this.#checks.get(table);
-    if (byName === undefined) this.#checks.set(table, (byName = new Map<string, TableCheck>()));
-    let known = byName.get(name);
-    if (known === undefined) {
-      const bound = bindRow(table, parseExpression(sql), sql, 'check constraints');
-      const { scalar } = bound;
-      const needsSession =
-        mayWait(scalar) || looksUpObjectNames(scalar) || someScalar(scalar, isSettingChange);
-      byName.set(name, (known = { name, condition: compileRow(bound), needsSession }));
-    }
-    return known;
   }
 }
 

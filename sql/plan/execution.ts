@@ -8,7 +8,6 @@ import type { ReferentialWork } from '../exec/constraints/referential-work.ts';
 import type { RelatedTables } from '../exec/constraints/referential-ports.ts';
 import type { EvalContext } from '../functions/eval-context.ts';
 import type { Datum, Row } from '../types/datum.ts';
-import type { RowTriggerHost } from '../exec/triggers/trigger-host.ts';
 import type { RowWriter } from '../exec/tables/table-writer.ts';
 
 export interface HistoricalSource {
@@ -68,6 +67,4 @@ export interface Execution extends ExecPorts {
   /** Buffers the inserted rows to write them later. Set only for a plan with `isBareInsert`. */
   hold?: ((writer: RowWriter, rows: readonly Row[]) => void) | undefined;
   readonly related: RelatedTables;
-  /** Set for a row program that fires triggers. */
-  rowTriggers?: RowTriggerHost | undefined;
 }

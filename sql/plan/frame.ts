@@ -49,8 +49,8 @@ export function lockOptionsOf(target: LockTarget, { execution }: Frame): LockOpt
   return { strength, wait, timeoutMs: execution.lock.timeoutMs };
 }
 
-/** Returns the frame for a point plan, which has no subqueries and so needs no memo. */
-export function pointFrame(execution: Execution): Frame {
+/** Returns the frame for a row program, which has no subqueries and so needs no memo. */
+export function programFrame(execution: Execution): Frame {
   return newFrame(execution, execution.parameters, execution.evalContext, NO_ROW, NO_MEMO);
 }
 

@@ -28,7 +28,6 @@ import {
   scalarsOf,
   relsIn,
 } from '../algebra/walk.ts';
-import type { TableDescriptor } from '../catalog/descriptors.ts';
 import { and } from '../binder/expressions/predicates.ts';
 import {
   FilterOperator,
@@ -48,7 +47,6 @@ import type { RequestedOrder } from '../optimize/access-path.ts';
 import { buildAggregate, precomputed } from './build/build-aggregate.ts';
 import { buildJoin } from './build/build-join.ts';
 import { buildChangeNode } from './changes/change-plan.ts';
-import type { TableCheck } from './changes/change-writing.ts';
 import { addLockColumns, buildLock, candidatesGoal, isSkipping } from './build/build-lock.ts';
 import { oneTimeFilter } from './build/one-time-filter.ts';
 import { buildProjectSet } from './build/build-project-set.ts';
@@ -73,7 +71,6 @@ import { measured } from './explain/measured-node.ts';
 import type { PlanNode } from './plan-node.ts';
 import { readExtremes } from './build/extremes.ts';
 import { OuterColumns, RowEnv, evaluateIn, predicateIn } from '../compile/row-env.ts';
-import { pointLimit, pointProject, pointValues } from './points/point-plan.ts';
 import {
   compileRows,
   LateLimitOperator,
@@ -135,12 +132,9 @@ interface PlanSummary {
   readsRevisions: boolean;
 }
 
-type ChecksOf = (table: TableDescriptor) => readonly TableCheck[];
 
 /** Dependencies shared by all builders of one plan. */
 interface PlanParts {
-  /** Returns the CHECK constraints of a table that the statement writes. */
-  readonly checksOf: ChecksOf;
   /** Set for EXPLAIN. Plan nodes then carry extra details and record execution statistics. */
   readonly instruments?: Instruments | undefined;
 }
@@ -174,10 +168,6 @@ export class PlanBuilder {
     this.#parts = parts;
     this.#outer = outer;
     this.found = found;
-  }
-
-  get checksOf(): ChecksOf {
-    return this.#parts.checksOf;
   }
 
   /** True if a statement may open this builder's nodes more than once, as in a subquery or a recursive CTE. */
@@ -437,7 +427,6 @@ export class PlanBuilder {
         ? [`Output: ${items.map((item) => formatScalar(item.expr)).join(', ')}`]
         : [],
       children: [input],
-      point: input.point === undefined || waits ? undefined : pointProject(input.point, compiled),
       open: (frame, sieve) => {
         const expressions = compiled.map((c) => evaluateIn(c, frame));
         const rows = input.open(
@@ -465,9 +454,7 @@ export class PlanBuilder {
   #values(rel: ValuesRel): PlanNode {
     const env = this.env([]);
     const rows = compileRows(rel, env);
-    const single = rel.rows.length === 1 ? rows(0) : undefined;
     const values = scalarsOf(rel);
-    const waits = values.some(mayWait);
     const batchRows = values.some((expr) => this.#seesInserted(expr)) ? 1 : undefined;
     return {
       columns: rel.columns.map((column) => column.id),
@@ -476,7 +463,6 @@ export class PlanBuilder {
       children: [],
       title: rel.columns.length === 0 ? 'Result' : 'Values Scan',
       details: [],
-      point: single === undefined || waits ? undefined : pointValues(single),
       open: (frame) => new IterableOperator(new ValueRows(rows, frame), frame.execution, batchRows),
     };
   }
@@ -545,10 +531,6 @@ export class PlanBuilder {
       rows: Math.min(input.rows, limit ?? input.rows),
       title: 'Limit',
       cost: limitCost(offset),
-      point:
-        input.point === undefined || ties !== undefined || scalarsOf(rel).some(mayWait)
-          ? undefined
-          : pointLimit(input.point, (frame) => rowCounts(counts, frame, undefined)),
       open: (frame) => {
         const order = ties?.map((key) => key(frame));
         return new LateLimitOperator(

@@ -10,7 +10,6 @@ import type { Row } from '../types/datum.ts';
 import type { Frame } from './frame.ts';
 import type { Explained } from './explain/explained.ts';
 import type { OpenDistributedScan } from './fragments/distribute-scan.ts';
-import type { PointSource } from './points/point-plan.ts';
 
 export interface PlanNode extends Explained {
   readonly columns: readonly ColumnId[];
@@ -23,11 +22,6 @@ export interface PlanNode extends Explained {
   open(frame: Frame, sieve?: RuntimeFilter): Operator;
   /** Set for scans. An alternative to `open` that runs a plan fragment at the leaders of the table's ranges. */
   readonly spread?: OpenDistributedScan | undefined;
-  /**
-   * Fast path for a node that outputs at most one row: a plain call instead of an operator. Never set if the node has
-   * subqueries or functions that may wait.
-   */
-  readonly point?: PointSource | undefined;
   /** Batched alternative to `open`, for a node that finds its rows by key. It serves several frames at once. */
   readonly lookUps?: LookUps | undefined;
 }

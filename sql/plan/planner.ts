@@ -41,7 +41,7 @@ import { noWaitLockingOf } from './build/build-lock.ts';
 import type { ChangeNode } from './changes/change-plan.ts';
 import type { ScanNode } from './build/build-scan.ts';
 import { buildChange, returnedRows, scansIn, tableOf } from './changes/change-plan.ts';
-import type { TableCheck } from './changes/change-writing.ts';
+import { checksOf } from '../compile/table-checks.ts';
 import type { Changed } from './changes/change-rows.ts';
 import type { SharedPlan } from './build/build-shared.ts';
 import {
@@ -51,16 +51,15 @@ import {
   runWithModifyingCtes,
 } from './build/build-shared.ts';
 import { ConstantPlanner } from './constant-planner.ts';
-import type { Compiled } from '../compile/frame.ts';
 import type { Frame } from './frame.ts';
-import { pointFrame, rootFrame } from './frame.ts';
+import { rootFrame } from './frame.ts';
 import type { PlanNode } from './plan-node.ts';
 import { evaluateIn } from '../compile/row-env.ts';
 import { PlanOutline, explained } from './explain/explained.ts';
 import { PlanBuilder } from './plan-builder.ts';
-import { counterPlanOf } from './points/point-counter.ts';
-import type { PointSource } from './points/point-plan.ts';
-import { commandTagPrefix, pointProject } from './points/point-plan.ts';
+import { commandTagPrefix } from './programs/change-program.ts';
+import { counterPlanOf } from './programs/counter-program.ts';
+import { INELIGIBLE, rowProgramOf, type PlannedRel } from './programs/eligibility.ts';
 import type {
   CursorKey,
   HistoricalRelation,
@@ -125,8 +124,7 @@ export class Planner extends ConstantPlanner implements StatementPlanner {
       top: { clause: statement.with, bindChange },
       longLists,
     });
-    const checksOf = (table: TableDescriptor): readonly TableCheck[] => this.checksOf(table);
-    const builder = new PlanBuilder({ checksOf, instruments: request.instruments });
+    const builder = new PlanBuilder({ instruments: request.instruments });
     if (statement.kind === 'query') {
       return yield* planQuery(ctx, builder, bindTopQuery(ctx, statement), request);
     }
@@ -186,6 +184,9 @@ function* planQuery(
     ctx.isWithoutRoutines &&
     views.length === 0 &&
     !tables.some(isTemporary);
+  const { program, ineligibility } = isCursor
+    ? ({ program: undefined, ineligibility: 'notOneRow' } as const)
+    : programOf({ ctx, rel, columns: query.columns, scans });
   const isSingle =
     scans.length === 0 ||
     (scans.length === 1 && scans.every((scan) => scan.isSingleRequest) && !readsLate(rel));
@@ -214,15 +215,14 @@ function* planQuery(
     cursorKeys: cursorKeys(behind, query.columns.length),
     asksForNames: needsNames,
     changesSettings,
-    columnUses: columnUsesOf(rel, ids, node.point !== undefined && subplans === 0),
+    columnUses: columnUsesOf(rel, ids, program !== undefined),
     noWaitLocking: noWaitLockingOf(rel),
     prefersCustomPlan: benefitsFromCustomPlan(scans),
     countParameters: scans.some(({ path }) => path.rows > MANY_ROWS)
       ? builder.found.countParameters
       : [],
-    pointRead: isPlain ? pointReadOf(node.point, project, subplans) : undefined,
-    bufferRow: undefined,
-    rowWrite: undefined,
+    program,
+    ineligibility,
     ...counter,
     open: (execution) =>
       checkingViews({ views, viewsOfPolicies }, execution, () =>
@@ -230,7 +230,11 @@ function* planQuery(
           ? openWithChanges(node, project, shared.values(), execution)
           : openQuery(opened, project, execution),
       ),
-    explain: (how) => explained(node, how),
+    explain: (how) => {
+      // Most queries read many rows, and need no reason for that.
+      const isShown = counter === undefined && ineligibility !== 'notOneRow';
+      return explained(node, how, isShown ? ineligibility && INELIGIBLE[ineligibility] : undefined);
+    },
     outline: new PlanOutline(node),
   };
 }
@@ -306,23 +310,11 @@ function* checkingViews(
   return yield* open();
 }
 
-/**
- * Builds the fast path of a query that returns at most one row, with the columns in result order. Returns undefined if
- * the query has no such path.
- */
-function pointReadOf(
-  point: PointSource | undefined,
-  project: readonly number[] | undefined,
-  subplans: number,
-): Plan['pointRead'] {
-  if (point === undefined || subplans > 0) return undefined;
-  const slots = project?.map(
-    (slot): Compiled =>
-      (row) =>
-        row[slot] ?? null,
-  );
-  const source = slots === undefined ? point : pointProject(point, slots);
-  return (execution) => source(pointFrame(execution));
+function programOf(planned: PlannedRel): Pick<Plan, 'program' | 'ineligibility'> {
+  const found = rowProgramOf(planned);
+  return typeof found === 'string'
+    ? { program: undefined, ineligibility: found }
+    : { program: found, ineligibility: undefined };
 }
 
 /** Returns the slot of each result column in the node's rows, or undefined if the rows already have that layout. */
@@ -414,14 +406,12 @@ function* planChange(
   const changes = !isAlone || change.kind === 'merge';
   const needsNames = someInRel(rel, looksUpObjectNames);
   const tables = tablesIn(rel);
-  // A statement with policies gets no row program, because a remote node would plan the program for a user who sees all
-  // rows.
   const isPlain =
     !needsNames &&
     !mentionsCtid(ctx.text) &&
     ctx.isWithoutRoutines &&
     ctx.views.length === 0 &&
-    (change.kind === 'delete' || !builder.checksOf(table).some((check) => check.needsSession)) &&
+    (change.kind === 'delete' || !checksOf(table).some((check) => check.needsSession)) &&
     !ctx.hasPolicies &&
     !tables.some(isTemporary);
   const { shared } = builder.found;
@@ -433,7 +423,12 @@ function* planChange(
     !checksNewRows(table) &&
     isAlone &&
     scansIn(rel).length === 0;
-  const { buffered } = node;
+  const { program, ineligibility } = programOf({
+    ctx,
+    rel,
+    columns: [],
+    scans: builder.found.scans,
+  });
   const changesSettings = someInRel(rel, isSettingChange);
   const rows = returning === undefined ? 0 : node.source.rows;
   const root = { ...node, rows, subplans, children: [node.source] };
@@ -453,23 +448,19 @@ function* planChange(
     command: change.kind.toUpperCase(),
     isReversible: false,
     cursorKeys: [],
-    pointRead: undefined,
     asksForNames: needsNames,
     changesSettings,
-    columnUses: columnUsesOf(rel, [], node.point !== undefined && change.kind !== 'insert'),
+    columnUses: columnUsesOf(rel, [], program !== undefined && change.kind !== 'insert'),
     noWaitLocking: noWaitLockingOf(rel),
     prefersCustomPlan: benefitsFromCustomPlan(builder.found.scans),
     countParameters: [],
-    bufferRow:
-      isBareInsert && !changesSettings && buffered
-        ? (execution) => buffered(pointFrame(execution))
-        : undefined,
-    rowWrite: isPlain && !changesSettings && isAlone ? node.point : undefined,
+    program,
+    ineligibility,
     open: (execution) =>
       checkingViews(ctx, execution, () =>
         openChange(node, change, execution, changes ? shared.values() : undefined),
       ),
-    explain: (how) => explained(root, how),
+    explain: (how) => explained(root, how, ineligibility && INELIGIBLE[ineligibility]),
     outline: new PlanOutline(root),
   };
 }

@@ -6,7 +6,6 @@
 import type { Execution } from './execution.ts';
 import type { TableFence } from '../../base/kv/kv-client.ts';
 import type { Key } from '../../base/span.ts';
-import type { MaybePromise } from '../../base/maybe-promise.ts';
 import type { Steps } from '../../base/steps.ts';
 import type { Work } from '../../base/work.ts';
 import type { SchemaExpressions } from './schema-expressions.ts';
@@ -19,7 +18,7 @@ import type { Predicate } from '../compile/row-env.ts';
 import type { EvalContext } from '../functions/eval-context.ts';
 import type { PrivilegesPort } from '../binder/access/access-log.ts';
 import type { AsOf, Expr } from '../parser/ast/ast.ts';
-import type { Datum, Row } from '../types/datum.ts';
+import type { Datum } from '../types/datum.ts';
 import type { Embedded, SqlType } from '../types/sql-type.ts';
 import type { ResultColumn } from '../types/result-column.ts';
 import type { StatisticsOf } from '../optimize/optimizer.ts';
@@ -29,6 +28,7 @@ import type { RoutineDescriptor } from '../catalog/routines/routines.ts';
 import type { PlannedStatement } from '../parser/planned-statement.ts';
 import type { NoWaitLocking } from './build/build-lock.ts';
 import type { ColumnUse } from './column-uses.ts';
+import type { Ineligibility, RowProgram } from './programs/eligibility.ts';
 
 export interface PlanRequest {
   /** The SQL text that error positions refer to. */
@@ -66,48 +66,6 @@ export interface Running {
   tag(rowCount: number): string;
   /** Number of changed rows. Absent for a query. */
   readonly changed?: number;
-}
-
-/** The plan for a change of at most one row of one table, which runs without operators. */
-export type PlannedWrite = PlannedProgram | PlannedInsert;
-
-/** An UPDATE, DELETE or upsert. All `RowProgram`s of the statement share this plan. */
-export interface PlannedProgram {
-  readonly kind: 'program';
-  readonly table: TableFence;
-  /**
-   * True if the program may be sent to other nodes. False for a table with row security, because nodes of earlier
-   * versions cannot read its descriptor and would exit when planning the program.
-   */
-  readonly mayLeave: boolean;
-  /**
-   * True if the program fires BEFORE triggers. It then needs `Execution.rowTriggers`, and may fail where the operators
-   * succeed.
-   */
-  readonly firesTriggers: boolean;
-  /**
-   * Runs the change. Returns undefined if no row was changed, and otherwise the RETURNING row, which is empty without
-   * that clause.
-   */
-  run(execution: Execution): MaybePromise<Row | undefined>;
-  tag(count: number): string;
-}
-
-/** The plan for an INSERT of one row, which may take numbers from sequences and have foreign keys. */
-export interface PlannedInsert {
-  readonly kind: 'insert';
-  readonly table: TableFence;
-  readonly usesSequences: boolean;
-  /** Computes the row. Returns undefined, before it has had any effect, if the operators must run the statement. */
-  prepare(execution: Execution): Steps<NewRow | undefined>;
-  tag(count: number): string;
-}
-
-export interface NewRow {
-  /** False if the row violates a foreign key whatever the referenced table contains. */
-  readonly mayBeValid: boolean;
-  /** Inserts the row in the execution's transaction, and returns the RETURNING row. */
-  run(execution: Execution): MaybePromise<Row>;
 }
 
 /**
@@ -167,14 +125,10 @@ export interface Plan {
    * tried as a latest read but needs a snapshot.
    */
   open(execution: Execution): Steps<Running | undefined>;
-  /**
-   * Fast alternative to `open` for a query that reads at most one row by key. Without `txn` it performs a latest read.
-   */
-  readonly pointRead: ((execution: Execution) => MaybePromise<Row | undefined>) | undefined;
-  /** Fast alternative to `open` for a bare INSERT of one row with `Execution.hold`. Returns the row count. */
-  readonly bufferRow: ((execution: Execution) => Steps<number>) | undefined;
-  /** Fast alternative to `open` for a change of at most one row. */
-  readonly rowWrite: PlannedWrite | undefined;
+  /** The alternative to `open` for a statement on one row. */
+  readonly program: RowProgram | undefined;
+  /** The reason why the statement has no row program. */
+  readonly ineligibility: Ineligibility | undefined;
   /** Returns the EXPLAIN output, one string per result row. */
   explain(how: ExplainRenderOptions): readonly string[];
   readonly outline: PlanOutline;

@@ -1,36 +1,18 @@
 /**
- * A client's session. It receives messages, runs their statements in order, and keeps the transaction state between
- * them. `statement-kinds.ts` decides what a statement does. This file controls when it runs: automatic retries,
- * implicit transactions, timeouts, cancellation, and cleanup after an error.
+ * A client's session. It receives messages, hands their statements to run/run-statement.ts, and keeps the transaction
+ * state between them. It also owns cancellation, and the timeouts of idle sessions and of transactions.
  *
  * A session handles one message at a time, but `cancel` and `close` may be called at any moment. A message whose reads
  * can be answered immediately completes without a promise.
  */
 import type { MaybePromise } from '../../base/maybe-promise.ts';
-import type { UpcomingLock } from '../../base/kv/kv-client.ts';
-import type { KvError } from '../../base/kv/kv-errors.ts';
-import { SchemaMismatch } from '../../base/kv/kv-errors.ts';
-import { fromKv } from '../errors/from-kv.ts';
-import {
-  SqlError,
-  inFailedTransaction,
-  isSerializationFailure,
-  isStackOverflow,
-  queryCanceled,
-  statementTooComplex,
-} from '../errors/sql-error.ts';
+import { SqlError, queryCanceled } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { Steps } from '../../base/steps.ts';
-import { run, wait } from '../../base/steps.ts';
+import { run } from '../../base/steps.ts';
 import type { Datum } from '../types/datum.ts';
 import type { FormatContext, ReadContext } from '../types/format-context.ts';
-import type { PointCall } from './run/point-runner.ts';
-import type { PipelineOutcome, PipelinePorts } from './run/pipeline.ts';
-import { runPipeline } from './run/pipeline.ts';
-import { PipelinedPoints } from './run/pipelined-points.ts';
-import { PointRunner } from './run/point-runner.ts';
 import { upcomingLocks } from './run/upcoming-locks.ts';
-import type { Portal } from './run/portal.ts';
 import {
   bindPortal,
   checkFailed,
@@ -51,34 +33,22 @@ import type {
   UpcomingStatement,
 } from './session-api.ts';
 import type { ResultColumn } from '../types/result-column.ts';
-import type { SessionActivity } from '../activity/known-session.ts';
-import type { SequenceState } from './state/sequence-state.ts';
-import type { SessionTimer } from '../exec/session-env.ts';
-import type { Job, RunMode } from './run/job.ts';
-import { unitAt } from './run/statement-retry.ts';
+import type { SessionActivity } from './activity/known-session.ts';
+import type { SessionTimer } from './session-env.ts';
 import { abandonBlock, commitBlock } from './statements/transaction-statements.ts';
-import { parsedText } from './run/long-texts.ts';
-import { BlockStatement } from './conflicts/block-statement.ts';
-import type { StatementSource } from './conflicts/block-log.ts';
-import { sourceOf } from './conflicts/block-log.ts';
-import { Replayer } from './conflicts/replay.ts';
-import { explainConflict, cacheConflictTable } from './conflicts/conflict-message.ts';
-import { recordConflict } from './stats/record-conflict.ts';
-import { checkTokensWhileIdle } from '../coord/fencing/idle-token-check.ts';
-import { blameStaleToken } from '../coord/fencing/stale-tokens.ts';
-import { attachAdvisor } from './conflicts/statement-advisor.ts';
-import { Yielder } from '../exec/operator.ts';
-import { rowsOfTag } from './stats/statement-tracker.ts';
+import { checkTokensWhileIdle } from './coord/idle-token-check.ts';
 import { RoutineRunner } from './routines/routine-runner.ts';
-import { QUERY_TRAITS } from './statements/statement-traits.ts';
-import { statementKind } from './statements/statement-kinds.ts';
 import type { SessionState } from './state/session-state.ts';
 import { TransactionTimeout } from './state/transaction-timeout.ts';
 import { hidePasswords } from '../../base/hide-passwords.ts';
-import { NO_PARAMETERS } from './run/bound-parameters.ts';
+import { isReplicationCommand } from '../replication/slots/command-parser.ts';
+import { runReplicationCommand } from './replication/replication-commands.ts';
 import { must } from '../../base/assert.ts';
-import { tryNewerSnapshot, wantsNewerSnapshot } from './run/newer-snapshot.ts';
-import type { Notification } from '../notifications/notification-queue.ts';
+import { isPromise } from '../../base/maybe-promise.ts';
+import { Pipeline, pipelineKindOf } from './run/pipeline.ts';
+import { parametersOf } from './run/extended-protocol.ts';
+import { StatementLifecycle, type ClientJob } from './run/run-statement.ts';
+import { failureOf } from './run/statement-failure.ts';
 
 const NO_NOTIFICATIONS: readonly Notification[] = [];
 
@@ -86,28 +56,23 @@ export class QuorateSession implements Session {
   upcoming: (() => Iterable<UpcomingStatement>) | undefined;
   readonly #ctx: SessionState;
   readonly #runner: StatementRunner;
-  readonly #points: PointRunner;
-  readonly #pipelined: PipelinedPoints;
-  readonly #replayer: Replayer;
+  readonly #statements: StatementLifecycle;
   readonly #transactionTimeout: TransactionTimeout;
   #isRunning = false;
   #isClosed = false;
   #idleTimer: SessionTimer | undefined;
   #tokenCheck: SessionTimer | undefined;
-  /** The statement timeout of a single-row route. It keeps running if the statement starts over on another route. */
-  #pointTimer: SessionTimer | undefined;
 
   constructor(ctx: SessionState) {
     this.#ctx = ctx;
     this.#runner = new StatementRunner(ctx);
     ctx.startSession = startSession;
     ctx.runner = new RoutineRunner(ctx, this.#runner);
-    ctx.replayer = this.#replayer = new Replayer(ctx, {
-      run: (job, mode) => this.#runWith(ctx.sequences, job, mode),
-      describe: (prepared) => this.#runner.describe(prepared),
+    this.#statements = new StatementLifecycle(ctx, this.#runner, {
+      onStatement: () => this.#transactionTimeout.update(),
+      upcomingLocks: () => upcomingLocks(ctx, this.upcoming?.() ?? []),
     });
-    this.#points = new PointRunner(ctx);
-    this.#pipelined = new PipelinedPoints(ctx);
+    ctx.replayer = this.#statements.replayer;
     this.#transactionTimeout = new TransactionTimeout(ctx, (error) =>
       this.#isRunning ? ctx.abort(error) : this.#terminate(error),
     );
@@ -142,7 +107,7 @@ export class QuorateSession implements Session {
   }
 
   reading(): ReadContext {
-    return this.#points.evalContext();
+    return this.#statements.evalContext();
   }
 
   activity(): SessionActivity {
@@ -173,10 +138,8 @@ export class QuorateSession implements Session {
       const command = this.#ctx.replication.runCommand(text, sink);
       if (command !== undefined) return this.#enter(command);
     }
-    const call = this.#points.callOfText(text);
-    if (call === undefined) return this.#enter(this.#simple(text, sink));
     this.closePortal('');
-    return this.#runPoint(call, sink, undefined, () => this.#simple(text, sink));
+    return this.#enter(this.#statements.runText(text, sink));
   }
 
   parse(
@@ -230,57 +193,52 @@ export class QuorateSession implements Session {
     isLastBeforeSync: boolean,
     sink: ResultSink,
   ): MaybePromise<void> {
-    this.#ctx.clientSink = sink;
     this.#ctx.time.received();
     const found = requirePortal(this.#ctx, portal);
-    this.#ctx.clientQuery = found.prepared.text;
-    const call = this.#points.callOf(found, isLastBeforeSync, maxRows);
-    if (call === undefined) {
-      return this.#enter(this.#execute(found, maxRows, isLastBeforeSync, sink));
-    }
-    return this.#runPoint(call, sink, found, () =>
-      this.#execute(found, maxRows, isLastBeforeSync, sink),
-    );
+    const { prepared, parameters } = found;
+    const { text, parsed } = prepared;
+    const jobs = parsed ? [{ text, parsed, parameters, portal: found, prepared }] : [];
+    return this.#execute(text, jobs, sink, isLastBeforeSync, maxRows);
+  }
+
+  #execute(
+    text: string,
+    jobs: readonly ClientJob[],
+    sink: ResultSink,
+    isLastBeforeSync: boolean,
+    maxRows: number,
+  ): MaybePromise<void> {
+    this.#ctx.clientSink = sink;
+    this.#ctx.clientQuery = text;
+    return this.#enter(this.#statements.runMessage(jobs, sink, isLastBeforeSync, maxRows));
   }
 
   pipelineKindOf(statement: string): PipelineKind | undefined {
-    return this.#pipelined.kindOf(statement);
+    return pipelineKindOf(this.#ctx, statement);
   }
 
-  pipeline(statements: readonly BoundStatement[], sink: PipelineSink): Promise<void> {
+  async pipeline(statements: readonly BoundStatement[], sink: PipelineSink): Promise<void> {
+    const ctx = this.#ctx;
+    const pipeline = new Pipeline(ctx, statements);
     this.closePortal('');
-    return runPipeline(this.#pipelinePorts, statements, sink);
-  }
-
-  readonly #pipelinePorts: PipelinePorts = {
-    runBatched: (statements) => this.#runBatched(statements),
-    runSingle: async ({ statement, parameters, decodeAs }, sink) => {
+    for (const [index, bound] of statements.entries()) {
+      const results = sink.begin(index);
+      let failure: unknown;
       try {
-        await this.bind('', statement, parameters, decodeAs);
-        await this.execute('', 0, true, sink);
-      } finally {
-        this.#stopPointTimer();
-        await this.sync();
+        const prepared = ctx.prepared.mustGet(bound.statement);
+        const { text, parsed } = prepared;
+        const parameters = parametersOf(prepared, bound);
+        const sentAhead = (): ReturnType<Pipeline['resultOf']> => pipeline.resultOf(index);
+        ctx.time.received();
+        const job = { text, parsed: must(parsed), parameters, prepared, sentAhead };
+        const running = this.#execute(text, [job], results, true, 0);
+        if (isPromise(running)) await running;
+      } catch (error) {
+        failure = error;
       }
-    },
-  };
-
-  async #runBatched(statements: readonly BoundStatement[]): Promise<readonly PipelineOutcome[]> {
-    this.#begin();
-    // The statements of a batch start together, so they share one timer.
-    const timer = this.#startTimer();
-    let isStartingOver = false;
-    try {
-      const outcomes = await this.#pipelined.runBatched(statements);
-      isStartingOver = outcomes[0] === undefined && !this.#ctx.signal.aborted;
-      return outcomes.map((outcome) => {
-        if (outcome === undefined || !('error' in outcome)) return outcome;
-        return { error: this.#failureOf(outcome.error) };
-      });
-    } finally {
-      this.#end();
-      if (isStartingOver) this.#pointTimer = timer;
-      else timer?.cancel();
+      // The statement has ended its transaction, so this does not wait.
+      void this.sync();
+      if (!sink.end(failure)) return;
     }
   }
 
@@ -349,17 +307,7 @@ export class QuorateSession implements Session {
     try {
       return yield* steps;
     } catch (error) {
-      const { block } = this.#ctx;
-      const translated = yield* blameStaleToken(
-        this.#ctx,
-        block?.fencingTokens,
-        this.#translate(error),
-      );
-      yield* cacheConflictTable(this.#ctx, translated);
-      const failure = this.#failureOf(translated);
-      // Wait until the locks are released, because a client that sees the error may rely on that.
-      if (block !== undefined) yield* block.whenUnlocked();
-      throw failure;
+      throw yield* failureOf(this.#ctx, error);
     } finally {
       this.#end();
     }
@@ -374,246 +322,14 @@ export class QuorateSession implements Session {
   }
 
   #end(): void {
-    this.#stopPointTimer();
     this.#isRunning = false;
     if (this.#ctx.block === undefined) this.#transactionTimeout.stop();
     else this.#transactionTimeout.update();
     this.#ctx.tracker.discard();
-    this.#replayer.unit = undefined;
-    this.#replayer.isFirstOfMessage = false;
+    this.#statements.replayer.unit = undefined;
+    this.#statements.replayer.isFirstOfMessage = false;
     this.#ctx.renewSignal();
     this.#armIdleTimer();
-  }
-
-  /** Updates the session's state after a failure, and returns the error to report to the client. */
-  #failureOf(error: unknown): unknown {
-    const failure = this.#translate(error);
-    this.#ctx.tracker.fail(failure);
-    this.#onFailure(failure);
-    if (!isSerializationFailure(failure)) return failure;
-    recordConflict(this.#ctx, 'failures', failure);
-    return explainConflict(this.#ctx, failure);
-  }
-
-  /** Runs a single-row statement on the fast path, and falls back to `general` if it has to start over. */
-  #runPoint(
-    call: PointCall,
-    sink: ResultSink,
-    portal: Portal | undefined,
-    general: () => Steps<void>,
-  ): MaybePromise<void> {
-    this.#begin();
-    this.#ctx.shared.env.counters.sqlStatements++;
-    const { block, query, recorder, settings } = this.#ctx;
-    const statement = new BlockStatement(settings.config.clientUser, block, query);
-    this.#ctx.statement = statement;
-    const lastAdvisor = block?.lastAdvisor;
-    let source: StatementSource | undefined;
-    if (block !== undefined) {
-      source = sourceOf(statement, query, undefined, portal, call.maxRows);
-      attachAdvisor(this.#ctx, statement, QUERY_TRAITS, query);
-      if (portal !== undefined) statement.upcomingLocks = this.#upcomingLocks;
-      block.txn.beginStatement(statement);
-      sink = recorder.begin(QUERY_TRAITS, sink);
-    }
-    if (portal !== undefined) portal.isRunning = true;
-    const finish = (isDone: boolean): MaybePromise<void> => {
-      statement.upcomingLocks = undefined;
-      if (source !== undefined && isDone) recorder.finish(source);
-      else recorder.stop();
-      if (portal !== undefined) {
-        portal.isRunning = false;
-        portal.isDone = isDone;
-        if (isDone) portal.pointPlan = call.plan;
-      }
-      if (!isDone && block !== undefined) block.lastAdvisor = lastAdvisor;
-      // Do not call `#end` first. The statement continues, so a cancel request that arrived in the meantime must still
-      // apply to it.
-      if (!isDone) return this.#enter(general());
-      this.#end();
-      return undefined;
-    };
-    const fail = (error: unknown): MaybePromise<void> => {
-      statement.upcomingLocks = undefined;
-      if (portal !== undefined) portal.isRunning = false;
-      if (this.#replayer.accepts(error, portal)) {
-        if (block !== undefined) block.lastAdvisor = lastAdvisor;
-        return this.#enter(this.#replayed(error, general));
-      }
-      if (source !== undefined) recorder.fail(source, error);
-      // Only the general error handling can wait to find out whether a token is stale.
-      if (block?.fencingTokens !== undefined) return this.#enter(failing(error));
-      const failure = this.#failureOf(error);
-      this.#end();
-      throw failure;
-    };
-    let done: MaybePromise<boolean>;
-    try {
-      done = this.#points.run(call, sink);
-    } catch (error) {
-      return fail(error);
-    }
-    if (!(done instanceof Promise)) return finish(done);
-    this.#pointTimer ??= this.#startTimer();
-    return done.then(finish, fail);
-  }
-
-  readonly #upcomingLocks = (): Iterable<UpcomingLock> =>
-    upcomingLocks(this.#ctx, this.upcoming?.() ?? []);
-
-  *#replayed(conflict: KvError, statement: () => Steps<void>): Steps<void> {
-    yield* this.#replayer.replay(conflict);
-    yield* statement();
-  }
-
-  *#simple(text: string, sink: ResultSink): Steps<void> {
-    const ctx = this.#ctx;
-    this.closePortal('');
-    const statements = yield* parsedText(ctx, text);
-    ctx.reportTruncatedNames(sink, statements);
-    if (statements.length === 0) {
-      sink.empty();
-      return;
-    }
-    const jobs = statements.map((parsed): Job => ({ text, parsed, parameters: NO_PARAMETERS }));
-    yield* this.#runAll(jobs, sink, { endsMessage: true, maxRows: 0 });
-  }
-
-  *#execute(
-    portal: Portal,
-    maxRows: number,
-    isLastBeforeSync: boolean,
-    sink: ResultSink,
-  ): Steps<void> {
-    const { prepared } = portal;
-    if (prepared.parsed === undefined) {
-      sink.empty();
-      return;
-    }
-    const { text, parsed } = prepared;
-    const job: Job = { text, parsed, parameters: portal.parameters, portal, prepared };
-    yield* this.#runAll([job], sink, { endsMessage: isLastBeforeSync, maxRows });
-  }
-
-  *#runAll(
-    jobs: readonly Job[],
-    sink: ResultSink,
-    message: { readonly endsMessage: boolean; readonly maxRows: number },
-  ): Steps<void> {
-    const ctx = this.#ctx;
-    let unit = unitAt(ctx, 0);
-    let isNewTransaction = false;
-    const yielder = jobs.length > 1 ? new Yielder(ctx) : undefined;
-    for (let i = 0; i < jobs.length;) {
-      const job = jobs[i];
-      if (job === undefined) break;
-      if (isNewTransaction) {
-        isNewTransaction = false;
-        sink.beginResults();
-        unit = unitAt(ctx, i);
-      }
-      this.#replayer.unit = unit;
-      this.#replayer.isFirstOfMessage = i === 0;
-      try {
-        if (yielder?.isDue() === true) yield* yielder.yieldNow();
-        yield* this.#runOne(job, {
-          sink,
-          maxRows: message.maxRows,
-          isLast: message.endsMessage && i === jobs.length - 1,
-          isAlone: message.endsMessage && jobs.length === 1,
-        });
-        isNewTransaction =
-          ctx.block === undefined || statementKind(job.parsed.statement.kind).endsBlock;
-        i++;
-      } catch (error) {
-        const failure = this.#translate(error);
-        if (unit === undefined || !unit.canRetry(failure, sink)) throw failure;
-        unit.restart(failure, sink);
-        job.portal?.restart();
-        i = unit.index;
-        yield* wait(this.#yieldToEventLoop());
-      }
-    }
-  }
-
-  *#runOne(job: Job, mode: RunMode): Steps<void> {
-    const ctx = this.#ctx;
-    const traits = statementKind(job.parsed.statement.kind);
-    if (ctx.options.isUntracked?.() !== true) ctx.shared.env.counters.sqlStatements++;
-    if (ctx.block?.isFailed === true && !traits.isAllowedInFailedBlock)
-      throw ctx.block.abortedBy ?? inFailedTransaction();
-    const { start, end } = job.parsed;
-    const { clientUser } = ctx.settings.config;
-    const statement = new BlockStatement(clientUser, ctx.block, job.text, start, end);
-    ctx.statement = statement;
-    this.#transactionTimeout.update();
-    const timer = this.#startTimer();
-    if (traits.isTracked) beginTracking(ctx, job);
-    try {
-      if (!traits.keepsBlockFresh && !traits.isAllowedInFailedBlock && wantsNewerSnapshot(ctx))
-        yield* tryNewerSnapshot(must(ctx.block));
-      const isAutocommit = mode.isAlone && ctx.block === undefined;
-      const tag = yield* isAutocommit
-        ? this.#runWith(ctx.sequences, job, mode)
-        : this.#runRecorded(job, statement, mode);
-      const block = ctx.block;
-      if (block !== undefined) {
-        if (!traits.keepsBlockFresh) block.isFresh = false;
-        // The command tag of a message's last statement implies that it has committed, so commit before sending the
-        // tag.
-        if (mode.isLast && !block.isExplicit && tag !== undefined) {
-          this.#replayer.isFirstOfMessage = false;
-          yield* commitBlock(ctx);
-        }
-      }
-      if (tag !== undefined) ctx.tracker.finish(rowsOfTag(tag));
-      else if (job.portal !== undefined) ctx.tracker.suspend(job.portal, mode.maxRows);
-      if (tag !== undefined) mode.sink.complete(tag);
-    } finally {
-      timer?.cancel();
-    }
-  }
-
-  /** Runs a statement of a transaction block. After a conflict, it replays the block and runs the statement again. */
-  *#runRecorded(job: Job, statement: BlockStatement, mode: RunMode): Steps<string | undefined> {
-    const ctx = this.#ctx;
-    const { text, parsed, portal } = job;
-    const traits = statementKind(parsed.statement.kind);
-    attachAdvisor(ctx, statement, traits, text, parsed);
-    const source = sourceOf(statement, text, parsed.start, portal, mode.maxRows);
-    const { maxRows, isLast, isAlone } = mode;
-    for (;;) {
-      ctx.block?.txn.beginStatement(statement);
-      const sink = ctx.recorder.begin(traits, mode.sink);
-      if (portal?.rows !== undefined || portal?.isDone === true) {
-        ctx.recorder.forbidReplay('it executed a portal more than once');
-      }
-      try {
-        const recorded = { sink, maxRows, isLast, isAlone };
-        const tag = yield* this.#runWith(ctx.sequences, job, recorded);
-        ctx.recorder.finish(source, tag);
-        return tag;
-      } catch (error) {
-        if (!this.#replayer.accepts(error, portal)) {
-          ctx.recorder.fail(source, error);
-          throw error;
-        }
-        portal?.restart();
-        yield* this.#replayer.replay(error);
-      }
-    }
-  }
-
-  /** Runs a statement, and then gives its unused values back to their sequences, even if it fails with a `SqlError`. */
-  *#runWith(sequences: SequenceState, job: Job, mode: RunMode): Steps<string | undefined> {
-    try {
-      const tag = yield* this.#runner.run(job, mode);
-      if (sequences.isInUse) yield* sequences.end();
-      return tag;
-    } catch (error) {
-      if (sequences.isInUse && error instanceof SqlError) yield* sequences.end();
-      throw error;
-    }
   }
 
   *#endImplicit(): Steps<void> {
@@ -627,41 +343,7 @@ export class QuorateSession implements Session {
     else yield* commitBlock(this.#ctx);
   }
 
-  // -- failures and timers ------------------------------------------------------------------------------------
-
-  #translate(error: unknown): unknown {
-    const { signal } = this.#ctx;
-    // The commit detects a write that was planned with a stale schema. Invalidate the descriptor so that a retry plans
-    // it again.
-    if (error instanceof SchemaMismatch) this.#ctx.shared.catalogCache.forget(error.tableId);
-    // A statement within the parser's nesting limit can still overflow the stack in a later stage.
-    const failure = isStackOverflow(error) ? statementTooComplex() : fromKv(error);
-    const isCancelled = failure instanceof SqlError && failure.sqlState === SQLSTATE.QUERY_CANCELED;
-    if (isCancelled && signal.aborted && signal.reason instanceof SqlError) return signal.reason;
-    return failure;
-  }
-
-  #onFailure(failure: unknown): void {
-    const ctx = this.#ctx;
-    const isLost = failure instanceof SqlError && failure.retry === 'transaction';
-    if (isLost) ctx.contention.noteConflict();
-    if (ctx.block === undefined) return;
-    if (ctx.block.isExplicit) ctx.block.fail();
-    else abandonBlock(ctx);
-  }
-
-  #startTimer(): SessionTimer | undefined {
-    const { statementTimeoutMs } = this.#ctx.settings.config;
-    if (statementTimeoutMs === 0) return undefined;
-    return this.#ctx.shared.env.scheduler.after(statementTimeoutMs, () => {
-      this.#ctx.abort(queryCanceled('canceling statement due to statement timeout'));
-    });
-  }
-
-  #stopPointTimer(): void {
-    this.#pointTimer?.cancel();
-    this.#pointTimer = undefined;
-  }
+  // -- timers -------------------------------------------------------------------------------------------------
 
   #stopIdleTimers(): void {
     this.#idleTimer?.cancel();
@@ -685,29 +367,10 @@ export class QuorateSession implements Session {
     abandonBlock(this.#ctx);
     this.#ctx.options.onFatal(error);
   }
-
-  #yieldToEventLoop(): Promise<void> {
-    return new Promise((resolve) => this.#ctx.shared.env.scheduler.defer(resolve));
-  }
 }
 
 function startSession(ctx: SessionState): QuorateSession {
   return new QuorateSession(ctx);
-}
-
-/** EXECUTE counts for the prepared statement. A portal counts once, however often it is executed. */
-function beginTracking({ prepared, tracker }: SessionState, job: Job): void {
-  const { statement } = job.parsed;
-  const { text, parsed } =
-    (statement.kind === 'execute' ? prepared.get(statement.name) : undefined) ?? job;
-  if (job.portal?.isDone === true) return;
-  tracker.begin(text, parsed);
-  if (job.portal?.rows !== undefined) tracker.resume(job.portal);
-}
-
-function* failing(error: unknown): Steps<void> {
-  yield* wait(undefined);
-  throw error;
 }
 
 function idleInTransaction(): SqlError {

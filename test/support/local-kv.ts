@@ -28,7 +28,6 @@ import type {
   NewFence,
   NodeInfo,
   RangeInfo,
-  RowProgram,
   ScanOptions,
   SessionTxn,
   TableFence,
@@ -53,6 +52,7 @@ import type { FilterDecoder, FilteredRead, VersionsOf } from '../../base/kv/read
 import { FILTER_STEPS_MAX, isUnaffected } from '../../base/kv/read-filter.ts';
 import { NO_PEERS } from './no-peers.ts';
 import { RELEASE_VERSION } from '../../base/version.ts';
+import type { BoundProgram, ProgramCommit } from '../../base/kv/row-programs.ts';
 
 export interface Version {
   readonly ts: Timestamp;
@@ -267,41 +267,41 @@ export class LocalKv implements KvClient, LocalStore {
   }
 
   /**
-   * Runs the program as a single-statement transaction. Returns false if it would have to wait or has a serialization
+   * Runs the program as a single-statement transaction. Refuses it if it would have to wait or has a serialization
    * conflict, and always with `isAsync`.
    */
-  runAtLeader(program: RowProgram, signal: AbortSignal): MaybePromise<boolean> {
-    if (this.#options.isAsync === true) return false;
+  runAtLeader(program: BoundProgram, signal: AbortSignal): MaybePromise<ProgramCommit | undefined> {
+    if (this.#options.isAsync === true) return undefined;
     const txn = this.begin({ txnMaxBytes: Infinity, signal });
-    const hasRun = program.run(txn);
-    if (hasRun instanceof Promise) hasRun.catch(() => undefined);
-    if (hasRun !== true) {
+    const committed = (ts: Timestamp): ProgramCommit => ({ ts, isLocal: true });
+    const refused = (error?: unknown): undefined => {
       txn.rollback();
-      return false;
-    }
-    // After a serialization conflict, return false so that the caller retries in an ordinary transaction.
-    const isDone = (ts: Timestamp): boolean => {
-      program.onCommitted?.(ts);
-      return true;
-    };
-    const hasLost = (error: unknown): boolean => {
-      if (error instanceof KvError && error.code === 'conflict') return false;
-      throw error;
+      if (error !== undefined && !(error instanceof KvError)) throw error as Error;
+      return undefined;
     };
     try {
-      const committing = txn.commit();
-      return committing instanceof Promise ? committing.then(isDone, hasLost) : isDone(committing);
+      const hasRun = program.run(txn);
+      if (hasRun instanceof Promise) hasRun.catch(() => undefined);
+      if (hasRun !== true) return refused();
+      const ts = txn.commit();
+      return ts instanceof Promise ? ts.then(committed, refused) : committed(ts);
     } catch (error) {
-      return hasLost(error);
+      return refused(error);
     }
   }
 
-  runAllAtLeader(programs: readonly RowProgram[], signal: AbortSignal): Promise<boolean>[] {
-    let before: Promise<boolean> = Promise.resolve(true);
+  runAllAtLeader(
+    programs: readonly BoundProgram[],
+    signal: AbortSignal,
+  ): Promise<ProgramCommit | undefined>[] {
+    let before: Promise<unknown> = Promise.resolve(true);
     return programs.map((program) => {
-      const next = async (isBeforeDone: boolean): Promise<boolean> =>
-        isBeforeDone && this.runAtLeader(program, signal);
-      return (before = before.then(next, () => false));
+      const next = before.then(
+        (done) => (done === undefined ? undefined : this.runAtLeader(program, signal)),
+        () => undefined,
+      );
+      before = next;
+      return next;
     });
   }
 

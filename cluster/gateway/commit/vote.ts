@@ -29,7 +29,7 @@ export type Vote =
     }
   | { readonly kind: 'moved' }
   /** The leader could not run the request's row programs. Nothing has happened. */
-  | { readonly kind: 'elsewhere' }
+  | { readonly kind: 'elsewhere'; readonly needsBody: boolean }
   | { readonly kind: 'unavailable' }
   | { readonly kind: 'unknown' };
 
@@ -58,7 +58,8 @@ export function voteOf(services: TxnServices, attempted: SendResult): Vote | und
     case 'aborted':
       return { kind: 'refused', why: 'the transaction was aborted by recovery' };
     case 'refused':
-      if (reply.reason === 'elsewhere') return { kind: 'elsewhere' };
+      if (reply.reason === 'elsewhere' || reply.reason === 'needsBody')
+        return { kind: 'elsewhere', needsBody: reply.reason === 'needsBody' };
       if (reply.reason !== 'moved') {
         const { reason, changedKey, isBlocked, backdateTo } = reply;
         const isReadConflict = reason === 'conflict';

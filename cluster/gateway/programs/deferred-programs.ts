@@ -17,15 +17,10 @@
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { isPromise, thenMaybe } from '../../../base/maybe-promise.ts';
 import type { Key } from '../../../base/span.ts';
-import type {
-  KvTxn,
-  LockOptions,
-  LockedRow,
-  RowProgram,
-  TableFence,
-} from '../../../base/kv/kv-client.ts';
-import { KvError } from '../../../base/kv/kv-errors.ts';
-import { ProgramTxn, notInProgram } from '../../../base/kv/program-txn.ts';
+import type { TableFence } from '../../../base/kv/kv-client.ts';
+import type { DeferrableProgram, RowTxn } from '../../../base/kv/row-programs.ts';
+import { must } from '../../../base/assert.ts';
+import { KvError, SchemaMismatch } from '../../../base/kv/kv-errors.ts';
 import type { DeferredProgram } from '../../protocol/requests.ts';
 import type { TxnServices } from '../txn-services.ts';
 
@@ -39,7 +34,7 @@ const PROGRAM_BYTES_MAX = 4096;
 interface Deferred extends DeferredProgram {
   /** The program's sequence number among the transaction's writes. */
   readonly seq: number;
-  readonly program: RowProgram;
+  readonly program: DeferrableProgram;
 }
 
 /** A deferred program that was flushed. `seq` is the transaction's write sequence number after the program ran. */
@@ -106,17 +101,22 @@ export class DeferredPrograms {
    * Defers the program as write number `seq`. Returns false if its result cannot be predicted. `isKnown` identifies
    * rows that the transaction has already read or written, whose updates are never deferred.
    */
-  tryAdd(program: RowProgram, seq: number, isKnown: (row: Key) => boolean): boolean {
+  tryAdd(program: DeferrableProgram, seq: number, isKnown: (row: Key) => boolean): boolean {
     const { router, replicas, env } = this.#services;
-    const bytes = program.encode();
+    const key = must(program.keys[0]);
+    const { rangeId } = router.find(key);
+    const value = isKnown(key) ? undefined : replicas.newestLocal(rangeId, key);
+    if (value === undefined || !program.wouldChange(value)) return false;
+    const bytes = program.encode(router.leaderOf(rangeId));
     if (bytes === undefined || bytes.length > PROGRAM_BYTES_MAX) return false;
-    const key = predict(program, (row) =>
-      isKnown(row) ? undefined : replicas.newestLocal(router.find(row).rangeId, row),
-    );
-    if (key === undefined) return false;
     this.#list = [...this.#list, { key, seq, program, run: (txn) => program.run(txn), bytes }];
     env.counters.changesDeferred++;
     return true;
+  }
+
+  /** Reports whether the leader has run the programs. If it has not, it may have lacked one of their bodies. */
+  noteSent(hasRun: boolean): void {
+    for (const { program } of this.#list) program.noteBodyKnown?.(hasRun);
   }
 
   /**
@@ -136,7 +136,7 @@ export class DeferredPrograms {
    * ones stay deferred. Rethrows lock errors, and throws `conflict` if a program does not behave as predicted. `seq`
    * returns the sequence number of the transaction's newest write.
    */
-  flush(txn: KvTxn, seq: () => number, table: TableFence | 'any' | undefined): MaybePromise<void> {
+  flush(txn: RowTxn, seq: () => number, table: TableFence | 'any' | undefined): MaybePromise<void> {
     if (!this.needsFlush(table)) return undefined;
     this.#isFlushing = true;
     const end = (): void => {
@@ -153,15 +153,18 @@ export class DeferredPrograms {
     return undefined;
   }
 
-  #flush(txn: KvTxn, seq: () => number, table: TableFence | 'any' | undefined): MaybePromise<void> {
+  #flush(
+    txn: RowTxn,
+    seq: () => number,
+    table: TableFence | 'any' | undefined,
+  ): MaybePromise<void> {
     const next = this.#list.find((each) => isOnTable(each, table));
     if (next === undefined) return undefined;
-    const statement = new FlushTxn(txn);
-    return thenMaybe(next.program.run(statement), (isDone) => {
+    return thenMaybe(runFlushed(next.program, txn), (isDone) => {
       if (!isDone)
-        throw (
-          statement.error ??
-          new KvError('conflict', 'another transaction changed the row of a deferred statement')
+        throw new KvError(
+          'conflict',
+          'another transaction changed the row of a deferred statement',
         );
       this.#list = this.#list.filter((each) => each !== next);
       (this.#flushed ??= []).push({ deferred: next, seq: seq() });
@@ -174,87 +177,16 @@ function isOnTable({ program }: Deferred, table: TableFence | 'any' | undefined)
   return table === 'any' || program.table.tableId === table?.tableId;
 }
 
-/**
- * Dry-runs the program on the value that `read` returns. Returns the key of its row if the program succeeds and writes
- * that row, and otherwise undefined.
- */
-function predict(program: RowProgram, read: (key: Key) => Uint8Array | undefined): Key | undefined {
-  const txn = new PredictionTxn(read);
-  return program.run(txn) === true && txn.isWritten ? txn.key : undefined;
-}
-
-/** A transaction that allows only what a deferrable program may do: lock its row and write it. */
-abstract class OneRowTxn extends ProgramTxn {
-  get(): undefined {
-    return notInProgram();
-  }
-
-  getMany(): [] {
-    return notInProgram();
-  }
-
-  delete(): void {
-    notInProgram();
-  }
-}
-
-/** The transaction for a dry run. It lets the program lock and write one existing row, and discards the write. */
-class PredictionTxn extends OneRowTxn implements KvTxn {
-  key: Key | undefined;
-  isWritten = false;
-  readonly #read: (key: Key) => Uint8Array | undefined;
-
-  constructor(read: (key: Key) => Uint8Array | undefined) {
-    super();
-    this.#read = read;
-  }
-
-  lock(keys: readonly Key[]): LockedRow[] {
-    const [key] = keys;
-    if (key === undefined || keys.length > 1 || this.key !== undefined) return notInProgram();
-    const value = this.#read(key);
-    if (value === undefined) return notInProgram();
-    this.key = key;
-    return [{ key, value }];
-  }
-
-  put(k: Key): void {
-    if (k !== this.key) notInProgram();
-    this.isWritten = true;
-  }
-}
-
-/**
- * Passes a flushed program's calls on to the real transaction and remembers a lock error, because `RowProgram.run`
- * reports a failure only as false.
- */
-class FlushTxn extends OneRowTxn implements KvTxn {
-  error: KvError | undefined;
-  readonly #txn: KvTxn;
-
-  constructor(txn: KvTxn) {
-    super();
-    this.#txn = txn;
-  }
-
-  lock(
-    keys: readonly Key[],
-    table: TableFence | undefined,
-    options: LockOptions,
-  ): MaybePromise<LockedRow[]> {
-    const failed = (error: unknown): never => {
-      if (error instanceof KvError && error.code !== 'schema_mismatch') this.error = error;
-      throw error;
-    };
-    try {
-      const locked = this.#txn.lock(keys, table, options);
-      return locked instanceof Promise ? locked.catch(failed) : locked;
-    } catch (error) {
-      return failed(error);
-    }
-  }
-
-  put(k: Key, value: Uint8Array, table: TableFence | undefined): MaybePromise<void> {
-    return this.#txn.put(k, value, table);
+/** The statement has ended and cannot be planned again, so a change of the schema is a conflict. */
+function runFlushed(program: DeferrableProgram, txn: RowTxn): MaybePromise<boolean> {
+  const failed = (error: unknown): false => {
+    if (error instanceof SchemaMismatch) return false;
+    throw error;
+  };
+  try {
+    const isDone = program.run(txn);
+    return isPromise(isDone) ? isDone.catch(failed) : isDone;
+  } catch (error) {
+    return failed(error);
   }
 }

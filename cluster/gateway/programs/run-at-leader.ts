@@ -1,23 +1,21 @@
 /**
  * The gateway's side of a row program that runs and commits at the leader (cluster/leader/commit/eval-run.ts). It finds the
  * range, sends the program once, and determines the outcome (TXN-11, vote.ts). Unlike a prepare, a request that had no
- * effect is not resent. The caller runs the statement as an ordinary transaction instead.
+ * effect is resent only if the leader asks for the program's body. Otherwise the caller runs the statement as an
+ * ordinary transaction.
  */
 import { cancellationOf } from '../../../base/cancellation.ts';
 import type { Cancellation } from '../../../base/cancellation.ts';
 import type { AttemptId, TxnId } from '../../../base/ids.ts';
 import { isPromise } from '../../../base/maybe-promise.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
-import type { Key } from '../../../base/span.ts';
-import { spanContains, spanCovers } from '../../../base/span.ts';
-import type { RowProgram } from '../../../base/kv/kv-client.ts';
+import { spanCovers, spanHasAll } from '../../../base/span.ts';
+import { must } from '../../../base/assert.ts';
+import type { BoundProgram, ProgramCommit } from '../../../base/kv/row-programs.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
-import { tableSpan } from '../../../base/kv/keyspace.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { SendResult } from '../routing/range-router.ts';
 import type { CommittedReply, RunRequest, Unrouted } from '../../protocol/requests.ts';
-import { recoverResult } from '../commit/recover-result.ts';
-import { KeyProbe } from './key-probe.ts';
 import type { TxnServices } from '../txn-services.ts';
 import { REQUEST_TIMEOUT_MS } from '../txn-services.ts';
 import { learnOutcome, voteOf } from '../commit/vote.ts';
@@ -26,27 +24,27 @@ import { learnOutcome, voteOf } from '../commit/vote.ts';
 const LOCK_TIMEOUT_MAX_MS = 2000;
 
 /**
- * Runs and commits a row program in one request to its leader. Returns false if it had no effect, and must run as an
+ * Runs and commits a row program in one request to its leader. Returns undefined if it had no effect, and must run as an
  * ordinary transaction.
  */
 export function runAtLeader(
   services: TxnServices,
-  program: RowProgram,
+  program: BoundProgram,
   signal: AbortSignal,
-): MaybePromise<boolean> {
-  const attempt = attemptOf(services, program, signal, undefined);
-  return attempt === undefined ? false : send(attempt);
+): MaybePromise<ProgramCommit | undefined> {
+  const attempt = attemptOf(services, program, signal, undefined, true);
+  return attempt && send(attempt);
 }
 
 /**
  * Sends several row programs to their leader in one frame. Each names its predecessor, so they take effect in order
- * (TXN-15). The first program that belongs to another range or cannot be sent yields false, and so do all later ones.
+ * (TXN-15). The first program that belongs to another range or cannot be sent yields undefined, and so do all later ones.
  */
 export function runAllAtLeader(
   services: TxnServices,
-  programs: readonly RowProgram[],
+  programs: readonly BoundProgram[],
   signal: AbortSignal,
-): Promise<boolean>[] {
+): Promise<ProgramCommit | undefined>[] {
   let before: Attempt | undefined;
   let isCut = false;
   return programs.map((program) => {
@@ -56,33 +54,35 @@ export function runAllAtLeader(
     const first = before ?? attempt;
     if (attempt === undefined || attempt.descriptor.rangeId !== first?.descriptor.rangeId) {
       isCut = true;
-      return Promise.resolve(false);
+      return Promise.resolve(undefined);
     }
     before = attempt;
     return promised(() => send(attempt));
   });
 }
 
-async function promised(call: () => MaybePromise<boolean>): Promise<boolean> {
+async function promised(
+  call: () => MaybePromise<ProgramCommit | undefined>,
+): Promise<ProgramCommit | undefined> {
   return call();
 }
 
 function attemptOf(
   services: TxnServices,
-  program: RowProgram,
+  program: BoundProgram,
   signal: AbortSignal,
   after: AttemptId | undefined,
+  mayResend = false,
 ): Attempt | undefined {
   const { router, clock, self } = services;
   if (program.lockTimeoutMs > LOCK_TIMEOUT_MAX_MS) return undefined;
   // Only an ordinary transaction checks its writes against the free disk space.
   if (services.disks.isTight) return undefined;
-  const target = targetOf(services, program);
-  const readTs = target === undefined ? undefined : clock.reading();
-  if (target === undefined || readTs === undefined) return undefined;
-  const { descriptor, anchor } = target;
+  const descriptor = rangeOf(services, program);
+  const readTs = descriptor && clock.reading();
+  if (descriptor === undefined || readTs === undefined) return undefined;
   const leader = router.leaderOf(descriptor.rangeId);
-  const bytes = leader === undefined || leader === self ? undefined : program.encode();
+  const bytes = leader === undefined || leader === self ? undefined : program.encode(leader);
   if (leader === undefined || (leader !== self && bytes === undefined)) return undefined;
   const attemptId = services.ids.next();
   const request: Unrouted<RunRequest> = {
@@ -90,23 +90,27 @@ function attemptOf(
     attemptId,
     after,
     txnId: attemptId as string as TxnId,
-    anchor,
+    anchor: must(program.keys[0]),
     readTs,
     timeoutMs: program.lockTimeoutMs,
     program: bytes === undefined ? program : { bytes },
   };
-  return { services, program, descriptor, request, cancellation: cancellationOf(signal) };
+  const cancellation = cancellationOf(signal);
+  return { services, program, descriptor, request, signal, cancellation, mayResend };
 }
 
 interface Attempt {
   readonly services: TxnServices;
-  readonly program: RowProgram;
+  readonly program: BoundProgram;
   readonly descriptor: RangeDescriptor;
   readonly request: Unrouted<RunRequest>;
+  readonly signal: AbortSignal;
   readonly cancellation: Cancellation;
+  /** True if the program is sent once more, with its body, when the leader asks for that. */
+  readonly mayResend: boolean;
 }
 
-function send(attempt: Attempt): MaybePromise<boolean> {
+function send(attempt: Attempt): MaybePromise<ProgramCommit | undefined> {
   const { services, descriptor, request, cancellation } = attempt;
   const { router, census, env } = services;
   const options = { timeoutMs: REQUEST_TIMEOUT_MS, cancellation };
@@ -121,8 +125,11 @@ function send(attempt: Attempt): MaybePromise<boolean> {
   });
 }
 
-function outcomeOf(attempt: Attempt, attempted: SendResult): MaybePromise<boolean> {
-  const { services, descriptor } = attempt;
+function outcomeOf(
+  attempt: Attempt,
+  attempted: SendResult,
+): MaybePromise<ProgramCommit | undefined> {
+  const { services, descriptor, program } = attempt;
   if (attempted.kind === 'reply' && attempted.reply.kind === 'lockRefused') {
     throw new KvError('lock_timeout', 'canceling statement due to lock timeout');
   }
@@ -134,9 +141,14 @@ function outcomeOf(attempt: Attempt, attempted: SendResult): MaybePromise<boolea
       // The request was not handled. It is not resent, because the fallback transaction will find the leader.
       services.router.noteFailure(descriptor, attempted);
       return notDone(attempt);
+    case 'elsewhere': {
+      if (!vote.needsBody) return notDone(attempt);
+      program.noteBodyKnown?.(false);
+      const again = attempt.mayResend && attemptOf(services, program, attempt.signal, undefined);
+      return again ? send(again) : notDone(attempt);
+    }
     case 'refused':
     case 'moved':
-    case 'elsewhere':
       return notDone(attempt);
     default:
       return learn(attempt);
@@ -146,48 +158,30 @@ function outcomeOf(attempt: Attempt, attempted: SendResult): MaybePromise<boolea
 function done(
   { services, program, request }: Attempt,
   { ts, result }: Pick<CommittedReply, 'ts' | 'result'>,
-): MaybePromise<boolean> {
+): ProgramCommit {
   services.env.counters.txnsOnePhase++;
-  program.onCommitted?.(ts);
-  // A program that ran on this node has kept its result.
-  if (program.hasResult !== true || request.program === program) return true;
-  if (result === undefined) return recoverResult(services, program, ts).then(() => true);
-  program.setResult?.(result);
-  return true;
+  program.noteBodyKnown?.(true);
+  return { ts, isLocal: request.program === program, result };
 }
 
-function notDone({ cancellation }: Attempt): boolean {
+function notDone({ cancellation }: Attempt): undefined {
   if (cancellation.isCancelled) throw new KvError('cancelled', 'cancelled');
-  return false;
+  return undefined;
 }
 
-async function learn(attempt: Attempt): Promise<boolean> {
+async function learn(attempt: Attempt): Promise<ProgramCommit | undefined> {
   const { attemptId, anchor } = attempt.request;
   const ts = await learnOutcome(attempt.services, attemptId, anchor);
   return ts === undefined ? notDone(attempt) : done(attempt, { ts });
 }
 
-/* ---------- choosing the range ---------- */
-
-interface Target {
-  readonly descriptor: RangeDescriptor;
-  readonly anchor: Key;
-}
-
-/**
- * Returns the range in which the program can run: the range that contains its whole table, or else all keys that it
- * accesses first. Returns undefined if there is none.
- */
-function targetOf({ router }: TxnServices, program: RowProgram): Target | undefined {
-  const span = tableSpan(program.table.tableId);
-  const first = router.find(span.start);
-  if (spanCovers(first, span)) return { descriptor: first, anchor: span.start };
-  const probe = new KeyProbe();
-  const hasRun = program.run(probe);
-  if (!isPromise(hasRun) && !hasRun) return undefined;
-  const [anchor] = probe.keys;
-  if (anchor === undefined) return undefined;
-  const descriptor = router.find(anchor);
-  const isHere = probe.keys.every((key) => spanContains(descriptor, key));
-  return isHere ? { descriptor, anchor } : undefined;
+/** Returns the range that contains all keys and spans of the program, if there is one. */
+function rangeOf(
+  { router }: TxnServices,
+  { keys, spans }: BoundProgram,
+): RangeDescriptor | undefined {
+  const range = router.find(must(keys[0]));
+  return spanHasAll(range, keys) && spans.every((span) => spanCovers(range, span))
+    ? range
+    : undefined;
 }

@@ -9,7 +9,7 @@ import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { isPromise } from '../../../base/maybe-promise.ts';
 import type { Key, Span } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
-import type { RowProgram } from '../../../base/kv/kv-client.ts';
+import type { BoundProgram } from '../../../base/kv/row-programs.ts';
 import type { PrepareRequest, RangeReply, RunRequest, Write } from '../../protocol/requests.ts';
 import type { Replica } from '../../replica/replica.ts';
 import type { GuardedKeys } from '../reads/latest-read-guard.ts';
@@ -32,7 +32,7 @@ export interface CommitProgram {
    * autocommit program, which may write any keys of the range.
    */
   readonly key?: Key;
-  readonly run?: RowProgram['run'] | undefined;
+  readonly run?: BoundProgram['run'] | undefined;
   readonly bytes?: Uint8Array;
 }
 
@@ -69,6 +69,8 @@ export interface CommitJob {
   turn: Key | undefined;
   /** The commit's place among the reservations of its keys, if it has had to wait for one (TXN-22). */
   claim: Claim | undefined;
+  /** True once the commit has waited for something that a row program needs to be loaded. It does that only once. */
+  hasLoaded: boolean;
   /** The encoded result of the latest run of a row program from another node. */
   result: Uint8Array | undefined;
   /** `LeaderTxn.readKeys` of the latest run of the row programs. */

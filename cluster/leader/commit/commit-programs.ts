@@ -11,56 +11,70 @@
  * and nothing has happened.
  */
 import { must } from '../../../base/assert.ts';
-import { isPromise } from '../../../base/maybe-promise.ts';
+import { abandon, isPromise } from '../../../base/maybe-promise.ts';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
 import type { RangeReply, Write } from '../../protocol/requests.ts';
-import type { CommitJob } from './commit-job.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
+import type { ProgramRunner } from '../../../base/kv/row-programs.ts';
+import type { CommitJob, CommitProgram, CommitWait } from './commit-job.ts';
+import { waitUntil } from './commit-job.ts';
 import { waitInQueue } from '../locks/eval-lock.ts';
 import type { Obstacle } from './leader-txn.ts';
 import { LeaderTxn } from './leader-txn.ts';
 import { refused } from '../replies.ts';
 
-/**
- * The result of running a commit's programs: their writes in ascending key order, an obstacle to wait for, or undefined
- * if they cannot run here.
- */
-type ProgramRun = readonly Write[] | Obstacle | undefined;
-
 const NO_WRITES: readonly Write[] = [];
 
-export function runPrograms(job: CommitJob): ProgramRun {
+/** Returns the writes of the commit's programs in ascending key order, or else a wait or the commit's refusal. */
+export function runPrograms(job: CommitJob): readonly Write[] | CommitWait | RangeReply {
   const { replica, leader, commit, programs } = job;
   if (programs.length === 0) return NO_WRITES;
   const txn = new LeaderTxn(replica, leader, commit.txnId);
   for (const program of programs) {
     const { key } = program;
-    const hasRun =
-      program.run === undefined
-        ? replica.host.runProgram(must(program.bytes), txn)
-        : program.run(txn);
+    const outcome = runOne(job, program, txn);
+    if (outcome === 'needs body') return refused('needsBody');
+    if (isPromise(outcome)) {
+      // A transaction that holds locks does not wait for this.
+      if (job.hasLoaded || !job.isAutocommit) return refused('elsewhere');
+      job.hasLoaded = true;
+      return waitUntil(outcome.then(() => undefined));
+    }
     if (isBroken('TXN-17')) continue;
-    if (txn.obstacle !== undefined) return txn.obstacle;
+    if (txn.obstacle !== undefined) return waitUntil(waitForTurn(job, txn.obstacle));
     const hasWritten = key === undefined ? txn.hasWrites : txn.hasWritten(key);
-    if (isPromise(hasRun) || hasRun === false || !hasWritten) return undefined;
-    if (hasRun !== true) job.result = hasRun;
+    if (outcome === false || !hasWritten) return refused('elsewhere');
+    if (outcome !== true) job.result = outcome;
   }
   job.programReads = txn.readKeys;
   const writes = txn.takeWrites();
   const isAnnounced = (write: Write): boolean =>
     programs.some(({ key }) => key === undefined || key === write.key);
-  return writes.every(isAnnounced) ? writes : undefined;
+  return writes.every(isAnnounced) ? writes : refused('elsewhere');
 }
 
-export function isObstacle(run: ProgramRun): run is Obstacle {
-  return run !== undefined && 'key' in run;
+function runOne(
+  { replica }: CommitJob,
+  program: CommitProgram,
+  txn: LeaderTxn,
+): ReturnType<ProgramRunner> {
+  try {
+    if (program.run === undefined) return replica.host.runProgram(must(program.bytes), txn);
+    const hasRun = program.run(txn);
+    if (!isPromise(hasRun)) return hasRun;
+    abandon(hasRun);
+  } catch (error) {
+    if (!(error instanceof KvError)) throw error;
+  }
+  return false;
 }
 
 /**
  * Waits for the prepare record or the row lock that blocks a row program. A row lock obtained here is held until
  * `leaveQueue`.
  */
-export async function waitForTurn(
+async function waitForTurn(
   job: CommitJob,
   { key, holder }: Obstacle,
 ): Promise<RangeReply | undefined> {

@@ -40,7 +40,7 @@ import { proposeCommit } from './commit-entry.ts';
 import type { CommitJob, CommitStep, CommitWait, Footprint } from './commit-job.ts';
 import { isWait, waitUntil } from './commit-job.ts';
 import { findObstacle } from './commit-obstacles.ts';
-import { isObstacle, leaveQueue, runPrograms, waitForTurn } from './commit-programs.ts';
+import { leaveQueue, runPrograms } from './commit-programs.ts';
 import { isGrantValid } from '../locks/eval-lock.ts';
 import {
   areStillUnchanged,
@@ -84,6 +84,7 @@ export function prepareTxn(
     guarded: undefined,
     turn: undefined,
     claim: undefined,
+    hasLoaded: false,
     result: undefined,
     programReads: undefined,
   });
@@ -140,8 +141,7 @@ function tryCommit(job: CommitJob, diskFreezes: number | undefined): CommitStep 
   const footprint = footprintOf(job);
   if (footprint === undefined) return refused('stagedLost');
   const changes = runPrograms(job);
-  if (changes === undefined) return ELSEWHERE;
-  if (isObstacle(changes)) return waitUntil(waitForTurn(job, changes));
+  if ('kind' in changes) return changes;
   const filtered = applyFilters(job, footprint);
   if (filtered === undefined) return readConflict(undefined);
   const { reads, checked, kept } = filtered;

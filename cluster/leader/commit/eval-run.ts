@@ -72,6 +72,7 @@ export function runAndCommit(
     guarded: undefined,
     turn: undefined,
     claim: undefined,
+    hasLoaded: false,
     result: undefined,
     programReads: undefined,
   };

@@ -1,36 +1,29 @@
 /**
- * The `KvTxn` in which a row program runs at the leader, within one synchronous step. Reads and locks return the newest
+ * The `RowTxn` in which a row program runs at the leader, within one synchronous step. Reads and locks return the newest
  * value, including writes in flight. Writes are collected for a single log entry.
  *
  * - A program must wait for a key that another transaction has locked or is queued for, or that an undecided prepare
- *   record blocks. The call then sets `obstacle` and returns a promise that never resolves, which abandons the run. The
- *   caller waits, and runs the program again from the start.
+ *   record blocks. The call then sets `obstacle` and throws, which ends the run. The caller waits,
+ *   and runs the program again from the start.
  * - TXN-14: a program that has been granted one row lock does not wait for a lock that was granted to another program.
  *   Otherwise each would release its row and queue for the other's, in a livelock that never yields to the event loop.
  * - If a key's pending writes are all one-phase commits of this leader, a read returns the last of them without
  *   waiting. The new entry follows theirs in the same log, so it commits only if they do. A contended row can therefore
  *   take many updates per round of replication.
- * - Any other operation throws, and so does a key outside this range. The statement must then run as an ordinary
- *   transaction.
+ * - A key outside this range, or a table whose schema is changing, throws too. The statement must then run as an
+ *   ordinary transaction.
  */
 import type { TxnId } from '../../../base/ids.ts';
-import { isPromise } from '../../../base/maybe-promise.ts';
-import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
 import type { Key } from '../../../base/span.ts';
 import { TS_MAX, type Timestamp } from '../../../base/timestamp.ts';
-import type {
-  KvTxn,
-  KvVersion,
-  LockOptions,
-  LockedRow,
-  TableFence,
-} from '../../../base/kv/kv-client.ts';
+import type { KvVersion, LockOptions, LockedRow, TableFence } from '../../../base/kv/kv-client.ts';
 import type { LockStrength } from '../../../base/kv/lock-strength.ts';
-import { ProgramTxn, notInProgram, suspendForever } from '../../../base/kv/program-txn.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
+import type { RowTxn } from '../../../base/kv/row-programs.ts';
 import type { Write } from '../../protocol/requests.ts';
 import type { LeaderState } from '../leader-state.ts';
-import type { PendingCommit, InFlight } from './pending-writes.ts';
+import type { PendingCommit } from './pending-writes.ts';
 import type { Replica } from '../../replica/replica.ts';
 
 /** What blocks a row program: the pending commit `holder`, or the row lock on `key` if `holder` is undefined. */
@@ -42,7 +35,10 @@ export interface Obstacle {
 /** The strength used for plain reads. It conflicts with every row lock, so a read waits for any lock holder. */
 const ANY = { strength: 'update' } as const;
 
-export class LeaderTxn extends ProgramTxn implements KvTxn {
+/** Shared, because a contended row stops many runs, and a stack trace is expensive. */
+const STOPPED = new KvError('unavailable', 'the row program cannot continue at this leader');
+
+export class LeaderTxn implements RowTxn {
   /** Set if the program was stopped by something that it has to wait for. */
   obstacle: Obstacle | undefined;
   /** The keys that the programs have read. They are collected only while the leader records reads (TXN-24). */
@@ -55,7 +51,6 @@ export class LeaderTxn extends ProgramTxn implements KvTxn {
   #checked: TableFence | undefined;
 
   constructor(replica: Replica, leader: LeaderState, txnId: TxnId) {
-    super();
     this.#replica = replica;
     this.#leader = leader;
     this.#txnId = txnId;
@@ -75,28 +70,13 @@ export class LeaderTxn extends ProgramTxn implements KvTxn {
     return writes.length < 2 ? writes : writes.sort((a, b) => (a.key < b.key ? -1 : 1));
   }
 
-  get(k: Key, table: TableFence | undefined): MaybePromise<Uint8Array | undefined> {
-    this.#check(k, table);
-    return this.#isBlocked(k) ? suspendForever() : this.#read(k);
+  getMany(keys: readonly Key[], table: TableFence | undefined): (Uint8Array | undefined)[] {
+    return this.lock(keys, table).map((row) => row.value);
   }
 
-  getMany(
-    keys: readonly Key[],
-    table: TableFence | undefined,
-  ): MaybePromise<readonly (Uint8Array | undefined)[]> {
-    const rows = this.lock(keys, table);
-    return isPromise(rows) ? suspendForever() : rows.map((row) => row.value);
-  }
-
-  override getVersions(
-    keys: readonly Key[],
-    table: TableFence | undefined,
-  ): MaybePromise<readonly (KvVersion | undefined)[]> {
-    for (const key of keys) {
-      this.#check(key, table);
-      if (this.#isBlocked(key)) return suspendForever();
-    }
+  getVersions(keys: readonly Key[], table: TableFence | undefined): (KvVersion | undefined)[] {
     return keys.map((key) => {
+      this.#requireFree(key, table, ANY.strength);
       const { value, ts } = this.#newest(key) ?? {};
       return value ? { value, ts } : undefined;
     });
@@ -106,66 +86,58 @@ export class LeaderTxn extends ProgramTxn implements KvTxn {
     keys: readonly Key[],
     table: TableFence | undefined,
     { strength }: Pick<LockOptions, 'strength'> = ANY,
-  ): MaybePromise<LockedRow[]> {
-    const rows: LockedRow[] = [];
-    for (const key of keys) {
-      this.#check(key, table);
-      if (this.#isBlocked(key, strength)) return suspendForever();
-      rows.push({ key, value: this.#read(key) });
-    }
-    return rows;
+  ): LockedRow[] {
+    return keys.map((key) => {
+      this.#requireFree(key, table, strength);
+      return { key, value: this.#read(key) };
+    });
   }
 
   /** An existence check ignores row locks, as it does in an ordinary transaction (TXN-18). */
-  override haveRows(keys: readonly Key[], table: TableFence): MaybePromise<readonly boolean[]> {
-    for (const key of keys) {
+  haveRows(keys: readonly Key[], table: TableFence): boolean[] {
+    return keys.map((key) => {
       this.#check(key, table);
-      if (this.#isUndecided(key)) return suspendForever();
-    }
-    return keys.map((key) => this.#read(key) !== undefined);
+      this.#requireDecided(key);
+      return this.#read(key) !== undefined;
+    });
   }
 
-  put(k: Key, value: Uint8Array, table: TableFence | undefined): MaybePromise<void> {
-    return this.#write(k, value, table);
+  put(k: Key, value: Uint8Array, table: TableFence | undefined): void {
+    this.#write(k, value, table);
   }
 
-  delete(k: Key, table: TableFence | undefined): MaybePromise<void> {
-    return this.#write(k, null, table);
+  delete(k: Key, table: TableFence | undefined): void {
+    this.#write(k, null, table);
   }
 
-  #write(key: Key, value: Uint8Array | null, table: TableFence | undefined): MaybePromise<void> {
+  #write(key: Key, value: Uint8Array | null, table: TableFence | undefined): void {
     this.#check(key, table);
+    this.#requireDecided(key);
     const { pending } = this.#leader;
-    if (pending.size > 0) {
-      const holder =
-        undecidedHolder(pending.inFlight(key)) ??
-        pending.readerOfKey(key, undefined, value === null);
-      if (holder !== undefined) {
-        this.obstacle = { key, holder };
-        return suspendForever();
-      }
-    }
+    const reader =
+      pending.size > 0 ? pending.readerOfKey(key, undefined, value === null) : undefined;
+    if (reader !== undefined) this.#stopAt(key, reader);
     const at = this.#writes.findIndex((write) => write.key === key);
     if (at >= 0) this.#writes[at] = { key, value };
     else this.#writes.push({ key, value });
   }
 
-  #isBlocked(key: Key, strength: LockStrength = 'update'): boolean {
-    const { locks } = this.#leader;
-    if (!locks.isFree(key, this.#txnId, strength) && !this.#mayPass(key)) {
-      this.obstacle = { key, holder: undefined };
-      return true;
-    }
-    return this.#isUndecided(key);
+  #requireFree(key: Key, table: TableFence | undefined, strength: LockStrength): void {
+    this.#check(key, table);
+    if (!this.#leader.locks.isFree(key, this.#txnId, strength) && !this.#mayPass(key))
+      this.#stopAt(key, undefined);
+    this.#requireDecided(key);
   }
 
-  #isUndecided(key: Key): boolean {
+  #requireDecided(key: Key): void {
     const { pending } = this.#leader;
-    if (pending.size === 0) return false;
-    const holder = undecidedHolder(pending.inFlight(key));
-    if (holder === undefined) return false;
+    const inFlight = pending.size === 0 ? undefined : pending.inFlight(key);
+    if (inFlight !== undefined && 'holder' in inFlight) this.#stopAt(key, inFlight.holder);
+  }
+
+  #stopAt(key: Key, holder: PendingCommit | undefined): never {
     this.obstacle = { key, holder };
-    return true;
+    throw STOPPED;
   }
 
   #mayPass(key: Key): boolean {
@@ -193,7 +165,7 @@ export class LeaderTxn extends ProgramTxn implements KvTxn {
    * and is not being altered (TXN-3, TXN-7).
    */
   #check(key: Key, table: TableFence | undefined): void {
-    if (!this.#replica.owns(key)) notInProgram();
+    if (!this.#replica.owns(key)) throw STOPPED;
     if (table === undefined || table === this.#checked) return;
     const { fences } = this.#replica;
     const { locks, pending } = this.#leader;
@@ -201,11 +173,7 @@ export class LeaderTxn extends ProgramTxn implements KvTxn {
     const isChanging =
       locks.isHeldExclusivelyByOther(fence, this.#txnId) ||
       pending.writerOfKey(fence, TS_MAX) !== undefined;
-    if (isChanging || fences.newest(table.tableId) !== table.version) notInProgram();
+    if (isChanging || fences.newest(table.tableId) !== table.version) throw STOPPED;
     this.#checked = table;
   }
-}
-
-function undecidedHolder(inFlight: InFlight | undefined): PendingCommit | undefined {
-  return inFlight !== undefined && 'holder' in inFlight ? inFlight.holder : undefined;
 }

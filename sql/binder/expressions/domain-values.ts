@@ -3,13 +3,14 @@
  * and leaves it with no runtime work.
  */
 import type { Scalar } from '../../algebra/scalar.ts';
-import type { ScalarImpl } from '../../functions/function-types.ts';
+import type { ResolvedFunction } from '../../functions/function-types.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { typeOid, withoutDomain } from '../../types/sql-type.ts';
 import type { BindContext } from '../bind-context.ts';
-import { callOf } from '../calls/call-of.ts';
+import type { ValueCheck } from '../../functions/value-checks.ts';
 
-const CHECKED = 'checked as';
+/** The name of the function that checks a domain's constraints begins with this. */
+export const DOMAIN_CHECK = 'checked as';
 
 /**
  * Gives `value` the type `type` and checks all domain constraints, including those of elements and fields. Apart from
@@ -21,23 +22,29 @@ export function withDomainChecks(ctx: BindContext, value: Scalar, type: SqlType)
   for (let { domain } = type; domain !== undefined; { domain } = domain.base) {
     for (const { types } of domain.checks) ctx.checkStoredCalls(types);
   }
-  const impl: ScalarImpl = ([given = null], context) => {
-    check.run(given, context);
-    return given;
-  };
-  const call = callOf(`${CHECKED} ${typeOid(type)}`, type, [value], impl, false);
+  if (check.routine !== undefined) ctx.noteRoutineCall('volatile');
+  return { kind: 'call', type, fn: domainCheckFunction(type, value.type, check), args: [value] };
+}
+
+export function domainCheckFunction(
+  type: SqlType,
+  from: SqlType,
+  check: ValueCheck,
+): ResolvedFunction {
   const { isImmutable, routine, asksForNames, mayWait } = check;
-  if (call.kind !== 'call') return call;
-  if (routine !== undefined) ctx.noteRoutineCall('volatile');
   return {
-    ...call,
-    fn: {
-      ...call.fn,
-      routine,
-      asksForNames,
-      mayWait,
-      volatility: isImmutable ? 'immutable' : 'stable',
+    name: `${DOMAIN_CHECK} ${typeOid(type)}`,
+    argTypes: [from],
+    resultType: type,
+    isStrict: false,
+    volatility: isImmutable ? 'immutable' : 'stable',
+    impl: ([given = null], context) => {
+      check.run(given, context);
+      return given;
     },
+    routine,
+    asksForNames,
+    mayWait,
   };
 }
 
@@ -46,7 +53,9 @@ export function withDomainChecks(ctx: BindContext, value: Scalar, type: SqlType)
  * ELSE was never checked.
  */
 export function isChecked(scalar: Scalar): boolean {
-  return scalar.kind === 'column' || (scalar.kind === 'call' && scalar.fn.name.startsWith(CHECKED));
+  return (
+    scalar.kind === 'column' || (scalar.kind === 'call' && scalar.fn.name.startsWith(DOMAIN_CHECK))
+  );
 }
 
 export function asBaseValue(scalar: Scalar): Scalar {

@@ -1,12 +1,13 @@
 /** An etcd transaction as a row program, which runs and commits in one request to the leader of the keys' range. */
 import { must } from '../../../base/assert.ts';
-import type { KvTxn, RowProgram, TableFence } from '../../../base/kv/kv-client.ts';
+import type { KvTxn, TableFence } from '../../../base/kv/kv-client.ts';
+import type { BoundProgram, ProgramCommit, RowTxn } from '../../../base/kv/row-programs.ts';
+import type { Key } from '../../../base/span.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import { thenMaybe, type MaybePromise } from '../../../base/maybe-promise.ts';
 import { run, type Steps } from '../../../base/steps.ts';
-import { TS_ZERO, type Timestamp } from '../../../base/timestamp.ts';
-import type { Descriptor } from '../../catalog/descriptors.ts';
-import { codecOf, type TableCodec } from '../../exec/tables/table-codec.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
+import type { TableCodec } from '../../exec/tables/table-codec.ts';
 import { KeyError } from './key-errors.ts';
 import { KeyTables } from './key-tables.ts';
 import { KeyView } from './key-view.ts';
@@ -22,7 +23,11 @@ export const PROGRAM_RESULT_BYTES_MAX = 64 * 1024;
  * Returns undefined if the transaction fails, changes nothing or returns too much. The gateway then evaluates it
  * itself.
  */
-function* tryTxn(view: KeyView, request: KeyTxn, bytesMax?: number): Steps<TxnOutcome | undefined> {
+function* tryTxn(
+  view: KeyView<RowTxn>,
+  request: KeyTxn,
+  bytesMax?: number,
+): Steps<TxnOutcome | undefined> {
   try {
     const size = new ResponseSize(undefined, bytesMax);
     const outcome = yield* evaluateTxn(view, request, yield* view.revision(), size);
@@ -33,56 +38,50 @@ function* tryTxn(view: KeyView, request: KeyTxn, bytesMax?: number): Steps<TxnOu
   }
 }
 
-export class KeyProgram implements RowProgram {
-  readonly table: TableFence;
+export class KeyProgram implements BoundProgram {
+  readonly keys: readonly Key[];
+  readonly spans = [];
   readonly lockTimeoutMs = LOCK_WAIT_MS;
-  /** False for a call whose response is only its revision. `outcome` may then stay undefined. */
+  /** False for a call whose response is only its revision. */
   readonly hasResult: boolean;
-  outcome: TxnOutcome | undefined;
-  commitTs = TS_ZERO;
+  #outcome: TxnOutcome | undefined;
   readonly #tables: KeyTables;
   readonly #request: KeyTxn;
-  readonly #viewAt: (ts: Timestamp) => KeyView;
 
-  constructor(tables: KeyTables, request: KeyTxn, viewAt: (ts: Timestamp) => KeyView) {
-    this.table = tables.keys.fence;
+  constructor(tables: KeyTables, request: KeyTxn) {
+    this.keys = [tables.revisionKey];
     this.hasResult = request.isSingleCall !== true || wantsPrevious(request);
     this.#tables = tables;
     this.#request = request;
-    this.#viewAt = viewAt;
   }
 
-  run(txn: KvTxn): MaybePromise<boolean> {
-    return run(this.#evaluate(new KeyView(txn, this.#tables), PROGRAM_RESULT_BYTES_MAX));
+  run(txn: RowTxn): MaybePromise<boolean> {
+    const running = tryTxn(new KeyView(txn, this.#tables), this.#request, PROGRAM_RESULT_BYTES_MAX);
+    return thenMaybe(run(running), (outcome) => (this.#outcome = outcome) !== undefined);
   }
 
   encode(): Uint8Array {
     return encodeProgram(this.#tables, this.#request, this.hasResult);
   }
 
-  onCommitted(ts: Timestamp): void {
-    this.commitTs = ts;
-  }
-
-  setResult(bytes: Uint8Array): void {
-    this.outcome = decodeOutcome(bytes);
-  }
-
   /**
-   * The transaction that the gateway offers has no commit timestamps and does not show own writes, so it is not used.
+   * Returns the outcome of the run that has committed. If the reply was lost, it evaluates the transaction again on the
+   * snapshot just below the commit, which is the state that the leader saw.
    */
-  async repeat(): Promise<boolean> {
-    const view = this.#viewAt((this.commitTs - 1) as Timestamp);
+  *outcomeOf(
+    { ts, isLocal, result }: ProgramCommit,
+    viewAt: (ts: Timestamp) => KeyView<KvTxn>,
+  ): Steps<TxnOutcome> {
+    if (isLocal) return must(this.#outcome);
+    if (result !== undefined) return decodeOutcome(result);
+    const view = viewAt((ts - 1) as Timestamp);
     try {
-      return await run(this.#evaluate(view));
+      const outcome = yield* tryTxn(view, this.#request);
+      if (outcome !== undefined) return outcome;
     } finally {
       view.txn.rollback();
     }
-  }
-
-  *#evaluate(view: KeyView, bytesMax?: number): Steps<boolean> {
-    this.outcome = yield* tryTxn(view, this.#request, bytesMax);
-    return this.outcome !== undefined;
+    throw new KvError('ambiguous', 'the transaction has committed, but its result was lost');
   }
 }
 
@@ -91,48 +90,24 @@ function wantsPrevious({ success }: KeyTxn): boolean {
   return must(requestPut ?? requestDeleteRange).prevKv;
 }
 
-export interface ProgramCatalog {
-  cached(id: number): Descriptor | undefined;
-  /** Reads the newest descriptor into the node's cache. */
-  load(id: number): Promise<void>;
-}
-
 /** Runs the programs that other nodes send. This node need not serve etcd's API itself. */
 export class PeerKeyPrograms {
-  readonly #catalog: ProgramCatalog;
-  readonly #loading = new Set<number>();
+  readonly #codecOf: (table: TableFence) => TableCodec;
   #tables: KeyTables | undefined;
 
-  constructor(catalog: ProgramCatalog) {
-    this.#catalog = catalog;
+  constructor(codecOf: (table: TableFence) => TableCodec) {
+    this.#codecOf = codecOf;
   }
 
-  run(bytes: Uint8Array, txn: KvTxn): MaybePromise<boolean | Uint8Array> {
+  *run(bytes: Uint8Array, txn: RowTxn): Steps<boolean | Uint8Array> {
     const { fences, hasResult, request } = decodeProgram(bytes);
-    const keys = this.#codecOf(fences.keys);
-    const state = this.#codecOf(fences.state);
-    const leases = this.#codecOf(fences.leases);
-    if (keys === undefined || state === undefined || leases === undefined) return false;
-    this.#tables = KeyTables.reusing(this.#tables, { keys, state, leases });
-    return thenMaybe(
-      run(tryTxn(new KeyView(txn, this.#tables), request, PROGRAM_RESULT_BYTES_MAX)),
-      (outcome) => outcome !== undefined && (!hasResult || encodeOutcome(outcome)),
-    );
-  }
-
-  /** A descriptor that is not cached is loaded for later programs. */
-  #codecOf({ tableId, version }: TableFence): TableCodec | undefined {
-    const table = this.#catalog.cached(tableId);
-    if (table?.kind === 'table' && table.version >= version)
-      return table.version === version ? codecOf(table) : undefined;
-    if (this.#loading.has(tableId)) return undefined;
-    this.#loading.add(tableId);
-    void this.#catalog
-      .load(tableId)
-      .catch((error: unknown) => {
-        if (!(error instanceof KvError)) throw error;
-      })
-      .finally(() => this.#loading.delete(tableId));
-    return undefined;
+    this.#tables = KeyTables.reusing(this.#tables, {
+      keys: this.#codecOf(fences.keys),
+      state: this.#codecOf(fences.state),
+      leases: this.#codecOf(fences.leases),
+    });
+    const view = new KeyView(txn, this.#tables);
+    const outcome = yield* tryTxn(view, request, PROGRAM_RESULT_BYTES_MAX);
+    return outcome !== undefined && (!hasResult || encodeOutcome(outcome));
   }
 }

@@ -2,12 +2,13 @@
 import { must } from '../../../base/assert.ts';
 import { asBuffer } from '../../../base/bytes.ts';
 import { tablePrefix } from '../../../base/kv/keyspace.ts';
-import type { KvRow, KvTxn, KvVersion } from '../../../base/kv/kv-client.ts';
+import type { KvRow, KvVersion } from '../../../base/kv/kv-client.ts';
 import { pointSpan, type Key, type Span } from '../../../base/span.ts';
 import { wait, type Steps } from '../../../base/steps.ts';
 import { indexSpan, type IndexCodec, type TableCodec } from '../../exec/tables/table-codec.ts';
 import type { Row } from '../../types/datum.ts';
 import type { KeyRange, KeyValue } from './key-requests.ts';
+import type { RowTxn } from '../../../base/kv/row-programs.ts';
 
 /** Stands for the revision of the running transaction, which is known only after its commit. */
 export const UNCOMMITTED = -1;
@@ -118,7 +119,7 @@ export class KeyTables implements KeyCodecs {
   }
 
   /** Writes a key's row and index entry. The caller must also write the revision row. */
-  *put(txn: KvTxn, key: Key, next: KeyValue, previousLease: bigint): Steps<void> {
+  *put(txn: RowTxn, key: Key, next: KeyValue, previousLease: bigint): Steps<void> {
     const { createRevision, lease } = next;
     const row = [
       next.key,
@@ -137,7 +138,7 @@ export class KeyTables implements KeyCodecs {
   }
 
   /** Deletes a key's row and index entry. The caller must also write the revision row. */
-  *delete(txn: KvTxn, key: Key, lease: bigint): Steps<void> {
+  *delete(txn: RowTxn, key: Key, lease: bigint): Steps<void> {
     yield* wait(txn.delete(key, this.keys.fence));
     if (lease !== 0n) yield* wait(txn.delete(this.#entry(key, lease).key, this.keys.fence));
   }

@@ -1,5 +1,5 @@
 /** Reads etcd's keys through a transaction. */
-import { must } from '../../../base/assert.ts';
+import { assert, must } from '../../../base/assert.ts';
 import type { KvCursor, KvRow, KvTxn, TableFence } from '../../../base/kv/kv-client.ts';
 import type { LongWork } from '../../../base/long-work.ts';
 import type { Key, Span } from '../../../base/span.ts';
@@ -7,6 +7,7 @@ import { wait, type Steps } from '../../../base/steps.ts';
 import type { KeyMemory } from './key-memory.ts';
 import type { KeyValue } from './key-requests.ts';
 import type { KeyTables } from './key-tables.ts';
+import type { RowTxn } from '../../../base/kv/row-programs.ts';
 
 /** A batch of a scan, and the second read that decodes it. */
 const SCAN_BYTES = 2 ** 20;
@@ -17,7 +18,7 @@ export interface ViewHost {
   readonly memory: KeyMemory;
 }
 
-export class KeyView<Txn extends KvTxn = KvTxn> {
+export class KeyView<Txn extends RowTxn = KvTxn> {
   readonly txn: Txn;
   readonly tables: KeyTables;
   readonly #host: ViewHost | undefined;
@@ -42,7 +43,7 @@ export class KeyView<Txn extends KvTxn = KvTxn> {
 
   *compacted(): Steps<number> {
     const { compactedKey, state } = this.tables;
-    const value = yield* wait(this.txn.get(compactedKey, this.#fence(state.fence)));
+    const [value] = yield* wait(this.txn.getMany([compactedKey], this.#fence(state.fence)));
     return this.tables.decodeCompacted(value);
   }
 
@@ -59,8 +60,14 @@ export class KeyView<Txn extends KvTxn = KvTxn> {
     }
   }
 
+  /** Returns the view for a request with ranges. Such a request never runs as a row program, which cannot scan. */
+  forRanges(): KeyView {
+    assert('scan' in this.txn, 'a row program cannot read a range of keys');
+    return this as KeyView<RowTxn> as KeyView;
+  }
+
   /** The caller must end the scan with `close`. */
-  scan(span: Span, reverse = false): KvCursor {
+  scan(this: KeyView, span: Span, reverse = false): KvCursor {
     return this.txn.scan(span, this.#fence(this.tables.keys.fence), { reverse });
   }
 
@@ -83,7 +90,7 @@ export class KeyView<Txn extends KvTxn = KvTxn> {
   }
 
   /** Decodes scanned rows. That takes a second read, because a scan returns no timestamps. */
-  *decode(rows: readonly KvRow[]): Steps<KeyValue[]> {
+  *decode(this: KeyView, rows: readonly KvRow[]): Steps<KeyValue[]> {
     if (rows.length === 0) return [];
     const keys = rows.map(({ key }) => key);
     const { readCount } = this.txn;

@@ -20,6 +20,7 @@ import { lockRevisionRow } from './revision-row.ts';
 import type { StorePorts } from './store-ports.ts';
 import { evaluateTxn, hasChanges, type KeyTxn, type TxnOutcome } from './txn-evaluator.ts';
 import { TxnResponder } from './txn-response.ts';
+import type { ProgramCommit } from '../../../base/kv/row-programs.ts';
 
 const TRIES_MAX = 50;
 
@@ -82,16 +83,21 @@ export class KeyWrites {
 
   *#tryProgram(call: TxnCall): Steps<TxnResponse | 'refused' | 'blocked'> {
     const { kv, signal } = this.#ports;
-    const program = new KeyProgram(this.#reads.tables, call.request, this.#viewAt);
+    const program = new KeyProgram(this.#reads.tables, call.request);
+    let commit: ProgramCommit | undefined;
     try {
-      if (!(yield* wait(kv.runAtLeader(program, signal)))) return 'refused';
+      commit = yield* wait(kv.runAtLeader(program, signal));
     } catch (error) {
       if (error instanceof KvError && error.code === 'lock_timeout') return 'blocked';
       throw error;
     }
-    const ts = program.commitTs;
+    if (commit === undefined) return 'refused';
+    const { ts } = commit;
     if (program.hasResult)
-      return yield* this.#respond(call, { outcome: must(program.outcome), ts });
+      return yield* this.#respond(call, {
+        outcome: yield* program.outcomeOf(commit, this.#viewAt),
+        ts,
+      });
     const header = { revision: this.#reads.noteRevision(ts) };
     const response = call.summary.puts
       ? { responsePut: { header } }

@@ -8,9 +8,10 @@ import type { TableFence } from '../../../base/kv/kv-client.ts';
 import type { Compare, KeyValue, RequestOp, TxnRequest } from './key-requests.ts';
 import { NO_BYTES, type KeyCodecs } from './key-tables.ts';
 import type { TxnOutcome } from './txn-evaluator.ts';
+import { PROGRAM_TAG } from '../../../base/kv/row-programs.ts';
 
-/** Other row programs begin with a plan key, which is either empty or longer than one byte. */
-const MARK = [1, 0x6b] as const;
+/** The second byte distinguished these programs from others in version 4. */
+const MARK = [PROGRAM_TAG.etcd, 0x6b] as const;
 const RESULTS = ['EQUAL', 'GREATER', 'LESS', 'NOT_EQUAL'] as const;
 const TARGETS = ['VERSION', 'CREATE', 'MOD', 'VALUE', 'LEASE'] as const;
 /** The bits of an operation's first byte. */
@@ -24,10 +25,6 @@ export interface EncodedProgram {
 }
 
 const out = new ByteWriter(1024);
-
-export function isKeyProgram(bytes: Uint8Array): boolean {
-  return bytes[0] === MARK[0] && bytes[1] === MARK[1];
-}
 
 export function encodeProgram(tables: KeyCodecs, request: TxnRequest, hasResult: boolean): Buffer {
   out.reset();

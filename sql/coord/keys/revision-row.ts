@@ -9,6 +9,7 @@ import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import { wait, type Steps } from '../../../base/steps.ts';
 import { IndexCodec } from '../../exec/tables/table-codec.ts';
 import type { KeyTables } from './key-tables.ts';
+import type { RowTxn } from '../../../base/kv/row-programs.ts';
 
 /** How long a write waits for a row lock. Then it goes ahead, and the lock holder fails at its commit. */
 export const LOCK_WAIT_MS = 250;
@@ -30,7 +31,7 @@ export function* lockRevisionRow(txn: KvTxn, tables: KeyTables): Steps<void> {
 }
 
 export function writeRevisionRow(
-  txn: KvTxn,
+  txn: RowTxn,
   tables: KeyTables,
   change: 'put' | 'delete',
 ): MaybePromise<void> {

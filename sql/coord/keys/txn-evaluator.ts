@@ -20,6 +20,7 @@ import type { KeyView } from './key-view.ts';
 import { withoutValue } from './range-reader.ts';
 import type { ResponseSize } from './response-memory.ts';
 import { writeRevisionRow } from './revision-row.ts';
+import type { RowTxn } from '../../../base/kv/row-programs.ts';
 
 export interface WriteResult {
   /** The number of keys that were put or deleted. */
@@ -58,7 +59,7 @@ export function hasChanges({ writes }: TxnOutcome): boolean {
 
 /** `size` counts the previous values that the outcome keeps. */
 export function* evaluateTxn(
-  view: KeyView,
+  view: KeyView<RowTxn>,
   request: KeyTxn,
   base: number,
   size: ResponseSize,
@@ -104,7 +105,7 @@ export function afterPut(put: PutRequest, previous: KeyValue | undefined): KeyVa
 
 /** Appends the chosen branches, and their operations apart from nested transactions. */
 function* chooseBranches(
-  view: KeyView,
+  view: KeyView<RowTxn>,
   request: TxnRequest,
   branches: boolean[],
   ops: RequestOp[],
@@ -118,14 +119,19 @@ function* chooseBranches(
   }
 }
 
-function* isSatisfied(view: KeyView, compare: Compare): Steps<boolean> {
+function* isSatisfied(view: KeyView<RowTxn>, compare: Compare): Steps<boolean> {
   const span = view.tables.spanOf(compare);
   if (compare.rangeEnd.length === 0) return matches(compare, yield* view.get(span.start));
   if (span.start === span.end) return matches(compare, undefined);
-  const cursor = view.scan(span);
+  const ranges = view.forRanges();
+  const cursor = ranges.scan(span);
   try {
     let isEmpty = true;
-    for (let all; (all = yield* batchMatches(view, cursor, compare)) !== undefined; isEmpty = false)
+    for (
+      let all;
+      (all = yield* batchMatches(ranges, cursor, compare)) !== undefined;
+      isEmpty = false
+    )
       if (!all) return false;
     return !isEmpty || matches(compare, undefined);
   } finally {
@@ -173,12 +179,12 @@ function orderOf(compare: Compare, kv: KeyValue): number {
   }
 }
 
-function* requireLease({ txn, tables }: KeyView, lease: bigint): Steps<void> {
+function* requireLease({ txn, tables }: KeyView<RowTxn>, lease: bigint): Steps<void> {
   if (lease !== 0n && (yield* liveLease(txn, tables.leases, lease)) === undefined)
     throw new KeyError('lease_not_found');
 }
 
-function* applyPut(view: KeyView, put: PutRequest, size: ResponseSize): Steps<WriteResult> {
+function* applyPut(view: KeyView<RowTxn>, put: PutRequest, size: ResponseSize): Steps<WriteResult> {
   const key = view.tables.rowKey(put.key);
   const previous = yield* view.get(key);
   yield* view.tables.put(view.txn, key, afterPut(put, previous), previous?.lease ?? 0n);
@@ -189,7 +195,7 @@ function* applyPut(view: KeyView, put: PutRequest, size: ResponseSize): Steps<Wr
 }
 
 function* applyDelete(
-  view: KeyView,
+  view: KeyView<RowTxn>,
   request: DeleteRangeRequest,
   size: ResponseSize,
 ): Steps<WriteResult> {
@@ -204,9 +210,10 @@ function* applyDelete(
     return { count: 1, previous: request.prevKv ? [kv] : NONE };
   }
   const deletion = { count: 0, previous: [] };
-  const cursor = view.scan(span);
+  const ranges = view.forRanges();
+  const cursor = ranges.scan(span);
   try {
-    while (yield* deleteBatch(view, cursor, deletion, request.prevKv ? size : undefined));
+    while (yield* deleteBatch(ranges, cursor, deletion, request.prevKv ? size : undefined));
     return deletion;
   } finally {
     view.close(cursor);

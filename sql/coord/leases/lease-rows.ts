@@ -7,6 +7,7 @@ import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { TableCodec } from '../../exec/tables/table-codec.ts';
 import type { Interval, Row } from '../../types/datum.ts';
+import type { RowTxn } from '../../../base/kv/row-programs.ts';
 
 const TTL_MIN_MS = 2000;
 /** etcd accepts no longer TTL either. */
@@ -48,9 +49,9 @@ export function mayUse(role: RolePrivileges, { owner }: Lease): boolean {
   return role.hasPrivilegesOf(owner);
 }
 
-export function* liveLease(txn: KvTxn, leases: TableCodec, id: bigint): Steps<Lease | undefined> {
+export function* liveLease(txn: RowTxn, leases: TableCodec, id: bigint): Steps<Lease | undefined> {
   const key = leases.primaryKey([id]);
-  const value = yield* wait(txn.get(key, leases.fence));
+  const [value] = yield* wait(txn.getMany([key], leases.fence));
   const lease = value && readLease(leases, { key, value });
   return lease !== undefined && isLive(leases, lease) ? lease : undefined;
 }

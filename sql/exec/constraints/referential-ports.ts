@@ -9,7 +9,7 @@ import type { DeferredConstraints } from './deferred-constraints.ts';
 import type { ForeignKeyLink } from './foreign-key-link.ts';
 import type { ExecPorts } from '../operator.ts';
 import type { LockGuard } from '../tables/lock-guard.ts';
-import type { CompiledCheck } from '../tables/table-writer.ts';
+import type { CompiledCheck } from '../tables/row-entries.ts';
 import type { TriggerHost } from '../triggers/trigger-host.ts';
 
 /** Access to tables that a statement does not name, but reaches through foreign keys or triggers. */

@@ -32,16 +32,11 @@ import {
 } from './partition-routes.ts';
 import type { TableCodec } from './table-codec.ts';
 import { codecOf } from './table-codec.ts';
-import type {
-  RowApprover,
-  RowConflict,
-  RowWriter,
-  TableWriter,
-  WriterPorts,
-} from './table-writer.ts';
+import type { RowApprover, RowWriter, TableWriter, WriterPorts } from './table-writer.ts';
 import { rowOfRoot } from '../triggers/statement-triggers.ts';
 import { evaluating, evaluatingEach } from '../evaluation-wait.ts';
 import { requireNotRefused } from '../../catalog/tables/replica-identity.ts';
+import type { RowConflict } from './row-entries.ts';
 
 /** `checks` holds the WITH CHECK OPTION conditions of views, which are evaluated on rows in the parent's layout. */
 export interface InheritanceWriterPorts extends Omit<WriterPorts, 'watcher' | 'written'> {

@@ -16,38 +16,32 @@ import { eachMaybe, thenMaybe } from '../../../base/maybe-promise.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
 import type { FencedKey, KvRow, KvTxn, LockOptions } from '../../../base/kv/kv-client.ts';
-import type { IndexDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
-import {
-  checkViolation,
-  notNullViolation,
-  uniqueViolation,
-  viewViolation,
-  SqlError,
-} from '../../errors/sql-error.ts';
+import type { TableDescriptor } from '../../catalog/descriptors.ts';
+import { SqlError } from '../../errors/sql-error.ts';
 import type { Datum, Row } from '../../types/datum.ts';
-import { isIdentical } from '../../types/identity.ts';
 import type { DetailContext, RowShapes } from '../constraints/constraint-details.ts';
-import { keyDetail, rowDetail } from '../constraints/constraint-details.ts';
 import type { RowKeySet } from '../spill/row-key-set.ts';
 import type { GuardedWrites, LockGuard, RowWrites } from './lock-guard.ts';
 import { guardedWrites } from './lock-guard.ts';
 import { tryPutPacked } from './packed-insert.ts';
-import type { IndexCodec, IndexEntry, TableCodec } from './table-codec.ts';
+import type { TableCodec } from './table-codec.ts';
 import { codecOf } from './table-codec.ts';
-import { checkDirectRow } from './partition-routes.ts';
 import { isExclusion } from '../../catalog/tables/exclusion.ts';
 import { exclusionOf } from '../constraints/exclusion.ts';
-import { asBuffer } from '../../../base/bytes.ts';
-import { piecesIn } from '../indexes/entry-values.ts';
 import { evaluating, evaluatingEach } from '../evaluation-wait.ts';
 import { requireNotRefused } from '../../catalog/tables/replica-identity.ts';
-
-export interface CompiledCheck {
-  readonly name: string;
-  /** Whether this is the WITH CHECK OPTION condition of a view. Unlike a CHECK constraint, it fails on NULL. */
-  readonly isOfView?: boolean | undefined;
-  readonly holds: (row: Row) => boolean;
-}
+import type { CompiledCheck, RowConflict } from './row-entries.ts';
+import {
+  applyWrites,
+  checkRow,
+  conflictAmong,
+  deleteWrites,
+  duplicateKey,
+  firstUsed,
+  insertWrites,
+  uniqueKeysOf,
+  updateWrites,
+} from './row-entries.ts';
 
 /** A row that an update moves to another partition, with that partition. */
 export interface MovedRow {
@@ -115,29 +109,9 @@ export interface WriterPorts {
   readonly written?: RowKeySet | undefined;
 }
 
-/** An existing row that conflicts with a new one, for ON CONFLICT. */
-export interface RowConflict {
-  readonly index: IndexDescriptor;
-  /** Primary key of the existing row. */
-  readonly key: Key;
-  /** The stored value of the existing row if the conflict is on the primary key. Undefined for other indexes. */
-  readonly value: Uint8Array | undefined;
-}
-
-/** A key that must be unused for a new row to be inserted: its primary key, or its key in a unique index. */
-interface Claim {
-  readonly index: IndexDescriptor;
-  readonly key: Key;
-}
-
-/** The encoded primary key columns of a row before and after an update. */
-interface Move {
-  readonly oldPieces: string;
-  readonly newPieces: string;
-}
-
 interface CheckedRows {
-  readonly claims: readonly Claim[];
+  /** The keys that must be unused. */
+  readonly claims: readonly Key[];
   /** For each claim, the position of its row in the batch. */
   readonly owners: readonly number[];
   readonly failure: { readonly row: number; readonly error: unknown } | undefined;
@@ -219,25 +193,8 @@ export class TableWriter {
    * Checks NOT NULL, CHECK and partition constraints. If a check may call a routine, this must run within `evaluating`.
    */
   checkRow(row: Row, command: keyof RowShapes = 'insert'): void {
-    const { columns } = this.table;
-    for (let i = 0; i < columns.length; i++) {
-      const column = columns[i];
-      if (column?.isNotNull !== true || (row[i] ?? null) !== null) continue;
-      throw notNullViolation(this.table, column.name, this.#rowDetail(row, command));
-    }
-    for (const check of this.#ports.checks) {
-      if (check.holds(row)) continue;
-      const detail = this.#rowDetail(row, command);
-      throw check.isOfView === true
-        ? viewViolation(check.name, detail)
-        : checkViolation(this.table, check.name, detail);
-    }
-    if (this.table.family === undefined) return;
-    checkDirectRow(this.table, row, this.#ports.format, this.#ports.shapes?.[command]);
-  }
-
-  #rowDetail(row: Row, command: keyof RowShapes): string | undefined {
-    return rowDetail(this.table, row, this.#ports.format, this.#ports.shapes?.[command]);
+    const { checks, format, shapes } = this.#ports;
+    checkRow(this.table, row, checks, format, shapes?.[command]);
   }
 
   /**
@@ -264,7 +221,7 @@ export class TableWriter {
     const lost = firstDuplicateClaim(claims, taken);
     if (lost !== undefined) {
       this.failedRow = owners[lost] ?? 0;
-      throw this.#duplicate(must(claims[lost]).index, rows[this.failedRow] ?? []);
+      throw this.#duplicate(must(claims[lost]), rows[this.failedRow] ?? []);
     }
     if (failure !== undefined) {
       this.failedRow = failure.row;
@@ -308,13 +265,13 @@ export class TableWriter {
    * thrown, because a duplicate key in an earlier row takes precedence.
    */
   *#checkRows(rows: readonly Row[], areChecked: boolean): Steps<CheckedRows> {
-    const claims: Claim[] = [];
+    const claims: Key[] = [];
     const owners: number[] = [];
     let at = 0;
     try {
       yield* evaluatingEach(rows, (row) => {
         if (!areChecked) this.checkRow(row);
-        this.#claims(row, claims);
+        uniqueKeysOf(this.codec, row, claims);
         while (owners.length < claims.length) owners.push(at);
         at++;
       });
@@ -335,23 +292,14 @@ export class TableWriter {
     arbiters: ReadonlySet<number> | undefined,
     locks: boolean,
   ): Steps<RowConflict | undefined> {
-    const claims = this.#claims(row);
+    const claims = uniqueKeysOf(this.codec, row);
     const taken = yield* this.#read(claims, locks ? this.#lockFor(row, false) : undefined);
-    let found = yield* this.#excludedBy(row, arbiters);
-    for (const [i, { index, key }] of claims.entries()) {
-      const value = taken[i];
-      if (value === undefined) continue;
-      if (arbiters !== undefined && !arbiters.has(index.id)) {
-        // PostgreSQL checks the arbiter indexes first. This duplicate is an error only if none of them has a conflict.
-        if (found === undefined && this.#isLast(claims, taken, i, arbiters)) {
-          throw this.#duplicate(index, row);
-        }
-        continue;
-      }
-      const isPrimary = index.id === this.table.primary.id;
-      const rowKey = isPrimary ? key : this.codec.keyOfPieces(piecesIn(asBuffer(value)));
-      found ??= { index, key: rowKey, value: isPrimary ? value : undefined };
-    }
+    const found =
+      (yield* this.#excludedBy(row, arbiters)) ??
+      conflictAmong(this.codec, claims, taken, arbiters);
+    // PostgreSQL checks the arbiter indexes first. Another duplicate is an error only if none of them has a conflict.
+    const used = found === undefined ? firstUsed(claims, taken) : undefined;
+    if (used !== undefined) throw this.#duplicate(used, row);
     return found;
   }
 
@@ -367,7 +315,7 @@ export class TableWriter {
       const { index } = codec;
       if (!isExclusion(index) || arbiters?.has(index.id) === false) continue;
       const key = yield* exclusionOf(codec).findConflictingKey(this.#ports.txn, row);
-      if (key !== undefined) return { index, key, value: undefined };
+      if (key !== undefined) return { key, value: undefined };
     }
     return undefined;
   }
@@ -390,33 +338,17 @@ export class TableWriter {
     const { txn, reads = txn, watcher } = this.#ports;
     const { codec } = this;
     const wasWritten = watcher !== undefined && txn.wrote(key);
-    const oldPieces = codec.piecesOfKey(key);
-    const newPieces = codec.primaryPieces(after);
-    const isMoved = oldPieces !== newPieces;
-    const newKey = isMoved ? codec.keyOfPieces(newPieces) : key;
-    if (isMoved) {
-      const there = yield* wait(reads.get(newKey, codec.fence));
-      if (there !== undefined) throw this.#duplicate(this.table.primary, after);
-      yield* wait(this.#writes.delete(key, codec.fence));
+    const { unused, writes } = updateWrites(codec, key, before, after);
+    if (unused.length > 0) {
+      const used = firstUsed(unused, yield* wait(reads.getMany(unused, codec.fence)));
+      if (used !== undefined) throw this.#duplicate(used, after);
     }
-    yield* wait(this.#writes.put(newKey, codec.encodeValue(after), codec.fence));
-    for (const index of codec.indexes) {
-      const move = { oldPieces, newPieces };
-      if (index.index.isInverted) yield* this.#moveEntries(index, before, after, move);
-      else yield* this.#moveEntry(index, before, after, move);
-    }
+    yield* wait(applyWrites(this.#writes, writes, codec.fence));
+    const newKey = must(writes[0]).key;
     this.#ports.written?.add(key).add(newKey);
     if (watcher === undefined) return;
     watcher.updated(before, after, { after: newKey, wasWritten });
     yield* wait(watcher.afterWrite());
-  }
-
-  /* ---------- single-row operations without generators ---------- */
-
-  /** Fast path of `update` for a change that affects neither the primary key nor any index entry. */
-  replace(key: Key, after: Row): MaybePromise<void> {
-    this.checkRow(after, 'update');
-    return this.#writes.put(key, this.codec.encodeValue(after), this.codec.fence);
   }
 
   /** Deletes the row with this key. The caller must have locked it. */
@@ -433,137 +365,25 @@ export class TableWriter {
 
   /** The part of `remove` that deletes the row and its index entries. */
   erase(key: Key, before: Row): MaybePromise<void> {
-    const { fence, indexes } = this.codec;
     this.#ports.written?.add(key);
-    let done = this.#writes.delete(key, fence);
-    const pieces = indexes.length === 0 ? '' : this.codec.piecesOfKey(key);
-    for (const index of indexes) {
-      const entries = index.entries(before, pieces);
-      done = thenMaybe(done, () =>
-        eachMaybe(entries, ({ key }) => this.#writes.delete(key, fence)),
-      );
-    }
-    return done;
-  }
-
-  /** Fast path of `insert` for a single row, whose unique keys are locked. */
-  insertOne(row: Row, prefetch?: LockOptions['prefetch']): MaybePromise<void> {
-    this.checkRow(row);
-    const { txn, lock } = this.#ports;
-    const claims = this.#claims(row);
-    if (claims.length === 0) return this.#putRow(row);
-    const keys = claims.map((claim) => claim.key);
-    const { strength, wait, timeoutMs } = lock;
-    const claiming = { strength, wait, timeoutMs, isClaim: true, prefetch };
-    return thenMaybe(txn.lock(keys, this.codec.fence, claiming), (locked) => {
-      for (let i = 0; i < claims.length; i++) {
-        const claim = claims[i];
-        if (claim === undefined || locked[i]?.value === undefined) continue;
-        this.failedRow = 0;
-        throw this.#duplicate(claim.index, row);
-      }
-      return this.#putRow(row);
-    });
-  }
-
-  /**
-   * Fast path of ON CONFLICT for a table whose only unique key is the primary key. Returns the existing row, locked, or
-   * inserts the new row and returns undefined.
-   */
-  insertUnless(row: Row): MaybePromise<KvRow | undefined> {
-    this.checkRow(row);
-    const { txn, lock } = this.#ports;
-    const key = this.codec.primaryKey(row);
-    return thenMaybe(txn.lock([key], this.codec.fence, lock), ([locked]) => {
-      const value = locked?.value;
-      if (value !== undefined) return { key, value };
-      return thenMaybe(this.#putRow(row), () => undefined);
-    });
+    return applyWrites(this.#writes, deleteWrites(this.codec, key, before), this.codec.fence);
   }
 
   #putRow(row: Row): MaybePromise<void> {
-    const { codec } = this;
-    const pieces = codec.primaryPieces(row);
-    const key = codec.keyOfPieces(pieces);
+    const writes = insertWrites(this.codec, row);
+    const { key } = must(writes[0]);
     this.#ports.watcher?.inserted(row, key);
     this.#ports.written?.add(key);
-    let done = this.#writes.put(key, codec.encodeValue(row), codec.fence);
-    for (const index of codec.indexes) {
-      const entries = index.entries(row, pieces);
-      done = thenMaybe(done, () => this.#putAll(entries));
-    }
-    return done;
-  }
-
-  #putAll(entries: readonly IndexEntry[]): MaybePromise<void> {
-    return eachMaybe(entries, ({ key, value }) => this.#writes.put(key, value, this.codec.fence));
-  }
-
-  /** Updates the entries of a row in an inverted index. Only the entries that differ are written. */
-  *#moveEntries(
-    index: IndexCodec,
-    before: Row,
-    after: Row,
-    { oldPieces, newPieces }: Move,
-  ): Steps<void> {
-    const isSame = (i: number): boolean => isIdentical(before[i] ?? null, after[i] ?? null);
-    if (oldPieces === newPieces && index.ordinals.every(isSame)) return;
-    const gone = new Set(index.entries(before, oldPieces).map(({ key }) => key));
-    const added = index.entries(after, newPieces).filter(({ key }) => !gone.delete(key));
-    yield* wait(eachMaybe([...gone], (key) => this.#writes.delete(key, this.codec.fence)));
-    yield* wait(this.#putAll(added));
-  }
-
-  *#moveEntry(
-    index: IndexCodec,
-    before: Row,
-    after: Row,
-    { oldPieces, newPieces }: Move,
-  ): Steps<void> {
-    const { txn, reads = txn } = this.#ports;
-    const { fence } = this.codec;
-    const old = index.entry(before, oldPieces);
-    const next = index.entry(after, newPieces);
-    if (old?.key === next?.key) {
-      if (old === undefined || next === undefined) return;
-      const hasOtherColumns = index.holdsColumns && Buffer.compare(old.value, next.value) !== 0;
-      if (oldPieces !== newPieces || hasOtherColumns) {
-        yield* wait(this.#writes.put(next.key, next.value, fence));
-      }
-      return;
-    }
-    if (next !== undefined && index.isExclusive(after)) {
-      const there = yield* wait(reads.get(next.key, fence));
-      if (there !== undefined) throw this.#duplicate(index.index, after);
-    }
-    if (old !== undefined) yield* wait(this.#writes.delete(old.key, fence));
-    if (next !== undefined) yield* wait(this.#writes.put(next.key, next.value, fence));
-  }
-
-  /**
-   * Appends the row's keys that must be checked for uniqueness. A hidden row id is unique by construction and needs no
-   * check.
-   */
-  #claims(row: Row, claims: Claim[] = []): Claim[] {
-    const { codec } = this;
-    if (this.table.hasPrimaryKey) {
-      claims.push({ index: this.table.primary, key: codec.primaryKey(row) });
-    }
-    for (const index of codec.indexes) {
-      const entry = index.isExclusive(row) ? index.entry(row, '') : undefined;
-      if (entry !== undefined) claims.push({ index: index.index, key: entry.key });
-    }
-    return claims;
+    return applyWrites(this.#writes, writes, this.codec.fence);
   }
 
   /** Reads the current values of the claimed keys, and locks them if `lock` is given. */
   *#read(
-    claims: readonly Claim[],
+    keys: readonly Key[],
     lock: LockOptions | undefined,
   ): Steps<readonly (Uint8Array | undefined)[]> {
-    if (claims.length === 0) return [];
+    if (keys.length === 0) return [];
     const { txn, reads = txn } = this.#ports;
-    const keys = claims.map((claim) => claim.key);
     if (lock === undefined) return yield* wait(reads.getMany(keys, this.codec.fence));
     const rows = yield* wait(txn.lock(keys, this.codec.fence, lock));
     return rows.map((row) => row.value);
@@ -574,15 +394,14 @@ export class TableWriter {
    * schema changes wait for the transaction. If there are no claims, it locks the key of `row`.
    */
   *#readBatch(
-    claims: readonly Claim[],
+    claims: readonly Key[],
     row: Row | undefined,
   ): Steps<readonly (Uint8Array | undefined)[]> {
     const { txn, lock, isInBlock } = this.#ports;
     if (!isInBlock || this.#hasLockedRow || row === undefined) {
       return yield* this.#read(claims, undefined);
     }
-    const keys =
-      claims.length === 0 ? [this.codec.primaryKey(row)] : claims.map((claim) => claim.key);
+    const keys = claims.length === 0 ? [this.codec.primaryKey(row)] : claims;
     const first = keys.reduce((least, key) => (key < least ? key : least));
     const alsoRead = keys.filter((key) => key !== first);
     const claiming = { ...lock, isClaim: true, alsoRead };
@@ -592,18 +411,8 @@ export class TableWriter {
     return keys.map((key) => found.get(key));
   }
 
-  #isLast(
-    claims: readonly Claim[],
-    taken: readonly (Uint8Array | undefined)[],
-    at: number,
-    arbiters: ReadonlySet<number>,
-  ): boolean {
-    return !claims.some((c, i) => i > at && taken[i] !== undefined && arbiters.has(c.index.id));
-  }
-
-  #duplicate(index: IndexDescriptor, row: Row): SqlError {
-    const detail = keyDetail(this.table, index, row, this.#ports.format);
-    return uniqueViolation(this.table, index.name, detail);
+  #duplicate(key: Key, row: Row): SqlError {
+    return duplicateKey(this.codec, key, row, this.#ports.format);
   }
 }
 
@@ -612,13 +421,13 @@ export class TableWriter {
  * is none.
  */
 function firstDuplicateClaim(
-  claims: readonly Claim[],
+  claims: readonly Key[],
   taken: readonly (Uint8Array | undefined)[],
 ): number | undefined {
-  const areRising = claims.every(({ key }, i) => i === 0 || must(claims[i - 1]).key < key);
+  const areRising = claims.every((key, i) => i === 0 || must(claims[i - 1]) < key);
   const claimed = new Set<Key>();
   const lost = claims.findIndex(
-    ({ key }, i) => taken[i] !== undefined || (!areRising && claimed.add(key).size === i),
+    (key, i) => taken[i] !== undefined || (!areRising && claimed.add(key).size === i),
   );
   return lost < 0 ? undefined : lost;
 }

@@ -3,8 +3,6 @@
  * are then looked up, and the conditions on them are applied last.
  */
 import { must } from '../../../base/assert.ts';
-import { thenMaybe } from '../../../base/maybe-promise.ts';
-import type { Key } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
 import type { ScanRel } from '../../algebra/rel.ts';
 import type { ColumnId, Scalar } from '../../algebra/scalar.ts';
@@ -23,7 +21,6 @@ import type { Row } from '../../types/datum.ts';
 import { formatScalar } from '../explain/format-scalar.ts';
 import { candidatesOf, txnOf, type Frame } from '../frame.ts';
 import type { LookUps, PlanNode } from '../plan-node.ts';
-import { readRevision } from '../row-revision.ts';
 import { goalBelow } from '../row-goal.ts';
 import { sourceAt, type ScanNeeds } from './build-scan.ts';
 
@@ -73,7 +70,7 @@ export function buildRevisionScan(
     if (candidates === undefined) return { reads, codecAt, keySlot };
     return { reads: candidateRevisions(reads, txnOf(frame), candidates), codecAt, keySlot };
   };
-  const { point, lookUps }: Partial<PlanNode> = how.mayWait ? {} : input;
+  const { lookUps }: Partial<PlanNode> = how.mayWait ? {} : input;
   return {
     columns,
     rows: Math.max(1, input.rows * (late.length === 0 ? 1 : FILTER_FRACTION)),
@@ -81,17 +78,6 @@ export function buildRevisionScan(
     title: 'Row Revisions',
     details: late.length === 0 ? [] : [`Filter: ${late.map(formatScalar).join(' AND ')}`],
     children: [input],
-    point:
-      point &&
-      ((frame) =>
-        thenMaybe(point(frame), (row) => {
-          if (row === undefined) return undefined;
-          const key = row[keySlot] as Key;
-          return thenMaybe(readRevision(frame, key, codecAt(key).fence), (revision) => {
-            row.push(revision);
-            return passes(row, frame) ? row : undefined;
-          });
-        })),
     lookUps: lookUps && ((frames) => lookUpWithRevisions(lookUps, frames, sourceIn, passes)),
     open: (frame) => {
       const source = sourceIn(frame);

@@ -46,7 +46,6 @@ import { planDistributedScan } from '../fragments/distribute-scan.ts';
 import type { Reduction } from '../fragments/fragment.ts';
 import type { PlanNode } from '../plan-node.ts';
 import type { RowEnv } from '../../compile/row-env.ts';
-import { pointScan } from '../points/point-plan.ts';
 import { predicateIn } from '../../compile/row-env.ts';
 import type { ScanConditions } from '../scans/scan-conditions.ts';
 import { scanConditions } from '../scans/scan-conditions.ts';
@@ -79,6 +78,8 @@ export interface ScanNeeds {
 /** A scan node, with the properties that the rest of the planner needs. */
 export interface ScanNode extends PlanNode {
   readonly path: AccessPath;
+  /** Set if the scan reads one current row by its primary key. `lock` is set if it locks the row first. */
+  readonly byKey: Pick<CompiledScan, 'keyColumn' | 'filters' | 'lock'> | undefined;
   /** True if the scan reads one key or one span of the primary index, so that a latest read can serve it. */
   readonly isSingleRequest: boolean;
   /** True if the statistics predict that the scan reads many rows. */
@@ -141,10 +142,8 @@ export function buildScan(
   const isOne = path.equal.every(isSingle);
   const isSystem = isSystemRelation(scan.table);
   const isNow = scan.asOf === undefined && scan.isInPolicy !== true;
-  const isPoint =
-    path.isPoint && path.isPrimary && isOne && waiting.length === 0 && !isSystem && isNow;
+  const isByKey = path.isPoint && path.isPrimary && isOne && !isSystem && isNow;
   const isWaiting = [...path.covered].some(mayWait);
-  const isPlain = isPoint && !isWaiting;
   const isBatched = path.isPoint && waiting.length === 0 && !isRowWise && !isWaiting;
   const readsMany = isLarge(scan) && Math.min(path.rows, compiled.limit) > MANY_ROWS;
   const passing = fractionOf(scan, rest);
@@ -184,7 +183,7 @@ export function buildScan(
     path,
     isOrdered: path.isOrdered,
     children: [],
-    point: isPlain ? pointScan(compiled) : undefined,
+    byKey: isByKey ? compiled : undefined,
     lookUps: isBatched
       ? (frames) => lookUpPoints({ ...compiled, predicate: compiled.inlinePredicate }, frames)
       : undefined,

@@ -53,7 +53,7 @@ export function buildWith(
   const shown = plans.map(({ name, node: plan }) => ({ plan, cte: name, isRepeated: false }));
   const subplans = [...shown, ...(node.subplans ?? [])];
   if (!plans.some(({ isChange }) => isChange)) return { ...node, subplans };
-  return { ...node, subplans, point: undefined, lookUps: undefined };
+  return { ...node, subplans, lookUps: undefined };
 }
 
 /**

@@ -3,18 +3,14 @@
  * (SELECT ...)`. The condition is evaluated once, and the input is opened only if the result is true.
  */
 import type { Scalar } from '../../algebra/scalar.ts';
-import { mayWait } from '../../algebra/walk.ts';
 import { OneTimeFilterOperator } from '../../exec/operators/row-operators.ts';
 import { NO_ROW } from '../../compile/frame.ts';
 import type { PlanNode } from '../plan-node.ts';
 import type { RowEnv } from '../../compile/row-env.ts';
 import { formatScalar } from '../explain/format-scalar.ts';
-import { evaluatedOrOffloaded } from '../../exec/evaluation-wait.ts';
-import { thenMaybe } from '../../../base/maybe-promise.ts';
 
 export function oneTimeFilter(input: PlanNode, condition: Scalar, env: RowEnv): PlanNode {
   const compiled = env.compileOffloading(condition);
-  const { point } = input;
   const isNever = condition.kind === 'constant' && condition.value !== true;
   return {
     columns: input.columns,
@@ -23,13 +19,6 @@ export function oneTimeFilter(input: PlanNode, condition: Scalar, env: RowEnv): 
     title: 'Result',
     details: [`One-Time Filter: ${formatScalar(condition)}`],
     children: isNever ? [] : [input],
-    point:
-      point === undefined || mayWait(condition)
-        ? undefined
-        : (frame) =>
-            thenMaybe(evaluatedOrOffloaded(compiled, NO_ROW, frame), (result) =>
-              result === true ? point(frame) : undefined,
-            ),
     open: (frame) =>
       new OneTimeFilterOperator(
         () => compiled(NO_ROW, frame) === true,

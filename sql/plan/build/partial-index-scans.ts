@@ -85,6 +85,7 @@ export function buildPartialIndexScans(
     rows: first.rows,
     readsMany: first.readsMany,
     stopsEarly: first.stopsEarly,
+    byKey: undefined,
     isSingleRequest: false,
     title: 'Choose Scan',
     details: ['Partial Indexes: chosen by the parameters when it runs'],

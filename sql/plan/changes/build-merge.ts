@@ -26,7 +26,6 @@ export function buildMerge(builder: PlanBuilder, change: MergeChange): ChangePar
     source,
     title: `Merge on ${table.name}`,
     details: [],
-    point: undefined,
     isLinked,
     write: (frame, writer) => mergeRows(source.open(frame), work, writer, frame),
   };

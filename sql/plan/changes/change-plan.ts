@@ -12,10 +12,10 @@ import type {
   PolicyCheck,
   UpdateChange,
 } from '../../algebra/change.ts';
-import type { ColumnId, Scalar } from '../../algebra/scalar.ts';
+import type { ColumnId } from '../../algebra/scalar.ts';
 import type { ChangeRel, Rel, ScanRel } from '../../algebra/rel.ts';
 import { outputColumns } from '../../algebra/rel.ts';
-import { columnsIn, hasSubquery, mayWait, relsIn } from '../../algebra/walk.ts';
+import { columnsIn, hasSubquery, relsIn } from '../../algebra/walk.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { isSystemRelation } from '../../catalog/system/system-table.ts';
 import type { Operator } from '../../exec/operator.ts';
@@ -26,11 +26,11 @@ import {
   isReferredTo,
 } from '../../exec/constraints/referential-work.ts';
 import { codecOf } from '../../exec/tables/table-codec.ts';
-import type { RowWriter, TableWriter } from '../../exec/tables/table-writer.ts';
+import type { RowWriter } from '../../exec/tables/table-writer.ts';
 import type { Changed, ConflictWork, DeleteWork, InsertWork, UpdateWork } from './change-rows.ts';
 import { deleteRows, insertRows, updateRows } from './change-rows.ts';
 import type { Frame } from '../frame.ts';
-import type { TableCheck, WriterIn, WriterOf, RowRules } from './change-writing.ts';
+import type { WriterIn } from './change-writing.ts';
 import {
   compileSet,
   locatedSource,
@@ -43,24 +43,13 @@ import {
 import { buildMerge } from './build-merge.ts';
 import type { PlanBuilder } from '../plan-builder.ts';
 import type { PlanNode } from '../plan-node.ts';
-import type { BufferedInsert } from '../points/point-plan.ts';
-import { planRowInsert } from '../points/point-insert.ts';
-import type { PlannedWrite } from '../statement-planner.ts';
 import type { CompiledPolicy } from './policy-checks.ts';
 import { compilePolicies } from './policy-checks.ts';
 import { rowShapesOf } from './row-shapes.ts';
-import {
-  bufferedInsert,
-  plannedProgram,
-  pointDelete,
-  pointUpdate,
-  pointUpsert,
-} from '../points/point-plan.ts';
-import { isBeforeRow, pointTriggers, triggersOfChange } from '../points/point-triggers.ts';
 import { RowsOperator } from '../../exec/operators/row-operators.ts';
 import { createInheritanceWriter, treeOfChange } from './inheritance-writing.ts';
 import { wait } from '../../../base/steps.ts';
-import { fencedBy } from '../../catalog/tables/fenced-by.ts';
+import { checksOf, type TableCheck } from '../../compile/table-checks.ts';
 import { isTableOfView } from '../../catalog/tables/triggered-views.ts';
 import { ViewWriter } from '../../exec/triggers/view-writer.ts';
 import { usesCtid } from '../../binder/ctid-column.ts';
@@ -74,10 +63,6 @@ export interface ChangeNode {
   readonly title: string;
   readonly details: readonly string[];
   run(frame: Frame): Steps<Changed>;
-  /** Set if the statement changes at most one row, and can run without operators. */
-  readonly point: PlannedWrite | undefined;
-  /** Set for an INSERT of one row. It may be used only if the plan has `isBareInsert`. */
-  readonly buffered?: BufferedInsert | undefined;
 }
 
 /** A compiled data-modifying statement whose `RowWriter` has not been chosen yet. */
@@ -101,17 +86,15 @@ function buildWrites(builder: PlanBuilder, change: Change, named: TableChange): 
   const tree = treeOfChange(change);
   const ofViews = viewChecks(builder, change);
   const shapes = rowShapesOf(change);
-  const rules = { checks: [...builder.checksOf(table), ...ofViews], shapes };
-  const { isLinked, write, ...parts } = partsOf(builder, change, rules);
-  // A row program may run at a leader, which does not know the transaction's fencing tokens.
-  const node = fencedBy(table) === undefined ? parts : { ...parts, point: undefined };
+  const rules = { checks: [...checksOf(table), ...ofViews], shapes };
+  const { isLinked, write, ...node } = partsOf(builder, change);
   const runWith = (writerOf: WriterIn): ChangeNode['run'] => {
     const change = { named, writerOf, write };
     return (frame) => withReferences(change, frame);
   };
   if (isTableOfView(table)) {
     const run = runWith((_frame, _work, scope) => wait(new ViewWriter(table, scope)));
-    return { ...node, point: undefined, run };
+    return { ...node, run };
   }
   if (tree !== undefined) {
     const isOnlyInserting = change.kind === 'insert' && change.onConflict?.update === undefined;
@@ -119,12 +102,11 @@ function buildWrites(builder: PlanBuilder, change: Change, named: TableChange): 
       tree,
       isOnlyInserting,
       isUpserting: change.kind === 'insert' && !isOnlyInserting,
-      checksOf: builder.checksOf,
       viewChecks: ofViews,
       shapes,
     };
     const run = runWith((...given) => wait(createInheritanceWriter(family, ...given)));
-    return { ...node, point: undefined, run };
+    return { ...node, run };
   }
   if (!isLinked && table.triggers === undefined) {
     const run = (frame: Frame): Steps<Changed> =>
@@ -134,13 +116,7 @@ function buildWrites(builder: PlanBuilder, change: Change, named: TableChange): 
   const run = runWith(function* (frame, work, scope): Steps<RowWriter> {
     return writerFor(table, rules, frame, yield* work.watcherOf(scope, table));
   });
-  // The row program of an UPDATE fires its triggers itself.
-  const isPoint = change.kind === 'update' || triggersOfChange(named).length === 0;
-  return {
-    ...node,
-    point: isPoint ? node.point : undefined,
-    run: (frame) => counted(run(frame), table, frame),
-  };
+  return { ...node, run: (frame) => counted(run(frame), table, frame) };
 }
 
 function* counted(run: Steps<Changed>, { id }: TableDescriptor, frame: Frame): Steps<Changed> {
@@ -149,14 +125,14 @@ function* counted(run: Steps<Changed>, { id }: TableDescriptor, frame: Frame): S
   return changed;
 }
 
-function partsOf(builder: PlanBuilder, change: Change, rules: RowRules): ChangeParts {
+function partsOf(builder: PlanBuilder, change: Change): ChangeParts {
   switch (change.kind) {
     case 'insert':
-      return buildInsert(builder, change, rules);
+      return buildInsert(builder, change);
     case 'update':
-      return buildUpdate(builder, change, rules);
+      return buildUpdate(builder, change);
     case 'delete':
-      return buildDelete(builder, change, { ...rules, checks: [] });
+      return buildDelete(builder, change);
     case 'merge':
       return buildMerge(builder, change);
   }
@@ -196,7 +172,7 @@ function viewChecks(builder: PlanBuilder, change: Change): readonly TableCheck[]
   });
 }
 
-function buildInsert(builder: PlanBuilder, change: InsertChange, rules: RowRules): ChangeParts {
+function buildInsert(builder: PlanBuilder, change: InsertChange): ChangeParts {
   const { table, returning } = change;
   builder.feedsInsert = true;
   const source = builder.build(change.source);
@@ -223,20 +199,12 @@ function buildInsert(builder: PlanBuilder, change: InsertChange, rules: RowRules
       change.onConflict === undefined && returning?.some(({ expr }) => hasSubquery(expr)) === true,
   };
   requireKeyKnown(change.tree, work);
-  const writerOf: WriterOf = (frame) => writerFor(table, rules, frame, undefined);
   // An inserted row can only reference other rows. A row that ON CONFLICT updates may also be referenced by others.
   const isLinked = work.conflict === undefined ? checksNewRows(table) : checksKeys(table);
   return {
     source,
     title: `Insert on ${table.name}`,
     details: change.onConflict === undefined ? [] : ['On Conflict'],
-    point:
-      work.conflict === undefined
-        ? planRowInsert(builder, change, work, writerOf)
-        : isLinked
-          ? undefined
-          : planRowUpsert(change, source, work, writerOf),
-    buffered: source.point && bufferedInsert(source.point, work, writerOf),
     isLinked,
     write: (frame, writer) => insertRows(source.open(frame), work, writer, frame),
   };
@@ -252,32 +220,6 @@ function requireKeyKnown(tree: Member | undefined, work: InsertWork | UpdateWork
 
 function mayShareRows(a: TableDescriptor, b: TableDescriptor): boolean {
   return a.id === b.id || (a.family !== undefined && b.family !== undefined);
-}
-
-function mayWaitIn(items: readonly { readonly expr: Scalar }[] = []): boolean {
-  return items.some(({ expr }) => mayWait(expr));
-}
-
-function planRowUpsert(
-  { table, values, returning, onConflict }: InsertChange,
-  { point }: PlanNode,
-  work: InsertWork,
-  writerOf: (frame: Frame) => TableWriter,
-): PlannedWrite | undefined {
-  const waits = values.some((value) => value !== undefined && mayWait(value));
-  const isPlain = !mayWaitIn(returning) && work.policies.length === 0 && !work.isSelfReading;
-  if (point === undefined || !isPlain || waits || onConflict === undefined) return undefined;
-  const { arbiters, update } = onConflict;
-  const isByKey = arbiters === undefined || arbiters.has(table.primary.id);
-  const hasOthers = table.indexes.some((index) => index.isUnique);
-  if (!table.hasPrimaryKey || !isByKey || hasOthers || onConflict.looksFirst === true)
-    return undefined;
-  if (update !== undefined) {
-    const scalars = update.set.map(({ expr }) => expr);
-    if (update.where !== undefined) scalars.push(update.where);
-    if (scalars.some(mayWait) || assignsIndexedColumn(table, update.set)) return undefined;
-  }
-  return plannedProgram(pointUpsert(point, work, must(work.conflict), writerOf), table, 'insert');
 }
 
 function compileConflict(
@@ -305,7 +247,7 @@ function compileConflict(
   };
 }
 
-function buildUpdate(builder: PlanBuilder, change: UpdateChange, rules: RowRules): ChangeParts {
+function buildUpdate(builder: PlanBuilder, change: UpdateChange): ChangeParts {
   const { scan, returning } = change;
   // An update rewrites the whole row, so it needs all columns.
   const needed = new Set(scan.columns.map((column) => column.id));
@@ -328,31 +270,19 @@ function buildUpdate(builder: PlanBuilder, change: UpdateChange, rules: RowRules
   };
   requireKeyKnown(scan.tree, work);
   const { table } = scan;
-  const writerOf: WriterOf = (frame) => writerFor(table, rules, frame, undefined);
-  const isPlain = !mayWaitIn(returning) && work.policies.length === 0 && !mayWaitIn(change.set);
   // Referenced columns always have a unique index, so an update that changes them also sets `isMoving`.
   const isMoving = assignsIndexedColumn(table, change.set);
-  const triggers = triggersOfChange(tableChangeOf(change));
   const isLinked = assignsForeignKey(table, change.set) || (isMoving && checksKeys(table));
   return {
     source,
     details: [],
     title: `Update on ${table.name}`,
-    point:
-      isPlain && source.point !== undefined && !isMoving && !isLinked && triggers.every(isBeforeRow)
-        ? plannedProgram(
-            pointUpdate(source.point, work, writerOf, pointTriggers(table, triggers)),
-            table,
-            'update',
-            triggers.length > 0,
-          )
-        : undefined,
     isLinked,
     write: (frame, writer) => updateRows(source.open(frame), work, writer, frame),
   };
 }
 
-function buildDelete(builder: PlanBuilder, change: DeleteChange, rules: RowRules): ChangeParts {
+function buildDelete(builder: PlanBuilder, change: DeleteChange): ChangeParts {
   const { scan, returning } = change;
   const { table } = scan;
   const isLinked = isReferredTo(table);
@@ -369,15 +299,10 @@ function buildDelete(builder: PlanBuilder, change: DeleteChange, rules: RowRules
     isReading: returning?.some(({ expr }) => hasSubquery(expr)) === true,
     returning: returning && env.compileAllOffloading(returning.map(({ expr }) => expr)),
   };
-  const writerOf: WriterOf = (frame) => writerFor(table, rules, frame, undefined);
   return {
     source,
     details: [],
     title: `Delete on ${table.name}`,
-    point:
-      !mayWaitIn(returning) && source.point !== undefined && !isLinked
-        ? plannedProgram(pointDelete(source.point, work, writerOf), table, 'delete')
-        : undefined,
     isLinked,
     write: (frame, writer) => deleteRows(source.open(frame), work, writer, frame),
   };

@@ -11,30 +11,21 @@ import type { ScanRel } from '../../algebra/rel.ts';
 import { outputIds } from '../../algebra/rel.ts';
 import { columnsIn } from '../../algebra/walk.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
-import type { Compiled } from '../../compile/frame.ts';
 import type { Frame } from '../frame.ts';
 import { txnOf } from '../frame.ts';
 import type { RowEnv } from '../../compile/row-env.ts';
 import type { RowShapes } from '../../exec/constraints/constraint-details.ts';
 import { ReferentialWork } from '../../exec/constraints/referential-work.ts';
 import { codecOf } from '../../exec/tables/table-codec.ts';
-import type { CompiledCheck, RowWatcher, RowWriter } from '../../exec/tables/table-writer.ts';
+import type { RowWatcher, RowWriter } from '../../exec/tables/table-writer.ts';
 import { TableWriter } from '../../exec/tables/table-writer.ts';
-import type { Row } from '../../types/datum.ts';
 import type { Changed, SetWork, TargetSlots } from './change-rows.ts';
 import type { PlanBuilder } from '../plan-builder.ts';
 import type { PlanNode } from '../plan-node.ts';
 import type { ChangeScope, TableChange } from '../../exec/triggers/statement-triggers.ts';
 import { mayOffload } from '../../compile/costly-calls.ts';
-
-export interface TableCheck {
-  readonly name: string;
-  readonly condition: Compiled;
-  /** True if the condition may wait, look up object names or change a setting. The single-row routes cannot run it. */
-  readonly needsSession?: boolean | undefined;
-  /** True for the WITH CHECK OPTION condition of a view. `name` is then the view's name. */
-  readonly isOfView?: boolean | undefined;
-}
+import type { TableCheck } from '../../compile/table-checks.ts';
+import { compiledChecks } from '../../exec/tables/row-entries.ts';
 
 export function compileSet(set: readonly Assignment[], env: RowEnv): SetWork[] {
   const offloads = mayOffload(set.map(({ expr }) => expr));
@@ -153,10 +144,6 @@ function targetSlots(scan: ScanRel, env: RowEnv): TargetSlots {
   };
 }
 
-const NO_CHECKS: readonly CompiledCheck[] = [];
-
-export type WriterOf = (frame: Frame) => TableWriter;
-
 /** The checks that written rows must satisfy, and how a failing row is shown in an error. */
 export interface RowRules {
   readonly checks: readonly TableCheck[];
@@ -181,18 +168,4 @@ export function writerFor(
     written: execution.together?.written,
     checks: compiledChecks(checks, frame),
   });
-}
-
-export function compiledChecks(
-  checks: readonly TableCheck[],
-  frame: Frame,
-): readonly CompiledCheck[] {
-  return checks.length === 0
-    ? NO_CHECKS
-    : checks.map(({ name, condition, isOfView = false }): CompiledCheck => {
-        const holds = isOfView
-          ? (row: Row): boolean => condition(row, frame) === true
-          : (row: Row): boolean => condition(row, frame) !== false;
-        return { name, isOfView, holds };
-      });
 }

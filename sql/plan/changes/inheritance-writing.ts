@@ -12,9 +12,9 @@ import { InheritanceWriter } from '../../exec/tables/inheritance-writer.ts';
 import { checksKeys, checksNewRows } from '../../exec/constraints/referential-work.ts';
 import type { RowWriter, TableWriter } from '../../exec/tables/table-writer.ts';
 import type { ChangeScope } from '../../exec/triggers/statement-triggers.ts';
-import type { TableCheck } from './change-writing.ts';
-import { compiledChecks, writerFor } from './change-writing.ts';
-import type { PlanBuilder } from '../plan-builder.ts';
+import { checksOf, type TableCheck } from '../../compile/table-checks.ts';
+import { compiledChecks } from '../../exec/tables/row-entries.ts';
+import { writerFor } from './change-writing.ts';
 import type { ReferentialWork } from '../../exec/constraints/referential-work.ts';
 import { checkNotRefused } from '../../exec/tables/refused-writes.ts';
 
@@ -28,13 +28,12 @@ export interface InheritanceChange {
   readonly isOnlyInserting: boolean;
   /** True for ON CONFLICT DO UPDATE. */
   readonly isUpserting: boolean;
-  readonly checksOf: PlanBuilder['checksOf'];
   readonly viewChecks: readonly TableCheck[];
   readonly shapes: RowShapes;
 }
 
 export function createInheritanceWriter(
-  { tree, isOnlyInserting, isUpserting, checksOf, viewChecks, shapes }: InheritanceChange,
+  { tree, isOnlyInserting, isUpserting, viewChecks, shapes }: InheritanceChange,
   frame: Frame,
   references: ReferentialWork,
   scope: ChangeScope,

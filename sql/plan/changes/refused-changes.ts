@@ -30,7 +30,7 @@ export function withRefusals(node: ChangeNode, change: TableChange, isInsert: bo
       yield* checkNotRefused(txnOf(frame), table, operation);
       return changed;
     };
-    return { ...node, point: undefined, buffered: undefined, run };
+    return { ...node, run };
   }
   return node;
 }

@@ -62,12 +62,18 @@ interface Below {
   readonly name?: string;
 }
 
-export function explained(plan: Explained, how: ExplainRenderOptions): readonly string[] {
+/** `ineligibility` says why the statement has no row program. */
+export function explained(
+  plan: Explained,
+  how: ExplainRenderOptions,
+  ineligibility?: string,
+): readonly string[] {
   const { format, analysis, route } = how;
   // The root of a data-modifying statement is not instrumented, so it reports the totals of the statement.
   const measured = plan.measured ?? (analysis && whole(analysis));
   const root = describe({ ...plan, measured }, how, { subplans: 0 });
   const last = [namedFact('Route', route), ...(analysis ? summaryFacts(analysis, how) : [])];
+  if (ineligibility !== undefined) last.unshift(namedFact('No Row Program', ineligibility));
   // Add a blank line, because plan viewers treat an unknown unindented line as a continuation of the previous one.
   const gap = how.hasCosts === true || analysis !== undefined ? [''] : [];
   if (format === 'text') return [...linesOf(root, ''), ...gap, ...textsOf(last)];

@@ -29,7 +29,8 @@ import { sortOrderFor } from '../../types/compare.ts';
 import { datumBytes } from '../../types/datum-size.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import type { SqlType } from '../../types/sql-type.ts';
-import { FRAGMENT_FORMAT, jsonReplacer } from '../fragments/fragment-codec.ts';
+import { jsonReplacer } from '../../compile/scalar-codec.ts';
+import { FRAGMENT_FORMAT } from '../fragments/fragment-codec.ts';
 import { compileSortKeys } from '../build/sort-keys.ts';
 import { COPIED_BYTES_PER_STEP, checkedBytes, compared, meteredReviver } from './filter-work.ts';
 

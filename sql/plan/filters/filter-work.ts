@@ -17,7 +17,7 @@ import type { Cast } from '../../types/casts/casts.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { isVariableSize } from '../../types/datum-size.ts';
 import { COMPARISONS } from '../../types/comparisons.ts';
-import { jsonReviver } from '../fragments/fragment-codec.ts';
+import { jsonReviver } from '../../compile/scalar-codec.ts';
 
 /** The bytes that cost one step: to copy or compare them, to process them as characters, and to parse them. */
 export const COPIED_BYTES_PER_STEP = 32;

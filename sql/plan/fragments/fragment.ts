@@ -3,10 +3,9 @@
  * can therefore run at the nodes that store the rows (base/kv/scan-programs.ts), one span at a time. Its columns
  * are identified by slot, and every value that is the same for all rows is a parameter.
  */
-import { must } from '../../../base/assert.ts';
 import type { AggregateCallRel, SortKeyRel } from '../../algebra/rel.ts';
 import type { Scalar } from '../../algebra/scalar.ts';
-import { rewriteScalar, someScalar } from '../../algebra/walk.ts';
+import { portableScalar } from '../../compile/scalar-codec.ts';
 import type { Frame } from '../frame.ts';
 import { NO_ROW } from '../../compile/frame.ts';
 import type { RowEnv } from '../../compile/row-env.ts';
@@ -45,20 +44,11 @@ export class FragmentScalars {
 
   /** Translates one expression. Parts that do not depend on the row are evaluated now and become parameters. */
   of(scalar: Scalar, env: RowEnv): Scalar {
-    const isOfRow = (part: Scalar): boolean =>
-      part.kind === 'tested' || (part.kind === 'column' && env.slotOf(part.id) !== undefined);
-    return rewriteScalar(scalar, (part) => {
-      const { type } = part;
-      if (!someScalar(part, isOfRow)) {
-        this.parameters.push(env.compile(part)(NO_ROW, this.#frame));
-        return { kind: 'parameter', type, index: this.parameters.length - 1 };
-      }
-      // A program has no constants, so the items of a long list become parameters too.
-      if (part.kind === 'in' && part.isLong === true)
-        return this.of({ ...part, isLong: false }, env);
-      if (part.kind !== 'column') return undefined;
-      return { kind: 'column', type, id: must(env.slotOf(part.id)), name: '', position: -1 };
-    });
+    return portableScalar(
+      scalar,
+      (id) => env.slotOf(id),
+      (part) => this.parameters.push(env.compile(part)(NO_ROW, this.#frame)) - 1,
+    );
   }
 
   ofReduction(reduction: Reduction, env: RowEnv): Reduction {

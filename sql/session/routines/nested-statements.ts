@@ -29,6 +29,7 @@ import type { Runner } from '../statements/runner.ts';
 import type { ExecutionContext } from '../run/execution.ts';
 import { trackNested } from '../stats/nested-tracking.ts';
 import { tryNewerSnapshot, wantsNewerSnapshot } from '../run/newer-snapshot.ts';
+import { programFrame } from '../../plan/frame.ts';
 
 /** What a statement needs to know about the routine that runs it. */
 export interface Caller {
@@ -86,17 +87,8 @@ function* attempt(
   // A query whose command is a function's name changes data only through that function.
   const isChange = !plan.isReadOnly && !plan.command.endsWith('()');
   if (isChange && !how.isVolatile) throw notVolatile(plan.command);
-  if (how.hold !== undefined && plan.bufferRow !== undefined) {
-    const { parameters } = statement;
-    const execution = executionOf(ctx, {
-      parameters,
-      evalContext: how.evalContext,
-      isOneOfMany: true,
-    });
-    execution.hold = how.hold;
-    return new FewRows(undefined, [], yield* plan.bufferRow(execution));
-  }
-  const few = how.isOneOfMany ? undefined : yield* onOneRow(ctx, plan, statement, how);
+  const isOff = ctx.settings.config.rowPrograms === 'off';
+  const few = isOff ? undefined : yield* asProgram(ctx, plan, statement, how);
   return few ?? (yield* byOperators(ctx, plan, statement, how));
 }
 
@@ -104,25 +96,32 @@ function notVolatile(command: string): SqlError {
   return notSupported(`${command} is not allowed in a non-volatile function`);
 }
 
-/** Runs a single-row statement on its fast path. Returns undefined if the plan has none. */
-function* onOneRow(
+/** Runs the statement's row program. Returns undefined if the operators must run it instead. */
+function* asProgram(
   ctx: ExecutionContext,
-  { pointRead, rowWrite, columns }: Plan,
+  { program, columns, isBareInsert }: Plan,
   { parameters }: NestedStatement<Plan>,
-  { evalContext, reads }: RunOptions,
+  { evalContext, reads, isOneOfMany, hold }: RunOptions,
 ): Steps<NestedRows | undefined> {
-  if (pointRead !== undefined && reads === undefined) {
-    const row = yield* wait(pointRead(executionOf(ctx, { parameters, evalContext })));
+  if (program === undefined) return undefined;
+  const frame = programFrame(executionOf(ctx, { parameters, evalContext, isOneOfMany }));
+  if (program.kind === 'read') {
+    if (reads !== undefined) return undefined;
+    const row = yield* wait(program.run(frame));
     return new FewRows(columns, row === undefined ? [] : [row], undefined);
   }
-  if (rowWrite === undefined || (rowWrite.kind === 'program' && rowWrite.firesTriggers))
-    return undefined;
-  const execution = executionOf(ctx, { parameters, evalContext });
-  const write = rowWrite.kind === 'program' ? rowWrite : yield* rowWrite.prepare(execution);
-  if (write === undefined) return undefined;
-  const row = yield* wait(write.run(execution));
+  if (isOneOfMany) {
+    if (hold === undefined || !isBareInsert) return undefined;
+    frame.execution.hold = hold;
+    return new FewRows(undefined, [], yield* program.buffer(frame));
+  }
+  const links = program.hasTriggers ? undefined : program.linksIn(frame);
+  if (links === undefined) return undefined;
+  const args = yield* program.bind(frame, links);
+  const row = args && (yield* program.runIn(frame, args));
+  if (row === undefined && program.isQuery) return undefined;
   const count = row === undefined ? 0 : 1;
-  ctx.related.countChanges(rowWrite.table.tableId, count);
+  ctx.related.countChanges(program.table.tableId, count);
   return new FewRows(columns, row === undefined || columns === undefined ? [] : [row], count);
 }
 

@@ -1,6 +1,6 @@
 /** Builds the execution context of a statement from the session's state. */
 import { must } from '../../../base/assert.ts';
-import type { KvTxn, LockOptions } from '../../../base/kv/kv-client.ts';
+import type { LockOptions } from '../../../base/kv/kv-client.ts';
 import type { ExecPorts } from '../../exec/operator.ts';
 import type { EvalContext } from '../../functions/eval-context.ts';
 import type { Datum } from '../../types/datum.ts';
@@ -35,7 +35,6 @@ export function executionOf(
     readonly evalContext: EvalContext;
     readonly isOneOfMany?: boolean;
   },
-  txn: KvTxn | undefined = ctx.block?.txn,
 ): Execution {
   const { parameters, evalContext, isOneOfMany = false } = statement;
   // The fields are listed one by one because this runs for every statement, and object spread is several times slower.
@@ -51,7 +50,7 @@ export function executionOf(
     parameters,
     evalContext,
     kv: ctx.kvOfPlans,
-    txn,
+    txn: ctx.block?.txn,
     openSystemRows: ctx.openSystemRows,
     present: ctx.block?.asOf === undefined ? undefined : presentOf(ctx),
     lock: lockOptions(ctx),

@@ -37,13 +37,18 @@ export function openPlan(
   plan: Plan,
   opening: Opening,
 ): Steps<RowStream | undefined> {
-  if (plan.noWaitLocking !== undefined) ctx.statement?.advisor?.exempt(plan.noWaitLocking);
-  if (!plan.isReadOnly || plan.calls !== 'nothing') ctx.statement?.advisor?.noteEffects();
-  ctx.block?.drawOrder.noteUses(plan.columnUses);
+  noteOpening(ctx, plan);
   const opened = open(ctx, plan, opening);
   // Even a write that calls no routine may reach a table with triggers through a foreign key.
   if (plan.isBareInsert || (plan.calls === 'nothing' && plan.isReadOnly)) return opened;
   return ctx.routines.around(plan.isReadOnly ? [] : plan.tables, opened);
+}
+
+/** Tells the statement's advisor and its transaction what the plan is about to do. */
+export function noteOpening(ctx: SessionContext, plan: Plan): void {
+  if (plan.noWaitLocking !== undefined) ctx.statement?.advisor?.exempt(plan.noWaitLocking);
+  if (!plan.isReadOnly || plan.calls !== 'nothing') ctx.statement?.advisor?.noteEffects();
+  ctx.block?.drawOrder.noteUses(plan.columnUses);
 }
 
 function* open(ctx: SessionContext, plan: Plan, opening: Opening): Steps<RowStream | undefined> {

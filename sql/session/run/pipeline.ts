@@ -1,97 +1,193 @@
 /**
- * Batches pipelined single-row statements: autocommit statements that a client has sent without waiting for the
- * responses. They go to their leader together, which applies writes in order (TXN-15) and serves reads at a single
- * point in time.
+ * Sends pipelined row programs ahead: autocommit statements that a client has sent without waiting for the responses.
+ * When one of them begins, it goes to its leader together with those that follow. The leader applies writes in order
+ * (TXN-15), and serves reads at a single point in time. Each later statement finds its outcome here when its turn comes.
  *
- * A statement that cannot run in the batch takes the general path when its turn comes, and the statements after it are
- * batched again. The client sees no difference other than latency.
+ * Invariant: if the request for one statement has no effect, neither has that for any later one. Such a statement runs
+ * as if it were not pipelined, and the next one starts a new batch. The client sees no difference other than latency.
  */
-import { assert } from '../../../base/assert.ts';
-import type { Row } from '../../types/datum.ts';
-import type { BoundStatement, PipelineSink, ResultSink } from '../session-api.ts';
-import type { ResultColumn } from '../../types/result-column.ts';
+import { must } from '../../../base/assert.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
+import { thenMaybe, type MaybePromise } from '../../../base/maybe-promise.ts';
+import { wait, type Steps } from '../../../base/steps.ts';
+import { SqlError } from '../../errors/sql-error.ts';
+import { programFrame } from '../../plan/frame.ts';
+import type { ChangeProgram } from '../../plan/programs/change-program.ts';
+import type { ReadProgram } from '../../plan/programs/read-program.ts';
+import type { LeaderWrite } from '../../programs/bound-programs.ts';
+import { SessionEvalContext } from '../evaluation/session-eval-context.ts';
+import type { BoundStatement, PipelineKind } from '../session-api.ts';
+import type { SessionContext } from '../state/session-context.ts';
+import { parametersOf } from './extended-protocol.ts';
+import { readyPlanFor } from './prepared-statement.ts';
+import type { ProgramCall, ProgramResult } from './program-runner.ts';
+import { bindChange, committed, frameOfCall, writeOf } from './program-runner.ts';
+import { translateError } from './statement-failure.ts';
+import { ONLY_STATEMENT, countRoute, rowRouteOf } from './statement-route.ts';
 
-/** The result of a batched statement. `undefined` means that it did not run and had no effect. */
-export type PipelineOutcome =
-  | {
-      readonly tag: string;
-      readonly row?: Row | undefined;
-      readonly columns?: readonly ResultColumn[] | undefined;
-    }
-  | { readonly error: unknown }
-  | undefined;
+/** Completes a statement whose request has been answered, or throws its error. */
+type Outcome = () => MaybePromise<ProgramResult>;
 
-export interface PipelinePorts {
-  /** Runs the statements as one batch. If one does not complete, no later one does. Never rejects. */
-  runBatched(statements: readonly BoundStatement[]): Promise<readonly PipelineOutcome[]>;
-  /** Runs one statement on the general path, from its Bind to its Sync. */
-  runSingle(statement: BoundStatement, sink: ResultSink): Promise<void>;
+/** Returns the kind of batch that a prepared statement can join, or undefined if it cannot be batched now. */
+export function pipelineKindOf(ctx: SessionContext, statement: string): PipelineKind | undefined {
+  return batchable(ctx, { statement, parameters: [] })?.kind;
 }
 
-export async function runPipeline(
-  ports: PipelinePorts,
-  statements: readonly BoundStatement[],
-  sink: PipelineSink,
-): Promise<void> {
-  const outcomes = new Array<PipelineOutcome>(statements.length).fill(undefined);
-  await runPending(ports, statements, outcomes, 0);
-  for (const [index, statement] of statements.entries()) {
-    const results = sink.begin(index);
-    const outcome = outcomes[index];
-    let error: unknown;
-    if (outcome === undefined) {
-      error = await failureOf(ports.runSingle(statement, results));
-    } else if ('tag' in outcome) {
-      if (outcome.columns !== undefined) results.columns(outcome.columns);
-      if (outcome.row !== undefined) await results.row(outcome.row);
-      results.complete(outcome.tag);
-    } else {
-      error = outcome.error;
+function batchable(
+  ctx: SessionContext,
+  bound: BoundStatement,
+): (Pick<ProgramCall, 'plan' | 'route'> & { readonly kind: PipelineKind }) | undefined {
+  const prepared = ctx.prepared.get(bound.statement);
+  if (prepared?.description === undefined || ctx.block !== undefined) return undefined;
+  const plan = readyPlanFor(prepared, parametersOf(prepared, bound), ctx.settings)?.known.plan;
+  // A refused batch would lose the numbers that it has taken from sequences.
+  if (plan === undefined || (plan.program?.kind === 'change' && plan.program.usesSequences))
+    return undefined;
+  const route = rowRouteOf(ctx, plan, ONLY_STATEMENT);
+  if (route === 'latest row') return { plan, route, kind: 'read' };
+  return route === 'row at its leader' ? { plan, route, kind: 'change' } : undefined;
+}
+
+export class Pipeline {
+  readonly #ctx: SessionContext;
+  readonly #statements: readonly BoundStatement[];
+  readonly #outcomes: (Outcome | undefined)[] = [];
+  /** Each statement's share of the time that the latest batch took. */
+  #shareMs = 0;
+
+  constructor(ctx: SessionContext, statements: readonly BoundStatement[]) {
+    this.#ctx = ctx;
+    this.#statements = statements;
+  }
+
+  /** Returns the result of the statement with this index, or undefined if it has not run and must run alone. */
+  *resultOf(index: number): Steps<ProgramResult | undefined> {
+    if (this.#outcomes[index] === undefined) yield* this.#send(index);
+    const outcome = this.#outcomes[index];
+    if (outcome === undefined) return undefined;
+    this.#outcomes[index] = undefined;
+    this.#ctx.tracker.addTime(this.#shareMs);
+    return yield* wait(outcome());
+  }
+
+  *#send(start: number): Steps<void> {
+    const ctx = this.#ctx;
+    const calls: ProgramCall[] = [];
+    // A later statement can already have an error from an earlier batch.
+    for (let i = start; i < this.#statements.length && this.#outcomes[i] === undefined; i++) {
+      const bound = must(this.#statements[i]);
+      const found = batchable(ctx, bound);
+      if (found === undefined || found.route !== (calls[0] ?? found).route) break;
+      // Each statement is a separate transaction with its own `now()`.
+      ctx.time.answered();
+      ctx.time.received();
+      const evalContext = new SessionEvalContext(ctx);
+      calls.push({
+        plan: found.plan,
+        route: found.route,
+        parameters: bound.parameters,
+        evalContext,
+      });
     }
-    if (!sink.end(error)) return;
-    if (outcome === undefined) await runPending(ports, statements, outcomes, index + 1);
+    if (calls.length === 0) return;
+    const { clock, counters } = ctx.shared.env;
+    const startMs = clock.monotonicMs();
+    const outcomes = yield* calls[0]?.route === 'latest row'
+      ? this.#read(calls)
+      : this.#write(calls);
+    const count = outcomes.filter((each) => each !== undefined).length;
+    if (count === 0) return;
+    const ms = clock.monotonicMs() - startMs;
+    ctx.tracker.addTime(-ms);
+    this.#shareMs = ms / count;
+    counters.sqlPipelined += count - 1;
+    outcomes.forEach((outcome, i) => (this.#outcomes[start + i] = outcome));
+  }
+
+  *#read(calls: readonly ProgramCall[]): Steps<readonly Outcome[]> {
+    const ctx = this.#ctx;
+    const reads = yield* untilFailure(calls, (call) => {
+      const program = call.plan.program as ReadProgram;
+      const frame = frameOfCall(ctx, call);
+      return wait({ plan: call.plan, program, frame, key: program.keyOf(frame) });
+    });
+    const gets = reads.flatMap(({ program, key }) =>
+      key === undefined ? [] : { key, table: must(program.lookup).codec.fence },
+    );
+    let values: readonly (Uint8Array | undefined)[] | undefined = [];
+    try {
+      if (gets.length > 0) values = yield* wait(ctx.shared.kv.latestGets(gets, ctx.signal));
+    } catch (error) {
+      if (error instanceof KvError) return [];
+      throw error;
+    }
+    if (values === undefined) return [];
+    let next = 0;
+    return reads.map(({ plan, program, frame, key }) => {
+      const value = key === undefined ? undefined : values[next++];
+      return () => {
+        ctx.tracker.notePlan(plan);
+        countRoute(ctx, 'latest row');
+        if (program.lookup === undefined)
+          return thenMaybe(program.run(frame), (row) => ({ plan, row }));
+        // The frame was made while the first statement of the batch ran, and counts its rows for that one.
+        const own = programFrame({ ...frame.execution, tally: ctx.tally });
+        const row = key === undefined ? undefined : program.resultOf(key, value, own);
+        return thenMaybe(row, (found) => ({ plan, row: found }));
+      };
+    });
+  }
+
+  *#write(calls: readonly ProgramCall[]): Steps<readonly (Outcome | undefined)[]> {
+    const ctx = this.#ctx;
+    const { kv, leaderRuns } = ctx.shared;
+    const writes = yield* untilFailure(calls, (call) => leaderWrite(ctx, call));
+    const settled = yield* wait(Promise.allSettled(kv.runAllAtLeader(writes, ctx.signal)));
+    return settled.map((each, i): Outcome | undefined => {
+      const { plan } = must(calls[i]);
+      if (each.status === 'rejected') {
+        // A cancel request is cleared when the first statement ends, so its reason must be read now.
+        const error = translateError(ctx, each.reason);
+        return () => {
+          ctx.tracker.notePlan(plan);
+          throw error;
+        };
+      }
+      const commit = each.value;
+      // A later program may have been refused only because an earlier one was waiting.
+      if (commit !== undefined || i === 0)
+        leaderRuns.note(plan.program as ChangeProgram, commit !== undefined);
+      return (
+        commit &&
+        (() => {
+          ctx.tracker.notePlan(plan);
+          return committed(ctx, plan, must(writes[i]), commit);
+        })
+      );
+    });
   }
 }
 
-/**
- * Batches the statements from `start` on, and stores their outcomes. Stops before the first statement that already has
- * an outcome, which is an error from an earlier batch.
- */
-async function runPending(
-  ports: PipelinePorts,
-  statements: readonly BoundStatement[],
-  outcomes: PipelineOutcome[],
-  start: number,
-): Promise<void> {
-  const known = outcomes.findIndex((outcome, i) => i >= start && outcome !== undefined);
-  const end = known < 0 ? statements.length : known;
-  if (end === start) return;
-  const found = await runBatch(ports, statements.slice(start, end));
-  outcomes.splice(start, found.length, ...found);
+function* leaderWrite(ctx: SessionContext, call: ProgramCall): Steps<LeaderWrite | undefined> {
+  const program = call.plan.program as ChangeProgram;
+  const args = yield* bindChange(ctx, program, frameOfCall(ctx, call));
+  return typeof args === 'object' ? writeOf(ctx, program, args) : undefined;
 }
 
-async function runBatch(
-  ports: PipelinePorts,
-  statements: readonly BoundStatement[],
-): Promise<readonly PipelineOutcome[]> {
-  const outcomes = await ports.runBatched(statements);
-  assert(
-    outcomes.length <= statements.length,
-    'the pipeline received more outcomes than it has statements',
-  );
-  const missed = outcomes.indexOf(undefined);
-  const isInOrder = missed < 0 || outcomes.slice(missed).every((each) => !isDone(each));
-  assert(isInOrder, 'pipelined statements finished out of order');
-  return outcomes;
-}
-
-function isDone(outcome: PipelineOutcome): boolean {
-  return outcome !== undefined && 'tag' in outcome;
-}
-
-function failureOf(running: Promise<void>): Promise<unknown> {
-  return running.then(
-    () => undefined,
-    (error: unknown) => error ?? new Error('a pipelined statement failed without an error'),
-  );
+/** Prepares the calls up to the first that cannot be sent. That one reports its error when it runs alone. */
+function* untilFailure<T>(
+  calls: readonly ProgramCall[],
+  prepare: (call: ProgramCall) => Steps<T | undefined>,
+): Steps<T[]> {
+  const prepared: T[] = [];
+  try {
+    for (const call of calls) {
+      const each = yield* prepare(call);
+      if (each === undefined) break;
+      prepared.push(each);
+    }
+  } catch (error) {
+    if (!(error instanceof SqlError || error instanceof KvError)) throw error;
+  }
+  return prepared;
 }

@@ -6,7 +6,6 @@
  */
 import type { Descriptor } from '../../catalog/descriptors.ts';
 import type { SqlType } from '../../types/sql-type.ts';
-import { typeOfOid } from '../../types/type-registry.ts';
 import { typeOid } from '../../types/sql-type.ts';
 import type { CacheMemory } from './cache-memory.ts';
 import { SizedCache } from './cache-memory.ts';
@@ -47,8 +46,6 @@ export interface ReadyPlan {
    * Compared by identity. Sessions share one array if their paths are equal and their users have the same privileges.
    */
   readonly searchPath: readonly string[];
-  /** The key under which other nodes cache this plan. */
-  readonly planKey: string;
 }
 
 export function isReady({ known, searchPath }: ReadyPlan, settings: Settings): boolean {
@@ -58,11 +55,6 @@ export function isReady({ known, searchPath }: ReadyPlan, settings: Settings): b
 export interface PlanKey {
   readonly searchPath: readonly string[];
   readonly text: string;
-  /**
-   * The key without the user's privileges, which the gateway has already checked. Other nodes find the plan by this
-   * key.
-   */
-  readonly shared: string;
 }
 
 export class PlanCache {
@@ -122,7 +114,7 @@ export function planKey(
     readonly isCursor?: boolean | undefined;
   },
   searchPath: readonly string[],
-  privileges = '',
+  privileges: string,
 ): string {
   const { text, start = 0, declaredTypes, isCursor = false } = source;
   const types = declaredTypes.map((t) => (t === undefined ? '0' : `${typeOid(t)}.${t.modifier}`));
@@ -133,35 +125,4 @@ export function planKey(
   const path = searchPath.map((name) => name.replaceAll(',', '\0,')).join(',');
   const key = `${path}\0${types.join(',')}\0${place}`;
   return `${key}${privileges && `@${privileges}`}\0${text}`;
-}
-
-/**
- * Recovers the arguments of `planKey` from a key. Returns undefined if that is not possible, or if the statement does
- * not start at the beginning of its text.
- */
-export function sourceOfKey(key: string):
-  | {
-      readonly searchPath: readonly string[];
-      readonly declaredTypes: readonly (SqlType | undefined)[];
-      readonly text: string;
-    }
-  | undefined {
-  const [path = '', types = '', start, ...rest] = key.split('\0');
-  const text = rest.join('\0');
-  const searchPath = path.split(',');
-  const declaredTypes = types === '' ? [] : types.split(',').map((type) => typeOfPiece(type));
-  const isSame = start === '0' && planKey({ text, declaredTypes }, searchPath) === key;
-  return isSame ? { searchPath, declaredTypes, text } : undefined;
-}
-
-/** Returns the comma-separated search path of a key, or undefined if the name of one of its schemas has a comma. */
-export function pathOfKey(key: string): string | undefined {
-  const end = key.indexOf('\0');
-  return key[end + 1] === ',' ? undefined : key.slice(0, end);
-}
-
-function typeOfPiece(piece: string): SqlType | undefined {
-  const [oid, modifier] = piece.split('.').map(Number);
-  const type = oid === undefined || oid === 0 ? undefined : typeOfOid(oid);
-  return type === undefined ? undefined : { ...type, modifier: modifier ?? type.modifier };
 }

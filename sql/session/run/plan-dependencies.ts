@@ -22,9 +22,8 @@ export class PlanDependencies {
   constructor(catalog: PlanBasis, descriptors: readonly Descriptor[], plan: Plan | undefined) {
     this.#descriptors = descriptors;
     this.#overloadedNames = catalog.overloadedNames;
-    // Single-row plans do not depend on statistics. They must also stay cached, because other nodes rely on finding the
-    // plans of row programs here.
-    const isCosted = plan !== undefined && (plan.rowWrite ?? plan.pointRead) === undefined;
+    // Row programs do not depend on statistics.
+    const isCosted = plan !== undefined && plan.program === undefined;
     this.#statistics = isCosted
       ? plan.tables.map((table) => [table, catalog.statisticsOf(table)])
       : [];

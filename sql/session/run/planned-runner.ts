@@ -1,12 +1,12 @@
 /**
- * The general path for queries and DML. It takes the plan from the cache or the planner, and runs it as a latest read
- * or in the session's transaction. A statement can restart individually (statement-restart.ts) until its first row is
+ * Runs queries and DML. It takes the plan from the cache or the planner, and runs its row program or its operators. A
+ * statement can restart individually (statement-restart.ts) until its first row is
  * sent to the sink. After that, only a retry of the whole transaction is possible (statement-retry.ts).
  */
 import { needsCustomPlan } from '../../plan/row-goal.ts';
 import { BUILT_IN_PLANS, sharesBuiltInPlans } from './catalog-plans.ts';
 import { must } from '../../../base/assert.ts';
-import type { Steps } from '../../../base/steps.ts';
+import { wait, type Steps } from '../../../base/steps.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Query } from '../../parser/ast/ast.ts';
@@ -33,7 +33,7 @@ import { SessionEvalContext } from '../evaluation/session-eval-context.ts';
 import { privilegesKey } from '../settings/settings.ts';
 import { restarting } from './statement-restart.ts';
 import type { MessageContext } from './statement-route.ts';
-import { countRoute, planRouteOf } from './statement-route.ts';
+import { countRoute, planRouteOf, rowRouteOf } from './statement-route.ts';
 import type { Job, RunMode } from './job.ts';
 import type { Plan, PlanRequest } from '../../plan/statement-planner.ts';
 import type { PlannedStatement } from '../../parser/planned-statement.ts';
@@ -49,6 +49,7 @@ import { plannedOf } from '../../parser/planned-statement.ts';
 import type { BoundParameters, WithValues } from './bound-parameters.ts';
 import { NO_PARAMETERS, withValues } from './bound-parameters.ts';
 import { noDraws } from '../conflicts/draw-order.ts';
+import { respond, runProgram, type ProgramResult } from './program-runner.ts';
 
 export interface Source {
   readonly text: string;
@@ -84,8 +85,9 @@ interface Start extends Planned {
   isWriting: boolean;
   /** True for a client's statement if the transaction drew no sequence number or clock reading before it. */
   readonly ownsDraws: boolean;
-  attempts: number;
 }
+
+type Instead<T> = (executable: Executable) => Steps<T | undefined>;
 
 /** A statement that has started, with the stream of its rows. */
 export interface Opened {
@@ -111,7 +113,9 @@ export class PlannedRunner {
         // Outside a transaction block, the Sync that follows closes the portal. No rows are fetched later.
         const isLastFetch = mode.maxRows > 0 && mode.isAlone && this.#ctx.block === undefined;
         const opening = isLastFetch ? { ...mode, maxRows: 0 } : mode;
-        portal.open(yield* this.#openPortal(portal, statement, opening));
+        const opened = yield* this.#openPortal(portal, statement, opening, this.#asProgram(mode));
+        if ('row' in opened) return yield* wait(respond(opened, mode, portal));
+        portal.open(opened);
       }
       const rows = must(portal.rows);
       if (portal.columns !== undefined) mode.sink.columns(portal.columns);
@@ -130,19 +134,34 @@ export class PlannedRunner {
 
   /** Starts the query of a portal that was bound but not executed, for FETCH. */
   *openPortal(portal: Portal, mode: RunMode): Steps<Opened> {
-    if (portal.pointPlan !== undefined) return exhausted(this.#ctx, portal.pointPlan);
+    if (portal.programPlan !== undefined) return exhausted(this.#ctx, portal.programPlan);
     const { parsed } = portal.prepared;
     const statement = parsed === undefined ? undefined : plannedOf(parsed.statement);
     if (statement?.kind !== 'query') throw notRunnable(portal.name);
     return yield* this.#openPortal(portal, statement, { ...mode, maxRows: 1 });
   }
 
-  *#openPortal(portal: Portal, statement: PlannedStatement, mode: RunMode): Steps<Opened> {
+  /** Returns the function that runs a plan's row program, if it has one and a route for it. */
+  #asProgram(mode: RunMode): Instead<ProgramResult> {
+    const ctx = this.#ctx;
+    return ({ plan, parameters }) => {
+      const route = ctx.routines.isRunning ? undefined : rowRouteOf(ctx, plan, mode);
+      if (route === undefined) return wait(undefined);
+      return runProgram(ctx, { plan, parameters, route, evalContext: new SessionEvalContext(ctx) });
+    };
+  }
+
+  *#openPortal<T = never>(
+    portal: Portal,
+    statement: PlannedStatement,
+    mode: RunMode,
+    instead?: Instead<T>,
+  ): Steps<Opened | T> {
     const { prepared, parameters } = portal;
     const { text, parsed } = prepared;
     const past = parsed && this.historicalReadsOf({ text, parsed, parameters });
     const plan = (): Steps<Executable> => this.#planPrepared(portal, statement, past);
-    return yield* this.start({ plan, past }, mode);
+    return yield* this.start({ plan, past }, mode, instead);
   }
 
   *openCursor(job: Job, query: Query, mode: RunMode): Steps<Opened> {
@@ -217,7 +236,7 @@ export class PlannedRunner {
     const { kept, block } = this.#ctx;
     if (key === undefined || block?.catalog.isPrivate === true) return undefined;
     const known = kept.plans.get(key.text);
-    return known && { known, searchPath: key.searchPath, planKey: key.shared };
+    return known && { known, searchPath: key.searchPath };
   }
 
   /**
@@ -235,7 +254,7 @@ export class PlannedRunner {
     const { searchPath } = settings.config;
     if (source.key?.searchPath !== searchPath) {
       const text = planKey(source, searchPath, privilegesKey(settings.config));
-      source.key = { searchPath, text, shared: planKey(source, searchPath) };
+      source.key = { searchPath, text };
     }
     const key = source.key.text;
     const isPrivate = (isBuiltIn: boolean): boolean =>
@@ -312,7 +331,9 @@ export class PlannedRunner {
   *#runLifted(job: Job, statement: PlannedStatement, mode: RunMode): Steps<string | undefined> {
     const past = this.historicalReadsOf(job);
     const plan = (): Steps<Executable> => this.#planJob(job, statement, past);
-    const { rows, columns } = yield* this.start({ plan, past }, mode);
+    const opened = yield* this.start({ plan, past }, mode, this.#asProgram(mode));
+    if ('row' in opened) return yield* wait(respond(opened, mode, undefined));
+    const { rows, columns } = opened;
     try {
       if (columns !== undefined) mode.sink.columns(columns);
       yield* rows.send(mode.sink, 0);
@@ -367,7 +388,7 @@ export class PlannedRunner {
       const parameters = liftedValues(lifted, plan.parameterTypes, evalContext);
       const ready = this.#readyPlanOf(source);
       if (ready !== undefined && parsed?.cutNames === undefined) {
-        this.#ctx.kept.pointTexts.note(lifted, ready);
+        this.#ctx.kept.programTexts.note(lifted, ready);
       }
       return { plan, parameters };
     } catch (error) {
@@ -378,9 +399,9 @@ export class PlannedRunner {
 
   /**
    * Runs a statement until its first rows are available. With a row limit, other statements may run before the
-   * remaining rows are fetched.
+   * remaining rows are fetched. If `instead` returns a result, the operators do not run.
    */
-  *start(statement: Planned, mode: RunMode): Steps<Opened> {
+  *start<T = never>(statement: Planned, mode: RunMode, instead?: Instead<T>): Steps<Opened | T> {
     const { plan, past } = statement;
     const { block, recorder, routines } = this.#ctx;
     const start: Start = {
@@ -389,28 +410,34 @@ export class PlannedRunner {
       surroundings: { isAlone: mode.isAlone, isSuspending: mode.maxRows > 0 },
       isWriting: false,
       ownsDraws: block?.drawOrder.hasDrawn !== true && !recorder.isReplaying && !routines.isRunning,
-      attempts: 0,
     };
     const isWriting = (): boolean => start.isWriting;
     try {
-      const opened = yield* restarting(this.#ctx, () => this.#attempt(start), isWriting);
-      if (past !== undefined) opened.rows.onClose = () => past.close();
-      return opened;
+      return yield* restarting(
+        this.#ctx,
+        (restarts) => this.#attempt(start, restarts, instead),
+        isWriting,
+      );
     } catch (error) {
       past?.close();
       throw error;
     }
   }
 
-  *#attempt(start: Start): Steps<Opened> {
+  *#attempt<T>(start: Start, restarts: number, instead: Instead<T> | undefined): Steps<Opened | T> {
     const ctx = this.#ctx;
-    if (start.attempts++ > 0 && start.ownsDraws && ctx.block?.drawOrder.hasDrawn === true)
+    if (restarts > 0 && start.ownsDraws && ctx.block?.drawOrder.hasDrawn === true)
       ctx.block.drawOrder.draws = noDraws(ctx.time.renew());
     for (;;) {
-      const { plan, parameters } = yield* start.plan();
-      if (start.past !== undefined && !(yield* start.past.matchesSchema(plan))) continue;
+      const { past } = start;
+      const executable = yield* start.plan();
+      const { plan, parameters } = executable;
+      if (past !== undefined && !(yield* past.matchesSchema(plan))) continue;
       start.isWriting = !plan.isReadOnly;
       if (ctx.tally !== undefined && !ctx.routines.isRunning) ctx.tracker.notePlan(plan);
+      const result =
+        past === undefined && plan.program ? instead && (yield* instead(executable)) : undefined;
+      if (result !== undefined) return result;
       const { surroundings } = start;
       const route = planRouteOf(ctx, plan, surroundings);
       if (route !== 'latest read' && ctx.block === undefined) {
@@ -420,6 +447,7 @@ export class PlannedRunner {
       const rows = yield* this.#open(plan, parameters, start);
       if (rows !== undefined) {
         countRoute(ctx, route);
+        if (past !== undefined) rows.onClose = () => past.close();
         return { rows, columns: plan.columns, plan };
       }
       start.surroundings = { ...surroundings, needsSnapshot: true };
@@ -483,18 +511,18 @@ function notRunnable(name: string): SqlError {
 }
 
 /** Returns the command tag for a portal that is executed again after it has completed. It returns no rows. */
-function finishedPortal({ name, prepared, rows, pointPlan }: Portal): string {
+function finishedPortal({ name, prepared, rows, programPlan }: Portal): string {
   if (prepared.description?.columns === undefined) {
     throw notRunnable(name);
   }
-  return rows?.tag().replace(/\d+$/, '0') ?? emptyTag(pointPlan);
+  return rows?.tag().replace(/\d+$/, '0') ?? emptyTag(programPlan);
 }
 
 function emptyTag(plan: Plan | undefined): string {
-  return plan?.rowWrite?.tag(0) ?? 'SELECT 0';
+  return plan?.program?.tag(0) ?? 'SELECT 0';
 }
 
-/** Returns the remaining rows of a statement that has run on a single-row route. There are none. */
+/** Returns the remaining rows of a statement that has run as a row program. There are none. */
 function exhausted(ctx: YieldContext & SessionWith<'keptMemory'>, plan: Plan): Opened {
   const running = { rows: new RowsOperator([]), tag: () => emptyTag(plan) };
   const rows = new RowStream(running, ctx.keptMemory.forStatement(), new Yielder(ctx));

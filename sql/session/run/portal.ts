@@ -36,8 +36,8 @@ export class Portal {
   cursor: CursorRows | undefined;
   /** True once all rows have been returned. Executing the portal again returns none. */
   isDone = false;
-  /** The plan, if the portal has run to completion on a single-row route. */
-  pointPlan: Plan | undefined;
+  /** The plan, if the portal has run to completion as a row program. */
+  programPlan: Plan | undefined;
   onClose: (() => void) | undefined;
 
   constructor(
@@ -65,7 +65,7 @@ export class Portal {
   restart(): void {
     this.close();
     this.isDone = false;
-    this.pointPlan = undefined;
+    this.programPlan = undefined;
   }
 
   close(): void {

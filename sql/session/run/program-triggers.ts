@@ -3,7 +3,7 @@
  * the function, which may use variables, control flow, built-in functions and the program's clock.
  *
  * Anything else throws, such as an SQL statement, a notice, an exception block or a user-defined name. The trigger has
- * then had no effect, so the program is refused and the statement runs on the general path. The same happens after any
+ * then had no effect, so the program is refused and the operators run the statement. The same happens after any
  * error.
  *
  * Names are resolved as for a superuser, so only built-in objects are allowed, and not those of extensions. A user who
@@ -25,9 +25,9 @@ import { TRIGGER_FUNCTIONS } from '../../functions/system/trigger-functions.ts';
 import type { CachedBinding, MemoryCharge, RoutineHost } from '../../routines/host.ts';
 import { DEFAULT_OPTIONS } from '../../routines/language-options.ts';
 import type { Datum, Row } from '../../types/datum.ts';
-import { LruCache } from '../../../base/lru-cache.ts';
-import type { ProgramClock } from '../evaluation/no-session.ts';
-import { leaderContext, noSession, programContext } from '../evaluation/no-session.ts';
+import { LruCache } from '../node/lru-cache.ts';
+import type { ProgramClock } from '../../programs/no-session.ts';
+import { noSession, programContext } from '../../programs/no-session.ts';
 import { bindCacheable, isBindingValid, isBuiltIn } from '../routines/cached-bindings.ts';
 import {
   TriggerConditions,
@@ -38,39 +38,33 @@ import {
 import type { SharedState } from '../node/shared-state.ts';
 import type { SessionContext } from '../state/session-context.ts';
 import { withNames } from './binding.ts';
-import { pathOfKey } from './plan-cache.ts';
 import { SessionState } from '../state/session-state.ts';
 
-/** A row program does not yield, so its triggers may run only this many instructions together. */
+/** A row program does not yield, so each of its triggers may run only this many instructions. */
 const INSTRUCTIONS_MAX = 500;
 const VARIABLE_BYTES_MAX = 1 << 20;
 const SEARCH_PATHS_MAX = 64;
 
 const CONDITIONS = new TriggerConditions();
-const { offloader } = leaderContext();
 /** The contexts in which names are resolved, by database and search path. They run no statements. */
 const resolvers = new WeakMap<SharedState, LruCache<string, SessionContext>>();
 
-/** Returns a session context without a client that resolves names with this search path. */
-export function contextWithPath(shared: SharedState, path: readonly string[]): SessionContext {
-  const ctx = SessionState.withoutClient(shared, { roleOid: undefined });
-  const quoted = path.map((name) => `"${name.replaceAll('"', '""')}"`);
-  ctx.settings.setDefaults(new Map([['search_path', quoted.join(', ')]]));
-  return ctx;
-}
-
-/** Returns the host for the triggers of one run of a row program. */
+/** Returns the host for the triggers of one execution of a row program. */
 export function programTriggers(
   shared: SharedState,
-  planKey: string,
+  searchPath: readonly string[],
   clock: ProgramClock,
 ): RowTriggerHost {
-  const path = pathOfKey(planKey) ?? noSession();
+  const path = searchPath.map((name) => `"${name.replaceAll('"', '""')}"`).join(', ');
   let byPath = resolvers.get(shared);
   if (byPath === undefined) resolvers.set(shared, (byPath = new LruCache(SEARCH_PATHS_MAX)));
   let ctx = byPath.get(path);
-  if (ctx === undefined) byPath.set(path, (ctx = contextWithPath(shared, path.split(','))));
-  return new ProgramTriggers(ctx, programContext(clock, shared.callRunner && offloader));
+  if (ctx === undefined) {
+    ctx = SessionState.withoutClient(shared, { roleOid: undefined });
+    ctx.settings.setDefaults(new Map([['search_path', path]]));
+    byPath.set(path, ctx);
+  }
+  return new ProgramTriggers(ctx, programContext(clock, shared.callRunner !== undefined));
 }
 
 class ProgramTriggers implements RowTriggerHost, RoutineHost {
@@ -78,7 +72,6 @@ class ProgramTriggers implements RowTriggerHost, RoutineHost {
   readonly options = DEFAULT_OPTIONS;
   readonly epoch = 0;
   readonly #ctx: SessionContext;
-  #instructions = 0;
 
   constructor(ctx: SessionContext, evalContext: EvalContext) {
     this.#ctx = ctx;
@@ -113,7 +106,8 @@ class ProgramTriggers implements RowTriggerHost, RoutineHost {
   }
 
   repeat(step: () => boolean): Steps<void> {
-    const isDue = (): boolean => ++this.#instructions > INSTRUCTIONS_MAX;
+    let instructions = 0;
+    const isDue = (): boolean => ++instructions > INSTRUCTIONS_MAX;
     return evaluatingWhile(step, { isDue, yieldNow: noSession });
   }
 

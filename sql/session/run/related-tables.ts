@@ -7,7 +7,7 @@ import type { Steps } from '../../../base/steps.ts';
 import type { ColumnDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
 import type { DeferredConstraints } from '../../exec/constraints/deferred-constraints.ts';
 import type { RelatedTables } from '../../exec/constraints/referential-ports.ts';
-import type { CompiledCheck } from '../../exec/tables/table-writer.ts';
+import type { CompiledCheck } from '../../exec/tables/row-entries.ts';
 import type { EvalContext } from '../../functions/eval-context.ts';
 import { referrerFilter } from '../../plan/filters/referrer-filter.ts';
 import type { Datum } from '../../types/datum.ts';

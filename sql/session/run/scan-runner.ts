@@ -15,7 +15,7 @@ import { writeRow } from '../../exec/spill/datum-codec.ts';
 import { codecOf } from '../../exec/tables/table-codec.ts';
 import { decodeProgram } from '../../plan/fragments/fragment-codec.ts';
 import { openFragment } from '../../plan/fragments/open-fragment.ts';
-import { NO_SESSION, leaderContext } from '../evaluation/no-session.ts';
+import { NO_SESSION, leaderContext } from '../../programs/no-session.ts';
 import type { SharedState } from '../node/shared-state.ts';
 import type { SessionContext } from '../state/session-context.ts';
 import { executionOf } from './execution.ts';

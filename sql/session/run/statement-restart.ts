@@ -25,7 +25,7 @@ type RestartContext = RewindableSession &
   SessionWith<'advisory' | 'block' | 'shared.catalogCache' | 'shared.env'>;
 
 /** The point to which the transaction is rolled back when a statement restarts. */
-export interface StatementStart {
+interface StatementStart {
   readonly mark: KvMark;
   readonly catalogMark?: CatalogMark | undefined;
 }
@@ -40,7 +40,7 @@ const BLOCK_START: StatementStart = { mark: { writeSeq: 0, readCount: 0, lockCou
  */
 export function* restarting<T>(
   ctx: RestartContext & SessionWith<'recorder' | 'signal'>,
-  attempt: () => Steps<T>,
+  attempt: (restarts: number) => Steps<T>,
   isWriting: () => boolean = () => false,
 ): Steps<T> {
   let block: TransactionBlock | undefined;
@@ -54,7 +54,7 @@ export function* restarting<T>(
       start = { mark: block.txn.mark(), catalogMark: block.catalog.mark() };
     }
     try {
-      return yield* attempt();
+      return yield* attempt(restarts);
     } catch (error) {
       const isOfBlock = block !== undefined && ctx.block === block;
       if (
@@ -85,7 +85,7 @@ export function canRestart(error: unknown): error is KvError {
  * try next: the newest schema, the schema at the snapshot, or (`'moved'`) the newest schema after advancing the
  * snapshot.
  */
-export function rewind(
+function rewind(
   ctx: RestartContext,
   error: KvError,
   schema: 'newest' | 'snapshot' | 'moved',
@@ -126,7 +126,7 @@ function isSnapshotSchemaOlder(
  * notices. The exception is a statement that was aborted before it had any effect. If a savepoint revives the
  * transaction, its reads cannot cause another conflict.
  */
-export function forgetUnobservedReads(
+function forgetUnobservedReads(
   ctx: RestartContext,
   session: SessionMark,
   { mark }: StatementStart,

@@ -38,10 +38,10 @@ export class RetryUnit {
   readonly #startMs: number;
   #retries = 0;
 
-  constructor(ctx: RetryContext, index: number, mark: SessionMark) {
+  constructor(ctx: RetryContext, index: number) {
     this.index = index;
     this.#ctx = ctx;
-    this.#mark = mark;
+    this.#mark = markSession(ctx);
     this.#block = ctx.block;
     this.#start = ctx.block?.start();
     this.#startMs = ctx.shared.env.clock.monotonicMs();
@@ -83,14 +83,8 @@ export class RetryUnit {
 
 /**
  * Returns the retry unit that starts at statement `index`, or undefined if the transaction has already done work that
- * cannot be replayed. `mark` is the session's state before that statement, if it has already begun.
+ * cannot be replayed.
  */
-export function unitAt(
-  ctx: RetryContext,
-  index: number,
-  mark?: SessionMark,
-): RetryUnit | undefined {
-  return ctx.block === undefined || ctx.block.isFresh
-    ? new RetryUnit(ctx, index, mark ?? markSession(ctx))
-    : undefined;
+export function unitAt(ctx: RetryContext, index: number): RetryUnit | undefined {
+  return ctx.block === undefined || ctx.block.isFresh ? new RetryUnit(ctx, index) : undefined;
 }

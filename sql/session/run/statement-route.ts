@@ -3,8 +3,7 @@
  * the session's state and the client's message. EXPLAIN shows the route, and `GET /status` counts how often each is
  * taken.
  *
- * A single-row statement that specifies its key (`Plan.pointRead`, `Plan.rowWrite`) has its own fast paths.
- * A fast path may give up before it has written or sent anything. The statement then runs through its plan's operators.
+ * A plan with a row program takes one of the row routes if it can. Any other runs its operators.
  */
 import type { Counters } from '../../../base/counters.ts';
 import { privilegesOfRole } from '../../catalog/roles/role-privileges.ts';
@@ -12,12 +11,13 @@ import type { Plan } from '../../plan/statement-planner.ts';
 import { UTF8 } from '../../types/text/encoding.ts';
 import type { SessionContext, PrivilegeContext, SessionWith } from '../state/session-context.ts';
 import { wantsNewerSnapshot } from './newer-snapshot.ts';
+import { WRITE_BYTES_MAX } from '../../programs/row-effects.ts';
 
 export type RouteContext = SessionWith<
-  'block' | 'roles' | 'routines' | 'settings' | 'temporary' | 'shared.leaderRuns'
+  'block' | 'recorder' | 'roles' | 'routines' | 'settings' | 'temporary' | 'shared.leaderRuns'
 >;
 
-/** The fast paths for a single-row statement. */
+/** The routes of a row program. */
 export type RowRoute =
   /** Reads the newest version of the row from its leader (TXN-3). */
   | 'latest row'
@@ -56,24 +56,27 @@ export function routeOf(ctx: RouteContext, plan: Plan, surroundings: MessageCont
   return rowRouteOf(ctx, plan, surroundings) ?? planRouteOf(ctx, plan, surroundings);
 }
 
-/** Returns the fast path for a single-row statement, or undefined if it must run through the plan's operators. */
+/** Returns the route of the plan's row program, or undefined if it must run through the plan's operators. */
 export function rowRouteOf(
   ctx: RouteContext,
   plan: Plan,
   { isAlone }: Pick<MessageContext, 'isAlone'>,
 ): RowRoute | undefined {
-  const { pointRead, rowWrite: write, isLatestRead, isReadOnly, columns } = plan;
-  if (pointRead === undefined && write === undefined) return undefined;
+  const { program, isLatestRead, isReadOnly, columns } = plan;
   const { block, settings, shared } = ctx;
-  const { isDefaultReadOnly, encoding } = settings.config;
-  if (write?.kind === 'program' && write.firesTriggers && !mayFireAtLeader(ctx)) return undefined;
+  const { isDefaultReadOnly, encoding, rowPrograms, txnMaxBytes } = settings.config;
+  if (program === undefined || rowPrograms === 'off') return undefined;
+  const write = program.kind === 'change' ? program : undefined;
+  if (write?.hasTriggers === true && !mayFireAtLeader(ctx)) return undefined;
   if (block === undefined) {
     if (!isAlone) return undefined;
     if (write === undefined) return isLatestRead ? 'latest row' : undefined;
     if (isDefaultReadOnly) return undefined;
-    // These routes commit before they send the row, so converting it to the client's encoding must not fail.
+    // The leader commits before the row is sent, so converting it to the client's encoding must not fail.
     if (columns !== undefined && encoding !== UTF8) return undefined;
-    const isTried = shared.leaderRuns.isWorthTrying(write);
+    // The leader applies its own limit to the size of the writes.
+    if (txnMaxBytes < WRITE_BYTES_MAX) return 'row in its own transaction';
+    const isTried = rowPrograms === 'always' || shared.leaderRuns.isWorthTrying(write);
     return isTried ? 'row at its leader' : 'row in its own transaction';
   }
   if (!block.isExplicit || block.isFailed || block.catalog.isPrivate) return undefined;
@@ -81,9 +84,9 @@ export function rowRouteOf(
   if ((block.isReadOnly && !isReadOnly) || isPartOfLoad(block, plan)) return undefined;
   // A rollback to a savepoint would drop a deferred statement, and its predicted row count would never be checked.
   const isDeferred =
-    write?.kind === 'program' &&
-    columns === undefined &&
+    write?.isDeferrable === true &&
     !block.hasSavepoints &&
+    !ctx.recorder.isReplaying &&
     block.txn.mayDefer(write.table);
   return isDeferred ? 'row with the commit' : 'row in the block';
 }
@@ -137,6 +140,6 @@ const COUNTERS = {
   block: 'routeBlock',
 } as const satisfies Record<Route, keyof Counters>;
 
-export function countRoute({ shared }: SessionWith<'shared.env'>, route: Route, count = 1): void {
-  shared.env.counters[COUNTERS[route]] += count;
+export function countRoute({ shared }: SessionWith<'shared.env'>, route: Route): void {
+  shared.env.counters[COUNTERS[route]]++;
 }

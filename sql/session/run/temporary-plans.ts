@@ -12,14 +12,14 @@ import { sharedTypeIds, withCurrentTypes } from '../../catalog/temporary/type-re
 import type { CacheMemory } from './cache-memory.ts';
 import type { PlanBasis } from './plan-dependencies.ts';
 import { PlanCache } from './plan-cache.ts';
-import { PointTexts } from './point-texts.ts';
+import { ProgramTexts } from './program-texts.ts';
 import { UnnamedStatements } from './unnamed-statements.ts';
 
 const PLANS_MAX = 256;
 
 export interface PlanCaches {
   readonly plans: PlanCache;
-  readonly pointTexts: PointTexts;
+  readonly programTexts: ProgramTexts;
   readonly unnamed: UnnamedStatements;
 }
 
@@ -44,7 +44,7 @@ export function temporaryPlans(
   };
   return {
     plans: new PlanCache(basis, memory, PLANS_MAX),
-    pointTexts: new PointTexts(PLANS_MAX),
+    programTexts: new ProgramTexts(PLANS_MAX),
     unnamed: new UnnamedStatements(memory, PLANS_MAX),
   };
 }

@@ -88,6 +88,7 @@ const DEFINITIONS: readonly SettingDefinition[] = [
   milliseconds('idle_session_timeout'),
   milliseconds('tcp_user_timeout'),
   milliseconds('client_connection_check_interval'),
+  enumerated('row_programs', 'on', ['on', 'off', 'always']),
   bool('transaction_replay', 'on'),
   exactSize('txn_max_bytes', '4GB'),
   exactSize('work_mem', '64MB', 64),

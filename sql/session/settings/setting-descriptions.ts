@@ -49,6 +49,8 @@ export const SETTING_DESCRIPTIONS: Readonly<Record<string, string>> = {
   row_security:
     'Whether queries apply row security policies. If off, a query to which a policy would apply fails.',
   role_oid: 'OID of the current role. Unlike its name, it never comes to mean another role.',
+  row_programs:
+    'For tests: `off` runs statements on one row through the operators, and `always` sends a write to its leader even after refusals.',
   search_path: 'Schemas in which unqualified names are looked up, in order.',
   server_encoding: 'Character encoding of stored text. It is always UTF8.',
   server_version: 'PostgreSQL version that the server is compatible with, and the Quorate version.',

@@ -79,6 +79,7 @@ export interface SessionConfig {
   readonly minMessageLevel: string;
   readonly isDefaultReadOnly: boolean;
   readonly isReplayOn: boolean;
+  readonly rowPrograms: 'on' | 'off' | 'always';
   /** If false, a query that policies would filter fails instead. */
   readonly isRowSecurityOn: boolean;
   /**
@@ -521,6 +522,7 @@ export class Settings {
       namedPath,
       minMessageLevel: this.show('client_min_messages'),
       isDefaultReadOnly: this.show('default_transaction_read_only') === 'on',
+      rowPrograms: this.show('row_programs') as SessionConfig['rowPrograms'],
       isReplayOn: this.show('transaction_replay') === 'on',
       isRowSecurityOn,
       isReplica: this.show('session_replication_role') === 'replica',

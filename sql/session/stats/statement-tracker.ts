@@ -20,12 +20,6 @@ interface TrackerContext {
   readonly shared: Pick<SharedState, 'catalogCache' | 'env' | 'statementCounts'>;
 }
 
-/** The end of a batch, and one statement's share of its time. */
-interface BatchTime {
-  readonly nowMs: number;
-  readonly ms: number;
-}
-
 /** For each portal that is suspended at its row limit, the tracker that keeps its measurements, and since when. */
 const suspended = new WeakMap<
   Portal,
@@ -78,6 +72,11 @@ export class StatementTracker {
     if (this.#isOpen) this.#plan = plan;
   }
 
+  /** Adds to the statement's time, so that the statements of a batch can share the time of its request. */
+  addTime(ms: number): void {
+    this.#startMs -= ms;
+  }
+
   /** Sets the measurements aside until the portal continues. If it is closed instead, it is counted then. */
   suspend(portal: Portal, rows: number): void {
     if (!this.#isOpen) return;
@@ -119,25 +118,7 @@ export class StatementTracker {
     const nowMs = this.#ctx.shared.env.clock.monotonicMs();
     const entry = this.#entry();
     const ms = nowMs - this.#startMs;
-    // A row program that ran at its leader has read the row that it changed.
-    const rowsRead = Math.max(
-      this.#tally.rows,
-      this.#plan?.rowWrite?.kind === 'program' ? rows : 0,
-    );
-    countCall(entry.countsAt(nowMs), ms, this.#earlierRows + rows, rowsRead);
-    this.#close(entry, nowMs, ms);
-  }
-
-  /** Counts a single-row statement that ran in a batch. */
-  countBatched(text: string, plan: Plan, rows: number, { nowMs, ms }: BatchTime): void {
-    const entry = this.#batchedEntry(text, plan);
-    countCall(entry.countsAt(nowMs), ms, rows, plan.command === 'INSERT' ? 0 : rows);
-    this.#close(entry, nowMs, ms);
-  }
-
-  failBatched(text: string, plan: Plan, error: unknown, { nowMs, ms }: BatchTime): void {
-    const entry = this.#batchedEntry(text, plan);
-    noteFailure(entry, error, nowMs, ms, 0);
+    countCall(entry.countsAt(nowMs), ms, this.#earlierRows + rows, this.#tally.rows);
     this.#close(entry, nowMs, ms);
   }
 
@@ -157,13 +138,6 @@ export class StatementTracker {
     this.#tally.reset();
     this.#text = '';
     this.#parsed = this.#plan = undefined;
-  }
-
-  #batchedEntry(text: string, plan: Plan): StatementEntry {
-    this.#user = this.#ctx.settings.config.user.oid;
-    this.#text = text;
-    this.#plan = plan;
-    return this.#entry();
   }
 
   #entry(): StatementEntry {

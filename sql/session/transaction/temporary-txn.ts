@@ -25,7 +25,6 @@ import type {
   LockOptions,
   LockedRow,
   NewFence,
-  RowProgram,
   ScanOptions,
   SessionTxn,
   SetAside,
@@ -38,6 +37,7 @@ import { scanIn, valueIn } from '../../catalog/temporary/temporary-rows.ts';
 import type { TemporaryMark, TemporaryStore } from '../../catalog/temporary/temporary-store.ts';
 import { queryCanceled } from '../../errors/sql-error.ts';
 import type { ReadFilter } from '../../../base/kv/read-filter.ts';
+import type { DeferrableProgram } from '../../../base/kv/row-programs.ts';
 
 type Fence = TableFence | undefined;
 type Value = Uint8Array | undefined;
@@ -290,7 +290,7 @@ export class TemporaryTxn implements SessionTxn {
     return this.#txn.mayDefer(table);
   }
 
-  tryDefer(program: RowProgram): boolean {
+  tryDefer(program: DeferrableProgram): boolean {
     return this.#txn.tryDefer(program);
   }
 

@@ -4,7 +4,7 @@ import type { Scalar } from '../../../../sql/algebra/scalar.ts';
 import { compileScalar } from '../../../../sql/compile/compile-scalar.ts';
 import { FOLD_CONTEXT } from '../../../../sql/compile/fold-context.ts';
 import type { Frame } from '../../../../sql/plan/frame.ts';
-import { pointFrame, rootFrame } from '../../../../sql/plan/frame.ts';
+import { programFrame, rootFrame } from '../../../../sql/plan/frame.ts';
 import { OuterColumns, RowEnv } from '../../../../sql/compile/row-env.ts';
 import { resolveBinary } from '../../../../sql/functions/operators/operators.ts';
 import type { Execution } from '../../../../sql/plan/execution.ts';
@@ -51,8 +51,8 @@ describe('invariant parts of an expression', () => {
 
   it('are not kept between the executions of a point plan', () => {
     const { run } = comparison();
-    expect(run(pointFrame, '2000-01-01')).toEqual([true, false, false]);
-    expect(run(pointFrame, '2000-01-03')).toEqual([false, false, true]);
+    expect(run(programFrame, '2000-01-01')).toEqual([true, false, false]);
+    expect(run(programFrame, '2000-01-03')).toEqual([false, false, true]);
   });
 });
 

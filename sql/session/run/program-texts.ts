@@ -1,5 +1,5 @@
 /**
- * Caches the plans of single-row statements by their text without literals. A Query message that differs from an
+ * Caches the plans that have row programs by their text without literals. A Query message that differs from an
  * earlier one only in its literals can then run without being parsed. The cache is shared by the sessions of a node,
  * and is bounded by count.
  */
@@ -14,7 +14,7 @@ const TEXT_LENGTH_MAX = 2048;
 /** Larger plans are not cached here, because an entry keeps its plan alive after the plan cache has evicted it. */
 const PLAN_BYTES_MAX = 128 << 10;
 
-export class PointTexts {
+export class ProgramTexts {
   readonly #plans: LruCache<string, ReadyPlan>;
 
   constructor(textsMax = TEXTS_MAX) {
@@ -27,8 +27,7 @@ export class PointTexts {
   }
 
   note(lifted: LiftedStatement, ready: ReadyPlan): void {
-    const { pointRead, rowWrite } = ready.known.plan;
-    if ((pointRead ?? rowWrite) === undefined) return;
+    if (ready.known.plan.program === undefined) return;
     if (ready.known.bytes > PLAN_BYTES_MAX) return;
     if (lifted.text.length <= TEXT_LENGTH_MAX) this.#plans.set(keyOf(lifted), ready);
   }

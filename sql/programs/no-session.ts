@@ -1,44 +1,21 @@
 /**
  * The evaluation context of a statement that runs without its session, on another node or at a later time
- * (row-program.ts, TXN-17). Such a statement may use only its parameters and its `ProgramClock`, so any access to other
+ * (TXN-17). Such a statement may use only its parameters and its `ProgramClock`, so any access to other
  * session state throws.
  */
-import type { Addresses } from '../../functions/system/socket-address.ts';
-import { internalError } from '../../errors/sql-error.ts';
-import type { RelatedTables } from '../../exec/constraints/referential-ports.ts';
+import type { Addresses } from '../functions/system/socket-address.ts';
+import { internalError } from '../errors/sql-error.ts';
 import type {
   AdvisoryHooks,
   NotificationHooks,
   SequenceHooks,
-} from '../../functions/session-hooks.ts';
-import type { CatalogLookups } from '../../functions/catalog-lookups.ts';
-import type { EvalContext, Offloader } from '../../functions/eval-context.ts';
-import type { TimeZone } from '../../types/zones/time-zone.ts';
+} from '../functions/session-hooks.ts';
+import type { CatalogLookups } from '../functions/catalog-lookups.ts';
+import type { EvalContext, Offloader } from '../functions/eval-context.ts';
+import type { TimeZone } from '../types/zones/time-zone.ts';
 
 export function noSession(): never {
   throw internalError('a statement that runs without a session tried to use one');
-}
-
-/**
- * Only counts scans, and throws on any other use. A write that involves foreign keys never runs without its session.
- */
-export function relatedWithoutSession(countScans: RelatedTables['countScans']): RelatedTables {
-  return {
-    byId: noSession,
-    cached: noSession,
-    forget: noSession,
-    countChanges: noSession,
-    countScans,
-    referrerFilter: noSession,
-    checksOf: noSession,
-    defaultOf: noSession,
-    get triggers(): never {
-      return noSession();
-    },
-    get deferred(): never {
-      return noSession();
-    },
-  };
 }
 
 export const NO_SESSION: EvalContext = {
@@ -173,14 +150,15 @@ class ClockContext implements ProgramClock {
 }
 Object.setPrototypeOf(ClockContext.prototype, NO_SESSION);
 
-/** Returns the evaluation context of a row program that runs at its gateway. A call that is too costly fails it. */
-export function gatewayProgramContext(session: EvalContext): EvalContext {
-  return programContext(session, session.offloader && REFUSING_OFFLOADER);
-}
-
 const REFUSING_OFFLOADER = leaderContext().offloader;
 
-/** Returns the evaluation context of a row program, with a copy of `clock`. */
-export function programContext(clock: ProgramClock, offloader?: Offloader): EvalContext {
-  return new ClockContext(clock, offloader) as ProgramClock as EvalContext;
+/**
+ * Returns the evaluation context of a row program, with a copy of `clock`. If sessions offload costly calls, such a
+ * call fails the program.
+ */
+export function programContext(clock: ProgramClock, offloads: boolean): EvalContext {
+  return new ClockContext(
+    clock,
+    offloads ? REFUSING_OFFLOADER : undefined,
+  ) as ProgramClock as EvalContext;
 }

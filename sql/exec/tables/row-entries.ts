@@ -1,0 +1,217 @@
+/**
+ * What it takes to store one row: the constraints that it must meet, the keys that must be unused, and the writes of
+ * the row and its index entries. These functions access no data. `TableWriter` and row programs both use them.
+ */
+import { must } from '../../../base/assert.ts';
+import { asBuffer } from '../../../base/bytes.ts';
+import type { Key } from '../../../base/span.ts';
+import type { IndexDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
+import type { ScalarFrame } from '../../compile/frame.ts';
+import type { TableCheck } from '../../compile/table-checks.ts';
+import type { SqlError } from '../../errors/sql-error.ts';
+import {
+  checkViolation,
+  notNullViolation,
+  uniqueViolation,
+  viewViolation,
+} from '../../errors/sql-error.ts';
+import type { Row } from '../../types/datum.ts';
+import { isIdentical } from '../../types/identity.ts';
+import type { DetailContext, RowShape } from '../constraints/constraint-details.ts';
+import { keyDetail, rowDetail } from '../constraints/constraint-details.ts';
+import { piecesIn } from '../indexes/entry-values.ts';
+import { checkDirectRow } from './partition-routes.ts';
+import type { TableCodec } from './table-codec.ts';
+import type { KvTxn, TableFence } from '../../../base/kv/kv-client.ts';
+import { eachMaybe, type MaybePromise } from '../../../base/maybe-promise.ts';
+
+export interface CompiledCheck {
+  readonly name: string;
+  /** Whether this is the WITH CHECK OPTION condition of a view. Unlike a CHECK constraint, it fails on NULL. */
+  readonly isOfView?: boolean | undefined;
+  readonly holds: (row: Row) => boolean;
+}
+
+/** A put, or a deletion if the value is null. */
+export interface KeyWrite {
+  readonly key: Key;
+  readonly value: Uint8Array | null;
+}
+
+/** An existing row that conflicts with a new one, for ON CONFLICT. */
+export interface RowConflict {
+  /** Primary key of the existing row. */
+  readonly key: Key;
+  /** The stored value of the existing row if the conflict is on the primary key. Undefined for other indexes. */
+  readonly value: Uint8Array | undefined;
+}
+
+const NO_CHECKS: readonly CompiledCheck[] = [];
+
+export function compiledChecks(
+  checks: readonly TableCheck[],
+  frame: ScalarFrame,
+): readonly CompiledCheck[] {
+  return checks.length === 0
+    ? NO_CHECKS
+    : checks.map(({ name, condition, isOfView = false }): CompiledCheck => {
+        const holds = isOfView
+          ? (row: Row): boolean => condition(row, frame) === true
+          : (row: Row): boolean => condition(row, frame) !== false;
+        return { name, isOfView, holds };
+      });
+}
+
+/** Checks NOT NULL, CHECK and partition constraints. If a check may call a routine, call it within `evaluating`. */
+export function checkRow(
+  table: TableDescriptor,
+  row: Row,
+  checks: readonly CompiledCheck[],
+  format: DetailContext,
+  shape: RowShape | undefined,
+): void {
+  const { columns } = table;
+  for (let i = 0; i < columns.length; i++) {
+    const column = columns[i];
+    if (column?.isNotNull !== true || (row[i] ?? null) !== null) continue;
+    throw notNullViolation(table, column.name, rowDetail(table, row, format, shape));
+  }
+  for (const check of checks) {
+    if (check.holds(row)) continue;
+    const detail = rowDetail(table, row, format, shape);
+    throw check.isOfView === true
+      ? viewViolation(check.name, detail)
+      : checkViolation(table, check.name, detail);
+  }
+  if (table.family !== undefined) checkDirectRow(table, row, format, shape);
+}
+
+/**
+ * Appends the keys that must be unused for the row to be inserted: its primary key, and its keys in unique indexes. A
+ * hidden row id is unique by construction.
+ */
+export function uniqueKeysOf(codec: TableCodec, row: Row, keys: Key[] = []): Key[] {
+  if (codec.table.hasPrimaryKey) keys.push(codec.primaryKey(row));
+  for (const index of codec.indexes) {
+    const entry = index.isExclusive(row) ? index.entry(row, '') : undefined;
+    if (entry !== undefined) keys.push(entry.key);
+  }
+  return keys;
+}
+
+function indexOfKey(codec: TableCodec, key: Key): IndexDescriptor {
+  return codec.indexes.find(({ prefix }) => key.startsWith(prefix))?.index ?? codec.table.primary;
+}
+
+/** Returns the error for a row whose unique key `key` is in use. */
+export function duplicateKey(
+  codec: TableCodec,
+  key: Key,
+  row: Row,
+  format: DetailContext,
+): SqlError {
+  const index = indexOfKey(codec, key);
+  return uniqueViolation(codec.table, index.name, keyDetail(codec.table, index, row, format));
+}
+
+/**
+ * For ON CONFLICT: returns the first conflict in one of the `arbiters` indexes, or in any index if that is undefined.
+ * `values` are the current values of the new row's unique keys.
+ */
+export function conflictAmong(
+  codec: TableCodec,
+  keys: readonly Key[],
+  values: readonly (Uint8Array | undefined)[],
+  arbiters: ReadonlySet<number> | undefined,
+): RowConflict | undefined {
+  for (const [i, key] of keys.entries()) {
+    const value = values[i];
+    if (value === undefined) continue;
+    const index = indexOfKey(codec, key);
+    if (arbiters?.has(index.id) === false) continue;
+    if (index === codec.table.primary) return { key, value };
+    return { key: codec.keyOfPieces(piecesIn(asBuffer(value))), value: undefined };
+  }
+  return undefined;
+}
+
+/** Returns the first of the keys that has a value. */
+export function firstUsed(
+  keys: readonly Key[],
+  values: readonly (Uint8Array | undefined)[],
+): Key | undefined {
+  return keys.find((_, i) => values[i] !== undefined);
+}
+
+/** The first write is that of the row itself. */
+export function insertWrites(codec: TableCodec, row: Row): KeyWrite[] {
+  const pieces = codec.primaryPieces(row);
+  const writes: KeyWrite[] = [{ key: codec.keyOfPieces(pieces), value: codec.encodeValue(row) }];
+  for (const index of codec.indexes)
+    for (const each of index.entries(row, pieces)) writes.push(each);
+  return writes;
+}
+
+export function deleteWrites(codec: TableCodec, key: Key, row: Row): KeyWrite[] {
+  const writes: KeyWrite[] = [{ key, value: null }];
+  for (const index of codec.indexes) {
+    for (const entry of index.entries(row, codec.piecesOfKey(key)))
+      writes.push({ key: entry.key, value: null });
+  }
+  return writes;
+}
+
+/**
+ * Returns the writes that replace the row at `key`, of which the first stores the new row, and the keys that must be
+ * unused. Only index entries that differ are written. A caller that knows which `indexes` can differ may name them.
+ */
+export function updateWrites(
+  codec: TableCodec,
+  key: Key,
+  before: Row,
+  after: Row,
+  indexes = codec.indexes,
+): { readonly unused: Key[]; readonly writes: KeyWrite[] } {
+  const oldPieces = codec.piecesOfKey(key);
+  const newPieces = codec.primaryPieces(after);
+  const isMoved = oldPieces !== newPieces;
+  const newKey = isMoved ? codec.keyOfPieces(newPieces) : key;
+  const unused = isMoved ? [newKey] : [];
+  const writes: KeyWrite[] = [{ key: newKey, value: codec.encodeValue(after) }];
+  if (isMoved) writes.push({ key, value: null });
+  for (const index of indexes) {
+    if (index.index.isInverted) {
+      const isSame = (i: number): boolean => isIdentical(before[i] ?? null, after[i] ?? null);
+      if (!isMoved && index.ordinals.every(isSame)) continue;
+      const gone = new Set(index.entries(before, oldPieces).map((entry) => entry.key));
+      for (const entry of index.entries(after, newPieces)) {
+        if (!gone.delete(entry.key)) writes.push(entry);
+      }
+      for (const each of gone) writes.push({ key: each, value: null });
+      continue;
+    }
+    const old = index.entry(before, oldPieces);
+    const next = index.entry(after, newPieces);
+    if (old?.key === next?.key) {
+      if (old === undefined) continue;
+      const hasOtherColumns =
+        index.holdsColumns && Buffer.compare(old.value, must(next).value) !== 0;
+      if (isMoved || hasOtherColumns) writes.push(must(next));
+      continue;
+    }
+    if (next !== undefined && index.isExclusive(after)) unused.push(next.key);
+    if (old !== undefined) writes.push({ key: old.key, value: null });
+    if (next !== undefined) writes.push(next);
+  }
+  return { unused, writes };
+}
+
+export function applyWrites(
+  txn: Pick<KvTxn, 'put' | 'delete'>,
+  writes: readonly KeyWrite[],
+  table: TableFence,
+): MaybePromise<void> {
+  return eachMaybe(writes, ({ key, value }) =>
+    value === null ? txn.delete(key, table) : txn.put(key, value, table),
+  );
+}

@@ -1,0 +1,179 @@
+/**
+ * The row program of an INSERT, upsert, UPDATE or DELETE at its gateway. It computes the arguments of an execution,
+ * and runs the change (sql/programs/row-change.ts) in the session's transaction. The arguments are computed only once,
+ * because a new row may take numbers from sequences. The change can then be tried at the leader first.
+ */
+import { must } from '../../../base/assert.ts';
+import type { KvRow, TableFence, UpcomingLock } from '../../../base/kv/kv-client.ts';
+import { lazy } from '../../../base/lazy.ts';
+import { thenMaybe } from '../../../base/maybe-promise.ts';
+import type { Steps } from '../../../base/steps.ts';
+import type { ColumnId, Scalar } from '../../algebra/scalar.ts';
+import { mayWait } from '../../algebra/walk.ts';
+import type { TableDescriptor } from '../../catalog/descriptors.ts';
+import { compileScalar } from '../../compile/compile-scalar.ts';
+import { NO_ROW, type Compiled } from '../../compile/frame.ts';
+import { checksOf } from '../../compile/table-checks.ts';
+import type { RowShapes } from '../../exec/constraints/constraint-details.ts';
+import type { ForeignKeyLink } from '../../exec/constraints/foreign-key-link.ts';
+import { cachedLinksFrom } from '../../exec/constraints/referential-links.ts';
+import { evaluating } from '../../exec/evaluation-wait.ts';
+import { uniqueKeysOf } from '../../exec/tables/row-entries.ts';
+import type { RowTriggerHost } from '../../exec/triggers/trigger-host.ts';
+import { ChangeEncoder } from '../../programs/change-codec.ts';
+import { CompiledChange, type ChangeArguments, type RowChange } from '../../programs/row-change.ts';
+import { BY_SLOT, SlotExpressions } from '../../programs/slot-expressions.ts';
+import type { Row } from '../../types/datum.ts';
+import { rowOfValues } from '../changes/change-rows.ts';
+import { referentialWork, writerFor } from '../changes/change-writing.ts';
+import { txnOf, type Frame } from '../frame.ts';
+import { RowLookup, bySlot } from './row-lookup.ts';
+import type { RowSource } from './row-source.ts';
+
+export interface ChangeInputs {
+  readonly source: RowSource;
+  /** For an INSERT: the value of each column, over the source's outputs, which have these ids. */
+  readonly values:
+    | { readonly ids: readonly ColumnId[]; readonly of: readonly (Scalar | undefined)[] }
+    | undefined;
+  readonly shapes: RowShapes | undefined;
+  /** True if the change fires triggers under some `session_replication_role`. */
+  readonly hasTriggers: boolean;
+  /** Set for a query that changes a row. If it finds none to change, the operators run it and report why. */
+  readonly isQuery?: boolean;
+}
+
+const NO_LINKS: readonly ForeignKeyLink[] = [];
+
+export function commandTagPrefix(kind: RowChange['kind'] | 'merge'): string {
+  return kind === 'insert' || kind === 'upsert' ? 'INSERT 0' : kind.toUpperCase();
+}
+
+export class ChangeProgram {
+  readonly kind = 'change';
+  readonly table: TableFence;
+  readonly compiled: CompiledChange;
+  readonly encoder = lazy(() => new ChangeEncoder(this.compiled));
+  readonly usesSequences: boolean;
+  /** A program with triggers runs only at a leader, and may fail there although the operators would succeed. */
+  readonly hasTriggers: boolean;
+  readonly isQuery: boolean;
+  /** True if the program makes one lock request, before anything else. An upsert may need a second one. */
+  readonly locksOnce: boolean;
+  /** True if the program can update a row without reading or writing any other key (TXN-17). */
+  readonly isDeferrable: boolean;
+  readonly #lookup: RowLookup | undefined;
+  readonly #preconditions: SlotExpressions;
+  readonly #listed: SlotExpressions;
+  readonly #values: readonly (Compiled | undefined)[];
+  readonly #shapes: RowShapes | undefined;
+  readonly #needsLinks: boolean;
+  readonly #tags: readonly [string, string];
+
+  constructor(table: TableDescriptor, change: RowChange, inputs: ChangeInputs) {
+    const { source, values, shapes, hasTriggers, isQuery = false } = inputs;
+    const compiled = new CompiledChange(table, change, shapes);
+    const slots = new Map(values?.ids.map((id, slot) => [id, slot]));
+    const word = isQuery ? 'SELECT' : commandTagPrefix(change.kind);
+    this.table = compiled.codec.fence;
+    this.compiled = compiled;
+    this.usesSequences = [...source.outputs, ...(values?.of ?? [])].some((v) => v && mayWait(v));
+    this.hasTriggers = hasTriggers;
+    this.isQuery = isQuery;
+    this.locksOnce = change.kind !== 'upsert' || !table.indexes.some(({ isUnique }) => isUnique);
+    this.#lookup = source.lookup && new RowLookup(source);
+    this.#preconditions = new SlotExpressions(source.lookup ? [] : source.preconditions);
+    this.#listed = new SlotExpressions(source.outputs);
+    this.#values = values?.of.map((v) => v && compileScalar(bySlot(v, slots), BY_SLOT)) ?? [];
+    this.#shapes = shapes;
+    this.#needsLinks = values ? table.foreignKeys.length > 0 : compiled.assignedLinks.length > 0;
+    this.#tags = [`${word} 0`, `${word} 1`];
+    this.isDeferrable =
+      change.set.length > 0 &&
+      change.returning.length === 0 &&
+      compiled.assignedIndexes.length === 0 &&
+      table.hasPrimaryKey &&
+      this.locksOnce &&
+      !(this.#needsLinks || hasTriggers || change.readsRevision);
+  }
+
+  tag(count: number): string {
+    return this.#tags[count === 0 ? 0 : 1];
+  }
+
+  /** Returns the foreign keys to check, or undefined if a referenced table is not cached. The operators then load it. */
+  linksIn({ execution }: Frame): readonly ForeignKeyLink[] | undefined {
+    return this.#needsLinks ? cachedLinksFrom(this.compiled.table, execution.related) : NO_LINKS;
+  }
+
+  /** Computes the arguments of an execution. Returns undefined if it cannot change a row. */
+  *bind(
+    frame: Frame,
+    links: readonly ForeignKeyLink[],
+    triggers?: RowTriggerHost,
+  ): Steps<ChangeArguments | undefined> {
+    const { lock, related } = frame.execution;
+    const key = this.#lookup?.keyOf(frame);
+    const given = this.#lookup === undefined ? yield* this.#newRow(frame, 1) : undefined;
+    if (key === undefined && given === undefined) return undefined;
+    const row = given && this.compiled.checked(given, 'insert', frame);
+    return { frame, key, row, links, lock, triggers, countScans: related.countScans };
+  }
+
+  *#newRow(frame: Frame, rowsAhead: number | undefined): Steps<Row | undefined> {
+    if (!this.#preconditions.test(NO_ROW, frame)) return undefined;
+    const listed = yield* evaluating(() => this.#listed.evaluate(NO_ROW, frame), rowsAhead);
+    return yield* evaluating(() => rowOfValues(this.#values, listed, frame), rowsAhead);
+  }
+
+  /** Runs the change in the frame's transaction. Returns its RETURNING row, or undefined if it changed no row. */
+  runIn(frame: Frame, args: ChangeArguments): Steps<Row | undefined> {
+    const { conditions, codec, change } = this.compiled;
+    const { tally } = frame.execution;
+    const matches =
+      conditions.isEmpty || change.readsRevision
+        ? undefined
+        : (row: KvRow): boolean => conditions.test(codec.readRow(row), frame);
+    return this.compiled.run(txnOf(frame), args, {
+      lockRow: (key) =>
+        thenMaybe(must(this.#lookup).lockRow(key, frame, matches), (row) => {
+          if (tally !== undefined && row?.value !== undefined) tally.rows++;
+          return row;
+        }),
+      checkReferences: (row) => checkReferences(this.compiled, row, frame),
+    });
+  }
+
+  /** Computes the row of a plain INSERT, and passes it to `Execution.hold`. Returns the number of rows. */
+  *buffer(frame: Frame): Steps<number> {
+    const { table, codec } = this.compiled;
+    const row = yield* this.#newRow(frame, undefined);
+    if (row === undefined) return 0;
+    const rules = { checks: checksOf(table), shapes: this.#shapes };
+    const { hold, related } = frame.execution;
+    must(hold)(writerFor(table, rules, frame, undefined), [codec.withGenerated(row)]);
+    related.countChanges(table.id, 1);
+    return 1;
+  }
+
+  /** Returns the first lock request, without any effect. Undefined if that request is unknown or not the only one. */
+  upcomingLock(frame: Frame): UpcomingLock | undefined {
+    if (this.#lookup !== undefined) return this.#lookup.upcomingLock(frame);
+    if (this.usesSequences || !this.locksOnce || !this.#preconditions.test(NO_ROW, frame))
+      return undefined;
+    const { codec } = this.compiled;
+    const listed = this.#listed.evaluate(NO_ROW, frame);
+    // A hidden row id is in no unique key. Drawing one here would enter it in the replay log of the running statement.
+    const row = this.#values.map((value) => (value === undefined ? 0n : value(listed, frame)));
+    const keys = uniqueKeysOf(codec, codec.withGenerated(row));
+    return { keys, table: codec.fence, strength: 'update' };
+  }
+}
+
+/** Checks the row's foreign keys as the operators do, which reports a violation or defers it. */
+function* checkReferences({ table, codec }: CompiledChange, row: Row, frame: Frame): Steps<void> {
+  const work = referentialWork(frame);
+  const key = codec.primaryKey(row);
+  for (const check of (yield* work.constraintsOf(table)).outgoing) check.inserted(row, key);
+  yield* work.finish();
+}

@@ -1,0 +1,83 @@
+/** The part of a row program that finds a row by its primary key, and locks it. */
+import { must } from '../../../base/assert.ts';
+import type { KvRow, LockedRow, UpcomingLock } from '../../../base/kv/kv-client.ts';
+import { thenMaybe, type MaybePromise } from '../../../base/maybe-promise.ts';
+import type { Key } from '../../../base/span.ts';
+import { run } from '../../../base/steps.ts';
+import type { LockTarget } from '../../algebra/rel.ts';
+import type { ColumnId, Scalar } from '../../algebra/scalar.ts';
+import { rewriteScalar } from '../../algebra/walk.ts';
+import { NO_ROW } from '../../compile/frame.ts';
+import { keysToLockAfter } from '../../exec/operators/failed-locks.ts';
+import { lockFailure } from '../../exec/operators/scan-operators.ts';
+import { codecOf, type TableCodec } from '../../exec/tables/table-codec.ts';
+import { BY_SLOT, SlotExpressions } from '../../programs/slot-expressions.ts';
+import { lockOptionsOf, txnOf, type Frame } from '../frame.ts';
+import { compileAccess, type CompiledAccess } from '../scans/compile-access.ts';
+import type { RowSource } from './row-source.ts';
+
+/** Replaces the column ids of an expression with their slots. */
+export function bySlot(scalar: Scalar, slots: ReadonlyMap<ColumnId, number>): Scalar {
+  return rewriteScalar(scalar, (part) =>
+    part.kind === 'column' ? { ...part, id: must(slots.get(part.id)) } : undefined,
+  );
+}
+
+export class RowLookup {
+  readonly codec: TableCodec;
+  /** Set if the row is locked before it is read. */
+  readonly lock: LockTarget | undefined;
+  readonly #preconditions: SlotExpressions;
+  readonly #access: CompiledAccess;
+  readonly #indexOid: number | undefined;
+
+  constructor({ lookup, preconditions }: RowSource) {
+    const { scan, node } = must(lookup);
+    this.codec = codecOf(scan.table);
+    this.lock = node.byKey?.lock;
+    this.#preconditions = new SlotExpressions(preconditions);
+    this.#access = compileAccess(scan.table, node.path, BY_SLOT);
+    this.#indexOid = node.path.index.oid;
+  }
+
+  /** Computes the key from the parameters, and counts a scan. Returns undefined if no row can qualify. */
+  keyOf(frame: Frame): Key | undefined {
+    if (!this.#preconditions.test(NO_ROW, frame)) return undefined;
+    if (this.#indexOid !== undefined) frame.execution.related.countScans(this.#indexOid, 1);
+    return this.#keysIn(frame)[0];
+  }
+
+  #keysIn(frame: Frame): readonly Key[] {
+    const access = this.#access(frame);
+    return access.kind === 'points' ? access.keys : [];
+  }
+
+  /** Returns the lock that `lockRow` would request, or undefined if it would not wait for one. */
+  upcomingLock(frame: Frame): UpcomingLock | undefined {
+    if (this.lock?.wait !== 'block' || !this.#preconditions.test(NO_ROW, frame)) return undefined;
+    return { keys: this.#keysIn(frame), table: this.codec.fence, strength: this.lock.strength };
+  }
+
+  /**
+   * Locks the row in the frame's transaction. A lock that is not available is an error only if the row exists and
+   * `matches`, which is undefined if the statement has no further conditions.
+   */
+  lockRow(
+    key: Key,
+    frame: Frame,
+    matches: ((row: KvRow) => boolean) | undefined,
+  ): MaybePromise<LockedRow | undefined> {
+    const txn = txnOf(frame);
+    const { fence, table } = this.codec;
+    const failed = (error: unknown): MaybePromise<undefined> => {
+      const lookup = { txn, fence, keys: [key], matches };
+      return thenMaybe(run(keysToLockAfter(lockFailure(error, table), lookup)), () => undefined);
+    };
+    try {
+      const locked = txn.lock([key], fence, lockOptionsOf(must(this.lock), frame));
+      return locked instanceof Promise ? locked.then(([row]) => row, failed) : locked[0];
+    } catch (error) {
+      return failed(error);
+    }
+  }
+}

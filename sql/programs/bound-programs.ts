@@ -1,0 +1,223 @@
+/** Binds a change to the arguments of one execution, so that the key-value layer can run it at a leader or defer it. */
+import type { NodeId } from '../../base/ids.ts';
+import { tableSpan } from '../../base/kv/keyspace.ts';
+import type { KvClient, KvTxn, TableFence } from '../../base/kv/kv-client.ts';
+import { KvError } from '../../base/kv/kv-errors.ts';
+import type {
+  BoundProgram,
+  DeferrableProgram,
+  ProgramCommit,
+  RowTxn,
+} from '../../base/kv/row-programs.ts';
+import { must } from '../../base/assert.ts';
+import { ByteReader } from '../../base/bytes.ts';
+import { abandon, isPromise, type MaybePromise } from '../../base/maybe-promise.ts';
+import { prefixSpan, type Key, type Span } from '../../base/span.ts';
+import { run, wait, type Steps } from '../../base/steps.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
+import { SINCE } from '../../base/version.ts';
+import { NO_ROW } from '../compile/frame.ts';
+import { SqlError } from '../errors/sql-error.ts';
+import { EvaluationWait } from '../exec/evaluation-wait.ts';
+import { readRow } from '../exec/spill/datum-codec.ts';
+import { uniqueKeysOf } from '../exec/tables/row-entries.ts';
+import type { Row } from '../types/datum.ts';
+import type { ChangeEncoder } from './change-codec.ts';
+import type { ChangeArguments, CompiledChange, Decision } from './row-change.ts';
+import { applyInsert, encodeInsert, fitsOneRequest } from './row-effects.ts';
+
+export interface LeaderWrite extends BoundProgram {
+  /** Returns the RETURNING row of the run that has committed. */
+  resultOf(commit: ProgramCommit): MaybePromise<Row>;
+}
+
+export interface Sender {
+  readonly kv: Pick<KvClient, 'begin' | 'clusterVersion'>;
+  readonly encoder: () => ChangeEncoder;
+  /** Resolves the names in the change's triggers. */
+  readonly searchPath: readonly string[];
+}
+
+const NONE: readonly never[] = [];
+
+/** Returns undefined if the change is known to fail, or is too large for one request. */
+export function leaderWriteOf(
+  compiled: CompiledChange,
+  args: ChangeArguments,
+  sender: Sender,
+): LeaderWrite | undefined {
+  if (compiled.change.kind !== 'insert') return new BoundChange(compiled, args, sender);
+  const row = must(args.row);
+  try {
+    const decision = compiled.inserted(row, uniqueKeysOf(compiled.codec, row), args);
+    if (!decision.mayBeValid || !fitsOneRequest(decision)) return undefined;
+    const result = compiled.returning.evaluate(row, args.frame);
+    return new BoundInsert(compiled.codec.fence, decision, args, result);
+  } catch (error) {
+    if (error instanceof SqlError || error instanceof EvaluationWait) return undefined;
+    throw error;
+  }
+}
+
+/** An INSERT almost always finds its keys unused and its referenced rows present. The leader only checks that. */
+class BoundInsert implements LeaderWrite {
+  readonly keys: readonly Key[];
+  readonly spans = NONE;
+  readonly lockTimeoutMs: number;
+  readonly #table: TableFence;
+  readonly #decision: Decision;
+  readonly #args: ChangeArguments;
+  readonly #result: Row;
+
+  constructor(table: TableFence, decision: Decision, args: ChangeArguments, result: Row) {
+    this.keys = [...decision.writes, ...decision.present].map(({ key }) => key);
+    this.lockTimeoutMs = args.lock.timeoutMs;
+    this.#table = table;
+    this.#decision = decision;
+    this.#args = args;
+    this.#result = result;
+  }
+
+  run(txn: RowTxn): MaybePromise<boolean> {
+    return run(applyInsert(txn, this.#table, this.#decision));
+  }
+
+  encode(): Uint8Array {
+    return encodeInsert(this.#table, this.#decision);
+  }
+
+  resultOf(): Row {
+    for (const { indexOid } of this.#decision.present) this.#args.countScans(indexOid, 1);
+    return this.#result;
+  }
+}
+
+export class BoundChange implements LeaderWrite, DeferrableProgram {
+  readonly table: TableFence;
+  readonly keys: readonly Key[];
+  readonly lockTimeoutMs: number;
+  readonly #compiled: CompiledChange;
+  readonly #args: ChangeArguments;
+  readonly #sender: Sender;
+  /** The RETURNING row of the latest run on this node that did not wait. */
+  #result = NO_ROW;
+  #leader: NodeId | undefined;
+
+  constructor(compiled: CompiledChange, args: ChangeArguments, sender: Sender) {
+    const { codec } = compiled;
+    const { key, row } = args;
+    const unique = row === undefined ? [must(key)] : uniqueKeysOf(codec, row);
+    this.table = codec.fence;
+    this.keys = unique.length > 0 ? unique : [codec.primaryKey(must(row))];
+    this.lockTimeoutMs = args.lock.timeoutMs;
+    this.#compiled = compiled;
+    this.#args = args;
+    this.#sender = sender;
+  }
+
+  get spans(): readonly Span[] {
+    const { change, codec, assignedIndexes, assignedLinks } = this.#compiled;
+    const { links, row } = this.#args;
+    const indexes = change.kind === 'delete' ? codec.indexes : assignedIndexes;
+    if (indexes.length + links.length === 0) return NONE;
+    const checked = links.filter((_, i) => row !== undefined || assignedLinks.includes(i));
+    return [
+      ...indexes.map(({ prefix }) => prefixSpan(prefix)),
+      ...checked.map(({ to }) => tableSpan(to.id)),
+    ];
+  }
+
+  run(txn: RowTxn): MaybePromise<boolean> {
+    try {
+      const row = run(this.#compiled.run(txn, this.#args));
+      if (isPromise(row)) return row.then((found) => found !== undefined, failed);
+      this.#result = row ?? NO_ROW;
+      return row !== undefined;
+    } catch (error) {
+      return failed(error);
+    }
+  }
+
+  wouldChange(value: Uint8Array): boolean {
+    try {
+      const decision = this.#compiled.changed({ key: must(this.keys[0]), value }, null, this.#args);
+      if (!isPromise(decision)) return decision !== undefined && fitsOneRequest(decision);
+      abandon(decision);
+      return false;
+    } catch (error) {
+      return failed(error);
+    }
+  }
+
+  encode(leader: NodeId | undefined): Uint8Array | undefined {
+    const { kv, encoder, searchPath } = this.#sender;
+    if (kv.clusterVersion() < SINCE.rowPrograms) return undefined;
+    this.#leader = leader;
+    return encoder().encode(this.#args, this.#args.triggers ? searchPath : NONE, leader);
+  }
+
+  noteBodyKnown(isKnown: boolean): void {
+    if (this.#leader === undefined) return;
+    const { knownAt } = this.#sender.encoder();
+    if (isKnown) knownAt.add(this.#leader);
+    else knownAt.delete(this.#leader);
+  }
+
+  resultOf({ ts, isLocal, result }: ProgramCommit): MaybePromise<Row> {
+    if (isLocal || this.#compiled.returning.isEmpty) return this.#result;
+    return result === undefined ? run(this.#recover(ts)) : readRow(new ByteReader(result));
+  }
+
+  /**
+   * Computes the result again after the reply was lost. The program read the newest state in the step that gave it its
+   * timestamp, so that state is the snapshot just below the timestamp. A program that another node can run depends only
+   * on that state and on its arguments. As a check, its writes must equal those that were committed.
+   */
+  *#recover(ts: Timestamp): Steps<Row> {
+    // The statement has committed, so it can no longer be canceled.
+    const { signal } = new AbortController();
+    const at = (asOf: number): KvTxn =>
+      this.#sender.kv.begin({
+        txnMaxBytes: 0,
+        signal,
+        asOf: asOf as Timestamp,
+        skipsRowLocks: true,
+      });
+    const [before, after] = [at(ts - 1), at(ts)];
+    let cause: unknown;
+    try {
+      const { row, writes } = (yield* this.#compiled.decide(before, this.#args)) ?? {};
+      const stored =
+        writes &&
+        (yield* wait(
+          after.getMany(
+            writes.map(({ key }) => key),
+            undefined,
+          ),
+        ));
+      if (row && writes?.every(({ value }, i) => isSame(value ?? undefined, stored?.[i])) === true)
+        return yield* wait(this.#compiled.returning.valuesOf(row, this.#args.frame));
+    } catch (error) {
+      if (!(error instanceof SqlError || error instanceof KvError)) throw error;
+      cause = error;
+    } finally {
+      before.rollback();
+      after.rollback();
+    }
+    const message =
+      'the statement has committed, but the row that it returned was lost and could not be read again';
+    throw new KvError('ambiguous', message, undefined, cause);
+  }
+}
+
+function isSame(one: Uint8Array | undefined, other: Uint8Array | undefined): boolean {
+  return one === undefined || other === undefined
+    ? one === other
+    : Buffer.compare(one, other) === 0;
+}
+
+/** The statement raises its error again when it runs as an ordinary transaction. */
+function failed(error: unknown): false {
+  if (error instanceof SqlError) return false;
+  throw error;
+}

@@ -1,0 +1,287 @@
+/**
+ * The row program of an INSERT, upsert, UPDATE or DELETE, and its interpreter. The same interpreter runs in a session's
+ * transaction and at a leader. It takes the locks, makes the reads and raises the errors that the operators would.
+ *
+ * A run has three steps. `decide` locks and reads the row. Pure functions turn the row into its effects
+ * (row-effects.ts). `run` checks and writes them. A caller that only needs to know what a program would do, or did,
+ * calls the first two.
+ */
+import { must } from '../../base/assert.ts';
+import type { FencedKey, KvRow, LockedRow, LockOptions } from '../../base/kv/kv-client.ts';
+import type { RowTxn } from '../../base/kv/row-programs.ts';
+import { thenMaybe, type MaybePromise } from '../../base/maybe-promise.ts';
+import type { Key } from '../../base/span.ts';
+import { run, wait, type Steps } from '../../base/steps.ts';
+import type { Assignment } from '../algebra/change.ts';
+import type { Scalar } from '../algebra/scalar.ts';
+import type { TableDescriptor } from '../catalog/descriptors.ts';
+import type { TriggerDescriptor } from '../catalog/routines/routines.ts';
+import type { ScalarFrame } from '../compile/frame.ts';
+import { checksOf, type TableCheck } from '../compile/table-checks.ts';
+import type { RowShapes } from '../exec/constraints/constraint-details.ts';
+import type { ForeignKeyLink } from '../exec/constraints/foreign-key-link.ts';
+import { revisionOf } from '../exec/operators/revision-operator.ts';
+import {
+  checkRow,
+  compiledChecks,
+  conflictAmong,
+  deleteWrites,
+  duplicateKey,
+  firstUsed,
+  insertWrites,
+  uniqueKeysOf,
+  updateWrites,
+} from '../exec/tables/row-entries.ts';
+import {
+  codecOf,
+  ordinalOf,
+  type IndexCodec,
+  type TableCodec,
+} from '../exec/tables/table-codec.ts';
+import { fireInOrder } from '../exec/triggers/row-triggers.ts';
+import type { RowTriggerHost } from '../exec/triggers/trigger-host.ts';
+import type { Datum, Row } from '../types/datum.ts';
+import { isIdentical } from '../types/identity.ts';
+import { arePresent, fitsOneRequest, writeUnlessUsed, type RowEffects } from './row-effects.ts';
+import { SlotExpressions } from './slot-expressions.ts';
+
+/**
+ * A change of at most one row of a table, as data. The column ids in its expressions are slots: the table's columns,
+ * then `row_revision`, and for an upsert the columns of the proposed row.
+ */
+export interface RowChange {
+  readonly kind: 'insert' | 'upsert' | 'update' | 'delete';
+  /** For an upsert, the ids of the indexes whose conflicts it handles. Undefined means all unique indexes. */
+  readonly arbiters: readonly number[] | undefined;
+  /** The conditions that the stored row must meet. */
+  readonly conditions: readonly Scalar[];
+  /** The new values. None is in the primary key or referenced by a foreign key. DO NOTHING has none. */
+  readonly set: readonly Pick<Assignment, 'ordinal' | 'expr'>[];
+  readonly readsRevision: boolean;
+  /** The BEFORE triggers of an update, by their positions in the table's descriptor. That names each routine's version. */
+  readonly triggers: readonly number[];
+  readonly returning: readonly Scalar[];
+}
+
+/** The inputs of one execution. */
+export interface ChangeArguments {
+  readonly frame: ScalarFrame;
+  /** The row to update or delete. */
+  readonly key: Key | undefined;
+  /** The row to insert, which has passed `checked`. */
+  readonly row: Row | undefined;
+  /** The table's foreign keys, or none if the change need not check them. */
+  readonly links: readonly ForeignKeyLink[];
+  readonly lock: LockOptions;
+  readonly triggers: RowTriggerHost | undefined;
+  readonly countScans: (indexOid: number, scans: number) => void;
+}
+
+/** A referenced key, with the OID of its index. */
+type Reference = FencedKey & { readonly indexOid: number };
+
+export interface Decision extends RowEffects {
+  /** The row that RETURNING sees. It begins with the columns of the written or deleted row. */
+  readonly row: Row;
+  readonly present: readonly Reference[];
+  /** False if the row violates a foreign key whatever the referenced table contains. */
+  readonly mayBeValid: boolean;
+}
+
+/** What only a session's transaction can do. Without it, a program that would need to gives up. */
+export interface ChangeSession {
+  /** Locks the row to update or delete. */
+  lockRow(key: Key): MaybePromise<LockedRow | undefined>;
+  /** Checks the row's foreign keys again, and reports a violation or defers it. */
+  checkReferences(row: Row): Steps<void>;
+}
+
+const NONE: readonly never[] = [];
+
+export class CompiledChange {
+  readonly change: RowChange;
+  readonly table: TableDescriptor;
+  readonly codec: TableCodec;
+  /** The indexes and the foreign keys, by position, that have an assigned column. */
+  readonly assignedIndexes: readonly IndexCodec[];
+  readonly assignedLinks: readonly number[];
+  readonly conditions: SlotExpressions;
+  readonly returning: SlotExpressions;
+  readonly #set: SlotExpressions;
+  readonly #arbiters: ReadonlySet<number> | undefined;
+  readonly #checks: readonly TableCheck[];
+  readonly #shapes: RowShapes | undefined;
+  readonly #triggers: readonly TriggerDescriptor[];
+  /** The columns that a trigger must not change, because the program was not planned to maintain their keys. */
+  readonly #fixed: readonly number[];
+
+  /** `shapes` determine which values an error shows. */
+  constructor(table: TableDescriptor, change: RowChange, shapes?: RowShapes) {
+    const codec = codecOf(table);
+    const assigned = change.set.map(({ ordinal }) => ordinal);
+    const isAssigned = (ordinal: number): boolean => assigned.includes(ordinal);
+    const ofLinks = table.foreignKeys.map((key) => key.columnIds.map((id) => ordinalOf(table, id)));
+    const ofIndexes = codec.indexes.flatMap(({ ordinals }) => ordinals);
+    this.change = change;
+    this.table = table;
+    this.codec = codec;
+    this.assignedIndexes = codec.indexes.filter(({ ordinals }) => ordinals.some(isAssigned));
+    this.assignedLinks = ofLinks.flatMap((ordinals, i) => (ordinals.some(isAssigned) ? i : []));
+    this.conditions = new SlotExpressions(change.conditions);
+    this.returning = new SlotExpressions(change.returning);
+    this.#set = new SlotExpressions(change.set.map(({ expr }) => expr));
+    this.#arbiters = change.arbiters && new Set(change.arbiters);
+    this.#checks = change.kind === 'delete' ? NONE : checksOf(table);
+    this.#shapes = shapes;
+    this.#triggers = change.triggers.map((position) => must(table.triggers?.[position]));
+    this.#fixed = [...codec.primaryOrdinals, ...ofIndexes, ...ofLinks.flat()].filter(
+      (ordinal) => !isAssigned(ordinal),
+    );
+  }
+
+  /**
+   * Changes the row, and returns the RETURNING row, which is empty without that clause. Returns undefined if no row
+   * qualifies. Without `session`, it also does so if it gives up, and the caller must then discard the writes.
+   */
+  *run(txn: RowTxn, args: ChangeArguments, session?: ChangeSession): Steps<Row | undefined> {
+    const decision = yield* this.decide(txn, args, session);
+    if (decision === undefined || (session === undefined && !fitsOneRequest(decision)))
+      return undefined;
+    const { row, present } = decision;
+    const lock = this.change.kind === 'insert' ? args.lock : undefined;
+    const used = yield* writeUnlessUsed(txn, this.codec.fence, decision, lock);
+    if (used !== undefined) throw duplicateKey(this.codec, used, row, args.frame.ctx);
+    const result = yield* wait(this.returning.valuesOf(row, args.frame));
+    for (const { indexOid } of present) args.countScans(indexOid, 1);
+    if (decision.mayBeValid && (present.length === 0 || (yield* arePresent(txn, present))))
+      return result;
+    if (session === undefined) return undefined;
+    yield* session.checkReferences(row);
+    return result;
+  }
+
+  /** Locks and reads what the change depends on, and writes nothing. */
+  *decide(
+    txn: RowTxn,
+    args: ChangeArguments,
+    session?: ChangeSession,
+  ): Steps<Decision | undefined> {
+    const { codec, change } = this;
+    const { row, lock } = args;
+    let { key } = args;
+    let value: Uint8Array | undefined;
+    if (row !== undefined) {
+      const keys = uniqueKeysOf(codec, row);
+      if (change.kind === 'insert') return this.inserted(row, keys, args);
+      const locked = keys.length === 0 ? NONE : yield* wait(txn.lock(keys, codec.fence, lock));
+      const values = locked.map((each) => each.value);
+      const conflict = conflictAmong(codec, keys, values, this.#arbiters);
+      if (conflict === undefined) {
+        const used = firstUsed(keys, values);
+        if (used !== undefined) throw duplicateKey(codec, used, row, args.frame.ctx);
+        return this.inserted(row, NONE, args);
+      }
+      if (change.set.length === 0) return undefined;
+      ({ key, value } = conflict);
+    }
+    key = must(key);
+    if (row === undefined && session !== undefined)
+      value = (yield* wait(session.lockRow(key)))?.value;
+    else value ??= (yield* wait(txn.lock([key], codec.fence, lock)))[0]?.value;
+    if (value === undefined) return undefined;
+    const revision = change.readsRevision
+      ? revisionOf((yield* wait(txn.getVersions([key], codec.fence)))[0])
+      : null;
+    return yield* wait(this.changed({ key, value }, revision, args));
+  }
+
+  /** Completes a row with its generated columns, and checks its constraints. */
+  checked(given: Row, command: keyof RowShapes, frame: ScalarFrame): Row {
+    const row = this.codec.withGenerated(given);
+    const checks = compiledChecks(this.#checks, frame);
+    checkRow(this.table, row, checks, frame.ctx, this.#shapes?.[command]);
+    return row;
+  }
+
+  inserted(row: Row, unused: readonly Key[], args: ChangeArguments): Decision {
+    const present: Reference[] = [];
+    const mayBeValid = addReferences(args.links, undefined, row, args, present);
+    return { row, unused, writes: insertWrites(this.codec, row), present, mayBeValid };
+  }
+
+  /** Computes what the change does to a stored row. Only offloaded calls and triggers can make it wait. */
+  changed(
+    stored: KvRow,
+    revision: Datum,
+    args: ChangeArguments,
+  ): MaybePromise<Decision | undefined> {
+    const { codec, change } = this;
+    const before = codec.readRow(stored);
+    const seen =
+      change.readsRevision || args.row ? [...before, revision, ...(args.row ?? NONE)] : before;
+    return thenMaybe(this.conditions.holdFor(seen, args.frame), (holds) => {
+      if (!holds) return undefined;
+      if (change.kind === 'delete') {
+        const writes = deleteWrites(codec, stored.key, before);
+        return { row: seen, unused: NONE, writes, present: NONE, mayBeValid: true };
+      }
+      return thenMaybe(this.#assigned(before, seen, args), (given) => {
+        if (given === undefined) return undefined;
+        const after = this.checked(given, 'update', args.frame);
+        const { unused, writes } = updateWrites(
+          codec,
+          stored.key,
+          before,
+          after,
+          this.assignedIndexes,
+        );
+        const present: Reference[] = [];
+        const links = this.assignedLinks.flatMap((position) => args.links[position] ?? NONE);
+        const mayBeValid = addReferences(links, before, after, args, present);
+        const row = change.readsRevision ? [...after, revision] : after;
+        return { row, unused, writes, present, mayBeValid };
+      });
+    });
+  }
+
+  /** Applies SET and the triggers. Gives undefined if a trigger skips the row or changes a fixed column. */
+  #assigned(before: Row, seen: Row, args: ChangeArguments): MaybePromise<Row | undefined> {
+    return thenMaybe(this.#set.valuesOf(seen, args.frame), (values) => {
+      const given = before.slice();
+      this.change.set.forEach(({ ordinal }, i) => (given[ordinal] = values[i] ?? null));
+      if (this.#triggers.length === 0) return given;
+      const firing = { table: this.table, event: 'update', old: before, new: given } as const;
+      return thenMaybe(
+        run(fireInOrder(must(args.triggers), this.#triggers, firing)),
+        (approved) => {
+          const after = approved && this.codec.withGenerated(approved);
+          const isKept = (i: number): boolean => isIdentical(before[i] ?? null, after?.[i] ?? null);
+          return this.#fixed.every(isKept) ? after : undefined;
+        },
+      );
+    });
+  }
+}
+
+/** Appends the keys that `after` references and `before` did not. Returns false if one of them cannot exist. */
+function addReferences(
+  links: readonly ForeignKeyLink[],
+  before: Row | undefined,
+  after: Row,
+  { frame }: ChangeArguments,
+  present: Reference[],
+): boolean {
+  let mayBeValid = true;
+  for (const link of links) {
+    const reference = link.referenceOf(after, frame.ctx);
+    if (typeof reference !== 'object') {
+      mayBeValid &&= reference === 'nothing';
+      continue;
+    }
+    const old = before && link.referenceOf(before, frame.ctx);
+    if (typeof old === 'object' && old.key === reference.key) continue;
+    const table = codecOf(link.to).fence;
+    present.push({ key: reference.key, table, indexOid: link.referencedOid });
+  }
+  return mayBeValid;
+}

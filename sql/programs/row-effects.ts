@@ -1,0 +1,125 @@
+/**
+ * The effects of a change of one row: its writes, and the checks that must hold for them. They are plain data, and
+ * their keys may lie in several ranges: the row's, those of its index entries, and those of the rows that it references.
+ *
+ * The effects of an INSERT depend on no stored data. The gateway therefore computes them and sends them as they are:
+ *
+ *   tag, table id and version
+ *   the keys that must be unused; the writes; the keys that must have a row, each with its table id and version
+ */
+import { must } from '../../base/assert.ts';
+import { ByteWriter, type ByteReader } from '../../base/bytes.ts';
+import type { FencedKey, LockOptions, TableFence } from '../../base/kv/kv-client.ts';
+import { PROGRAM_TAG, type RowTxn } from '../../base/kv/row-programs.ts';
+import type { Key } from '../../base/span.ts';
+import { wait, type Steps } from '../../base/steps.ts';
+import { applyWrites, firstUsed, type KeyWrite } from '../exec/tables/row-entries.ts';
+
+export interface RowEffects {
+  /** Unique keys of the table that no row may have. */
+  readonly unused: readonly Key[];
+  readonly writes: readonly KeyWrite[];
+  /** The keys that the row references. They are checked after the writes, because a row may reference itself. */
+  readonly present: readonly FencedKey[];
+}
+
+/** A change with more or larger writes runs as an ordinary transaction, so that the leader's step stays short. */
+const WRITES_MAX = 128;
+export const WRITE_BYTES_MAX = 1 << 20;
+
+export function fitsOneRequest({ writes }: RowEffects): boolean {
+  let bytes = 0;
+  for (const { key, value } of writes) bytes += key.length + (value?.length ?? 0);
+  return writes.length <= WRITES_MAX && bytes <= WRITE_BYTES_MAX;
+}
+
+/**
+ * Makes the writes, unless a key is in use, which is then returned. With `lock`, the unused keys are locked, so that an
+ * INSERT waits for a competing one.
+ */
+export function* writeUnlessUsed(
+  txn: RowTxn,
+  table: TableFence,
+  { unused, writes, present }: RowEffects,
+  lock: LockOptions | undefined,
+): Steps<Key | undefined> {
+  if (unused.length > 0) {
+    const claim = lock && {
+      strength: lock.strength,
+      wait: lock.wait,
+      timeoutMs: lock.timeoutMs,
+      isClaim: true,
+      prefetch: () => present,
+    };
+    const values = claim
+      ? (yield* wait(txn.lock(unused, table, claim))).map(({ value }) => value)
+      : yield* wait(txn.getMany(unused, table));
+    const used = firstUsed(unused, values);
+    if (used !== undefined) return used;
+  }
+  yield* wait(applyWrites(txn, writes, table));
+  return undefined;
+}
+
+export function* arePresent(txn: RowTxn, keys: readonly FencedKey[]): Steps<boolean> {
+  for (const { key, table } of keys) {
+    const [isFound] = yield* wait(txn.haveRows([key], table));
+    if (isFound !== true) return false;
+  }
+  return true;
+}
+
+/** The lock of a program at a leader, which applies the timeout itself. */
+export const LEADER_LOCK: LockOptions = { strength: 'update', wait: 'block', timeoutMs: 0 };
+
+/** Applies the effects of an INSERT at its leader. Returns false if a check fails. */
+export function* applyInsert(txn: RowTxn, table: TableFence, effects: RowEffects): Steps<boolean> {
+  const used = yield* writeUnlessUsed(txn, table, effects, LEADER_LOCK);
+  return used === undefined && (yield* arePresent(txn, effects.present));
+}
+
+const out = new ByteWriter(512);
+
+export function encodeInsert(table: TableFence, { unused, writes, present }: RowEffects): Buffer {
+  out.reset();
+  out.u8(PROGRAM_TAG.effects);
+  writeFence(out, table);
+  out.varint(unused.length);
+  for (const key of unused) out.key(key);
+  out.varint(writes.length);
+  for (const { key, value } of writes) {
+    out.key(key);
+    out.bytes(must(value ?? undefined));
+  }
+  out.varint(present.length);
+  for (const { key, table: referenced } of present) {
+    out.key(key);
+    writeFence(out, referenced);
+  }
+  return out.copy();
+}
+
+/** Reads what follows the tag. */
+export function decodeInsert(reader: ByteReader): RowEffects & { readonly table: TableFence } {
+  return {
+    table: readFence(reader),
+    unused: readList(reader, () => reader.key()),
+    writes: readList(reader, () => ({ key: reader.key(), value: reader.bytes() })),
+    present: readList(reader, () => ({ key: reader.key(), table: readFence(reader) })),
+  };
+}
+
+export function readList<T>(reader: ByteReader, read: (reader: ByteReader) => T): T[] {
+  const items: T[] = [];
+  for (let count = reader.varint(); count > 0; count--) items.push(read(reader));
+  return items;
+}
+
+export function writeFence(to: ByteWriter, { tableId, version }: TableFence): void {
+  to.varint(tableId);
+  to.varint(version);
+}
+
+export function readFence(reader: ByteReader): TableFence {
+  return { tableId: reader.varint(), version: reader.varint() };
+}

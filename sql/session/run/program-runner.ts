@@ -1,0 +1,189 @@
+/**
+ * Runs a row program on its route (statement-route.ts): as a latest read, at its leader, deferred to the commit, or in
+ * the session's transaction. The routes of a change differ only in where the same program and arguments run.
+ */
+import { must } from '../../../base/assert.ts';
+import type { ProgramCommit } from '../../../base/kv/row-programs.ts';
+import { thenMaybe, type MaybePromise } from '../../../base/maybe-promise.ts';
+import { wait, type Steps } from '../../../base/steps.ts';
+import { NO_ROW } from '../../compile/frame.ts';
+import type { EvalContext } from '../../functions/eval-context.ts';
+import { checkSchemaOfRejection } from '../../plan/changes/rejected-rows.ts';
+import { programFrame, type Frame } from '../../plan/frame.ts';
+import type { ChangeProgram } from '../../plan/programs/change-program.ts';
+import type { Plan } from '../../plan/statement-planner.ts';
+import { BoundChange, leaderWriteOf } from '../../programs/bound-programs.ts';
+import type { LeaderWrite, Sender } from '../../programs/bound-programs.ts';
+import { programContext } from '../../programs/no-session.ts';
+import type { ChangeArguments } from '../../programs/row-change.ts';
+import type { Row } from '../../types/datum.ts';
+import { sequenceNames } from '../catalog/table-lookup.ts';
+import type { SessionContext } from '../state/session-context.ts';
+import type { WithValues } from './bound-parameters.ts';
+import { executionOf } from './execution.ts';
+import type { RunMode } from './job.ts';
+import { noteOpening } from './open-plan.ts';
+import type { Portal } from './portal.ts';
+import { programTriggers } from './program-triggers.ts';
+import { countRoute, type RowRoute } from './statement-route.ts';
+
+/** A plan that has a row program, with its parameter values and its route. */
+export interface ProgramCall extends WithValues<Plan> {
+  readonly route: RowRoute;
+  readonly evalContext: EvalContext;
+}
+
+export interface ProgramResult {
+  readonly plan: Plan;
+  /** The row of a query, or the RETURNING row of a change, which may be empty. Undefined if no row qualified. */
+  readonly row: Row | undefined;
+}
+
+export function frameOfCall(ctx: SessionContext, call: ProgramCall): Frame {
+  return programFrame(executionOf(ctx, call));
+}
+
+/** Returns undefined, before the statement has had any effect, if the operators must run it instead. */
+export function* runProgram(
+  ctx: SessionContext,
+  call: ProgramCall,
+): Steps<ProgramResult | undefined> {
+  const { plan, route } = call;
+  const program = must(plan.program);
+  ctx.signal.throwIfAborted();
+  ctx.advisory.beginStatement();
+  noteOpening(ctx, plan);
+  if (program.kind === 'change') return yield* runChange(ctx, call, program);
+  const reading = program.run(frameOfCall(ctx, call));
+  const row = reading instanceof Promise ? yield* wait(reading) : reading;
+  countRoute(ctx, route);
+  return { plan, row };
+}
+
+function* runChange(
+  ctx: SessionContext,
+  call: ProgramCall,
+  program: ChangeProgram,
+): Steps<ProgramResult | undefined> {
+  const { plan, route } = call;
+  const { kv, leaderRuns } = ctx.shared;
+  let frame = frameOfCall(ctx, call);
+  try {
+    const args = yield* bindChange(ctx, program, frame);
+    if (args === 'declined') return undefined;
+    if (route === 'row in its own transaction') leaderRuns.noteSkipped(program);
+    if (args !== undefined && route === 'row at its leader') {
+      const write = writeOf(ctx, program, args);
+      const commit = write && (yield* wait(kv.runAtLeader(write, ctx.signal)));
+      leaderRuns.note(program, commit !== undefined);
+      if (commit !== undefined) return yield* wait(committed(ctx, plan, must(write), commit));
+    }
+    if (args !== undefined && route === 'row with the commit' && tryDefer(ctx, program, args))
+      return changed(ctx, plan, route, NO_ROW);
+    if (program.hasTriggers) return undefined;
+    const isOwn = ctx.block === undefined;
+    if (isOwn) {
+      ctx.beginBlock(false);
+      frame = frameOfCall(ctx, call);
+    }
+    const row = args && (yield* program.runIn(frame, args));
+    if (row === undefined && program.isQuery) return undefined;
+    if (row !== undefined) ctx.related.countChanges(program.table.tableId, 1);
+    countRoute(ctx, isOwn ? 'row in its own transaction' : 'row in the block');
+    return { plan, row };
+  } catch (error) {
+    if (plan.command === 'INSERT')
+      yield* checkSchemaOfRejection(error, program.table, frame.execution);
+    throw error;
+  }
+}
+
+/** Computes the arguments of a change. Returns undefined if it cannot change a row. */
+export function* bindChange(
+  ctx: SessionContext,
+  program: ChangeProgram,
+  frame: Frame,
+): Steps<ChangeArguments | undefined | 'declined'> {
+  const links = program.linksIn(frame);
+  if (links === undefined) return 'declined';
+  const triggers = program.hasTriggers
+    ? programTriggers(ctx.shared, ctx.settings.config.searchPath, frame.ctx)
+    : undefined;
+  if (!program.usesSequences) return yield* program.bind(frame, links, triggers);
+  ctx.sequences.begin(sequenceNames(ctx));
+  try {
+    return yield* program.bind(frame, links, triggers);
+  } finally {
+    // Unused numbers go back now, because nothing may fail once the leader has committed.
+    if (ctx.sequences.isInUse) yield* ctx.sequences.end();
+  }
+}
+
+export function writeOf(
+  ctx: SessionContext,
+  program: ChangeProgram,
+  args: ChangeArguments,
+): LeaderWrite | undefined {
+  return leaderWriteOf(program.compiled, args, senderOf(ctx, program));
+}
+
+function senderOf({ shared, settings }: SessionContext, { encoder }: ChangeProgram): Sender {
+  return { kv: shared.kv, encoder, searchPath: settings.config.searchPath };
+}
+
+/** Completes a change that its leader has committed. */
+export function committed(
+  ctx: SessionContext,
+  plan: Plan,
+  write: LeaderWrite,
+  commit: ProgramCommit,
+): MaybePromise<ProgramResult> {
+  ctx.noteCommit(commit.ts);
+  return thenMaybe(write.resultOf(commit), (row) => changed(ctx, plan, 'row at its leader', row));
+}
+
+/** A deferred change runs at the commit, when the session's state may differ. It therefore gets only its clock. */
+function tryDefer(ctx: SessionContext, program: ChangeProgram, args: ChangeArguments): boolean {
+  const { frame } = args;
+  const clock = programContext(frame.ctx, frame.ctx.offloader !== undefined);
+  const later = { ...args, frame: { ...frame, execution: undefined, ctx: clock } };
+  return must(ctx.block).txn.tryDefer(
+    new BoundChange(program.compiled, later, senderOf(ctx, program)),
+  );
+}
+
+/** Counts a row that is changed outside the session's transaction. */
+function changed(ctx: SessionContext, plan: Plan, route: RowRoute, row: Row): ProgramResult {
+  const { table, compiled } = plan.program as ChangeProgram;
+  const { block, shared, tally } = ctx;
+  (block ?? shared).changes.add(table.tableId, 1);
+  if (tally !== undefined && compiled.change.kind !== 'insert') tally.rows++;
+  countRoute(ctx, route);
+  return { plan, row };
+}
+
+/**
+ * Sends the result, and returns the command tag, or undefined if the portal is suspended. It cannot be canceled,
+ * because the statement may have committed.
+ */
+export function respond(
+  { plan, row }: ProgramResult,
+  { sink, maxRows }: RunMode,
+  portal: Portal | undefined,
+): MaybePromise<string | undefined> {
+  const { columns } = plan;
+  const tag = must(plan.program).tag(row === undefined ? 0 : 1);
+  if (portal !== undefined) {
+    portal.isDone = true;
+    portal.programPlan = plan;
+  }
+  if (columns === undefined) return tag;
+  sink.columns(columns);
+  if (row === undefined) return tag;
+  return thenMaybe(sink.row(row), () => {
+    if (maxRows !== 1) return tag;
+    // As in PostgreSQL, a portal that reaches its row limit is suspended even if no rows remain.
+    sink.suspended();
+    return undefined;
+  });
+}

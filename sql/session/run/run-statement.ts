@@ -1,0 +1,341 @@
+/**
+ * The life of a statement. Every statement of a client begins and ends in `runStatement`, whether it came as text, as
+ * a portal or in a pipeline, and whether it is a query or DDL.
+ *
+ * **Lifecycle.** `runStatement` starts the timeout and the statistics. In a transaction block, it attaches the advisor
+ * that decides on reservations, and records the response for a replay. It then executes the statement, commits an
+ * implicit transaction if the message ends here, and sends the command tag. An error that leaves it goes through
+ * statement-failure.ts.
+ *
+ * **Execution.** Most statements go to the handler of their kind (statements/statement-kinds.ts). For a query or a
+ * change, that is planned-runner.ts, which gets a plan from the cache or the planner. statement-route.ts then chooses
+ * one of two ways to run it:
+ *
+ * - A statement on one row has a *row program* (sql/plan/programs), which knows its keys before it runs.
+ *   program-runner.ts places it: at the row's leader, with the commit, or in the session's transaction.
+ * - Any other statement opens its operators (open-plan.ts), and streams their rows (row-stream.ts).
+ *
+ * A statement that has run before remembers its plan. If that has a row program, `runStatement` calls it directly, and
+ * skips parsing and planning. A pipelined statement may find that its program has already been sent (pipeline.ts). Both
+ * are only shortcuts: if they give no result, the statement goes to its handler.
+ *
+ * **Conflicts.** Three mechanisms run work again, from the cheapest to the dearest. Each first rewinds the session
+ * (state/session-mark.ts).
+ *
+ * - A *restart* repeats one statement in its transaction, before the client has seen a row (statement-restart.ts).
+ * - A *retry* repeats a transaction of which the client has seen nothing. It may span several statements of a message,
+ *   so its loop is in `runMessage` (statement-retry.ts).
+ * - A *replay* repeats the earlier statements of a block, and continues only if their responses are the same
+ *   (conflicts/replay.ts).
+ *
+ * The functions are generators (base/steps.ts), so a statement that never has to wait creates no promise.
+ */
+import { must } from '../../../base/assert.ts';
+import type { UpcomingLock } from '../../../base/kv/kv-client.ts';
+import { wait, type Steps } from '../../../base/steps.ts';
+import { SqlError, inFailedTransaction, queryCanceled } from '../../errors/sql-error.ts';
+import { Yielder } from '../../exec/operator.ts';
+import { liftLiterals, type LiftedStatement } from '../../parser/literals.ts';
+import type { FormatContext } from '../../types/format-context.ts';
+import { sourceOf, type StatementSource } from '../conflicts/block-log.ts';
+import { BlockStatement } from '../conflicts/block-statement.ts';
+import { Replayer } from '../conflicts/replay.ts';
+import { attachAdvisor } from '../conflicts/statement-advisor.ts';
+import { SessionEvalContext } from '../evaluation/session-eval-context.ts';
+import type { ResultSink } from '../session-api.ts';
+import type { SessionTimer } from '../session-env.ts';
+import type { SessionState } from '../state/session-state.ts';
+import { statementKind } from '../statements/statement-kinds.ts';
+import type { StatementRunner } from '../statements/statement-runner.ts';
+import { QUERY_TRAITS, type StatementTraits } from '../statements/statement-traits.ts';
+import { commitBlock } from '../statements/transaction-statements.ts';
+import { rowsOfTag } from '../stats/statement-tracker.ts';
+import { NO_PARAMETERS } from './bound-parameters.ts';
+import type { Job, RunMode } from './job.ts';
+import { liftedValues } from './lifted-literals.ts';
+import { parsedText } from './long-texts.ts';
+import { tryNewerSnapshot, wantsNewerSnapshot } from './newer-snapshot.ts';
+import { isReady, type ReadyPlan } from './plan-cache.ts';
+import { readyPlanFor } from './prepared-statement.ts';
+import { respond, runProgram, type ProgramCall, type ProgramResult } from './program-runner.ts';
+import { translateError } from './statement-failure.ts';
+import { restarting } from './statement-restart.ts';
+import { unitAt } from './statement-retry.ts';
+import { rowRouteOf } from './statement-route.ts';
+
+/** The only statement of a Query message, unparsed. It differs from an earlier row program only in its literals. */
+interface KnownText {
+  readonly text: string;
+  readonly lifted: LiftedStatement;
+  readonly ready: ReadyPlan;
+  readonly parsed?: undefined;
+  readonly portal?: undefined;
+}
+
+export type ClientJob = (Job | KnownText) & {
+  /** For a pipelined statement, returns its result if it could be sent ahead. */
+  readonly sentAhead?: () => Steps<ProgramResult | undefined>;
+};
+
+export interface LifecycleHooks {
+  /** Called when a statement begins, which may be in a new transaction. */
+  onStatement(): void;
+  /** The locks of the statements that wait behind the running one. */
+  readonly upcomingLocks: () => Iterable<UpcomingLock>;
+}
+
+export class StatementLifecycle {
+  readonly replayer: Replayer;
+  readonly #ctx: SessionState;
+  readonly #runner: StatementRunner;
+  readonly #hooks: LifecycleHooks;
+  /** Reused for all row programs that run directly, because each ends before the next begins. */
+  #evalContext: SessionEvalContext | undefined;
+  #format: FormatContext | undefined;
+
+  constructor(ctx: SessionState, runner: StatementRunner, hooks: LifecycleHooks) {
+    this.#ctx = ctx;
+    this.#runner = runner;
+    this.#hooks = hooks;
+    this.replayer = new Replayer(ctx, {
+      run: (job, mode) => this.#runHandler(job, mode),
+      describe: (prepared) => runner.describe(prepared),
+    });
+  }
+
+  /** Runs the statements of a Query message. */
+  runText(text: string, sink: ResultSink): Steps<void> {
+    const { kept, settings } = this.#ctx;
+    const lifted = liftLiterals(text.endsWith(';') ? text.slice(0, -1) : text);
+    const ready = lifted && kept.programTexts.find(lifted, settings);
+    if (lifted === undefined || ready === undefined) return this.#parseAndRun(text, sink);
+    return this.runMessage([{ text, lifted, ready }], sink, true, 0);
+  }
+
+  *#parseAndRun(text: string, sink: ResultSink): Steps<void> {
+    const statements = yield* parsedText(this.#ctx, text);
+    this.#ctx.reportTruncatedNames(sink, statements);
+    const jobs = statements.map((parsed): Job => ({ text, parsed, parameters: NO_PARAMETERS }));
+    yield* this.runMessage(jobs, sink, true, 0);
+  }
+
+  /** Runs the statements of one message in order. `endsTransaction` is false if more messages precede the Sync. */
+  *runMessage(
+    jobs: readonly ClientJob[],
+    sink: ResultSink,
+    endsTransaction: boolean,
+    maxRows: number,
+  ): Steps<void> {
+    const ctx = this.#ctx;
+    if (jobs.length === 0) sink.empty();
+    let unit = unitAt(ctx, 0);
+    let isNewTransaction = false;
+    const yielder = jobs.length > 1 ? new Yielder(ctx) : undefined;
+    const isAlone = endsTransaction && jobs.length === 1;
+    for (let i = 0; i < jobs.length;) {
+      const job = must(jobs[i]);
+      if (isNewTransaction) {
+        isNewTransaction = false;
+        sink.beginResults();
+        unit = unitAt(ctx, i);
+      }
+      this.replayer.unit = unit;
+      this.replayer.isFirstOfMessage = i === 0;
+      try {
+        if (yielder?.isDue() === true) yield* yielder.yieldNow();
+        const traits = job.parsed ? statementKind(job.parsed.statement.kind) : QUERY_TRAITS;
+        const isLast = endsTransaction && i === jobs.length - 1;
+        yield* this.runStatement(job, traits, { sink, maxRows, isLast, isAlone });
+        isNewTransaction = ctx.block === undefined || traits.endsBlock;
+        i++;
+      } catch (error) {
+        const failure = translateError(ctx, error);
+        if (unit === undefined || !unit.canRetry(failure, sink)) throw failure;
+        unit.restart(failure, sink);
+        job.portal?.restart();
+        i = unit.index;
+        yield* wait(new Promise<void>((resolve) => ctx.shared.env.scheduler.defer(resolve)));
+      }
+    }
+  }
+
+  *runStatement(job: ClientJob, traits: StatementTraits, mode: RunMode): Steps<void> {
+    const ctx = this.#ctx;
+    const { text, parsed, portal } = job;
+    if (ctx.options.isUntracked?.() !== true) ctx.shared.env.counters.sqlStatements++;
+    if (ctx.block?.isFailed === true && !traits.isAllowedInFailedBlock)
+      throw ctx.block.abortedBy ?? inFailedTransaction();
+    const { clientUser } = ctx.settings.config;
+    const statement = new BlockStatement(clientUser, ctx.block, text, parsed?.start, parsed?.end);
+    ctx.statement = statement;
+    this.#hooks.onStatement();
+    const timer = this.#startTimer();
+    if (traits.isTracked) beginTracking(ctx, job);
+    try {
+      if (!traits.keepsBlockFresh && !traits.isAllowedInFailedBlock && wantsNewerSnapshot(ctx))
+        yield* tryNewerSnapshot(must(ctx.block));
+      // An autocommit statement is retried instead of replayed, so it is not recorded.
+      let source: StatementSource | undefined;
+      if (!mode.isAlone || ctx.block !== undefined) {
+        attachAdvisor(ctx, statement, traits, text, parsed);
+        source = sourceOf(statement, text, parsed?.start, portal, mode.maxRows);
+      }
+      let tag: string | undefined;
+      for (;;) {
+        const running = source === undefined ? mode : this.#record(statement, traits, job, mode);
+        try {
+          let result = job.sentAhead && (yield* job.sentAhead());
+          const call = result === undefined ? this.#readyCall(job, mode) : undefined;
+          if (call !== undefined) result = yield* this.#runDirectly(call, statement, job);
+          if (result === undefined)
+            tag = yield* this.#runHandler(yield* withSyntax(ctx, job), running);
+          else {
+            const sending = respond(result, running, portal);
+            tag = sending instanceof Promise ? yield* wait(sending) : sending;
+          }
+          if (source !== undefined) ctx.recorder.finish(source, tag);
+          break;
+        } catch (error) {
+          if (source === undefined) throw error;
+          if (!this.replayer.accepts(error, portal)) {
+            ctx.recorder.fail(source, error);
+            throw error;
+          }
+          portal?.restart();
+          yield* this.replayer.replay(error);
+        }
+      }
+      const { block } = ctx;
+      if (block !== undefined) {
+        if (!traits.keepsBlockFresh) block.isFresh = false;
+        // The command tag of a message's last statement implies that it has committed, so commit before sending it.
+        if (mode.isLast && !block.isExplicit && tag !== undefined) {
+          this.replayer.isFirstOfMessage = false;
+          yield* commitBlock(ctx);
+        }
+      }
+      if (tag !== undefined) ctx.tracker.finish(rowsOfTag(tag));
+      else if (portal?.isDone === true) ctx.tracker.finish(mode.maxRows);
+      else if (portal !== undefined) ctx.tracker.suspend(portal, mode.maxRows);
+      if (tag !== undefined) mode.sink.complete(tag);
+    } finally {
+      timer?.cancel();
+    }
+  }
+
+  /** Starts recording a statement of a transaction block, and returns the mode whose sink records its response. */
+  #record(
+    statement: BlockStatement,
+    traits: StatementTraits,
+    { portal }: ClientJob,
+    mode: RunMode,
+  ): RunMode {
+    const { block, recorder } = this.#ctx;
+    block?.txn.beginStatement(statement);
+    const sink = recorder.begin(traits, mode.sink);
+    if (portal?.rows !== undefined || portal?.isDone === true)
+      recorder.forbidReplay('it executed a portal more than once');
+    return { sink, maxRows: mode.maxRows, isLast: mode.isLast, isAlone: mode.isAlone };
+  }
+
+  /** Returns the row program of the plan that the statement last ran with, if that plan and a row route can be used. */
+  #readyCall(job: ClientJob, mode: RunMode): ProgramCall | undefined {
+    const ctx = this.#ctx;
+    const { portal } = job;
+    if (portal !== undefined && (portal.isDone || portal.isRunning || portal.rows))
+      return undefined;
+    const ready =
+      job.parsed === undefined
+        ? isReady(job.ready, ctx.settings) && job.ready
+        : job.prepared?.ready && readyPlanFor(job.prepared, job.parameters, ctx.settings);
+    if (!ready) return undefined;
+    const { plan } = ready.known;
+    const route = rowRouteOf(ctx, plan, mode);
+    if (route === undefined) return undefined;
+    const evalContext = this.evalContext();
+    if (job.parsed) return { plan, route, evalContext, parameters: job.parameters.values };
+    try {
+      const parameters = liftedValues(job.lifted, plan.parameterTypes, evalContext);
+      return { plan, route, evalContext, parameters };
+    } catch (error) {
+      // The parsed statement reports the error, with its position.
+      if (error instanceof SqlError) return undefined;
+      throw error;
+    }
+  }
+
+  /** Returns undefined if the statement must go to its handler. That includes a restart, which may need a new plan. */
+  *#runDirectly(
+    call: ProgramCall,
+    statement: BlockStatement,
+    { portal }: ClientJob,
+  ): Steps<ProgramResult | undefined> {
+    const ctx = this.#ctx;
+    const { program } = call.plan;
+    ctx.tracker.notePlan(call.plan);
+    if (portal !== undefined) {
+      portal.isRunning = true;
+      if (program?.kind !== 'change' || program.locksOnce)
+        statement.upcomingLocks = this.#hooks.upcomingLocks;
+    }
+    try {
+      return yield* restarting(ctx, (restarts) =>
+        restarts === 0 ? runProgram(ctx, call) : wait(undefined),
+      );
+    } finally {
+      statement.upcomingLocks = undefined;
+      if (portal !== undefined) portal.isRunning = false;
+    }
+  }
+
+  /** Runs a statement, and then gives its unused values back to their sequences, even if it fails with a `SqlError`. */
+  *#runHandler(job: Job, mode: RunMode): Steps<string | undefined> {
+    const { sequences } = this.#ctx;
+    try {
+      const tag = yield* this.#runner.run(job, mode);
+      if (sequences.isInUse) yield* sequences.end();
+      return tag;
+    } catch (error) {
+      if (sequences.isInUse && error instanceof SqlError) yield* sequences.end();
+      throw error;
+    }
+  }
+
+  /** Returns the evaluation context, reset for the next statement. It also parses that statement's parameters. */
+  evalContext(): SessionEvalContext {
+    const { format } = this.#ctx.settings.config;
+    if (this.#evalContext === undefined || this.#format !== format) {
+      this.#evalContext = new SessionEvalContext(this.#ctx);
+      this.#format = format;
+    }
+    this.#evalContext.beginStatement();
+    return this.#evalContext;
+  }
+
+  #startTimer(): SessionTimer | undefined {
+    const ctx = this.#ctx;
+    const { statementTimeoutMs } = ctx.settings.config;
+    if (statementTimeoutMs === 0) return undefined;
+    return ctx.shared.env.scheduler.after(statementTimeoutMs, () => {
+      ctx.abort(queryCanceled('canceling statement due to statement timeout'));
+    });
+  }
+}
+
+function* withSyntax(ctx: SessionState, job: ClientJob): Steps<Job> {
+  if (job.parsed !== undefined) return job;
+  const { text } = job;
+  const parsed = must((yield* parsedText(ctx, text))[0]);
+  ctx.tracker.begin(text, parsed);
+  return { text, parsed, parameters: NO_PARAMETERS };
+}
+
+/** EXECUTE counts for the prepared statement. A portal counts once, however often it is executed. */
+function beginTracking({ prepared, tracker }: SessionState, job: ClientJob): void {
+  const statement = job.parsed?.statement;
+  const { text, parsed } =
+    (statement?.kind === 'execute' ? prepared.get(statement.name) : undefined) ?? job;
+  if (job.portal?.isDone === true) return;
+  tracker.begin(text, parsed, job.parsed ? undefined : job.ready.known.plan);
+  if (job.portal?.rows !== undefined) tracker.resume(job.portal);
+}
