@@ -1,4 +1,4 @@
-/** `coord.next()`: numbers without gaps. A query that does nothing else has a faster route (point-counter.ts). */
+/** `coord.next()`: numbers without gaps. A query that does nothing else has a faster route (counter-program.ts). */
 import { wait } from '../../base/steps.ts';
 import { coordTable } from '../coord/coord-tables.ts';
 import { NEXT, lockCounter, writeCounter } from '../coord/counter-rows.ts';

@@ -27,15 +27,15 @@ import { WatchFeeds } from '../coord/watch/feed-registry.ts';
 import { ObjectIds } from '../ddl/object-ids.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import { LeaderRunBackoff } from './run/leader-backoff.ts';
+import { LeaderRunBackoff } from '../session/run/leader-backoff.ts';
 import { ProgramServer } from '../programs/program-server.ts';
-import { programHost } from './run/program-host.ts';
-import { scanRunner } from './run/scan-runner.ts';
-import { PlanCache } from './run/plan-cache.ts';
-import { ProgramTexts } from './run/program-texts.ts';
-import { UnnamedStatements } from './run/unnamed-statements.ts';
-import { SequenceAllocator } from './sequences/sequence-allocator.ts';
-import { SequenceReserves } from './sequences/sequence-reserves.ts';
+import { programHost } from './program-host.ts';
+import { scanRunner } from '../session/run/scan-runner.ts';
+import { PlanCache } from '../session/run/plan-cache.ts';
+import { ProgramTexts } from '../session/run/program-texts.ts';
+import { UnnamedStatements } from '../session/run/unnamed-statements.ts';
+import { SequenceAllocator } from '../sequences/sequence-allocator.ts';
+import { SequenceReserves } from '../sequences/sequence-reserves.ts';
 import type {
   Applicant,
   ClientRules,

@@ -33,22 +33,23 @@ import type {
   UpcomingStatement,
 } from './session-api.ts';
 import type { ResultColumn } from '../types/result-column.ts';
-import type { SessionActivity } from './activity/known-session.ts';
-import type { SessionTimer } from './session-env.ts';
+import type { SessionActivity } from '../activity/known-session.ts';
+import type { SessionTimer } from '../exec/session-env.ts';
 import { abandonBlock, commitBlock } from './statements/transaction-statements.ts';
-import { checkTokensWhileIdle } from './coord/idle-token-check.ts';
+import { checkTokensWhileIdle } from '../coord/fencing/idle-token-check.ts';
 import { RoutineRunner } from './routines/routine-runner.ts';
 import type { SessionState } from './state/session-state.ts';
 import { TransactionTimeout } from './state/transaction-timeout.ts';
 import { hidePasswords } from '../../base/hide-passwords.ts';
 import { isReplicationCommand } from '../replication/slots/command-parser.ts';
-import { runReplicationCommand } from './replication/replication-commands.ts';
+import { runReplicationCommand } from '../replication/slots/replication-commands.ts';
 import { must } from '../../base/assert.ts';
 import { isPromise } from '../../base/maybe-promise.ts';
 import { Pipeline, pipelineKindOf } from './run/pipeline.ts';
 import { parametersOf } from './run/extended-protocol.ts';
 import { StatementLifecycle, type ClientJob } from './run/run-statement.ts';
 import { failureOf } from './run/statement-failure.ts';
+import type { Notification } from '../notifications/notification-queue.ts';
 
 const NO_NOTIFICATIONS: readonly Notification[] = [];
 

@@ -64,6 +64,8 @@ export function* drawRounds(random: Random, conditions: Conditions): Generator<R
         ['SET read_reservations = off'],
         ['SET reservation_timeout = 5'],
         ['SET read_reservations = off', 'SET backdate_commits = off'],
+        ['SET row_programs = off'],
+        ['SET row_programs = always'],
       ),
     };
     // A round that changes the schema needs new tables, so a series of them is expensive and learns nothing.

@@ -1,6 +1,6 @@
 /**
  * The oracle of the simulator: Quorate's SQL layer in this process, with every shortcut off. It has no plan cache, no
- * lifted literals, no single-row routes, no latest reads and no buffered inserts. It runs on `LocalKv`, which neither
+ * lifted literals, no row programs, no latest reads and no buffered inserts. It runs on `LocalKv`, which neither
  * defers updates nor reserves reads. Nothing runs concurrently, so it never retries, replays, backdates a commit or
  * validates a filter.
  */
@@ -23,9 +23,7 @@ class PlainPlanner extends Planner {
   override *plan(request: PlanRequest): Work<Plan> {
     const plan = yield* super.plan(request);
     return Object.assign(plan, {
-      pointRead: undefined,
-      rowWrite: undefined,
-      bufferRow: undefined,
+      program: undefined,
       isLatestRead: false,
       prefersCustomPlan: true,
     });

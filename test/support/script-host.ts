@@ -4,8 +4,12 @@ import type { LocalKvOptions } from './local-kv.ts';
 import { makeHarness } from './sql-harness.ts';
 import { settle } from './manual-scheduler.ts';
 import type { Harness } from './sql-harness.ts';
+import type { Counters } from '../../base/counters.ts';
 
 export interface ScriptHost {
+  /** Set if the sessions are forced to use row programs wherever they can, or never to use them. */
+  readonly rowPrograms?: 'always' | 'off';
+  readonly counters?: Counters;
   open(database?: string): Promise<Session>;
   /** Advances the clock and fires the timers that are due. */
   advance(ms: number): Promise<void>;
@@ -18,8 +22,12 @@ export interface ScriptHost {
 const ROUNDS_MAX = 20000;
 
 /** Returns a host backed by `LocalKv`, the in-memory test double. */
-export function localHost(options: LocalKvOptions): ScriptHost {
-  return hostOf(makeHarness(options));
+export function localHost(options: LocalKvOptions, rowPrograms?: 'always' | 'off'): ScriptHost {
+  const harness = makeHarness(options);
+  if (rowPrograms === undefined) return hostOf(harness);
+  const parameters = new Map([['row_programs', rowPrograms]]);
+  const open: ScriptHost['open'] = (database) => harness.open(parameters, database);
+  return { ...hostOf(harness), open, rowPrograms, counters: harness.counters };
 }
 
 export function hostOf(harness: Harness): ScriptHost {

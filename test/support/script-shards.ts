@@ -4,7 +4,7 @@
  */
 import { readdirSync } from 'node:fs';
 import path from 'node:path';
-import { describe, it } from 'vitest';
+import { afterAll, describe, expect, it } from 'vitest';
 import { ROOT } from './project-root.ts';
 import type { ScriptHost } from './script-host.ts';
 import { runGolden } from './sql-golden.ts';
@@ -51,15 +51,38 @@ export function shortScriptsOfShard(shard: 'even' | 'odd'): readonly string[] {
   return scriptsOfShard(shard).filter((name) => !LONG_SCRIPTS.includes(name));
 }
 
-/** Defines one test for each script, each with its own host. */
+const PROGRAM_ROUTES = [
+  'routeLatestRow',
+  'routeRowAtLeader',
+  'routeRowInOwnTxn',
+  'routeRowInBlock',
+] as const;
+
+/**
+ * Defines one test for each script, each with its own host. If the host forces row programs on or off, the counters
+ * must show that.
+ */
 export function describeSqlScripts(
   title: string,
   scripts: readonly string[],
   makeHost: () => ScriptHost | Promise<ScriptHost>,
 ): void {
   describe(title, () => {
+    const totals = PROGRAM_ROUTES.map(() => 0);
+    let forcedOn = 0;
     for (const file of scripts) {
-      it(file, async () => runGolden(path.join(SCRIPTS_DIR, file), await makeHost()));
+      it(file, async () => {
+        const host = await makeHost();
+        await runGolden(path.join(SCRIPTS_DIR, file), host);
+        const counts = PROGRAM_ROUTES.map((route) => host.counters?.[route] ?? 0);
+        counts.forEach((count, i) => (totals[i]! += count));
+        if (host.rowPrograms === 'always') forcedOn++;
+        if (host.rowPrograms === 'off') expect(counts).toEqual([0, 0, 0, 0]);
+      });
     }
+    afterAll(() => {
+      if (forcedOn === scripts.length)
+        expect(Math.min(...totals)).toBeGreaterThanOrEqual(scripts.length);
+    });
   });
 }

@@ -45,17 +45,19 @@ const COMMAND =
 
 /**
  * Runs a script and throws if its output differs from the expected output. With `GOLDEN_UPDATE=1`, rewrites the file
- * instead, unless the output has a `!!` mark.
+ * instead, unless the output has a `!!` mark. The routes that EXPLAIN prints may differ if row programs are off.
  */
 export async function runGolden(file: string, host: ScriptHost): Promise<void> {
   const source = readFileSync(file, 'utf8');
   const actual = await replay(source, host);
-  if (actual === source) return;
+  const shown = (text: string): string =>
+    host.rowPrograms === 'off' ? text.replaceAll(/\bRoute\b.*/g, 'Route') : text;
+  if (shown(actual) === shown(source)) return;
   if (process.env['GOLDEN_UPDATE'] === '1' && !/^([\w@]+: )?!!/m.test(actual)) {
     writeFileSync(file, actual);
     return;
   }
-  throw new Error(`${file}\n${firstDifference(source, actual)}`);
+  throw new Error(`${file}\n${firstDifference(shown(source), shown(actual))}`);
 }
 
 export async function replay(source: string, host: ScriptHost): Promise<string> {
@@ -74,7 +76,7 @@ export async function replay(source: string, host: ScriptHost): Promise<string> 
  */
 function withoutEstimates({ text }: Command, all: readonly string[]): readonly string[] {
   const lines = all.filter(
-    (line, i) => line !== '(empty text)' || all[i + 1]?.startsWith('Route: ') !== true,
+    (line, i) => line !== '(empty text)' || !/^(Route|No Row Program): /.test(all[i + 1] ?? ''),
   );
   if (/\bcosts\b/i.test(text)) return lines;
   return lines.map((line) => line.replace(/ {2}\(cost=\S+ rows=\d+ width=\d+\)/, ''));

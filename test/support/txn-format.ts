@@ -226,6 +226,7 @@ const REASONS = {
   unknown: 'the attempt is too old',
   stagedLost: 'a staged part was lost',
   elsewhere: 'run the statement at the gateway',
+  needsBody: "send the program's body",
 } as const;
 
 /**

@@ -25,7 +25,7 @@ import { TRIGGER_FUNCTIONS } from '../../functions/system/trigger-functions.ts';
 import type { CachedBinding, MemoryCharge, RoutineHost } from '../../routines/host.ts';
 import { DEFAULT_OPTIONS } from '../../routines/language-options.ts';
 import type { Datum, Row } from '../../types/datum.ts';
-import { LruCache } from '../node/lru-cache.ts';
+import { LruCache } from '../../../base/lru-cache.ts';
 import type { ProgramClock } from '../../programs/no-session.ts';
 import { noSession, programContext } from '../../programs/no-session.ts';
 import { bindCacheable, isBindingValid, isBuiltIn } from '../routines/cached-bindings.ts';

@@ -43,7 +43,7 @@ import { Replayer } from '../conflicts/replay.ts';
 import { attachAdvisor } from '../conflicts/statement-advisor.ts';
 import { SessionEvalContext } from '../evaluation/session-eval-context.ts';
 import type { ResultSink } from '../session-api.ts';
-import type { SessionTimer } from '../session-env.ts';
+import type { SessionTimer } from '../../exec/session-env.ts';
 import type { SessionState } from '../state/session-state.ts';
 import { statementKind } from '../statements/statement-kinds.ts';
 import type { StatementRunner } from '../statements/statement-runner.ts';

@@ -2,11 +2,10 @@
 import { SchemaMismatch } from '../../../base/kv/kv-errors.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { fromKv } from '../../errors/from-kv.ts';
-import { SqlError, isStackOverflow, statementTooComplex } from '../../errors/sql-error.ts';
+import { SqlError, isSerializationFailure, isStackOverflow, statementTooComplex } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { cacheConflictTable, explainConflict } from '../conflicts/conflict-message.ts';
-import { isSerializationFailure } from '../conflicts/conflict-site.ts';
-import { blameStaleToken } from '../coord/stale-tokens.ts';
+import { blameStaleToken } from '../../coord/fencing/stale-tokens.ts';
 import type { SessionContext } from '../state/session-context.ts';
 import { abandonBlock } from '../statements/transaction-statements.ts';
 import { recordConflict } from '../stats/record-conflict.ts';

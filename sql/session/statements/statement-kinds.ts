@@ -1,6 +1,6 @@
 /**
  * The table of statements: for each kind, how it runs, how it is described, and its traits. A kind of `Statement` that
- * has no entry does not compile. The single-row routes (point-runner.ts) do not pass through this table.
+ * has no entry does not compile. A statement whose row program is known skips this table (run-statement.ts).
  */
 import { must } from '../../../base/assert.ts';
 import type { Steps } from '../../../base/steps.ts';

@@ -41,7 +41,7 @@ export const DEFAULT_TRAITS: StatementTraits = {
   isReadOnly: false,
 };
 
-/** The traits of a query. The single-row routes use them for every statement, without looking up its kind. */
+/** The traits of a query. A row program that runs without being parsed uses them too. */
 export const QUERY_TRAITS: StatementTraits = {
   isAllowedInFailedBlock: false,
   endsBlock: false,

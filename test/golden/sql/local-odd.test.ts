@@ -2,4 +2,4 @@
 import { localHost } from '../../support/script-host.ts';
 import { describeSqlScripts, shortScriptsOfShard } from '../../support/script-shards.ts';
 
-describeSqlScripts('sql scripts', shortScriptsOfShard('odd'), () => localHost({ isAsync: false }));
+describeSqlScripts('sql scripts', shortScriptsOfShard('odd'), () => localHost({ isAsync: false }, 'always'));

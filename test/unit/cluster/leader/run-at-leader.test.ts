@@ -15,7 +15,7 @@ import { KEY_MAX, KEY_MIN, key } from '../../../../base/span.ts';
 import type { Key } from '../../../../base/span.ts';
 import { TS_ZERO } from '../../../../base/timestamp.ts';
 import { thenMaybe } from '../../../../base/maybe-promise.ts';
-import type { KvTxn } from '../../../../base/kv/kv-client.ts';
+import type { RowTxn } from '../../../../base/kv/row-programs.ts';
 import { KvError } from '../../../../base/kv/kv-errors.ts';
 import { ReplicaBench } from '../../../support/replica-bench.ts';
 
@@ -54,7 +54,7 @@ function change(run: RunRequest['program'], over: Partial<RunRequest> = {}): Pro
 }
 
 /** Returns a row program like `UPDATE ... SET value = value || text`, which also creates a missing row. */
-function append(k: Key, text: string): { run: (txn: KvTxn) => boolean | Promise<boolean> } {
+function append(k: Key, text: string): { run: (txn: RowTxn) => boolean | Promise<boolean> } {
   const options = { strength: 'update', wait: 'block', timeoutMs: 0 } as const;
   return {
     run: (txn) =>
@@ -266,7 +266,8 @@ describe('a row program at the leader', () => {
   it('TXN-5: is rejected if it would write keys that were not guarded', async () => {
     await read(a);
     const keys = [a, b];
-    const run = (txn: KvTxn): boolean | Promise<boolean> => append(keys.shift() ?? b, 'x').run(txn);
+    const run = (txn: RowTxn): boolean | Promise<boolean> =>
+      append(keys.shift() ?? b, 'x').run(txn);
     expect(await change({ run })).toMatchObject({ reason: 'elsewhere' });
     expect(keys).toEqual([]);
     expect(bench.log).toHaveLength(0);
@@ -280,22 +281,16 @@ describe('a row program at the leader', () => {
     expect(await waiting).toMatchObject({ kind: 'notLeader' });
   });
 
-  it.each<[string, (txn: KvTxn) => void]>([
+  it.each<[string, (txn: RowTxn) => void]>([
     ['a key of another range', (txn) => void txn.put(outside, Buffer.of(1), undefined)],
-    ['a scan', (txn) => void txn.scan(span, undefined)],
     ['another schema', (txn) => void txn.put(a, Buffer.of(1), { tableId: 1, version: 9 })],
     ['nothing to write', () => undefined],
   ])('is rejected and has no effect: %s', async (_, run) => {
     bench = await ReplicaBench.open(a);
     await bench.lead();
-    const guarded = (txn: KvTxn): boolean => {
-      try {
-        run(txn);
-        return true;
-      } catch (error) {
-        if (error instanceof KvError) return false;
-        throw error;
-      }
+    const guarded = (txn: RowTxn): boolean => {
+      run(txn);
+      return true;
     };
     expect(await change({ run: guarded })).toMatchObject({ reason: 'elsewhere' });
     expect(bench.log).toHaveLength(0);
@@ -348,7 +343,7 @@ describe('deferred row programs', () => {
   });
 
   it('TXN-17: change exactly the rows that they declared, or have no effect', async () => {
-    const both = { run: (txn: KvTxn) => append(a, 'x').run(txn) && append(b, 'x').run(txn) };
+    const both = { run: (txn: RowTxn) => append(a, 'x').run(txn) && append(b, 'x').run(txn) };
     const none = { run: () => true };
     const refused = { run: () => false };
     const received = { run: undefined };

@@ -3,6 +3,7 @@ import { expect, it } from 'vitest';
 import { CollectingSink } from '../../../../src/app/sim/collecting-sink.ts';
 import type { Session } from '../../../../sql/session/session-api.ts';
 import { makeHarness } from '../../../support/sql-harness.ts';
+import { INELIGIBLE, type Ineligibility } from '../../../../sql/plan/programs/eligibility.ts';
 
 async function execute(session: Session, sql: string): Promise<CollectingSink> {
   const sink = new CollectingSink(() => session.format());
@@ -44,6 +45,43 @@ it('is shown by EXPLAIN, in autocommit mode and in a transaction block', async (
   for (const [sql, , block] of ROUTES) expect(await routeOf(session, sql)).toBe(`Route: ${block}`);
 });
 
+it('has a reason if the statement has no row program', async () => {
+  const session = await makeHarness().open();
+  await execute(
+    session,
+    `CREATE SEQUENCE s; CREATE FUNCTION f() RETURNS int LANGUAGE plpgsql AS 'BEGIN RETURN 1; END';
+     CREATE TABLE t (k int PRIMARY KEY, v int, a int UNIQUE, b int UNIQUE, d int UNIQUE DEFERRABLE);
+     CREATE TABLE p (k int PRIMARY KEY) PARTITION BY RANGE (k); CREATE TABLE p1 PARTITION OF p DEFAULT;
+     CREATE TABLE c (a int REFERENCES t (a), p int REFERENCES p); CREATE VIEW w AS TABLE t;
+     CREATE TABLE x (k int CHECK (k < nextval('s'))); CREATE TEMP TABLE tmp (k int);
+     CREATE TABLE g (k int); CREATE TRIGGER g BEFORE INSERT ON g FOR EACH ROW EXECUTE FUNCTION suppress_redundant_updates_trigger()`,
+  );
+  const cases: [string, Ineligibility | undefined][] = [
+    ['UPDATE t SET b = 1 WHERE k = 1', undefined],
+    ['SELECT * FROM t', undefined],
+    ['UPDATE t SET v = 1 WHERE a = 1', 'notOneRow'],
+    ['INSERT INTO p VALUES (1)', 'inheritance'],
+    ['SELECT (SELECT max(v) FROM t) FROM t WHERE k = 1', 'subquery'],
+    ['SELECT v FROM w WHERE k = 1', 'view'],
+    ['INSERT INTO tmp VALUES (1)', 'temporary'],
+    ['UPDATE t SET v = f() WHERE k = 1', 'routine'],
+    ["UPDATE t SET v = nextval('s') WHERE k = 1", 'waits'],
+    ["SELECT set_config('a.b', 'c', true) FROM t WHERE k = 1", 'session'],
+    ['SELECT tableoid FROM t WHERE k = 1', 'systemColumn'],
+    ['INSERT INTO x VALUES (1)', 'check'],
+    ['INSERT INTO g VALUES (1)', 'trigger'],
+    ['UPDATE t SET k = 2 WHERE k = 1', 'primaryKey'],
+    ['UPDATE t SET a = 2 WHERE k = 1', 'referenced'],
+    ['UPDATE t SET d = 2 WHERE k = 1', 'deferrable'],
+    ['INSERT INTO c VALUES (1, 1)', 'specialParent'],
+  ];
+  for (const [sql, reason] of cases) {
+    const { rows } = (await execute(session, `EXPLAIN (COSTS OFF) ${sql}`)).results[0]!;
+    const lines = rows.flat().filter((line) => line?.startsWith('No Row Program'));
+    expect(lines, sql).toEqual(reason ? [`No Row Program: ${INELIGIBLE[reason]}`] : []);
+  }
+});
+
 it("is counted in the node's metrics", async () => {
   const harness = makeHarness();
   const session = await harness.open();
@@ -62,14 +100,7 @@ it("is counted in the node's metrics", async () => {
     const more = count - (before.get(name) ?? 0);
     return name.startsWith('route') && more > 0 ? [`${name} ${more}`] : [];
   });
-  // The first execution of each statement only builds its plan, and does not take a fast route.
-  expect(grown).toEqual([
-    'routeLatestRow 2',
-    'routeRowAtLeader 2',
-    'routeRowInBlock 3',
-    'routeLatestRead 1',
-    'routeImplicitTxn 1',
-  ]);
+  expect(grown).toEqual(['routeLatestRow 3', 'routeRowAtLeader 3', 'routeRowInBlock 3']);
 });
 
 it('applies LIMIT and OFFSET parameters to a read by key', async () => {
@@ -105,7 +136,8 @@ it.each([
   await session.parse('s', text, []);
   const sink = new CollectingSink(() => session.format());
   await execute(session, 'BEGIN');
-  for (const portal of ['operators', 'point']) {
+  for (const portal of ['off', 'on']) {
+    await execute(session, `SET row_programs = ${portal}`);
     await session.bind(portal, 's', []);
     await session.execute(portal, 1, true, sink);
     await session.execute(portal, 1, true, sink);

@@ -1,29 +1,23 @@
+/** A session without row programs must get the same results and errors, wherever the programs run. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Session } from '../../../sql/session/session-api.ts';
 import { SqlError } from '../../../sql/errors/sql-error.ts';
-import { Planner } from '../../../sql/plan/planner.ts';
-import type { Plan, PlanRequest } from '../../../sql/plan/statement-planner.ts';
-import type { Work } from '../../../base/work.ts';
 import { CollectingSink } from '../../../src/app/sim/collecting-sink.ts';
+import { Setting } from '../../sim/setting.ts';
 import { makeHarness } from '../../support/sql-harness.ts';
-
-/**
- * Tests the fast path for single-row statements. A session whose plans have no fast path must return the same results
- * and errors.
- */
-class OperatorPlanner extends Planner {
-  override *plan(request: PlanRequest): Work<Plan> {
-    const plan = yield* super.plan(request);
-    return { ...plan, pointRead: undefined, rowWrite: undefined };
-  }
-}
 
 const SCHEMA =
   'CREATE TABLE t (id int PRIMARY KEY, a int NOT NULL, b text, CHECK (a < 90));' +
   'CREATE TABLE u (id int PRIMARY KEY, a int, b text);' +
   'CREATE INDEX u_a ON u (a); CREATE UNIQUE INDEX u_b ON u (b);' +
   'CREATE TABLE w (a int, b text);' +
+  `CREATE TYPE mood AS ENUM ('p', 'q'); CREATE DOMAIN small AS int CHECK (VALUE < 60);
+   CREATE TABLE m (id int PRIMARY KEY, a small, b varchar(2) UNIQUE, e mood, n numeric(4, 1), l int[],
+     r int REFERENCES t DEFERRABLE, x text, UNIQUE (a, e));
+   CREATE INDEX ON m USING gin (l); CREATE UNIQUE INDEX m_x ON m (lower(x)) INCLUDE (n) WHERE a > 5;
+   INSERT INTO t VALUES (1, 1), (2, 2); INSERT INTO m (id, a, n, x) VALUES (1, 4, 1, 'P'), (2, 9, 2, 'q');
+   CREATE TABLE v (b varchar(2) REFERENCES m (b) ON UPDATE CASCADE);` +
   `CREATE TABLE s (id serial PRIMARY KEY, a int REFERENCES t, b text UNIQUE,
      c int REFERENCES u DEFERRABLE INITIALLY DEFERRED, d int, UNIQUE (a, c),
      e int, p int REFERENCES s, FOREIGN KEY (d, e) REFERENCES s (a, c) MATCH FULL DEFERRABLE);` +
@@ -54,7 +48,61 @@ const text = fc.constantFrom("'p'", "'q'", 'NULL', "'it''s'");
 const table = fc.constantFrom('t', 'u', 'f');
 const reference = fc.constantFrom('1', '2', '3', 'NULL', 'NULL', 'NULL', 'NULL', 'NULL');
 
+const assignment = fc.constantFrom(
+  'a = m.a + 20',
+  'a = 6',
+  "b = coalesce(m.b, 'p') || 'q'",
+  "b = 'p'",
+  "e = 'q'",
+  "e = CASE m.e WHEN 'q' THEN 'p'::mood ELSE 'q' END",
+  'n = m.n * 7.77',
+  'l = m.l || m.a::int',
+  'l = NULL',
+  'r = m.a % 4',
+  'r = 2',
+  'x = upper(m.x)',
+  "x = 'Q'",
+  'x = m.l[1]',
+);
+const condition = fc.constantFrom(
+  'true',
+  'true',
+  "m.e = 'q'",
+  'm.a IN (4, 6)',
+  '1 / 0 = 1 OR m.a > 0',
+  'm.n > 5',
+);
+const arbiter = fc.constantFrom('(id)', '(b)', '(a, e)', '(lower(x)) WHERE a > 5');
+const ofManyKeys = fc.oneof(
+  fc
+    .tuple(assignment, id, condition)
+    .map(([s, i, c]) => `UPDATE m SET ${s} WHERE id = ${i} AND (${c})`),
+  fc
+    .tuple(
+      id,
+      fc.integer({ min: 4, max: 7 }),
+      text,
+      text,
+      reference,
+      arbiter,
+      fc.option(assignment),
+      condition,
+    )
+    .map(
+      ([i, a, b, x, r, on, s, c]) =>
+        `INSERT INTO m VALUES (${i}, ${a}, ${b}, 'p', 1, '{1}', ${r}, ${x}) ON CONFLICT ` +
+        (s === null ? 'DO NOTHING' : `${on} DO UPDATE SET ${s} WHERE ${c}`),
+    ),
+  fc.constantFrom(
+    "INSERT INTO v VALUES ('p')",
+    "SELECT a, b FROM m WHERE b = 'p'",
+    "SELECT a, b FROM m WHERE lower(x) = 'q' AND a > 5",
+    "SELECT a, b FROM m WHERE l @> '{1}' ORDER BY id",
+  ),
+);
+
 const plain = fc.oneof(
+  { arbitrary: ofManyKeys, weight: 8 },
   fc.tuple(table, id).map(([t, i]) => `SELECT a, b FROM ${t} WHERE id = ${i}`),
   fc.tuple(table, id).map(([t, i]) => `SELECT b, id + a AS s FROM ${t} WHERE id = ${i} AND a > 3`),
   fc.tuple(table, id).map(([t, i]) => `SELECT a FROM ${t} WHERE id = ${i} FOR UPDATE`),
@@ -91,7 +139,8 @@ const plain = fc.oneof(
   fc.constantFrom(
     'SELECT * FROM t ORDER BY id',
     'SELECT * FROM u ORDER BY b',
-    'SELECT * FROM w ORDER BY a',
+    'SELECT * FROM w ORDER BY a, b',
+    'SELECT * FROM m ORDER BY id',
     'SELECT * FROM f WHERE i > 0 ORDER BY i',
   ),
 );
@@ -137,29 +186,57 @@ async function prepared(session: Session, sql: string): Promise<unknown> {
   return { rows: sink.results.map(({ rows, tag }) => [rows, tag]), status: session.status };
 }
 
-describe('a statement on one row', () => {
-  for (const isAsync of [false, true]) {
-    it(`gives the same result on the fast path as on the general path (async: ${isAsync})`, async () => {
-      const script = fc.array(fc.tuple(statement, fc.boolean()), { minLength: 1, maxLength: 40 });
-      await fc.assert(
-        fc.asyncProperty(script, async (steps) => {
-          const sessions = await Promise.all(
-            [new Planner(), new OperatorPlanner()].map(async (planner) => {
-              const session = await makeHarness({ isAsync }, planner).open();
-              await answer(session, SCHEMA);
-              return session;
-            }),
-          );
-          for (const [sql, isPrepared] of [...steps, ...steps]) {
-            const [fast, general] = await Promise.all(
-              sessions.map((session) => (isPrepared ? prepared : answer)(session, sql)),
-            );
-            expect(fast, sql).toEqual(general);
-          }
-          for (const session of sessions) session.close();
-        }),
-        { numRuns: 60 },
-      );
-    });
+const script = fc.array(fc.tuple(statement, fc.boolean()), {
+  minLength: 1,
+  maxLength: 40,
+  size: 'max',
+});
+const END = ['ROLLBACK', 'SELECT * FROM m ORDER BY id', 'SELECT * FROM s ORDER BY id'];
+
+async function compare(
+  steps: readonly (readonly [string, boolean])[],
+  session: Session,
+  settle: (work: Promise<unknown>) => Promise<unknown> = (work) => work,
+): Promise<void> {
+  const plain = await makeHarness().open();
+  await answer(plain, `SET row_programs = off; ${SCHEMA}`);
+  expect(await settle(answer(session, `SET row_programs = always; ${SCHEMA}`))).toHaveProperty(
+    'results',
+  );
+  for (const [sql, isPrepared] of [
+    ...steps,
+    ...steps,
+    ...END.map((each) => [each, false] as const),
+  ]) {
+    const ask = isPrepared ? prepared : answer;
+    expect(await settle(ask(session, sql)), sql).toEqual(await ask(plain, sql));
   }
+  plain.close();
+  session.close();
+}
+
+describe('a row program gives the result of the operators', () => {
+  it.each([false, true])('on one node (async: %s)', async (isAsync) => {
+    await fc.assert(
+      fc.asyncProperty(script, async (steps) =>
+        compare(steps, await makeHarness({ isAsync }).open()),
+      ),
+      { numRuns: 40 },
+    );
+  });
+
+  it('at a leader on another node', async () => {
+    let atLeader = 0;
+    await fc.assert(
+      fc.asyncProperty(script, async (steps) => {
+        const at = await Setting.start(1);
+        const [gateway] = at.others;
+        const { session } = await at.world.settle(at.connect(gateway));
+        await compare(steps, session, (work) => at.world.settle(work));
+        atLeader += at.cluster.at(gateway).node!.status().counters['routeRowAtLeader']!;
+      }),
+      { numRuns: 20 },
+    );
+    expect(atLeader).toBeGreaterThan(50);
+  });
 });
