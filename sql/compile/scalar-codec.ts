@@ -22,7 +22,7 @@ import { resolveFunction } from '../functions/scalar-functions.ts';
 import type { Cast, CastContext } from '../types/casts/casts.ts';
 import { findCast } from '../types/casts/casts.ts';
 import type { SqlType } from '../types/sql-type.ts';
-import { CITEXT, hasTypeDefinition, sameType, withoutDomain } from '../types/sql-type.ts';
+import { CITEXT, hasTypeDefinition, sameType, typeOid, withoutDomain } from '../types/sql-type.ts';
 import { typeOfOid } from '../types/type-registry.ts';
 import { checkerOf } from './row-expressions.ts';
 
@@ -80,7 +80,7 @@ export class ScalarCodec {
       case 'fn': {
         const fn = value as ResolvedFunction;
         if (fn.name.startsWith(DOMAIN_CHECK))
-          return [DOMAIN_CHECK, this.#columnWhere((type) => sameType(type, fn.resultType))];
+          return [DOMAIN_CHECK, this.#columnWhere((type) => isSame(type, fn.resultType))];
         return this.#nameOfCode(field, fn, this.#nameOf(fn.name, fn.argTypes));
       }
       case 'cast': {
@@ -139,10 +139,7 @@ export class ScalarCodec {
     const isBuiltIn = !hasTypeDefinition(type) && typeOfOid(type.oid) !== undefined;
     if (type.collation === undefined && (isBuiltIn || type.oid === CITEXT.oid))
       return [type.oid, type.modifier];
-    return this.#columnWhere((each) => {
-      const base = withoutDomain(each);
-      return sameType(base, type) && base.collation?.oid === type.collation?.oid;
-    });
+    return this.#columnWhere((each) => isSame(withoutDomain(each), type));
   }
 
   #columnWhere(test: (type: SqlType) => boolean): number {
@@ -158,6 +155,11 @@ export class ScalarCodec {
 }
 
 export const { replacer: jsonReplacer, reviver: jsonReviver } = new ScalarCodec();
+
+/** Unlike `sameType`, this distinguishes domains and collations. */
+function isSame(a: SqlType, b: SqlType): boolean {
+  return typeOid(a) === typeOid(b) && sameType(a, b) && a.collation?.oid === b.collation?.oid;
+}
 
 function fail(): never {
   throw notSupported('this part of the plan cannot run on another node');

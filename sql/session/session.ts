@@ -41,8 +41,6 @@ import { RoutineRunner } from './routines/routine-runner.ts';
 import type { SessionState } from './state/session-state.ts';
 import { TransactionTimeout } from './state/transaction-timeout.ts';
 import { hidePasswords } from '../../base/hide-passwords.ts';
-import { isReplicationCommand } from '../replication/slots/command-parser.ts';
-import { runReplicationCommand } from '../replication/slots/replication-commands.ts';
 import { must } from '../../base/assert.ts';
 import { isPromise } from '../../base/maybe-promise.ts';
 import { Pipeline, pipelineKindOf } from './run/pipeline.ts';

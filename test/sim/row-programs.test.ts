@@ -4,9 +4,10 @@ import { Setting } from './setting.ts';
 
 const SCHEMA = [
   `CREATE TYPE state AS ENUM ('new', 'done'); CREATE DOMAIN stock AS int CHECK (VALUE >= 0);
+   CREATE DOMAIN rank AS int CHECK (VALUE < 9);
    CREATE TABLE teams (id int PRIMARY KEY); INSERT INTO teams VALUES (1), (2);
    CREATE TABLE users (id serial PRIMARY KEY, email varchar(20) UNIQUE, team int REFERENCES teams, state state,
-     price numeric(6, 2), count stock, seen timestamptz, tags text[]);
+     price numeric(6, 2), rank rank, count stock, seen timestamptz, tags text[]);
    CREATE INDEX ON users (seen); CREATE INDEX ON users USING gin (tags);
    CREATE TABLE posts (author int REFERENCES users);
    INSERT INTO users (email, state, price, count) VALUES ('a', 'new', 1, 5), ('b', 'new', 2, 5)`,

@@ -16,7 +16,6 @@ import type { Key } from '../../../../base/span.ts';
 import { TS_ZERO } from '../../../../base/timestamp.ts';
 import { thenMaybe } from '../../../../base/maybe-promise.ts';
 import type { RowTxn } from '../../../../base/kv/row-programs.ts';
-import { KvError } from '../../../../base/kv/kv-errors.ts';
 import { ReplicaBench } from '../../../support/replica-bench.ts';
 
 const a = key('\x10\x01\x05a');

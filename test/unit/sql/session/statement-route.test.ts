@@ -67,7 +67,7 @@ it('has a reason if the statement has no row program', async () => {
     ['UPDATE t SET v = f() WHERE k = 1', 'routine'],
     ["UPDATE t SET v = nextval('s') WHERE k = 1", 'waits'],
     ["SELECT set_config('a.b', 'c', true) FROM t WHERE k = 1", 'session'],
-    ['SELECT tableoid FROM t WHERE k = 1', 'systemColumn'],
+    ['SELECT ctid FROM t WHERE k = 1', 'systemColumn'],
     ['INSERT INTO x VALUES (1)', 'check'],
     ['INSERT INTO g VALUES (1)', 'trigger'],
     ['UPDATE t SET k = 2 WHERE k = 1', 'primaryKey'],
@@ -136,7 +136,7 @@ it.each([
   await session.parse('s', text, []);
   const sink = new CollectingSink(() => session.format());
   await execute(session, 'BEGIN');
-  for (const portal of ['off', 'on']) {
+  for (const portal of ['off', 'always']) {
     await execute(session, `SET row_programs = ${portal}`);
     await session.bind(portal, 's', []);
     await session.execute(portal, 1, true, sink);
