@@ -81,8 +81,9 @@ export function describeSqlScripts(
       });
     }
     afterAll(() => {
-      if (forcedOn === scripts.length)
-        expect(Math.min(...totals)).toBeGreaterThanOrEqual(scripts.length);
+      if (forcedOn < scripts.length) return;
+      expect(Math.min(...totals)).toBeGreaterThan(0);
+      expect(totals.reduce((sum, count) => sum + count)).toBeGreaterThan(10 * scripts.length);
     });
   });
 }

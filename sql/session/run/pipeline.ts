@@ -89,7 +89,7 @@ export class Pipeline {
         evalContext,
       });
     }
-    if (calls.length === 0) return;
+    if (calls.length < 2) return;
     const { clock, counters } = ctx.shared.env;
     const startMs = clock.monotonicMs();
     const outcomes = yield* calls[0]?.route === 'latest row'

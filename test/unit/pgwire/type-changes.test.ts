@@ -58,5 +58,5 @@ it('encodes the row of a named single-row statement by the current types', async
   const before = server.counters.routeLatestRow;
   const expected = [{ s: 'open', t: '(1,open,2)' }];
   expect([await read(), await read()]).toEqual([expected, expected]);
-  expect(server.counters.routeLatestRow).toBe(before + 1);
+  expect(server.counters.routeLatestRow).toBe(before + 2);
 });

@@ -63,7 +63,7 @@ it('the serialized fields of expressions are stable, and another program format 
       shapes.add(`${kind ?? '-'}: ${Object.keys(rest).sort().join()}`);
       return value;
     });
-    expect(() => decodeProgram(Buffer.from([2, ...program.subarray(1)]))).toThrow(/another node/);
+    expect(() => decodeProgram(Buffer.from([2, ...program.subarray(1)]))).toThrow(/unknown format/);
   }
   asked.mockRestore();
   expect([...shapes].sort()).toMatchInlineSnapshot(`

@@ -169,7 +169,7 @@ describe('a replay', () => {
     await linesOf(other, add);
     await run(add, 'COMMIT');
     expect(await run('SELECT v FROM t WHERE id = 1')).toEqual(['3']);
-    expect(harness.counters).toMatchObject({ txnReplays: 1, routeRowInBlock: 1 });
+    expect(harness.counters).toMatchObject({ txnReplays: 1, routeRowInBlock: 2 });
   });
 
   it('is refused while a suspended portal could still be resumed', async () => {

@@ -32,13 +32,13 @@ const SCHEMA = `CREATE TABLE t (k int PRIMARY KEY, v text); INSERT INTO t VALUES
   CREATE SCHEMA s; CREATE TABLE s.t (k int PRIMARY KEY); INSERT INTO s.t VALUES (1);
   CREATE ROLE reader; GRANT SELECT ON t TO reader; CREATE ROLE stranger`;
 
-it('takes a single-row route from its second execution, in any session', async () => {
+it('takes a single-row route from its first execution, in any session', async () => {
   const harness = makeHarness();
   const [one, other] = [await harness.open(), await harness.open()];
   await run(one, SCHEMA);
   const before = harness.counters.routeLatestRow;
   for (const session of [one, one, other]) expect(await unnamed(session, READ)).toBe('1 public');
-  expect(harness.counters.routeLatestRow - before).toBe(2);
+  expect(harness.counters.routeLatestRow - before).toBe(3);
 });
 
 it.each([
