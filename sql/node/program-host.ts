@@ -1,7 +1,7 @@
 /** Gives the row programs of other nodes this node's catalog, triggers and statistics. */
 import { must } from '../../base/assert.ts';
 import { run } from '../../base/steps.ts';
-import { newestAnywhere } from '../catalog/store/txn-catalog.ts';
+import { newestAnywhere } from '../catalog/store/catalog-reads.ts';
 import type { ProgramHost } from '../programs/program-server.ts';
 import type { SharedState } from '../session/node/shared-state.ts';
 import { programTriggers } from '../session/run/program-triggers.ts';

@@ -132,7 +132,6 @@ interface PlanSummary {
   readsRevisions: boolean;
 }
 
-
 /** Dependencies shared by all builders of one plan. */
 interface PlanParts {
   /** Set for EXPLAIN. Plan nodes then carry extra details and record execution statistics. */

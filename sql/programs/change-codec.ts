@@ -77,7 +77,7 @@ export class ChangeEncoder {
     out.bytes(this.#hash);
     out.text(leader !== undefined && this.knownAt.has(leader) ? '' : this.#body);
     writeFence(out, this.#table);
-    out.key(key ?? ('' as Key));
+    out.key(key ?? '');
     writeRow(out, row);
     writeRow(out, parameters);
     out.varint(links.length);

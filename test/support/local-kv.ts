@@ -274,7 +274,7 @@ export class LocalKv implements KvClient, LocalStore {
     if (this.#options.isAsync === true) return undefined;
     const txn = this.begin({ txnMaxBytes: Infinity, signal });
     const committed = (ts: Timestamp): ProgramCommit => ({ ts, isLocal: true });
-    const refused = (error?: unknown): undefined => {
+    const refused = (error?: unknown): ProgramCommit | undefined => {
       txn.rollback();
       if (error !== undefined && !(error instanceof KvError)) throw error as Error;
       return undefined;

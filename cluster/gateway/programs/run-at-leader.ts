@@ -164,7 +164,7 @@ function done(
   return { ts, isLocal: request.program === program, result };
 }
 
-function notDone({ cancellation }: Attempt): undefined {
+function notDone({ cancellation }: Attempt): ProgramCommit | undefined {
   if (cancellation.isCancelled) throw new KvError('cancelled', 'cancelled');
   return undefined;
 }

@@ -1,6 +1,6 @@
 /** An etcd transaction as a row program, which runs and commits in one request to the leader of the keys' range. */
 import { must } from '../../../base/assert.ts';
-import type { KvTxn, TableFence } from '../../../base/kv/kv-client.ts';
+import type { TableFence } from '../../../base/kv/kv-client.ts';
 import type { BoundProgram, ProgramCommit, RowTxn } from '../../../base/kv/row-programs.ts';
 import type { Key } from '../../../base/span.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
@@ -70,7 +70,7 @@ export class KeyProgram implements BoundProgram {
    */
   *outcomeOf(
     { ts, isLocal, result }: ProgramCommit,
-    viewAt: (ts: Timestamp) => KeyView<KvTxn>,
+    viewAt: (ts: Timestamp) => KeyView,
   ): Steps<TxnOutcome> {
     if (isLocal) return must(this.#outcome);
     if (result !== undefined) return decodeOutcome(result);

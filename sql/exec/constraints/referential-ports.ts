@@ -23,7 +23,7 @@ export interface RelatedTables {
   /** Reports that `rows` rows of the table have been written. */
   countChanges(id: number, rows: number): void;
   /** Reports scans of the index with this OID, or sequential scans of the table with it. */
-  countScans(oid: number, scans: number): void;
+  readonly countScans: (oid: number, scans: number) => void;
   /** Returns the read filter of a search for the rows that reference one of `referenced`. */
   referrerFilter(
     link: ForeignKeyLink,

@@ -27,16 +27,12 @@ export function rowSourceOf(
   scans: readonly ScanNode[],
 ): RowSource | undefined {
   let outputs: readonly Scalar[] | undefined = wanted;
-  let sortKeys: readonly Scalar[] | undefined = [];
+  let sortKeys: readonly Scalar[] = [];
   let limit: LimitRel | undefined;
   let isLocked = false;
   const preconditions: Scalar[] = [];
   let conjuncts: readonly Scalar[] = [];
-  for (
-    let rel = root;
-    outputs !== undefined && sortKeys?.every(isColumn) === true;
-    rel = rel.input
-  ) {
+  for (let rel = root; outputs !== undefined && sortKeys.every(isColumn); rel = rel.input) {
     switch (rel.kind) {
       case 'project': {
         const items = new Map(rel.items.map(({ column, expr }) => [column.id, expr]));

@@ -17,7 +17,7 @@ import type { LeaderWrite, Sender } from '../../programs/bound-programs.ts';
 import { programContext } from '../../programs/no-session.ts';
 import type { ChangeArguments } from '../../programs/row-change.ts';
 import type { Row } from '../../types/datum.ts';
-import { sequenceNames } from '../catalog/table-lookup.ts';
+import { sequenceNames } from '../catalog/sequence-names.ts';
 import type { SessionContext } from '../state/session-context.ts';
 import type { WithValues } from './bound-parameters.ts';
 import { executionOf } from './execution.ts';

@@ -2,7 +2,12 @@
 import { SchemaMismatch } from '../../../base/kv/kv-errors.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { fromKv } from '../../errors/from-kv.ts';
-import { SqlError, isSerializationFailure, isStackOverflow, statementTooComplex } from '../../errors/sql-error.ts';
+import {
+  SqlError,
+  isSerializationFailure,
+  isStackOverflow,
+  statementTooComplex,
+} from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { cacheConflictTable, explainConflict } from '../conflicts/conflict-message.ts';
 import { blameStaleToken } from '../../coord/fencing/stale-tokens.ts';
