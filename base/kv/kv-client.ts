@@ -405,7 +405,7 @@ export interface KvTxn {
 }
 
 /** State that has been set aside for the replay of a transaction. Exactly one of the methods must be called. */
-export interface SetAside {
+export interface StateBeforeReplay {
   /** Keeps what the replay has done, and frees the old state. */
   keep(): void;
   /** Drops what the replay has done, and restores the old state. */
@@ -441,7 +441,7 @@ export interface SessionTxn extends KvTxn {
    * Sets aside all reads and writes, and advances the snapshot to the present (TXN-21). The transaction keeps its
    * locks, so an earlier mark's `lockCount` stays valid. Its other fields are valid again only after `undo`.
    */
-  beginReplay(): Promise<SetAside>;
+  beginReplay(): Promise<StateBeforeReplay>;
   /**
    * Advances the snapshot to the present if all reads are still valid there (TXN-13). Otherwise returns the conflict.
    */

@@ -34,7 +34,7 @@ import type {
   NewFence,
   ScanOptions,
   SessionTxn,
-  SetAside,
+  StateBeforeReplay,
   TableFence,
   TxnStatement,
 } from '../../base/kv/kv-client.ts';
@@ -722,7 +722,7 @@ export class ClusterTxn implements SessionTxn, LockingTxn {
     }
   }
 
-  async beginReplay(): Promise<SetAside> {
+  async beginReplay(): Promise<StateBeforeReplay> {
     if (this.#options.asOf !== undefined) {
       throw new KvError('conflict', 'a historical read cannot advance to a newer snapshot');
     }

@@ -498,8 +498,8 @@ export class Replica {
   #raiseThreshold(leader: LeaderState): void {
     const { threshold, maxTs } = this.state;
     const target = this.#thresholdAllowed();
-    const isPatient = target < maxTs && this.raft.isQuiescent();
-    const isDue = target >= addMs(threshold, isPatient ? QUIESCENT_STEP_MS : THRESHOLD_STEP_MS);
+    const mayLag = target < maxTs && this.raft.isQuiescent();
+    const isDue = target >= addMs(threshold, mayLag ? QUIESCENT_STEP_MS : THRESHOLD_STEP_MS);
     if (isDue && maxTs > threshold) this.#proposeThreshold(leader, target);
   }
 

@@ -202,8 +202,8 @@ export class SqlSessionFactory implements SessionFactory {
       this.coord.onRoles(roles);
       this.subscriptions.onRoles(roles);
     };
-    const invalidations = new CatalogInvalidator(kv, () => this.#databases.caches());
-    kv.onSchemaChange((table) => invalidations.invalidate(table));
+    const invalidator = new CatalogInvalidator(kv, () => this.#databases.caches());
+    kv.onSchemaChange((table) => invalidator.invalidate(table));
     answerPeers(this.#shared);
     kv.onProgram(new ProgramServer(programHost(this.#shared)).run);
     kv.onScanProgram(scanRunner(this.#shared));

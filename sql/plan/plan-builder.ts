@@ -581,8 +581,13 @@ export class PlanBuilder {
       // The keys must imply the conditions that hide rows. Otherwise a user could block other transactions by locking
       // rows that the user cannot see.
       const hiding = [...conjunctsOf(scan.guard), ...(scan.restriction?.isInView ? conjuncts : [])];
-      const isThere = hiding.every((c) => isOneTime(c) || path.covered.has(c));
-      return path.isPoint && path.isPrimary && isThere && (isOne || needs.limitOf === undefined);
+      const impliesVisibility = hiding.every((c) => isOneTime(c) || path.covered.has(c));
+      return (
+        path.isPoint &&
+        path.isPrimary &&
+        impliesVisibility &&
+        (isOne || needs.limitOf === undefined)
+      );
     };
     if (this.found.scans.slice(scan.tree === undefined ? -1 : kept).every(isKnown)) return node;
     this.found.scans.length = kept;

@@ -34,7 +34,7 @@ import type {
   NewFence,
   ScanOptions,
   SessionTxn,
-  SetAside,
+  StateBeforeReplay,
   TableFence,
 } from '../../base/kv/kv-client.ts';
 import type { LockGroup } from '../../base/kv/kv-advisory-lock.ts';
@@ -501,7 +501,7 @@ export class LocalTxn implements SessionTxn, LockOwner {
     return this.#tables.size > 0;
   }
 
-  beginReplay(): Promise<SetAside> {
+  beginReplay(): Promise<StateBeforeReplay> {
     const writes = [this.#buffer, this.#fences, this.#planned, this.#undo, this.#bytes] as const;
     const reads = [this.#reads, this.#statements, this.#tables, this.#lastMark] as const;
     const from = this.#snapshot();

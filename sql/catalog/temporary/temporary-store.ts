@@ -168,7 +168,7 @@ export class TemporaryStore {
    * Returns to the start of the transaction for a replay, and returns a mark that restores the present state. The
    * memory stays reserved, because that mark keeps the rows alive.
    */
-  setAside(): TemporaryMark {
+  beginReplay(): TemporaryMark {
     const mark = this.mark();
     this.rollbackTo({ ...this.#committed, bytes: mark.bytes });
     return mark;

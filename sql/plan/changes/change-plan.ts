@@ -232,8 +232,8 @@ function compileConflict(
   if (update.revision !== undefined) columns.push(update.revision.id);
   const env = builder.env(columns);
   const rowEnv = builder.env(change.columns.map((column) => column.id));
-  const policiesWhere = (isMeant: (check: PolicyCheck) => boolean): CompiledPolicy[] =>
-    compilePolicies(update.policyChecks.filter(isMeant), rowEnv, rowShapesOf(change).update);
+  const policiesWhere = (isSelected: (check: PolicyCheck) => boolean): CompiledPolicy[] =>
+    compilePolicies(update.policyChecks.filter(isSelected), rowEnv, rowShapesOf(change).update);
   return {
     arbiters,
     looksFirst,

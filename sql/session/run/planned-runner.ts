@@ -80,7 +80,7 @@ type PlannedOnce = Pick<PlanRequest, 'values' | 'instruments'>;
 type AsOfJob = Pick<Job, 'text' | 'parsed' | 'parameters'>;
 
 interface Start extends Planned {
-  surroundings: MessageContext;
+  messageContext: MessageContext;
   /** Whether the most recent plan modifies data. */
   isWriting: boolean;
   /** True for a client's statement if the transaction drew no sequence number or clock reading before it. */
@@ -407,7 +407,7 @@ export class PlannedRunner {
     const start: Start = {
       plan,
       past,
-      surroundings: { isAlone: mode.isAlone, isSuspending: mode.maxRows > 0 },
+      messageContext: { isAlone: mode.isAlone, isSuspending: mode.maxRows > 0 },
       isWriting: false,
       ownsDraws: block?.drawOrder.hasDrawn !== true && !recorder.isReplaying && !routines.isRunning,
     };
@@ -438,10 +438,10 @@ export class PlannedRunner {
       const result =
         past === undefined && plan.program ? instead && (yield* instead(executable)) : undefined;
       if (result !== undefined) return result;
-      const { surroundings } = start;
-      const route = planRouteOf(ctx, plan, surroundings);
+      const { messageContext } = start;
+      const route = planRouteOf(ctx, plan, messageContext);
       if (route !== 'latest read' && ctx.block === undefined) {
-        ctx.beginBlock(false, { isQuery: surroundings.isAlone && plan.isReadOnly });
+        ctx.beginBlock(false, { isQuery: messageContext.isAlone && plan.isReadOnly });
       }
       checkReadOnly(ctx, plan);
       const rows = yield* this.#open(plan, parameters, start);
@@ -450,14 +450,14 @@ export class PlannedRunner {
         if (past !== undefined) rows.onClose = () => past.close();
         return { rows, columns: plan.columns, plan };
       }
-      start.surroundings = { ...surroundings, needsSnapshot: true };
+      start.messageContext = { ...messageContext, needsSnapshot: true };
     }
   }
 
   #open(
     plan: Plan,
     parameters: readonly Datum[],
-    { surroundings, past, ownsDraws }: Start,
+    { messageContext, past, ownsDraws }: Start,
   ): Steps<RowStream | undefined> {
     const ctx = this.#ctx;
     ctx.sequences.begin(sequenceNames(ctx));
@@ -466,7 +466,7 @@ export class PlannedRunner {
       parameters,
       past,
       ownsDraws,
-      isSuspending: surroundings.isSuspending,
+      isSuspending: messageContext.isSuspending,
     });
   }
 }

@@ -52,8 +52,8 @@ export interface MessageContext {
 
 export const ONLY_STATEMENT: MessageContext = { isAlone: true, isSuspending: false };
 
-export function routeOf(ctx: RouteContext, plan: Plan, surroundings: MessageContext): Route {
-  return rowRouteOf(ctx, plan, surroundings) ?? planRouteOf(ctx, plan, surroundings);
+export function routeOf(ctx: RouteContext, plan: Plan, messageContext: MessageContext): Route {
+  return rowRouteOf(ctx, plan, messageContext) ?? planRouteOf(ctx, plan, messageContext);
 }
 
 /** Returns the route of the plan's row program, or undefined if it must run through the plan's operators. */

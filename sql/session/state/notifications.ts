@@ -5,7 +5,7 @@
  */
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
-import type { KvTxn, SetAside } from '../../../base/kv/kv-client.ts';
+import type { KvTxn, StateBeforeReplay } from '../../../base/kv/kv-client.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { EvaluationWait } from '../../exec/evaluation-wait.ts';
@@ -158,7 +158,7 @@ export class Notifications implements Listener, NotificationHooks {
   }
 
   /** Sets aside the pending actions for a replay of the transaction. */
-  beginReplay(): SetAside {
+  beginReplay(): StateBeforeReplay {
     const actions = this.#actions.splice(0);
     const keys = [...this.#pendingKeys];
     this.#pendingKeys.clear();

@@ -27,7 +27,7 @@ import type {
   NewFence,
   ScanOptions,
   SessionTxn,
-  SetAside,
+  StateBeforeReplay,
   TableFence,
   TxnStatement,
 } from '../../../base/kv/kv-client.ts';
@@ -217,10 +217,10 @@ export class TemporaryTxn implements SessionTxn {
     return this.#txn.hasUsedTables;
   }
 
-  async beginReplay(): Promise<SetAside> {
+  async beginReplay(): Promise<StateBeforeReplay> {
     const inCluster = await this.#txn.beginReplay();
     if (this.#hasEnded) return inCluster;
-    const own = this.#store.setAside();
+    const own = this.#store.beginReplay();
     return {
       keep: () => inCluster.keep(),
       undo: () => {

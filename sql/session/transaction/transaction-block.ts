@@ -9,7 +9,7 @@
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
-import type { SessionTxn, SetAside } from '../../../base/kv/kv-client.ts';
+import type { SessionTxn, StateBeforeReplay } from '../../../base/kv/kv-client.ts';
 import type { TransactionName } from '../../coord/outcomes/outcome-rows.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
@@ -305,7 +305,7 @@ export class TransactionBlock {
    * Returns the block to its start for a replay, after `txn.beginReplay`. The block keeps its advisory locks and row
    * locks. The replay's savepoints come after them, so a replayed ROLLBACK TO cannot release them.
    */
-  beginReplay(start: BlockStart): SetAside {
+  beginReplay(start: BlockStart): StateBeforeReplay {
     const { isExplicit, isReadOnly, isFresh, changes, tableLocks, fencingTokens, catalog } = this;
     const { isAtSnapshot } = catalog;
     const [savepoints, deferred] = [this.#savepoints, this.#deferred];
