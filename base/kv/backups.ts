@@ -101,8 +101,6 @@ export interface BackupSnapshot {
    */
   readonly endTs: Timestamp;
   readonly clusterId: string;
-  /** The release that wrote the backup. Its rows and descriptors are in the stored format of that release. */
-  readonly releaseVersion: number;
   /**
    * Reads the rows of the spans, which must be in key order. It reads only the blocks that overlap them, but visits
    * every segment since the last full backup, so pass many spans to one call. Memory use is bounded.

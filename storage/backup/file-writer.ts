@@ -12,7 +12,6 @@ import { reached } from '../../base/sim-hooks/probe.ts';
 import type { Key, Span } from '../../base/span.ts';
 import { keyAfter, prefixEnd } from '../../base/span.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
-import { RELEASE_VERSION } from '../../base/version.ts';
 import type { Archive } from './archive.ts';
 import { DamagedFile, bufferMeter, randomName, uninterruptible } from './archive.ts';
 import { checkFile } from './block-reader.ts';
@@ -35,6 +34,10 @@ export interface ChainTarget {
   readonly chain: string;
   readonly clusterId: string;
   readonly key: NamedKey | undefined;
+  /**
+   * Returns the cluster version. During a rolling upgrade, an older node must be able to read and continue the chain.
+   */
+  readonly release: () => number;
   /** Returns the retention for a manifest's header. It can change while a segment is being written. */
   readonly keepMs?: () => number | undefined;
 }
@@ -115,7 +118,7 @@ export class FileWriter {
     const { store, signal, randomBytes } = uninterruptible(this.#archive);
     const { clusterId, key } = this.#target;
     const header: Header = {
-      release: RELEASE_VERSION,
+      release: this.#target.release(),
       clusterId,
       name: this.#manifest,
       attempt: this.#attempt,

@@ -21,6 +21,7 @@ const CHECKSUM_BYTES = 32;
 const MANIFEST_BYTES_MAX = 16 << 20;
 
 export interface Header {
+  /** The cluster version at the time of writing. Older releases refuse the manifest. */
   readonly release: number;
   readonly clusterId: string;
   /** The manifest's own name, which shows if it has been renamed. */

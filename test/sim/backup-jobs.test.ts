@@ -7,6 +7,7 @@ import type { BackupJobStatus } from '../../base/kv/backups.ts';
 import { RECOVERY_KEY } from '../../base/kv/keyspace.ts';
 import type { Protection } from '../../base/kv/protections.ts';
 import { TICKS_PER_MS } from '../../base/timestamp.ts';
+import { OLDEST_PEER_VERSION, RELEASE_VERSION } from '../../base/version.ts';
 import { Setting } from './setting.ts';
 
 const { signal } = new AbortController();
@@ -84,6 +85,22 @@ it.each(['crash', 'stop'] as const)('a one-off job survives a %s of its node', a
   expect(await job()).toMatchObject({ state: 'done' });
   expect(await restored()).toBe('SELECT 1 10');
   expect([...stores.objects.keys()].filter((path) => /\/(data|jobs)\//.test(path))).toHaveLength(1);
+});
+
+it('a backup during a rolling upgrade is readable by the previous release', async () => {
+  const { cluster, stores, gateway, backUp } = await start(1);
+  const releases = (): number[] =>
+    [...stores.objects.values()].flatMap((bytes) =>
+      Array.from(bytes.toString('latin1').matchAll(/"release":(\d+)/g), ([, n]) => Number(n)),
+    );
+  const version = vi.spyOn(must(cluster.kv(gateway)), 'clusterVersion');
+  version.mockReturnValue(OLDEST_PEER_VERSION);
+  await backUp();
+  await backUp('WITH (incremental)');
+  expect(releases()).toEqual([OLDEST_PEER_VERSION, OLDEST_PEER_VERSION]);
+  version.mockRestore();
+  await backUp('WITH (incremental)');
+  expect(releases().at(-1)).toBe(RELEASE_VERSION);
 });
 
 it('a node that does not see the marker leaves the job alone', async () => {

@@ -6,6 +6,7 @@ import { allOf, packRows, unpacked } from '../../base/packed-rows.ts';
 import type { Key, Span } from '../../base/span.ts';
 import { KEY_MAX, KEY_MIN, spanContains } from '../../base/span.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
+import { OLDEST_PEER_VERSION } from '../../base/version.ts';
 import type { Archive } from '../../storage/backup/archive.ts';
 import type { Version } from '../../storage/backup/blocks.ts';
 import { listChains } from '../../storage/backup/chains.ts';
@@ -71,6 +72,7 @@ export class BackupModel {
     this.target = {
       chain: chainName(this.now, this.source, '0'.repeat(16)),
       clusterId: 'test',
+      release: () => OLDEST_PEER_VERSION,
       key: key === undefined ? undefined : { name: key, bytes: must(stores.keys.get(key)) },
     };
   }

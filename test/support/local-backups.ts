@@ -8,7 +8,6 @@ import type { PackedRows } from '../../base/packed-rows.ts';
 import { packRows } from '../../base/packed-rows.ts';
 import type { Span } from '../../base/span.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
-import { RELEASE_VERSION } from '../../base/version.ts';
 import type { LocalKv, LocalKvOptions } from './local-kv.ts';
 import type { Harness } from './sql-harness.ts';
 import { harnessOver, makeHarness } from './sql-harness.ts';
@@ -38,7 +37,6 @@ export function backupsOf(source: LocalKv, history: HistoryOptions): Backups {
         ts,
         endTs,
         clusterId: 'local',
-        releaseVersion: RELEASE_VERSION,
         read: (spans) => cursorOver(partsOf(source, spans, ts), history),
         close: () => undefined,
       });

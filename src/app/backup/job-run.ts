@@ -162,7 +162,8 @@ export class JobRun {
 
   targetOf(chain: string): ChainTarget {
     const keepMs = (): number | undefined => lastKeepOf(this.#job);
-    return { chain, clusterId: this.host.clusterId, key: this.#key, keepMs };
+    const { clusterId, kv } = this.host;
+    return { chain, clusterId, key: this.#key, keepMs, release: () => kv.clusterVersion() };
   }
 
   /** Returns the chain that the job can continue. Throws `ChainEnded` if there is none. */

@@ -20,7 +20,6 @@ export class OpenSnapshot implements BackupSnapshot {
   readonly ts: Timestamp;
   readonly endTs: Timestamp;
   readonly clusterId: string;
-  readonly releaseVersion: number;
   readonly #snapshot: Snapshot;
   readonly #scheduler: JobScheduler;
   readonly #signal: AbortSignal;
@@ -32,7 +31,6 @@ export class OpenSnapshot implements BackupSnapshot {
     this.ts = ts;
     this.endTs = endTs;
     this.clusterId = snapshot.full.clusterId;
-    this.releaseVersion = snapshot.full.release;
     this.#snapshot = snapshot;
     this.#scheduler = scheduler;
     this.#signal = signal;
