@@ -42,7 +42,11 @@ export class ClosedTimestamps {
   #published: Published | undefined;
   #isPublishing = false;
   #lastTs = TS_ZERO;
-  #number = 0;
+  /**
+   * The number of the next announcement. It starts at the first announced timestamp, so that a peer cannot mistake an
+   * announcement after a restart for the successor of one from before it.
+   */
+  #number: number | undefined;
   #isWholeWanted = true;
   /** The ranges and log positions that this node has announced as closed. */
   readonly #announced = new Map<RangeId, Position>();
@@ -134,6 +138,7 @@ export class ClosedTimestamps {
     const { closed, open } = this.#changes(published);
     const isWhole = this.#isWholeWanted;
     this.#isWholeWanted = false;
+    this.#number ??= published.ts;
     const announcement: Announcement = {
       number: this.#number++,
       ts: published.ts,

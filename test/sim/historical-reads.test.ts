@@ -2,9 +2,11 @@
  * Tests historical reads at a node that leads no range. They must be served locally, as close to the present as closed
  * timestamps allow.
  */
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { must } from '../../base/assert.ts';
 import { nodeId } from '../../base/ids.ts';
+import type { Announcement } from '../../cluster/protocol/bodies/heartbeats.ts';
+import { MESSAGES } from '../../cluster/protocol/peer-messages.ts';
 import { Setting } from './setting.ts';
 
 const PAST = 'AS OF SYSTEM TIME follower_read_timestamp()';
@@ -102,4 +104,22 @@ describe('a historical read', () => {
       'SELECT 1 0',
     ]);
   });
+});
+
+it('a restarted node does not reuse the numbers of its announcements of closed timestamps', async () => {
+  const { world, cluster } = await Setting.start(1);
+  const numbers = async (): Promise<number[]> => {
+    const spies = cluster.machines.map(({ node }) => vi.spyOn(must(node).transport, 'cast'));
+    await world.run(5000);
+    return spies
+      .flatMap(({ mock }) => mock.calls)
+      .filter(([, message]) => message === MESSAGES.rangesClosed)
+      .map(([, , body]) => (body as Announcement).number);
+  };
+  const before = await numbers();
+  for (const { id } of cluster.machines) cluster.crash(id);
+  for (const { id } of cluster.machines) await cluster.boot(id);
+  const after = await numbers();
+  expect(before.length * after.length).toBeGreaterThan(0);
+  expect(Math.min(...after)).toBeGreaterThan(Math.max(...before) + 1);
 });
