@@ -90,7 +90,7 @@ export function planExisting(
   { columns, header }: Survey,
   mayLack: boolean,
 ): ImportPlan {
-  const pairs = header.isThere
+  const pairs = header.hasNames
     ? matchNames(table.columns, columns)
     : matchByPosition(table, columns);
   const missing = table.columns.filter((column) => !pairs.has(column));

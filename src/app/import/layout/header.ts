@@ -20,8 +20,7 @@ export interface SkippedRow {
 }
 
 export interface Header {
-  /** True if the file has column names. */
-  readonly isThere: boolean;
+  readonly hasNames: boolean;
   /** The data rows start after this line. */
   readonly line: number;
   /** Line that holds the column names, or 0 if no line does. A line of units may follow it. */
@@ -51,12 +50,18 @@ export function findHeader(
     );
   }
   if (chosen === 0) {
-    return { isThere: false, line: 0, namesLine: 0, columns: columnsNamed([], width), skipped: [] };
+    return {
+      hasNames: false,
+      line: 0,
+      namesLine: 0,
+      columns: columnsNamed([], width),
+      skipped: [],
+    };
   }
   const header = chosen === undefined ? findHeaderLine(filled, isText) : rowAt(filled, chosen);
   const above = filled.slice(0, filled.indexOf(header));
   return {
-    isThere: true,
+    hasNames: true,
     line: header.line,
     namesLine: header.line,
     columns: columnsNamed(header.cells.slice(0, COLUMNS_MAX).map(textOf), widthOf(header.cells)),

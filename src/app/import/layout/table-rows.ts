@@ -24,7 +24,7 @@ export interface TableOptions {
 export async function readHeader(source: RowSource, options: TableOptions): Promise<Header> {
   if (source.names !== undefined) {
     return {
-      isThere: true,
+      hasNames: true,
       line: 0,
       namesLine: 0,
       columns: columnsNamed(source.names, 0),

@@ -16,7 +16,7 @@ import { SqlSession } from '../net/sql-session.ts';
 const SNAPSHOTS_MAX = 400;
 
 export interface Line {
-  readonly kind: 'told' | 'sql' | 'waiting' | 'seen' | 'failed';
+  readonly kind: 'narration' | 'sql' | 'waiting' | 'seen' | 'failed';
   readonly text: string;
   /** For a SQL line: the node that ran the statement, and the result. */
   readonly aside?: string;
@@ -48,7 +48,7 @@ export class Guide {
     this.#stopped.catch(() => undefined);
   }
 
-  narrate(text: string, kind: Line['kind'] = 'told'): void {
+  narrate(text: string, kind: Line['kind'] = 'narration'): void {
     this.#write({ kind, text });
   }
 

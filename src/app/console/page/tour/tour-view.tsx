@@ -85,7 +85,7 @@ function tooFew({ nodesMin }: Step, nodeCount: number): Line {
       ? '“Add nodes” grows this demo permanently to five nodes, with five replicas of each range. Or start'
       : 'Start';
   return {
-    kind: 'told',
+    kind: 'narration',
     text: `This step needs ${nodesMin} nodes, but the cluster has ${nodeCount}. ${how} another demo: quorate demo --nodes ${nodesMin} --data DIR`,
   };
 }
