@@ -1,5 +1,8 @@
-/** The workloads that single mechanisms against contention exist for (ADR 0039). They run only if `--only` names them. */
+/**
+ * The workloads that single mechanisms against contention exist for (ADR 0039). They run only if `--only` names them.
+ */
 import type { Random } from '../workload.ts';
+import { transfer } from './orm-patterns.ts';
 import type { Pattern } from './pattern.ts';
 import { inBlock, valueOf } from './pattern.ts';
 
@@ -84,6 +87,7 @@ export const MECHANISM_PATTERNS: readonly Pattern[] = [
   hotRow,
   randomRows,
   manyReads,
+  transfer('hot-transfer', 5),
   polling('poll-update', 'UPDATE schedules SET seen = $1 WHERE id = 1'),
   polling('poll-insert', 'INSERT INTO runs (seen) VALUES ($1)'),
 ];

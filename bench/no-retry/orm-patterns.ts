@@ -210,13 +210,13 @@ const nestedSet: Pattern = {
 };
 
 /** Loads two rows in either order and saves both with computed values. READ COMMITTED loses money, and deadlocks. */
-const transfer: Pattern = {
-  name: 'transfer',
+export const transfer = (name: string, wallets: number): Pattern => ({
+  name,
   setup: `CREATE TABLE wallets (id int PRIMARY KEY, balance int);
-    INSERT INTO wallets SELECT generate_series(0, 99), 1000`,
+    INSERT INTO wallets SELECT generate_series(0, ${wallets - 1}), 1000`,
   operation: inBlock(async (sql, { random }) => {
-    const from = random.between(0, 99);
-    const to = (from + random.between(1, 99)) % 100;
+    const from = random.between(0, wallets - 1);
+    const to = (from + random.between(1, wallets - 1)) % wallets;
     const load = async (id: number): Promise<number> =>
       Number(await valueOf(sql('SELECT balance FROM wallets WHERE id = $1', id)));
     const [source, target] = [await load(from), await load(to)];
@@ -224,8 +224,8 @@ const transfer: Pattern = {
     await sql('UPDATE wallets SET balance = $1 WHERE id = $2', source - amount, from);
     await sql('UPDATE wallets SET balance = $1 WHERE id = $2', target + amount, to);
   }),
-  invariant: 'SELECT sum(balance) = 100000 AND min(balance) >= 0 FROM wallets',
-};
+  invariant: `SELECT sum(balance) = ${1000 * wallets} AND min(balance) >= 0 FROM wallets`,
+});
 
 /** Prisma's nested create: loads three products at once, writes an order with its lines, and reads the order back. */
 const cart: Pattern = {
@@ -332,7 +332,7 @@ export const ORM_PATTERNS: readonly Pattern[] = [
   audit,
   defaults,
   nestedSet,
-  transfer,
+  transfer('transfer', 100),
   cart,
   booking,
   rollup,

@@ -1,7 +1,7 @@
 /**
  * A pattern is a transaction as an application sends it: one statement per round trip, and no retry after an error.
- * This file defines patterns and runs them. It needs only a function that executes SQL, so the same patterns run against
- * a server and against `createCluster`.
+ * This file defines patterns and runs them. It needs only a function that executes SQL, so the same patterns run
+ * against a server and against `createCluster`.
  */
 import { SeededRandom } from '../driver/random.ts';
 import type { Random } from '../workload.ts';
