@@ -28,6 +28,10 @@ export class LruCache<K, V> {
     if (this.#entries.size > this.#sizeMax) this.evictOldest();
   }
 
+  values(): Iterable<V> {
+    return this.#entries.values();
+  }
+
   evictOldest(): void {
     const oldest = this.#entries.keys().next();
     if (oldest.done !== true) this.delete(oldest.value);

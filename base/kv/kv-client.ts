@@ -9,7 +9,7 @@
  * Every `KvTxn` and every latest read is strictly serializable. Calls on one `KvTxn` must not overlap: await each
  * before making the next. The exception is `rollback`, which may be called at any time.
  */
-import type { Mechanism } from '../contention/mechanisms.ts';
+import type { ContentionTracker } from '../contention/contention-tracker.ts';
 import type { MaybePromise } from '../maybe-promise.ts';
 import type { DecodedColumns, PackedPart } from '../packed-rows.ts';
 import type { Key, Span } from '../span.ts';
@@ -215,7 +215,7 @@ export interface BeginOptions {
    * True if the session recently had a serialization conflict. The transaction then waits for admission control
    * (`contention-gate.ts`).
    */
-  readonly hasLostLately?: boolean;
+  readonly hasRecentConflict?: boolean;
   /**
    * Cancels the transaction's calls. The transaction stays usable afterwards, once `listenTo` has given it a new
    * signal.
@@ -525,7 +525,7 @@ export interface NodeInfo {
 
 export interface KvClient {
   readonly peers: KvPeers;
-  readonly contentionOff?: readonly Mechanism[];
+  readonly contention: ContentionTracker;
   /**
    * Returns the cluster version: no member runs an older release, or ever will. Compare it with `SINCE` before using a
    * feature that an older node would misread. It only rises, but nodes may see a rise at different times.

@@ -45,6 +45,4 @@ export interface ReadAdvisor {
   noteWait(tableId: number): void;
   /** `outcome` is undefined if the transaction has aborted before it could show one. */
   noteEnd(tableId: number, outcome: ReadOutcome | undefined): void;
-  /** Called on one advisor for each table that a transaction has read, if that transaction has written or aborted. */
-  noteWriterEnd(tableId: number, isAborted: boolean): void;
 }

@@ -75,7 +75,7 @@ interface WholeCluster {
 export class ClusterKvClient implements KvClient {
   readonly nodeId: NodeId;
   readonly peers: KvPeers;
-  readonly contentionOff: TxnServices['contentionOff'];
+  readonly contention: TxnServices['contention'];
   readonly protections: ProtectionRows = new ProtectionRows(this);
   readonly #services: TxnServices;
   readonly #records: AdvisoryLockRecords;
@@ -91,7 +91,7 @@ export class ClusterKvClient implements KvClient {
   constructor(services: TxnServices, holdWatch: AdvisoryLockMonitor, whole: () => WholeCluster) {
     this.#whole = whole;
     this.nodeId = services.self;
-    this.contentionOff = services.contentionOff;
+    this.contention = services.contention;
     this.peers = services.questions;
     this.#services = services;
     this.#records = new AdvisoryLockRecords(services);

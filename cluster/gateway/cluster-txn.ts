@@ -127,7 +127,7 @@ export class ClusterTxn implements SessionTxn, LockingTxn {
     this.cancellation = cancellationOf(options.signal);
     this.#deferred = new DeferredPrograms(services);
     this.snapshot = new TxnSnapshot(services, {
-      isGated: options.hasLostLately === true && !services.contentionOff.includes('admission'),
+      isGated: options.hasRecentConflict === true && !services.contention.isOff('admission'),
       cancellation: () => this.cancellation,
       live: () => this.checkActive(),
     });
@@ -472,8 +472,8 @@ export class ClusterTxn implements SessionTxn, LockingTxn {
     return this.#deferred.isEmpty ? this.#statement?.upcomingLocks : undefined;
   }
 
-  noteLost(): void {
-    this.#outcome = 'lost';
+  noteAborted(): void {
+    this.#outcome = 'aborted';
   }
 
   /** Keeps the value of a row that was locked or read. The snapshot must already include that value. */
@@ -499,7 +499,7 @@ export class ClusterTxn implements SessionTxn, LockingTxn {
   }
 
   #conflictAt(key: Key | undefined): KvError {
-    this.#outcome = 'lost';
+    this.#outcome = 'aborted';
     const conflict = this.reads.conflictAt(key);
     this.#reservations?.noteFailure(conflict);
     return conflict;
@@ -607,11 +607,10 @@ export class ClusterTxn implements SessionTxn, LockingTxn {
   /* ---------- deferred programs (TXN-17) ---------- */
 
   mayDefer(table: TableFence): boolean {
-    if (this.#services.contentionOff.includes('deferral')) return false;
     // A deferred statement would write without checking the free disk space.
     if (this.#services.disks.isTight) return false;
     // After a recent serialization conflict, the session locks its rows instead, which is less likely to abort.
-    return this.#options.hasLostLately !== true && this.#deferred.mayAdd(table);
+    return this.#options.hasRecentConflict !== true && this.#deferred.mayAdd(table);
   }
 
   tryDefer(program: DeferrableProgram): boolean {
@@ -773,7 +772,7 @@ export class ClusterTxn implements SessionTxn, LockingTxn {
           .then(() => done);
       },
       (error: unknown) => {
-        if (error instanceof KvError && error.code === 'conflict') this.#outcome = 'lost';
+        if (error instanceof KvError && error.code === 'conflict') this.#outcome = 'aborted';
         this.#reservations?.noteFailure(error);
         if (!mayReplay || !isStaleSnapshot(error)) this.#end(true);
         throw error;
@@ -902,7 +901,7 @@ export class ClusterTxn implements SessionTxn, LockingTxn {
     this.#isEnded = true;
     const { router, census, env } = this.#services;
     env.counters.txnsEnded++;
-    this.#reservations?.end(this.hasWrites, this.#outcome === 'lost');
+    this.#reservations?.end(this.hasWrites, this.#outcome === 'aborted');
     this.#backdating?.end();
     this.writes.close();
     if (this.#keySets !== undefined) for (const keys of this.#keySets) keys.close();

@@ -1,6 +1,6 @@
 /** The node-wide services that all transactions of a gateway share. */
 import type { AttemptId, NodeId, RangeId } from '../../base/ids.ts';
-import type { Mechanism } from '../../base/contention/mechanisms.ts';
+import type { ContentionTracker } from '../../base/contention/contention-tracker.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
 import { addMs } from '../../base/timestamp.ts';
 import { attemptTime, makeAttemptId } from '../../base/ids.ts';
@@ -13,7 +13,6 @@ import type { RangeRouter } from './routing/range-router.ts';
 import type { RangeSender } from './routing/range-sender.ts';
 import type { ContentionGate } from './contention-gate.ts';
 import type { DeadlockDetector } from './locks/deadlock.ts';
-import type { ContendedTables } from './programs/contended-tables.ts';
 import type { LockCensus } from './locks/lock-census.ts';
 import type { FeedReaderPorts } from '../feed/feed-reader.ts';
 import type { LeaderScans } from './reads/leader-scans.ts';
@@ -54,9 +53,8 @@ export interface TxnServices {
   readonly questions: PeerQuestions;
   readonly leaderScans: LeaderScans;
   readonly feeds: FeedReaderPorts;
-  readonly contentionOff: readonly Mechanism[];
+  readonly contention: ContentionTracker;
   readonly gate: ContentionGate;
-  readonly contendedTables: ContendedTables;
   readonly snapshots: OpenSnapshots;
   readonly wakeUps: WakeUps;
   readonly writeRoom: SpillOptions;

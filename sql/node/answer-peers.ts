@@ -7,12 +7,11 @@ import { QUESTIONS } from '../session/questions.ts';
 
 export function answerPeers(shared: SharedState): void {
   const {
-    kv: { peers },
+    kv: { peers, contention },
     statementCounts,
     conflictCounts,
     reserves,
     databases,
-    learnedReads,
     firstRuns,
   } = shared;
   const acknowledge = <Request extends object>(
@@ -31,7 +30,8 @@ export function answerPeers(shared: SharedState): void {
   peers.onQuestion(QUESTIONS.conflicts, () => conflictCounts.all());
   acknowledge(QUESTIONS.resetConflicts, () => conflictCounts.reset());
   peers.onQuestion(QUESTIONS.scans, () => shared.scanCounts.all());
-  acknowledge(QUESTIONS.readSites, ({ sites }) => learnedReads.merge(sites));
+  acknowledge(QUESTIONS.readSites, ({ sites }) => contention.merge(sites));
+  contention.onEvidence = (sites) => void peers.askPeers(QUESTIONS.readSites, { sites });
   acknowledge(QUESTIONS.firstRuns, (request) => firstRuns.merge(request));
   peers.onQuestion(SEQUENCE_QUESTIONS.reserve, (request) => reserves.answer(request));
   peers.onQuestion(SEQUENCE_QUESTIONS.releaseReserves, () => reserves.releaseAll());

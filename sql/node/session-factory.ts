@@ -13,7 +13,6 @@ import { CatalogInvalidator } from '../catalog/store/catalog-invalidator.ts';
 import { terminated } from '../session/evaluation/backend-signals.ts';
 import { CoordService } from '../coord-extension/coord-service.ts';
 import { FirstRuns } from '../session/conflicts/first-runs.ts';
-import { LearnedReads } from '../session/conflicts/learned-reads.ts';
 import { LearnedReadsStore } from '../session/conflicts/learned-reads-store.ts';
 import { Fingerprints } from '../session/conflicts/fingerprints.ts';
 import { admit, applicantOf, databaseFor, knownRoles } from '../login/login.ts';
@@ -160,7 +159,6 @@ export class SqlSessionFactory implements SessionFactory {
       statements: new StatementCache(cacheMemory),
       statementCounts: new StatementStats(env.clock),
       conflictCounts: new ConflictStats(),
-      learnedReads: new LearnedReads(kv, env),
       fingerprints: new Fingerprints(),
       firstRuns: new FirstRuns(kv, env),
       leaderRuns: new LeaderRunBackoff(),

@@ -1,7 +1,7 @@
 /** The questions with which nodes exchange their status and statistics. sql/node/answer-peers.ts answers them. */
 import type { NodeScanCounts } from '../statistics/scan-counts.ts';
 import type { FirstRunsQuestion } from './conflicts/first-runs.ts';
-import type { ReadSite } from './conflicts/learned-reads.ts';
+import type { ReadSite } from '../../base/contention/contention-tracker.ts';
 import type { ConflictStatsEntry } from './stats/conflict-stats.ts';
 import type {
   NodeStatementStats,

@@ -93,7 +93,7 @@ describe('sessions that conflict with each other', () => {
      */
     async room(whileFull: () => Promise<void> = () => Promise.resolve()): Promise<number> {
       const begun: [Client, Promise<unknown>][] = [];
-      for (let isFull = false; !isFull;) {
+      for (let isFull = false; !isFull && begun.length < this.clients.length;) {
         const client = must(this.clients[begun.length]);
         const begin = async (): Promise<void> => {
           begun.push([client, client.run('BEGIN').then(() => client.run(READ))]);
@@ -128,7 +128,8 @@ describe('sessions that conflict with each other', () => {
       expect(await heldBack(last, ['BEGIN READ ONLY', READ, 'END'])).toBe(0);
       expect(await heldBack(last, ['BEGIN', READ, 'END'])).toBe(1);
     };
-    expect(await rivals.room(whileFull)).toBeLessThanOrEqual(2);
+    // The limit alternates between 1 and 2, and the one session that has never aborted bypasses the gate.
+    expect(await rivals.room(whileFull)).toBeLessThanOrEqual(3);
     // Transactions without conflicts raise the admission limit again.
     const apart = (i: number): readonly string[] => [`UPDATE t SET v = v + 1 WHERE k = ${i % 20}`];
     for (let i = 0; i < 4; i++) expect(await rivals.wave(apart)).toBe(40);

@@ -490,6 +490,40 @@ describe('a reservation', () => {
     expect(await shop.after(100, writer)).toBe('UPDATE 1');
   });
 
+  it('is not suspended by reads that abort before they have learned to reserve', async () => {
+    const shop = await Shop.open();
+    const note = 'insert into log values (1)';
+    // A locking clause on another table keeps each new statement from taking a shared reservation at once.
+    await shop.run(0, 'create table u (k int primary key)', 'insert into u values (1)');
+    const readAs = (i: number): string =>
+      `select v from t t${i}, u where t${i}.k = 1 for share of u`;
+    for (let i = 1; i <= 5; i++) {
+      await shop.run(0, 'begin', readAs(i), note);
+      await shop.run(2, write(1, i), read(1), 'select * from log');
+      expect(await shop.run(0, 'commit')).toBe('40001');
+    }
+    await shop.run(0, 'begin', readAs(1), note);
+    expect((await shop.start(2, write(1, 0))).output).toBeUndefined();
+  });
+
+  it('is suspended on all nodes after a few aborts in spite of it', async () => {
+    const shop = await Shop.open();
+    await shop.teach(read(0), write(0, 1));
+    const hasWaited: boolean[] = [];
+    for (let i = 1; i <= 5; i++) {
+      await shop.run(0, 'begin', read(1));
+      // The holder stays idle until it has lost its reservation.
+      const writer = await shop.start(1, write(1, i));
+      hasWaited.push(writer.output === undefined);
+      await shop.at.world.run(1500);
+      expect(await shop.run(0, write(1, 0))).toBe('40001');
+      await shop.run(0, 'rollback');
+    }
+    expect(hasWaited).toEqual([true, true, true, false, false]);
+    await shop.run(2, 'begin', read(1));
+    expect((await shop.start(1, write(1, 9))).output).toBe('UPDATE 1');
+  });
+
   it('holds up only one writer for the longest wait, if its holder stays busy', async () => {
     const shop = await reserved();
     const first = await shop.start(1, write(1, 1));

@@ -50,6 +50,7 @@ import type { LocalStore } from './local-kv-txn.ts';
 import { localCluster } from './local-cluster.ts';
 import type { FilterDecoder, FilteredRead, VersionsOf } from '../../base/kv/read-filter.ts';
 import { FILTER_STEPS_MAX, isUnaffected } from '../../base/kv/read-filter.ts';
+import { ContentionTracker } from '../../base/contention/contention-tracker.ts';
 import { NO_PEERS } from './no-peers.ts';
 import { RELEASE_VERSION } from '../../base/version.ts';
 import type { BoundProgram, ProgramCommit } from '../../base/kv/row-programs.ts';
@@ -84,6 +85,11 @@ const BATCH_ROWS = 1000;
 
 export class LocalKv implements KvClient, LocalStore {
   readonly peers = NO_PEERS;
+  /** Local transactions neither reserve nor defer, so this stays empty. */
+  readonly contention = new ContentionTracker(
+    { clock: { wallMs: () => 0 }, scheduler: { defer: queueMicrotask } },
+    { deferAfterWaits: Infinity },
+  );
   readonly protections: ProtectionRows = new ProtectionRows(this);
   readonly nodeId: NodeId;
   readonly locks = new LocalLocks();

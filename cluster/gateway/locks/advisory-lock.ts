@@ -135,7 +135,7 @@ export class ClusterAdvisoryLock implements KvAdvisoryLock {
       live: () => {
         if (this.#isReleased) throw new KvError('cancelled', 'the lock was released');
       },
-      onLost: () => undefined,
+      onAborted: () => undefined,
       snapshot: () => TS_ZERO,
       readsIn: () => [],
       check: () => undefined,

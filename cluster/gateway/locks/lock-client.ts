@@ -35,7 +35,7 @@ export interface LockingTxn {
   /** Throws if the transaction has ended. */
   readonly live: () => void;
   /** Called when the transaction is chosen as a deadlock victim. */
-  readonly onLost: () => void;
+  readonly onAborted: () => void;
   /** Returns the snapshot timestamp, or 0 if there is no snapshot yet. */
   readonly snapshot: () => Timestamp;
   readonly readsIn: (range: RangeDescriptor) => readonly Span[];
@@ -115,7 +115,7 @@ export class LockClient {
         }
         const [table] = fences;
         if (answer.hasWaited && table !== undefined)
-          this.#services.contendedTables.noteWait(table.tableId);
+          this.#services.contention.noteLockWait(table.tableId);
         return answer;
       },
     );
@@ -133,7 +133,7 @@ export class LockClient {
     descriptor: RangeDescriptor,
     request: Unrouted<LockRequest>,
   ): MaybePromise<RangeReply> {
-    const { txnId, grants, live, onLost } = this.#txn;
+    const { txnId, grants, live, onAborted } = this.#txn;
     const cancellation = this.#txn.cancellation();
     // The transaction may have ended during an earlier wait. A lock taken after that would never be released.
     live();
@@ -169,7 +169,7 @@ export class LockClient {
         grants.noteUnanswered();
         if (why === 'deadlock') {
           this.#services.env.counters.deadlocks++;
-          onLost();
+          onAborted();
           throw new KvError('deadlock', 'deadlock detected');
         }
         if (why === undefined || cancellation.isCancelled) throw error;

@@ -73,7 +73,7 @@ export interface LockingTxn extends Pick<SessionTxn, 'getMany'> {
   /** Returns the error for a snapshot that cannot advance, because a read has changed. */
   movedError(changedKey: Key | undefined): KvError;
   /** Records that the transaction aborts because of another one. */
-  noteLost(): void;
+  noteAborted(): void;
   /** Throws `cancelled` if the transaction has ended. */
   checkActive(): void;
   /** Like `checkActive`, and also throws if the reply reports a changed schema or a snapshot that is too old. */
@@ -288,7 +288,7 @@ export class TxnLocks {
       grants: this.#txn.grants,
       cancellation: () => this.#txn.cancellation,
       live: () => this.#txn.checkActive(),
-      onLost: () => this.#txn.noteLost(),
+      onAborted: () => this.#txn.noteAborted(),
       snapshot: () => this.#txn.snapshot.ts ?? (0 as Timestamp),
       readsIn: (range) => {
         this.#hasSentReads = this.#txn.reads.spans().length <= SENT_READS_MAX;

@@ -46,7 +46,7 @@ interface Flushed {
 /** A shared empty list that saves an allocation. It must never be modified. */
 const NONE: readonly Deferred[] = [];
 
-type Services = Pick<TxnServices, 'env' | 'router' | 'replicas' | 'contendedTables'>;
+type Services = Pick<TxnServices, 'env' | 'router' | 'replicas' | 'contention'>;
 
 export class DeferredPrograms {
   readonly #services: Services;
@@ -94,7 +94,7 @@ export class DeferredPrograms {
   }
 
   mayAdd({ tableId }: TableFence): boolean {
-    return this.#list.length < PROGRAMS_MAX && this.#services.contendedTables.isContended(tableId);
+    return this.#list.length < PROGRAMS_MAX && this.#services.contention.defersUpdates(tableId);
   }
 
   /**

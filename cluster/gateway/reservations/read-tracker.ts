@@ -1,7 +1,9 @@
 /**
  * Tracks what becomes of a transaction's reads, and reports it to the advisors of their statements (`ReadAdvisor`). The
- * reads of one statement in one table form a `TrackedRead`.
+ * reads of one statement in one table form a `TrackedRead`. The transaction's own outcome goes to the records of the
+ * tables.
  */
+import type { ContentionTracker } from '../../../base/contention/contention-tracker.ts';
 import type { Key, Span } from '../../../base/span.ts';
 import { spanContains } from '../../../base/span.ts';
 import { tableIdOf } from '../../../base/kv/keyspace.ts';
@@ -28,11 +30,22 @@ export interface TrackedRead {
   /** True if the transaction had already written in a span when it scanned it. */
   wasWritten: boolean;
   hasConflict: boolean;
+  /** True if the read was advised to reserve. `reserved` is set only if no earlier reservation covered it. */
+  isAdvised: boolean;
   reserved: ReservationMode | undefined;
 }
 
 export class ReadTracker {
   readonly #reads: TrackedRead[] = [];
+  readonly #contention: ContentionTracker;
+  readonly #beganMs: number;
+  /** True if a read had a conflict before it had learned to reserve. A replay may reserve it, but too late. */
+  #isLearning = false;
+
+  constructor(contention: ContentionTracker, beganMs: number) {
+    this.#contention = contention;
+    this.#beganMs = beganMs;
+  }
 
   /** Returns the record of a statement's reads in a table, or undefined if too many are tracked. */
   readOf(advisor: ReadAdvisor, tableId: number): TrackedRead | undefined {
@@ -48,6 +61,7 @@ export class ReadTracker {
       isWritten: false,
       wasWritten: false,
       hasConflict: false,
+      isAdvised: false,
       reserved: undefined,
     };
     this.#reads.push(read);
@@ -96,6 +110,7 @@ export class ReadTracker {
     const read = key === undefined ? undefined : this.#find(advisor, tableIdOf(key));
     if (read === undefined || read.hasConflict) return;
     read.hasConflict = true;
+    this.#isLearning ||= !this.#counts(read);
     const { tableId } = read;
     read.advisor.noteConflict(tableId, read.isWritten || read.wasWritten ? 'writer' : 'reader');
     const reserved = this.#reads.filter((each) => each.tableId === tableId && each.reserved);
@@ -111,11 +126,15 @@ export class ReadTracker {
       else if (isAborted) advisor.noteEnd(tableId, undefined);
       else advisor.noteEnd(tableId, hasWrites ? 'unwritten' : 'read only');
     }
-    if (!hasWrites && !isAborted) return;
-    for (const read of this.#reads) {
-      const isLastOfTable =
-        this.#reads.findLast(({ tableId }) => tableId === read.tableId) === read;
-      if (isLastOfTable) read.advisor.noteWriterEnd(read.tableId, isAborted);
+    if (isAborted ? this.#isLearning : !hasWrites) return;
+    const counted = this.#reads.filter((read) => this.#counts(read));
+    for (const tableId of new Set(counted.map((read) => read.tableId))) {
+      this.#contention.noteWriterEnd(tableId, isAborted, this.#beganMs);
     }
+  }
+
+  /** Returns whether the outcome of the read says something about the benefit of its table's reservations. */
+  #counts({ isAdvised, tableId }: TrackedRead): boolean {
+    return isAdvised || this.#contention.isSuspended(tableId);
   }
 }

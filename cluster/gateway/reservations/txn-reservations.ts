@@ -95,7 +95,7 @@ interface Held {
 }
 
 export class TxnReservations {
-  readonly tracker = new ReadTracker();
+  readonly tracker: ReadTracker;
   readonly #services: TxnServices;
   readonly #txn: ReservingTxn;
   #held: Held[] = [];
@@ -107,6 +107,7 @@ export class TxnReservations {
   constructor(services: TxnServices, txn: ReservingTxn) {
     this.#services = services;
     this.#txn = txn;
+    this.tracker = new ReadTracker(services.contention, services.env.clock.wallMs());
   }
 
   /** Tracks a read of keys. Returns a promise if it has to reserve them first. */
@@ -183,6 +184,7 @@ export class TxnReservations {
 
   /** Reserves what the next read covers, unless the transaction has done so already or has reached its limit. */
   async #reserve(wanted: Wanted, nextRead: () => NextRead | undefined): Promise<void> {
+    wanted.read.isAdvised = true;
     try {
       if (wanted.advice.isWholeTable) await this.#reserveFirstRange(wanted, nextRead());
       for (let moves = 0; moves <= MOVES_MAX; moves++) {

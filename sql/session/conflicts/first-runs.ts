@@ -1,5 +1,5 @@
 /**
- * Lets the first execution of a read site (learned-reads.ts) finish before other sessions run that site.
+ * Lets the first execution of a read site (contention-tracker.ts) finish before other sessions run that site.
  * Nothing is known about a new statement, so a burst of clients would all read before any of them writes, and all but
  * one would abort. After the wait, the others know whether they need a reservation.
  *
@@ -43,13 +43,13 @@ interface Run {
 }
 
 export class FirstRuns {
-  readonly #kv: Pick<KvClient, 'peers' | 'contentionOff'>;
+  readonly #kv: Pick<KvClient, 'peers' | 'contention'>;
   readonly #env: Pick<SessionEnv, 'clock' | 'scheduler'>;
   readonly #sites = new LruCache<string, Run | 'done'>(SITES_MAX);
   #unsent: FirstRunsQuestion | undefined;
 
   constructor(
-    kv: Pick<KvClient, 'peers' | 'contentionOff'>,
+    kv: Pick<KvClient, 'peers' | 'contention'>,
     env: Pick<SessionEnv, 'clock' | 'scheduler'>,
   ) {
     this.#kv = kv;
@@ -66,7 +66,7 @@ export class FirstRuns {
     timeoutMs: number,
     mayBeFirst: () => boolean,
   ): Promise<void> | undefined {
-    if (this.#kv.contentionOff?.includes('first-run') === true) return undefined;
+    if (this.#kv.contention.isOff('first-run')) return undefined;
     const run = this.#sites.get(site);
     if (run === undefined && mayBeFirst()) {
       this.#begin(site, runner);

@@ -1,5 +1,5 @@
 /**
- * Keeps the learned read sites (learned-reads.ts) in one catalog key, so that they survive a restart of the whole
+ * Keeps the learned read sites (contention-tracker.ts) in one catalog key, so that they survive a restart of the whole
  * cluster. A node loads the key when it starts, and merges its own sites into it in the background after it has learned
  * something. Older releases ignore the key, and losing it only costs a few conflicts.
  */
@@ -8,8 +8,8 @@ import { KvError } from '../../../base/kv/kv-errors.ts';
 import { READ_SITES_KEY } from '../../catalog/store/catalog-keys.ts';
 import { readJson, writeJson } from '../../statistics/table-maintenance.ts';
 import type { SessionEnv, SessionTimer } from '../../exec/session-env.ts';
-import type { LearnedReads, ReadSite } from './learned-reads.ts';
-import { SITES_MAX } from './learned-reads.ts';
+import type { ReadSite } from '../../../base/contention/contention-tracker.ts';
+import { SITES_MAX } from '../../../base/contention/contention-tracker.ts';
 
 /** The delay before a write or a retry, and the minimum time between two writes. */
 const DELAY_MS = 2000;
@@ -19,7 +19,6 @@ const TXN_BYTES = 1024 * SITES_MAX;
 interface StorePorts {
   readonly kv: KvClient;
   readonly env: SessionEnv;
-  readonly learnedReads: LearnedReads;
 }
 
 export class LearnedReadsStore {
@@ -37,7 +36,7 @@ export class LearnedReadsStore {
   }
 
   start(): void {
-    this.#ports.learnedReads.onLearned = () => {
+    this.#ports.kv.contention.onLearned = () => {
       this.#isChanged = true;
       this.#synchronizeAfter(this.#nextWriteMs - this.#ports.env.clock.monotonicMs());
     };
@@ -58,15 +57,15 @@ export class LearnedReadsStore {
   }
 
   async #synchronize(): Promise<void> {
-    const { kv, env, learnedReads } = this.#ports;
+    const { kv, env } = this.#ports;
     const isWriting = this.#isChanged;
     this.#isChanged = false;
     if (isWriting) this.#nextWriteMs = env.clock.monotonicMs() + INTERVAL_MS;
     const txn = kv.begin({ txnMaxBytes: TXN_BYTES, signal: this.#abort.signal });
     try {
       const stored = await readJson<{ sites: ReadSite[] }>(txn, READ_SITES_KEY);
-      learnedReads.merge(stored?.sites ?? []);
-      if (isWriting) await writeJson(txn, READ_SITES_KEY, { sites: learnedReads.all() });
+      kv.contention.merge(stored?.sites ?? []);
+      if (isWriting) await writeJson(txn, READ_SITES_KEY, { sites: kv.contention.all() });
       await txn.commit();
     } catch (error) {
       this.#isChanged ||= isWriting;

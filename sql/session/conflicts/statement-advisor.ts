@@ -1,5 +1,5 @@
 /**
- * Connects a statement of a transaction block to what the node has learned about its reads (learned-reads.ts).
+ * Connects a statement of a transaction block to what the node has learned about its reads (contention-tracker.ts).
  *
  * A statement is identified by its fingerprint and those of the two data statements before it in the block. An ORM
  * sends the same `SELECT` for a row that it shows and for one that it changes, and the context often tells them apart.
@@ -34,7 +34,7 @@ const HEAD_LENGTH = 32;
 
 interface AdvisedSession extends RunningSession {
   readonly shared: ConflictRecords &
-    Pick<SharedState, 'catalogCache' | 'learnedReads' | 'firstRuns' | 'fingerprints'>;
+    Pick<SharedState, 'catalogCache' | 'kv' | 'firstRuns' | 'fingerprints'>;
   readonly clientPrivileges: RolePrivileges | undefined;
   readonly settings: Settings;
   readonly block:
@@ -144,12 +144,12 @@ export class StatementAdvisor implements PlanAwareAdvisor {
   adviceFor(tableId: number): ReservationAdvice | undefined {
     if (!this.#mayReserve(tableId)) return undefined;
     const { shared, settings, block } = this.#ctx;
-    if (!shared.learnedReads.hasTable(tableId) || block?.isReadOnly !== false) return undefined;
+    if (!shared.kv.contention.hasTable(tableId) || block?.isReadOnly !== false) return undefined;
     // A reservation of a paused client would delay the renewal or the expiry of a lease.
     if (isScriptMember(shared.catalogCache.byId(tableId))) return undefined;
     const isNoWait = !this.#mayWait(tableId);
     const isLocking = isNoWait || this.#ownFingerprint().isLocking;
-    const mode = shared.learnedReads.modeOf(this.#idInContext(), tableId, isLocking);
+    const mode = shared.kv.contention.reservationOf(this.#idInContext(), tableId, isLocking);
     if (mode === undefined) return undefined;
     const access = this.#accessTo(tableId);
     if (access === 'none') return undefined;
@@ -180,24 +180,20 @@ export class StatementAdvisor implements PlanAwareAdvisor {
     if (!this.#mayReserve(tableId)) return;
     // Evidence of `order` makes other roles reserve the whole table too.
     if (role !== 'order' || this.#accessTo(tableId) === 'all') this.#learn(tableId, role);
-    this.#ctx.shared.learnedReads.noteContention(tableId);
+    this.#ctx.shared.kv.contention.noteContention(tableId);
   }
 
   noteWait(tableId: number): void {
-    this.#ctx.shared.learnedReads.noteContention(tableId);
+    this.#ctx.shared.kv.contention.noteContention(tableId);
     recordReservationWait(this.#ctx.shared, this.#statement, tableId);
   }
 
   noteEnd(tableId: number, outcome: ReadOutcome | undefined): void {
-    const { learnedReads, firstRuns } = this.#ctx.shared;
-    if (outcome !== undefined && learnedReads.hasTable(tableId)) {
-      learnedReads.noteEnd(this.#idInContext(), tableId, outcome);
+    const { kv, firstRuns } = this.#ctx.shared;
+    if (outcome !== undefined && kv.contention.hasTable(tableId)) {
+      kv.contention.noteReadEnd(this.#idInContext(), tableId, outcome);
     }
     if (!this.#ownFingerprint().isLocking) firstRuns.leave(this.#siteOf(tableId), this.#ctx);
-  }
-
-  noteWriterEnd(tableId: number, isAborted: boolean): void {
-    this.#ctx.shared.learnedReads.noteWriterEnd(tableId, isAborted);
   }
 
   #siteOf(tableId: number): string {
@@ -205,7 +201,7 @@ export class StatementAdvisor implements PlanAwareAdvisor {
   }
 
   #learn(tableId: number, evidence: 'write' | ConflictRole): void {
-    this.#ctx.shared.learnedReads.learn(this.#idInContext(), tableId, evidence);
+    this.#ctx.shared.kv.contention.learn(this.#idInContext(), tableId, evidence);
   }
 
   #ownFingerprint(): Fingerprint {

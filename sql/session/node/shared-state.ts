@@ -11,7 +11,6 @@ import type { LeaderRunBackoff } from '../run/leader-backoff.ts';
 import type { NodeMemory } from '../../exec/node-memory.ts';
 import type { RunQueue } from '../../exec/run-queue.ts';
 import type { FirstRuns } from '../conflicts/first-runs.ts';
-import type { LearnedReads } from '../conflicts/learned-reads.ts';
 import type { Fingerprints } from '../conflicts/fingerprints.ts';
 import type { NotificationQueue } from '../../notifications/notification-queue.ts';
 import type { PlanCache } from '../run/plan-cache.ts';
@@ -63,7 +62,6 @@ export interface SharedState {
   readonly plans: PlanCache;
   readonly programTexts: ProgramTexts;
   readonly unnamed: UnnamedStatements;
-  readonly learnedReads: LearnedReads;
   readonly fingerprints: Fingerprints;
   readonly firstRuns: FirstRuns;
   readonly leaderRuns: LeaderRunBackoff;

@@ -320,7 +320,7 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
     const { kv, catalogCache } = this.shared;
     const { isDefaultReadOnly } = this.settings.config;
     const isReadOnly = asOf !== undefined || (isAskedReadOnly ?? isDefaultReadOnly);
-    const hasLostLately = !isQuery && !isReadOnly && this.contention.hasRecentConflict;
+    const hasRecentConflict = !isQuery && !isReadOnly && this.contention.hasRecentConflict;
     const { group } = this.advisory;
     const { signal } = this;
     const mayBackdate = this.#mayBackdate;
@@ -329,7 +329,7 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
       kv.begin({
         txnMaxBytes,
         signal,
-        hasLostLately,
+        hasRecentConflict,
         group,
         asOf,
         skipsRowLocks,

@@ -7,7 +7,7 @@ import type { Hlc } from '../../../cluster/clock/hlc.ts';
 import type { QuorumClock } from '../../../cluster/clock/quorum-clock.ts';
 import { FeedServer } from '../../../cluster/feed/feed-server.ts';
 import { ClusterKvClient } from '../../../cluster/gateway/cluster-kv-client.ts';
-import { ContendedTables } from '../../../cluster/gateway/programs/contended-tables.ts';
+import { ContentionTracker } from '../../../base/contention/contention-tracker.ts';
 import { ContentionGate } from '../../../cluster/gateway/contention-gate.ts';
 import { DeadlockDetector } from '../../../cluster/gateway/locks/deadlock.ts';
 import { AdvisoryLockMonitor } from '../../../cluster/gateway/locks/advisory-lock-monitor.ts';
@@ -98,9 +98,8 @@ export function makeGateway(parts: GatewayParts): Gateway {
       scratch: parts.scratch,
     },
     disks: parts.disks,
-    contentionOff: settings.contentionOff ?? [],
+    contention: new ContentionTracker(env, settings),
     gate: new ContentionGate(env),
-    contendedTables: new ContendedTables(env.clock, settings.deferAfterWaits),
     snapshots: parts.snapshots,
     replicas: store,
     versions: parts.mvcc,

@@ -42,7 +42,7 @@ class House {
 
   /** Ends transactions with serialization conflicts until the admission limit has dropped to `limit`. */
   async shrinkTo(limit: number): Promise<void> {
-    for (let i = 0; i < 1000 && this.gate.limit > limit; i++) await this.pass('lost');
+    for (let i = 0; i < 1000 && this.gate.limit > limit; i++) await this.pass('aborted');
     expect(this.gate.limit).toBe(limit);
   }
 
@@ -51,37 +51,18 @@ class House {
     await this.world.run(0);
     must(guest.epoch).end(outcome);
   }
-
-  /** Passes two concurrent transactions through the gate. With a limit of one, the second has to wait. */
-  async passPair(outcome: TxnEnd): Promise<void> {
-    const [first, second] = [this.come(), this.come()];
-    must(first.epoch).end(outcome);
-    await this.world.run(0);
-    must(second.epoch).end(outcome);
-  }
 }
 
 describe('the contention gate', () => {
   it('lowers its limit to one while many transactions abort, and raises it when they commit', async () => {
     const house = new House();
     await house.shrinkTo(1);
-    for (let i = 0; i < 64; i++) await house.pass('lost');
+    for (let i = 0; i < 64; i++) await house.pass('aborted');
     expect(house.gate.limit).toBe(1);
-    // The limit rises only if a transaction had to wait.
-    for (let i = 0; i < 64; i++) await house.pass('committed');
+    for (let i = 0; i < 160; i++) await house.pass('abandoned');
     expect(house.gate.limit).toBe(1);
-    for (let i = 0; i < 16; i++) await house.passPair('committed');
-    expect(house.gate.limit).toBeGreaterThan(1);
-  });
-
-  it('keeps its limit when only some transactions abort, or when they are abandoned', async () => {
-    const house = new House();
-    for (let i = 0; i < 160; i++) await house.pass(i % 4 === 0 ? 'lost' : 'committed');
-    expect(house.gate.limit).toBe(8);
-    await house.shrinkTo(1);
-    for (let i = 0; i < 80; i++) await house.passPair(i % 4 === 0 ? 'lost' : 'committed');
-    for (let i = 0; i < 80; i++) await house.passPair('abandoned');
-    expect(house.gate.limit).toBe(1);
+    for (let i = 0; i < 128; i++) await house.pass('committed');
+    expect(house.gate.limit).toBeGreaterThan(8);
   });
 
   it('does not let idle admitted transactions block waiters for long', async () => {
@@ -136,7 +117,7 @@ describe('the contention gate', () => {
         arbitrary: fc.record({
           kind: fc.constant('end' as const),
           which: fc.nat(30),
-          outcome: fc.constantFrom<TxnEnd>('lost', 'lost', 'committed', 'abandoned'),
+          outcome: fc.constantFrom<TxnEnd>('aborted', 'aborted', 'committed', 'abandoned'),
         }),
       },
       {

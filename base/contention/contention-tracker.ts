@@ -1,0 +1,268 @@
+/**
+ * What a node knows about contention: one record for each table, and one for each of the table's read sites.
+ * Transactions report their waits, conflicts and outcomes here, and contention-policy.ts decides from the records.
+ * Table ids are unique across databases.
+ *
+ * A site is recorded when its transaction writes what it has read or aborts because of it, or when its table is
+ * contended. From then on the node tracks how the site's transactions end, so that a read that is seldom followed by a
+ * write stops reserving. New evidence is sent to the other nodes at once, and each node keeps its own counts.
+ */
+import type { Clock, Scheduler } from '../env/env.ts';
+import type { ConflictRole, ReadOutcome } from '../kv/read-advisor.ts';
+import { LruCache } from '../lru-cache.ts';
+import type { Evidence, Policy, SiteRecord, TableRecord } from './contention-policy.ts';
+import { AVERAGED_RUNS, NO_OUTCOMES, has, policyOf, withOutcome } from './contention-policy.ts';
+import type { Mechanism } from './mechanisms.ts';
+
+/** The limit on the sites, and also on the tables. The least recently used is forgotten. */
+export const SITES_MAX = 4096;
+const MINUTE_MS = 60_000;
+const DAY_MS = 24 * 60 * MINUTE_MS;
+const LASTS_MS: Record<Evidence, number> = {
+  write: 7 * DAY_MS,
+  writer: DAY_MS,
+  reader: DAY_MS,
+  contention: 60 * MINUTE_MS,
+  order: 2 * MINUTE_MS,
+  suspension: 10_000,
+};
+/**
+ * Conflicts in spite of reservations make a site reserve its whole table, if there are two within about this many
+ * executions, or one within the first so many.
+ */
+const ORDER_RUNS = 100;
+/** The window in which lock waits are counted, and the shortest and longest time for which they cause deferral. */
+const WAITS_WINDOW_MS = 1000;
+const DEFERRED_MIN_MS = 10_000;
+const DEFERRED_MAX_MS = 32 * DEFERRED_MIN_MS;
+
+/** A table's own evidence is sent and stored as a site with this statement. */
+const ANY_STATEMENT = '*';
+
+/** A read site as nodes send and store it. The field names are part of both formats. */
+export interface ReadSite extends SiteRecord {
+  readonly statement: string;
+  readonly table: number;
+}
+
+interface Site extends ReadSite {
+  runs: number;
+  /** The number of executions at the last conflict with the role `order`. */
+  orderConflictAt: number | undefined;
+}
+
+interface Table extends TableRecord, ReadSite {
+  waits: number;
+  waitsSinceMs: number;
+  deferredForMs: number;
+  lastAbortMs: number;
+}
+
+export interface ContentionSettings {
+  /** The lock waits per second that make a table's updates deferred. With 0, all updates are. */
+  readonly deferAfterWaits: number;
+  readonly contentionOff?: readonly Mechanism[] | undefined;
+}
+
+interface TrackerEnv {
+  readonly clock: Pick<Clock, 'wallMs'>;
+  readonly scheduler: Pick<Scheduler, 'defer'>;
+}
+
+export class ContentionTracker {
+  /** Called with new evidence for the other nodes, at most once in each event-loop iteration. */
+  onEvidence: (sites: readonly ReadSite[]) => void = () => undefined;
+  /** Called when this node has learned something that is worth storing. */
+  onLearned: () => void = () => undefined;
+  readonly #env: TrackerEnv;
+  readonly #settings: ContentionSettings;
+  readonly #tables = new LruCache<number, Table>(SITES_MAX);
+  readonly #sites = new LruCache<string, Site>(SITES_MAX);
+  readonly #unsent = new Set<ReadSite>();
+
+  constructor(env: TrackerEnv, settings: ContentionSettings) {
+    this.#env = env;
+    this.#settings = settings;
+  }
+
+  isOff(mechanism: Mechanism): boolean {
+    return this.#settings.contentionOff?.includes(mechanism) === true;
+  }
+
+  /** Returns whether the table has a record. Statements on other tables need no fingerprint. */
+  hasTable(tableId: number): boolean {
+    return this.#tables.get(tableId) !== undefined;
+  }
+
+  isSuspended(tableId: number): boolean {
+    const table = this.#tables.get(tableId);
+    return table !== undefined && has(table, 'suspension', this.#env.clock.wallMs());
+  }
+
+  defersUpdates(tableId: number): boolean {
+    if (this.isOff('deferral')) return false;
+    if (this.#settings.deferAfterWaits === 0) return true;
+    return this.#policyOf(tableId, undefined, false)?.defersUpdates === true;
+  }
+
+  reservationOf(statement: string, tableId: number, isLocking = false): Policy['reservation'] {
+    const site = this.#sites.get(keyOf(statement, tableId));
+    return this.#policyOf(tableId, site, isLocking)?.reservation;
+  }
+
+  #policyOf(tableId: number, site: Site | undefined, isLocking: boolean): Policy | undefined {
+    const table = this.#tables.get(tableId);
+    return table && policyOf(table, site, isLocking, this.#env.clock.wallMs());
+  }
+
+  /**
+   * Deferred updates do not wait for locks, so they hide the contention. Deferral therefore ends after a while, and the
+   * waits are counted again. That is costly, so the time doubles whenever the table is still contended.
+   */
+  noteLockWait(tableId: number): void {
+    const table = this.#table(tableId);
+    const now = this.#env.clock.wallMs();
+    if (now - table.waitsSinceMs > WAITS_WINDOW_MS) [table.waits, table.waitsSinceMs] = [0, now];
+    if (++table.waits < this.#settings.deferAfterWaits) return;
+    const pauseMs = now - table.deferredUntilMs;
+    if (pauseMs >= table.deferredForMs) table.deferredForMs = DEFERRED_MIN_MS;
+    else if (pauseMs >= 0) table.deferredForMs = Math.min(2 * table.deferredForMs, DEFERRED_MAX_MS);
+    table.deferredUntilMs = now + table.deferredForMs;
+  }
+
+  /** Records that a read of the table has caused a conflict, or has waited for a reservation. */
+  noteContention(tableId: number): void {
+    this.#addEvidence(this.#table(tableId), 'contention');
+  }
+
+  learn(statement: string, tableId: number, evidence: 'write' | ConflictRole): void {
+    if (this.isOff(evidence)) return;
+    const written = evidence === 'reader' ? 0 : 1;
+    const site = this.#site(statement, tableId, written, 1);
+    if (evidence === 'order' && !isFrequent(site)) return;
+    // A site that was only being scored starts afresh, like a new one.
+    if (Object.keys(site.until).length === 0) site.written = written;
+    this.#addEvidence(site, evidence);
+  }
+
+  noteReadEnd(statement: string, tableId: number, outcome: ReadOutcome): void {
+    const isKnown = this.#sites.get(keyOf(statement, tableId)) !== undefined;
+    if (!isKnown && !has(this.#table(tableId), 'contention', this.#env.clock.wallMs())) return;
+    const site = this.#site(statement, tableId, 0, 1);
+    // The evidence that created the site counts as an execution.
+    const weight = 1 / Math.min(++site.runs + 1, AVERAGED_RUNS);
+    site.written += weight * ((outcome === 'written' ? 1 : 0) - site.written);
+    site.writing += weight * ((outcome === 'read only' ? 0 : 1) - site.writing);
+  }
+
+  /**
+   * Counts a writing transaction that has read the table with reservations, or during a suspension. One that began
+   * before the last abort is left out, so that a burst of aborts counts once, and what it taught gets a chance to work.
+   */
+  noteWriterEnd(tableId: number, isAborted: boolean, beganMs: number): void {
+    const table = this.#table(tableId);
+    const now = this.#env.clock.wallMs();
+    // After the clock was set back, the last abort may seem to lie in the future.
+    if (beganMs < table.lastAbortMs && table.lastAbortMs <= now) return;
+    if (isAborted) table.lastAbortMs = now;
+    const kind = has(table, 'suspension', now) ? 'suspended' : 'reserved';
+    table[kind] = withOutcome(table[kind], isAborted, now);
+    if (policyOf(table, undefined, false, now).asksForSuspension)
+      this.#addEvidence(table, 'suspension');
+  }
+
+  /** Adds the evidence of another node, or that which was stored. Known sites keep this node's scores. */
+  merge(sites: readonly ReadSite[]): void {
+    for (const { statement, table, until, written, writing } of sites) {
+      const own =
+        statement === ANY_STATEMENT
+          ? this.#table(table)
+          : this.#site(statement, table, written, writing);
+      if (Object.keys(own.until).length === 0) own.written = written;
+      for (const evidence of Object.keys(LASTS_MS) as Evidence[]) {
+        const untilMs = until[evidence] ?? 0;
+        if (untilMs > (own.until[evidence] ?? 0)) own.until[evidence] = untilMs;
+      }
+    }
+  }
+
+  /** Returns the tables and sites whose evidence has not all expired. */
+  all(): ReadSite[] {
+    const now = this.#env.clock.wallMs();
+    return [...this.#tables.values(), ...this.#sites.values()]
+      .filter(({ until }) => Object.values(until).some((ms) => ms > now))
+      .map(sharedPartOf);
+  }
+
+  #addEvidence(record: ReadSite, evidence: Evidence): void {
+    const now = this.#env.clock.wallMs();
+    // Evidence is renewed only when half of its time has passed, so a steady workload causes no messages.
+    if (this.isOff(evidence) || has(record, evidence, now + LASTS_MS[evidence] / 2)) return;
+    record.until[evidence] = Math.round(now + LASTS_MS[evidence]);
+    if (this.#unsent.size === 0) {
+      this.#env.scheduler.defer(() => {
+        const sites = Array.from(this.#unsent, sharedPartOf);
+        this.#unsent.clear();
+        this.onEvidence(sites);
+      });
+    }
+    this.#unsent.add(record);
+    if (evidence !== 'suspension') this.onLearned();
+  }
+
+  #table(tableId: number): Table {
+    const known = this.#tables.get(tableId);
+    if (known !== undefined) return known;
+    const table: Table = {
+      statement: ANY_STATEMENT,
+      table: tableId,
+      until: {},
+      written: 1,
+      writing: 1,
+      waits: 0,
+      waitsSinceMs: 0,
+      deferredForMs: 0,
+      deferredUntilMs: 0,
+      reserved: NO_OUTCOMES,
+      suspended: NO_OUTCOMES,
+      lastAbortMs: 0,
+    };
+    this.#tables.set(tableId, table);
+    return table;
+  }
+
+  /** Returns the record of a site. A new one starts with these shares. */
+  #site(statement: string, table: number, written: number, writing: number): Site {
+    this.#table(table);
+    const known = this.#sites.get(keyOf(statement, table));
+    if (known !== undefined) return known;
+    const site = {
+      statement,
+      table,
+      until: {},
+      written,
+      writing,
+      runs: 0,
+      orderConflictAt: undefined,
+    };
+    this.#sites.set(keyOf(statement, table), site);
+    return site;
+  }
+}
+
+function keyOf(statement: string, tableId: number): string {
+  return `${tableId} ${statement}`;
+}
+
+function sharedPartOf({ statement, table, until, written, writing }: ReadSite): ReadSite {
+  return { statement, table, until, written, writing };
+}
+
+/** Records a conflict with the role `order`, and returns whether they are frequent enough to reserve the table. */
+function isFrequent(site: Site): boolean {
+  const { runs, orderConflictAt } = site;
+  site.orderConflictAt = runs;
+  // A statement in a loop reports one conflict several times.
+  if (orderConflictAt === runs) return false;
+  return runs - (orderConflictAt ?? 0) < ORDER_RUNS;
+}

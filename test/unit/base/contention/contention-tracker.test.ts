@@ -1,0 +1,151 @@
+import { describe, expect, it } from 'vitest';
+import type { ContentionSettings } from '../../../../base/contention/contention-tracker.ts';
+import { ContentionTracker, SITES_MAX } from '../../../../base/contention/contention-tracker.ts';
+
+const HOUR_MS = 3_600_000;
+
+function start(
+  settings: Partial<ContentionSettings> = {},
+  time = { ms: 1e9 },
+): { tracker: ContentionTracker; time: { ms: number } } {
+  const env = { clock: { wallMs: () => time.ms }, scheduler: { defer: queueMicrotask } };
+  return { tracker: new ContentionTracker(env, { deferAfterWaits: 4, ...settings }), time };
+}
+
+type Node = ReturnType<typeof start>;
+
+/** Runs `count` transactions of 50 ms in a row, of which `aborts` in 10 abort. Returns how many ran in a suspension. */
+function run({ tracker, time }: Node, count: number, aborts: number): number {
+  let suspended = 0;
+  for (let i = 0; i < count; i++) {
+    if (tracker.isSuspended(1)) suspended++;
+    time.ms += 50;
+    tracker.noteWriterEnd(1, (i * 3) % 10 < aborts, time.ms - 50);
+  }
+  return suspended;
+}
+
+describe('a suspension', () => {
+  it('begins after a few aborts on all nodes, and lasts for ten minutes', async () => {
+    const node = start();
+    const peer = start({}, node.time);
+    node.tracker.onEvidence = (sites) => peer.tracker.merge(sites);
+    peer.tracker.noteContention(1);
+    expect(run(node, 20, 3)).toBeGreaterThan(5);
+    await Promise.resolve();
+    expect(peer.tracker.reservationOf('s', 1)).toBeUndefined();
+    // Aborts without reservations are no reason for the peer to extend the suspension.
+    run(peer, 170, 4);
+    node.time.ms += 1500;
+    expect(peer.tracker.reservationOf('s', 1)).toBe('shared');
+    run(node, 1, 10);
+    expect(run(node, 11_900, 4)).toBe(11_900);
+    run(node, 400, 0);
+    expect(node.tracker.isSuspended(1)).toBe(false);
+  });
+
+  it('ends if aborts become much more frequent, and is not repeated', () => {
+    const node = start();
+    expect(run(node, 20, 2)).toBeGreaterThan(0);
+    expect(run(node, 190, 8)).toBe(190);
+    expect(run(node, 2000, 2)).toBeLessThan(10);
+  });
+
+  it('is not caused by one burst of aborts', () => {
+    const { tracker, time } = start();
+    const beganMs = time.ms;
+    for (let i = 0; i < 100; i++) {
+      time.ms++;
+      tracker.noteWriterEnd(1, true, beganMs);
+    }
+    expect(tracker.isSuspended(1)).toBe(false);
+  });
+});
+
+describe('deferral', () => {
+  const wait = ({ tracker, time }: Node, tableId: number, times: number, everyMs: number): void => {
+    for (let i = 0; i < times; i++, time.ms += everyMs) tracker.noteLockWait(tableId);
+  };
+
+  it('begins after many lock waits in one second', () => {
+    const node = start();
+    wait(node, 1, 3, 10);
+    wait(node, 2, 40, 500);
+    expect([1, 2].map((id) => node.tracker.defersUpdates(id))).toEqual([false, false]);
+    wait(node, 1, 4, 10);
+    expect([1, 2].map((id) => node.tracker.defersUpdates(id))).toEqual([true, false]);
+  });
+
+  it('lasts twice as long on each recurrence, up to about five minutes', () => {
+    const node = start();
+    const seconds = (): number => {
+      wait(node, 1, 4, 0);
+      let count = 0;
+      for (; node.tracker.defersUpdates(1); count++) node.time.ms += 1000;
+      return count;
+    };
+    expect(Array.from({ length: 7 }, seconds)).toEqual([10, 20, 40, 80, 160, 320, 320]);
+    node.time.ms += 320_000;
+    expect(seconds()).toBe(10);
+  });
+
+  it('applies to every table if the threshold is 0, unless it is switched off', () => {
+    expect(start({ deferAfterWaits: 0 }).tracker.defersUpdates(3)).toBe(true);
+    expect(
+      start({ deferAfterWaits: 0, contentionOff: ['deferral'] }).tracker.defersUpdates(3),
+    ).toBe(false);
+  });
+});
+
+describe('read sites', () => {
+  it('expire', () => {
+    const { tracker, time } = start();
+    tracker.learn('s', 1, 'reader');
+    expect(tracker.reservationOf('s', 1)).toBe('shared');
+    time.ms += 25 * HOUR_MS;
+    expect([tracker.reservationOf('s', 1), tracker.all()]).toEqual([undefined, []]);
+  });
+
+  it('reserve a read that is seldom written only after a conflict', () => {
+    const { tracker } = start();
+    tracker.learn('s', 1, 'write');
+    for (let i = 0; i < 50; i++) tracker.noteReadEnd('s', 1, i % 5 === 0 ? 'written' : 'read only');
+    expect(tracker.reservationOf('s', 1)).toBeUndefined();
+    tracker.learn('s', 1, 'writer');
+    expect(tracker.reservationOf('s', 1)).toBe('exclusive');
+  });
+
+  it('reserve other reads of a contended table, until they turn out to be read-only', () => {
+    const { tracker, time } = start();
+    const modes = (...statements: string[]): unknown[] =>
+      statements.map((each) => tracker.reservationOf(each, 1));
+    tracker.noteContention(1);
+    expect([...modes('s'), tracker.reservationOf('s', 2)]).toEqual(['shared', undefined]);
+    for (let i = 0; i < 2; i++) tracker.noteReadEnd('s', 1, 'read only');
+    for (let i = 0; i < 9; i++) tracker.noteReadEnd('t', 1, 'unwritten');
+    expect(modes('s', 't')).toEqual([undefined, 'shared']);
+    tracker.learn('t', 1, 'write');
+    time.ms += 2 * HOUR_MS;
+    expect(modes('t', 'u')).toEqual(['exclusive', undefined]);
+  });
+
+  it('keep the format in which version 4 sends and stores them', () => {
+    const { tracker, time } = start();
+    const sites = [
+      { statement: '*', table: 1, until: { contention: time.ms + 1 }, written: 1, writing: 1 },
+      { statement: 's', table: 2, until: { write: time.ms + 1 }, written: 0.6, writing: 0.9 },
+    ];
+    tracker.merge(sites);
+    expect([tracker.reservationOf('s', 1), tracker.reservationOf('s', 2)]).toEqual([
+      'shared',
+      'exclusive',
+    ]);
+    expect(tracker.all()).toEqual(sites);
+  });
+
+  it('are bounded', () => {
+    const { tracker } = start();
+    for (let table = 0; table <= SITES_MAX; table++) tracker.learn('s', table, 'write');
+    expect([tracker.all().length, tracker.hasTable(0)]).toEqual([SITES_MAX, false]);
+  });
+});
