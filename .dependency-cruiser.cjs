@@ -181,7 +181,8 @@ module.exports = {
       name: 'simulation-is-imported-by-its-commands-only',
       severity: 'error',
       from: {
-        pathNot: '^(src/(app/sim|testing)/|src/bin/commands/sim\\.ts|bench/round-trips/|test/)',
+        pathNot:
+          '^(src/(app/sim|testing)/|src/bin/commands/sim\\.ts|bench/(round-trips/|no-retry/simulated-cluster\\.ts)|test/)',
       },
       to: { path: '^src/app/sim/' },
     },
