@@ -205,7 +205,7 @@ const WAITING_FUNCTIONS = new Set([
   'pg_notify',
   'pg_export_snapshot',
   'quorate_timestamp',
-  // The transaction id functions begin a transaction, which the single-row fast paths would never end.
+  // The transaction id functions begin a transaction, which a row program must not do.
   'txid_current',
   'txid_current_if_assigned',
   'pg_current_xact_id',

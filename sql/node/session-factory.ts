@@ -102,7 +102,7 @@ export interface SessionFactoryOptions {
   readonly callRunner?: CallRunner;
   /** The memory limit for all statements and sessions together. Without it, only `work_mem` bounds them. */
   readonly memory?: NodeMemory;
-  /** The size of the plan cache. With 0, every statement is planned, and none takes a single-row route. */
+  /** The size of the plan cache. With 0, every statement is planned. */
   readonly plansMax?: number;
   /** Settings whose values this node determines, such as its connection limit and its port. */
   readonly serverSettings?: ReadonlyMap<string, string>;

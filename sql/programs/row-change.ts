@@ -8,6 +8,7 @@
  */
 import { must } from '../../base/assert.ts';
 import type { FencedKey, KvRow, LockedRow, LockOptions } from '../../base/kv/kv-client.ts';
+import type { LockStrength } from '../../base/kv/lock-strength.ts';
 import type { RowTxn } from '../../base/kv/row-programs.ts';
 import { thenMaybe, type MaybePromise } from '../../base/maybe-promise.ts';
 import type { Key } from '../../base/span.ts';
@@ -51,6 +52,8 @@ import { SlotExpressions } from './slot-expressions.ts';
  */
 export interface RowChange {
   readonly kind: 'insert' | 'upsert' | 'update' | 'delete';
+  /** The lock on the stored row. An update that changes no key does not wait for FOR KEY SHARE. */
+  readonly strength: LockStrength;
   /** For an upsert, the ids of the indexes whose conflicts it handles. Undefined means all unique indexes. */
   readonly arbiters: readonly number[] | undefined;
   /** The conditions that the stored row must meet. */
@@ -83,6 +86,8 @@ type Reference = FencedKey & { readonly indexOid: number };
 export interface Decision extends RowEffects {
   /** The row that RETURNING sees. It begins with the columns of the written or deleted row. */
   readonly row: Row;
+  /** The stored row, unless the change is an insertion. */
+  readonly before: Row | undefined;
   readonly present: readonly Reference[];
   /** False if the row violates a foreign key whatever the referenced table contains. */
   readonly mayBeValid: boolean;
@@ -93,7 +98,7 @@ export interface ChangeSession {
   /** Locks the row to update or delete. */
   lockRow(key: Key): MaybePromise<LockedRow | undefined>;
   /** Checks the row's foreign keys again, and reports a violation or defers it. */
-  checkReferences(row: Row): Steps<void>;
+  checkReferences(row: Row, before: Row | undefined): Steps<void>;
 }
 
 const NONE: readonly never[] = [];
@@ -156,7 +161,7 @@ export class CompiledChange {
     if (decision.mayBeValid && (present.length === 0 || (yield* arePresent(txn, present))))
       return result;
     if (session === undefined) return undefined;
-    yield* session.checkReferences(row);
+    yield* session.checkReferences(row, decision.before);
     return result;
   }
 
@@ -187,7 +192,10 @@ export class CompiledChange {
     key = must(key);
     if (row === undefined && session !== undefined)
       value = (yield* wait(session.lockRow(key)))?.value;
-    else value ??= (yield* wait(txn.lock([key], codec.fence, lock)))[0]?.value;
+    else if (value === undefined) {
+      const options = { strength: change.strength, wait: lock.wait, timeoutMs: lock.timeoutMs };
+      value = (yield* wait(txn.lock([key], codec.fence, options)))[0]?.value;
+    }
     if (value === undefined) return undefined;
     const revision = change.readsRevision
       ? revisionOf((yield* wait(txn.getVersions([key], codec.fence)))[0])
@@ -206,7 +214,8 @@ export class CompiledChange {
   inserted(row: Row, unused: readonly Key[], args: ChangeArguments): Decision {
     const present: Reference[] = [];
     const mayBeValid = addReferences(args.links, undefined, row, args, present);
-    return { row, unused, writes: insertWrites(this.codec, row), present, mayBeValid };
+    const writes = insertWrites(this.codec, row);
+    return { row, before: undefined, unused, writes, present, mayBeValid };
   }
 
   /** Computes what the change does to a stored row. Only offloaded calls and triggers can make it wait. */
@@ -223,7 +232,7 @@ export class CompiledChange {
       if (!holds) return undefined;
       if (change.kind === 'delete') {
         const writes = deleteWrites(codec, stored.key, before);
-        return { row: seen, unused: NONE, writes, present: NONE, mayBeValid: true };
+        return { row: seen, before, unused: NONE, writes, present: NONE, mayBeValid: true };
       }
       return thenMaybe(this.#assigned(before, seen, args), (given) => {
         if (given === undefined) return undefined;
@@ -239,7 +248,7 @@ export class CompiledChange {
         const links = this.assignedLinks.flatMap((position) => args.links[position] ?? NONE);
         const mayBeValid = addReferences(links, before, after, args, present);
         const row = change.readsRevision ? [...after, revision] : after;
-        return { row, unused, writes, present, mayBeValid };
+        return { row, before, unused, writes, present, mayBeValid };
       });
     });
   }

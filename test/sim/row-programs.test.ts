@@ -1,5 +1,6 @@
 /** Tests which statements take one request to a leader on another node, and how the leader gets their programs. */
 import { expect, it } from 'vitest';
+import { CollectingSink } from '../../src/app/sim/collecting-sink.ts';
 import { Setting } from './setting.ts';
 
 const SCHEMA = [
@@ -102,4 +103,72 @@ it('does not ask a leader that lacks the index entries or the referenced rows', 
   expect(await run('UPDATE users SET count = 1 WHERE id = 1')).toMatchObject({
     routeRowAtLeader: 1,
   });
+});
+
+it('does not make an update wait for FOR KEY SHARE unless it changes a key', async () => {
+  const { at, client, run } = await start();
+  const holder = await at.world.settle(at.connect(at.leader));
+  await at.all(holder, ['BEGIN', 'SELECT id FROM users WHERE id = 1 FOR KEY SHARE']);
+  await at.all(client, ['SET lock_timeout = 100']);
+  expect(await run('UPDATE users SET count = 1 WHERE id = 1')).toMatchObject({
+    response: 'UPDATE 1',
+    routeRowAtLeader: 1,
+  });
+  expect(await run("UPDATE users SET email = 'c' WHERE id = 1")).toMatchObject({
+    response: '55P03',
+  });
+});
+
+it('leaves no lock on a row that DO NOTHING skips and the user may not read', async () => {
+  const { at, client } = await start();
+  const writer = await at.world.settle(at.connect(at.leader));
+  await at.all(client, [
+    'CREATE ROLE writer; GRANT INSERT ON teams TO writer; SET lock_timeout = 100',
+  ]);
+  expect(
+    await at.all(writer, [
+      'SET ROLE writer',
+      'BEGIN',
+      'INSERT INTO teams VALUES (1) ON CONFLICT DO NOTHING',
+    ]),
+  ).toEqual(['SET', 'BEGIN', 'INSERT 0 0']);
+  expect(await at.all(client, ['SELECT id FROM teams WHERE id = 1 FOR UPDATE'])).toEqual([
+    'SELECT 1 1',
+  ]);
+});
+
+it('completes an EXECUTE whose row reaches the row limit', async () => {
+  const { at, client } = await start();
+  const { session } = client;
+  const sink = new CollectingSink(() => session.format());
+  await at.all(client, [
+    'PREPARE take AS UPDATE users SET count = count - 1 WHERE id = 1 RETURNING count',
+  ]);
+  const execute = async (): Promise<void> => {
+    await session.parse('', 'EXECUTE take', []);
+    await session.bind('', '', []);
+    await session.execute('', 1, false, sink);
+    await session.sync();
+    await session.bind('', '', []);
+    await session.execute('', 1, true, sink);
+  };
+  await at.world.settle(execute());
+  expect(sink.results).toMatchObject([
+    { rows: [['4']], tag: 'UPDATE 1' },
+    { rows: [['3']], tag: 'UPDATE 1' },
+  ]);
+});
+
+it('checks only the foreign keys that an update changes', async () => {
+  const { at, client } = await start();
+  const responses = await at.all(client, [
+    `CREATE TABLE games (id int PRIMARY KEY, home int, away int REFERENCES teams INITIALLY DEFERRED);
+     INSERT INTO games VALUES (1, 9, 1); ALTER TABLE games ADD FOREIGN KEY (home) REFERENCES teams NOT VALID`,
+    'UPDATE games SET away = 2 WHERE id = 1',
+    'BEGIN',
+    'UPDATE games SET away = 3 WHERE id = 1',
+    'INSERT INTO teams VALUES (3)',
+    'COMMIT',
+  ]);
+  expect(responses.slice(1)).toEqual(['UPDATE 1', 'BEGIN', 'UPDATE 1', 'INSERT 0 1', 'COMMIT']);
 });

@@ -1,6 +1,7 @@
 /**
  * Refuses writes to a `fenced_by` table that lack a fencing token (COORD-3). A `TableWriter` can write only through
- * `guardedWrites`, so the check covers every statement and route. A writer without a guard cannot write such a table.
+ * `guardedWrites`, and no row program writes such a table, so the check covers every statement and route. A writer
+ * without a guard cannot write it.
  */
 import { must } from '../../../base/assert.ts';
 import type { KvTxn } from '../../../base/kv/kv-client.ts';

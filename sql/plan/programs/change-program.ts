@@ -140,7 +140,7 @@ export class ChangeProgram {
           if (tally !== undefined && row?.value !== undefined) tally.rows++;
           return row;
         }),
-      checkReferences: (row) => checkReferences(this.compiled, row, frame),
+      checkReferences: (row, before) => checkReferences(this.compiled, row, before, frame),
     });
   }
 
@@ -171,9 +171,17 @@ export class ChangeProgram {
 }
 
 /** Checks the row's foreign keys as the operators do, which reports a violation or defers it. */
-function* checkReferences({ table, codec }: CompiledChange, row: Row, frame: Frame): Steps<void> {
+function* checkReferences(
+  { table, codec }: CompiledChange,
+  row: Row,
+  before: Row | undefined,
+  frame: Frame,
+): Steps<void> {
   const work = referentialWork(frame);
   const key = codec.primaryKey(row);
-  for (const check of (yield* work.constraintsOf(table)).outgoing) check.inserted(row, key);
+  for (const check of (yield* work.constraintsOf(table)).outgoing) {
+    if (before === undefined) check.inserted(row, key);
+    else check.updated(before, row, { after: key, wasWritten: false });
+  }
   yield* work.finish();
 }

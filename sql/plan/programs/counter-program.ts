@@ -31,6 +31,7 @@ export function counterPlanOf(ctx: BindContext, rel: Rel): CounterPlan | undefin
   if (table?.kind !== 'table' || table.rowSecurity !== undefined) return undefined;
   const increment: RowChange = {
     kind: 'upsert',
+    strength: 'update',
     arbiters: undefined,
     conditions: [withValue('<', { kind: 'constant', type: INT8, value: VALUE_MAX })],
     set: [{ ordinal: 1, expr: withValue('+', ONE) }],

@@ -59,6 +59,7 @@ export const INELIGIBLE = {
   session: 'it looks up object names or changes a setting',
   systemColumn: 'it uses ctid or tableoid',
   policy: 'it writes to a table with row security',
+  hiddenConflict: 'it has ON CONFLICT DO NOTHING, and the user may not read the table',
   fenced: 'it writes to a table that needs a fencing token',
   replicaIdentity: 'its table lacks the replica identity that a publication needs',
   check: 'a CHECK constraint needs the session',
@@ -119,7 +120,10 @@ export function rowProgramOf({ ctx, rel, columns, scans }: PlannedRel): RowProgr
   const triggers = (written.triggers ?? []).filter((each) =>
     named.events.some((event) => isCausedBy(each, written, event, named)),
   );
+  const conflict = change.kind === 'insert' ? change.onConflict : undefined;
   if (ctx.hasPolicies) return 'policy';
+  // A program locks its keys before it reads them, and would keep the lock of a row that it skips.
+  if (conflict?.looksFirst === true) return 'hiddenConflict';
   if (fencedBy(written) !== undefined) return 'fenced';
   if (REFUSABLE_OPERATIONS.some((op) => named.events.includes(op) && refusalOf(written, op)))
     return 'replicaIdentity';
@@ -146,10 +150,10 @@ export function rowProgramOf({ ctx, rel, columns, scans }: PlannedRel): RowProgr
   const slots = slotsOf(change.kind === 'insert' ? change : must(scan));
   if ([...used].some((id) => !slots.has(id))) return 'notOneRow';
   const slotted = (scalar: Scalar): Scalar => bySlot(scalar, slots);
-  const conflict = change.kind === 'insert' ? change.onConflict : undefined;
   const where = conflict?.update?.where;
   const program: RowChange = {
     kind: conflict === undefined ? change.kind : 'upsert',
+    strength: source.lookup?.node.byKey?.lock?.strength ?? 'update',
     arbiters: conflict?.arbiters && [...conflict.arbiters],
     conditions: (where === undefined ? source.conditions : [where]).map(slotted),
     set: set.map(({ ordinal, expr }) => ({ ordinal, expr: slotted(expr) })),

@@ -181,7 +181,8 @@ export function respond(
   sink.columns(columns);
   if (row === undefined) return tag;
   return thenMaybe(sink.row(row), () => {
-    if (maxRows !== 1) return tag;
+    // EXECUTE ignores the row limit. Its portal would run the statement again if it were resumed.
+    if (maxRows !== 1 || portal === undefined) return tag;
     // As in PostgreSQL, a portal that reaches its row limit is suspended even if no rows remain.
     sink.suspended();
     return undefined;
