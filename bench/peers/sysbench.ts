@@ -5,6 +5,7 @@
  * After 40001, 40P01 or 23505, sysbench rolls back, counts the error, and continues with a new transaction instead of
  * retrying. Any other error ends the run.
  */
+import { randomInt } from 'node:crypto';
 import process from 'node:process';
 import { QuorateError } from '../../base/errors.ts';
 import type { Endpoint } from '../driver/target.ts';
@@ -32,7 +33,9 @@ export async function runSysbench(
     shares(threads, nodes.length).map(async (count, i) => {
       const node = nodes[i];
       if (count === 0 || node === undefined) return '';
-      return sysbench(node, [`--threads=${count}`, `--time=${seconds}`, 'run']);
+      // The default seed is the current second, so the processes would all run the same transactions and conflict.
+      const seed = `--rand-seed=${randomInt(1, 2 ** 31)}`;
+      return sysbench(node, [`--threads=${count}`, `--time=${seconds}`, seed, 'run']);
     }),
   );
   return sumOutcomes(outputs.filter((output) => output !== '').map(parseSysbench));
