@@ -109,7 +109,8 @@ async function buildScript(file, { exports, aliases, externals }) {
 function withoutSimHooks(code) {
   const checked = code.replace(/(?<!function |\.)\bisBroken\([^()]+\)/g, 'false');
   if (!code.includes('/sim-hooks/probe.js')) return checked;
-  return checked.replace(/(?<![.#])\breached\(/g, 'false && $&');
+  // A probe's argument has a string literal. That tells it from a local function of the same name.
+  return checked.replace(/(?<![.#])\breached\((?=[^()]*['"])/g, 'false && $&');
 }
 
 /**
