@@ -75,6 +75,7 @@ const RETIRED_IN_NAMES: Readonly<Record<string, string>> = {
   delicate: 'volatile',
   heir: 'transferTarget',
   heirs: 'transferTargets',
+  lately: 'recently',
   meant: 'matches, selected',
   mend: 'repair',
   misfit: 'mismatch',

@@ -1,0 +1,417 @@
+/**
+ * The reading half of a transaction at its gateway (cluster-txn.ts). All reads use the snapshot (TXN-2), which
+ * txn-snapshot.ts takes. They see the transaction's own writes, join its read set, and may take reservations (TXN-22).
+ */
+import type { Cancellation } from '../../base/cancellation.ts';
+import { cancellationOf } from '../../base/cancellation.ts';
+import type { TxnId } from '../../base/ids.ts';
+import type { MaybePromise } from '../../base/maybe-promise.ts';
+import { thenMaybe } from '../../base/maybe-promise.ts';
+import { isBroken } from '../../base/sim-hooks/mutant.ts';
+import type { Key, Span } from '../../base/span.ts';
+import { spanHasAll } from '../../base/span.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
+import { TS_ZERO } from '../../base/timestamp.ts';
+import type {
+  BeginOptions,
+  KvCursor,
+  KvReads,
+  KvVersion,
+  LeaderReads,
+  ScanOptions,
+  TableFence,
+  TxnStatement,
+} from '../../base/kv/kv-client.ts';
+import { KvError, SchemaMismatch, ReadConflict } from '../../base/kv/kv-errors.ts';
+import type { LockStrength } from '../../base/kv/lock-strength.ts';
+import type { ReadAdvisor } from '../../base/kv/read-advisor.ts';
+import type { ReadFilter } from '../../base/kv/read-filter.ts';
+import type { RangeReply } from '../protocol/requests.ts';
+import { decodeVersioned } from '../protocol/versioned-values.ts';
+import type { SendOptions } from './routing/range-router.ts';
+import { DeferredPrograms } from './programs/deferred-programs.ts';
+import { KnownRows } from './reads/known-rows.ts';
+import { getKeys } from './reads/range-gets.ts';
+import { ReadSet } from './reads/read-set.ts';
+import type { Reader } from './reservations/txn-reservations.ts';
+import { TxnReservations } from './reservations/txn-reservations.ts';
+import type { Change } from './reads/revalidation.ts';
+import { revalidate } from './reads/revalidation.ts';
+import { FollowerReads } from './reads/follower-reads.ts';
+import { DistributedScan, hasSeveralLeaders } from './reads/distributed-scan.ts';
+import { TxnFences } from './txn-fences.ts';
+import { TxnCursor } from './reads/txn-cursor.ts';
+import type { TxnServices } from './txn-services.ts';
+import { TxnSnapshot } from './reads/txn-snapshot.ts';
+import { REQUEST_TIMEOUT_MS } from './txn-services.ts';
+import type { ViewedTxn } from './reads/txn-view.ts';
+import { TxnView } from './reads/txn-view.ts';
+import { WriteBuffer } from './writes/write-buffer.ts';
+
+export abstract class ReadingTxn {
+  readonly txnId: TxnId;
+  protected readonly services: TxnServices;
+  cancellation: Cancellation;
+  writes: WriteBuffer;
+  reads = new ReadSet();
+  protected deferred: DeferredPrograms;
+  readonly #followerReads: FollowerReads;
+  knownRows: KnownRows | undefined;
+  protected statement: TxnStatement | undefined;
+  protected advisor: ReadAdvisor | undefined;
+  /** Created on the first read of a statement that has an advisor. */
+  protected reservations: TxnReservations | undefined;
+  fences = new TxnFences();
+  readonly snapshot: TxnSnapshot;
+  protected isEnded = false;
+
+  constructor(services: TxnServices, options: BeginOptions) {
+    this.services = services;
+    this.writes = new WriteBuffer(services.writeRoom);
+    this.#followerReads = new FollowerReads(services);
+    this.cancellation = cancellationOf(options.signal);
+    this.deferred = new DeferredPrograms(services);
+    this.snapshot = new TxnSnapshot(services, {
+      isGated: options.hasRecentConflict === true && !services.contention.isOff('admission'),
+      cancellation: () => this.cancellation,
+      live: () => this.checkActive(),
+    });
+    if (options.asOf !== undefined) this.snapshot.choose(options.asOf);
+    this.txnId = services.ids.next() as string as TxnId;
+    services.env.counters.txnsBegun++;
+  }
+
+  beginStatement(statement: TxnStatement): void {
+    this.reads.statement = this.statement = statement;
+    this.advisor = statement.advisor;
+    this.reservations?.reportProgress();
+  }
+
+  get hasUsedTables(): boolean {
+    return this.reads.tables.length > 0;
+  }
+
+  get snapshotTs(): Timestamp | undefined {
+    return this.snapshot.ts;
+  }
+
+  takeSnapshot(): MaybePromise<Timestamp> {
+    return this.readTs();
+  }
+
+  pinSnapshot(): MaybePromise<Timestamp> {
+    return this.snapshot.pin();
+  }
+
+  get hasWrites(): boolean {
+    return !this.writes.isEmpty || this.fences.hasBumps || !this.deferred.isEmpty;
+  }
+
+  /**
+   * Returns the snapshot timestamp, and takes the snapshot if there is none yet. `byRead` sends a first read whose
+   * reply may supply the snapshot.
+   */
+  protected readTs(byRead?: () => MaybePromise<Timestamp | undefined>): MaybePromise<Timestamp> {
+    return this.snapshot.read(byRead);
+  }
+
+  get(
+    k: Key,
+    table: TableFence | undefined,
+    filter?: ReadFilter,
+  ): MaybePromise<Uint8Array | undefined> {
+    if (this.deferred.needsFlush(table))
+      return thenMaybe(this.flush(table), () => this.get(k, table, filter));
+    const own = this.writes.isEmpty ? undefined : this.writes.get(k);
+    if (own !== undefined) return own ?? undefined;
+    return thenMaybe(this.#fetch([k], table, filter), ([value]) => value);
+  }
+
+  getMany(
+    keys: readonly Key[],
+    table: TableFence | undefined,
+    filter?: ReadFilter,
+  ): MaybePromise<readonly (Uint8Array | undefined)[]> {
+    if (this.deferred.needsFlush(table))
+      return thenMaybe(this.flush(table), () => this.getMany(keys, table, filter));
+    return this.writes.overlay(keys, (missing) => this.#fetch(missing, table, filter));
+  }
+
+  getVersions(
+    keys: readonly Key[],
+    table: TableFence | undefined,
+  ): MaybePromise<readonly (KvVersion | undefined)[]> {
+    if (this.deferred.needsFlush(table))
+      return thenMaybe(this.flush(table), () => this.getVersions(keys, table));
+    return this.#versionsOf(keys, table, this.writes);
+  }
+
+  #versionsOf(
+    keys: readonly Key[],
+    table: TableFence | undefined,
+    writes: WriteBuffer,
+  ): MaybePromise<readonly (KvVersion | undefined)[]> {
+    this.checkOwnWrites(table);
+    const values = writes.overlay(keys, (missing) => {
+      if (table !== undefined) this.reads.addTable(table.tableId);
+      this.reads.addPoints(missing, undefined);
+      return this.#readKeys(missing, table, true);
+    });
+    return thenMaybe(values, (found) =>
+      keys.map((key, i) => {
+        const value = found[i];
+        const isOwn = writes.get(key) !== undefined;
+        return value && (isOwn ? { value, ts: undefined } : decodeVersioned(value));
+      }),
+    );
+  }
+
+  haveRows(keys: readonly Key[], table: TableFence): MaybePromise<readonly boolean[]> {
+    return this.deferred.haveRows(keys, (others) => {
+      const rows = this.writes.overlay(others, (missing) => {
+        this.reads.addTable(table.tableId);
+        const values = this.#valuesOf(missing, table);
+        return thenMaybe(values, (found) => this.reads.addExistenceChecks(missing, found));
+      });
+      return thenMaybe(rows, (found) => found.map((row) => row !== undefined));
+    });
+  }
+
+  requireRow(key: Key, table: TableFence): MaybePromise<Uint8Array | undefined> {
+    if (this.deferred.needsFlush(table))
+      return thenMaybe(this.flush(table), () => this.requireRow(key, table));
+    const own = this.writes.get(key);
+    if (own !== undefined) return own ?? undefined;
+    this.reads.addTable(table.tableId);
+    return thenMaybe(this.#valuesOf([key], table), ([value]) => {
+      this.reads.addExistenceChecks([key], [value]);
+      if (value !== undefined) this.reads.keepExistenceCheck(key);
+      return value;
+    });
+  }
+
+  wrote(key: Key): boolean {
+    return this.writes.get(key) !== undefined;
+  }
+
+  scan(span: Span, table: TableFence | undefined, options?: ScanOptions): KvCursor {
+    return this.#scan(span, table, options, () => this.writes);
+  }
+
+  get atLeaders(): LeaderReads {
+    return {
+      maySpread: (span) => !this.hasWrites && hasSeveralLeaders(this.services, span),
+      scan: (spans, table, program, filter) =>
+        thenMaybe(this.readTs(), (ts) => {
+          this.reads.addTable(table.tableId);
+          for (const span of spans) this.reads.addSpan(span, filter);
+          return new DistributedScan(
+            this.services,
+            spans,
+            { program, table, ts },
+            this.cancellation,
+          );
+        }),
+    };
+  }
+
+  view(): KvReads {
+    const ports: ViewedTxn = {
+      fetch: (keys, table, filter) =>
+        thenMaybe(this.flush(table), () => this.#fetch(keys, table, filter)),
+      versions: (keys, table, writes) =>
+        thenMaybe(this.flush(table), () => this.#versionsOf(keys, table, writes())),
+      scan: (...asked) => this.#scan(...asked),
+    };
+    return new TxnView(ports, this.writes);
+  }
+
+  #scan(
+    span: Span,
+    table: TableFence | undefined,
+    options: ScanOptions = {},
+    writes: () => WriteBuffer,
+  ): KvCursor {
+    this.checkOwnWrites(table);
+    if (table !== undefined) this.reads.addTable(table.tableId);
+    const reader = this.#readerOf(table, options.filter);
+    return new TxnCursor(
+      {
+        router: this.services.router,
+        reads: this.#followerReads,
+        writes,
+        cancellation: () => this.cancellation,
+        readTs: (byRead, next) =>
+          thenMaybe(this.flush(table), () => {
+            const reserving = reader && this.reservations?.beforeBatch(reader, next);
+            return reserving?.then(() => this.readTs(byRead)) ?? this.readTs(byRead);
+          }),
+        fences: () => this.fences.fencesToCheck(table),
+        onRead: (part) => {
+          if (reader !== undefined) this.reservations?.afterBatch(reader, part);
+          // The TXN-22 mutant leaves reserved reads out of the read set.
+          if (isBroken('TXN-22') && reader?.advisor.adviceFor(reader.tableId) !== undefined) return;
+          this.reads.addSpan(part, options.filter);
+        },
+        check: (reply) => this.check(reply),
+      },
+      span,
+      options,
+    );
+  }
+
+  #fetch(
+    keys: readonly Key[],
+    table: TableFence | undefined,
+    filter: ReadFilter | undefined,
+  ): MaybePromise<readonly (Uint8Array | undefined)[]> {
+    this.checkOwnWrites(table);
+    if (table !== undefined) this.reads.addTable(table.tableId);
+    const reader = this.#readerOf(table, filter);
+    const reserving =
+      reader && this.reservations?.beforeGet(reader, keys, this.fences.fencesToCheck(table));
+    // The keys join the read set afterwards, because they must not keep the snapshot from moving.
+    return thenMaybe(reserving, () => {
+      if (isBroken('TXN-22') && reader?.advisor.adviceFor(reader.tableId) !== undefined)
+        return this.#valuesOf(keys, table);
+      this.reads.addPoints(keys, filter);
+      return this.#valuesOf(keys, table);
+    });
+  }
+
+  /** Returns undefined if the current statement's reads of the table cannot take reservations (TXN-22). */
+  #readerOf(table: TableFence | undefined, filter: ReadFilter | undefined): Reader | undefined {
+    const advisor = this.advisor;
+    if (advisor === undefined || table === undefined) return undefined;
+    // A pinned snapshot cannot move after a wait, so waiting would not help.
+    if (this.snapshot.isPinned) return undefined;
+    this.reservations ??= new TxnReservations(this.services, {
+      txnId: this.txnId,
+      snapshot: this.snapshot,
+      reads: this.#followerReads,
+      cancellation: () => this.cancellation,
+      live: () => this.checkActive(),
+      hasWritesIn: (span) => !this.writes.isEmpty && this.writes.touches(span),
+      findConflict: async (from, to) => {
+        const change = await this.revalidate(this.reads.spans(), from, to);
+        return change && this.reads.conflictAt(change.key);
+      },
+    });
+    return { advisor, tableId: table.tableId, filter };
+  }
+
+  #valuesOf(
+    keys: readonly Key[],
+    table: TableFence | undefined,
+  ): MaybePromise<readonly (Uint8Array | undefined)[]> {
+    const known = table && this.knownRows?.find(keys, table, this.snapshot.ts);
+    if (known !== undefined) return known;
+    const values = this.#readKeys(keys, table, false);
+    // Only statements in a block have an advisor. Reads of several keys are seldom repeated.
+    const key = keys.length === 1 && this.advisor !== undefined ? keys[0] : undefined;
+    if (key === undefined) return values;
+    return thenMaybe(values, (found) => {
+      this.keepRow(key, found[0], table, undefined);
+      return found;
+    });
+  }
+
+  #readKeys(
+    keys: readonly Key[],
+    table: TableFence | undefined,
+    isVersioned: boolean,
+  ): MaybePromise<readonly (Uint8Array | undefined)[]> {
+    const fences = this.fences.fencesToCheck(table);
+    const byRead = (): MaybePromise<Timestamp | undefined> =>
+      this.#takeSnapshotByRead(keys, fences, isVersioned);
+    return thenMaybe(this.readTs(byRead), (readTs) => {
+      const ts = isBroken('TXN-2') ? this.services.hlc.read() : readTs;
+      const options = this.sendOptions();
+      const check = (reply: RangeReply): void => this.check(reply);
+      const reads = this.#followerReads;
+      return getKeys(this.services, keys, { options, reads, ts, fences, isVersioned, check });
+    });
+  }
+
+  /**
+   * Tries to take the snapshot with a read of these keys, which saves a clock round (TXN-1). Returns undefined if that
+   * is not possible.
+   */
+  #takeSnapshotByRead(
+    keys: readonly Key[],
+    fences: readonly TableFence[],
+    isVersioned: boolean,
+  ): MaybePromise<Timestamp | undefined> {
+    const [first] = keys;
+    if (first === undefined) return undefined;
+    const range = this.services.router.find(first);
+    if (!spanHasAll(range, keys)) return undefined;
+    const request = {
+      kind: 'get',
+      keys,
+      ts: TS_ZERO,
+      fences,
+      openedBy: undefined,
+      isVersioned,
+    } as const;
+    return this.#followerReads.open(range, request, this.sendOptions());
+  }
+
+  /** Keeps the value of a row that was locked or read. The snapshot must already include that value. */
+  keepRow(
+    key: Key,
+    value: Uint8Array | undefined,
+    table: TableFence | undefined,
+    strength: LockStrength | undefined,
+  ): void {
+    const { ts } = this.snapshot;
+    if (table === undefined || ts === undefined) return;
+    (this.knownRows ??= new KnownRows()).add({ key, value, strength, table }, ts);
+  }
+
+  revalidate(
+    spans: readonly Span[],
+    from: Timestamp,
+    to: Timestamp,
+    looksBack?: boolean,
+  ): Promise<Change | undefined> {
+    return revalidate(this.services, spans, {
+      from,
+      to,
+      looksBack,
+      options: this.sendOptions(),
+      check: (reply) => this.check(reply),
+    });
+  }
+
+  /**
+   * A request would miss the transaction's own writes if they belong to another schema version, because a TRUNCATE or a
+   * rewrite gives the table new keys. A replay plans them again.
+   */
+  protected checkOwnWrites(table: TableFence | undefined): void {
+    if (table !== undefined && this.fences.wroteOtherVersion(table))
+      throw new ReadConflict(undefined, undefined, undefined, [table.tableId]);
+  }
+
+  /** Runs the deferred programs of a table as ordinary statements (TXN-17). */
+  protected abstract flush(table: TableFence | 'any' | undefined): MaybePromise<void>;
+
+  checkActive(): void {
+    if (this.isEnded) throw new KvError('cancelled', 'the transaction has ended');
+  }
+
+  check(reply: RangeReply): void {
+    this.checkActive();
+    if (reply.kind === 'schemaMismatch')
+      throw new SchemaMismatch(reply.tableId, reply.foundVersion);
+    if (reply.kind === 'tooOld')
+      throw new KvError(
+        'too_old',
+        'the snapshot is older than the row versions that the range keeps',
+      );
+  }
+
+  protected sendOptions(): SendOptions {
+    return { timeoutMs: REQUEST_TIMEOUT_MS, cancellation: this.cancellation };
+  }
+}
