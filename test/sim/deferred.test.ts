@@ -60,7 +60,9 @@ describe('a deferred update of a contended row', () => {
       'CREATE TABLE s (k int PRIMARY KEY, at timestamptz)',
       'INSERT INTO s VALUES (1)',
     ]);
-    await at.all(one, [stamp, stamp, stamp, returning]);
+    await at.all(one, [stamp, returning]);
+    // The prediction reads the gateway's replica, which must have applied the row.
+    await at.world.run(200);
     let output: string[] = [];
     const counted = await at.counted(at.others[0], async () => {
       output = await at.all(one, ['BEGIN', returning, stamp, 'SELECT now()', 'COMMIT']);

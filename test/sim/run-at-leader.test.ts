@@ -106,7 +106,7 @@ describe('a statement on one row', () => {
         statement: 'put',
         parameters: [k, v],
       });
-      // Warm up, so that the leader's node has the plan and the gateway knows the range.
+      // Warm up, so that the gateway has the plan and knows the range.
       for (let i = 0; i < 6; i++) await at.world.settle(pipelined(client.session, [put(0, 'x')]));
       const units = [put(1, 'a'), put(2, 'b'), put(1, 'c'), put(3, 'no')];
       for (const v of ['d', 'e', 'f', 'g']) units.push(put(2, v));
@@ -116,9 +116,9 @@ describe('a statement on one row', () => {
       });
       const done = 'INSERT 0 1';
       expect(output).toEqual([done, done, done, '23514', done, done, done, done]);
-      // The counter omits the first statement of each batch. One batch of three precedes the failure. After it, one
-      // statement runs separately and three more form a batch.
-      expect(counted['sqlPipelined']).toBe(2 + 2);
+      // The counter omits the first statement of each batch. One batch of three precedes the failure. The other four
+      // follow it.
+      expect(counted['sqlPipelined']).toBe(2 + 3);
       const rows = 'SELECT 3 0 xxxxxx 1 ac 2 bdefg';
       expect(await at.all(client, ['SELECT * FROM t ORDER BY k'])).toEqual([rows]);
       await at.all(client, ['DROP TABLE t']);

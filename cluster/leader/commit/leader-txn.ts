@@ -171,7 +171,8 @@ export class LeaderTxn implements RowTxn {
     const { locks, pending } = this.#leader;
     const fence = fences.keyOf(table.tableId);
     const isChanging =
-      locks.isHeldExclusivelyByOther(fence, this.#txnId) ||
+      // Like a lock request, a program does not pass a schema change that is still waiting.
+      !locks.isFree(fence, this.#txnId, 'share') ||
       pending.writerOfKey(fence, TS_MAX) !== undefined;
     if (isChanging || fences.newest(table.tableId) !== table.version) throw STOPPED;
     this.#checked = table;
