@@ -30,7 +30,7 @@ const NO_WRITES: readonly Write[] = [];
 export function runPrograms(job: CommitJob): readonly Write[] | CommitWait | RangeReply {
   const { replica, leader, commit, programs } = job;
   if (programs.length === 0) return NO_WRITES;
-  const txn = new LeaderTxn(replica, leader, commit.txnId);
+  const txn = new LeaderTxn(replica, leader, commit.txnId, job.isAutocommit);
   for (const program of programs) {
     const { key } = program;
     const outcome = runOne(job, program, txn);

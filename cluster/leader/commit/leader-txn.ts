@@ -46,11 +46,13 @@ export class LeaderTxn implements RowTxn {
   readonly #replica: Replica;
   readonly #leader: LeaderState;
   readonly #txnId: TxnId;
+  readonly #isAutocommit: boolean;
   readonly #writes: Write[] = [];
   /** The last schema fence that was found to match the statement's plan. It is not checked again. */
   #checked: TableFence | undefined;
 
-  constructor(replica: Replica, leader: LeaderState, txnId: TxnId) {
+  constructor(replica: Replica, leader: LeaderState, txnId: TxnId, isAutocommit: boolean) {
+    this.#isAutocommit = isAutocommit;
     this.#replica = replica;
     this.#leader = leader;
     this.#txnId = txnId;
@@ -170,10 +172,11 @@ export class LeaderTxn implements RowTxn {
     const { fences } = this.#replica;
     const { locks, pending } = this.#leader;
     const fence = fences.keyOf(table.tableId);
-    const isChanging =
-      // Like a lock request, a program does not pass a schema change that is still waiting.
-      !locks.isFree(fence, this.#txnId, 'share') ||
-      pending.writerOfKey(fence, TS_MAX) !== undefined;
+    // Like a lock request, a new statement does not pass a schema change that is still waiting. A deferred one may.
+    const isLocked = this.#isAutocommit
+      ? !locks.isFree(fence, this.#txnId, 'share')
+      : locks.isHeldExclusivelyByOther(fence, this.#txnId);
+    const isChanging = isLocked || pending.writerOfKey(fence, TS_MAX) !== undefined;
     if (isChanging || fences.newest(table.tableId) !== table.version) throw STOPPED;
     this.#checked = table;
   }
