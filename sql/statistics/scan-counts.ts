@@ -10,7 +10,7 @@ const COUNTED_MAX = 200_000;
 export interface ScanCount {
   readonly oid: number;
   scans: number;
-  /** The time of the last scan, in Unix milliseconds. */
+  /** The start of the last statement that scanned it, in Unix milliseconds. */
   lastMs: number;
 }
 
@@ -31,12 +31,11 @@ export class TableScanCounts {
     this.#sinceMs = clock.wallMs();
   }
 
-  add(oid: number, scans: number): void {
-    const lastMs = this.#clock.wallMs();
+  add(oid: number, scans: number, lastMs = this.#clock.wallMs()): void {
     const known = this.#counts.get(oid);
     if (known !== undefined) {
       known.scans += scans;
-      known.lastMs = lastMs;
+      known.lastMs = Math.max(known.lastMs, lastMs);
       return;
     }
     // The ids of temporary objects are unique only within their session.

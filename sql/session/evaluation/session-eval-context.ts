@@ -88,8 +88,8 @@ export class SessionEvalContext implements EvalContext {
   /** The role that began the statement, or undefined for a superuser. A referential action does not change it. */
   #userOid: number | undefined;
   #statement!: Moment;
-  /** The statement's transaction block, or else the start of its transaction. */
-  #transaction!: TransactionBlock | Moment;
+  /** The statement's transaction block, or else the start of its transaction, if a message has fixed it. */
+  #transaction: TransactionBlock | Moment | undefined;
   #hasSlept = false;
   /** Whether each schema that this statement has asked about exists. */
   #schemas: Map<string, boolean> | undefined;
@@ -124,7 +124,7 @@ export class SessionEvalContext implements EvalContext {
     const { user } = settings.config;
     this.#userOid = user.isSuperuser ? undefined : user.oid;
     this.#statement = time.statement;
-    this.#transaction = block ?? time.transaction;
+    this.#transaction = block ?? time.fixedTransaction;
     this.#hasSlept = false;
     this.#schemas = undefined;
     this.#sizes = undefined;
@@ -150,7 +150,7 @@ export class SessionEvalContext implements EvalContext {
 
   /** Returns `now()`. Every clock reading fixes it, because it must not be later than any of them (TXN-27). */
   #fixNow(): bigint {
-    const transaction = this.#transaction;
+    const transaction = (this.#transaction ??= this.#ctx.time.transaction);
     if ('ms' in transaction) return microsOf(transaction.ms);
     this.#ctx.recorder.noteOrdered();
     return transaction.drawOrder.now(transaction.txn.snapshotTs, this.#statement);

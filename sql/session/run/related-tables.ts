@@ -19,7 +19,7 @@ import type { CatalogContext, SessionWith } from '../state/session-context.ts';
 
 export function relatedTables(
   ctx: CatalogContext &
-    SessionWith<'routines' | 'triggers' | 'shared.planner' | 'shared.scanCounts'>,
+    SessionWith<'routines' | 'time' | 'triggers' | 'shared.planner' | 'shared.scanCounts'>,
 ): RelatedTables {
   const { planner, catalogCache, scanCounts } = ctx.shared;
   const { triggers } = ctx;
@@ -39,7 +39,7 @@ export function relatedTables(
       ctx.block?.changes.add(id, rows);
       if (rows > 0 && ctx.routines.isRunning) triggers.noteWritten(id);
     },
-    countScans: (oid, scans) => scanCounts.add(oid, scans),
+    countScans: (oid, scans) => scanCounts.add(oid, scans, ctx.time.statementMs),
     referrerFilter,
     checksOf: (table, evalContext): CompiledCheck[] => [
       ...domainChecksOf(table, evalContext),

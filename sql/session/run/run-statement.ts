@@ -186,7 +186,14 @@ export class StatementLifecycle {
         try {
           let result = job.sentAhead && (yield* job.sentAhead());
           const call = result === undefined ? this.#readyCall(job, mode) : undefined;
-          if (call !== undefined) result = yield* this.#runDirectly(call, statement, job);
+          if (call !== undefined) {
+            try {
+              result = yield* this.#startDirectly(call, statement, job);
+            } finally {
+              statement.upcomingLocks = undefined;
+              if (portal !== undefined) portal.isRunning = false;
+            }
+          }
           if (result === undefined)
             tag = yield* this.#runHandler(yield* withSyntax(ctx, job), running);
           else {
@@ -264,8 +271,8 @@ export class StatementLifecycle {
     }
   }
 
-  /** Returns undefined if the statement must go to its handler. That includes a restart, which may need a new plan. */
-  *#runDirectly(
+  /** Gives undefined if the statement must go to its handler. That includes a restart, which may need a new plan. */
+  #startDirectly(
     call: ProgramCall,
     statement: BlockStatement,
     { portal }: ClientJob,
@@ -278,14 +285,9 @@ export class StatementLifecycle {
       if (program?.kind !== 'change' || program.locksOnce)
         statement.upcomingLocks = this.#hooks.upcomingLocks;
     }
-    try {
-      return yield* restarting(ctx, (restarts) =>
-        restarts === 0 ? runProgram(ctx, call) : wait(undefined),
-      );
-    } finally {
-      statement.upcomingLocks = undefined;
-      if (portal !== undefined) portal.isRunning = false;
-    }
+    return restarting(ctx, (restarts) =>
+      restarts === 0 ? runProgram(ctx, call) : wait(undefined),
+    );
   }
 
   /** Runs a statement, and then gives its unused values back to their sequences, even if it fails with a `SqlError`. */

@@ -55,6 +55,11 @@ export class MessageTime {
     return this.statement.ms;
   }
 
+  /** Like `transaction`, but does not read the clocks. */
+  get fixedTransaction(): Moment | undefined {
+    return this.#transaction;
+  }
+
   /** The arrival of the first message since `answered`. A transaction that begins now uses it for `now()`. */
   get transaction(): Moment {
     return (this.#transaction ??= this.read());
