@@ -8,7 +8,7 @@ const only = (name, from, to) => ({
 });
 
 /** The basic types and helpers in `base`, without the ports and the key-value interface. */
-const BASICS = 'base/(?!env/|kv/)';
+const BASICS = 'base/(?!contention/|env/|kv/)';
 
 /** The layers of `sql`, from the bottom up. A layer imports nothing from those above it, not even types. */
 const SQL_LAYERS = [
@@ -101,6 +101,7 @@ module.exports = {
     only('base', `^${BASICS}`, `^${BASICS}`),
     only('coord-client', '^src/coord/', '^src/coord/'),
     only('ports', '^base/env/[^/]+$', `^(${BASICS}|base/env/)`),
+    only('contention', '^base/contention/', `^(${BASICS}|base/(contention/|env/env\\.ts|kv/))`),
     only('kv', '^base/kv/', `^(${BASICS}|base/kv/)`),
     only(
       'env-node',
@@ -145,7 +146,7 @@ module.exports = {
     only(
       'sql',
       '^sql/',
-      `^(${BASICS}|base/kv/|sql/|node_modules/(chevrotain|@chevrotain|@types|snowball-stemmers|@orama|@noble|fflate)|module$)`,
+      `^(${BASICS}|base/(contention|kv)/|sql/|node_modules/(chevrotain|@chevrotain|@types|snowball-stemmers|@orama|@noble|fflate)|module$)`,
     ),
     ...sqlLayers,
     {

@@ -117,3 +117,8 @@ const DEFAULT_FLAGS: Readonly<Record<KvErrorCode, Partial<ErrorFlags>>> = {
   too_old: {},
   cancelled: {},
 };
+
+/** An error handler for requests that may fail without harm. It rethrows anything but a `KvError`. */
+export function ignoreKvError(error: unknown): void {
+  if (!(error instanceof KvError)) throw error;
+}

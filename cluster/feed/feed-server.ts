@@ -15,7 +15,7 @@ import { reached } from '../../base/sim-hooks/probe.ts';
 import { Slots } from '../../base/slots.ts';
 import { intersectSpans, spanContains, type Span } from '../../base/span.ts';
 import { maxTimestamp, TS_MAX, type Timestamp } from '../../base/timestamp.ts';
-import { DamagedEntry } from '../../storage/engine/engine.ts';
+import { ignoreDamagedEntry } from '../../storage/engine/engine.ts';
 import type { Mvcc } from '../../storage/mvcc/mvcc.ts';
 import type { LeaderState } from '../leader/leader-state.ts';
 import { excludesNewWrites, type Published } from '../leader/reads/close-timestamp.ts';
@@ -222,7 +222,7 @@ export class FeedServer {
         continue;
       }
       const read = (): Promise<FeedSection | undefined> => this.#page(part, pull, limitBytes);
-      const section = await (isScan ? this.#diskScans.run(read) : read()).catch(skipIfDamaged);
+      const section = await (isScan ? this.#diskScans.run(read) : read()).catch(ignoreDamagedEntry);
       if (section === undefined) continue;
       sections.push(section);
       if (section.end < end) sections.push({ start: section.end, end, resolved: after });
@@ -272,10 +272,4 @@ function isIntact({ group, generation, installs }: Part): boolean {
   const isSame =
     group.state.descriptor.generation === generation && group.replica.installs === installs;
   return isSame && group.hasData && !group.isRetired;
-}
-
-/** A damaged replica gives up its leadership, so a later pull finds the changes elsewhere. */
-function skipIfDamaged(error: unknown): undefined {
-  if (error instanceof DamagedEntry) return undefined;
-  throw error;
 }

@@ -9,13 +9,10 @@
  * has ended throws `cancelled`.
  */
 import { cancellationOf } from '../../base/cancellation.ts';
-import type { MaybePromise } from '../../base/maybe-promise.ts';
-import { eachMaybe, isPromise, thenMaybe } from '../../base/maybe-promise.ts';
+import { type MaybePromise, eachMaybe, isPromise, thenMaybe } from '../../base/maybe-promise.ts';
 import type { PackedPart } from '../../base/packed-rows.ts';
-import type { Key, Span } from '../../base/span.ts';
-import { KEY_MIN, spanContains } from '../../base/span.ts';
-import type { Timestamp } from '../../base/timestamp.ts';
-import { TS_ZERO } from '../../base/timestamp.ts';
+import { type Key, type Span, KEY_MIN, spanContains } from '../../base/span.ts';
+import { type Timestamp, TS_ZERO } from '../../base/timestamp.ts';
 import type {
   BeginOptions,
   SkipLockedOptions,
@@ -32,7 +29,7 @@ import type {
 } from '../../base/kv/kv-client.ts';
 import { CandidateReads } from '../../base/kv/candidate-reads.ts';
 import { TABLES_SPAN } from '../../base/kv/keyspace.ts';
-import { KvError, isStaleSnapshot, ReadConflict } from '../../base/kv/kv-errors.ts';
+import { KvError, isStaleSnapshot, type ReadConflict } from '../../base/kv/kv-errors.ts';
 import { Backdating, isTableScan } from './commit/backdating.ts';
 import { commitDeferred, commitTxn } from './commit/commit.ts';
 import type { TxnEnd } from './contention-gate.ts';
@@ -51,8 +48,7 @@ import { WriteBuffer } from './writes/write-buffer.ts';
 import { meterOf } from '../../base/kv/meter.ts';
 import { meterRound } from './routing/metering.ts';
 import { ReadingTxn } from './reading-txn.ts';
-import { TxnLocks } from './locks/txn-locks.ts';
-import type { LockingTxn } from './locks/txn-locks.ts';
+import { TxnLocks, type LockingTxn } from './locks/txn-locks.ts';
 import type { DeferrableProgram } from '../../base/kv/row-programs.ts';
 
 /** Locking scans that follow this many reads do not prepare for backdating, which looks at every read. */

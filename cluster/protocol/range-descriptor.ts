@@ -3,11 +3,10 @@
  * The `generation` increases with each split or merge. The `edition` is the configuration version, which increases with
  * each change of replicas.
  */
-import type { ByteReader, ByteWriter } from '../../base/bytes.ts';
-import { ByteDecodeError } from '../../base/bytes.ts';
-import type { NodeId, RangeId } from '../../base/ids.ts';
-import { NODE_ID_MAX, nodeId } from '../../base/ids.ts';
+import { type ByteReader, type ByteWriter, ByteDecodeError } from '../../base/bytes.ts';
+import { type NodeId, type RangeId, NODE_ID_MAX, nodeId } from '../../base/ids.ts';
 import type { Span } from '../../base/span.ts';
+import { writeNumbers, readNumbers } from '../../base/kv/field-codec.ts';
 
 export interface ReplicaSet {
   readonly edition: number;
@@ -50,12 +49,12 @@ export function isNewer(one: RangeDescriptor, other: RangeDescriptor): boolean {
  */
 export function writeReplicaSet(out: ByteWriter, set: ReplicaSet): void {
   if (set.edition === 0) {
-    writeNodes(out, set.replicas);
+    writeNumbers(out, set.replicas);
     return;
   }
-  writeNodes(out, []);
+  writeNumbers(out, []);
   out.varint(set.edition);
-  for (const nodes of [set.replicas, set.outgoing, set.learners]) writeNodes(out, nodes);
+  for (const nodes of [set.replicas, set.outgoing, set.learners]) writeNumbers(out, nodes);
 }
 
 export function readReplicaSet(reader: ByteReader): ReplicaSet {
@@ -67,17 +66,9 @@ export function readReplicaSet(reader: ByteReader): ReplicaSet {
   return { edition, replicas, outgoing, learners: readNodes(reader) };
 }
 
-function writeNodes(out: ByteWriter, nodes: readonly NodeId[]): void {
-  out.varint(nodes.length);
-  for (const node of nodes) out.varint(node);
-}
-
 function readNodes(reader: ByteReader): NodeId[] {
-  const nodes: NodeId[] = [];
-  for (let count = reader.varint(); count > 0; count--) {
-    const id = reader.varint();
+  return readNumbers(reader).map((id) => {
     if (id === 0 || id > NODE_ID_MAX) throw new ByteDecodeError('node id out of range');
-    nodes.push(nodeId(id));
-  }
-  return nodes;
+    return nodeId(id);
+  });
 }

@@ -2,25 +2,15 @@
  * Binary encoding of range replies. Replies on the hot path of transactions have a hand-written encoding, and the rest
  * use MessagePack.
  */
-import type { ByteReader, ByteWriter } from '../../base/bytes.ts';
-import { ByteDecodeError } from '../../base/bytes.ts';
-import type { PackedPart } from '../../base/packed-rows.ts';
-import { PackedRows, allOf } from '../../base/packed-rows.ts';
+import { type ByteReader, type ByteWriter, ByteDecodeError } from '../../base/bytes.ts';
+import { type PackedPart, PackedRows, allOf } from '../../base/packed-rows.ts';
 import type { Key } from '../../base/span.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
 import type { KvRow } from '../../base/kv/kv-client.ts';
 import { msgpack } from '../transport/body-codec.ts';
-import {
-  readGrant,
-  readList,
-  readPosition,
-  readTs,
-  readValue,
-  writeGrant,
-  writePosition,
-  writeValue,
-} from './codec-parts.ts';
+import { readGrant, readPosition, readTs, writeGrant, writePosition } from './codec-parts.ts';
 import type { LockedReply, PackedReply, RangeReply, RowsReply, ValuesReply } from './requests.ts';
+import { readList, writeValue, readValue } from '../../base/kv/field-codec.ts';
 
 const OTHER_CODEC = msgpack<RangeReply>();
 

@@ -3,33 +3,20 @@
  * hand-written encoding. The rest use MessagePack after the tag `OTHER`.
  */
 import { assert } from '../../base/assert.ts';
-import type { ByteReader, ByteWriter } from '../../base/bytes.ts';
-import { ByteDecodeError } from '../../base/bytes.ts';
-import type { AttemptId, NodeId, TxnId } from '../../base/ids.ts';
-import { NODE_ID_MAX, nodeId } from '../../base/ids.ts';
+import { type ByteReader, type ByteWriter, ByteDecodeError } from '../../base/bytes.ts';
+import { type AttemptId, type NodeId, type TxnId, NODE_ID_MAX, nodeId } from '../../base/ids.ts';
 import type { Key } from '../../base/span.ts';
 import type { LockStrength } from '../../base/kv/lock-strength.ts';
 import { msgpack } from '../transport/body-codec.ts';
 import {
   oneOf,
-  readFences,
   readNewFences,
   readGrant,
-  readKeys,
-  readList,
-  readNumbers,
-  readSpan,
-  readSpans,
   readTs,
   readWrites,
-  writeFences,
   writeNewFences,
   writeGrant,
-  writeKeys,
-  writeNumbers,
   writeRoute,
-  writeSpan,
-  writeSpans,
   writeWrites,
 } from './codec-parts.ts';
 import { hasFilters, readFilters, writeFilters } from './filter-codec.ts';
@@ -47,6 +34,19 @@ import type {
   ScanRequest,
 } from './requests.ts';
 import { readReservation, writeReservation } from './reservations.ts';
+import {
+  readList,
+  writeKeys,
+  readKeys,
+  writeSpans,
+  readSpans,
+  writeSpan,
+  readSpan,
+  writeNumbers,
+  readNumbers,
+  writeFences,
+  readFences,
+} from '../../base/kv/field-codec.ts';
 
 const OTHER_CODEC = msgpack<unknown>();
 

@@ -13,11 +13,12 @@ import { ByteDecodeError, ByteReader, ByteWriter, float64At } from '../../base/b
 import { assert } from '../../base/assert.ts';
 import type { Key, Span } from '../../base/span.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
-import type { ReplicaSet } from '../protocol/range-descriptor.ts';
-import { readReplicaSet, writeReplicaSet } from '../protocol/range-descriptor.ts';
+import { type ReplicaSet, readReplicaSet, writeReplicaSet } from '../protocol/range-descriptor.ts';
 import type { Write } from '../protocol/requests.ts';
 import type { TransferredLocks } from './transferred-locks.ts';
 import { decodeTransferredLocks, encodeTransferredLocks } from './transferred-locks.ts';
+import { readWrites, writeWrites } from '../protocol/codec-parts.ts';
+import { writeKeys, readKeys, writeSpans, readSpans } from '../../base/kv/field-codec.ts';
 
 /**
  * The first entry of a leader's term. Its timestamp is the leader's floor, which is above everything that earlier
@@ -242,7 +243,7 @@ function encodeFields(out: ByteWriter, command: Command): void {
       return;
     case 'commit':
       out.key(command.attemptId);
-      encodeWrites(out, command.writes);
+      writeWrites(out, command.writes);
       out.varint(command.stagedParts);
       return;
     case 'prepare':
@@ -289,7 +290,7 @@ function decodeFields(reader: ByteReader, kind: Command['kind'], ts: Timestamp):
       return { kind, ts, locks: decodeTransferredLocks(reader) };
     case 'commit': {
       const attemptId = reader.key() as string as AttemptId;
-      const writes = decodeWrites(reader);
+      const writes = readWrites(reader);
       return { kind, ts, attemptId, writes, stagedParts: reader.varint() };
     }
     case 'prepare':
@@ -326,29 +327,27 @@ function decodeFields(reader: ByteReader, kind: Command['kind'], ts: Timestamp):
 export function encodePrepare(out: ByteWriter, command: Omit<PrepareCommand, 'kind'>): void {
   out.key(command.attemptId);
   out.key(command.txnId);
-  encodeWrites(out, command.writes);
+  writeWrites(out, command.writes);
   out.varint(command.stagedParts);
-  encodeSpans(out, command.reads);
-  out.varint(command.lockedKeys.length);
-  for (const k of command.lockedKeys) out.key(k);
+  writeSpans(out, command.reads);
+  writeKeys(out, command.lockedKeys);
   out.key(command.anchor);
-  encodeSpans(out, [command.span]);
+  writeSpans(out, [command.span]);
   out.u8(command.participants === undefined ? 0 : 1);
-  if (command.participants !== undefined) encodeSpans(out, command.participants);
+  if (command.participants !== undefined) writeSpans(out, command.participants);
 }
 
 export function decodePrepare(reader: ByteReader, ts: Timestamp): PrepareCommand {
   const attemptId = reader.key() as string as AttemptId;
   const txnId = reader.key() as string as TxnId;
-  const writes = decodeWrites(reader);
+  const writes = readWrites(reader);
   const stagedParts = reader.varint();
-  const reads = decodeSpans(reader);
-  const lockedKeys: Key[] = [];
-  for (let count = reader.varint(); count > 0; count--) lockedKeys.push(reader.key());
+  const reads = readSpans(reader);
+  const lockedKeys = readKeys(reader);
   const anchor = reader.key();
-  const span = decodeSpans(reader)[0];
+  const span = readSpans(reader)[0];
   assert(span !== undefined, 'prepare record has no span');
-  const participants = reader.u8() === 1 ? decodeSpans(reader) : undefined;
+  const participants = reader.u8() === 1 ? readSpans(reader) : undefined;
   return {
     kind: 'prepare',
     ts,
@@ -362,42 +361,4 @@ export function decodePrepare(reader: ByteReader, ts: Timestamp): PrepareCommand
     span,
     participants,
   };
-}
-
-export function encodeWrites(out: ByteWriter, writes: readonly Write[]): void {
-  out.varint(writes.length);
-  for (const { key, value } of writes) {
-    out.key(key);
-    if (value === null) out.varint(0);
-    else {
-      out.varint(value.length + 1);
-      out.raw(value);
-    }
-  }
-}
-
-export function decodeWrites(reader: ByteReader): Write[] {
-  const writes: Write[] = [];
-  for (let count = reader.varint(); count > 0; count--) {
-    const key = reader.key();
-    const size = reader.varint();
-    writes.push({ key, value: size === 0 ? null : reader.raw(size - 1) });
-  }
-  return writes;
-}
-
-export function encodeSpans(out: ByteWriter, spans: readonly Span[]): void {
-  out.varint(spans.length);
-  for (const span of spans) {
-    out.key(span.start);
-    out.key(span.end);
-  }
-}
-
-export function decodeSpans(reader: ByteReader): Span[] {
-  const spans: Span[] = [];
-  for (let count = reader.varint(); count > 0; count--) {
-    spans.push({ start: reader.key(), end: reader.key() });
-  }
-  return spans;
 }

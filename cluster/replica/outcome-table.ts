@@ -12,15 +12,13 @@
  * outcomes is the same on every replica, and survives encoding and decoding.
  */
 import { assert } from '../../base/assert.ts';
-import type { ByteReader, ByteWriter } from '../../base/bytes.ts';
-import { ByteDecodeError } from '../../base/bytes.ts';
+import { type ByteReader, type ByteWriter, ByteDecodeError } from '../../base/bytes.ts';
 import type { AttemptId } from '../../base/ids.ts';
 import { attemptCounter, attemptNode, attemptTime, makeAttemptId, nodeId } from '../../base/ids.ts';
 import { isBroken } from '../../base/sim-hooks/mutant.ts';
 import type { Span } from '../../base/span.ts';
-import type { Timestamp } from '../../base/timestamp.ts';
-import { TICKS_PER_MS } from '../../base/timestamp.ts';
-import { decodeSpans, encodeSpans } from './command.ts';
+import { type Timestamp, TICKS_PER_MS } from '../../base/timestamp.ts';
+import { writeSpans, readSpans } from '../../base/kv/field-codec.ts';
 
 export interface Outcome {
   /** The commit timestamp, or 0 if the attempt aborted. */
@@ -144,7 +142,7 @@ export class OutcomeTable {
       out.key(attemptId);
       out.f64(outcome.commitTs);
       out.u8((outcome.isFree ? 1 : 0) + (outcome.participants === undefined ? 0 : 2));
-      if (outcome.participants !== undefined) encodeSpans(out, outcome.participants);
+      if (outcome.participants !== undefined) writeSpans(out, outcome.participants);
     }
   }
 
@@ -153,7 +151,7 @@ export class OutcomeTable {
       const attemptId = reader.key() as string as AttemptId;
       const commitTs = reader.f64() as Timestamp;
       const flags = reader.u8();
-      const participants = (flags & 2) === 0 ? undefined : decodeSpans(reader);
+      const participants = (flags & 2) === 0 ? undefined : readSpans(reader);
       this.#put(attemptId, { commitTs, isFree: (flags & 1) !== 0, participants });
     }
   }

@@ -13,8 +13,7 @@
 import { ChurnMap } from '../../base/collections/churn-map.ts';
 import { assert } from '../../base/assert.ts';
 import { ByteReader, ByteWriter } from '../../base/bytes.ts';
-import type { AttemptId, RangeId } from '../../base/ids.ts';
-import { rangeId, attemptTime } from '../../base/ids.ts';
+import { type AttemptId, type RangeId, rangeId, attemptTime } from '../../base/ids.ts';
 import { isBroken } from '../../base/sim-hooks/mutant.ts';
 import { reached } from '../../base/sim-hooks/probe.ts';
 import type { Key, Span } from '../../base/span.ts';
@@ -26,13 +25,11 @@ import type { RangeDescriptor } from '../protocol/range-descriptor.ts';
 import { readReplicaSet, writeReplicaSet } from '../protocol/range-descriptor.ts';
 import type { LogPosition } from '../protocol/requests.ts';
 import { ClosedTimestamp } from './closed-timestamp.ts';
-import type { PrepareCommand } from './command.ts';
-import { decodePrepare, decodeSpans, encodePrepare, encodeSpans } from './command.ts';
-import type { TransferredLocks } from './transferred-locks.ts';
-import { NO_LOCKS } from './transferred-locks.ts';
+import { type PrepareCommand, decodePrepare, encodePrepare } from './command.ts';
+import { type TransferredLocks, NO_LOCKS } from './transferred-locks.ts';
 import { NO_MERGES, hasMergeMarks, readMergeMarks, writeMergeMarks } from './merge-marks.ts';
-import type { Outcome } from './outcome-table.ts';
-import { OutcomeTable } from './outcome-table.ts';
+import { type Outcome, OutcomeTable } from './outcome-table.ts';
+import { writeSpans, readSpans } from '../../base/kv/field-codec.ts';
 
 /**
  * How far the outcome horizon trails the newest entry. This is longer than any coordinator keeps asking for an outcome.
@@ -255,7 +252,7 @@ export class RangeState {
     for (const [attemptId, staged] of this.staged) {
       out.key(attemptId);
       out.varint(staged.sizeBytes);
-      encodeSpans(out, staged.spans);
+      writeSpans(out, staged.spans);
     }
     this.outcomes.encodePlain(out);
     // The remaining fields are omitted when empty.
@@ -286,7 +283,7 @@ export class RangeState {
     for (let count = reader.varint(); count > 0; count--) {
       const attemptId = reader.key() as string as AttemptId;
       const sizeBytes = reader.varint();
-      state.staged.set(attemptId, { sizeBytes, spans: decodeSpans(reader) });
+      state.staged.set(attemptId, { sizeBytes, spans: readSpans(reader) });
       state.stagedBytes += sizeBytes;
     }
     state.outcomes.decodePlain(reader);
@@ -315,14 +312,14 @@ export function stagedNames({ rangeId: range, staged }: RangeState): Key[] {
 export function encodeDescriptor(out: ByteWriter, descriptor: RangeDescriptor): void {
   out.varint(descriptor.rangeId);
   out.varint(descriptor.generation);
-  encodeSpans(out, [descriptor]);
+  writeSpans(out, [descriptor]);
   writeReplicaSet(out, descriptor);
 }
 
 export function decodeDescriptor(reader: ByteReader): RangeDescriptor {
   const id = rangeId(reader.varint());
   const generation = reader.varint();
-  const span = decodeSpans(reader)[0];
+  const span = readSpans(reader)[0];
   assert(span !== undefined, 'range descriptor has no span');
   return { rangeId: id, generation, start: span.start, end: span.end, ...readReplicaSet(reader) };
 }

@@ -6,12 +6,18 @@
  * in the last part.
  */
 import { must } from '../../base/assert.ts';
-import { ByteDecodeError } from '../../base/bytes.ts';
-import type { ByteReader, ByteWriter } from '../../base/bytes.ts';
+import { ByteDecodeError, type ByteReader, type ByteWriter } from '../../base/bytes.ts';
 import type { TxnId } from '../../base/ids.ts';
 import type { Key, Span } from '../../base/span.ts';
 import type { LockStrength } from '../../base/kv/lock-strength.ts';
-import { readList, readSpan, readSpans, writeSpan, writeSpans } from '../protocol/codec-parts.ts';
+import {
+  readList,
+  readSpan,
+  writeSpans,
+  readSpans,
+  writeSpan,
+  readSpan,
+} from '../../base/kv/field-codec.ts';
 
 /**
  * Identifies a lock epoch, the period for which a transaction has held locks in a range without interruption. Grants

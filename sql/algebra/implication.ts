@@ -11,8 +11,7 @@ import { comparatorFor, isComparable } from '../types/compare.ts';
 import { COMPARISONS } from '../types/comparisons.ts';
 import type { ArrayValue, Datum } from '../types/datum.ts';
 import { decimalOfBigint } from '../types/numeric/decimal.ts';
-import type { SqlType } from '../types/sql-type.ts';
-import { BOOL, FLOAT8, NUMERIC, TEXT, isIntegerType } from '../types/sql-type.ts';
+import { type SqlType, BOOL, FLOAT8, NUMERIC, TEXT, isIntegerType } from '../types/sql-type.ts';
 import type { Scalar } from './scalar.ts';
 import { scalarKey } from './scalar-key.ts';
 import { operandsOf } from './walk.ts';
@@ -239,7 +238,7 @@ function isExact(type: SqlType): boolean {
   return isIntegerType(type) || type.name === 'numeric';
 }
 
-function isFloat({ name }: SqlType): boolean {
+export function isFloat({ name }: SqlType): boolean {
   return name === 'float4' || name === 'float8';
 }
 

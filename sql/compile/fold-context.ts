@@ -6,7 +6,7 @@ import { notSupported, internalError } from '../errors/sql-error.ts';
 import type { EvalContext } from '../functions/eval-context.ts';
 import { DEFAULT_FORMAT } from '../types/format-context.ts';
 
-function noSession(): never {
+export function noSession(): never {
   throw internalError('an expression that needs a session was evaluated without one');
 }
 

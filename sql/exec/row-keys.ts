@@ -5,8 +5,7 @@
  */
 import type { Datum } from '../types/datum.ts';
 import { groupKeyFor } from '../types/compare.ts';
-import type { SqlType } from '../types/sql-type.ts';
-import { isIntegerType } from '../types/sql-type.ts';
+import { type SqlType, isIntegerType } from '../types/sql-type.ts';
 
 export type RowKey = string | number | bigint | null;
 export type RowKeyOf = (values: readonly Datum[]) => RowKey;
@@ -56,11 +55,6 @@ function joinedKeyFor(types: readonly SqlType[]): RowKeyOf {
     }
     return joined;
   };
-}
-
-/** Compares two keys as a `Map` does: NaN equals NaN, and 0 equals -0. */
-export function isSameRowKey(a: RowKey | undefined, b: RowKey | undefined): boolean {
-  return a === b || Object.is(a, b);
 }
 
 /** Hashes a row key to 32 bits. Each `seed` gives a different hash function. */

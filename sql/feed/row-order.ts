@@ -7,12 +7,12 @@
  * transaction.
  */
 import { bulkSizes } from '../../base/bulk-sizes.ts';
-import type { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import { SortedSpool, type SpoolFormat } from '../../base/collections/sorted-spool.ts';
 import { rankOfChange, type FeedChange } from '../../base/kv/kv-feed.ts';
 import type { ScratchFiles } from '../../base/scratch.ts';
 import type { Key } from '../../base/span.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
+import { writeValue, readValue } from '../../base/kv/field-codec.ts';
 
 /** The number of hexadecimal digits in a timestamp. */
 const TS_DIGITS = 14;
@@ -29,15 +29,6 @@ function rankOf({ value, old }: FeedChange): number {
   // A truncate has neither value. It takes the place of the descriptor that caused it.
   const [hasValue, hasOld] = [value !== undefined, old !== undefined];
   return rankOfChange(hasValue || hasOld, hasValue, hasOld);
-}
-
-function writeValue(out: ByteWriter, value: Uint8Array | undefined): void {
-  out.u8(Number(value !== undefined));
-  if (value !== undefined) out.bytes(value);
-}
-
-function readValue(reader: ByteReader): Uint8Array | undefined {
-  return reader.u8() === 1 ? reader.bytes() : undefined;
 }
 
 interface Run {

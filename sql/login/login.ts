@@ -5,8 +5,7 @@
  * authentication rules (src/app/pgwire/login) admit it without a role. By default they do so only for connections from
  * the node's own machine, and only while no rules are configured.
  */
-import { run } from '../../base/steps.ts';
-import type { Steps } from '../../base/steps.ts';
+import { run, type Steps } from '../../base/steps.ts';
 import type { MaybePromise } from '../../base/maybe-promise.ts';
 import { KvError } from '../../base/kv/kv-errors.ts';
 import {
@@ -23,8 +22,14 @@ import { newestById } from '../catalog/store/catalog-reads.ts';
 import { fromKv } from '../errors/from-kv.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { SqlState } from '../errors/sqlstate.ts';
-import { isClaimProven, isPassword, parseVerifier, proveClaim, ScramExchange } from './scram.ts';
+import {
+  isClaimProven,
+  isPassword,
+  parseVerifier,
+  proveClaim,
+  ScramExchange,
+  fatal,
+} from './scram.ts';
 import type { Applicant, SessionOptions } from '../session/session-api.ts';
 import type { SharedState } from '../session/node/shared-state.ts';
 import { microsOf } from '../exec/session-env.ts';
@@ -215,8 +220,4 @@ function requireLoginRights(
     throw fatal(SQLSTATE.INSUFFICIENT_PRIVILEGE, message).with({ detail });
   }
   return role;
-}
-
-function fatal(sqlState: SqlState, message: string): SqlError {
-  return new SqlError(sqlState, message, { severity: 'FATAL' });
 }

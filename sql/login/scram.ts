@@ -10,8 +10,7 @@
  * at the end.
  */
 import { SqlError } from '../errors/sql-error.ts';
-import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { SqlState } from '../errors/sqlstate.ts';
+import { SQLSTATE, type SqlState } from '../errors/sqlstate.ts';
 import { passwordForms } from '../../base/saslprep.ts';
 import type { PasswordExchange, StretchPassword } from '../session/session-api.ts';
 import { hmac } from '@noble/hashes/hmac.js';
@@ -253,6 +252,6 @@ function malformed(detail: string): SqlError {
   return fatal(SQLSTATE.PROTOCOL_VIOLATION, 'malformed SCRAM message', detail);
 }
 
-function fatal(sqlState: SqlState, message: string, detail?: string): SqlError {
+export function fatal(sqlState: SqlState, message: string, detail?: string): SqlError {
   return new SqlError(sqlState, message, { severity: 'FATAL', detail });
 }

@@ -1,6 +1,5 @@
 /** Adds up the scan counts of all nodes, for the `pg_stat_*` views and the console. */
 import type { NodeId } from '../../base/ids.ts';
-import type { IndexDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
 import type { SystemRow } from '../catalog/system/system-row.ts';
 import type { ScanCount } from '../statistics/scan-counts.ts';
 import type { SharedState } from '../session/node/shared-state.ts';
@@ -10,6 +9,7 @@ import { SQLSTATE } from '../errors/sqlstate.ts';
 import { withCatalog } from '../session/catalog/table-lookup.ts';
 import type { CatalogContext, SessionWith } from '../session/state/session-context.ts';
 import { microsOf } from '../exec/session-env.ts';
+import { namedIndexes } from '../catalog/descriptors.ts';
 
 export interface ClusterScans {
   /** Keyed by the OID of the table or index. One that was never scanned is absent. */
@@ -47,11 +47,6 @@ export async function clusterScans({
   };
 }
 
-/** Returns the indexes that users see. The hidden row id of a table without a primary key is not one. */
-export function visibleIndexes(table: TableDescriptor): readonly IndexDescriptor[] {
-  return table.hasPrimaryKey ? [table.primary, ...table.indexes] : table.indexes;
-}
-
 /** Returns the rows of `pg_stat_get_scans`: one for each table and index of the database. */
 export async function scanRows(
   ctx: CatalogContext & SessionWith<'warn' | 'shared.scanCounts'>,
@@ -69,7 +64,7 @@ export async function scanRows(
   };
   return all.flatMap((table): SystemRow[] => {
     if (table.kind !== 'table') return [];
-    const indexes = visibleIndexes(table).map(({ oid }) => rowOf(oid));
+    const indexes = namedIndexes(table).map(({ oid }) => rowOf(oid));
     const sum = indexes.reduce((total, { scans }) => total + scans, 0n);
     return [{ ...rowOf(table.id), index_scans: indexes.length === 0 ? null : sum }, ...indexes];
   });

@@ -29,8 +29,9 @@ import { rowBytes } from '../types/datum-size.ts';
 import { resolveTimeZone } from '../types/zones/zone-names.ts';
 import type { ProgramClock } from './no-session.ts';
 import type { ChangeArguments, CompiledChange, RowChange } from './row-change.ts';
-import { WRITE_BYTES_MAX, readFence, readList, writeFence } from './row-effects.ts';
+import { WRITE_BYTES_MAX } from './row-effects.ts';
 import { SlotExpressions } from './slot-expressions.ts';
+import { readList, writeFence, readFence } from '../../base/kv/field-codec.ts';
 
 /** A change with a longer body runs at a leader only on its own node. */
 const BODY_LENGTH_MAX = 32 << 10;

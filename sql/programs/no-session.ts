@@ -3,120 +3,14 @@
  * (TXN-17). Such a statement may use only its parameters and its `ProgramClock`, so any access to other
  * session state throws.
  */
-import type { Addresses } from '../functions/system/socket-address.ts';
-import { internalError } from '../errors/sql-error.ts';
-import type {
-  AdvisoryHooks,
-  NotificationHooks,
-  SequenceHooks,
-} from '../functions/session-hooks.ts';
-import type { CatalogLookups } from '../functions/catalog-lookups.ts';
+import { FOLD_CONTEXT, noSession } from '../compile/fold-context.ts';
 import type { EvalContext, Offloader } from '../functions/eval-context.ts';
 import type { TimeZone } from '../types/zones/time-zone.ts';
 
-export function noSession(): never {
-  throw internalError('a statement that runs without a session tried to use one');
-}
-
-export const NO_SESSION: EvalContext = {
-  get timeZone(): TimeZone {
-    return noSession();
-  },
-  get dateStyle(): 'ISO' {
-    return noSession();
-  },
-  get dateOrder(): 'MDY' {
-    return noSession();
-  },
-  get intervalStyle(): 'postgres' {
-    return noSession();
-  },
-  get extraFloatDigits(): number {
-    return noSession();
-  },
-  get byteaOutput(): 'hex' {
-    return noSession();
-  },
-  get objectNames(): CatalogLookups {
-    return noSession();
-  },
-  get statementMicros(): bigint {
-    return noSession();
-  },
-  get serverStartMicros(): bigint {
-    return noSession();
-  },
-  get transactionMicros(): bigint {
-    return noSession();
-  },
-  get currentUser(): string {
-    return noSession();
-  },
-  get userPrivileges(): never {
-    return noSession();
-  },
-  get sessionUser(): string {
-    return noSession();
-  },
-  get listedDatabase(): string {
-    return noSession();
-  },
-  get database(): string {
-    return noSession();
-  },
-  get currentSchemas(): readonly string[] {
-    return noSession();
-  },
-  get queryText(): string {
-    return noSession();
-  },
-  get backendPid(): number {
-    return noSession();
-  },
-  get addresses(): Addresses {
-    return noSession();
-  },
-  get versionText(): string {
-    return noSession();
-  },
-  get sequences(): SequenceHooks {
-    return noSession();
-  },
-  get notifications(): NotificationHooks {
-    return noSession();
-  },
-  get advisory(): AdvisoryHooks {
-    return noSession();
-  },
-  get slots(): never {
-    return noSession();
-  },
-  clockMicros: noSession,
-  followerReadMicros: noSession,
-  clusterMicros: noSession,
-  random: noSession,
-  seedRandom: noSession,
-  randomBytes: noSession,
-  sameRandomBytes: noSession,
-  setting: noSession,
-  settingFlags: noSession,
-  transactionNumber: noSession,
-  isTransactionNumbered: noSession,
-  exportSnapshot: noSession,
-  ctids: { ctidOf: noSession, keyOf: noSession, requireOrdered: noSession },
-  changeSetting: noSession,
-  signalBackend: noSession,
-  reloadRules: noSession,
-  bytesIn: noSession,
-  serverRows: noSession,
-  currentRow: noSession,
-  inSteps: noSession,
-  blockingPids: noSession,
-  sleep: noSession,
-  callRoutine: noSession,
-  triggerDepth: noSession,
-  withQueries: noSession,
-};
+/** Unlike constant folding, such a statement must not see default settings or empty names, so every member throws. */
+export const NO_SESSION = {} as EvalContext;
+for (const [name, { value }] of Object.entries(Object.getOwnPropertyDescriptors(FOLD_CONTEXT)))
+  Object.defineProperty(NO_SESSION, name, value === noSession ? { value } : { get: noSession });
 
 /**
  * Returns an evaluation context for work that the gateway repeats if it fails at a leader. A call that has to be

@@ -14,6 +14,7 @@ import { PROGRAM_TAG, type RowTxn } from '../../base/kv/row-programs.ts';
 import type { Key } from '../../base/span.ts';
 import { wait, type Steps } from '../../base/steps.ts';
 import { applyWrites, firstUsed, type KeyWrite } from '../exec/tables/row-entries.ts';
+import { readList, writeKeys, readKeys, writeFence, readFence } from '../../base/kv/field-codec.ts';
 
 export interface RowEffects {
   /** Unique keys of the table that no row may have. */
@@ -84,8 +85,7 @@ export function encodeInsert(table: TableFence, { unused, writes, present }: Row
   out.reset();
   out.u8(PROGRAM_TAG.effects);
   writeFence(out, table);
-  out.varint(unused.length);
-  for (const key of unused) out.key(key);
+  writeKeys(out, unused);
   out.varint(writes.length);
   for (const { key, value } of writes) {
     out.key(key);
@@ -103,23 +103,8 @@ export function encodeInsert(table: TableFence, { unused, writes, present }: Row
 export function decodeInsert(reader: ByteReader): RowEffects & { readonly table: TableFence } {
   return {
     table: readFence(reader),
-    unused: readList(reader, () => reader.key()),
+    unused: readKeys(reader),
     writes: readList(reader, () => ({ key: reader.key(), value: reader.bytes() })),
     present: readList(reader, () => ({ key: reader.key(), table: readFence(reader) })),
   };
-}
-
-export function readList<T>(reader: ByteReader, read: (reader: ByteReader) => T): T[] {
-  const items: T[] = [];
-  for (let count = reader.varint(); count > 0; count--) items.push(read(reader));
-  return items;
-}
-
-export function writeFence(to: ByteWriter, { tableId, version }: TableFence): void {
-  to.varint(tableId);
-  to.varint(version);
-}
-
-export function readFence(reader: ByteReader): TableFence {
-  return { tableId: reader.varint(), version: reader.varint() };
 }

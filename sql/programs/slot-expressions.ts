@@ -6,7 +6,7 @@ import { mayOffload, sessionOffloader } from '../compile/costly-calls.ts';
 import { NO_ROW, type Compiled, type ScalarFrame } from '../compile/frame.ts';
 import { evaluatedOrOffloaded } from '../exec/evaluation-wait.ts';
 import type { Datum, Row } from '../types/datum.ts';
-import { noSession } from './no-session.ts';
+import { noSession } from '../compile/fold-context.ts';
 
 export const BY_SLOT: CompileEnv = {
   slotOf: (id) => id,

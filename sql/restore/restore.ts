@@ -6,12 +6,10 @@
 import { must } from '../../base/assert.ts';
 import { CLOCK_AHEAD_MAX_MS } from '../../base/kv/backups.ts';
 import type { KvClient } from '../../base/kv/kv-client.ts';
-import { KvError } from '../../base/kv/kv-errors.ts';
+import { ignoreKvError } from '../../base/kv/kv-errors.ts';
 import type { Key } from '../../base/span.ts';
-import type { Steps } from '../../base/steps.ts';
-import { wait } from '../../base/steps.ts';
-import type { Timestamp } from '../../base/timestamp.ts';
-import { TICKS_PER_MS, addMs } from '../../base/timestamp.ts';
+import { type Steps, wait } from '../../base/steps.ts';
+import { type Timestamp, TICKS_PER_MS, addMs } from '../../base/timestamp.ts';
 import { databasesOf } from '../catalog/roles/databases.ts';
 import { loadKey } from '../catalog/store/catalog-keys.ts';
 import { encodeDescriptor } from '../catalog/store/descriptor-codec.ts';
@@ -28,8 +26,7 @@ import {
   loadLock,
 } from '../objects/table/indexes/unpublished-tables.ts';
 import type { RestoreTarget } from '../parser/ast/ast-restore.ts';
-import type { BackupSource } from './backup-catalog.ts';
-import { publishedBytes, readCluster, readDatabases } from './backup-catalog.ts';
+import { type BackupSource, publishedBytes, readCluster, readDatabases } from './backup-catalog.ts';
 import { storedFormOf } from './converted-values.ts';
 import { NewIds } from './new-ids.ts';
 import { warnOfSlots } from './open-slots.ts';
@@ -37,8 +34,7 @@ import { planCluster } from './restore-cluster.ts';
 import { databaseInBackup, planDatabase } from './restore-database.ts';
 import type { Restore, RestorePlanner, TableLoad } from './restore-plan.ts';
 import { planTables } from './restore-tables.ts';
-import type { Loaded } from './row-loader.ts';
-import { loadRows, loadWasDiscarded } from './row-loader.ts';
+import { type Loaded, loadRows, loadWasDiscarded } from './row-loader.ts';
 
 /** Hidden row ids can run ahead of the clock from which they are derived. */
 const CLOCK_MARGIN_MS = 1000;
@@ -183,8 +179,4 @@ function keepLocked({ kv, scheduler }: RestorePorts, key: Key): () => void {
     abort.abort();
     lock.release();
   };
-}
-
-function ignoreKvError(error: unknown): void {
-  if (!(error instanceof KvError)) throw error;
 }

@@ -11,15 +11,12 @@
  * `resolveInBackground` sends a decision to the participants. Once all have confirmed a commit, it allows them to forget the outcome
  * (TXN-12). No other code sends `forget`.
  */
-import type { AttemptId } from '../../../base/ids.ts';
-import { formatAttemptId } from '../../../base/ids.ts';
+import { type AttemptId, formatAttemptId } from '../../../base/ids.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
-import type { Key, Span } from '../../../base/span.ts';
-import { intersectSpans, pointSpan } from '../../../base/span.ts';
-import type { Timestamp } from '../../../base/timestamp.ts';
-import { TS_ZERO } from '../../../base/timestamp.ts';
+import { type Key, type Span, intersectSpans, pointSpan } from '../../../base/span.ts';
+import { type Timestamp, TS_ZERO } from '../../../base/timestamp.ts';
 import type { Env } from '../../../base/env/env.ts';
-import { KvError } from '../../../base/kv/kv-errors.ts';
+import { KvError, ignoreKvError } from '../../../base/kv/kv-errors.ts';
 import type { QuorumClock } from '../../clock/quorum-clock.ts';
 import type { RangeRouter } from '../routing/range-router.ts';
 import type { RangeReply, Unrouted, VoteReply } from '../../protocol/requests.ts';
@@ -213,8 +210,4 @@ export class Recovery {
   #coverAll(spans: readonly Span[], make: (part: Span) => Unrouted): Promise<unknown> {
     return Promise.all(spans.map((span) => this.#cover(span, make)));
   }
-}
-
-function ignoreKvError(error: unknown): void {
-  if (!(error instanceof KvError)) throw error;
 }

@@ -4,11 +4,9 @@
  * the transaction ends.
  */
 import type { TxnId } from '../../../base/ids.ts';
-import type { MaybePromise } from '../../../base/maybe-promise.ts';
-import { isPromise, thenMaybe } from '../../../base/maybe-promise.ts';
-import type { Span } from '../../../base/span.ts';
-import { intersectSpans } from '../../../base/span.ts';
-import { KvError } from '../../../base/kv/kv-errors.ts';
+import { type MaybePromise, isPromise, thenMaybe } from '../../../base/maybe-promise.ts';
+import { type Span, intersectSpans } from '../../../base/span.ts';
+import { ignoreKvError } from '../../../base/kv/kv-errors.ts';
 import { fenceKey, tableSpan } from '../../../base/kv/keyspace.ts';
 import type { LockStrength } from '../../../base/kv/lock-strength.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
@@ -59,10 +57,6 @@ function requestOf(txnId: TxnId, { start }: RangeDescriptor, part: Part): Unrout
   }
   const request = { kind: 'unlock', txnId, keys: part.keys, weakened, fences } as const;
   return part.spans.length === 0 ? request : { ...request, endsSpans: true };
-}
-
-function ignoreKvError(error: unknown): void {
-  if (!(error instanceof KvError)) throw error;
 }
 
 function byRange(router: RangeRouter, unlocked: Unlocked): ReadonlyMap<RangeDescriptor, Part> {

@@ -3,14 +3,12 @@
  * in full, and big integers as text. A column's `missing` value is stored as an encoded one-column row.
  */
 import { internalError } from '../../errors/sql-error.ts';
-import { compileRowDecoder, compileRowEncoder } from '../../rowcodec/row-value.ts';
-import type { Datum } from '../../types/datum.ts';
-import { hasTypeDefinition } from '../../types/sql-type.ts';
-import type { SqlType } from '../../types/sql-type.ts';
+import { compileRowEncoder } from '../../rowcodec/row-value.ts';
+import { hasTypeDefinition, type SqlType } from '../../types/sql-type.ts';
 import { typeOfOid } from '../../types/type-registry.ts';
 import type { ColumnDescriptor, Descriptor } from '../descriptors.ts';
-import type { RoutineAsRecord } from './older-descriptors.ts';
-import { inCurrentForm, routineOfRecord } from './older-descriptors.ts';
+import { type RoutineAsRecord, inCurrentForm, routineOfRecord } from './older-descriptors.ts';
+import { decodeBoundValue } from '../partitions/partition-map.ts';
 
 /**
  * A node rejects a higher format, and so never writes to a table whose rules it cannot enforce. Give a higher number
@@ -103,15 +101,9 @@ function revive(value: unknown): unknown {
   }
   if ('missing' in value && 'type' in value) {
     const { missing, type } = value as { missing: string | null; type: SqlType };
-    if (missing !== null) fields['missing'] = decodeMissing(type, missing);
+    if (missing !== null) fields['missing'] = decodeBoundValue(type, missing);
   }
   return value;
-}
-
-function decodeMissing(type: SqlType, text: string): Datum {
-  const out: Datum[] = [null];
-  compileRowDecoder([{ id: 1, type }], [0])(Buffer.from(text, 'base64'), out);
-  return out[0] ?? null;
 }
 
 /** A dropped index whose entries are yet to be deleted. */

@@ -9,6 +9,7 @@ import type { Compare, KeyValue, RequestOp, TxnRequest } from './key-requests.ts
 import { NO_BYTES, type KeyCodecs } from './key-tables.ts';
 import type { TxnOutcome } from './txn-evaluator.ts';
 import { PROGRAM_TAG } from '../../../base/kv/row-programs.ts';
+import { readList, readFence } from '../../../base/kv/field-codec.ts';
 
 /** The second byte distinguished these programs from others in version 4. */
 const MARK = [PROGRAM_TAG.etcd, 0x6b] as const;
@@ -176,17 +177,7 @@ function readLease(reader: ByteReader): bigint {
   return text === '' ? 0n : BigInt(text);
 }
 
-function readFence(reader: ByteReader): TableFence {
-  return { tableId: reader.varint(), version: reader.varint() };
-}
-
 function writeList<T>(items: readonly T[], write: (item: T) => void): void {
   out.varint(items.length);
   for (const item of items) write(item);
-}
-
-function readList<T>(reader: ByteReader, read: (reader: ByteReader) => T): T[] {
-  const items: T[] = [];
-  for (let count = reader.varint(); count > 0; count--) items.push(read(reader));
-  return items;
 }

@@ -8,8 +8,8 @@ import type { Datum, Row } from '../../types/datum.ts';
 import type { Batch, ExecPorts, Operator, Visit } from '../operator.ts';
 import { Yielder, visitRows } from '../operator.ts';
 import type { RowKey } from '../row-keys.ts';
-import { isSameRowKey } from '../row-keys.ts';
 import type { AggregateCall, GroupBy } from './aggregate-operator.ts';
+import { isSameKey } from '../../types/compare.ts';
 
 interface Running {
   readonly call: AggregateCall;
@@ -71,7 +71,7 @@ export class GroupAggregateOperator implements Operator {
     const values = this.#values;
     for (let i = 0; i < values.length; i++) values[i] = must(this.#groupBy.values[i])(row);
     const key = this.#groupBy.keyOf(values);
-    if (!isSameRowKey(key, this.#key)) {
+    if (!isSameKey(key, this.#key)) {
       this.#endGroup(give);
       this.#key = key;
       this.#group = values.slice();

@@ -8,9 +8,9 @@ import type { Steps } from '../../../base/steps.ts';
 import type { Row } from '../../types/datum.ts';
 import type { MemoryBudget } from '../memory-budget.ts';
 import { ABSENT, NumberedKeys } from '../numbered-keys.ts';
-import type { Batch, ExecPorts, Operator } from '../operator.ts';
-import { BATCH_ROWS, Yielder } from '../operator.ts';
+import { type Batch, type ExecPorts, type Operator, BATCH_ROWS, Yielder } from '../operator.ts';
 import type { RowKey } from '../row-keys.ts';
+import { isSameKey } from '../../types/compare.ts';
 
 /**
  * Stands for a key that cannot be computed. A row with this key goes to every reader, and a reader with it gets every
@@ -126,7 +126,7 @@ export class KeyedRows {
     const { open, ways } = this.#source;
     const own = (reading.own ??= open());
     const isWanted = (row: Row): boolean =>
-      reading.cursors?.some(({ way, key }) => isSame(must(ways[way])(row), key)) ?? true;
+      reading.cursors?.some(({ way, key }) => isSameKey(must(ways[way])(row), key)) ?? true;
     for (let batch = yield* own.next(); batch !== undefined; batch = yield* own.next()) {
       const found = yield* this.#yielder.filter(batch, (row) => {
         return isWanted(row) && reading.skipped++ >= reading.given;
@@ -158,11 +158,6 @@ interface Reading {
    */
   own: Operator | undefined;
   skipped: number;
-}
-
-/** Compares keys as a `Map` does, so that NaN equals NaN. */
-function isSame(a: KeptKey, b: KeptKey): boolean {
-  return a === b || Object.is(a, b);
 }
 
 function cursorsOf(probes: readonly Probe[]): Cursor[] {

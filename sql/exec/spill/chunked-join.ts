@@ -11,13 +11,12 @@ import type { Steps } from '../../../base/steps.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import { evaluating } from '../evaluation-wait.ts';
 import { MemoryBudget } from '../memory-budget.ts';
-import type { Batch, ExecPorts, Operator } from '../operator.ts';
-import { Yielder } from '../operator.ts';
+import { type Batch, type ExecPorts, type Operator, Yielder } from '../operator.ts';
 import type { JoinKeys, JoinShape, RightRow } from '../operators/join-operators.ts';
 import type { RowKey } from '../row-keys.ts';
-import { isSameRowKey } from '../row-keys.ts';
 import { RowFile } from './row-file.ts';
 import { BatchMeter } from '../batch-meter.ts';
+import { isSameKey } from '../../types/compare.ts';
 
 interface ChunkRow extends RightRow {
   readonly key: RowKey | undefined;
@@ -157,8 +156,7 @@ export class ChunkedJoin {
     const key = this.#keys?.left(left);
     for (const right of this.#chunk) {
       if (this.#yielder.isDue()) yield* this.#yielder.yieldNow();
-      if (this.#keys !== undefined && (key === undefined || !isSameRowKey(key, right.key)))
-        continue;
+      if (this.#keys !== undefined && (key === undefined || !isSameKey(key, right.key))) continue;
       const pair = this.#pair(left, right.row);
       if (condition !== undefined && !(yield* evaluating(() => condition(pair)))) continue;
       found[place] = 1;

@@ -22,6 +22,7 @@ import { passwordToStore } from './passwords.ts';
 import { requireRole, newRoleName, noRole } from '../../ddl/names/role-names.ts';
 import { changedSettings } from './role-settings.ts';
 import { describeUse, usesElsewhere, usesOfRole } from './role-uses.ts';
+import { denied } from '../../catalog/roles/denials.ts';
 
 const DEFAULT_ATTRIBUTES = {
   isSuperuser: false,
@@ -34,10 +35,6 @@ const DEFAULT_ATTRIBUTES = {
   connectionLimit: -1,
 };
 const USES_SHOWN_MAX = 100;
-
-function denied(message: string): SqlError {
-  return new SqlError(SQLSTATE.INSUFFICIENT_PRIVILEGE, message);
-}
 
 // -- CREATE and ALTER ----------------------------------------------------------------------------------------------
 

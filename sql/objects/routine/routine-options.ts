@@ -1,7 +1,7 @@
 /** The options of CREATE and ALTER FUNCTION or PROCEDURE, such as volatility, STRICT and SET. */
 import type { RoutineDescriptor } from '../../catalog/routines/routines.ts';
 import { denied } from '../../catalog/roles/denials.ts';
-import { SqlError } from '../../errors/sql-error.ts';
+import { SqlError, invalidParameterValue } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { RoutineOption } from '../../parser/ast/ast-routine.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
@@ -64,9 +64,10 @@ function changesOf(
       );
     case 'cost':
     case 'rows':
-      if (option.value <= 0) throw badValue(`${option.kind.toUpperCase()} must be positive`);
+      if (option.value <= 0)
+        throw invalidParameterValue(`${option.kind.toUpperCase()} must be positive`);
       if (option.kind === 'rows' && !routine.returnsSet) {
-        throw badValue('ROWS is not applicable when function does not return a set');
+        throw invalidParameterValue('ROWS is not applicable when function does not return a set');
       }
       return { [option.kind]: option.value };
     case 'set from current': {
@@ -93,10 +94,6 @@ function withSetting(
 ): Partial<RoutineDescriptor> {
   const others = settings.filter(([other]) => other !== name);
   return { settings: value === undefined ? others : [...others, [name, value]] };
-}
-
-function badValue(message: string): SqlError {
-  return new SqlError(SQLSTATE.INVALID_PARAMETER_VALUE, message);
 }
 
 export function invalidDefinition(message: string, detail?: string, hint?: string): SqlError {

@@ -12,13 +12,17 @@ import { NO_TYPES, resolveTypeName } from '../../catalog/types/type-names.ts';
 import { FOLD_CONTEXT } from '../../compile/fold-context.ts';
 import { alterObject, moveOf } from '../../ddl/alter-object.ts';
 import { edgesAround } from '../../ddl/dependency-graph.ts';
-import { SqlError, syntaxError, undefinedTable } from '../../errors/sql-error.ts';
+import {
+  SqlError,
+  syntaxError,
+  undefinedTable,
+  invalidParameterValue,
+} from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { AlterSequence, CreateSequence, SequenceOption } from '../../parser/ast/ast-schema.ts';
 import { relationOfText } from '../../parser/names/relation-names.ts';
 import { parseExpression } from '../../parser/parse.ts';
-import type { SqlType } from '../../types/sql-type.ts';
-import { INT8, isIntegerType } from '../../types/sql-type.ts';
+import { type SqlType, INT8, isIntegerType } from '../../types/sql-type.ts';
 import { displayName } from '../../types/type-registry.ts';
 import { decodeText } from '../../types/text-format.ts';
 import { changeTable, tableWithId } from '../table/partitions/inheritance-links.ts';
@@ -191,7 +195,7 @@ function refuseSequenceName(options: readonly SequenceOption[]): void {
 }
 
 function notForSequence(): SqlError {
-  return invalid('sequence type must be smallint, integer, or bigint');
+  return invalidParameterValue('sequence type must be smallint, integer, or bigint');
 }
 
 interface OwnedSequence {
@@ -318,7 +322,7 @@ function sequenceNumbers(
   };
   const [lowest, highest] = boundsOf(type);
   const increment = number('increment') ?? before?.increment ?? 1n;
-  if (increment === 0n) throw invalid('INCREMENT must not be zero');
+  if (increment === 0n) throw invalidParameterValue('INCREMENT must not be zero');
   const isAscending = increment > 0n;
   // When the type changes, a bound that equaled the limit of the old type becomes the limit of the new type.
   const [wasLowest, wasHighest] = boundsOf(before?.type ?? type);
@@ -332,16 +336,21 @@ function sequenceNumbers(
     number('maxvalue') ??
     (isNewType && before.max === wasHighest ? highest : (oldMax ?? (isAscending ? highest : -1n)));
   if (max > highest || max < lowest) {
-    throw invalid(`MAXVALUE (${max}) is out of range for sequence data type ${displayName(type)}`);
+    throw invalidParameterValue(
+      `MAXVALUE (${max}) is out of range for sequence data type ${displayName(type)}`,
+    );
   }
   if (min < lowest || min > highest) {
-    throw invalid(`MINVALUE (${min}) is out of range for sequence data type ${displayName(type)}`);
+    throw invalidParameterValue(
+      `MINVALUE (${min}) is out of range for sequence data type ${displayName(type)}`,
+    );
   }
-  if (min >= max) throw invalid(`MINVALUE (${min}) must be less than MAXVALUE (${max})`);
+  if (min >= max)
+    throw invalidParameterValue(`MINVALUE (${min}) must be less than MAXVALUE (${max})`);
   const start = number('start') ?? before?.start ?? (isAscending ? min : max);
   checkWithin('START', start, { min, max });
   const cache = number('cache') ?? before?.cache ?? 1n;
-  if (cache <= 0n) throw invalid(`CACHE (${cache}) must be greater than zero`);
+  if (cache <= 0n) throw invalidParameterValue(`CACHE (${cache}) must be greater than zero`);
   const cycles = options.has('cycle') ? options.get('cycle') !== undefined : before?.cycles;
   return { start, increment, min, max, cache, cycles: cycles ?? false };
 }
@@ -355,12 +364,11 @@ function checkWithin(
   value: bigint,
   { min, max }: { readonly min: bigint; readonly max: bigint },
 ): void {
-  if (value < min) throw invalid(`${what} value (${value}) cannot be less than MINVALUE (${min})`);
+  if (value < min)
+    throw invalidParameterValue(`${what} value (${value}) cannot be less than MINVALUE (${min})`);
   if (value > max) {
-    throw invalid(`${what} value (${value}) cannot be greater than MAXVALUE (${max})`);
+    throw invalidParameterValue(
+      `${what} value (${value}) cannot be greater than MAXVALUE (${max})`,
+    );
   }
-}
-
-function invalid(message: string): SqlError {
-  return new SqlError(SQLSTATE.INVALID_PARAMETER_VALUE, message);
 }

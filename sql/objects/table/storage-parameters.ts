@@ -3,7 +3,7 @@
  * appear in the system catalogs. There are no heap pages, so the only table parameters with an effect are those that
  * control automatic ANALYZE, the number of replicas and fencing.
  */
-import { SqlError, notSupported } from '../../errors/sql-error.ts';
+import { SqlError, notSupported, invalidParameterValue } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { StorageParameter } from '../../parser/ast/ast-schema.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
@@ -87,7 +87,7 @@ export function checkTableParameters(parameters: readonly StorageParameter[]): v
     const [own, space] = name.split('.').reverse();
     if (space === undefined) return TABLE.get(name);
     if (space === 'toast') return VACUUM.get(own ?? '');
-    throw invalid(`unrecognized parameter namespace "${space}"`);
+    throw invalidParameterValue(`unrecognized parameter namespace "${space}"`);
   });
 }
 
@@ -99,7 +99,7 @@ export function checkAccessMethod(name: string): void {
 /** Returns the replica count given to ALTER CLUSTER, for which `replicas` is the only valid parameter. */
 export function clusterReplicaCountOf(parameters: readonly StorageParameter[]): number {
   const other = parameters.find(({ name }) => name !== 'replicas');
-  if (other !== undefined) throw invalid(`unrecognized parameter "${other.name}"`);
+  if (other !== undefined) throw invalidParameterValue(`unrecognized parameter "${other.name}"`);
   check(parameters, () => REPLICAS);
   return Number(parameters[0]?.value);
 }
@@ -160,14 +160,14 @@ export function checkClassParameters(
   if (parameters.length === 0) return;
   const [, known] =
     OPERATOR_CLASS_PARAMETERS.find(([names]) => names.test(`${method} ${name}`)) ?? [];
-  if (known === undefined) throw invalid(`operator class ${name} has no options`);
+  if (known === undefined) throw invalidParameterValue(`operator class ${name} has no options`);
   check(parameters, (each) => (Object.hasOwn(known, each) ? known[each] : undefined));
 }
 
 export function checkTablespace(name: string): void {
   if (name === 'pg_default') return;
   if (name === 'pg_global')
-    throw invalid('only shared relations can be placed in pg_global tablespace');
+    throw invalidParameterValue('only shared relations can be placed in pg_global tablespace');
   throw new SqlError(SQLSTATE.UNDEFINED_OBJECT, `tablespace "${name}" does not exist`);
 }
 
@@ -183,8 +183,9 @@ function check(
     }
     const kind = kindOf(name);
     const shown = name.split('.').at(-1) ?? name;
-    if (kind === undefined) throw invalid(`unrecognized parameter "${shown}"`);
-    if (seen.has(name)) throw invalid(`parameter "${shown}" specified more than once`);
+    if (kind === undefined) throw invalidParameterValue(`unrecognized parameter "${shown}"`);
+    if (seen.has(name))
+      throw invalidParameterValue(`parameter "${shown}" specified more than once`);
     seen.add(name);
     if (kind.type === 'lock name') checkLockParameter(name, value);
     else checkValue(shown, kind, value ?? 'true');
@@ -192,9 +193,11 @@ function check(
 }
 
 function checkLockParameter(name: string, value = ''): void {
-  if (value === '') throw invalid(`option "${name}" requires the name of a lock`);
+  if (value === '') throw invalidParameterValue(`option "${name}" requires the name of a lock`);
   if (Buffer.byteLength(value) > LOCK_NAME_BYTES_MAX)
-    throw invalid(`the lock name in option "${name}" is longer than ${LOCK_NAME_BYTES_MAX} bytes`);
+    throw invalidParameterValue(
+      `the lock name in option "${name}" is longer than ${LOCK_NAME_BYTES_MAX} bytes`,
+    );
 }
 
 function checkValue(name: string, { type, min = 0, max = 0 }: Kind, value: string): void {
@@ -209,13 +212,13 @@ function checkValue(name: string, { type, min = 0, max = 0 }: Kind, value: strin
     if (booleanOf(value) !== undefined) return;
     if (type === 'cleanup' && value.toLowerCase() === 'auto') return;
     const what = type === 'cleanup' ? 'enum' : 'boolean';
-    throw invalid(`invalid value for ${what} option "${name}": ${value}`);
+    throw invalidParameterValue(`invalid value for ${what} option "${name}": ${value}`);
   }
   const number = Number(value);
   const isWhole = /^[-+]?\d+$/.test(value);
   if (Number.isNaN(number) || (type === 'integer' && !isWhole)) {
     const what = type === 'integer' ? 'integer' : 'floating point';
-    throw invalid(`invalid value for ${what} option "${name}": ${value}`);
+    throw invalidParameterValue(`invalid value for ${what} option "${name}": ${value}`);
   }
   if (number >= min && number <= max) return;
   const digits = type === 'real' ? 6 : 0;
@@ -224,8 +227,4 @@ function checkValue(name: string, { type, min = 0, max = 0 }: Kind, value: strin
     `value ${value} out of bounds for option "${name}"`,
     { detail: `Valid values are between "${min.toFixed(digits)}" and "${max.toFixed(digits)}".` },
   );
-}
-
-function invalid(message: string): SqlError {
-  return new SqlError(SQLSTATE.INVALID_PARAMETER_VALUE, message);
 }

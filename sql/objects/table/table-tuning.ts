@@ -11,7 +11,7 @@ import type {
 import { typeLayout } from '../../catalog/system/type-facts.ts';
 import { TableBuilder } from '../../catalog/tables/table-builder.ts';
 import type { ColumnTuning } from '../../catalog/tables/tuning.ts';
-import { SqlError, notSupported } from '../../errors/sql-error.ts';
+import { SqlError, notSupported, invalidParameterValue } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { AlterTableAction, StorageParameter } from '../../parser/ast/ast-schema.ts';
 import type {
@@ -185,7 +185,8 @@ function tuningOf(
       return { statisticsTarget: statisticsTarget(editor, change.target) };
     case 'set storage': {
       const storage = STORAGES.get(change.name);
-      if (storage === undefined) throw invalid(`invalid storage type "${change.name}"`);
+      if (storage === undefined)
+        throw invalidParameterValue(`invalid storage type "${change.name}"`);
       if (isPlain && storage !== 'p') throw notSupported(`${ofType} can only have storage PLAIN`);
       return { storage };
     }
@@ -193,7 +194,8 @@ function tuningOf(
       const compression = COMPRESSIONS.get(change.name);
       if (isPlain && compression !== '')
         throw notSupported(`${ofType} does not support compression`);
-      if (compression === undefined) throw invalid(`invalid compression method "${change.name}"`);
+      if (compression === undefined)
+        throw invalidParameterValue(`invalid compression method "${change.name}"`);
       return { compression };
     }
     default: {
@@ -218,17 +220,18 @@ function optionsAfter(
 
 function columnOption({ name, value = 'true' }: StorageParameter): string {
   if (name !== 'n_distinct' && name !== 'n_distinct_inherited') {
-    throw invalid(`unrecognized parameter "${name}"`);
+    throw invalidParameterValue(`unrecognized parameter "${name}"`);
   }
   if (Number.isNaN(Number(value))) {
-    throw invalid(`invalid value for floating point option "${name}": ${value}`);
+    throw invalidParameterValue(`invalid value for floating point option "${name}": ${value}`);
   }
-  if (Number(value) < -1) throw invalid(`value ${value} out of bounds for option "${name}"`);
+  if (Number(value) < -1)
+    throw invalidParameterValue(`value ${value} out of bounds for option "${name}"`);
   return `${name}=${value}`;
 }
 
 export function statisticsTarget({ ports }: SchemaEditor, target: number): number {
-  if (target < -1) throw invalid(`statistics target ${target} is too low`);
+  if (target < -1) throw invalidParameterValue(`statistics target ${target} is too low`);
   if (target <= STATISTICS_TARGET_MAX) return target;
   const message = `lowering statistics target to ${STATISTICS_TARGET_MAX}`;
   ports.warn(SQLSTATE.INVALID_PARAMETER_VALUE, message);
@@ -340,8 +343,4 @@ function nameOf(action: AlterTableAction): string {
     default:
       return action.kind.toUpperCase();
   }
-}
-
-function invalid(message: string): SqlError {
-  return new SqlError(SQLSTATE.INVALID_PARAMETER_VALUE, message);
 }

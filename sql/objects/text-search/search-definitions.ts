@@ -4,12 +4,16 @@
  */
 import type { Steps } from '../../../base/steps.ts';
 import type { DictionaryDescriptor } from '../../catalog/types/search-objects.ts';
-import { SqlError, notSupported, syntaxError } from '../../errors/sql-error.ts';
+import {
+  SqlError,
+  notSupported,
+  syntaxError,
+  invalidParameterValue,
+} from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Configuration, Dictionary } from '../../functions/search/configurations.ts';
 import { hasStopWords } from '../../functions/search/stop-words.ts';
-import type { TokenKind } from '../../functions/search/tokens.ts';
-import { KINDS_IN_ORDER } from '../../functions/search/tokens.ts';
+import { type TokenKind, KINDS_IN_ORDER } from '../../functions/search/tokens.ts';
 import type { MappingChange, SearchOption } from '../../parser/ast/ast-search.ts';
 import { SHIPPED_DICTIONARIES } from '../../types/search/shipped.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
@@ -29,10 +33,6 @@ const TEMPLATES = {
 };
 const WITH_FILES = ['ispell', 'synonym', 'thesaurus'];
 const NO_FILES = 'Dictionary files cannot be loaded.';
-
-function invalid(message: string): SqlError {
-  return new SqlError(SQLSTATE.INVALID_PARAMETER_VALUE, message);
-}
 
 export function* newDictionary(
   editor: SchemaEditor,
@@ -61,14 +61,16 @@ export function withOptions(before: Definition, changes: readonly SearchOption[]
   for (const { name, value } of changes) {
     after.delete(name);
     if (value === undefined) continue;
-    if (!known.includes(name)) throw invalid(`unrecognized ${shown} parameter: "${name}"`);
+    if (!known.includes(name))
+      throw invalidParameterValue(`unrecognized ${shown} parameter: "${name}"`);
     after.set(name, value.name);
   }
   const options = Object.fromEntries(after);
   const { language, stopwords, accept = 'true', rules } = options;
   if (template === 'snowball' && language === undefined)
-    throw invalid('missing Language parameter');
-  if (template === 'unaccent' && rules === undefined) throw invalid('missing Rules parameter');
+    throw invalidParameterValue('missing Language parameter');
+  if (template === 'unaccent' && rules === undefined)
+    throw invalidParameterValue('missing Rules parameter');
   if (!/^(true|false|on|off|0|1)$/i.test(accept))
     throw syntaxError('accept requires a Boolean value');
   if (
@@ -143,6 +145,6 @@ export function* changedMappings(
 
 function tokenKindNamed(name: string): TokenKind {
   const kind = KINDS_IN_ORDER.find((each) => each === name);
-  if (kind === undefined) throw invalid(`token type "${name}" does not exist`);
+  if (kind === undefined) throw invalidParameterValue(`token type "${name}" does not exist`);
   return kind;
 }

@@ -38,6 +38,7 @@ import { bindInTxn } from '../../ddl/names/names-in-txn.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import type { StoredText } from '../stored-sql.ts';
 import { mapStoredSql, replaceStoredSql, tryBind, withoutInheritance } from '../stored-sql.ts';
+import { isSameColumnType } from '../table/partitions/inheritance-rules.ts';
 
 /**
  * Limits on the nesting depth of a type and on the total number of types within it. A type is stored in full in every
@@ -118,7 +119,7 @@ function refuseForStoredValues(
     // Converting a column's type gives it a new id, so the old column is also looked up by name.
     const before = held.kind === 'table' ? had.find((field) => field.name === name) : undefined;
     const was = had.find((field) => field.id === id) ?? before;
-    return was === undefined ? isFilled(id) : was.id !== id || !isSameType(was.type, type);
+    return was === undefined ? isFilled(id) : was.id !== id || !isSameColumnType(was.type, type);
   });
   const isGone = ({ id }: RecordField): boolean => has.every((field) => field.id !== id);
   const hasCollation = hasCollatedFields(recordOf(has));
@@ -135,10 +136,6 @@ function refuseForStoredValues(
     const message = `cannot alter ${held.kind} "${held.name}" because index "${index}" uses it`;
     throw notSupported(message, 'Drop the index, and create it again afterwards.');
   }
-}
-
-function isSameType(a: SqlType, b: SqlType): boolean {
-  return typeOid(a) === typeOid(b) && a.modifier === b.modifier;
 }
 
 function indexOver({ primary, indexes, columns }: TableDescriptor, id: number): string | undefined {

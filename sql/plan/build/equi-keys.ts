@@ -3,15 +3,14 @@ import { must } from '../../../base/assert.ts';
 import type { ColumnId, Scalar } from '../../algebra/scalar.ts';
 import { mayWait, usesAny } from '../../algebra/walk.ts';
 import type { JoinKeyOf } from '../../exec/operators/join-operators.ts';
-import type { RowKey } from '../../exec/row-keys.ts';
-import { rowKeyFor, valueKeyFor } from '../../exec/row-keys.ts';
+import { type RowKey, rowKeyFor, valueKeyFor } from '../../exec/row-keys.ts';
 import { isEquality } from '../../optimize/conditions.ts';
 import type { Datum, Row } from '../../types/datum.ts';
-import { FLOAT8, INT8, isIntegerType } from '../../types/sql-type.ts';
-import type { SqlType } from '../../types/sql-type.ts';
+import { FLOAT8, INT8, isIntegerType, type SqlType } from '../../types/sql-type.ts';
 import type { Compiled } from '../../compile/frame.ts';
 import type { Frame } from '../frame.ts';
 import { isSameShape } from '../../types/records/mixed-records.ts';
+import { isFloat } from '../../algebra/implication.ts';
 
 /**
  * An equality `left = right` in which each operand uses only its own side. The operands are compared as values of
@@ -46,10 +45,6 @@ export function keyType(left: SqlType, right: SqlType): SqlType | undefined {
   if (isSameShape(left, right)) return left;
   if (isIntegerType(left) && isIntegerType(right)) return INT8;
   return isFloat(left) && isFloat(right) ? FLOAT8 : undefined;
-}
-
-function isFloat({ name }: SqlType): boolean {
-  return name === 'float4' || name === 'float8';
 }
 
 /**

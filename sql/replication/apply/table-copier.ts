@@ -8,15 +8,12 @@ import { tableIdOf } from '../../../base/kv/keyspace.ts';
 import type { KvTxn } from '../../../base/kv/kv-client.ts';
 import { PublisherError } from '../../../base/publishers.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
-import type { Key } from '../../../base/span.ts';
-import { spanContains } from '../../../base/span.ts';
-import type { Steps } from '../../../base/steps.ts';
-import { wait } from '../../../base/steps.ts';
+import { type Key, spanContains } from '../../../base/span.ts';
+import { type Steps, wait } from '../../../base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { tablesOf } from '../../catalog/partitions/inheritance-tree.ts';
 import { SqlError } from '../../errors/sql-error.ts';
-import type { SqlState } from '../../errors/sqlstate.ts';
-import { SQLSTATE } from '../../errors/sqlstate.ts';
+import { type SqlState, SQLSTATE } from '../../errors/sqlstate.ts';
 import { copyFrom } from '../../exec/copy/copy-from.ts';
 import { resolveCopyOptions } from '../../exec/copy/copy-options.ts';
 import { ROWS_PER_WRITE, Yielder } from '../../exec/operator.ts';
@@ -24,39 +21,25 @@ import { codecOf } from '../../exec/tables/table-codec.ts';
 import { RowChanger } from '../../exec/triggers/row-changer.ts';
 import type { CopyOptions } from '../../parser/ast/ast-statement.ts';
 import { ordinalsByName } from './column-mapping.ts';
-import type { CopyJournal } from '../../catalog/replication/copy-journal.ts';
-import { JournalEntry } from '../../catalog/replication/copy-journal.ts';
+import { type CopyJournal, JournalEntry } from '../../catalog/replication/copy-journal.ts';
 import { malformed } from './source-messages.ts';
 import type { SourceSnapshot } from './source-snapshot.ts';
-import type { SubscriptionRun } from '../subscriptions/worker-api.ts';
-import { SubscriptionStopped } from '../subscriptions/worker-api.ts';
+import { type SubscriptionRun, SubscriptionStopped } from '../subscriptions/worker-api.ts';
 import { containsObjectNames } from '../../types/sql-type.ts';
 import { SessionEvalContext } from '../../session/evaluation/session-eval-context.ts';
 import { execPorts } from '../../session/run/execution.ts';
 import type { TransactionBlock } from '../../session/transaction/transaction-block.ts';
 import { runsOf } from './change-applier.ts';
 import { asOwnerOf, defaultsOf, ReplicaStatement, withTree } from './replica-writers.ts';
-import type { WorkerSession } from './worker-session.ts';
-import { isPermanent } from './worker-session.ts';
+import { type WorkerSession, isPermanent } from './worker-session.ts';
+import { defaultCopyOptions } from '../../parser/grammar/commands/copy.ts';
 
 /** The rows of an interrupted copy are read in groups of about this size before they are deleted. */
 const UNDO_READ_BYTES = 2 << 20;
 const UNDO_READ_ROWS = { first: 16, max: 1000 };
 const NEWLINE = 0x0a;
 
-const TEXT_OPTIONS: CopyOptions = {
-  format: 'text',
-  delimiter: undefined,
-  null: undefined,
-  header: undefined,
-  quote: undefined,
-  escape: undefined,
-  encoding: undefined,
-  freeze: false,
-  forceQuote: [],
-  forceNotNull: [],
-  forceNull: [],
-};
+const TEXT_OPTIONS: CopyOptions = { ...defaultCopyOptions(), format: 'text' };
 
 interface Batch {
   readonly number: number;

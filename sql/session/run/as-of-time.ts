@@ -2,14 +2,12 @@
  * Converts an AS OF SYSTEM TIME clause to a cluster timestamp. An interval is relative to the cluster's clock, not to
  * the session's `now()`.
  */
-import type { Timestamp } from '../../../base/timestamp.ts';
-import { TICKS_PER_MS, maxTimestamp } from '../../../base/timestamp.ts';
+import { type Timestamp, TICKS_PER_MS, maxTimestamp } from '../../../base/timestamp.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { AsOf } from '../../parser/ast/ast.ts';
 import type { Datum, Interval } from '../../types/datum.ts';
-import type { SqlType } from '../../types/sql-type.ts';
-import { INTERVAL, TIMESTAMPTZ } from '../../types/sql-type.ts';
+import { type SqlType, INTERVAL, TIMESTAMPTZ } from '../../types/sql-type.ts';
 import { addToTimestamptz } from '../../types/datetime/temporal.ts';
 import { decodeText } from '../../types/text-format.ts';
 import type { SessionContext } from '../state/session-context.ts';

@@ -5,8 +5,7 @@
 import type { Steps } from '../../../base/steps.ts';
 import { SqlError, serializationFailure } from '../../errors/sql-error.ts';
 import type { Datum } from '../../types/datum.ts';
-import type { SqlType } from '../../types/sql-type.ts';
-import { typeOid } from '../../types/sql-type.ts';
+import { type SqlType, typeOid } from '../../types/sql-type.ts';
 import type { DecodeParameters } from '../session-api.ts';
 import type { PlanKey } from './plan-cache.ts';
 

@@ -1,12 +1,10 @@
 /** A cursor FOR UPDATE or FOR SHARE skips the rows that its own transaction has changed since it was declared. */
 import { must } from '../../../base/assert.ts';
 import type { Key } from '../../../base/span.ts';
-import type { Steps } from '../../../base/steps.ts';
-import { wait } from '../../../base/steps.ts';
+import { type Steps, wait } from '../../../base/steps.ts';
 import { tableIdOf } from '../../../base/kv/keyspace.ts';
 import type { KvReads, SessionTxn } from '../../../base/kv/kv-client.ts';
-import type { TableCodec } from '../../exec/tables/table-codec.ts';
-import { codecOf } from '../../exec/tables/table-codec.ts';
+import { type TableCodec, codecOf } from '../../exec/tables/table-codec.ts';
 import { emptyRow } from '../../exec/tables/table-writer.ts';
 import type { Plan } from '../../plan/statement-planner.ts';
 import type { Row } from '../../types/datum.ts';

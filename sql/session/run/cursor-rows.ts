@@ -9,8 +9,7 @@
  * `fetch` follows PostgreSQL's rules, including the odd ones: the position after the last row counts as one more row
  * once it has been reached, and FETCH 0 returns the current row again.
  */
-import type { Steps } from '../../../base/steps.ts';
-import { wait } from '../../../base/steps.ts';
+import { type Steps, wait } from '../../../base/steps.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Yielder } from '../../exec/operator.ts';

@@ -6,8 +6,7 @@ import { SqlError, inFailedTransaction } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Steps } from '../../../base/steps.ts';
 import type { ParsedStatement } from '../../parser/ast/ast-statement.ts';
-import type { SqlType } from '../../types/sql-type.ts';
-import { UNKNOWN } from '../../types/sql-type.ts';
+import { type SqlType, UNKNOWN } from '../../types/sql-type.ts';
 import { typeWithOid } from '../catalog/table-lookup.ts';
 import { Portal } from './portal.ts';
 import type { BoundStatement, ResultSink } from '../session-api.ts';
@@ -16,8 +15,7 @@ import { parsedText } from './long-texts.ts';
 import type { PreparedStatement } from './prepared-statement.ts';
 import { statementKind } from '../statements/statement-kinds.ts';
 import type { Runner } from '../statements/runner.ts';
-import type { BoundParameters } from './bound-parameters.ts';
-import { NO_PARAMETERS } from './bound-parameters.ts';
+import { type BoundParameters, NO_PARAMETERS } from './bound-parameters.ts';
 
 interface ParseMessage {
   readonly name: string;

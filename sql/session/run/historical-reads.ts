@@ -6,8 +6,7 @@
  * The current schema is tried first, because it is cached and has usually not changed. The historical schema is read
  * only if a schema fence reports a mismatch, or if a name no longer resolves.
  */
-import type { Steps } from '../../../base/steps.ts';
-import { wait } from '../../../base/steps.ts';
+import { type Steps, wait } from '../../../base/steps.ts';
 import type { SessionTxn } from '../../../base/kv/kv-client.ts';
 import { SchemaMismatch } from '../../../base/kv/kv-errors.ts';
 import { TxnCatalog } from '../../catalog/store/txn-catalog.ts';
@@ -16,8 +15,7 @@ import type { AsOf } from '../../parser/ast/ast.ts';
 import type { Plan } from '../../plan/statement-planner.ts';
 import type { SessionContext } from '../state/session-context.ts';
 import { openSystemRows } from '../catalog/system-rows.ts';
-import type { AsOfSource } from './as-of-time.ts';
-import { asOfTimestamp } from './as-of-time.ts';
+import { type AsOfSource, asOfTimestamp } from './as-of-time.ts';
 import { IS_MISSING } from './newer-snapshot.ts';
 
 /** The transaction and catalog of one AS OF SYSTEM TIME clause. */

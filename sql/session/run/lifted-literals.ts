@@ -4,8 +4,7 @@
 import type { LiftedStatement } from '../../parser/literals.ts';
 import type { Datum } from '../../types/datum.ts';
 import type { ReadContext } from '../../types/format-context.ts';
-import type { SqlType } from '../../types/sql-type.ts';
-import { INT4, INT8, NUMERIC } from '../../types/sql-type.ts';
+import { type SqlType, INT4, INT8, NUMERIC } from '../../types/sql-type.ts';
 import { decodeText } from '../../types/text-format.ts';
 
 export function kindType(kind: string): SqlType | undefined {

@@ -3,8 +3,7 @@
  * even read the clock.
  */
 import type { Steps } from '../../../base/steps.ts';
-import type { Work } from '../../../base/work.ts';
-import { runToCompletion } from '../../../base/work.ts';
+import { type Work, runToCompletion } from '../../../base/work.ts';
 import { Yielder } from '../../exec/operator.ts';
 import { SLICE_MS } from '../../exec/time-slice.ts';
 import type { ParsedStatement } from '../../parser/ast/ast-statement.ts';

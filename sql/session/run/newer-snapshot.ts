@@ -4,8 +4,7 @@
  * system catalogs are not among those reads.
  */
 import type { KvError } from '../../../base/kv/kv-errors.ts';
-import type { Steps } from '../../../base/steps.ts';
-import { wait } from '../../../base/steps.ts';
+import { type Steps, wait } from '../../../base/steps.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { SessionContext, SessionWith } from '../state/session-context.ts';

@@ -5,13 +5,10 @@
  * slots for long texts.
  */
 import type { Descriptor } from '../../catalog/descriptors.ts';
-import type { SqlType } from '../../types/sql-type.ts';
-import { typeOid } from '../../types/sql-type.ts';
-import type { CacheMemory } from './cache-memory.ts';
-import { SizedCache } from './cache-memory.ts';
+import { type SqlType, typeOid } from '../../types/sql-type.ts';
+import { type CacheMemory, SizedCache } from './cache-memory.ts';
 import type { Plan } from '../../plan/statement-planner.ts';
-import type { PlanBasis } from './plan-dependencies.ts';
-import { PlanDependencies } from './plan-dependencies.ts';
+import { type PlanBasis, PlanDependencies } from './plan-dependencies.ts';
 import type { Settings } from '../settings/settings.ts';
 
 const PLANS_MAX = 4096;

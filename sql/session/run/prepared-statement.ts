@@ -1,12 +1,10 @@
 /** A prepared statement, from a Parse message or from PREPARE. */
 import type { ParsedStatement } from '../../parser/ast/ast-statement.ts';
 import type { SqlType } from '../../types/sql-type.ts';
-import type { PlanKey, ReadyPlan } from './plan-cache.ts';
+import { type PlanKey, type ReadyPlan, isReady } from './plan-cache.ts';
 import type { PreparedDescription } from '../session-api.ts';
 import type { Settings } from '../settings/settings.ts';
-import type { BoundParameters } from './bound-parameters.ts';
-import { fit } from './bound-parameters.ts';
-import { isReady } from './plan-cache.ts';
+import { type BoundParameters, fit } from './bound-parameters.ts';
 
 export interface PreparedStatement {
   readonly text: string;

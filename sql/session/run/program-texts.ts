@@ -5,8 +5,7 @@
  */
 import type { LiftedStatement } from '../../parser/literals.ts';
 import { LruCache } from '../../../base/lru-cache.ts';
-import type { ReadyPlan } from './plan-cache.ts';
-import { isReady } from './plan-cache.ts';
+import { type ReadyPlan, isReady } from './plan-cache.ts';
 import type { Settings } from '../settings/settings.ts';
 
 const TEXTS_MAX = 1024;

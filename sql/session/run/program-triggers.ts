@@ -11,8 +11,7 @@
  * restricted by default all need a session.
  */
 import { must } from '../../../base/assert.ts';
-import type { Steps } from '../../../base/steps.ts';
-import { wait } from '../../../base/steps.ts';
+import { type Steps, wait } from '../../../base/steps.ts';
 import type { BindContext } from '../../binder/bind-context.ts';
 import type { Variables } from '../../binder/variables.ts';
 import type { RoutineDescriptor, TriggerDescriptor } from '../../catalog/routines/routines.ts';
@@ -26,8 +25,7 @@ import type { CachedBinding, MemoryCharge, RoutineHost } from '../../routines/ho
 import { DEFAULT_OPTIONS } from '../../routines/language-options.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import { LruCache } from '../../../base/lru-cache.ts';
-import type { ProgramClock } from '../../programs/no-session.ts';
-import { noSession, programContext } from '../../programs/no-session.ts';
+import { type ProgramClock, programContext } from '../../programs/no-session.ts';
 import { bindCacheable, isBindingValid, isBuiltIn } from '../routines/cached-bindings.ts';
 import {
   TriggerConditions,
@@ -39,6 +37,7 @@ import type { SharedState } from '../node/shared-state.ts';
 import type { SessionContext } from '../state/session-context.ts';
 import { withNames } from './binding.ts';
 import { SessionState } from '../state/session-state.ts';
+import { noSession } from '../../compile/fold-context.ts';
 
 /** A row program does not yield, so each of its triggers may run only this many instructions. */
 const INSTRUCTIONS_MAX = 500;

@@ -1,8 +1,7 @@
 /** Streams the rows of a running statement to the client, as many at a time as it requests. */
 import type { Batch, Yielder, Operator } from '../../exec/operator.ts';
 import type { StatementMemory } from '../../exec/node-memory.ts';
-import type { Steps } from '../../../base/steps.ts';
-import { wait } from '../../../base/steps.ts';
+import { type Steps, wait } from '../../../base/steps.ts';
 import type { Row } from '../../types/datum.ts';
 import type { ResultSink } from '../session-api.ts';
 import type { Running } from '../../plan/statement-planner.ts';

@@ -4,8 +4,7 @@
  * it locally and reports the error itself.
  */
 import { ByteWriter } from '../../../base/bytes.ts';
-import type { Steps } from '../../../base/steps.ts';
-import { run } from '../../../base/steps.ts';
+import { type Steps, run } from '../../../base/steps.ts';
 import type { KvCursor, ScanRunner } from '../../../base/kv/kv-client.ts';
 import { rootFrame } from '../../plan/frame.ts';
 import { SqlError, internalError } from '../../errors/sql-error.ts';

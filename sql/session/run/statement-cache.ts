@@ -4,10 +4,8 @@
  */
 import type { ParsedStatement } from '../../parser/ast/ast-statement.ts';
 import { parseStatements } from '../../parser/parse.ts';
-import type { Sized } from '../../parser/statement-size.ts';
-import { sized } from '../../parser/statement-size.ts';
-import type { CacheMemory } from './cache-memory.ts';
-import { SizedCache } from './cache-memory.ts';
+import { type Sized, sized } from '../../parser/statement-size.ts';
+import { type CacheMemory, SizedCache } from './cache-memory.ts';
 
 const STATEMENTS_MAX = 4096;
 const ENTRY_BYTES = 256;

@@ -7,8 +7,7 @@
  * at the snapshot is tried next. If a lock or a write requires the newest schema, the snapshot advances instead.
  */
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
-import type { Steps } from '../../../base/steps.ts';
-import { wait } from '../../../base/steps.ts';
+import { type Steps, wait } from '../../../base/steps.ts';
 import type { KvMark } from '../../../base/kv/kv-client.ts';
 import { KvError, SchemaMismatch, isAbort } from '../../../base/kv/kv-errors.ts';
 import type { CatalogMark } from '../../catalog/store/txn-catalog.ts';

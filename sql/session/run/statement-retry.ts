@@ -7,14 +7,13 @@
  * session can be rewound (TXN-25). It is retried at most 10 times, and for at most 5 seconds.
  */
 import { SqlError, isSerializationFailure } from '../../errors/sql-error.ts';
-import { recordConflict } from '../stats/record-conflict.ts';
+import { recordConflict, type ConflictRecords } from '../stats/record-conflict.ts';
 import type { SessionContext } from '../state/session-context.ts';
 import type { ResultSink } from '../session-api.ts';
 import type { RewindableSession, SessionMark } from '../state/session-mark.ts';
 import { canRewindSession, markSession, rewindSession } from '../state/session-mark.ts';
 import type { BlockStart } from '../transaction/block-marks.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
-import type { ConflictRecords } from '../stats/record-conflict.ts';
 import { noDraws } from '../conflicts/draw-order.ts';
 
 type RetryContext = RewindableSession &

@@ -3,8 +3,7 @@
  * statement then starts with its description and plan, as a named one does. The cache is shared by the sessions of a
  * node, and is bounded by count and by bytes.
  */
-import type { CacheMemory } from './cache-memory.ts';
-import { SizedCache } from './cache-memory.ts';
+import { type CacheMemory, SizedCache } from './cache-memory.ts';
 import { isReady } from './plan-cache.ts';
 import type { PreparedStatement } from './prepared-statement.ts';
 import type { Settings } from '../settings/settings.ts';

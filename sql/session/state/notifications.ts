@@ -3,10 +3,9 @@
  * notifications are queued until the session is outside a transaction block and is idle, or about to become idle. The
  * connection then sends them to the client.
  */
-import type { Steps } from '../../../base/steps.ts';
-import { wait } from '../../../base/steps.ts';
+import { type Steps, wait } from '../../../base/steps.ts';
 import type { KvTxn, StateBeforeReplay } from '../../../base/kv/kv-client.ts';
-import { SqlError } from '../../errors/sql-error.ts';
+import { SqlError, invalidParameterValue } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { EvaluationWait } from '../../exec/evaluation-wait.ts';
 import type { NotificationHooks } from '../../functions/session-hooks.ts';
@@ -83,9 +82,11 @@ export class Notifications implements Listener, NotificationHooks {
   }
 
   notify(channel: string, payload: string): void {
-    if (channel === '') throw badParameter('channel name cannot be empty');
-    if (Buffer.byteLength(channel) >= CHANNEL_BYTES) throw badParameter('channel name too long');
-    if (Buffer.byteLength(payload) >= PAYLOAD_BYTES) throw badParameter('payload string too long');
+    if (channel === '') throw invalidParameterValue('channel name cannot be empty');
+    if (Buffer.byteLength(channel) >= CHANNEL_BYTES)
+      throw invalidParameterValue('channel name too long');
+    if (Buffer.byteLength(payload) >= PAYLOAD_BYTES)
+      throw invalidParameterValue('payload string too long');
     const { processId } = this.#ctx.options;
     const notification = { processId, channel: this.#prefix + channel, payload };
     const same = deduplicationKey(notification);
@@ -249,10 +250,6 @@ function deduplicationKey({ channel, payload }: Notification): string {
 
 function bytesOf(action: Action): number {
   return ACTION_BYTES + (action.kind === 'notify' ? action.notification.payload.length : 0);
-}
-
-function badParameter(message: string): SqlError {
-  return new SqlError(SQLSTATE.INVALID_PARAMETER_VALUE, message);
 }
 
 function tooMany(): SqlError {

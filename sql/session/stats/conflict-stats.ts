@@ -23,7 +23,7 @@ export interface ConflictStatsEntry {
   readonly tableId: number | undefined;
   readonly schema: string | undefined;
   readonly table: string | undefined;
-  /** Absent if the node runs an older release. */
+  /** Absent if the node runs version 4. */
   readonly cause?: ConflictCause | undefined;
   readonly counts: Readonly<Partial<Record<ConflictEvent, number>>>;
   /** Time of the last event, in Unix milliseconds. */

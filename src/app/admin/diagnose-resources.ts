@@ -5,9 +5,6 @@ import type { Finding } from './findings.ts';
 import { THRESHOLDS, aboutNode, formatDuration } from './findings.ts';
 import type { NodeStatus } from './status.ts';
 
-/** An average over fewer samples says too little about the disk or the CPU. */
-const SAMPLES_MIN = 100;
-
 export function resourceFindings(nodes: readonly NodeStatus[]): readonly Finding[] {
   return [
     ...nodes.flatMap((node) => slowDiskFindings(node, nodes)),
@@ -16,27 +13,11 @@ export function resourceFindings(nodes: readonly NodeStatus[]): readonly Finding
   ];
 }
 
-/** An older release keeps no history, so its average since the start has to do. */
-export function syncMsOf(node: NodeStatus): number | undefined {
-  return node.recent === undefined ? averageOf(node, 'logSyncMs', 'logSyncs') : node.recent.syncMs;
-}
-
-export function loopDelayMsOf(node: NodeStatus): number | undefined {
-  return node.recent === undefined
-    ? averageOf(node, 'loopLateMs', 'loopSamples')
-    : node.recent.loopDelayMs;
-}
-
-function averageOf({ counters }: NodeStatus, sum: string, count: string): number | undefined {
-  const samples = counters[count] ?? 0;
-  return samples < SAMPLES_MIN ? undefined : (counters[sum] ?? 0) / samples;
-}
-
 function slowDiskFindings(node: NodeStatus, nodes: readonly NodeStatus[]): readonly Finding[] {
-  const syncMs = syncMsOf(node) ?? 0;
-  const delayMs = node.recent?.syncLoopDelayMs ?? loopDelayMsOf(node) ?? 0;
+  const syncMs = node.recent?.syncMs ?? 0;
+  const delayMs = node.recent?.syncLoopDelayMs ?? node.recent?.loopDelayMs ?? 0;
   if (syncMs < THRESHOLDS.syncMs || syncMs <= delayMs * THRESHOLDS.syncLoopDelays) return [];
-  const others = nodes.flatMap((each) => (each === node ? [] : (syncMsOf(each) ?? [])));
+  const others = nodes.flatMap((each) => (each === node ? [] : (each.recent?.syncMs ?? [])));
   const comparisons = [
     { ms: medianOf(others), where: 'on the other nodes' },
     { ms: node.recent?.usualSyncMs, where: 'usually' },
@@ -77,7 +58,7 @@ function processFindings(node: NodeStatus): readonly Finding[] {
     const text = `it uses ${formatBytes(rssBytes)} of its memory budget of ${formatBytes(memory.budgetBytes)}: raise --memory, or run fewer large statements at once`;
     findings.push(aboutNode(nodeId, 'memory', text));
   }
-  const delayMs = loopDelayMsOf(node) ?? 0;
+  const delayMs = node.recent?.loopDelayMs ?? 0;
   if (delayMs > THRESHOLDS.loopDelayMs) {
     const text = `the event loop lags by ${formatDuration(delayMs)} on average, so its CPU is overloaded: look for slow statements, add nodes, or run fewer other programs on the host`;
     findings.push(aboutNode(nodeId, 'cpu', text));

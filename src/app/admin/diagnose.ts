@@ -7,7 +7,7 @@ import { availabilityFindings } from './diagnose-availability.ts';
 import { backupFindings } from './diagnose-backups.ts';
 import { clientFindings } from './diagnose-clients.ts';
 import { incidentFindings } from './diagnose-incidents.ts';
-import { loopDelayMsOf, resourceFindings } from './diagnose-resources.ts';
+import { resourceFindings } from './diagnose-resources.ts';
 import type { Finding, Severity, Verdict } from './findings.ts';
 import { THRESHOLDS, aboutNode, formatDuration, verdictOf } from './findings.ts';
 import type { NodeStatus, QueriedNode } from './status.ts';
@@ -83,7 +83,7 @@ function networkFindings(nodes: readonly NodeStatus[]): readonly Finding[] {
         findings.push({ id: 'clock-offset', severity: 'warning', text });
       }
       const ends = nodes.filter((each) => each.nodeId === nodeId || each.nodeId === peer);
-      const waitMs = totalOf(ends.map((each) => loopDelayMsOf(each) ?? 0));
+      const waitMs = totalOf(ends.map((each) => each.recent?.loopDelayMs ?? 0));
       if (roundTripMs - waitMs > THRESHOLDS.roundTripMs) {
         const text = `a round trip between ${pair} takes ${formatDuration(roundTripMs)}, and a delay of one second triggers an election: place the nodes closer together`;
         findings.push({ id: 'slow-network', severity: 'warning', text });

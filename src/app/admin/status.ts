@@ -107,7 +107,7 @@ export interface RecentStatus {
   readonly loopDelayMs?: number | undefined;
   /** When the disk will be full, if it keeps filling as in the last hour. */
   readonly diskFullInMs?: number | undefined;
-  /** Absent in older releases. */
+  /** Absent in version 4. */
   readonly incidents?: Incidents;
 }
 

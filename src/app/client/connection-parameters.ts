@@ -6,9 +6,8 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import tls from 'node:tls';
-import { QuorateError } from '../../../base/errors.ts';
 import type { ConnectionString, Keyword } from './connection-string.ts';
-import { VARIABLES } from './connection-string.ts';
+import { VARIABLES, invalidSetting } from './connection-string.ts';
 import type { ConnectOptions, TlsOptions } from './login.ts';
 
 export interface Parameter {
@@ -56,10 +55,10 @@ export function addressesOf(
   const ports = (port?.value ?? '').split(',').map((each) => {
     const number = each.trim() === '' ? defaultPort : Number(each);
     if (Number.isInteger(number) && number >= 1 && number <= 65_535) return number;
-    throw wrong(`the port in ${port?.origin} must be a number from 1 to 65535`);
+    throw invalidSetting(`the port in ${port?.origin} must be a number from 1 to 65535`);
   });
   if (ports.length > 1 && ports.length !== hosts.length) {
-    throw wrong(
+    throw invalidSetting(
       `${port?.origin} has ${ports.length} ports: give one port, or one for each of the hosts (${hosts.length})`,
     );
   }
@@ -95,7 +94,7 @@ export function connectOptionsOf(
 export function timeoutOf(timeout: Parameter | undefined): number | undefined {
   if (timeout === undefined) return CONNECT_TIMEOUT_MS;
   if (!/^\s*-?\d+\s*$/.test(timeout.value)) {
-    throw wrong(`connect_timeout in ${timeout.origin} must be a whole number of seconds`);
+    throw invalidSetting(`connect_timeout in ${timeout.origin} must be a whole number of seconds`);
   }
   const seconds = Number(timeout.value);
   return seconds > 0 ? Math.min(seconds * 1000, TIMER_MAX_MS) : undefined;
@@ -108,7 +107,7 @@ export function sslModeOf({ sslmode, sslrootcert }: ConnectionParameters): strin
     return isNamed || sslrootcert?.value === 'system' ? 'verify-full' : 'prefer';
   }
   if (SSL_MODES.includes(sslmode.value)) return sslmode.value;
-  throw wrong(`sslmode in ${sslmode.origin} must be one of ${SSL_MODES.join(', ')}`);
+  throw invalidSetting(`sslmode in ${sslmode.origin} must be one of ${SSL_MODES.join(', ')}`);
 }
 
 function tlsOf(parameters: ConnectionParameters): TlsOptions | undefined {
@@ -129,7 +128,7 @@ function trustedRoots(file: Parameter | undefined, mode: string): string | undef
   const isRequired = mode.startsWith('verify');
   if (file?.value === 'system') {
     if (mode === 'verify-full') return tls.rootCertificates.join('\n');
-    throw wrong(`sslrootcert=system in ${file.origin} needs sslmode=verify-full`);
+    throw invalidSetting(`sslrootcert=system in ${file.origin} needs sslmode=verify-full`);
   }
   if (file !== undefined) {
     const isSkipped = !isRequired && isFromEnvironment(file) && !fs.existsSync(file.value);
@@ -138,7 +137,7 @@ function trustedRoots(file: Parameter | undefined, mode: string): string | undef
   if (!isRequired) return undefined;
   const value = path.join(os.homedir(), '.postgresql', 'root.crt');
   if (fs.existsSync(value)) return readFile('sslrootcert', { value, origin: 'the default' });
-  throw wrong(
+  throw invalidSetting(
     `sslmode=${mode} needs sslrootcert=FILE or PGSSLROOTCERT, the CA certificate to trust`,
   );
 }
@@ -148,10 +147,6 @@ function readFile(keyword: Keyword, { value, origin }: Parameter): string {
     return fs.readFileSync(value, 'utf8');
   } catch (cause) {
     const { code } = cause as NodeJS.ErrnoException;
-    throw wrong(`cannot read ${keyword}=${value} (from ${origin}): ${String(code)}`);
+    throw invalidSetting(`cannot read ${keyword}=${value} (from ${origin}): ${String(code)}`);
   }
-}
-
-function wrong(message: string): QuorateError {
-  return new QuorateError('config', message);
 }

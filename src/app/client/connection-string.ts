@@ -47,7 +47,8 @@ export function parseConnectionString(text: string): ConnectionString {
   const values: ConnectionString['values'] = {};
   const ignored: string[] = [];
   for (const [name, value] of pairsOf(text)) {
-    if (ADDRESSING.includes(name)) throw wrong(`the parameter ${name} is not supported: use host`);
+    if (ADDRESSING.includes(name))
+      throw invalidSetting(`the parameter ${name} is not supported: use host`);
     if (value === '') continue;
     if (Object.hasOwn(VARIABLES, name)) values[name as Keyword] = value;
     // Every node accepts writes, so there is nothing to choose by `target_session_attrs`.
@@ -71,7 +72,7 @@ export function pairsOf(text: string): readonly Pair[] {
   if (text.split(',').every((each) => /^[^/@\s]+:\d+$/.test(each.trim()))) {
     return addressPairs(text.replaceAll(/\s/g, ''));
   }
-  throw wrong(`the value is not HOST:PORT or a connection URL such as ${EXAMPLE}`);
+  throw invalidSetting(`the value is not HOST:PORT or a connection URL such as ${EXAMPLE}`);
 }
 
 function urlPairs(text: string): readonly Pair[] {
@@ -79,7 +80,9 @@ function urlPairs(text: string): readonly Pair[] {
     /^(?:([^/?]*)@)?([^/?]*)(?:\/([^?]*))?(?:\?(.*))?$/s.exec(text) ?? [];
   const parameters = query.split('&').map((each) => splitAt(each, '='));
   if (path.includes('@') || parameters.some(([name]) => name.includes('@'))) {
-    throw wrong('the URL is ambiguous: in a password or a name, write / ? @ as %2F %3F %40');
+    throw invalidSetting(
+      'the URL is ambiguous: in a password or a name, write / ? @ as %2F %3F %40',
+    );
   }
   const [user, password] = splitAt(login, ':');
   return [
@@ -95,7 +98,7 @@ function addressPairs(text: string): readonly Pair[] {
   const addresses = text.split(',').map((each) => {
     const match = HOST_AND_PORT.exec(each);
     if (match === null) {
-      throw wrong('an address in the URL is not HOST, HOST:PORT or [IPV6]:PORT');
+      throw invalidSetting('an address in the URL is not HOST, HOST:PORT or [IPV6]:PORT');
     }
     return { host: decoded(match[1] ?? match[2] ?? ''), port: match[3] ?? '' };
   });
@@ -112,7 +115,9 @@ function keywordPairs(text: string): readonly Pair[] {
   while (pattern.lastIndex < text.length) {
     const [, name, quoted, bare] = pattern.exec(text) ?? [];
     if (name === undefined) {
-      throw wrong("the connection string is not a list of NAME=VALUE or NAME='QUOTED VALUE'");
+      throw invalidSetting(
+        "the connection string is not a list of NAME=VALUE or NAME='QUOTED VALUE'",
+      );
     }
     pairs.push([name, (quoted ?? bare ?? '').replaceAll(/\\(.)/gs, '$1')]);
   }
@@ -125,14 +130,14 @@ function splitAt(text: string, separator: string): Pair {
 }
 
 function decoded(part: string): string {
-  if (part.includes('%00')) throw wrong('the URL must not contain %00');
+  if (part.includes('%00')) throw invalidSetting('the URL must not contain %00');
   try {
     return decodeURIComponent(part);
   } catch {
-    throw wrong('invalid percent-encoding in the URL: write a literal % as %25');
+    throw invalidSetting('invalid percent-encoding in the URL: write a literal % as %25');
   }
 }
 
-function wrong(message: string): QuorateError {
+export function invalidSetting(message: string): QuorateError {
   return new QuorateError('config', message);
 }

@@ -3,7 +3,6 @@
  * here are pure.
  */
 import { quantileMs, totalOf } from '../../../base/duration-histogram.ts';
-import { syncMsOf } from '../admin/diagnose-resources.ts';
 import { diagnose, replicationLagMs } from '../admin/diagnose.ts';
 import type { Finding } from '../admin/findings.ts';
 import { verdictOf } from '../admin/findings.ts';
@@ -85,7 +84,7 @@ function healthOf({ status, metrics }: Reading): NodeHealth {
     statementsPerSecond: recent?.statementsPerSecond,
     p99Ms: recent && quantileMs(recent.responseTimes, 0.99),
     errors: recent && totalOf(Object.values(recent.errors)),
-    syncMs: syncMsOf(status),
+    syncMs: recent?.syncMs,
     cpuCores: recent?.cpuCores,
     rssBytes: status.rssBytes,
     budgetBytes: status.memory.budgetBytes,

@@ -19,7 +19,6 @@ function node(nodeId: number, changes: Partial<NodeStatus> = {}): NodeStatus {
   const peers: PeerStatus[] = HOSTS.flatMap((host, i) =>
     i + 1 === nodeId ? [] : { nodeId: i + 1, host, isUp: true, roundTripMs: 1, clockAheadMs: 0 },
   );
-  const counters = { logSyncs: 1000, logSyncMs: 500, loopSamples: 1000, loopLateMs: 10 };
   const status = {
     nodeId,
     host: HOSTS[nodeId - 1],
@@ -27,7 +26,8 @@ function node(nodeId: number, changes: Partial<NodeStatus> = {}): NodeStatus {
     isReady: true,
     warnings: [],
     ranges: [],
-    counters,
+    counters: {},
+    ...recently({ syncMs: 0.5 }),
     disk: { freeBytes: 2 ** 39, sizeBytes: 2 ** 40 },
     memory: { budgetBytes: 2 ** 31 },
   };
@@ -71,14 +71,8 @@ it.each([
     { isReady: false, waitsFor: 'it is being rebuilt' },
     ['2 of 3 nodes are ready', 'node 2: it is being rebuilt'],
   ],
-  [
-    { counters: { logSyncs: 1000, logSyncMs: 33_000 } },
-    ['node 2: its disk is slow: syncing the Raft log takes 33 ms'],
-  ],
-  [
-    { counters: { loopSamples: 1000, loopLateMs: 80_000 } },
-    ['node 2: the event loop lags by 80 ms'],
-  ],
+  [recently({ syncMs: 33 }), ['node 2: its disk is slow: syncing the Raft log takes 33 ms']],
+  [recently({ loopDelayMs: 80 }), ['node 2: the event loop lags by 80 ms']],
   [{ counters: { logLinesDropped: 4 } }, ['node 2: 4 lines could not be written to its log file']],
   [{ warnings: ['node.crt expires in 9 days'] }, ['node 2: node.crt expires in 9 days']],
   [

@@ -10,10 +10,9 @@
  * The leader drops an index only if its build key was unlocked at two checks a minute apart.
  */
 import type { KvClient, KvTxn, LockOptions, SessionTxn } from '../../../../base/kv/kv-client.ts';
-import { KvError } from '../../../../base/kv/kv-errors.ts';
+import { KvError, isAbort } from '../../../../base/kv/kv-errors.ts';
 import { runTransaction } from '../../../../base/kv/run-transaction.ts';
-import type { Steps } from '../../../../base/steps.ts';
-import { run, wait } from '../../../../base/steps.ts';
+import { type Steps, run, wait } from '../../../../base/steps.ts';
 import { CatalogCache } from '../../../catalog/store/catalog-cache.ts';
 import { BUILD_SPAN, buildKey } from '../../../catalog/store/catalog-keys.ts';
 import { decodeGarbage, encodeGarbage } from '../../../catalog/store/descriptor-codec.ts';
@@ -85,7 +84,7 @@ export class BuildLock {
         return;
       } catch (error) {
         this.release();
-        if (!canRepeat(error) || tries >= TRIES_MAX) throw error;
+        if (!isAbort(error) || tries >= TRIES_MAX) throw error;
       }
     }
   }
@@ -94,10 +93,6 @@ export class BuildLock {
     this.#txn?.rollback();
     this.#txn = undefined;
   }
-}
-
-function canRepeat(error: unknown): boolean {
-  return error instanceof KvError && error.retry !== 'never';
 }
 
 /**
@@ -189,7 +184,7 @@ async function changeIndex(
         return true;
       });
     } catch (error) {
-      if (!canRepeat(error) || tries >= TRIES_MAX) throw error;
+      if (!isAbort(error) || tries >= TRIES_MAX) throw error;
     }
   }
 }

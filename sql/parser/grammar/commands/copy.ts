@@ -11,8 +11,7 @@ import * as T from '../../lexer/tokens.ts';
 import { K } from '../../lexer/tokens.ts';
 import { dispatchGrammar } from '../dispatch.ts';
 import { nameGrammar } from '../names.ts';
-import { valueOf } from '../parser.ts';
-import type { Parser } from '../parser.ts';
+import { valueOf, type Parser } from '../parser.ts';
 import { queryGrammar } from '../queries/query.ts';
 import { optionGrammar } from '../schema/options.ts';
 
@@ -60,7 +59,7 @@ export function copyGrammar($: Parser): void {
       }
       const target = $.SUBRULE(rules.copyTarget);
       $.SUBRULE(rules.copyOptions, { ARGS: [written] });
-      const options = $.RECORDING_PHASE ? noOptions() : optionsOf($, written);
+      const options = $.RECORDING_PHASE ? defaultCopyOptions() : optionsOf($, written);
       const where = $.OPTION2({
         GATE: () => direction === 'from',
         DEF: () => $.SUBRULE(queryRules.whereClause),
@@ -202,7 +201,7 @@ export function copyGrammar($: Parser): void {
 }
 
 function optionsOf($: Parser, written: readonly WrittenOption[]): CopyOptions {
-  const options = noOptions();
+  const options = defaultCopyOptions();
   const seen = new Set<string>();
   for (const option of written) {
     if (seen.has(option.name)) throw $.errorAt(option.offset, 'conflicting or redundant options');
@@ -282,7 +281,7 @@ function columnsOf(
   throw new SqlError(SQLSTATE.INVALID_PARAMETER_VALUE, message, { position });
 }
 
-function noOptions(): Options {
+export function defaultCopyOptions(): Options {
   return {
     format: undefined,
     delimiter: undefined,

@@ -7,7 +7,7 @@ import { PublisherError } from '../../../../base/publishers.ts';
 import type { Address } from '../connection-parameters.ts';
 import { addressesOf, parametersFrom, sslModeOf, timeoutOf } from '../connection-parameters.ts';
 import type { ConnectionString } from '../connection-string.ts';
-import { pairsOf, parseConnectionString, VARIABLES } from '../connection-string.ts';
+import { pairsOf, parseConnectionString, VARIABLES, invalidSetting } from '../connection-string.ts';
 
 export interface PublisherSettings {
   readonly values: ConnectionString['values'];
@@ -53,13 +53,13 @@ function settingsOf(text: string): PublisherSettings {
   const defaultMode = values.sslrootcert === 'system' ? 'verify-full' : 'prefer';
   const sslMode = values.sslmode === undefined ? defaultMode : sslModeOf(parameters);
   if (sslMode.startsWith('verify') && values.sslrootcert === undefined) {
-    throw wrong(`sslmode=${sslMode} needs sslrootcert=FILE or sslrootcert=system`);
+    throw invalidSetting(`sslmode=${sslMode} needs sslrootcert=FILE or sslrootcert=system`);
   }
   if (values.sslrootcert === 'system' && sslMode !== 'verify-full') {
-    throw wrong('sslrootcert=system needs sslmode=verify-full');
+    throw invalidSetting('sslrootcert=system needs sslmode=verify-full');
   }
   if ((values.sslcert === undefined) !== (values.sslkey === undefined)) {
-    throw wrong('sslcert and sslkey must be given together');
+    throw invalidSetting('sslcert and sslkey must be given together');
   }
   return {
     values,
@@ -79,18 +79,15 @@ function choicesOf(text: string): ReadonlyMap<string, string> {
     const allowed = CHOICES.get(name);
     const isKnown = name !== 'passfile' && Object.hasOwn(VARIABLES, name);
     if (allowed !== undefined && value !== '') {
-      if (!allowed.includes(value)) throw wrong(`${name} must be one of ${allowed.join(', ')}`);
+      if (!allowed.includes(value))
+        throw invalidSetting(`${name} must be one of ${allowed.join(', ')}`);
       chosen.set(name, value);
     } else if (!isKnown && !IGNORED.includes(name) && value !== '') {
       // The name may be the rest of a password that lacks its quotes.
       const option = previous === 'password' ? 'after the password' : `"${name}"`;
-      throw wrong(`the connection option ${option} is not supported`);
+      throw invalidSetting(`the connection option ${option} is not supported`);
     }
     previous = name;
   }
   return chosen;
-}
-
-function wrong(message: string): QuorateError {
-  return new QuorateError('config', message);
 }

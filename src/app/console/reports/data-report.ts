@@ -6,7 +6,6 @@ import { DatabaseKeys } from '../../../../sql/catalog/store/catalog-keys.ts';
 import { RangeContents } from '../../../../sql/monitoring/range-contents.ts';
 import type { TableDirectory } from '../../../../sql/monitoring/table-directory.ts';
 import type { ClusterScans } from '../../../../sql/monitoring/cluster-scans.ts';
-import { visibleIndexes } from '../../../../sql/monitoring/cluster-scans.ts';
 import { indexSpansOf } from '../../../../sql/statistics/span-sizes.ts';
 import { TABLES_LISTED_MAX, UNUSED_LISTED_MAX } from '../bounds.ts';
 import { Refusal } from '../calls.ts';
@@ -23,6 +22,7 @@ import type { LedRange, ReportPorts } from './report.ts';
 import type { Viewer } from './viewer.ts';
 import type { VisibleDatabase } from './visible-databases.ts';
 import { visibleDatabases } from './visible-databases.ts';
+import { namedIndexes } from '../../../../sql/catalog/descriptors.ts';
 
 export async function dataReport(
   viewer: Viewer,
@@ -102,7 +102,7 @@ export async function indexesReport(
     (await measureTables(ports, leaves, [])).measures,
     scans,
   );
-  return { indexes: visibleIndexes(table).map((index) => inventory.index({ table, index })) };
+  return { indexes: namedIndexes(table).map((index) => inventory.index({ table, index })) };
 }
 
 async function directoryOf(viewer: Viewer, { inspector }: ReportPorts): Promise<TableDirectory> {

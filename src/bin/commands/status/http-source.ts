@@ -48,10 +48,8 @@ export class HttpSource implements StatusSource {
   async checkCatalogs(): Promise<readonly CatalogProblem[]> {
     const [address] = this.#ready;
     if (address === undefined) return [];
-    const { isOk, text, response } = await queryNode(address, '/catalog-check', CATALOG_CHECK_MS);
+    const { isOk, text } = await queryNode(address, '/catalog-check', CATALOG_CHECK_MS);
     if (isOk) return JSON.parse(text) as CatalogProblem[];
-    // A node of an older release does not have the check.
-    if (response?.status === 404) return [];
     throw new Error(text.trim());
   }
 

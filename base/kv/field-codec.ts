@@ -1,0 +1,85 @@
+/**
+ * Binary codecs for the fields that requests, log entries and row programs share. They are part of the stored formats.
+ * Decoders throw `ByteDecodeError` on malformed input.
+ */
+import { ByteDecodeError, type ByteReader, type ByteWriter } from '../bytes.ts';
+import type { Key, Span } from '../span.ts';
+import type { TableFence } from './kv-client.ts';
+
+/**
+ * Reads a counted list. Every item takes at least one byte, so a count above the remaining bytes is rejected before
+ * anything is allocated.
+ */
+export function readList<T>(reader: ByteReader, read: (reader: ByteReader) => T): T[] {
+  const count = reader.varint();
+  if (count > reader.remaining)
+    throw new ByteDecodeError('list length exceeds the remaining bytes');
+  const items: T[] = [];
+  for (let i = 0; i < count; i++) items.push(read(reader));
+  return items;
+}
+
+export function writeKeys(out: ByteWriter, keys: readonly Key[]): void {
+  out.varint(keys.length);
+  for (const key of keys) out.key(key);
+}
+
+export const readKeys = (reader: ByteReader): Key[] => readList(reader, readKey);
+export const readKey = (reader: ByteReader): Key => reader.key();
+
+export function writeSpans(out: ByteWriter, spans: readonly Span[]): void {
+  out.varint(spans.length);
+  for (const span of spans) writeSpan(out, span);
+}
+
+export const readSpans = (reader: ByteReader): Span[] => readList(reader, readSpan);
+
+export function writeSpan(out: ByteWriter, { start, end }: Span): void {
+  out.key(start);
+  out.key(end);
+}
+
+export function readSpan(reader: ByteReader): Span {
+  const start = reader.key();
+  return { start, end: reader.key() };
+}
+
+export function writeNumbers(out: ByteWriter, numbers: readonly number[]): void {
+  out.varint(numbers.length);
+  for (const number of numbers) out.varint(number);
+}
+
+export const readNumbers = (reader: ByteReader): number[] => readList(reader, readNumber);
+export const readNumber = (reader: ByteReader): number => reader.varint();
+
+export function writeFences(out: ByteWriter, fences: readonly TableFence[]): void {
+  out.varint(fences.length);
+  for (const fence of fences) writeFence(out, fence);
+}
+
+export function writeFence(out: ByteWriter, { tableId, version }: TableFence): void {
+  out.varint(tableId);
+  out.varint(version);
+}
+
+export const readFences = (reader: ByteReader): TableFence[] => readList(reader, readFence);
+
+export function readFence(reader: ByteReader): TableFence {
+  const tableId = reader.varint();
+  return { tableId, version: reader.varint() };
+}
+
+/** Writes the length plus one, followed by the bytes. A single 0 encodes an undefined value. */
+export function writeValue(out: ByteWriter, value: Uint8Array | undefined): void {
+  if (value === undefined) {
+    out.varint(0);
+    return;
+  }
+  out.varint(value.length + 1);
+  out.raw(value);
+}
+
+export function readValue(reader: ByteReader): Uint8Array | undefined {
+  const length = reader.varint();
+  return length === 0 ? undefined : reader.raw(length - 1);
+}
