@@ -101,8 +101,7 @@ module.exports = {
     only('base', `^${BASICS}`, `^${BASICS}`),
     only('coord-client', '^src/coord/', '^src/coord/'),
     only('ports', '^base/env/[^/]+$', `^(${BASICS}|base/env/)`),
-    only('contention', '^base/contention/', `^(${BASICS}|base/(contention/|env/env\\.ts|kv/))`),
-    only('kv', '^base/kv/', `^(${BASICS}|base/kv/)`),
+    only('kv', '^base/(contention|kv)/', `^(${BASICS}|base/(contention/|env/env\\.ts|kv/))`),
     only(
       'env-node',
       '^base/env/node/',

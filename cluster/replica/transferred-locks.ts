@@ -10,14 +10,7 @@ import { ByteDecodeError, type ByteReader, type ByteWriter } from '../../base/by
 import type { TxnId } from '../../base/ids.ts';
 import type { Key, Span } from '../../base/span.ts';
 import type { LockStrength } from '../../base/kv/lock-strength.ts';
-import {
-  readList,
-  readSpan,
-  writeSpans,
-  readSpans,
-  writeSpan,
-  readSpan,
-} from '../../base/kv/field-codec.ts';
+import { readList, readSpan, writeSpans, readSpans, writeSpan } from '../../base/kv/field-codec.ts';
 
 /**
  * Identifies a lock epoch, the period for which a transaction has held locks in a range without interruption. Grants
