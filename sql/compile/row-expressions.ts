@@ -128,7 +128,7 @@ export function bindOverRow(
   const scalar = bind(new ExpressionBinder(ctx, new Scope({ tables, columns }).in(clause)));
   if (hasSubquery(scalar)) {
     throw ctx.refused(
-      `cannot use subquery in ${clause === 'generation expressions' ? 'generation expression' : clause}`,
+      `cannot use subquery in ${clause === 'column generation expressions' ? 'column generation expression' : clause}`,
       expr.position,
     );
   }
