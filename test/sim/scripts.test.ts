@@ -20,12 +20,14 @@ const AT_LEADER = `
   .map((name) => `${name}.txt`);
 
 /**
- * Returns true if a script should run with deferred updates. Only transaction blocks defer updates. Scripts about locks
- * are excluded, because they print lock waits, which deferral changes.
+ * Returns true if a script should run with deferred updates. Only transaction blocks defer updates. Scripts that wait
+ * for the lock of an UPDATE are excluded, because deferral changes those waits.
  */
 function mayDefer(file: string): boolean {
   const text = readFileSync(path.join(SCRIPTS_DIR, file), 'utf8');
-  return /\b(begin|start transaction)\b/i.test(text) && !ABOUT_LOCKS.includes(file);
+  return (
+    /\b(begin|start transaction)\b/i.test(text) && ![...ABOUT_LOCKS, 'merge.txt'].includes(file)
+  );
 }
 
 const isEverywhere = process.env['SIM_ALL_PLACES'] !== undefined;
