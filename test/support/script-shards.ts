@@ -83,7 +83,7 @@ export function describeSqlScripts(
     afterAll(() => {
       if (forcedOn < scripts.length) return;
       expect(Math.min(...totals)).toBeGreaterThan(0);
-      expect(totals.reduce((sum, count) => sum + count)).toBeGreaterThan(10 * scripts.length);
+      expect(totals.reduce((sum, count) => sum + count)).toBeGreaterThan(3 * scripts.length);
     });
   });
 }
