@@ -55,6 +55,15 @@ it('carries bytes both ways, and closes only after sending them', async () => {
   expect(server.socket.address).toBe(HOST);
 });
 
+it('keeps the order of writes that the kernel takes only in part', async () => {
+  const { client, server } = await connected();
+  const parts = [1, 16 << 20, 3, 1 << 20].map((length, i) => Buffer.alloc(length, i));
+  expect(parts.map((part) => server.socket.write(part))).toEqual([true, false, false, false]);
+  server.socket.end();
+  const got = Buffer.concat(await client.toArray());
+  expect(got.equals(Buffer.concat(parts))).toBe(true);
+});
+
 it('can still be written to when the client has ended its side', async () => {
   const listener = await clientSockets().listen({ host: HOST, port: 0 }, (socket) => {
     socket.setHandlers({

@@ -12,6 +12,7 @@ import type { Encryption, Listener, SocketHandlers, Sockets, StreamSocket } from
 import { SERVER_OPTIONS, withSharedReads } from './shared-reads.ts';
 import type { ServerCertificates } from './tls-upgrade.ts';
 import { beginTls, encryptionOf } from './tls-upgrade.ts';
+import { writeDirectly } from './direct-write.ts';
 
 const HIGH_WATER_BYTES = 256 * 1024;
 const BACKLOG = 511;
@@ -53,7 +54,7 @@ class TcpSocket implements StreamSocket {
 
   write(bytes: Uint8Array): boolean {
     if (this.#socket.destroyed || this.#socket.writableEnded) return true;
-    return this.#socket.write(bytes);
+    return writeDirectly(this.#socket, bytes);
   }
 
   bufferedBytes(): number {

@@ -11,6 +11,7 @@ import { HELLO_BYTES_MAX, decodeRefusal, encodeHello, encodeRefusal } from './pe
 import type { PeerCertificates } from './peer-tls.ts';
 import { certificateProblem, connectSecurely } from './peer-tls.ts';
 import type { RefusalLog } from '../net/refusal-log.ts';
+import { writeDirectly } from '../net/direct-write.ts';
 
 export interface PeerAddress {
   readonly id: NodeId;
@@ -146,7 +147,7 @@ export class PeerLink {
     if (!this.#isUp || socket === undefined) return;
     if (socket.writableLength > queueBytesMax) return;
     if (frame.length <= COPY_BYTES_MAX) {
-      socket.write(withLength(frame));
+      writeDirectly(socket, withLength(frame));
       return;
     }
     const header = Buffer.allocUnsafe(4);
