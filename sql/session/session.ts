@@ -138,7 +138,8 @@ export class QuorateSession implements Session {
       if (command !== undefined) return this.#enter(command);
     }
     this.closePortal('');
-    return this.#enter(this.#statements.runText(text, sink));
+    this.#begin();
+    return run(this.#guarded(this.#statements.runText(text, sink)));
   }
 
   parse(
@@ -209,7 +210,8 @@ export class QuorateSession implements Session {
   ): MaybePromise<void> {
     this.#ctx.clientSink = sink;
     this.#ctx.clientQuery = text;
-    return this.#enter(this.#statements.runMessage(jobs, sink, isLastBeforeSync, maxRows));
+    this.#begin();
+    return run(this.#guarded(this.#statements.runMessage(jobs, sink, isLastBeforeSync, maxRows)));
   }
 
   pipelineKindOf(statement: string): PipelineKind | undefined {

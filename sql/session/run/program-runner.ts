@@ -26,6 +26,7 @@ import { noteOpening } from './open-plan.ts';
 import type { Portal } from './portal.ts';
 import { programTriggers } from './program-triggers.ts';
 import { countRoute, type RowRoute } from './statement-route.ts';
+import type { ReadProgram } from '../../plan/programs/read-program.ts';
 
 /** A plan that has a row program, with its parameter values and its route. */
 export interface ProgramCall extends WithValues<Plan> {
@@ -44,16 +45,24 @@ export function frameOfCall(ctx: SessionContext, call: ProgramCall): Frame {
 }
 
 /** Returns undefined, before the statement has had any effect, if the operators must run it instead. */
-export function* runProgram(
+export function runProgram(
   ctx: SessionContext,
   call: ProgramCall,
 ): Steps<ProgramResult | undefined> {
-  const { plan, route } = call;
+  const { plan } = call;
   const program = must(plan.program);
   ctx.signal.throwIfAborted();
   ctx.advisory.beginStatement();
   noteOpening(ctx, plan);
-  if (program.kind === 'change') return yield* runChange(ctx, call, program);
+  return program.kind === 'change' ? runChange(ctx, call, program) : runRead(ctx, call, program);
+}
+
+function* runRead(
+  ctx: SessionContext,
+  call: ProgramCall,
+  program: ReadProgram,
+): Steps<ProgramResult> {
+  const { plan, route } = call;
   const reading = program.run(frameOfCall(ctx, call));
   const row = reading instanceof Promise ? yield* wait(reading) : reading;
   countRoute(ctx, route);

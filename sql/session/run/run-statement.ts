@@ -120,7 +120,22 @@ export class StatementLifecycle {
   }
 
   /** Runs the statements of one message in order. `endsTransaction` is false if more messages precede the Sync. */
-  *runMessage(
+  runMessage(
+    jobs: readonly ClientJob[],
+    sink: ResultSink,
+    endsTransaction: boolean,
+    maxRows: number,
+  ): Steps<void> {
+    const [job] = jobs;
+    if (job === undefined || jobs.length > 1 || this.#ctx.block?.isFresh !== false)
+      return this.#runWithRetries(jobs, sink, endsTransaction, maxRows);
+    // A transaction that has read data in an earlier message cannot be retried.
+    this.replayer.isFirstOfMessage = true;
+    const mode = { sink, maxRows, isLast: endsTransaction, isAlone: endsTransaction };
+    return this.runStatement(job, traitsOf(job), mode);
+  }
+
+  *#runWithRetries(
     jobs: readonly ClientJob[],
     sink: ResultSink,
     endsTransaction: boolean,
@@ -143,7 +158,7 @@ export class StatementLifecycle {
       this.replayer.isFirstOfMessage = i === 0;
       try {
         if (yielder?.isDue() === true) yield* yielder.yieldNow();
-        const traits = job.parsed ? statementKind(job.parsed.statement.kind) : QUERY_TRAITS;
+        const traits = traitsOf(job);
         const isLast = endsTransaction && i === jobs.length - 1;
         yield* this.runStatement(job, traits, { sink, maxRows, isLast, isAlone });
         isNewTransaction = ctx.block === undefined || traits.endsBlock;
@@ -322,6 +337,10 @@ export class StatementLifecycle {
       ctx.abort(queryCanceled('canceling statement due to statement timeout'));
     });
   }
+}
+
+function traitsOf({ parsed }: ClientJob): StatementTraits {
+  return parsed ? statementKind(parsed.statement.kind) : QUERY_TRAITS;
 }
 
 function* withSyntax(ctx: SessionState, job: ClientJob): Steps<Job> {

@@ -23,7 +23,7 @@ export class StatementRunner implements Runner {
     this.planned = new PlannedRunner(ctx);
   }
 
-  *run(job: Job, mode: RunMode): Steps<string | undefined> {
+  run(job: Job, mode: RunMode): Steps<string | undefined> {
     const { statement, parameterCount } = job.parsed;
     if (
       parameterCount > 0 &&
@@ -36,7 +36,7 @@ export class StatementRunner implements Runner {
     if (replay !== 'repeated')
       this.ctx.recorder.forbidReplay(`it ran ${statement.kind.toUpperCase()}`);
     const running = run(this, statement, job, mode);
-    return typeof running === 'string' ? running : yield* running;
+    return typeof running === 'string' ? wait(running) : running;
   }
 
   *describe(prepared: PreparedStatement): Steps<PreparedDescription> {

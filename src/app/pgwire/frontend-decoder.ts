@@ -334,6 +334,9 @@ const REST_BYTES = { plain: EXECUTE_SYNC.length, described: DESCRIBE_EXECUTE_SYN
 /** Reader for a SASL message. The caller decodes the fields, because they depend on the stage of the exchange. */
 export type SaslReader = Pick<MessageReader, 'string' | 'int32' | 'rest' | 'end'>;
 
+/** V8 concatenates strings of up to this length into flat ones. */
+const SHORT_NAME_BYTES = 12;
+
 class MessageReader {
   readonly #buffer: Buffer;
   #offset: number;
@@ -390,9 +393,16 @@ class MessageReader {
   /** Reads a NUL-terminated string. */
   string(): string {
     const start = this.#offset;
-    if (start < this.#end && this.#buffer[start] === 0) {
-      this.#offset = start + 1;
-      return '';
+    // The names of statements and portals are mostly short and in ASCII, so they need no native call.
+    let name = '';
+    for (let at = start; at < this.#end && at <= start + SHORT_NAME_BYTES; at++) {
+      const byte = this.#buffer[at] ?? 0;
+      if (byte > 0x7f) break;
+      if (byte === 0) {
+        this.#offset = at + 1;
+        return name;
+      }
+      name += String.fromCharCode(byte);
     }
     const end = this.#buffer.indexOf(0, start);
     if (end < 0 || end >= this.#end) throw malformed('invalid string in message');
