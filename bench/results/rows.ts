@@ -42,25 +42,38 @@ const LATER_WARM_UP_SECONDS = 0.5;
 export function resultGroups(flags: ResultsFlags, nodes: ReadonlyMap<string, string>): Group[] {
   const etcd = { ...joined(...keyParts(flags)), check: () => Promise.resolve([]) };
   return [...GROUPS, etcd].flatMap((group) => {
-    const parts = ROWS.flatMap(([name, title, warmUps], phase) => {
+    let phases = 0;
+    const parts = ROWS.flatMap(([name, title, warmUps]) => {
       const target = group.targets.find((each) => each.name === name);
       if (target === undefined) return [];
       const [theirs, ours] = [target.theirs, target.ours].map((wanted) =>
         must(group.cells.find((cell) => cell.name === wanted)),
       ) as [Cell, Cell];
-      // The peer comes first, so that it loads its data before any window of Quorate.
-      const [cells, targets] = [[theirs, ours], [{ ...target, title }]];
-      for (const [version, node] of ON_ALL_VERSIONS.includes(name) ? nodes : []) {
-        const id = `${name}-node-${version}`;
-        cells.push({ ...ours, name: id, variant: { node } });
-        targets.push({ ...target, name: id, title: `${title}, on Node.js ${version}`, ours: id });
-      }
-      const measured = (cell: Cell): Cell => {
+      const measured = (cell: Cell, isPeer: boolean): Cell => {
         if (warmUps === undefined) return cell;
-        const isPeer = cell === theirs && cell.variant === undefined;
         return isPeer ? asPeer(cell) : fromStart(cell, flags.cold, warmUps * flags.warmup);
       };
-      return { cells: cells.map((cell) => ({ ...measured(cell), phase })), targets };
+      const partOf = (suffix: string, shown: string, own: Cell) => {
+        // The peer comes first, so that it loads its data before any window of Quorate.
+        const cells = [measured(theirs, theirs.variant === undefined), measured(own, false)];
+        const names = { ours: ours.name + suffix, theirs: theirs.name + suffix };
+        const phase = phases++;
+        return {
+          cells: cells.map((cell) => ({ ...cell, name: cell.name + suffix, phase })),
+          targets: [{ ...target, ...names, name: name + suffix, title: shown }],
+        };
+      };
+      // The versions do not alternate, because V8 discards optimized code in a process that is idle for a minute or two.
+      const others = ON_ALL_VERSIONS.includes(name) ? [...nodes] : [];
+      return [
+        partOf('', title, ours),
+        ...others.map(([version, node]) =>
+          partOf(`-node-${version}`, `${title}, on Node.js ${version}`, {
+            ...ours,
+            variant: { node },
+          }),
+        ),
+      ];
     });
     return parts.length === 0 ? [] : { ...joined(...parts), check: group.check };
   });
