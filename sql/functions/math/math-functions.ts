@@ -39,13 +39,14 @@ import {
   powerFloats,
   squareRoot,
 } from './arithmetic.ts';
-import { entry, type FunctionEntry } from '../function-entry.ts';
+import { entry } from '../function-entry.ts';
+import type { FunctionEntry } from '../function-entry.ts';
 import { TRIGONOMETRIC_FUNCTIONS } from './trigonometric-functions.ts';
 import { WIDTH_BUCKET } from './width-bucket.ts';
 
 const DECIMAL_TEN = decimalOfInteger(10);
 
-export function float(name: string, compute: (value: number) => number): FunctionEntry {
+function float(name: string, compute: (value: number) => number): FunctionEntry {
   return entry(name, [FLOAT8], FLOAT8, (value) => compute(value));
 }
 

@@ -6,8 +6,8 @@
 import { SqlError } from '../../errors/sql-error.ts';
 import { FLOAT8 } from '../../types/sql-type.ts';
 import { divideFloats, multiplyFloats } from './arithmetic.ts';
-import { entry, type FunctionEntry } from '../function-entry.ts';
-import { float } from './math-functions.ts';
+import { entry } from '../function-entry.ts';
+import type { FunctionEntry } from '../function-entry.ts';
 
 type Compute = (value: number) => number;
 
@@ -99,6 +99,10 @@ function arcCosineInDegrees(value: number): number {
   if (value < 0) return 90 + arcSineInDegrees(-value);
   if (value <= 0.5) return 90 - (Math.asin(value) / ASIN_HALF) * 30;
   return (Math.acos(value) / ACOS_HALF) * 60;
+}
+
+function float(name: string, compute: Compute): FunctionEntry {
+  return entry(name, [FLOAT8], FLOAT8, (value) => compute(value));
 }
 
 function ofTwo(name: string, compute: (y: number, x: number) => number): FunctionEntry {
