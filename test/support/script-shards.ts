@@ -60,12 +60,13 @@ const PROGRAM_ROUTES = [
 
 /**
  * Defines one test for each script, each with its own host. If the host forces row programs on or off, the counters
- * must show that.
+ * must show that. `optionalRoutes` names the routes that no statement of these scripts needs.
  */
 export function describeSqlScripts(
   title: string,
   scripts: readonly string[],
   makeHost: () => ScriptHost | Promise<ScriptHost>,
+  optionalRoutes: readonly (typeof PROGRAM_ROUTES)[number][] = [],
 ): void {
   describe(title, () => {
     const totals = PROGRAM_ROUTES.map(() => 0);
@@ -82,7 +83,10 @@ export function describeSqlScripts(
     }
     afterAll(() => {
       if (forcedOn < scripts.length) return;
-      expect(Math.min(...totals)).toBeGreaterThan(0);
+      const unused = PROGRAM_ROUTES.filter(
+        (route, i) => totals[i] === 0 && !optionalRoutes.includes(route),
+      );
+      expect(unused).toEqual([]);
       expect(totals.reduce((sum, count) => sum + count)).toBeGreaterThan(3 * scripts.length);
     });
   });

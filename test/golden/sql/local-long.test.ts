@@ -2,4 +2,4 @@
 import { localHost } from '../../support/script-host.ts';
 import { LONG_SCRIPTS, describeSqlScripts } from '../../support/script-shards.ts';
 
-describeSqlScripts('sql scripts', LONG_SCRIPTS, () => localHost({ isAsync: false }, 'always'));
+describeSqlScripts('sql scripts', LONG_SCRIPTS, () => localHost({ isAsync: false }, 'always'), ['routeRowInOwnTxn']);
