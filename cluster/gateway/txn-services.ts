@@ -25,10 +25,12 @@ import type { LocalVersions } from './writes/unchanged-rows.ts';
 import type { WakeUps } from './locks/wake-ups.ts';
 import type { LocalReplicas } from './reads/follower-reads.ts';
 import { MESSAGES } from '../protocol/peer-messages.ts';
+import type { Shortcuts } from '../../base/shortcuts.ts';
 
 export interface TxnServices {
   readonly self: NodeId;
   readonly env: Env;
+  readonly shortcuts: Shortcuts;
   readonly hlc: Hlc;
   readonly clock: QuorumClock;
   readonly router: RangeRouter;

@@ -44,6 +44,7 @@ import type { VersionAges } from './age-marks.ts';
 import { isMerging } from './merge-marks.ts';
 import type { RangeState } from './range-state.ts';
 import type { FilterDecoder } from '../../base/kv/read-filter.ts';
+import type { Shortcuts } from '../../base/shortcuts.ts';
 
 /** The part of the Raft node's interface that a replica uses. */
 export interface RaftHandle {
@@ -108,6 +109,7 @@ export interface ReplicaSettings {
    * quorum`).
    */
   readonly leaseMs: number;
+  readonly shortcuts: Shortcuts;
 }
 
 /**

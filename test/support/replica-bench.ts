@@ -25,6 +25,7 @@ import { MemEngine } from '../../storage/engine/mem-engine.ts';
 import { MvccStore } from '../../storage/mvcc/mvcc-store.ts';
 import { firstReplicas } from '../../cluster/protocol/range-descriptor.ts';
 import { firstAcceptors } from '../../cluster/clock/acceptors.ts';
+import { shortcutsWithout } from '../../base/shortcuts.ts';
 
 const silent: Logger = {
   debug: () => undefined,
@@ -101,7 +102,7 @@ export class ReplicaBench {
         hlc: this.hlc,
         clock,
         mvcc,
-        settings: { leaseMs: 900 },
+        settings: { leaseMs: 900, shortcuts: shortcutsWithout() },
         ages: new VersionAges(3_600_000, 0),
         suspendWatch: this.suspendWatch,
         snapshotFloor: () => this.snapshotFloor,

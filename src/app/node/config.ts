@@ -8,6 +8,7 @@ import type { MembershipRecord } from '../../../cluster/membership/membership-re
 import { decodeCheckedJson, encodeCheckedJson } from './checked-json.ts';
 import type { MemoryShares } from './memory-shares.ts';
 import { DEFAULT_MEMORY_BYTES, sharesOf } from './memory-shares.ts';
+import type { Shortcut } from '../../../base/shortcuts.ts';
 
 /**
  * Format version of everything in the data directory, including range states and log entries. Increase it with every
@@ -112,6 +113,8 @@ export interface NodeSettings extends MemoryShares, BackupSettings {
   readonly deferAfterWaits: number;
   /** The mechanisms against contention that a benchmark has switched off. */
   readonly contentionOff?: readonly Mechanism[] | undefined;
+  /** The shortcuts of the transaction protocol that are switched off. */
+  readonly shortcutsOff?: readonly Shortcut[] | undefined;
   /** Maximum time that old row versions are kept for open transactions. This limits the age of a snapshot. */
   readonly retentionMs: number;
   /**

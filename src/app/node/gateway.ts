@@ -35,6 +35,7 @@ import type { NodeSettings } from './config.ts';
 import { txnMemoryOf } from './memory-shares.ts';
 import type { NodePorts } from './node-ports.ts';
 import type { ClusterVersion } from '../../../cluster/membership/cluster-version.ts';
+import { shortcutsWithout } from '../../../base/shortcuts.ts';
 
 interface GatewayParts {
   readonly self: NodeId;
@@ -69,6 +70,7 @@ export interface Gateway {
 
 export function makeGateway(parts: GatewayParts): Gateway {
   const { self, env, settings, hlc, clock, transport, membership, store } = parts;
+  const shortcuts = shortcutsWithout(settings.shortcutsOff);
   const sender = new RangeSender(env, self, store, transport);
   const router = makeRouter(parts, sender);
   const recovery = new Recovery(env, router, clock);
@@ -77,6 +79,7 @@ export function makeGateway(parts: GatewayParts): Gateway {
   const services = {
     self,
     env,
+    shortcuts,
     hlc,
     clock,
     router,

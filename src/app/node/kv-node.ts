@@ -64,6 +64,7 @@ import { leaseMsOf, raftOptionsOf } from './raft-settings.ts';
 import { Rebuild } from './rebuild.ts';
 import { MESSAGES } from '../../../cluster/protocol/peer-messages.ts';
 import { ClusterVersion } from '../../../cluster/membership/cluster-version.ts';
+import { shortcutsWithout } from '../../../base/shortcuts.ts';
 
 /**
  * How far the boot clock may drift from the monotonic clock during a lease before the machine counts as having been
@@ -387,7 +388,10 @@ export abstract class KvNode {
         hlc: this.hlc,
         clock: this.clock,
         mvcc: this.mvcc,
-        settings: { leaseMs: leaseMsOf(settings) },
+        settings: {
+          leaseMs: leaseMsOf(settings),
+          shortcuts: shortcutsWithout(settings.shortcutsOff),
+        },
         ages: new VersionAges(settings.retentionMs, settings.historyMs),
         suspendWatch: new SuspendDetector(env.clock, SUSPEND_TOLERANCE_MS),
         takeCensus: (gateway, range, txnIds) => {

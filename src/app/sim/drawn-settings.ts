@@ -2,6 +2,7 @@
 import type { Random } from '../../../base/env/env.ts';
 import type { NodeSettings } from '../node/config.ts';
 import { DEFAULT_SETTINGS } from '../node/config.ts';
+import { SHORTCUTS } from '../../../base/shortcuts.ts';
 
 /**
  * Draws the batching settings. Each keeps its default with probability `usualShare`, and is otherwise reduced or
@@ -26,4 +27,10 @@ export function drawRaftSettings(random: Random): Partial<NodeSettings> {
     checkpointSpreadMs: random.int(0, 5000),
     raftTailBytes: 10 ** random.int(3, 7),
   };
+}
+
+/** Switches a random half of the shortcuts off in every fourth draw. */
+export function drawShortcuts(random: Random): Partial<NodeSettings> {
+  if (random.next() >= 0.25) return {};
+  return { shortcutsOff: SHORTCUTS.filter(() => random.next() < 0.5) };
 }

@@ -23,6 +23,7 @@ import {
 import type { BackupStoreValues } from './backup-flags.ts';
 import { BACKUP_STORE_FLAGS, backupSettingsOf } from './backup-flags.ts';
 import type { Flags } from './definition.ts';
+import { SHORTCUTS } from '../../../base/shortcuts.ts';
 
 const onOff = (isOn: boolean): string => (isOn ? 'on' : 'off');
 const inSeconds = (ms: number): string => String(ms / 1000);
@@ -145,6 +146,11 @@ export const SETTING_FLAGS = {
     description: `For benchmarks: mechanisms against contention to switch off, out of ${MECHANISMS.join(', ')}.`,
     shownDefault: 'none',
   },
+  'shortcuts-off': {
+    value: 'name,...|none',
+    description: `For benchmarks: shortcuts of the transaction protocol to switch off, out of ${SHORTCUTS.join(', ')}.`,
+    shownDefault: 'none',
+  },
 } as const satisfies Flags;
 
 const RANGE_BYTES_MIN = 1 << 20;
@@ -182,7 +188,7 @@ export function settingsOf(values: SettingValues): Partial<NodeSettings> {
     ...(retentionMs === undefined ? {} : { retentionMs }),
     ...(historyMs === undefined ? {} : { historyMs }),
     ...(feedRetentionMs === undefined ? {} : { feedRetentionMs }),
-    ...contentionOffOf(values),
+    ...switchedOff(values),
     ...memoryOf(values),
     ...etcdDatabaseOf(values),
     ...certsOf(values),
@@ -256,17 +262,29 @@ function localityOf({ locality }: SettingValues): Partial<NodeSettings> {
   );
 }
 
-function contentionOffOf({ 'contention-off': names }: SettingValues): Partial<NodeSettings> {
-  if (names === undefined) return {};
-  if (names === 'none') return { contentionOff: undefined };
-  const contentionOff = names.split(',').map((name) => {
-    const mechanism = MECHANISMS.find((each) => each === name);
-    if (mechanism !== undefined) return mechanism;
-    throw new ConfigError(
-      `--contention-off takes none or some of ${MECHANISMS.join(', ')}, not "${name}"`,
-    );
+function switchedOff(values: SettingValues): Partial<NodeSettings> {
+  const { 'contention-off': contention, 'shortcuts-off': shortcuts } = values;
+  return {
+    ...(contention === undefined
+      ? {}
+      : { contentionOff: namesOf('--contention-off', contention, MECHANISMS) }),
+    ...(shortcuts === undefined
+      ? {}
+      : { shortcutsOff: namesOf('--shortcuts-off', shortcuts, SHORTCUTS) }),
+  };
+}
+
+function namesOf<Name extends string>(
+  flag: string,
+  list: string,
+  known: readonly Name[],
+): Name[] | undefined {
+  if (list === 'none') return undefined;
+  return list.split(',').map((name) => {
+    const found = known.find((each) => each === name);
+    if (found !== undefined) return found;
+    throw new ConfigError(`${flag} takes none or some of ${known.join(', ')}, not "${name}"`);
   });
-  return { contentionOff };
 }
 
 function memoryOf({ memory }: SettingValues): Partial<NodeSettings> {

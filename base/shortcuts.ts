@@ -1,0 +1,20 @@
+/**
+ * The shortcuts of the transaction protocol. Each saves round trips or messages, and none changes a result. A node can
+ * switch any of them off (`--shortcuts-off`), so that tests and benchmarks can compare both ways. The nodes of a cluster
+ * need not agree.
+ */
+export const SHORTCUTS = [
+  /** The requests that a gateway sends to one node in one step travel as one message. */
+  'batched-requests',
+  /** A commit decision waits briefly for its range's next entry, and outcomes are freed in batches. */
+  'batched-decisions',
+] as const;
+
+export type Shortcut = (typeof SHORTCUTS)[number];
+
+/** Whether each shortcut is on. */
+export type Shortcuts = Readonly<Record<Shortcut, boolean>>;
+
+export function shortcutsWithout(off: readonly Shortcut[] = []): Shortcuts {
+  return Object.fromEntries(SHORTCUTS.map((name) => [name, !off.includes(name)])) as Shortcuts;
+}
