@@ -2,22 +2,21 @@
  * `quorate bench no-retry` runs application transactions without retry loops on Quorate and on PostgreSQL, and prints a
  * table for each pattern. The exit code is 1 if an invariant is violated on Quorate. A missed target is not an error.
  */
-import { performance } from 'node:perf_hooks';
 import process from 'node:process';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { must } from '../../base/assert.ts';
 import { QuorateError } from '../../base/errors.ts';
 import type { NoRetryFlags } from '../../src/bin/cli/bench-commands.ts';
 import { settingsOf } from '../../src/bin/cli/setting-flags.ts';
 import { DEFAULT_NODE_COUNT, portsOf, startCluster } from '../driver/cluster.ts';
+import type { Database, Sql } from '../driver/database.ts';
+import { databaseOf } from '../driver/database.ts';
 import type { Target } from '../driver/target.ts';
 import { SERIALIZABLE, startPostgres, whyNoPostgres } from '../peers/postgres.ts';
-import type { Session, Statement } from '../workload.ts';
-import type { Connection, Database, IsolationLevel, Pattern, Sql } from './pattern.ts';
+import type { IsolationLevel, Pattern } from './pattern.ts';
 import { PatternRun } from './pattern.ts';
 import { PATTERNS } from './all-patterns.ts';
 import { MECHANISM_PATTERNS } from './mechanism-patterns.ts';
-import { simulate } from './simulated-cluster.ts';
+import { simulate } from '../layouts/simulated-cluster.ts';
 import type { Phase } from './report.ts';
 import { formatPattern } from './report.ts';
 import { runningCluster } from '../driver/running-cluster.ts';
@@ -139,28 +138,5 @@ function withPause(sql: Sql, database: Database, pauseMs: number): Sql {
     const rows = await sql(text, ...values);
     await database.sleep(pauseMs);
     return rows;
-  };
-}
-
-function databaseOf(target: Target): Database {
-  const connect = async (client: number, clients: number): Promise<Connection> => {
-    const session = await target.connect(client, clients);
-    return { sql: sqlOf(session), close: () => session.close() };
-  };
-  return { connect, nowMs: () => performance.now(), sleep };
-}
-
-/** Prepares each statement that has parameters once. */
-function sqlOf(session: Session): Sql {
-  const statements = new Map<string, Statement>();
-  return async (text, ...values) => {
-    const statement = statements.get(text) ?? { name: `s${statements.size}`, text };
-    statements.set(text, statement);
-    const fields = values.map((value) => value?.toString() ?? null);
-    const result =
-      fields.length === 0
-        ? (await session.query(text)).at(-1)
-        : await session.execute(statement, fields);
-    return result?.rows ?? [];
   };
 }

@@ -1,6 +1,8 @@
 /** Patterns that follow the statements which Rails, Django, Prisma and Hibernate send for common model operations. */
-import type { Pattern, Sql, Value } from './pattern.ts';
-import { inBlock, rowOf, sqlStateOf, valueOf } from './pattern.ts';
+import type { Sql, Value } from '../driver/database.ts';
+import { sqlStateOf } from '../driver/database.ts';
+import type { Pattern } from './pattern.ts';
+import { inBlock, rowOf, valueOf } from './pattern.ts';
 
 /** This many consecutive operations use the same new name, so that they race to create it. */
 const RIVALS = 4;

@@ -3,26 +3,10 @@
  * This file defines patterns and runs them. It needs only a function that executes SQL, so the same patterns run
  * against a server and against `createCluster`.
  */
+import type { Sql, Value } from '../driver/database.ts';
+import { sqlStateOf } from '../driver/database.ts';
 import { SeededRandom } from '../driver/random.ts';
 import type { Random } from '../workload.ts';
-
-/** A result value. The benchmark driver returns text, and other clients may return parsed values. */
-export type Value = string | number | boolean | null | undefined;
-
-/** Executes SQL on one connection and returns the rows. On failure it rejects with an error that has a SQLSTATE. */
-export type Sql = (text: string, ...values: Value[]) => Promise<readonly (readonly Value[])[]>;
-
-export interface Connection {
-  readonly sql: Sql;
-  close(): void;
-}
-
-/** A real or a simulated database, with the clock of its clients. */
-export interface Database {
-  connect(client: number, clients: number): Promise<Connection>;
-  nowMs(): number;
-  sleep(ms: number): Promise<void>;
-}
 
 export interface Call {
   /** A number that no other operation on the same tables has. */
@@ -108,12 +92,6 @@ export class PatternRun {
     const value = await valueOf(this.#admin(this.#pattern.invariant));
     return value === true || value === 't';
   }
-}
-
-/** Returns the SQLSTATE of an error from the benchmark driver, `pg` or `quorate/testing`. */
-export function sqlStateOf(error: unknown): string | undefined {
-  const { sqlState, code } = error as { sqlState?: string; code?: string };
-  return sqlState ?? code;
 }
 
 /** Returns the first row of a result, or an empty row. */

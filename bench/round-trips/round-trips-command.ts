@@ -1,42 +1,86 @@
 /**
- * `quorate bench round-trips` prints the round trips and latency of each kind of statement, depending on which ranges
- * the client's node leads.
+ * `quorate bench round-trips` counts the round trips between nodes. It shows single statements on a plain table by the
+ * ranges that the client's node leads, and the transactions of two applications by the layout of their tables.
  */
 import process from 'node:process';
-import type { Costs } from './measure.ts';
-import { PLACES, measureRoundTrips } from './measure.ts';
+import { QuorateError } from '../../base/errors.ts';
+import type { RoundTripsFlags } from '../../src/bin/cli/bench-commands.ts';
+import { chosen } from '../chosen.ts';
+import type { Layout } from '../layouts/layouts.ts';
+import { LAYOUTS } from '../layouts/layouts.ts';
+import type { Schema, Transaction } from '../layouts/schema.ts';
+import { SCHEMAS } from './by-layout.ts';
+import type { Costs } from './by-leader.ts';
+import { PLACES, measureRoundTrips } from './by-leader.ts';
+import {
+  formatCounts,
+  formatMessageTypes,
+  formatPlace,
+  formatRanges,
+  formatTrace,
+} from './report.ts';
+import type { Counts } from './simulated-layout.ts';
+import { SimulatedLayout } from './simulated-layout.ts';
 import { SCHEMA_CHANGES, TRANSACTIONS } from './statements.ts';
 
-/** The simulated one-way latencies between nodes. */
-const ONE_WAY_MS = [1, 10, 50];
-const NAME_WIDTH = 42;
-const CELL_WIDTH = 10;
+/** The simulated one-way latencies between nodes, for the plain table. */
+const ONE_WAYS_MS = [1, 10, 50];
+const PLAIN = { name: 'plain' };
 
-export async function runRoundTripsCommand(): Promise<number> {
-  const measured: Costs[] = [];
-  for (const oneWayMs of ONE_WAY_MS) {
-    measured.push(await measureRoundTrips([...TRANSACTIONS, SCHEMA_CHANGES], oneWayMs));
+export async function runRoundTripsCommand(flags: RoundTripsFlags): Promise<number> {
+  const named = chosen('--schema', flags.schema, [PLAIN, ...SCHEMAS]);
+  const schemas = SCHEMAS.filter((schema) => named.includes(schema));
+  const layouts = chosen('--layout', flags.layout, LAYOUTS);
+  const offered = schemas.flatMap(({ transactions }) => transactions);
+  const wanted = chosen('--only', flags.only, offered);
+  const { trace: gateway } = flags;
+  const small = layouts.find(({ nodes }) => nodes < (gateway ?? 0));
+  if (small !== undefined)
+    throw new QuorateError('config', `the layout ${small.name} has no node ${gateway} to trace`);
+  const isNarrowed = [flags.layout, flags.only, gateway].some((flag) => flag !== undefined);
+  if (isNarrowed && schemas.length === 0)
+    throw new QuorateError('config', 'the schema plain takes no other flags');
+  if (named.includes(PLAIN) && !isNarrowed) await printPlainTable();
+  for (const schema of schemas) {
+    const transactions = schema.transactions.filter((each) => wanted.includes(each));
+    if (transactions.length === 0) continue;
+    for (const layout of layouts) {
+      print(`${schema.name}: ${layout.title}`);
+      await printSimulated(schema, layout, transactions, flags);
+    }
   }
-  const tables = PLACES.map(({ name }, place) => tableOf(name, place, measured));
-  process.stdout.write(`${tables.join('\n\n')}\n`);
   return 0;
 }
 
-function tableOf(leads: string, place: number, measured: readonly Costs[]): string {
-  const names = [...(measured[0]?.keys() ?? [])];
-  const head = ONE_WAY_MS.map((oneWayMs) => `${oneWayMs} ms`);
-  const rows = names.map((name) => {
-    const times = measured.map((costs) => costs.get(name)?.[place] ?? 0);
-    const trips = (times.at(-1) ?? 0) / (2 * (ONE_WAY_MS.at(-1) ?? 1));
-    return line(`  ${name}`, [trips.toFixed(0), ...times.map((ms) => `${ms.toFixed(0)} ms`)]);
-  });
-  return [
-    `the client's node leads ${leads}`,
-    line('  one-way latency between nodes', ['trips', ...head]),
-    ...rows,
-  ].join('\n');
+async function printPlainTable(): Promise<void> {
+  const measured: Costs[] = [];
+  for (const oneWayMs of ONE_WAYS_MS) {
+    measured.push(await measureRoundTrips([...TRANSACTIONS, SCHEMA_CHANGES], oneWayMs));
+  }
+  for (const [place, { name }] of PLACES.entries())
+    print(formatPlace(name, place, measured, ONE_WAYS_MS));
 }
 
-function line(name: string, cells: readonly string[]): string {
-  return name.padEnd(NAME_WIDTH) + cells.map((cell) => cell.padStart(CELL_WIDTH)).join('');
+async function printSimulated(
+  schema: Schema,
+  layout: Layout,
+  transactions: readonly Transaction[],
+  { rtt: rttMs, trace: gateway }: RoundTripsFlags,
+): Promise<void> {
+  const simulated = await SimulatedLayout.start(schema, layout, rttMs);
+  if (gateway !== undefined) print(formatRanges(simulated.tables));
+  const counts = new Map<Transaction, Counts>();
+  for (const transaction of transactions) {
+    const measured = await simulated.measure(transaction);
+    counts.set(transaction, measured);
+    if (gateway === undefined) continue;
+    for (const trace of await simulated.trace(transaction, gateway))
+      print(`${transaction.title} through node ${gateway}: ${formatTrace(trace, rttMs)}`);
+    print(formatMessageTypes(measured));
+  }
+  print(formatCounts(counts));
+}
+
+function print(text: string): void {
+  process.stdout.write(`${text}\n`);
 }

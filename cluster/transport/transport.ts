@@ -83,6 +83,15 @@ export interface TransportPorts {
 
 type RaftWatcher = (to: NodeId, range: RangeId, bytes: Uint8Array) => void;
 
+/** An outgoing cast, call or reply. A call and its reply have the same `id`, which is unique for the calling node. */
+export interface SentMessage {
+  readonly kind: 'cast' | 'call' | 'reply';
+  readonly to: NodeId;
+  readonly name: string;
+  readonly id: number | undefined;
+  readonly body: unknown;
+}
+
 const KIND_RAFT = 1;
 const KIND_CALL = 2;
 const KIND_ANSWER = 3;
@@ -143,6 +152,8 @@ export class Transport {
   #generation = 0;
   /** The handshake exchanged with each peer on connection. It must be set before `start`. */
   introduction: Introduction = { own: () => '', refusalOf: () => undefined };
+  /** Set by tools that trace the traffic. Raft messages go to `watchRaft` instead. */
+  onSent: ((message: SentMessage) => void) | undefined;
   #onRaft: ((from: NodeId, range: RangeId, bytes: Uint8Array) => void) | undefined;
   #raftWatchers: readonly RaftWatcher[] = [];
   readonly #peerWatchers: ((peer: NodeId, isUp: boolean) => void)[] = [];
@@ -243,6 +254,7 @@ export class Transport {
   cast<Request>(to: NodeId, message: PeerMessage<Request, unknown>, body: NoInfer<Request>): void {
     if (!this.#isKnownAt(to, message)) return;
     const frame = this.#frameFor(to);
+    this.onSent?.({ kind: 'cast', to, name: message.name, id: undefined, body });
     frame.u8(KIND_CAST);
     frame.key(message.name);
     writeBody(frame, message.request, body);
@@ -275,6 +287,7 @@ export class Transport {
     }
     const id = ++this.#lastId;
     const frame = this.#frameFor(to);
+    this.onSent?.({ kind: 'call', to, name: message.name, id, body });
     frame.u8(KIND_CALL);
     frame.varint(id);
     frame.key(message.name);
@@ -536,13 +549,13 @@ export class Transport {
     }
     if (!isPromise(answer)) {
       this.#serving.get(from)?.delete(id);
-      this.#answer(from, id, message.reply, answer);
+      this.#answer(from, id, message, answer);
       return;
     }
     answer.then(
       (value) => {
         this.#serving.get(from)?.delete(id);
-        this.#answer(from, id, message.reply, value);
+        this.#answer(from, id, message, value);
       },
       (error: unknown) => {
         this.#serving.get(from)?.delete(id);
@@ -565,11 +578,12 @@ export class Transport {
     return cancellation;
   }
 
-  #answer(to: NodeId, id: number, codec: BodyCodec<unknown>, body: unknown): void {
+  #answer(to: NodeId, id: number, message: Method['message'], body: unknown): void {
     const frame = this.#frameFor(to);
+    this.onSent?.({ kind: 'reply', to, name: message.name, id, body });
     frame.u8(KIND_ANSWER);
     frame.varint(id);
-    writeBody(frame, codec, body);
+    writeBody(frame, message.reply, body);
     this.#afterWrite(to, frame);
   }
 

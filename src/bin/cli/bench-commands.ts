@@ -305,6 +305,32 @@ const INSERTS_FLAGS = {
 
 export type InsertsFlags = FlagValues<typeof INSERTS_FLAGS>;
 
+const ROUND_TRIPS_FLAGS = {
+  schema: {
+    value: 'name,...',
+    description: 'Schemas to measure: `plain`, `shop` or `tracker`.',
+    shownDefault: 'all schemas',
+  },
+  layout: {
+    value: 'name,...',
+    description: 'Layouts to measure: `one-range`, `3-split` or `6-split`.',
+    shownDefault: 'all layouts',
+  },
+  only: {
+    value: 'name,...',
+    description: 'Transactions to measure.',
+    shownDefault: 'all transactions',
+  },
+  trace: {
+    value: 'node',
+    range: [1, 6],
+    description: 'Also print every message of the transactions that run through this node.',
+  },
+  rtt: { ...integer('Round-trip time between nodes in milliseconds.', 50, 1, 200), value: 'ms' },
+} as const satisfies Flags;
+
+export type RoundTripsFlags = FlagValues<typeof ROUND_TRIPS_FLAGS>;
+
 export const BENCH: CommandDefinition = {
   name: 'bench',
   summary: 'Run benchmarks',
@@ -500,9 +526,14 @@ export const BENCH: CommandDefinition = {
     command({
       name: 'round-trips',
       summary: 'Count the network round trips of each kind of statement',
-      examples: ['bench round-trips'],
-      run: async () =>
-        (await import('../../../bench/round-trips/round-trips-command.ts')).runRoundTripsCommand(),
+      details:
+        'Runs the nodes in the simulator, which also counts the messages, log entries and syncs of each transaction.',
+      examples: ['bench round-trips', 'bench round-trips --layout 6-split --only order --trace 4'],
+      flags: ROUND_TRIPS_FLAGS,
+      run: async ({ flags }) =>
+        (await import('../../../bench/round-trips/round-trips-command.ts')).runRoundTripsCommand(
+          flags,
+        ),
     }),
   ],
 };

@@ -1,10 +1,10 @@
 /** Runs each pattern of `quorate bench no-retry` for a few operations, and checks the report's verdicts. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { Sql, Value } from '../../../bench/no-retry/pattern.ts';
+import type { Sql, Value } from '../../../bench/driver/database.ts';
 import { PatternRun } from '../../../bench/no-retry/pattern.ts';
 import { PATTERNS } from '../../../bench/no-retry/all-patterns.ts';
 import { MECHANISM_PATTERNS } from '../../../bench/no-retry/mechanism-patterns.ts';
-import { simulate } from '../../../bench/no-retry/simulated-cluster.ts';
+import { simulate } from '../../../bench/layouts/simulated-cluster.ts';
 import type { Phase } from '../../../bench/no-retry/report.ts';
 import { formatPattern } from '../../../bench/no-retry/report.ts';
 import type { Mechanism } from '../../../base/contention/mechanisms.ts';

@@ -5,7 +5,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { expect, it } from 'vitest';
-import { PLACES, measureRoundTrips } from '../../../bench/round-trips/measure.ts';
+import { PLACES, measureRoundTrips } from '../../../bench/round-trips/by-leader.ts';
 import { TRANSACTIONS } from '../../../bench/round-trips/statements.ts';
 import { ROOT } from '../../support/project-root.ts';
 
@@ -14,7 +14,7 @@ const ONE_WAY_MS = 10;
 /** Parses the manual's table of round trips. Returns each statement's count for every client location. */
 function promised(): Record<string, readonly number[]> {
   const text = fs.readFileSync(path.join(ROOT, 'docs/guide/transactions-and-retries.md'), 'utf8');
-  const section = text.split('## Round trips')[1]?.split('\n## ')[0] ?? '';
+  const section = /^\| statement +\| every range .*\n(?:\|.*\n)+/m.exec(text)?.[0] ?? '';
   const rows = [...section.matchAll(/^\| (.+) \|$/gm)].map(([, row = '']) =>
     row.split('|').map((cell) => cell.trim()),
   );
