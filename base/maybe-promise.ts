@@ -35,3 +35,8 @@ export function eachMaybe<T>(
 export function abandon(read: Promise<unknown>): void {
   read.catch(() => undefined);
 }
+
+/** Like `Promise.all`, but returns the values synchronously if none of them is a promise. */
+export function allMaybe<T>(values: readonly MaybePromise<T>[]): MaybePromise<readonly T[]> {
+  return values.some(isPromise) ? Promise.all(values) : (values as readonly T[]);
+}

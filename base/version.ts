@@ -11,4 +11,6 @@ export const OLDEST_PEER_VERSION = 4;
 export const SINCE = {
   /** An older leader expects a statement's text, and cannot run a row program. */
   rowPrograms: 5,
+  /** Several range requests in one message, and several attempts in one `forget`. */
+  batches: 5,
 } as const;

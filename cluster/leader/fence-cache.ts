@@ -13,6 +13,7 @@ import { fenceKey, isFenceKey, tableIdOf } from '../../base/kv/keyspace.ts';
 import type { Mvcc } from '../../storage/mvcc/mvcc.ts';
 import type { Command } from '../replica/command.ts';
 import type { RangeState } from '../replica/range-state.ts';
+import type { Write } from '../protocol/requests.ts';
 
 const CACHED_TABLES_MAX = 4096;
 
@@ -115,15 +116,12 @@ export class FenceCache {
     this.#newest.clear();
   }
 
-  onApplied(command: Command): void {
+  /** `writes` are the command's unstaged writes. A fence is never staged. */
+  onApplied({ kind }: Command, writes: readonly Write[] | undefined): void {
     if (this.#newest.size === 0) return;
-    if (command.kind === 'split' || command.kind === 'merge') this.#newest.clear();
-    if (command.kind === 'resolve') {
-      this.#newest.clear();
-    } else if (command.kind === 'commit') {
-      const { start } = this.#state.descriptor;
-      if (command.writes.some(({ key }) => isFenceKey(key, start))) this.#newest.clear();
-    }
+    const { start } = this.#state.descriptor;
+    const writesFence = writes?.some(({ key }) => isFenceKey(key, start)) === true;
+    if (writesFence || kind === 'split' || kind === 'merge') this.#newest.clear();
   }
 
   async #mismatchSlow(

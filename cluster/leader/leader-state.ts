@@ -24,6 +24,7 @@ import { LatestReadGuard } from './reads/latest-read-guard.ts';
 import type { RecentReads } from './reads/recent-reads.ts';
 import type { ReservationEnv } from './reservations/reservation-table.ts';
 import { ReservationTable } from './reservations/reservation-table.ts';
+import { DelayedProposals } from './delayed-proposals.ts';
 
 export interface Proposal {
   readonly index: number;
@@ -56,7 +57,8 @@ export class LeaderState {
    * (commit-programs.ts).
    */
   readonly turns = new ChurnMap<TxnId, Key>();
-  /** The attempts whose resolve entry has been proposed but not yet applied. */
+  readonly delayed = new DelayedProposals();
+  /** The attempts whose resolve entry is delayed or proposed, but not yet applied. */
   readonly deciding = new Set<AttemptId>();
   /** Attempts that have begun to validate their reads on disk, and have not voted yet. */
   readonly validating = new Set<AttemptId>();
@@ -168,7 +170,7 @@ export class LeaderState {
     if (this.isClosed) return;
     this.isClosed = true;
     this.isServing = false;
-    const lost = this.#proposals.slice(this.#head);
+    const lost = [...this.#proposals.slice(this.#head), ...this.delayed.take()];
     this.#proposals = [];
     this.#head = 0;
     this.pending.clear();

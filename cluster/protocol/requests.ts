@@ -301,6 +301,8 @@ export interface VoteRequest extends Routed {
 export interface ForgetRequest extends Routed {
   readonly kind: 'forget';
   readonly attemptId: AttemptId;
+  /** More attempts of which the same is true. Version 4 sends none. */
+  readonly others?: readonly AttemptId[];
   readonly span: Span;
 }
 

@@ -74,7 +74,7 @@ function applyByKind(state: RangeState, mvcc: Mvcc, command: Command): MaybeProm
       return NOTHING;
     }
     case 'forget':
-      state.outcomes.free(command.attemptId);
+      for (const attemptId of command.attemptIds) state.outcomes.free(attemptId);
       return NOTHING;
     case 'collect':
       state.threshold = maxTimestamp(state.threshold, command.threshold);

@@ -95,11 +95,12 @@ export interface StageCommand {
   readonly part: number;
   readonly chunk: Uint8Array;
 }
-/** TXN-12: allows an attempt's outcome to be forgotten once it is below the outcome horizon. */
+/** TXN-12: allows the outcomes of attempts to be forgotten once they are below the outcome horizon. */
 export interface ForgetCommand {
   readonly kind: 'forget';
   readonly ts: Timestamp;
-  readonly attemptId: AttemptId;
+  /** At least one. They fill the rest of the entry. */
+  readonly attemptIds: readonly AttemptId[];
 }
 /** Raises the GC threshold. Versions that no read at or above `threshold` can see may then be garbage collected. */
 export interface CollectCommand {
@@ -264,7 +265,7 @@ function encodeFields(out: ByteWriter, command: Command): void {
       out.bytes(command.chunk);
       return;
     case 'forget':
-      out.key(command.attemptId);
+      for (const attemptId of command.attemptIds) out.key(attemptId);
       return;
     case 'collect':
       out.f64(command.threshold);
@@ -308,8 +309,12 @@ function decodeFields(reader: ByteReader, kind: Command['kind'], ts: Timestamp):
       const part = reader.varint();
       return { kind, ts, attemptId, part, chunk: reader.bytes() };
     }
-    case 'forget':
-      return { kind, ts, attemptId: reader.key() as string as AttemptId };
+    case 'forget': {
+      const attemptIds: AttemptId[] = [];
+      do attemptIds.push(reader.key() as string as AttemptId);
+      while (reader.remaining > 0);
+      return { kind, ts, attemptIds };
+    }
     case 'collect':
       return { kind, ts, threshold: reader.f64() as Timestamp };
     case 'replicas':

@@ -58,13 +58,12 @@ export class OutcomeTable {
     this.#put(attemptId, outcome);
   }
 
-  /** Allows the outcome to be forgotten, after all participants have confirmed it. */
+  /** Allows the outcome to be forgotten, after all participants have confirmed it. Their spans are no longer needed. */
   free(attemptId: AttemptId): void {
     const outcome = this.#detailed.get(attemptId);
     if (outcome === undefined || outcome.isFree) return;
-    const { commitTs, participants } = outcome;
-    if (participants === undefined) this.#detailed.delete(attemptId);
-    this.#put(attemptId, { commitTs, isFree: true, participants });
+    this.#detailed.delete(attemptId);
+    this.#put(attemptId, { commitTs: outcome.commitTs, isFree: true, participants: undefined });
   }
 
   #put(attemptId: AttemptId, outcome: Outcome): void {

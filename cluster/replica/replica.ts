@@ -27,7 +27,7 @@ import type { ProgramRunner } from '../../base/kv/row-programs.ts';
 import type { QuorumClock } from '../clock/quorum-clock.ts';
 import type { SuspendDetector } from '../clock/suspend-detector.ts';
 import type { RangeDescriptor } from '../protocol/range-descriptor.ts';
-import type { RangeReply, RangeRequest } from '../protocol/requests.ts';
+import type { RangeReply, RangeRequest, Write } from '../protocol/requests.ts';
 import type { Applied } from './apply.ts';
 import { applyCommand } from './apply.ts';
 import type { Command } from './command.ts';
@@ -267,11 +267,28 @@ export class Replica {
     holder?: PendingCommit,
   ): boolean {
     assert(!leader.isClosed && leader === this.#leaderState, 'only the current leader can propose');
+    this.#proposeDelayed(leader);
     const accepted = this.raft.propose(encodeCommand(command));
     if (accepted === undefined) return false;
     leader.addProposal({ index: accepted.index, command, holder, done });
     this.host.wake(this.rangeId);
     return true;
+  }
+
+  /**
+   * Proposes a command with the range's next entry, or after a short delay (`delayed-proposals.ts`). `done` is called
+   * with false also if Raft does not accept it.
+   */
+  proposeLater(leader: LeaderState, command: Command, done: (isApplied: boolean) => void): void {
+    const { env, settings } = this.host;
+    leader.delayed.add({ command, done }, env.scheduler, () => this.#proposeDelayed(leader));
+    if (!settings.shortcuts['batched-decisions']) this.#proposeDelayed(leader);
+  }
+
+  #proposeDelayed(leader: LeaderState): void {
+    for (const { command, done } of leader.delayed.take()) {
+      if (!this.propose(leader, command, done)) done(false);
+    }
   }
 
   /**
@@ -297,6 +314,7 @@ export class Replica {
         ? leader.proposalAt(entry.index)
         : undefined;
     const command = proposal?.command ?? decode();
+    const writes = this.#writesOf(command);
     const result = applyCommand(this.state, this.host.mvcc, command);
     if (isPromise(result)) {
       // A split is also asynchronous, but finishes quickly.
@@ -305,22 +323,28 @@ export class Replica {
       return result.then((applied) => {
         if (isLarge)
           this.#applyingUntilMs = this.host.env.clock.monotonicMs() + RECENTLY_APPLIED_MS;
-        this.#applied(entry, command);
+        this.#applied(entry, command, writes);
         return applied;
       });
     }
-    this.#applied(entry, command);
+    this.#applied(entry, command, writes);
     return result;
+  }
+
+  /** Returns the unstaged writes that a command may apply. It must not have been applied yet. */
+  #writesOf(command: Command): readonly Write[] | undefined {
+    if (command.kind === 'resolve') return this.state.prepared.get(command.attemptId)?.writes;
+    return command.kind === 'commit' ? command.writes : undefined;
   }
 
   /**
    * Finishes applying an entry: advances the applied index, updates the leader's in-memory state, and completes the
    * entry's proposal.
    */
-  #applied(entry: { index: number; term: number }, command: Command): void {
+  #applied(entry: { index: number; term: number }, command: Command, writes: readonly Write[] | undefined): void {
     this.state.appliedIndex = entry.index;
     this.state.appliedTerm = entry.term;
-    this.fences.onApplied(command);
+    this.fences.onApplied(command, writes);
     const leader = this.#leaderState;
     if (command.kind === 'noop') this.#beginTerm(leader?.term === entry.term ? leader : undefined);
     if (leader === undefined) return;
@@ -559,6 +583,8 @@ export class Replica {
    */
   async waitForHolder(holder: PendingCommit): Promise<void> {
     const { env } = this.host;
+    const leader = this.#leaderState;
+    if (leader?.deciding.has(holder.attemptId) === true) this.#proposeDelayed(leader);
     const timer = env.scheduler.after(SUSPECT_WAIT_MS, () => this.#startRecovery(holder));
     await whenReleased(holder);
     timer.cancel();

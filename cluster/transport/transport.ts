@@ -26,6 +26,7 @@ import { isPromise } from '../../base/maybe-promise.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
 import type { Env, Introduction, Network } from '../../base/env/env.ts';
 import type { BodyCodec } from './body-codec.ts';
+import { writeSized } from './body-codec.ts';
 import type { Deadline } from './deadlines.ts';
 import { Deadlines } from './deadlines.ts';
 import { FrameWindow } from './frame-window.ts';
@@ -257,7 +258,7 @@ export class Transport {
     this.onSent?.({ kind: 'cast', to, name: message.name, id: undefined, body });
     frame.u8(KIND_CAST);
     frame.key(message.name);
-    writeBody(frame, message.request, body);
+    writeSized(frame, message.request, body);
     this.#afterWrite(to, frame);
   }
 
@@ -291,7 +292,7 @@ export class Transport {
     frame.u8(KIND_CALL);
     frame.varint(id);
     frame.key(message.name);
-    writeBody(frame, message.request, body);
+    writeSized(frame, message.request, body);
     const answer = new Promise<Reply>((resolve, reject) => {
       const call: Outstanding = {
         to,
@@ -583,7 +584,7 @@ export class Transport {
     this.onSent?.({ kind: 'reply', to, name: message.name, id, body });
     frame.u8(KIND_ANSWER);
     frame.varint(id);
-    writeBody(frame, message.reply, body);
+    writeSized(frame, message.reply, body);
     this.#afterWrite(to, frame);
   }
 
@@ -595,12 +596,6 @@ export class Transport {
     frame.text(message);
     this.#afterWrite(to, frame);
   }
-}
-
-function writeBody<Body>(frame: ByteWriter, codec: BodyCodec<Body>, body: Body): void {
-  const start = frame.beginSized();
-  codec.write(frame, body);
-  frame.endSized(start);
 }
 
 /** Creates the cancellation for a message whose sender cannot give up, such as a cast. */

@@ -85,7 +85,7 @@ async function commitLate(test: Reshaping, update: string, isInFlight: boolean):
       const { replica } = must(test.replica(1, LEFT));
       const ts = addMs(attemptTime(request.attemptId), HORIZON_MS + 1000);
       replica.host.hlc.forward(ts);
-      const later = { kind: 'forget', ts, attemptId: request.attemptId } as const;
+      const later = { kind: 'forget', ts, attemptIds: [request.attemptId] } as const;
       if (isInFlight) replica.propose(must(replica.leaderState), later, () => undefined);
     }
     return send.call(this, to, request, options);

@@ -120,7 +120,7 @@ async function commitSlow(
   const votes: Vote[] = isMoved
     ? [{ kind: 'moved' }]
     : await Promise.all(
-        participants.map(async (participant, i) => {
+        services.router.together(() => participants.map(async (participant, i) => {
           const request = prepareOf(input, participant, {
             attemptId,
             anchor,
@@ -129,7 +129,7 @@ async function commitSlow(
             span: must(spans[i]),
           });
           return await requestVote(services, participant.descriptor, request, input.meter);
-        }),
+        })),
       );
   return decide(services, input, { attemptId, anchor, spans, votes, regroups, blocked });
 }
@@ -190,6 +190,8 @@ async function decide(
   if (votes.every((vote) => vote.kind === 'prepared' || vote.kind === 'committed')) {
     const ts = await publishHighest(services, votes, input.meter);
     recovery.resolveInBackground(attemptId, anchor, spans, ts);
+    // The decision releases the locks.
+    for (const { start } of spans) input.onReleased(services.router.find(start).rangeId);
     services.env.counters.txnsTwoPhase++;
     return ts;
   }

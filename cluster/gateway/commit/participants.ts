@@ -33,8 +33,7 @@ export interface CommitInput {
   /** The new schema versions that the transaction writes. */
   readonly fenceWrites: readonly NewFence[];
   /**
-   * Called when a one-phase commit has released the transaction's locks in a range, which then needs no release
-   * request.
+   * Called when the commit releases the transaction's locks in a range, which then needs no release request.
    */
   readonly onReleased: (rangeId: number) => void;
   /** Called when a two-phase attempt was refused. The promise resolves when its prepare records are gone. */

@@ -8,8 +8,8 @@
  * 4. Propose that decision at the anchor. The outcome is what the anchor *applies*, so concurrent recoveries cannot
  *    disagree.
  *
- * `resolveInBackground` sends a decision to the participants. Once all have confirmed a commit, it allows them to forget the outcome
- * (TXN-12). No other code sends `forget`.
+ * `resolveInBackground` sends a decision to the participants. Once all have confirmed a commit, it allows them to forget
+ * the outcome (TXN-12). No other code sends `forget`.
  */
 import { type AttemptId, formatAttemptId } from '../../../base/ids.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
@@ -20,6 +20,7 @@ import { KvError, ignoreKvError } from '../../../base/kv/kv-errors.ts';
 import type { QuorumClock } from '../../clock/quorum-clock.ts';
 import type { RangeRouter } from '../routing/range-router.ts';
 import type { RangeReply, Unrouted, VoteReply } from '../../protocol/requests.ts';
+import { ForgetQueue, type Forgettable } from './forget-queue.ts';
 
 export type RecoveryResult =
   | { readonly kind: 'committed'; readonly ts: Timestamp }
@@ -39,8 +40,14 @@ export class Recovery {
   readonly #router: RangeRouter;
   readonly #clock: QuorumClock;
   readonly #running = new Map<AttemptId, Promise<RecoveryResult>>();
+  readonly #mayBatch: () => boolean;
+  readonly #forgets: ForgetQueue;
+  /** Decisions that wait for the other commits of this step, to share their messages. */
+  #decisions: Parameters<Recovery['resolveAndForget']>[] = [];
 
-  constructor(env: Env, router: RangeRouter, clock: QuorumClock) {
+  constructor(env: Env, router: RangeRouter, clock: QuorumClock, mayBatch: () => boolean) {
+    this.#mayBatch = mayBatch;
+    this.#forgets = new ForgetQueue(env.scheduler, (batches) => this.#forget(batches));
     this.#env = env;
     this.#router = router;
     this.#clock = clock;
@@ -170,7 +177,14 @@ export class Recovery {
     spans: readonly Span[],
     commitTs: Timestamp,
   ): void {
-    void this.resolveAndForget(attemptId, anchor, spans, commitTs);
+    if (this.#decisions.push([attemptId, anchor, spans, commitTs]) > 1) return;
+    void Promise.resolve().then(() => {
+      const decisions = this.#decisions;
+      this.#decisions = [];
+      this.#router.together(() => {
+        for (const decision of decisions) void this.resolveAndForget(...decision);
+      });
+    });
   }
 
   /**
@@ -185,11 +199,27 @@ export class Recovery {
   ): Promise<void> {
     try {
       await this.#resolve(attemptId, anchor, spans, commitTs);
-      if (commitTs === 0) return;
-      await this.#coverAll(spans, (span) => ({ kind: 'forget', attemptId, span }));
     } catch (error) {
       ignoreKvError(error);
+      return;
     }
+    if (commitTs === 0) return;
+    this.#forgets.add(attemptId, spans);
+    if (!this.#mayBatch()) this.#forgets.flush();
+  }
+
+  /** Sends the queued `forget` requests now, because the node is about to stop. */
+  sendForgets(): void {
+    this.#forgets.flush();
+  }
+
+  #forget(batches: readonly Forgettable[]): void {
+    this.#router.together(() => {
+      for (const batch of batches) {
+        const request = (span: Span): Unrouted => ({ ...batch, kind: 'forget', span });
+        this.#cover(batch.span, request).catch(ignoreKvError);
+      }
+    });
   }
 
   #resolve(
@@ -198,16 +228,13 @@ export class Recovery {
     spans: readonly Span[],
     commitTs: Timestamp,
   ): Promise<unknown> {
-    return this.#coverAll(spans, (span) => ({
+    const request = (span: Span): Unrouted => ({
       kind: 'resolve',
       attemptId,
       anchor,
       span,
       commitTs,
-    }));
-  }
-
-  #coverAll(spans: readonly Span[], make: (part: Span) => Unrouted): Promise<unknown> {
-    return Promise.all(spans.map((span) => this.#cover(span, make)));
+    });
+    return Promise.all(this.#router.together(() => spans.map((span) => this.#cover(span, request))));
   }
 }

@@ -109,6 +109,11 @@ export class RangeRouter {
     return this.#directory.byId(range);
   }
 
+  /** Runs `send`, and sends its requests in one message for each node (`request-batch.ts`). */
+  together<T>(send: () => T): T {
+    return this.#sender.together(send);
+  }
+
   /** Releases a transaction's locks in a range, without waiting for a reply. */
   castRelease(range: number, txnId: TxnId): void {
     this.cast({ kind: 'release', rangeId: range, generation: 0, txnId });

@@ -81,7 +81,7 @@ async function waitForSchema(job: CommitJob, fence: Key): Promise<RangeReply | u
 
 /**
  * Waits for a conflicting transaction, or refuses the commit if waiting could deadlock (TXN-14). This is the wait-die
- * rule: a prepare waits for another prepare only if that one is younger. A one-phase commit may always wait and be
+ * rule: a prepare waits for another prepare only if that one is younger or decided. A one-phase commit may always wait and be
  * waited for, because it blocks no keys until it is proposed and waits for no transaction afterwards.
  */
 function waitOrRefuse(
@@ -90,7 +90,8 @@ function waitOrRefuse(
   isReader = false,
 ): RefusedReply | CommitWait {
   const { onePhase, attemptId } = job.commit;
-  const mayWait = onePhase || !holder.isPrepare || holder.attemptId > attemptId;
+  const mayBeWaiting = holder.isPrepare && !job.leader.deciding.has(holder.attemptId);
+  const mayWait = onePhase || !mayBeWaiting || holder.attemptId > attemptId;
   if (mayWait || isBroken('TXN-14')) return waitForHolder(job, holder);
   return isReader ? { ...refused('conflict'), isBlocked: true } : refused('conflict');
 }

@@ -43,14 +43,21 @@ export function resolveTxn(
   if (known !== undefined) return oncePublished(replica, request.attemptId, known);
   const again = (): MaybePromise<RangeReply> => replica.handle(request, undefined);
   if (leader.deciding.has(request.attemptId)) return whenApplied(replica, leader, again);
-  const hasRecord = replica.state.prepared.has(request.attemptId);
-  if (!hasRecord) {
-    const inFlight = leader.pending.get(request.attemptId);
-    if (inFlight !== undefined) return whenApplied(replica, leader, again);
+  // The prepare record may still be in flight. The decision then follows it in the log.
+  const holder = leader.pending.get(request.attemptId);
+  if (holder?.isPrepare === false) return whenApplied(replica, leader, again);
+  if (holder === undefined && !replica.state.prepared.has(request.attemptId)) {
     // Below the outcome horizon no new outcome is recorded. The attempt was decided long ago, and has been forgotten.
     if (attemptTime(request.attemptId) < replica.state.horizon) return { kind: 'done' };
   }
-  return decide(replica, leader, request.attemptId, request.commitTs);
+  if (holder === undefined || request.commitTs === 0) {
+    return decide(replica, leader, request.attemptId, request.commitTs);
+  }
+  const isAwaited = holder.waiters.length > 0;
+  const reply = decide(replica, leader, request.attemptId, request.commitTs, !isAwaited);
+  // The client may already know about the commit. The prepare record still blocks the next owner of these rows.
+  if (holder.txnId !== undefined) leader.release(holder.txnId);
+  return reply;
 }
 
 /**
@@ -110,6 +117,7 @@ function decide(
   leader: LeaderState,
   attemptId: AttemptId,
   commitTs: Timestamp,
+  mayDelay = false,
 ): Promise<RangeReply> {
   const { hlc } = replica.host;
   hlc.forward(commitTs);
@@ -121,6 +129,10 @@ function decide(
       resolve(applied ?? { kind: 'lost' });
     };
     const command = { kind: 'resolve', ts: hlc.read(), attemptId, commitTs } as const;
+    if (mayDelay) {
+      replica.proposeLater(leader, command, done);
+      return;
+    }
     if (replica.propose(leader, command, done)) return;
     leader.deciding.delete(attemptId);
     resolve({ kind: 'unavailable', reason: 'its Raft log is not accepting entries' });
@@ -140,12 +152,13 @@ export function forgetOutcome(
   request: ForgetRequest,
 ): MaybePromise<RangeReply> {
   if (!spanCovers(replica.state.descriptor, request.span)) return moved(replica);
-  const outcome = replica.state.outcomes.get(request.attemptId);
-  if (outcome === undefined || outcome.isFree) return { kind: 'done' };
-  const { attemptId } = request;
-  const command = { kind: 'forget', ts: replica.host.hlc.read(), attemptId } as const;
+  const attemptIds = [request.attemptId, ...(request.others ?? [])].filter(
+    (attemptId) => replica.state.outcomes.get(attemptId)?.isFree === false,
+  );
+  if (attemptIds.length === 0) return { kind: 'done' };
+  const command = { kind: 'forget', ts: replica.host.hlc.read(), attemptIds } as const;
   // The reply does not wait for the entry. If a leader failure loses it, the outcome is merely kept, which is harmless.
-  replica.propose(leader, command, () => undefined);
+  replica.proposeLater(leader, command, () => undefined);
   return { kind: 'done' };
 }
 

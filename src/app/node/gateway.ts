@@ -36,6 +36,7 @@ import { txnMemoryOf } from './memory-shares.ts';
 import type { NodePorts } from './node-ports.ts';
 import type { ClusterVersion } from '../../../cluster/membership/cluster-version.ts';
 import { shortcutsWithout } from '../../../base/shortcuts.ts';
+import { SINCE } from '../../../base/version.ts';
 
 interface GatewayParts {
   readonly self: NodeId;
@@ -71,9 +72,14 @@ export interface Gateway {
 export function makeGateway(parts: GatewayParts): Gateway {
   const { self, env, settings, hlc, clock, transport, membership, store } = parts;
   const shortcuts = shortcutsWithout(settings.shortcutsOff);
-  const sender = new RangeSender(env, self, store, transport);
+  const hasBatches = (): boolean => parts.version.current >= SINCE.batches;
+  const sender = new RangeSender(env, self, {
+    local: store,
+    transport,
+    mayBatch: () => shortcuts['batched-requests'] && hasBatches(),
+  });
   const router = makeRouter(parts, sender);
-  const recovery = new Recovery(env, router, clock);
+  const recovery = new Recovery(env, router, clock, () => shortcuts['batched-decisions'] && hasBatches());
   const census = new LockCensus({ self, sender, router, transport });
   const peers = (): readonly NodeId[] => membership.peers;
   const services = {

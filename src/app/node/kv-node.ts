@@ -65,6 +65,9 @@ import { Rebuild } from './rebuild.ts';
 import { MESSAGES } from '../../../cluster/protocol/peer-messages.ts';
 import { ClusterVersion } from '../../../cluster/membership/cluster-version.ts';
 import { shortcutsWithout } from '../../../base/shortcuts.ts';
+import type { RangeReply, RangeRequest } from '../../../cluster/protocol/requests.ts';
+import type { CallContext } from '../../../cluster/transport/transport.ts';
+import { allMaybe, type MaybePromise } from '../../../base/maybe-promise.ts';
 
 /**
  * How far the boot clock may drift from the monotonic clock during a lease before the machine counts as having been
@@ -416,10 +419,14 @@ export abstract class KvNode {
     transport.onRaft((from, range, bytes) => {
       if (this.ownMembership.accepts(from)) store.onRaftMessage(from, range, bytes);
     });
-    transport.register(MESSAGES.range, (request, context) => {
+    const handle = (request: RangeRequest, context: CallContext): MaybePromise<RangeReply> => {
       const cancellation = waitsForLocks(request) ? context.cancellation() : undefined;
       return store.handle(request, cancellation, context.from);
-    });
+    };
+    transport.register(MESSAGES.range, handle);
+    transport.register(MESSAGES.ranges, (requests, context) =>
+      allMaybe(requests.map((request) => handle(request, context))),
+    );
     transport.onPeerChange((peer, isUp) => {
       if (!isUp) store.onPeerDown(peer);
     });
@@ -523,6 +530,7 @@ export abstract class KvNode {
     this.space.monitor.stop();
     const reclaimed = this.space.reclaimer.stop();
     await stopClients();
+    this.#gateway.recovery.sendForgets();
     await this.store.stop();
     await reclaimed;
     await this.transport.stop();

@@ -59,7 +59,7 @@ it.each([COMMIT, PREPARE])(
   async (command) => {
     const { state, mvcc } = await withStagedPart();
     const later = addMs(ts, HORIZON_MS + 1000);
-    await applyCommand(state, mvcc, { kind: 'forget', ts: later, attemptId });
+    await applyCommand(state, mvcc, { kind: 'forget', ts: later, attemptIds: [attemptId] });
     await applyCommand(state, mvcc, { ...command, ts: later });
     expect(state.outcomes.get(attemptId)?.commitTs).toBe(0);
     expect(state.prepared.size).toBe(0);

@@ -65,7 +65,7 @@ const COMMANDS: readonly Command[] = [
   { kind: 'resolve', ts, attemptId, commitTs: ts },
   { kind: 'split', ts, at: key('middle'), rightId: 70_000, locks: LOCKS },
   { kind: 'stage', ts, attemptId, part: 7, chunk: Buffer.from('chunk') },
-  { kind: 'forget', ts, attemptId },
+  { kind: 'forget', ts, attemptIds: [attemptId] },
   { kind: 'collect', ts, threshold: 5 as Timestamp },
 ];
 

@@ -16,6 +16,7 @@ import {
 import type { Timestamp } from '../../../../base/timestamp.ts';
 import { TS_ZERO, addMs } from '../../../../base/timestamp.ts';
 import { tablePrefix } from '../../../../base/kv/keyspace.ts';
+import { commandKind } from '../../../../cluster/replica/command.ts';
 import { ReplicaBench } from '../../../support/replica-bench.ts';
 
 const a = key('\x10\x01\x05a');
@@ -174,6 +175,55 @@ describe('replica', () => {
     await bench.commit();
     expect(await writing).toMatchObject({ kind: 'committed' });
     expect(await read(b)).toMatchObject({ kind: 'values', values: [value('b')] });
+  });
+
+  describe('a commit decision', () => {
+    const span = { start: KEY_MIN, end: KEY_MAX };
+    const logged = (): unknown[] => bench.log.map(({ data }) => commandKind(data));
+
+    async function decide({ isInFlight = false, isAbort = false } = {}): Promise<void> {
+      const attemptId = newTxn();
+      void prepare({ attemptId, onePhase: false, writes: [{ key: a, value: value('a') }] });
+      if (!isInFlight) await bench.commit();
+      const commitTs = isAbort ? TS_ZERO : bench.hlc.read();
+      void bench.ask({ kind: 'resolve', attemptId, anchor: a, span, commitTs });
+    }
+
+    it('is proposed before the next entry', async () => {
+      await decide();
+      expect(logged()).toEqual([]);
+      void prepare({ writes: [{ key: b, value: value('b') }] });
+      expect(logged()).toEqual(['resolve', 'commit']);
+    });
+
+    it('is proposed after a delay if no entry follows', async () => {
+      await decide({ isInFlight: true });
+      expect(logged()).toEqual(['prepare']);
+      bench.advance(10);
+      expect(logged()).toEqual(['prepare', 'resolve']);
+      await bench.commit();
+      expect(await read(a)).toMatchObject({ values: [value('a')] });
+    });
+
+    it('is proposed at once for a read that needs it', async () => {
+      await decide();
+      const reading = read(a);
+      await bench.commit();
+      expect(await reading).toMatchObject({ values: [value('a')] });
+    });
+
+    it('lets a younger prepare wait', async () => {
+      await decide();
+      const voting = prepare({ onePhase: false, writes: [{ key: a, value: value('b') }] });
+      await bench.commit();
+      await bench.commit();
+      expect(await voting).toMatchObject({ kind: 'prepared' });
+    });
+
+    it('is not delayed if it is an abort', async () => {
+      await decide({ isAbort: true });
+      expect(logged()).toEqual(['resolve']);
+    });
   });
 
   it('TXN-18: an existence check allows concurrent updates of the row, but not its deletion', async () => {
