@@ -8,6 +8,8 @@ export const SHORTCUTS = [
   'batched-requests',
   /** A commit decision waits briefly for its range's next entry, and outcomes are freed in batches. */
   'batched-decisions',
+  /** A range does not vote on a commit that only reads tables which it has promised not to write (TXN-41). */
+  'read-leases',
 ] as const;
 
 export type Shortcut = (typeof SHORTCUTS)[number];

@@ -13,4 +13,5 @@ export const SINCE = {
   rowPrograms: 5,
   /** Several range requests in one message, and several attempts in one `forget`. */
   batches: 5,
+  readLeases: 5,
 } as const;

@@ -72,6 +72,8 @@ export const RULES = [
   'TXN-23',
   'TXN-24',
   'TXN-27',
+  'TXN-41',
+  'TXN-41 late commit',
 ] as const;
 export type Rule = (typeof RULES)[number];
 

@@ -26,6 +26,7 @@ import type { WakeUps } from './locks/wake-ups.ts';
 import type { LocalReplicas } from './reads/follower-reads.ts';
 import { MESSAGES } from '../protocol/peer-messages.ts';
 import type { Shortcuts } from '../../base/shortcuts.ts';
+import type { ReadLeases } from './reads/read-leases.ts';
 
 export interface TxnServices {
   readonly self: NodeId;
@@ -45,6 +46,7 @@ export interface TxnServices {
      */
     of(range: RangeId): Timestamp;
   };
+  readonly readLeases: ReadLeases;
   readonly recovery: Recovery;
   readonly deadlocks: DeadlockDetector;
   readonly census: LockCensus;

@@ -79,6 +79,8 @@ export function transferLeadership(
     return { kind: 'unavailable', reason: `node ${request.to} has no replica of the range` };
   }
   const locks = locksForSuccessor(leader);
+  // TXN-41: the entry lowers the read ceiling to the clock.
+  host.hlc.forward(leader.readLeases.endAll());
   const command = { kind: 'handover', ts: host.hlc.next(), locks } as const;
   return new Promise((resolve) => {
     const done = (isApplied: boolean): void => {

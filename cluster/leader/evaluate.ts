@@ -98,6 +98,8 @@ function dispatch(
       return splitRange(replica, leader, request);
     case 'transfer':
       return transferLeadership(replica, leader, request);
+    case 'readLease':
+      return leader.readLeases.grant(replica, leader, request.tableId);
     case 'describe':
       return describeRange(replica);
     default:

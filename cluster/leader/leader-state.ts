@@ -25,6 +25,7 @@ import type { RecentReads } from './reads/recent-reads.ts';
 import type { ReservationEnv } from './reservations/reservation-table.ts';
 import { ReservationTable } from './reservations/reservation-table.ts';
 import { DelayedProposals } from './delayed-proposals.ts';
+import { ReadLeaseTable } from './reads/read-lease-table.ts';
 
 export interface Proposal {
   readonly index: number;
@@ -42,6 +43,7 @@ export class LeaderState {
   readonly pending = new PendingWrites();
   readonly locks: LockTable;
   readonly reservations: ReservationTable;
+  readonly readLeases = new ReadLeaseTable();
   readonly guard = new LatestReadGuard();
   /** Exists only while commits in this range may have to be backdated (TXN-24). */
   recentReads: RecentReads | undefined;

@@ -60,6 +60,8 @@ const SCAN = 6;
 const REVALIDATE = 7;
 const RESOLVE = 8;
 const GET_VERSIONED = 9;
+/** Precedes a prepare that has `notAfter`. */
+const NOT_AFTER = 23;
 
 /** Scan modes. */
 const FORWARD = 0;
@@ -93,6 +95,10 @@ function renamed(body: unknown, names: ReadonlyMap<string, string>): unknown {
 }
 
 export function writeRequest(out: ByteWriter, request: RangeRequest): void {
+  if (request.kind === 'prepare' && request.notAfter !== undefined) {
+    out.u8(NOT_AFTER);
+    out.f64(request.notAfter);
+  }
   switch (request.kind) {
     case 'get':
       out.u8(request.isVersioned === true ? GET_VERSIONED : GET);
@@ -156,6 +162,13 @@ export function writeRequest(out: ByteWriter, request: RangeRequest): void {
   }
 }
 
+function readNotAfter(reader: ByteReader): PrepareRequest {
+  const notAfter = readTs(reader);
+  const request = readRequest(reader);
+  if (request.kind !== 'prepare') throw new ByteDecodeError('only a prepare has a last timestamp');
+  return { ...request, notAfter };
+}
+
 function readOther(reader: ByteReader): RangeRequest {
   const request = renamed(OTHER_CODEC.read(reader), READ_NAMES) as RangeRequest;
   if (request.kind !== 'unlock' || !('readTs' in request)) return request;
@@ -172,6 +185,7 @@ function readOther(reader: ByteReader): RangeRequest {
 export function readRequest(reader: ByteReader): RangeRequest {
   const tag = reader.u8();
   if (tag === OTHER) return readOther(reader);
+  if (tag === NOT_AFTER) return readNotAfter(reader);
   const rangeId = reader.varint();
   const generation = reader.varint();
   switch (tag) {

@@ -36,6 +36,7 @@ export const REQUEST_TRAITS: Readonly<Record<RangeRequest['kind'], RequestTraits
   blockers: { generation: 'any', wakes: true, queues: false, role: 'other' },
   split: { generation: 'current', wakes: true, queues: false, role: 'other' },
   transfer: { generation: 'current', wakes: true, queues: false, role: 'other' },
+  readLease: { generation: 'current', wakes: false, queues: false, role: 'other' },
   describe: { generation: 'any', wakes: false, queues: false, role: 'other' },
 };
 

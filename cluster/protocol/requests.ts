@@ -182,6 +182,8 @@ export interface DeferredProgram {
  */
 export interface PrepareRequest extends Routed {
   readonly kind: 'prepare';
+  /** The end of the read leases on which the commit relies (TXN-41). A higher timestamp is refused as `late`. */
+  readonly notAfter?: Timestamp | undefined;
   readonly attemptId: AttemptId;
   readonly txnId: TxnId;
   readonly onePhase: boolean;
@@ -306,6 +308,15 @@ export interface ForgetRequest extends Routed {
   readonly span: Span;
 }
 
+/** How far ahead of its leader's wall clock a read lease ends. It is less than the usual lead of the read ceiling. */
+export const READ_LEASE_MS = 800;
+
+/** TXN-41: asks for a read lease on this range's part of a table. */
+export interface ReadLeaseRequest extends Routed {
+  readonly kind: 'readLease';
+  readonly tableId: number;
+}
+
 /** Releases all of the transaction's locks and reservations in this range. */
 export interface ReleaseRequest extends Routed {
   readonly kind: 'release';
@@ -391,6 +402,7 @@ export type RangeRequest =
   | BlockersRequest
   | SplitRequest
   | TransferRequest
+  | ReadLeaseRequest
   | DescribeRequest;
 
 /* ---------- replies ---------- */
@@ -516,6 +528,14 @@ export interface CommittedReply {
   /** The encoded result of a row program from another node. It is not stored, so only the first reply has it. */
   readonly result?: Uint8Array | undefined;
 }
+/** The table has no version above `since` and at or below `until`. A refusal has an empty interval. */
+export interface ReadLeaseReply {
+  readonly kind: 'readLease';
+  readonly since: Timestamp;
+  readonly until: Timestamp;
+  /** After a refusal, the time before which another request is pointless. */
+  readonly retryMs: number;
+}
 export interface AbortedReply {
   readonly kind: 'aborted';
 }
@@ -532,6 +552,7 @@ export interface RefusedReply {
     | 'moved'
     | 'unknown'
     | 'stagedLost'
+    | 'late'
     | 'elsewhere'
     | 'needsBody';
   readonly descriptors: readonly RangeDescriptor[];
@@ -615,6 +636,7 @@ export type RangeReply =
   | DoneReply
   | VoteReply
   | BlockersReply
+  | ReadLeaseReply
   | DescribeReply;
 
 /** A request without its range id and generation, which the router adds. */

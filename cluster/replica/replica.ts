@@ -110,6 +110,8 @@ export interface ReplicaSettings {
    */
   readonly leaseMs: number;
   readonly shortcuts: Shortcuts;
+  /** Overrides how long a table must be unwritten to get a read lease (TXN-41). */
+  readonly readLeaseAfterMs?: number | undefined;
 }
 
 /**

@@ -161,6 +161,7 @@ export function requestWords(
     case 'stage':
     case 'forget':
     case 'blockers':
+    case 'readLease':
     case 'describe':
       return undefined;
   }

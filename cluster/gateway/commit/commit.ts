@@ -41,6 +41,7 @@ import type { Vote } from './vote.ts';
 import { learnOutcome, voteOf } from './vote.ts';
 import type { Meter } from '../../../base/kv/meter.ts';
 import { meterRound } from '../routing/metering.ts';
+import { commitWithLeases } from './leased-commit.ts';
 
 const REGROUPS_MAX = 10;
 /** How many attempts a commit makes while older prepare records have read what it writes. */
@@ -68,6 +69,8 @@ export function commitTxn(services: TxnServices, input: CommitInput): MaybePromi
     if (only !== undefined) {
       return thenMaybe(commitOnePhase(services, input, only), (ts) => must(ts));
     }
+    const leased = commitWithLeases(services, input, participants, commitTxn);
+    if (leased !== undefined) return leased;
   }
   if (input.locks.size <= LOCKS_PER_YIELD) return commitSlow(services, input, 0);
   return unwrittenLocks(services, input).then((locks) =>
@@ -86,7 +89,8 @@ export function commitDeferred(
   if (input.writes.isLarge || input.fenceWrites.length > 0) return undefined;
   const participants = participantsOf(services.router, input);
   const only = participants.length === 1 ? participants[0] : undefined;
-  return only === undefined ? undefined : commitOnePhase(services, input, only);
+  if (only !== undefined) return commitOnePhase(services, input, only);
+  return commitWithLeases(services, input, participants, commitDeferred);
 }
 
 /** The earlier attempts that a prepared reader has blocked. */

@@ -18,6 +18,7 @@ import type { ReadSet } from '../reads/read-set.ts';
 import type { RangeRouter } from '../routing/range-router.ts';
 import type { WriteBuffer } from '../writes/write-buffer.ts';
 import type { Meter } from '../../../base/kv/meter.ts';
+import type { Leased } from '../reads/read-leases.ts';
 
 export interface CommitInput {
   readonly txnId: TxnId;
@@ -43,6 +44,8 @@ export interface CommitInput {
   /** Whether the commit may be backdated (TXN-24), and the timestamp once an attempt is. */
   readonly mayBackdate: boolean;
   readonly commitAt?: Timestamp;
+  /** The reads that need no vote (TXN-41). */
+  readonly leased?: Leased;
 }
 
 /** The part of a transaction that falls into one range. */
@@ -117,13 +120,18 @@ export function participantsOf(router: RangeRouter, input: CommitInput): Partici
 
   function addRead(first: RangeDescriptor, span: Span): void {
     if (span.end <= first.end) {
-      at(first).reads.push(span);
+      if (!isLeased(span)) at(first).reads.push(span);
       return;
     }
     for (const descriptor of router.covering(span)) {
       const part = filteredWithin(span, descriptor);
-      if (part !== undefined) at(descriptor).reads.push(part);
+      if (part !== undefined && !isLeased(part)) at(descriptor).reads.push(part);
     }
+  }
+
+  function isLeased(read: Span): boolean {
+    const covers = (span: Span): boolean => spanContains(span, read.start) && read.end <= span.end;
+    return input.leased?.spans.some(covers) === true;
   }
 }
 
@@ -169,6 +177,7 @@ export function prepareOf(
     isFirstSend: true,
     mayBackdate: input.mayBackdate,
     commitAt: input.commitAt,
+    notAfter: input.leased?.until,
   };
 }
 

@@ -15,13 +15,20 @@ import type { CommittedReply } from '../../protocol/requests.ts';
 import type { SendResult } from '../routing/range-router.ts';
 import type { TxnServices } from '../txn-services.ts';
 
+/** An attempt was refused, because its timestamp would have been above a read lease on which it relied (TXN-41). */
+export class ReadLeaseEnded extends KvError {
+  constructor() {
+    super('conflict', 'a read lease ended before the commit');
+  }
+}
+
 export type Vote =
   | { readonly kind: 'prepared'; readonly ts: Timestamp; readonly isPublished: boolean }
   | CommittedReply
   | {
       readonly kind: 'refused';
       readonly why: string;
-      readonly cause?: SchemaMismatch | undefined;
+      readonly cause?: SchemaMismatch | ReadLeaseEnded | undefined;
       readonly isReadConflict?: boolean;
       readonly changedKey?: Key | undefined;
       readonly isBlocked?: boolean | undefined;
@@ -60,6 +67,10 @@ export function voteOf(services: TxnServices, attempted: SendResult): Vote | und
     case 'refused':
       if (reply.reason === 'elsewhere' || reply.reason === 'needsBody')
         return { kind: 'elsewhere', needsBody: reply.reason === 'needsBody' };
+      if (reply.reason === 'late') {
+        const cause = new ReadLeaseEnded();
+        return { kind: 'refused', why: cause.message, cause };
+      }
       if (reply.reason !== 'moved') {
         const { reason, changedKey, isBlocked, backdateTo } = reply;
         const isReadConflict = reason === 'conflict';

@@ -410,6 +410,7 @@ function routed(request: Unrouted, { rangeId, generation }: RangeDescriptor): Ra
         kind: request.kind,
         rangeId,
         generation,
+        notAfter: request.notAfter,
         onePhase: request.onePhase,
         isFirstSend: request.isFirstSend,
         mayBackdate: request.mayBackdate,

@@ -97,6 +97,7 @@ function mayWriteAt(
   if (ts <= snapshot) return false;
   const keys = commit.writes.map(({ key }) => key);
   if (keys.length === 0) return true;
+  if (leader.readLeases.forbids(commit.writes, ts)) return false;
   const { mvcc, hlc } = replica.host;
   const before = (ts - 1) as Timestamp;
   if (keys.some((key) => mvcc.newerInMemory(pointSpan(key), before))) return false;

@@ -14,6 +14,8 @@ import type { Replica } from '../../replica/replica.ts';
 import type { CommitJob, Footprint } from './commit-job.ts';
 import type { PendingCommit } from './pending-writes.ts';
 import { deletesOf, holderKeys } from './pending-writes.ts';
+import { TS_MAX } from '../../../base/timestamp.ts';
+import { refused } from '../replies.ts';
 
 /**
  * Assigns the timestamp and proposes the entry. `writes` are all unstaged writes in ascending key order, including
@@ -26,7 +28,14 @@ export function proposeCommit(
 ): Promise<RangeReply> {
   const { replica, leader, commit, result } = job;
   const { env } = replica.host;
+  if (!leader.readLeases.isEmpty) {
+    const { hlc } = replica.host;
+    hlc.forward(leader.readLeases.endFor(writes, stagedSpans, hlc.read()));
+  }
   const ts = timestampOf(job);
+  if (ts > (commit.notAfter ?? TS_MAX) && !isBroken('TXN-41 late commit')) {
+    return Promise.resolve(refused('late'));
+  }
   const { attemptId, txnId, onePhase, stagedParts, lockedKeys } = commit;
   leader.watch.noteCommit(writes, commit.reads);
   const holder: PendingCommit = {

@@ -113,6 +113,8 @@ export interface NodeSettings extends MemoryShares, BackupSettings {
   readonly deferAfterWaits: number;
   /** The mechanisms against contention that a benchmark has switched off. */
   readonly contentionOff?: readonly Mechanism[] | undefined;
+  /** For the simulator: how long a table must be unwritten to get a read lease (TXN-41). */
+  readonly readLeaseAfterMs?: number | undefined;
   /** The shortcuts of the transaction protocol that are switched off. */
   readonly shortcutsOff?: readonly Shortcut[] | undefined;
   /** Maximum time that old row versions are kept for open transactions. This limits the age of a snapshot. */

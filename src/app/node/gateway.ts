@@ -37,6 +37,7 @@ import type { NodePorts } from './node-ports.ts';
 import type { ClusterVersion } from '../../../cluster/membership/cluster-version.ts';
 import { shortcutsWithout } from '../../../base/shortcuts.ts';
 import { SINCE } from '../../../base/version.ts';
+import { ReadLeases } from '../../../cluster/gateway/reads/read-leases.ts';
 
 interface GatewayParts {
   readonly self: NodeId;
@@ -90,6 +91,12 @@ export function makeGateway(parts: GatewayParts): Gateway {
     clock,
     router,
     sender,
+    readLeases: new ReadLeases({
+      env,
+      hlc,
+      router,
+      isEnabled: () => shortcuts['read-leases'] && parts.version.current >= SINCE.readLeases,
+    }),
     recovery,
     census,
     deadlocks: new DeadlockDetector({

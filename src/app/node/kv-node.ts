@@ -394,6 +394,7 @@ export abstract class KvNode {
         settings: {
           leaseMs: leaseMsOf(settings),
           shortcuts: shortcutsWithout(settings.shortcutsOff),
+          readLeaseAfterMs: settings.readLeaseAfterMs,
         },
         ages: new VersionAges(settings.retentionMs, settings.historyMs),
         suspendWatch: new SuspendDetector(env.clock, SUSPEND_TOLERANCE_MS),

@@ -29,8 +29,12 @@ export function drawRaftSettings(random: Random): Partial<NodeSettings> {
   };
 }
 
-/** Switches a random half of the shortcuts off in every fourth draw. */
+/**
+ * Switches a random half of the shortcuts off in every fourth draw. Another fourth grants read leases on any table,
+ * because a workload leaves none unwritten for long.
+ */
 export function drawShortcuts(random: Random): Partial<NodeSettings> {
-  if (random.next() >= 0.25) return {};
-  return { shortcutsOff: SHORTCUTS.filter(() => random.next() < 0.5) };
+  const drawn = random.next();
+  if (drawn < 0.25) return { shortcutsOff: SHORTCUTS.filter(() => random.next() < 0.5) };
+  return drawn < 0.5 ? { readLeaseAfterMs: 0 } : {};
 }

@@ -1,0 +1,124 @@
+/**
+ * A gateway's read leases (TXN-41). Many transactions write one range and read a table in another that seldom changes,
+ * such as a list of products. That range would have to vote on each of them, and would turn each commit into a two-phase
+ * commit. Its leader therefore promises that the table has no version between two timestamps (`read-lease-table.ts`).
+ * A transaction whose snapshot and commit both lie between them leaves the range out.
+ *
+ * A gateway asks for a lease in the background when commits keep reading a table, and renews it only while they do.
+ */
+import { must } from '../../../base/assert.ts';
+import type { Env } from '../../../base/env/env.ts';
+import { tableIdOf, tableSpan } from '../../../base/kv/keyspace.ts';
+import { LruCache } from '../../../base/lru-cache.ts';
+import type { Span } from '../../../base/span.ts';
+import { intersectSpans, spanCovers } from '../../../base/span.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
+import { TS_MAX, TS_ZERO, addMs, minTimestamp } from '../../../base/timestamp.ts';
+import type { Hlc } from '../../clock/hlc.ts';
+import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
+import { READ_LEASE_MS } from '../../protocol/requests.ts';
+import type { RangeRouter } from '../routing/range-router.ts';
+
+/** A lease is renewed when this much of it is left, and no commit relies on it in its last moments. */
+const RENEW_MS = 0.6 * READ_LEASE_MS;
+const MARGIN_MS = 0.2 * READ_LEASE_MS;
+/** The shortest time between two requests for one lease. */
+const REQUEST_PAUSE_MS = 50;
+/** The most pairs of a range and a table for which a gateway keeps a read lease, or waits for one. */
+const READ_LEASES_MAX = 10_000;
+
+interface ReadLease {
+  /** The range's part of the table, with its schema fence. It has no version above `since` and at or below `until`. */
+  readonly span: Span;
+  since: Timestamp;
+  until: Timestamp;
+  lastUseMs: number;
+  nextRequestMs: number;
+}
+
+/** The spans whose reads are valid from a snapshot up to `until`, without validation. */
+export interface Leased {
+  readonly spans: readonly Span[];
+  readonly until: Timestamp;
+}
+
+/** What a commit has read in a range where it neither writes nor locks. */
+export interface RangeReads {
+  readonly descriptor: RangeDescriptor;
+  readonly reads: readonly Span[];
+  /** The tables whose schema it has relied on. */
+  readonly fences: readonly number[];
+}
+
+interface LeasePorts {
+  readonly env: Env;
+  readonly hlc: Hlc;
+  readonly router: RangeRouter;
+  readonly isEnabled: () => boolean;
+}
+
+export class ReadLeases {
+  readonly #ports: LeasePorts;
+  readonly #leases = new LruCache<string, ReadLease>(READ_LEASES_MAX);
+
+  constructor(ports: LeasePorts) {
+    this.#ports = ports;
+  }
+
+  /** Returns the leases that make the votes of some of these ranges unnecessary, or undefined if there are none. */
+  cover(ranges: readonly RangeReads[], readTs: Timestamp): Leased | undefined {
+    if (!this.#ports.isEnabled()) return undefined;
+    const soon = addMs(this.#ports.hlc.read(), MARGIN_MS);
+    const usable = ranges.flatMap((range) => {
+      const leases = this.#leasesOf(range);
+      return leases.every(({ since, until }) => since <= readTs && soon < until) ? leases : [];
+    });
+    if (usable.length === 0) return undefined;
+    return {
+      spans: usable.map(({ span }) => span),
+      until: usable.reduce((lowest, { until }) => minTimestamp(lowest, until), TS_MAX),
+    };
+  }
+
+  /** Returns the leases that the reads need, valid or not. Returns none if a read lies outside a single table. */
+  #leasesOf({ descriptor, reads, fences }: RangeReads): ReadLease[] {
+    const tables = new Set(fences);
+    for (const read of reads) {
+      const tableId = tableIdOf(read.start);
+      if (tableId === undefined || !spanCovers(tableSpan(tableId), read)) return [];
+      tables.add(tableId);
+    }
+    return Array.from(tables, (tableId) => this.#use(descriptor, tableId));
+  }
+
+  #use(descriptor: RangeDescriptor, tableId: number): ReadLease {
+    const { env, hlc } = this.#ports;
+    const nowMs = env.clock.monotonicMs();
+    const name = `${descriptor.rangeId}/${descriptor.generation}/${tableId}`;
+    let lease = this.#leases.get(name);
+    if (lease === undefined) {
+      const span = must(intersectSpans(tableSpan(tableId), descriptor));
+      lease = { span, since: TS_MAX, until: TS_ZERO, lastUseMs: -Infinity, nextRequestMs: 0 };
+      this.#leases.set(name, lease);
+    }
+    const isBusy = nowMs - lease.lastUseMs < RENEW_MS;
+    lease.lastUseMs = nowMs;
+    const isDue = nowMs >= lease.nextRequestMs && lease.until < addMs(hlc.read(), RENEW_MS);
+    // Generation 0 marks a guessed descriptor.
+    if (isBusy && isDue && descriptor.generation > 0) void this.#request(descriptor, tableId, lease);
+    return lease;
+  }
+
+  async #request(descriptor: RangeDescriptor, tableId: number, lease: ReadLease): Promise<void> {
+    const { env, router } = this.#ports;
+    lease.nextRequestMs = Infinity;
+    const options = { timeoutMs: READ_LEASE_MS };
+    const sent = await router.sendOnce(descriptor, { kind: 'readLease', tableId }, options);
+    const reply = sent.kind === 'reply' && sent.reply.kind === 'readLease' ? sent.reply : undefined;
+    const pauseMs = Math.max(reply?.retryMs ?? READ_LEASE_MS, REQUEST_PAUSE_MS);
+    lease.nextRequestMs = env.clock.monotonicMs() + pauseMs;
+    if (reply === undefined) return;
+    lease.since = reply.since;
+    lease.until = reply.until;
+  }
+}
