@@ -343,7 +343,11 @@ export class Replica {
    * Finishes applying an entry: advances the applied index, updates the leader's in-memory state, and completes the
    * entry's proposal.
    */
-  #applied(entry: { index: number; term: number }, command: Command, writes: readonly Write[] | undefined): void {
+  #applied(
+    entry: { index: number; term: number },
+    command: Command,
+    writes: readonly Write[] | undefined,
+  ): void {
     this.state.appliedIndex = entry.index;
     this.state.appliedTerm = entry.term;
     this.fences.onApplied(command, writes);

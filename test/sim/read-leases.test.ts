@@ -11,7 +11,12 @@ import type { Client } from './setting.ts';
 afterEach(() => vi.restoreAllMocks());
 
 const GATEWAY = 3;
-const COPY_PRICE = ['begin', 'select price from product', 'update t set n = 7 where id = 1', 'commit'];
+const COPY_PRICE = [
+  'begin',
+  'select price from product',
+  'update t set n = 7 where id = 1',
+  'commit',
+];
 
 /** Table `product` lies in the right range. Returns a client whose commits have been reading it for seven seconds. */
 async function start(settings: Partial<NodeSettings> = {}): Promise<[Reshaping, Client]> {
@@ -33,7 +38,12 @@ async function order(test: Reshaping, client: Client, forMs: number): Promise<bo
     await test.world.run(200);
     before = counters.txnsOnePhase;
     const insert = 'update t set n = n + 1 where id = 2';
-    const results = await test.setting.all(client, ['begin', 'select price from product', insert, 'commit']);
+    const results = await test.setting.all(client, [
+      'begin',
+      'select price from product',
+      insert,
+      'commit',
+    ]);
     expect(results.at(-1)).toBe('COMMIT');
   }
   return counters.txnsOnePhase > before;
@@ -46,9 +56,9 @@ it('a table that is only read makes no commit two-phase', async () => {
 
 it('a write does not wait for a lease, and the next lease comes later', async () => {
   const [test, client] = await start();
-  const startMs = test.world.now;
+  const startMs = test.world.nowMs;
   expect(await test.sql(1, 'update product set price = 11')).toBe('UPDATE 1');
-  expect(test.world.now - startMs).toBeLessThan(100);
+  expect(test.world.nowMs - startMs).toBeLessThan(100);
   expect(await order(test, client, 10_000)).toBe(false);
   expect(await order(test, client, 12_000)).toBe(true);
 });

@@ -215,6 +215,7 @@ export function replyWords(request: RangeRequest, reply: RangeReply): string | u
     case 'done':
       return request.kind === 'checkGrant' ? 'yes' : undefined;
     case 'blockers':
+    case 'readLease':
     case 'described':
       return undefined;
   }
@@ -223,6 +224,7 @@ export function replyWords(request: RangeRequest, reply: RangeReply): string | u
 const REASONS = {
   conflict: 'serialization conflict',
   lockLost: 'the lock was lost',
+  late: 'a read lease has ended',
   moved: 'the keys have moved to another range',
   unknown: 'the attempt is too old',
   stagedLost: 'a staged part was lost',

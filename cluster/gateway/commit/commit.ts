@@ -124,16 +124,18 @@ async function commitSlow(
   const votes: Vote[] = isMoved
     ? [{ kind: 'moved' }]
     : await Promise.all(
-        services.router.together(() => participants.map(async (participant, i) => {
-          const request = prepareOf(input, participant, {
-            attemptId,
-            anchor,
-            onePhase: participants.length === 1,
-            participants: participant === (writers[0] ?? participants[0]) ? spans : undefined,
-            span: must(spans[i]),
-          });
-          return await requestVote(services, participant.descriptor, request, input.meter);
-        })),
+        services.router.together(() =>
+          participants.map(async (participant, i) => {
+            const request = prepareOf(input, participant, {
+              attemptId,
+              anchor,
+              onePhase: participants.length === 1,
+              participants: participant === (writers[0] ?? participants[0]) ? spans : undefined,
+              span: must(spans[i]),
+            });
+            return await requestVote(services, participant.descriptor, request, input.meter);
+          }),
+        ),
       );
   return decide(services, input, { attemptId, anchor, spans, votes, regroups, blocked });
 }

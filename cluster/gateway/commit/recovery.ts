@@ -235,6 +235,8 @@ export class Recovery {
       span,
       commitTs,
     });
-    return Promise.all(this.#router.together(() => spans.map((span) => this.#cover(span, request))));
+    return Promise.all(
+      this.#router.together(() => spans.map((span) => this.#cover(span, request))),
+    );
   }
 }

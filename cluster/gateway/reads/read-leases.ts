@@ -105,7 +105,8 @@ export class ReadLeases {
     lease.lastUseMs = nowMs;
     const isDue = nowMs >= lease.nextRequestMs && lease.until < addMs(hlc.read(), RENEW_MS);
     // Generation 0 marks a guessed descriptor.
-    if (isBusy && isDue && descriptor.generation > 0) void this.#request(descriptor, tableId, lease);
+    if (isBusy && isDue && descriptor.generation > 0)
+      void this.#request(descriptor, tableId, lease);
     return lease;
   }
 

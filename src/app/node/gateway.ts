@@ -80,7 +80,12 @@ export function makeGateway(parts: GatewayParts): Gateway {
     mayBatch: () => shortcuts['batched-requests'] && hasBatches(),
   });
   const router = makeRouter(parts, sender);
-  const recovery = new Recovery(env, router, clock, () => shortcuts['batched-decisions'] && hasBatches());
+  const recovery = new Recovery(
+    env,
+    router,
+    clock,
+    () => shortcuts['batched-decisions'] && hasBatches(),
+  );
   const census = new LockCensus({ self, sender, router, transport });
   const peers = (): readonly NodeId[] => membership.peers;
   const services = {

@@ -79,7 +79,8 @@ describe('OutcomeTable', () => {
             const known = model.get(id);
             if (step.kind === 'free') {
               table.free(id);
-              if (known?.isFree === false) model.set(id, { ...known, isFree: true, participants: undefined });
+              if (known?.isFree === false)
+                model.set(id, { ...known, isFree: true, participants: undefined });
             } else if (known === undefined) {
               const commitTs = step.commitTs as Timestamp;
               const participants = step.hasSpans ? PARTICIPANTS : undefined;
