@@ -58,6 +58,8 @@ const CHANGE_TIMES = 5;
 const AHEAD_MS = 5;
 
 export const TXN_SCRIPTS: ScriptOptions = { namesActors: true, finish: nameTimestamps };
+/** The scripts show every request and entry on its own. */
+const BATCHING = ['batched-requests', 'batched-decisions'] as const;
 
 export function txnInterpreter(): Interpreter {
   const made: { script?: TxnScript } = {};
@@ -88,7 +90,7 @@ class TxnScript {
 
   static async start(command: Command): Promise<TxnScript> {
     const deferAfterWaits = command.number('defer', 16);
-    const setting = await Setting.start(1, { deferAfterWaits });
+    const setting = await Setting.start(1, { deferAfterWaits, shortcutsOff: BATCHING });
     const { world, cluster } = setting;
     const clients = await Promise.all(
       cluster.machines.map(({ id }) => world.settle(setting.connect(id))),

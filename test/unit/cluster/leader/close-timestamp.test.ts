@@ -78,7 +78,7 @@ describe("a range's timestamp is closed", () => {
     expect(tryCloseTimestamp(bench.replica, after)).toBeUndefined();
     const commitTs = bench.hlc.next();
     void bench.ask({ kind: 'resolve', attemptId, anchor: KEY, span: SPAN, commitTs });
-    await bench.settle();
+    bench.advance(10);
     await bench.commit();
     expect(tryCloseTimestamp(bench.replica, after)).toBeDefined();
   });

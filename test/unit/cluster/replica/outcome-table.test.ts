@@ -158,8 +158,9 @@ describe('OutcomeTable', () => {
       participants: PARTICIPANTS,
     });
     expect(table.forgetBelow((3 * SECOND) as Timestamp)).toBe(0);
-    table.free(idAt(1, 1));
     expect(table.get(idAt(1, 1))?.participants).toEqual(PARTICIPANTS);
+    table.free(idAt(1, 1));
+    expect(table.get(idAt(1, 1))).toMatchObject({ isFree: true, participants: undefined });
     expect(table.forgetBelow((3 * SECOND) as Timestamp)).toBe(1);
   });
 
