@@ -10,6 +10,10 @@ export const SHORTCUTS = [
   'batched-decisions',
   /** A range does not vote on a commit that only reads tables which it has promised not to write (TXN-41). */
   'read-leases',
+  /** An autocommit statement leaves its uniqueness and foreign key checks to its commit (TXN-38, TXN-39). */
+  'presumed-checks',
+  /** A transaction block borrows the sequences that it will probably use (TXN-40). */
+  'sequence-loans',
 ] as const;
 
 export type Shortcut = (typeof SHORTCUTS)[number];

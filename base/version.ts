@@ -14,4 +14,8 @@ export const SINCE = {
   /** Several range requests in one message, and several attempts in one `forget`. */
   batches: 5,
   readLeases: 5,
+  /** An older leader cannot decode a prepare with presumed checks. */
+  presumedChecks: 5,
+  /** An older node lends no sequence values. */
+  sequenceLoans: 5,
 } as const;

@@ -15,6 +15,7 @@ import type { DecodedColumns, PackedPart } from '../packed-rows.ts';
 import type { Key, Span } from '../span.ts';
 import type { NodeId, RangeId } from '../ids.ts';
 import type { Timestamp } from '../timestamp.ts';
+import type { Shortcuts } from '../shortcuts.ts';
 import type { LockQueue, TableUse } from './lock-queue.ts';
 import type {
   HeldAdvisoryLock,
@@ -23,6 +24,7 @@ import type {
   LockGroup,
 } from './kv-advisory-lock.ts';
 import type { FeedOptions, KvFeed } from './kv-feed.ts';
+import type { KeyLease } from './key-lease.ts';
 import type { LockStrength } from './lock-strength.ts';
 import type { FilterDecoder, ReadFilter } from './read-filter.ts';
 import type { ReadAdvisor } from './read-advisor.ts';
@@ -30,6 +32,7 @@ import type { ScanPieces, ScannedRows } from './scan-programs.ts';
 import type { SpaceAdmin } from './space-admin.ts';
 import type { ClusterAdmin } from './cluster-admin.ts';
 import type { KvPeers } from './peer-question.ts';
+import type { Presumptions } from './presumptions.ts';
 import type { Protections } from './protections.ts';
 import type { ReadConflict } from './kv-errors.ts';
 import type {
@@ -238,6 +241,8 @@ export interface BeginOptions {
   readonly skipsRowLocks?: boolean | undefined;
   /** Tells whether the commit may be backdated (TXN-24). It is asked after a locking scan, and again at the commit. */
   readonly mayBackdate?: (() => boolean) | undefined;
+  /** Asks for `KvTxn.presumptions`. The transaction must consist of one statement, and commit when that ends. */
+  readonly mayPresume?: boolean | undefined;
 }
 
 /** Pushes a transaction's scans down to the leaders of the scanned ranges. See `scan-programs.ts`. */
@@ -294,6 +299,8 @@ export interface KvTxn {
    * a delete is.
    */
   haveRows(keys: readonly Key[], table: TableFence): MaybePromise<readonly boolean[]>;
+  /** Absent unless `BeginOptions.mayPresume` was set and the cluster can verify presumed checks. */
+  readonly presumptions?: Presumptions | undefined;
   /** Returns false only if the transaction has neither put nor deleted the key. Adds nothing to the read set. */
   wrote(k: Key): boolean;
   /** Scans a span at the snapshot. Only the part of the span that was actually read is added to the read set. */
@@ -526,6 +533,7 @@ export interface NodeInfo {
 export interface KvClient {
   readonly peers: KvPeers;
   readonly contention: ContentionTracker;
+  readonly shortcuts: Shortcuts;
   /**
    * Returns the cluster version: no member runs an older release, or ever will. Compare it with `SINCE` before using a
    * feature that an older node would misread. It only rises, but nodes may see a rise at different times.
@@ -573,6 +581,8 @@ export interface KvClient {
    * must then run it as an ordinary transaction. Throws `lock_timeout`, `cancelled` or `ambiguous`.
    */
   runAtLeader(program: BoundProgram, signal: AbortSignal): MaybePromise<ProgramCommit | undefined>;
+  /** Returns false if `runAtLeader` asks no leader, because the program needs keys of several ranges. */
+  isInOneRange(program: BoundProgram): boolean;
   /**
    * Pipelines several programs of one client, each as with `runAtLeader` (TXN-15). A program commits only if all
    * earlier ones do, and is serialized after them. If a result is undefined, neither that program nor any later one had an
@@ -612,6 +622,12 @@ export interface KvClient {
 
   /** Returns the presumed leader of the key's range, if one is known. It is only a hint, and may be stale. */
   leaderOf(k: Key): NodeId | undefined;
+
+  /**
+   * Leases catalog keys (TXN-40). Returns undefined unless this node leads their range under a lease, and no write to
+   * them is pending. `onWanted` is called when a request waits for the lease.
+   */
+  leaseKeys(keys: readonly Key[], onWanted: () => void): KeyLease | undefined;
 
   /** Creates a handle for the advisory lock `name`, without acquiring the lock. See `KvAdvisoryLock`. */
   advisoryLock(name: string, options: AdvisoryLockOptions): KvAdvisoryLock;

@@ -74,6 +74,11 @@ export const RULES = [
   'TXN-27',
   'TXN-41',
   'TXN-41 late commit',
+  'TXN-38',
+  'TXN-39',
+  'TXN-40',
+  'TXN-40 expiry',
+  'TXN-40 write',
 ] as const;
 export type Rule = (typeof RULES)[number];
 

@@ -45,7 +45,7 @@ import type { FeedOptions, KvFeed } from '../../base/kv/kv-feed.ts';
 import { FeedReader } from '../feed/feed-reader.ts';
 import { ClusterTxn } from './cluster-txn.ts';
 import { newRangeId, clearAutoSplitMarker } from './routing/range-ids.ts';
-import { runAllAtLeader, runAtLeader } from './programs/run-at-leader.ts';
+import { rangeOf, runAllAtLeader, runAtLeader } from './programs/run-at-leader.ts';
 import type { TxnServices } from './txn-services.ts';
 import { REQUEST_TIMEOUT_MS } from './txn-services.ts';
 import type { FilterBudget, FilterDecoder, RowMatcher } from '../../base/kv/read-filter.ts';
@@ -57,6 +57,7 @@ import type {
   ProgramRunner,
   RowTxn,
 } from '../../base/kv/row-programs.ts';
+import type { KeyLease } from '../../base/kv/key-lease.ts';
 
 /** A latest scan must fit in one batch of this size. A larger scan is repeated as a snapshot read. */
 const LATEST_ROWS = 1000;
@@ -76,6 +77,7 @@ export class ClusterKvClient implements KvClient {
   readonly nodeId: NodeId;
   readonly peers: KvPeers;
   readonly contention: TxnServices['contention'];
+  readonly shortcuts: TxnServices['shortcuts'];
   readonly protections: ProtectionRows = new ProtectionRows(this);
   readonly #services: TxnServices;
   readonly #records: AdvisoryLockRecords;
@@ -92,6 +94,7 @@ export class ClusterKvClient implements KvClient {
     this.#whole = whole;
     this.nodeId = services.self;
     this.contention = services.contention;
+    this.shortcuts = services.shortcuts;
     this.peers = services.questions;
     this.#services = services;
     this.#records = new AdvisoryLockRecords(services);
@@ -128,6 +131,11 @@ export class ClusterKvClient implements KvClient {
     return router.leaderOf(range);
   }
 
+  leaseKeys(keys: readonly Key[], onWanted: () => void): KeyLease | undefined {
+    const { router, replicas } = this.#services;
+    return replicas.leaseKeys(router.find(KEY_MIN).rangeId, keys, onWanted);
+  }
+
   begin(options: BeginOptions): SessionTxn {
     return new ClusterTxn(this.#services, options);
   }
@@ -149,6 +157,10 @@ export class ClusterKvClient implements KvClient {
 
   runAtLeader(program: BoundProgram, signal: AbortSignal): MaybePromise<ProgramCommit | undefined> {
     return runAtLeader(this.#services, program, signal);
+  }
+
+  isInOneRange(program: BoundProgram): boolean {
+    return rangeOf(this.#services, program) !== undefined;
   }
 
   runAllAtLeader(

@@ -29,7 +29,7 @@ import type {
 } from '../../base/kv/kv-client.ts';
 import { CandidateReads } from '../../base/kv/candidate-reads.ts';
 import { TABLES_SPAN } from '../../base/kv/keyspace.ts';
-import { KvError, isStaleSnapshot, type ReadConflict } from '../../base/kv/kv-errors.ts';
+import { KvError, isStaleSnapshot, ReadConflict } from '../../base/kv/kv-errors.ts';
 import { Backdating, isTableScan } from './commit/backdating.ts';
 import { commitDeferred, commitTxn } from './commit/commit.ts';
 import type { TxnEnd } from './contention-gate.ts';
@@ -50,6 +50,8 @@ import { meterRound } from './routing/metering.ts';
 import { ReadingTxn } from './reading-txn.ts';
 import { TxnLocks, type LockingTxn } from './locks/txn-locks.ts';
 import type { DeferrableProgram } from '../../base/kv/row-programs.ts';
+import { PresumedChecks } from './writes/presumed-checks.ts';
+import { SINCE } from '../../base/version.ts';
 
 /** Locking scans that follow this many reads do not prepare for backdating, which looks at every read. */
 const BACKDATED_READS_MAX = 2000;
@@ -57,6 +59,7 @@ const BACKDATED_READS_MAX = 2000;
 export class ClusterTxn extends ReadingTxn implements SessionTxn, LockingTxn {
   readonly #options: BeginOptions;
   readonly grants: Grants;
+  readonly presumptions: PresumedChecks | undefined;
   /** Created on the first lock request, because many transactions lock nothing. */
   #createdLocks: TxnLocks | undefined;
   /** Created by the first locking scan of a transaction block. */
@@ -78,6 +81,11 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, LockingTxn {
     super(services, options);
     this.#options = options;
     this.grants = new Grants(options.group);
+    const mayPresume =
+      options.mayPresume === true &&
+      services.shortcuts['presumed-checks'] &&
+      services.version.current >= SINCE.presumedChecks;
+    this.presumptions = mayPresume ? new PresumedChecks(services, this) : undefined;
   }
 
   tableUses(): ReturnType<typeof usesOf> {
@@ -302,6 +310,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, LockingTxn {
     this.writes.rollbackTo(mark.writeSeq);
     if (mark.writeSeq < this.#firstPutSeq) this.#firstPut = undefined;
     this.deferred.rollbackTo(mark.writeSeq);
+    this.presumptions?.rollbackTo(mark.writeSeq);
     this.fences.rollbackTo(mark.writeSeq);
   }
 
@@ -383,7 +392,8 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, LockingTxn {
   commit(mayReplay = false): MaybePromise<Timestamp> {
     this.checkActive();
     if (!this.hasWrites) return this.#commitReadOnly();
-    const ts = this.readTs();
+    // TXN-39: a transaction that has presumed everything needs no snapshot.
+    const ts = this.presumptions === undefined ? this.readTs() : (this.snapshot.ts ?? TS_ZERO);
     const committing = thenMaybe(ts, (readTs) =>
       thenMaybe(this.#endVoidClaims(readTs), () => this.#commitWithDiskCheck(readTs)),
     );
@@ -446,6 +456,9 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, LockingTxn {
   }
 
   #commitWrites(readTs: Timestamp): MaybePromise<Timestamp> {
+    const { presumptions } = this;
+    if (presumptions !== undefined && (!presumptions.isEmpty || readTs === TS_ZERO))
+      return this.#commitPresumed(presumptions);
     if (this.deferred.isEmpty) return commitTxn(this.services, this.#commitInput(readTs));
     const done = commitDeferred(this.services, this.#commitInput(readTs));
     return thenMaybe(done, (ts) => {
@@ -461,8 +474,24 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, LockingTxn {
     });
   }
 
-  #commitInput(readTs: Timestamp): CommitInput {
+  /** TXN-38: if the leaders refuse the presumed checks, makes them in the ordinary way and commits again. */
+  async #commitPresumed(presumptions: PresumedChecks): Promise<Timestamp> {
+    const presumed = await presumptions.forCommit();
+    this.checkActive();
+    try {
+      if (presumed !== undefined)
+        return await commitTxn(this.services, this.#commitInput(presumed.readTs, presumed));
+    } catch (error) {
+      if (!(error instanceof ReadConflict)) throw error;
+    }
+    await this.#aborting;
+    await presumptions.confirm('all');
+    return commitTxn(this.services, this.#commitInput(await this.readTs()));
+  }
+
+  #commitInput(readTs: Timestamp, presumed?: CommitInput['presumed']): CommitInput {
     return {
+      presumed,
       txnId: this.txnId,
       readTs,
       reads: this.reads,

@@ -137,6 +137,14 @@ export abstract class ReadingTxn {
     return this.writes.overlay(keys, (missing) => this.#fetch(missing, table, filter));
   }
 
+  /** Reads keys like `getMany`, but ignores the transaction's own writes. */
+  getStored(
+    keys: readonly Key[],
+    table: TableFence,
+  ): MaybePromise<readonly (Uint8Array | undefined)[]> {
+    return this.#fetch(keys, table, undefined);
+  }
+
   getVersions(
     keys: readonly Key[],
     table: TableFence | undefined,

@@ -8,6 +8,7 @@
  * - RANGE-1: a leadership transfer begins with a `handover` entry, which sets the read ceiling to the leader's HLC.
  *   After proposing it, the leader serves nothing more in its term.
  * - TXN-6: both entries carry the row locks that pass to another leader.
+ * - TXN-40: both wait until the key leases have ended.
  */
 import type { MaybePromise } from '../../base/maybe-promise.ts';
 import { thenMaybe } from '../../base/maybe-promise.ts';
@@ -41,6 +42,8 @@ export function splitRange(
   }
   const fence = fenceBefore(at, descriptor.start);
   if (spanContains(TABLES_SPAN, at) && fence === undefined) return moved(replica);
+  const leased = leader.keyLeases.whenFree();
+  if (leased !== undefined) return leased.then(() => replica.handle(request, undefined));
   const ts = host.hlc.next();
   const { rightId } = request;
   const locks = locksRightOf(leader, descriptor, at);
@@ -78,6 +81,8 @@ export function transferLeadership(
   if (!state.descriptor.replicas.includes(request.to)) {
     return { kind: 'unavailable', reason: `node ${request.to} has no replica of the range` };
   }
+  const leased = leader.keyLeases.whenFree();
+  if (leased !== undefined) return leased.then(() => replica.handle(request, undefined));
   const locks = locksForSuccessor(leader);
   // TXN-41: the entry lowers the read ceiling to the clock.
   host.hlc.forward(leader.readLeases.endAll());

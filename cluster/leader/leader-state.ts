@@ -26,6 +26,7 @@ import type { ReservationEnv } from './reservations/reservation-table.ts';
 import { ReservationTable } from './reservations/reservation-table.ts';
 import { DelayedProposals } from './delayed-proposals.ts';
 import { ReadLeaseTable } from './reads/read-lease-table.ts';
+import { KeyLeases } from './reads/key-leases.ts';
 
 export interface Proposal {
   readonly index: number;
@@ -45,6 +46,7 @@ export class LeaderState {
   readonly reservations: ReservationTable;
   readonly readLeases = new ReadLeaseTable();
   readonly guard = new LatestReadGuard();
+  readonly keyLeases: KeyLeases;
   /** Exists only while commits in this range may have to be backdated (TXN-24). */
   recentReads: RecentReads | undefined;
   /** The lock requests that are currently waiting, at most one (the newest) per transaction. */
@@ -100,6 +102,7 @@ export class LeaderState {
 
   constructor(term: number, rangeId: number, env: ReservationEnv) {
     this.term = term;
+    this.keyLeases = new KeyLeases(env);
     this.locks = new LockTable(term, rangeId);
     this.reservations = new ReservationTable(env, this.locks);
   }

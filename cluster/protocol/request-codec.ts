@@ -62,6 +62,8 @@ const RESOLVE = 8;
 const GET_VERSIONED = 9;
 /** Precedes a prepare that has `notAfter`. */
 const NOT_AFTER = 23;
+/** Precedes a prepare that has `presumed`. */
+const PRESUMED = 30;
 
 /** Scan modes. */
 const FORWARD = 0;
@@ -114,6 +116,11 @@ export function writeRequest(out: ByteWriter, request: RangeRequest): void {
       writeLock(out, request);
       return;
     case 'prepare':
+      if (request.presumed !== undefined) {
+        out.u8(PRESUMED);
+        out.u8(request.presumed.needsGather ? 1 : 0);
+        writeKeys(out, request.presumed.unused);
+      }
       out.u8(PREPARE);
       // Version 4 may ignore `commitAt`. No range has generation 0, so it refuses the request instead.
       writeRoute(out, request.commitAt === undefined ? request : { ...request, generation: 0 });
@@ -186,6 +193,10 @@ export function readRequest(reader: ByteReader): RangeRequest {
   const tag = reader.u8();
   if (tag === OTHER) return readOther(reader);
   if (tag === NOT_AFTER) return readNotAfter(reader);
+  if (tag === PRESUMED) {
+    const presumed = { needsGather: reader.u8() === 1, unused: readKeys(reader) };
+    return Object.assign(readRequest(reader), { presumed });
+  }
   const rangeId = reader.varint();
   const generation = reader.varint();
   switch (tag) {

@@ -235,6 +235,16 @@ export interface PrepareRequest extends Routed {
    * may refuse such a request as `moved`.
    */
   readonly commitAt?: Timestamp | undefined;
+  /** Requires `SINCE.presumedChecks`. */
+  readonly presumed?: PresumedPart | undefined;
+}
+
+/** What a participant must do in place of its gateway. The rows that were presumed to exist are among the `reads`. */
+export interface PresumedPart {
+  /** Written keys that must have no row and no lock of another transaction (TXN-38). */
+  readonly unused: readonly Key[];
+  /** True if the participant must gather before it takes a timestamp, because the transaction has not (TXN-39). */
+  readonly needsGather: boolean;
 }
 
 /**

@@ -52,6 +52,8 @@ import { leadsEverything } from './sole-leader.ts';
 import type { Locate } from './unapplied-splits.ts';
 import { UnappliedSplits } from './unapplied-splits.ts';
 import { REQUEST_TRAITS } from '../protocol/request-traits.ts';
+import type { KeyLease } from '../../base/kv/key-lease.ts';
+import { leaseKeys } from '../leader/reads/lease-keys.ts';
 
 export interface StorePorts {
   readonly env: Env;
@@ -270,6 +272,11 @@ export class Store {
 
   leads(range: RangeId): boolean {
     return this.#groups.get(range)?.raft.isLeader === true;
+  }
+
+  leaseKeys(range: RangeId, keys: readonly Key[], onWanted: () => void): KeyLease | undefined {
+    const replica = this.#groups.get(range)?.replica;
+    return replica && leaseKeys(replica, keys, onWanted);
   }
 
   group(range: RangeId): RaftGroup | undefined {

@@ -16,6 +16,8 @@ export interface SessionEnv {
     wallMs(): number;
     /** Milliseconds on a clock that never goes backward. */
     monotonicMs(): number;
+    /** Like `monotonicMs`, but also advances while the machine is suspended. */
+    bootMs?(): number;
   };
   readonly random: {
     /** Uniform in [0, 1). */

@@ -11,6 +11,7 @@ export function answerPeers(shared: SharedState): void {
     statementCounts,
     conflictCounts,
     reserves,
+    borrower,
     databases,
     firstRuns,
   } = shared;
@@ -35,6 +36,13 @@ export function answerPeers(shared: SharedState): void {
   acknowledge(QUESTIONS.firstRuns, (request) => firstRuns.merge(request));
   peers.onQuestion(SEQUENCE_QUESTIONS.reserve, (request) => reserves.answer(request));
   peers.onQuestion(SEQUENCE_QUESTIONS.releaseReserves, () => reserves.releaseAll());
+  peers.onQuestion(SEQUENCE_QUESTIONS.borrow, (request) =>
+    request.wanted.map((each) => reserves.lend(request.borrower, each)),
+  );
+  peers.onQuestion(SEQUENCE_QUESTIONS.returnLoans, ({ loans }) => {
+    for (const loan of loans) reserves.endLoan(loan.key, loan);
+  });
+  peers.onQuestion(SEQUENCE_QUESTIONS.recall, ({ id }) => borrower.answerRecall(id));
   peers.onQuestion(SEQUENCE_QUESTIONS.numbers, (request) =>
     databases.stateOf(request.database).sequences.answerNumbers(request),
   );

@@ -78,6 +78,7 @@ import { coordFunction, runCoordScript } from '../coord-extension/all-functions.
 import { ReplicationService } from '../replication/replication-service.ts';
 import { SUBSCRIPTION_STATEMENT } from '../replication/subscriptions/subscription-statements.ts';
 import { subscribedTableRows } from '../replication/subscriptions/subscription-views.ts';
+import { SequenceBorrower } from '../sequences/sequence-borrower.ts';
 
 export interface SessionFactoryOptions {
   readonly planner: StatementPlanner;
@@ -122,6 +123,7 @@ export class SqlSessionFactory implements SessionFactory {
   constructor(kv: KvClient, env: SessionEnv, options: SessionFactoryOptions) {
     this.#options = options;
     const reserves = new SequenceReserves(kv, env);
+    const borrower = new SequenceBorrower(kv, env);
     const memory = options.memory ?? new NodeMemory();
     const cacheMemory = new CacheMemory(memory);
     this.coord = new CoordService({ kv, env, stateOf: (oid) => this.#databases.stateOf(oid) });
@@ -164,6 +166,7 @@ export class SqlSessionFactory implements SessionFactory {
       leaderRuns: new LeaderRunBackoff(),
       sessions: new Map<number, KnownSession>(),
       reserves,
+      borrower,
       objectIds: new ObjectIds(kv),
       notifications: new NotificationQueue(kv, env),
       features,
@@ -189,6 +192,7 @@ export class SqlSessionFactory implements SessionFactory {
         database: catalogCache.database,
         keys: catalogCache.keys,
         reserves,
+        borrower,
       }),
       systemCatalogs: new SystemCatalogs(work, systemTables, catalogCache, env.counters),
       ...ofNode,

@@ -87,6 +87,7 @@ import { bindInsert } from '../binder/changes/insert.ts';
 import { LongListFound } from '../binder/expressions/long-lists.ts';
 import { mentionsCtid } from '../algebra/ctid.ts';
 import { columnUsesOf } from './column-uses.ts';
+import { mayPresumeChecks } from './changes/presuming-changes.ts';
 
 export class Planner extends ConstantPlanner implements StatementPlanner {
   constructor() {
@@ -200,6 +201,7 @@ function* planQuery(
     isReadOnly: !changes && !locks && !someInRel(rel, writesState),
     hasChangesWithin: changes,
     isBareInsert: false,
+    mayPresume: false,
     calls: ctx.routineCalls,
     inlined: ctx.inlinedRoutines,
     command: changes ? 'SELECT' : locks ? 'SELECT FOR UPDATE' : 'nextval()',
@@ -443,6 +445,8 @@ function* planChange(
     hasChangesWithin: changes,
     isLatestRead: false,
     isBareInsert,
+    mayPresume:
+      isAlone && ctx.routineCalls === 'nothing' && mayPresumeChecks(rel as ChangeRel, tables),
     calls: ctx.routineCalls,
     inlined: ctx.inlinedRoutines,
     command: change.kind.toUpperCase(),

@@ -93,6 +93,8 @@ export interface Plan {
   readonly hasChangesWithin: boolean;
   /** True for an INSERT into one table that reads no table, returns no rows and needs no follow-up work. */
   readonly isBareInsert: boolean;
+  /** True if the operators may presume their checks when the statement is a whole transaction (TXN-38). */
+  readonly mayPresume: boolean;
   readonly calls: Calls;
   /** Functions whose bodies were inlined into the plan. */
   readonly inlined: readonly RoutineDescriptor[];

@@ -23,12 +23,14 @@ import type { RowShapes } from '../exec/constraints/constraint-details.ts';
 import type { ForeignKeyLink } from '../exec/constraints/foreign-key-link.ts';
 import { revisionOf } from '../exec/operators/revision-operator.ts';
 import {
+  applyWrites,
   checkRow,
   compiledChecks,
   conflictAmong,
   deleteWrites,
   duplicateKey,
   firstUsed,
+  indexOfKey,
   insertWrites,
   uniqueKeysOf,
   updateWrites,
@@ -45,6 +47,7 @@ import type { Datum, Row } from '../types/datum.ts';
 import { isIdentical } from '../types/identity.ts';
 import { arePresent, fitsOneRequest, writeUnlessUsed, type RowEffects } from './row-effects.ts';
 import { SlotExpressions } from './slot-expressions.ts';
+import { referencedRow, unusedKey } from '../exec/constraints/presumed-constraints.ts';
 
 /**
  * A change of at most one row of a table, as data. The column ids in its expressions are slots: the table's columns,
@@ -61,7 +64,9 @@ export interface RowChange {
   /** The new values. None is in the primary key or referenced by a foreign key. DO NOTHING has none. */
   readonly set: readonly Pick<Assignment, 'ordinal' | 'expr'>[];
   readonly readsRevision: boolean;
-  /** The BEFORE triggers of an update, by their positions in the table's descriptor. That names each routine's version. */
+  /**
+   * The BEFORE triggers of an update, by their positions in the table's descriptor. That names each routine's version.
+   */
   readonly triggers: readonly number[];
   readonly returning: readonly Scalar[];
 }
@@ -81,7 +86,7 @@ export interface ChangeArguments {
 }
 
 /** A referenced key, with the OID of its index. */
-type Reference = FencedKey & { readonly indexOid: number };
+type Reference = FencedKey & { readonly indexOid: number; readonly link: ForeignKeyLink };
 
 export interface Decision extends RowEffects {
   /** The row that RETURNING sees. It begins with the columns of the written or deleted row. */
@@ -154,15 +159,30 @@ export class CompiledChange {
       return undefined;
     const { row, present } = decision;
     const lock = this.change.kind === 'insert' ? args.lock : undefined;
-    const used = yield* writeUnlessUsed(txn, this.codec.fence, decision, lock);
-    if (used !== undefined) throw duplicateKey(this.codec, used, row, args.frame.ctx);
+    if (this.#presumesUnused(txn, decision, args))
+      yield* wait(applyWrites(txn, decision.writes, this.codec.fence));
+    else {
+      const used = yield* writeUnlessUsed(txn, this.codec.fence, decision, lock);
+      if (used !== undefined) throw duplicateKey(this.codec, used, row, args.frame.ctx);
+    }
     const result = yield* wait(this.returning.valuesOf(row, args.frame));
     for (const { indexOid } of present) args.countScans(indexOid, 1);
+    if (decision.mayBeValid && presumesPresent(txn, decision, args)) return result;
     if (decision.mayBeValid && (present.length === 0 || (yield* arePresent(txn, present))))
       return result;
     if (session === undefined) return undefined;
     yield* session.checkReferences(row, decision.before);
     return result;
+  }
+
+  #presumesUnused(
+    { presumptions }: RowTxn,
+    { unused, row, before }: Decision,
+    args: ChangeArguments,
+  ): boolean {
+    if (presumptions === undefined) return false;
+    const options = { format: args.frame.ctx, lock: before === undefined ? args.lock : undefined };
+    return presumptions.tryAdd(unused.map((key) => unusedKey(this.codec, key, row, options)));
   }
 
   /** Locks and reads what the change depends on, and writes nothing. */
@@ -176,15 +196,19 @@ export class CompiledChange {
     let { key } = args;
     let value: Uint8Array | undefined;
     if (row !== undefined) {
-      const keys = uniqueKeysOf(codec, row);
-      if (change.kind === 'insert') return this.inserted(row, keys, args);
+      const unique = uniqueKeysOf(codec, row);
+      if (change.kind === 'insert') return this.inserted(row, unique, args);
+      // Only the arbiters decide what an upsert does. Its other keys can be presumed to be unused.
+      const arbiters = txn.presumptions && this.#arbiters;
+      const keys = arbiters ? unique.filter((k) => arbiters.has(indexOfKey(codec, k).id)) : unique;
       const locked = keys.length === 0 ? NONE : yield* wait(txn.lock(keys, codec.fence, lock));
       const values = locked.map((each) => each.value);
       const conflict = conflictAmong(codec, keys, values, this.#arbiters);
       if (conflict === undefined) {
         const used = firstUsed(keys, values);
         if (used !== undefined) throw duplicateKey(codec, used, row, args.frame.ctx);
-        return this.inserted(row, NONE, args);
+        const others = keys === unique ? NONE : unique.filter((each) => !keys.includes(each));
+        return this.inserted(row, others, args);
       }
       if (change.set.length === 0) return undefined;
       ({ key, value } = conflict);
@@ -272,6 +296,17 @@ export class CompiledChange {
   }
 }
 
+function presumesPresent(
+  { presumptions }: RowTxn,
+  { present, row }: Decision,
+  { frame }: ChangeArguments,
+): boolean {
+  if (presumptions === undefined) return false;
+  return presumptions.tryAdd(
+    present.map(({ link, key }) => referencedRow(link, key, row, frame.ctx)),
+  );
+}
+
 /** Appends the keys that `after` references and `before` did not. Returns false if one of them cannot exist. */
 function addReferences(
   links: readonly ForeignKeyLink[],
@@ -290,7 +325,7 @@ function addReferences(
     const old = before && link.referenceOf(before, frame.ctx);
     if (typeof old === 'object' && old.key === reference.key) continue;
     const table = codecOf(link.to).fence;
-    present.push({ key: reference.key, table, indexOid: link.referencedOid });
+    present.push({ key: reference.key, table, indexOid: link.referencedOid, link });
   }
   return mayBeValid;
 }

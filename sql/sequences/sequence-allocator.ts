@@ -3,8 +3,8 @@
  *
  * As in PostgreSQL, allocation is not transactional: it runs in its own small transactions, and a rollback does not
  * return values. The leader of the sequence's range serves the values from its reserve (sequence-reserves.ts), and the
- * other nodes ask it (sequence-questions.ts). Any node can allocate with a transaction instead, so correctness does not
- * depend on knowing the leader.
+ * other nodes ask it (sequence-questions.ts) or borrow from it (sequence-borrower.ts). Any node can allocate with a
+ * transaction instead, so correctness does not depend on knowing the leader.
  *
  * Each allocation also reads the sequence's descriptor, because the cached one may be stale. Values must not be handed
  * out for a sequence that was dropped, restarted or altered on another node (`SequenceChanged`).
@@ -34,6 +34,8 @@ import type { NumbersAnswer, NumbersQuestion, UnusedQuestion } from './sequence-
 import { SequenceQuestions } from './sequence-questions.ts';
 import type { SequenceReserves } from './sequence-reserves.ts';
 import type { SessionEnv } from '../exec/session-env.ts';
+import type { SequenceBorrower } from './sequence-borrower.ts';
+import { SequenceForecasts } from './sequence-forecasts.ts';
 
 /** Thrown when a cached sequence descriptor is stale. The caller must look the sequence up again. */
 export class SequenceChanged extends Error {
@@ -53,6 +55,7 @@ interface Parts {
   readonly database: number;
   readonly keys: DatabaseKeys;
   readonly reserves: SequenceReserves;
+  readonly borrower: SequenceBorrower;
 }
 
 const TXN_BYTES = 1 << 20;
@@ -60,6 +63,7 @@ const TRIES_MAX = 50;
 const LOCK: LockOptions = { strength: 'update', wait: 'block', timeoutMs: 10000 };
 
 export class SequenceAllocator {
+  readonly forecasts: SequenceForecasts;
   readonly #parts: Parts;
   readonly #questions: SequenceQuestions;
   /** Requests that this node serves. They never wait for `#forwarded`, so two nodes cannot wait for each other. */
@@ -71,6 +75,7 @@ export class SequenceAllocator {
   readonly #states: Map<string, Uint8Array> | undefined;
 
   constructor(parts: Parts, states?: Map<string, Uint8Array>) {
+    this.forecasts = new SequenceForecasts(parts.borrower, parts.keys);
     this.#parts = parts;
     this.#states = states;
     this.#questions = new SequenceQuestions(parts.kv, parts.database);
@@ -93,9 +98,16 @@ export class SequenceAllocator {
   /** Allocates between 1 and `count` values. Rejects with 2200H if the sequence is exhausted. */
   allocate(sequence: KnownSequence, count: number): MaybePromise<TakenNumbers> {
     if (this.#states !== undefined) return this.#take(sequence, count);
-    if (sequence.isOwn || this.#otherLeader(sequence.descriptor) === undefined)
-      return this.#allocateHere(sequence, count);
-    return this.#forwarded.add(sequence, count);
+    if (!this.isRemote(sequence)) return this.#allocateHere(sequence, count);
+    const { borrower, keys } = this.#parts;
+    const { descriptor } = sequence;
+    const borrowed = borrower.take(keys.sequence(descriptor.stateId), descriptor, count);
+    return thenMaybe(borrowed, (taken) => taken ?? this.#forwarded.add(sequence, count));
+  }
+
+  /** Returns whether another node hands out the sequence's values. */
+  isRemote({ descriptor, isOwn }: KnownSequence): boolean {
+    return this.#states === undefined && !isOwn && this.#otherLeader(descriptor) !== undefined;
   }
 
   /** Allocates values for another node. */
@@ -162,8 +174,9 @@ export class SequenceAllocator {
    * statement that used fewer values than it allocated then leaves no gap.
    */
   async giveBack(sequence: KnownSequence, taken: TakenNumbers, lastUsed: bigint): Promise<void> {
-    const { keys, reserves } = this.#parts;
+    const { keys, reserves, borrower } = this.#parts;
     const { stateId } = sequence.descriptor;
+    if (taken.askedAt !== undefined) await borrower.returnEarly(keys.sequence(stateId));
     const unused = { takeId: taken.takeId, lastUsed, lastTaken: must(taken.values.at(-1)) };
     const isDone =
       taken.from === undefined

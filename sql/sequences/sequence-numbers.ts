@@ -7,6 +7,7 @@
  * reserve.
  */
 import type { NodeId } from '../../base/ids.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
 import type { SequenceDescriptor, SequenceValue } from '../catalog/descriptors.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
@@ -36,6 +37,8 @@ export interface TakenNumbers {
   readonly takeId: string;
   /** The node that allocated the values. Undefined for this node. */
   readonly from: NodeId | undefined;
+  /** For values from a loan, this node's clock before it asked for the loan (TXN-27). */
+  readonly askedAt?: Timestamp;
 }
 
 /** The unused end of an allocation: the values after `lastUsed`, up to and including `lastTaken`. */

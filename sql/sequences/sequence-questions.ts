@@ -12,6 +12,8 @@ import type { SequenceDescriptor } from '../catalog/descriptors.ts';
 import type { TakenNumbers, UnusedNumbers } from './sequence-numbers.ts';
 import { numbersAfter } from './sequence-numbers.ts';
 import { question } from '../../base/kv/peer-question.ts';
+import type { Key } from '../../base/span.ts';
+import { SINCE } from '../../base/version.ts';
 
 export interface NumbersQuestion extends Pick<SequenceDescriptor, 'id' | 'version' | 'stateId'> {
   /** OID of the sequence's database. */
@@ -36,6 +38,31 @@ export interface ReserveQuestion {
   readonly closes: boolean;
 }
 
+/** A sequence is neither lent nor borrowed for this long after two nodes have wanted it at once. */
+export const LOAN_PAUSE_MS = 5000;
+
+export interface BorrowQuestion {
+  readonly borrower: NodeId;
+  /** For each sequence: the id of the new loan, the key of its row, and the version of its descriptor. */
+  readonly wanted: readonly { readonly id: string; readonly key: Key; readonly version: number }[];
+}
+
+/** `count` consecutive values, which may be handed out for `durationMs` from the lender's reply. */
+export interface LoanTerms {
+  readonly first: bigint;
+  readonly count: number;
+  readonly takeId: string;
+  readonly durationMs: number;
+}
+
+export type LoanAnswer = LoanTerms | 'busy' | 'no reserve';
+
+/** Says that the borrower will use no more values of a loan. `used` is undefined if it no longer knows the loan. */
+export interface LoanUse {
+  readonly id: string;
+  readonly used: number | undefined;
+}
+
 export const SEQUENCE_QUESTIONS = {
   reserve: question<ReserveQuestion, Uint8Array | undefined>({
     kind: 'reserve',
@@ -55,6 +82,21 @@ export const SEQUENCE_QUESTIONS = {
   unusedNumbers: question<UnusedQuestion, boolean>({
     kind: 'unused numbers',
     purpose: 'Return unused sequence values.',
+  }),
+  borrow: question<BorrowQuestion, readonly LoanAnswer[]>({
+    kind: 'borrow sequences',
+    since: SINCE.sequenceLoans,
+    purpose: 'Get the exclusive right to hand out the next values of sequences.',
+  }),
+  returnLoans: question<{ readonly loans: readonly (LoanUse & { readonly key: Key })[] }, unknown>({
+    kind: 'return sequences',
+    since: SINCE.sequenceLoans,
+    purpose: 'End loans of sequences, and report how many values were used.',
+  }),
+  recall: question<{ readonly id: string }, LoanUse>({
+    kind: 'recall sequence',
+    since: SINCE.sequenceLoans,
+    purpose: 'End the loan of a sequence, because another node needs it.',
   }),
 };
 

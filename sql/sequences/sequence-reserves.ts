@@ -9,25 +9,31 @@
  * - Any other writer of the row asks the owner to close the reserve, and continues after the last used value, which
  *   leaves no gap. If the owner does not respond or no longer knows the reserve, the writer continues after the whole
  *   reserve.
+ * - The next values may be on loan to another node (sequence-lender.ts). Any use of the reserve first recalls the loan.
  * - A reserve that stays idle is released. A node that shuts down first has all nodes release theirs, because they may
  *   have no majority afterwards.
  */
 import { must } from '../../base/assert.ts';
 import type { MaybePromise } from '../../base/maybe-promise.ts';
-import { thenMaybe } from '../../base/maybe-promise.ts';
+import { abandon, isPromise, thenMaybe } from '../../base/maybe-promise.ts';
 import type { Key } from '../../base/span.ts';
 import type { KvClient, KvRow } from '../../base/kv/kv-client.ts';
 import type { SequenceDescriptor } from '../catalog/descriptors.ts';
 import type { State, TakenNumbers, UnusedNumbers } from './sequence-numbers.ts';
 import { decodeState, encodeState, numbersAfter, withoutUnused } from './sequence-numbers.ts';
 import type { SessionEnv } from '../exec/session-env.ts';
-import type { ReserveQuestion } from './sequence-questions.ts';
+import type { BorrowQuestion, LoanAnswer, LoanUse, ReserveQuestion } from './sequence-questions.ts';
 import { SEQUENCE_QUESTIONS } from './sequence-questions.ts';
+import { SequenceLender } from './sequence-lender.ts';
+import { isBroken } from '../../base/sim-hooks/mutant.ts';
+import type { NodeId } from '../../base/ids.ts';
 
 /** Size of the first reserve. When a reserve is used up, the next one is `AHEAD_GROWTH` times as large. */
 const AHEAD_MIN = 32;
 const AHEAD_GROWTH = 4;
 const AHEAD_MAX = 1024;
+/** The most values in one loan. They leave a gap if the borrower fails. */
+const LOAN_MAX = 256;
 const SWEEP_MS = 1000;
 /** How long a sequence must be unused before its reserve is released. */
 const IDLE_MS = 30_000;
@@ -43,7 +49,7 @@ interface Reserve {
   readonly end: bigint;
   /** The sequence's row and its descriptor's row. The reserve is valid for as long as both are unchanged. */
   readonly rows: readonly KvRow[];
-  /** The state after the last value handed out. It no longer changes once the reserve is closed. */
+  /** The state after the last value handed out. It no longer changes once the reserve is closed and has no loan. */
   state: State;
   isOpen: boolean;
 }
@@ -55,6 +61,7 @@ interface Busy {
   reserves: readonly Reserve[];
   idleMs: number;
   readonly release: () => Promise<unknown>;
+  readonly lender: SequenceLender;
 }
 
 /** An allocation that is about to be committed. */
@@ -98,19 +105,53 @@ export class SequenceReserves {
     const busy = this.#busy.get(key);
     const reserve = busy?.reserves[0];
     if (busy === undefined || reserve?.sequence.version !== sequence.version) return undefined;
-    if (!hasLeft(reserve, count)) return undefined;
+    const afterLoan = (): Promise<TakenNumbers | undefined> | undefined =>
+      isBroken('TXN-40')
+        ? undefined
+        : busy.lender.recall()?.then(() => this.take(key, sequence, count));
+    if (!hasLeft(reserve, count)) return afterLoan();
     busy.idleMs = 0;
     return thenMaybe(this.#kv.latestGets(reserve.rows, this.#signal, true), (found) => {
-      const isValid = reserve.rows.every(({ value }, i) => {
-        const now = found?.[i];
-        return now !== undefined && Buffer.compare(now, value) === 0;
-      });
-      if (!isValid || !hasLeft(reserve, count)) return undefined;
+      const later = afterLoan();
+      if (later !== undefined) return later;
+      if (!isUnchanged(reserve, found) || !hasLeft(reserve, count)) return undefined;
       const { takeId } = reserve;
       const values = numbersAfter(sequence, reserve.state, count);
       reserve.state = { last: must(values.at(-1)), isCalled: true, takeId };
       return { values, takeId, from: undefined };
     });
+  }
+
+  /** Lends the next values of a reserve to another node (TXN-40). */
+  lend(borrower: NodeId, { id, key, version }: BorrowQuestion['wanted'][number]): LoanAnswer {
+    const busy = this.#busy.get(key);
+    const reserve = busy?.reserves[0];
+    if (busy === undefined || reserve?.sequence.version !== version) return 'no reserve';
+    if (!this.#kv.shortcuts['sequence-loans'] || this.#isStopped) return 'busy';
+    const lease = busy.lender.leaseFor(reserve.rows.map((row) => row.key));
+    if (lease === undefined) return 'busy';
+    const found = this.#kv.latestGets(reserve.rows, this.#signal, true);
+    if (isPromise(found)) abandon(found);
+    if (isPromise(found) || !isUnchanged(reserve, found) || !hasLeft(reserve, 1)) {
+      lease.release();
+      return 'no reserve';
+    }
+    const { takeId, end, state } = reserve;
+    const { increment } = reserve.sequence;
+    const count = Math.min(Number((end - state.last) / increment), LOAN_MAX);
+    const after = (values: number): bigint => state.last + BigInt(values) * increment;
+    const takeBack = (used: number): void => {
+      const unused = { takeId, lastUsed: after(used), lastTaken: after(count) };
+      reserve.state = withoutUnused(reserve.state, unused);
+    };
+    reserve.state = { last: after(count), isCalled: true, takeId };
+    busy.idleMs = 0;
+    busy.lender.begin({ id, borrower, lease, takeBack });
+    return { first: after(1), count, takeId, durationMs: lease.durationMs };
+  }
+
+  endLoan(key: Key, use: LoanUse): void {
+    this.#busy.get(key)?.lender.end(use);
   }
 
   /** Puts unused values back, unless later ones have been handed out. Returns false if there is no open reserve. */
@@ -164,7 +205,7 @@ export class SequenceReserves {
     const question: ReserveQuestion = { takeId, closes };
     const reply =
       keeper === this.#kv.nodeId
-        ? this.answer(question)
+        ? await this.answer(question)
         : await this.#kv.peers.askPeer(keeper, SEQUENCE_QUESTIONS.reserve, question);
     return reply === undefined ? { last, isCalled, takeId } : decodeState(reply);
   }
@@ -173,12 +214,12 @@ export class SequenceReserves {
    * Reports how much of a reserve has been used, and closes it if requested. Returns undefined if this node does not
    * know the reserve.
    */
-  answer({ takeId, closes }: ReserveQuestion): Uint8Array | undefined {
-    for (const { reserves } of this.#busy.values()) {
+  answer({ takeId, closes }: ReserveQuestion): MaybePromise<Uint8Array | undefined> {
+    for (const { reserves, lender } of this.#busy.values()) {
       const reserve = reserves.find((each) => each.takeId === takeId);
       if (reserve === undefined) continue;
       if (closes) reserve.isOpen = false;
-      return encodeState(reserve.state);
+      return thenMaybe(lender.recall(), () => encodeState(reserve.state));
     }
     return undefined;
   }
@@ -213,7 +254,8 @@ export class SequenceReserves {
   #add(key: Key, release: Busy['release']): void {
     if (this.#busy.size >= BUSY_MAX) return;
     if (this.#busy.size === 0) this.#sweepLater();
-    this.#busy.set(key, { ahead: AHEAD_MIN, reserves: [], idleMs: 0, release });
+    const lender = new SequenceLender(this.#kv, this.#env);
+    this.#busy.set(key, { ahead: AHEAD_MIN, reserves: [], idleMs: 0, release, lender });
   }
 
   #sweepLater(): void {
@@ -233,6 +275,16 @@ export class SequenceReserves {
     else if (busy.idleMs === IDLE_MS && busy.reserves.length > 0)
       busy.release().catch(() => undefined);
   }
+}
+
+function isUnchanged(
+  { rows }: Reserve,
+  found: readonly (Uint8Array | undefined)[] | undefined,
+): boolean {
+  return rows.every(({ value }, i) => {
+    const now = found?.[i];
+    return now !== undefined && Buffer.compare(now, value) === 0;
+  });
 }
 
 function hasLeft({ sequence, end, state, isOpen }: Reserve, count: number): boolean {

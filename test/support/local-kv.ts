@@ -54,6 +54,7 @@ import { ContentionTracker } from '../../base/contention/contention-tracker.ts';
 import { NO_PEERS } from './no-peers.ts';
 import { RELEASE_VERSION } from '../../base/version.ts';
 import type { BoundProgram, ProgramCommit } from '../../base/kv/row-programs.ts';
+import { shortcutsWithout } from '../../base/shortcuts.ts';
 
 export interface Version {
   readonly ts: Timestamp;
@@ -84,6 +85,7 @@ interface LocalRange {
 const BATCH_ROWS = 1000;
 
 export class LocalKv implements KvClient, LocalStore {
+  readonly shortcuts = shortcutsWithout();
   readonly peers = NO_PEERS;
   /** Local transactions neither reserve nor defer, so this stays empty. */
   readonly contention = new ContentionTracker(
@@ -309,6 +311,14 @@ export class LocalKv implements KvClient, LocalStore {
       before = next;
       return next;
     });
+  }
+
+  leaseKeys(): undefined {
+    return undefined;
+  }
+
+  isInOneRange(): boolean {
+    return true;
   }
 
   nodes(): readonly NodeInfo[] {

@@ -48,5 +48,7 @@ export function commitWithLeases<Result>(
 
 function onlyReads({ grants }: CommitInput, participant: Participant): boolean {
   const { writes, deferred, lockedKeys, descriptor } = participant;
+  // Nothing has read the keys of presumed checks, so only a vote verifies them (TXN-38).
+  if (participant.presumed !== undefined) return false;
   return writes.length + deferred.length + lockedKeys.length + grants.of(descriptor).length === 0;
 }

@@ -4,7 +4,13 @@
  */
 import type { TxnId } from '../../../base/ids.ts';
 import type { Key, Span } from '../../../base/span.ts';
-import { KEY_MAX, KEY_MIN, spanContains, spansOverlap } from '../../../base/span.ts';
+import {
+  KEY_MAX,
+  KEY_MIN,
+  existenceCheckOf,
+  spanContains,
+  spansOverlap,
+} from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import type { NewFence, TableFence } from '../../../base/kv/kv-client.ts';
 import { tableSpan } from '../../../base/kv/keyspace.ts';
@@ -19,6 +25,7 @@ import type { RangeRouter } from '../routing/range-router.ts';
 import type { WriteBuffer } from '../writes/write-buffer.ts';
 import type { Meter } from '../../../base/kv/meter.ts';
 import type { Leased } from '../reads/read-leases.ts';
+import type { Presumption } from '../../../base/kv/presumptions.ts';
 
 export interface CommitInput {
   readonly txnId: TxnId;
@@ -46,6 +53,19 @@ export interface CommitInput {
   readonly commitAt?: Timestamp;
   /** The reads that need no vote (TXN-41). */
   readonly leased?: Leased;
+  readonly presumed?: PresumedCommit | undefined;
+}
+
+export interface PresumedCommit {
+  /** The checks that the leaders must verify (TXN-38). */
+  readonly checks: readonly Presumption[];
+  /** The snapshot, or the gateway's clock if the transaction has none. */
+  readonly readTs: Timestamp;
+  /**
+   * Set if the transaction has not gathered, so that one participant must (TXN-39). Returns the round trips after which
+   * this range's leader would have done so.
+   */
+  readonly gatherCost: ((range: RangeDescriptor) => number) | undefined;
 }
 
 /** The part of a transaction that falls into one range. */
@@ -59,6 +79,7 @@ export interface Participant {
   readonly planned: TableFence[];
   readonly fenceWrites: NewFence[];
   stagedParts: number;
+  presumed: { readonly unused: Key[]; needsGather: boolean } | undefined;
 }
 
 /**
@@ -106,6 +127,8 @@ export function participantsOf(router: RangeRouter, input: CommitInput): Partici
       at(descriptor).fenceWrites.push(fence);
     }
   }
+  if (input.presumed !== undefined)
+    for (const { key } of input.presumed.checks) at(router.find(key));
   for (const { descriptor, fences, planned } of participants) {
     for (const tableId of input.reads.tables) {
       if (spansOverlap(tableSpan(tableId), descriptor)) fences.push(tableId);
@@ -114,6 +137,7 @@ export function participantsOf(router: RangeRouter, input: CommitInput): Partici
       if (spansOverlap(tableSpan(fence.tableId), descriptor)) planned.push(fence);
     }
   }
+  if (input.presumed !== undefined) addPresumed(participants, input.presumed);
   return participants.length === 1
     ? participants
     : participants.sort((a, b) => (a.descriptor.start < b.descriptor.start ? -1 : 1));
@@ -135,6 +159,33 @@ export function participantsOf(router: RangeRouter, input: CommitInput): Partici
   }
 }
 
+/** Gives each participant its presumed checks, and the schema versions that their keys were computed with. */
+function addPresumed(
+  participants: readonly Participant[],
+  { checks, gatherCost }: PresumedCommit,
+): void {
+  // The commit timestamp is the highest of all, so one gather is enough.
+  const gathering =
+    gatherCost &&
+    participants.reduce((best, each) =>
+      gatherCost(each.descriptor) < gatherCost(best.descriptor) ? each : best,
+    );
+  for (const participant of participants) {
+    const { descriptor, reads, fences, planned } = participant;
+    const unused: Key[] = [];
+    for (const { key, table, expects } of checks) {
+      if (!spanContains(descriptor, key)) continue;
+      if (expects === 'unused') unused.push(key);
+      else reads.push(existenceCheckOf(key));
+      const { tableId, version } = table;
+      if (!fences.includes(tableId)) fences.push(tableId);
+      if (!planned.some((each) => each.tableId === tableId && each.version === version))
+        planned.push(table);
+    }
+    participant.presumed = { unused, needsGather: participant === gathering };
+  }
+}
+
 function newParticipant(descriptor: RangeDescriptor): Participant {
   return {
     descriptor,
@@ -146,6 +197,7 @@ function newParticipant(descriptor: RangeDescriptor): Participant {
     planned: [],
     fenceWrites: [],
     stagedParts: 0,
+    presumed: undefined,
   };
 }
 
@@ -178,6 +230,7 @@ export function prepareOf(
     mayBackdate: input.mayBackdate,
     commitAt: input.commitAt,
     notAfter: input.leased?.until,
+    presumed: participant.presumed,
   };
 }
 

@@ -176,7 +176,7 @@ async function learn(attempt: Attempt): Promise<ProgramCommit | undefined> {
 }
 
 /** Returns the range that contains all keys and spans of the program, if there is one. */
-function rangeOf(
+export function rangeOf(
   { router }: TxnServices,
   { keys, spans }: BoundProgram,
 ): RangeDescriptor | undefined {

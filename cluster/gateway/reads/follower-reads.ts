@@ -22,6 +22,7 @@ import type { LockQueue } from '../../../base/kv/lock-queue.ts';
 import type { TxnServices } from '../txn-services.ts';
 import { meterOf } from '../../../base/kv/meter.ts';
 import { meterRequest } from '../routing/metering.ts';
+import type { KeyLease } from '../../../base/kv/key-lease.ts';
 
 /** Access to this node's replicas, both leaders and followers. */
 export interface LocalReplicas {
@@ -37,6 +38,7 @@ export interface LocalReplicas {
    */
   newestLocal(range: RangeId, key: Key): Uint8Array | undefined;
   leads(range: RangeId): boolean;
+  leaseKeys(range: RangeId, keys: readonly Key[], onWanted: () => void): KeyLease | undefined;
   /** Returns the lock queues of the ranges that this node leads. */
   lockQueues(): readonly LockQueue[];
 }

@@ -415,6 +415,7 @@ function routed(request: Unrouted, { rangeId, generation }: RangeDescriptor): Ra
         isFirstSend: request.isFirstSend,
         mayBackdate: request.mayBackdate,
         commitAt: request.commitAt,
+        presumed: request.presumed,
         attemptId: request.attemptId,
         txnId: request.txnId,
         readTs: request.readTs,

@@ -84,7 +84,7 @@ async function waitForSchema(job: CommitJob, fence: Key): Promise<RangeReply | u
  * rule: a prepare waits for another prepare only if that one is younger or decided. A one-phase commit may always wait and be
  * waited for, because it blocks no keys until it is proposed and waits for no transaction afterwards.
  */
-function waitOrRefuse(
+export function waitOrRefuse(
   job: CommitJob,
   holder: PendingCommit,
   isReader = false,

@@ -12,7 +12,7 @@
  *    prepare record has read a key that it writes (commit-obstacles.ts). Nothing that it read has a newer version. Rows
  *    under an existence check still exist, and have no pending deletion (TXN-18). Writes that a read's filter
  *    excludes do not count (TXN-20, filtered-reads.ts). A backdated attempt is validated at its own timestamp instead
- *    (TXN-24, backdated-commit.ts).
+ *    (TXN-24, backdated-commit.ts). The checks that the gateway has presumed must hold (TXN-38, presumed-keys.ts).
  * 5. Wait for other transactions' reservations of the written keys (TXN-22), and check that a gather began after the
  *    last latest read of those keys (TXN-5, latest-read-guard.ts).
  * 6. Assign the timestamp and propose the entry (commit-entry.ts).
@@ -21,7 +21,7 @@
  * commit has no effect.
  */
 import type { AttemptId } from '../../../base/ids.ts';
-import { attemptTime } from '../../../base/ids.ts';
+import { attemptTime, txnNode } from '../../../base/ids.ts';
 import { isPromise } from '../../../base/maybe-promise.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
@@ -52,6 +52,7 @@ import { unsettledReads } from './filtered-reads.ts';
 import type { LeaderState } from '../leader-state.ts';
 import { WAIT_MAX_MS, moved, readConflict, refused } from '../replies.ts';
 import { leaveReservations, waitForReservations } from '../reservations/reservation-waits.ts';
+import { checkPresumed } from './presumed-keys.ts';
 
 /**
  * How long a deferred program waits for a row lock. The lock's holder may be waiting for a lock of this transaction,
@@ -80,7 +81,7 @@ export function prepareTxn(
     queueMaxMs: DEFERRED_QUEUE_MAX_MS,
     queueTimeout: ELSEWHERE,
     deadlineMs: replica.host.env.clock.monotonicMs() + WAIT_MAX_MS,
-    isGathered: true,
+    isGathered: request.presumed?.needsGather !== true || isGatherByItself(replica, request),
     guarded: undefined,
     turn: undefined,
     claim: undefined,
@@ -88,6 +89,12 @@ export function prepareTxn(
     result: undefined,
     programReads: undefined,
   });
+}
+
+/** TXN-39: returns whether the request and its clock reading can stand for the gather that the gateway has skipped. */
+function isGatherByItself({ host: { clock } }: Replica, { txnId }: PrepareRequest): boolean {
+  if (isBroken('TXN-39')) return true;
+  return clock.isMajorityWith(txnNode(txnId)) || clock.gatherLocally() !== undefined;
 }
 
 export function commit(job: CommitJob): MaybePromise<RangeReply> {
@@ -148,6 +155,8 @@ function tryCommit(job: CommitJob, diskFreezes: number | undefined): CommitStep 
   const obstacle = findObstacle(job, checked);
   if (obstacle !== undefined)
     return obstacle.kind === 'wait' ? obstacle : withBackdateHint(job, obstacle);
+  const unverified = job.commit.presumed && checkPresumed(job, job.commit.presumed);
+  if (unverified !== undefined) return unverified;
   const { mvcc } = job.replica.host;
   const isDiskChecked = diskFreezes !== undefined && memtablesHaveAllSince(mvcc, diskFreezes);
   const holds = isDiskChecked ? revalidateInMemory(job) : validateReads(job, reads);
@@ -159,6 +168,8 @@ function tryCommit(job: CommitJob, diskFreezes: number | undefined): CommitStep 
   }
   if (!holds) return withBackdateHint(job, invalidReads(job, reads));
   const writes = mergeWrites(footprint.writes, changes);
+  const leased = job.leader.keyLeases.whenFree(job.commit.stagedParts > 0 ? undefined : writes);
+  if (leased !== undefined) return waitUntil(leased);
   const queued = waitForReservations(job, writes);
   if (queued !== undefined) {
     // The holder of the reservation may need the row lock that a row program has queued for.

@@ -29,7 +29,7 @@ import { wait } from '../../../base/steps.ts';
 import type { FencedKey, KvTxn } from '../../../base/kv/kv-client.ts';
 import type { Member } from '../../catalog/partitions/inheritance-tree.ts';
 import { columnIdIn, rowAt } from '../../catalog/partitions/inheritance-tree.ts';
-import { codecsOf, leafFor } from '../tables/partition-routes.ts';
+import { codecsOf, leafFor, memberAt } from '../tables/partition-routes.ts';
 import { ascendingKey, suggestIndex } from '../../catalog/tables/suggested-index.ts';
 import { isTemporary } from '../../catalog/temporary/temporary-ids.ts';
 import type { IndexAdvice, ScanCounts, ScanSite } from '../scan-tally.ts';
@@ -107,9 +107,10 @@ export class ForeignKeyLink implements ScanSite {
     return key === undefined ? 'impossible' : { key };
   }
 
-  /** Adds the referenced table's schema version to a referenced key. That table must not be partitioned. */
+  /** Adds the schema version of the referenced table, or of its partition, to a referenced key. */
   fenced(key: Key): FencedKey {
-    return { key, table: codecOf(this.to).fence };
+    const table = this.tree === undefined ? this.to : memberAt(this.tree, key).table;
+    return { key, table: codecOf(table).fence };
   }
 
   /** Returns, for each key, whether the referenced table has a row with it. */

@@ -20,6 +20,8 @@ import type { EventContext } from './referential-work.ts';
 import { codecOf } from '../tables/table-codec.ts';
 import type { UpdatedKeys } from '../tables/table-writer.ts';
 import type { EventHandler } from '../triggers/event-queue.ts';
+import { isLeaseTable } from '../../catalog/tables/lease-table.ts';
+import { referencedRow } from './presumed-constraints.ts';
 
 /**
  * A queued foreign key check: the key of the written row, the key that it references (null if no row can match), and a
@@ -63,7 +65,22 @@ export class ReferenceCheck implements EventHandler {
   }
 
   inserted(row: Row, key: Key): void {
-    this.#queue(key, this.#link.referenceOf(row, this.#context.ports.ctx));
+    const reference = this.#link.referenceOf(row, this.#context.ports.ctx);
+    if (typeof reference !== 'object' || !this.#presumes(reference.key, row))
+      this.#queue(key, reference);
+  }
+
+  /** Returns true if the transaction presumes that the referenced row exists (TXN-38). */
+  #presumes(referenced: Key, row: Row): boolean {
+    const { txn, ctx, tables } = this.#context.ports;
+    const link = this.#link;
+    if (txn.presumptions === undefined || isLeaseTable(link.to)) return false;
+    const known = this.#exists.get(referenced);
+    if (known !== undefined) return known;
+    if (!txn.presumptions.tryAdd([referencedRow(link, referenced, row, ctx)])) return false;
+    this.#exists.set(referenced, true);
+    tables.countScans(link.referencedOid, 1);
+    return true;
   }
 
   /** Returns the key that a check of the row would look up, if there is one. */

@@ -37,6 +37,7 @@ import { rowOfRoot } from '../triggers/statement-triggers.ts';
 import { evaluating, evaluatingEach } from '../evaluation-wait.ts';
 import { requireNotRefused } from '../../catalog/tables/replica-identity.ts';
 import type { RowConflict } from './row-entries.ts';
+import { presumeNewRows } from '../constraints/presumed-constraints.ts';
 
 /** `checks` holds the WITH CHECK OPTION conditions of views, which are evaluated on rows in the parent's layout. */
 export interface InheritanceWriterPorts extends Omit<WriterPorts, 'watcher' | 'written'> {
@@ -225,7 +226,8 @@ export class InheritanceWriter implements RowWriter {
     const all = [...shares.values()];
     // A CHECK may call a routine that writes, so all of them run before the first key is read.
     for (const share of all) failure = (yield* checkConstraints(share, failure)) ?? failure;
-    for (const share of all) failure = (yield* checkUniqueKeys(share, locks, failure)) ?? failure;
+    if (failure !== undefined || !this.#presumes(ordered, locks))
+      for (const share of all) failure = (yield* checkUniqueKeys(share, locks, failure)) ?? failure;
     if (failure !== undefined) {
       this.failedRow = failure.place;
       throw failure.error;
@@ -240,6 +242,12 @@ export class InheritanceWriter implements RowWriter {
       this.#ports.count(share.writer.table.id, share.rows.length);
       yield* wait(share.writer.afterWrite());
     }
+  }
+
+  #presumes(rows: readonly Routed[], locks: boolean): boolean {
+    const { txn, format, lock } = this.#ports;
+    if (txn.presumptions === undefined) return false;
+    return presumeNewRows(txn.presumptions, rows, { format, lock: locks ? lock : undefined });
   }
 
   *conflictOf(

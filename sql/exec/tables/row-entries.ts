@@ -99,7 +99,7 @@ export function uniqueKeysOf(codec: TableCodec, row: Row, keys: Key[] = []): Key
   return keys;
 }
 
-function indexOfKey(codec: TableCodec, key: Key): IndexDescriptor {
+export function indexOfKey(codec: TableCodec, key: Key): IndexDescriptor {
   return codec.indexes.find(({ prefix }) => key.startsWith(prefix))?.index ?? codec.table.primary;
 }
 

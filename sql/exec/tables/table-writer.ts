@@ -28,7 +28,7 @@ import type { TableCodec } from './table-codec.ts';
 import { codecOf } from './table-codec.ts';
 import { isExclusion } from '../../catalog/tables/exclusion.ts';
 import { exclusionOf } from '../constraints/exclusion.ts';
-import { evaluating, evaluatingEach } from '../evaluation-wait.ts';
+import { EvaluationWait, evaluating, evaluatingEach } from '../evaluation-wait.ts';
 import { requireNotRefused } from '../../catalog/tables/replica-identity.ts';
 import type { CompiledCheck, RowConflict } from './row-entries.ts';
 import {
@@ -42,6 +42,7 @@ import {
   uniqueKeysOf,
   updateWrites,
 } from './row-entries.ts';
+import { presumeNewRows } from '../constraints/presumed-constraints.ts';
 
 /** A row that an update moves to another partition, with that partition. */
 export interface MovedRow {
@@ -202,9 +203,25 @@ export class TableWriter {
    * are then locked. `areChecked` means that the caller has already run `checkRow`.
    */
   *insert(rows: readonly Row[], locks: boolean, areChecked = false): Steps<void> {
-    yield* this.checkNew(rows, locks, areChecked);
+    if (!this.#presumes(rows, locks)) yield* this.checkNew(rows, locks, areChecked);
     yield* this.putNew(rows);
     if (this.isWatched) yield* wait(this.afterWrite());
+  }
+
+  /**
+   * Replaces `checkNew` if the rows meet their constraints, and the transaction presumes that their keys are unused.
+   */
+  #presumes(rows: readonly Row[], locks: boolean): boolean {
+    const { txn, format, lock } = this.#ports;
+    if (txn.presumptions === undefined) return false;
+    try {
+      for (const row of rows) this.checkRow(row);
+    } catch (error) {
+      if (error instanceof SqlError || error instanceof EvaluationWait) return false;
+      throw error;
+    }
+    const own = rows.map((row) => ({ writer: this, row }));
+    return presumeNewRows(txn.presumptions, own, { format, lock: locks ? lock : undefined });
   }
 
   /**

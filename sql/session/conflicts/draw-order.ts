@@ -99,6 +99,11 @@ export class DrawOrder {
     }
   }
 
+  /** True if the transaction scans a column in which it stores a drawn value. */
+  get checksScans(): boolean {
+    return this.#hasReads && this.#tablesByDraw().size > 0;
+  }
+
   /** Returns false if `check` has nothing to do, which is the common case. */
   mayBeOutdated({ snapshotTs }: Pick<SessionTxn, 'snapshotTs'>): boolean {
     return this.#hasReads && snapshotTs !== undefined && snapshotTs > this.draws.firstTs;

@@ -32,6 +32,7 @@ import type { CallRunner } from '../../functions/offloaded-call.ts';
 import type { KnownSession } from '../../activity/known-session.ts';
 import type { Features } from './features.ts';
 import type { Descriptor } from '../../catalog/descriptors.ts';
+import type { SequenceBorrower } from '../../sequences/sequence-borrower.ts';
 
 /** Looks up per-database state. Implemented by `NodeDatabases`. */
 export interface KnownDatabases {
@@ -67,6 +68,7 @@ export interface SharedState {
   readonly leaderRuns: LeaderRunBackoff;
   readonly sequences: SequenceAllocator;
   readonly reserves: SequenceReserves;
+  readonly borrower: SequenceBorrower;
   readonly objectIds: ObjectIds;
   readonly notifications: NotificationQueue;
   readonly coord: CoordServices;

@@ -8,6 +8,8 @@ const SKIPPED_MAX = 1024;
 
 export class LeaderRunBackoff {
   readonly #misses = new WeakMap<ChangeProgram, { skip: number; next: number }>();
+  /** The programs whose last execution had keys in several ranges. It cost no request, so it is not a refusal. */
+  readonly spread = new WeakSet<ChangeProgram>();
 
   isWorthTrying(program: ChangeProgram): boolean {
     return (this.#misses.get(program)?.skip ?? 0) === 0;

@@ -435,7 +435,9 @@ export class PlannedRunner {
       const { messageContext } = start;
       const route = planRouteOf(ctx, plan, messageContext);
       if (route !== 'latest read' && ctx.block === undefined) {
-        ctx.beginBlock(false, { isQuery: messageContext.isAlone && plan.isReadOnly });
+        const { isAlone } = messageContext;
+        const mayPresume = isAlone && plan.mayPresume && !ctx.routines.isRunning;
+        ctx.beginBlock(false, { isQuery: isAlone && plan.isReadOnly, mayPresume });
       }
       checkReadOnly(ctx, plan);
       const rows = yield* this.#open(plan, parameters, start);

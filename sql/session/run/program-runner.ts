@@ -76,23 +76,40 @@ function* runChange(
 ): Steps<ProgramResult | undefined> {
   const { plan, route } = call;
   const { kv, leaderRuns } = ctx.shared;
+  const isOwn = ctx.block === undefined;
+  // The keys will probably lie in several ranges again. A transaction that is open while the row waits for its sequence
+  // numbers can gather meanwhile (TXN-39).
+  const isSpread = isOwn && program.usesSequences && leaderRuns.spread.has(program);
+  if (isSpread) ctx.beginBlock(false, { mayPresume: true });
   let frame = frameOfCall(ctx, call);
   try {
     const args = yield* bindChange(ctx, program, frame);
     if (args === 'declined') return undefined;
+    let isRefused = route === 'row in its own transaction' && !leaderRuns.isWorthTrying(program);
     if (route === 'row in its own transaction') leaderRuns.noteSkipped(program);
     if (args !== undefined && route === 'row at its leader') {
       const write = writeOf(ctx, program, args);
-      const commit = write && (yield* wait(kv.runAtLeader(write, ctx.signal)));
-      leaderRuns.note(program, commit !== undefined);
-      if (commit !== undefined) return yield* wait(committed(ctx, plan, must(write), commit));
+      const commit = isSpread
+        ? undefined
+        : write && (yield* wait(kv.runAtLeader(write, ctx.signal)));
+      if (commit !== undefined) {
+        leaderRuns.note(program, true);
+        return yield* wait(committed(ctx, plan, must(write), commit));
+      }
+      if (write !== undefined && !kv.isInOneRange(write)) leaderRuns.spread.add(program);
+      else if (isSpread) leaderRuns.spread.delete(program);
+      else {
+        isRefused = true;
+        leaderRuns.note(program, false);
+      }
     }
     if (args !== undefined && route === 'row with the commit' && tryDefer(ctx, program, args))
       return changed(ctx, plan, route, NO_ROW);
     if (program.hasTriggers) return undefined;
-    const isOwn = ctx.block === undefined;
-    if (isOwn) {
-      ctx.beginBlock(false);
+    if (ctx.block === undefined) {
+      // A leader refuses an INSERT mostly because a check fails, so its checks are then not worth presuming.
+      const isLikelyToFail = isRefused && program.compiled.change.kind === 'insert';
+      ctx.beginBlock(false, { mayPresume: !program.isQuery && !isLikelyToFail });
       frame = frameOfCall(ctx, call);
     }
     const row = args && (yield* program.runIn(frame, args));

@@ -62,6 +62,8 @@ import { translateError } from './statement-failure.ts';
 import { restarting } from './statement-restart.ts';
 import { unitAt } from './statement-retry.ts';
 import { rowRouteOf } from './statement-route.ts';
+import { finishPresuming, openPresumptions, throwEarlierViolation } from './presuming-statement.ts';
+import { expectSequences } from './expected-sequences.ts';
 
 /** The only statement of a Query message, unparsed. It differs from an earlier row program only in its literals. */
 interface KnownText {
@@ -193,6 +195,8 @@ export class StatementLifecycle {
       let source: StatementSource | undefined;
       if (!mode.isAlone || ctx.block !== undefined) {
         attachAdvisor(ctx, statement, traits, text, parsed);
+        if (traits.dataStatement !== undefined)
+          expectSequences(ctx, statement, parsed ? parsed.end - parsed.start : text.length);
         source = sourceOf(statement, text, parsed?.start, portal, mode.maxRows);
       }
       let tag: string | undefined;
@@ -218,6 +222,8 @@ export class StatementLifecycle {
           if (source !== undefined) ctx.recorder.finish(source, tag);
           break;
         } catch (error) {
+          const presumptions = openPresumptions(ctx);
+          if (presumptions !== undefined) yield* throwEarlierViolation(presumptions, error);
           if (source === undefined) throw error;
           if (!this.replayer.accepts(error, portal)) {
             ctx.recorder.fail(source, error);
@@ -231,7 +237,10 @@ export class StatementLifecycle {
       if (block !== undefined) {
         if (!traits.keepsBlockFresh) block.isFresh = false;
         // The command tag of a message's last statement implies that it has committed, so commit before sending it.
-        if (mode.isLast && !block.isExplicit && tag !== undefined) {
+        const presumptions = openPresumptions(ctx);
+        if (presumptions !== undefined)
+          yield* finishPresuming(ctx, presumptions, mode.sink, tag !== undefined);
+        else if (mode.isLast && !block.isExplicit && tag !== undefined) {
           this.replayer.isFirstOfMessage = false;
           yield* commitBlock(ctx);
         }

@@ -21,8 +21,10 @@ import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { SequenceAllocator } from '../../sequences/sequence-allocator.ts';
 import { SequenceChanged } from '../../sequences/sequence-allocator.ts';
 import type { KnownSequence, TakenNumbers } from '../../sequences/sequence-numbers.ts';
-import type { KvClient } from '../../../base/kv/kv-client.ts';
+import type { KvClient, KvTxn } from '../../../base/kv/kv-client.ts';
 import type { DrawOrder } from '../conflicts/draw-order.ts';
+import type { BlockSequences } from '../../sequences/sequence-forecasts.ts';
+import { minTimestamp } from '../../../base/timestamp.ts';
 
 /**
  * Resolves sequence names for the running statement. Fails with 42P01 for a missing relation, and 42809 for one that is
@@ -62,7 +64,13 @@ const LOOKUPS_MAX = 100;
 
 interface DrawingSession {
   readonly shared: { readonly kv: Pick<KvClient, 'now'> };
-  readonly block: { readonly drawOrder: DrawOrder } | undefined;
+  readonly block:
+    | {
+        readonly drawOrder: DrawOrder;
+        readonly txn: Pick<KvTxn, 'presumptions'>;
+        readonly sequences: BlockSequences | undefined;
+      }
+    | undefined;
   /** Gives a replayed statement the values that it drew before. */
   readonly recorder: { drawOrdered<T>(source: string, fresh: () => T): T; noteOrdered(): void };
   allocatorOf(sequence: SequenceDescriptor): SequenceAllocator;
@@ -273,10 +281,17 @@ export class SequenceState implements SequenceHooks {
   *#take(name: string, pool: Pool, rows: number | undefined): Steps<void> {
     const count = Math.min(rows ?? Math.max(pool.takenCount, 1), TAKE_MAX);
     const { block, shared } = this.#ctx;
-    block?.drawOrder.noteSequence(pool.sequence.descriptor, shared.kv.now());
+    const askedAt = shared.kv.now();
+    const isRemote =
+      block !== undefined &&
+      this.#ctx.allocatorOf(pool.sequence.descriptor).isRemote(pool.sequence);
+    if (isRemote) block.txn.presumptions?.gatherAhead();
     pool.taken = yield* this.#retryIfChanged(name, pool, () =>
       this.#ctx.allocatorOf(pool.sequence.descriptor).allocate(pool.sequence, count),
     );
+    const drawnAt = minTimestamp(askedAt, pool.taken.askedAt ?? askedAt);
+    block?.drawOrder.noteSequence(pool.sequence.descriptor, drawnAt);
+    if (isRemote) block.sequences?.noteAllocation(pool.sequence.descriptor);
     pool.next = 0;
     pool.takenCount += pool.taken.values.length;
   }

@@ -64,6 +64,8 @@ export interface NewBlock {
   /** The transaction block that the new one replaces. No query may have run in it yet. */
   readonly insteadOf?: TransactionBlock;
   readonly skipsRowLocks?: boolean;
+  /** See `BeginOptions.mayPresume`. */
+  readonly mayPresume?: boolean;
   /** For a nested session, the block whose transaction the new one shares. The new block must not commit. */
   readonly within?: TransactionBlock;
 }

@@ -313,6 +313,7 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
       insteadOf,
       within,
       skipsRowLocks,
+      mayPresume,
       isReadOnly: isAskedReadOnly,
       txnMaxBytes = this.settings.config.txnMaxBytes,
     }: NewBlock = {},
@@ -334,6 +335,7 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
         asOf,
         skipsRowLocks,
         mayBackdate,
+        mayPresume,
       });
     if (this.statement !== undefined) txn.beginStatement(this.statement);
     const catalog = new TxnCatalog(txn, kv, catalogCache, this, asOf !== undefined);

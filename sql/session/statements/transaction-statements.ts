@@ -239,6 +239,8 @@ function* importSnapshot(
 export function* commitBlock(ctx: SessionContext): Steps<void> {
   const { block } = ctx;
   if (block === undefined) return;
+  // A borrowed value counts as drawn before the snapshot, so scans that TXN-27 checks would need a round trip instead.
+  block.sequences?.beforeCommit(() => !block.drawOrder.checksScans);
   try {
     while (!(yield* tryCommit(ctx, block)));
   } catch (error) {

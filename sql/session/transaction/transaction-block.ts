@@ -37,6 +37,7 @@ import { bytesSince } from '../settings/settings.ts';
 import type { BlockMark, BlockStart, SavepointRecord } from './block-marks.ts';
 import { DrawOrder } from '../conflicts/draw-order.ts';
 import type { Moment } from '../state/message-time.ts';
+import type { BlockSequences } from '../../sequences/sequence-forecasts.ts';
 
 const SAVEPOINTS_MAX = 10000;
 const SAVEPOINT_BYTES = 512;
@@ -91,6 +92,8 @@ export class TransactionBlock {
   log: BlockLog | undefined;
   /** The advisor of the block's last data statement, which is the context of the next one. */
   lastAdvisor: StatementAdvisor | undefined;
+  /** Undefined until the first data statement of an explicit block that may write. */
+  sequences: BlockSequences | undefined;
   /** The total length of the long messages that the block's `BlockStatement`s keep. */
   keptTextLength = 0;
   /** The cluster transaction inside `txn`, without the session's temporary objects. */
@@ -263,6 +266,7 @@ export class TransactionBlock {
 
   rollback(): void {
     this.exported = undefined;
+    this.sequences?.release();
     this.txn.rollback();
     this.#advisory.releaseSince(0);
     this.#portals.closeSince(this.#portalsAtBegin);

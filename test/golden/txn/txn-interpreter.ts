@@ -90,7 +90,7 @@ class TxnScript {
 
   static async start(command: Command): Promise<TxnScript> {
     const deferAfterWaits = command.number('defer', 16);
-    const setting = await Setting.start(1, { deferAfterWaits, shortcutsOff: BATCHING });
+    const setting = await Setting.start(1, { deferAfterWaits, shortcutsOff: [...BATCHING, 'presumed-checks'] });
     const { world, cluster } = setting;
     const clients = await Promise.all(
       cluster.machines.map(({ id }) => world.settle(setting.connect(id))),

@@ -7,6 +7,7 @@ import { etcd } from './coordination/etcd.ts';
 import { foreignKeys } from './foreign-keys.ts';
 import { manyReaders, staleReads } from './stale-reads.ts';
 import { advisoryLocks } from './advisory-locks.ts';
+import { inserts } from './inserts.ts';
 import { lists } from './lists.ts';
 import { loads } from './loads.ts';
 import { pairs } from './pairs.ts';
@@ -52,4 +53,5 @@ export const WORKLOADS: Readonly<Record<string, () => Workload>> = {
   slots,
   subscription,
   tallies,
+  inserts,
 };

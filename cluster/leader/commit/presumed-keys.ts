@@ -1,0 +1,41 @@
+/**
+ * Verifies the checks that a gateway has presumed without reading (TXN-38). A presumed row arrives as an existence
+ * check, and is validated like any other (TXN-18). This file has what remains. It runs in the step that proposes the
+ * commit, when none of the written keys has a pending write.
+ */
+import { isBroken } from '../../../base/sim-hooks/mutant.ts';
+import { reached } from '../../../base/sim-hooks/probe.ts';
+import { isExistenceCheck } from '../../../base/span.ts';
+import { TS_MAX } from '../../../base/timestamp.ts';
+import type { PresumedPart, RefusedReply } from '../../protocol/requests.ts';
+import { readConflict } from '../replies.ts';
+import type { CommitJob, CommitWait } from './commit-job.ts';
+import { waitOrRefuse } from './commit-obstacles.ts';
+
+export function checkPresumed(
+  job: CommitJob,
+  { unused }: PresumedPart,
+): RefusedReply | CommitWait | undefined {
+  const { replica, leader, commit } = job;
+  const { mvcc } = replica.host;
+  const { locks, pending } = leader;
+  // The commit must not pass a row lock or a waiting schema change for which the ordinary check would wait.
+  const isBehindSchemaChange = commit.planned.some(
+    ({ tableId }) => !locks.isFree(replica.fences.keyOf(tableId), commit.txnId, 'share'),
+  );
+  if (isBehindSchemaChange) return readConflict(undefined);
+  for (const key of unused) {
+    const isUsed = mvcc.newest(key)?.value !== undefined && !isBroken('TXN-38');
+    if (!isUsed && locks.isFree(key, commit.txnId, 'update')) continue;
+    reached('prepare: a key that was presumed unused was used or locked');
+    return readConflict(key);
+  }
+  if (pending.size === 0) return undefined;
+  // A client often inserts a row, and at once another that references it. The first may not be resolved yet.
+  for (const { start: key } of commit.reads.filter(isExistenceCheck)) {
+    const writer = pending.writerOfKey(key, TS_MAX, commit.attemptId);
+    if (writer !== undefined && mvcc.newest(key)?.value === undefined)
+      return waitOrRefuse(job, writer);
+  }
+  return undefined;
+}
