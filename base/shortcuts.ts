@@ -4,6 +4,8 @@
  * need not agree.
  */
 export const SHORTCUTS = [
+  /** One round takes the snapshot, and lets the gateway's replicas serve the reads (TXN-29 to TXN-31). */
+  'opening-round',
   /** The requests that a gateway sends to one node in one step travel as one message. */
   'batched-requests',
   /** A commit decision waits briefly for its range's next entry, and outcomes are freed in batches. */

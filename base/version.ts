@@ -9,6 +9,8 @@ export const OLDEST_PEER_VERSION = 4;
 
 /** The cluster version from which each feature may be used. The cluster version is the lowest release of any member. */
 export const SINCE = {
+  /** An older node answers no opening round, and rejects a read that is sent beside one. */
+  openingRounds: 5,
   /** An older leader expects a statement's text, and cannot run a row program. */
   rowPrograms: 5,
   /** Several range requests in one message, and several attempts in one `forget`. */

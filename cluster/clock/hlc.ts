@@ -20,13 +20,22 @@ export class Hlc {
   readonly #clock: Clock;
   /** The highest timestamp that this clock has returned or been forwarded to. */
   #latest: Timestamp;
+  #highestSeen: Timestamp;
   /** The wall clock raises the HLC no higher than the monotonic clock plus this offset (CLOCK-4). */
   #wallCapOffsetMs = Number.POSITIVE_INFINITY;
   readonly #leadsMs = new Map<NodeId, number>();
 
   constructor(clock: Clock, floor: Timestamp) {
     this.#clock = clock;
-    this.#latest = floor;
+    this.#latest = this.#highestSeen = floor;
+  }
+
+  /**
+   * The highest timestamp that this node has assigned or been forwarded to. It covers everything that was published
+   * here, but unlike `read` it does not rise with the wall clock (TXN-31).
+   */
+  get highestSeen(): Timestamp {
+    return this.#highestSeen;
   }
 
   /**
@@ -43,7 +52,7 @@ export class Hlc {
     const shown = this.#latest;
     const now = this.read();
     if (now === shown) this.#latest = (shown + 1) as Timestamp;
-    return this.#latest;
+    return (this.#highestSeen = this.#latest);
   }
 
   /** Returns the wall clock time, limited by the cap that guards against a runaway clock (CLOCK-4). */
@@ -73,6 +82,7 @@ export class Hlc {
   forward(ts: Timestamp): void {
     assert(ts <= TS_MAX, 'timestamp out of range');
     if (ts > this.#latest) this.#latest = ts;
+    if (ts > this.#highestSeen) this.#highestSeen = ts;
   }
 
   setWallCap(offsetMs: number): void {

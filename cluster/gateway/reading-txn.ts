@@ -74,6 +74,7 @@ export abstract class ReadingTxn {
     this.snapshot = new TxnSnapshot(services, {
       isGated: options.hasRecentConflict === true && !services.contention.isOff('admission'),
       cancellation: () => this.cancellation,
+      open: () => this.#followerReads.openWithoutRead(undefined, this.sendOptions()),
       live: () => this.checkActive(),
     });
     if (options.asOf !== undefined) this.snapshot.choose(options.asOf);
@@ -353,7 +354,8 @@ export abstract class ReadingTxn {
     const [first] = keys;
     if (first === undefined) return undefined;
     const range = this.services.router.find(first);
-    if (!spanHasAll(range, keys)) return undefined;
+    if (!spanHasAll(range, keys))
+      return this.#followerReads.openWithoutRead(range, this.sendOptions());
     const request = {
       kind: 'get',
       keys,

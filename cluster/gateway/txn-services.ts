@@ -17,6 +17,7 @@ import type { LockCensus } from './locks/lock-census.ts';
 import type { FeedReaderPorts } from '../feed/feed-reader.ts';
 import type { LeaderScans } from './reads/leader-scans.ts';
 import type { OpenSnapshots } from './reads/open-snapshots.ts';
+import type { OpeningRounds } from './reads/gateway-rounds.ts';
 import type { SpillOptions } from './writes/page-store.ts';
 import type { PeerQuestions } from './peer-questions.ts';
 import type { Recovery } from './commit/recovery.ts';
@@ -37,6 +38,7 @@ export interface TxnServices {
   readonly router: RangeRouter;
   readonly sender: RangeSender;
   readonly replicas: LocalReplicas;
+  readonly openingRounds: OpeningRounds;
   readonly versions: LocalVersions;
   readonly closedTimes: {
     everywhere(): Timestamp;

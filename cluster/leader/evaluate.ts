@@ -17,6 +17,7 @@ import { recordReads } from './commit/backdated-commit.ts';
 import { prepareTxn } from './commit/eval-commit.ts';
 import { blockersOf, checkGrant, lockRows, releaseLocks, unlockKeys } from './locks/eval-lock.ts';
 import { forgetOutcome, resolveTxn, stagePart, voteOnTxn } from './commit/eval-outcome.ts';
+import { readEarly } from './reads/early-read.ts';
 import { takeSnapshotAndRead, readKeys, readSpan, revalidate } from './reads/eval-read.ts';
 import { reserveAndRead } from './reservations/eval-reservation.ts';
 import { runAndCommit } from './commit/eval-run.ts';
@@ -65,6 +66,7 @@ function dispatch(
         return reserveAndRead(replica, leader, request, cancellation);
       if (request.openedBy !== undefined)
         return takeSnapshotAndRead(replica, request, cancellation);
+      if (request.isEarly === true) return readEarly(replica, request, cancellation);
       return request.kind === 'get'
         ? readKeys(replica, leader, request, cancellation)
         : readSpan(replica, leader, request, cancellation);

@@ -85,6 +85,8 @@ export class LeaderState {
    * ceiling.
    */
   ceilingInFlight = 0 as Timestamp;
+  /** Every later leader starts above this timestamp, so snapshots up to it need no read ceiling (TXN-29). */
+  confirmedTs = 0 as Timestamp;
   /**
    * The monotonic time of the last snapshot read. The read ceiling is raised in advance only while such reads keep
    * arriving.

@@ -23,6 +23,8 @@ import type {
 } from './bodies/heartbeats.ts';
 import type { CensusBody, Confirmation, Relayed, SentReport } from './bodies/locks.ts';
 import type { MarkAnswer, MarkRequest, MemberAnnouncement } from './bodies/members.ts';
+import type { OpeningReply, OpeningRequest } from './bodies/opening-rounds.ts';
+import { OPENING_REPLY_CODEC, OPENING_REQUEST_CODEC } from './bodies/opening-rounds.ts';
 import type {
   ChangeRequest,
   DistanceReport,
@@ -73,6 +75,15 @@ export const MESSAGES = {
     reply: listOf(REPLY_CODEC),
     route: 'gateway to leader',
     purpose: 'Carry several `range` requests. The reply waits for all of them.',
+  }),
+  openSnapshot: call<OpeningRequest, OpeningReply | undefined>({
+    name: 'snapshot.open',
+    since: SINCE.openingRounds,
+    timeoutMs: 1000,
+    request: OPENING_REQUEST_CODEC,
+    reply: OPENING_REPLY_CODEC,
+    route: 'gateway to leaders and acceptors',
+    purpose: 'Gather a snapshot, and close ranges for follower reads.',
   }),
   scanStep: call<ScanStep, StepAnswer | null>({
     name: 'scan.step',

@@ -267,7 +267,7 @@ function readBatchEnd(reader: ByteReader): BatchEnd {
   return { closedBehind, resume: reader.u8() === 1 ? reader.key() : undefined };
 }
 
-/** These optional fields come last, and are only sent in reply to a request that had `openedBy`. */
+/** These optional fields come last, and are only sent in reply to a request with `openedBy` or `isEarly`. */
 function writeOpenedAt(
   out: ByteWriter,
   { openedAt, waitedMs }: Pick<ValuesReply, 'openedAt' | 'waitedMs'>,

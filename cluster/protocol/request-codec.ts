@@ -205,7 +205,7 @@ export function readRequest(reader: ByteReader): RangeRequest {
       const ts = readTs(reader);
       const keys = readKeys(reader);
       const fences = readFences(reader);
-      const openedBy = readOpenedBy(reader);
+      const opener = readOpener(reader);
       const reservation = readReservation(reader);
       const isVersioned = tag === GET_VERSIONED || undefined;
       return {
@@ -215,7 +215,8 @@ export function readRequest(reader: ByteReader): RangeRequest {
         ts,
         keys,
         fences,
-        openedBy,
+        openedBy: opener === EARLY ? undefined : opener,
+        isEarly: opener === EARLY || undefined,
         reservation,
         isVersioned,
       };
@@ -272,6 +273,10 @@ function readScan(
   const span = readSpan(reader);
   const ts = readTs(reader);
   const way = reader.u8();
+  const limitRows = reader.varint();
+  const limitBytes = reader.varint();
+  const fences = readFences(reader);
+  const opener = readOpener(reader);
   return {
     kind: 'scan',
     rangeId,
@@ -280,26 +285,31 @@ function readScan(
     ts,
     reverse: way === REVERSE,
     isPacked: way === FORWARD_PACKED,
-    limitRows: reader.varint(),
-    limitBytes: reader.varint(),
-    fences: readFences(reader),
-    openedBy: readOpenedBy(reader),
+    limitRows,
+    limitBytes,
+    fences,
+    openedBy: opener === EARLY ? undefined : opener,
+    isEarly: opener === EARLY || undefined,
     reservation: readReservation(reader),
   };
 }
 
+/** Takes the place of the node id of `openedBy` in a request with `isEarly`. */
+const EARLY = 0;
+
 /** These optional fields come last. */
-function writeOpenedBy(out: ByteWriter, { openedBy, reservation }: GetRequest | ScanRequest): void {
-  if (openedBy === undefined) return;
-  out.varint(openedBy);
+function writeOpenedBy(out: ByteWriter, request: GetRequest | ScanRequest): void {
+  const { openedBy, isEarly, reservation } = request;
+  if (openedBy === undefined && isEarly !== true) return;
+  out.varint(openedBy ?? EARLY);
   if (reservation !== undefined) writeReservation(out, reservation);
 }
 
-function readOpenedBy(reader: ByteReader): NodeId | undefined {
+function readOpener(reader: ByteReader): NodeId | typeof EARLY | undefined {
   if (reader.remaining === 0) return undefined;
   const id = reader.varint();
-  if (id < 1 || id > NODE_ID_MAX) throw new ByteDecodeError('node id out of range');
-  return nodeId(id);
+  if (id > NODE_ID_MAX) throw new ByteDecodeError('node id out of range');
+  return id === EARLY ? EARLY : nodeId(id);
 }
 
 function readResolve(reader: ByteReader, rangeId: number, generation: number): ResolveRequest {

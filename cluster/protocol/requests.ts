@@ -60,6 +60,11 @@ export interface GetRequest extends Routed {
    * the leader may choose the snapshot and return it in `openedAt`. A reply without `openedAt` was read at `ts`.
    */
   readonly openedBy?: NodeId | undefined;
+  /**
+   * True for a read that is sent beside the gather, instead of `openedBy` (TXN-31). `ts` is then the gateway's clock.
+   * The reply is valid for every snapshot from `ts` to its `openedAt`, and useless without that field.
+   */
+  readonly isEarly?: boolean | undefined;
   readonly reservation?: Reservation | undefined;
   /** See `KvClient.latestGets`. It is not encoded, so a leader on another node serves an ordinary latest read. */
   readonly isNonTransactional?: boolean | undefined;
@@ -70,8 +75,8 @@ export interface GetRequest extends Routed {
 }
 
 /**
- * Requests one batch of a scan. `ts` and `openedBy` have the same meaning as in `GetRequest`. If a latest scan does not
- * fit in one batch, the gateway reports it as incomplete.
+ * Requests one batch of a scan. `ts`, `openedBy` and `isEarly` have the same meaning as in `GetRequest`. If a latest
+ * scan does not fit in one batch, the gateway reports it as incomplete.
  */
 export interface ScanRequest extends Routed {
   readonly kind: 'scan';
@@ -82,6 +87,7 @@ export interface ScanRequest extends Routed {
   readonly limitBytes: number;
   readonly fences: readonly TableFence[];
   readonly openedBy?: NodeId | undefined;
+  readonly isEarly?: boolean | undefined;
   readonly reservation?: Reservation | undefined;
   /**
    * Allows a forward scan to return packed rows, in which case `limitRows` is ignored.
@@ -463,7 +469,7 @@ export interface ValuesReply {
   readonly closedBehind: LogPosition | undefined;
   /**
    * The snapshot that the leader chose for a request with `openedBy`. It is at or above every timestamp published
-   * before the request was sent.
+   * before the request was sent. For a request with `isEarly`, it is the highest snapshot that the reply is valid for.
    */
   readonly openedAt?: Timestamp | undefined;
   /** How long a read with a reservation has waited for it. */

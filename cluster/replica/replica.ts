@@ -481,17 +481,22 @@ export class Replica {
   }
 
   /**
-   * RANGE-1: returns true if the replicated read ceiling covers `ts`, so that the snapshot may be read now. Also raises
-   * the ceiling ahead of future reads.
+   * RANGE-1: returns true if the replicated read ceiling or an opening round (TXN-29) covers `ts`, so that the snapshot
+   * may be read now. Also raises the ceiling ahead of future reads that need it.
    */
   admitSnapshot(leader: LeaderState, ts: Timestamp): boolean {
+    if (ts <= leader.confirmedTs) return true;
+    this.keepCeilingAhead(leader, ts);
+    return ts <= this.state.ceiling || isBroken('RANGE-1');
+  }
+
+  keepCeilingAhead(leader: LeaderState, ts: Timestamp): void {
     const { env, hlc } = this.host;
     leader.lastSnapshotReadMs = env.clock.monotonicMs();
-    if (isBroken('RANGE-1')) return true;
+    if (isBroken('RANGE-1')) return;
     if (addMs(hlc.read(), CEILING_REFILL_MS) > this.#pendingCeiling(leader)) {
       this.#extendCeiling(leader, ts);
     }
-    return ts <= this.state.ceiling;
   }
 
   #pendingCeiling(leader: LeaderState): Timestamp {

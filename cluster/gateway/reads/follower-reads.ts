@@ -3,13 +3,17 @@
  * replica can serve a read if the leader has closed the range at the transaction's snapshot (TXN-16), or at a later
  * timestamp (TXN-19).
  *
- * With a fresh snapshot, the first read of each range goes to its leader, and most later reads need no message. The
- * transaction's very first read also takes the snapshot, if the leader and this node form a majority of the acceptors.
+ * An opening round takes the snapshot and closes the ranges that this node has replicas of (txn-rounds.ts). If it has
+ * none of the first range, the first read goes beside that round (TXN-31). Where a round could close no other range,
+ * the first read takes the snapshot itself, if the leader and this node form a majority of the acceptors. Any reply of
+ * a leader can close its range for further reads.
  */
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { thenMaybe } from '../../../base/maybe-promise.ts';
+import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
 import type { Key } from '../../../base/span.ts';
+import { KEY_MAX, KEY_MIN } from '../../../base/span.ts';
 import type { RangeId } from '../../../base/ids.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import { TS_ZERO } from '../../../base/timestamp.ts';
@@ -21,7 +25,8 @@ import type { ClosedAt, SnapshotRead } from '../../replica/closed-read.ts';
 import type { LockQueue } from '../../../base/kv/lock-queue.ts';
 import type { TxnServices } from '../txn-services.ts';
 import { meterOf } from '../../../base/kv/meter.ts';
-import { meterRequest } from '../routing/metering.ts';
+import { meterRequest, meterRound } from '../routing/metering.ts';
+import { TxnRounds } from './txn-rounds.ts';
 import type { KeyLease } from '../../../base/kv/key-lease.ts';
 
 /** Access to this node's replicas, both leaders and followers. */
@@ -51,7 +56,10 @@ interface ClosedPosition extends ClosedAt, LogPosition {
 
 const FIRST_BYTES = 16 << 10;
 
-type Services = Pick<TxnServices, 'self' | 'env' | 'clock' | 'router' | 'replicas' | 'closedTimes'>;
+type Services = Pick<
+  TxnServices,
+  'self' | 'env' | 'hlc' | 'clock' | 'router' | 'replicas' | 'closedTimes' | 'openingRounds'
+>;
 
 export class FollowerReads {
   readonly #services: Services;
@@ -64,25 +72,96 @@ export class FollowerReads {
    * read at the same timestamp.
    */
   #opening: { readonly request: SnapshotRead; readonly reply: ReadReply } | undefined;
+  /** Created with the first opening round. */
+  #rounds: TxnRounds | undefined;
 
   constructor(services: Services) {
     this.#services = services;
   }
 
   /**
-   * Sends the transaction's first read so that it doubles as a gather (TXN-1), and returns the snapshot timestamp. The
-   * caller then repeats the read through `send`, which returns the saved reply. Returns undefined if a clock round is
-   * needed instead.
+   * Takes the snapshot for the transaction's first read (TXN-1), and returns its timestamp. The caller then makes the
+   * read through `send`, which usually needs no further message. Returns undefined if a clock round is needed instead.
    */
   open(
     descriptor: RangeDescriptor,
     request: SnapshotRead,
     options: SendOptions,
   ): MaybePromise<Timestamp | undefined> {
-    const { self, clock, router } = this.#services;
-    const leader = router.leaderOf(descriptor.rangeId);
+    const { self, clock, router, replicas, openingRounds } = this.#services;
+    const { rangeId } = descriptor;
+    const leader = router.leaderOf(rangeId);
     const isGather = leader !== undefined && clock.isMajorityWith(leader);
-    const ts = isGather ? clock.reading() : undefined;
+    // A reservation must wait at the leader before the snapshot is taken.
+    const isPlain = request.reservation !== undefined || (isGather && isOnlyRange(descriptor));
+    if (isPlain || !openingRounds.isEnabled)
+      return isGather ? this.#openByRead(descriptor, request, options) : undefined;
+    if (replicas.leads(rangeId) || (openingRounds.closerOf(rangeId) ?? self) !== self)
+      return this.openWithoutRead(descriptor, options);
+    if (leader === undefined && isOnlyRange(descriptor)) return undefined;
+    const rounds = this.#roundsFrom(rangeId);
+    return isGather && !rounds.forecast.isAnyLikely
+      ? this.#openByRead(descriptor, request, options)
+      : this.#openBesideRead(rounds, descriptor, request, options);
+  }
+
+  /**
+   * Takes the snapshot with an opening round alone. `first` is the range that will be read first, if that is known.
+   * Returns undefined if a clock round does as well.
+   */
+  openWithoutRead(
+    first: RangeDescriptor | undefined,
+    { cancellation }: SendOptions,
+  ): MaybePromise<Timestamp | undefined> {
+    const { clock, router, replicas, openingRounds } = this.#services;
+    if (!openingRounds.isEnabled) return undefined;
+    const range = first ?? router.find(KEY_MIN);
+    const isLed = replicas.leads(range.rangeId);
+    if (isOnlyRange(range) && (isLed || router.leaderOf(range.rangeId) === undefined))
+      return undefined;
+    const local = isLed ? clock.gatherLocally() : undefined;
+    if (local !== undefined) return local;
+    const rounds = this.#roundsFrom(first?.rangeId);
+    const needed = isLed ? undefined : first?.rangeId;
+    if (needed === undefined && !rounds.forecast.isAnyLikely) return undefined;
+    return meterRound(meterOf(cancellation), rounds.open(needed, cancellation));
+  }
+
+  /** Sends the first read beside the opening round, and saves its reply if that is valid at the snapshot (TXN-31). */
+  async #openBesideRead(
+    rounds: TxnRounds,
+    descriptor: RangeDescriptor,
+    request: SnapshotRead,
+    options: SendOptions,
+  ): Promise<Timestamp> {
+    const { hlc, router } = this.#services;
+    const { cancellation } = options;
+    // The round is sent later, so the snapshot will not be below this timestamp.
+    const early = { ...this.#limitFirstBatch(descriptor, request), ts: hlc.read(), isEarly: true };
+    const [ts, reply] = await Promise.all([
+      meterRound(meterOf(cancellation), rounds.open(undefined, cancellation)),
+      Promise.resolve(router.send(descriptor, early, options)),
+    ]);
+    if (
+      isRead(reply) &&
+      reply.openedAt !== undefined &&
+      (ts <= reply.openedAt || isBroken('TXN-31'))
+    ) {
+      reached('read: an early read was valid at the snapshot');
+      this.#noteClosed(descriptor, ts, reply);
+      this.#opening = { request, reply: { ...reply, openedAt: ts } };
+    } else reached('read: an early read had to be repeated');
+    return ts;
+  }
+
+  /** Sends the first read so that it doubles as the gather, and saves its reply. */
+  #openByRead(
+    descriptor: RangeDescriptor,
+    request: SnapshotRead,
+    options: SendOptions,
+  ): MaybePromise<Timestamp | undefined> {
+    const { self, clock, router } = this.#services;
+    const ts = clock.reading();
     if (ts === undefined) return undefined;
     const sent = router.send(
       descriptor,
@@ -125,6 +204,14 @@ export class FollowerReads {
       : undefined;
   }
 
+  /** Returns whether this node can serve snapshot reads of the range at `ts`, except for keys with undecided writes. */
+  isLocal(descriptor: RangeDescriptor, ts: Timestamp): boolean {
+    const { replicas, openingRounds } = this.#services;
+    if (replicas.leads(descriptor.rangeId)) return true;
+    const hasReplica = openingRounds.closerOf(descriptor.rangeId) !== undefined;
+    return hasReplica && this.#closedPosition(descriptor, ts) !== undefined;
+  }
+
   /** Serves a read from the local replica if possible, and otherwise sends it to the leader with `RangeRouter.send`. */
   send(
     descriptor: RangeDescriptor,
@@ -138,16 +225,17 @@ export class FollowerReads {
     const isLatest = request.ts === TS_ZERO;
     const isPast = !isLatest && request.ts <= closedTimes.of(descriptor.rangeId);
     if (!isPast && router.leaderOf(descriptor.rangeId) === self) {
+      this.#rounds?.noteRead(descriptor.rangeId);
       return router.send(descriptor, request, options);
     }
     const here = isPast
       ? replicas.readClosed(descriptor.rangeId, request, { ...descriptor, index: 0 })
       : this.#readLocally(descriptor, request);
     if (here === undefined) {
-      const applying = isPast ? undefined : this.#letReplicaApply(descriptor, request);
-      return applying === undefined
+      const waiting = isPast ? undefined : this.#awaitLocalRead(descriptor, request.ts, options);
+      return waiting === undefined
         ? this.#sendToLeader(descriptor, request, options)
-        : applying.then(() => this.send(descriptor, request, options));
+        : waiting.then(() => this.send(descriptor, request, options));
     }
     const meter = meterOf(options.cancellation);
     const onReply =
@@ -169,12 +257,35 @@ export class FollowerReads {
     });
   }
 
-  #readLocally(
+  #roundsFrom(firstRange: RangeId | undefined): TxnRounds {
+    const { openingRounds, self } = this.#services;
+    return (this.#rounds ??= new TxnRounds(openingRounds, self, firstRange));
+  }
+
+  /** Returns the position at which a read's reply or an opening round has closed the range at `ts`. */
+  #closedPosition(
     { rangeId, generation }: RangeDescriptor,
+    ts: Timestamp,
+  ): ClosedPosition | undefined {
+    let mark = this.#closedPositions?.get(rangeId);
+    if (mark?.ts !== ts) {
+      this.#rounds?.noteRead(rangeId);
+      const closed = this.#rounds?.closedAt(rangeId, ts);
+      if (closed === undefined) return undefined;
+      const { index, term, inFlight } = closed;
+      mark = { generation: closed.generation, ts, index, term, inFlight, isAwaited: false };
+      (this.#closedPositions ??= new Map()).set(rangeId, mark);
+    }
+    return mark.generation === generation ? mark : undefined;
+  }
+
+  #readLocally(
+    descriptor: RangeDescriptor,
     request: SnapshotRead,
   ): MaybePromise<RangeReply> | undefined {
-    const mark = this.#closedPositions?.get(rangeId);
-    if (mark?.ts !== request.ts || mark.generation !== generation) return undefined;
+    const mark = this.#closedPosition(descriptor, request.ts);
+    if (mark === undefined) return undefined;
+    const { rangeId } = descriptor;
     const { replicas } = this.#services;
     const reply = replicas.readClosed(rangeId, request, mark);
     // The replica may have received the missing entries by now, without knowing that they are committed.
@@ -182,13 +293,29 @@ export class FollowerReads {
     return reply;
   }
 
-  /**
-   * Waits for one iteration of the event loop, once for each range and snapshot. The local replica usually has the entries
-   * already, and has only just learned that they are committed. Applying them is faster than asking the leader.
-   */
-  #letReplicaApply({ rangeId }: RangeDescriptor, { ts }: SnapshotRead): Promise<void> | undefined {
+  /** Returns a promise after which the local replica may serve the read, or undefined if the leader must be asked. */
+  #awaitLocalRead(
+    descriptor: RangeDescriptor,
+    ts: Timestamp,
+    { cancellation }: SendOptions,
+  ): Promise<void> | undefined {
+    const { rangeId } = descriptor;
     const mark = this.#closedPositions?.get(rangeId);
-    if (mark?.ts !== ts || mark.isAwaited) return undefined;
+    if (mark?.ts === ts) return this.#letReplicaApply(mark);
+    const { hlc, openingRounds } = this.#services;
+    if (isOnlyRange(descriptor) || !openingRounds.isEnabled) return undefined;
+    if (ts === TS_ZERO || ts > hlc.read()) return undefined;
+    const closing = this.#roundsFrom(rangeId).awaitClosing(rangeId, ts, cancellation);
+    const meter = meterOf(cancellation);
+    return closing && (meter?.roundTrip(closing) ?? closing);
+  }
+
+  /**
+   * Waits for one iteration of the event loop, once for each range and snapshot. The local replica usually has the
+   * entries already, and has only just learned that they are committed. Applying them is faster than asking the leader.
+   */
+  #letReplicaApply(mark: ClosedPosition): Promise<void> | undefined {
+    if (mark.isAwaited) return undefined;
     mark.isAwaited = true;
     return new Promise((resolve) => this.#services.env.scheduler.defer(resolve));
   }
@@ -232,9 +359,20 @@ export class FollowerReads {
     // A replica that was too far behind for this snapshot once is not awaited again.
     const known = this.#closedPositions.get(rangeId);
     const isAwaited = known?.ts === ts && known.isAwaited;
-    this.#closedPositions.set(rangeId, { generation, ts, index, term, isAwaited });
+    this.#closedPositions.set(rangeId, {
+      generation,
+      ts,
+      index,
+      term,
+      inFlight: undefined,
+      isAwaited,
+    });
     this.#services.replicas.learnCommitted(rangeId, closedBehind);
   }
+}
+
+function isOnlyRange({ start, end }: RangeDescriptor): boolean {
+  return start === KEY_MIN && end === KEY_MAX;
 }
 
 /** Returns whether two requests read the same data, ignoring their timestamps. */

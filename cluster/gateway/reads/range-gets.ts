@@ -1,6 +1,6 @@
 /**
  * Snapshot reads of individual keys. Usually all keys are in one range and need one request. Otherwise the ranges are
- * read one after another, with retries after splits and merges.
+ * read in parallel, with retries after splits and merges.
  */
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { thenMaybe } from '../../../base/maybe-promise.ts';
@@ -9,11 +9,14 @@ import { spanHasAll } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import type { TableFence } from '../../../base/kv/kv-client.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
-import type { SendOptions } from '../routing/range-router.ts';
+import type { RangeRouter, SendOptions } from '../routing/range-router.ts';
+import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { RangeReply } from '../../protocol/requests.ts';
 import type { FollowerReads } from './follower-reads.ts';
 import type { TxnServices } from '../txn-services.ts';
 import { MOVED_PAUSE_MS, MOVES_MAX } from '../txn-services.ts';
+
+const PARALLEL_RANGES_MAX = 32;
 
 export interface RangeGets {
   readonly ts: Timestamp;
@@ -52,22 +55,39 @@ async function getAcrossRanges(
   const found = new Map<Key, Uint8Array | undefined>();
   let left = [...new Set(keys)];
   for (let moves = 0; left.length > 0;) {
-    const first = left[0];
-    if (first === undefined) break;
-    const descriptor = router.find(first);
-    const here = left.filter((key) => descriptor.start <= key && key < descriptor.end);
-    const request = { kind: 'get', keys: here, ts, fences, isVersioned } as const;
-    const answer = await reads.send(descriptor, request, options);
-    check(answer);
-    if (answer.kind === 'values') {
-      here.forEach((key, i) => found.set(key, answer.values[i]));
-      left = left.filter((key) => !found.has(key));
-    } else if (++moves > MOVES_MAX)
+    const groups = [...groupByRange(router, left)];
+    const answers = await Promise.all(
+      router.together(() =>
+        groups.map(async ([descriptor, here]) => {
+          const request = { kind: 'get', keys: here, ts, fences, isVersioned } as const;
+          return { here, answer: await reads.send(descriptor, request, options) };
+        }),
+      ),
+    );
+    for (const { here, answer } of answers) {
+      check(answer);
+      if (answer.kind === 'values') here.forEach((key, i) => found.set(key, answer.values[i]));
+    }
+    left = left.filter((key) => !found.has(key));
+    if (answers.every(({ answer }) => answer.kind === 'values')) continue;
+    if (++moves > MOVES_MAX)
       throw new KvError(
         'unavailable',
         'ranges were split, merged or moved too often during the request',
       );
-    else await env.scheduler.sleep(MOVED_PAUSE_MS);
+    await env.scheduler.sleep(MOVED_PAUSE_MS);
   }
   return keys.map((key) => found.get(key));
+}
+
+/** Groups the keys of the first `PARALLEL_RANGES_MAX` ranges, and leaves out the others. */
+function groupByRange(router: RangeRouter, keys: readonly Key[]): Map<RangeDescriptor, Key[]> {
+  const groups = new Map<RangeDescriptor, Key[]>();
+  for (const key of keys) {
+    const descriptor = router.find(key);
+    const group = groups.get(descriptor);
+    if (group !== undefined) group.push(key);
+    else if (groups.size < PARALLEL_RANGES_MAX) groups.set(descriptor, [key]);
+  }
+  return groups;
 }

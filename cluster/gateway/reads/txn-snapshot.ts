@@ -26,6 +26,8 @@ export interface SnapshotOwner {
   readonly isGated: boolean;
   /** Returns the cancellation of the transaction's current call. */
   readonly cancellation: () => Cancellation;
+  /** Tries to take the snapshot with an opening round, when there is no read to begin with. */
+  readonly open: () => MaybePromise<Timestamp | undefined>;
   /** Throws if the transaction has ended. */
   readonly live: () => void;
 }
@@ -90,7 +92,10 @@ export class TxnSnapshot {
     this.register();
     if (isBroken('TXN-1')) return hlc.read();
     const meter = meterOf(this.#owner.cancellation());
-    return thenMaybe(byRead?.(), (ts) => ts ?? meterRound(meter, clock.tryGather()));
+    return thenMaybe(
+      (byRead ?? this.#owner.open)(),
+      (ts) => ts ?? meterRound(meter, clock.tryGather()),
+    );
   }
 
   /** Waits for admission by the contention gate, if the transaction is subject to it. */

@@ -16,6 +16,7 @@ import { WakeUps } from '../../../cluster/gateway/locks/wake-ups.ts';
 import { PeerQuestions } from '../../../cluster/gateway/peer-questions.ts';
 import { LeaderScans } from '../../../cluster/gateway/reads/leader-scans.ts';
 import type { OpenSnapshots } from '../../../cluster/gateway/reads/open-snapshots.ts';
+import { OpeningRounds } from '../../../cluster/gateway/reads/gateway-rounds.ts';
 import { Recovery } from '../../../cluster/gateway/commit/recovery.ts';
 import { RangeRouter } from '../../../cluster/gateway/routing/range-router.ts';
 import { RangeSender } from '../../../cluster/gateway/routing/range-sender.ts';
@@ -27,6 +28,7 @@ import { isBootstrapVersion } from '../../../cluster/membership/membership-recor
 import type { Placement } from '../../../cluster/placement/placement.ts';
 import type { DiskMonitor } from '../../../cluster/space/disk-monitor.ts';
 import type { ClosedTimestamps } from '../../../cluster/store/closed-timestamps.ts';
+import { RangeCloser } from '../../../cluster/store/range-closer.ts';
 import type { Store } from '../../../cluster/store/store.ts';
 import type { MajorityMonitor } from '../../../cluster/transport/majority-monitor.ts';
 import type { Transport } from '../../../cluster/transport/transport.ts';
@@ -35,6 +37,7 @@ import type { NodeSettings } from './config.ts';
 import { txnMemoryOf } from './memory-shares.ts';
 import type { NodePorts } from './node-ports.ts';
 import type { ClusterVersion } from '../../../cluster/membership/cluster-version.ts';
+import type { Shortcuts } from '../../../base/shortcuts.ts';
 import { shortcutsWithout } from '../../../base/shortcuts.ts';
 import { SINCE } from '../../../base/version.ts';
 import { ReadLeases } from '../../../cluster/gateway/reads/read-leases.ts';
@@ -56,6 +59,8 @@ interface GatewayParts {
   readonly snapshots: OpenSnapshots;
   readonly closedTimes: ClosedTimestamps;
   readonly nodeInfo: (node: NodeId) => NodeInfo;
+  /** Returns whether this node accepts Raft and clock messages from the peer. */
+  readonly accepts: (peer: NodeId) => boolean;
   readonly disks: DiskMonitor;
   /**
    * Returns the cluster-wide services. It is a function because they depend on the gateway and are created after it.
@@ -123,6 +128,7 @@ export function makeGateway(parts: GatewayParts): Gateway {
     gate: new ContentionGate(env),
     snapshots: parts.snapshots,
     replicas: store,
+    openingRounds: makeOpeningRounds(parts, router, shortcuts),
     versions: parts.mvcc,
     closedTimes: parts.closedTimes,
     schemaInvalidations: new SchemaInvalidations(transport, peers, () => hlc.read()),
@@ -142,6 +148,26 @@ export function makeGateway(parts: GatewayParts): Gateway {
   }).serve(transport);
   const holdWatch = new AdvisoryLockMonitor({ env, self, clock, transport });
   return { kv: new ClusterKvClient(services, holdWatch, parts.whole), recovery, census };
+}
+
+function makeOpeningRounds(
+  parts: GatewayParts,
+  router: RangeRouter,
+  shortcuts: Shortcuts,
+): OpeningRounds {
+  const { self, env, hlc, clock, transport, store, version, accepts } = parts;
+  const closer = new RangeCloser({ self, hlc, clock, store, accepts }, transport);
+  return new OpeningRounds({
+    self,
+    env,
+    hlc,
+    clock,
+    transport,
+    router,
+    closer,
+    version,
+    shortcuts,
+  });
 }
 
 function makeRouter(parts: GatewayParts, sender: RangeSender): RangeRouter {

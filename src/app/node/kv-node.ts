@@ -453,6 +453,7 @@ export abstract class KvNode {
       snapshots: this.#snapshots,
       closedTimes: this.#closedTimes,
       nodeInfo: (node) => this.#nodeInfo(node),
+      accepts: (peer) => this.ownMembership.accepts(peer),
       disks: this.#disks,
       whole: () => ({ placement: this.placement, space: this.space }),
     });

@@ -59,7 +59,7 @@ const AHEAD_MS = 5;
 
 export const TXN_SCRIPTS: ScriptOptions = { namesActors: true, finish: nameTimestamps };
 /** The scripts show every request and entry on its own. */
-const BATCHING = ['batched-requests', 'batched-decisions'] as const;
+const PLAIN = ['batched-requests', 'batched-decisions', 'opening-round', 'presumed-checks'] as const;
 
 export function txnInterpreter(): Interpreter {
   const made: { script?: TxnScript } = {};
@@ -90,7 +90,7 @@ class TxnScript {
 
   static async start(command: Command): Promise<TxnScript> {
     const deferAfterWaits = command.number('defer', 16);
-    const setting = await Setting.start(1, { deferAfterWaits, shortcutsOff: [...BATCHING, 'presumed-checks'] });
+    const setting = await Setting.start(1, { deferAfterWaits, shortcutsOff: PLAIN });
     const { world, cluster } = setting;
     const clients = await Promise.all(
       cluster.machines.map(({ id }) => world.settle(setting.connect(id))),

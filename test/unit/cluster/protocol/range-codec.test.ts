@@ -121,6 +121,25 @@ const requests = fc
   )
   .map(([request, more]) => (request.kind === 'prepare' ? { ...request, ...more } : request));
 
+const earlyReads = plainRequests
+  .filter(({ kind }) => kind === 'get' || kind === 'scan')
+  .map((request) => ({ ...request, openedBy: undefined, isEarly: true }));
+
+const openingRequests = fc.record({ ts: number, needed: list(number), likely: list(number) });
+const openingReplies = fc.record({
+  ts: number,
+  highestSeen: number,
+  closed: list(
+    fc.record({
+      ...route,
+      term: number,
+      index: number,
+      inFlight: fc.record({ keys: list(key), spans: list(span) }),
+    }),
+  ),
+  followed: list(fc.record({ rangeId: number, term: number })),
+});
+
 const position = fc.record({ index: fc.integer({ min: 1 }), term: number });
 const closedBehind = fc.option(position, { nil: undefined });
 const value = fc.option(bytes, { nil: undefined });
@@ -196,6 +215,9 @@ it('an older release refuses a backdated attempt, and ignores a request to recor
 
 describe.each([
   ['requests', MESSAGES.range.request, requests],
+  ['early reads', MESSAGES.range.request, earlyReads],
+  ['opening requests', MESSAGES.openSnapshot.request, openingRequests],
+  ['opening replies', MESSAGES.openSnapshot.reply, openingReplies],
   ['answers', MESSAGES.range.reply, replies],
 ] as const)('%s', (_name, codec, bodies) => {
   it('round-trip through the codec', () => {

@@ -1,0 +1,75 @@
+/**
+ * A gateway's opening rounds (opening-round.ts). All transactions that begin in one event-loop iteration share a round.
+ * A transaction never joins a round that has been sent, because that gather could miss a commit (TXN-1). It does not
+ * wait for earlier rounds either.
+ */
+import type { NodeId, RangeId } from '../../../base/ids.ts';
+import type { Shortcuts } from '../../../base/shortcuts.ts';
+import { SINCE } from '../../../base/version.ts';
+import type { LeaderForecast } from './leader-forecast.ts';
+import { LeaderForecasts } from './leader-forecast.ts';
+import type { RoundPorts } from './opening-round.ts';
+import { OpeningRound } from './opening-round.ts';
+import { ReplyTimes } from './reply-times.ts';
+
+/**
+ * The most ranges that a round closes in advance. A node with more replicas than this names those that it has read most
+ * recently.
+ */
+const LIKELY_RANGES_MAX = 64;
+
+interface Ports extends RoundPorts {
+  readonly shortcuts: Shortcuts;
+  readonly version: { readonly current: number };
+}
+
+export class OpeningRounds {
+  readonly #ports: Ports;
+  readonly #times = new ReplyTimes();
+  readonly #forecasts = new LeaderForecasts();
+  /** The most recently read range comes last. Only a node with many replicas keeps this. */
+  readonly #recent = new Set<RangeId>();
+  #next: OpeningRound | undefined;
+
+  constructor(ports: Ports) {
+    this.#ports = ports;
+  }
+
+  get isEnabled(): boolean {
+    const { shortcuts, version } = this.#ports;
+    return shortcuts['opening-round'] && version.current >= SINCE.openingRounds;
+  }
+
+  /** Returns the leader of the range, or undefined if a round cannot make the local replica serve its reads. */
+  closerOf(range: RangeId): NodeId | undefined {
+    return this.#ports.closer.closerOf(range);
+  }
+
+  /** Counts a new transaction that reads `firstRange` first, and returns the leaders that it may need. */
+  forecastFor(firstRange: RangeId | undefined): LeaderForecast {
+    return this.#forecasts.begin(firstRange, !this.#hasManyRanges);
+  }
+
+  /** Returns the next round. It will also ask the leaders that `forecast` expects. */
+  join(forecast: LeaderForecast | undefined): OpeningRound {
+    this.#next ??= new OpeningRound(this.#ports, this.#times, () => {
+      this.#next = undefined;
+      const { localRanges } = this.#ports.closer;
+      return this.#hasManyRanges ? this.#recent : localRanges.map(({ rangeId }) => rangeId);
+    });
+    if (forecast !== undefined) this.#next.expect(forecast);
+    return this.#next;
+  }
+
+  noteRead(range: RangeId): void {
+    if (!this.#hasManyRanges) return;
+    this.#recent.delete(range);
+    this.#recent.add(range);
+    const [oldest] = this.#recent;
+    if (this.#recent.size > LIKELY_RANGES_MAX && oldest !== undefined) this.#recent.delete(oldest);
+  }
+
+  get #hasManyRanges(): boolean {
+    return this.#ports.closer.localRanges.length > LIKELY_RANGES_MAX;
+  }
+}

@@ -1,0 +1,63 @@
+/**
+ * Predicts which leaders a transaction will read from, by the range that it reads first. An opening round asks only
+ * these. For example, a transaction that stays within one tenant's range sends nothing to the leaders of other tenants.
+ * A wrong prediction costs one more round, or two messages that were not needed.
+ */
+import type { NodeId } from '../../../base/ids.ts';
+
+/** A leader is asked until this many transactions in a row have not needed it. */
+const UNNEEDED_MAX = 16;
+/** The most first ranges that are tracked. The oldest forecast is dropped for a new one. */
+const FORECASTS_MAX = 4096;
+
+/** The history of the transactions that began with one range. They are numbered from 1. */
+export class LeaderForecast {
+  #count = 0;
+  readonly #lastNeeded = new Map<NodeId, number>();
+  #lastNeededAny: number;
+  /** Stands in for a leader that has never been needed. */
+  readonly #never: number;
+
+  constructor(startsWithAll: boolean) {
+    this.#lastNeededAny = this.#never = startsWithAll ? 0 : -UNNEEDED_MAX;
+  }
+
+  noteTransaction(): void {
+    this.#count++;
+  }
+
+  noteNeeded(leader: NodeId): void {
+    this.#lastNeeded.set(leader, this.#count);
+    this.#lastNeededAny = this.#count;
+  }
+
+  isLikely(leader: NodeId): boolean {
+    return this.#count - (this.#lastNeeded.get(leader) ?? this.#never) <= UNNEEDED_MAX;
+  }
+
+  get isAnyLikely(): boolean {
+    return this.#count - this.#lastNeededAny <= UNNEEDED_MAX;
+  }
+}
+
+export class LeaderForecasts {
+  readonly #byFirstRange = new Map<number | undefined, LeaderForecast>();
+
+  /**
+   * Counts a new transaction, and returns its forecast. `firstRange` is undefined if it takes its snapshot without a
+   * read. With `startsWithAll`, a new forecast expects every leader to be needed.
+   */
+  begin(firstRange: number | undefined, startsWithAll: boolean): LeaderForecast {
+    let forecast = this.#byFirstRange.get(firstRange);
+    if (forecast === undefined) {
+      if (this.#byFirstRange.size >= FORECASTS_MAX) {
+        const [oldest] = this.#byFirstRange.keys();
+        this.#byFirstRange.delete(oldest);
+      }
+      forecast = new LeaderForecast(startsWithAll);
+      this.#byFirstRange.set(firstRange, forecast);
+    }
+    forecast.noteTransaction();
+    return forecast;
+  }
+}

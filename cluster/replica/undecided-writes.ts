@@ -1,0 +1,51 @@
+/**
+ * Finds the undecided writes that keep a follower from serving a read (TXN-30). They are the writes that the leader had
+ * in flight when it closed the range, and the prepare records in the follower's own state.
+ */
+import { isBroken } from '../../base/sim-hooks/mutant.ts';
+import type { Key, Span } from '../../base/span.ts';
+import { pointSpan, spanContains, spansOverlap } from '../../base/span.ts';
+import type { InFlightWrites } from '../protocol/bodies/opening-rounds.ts';
+import type { GetRequest, ScanRequest, Unrouted, Write } from '../protocol/requests.ts';
+import type { Replica } from './replica.ts';
+
+export function meetsUndecidedWrite(
+  replica: Replica,
+  request: Unrouted<GetRequest> | Unrouted<ScanRequest>,
+  inFlight: InFlightWrites,
+): boolean {
+  const { prepared, staged } = replica.state;
+  if (prepared.size + inFlight.keys.length + inFlight.spans.length === 0) return false;
+  const reads = request.kind === 'get' ? request.keys.map(pointSpan) : [request.span];
+  for (const { tableId } of request.fences) reads.push(pointSpan(replica.fences.keyOf(tableId)));
+  if (!isBroken('TXN-30 in flight')) {
+    if (hasAnyKey(reads, inFlight.keys) || overlapsAny(reads, inFlight.spans)) return true;
+  }
+  for (const { attemptId, ts, writes, stagedParts } of prepared.values()) {
+    // A record commits at or above its own timestamp.
+    if (ts > request.ts || isBroken('TXN-30 prepared')) continue;
+    if (reads.some((read) => writesInto(writes, read))) return true;
+    if (stagedParts > 0 && overlapsAny(reads, staged.get(attemptId)?.spans ?? [])) return true;
+  }
+  return false;
+}
+
+function hasAnyKey(reads: readonly Span[], keys: readonly Key[]): boolean {
+  return keys.some((key) => reads.some((read) => spanContains(read, key)));
+}
+
+function overlapsAny(reads: readonly Span[], spans: readonly Span[]): boolean {
+  return spans.some((span) => reads.some((read) => spansOverlap(read, span)));
+}
+
+/** `writes` must be in ascending key order. */
+function writesInto(writes: readonly Write[], { start, end }: Span): boolean {
+  let low = 0;
+  let high = writes.length;
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if ((writes[middle]?.key ?? start) < start) low = middle + 1;
+    else high = middle;
+  }
+  return (writes[low]?.key ?? end) < end;
+}
