@@ -63,6 +63,39 @@ it('a write does not wait for a lease, and the next lease comes later', async ()
   expect(await order(test, client, 12_000)).toBe(true);
 });
 
+it('a gateway without a replica caches leased rows until they are written', async () => {
+  const test = await Reshaping.start({ joining: 1, settings: { readLeaseAfterMs: 0 } });
+  await test.sql(1, 'create table product (id int primary key, price int)');
+  await test.sql(1, 'insert into product values (1, 10)');
+  // The splits have put the clocks ahead of any lease.
+  await test.world.run(3000);
+  const client = await test.connect(4);
+  const block = [
+    'begin',
+    'select n from t where id = 1',
+    'select price from product where id = 1',
+    'commit',
+  ];
+  const price = async (): Promise<[string | undefined, number | undefined]> => {
+    await test.world.run(100);
+    await test.setting.all(client, block.slice(0, 2));
+    let results: string[] = [];
+    const counts = await test.setting.counted(
+      4,
+      async () => (results = [await client.run(must(block[2]))]),
+    );
+    await test.setting.all(client, block.slice(3));
+    return [results[0], counts['rangeReadsRemote']];
+  };
+  for (let i = 0; i < 6; i++) await price();
+  expect(await price()).toEqual(['SELECT 1 10', 0]);
+  await test.sql(1, 'update product set price = 11');
+  expect(await price()).toEqual(['SELECT 1 11', 1]);
+  await test.world.run(1000);
+  for (let i = 0; i < 6; i++) expect((await price())[0]).toBe('SELECT 1 11');
+  expect(await price()).toEqual(['SELECT 1 11', 0]);
+});
+
 type Step = (test: Reshaping) => Promise<unknown>;
 
 /**

@@ -30,7 +30,7 @@ export interface RangeGets {
 
 /** Returns the values in the order of `keys`, with undefined for a key that has no row. */
 export function getKeys(
-  services: Pick<TxnServices, 'router' | 'env'>,
+  services: Pick<TxnServices, 'router' | 'env' | 'readLeases'>,
   keys: readonly Key[],
   gets: RangeGets,
 ): MaybePromise<readonly (Uint8Array | undefined)[]> {
@@ -39,11 +39,16 @@ export function getKeys(
   const descriptor = services.router.find(first);
   if (!spanHasAll(descriptor, keys)) return getAcrossRanges(services, keys, gets);
   const { ts, fences, isVersioned, options, reads, check } = gets;
+  const { readLeases } = services;
+  const leased = isVersioned ? undefined : readLeases.leasedRead(descriptor, keys, gets);
+  const cached = leased && readLeases.rows.find(leased);
+  if (cached !== undefined) return cached;
   const reply = reads.send(descriptor, { kind: 'get', keys, ts, fences, isVersioned }, options);
   return thenMaybe(reply, (answer) => {
     check(answer);
-    if (answer.kind === 'values') return answer.values;
-    return getAcrossRanges(services, keys, gets);
+    if (answer.kind !== 'values') return getAcrossRanges(services, keys, gets);
+    if (leased !== undefined) readLeases.rows.keep(leased, answer.values);
+    return answer.values;
   });
 }
 

@@ -4,26 +4,31 @@
  * commit. Its leader therefore promises that the table has no version between two timestamps (`read-lease-table.ts`).
  * A transaction whose snapshot and commit both lie between them leaves the range out.
  *
- * A gateway asks for a lease in the background when commits keep reading a table, and renews it only while they do.
+ * A gateway without a replica of the range also caches the rows that it reads under a lease (`leased-rows.ts`).
+ *
+ * A gateway asks for a lease in the background when transactions keep reading a table, and renews it only while they do.
  */
 import { must } from '../../../base/assert.ts';
 import type { Env } from '../../../base/env/env.ts';
 import { tableIdOf, tableSpan } from '../../../base/kv/keyspace.ts';
 import { LruCache } from '../../../base/lru-cache.ts';
-import type { Span } from '../../../base/span.ts';
-import { intersectSpans, spanCovers } from '../../../base/span.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import { intersectSpans, spanCovers, spanHasAll } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import { TS_MAX, TS_ZERO, addMs, minTimestamp } from '../../../base/timestamp.ts';
 import type { Hlc } from '../../clock/hlc.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import { READ_LEASE_MS } from '../../protocol/requests.ts';
 import type { RangeRouter } from '../routing/range-router.ts';
+import type { NodeId } from '../../../base/ids.ts';
+import type { TableFence } from '../../../base/kv/kv-client.ts';
+import { type LeasedRead, LeasedRows } from './leased-rows.ts';
 
 /** A lease is renewed when this much of it is left, and no commit relies on it in its last moments. */
 const RENEW_MS = 0.6 * READ_LEASE_MS;
 const MARGIN_MS = 0.2 * READ_LEASE_MS;
 /** The shortest time between two requests for one lease. */
-const REQUEST_PAUSE_MS = 50;
+const REQUEST_PAUSE_MS = 200;
 /** The most pairs of a range and a table for which a gateway keeps a read lease, or waits for one. */
 const READ_LEASES_MAX = 10_000;
 
@@ -51,18 +56,39 @@ export interface RangeReads {
 }
 
 interface LeasePorts {
+  readonly self: NodeId;
   readonly env: Env;
   readonly hlc: Hlc;
   readonly router: RangeRouter;
   readonly isEnabled: () => boolean;
+  /** The memory for cached rows. */
+  readonly rowBytesMax: number;
 }
 
 export class ReadLeases {
+  readonly rows: LeasedRows;
   readonly #ports: LeasePorts;
   readonly #leases = new LruCache<string, ReadLease>(READ_LEASES_MAX);
 
   constructor(ports: LeasePorts) {
     this.#ports = ports;
+    this.rows = new LeasedRows(ports.rowBytesMax);
+  }
+
+  /** Returns a read of one table's keys as a read under a lease, or undefined if `rows` must not serve it. */
+  leasedRead(
+    descriptor: RangeDescriptor,
+    keys: readonly Key[],
+    { ts, fences }: { readonly ts: Timestamp; readonly fences: readonly TableFence[] },
+  ): LeasedRead | undefined {
+    const { self, isEnabled } = this.#ports;
+    const fence = fences.length === 1 ? fences[0] : undefined;
+    if (fence === undefined || descriptor.replicas.includes(self) || !isEnabled()) return undefined;
+    if (!spanHasAll(tableSpan(fence.tableId), keys)) return undefined;
+    const { since, until } = this.#use(descriptor, fence.tableId);
+    return since <= ts && ts <= until
+      ? { keys, ts, version: fence.version, since, until }
+      : undefined;
   }
 
   /** Returns the leases that make the votes of some of these ranges unnecessary, or undefined if there are none. */

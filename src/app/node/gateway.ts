@@ -102,6 +102,9 @@ export function makeGateway(parts: GatewayParts): Gateway {
     router,
     sender,
     readLeases: new ReadLeases({
+      self,
+      // The cache is part of the old space.
+      rowBytesMax: settings.oldSpaceBytes / 32,
       env,
       hlc,
       router,
