@@ -36,6 +36,12 @@ export const COUNTER_DESCRIPTIONS = {
     clockRounds:
       'Rounds of the quorum clock that this node started. Concurrent requests share a round.',
   },
+  'Emulated latency': {
+    delayedFrames: 'Received frames that `--rtt` or the slow motion of a demo delayed.',
+    delayedFrameMs: 'Total time by which frames were really delayed.',
+    delayedSyncs: 'Durable writes that `--sync-delay` or the slow disk of a demo delayed.',
+    delayedSyncMs: 'Total time by which durable writes were really delayed.',
+  },
   'Requests to ranges': {
     rangeReadsLocal:
       'Point reads, scans and read validations that this gateway sent to a leader on this node.',

@@ -105,4 +105,9 @@ export class Counters implements AllDescribed<Counters> {
   logLinesDropped = 0;
 
   loopStallMs = 0;
+
+  delayedFrames = 0;
+  delayedFrameMs = 0;
+  delayedSyncs = 0;
+  delayedSyncMs = 0;
 }

@@ -27,20 +27,21 @@ import { Resources } from './targets/resources.ts';
 import { isNamed, runGroups } from './targets/run-groups.ts';
 import { SYSBENCH_GROUP } from './targets/sysbench-targets.ts';
 import { TPCC_GROUP } from './targets/tpcc-targets.ts';
+import { cannotDelay, describeLatency, latencyOf } from './driver/latency.ts';
 import { describeBuild, describeMachine } from './driver/machine.ts';
 import { findInstallation } from './peers/postgres.ts';
 import { versionOf } from './peers/programs.ts';
 import type { TargetsResult } from './result-file.ts';
 import { TARGETS_FORMAT, writeResult } from './result-file.ts';
 import { ROUTINE_GROUP } from './targets/routine-targets.ts';
-import type { PeersFlags } from '../src/bin/cli/bench-commands.ts';
+import type { LatencyFlags, PeersFlags } from '../src/bin/cli/bench-commands.ts';
 import { UsageError } from '../src/bin/cli/flag-parser.ts';
 import { didYouMean } from '../base/similar-words.ts';
 
 /** Groups that do not use etcd or PostgreSQL need no port for it. */
 type PeerPort = 'etcd-port' | 'postgres-port';
-type GroupFlags = Omit<PeersFlags, PeerPort | 'baseline'> &
-  Partial<Pick<PeersFlags, PeerPort> & { cold: number }>;
+type GroupFlags = Omit<PeersFlags, PeerPort | 'baseline' | keyof LatencyFlags> &
+  Partial<Pick<PeersFlags, PeerPort> & LatencyFlags & { cold: number }>;
 
 export const GROUPS: readonly Group[] = [
   ...APPLICATION_GROUPS,
@@ -99,14 +100,17 @@ export async function runAndReport(
 ): Promise<number> {
   const { only, out } = chosen;
   const names = only === undefined ? undefined : namesOf(groups, only);
+  const latency = latencyOf(chosen);
+  if (latency !== undefined) checkDelayable(groups, names);
   let result = emptyResult(chosen, command);
   const save = (): void => (out === undefined ? undefined : writeResult(out, result));
   // A bad path must fail before an hour of measuring.
   save();
   const { repeat, seconds, warmup } = chosen;
   print(`${repeat} repetitions of ${seconds} s, after ${warmup} s of warm-up`);
+  if (latency !== undefined) print(`with ${describeLatency(latency)}`);
   let resources: Resources | undefined;
-  const makeResources = (): Resources => (resources = new Resources(portsOf(chosen)));
+  const makeResources = (): Resources => (resources = new Resources(portsOf(chosen), { latency }));
   // Every running server adds an exit listener.
   process.setMaxListeners(0);
   for (const [signal, code] of [['SIGINT', 130] as const, ['SIGTERM', 143] as const]) {
@@ -125,6 +129,19 @@ export async function runAndReport(
   process.stdout.write(`${formatDetails(targets)}\n${formatBenchmarkTargets(targets)}`);
   for (const violation of violations) print(`VIOLATED: ${violation}`);
   return violations.length === 0 ? 0 : 1;
+}
+
+/** Refuses added latency if a selected target compares Quorate with something that would not get the same delays. */
+function checkDelayable(groups: readonly Group[], names: ReadonlySet<string> | undefined): void {
+  const unfair = groups
+    .flatMap(({ targets }) => targets)
+    .filter((target) => names === undefined || [...names].some((name) => isNamed(target, name)))
+    .find(({ peer }) => /PostgreSQL|etcd|loopback/.test(peer));
+  if (unfair === undefined) return;
+  throw cannotDelay(
+    `the other side of ${unfair.name} (${unfair.peer})`,
+    'use --baseline, or --only with targets that compare Quorate with itself, such as transfers',
+  );
 }
 
 /** Stops the servers and removes their data, then exits. */

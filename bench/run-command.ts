@@ -6,6 +6,7 @@ import process from 'node:process';
 import { QuorateError } from '../base/errors.ts';
 import type { ClusterOptions } from './driver/cluster.ts';
 import { startCluster } from './driver/cluster.ts';
+import { cannotDelay, latencyOf, latencySettings } from './driver/latency.ts';
 import { describeBuild, describeMachine } from './driver/machine.ts';
 import { measure } from './driver/measure.ts';
 import type { Measurement, Settings } from './driver/result.ts';
@@ -136,7 +137,9 @@ interface Opened {
 
 async function openTarget({ where, load }: Plan): Promise<Opened> {
   const close = (): Promise<void> => Promise.resolve();
+  const latency = latencyOf(load);
   if (where.data !== undefined || where.url !== undefined) {
+    if (latency !== undefined) throw cannotDelay('a running server', 'omit --data and --url');
     if (where.set.length > 0) {
       throw new QuorateError('config', '--set cannot be used with --data or --url');
     }
@@ -149,9 +152,14 @@ async function openTarget({ where, load }: Plan): Promise<Opened> {
     httpPort: load['http-port'],
     peerPort: load['peer-port'],
     flags: where.set.flatMap(flagOf),
+    latency,
   };
   const started = await startCluster(options);
-  const settings: Record<string, string | number | boolean> = { nodes: load.nodes, isFresh: true };
+  const settings: Record<string, string | number | boolean> = {
+    nodes: load.nodes,
+    isFresh: true,
+    ...latencySettings(latency),
+  };
   for (const setting of where.set) {
     const [name = '', value = ''] = setting.split('=');
     settings[name] = value;

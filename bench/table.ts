@@ -1,5 +1,6 @@
 /** Formats measurements as text, with the nodes' resource usage and counters to help explain each result. */
 import { mergeDistributions } from './driver/histogram.ts';
+import { measuredLatency } from './driver/latency.ts';
 import { totalCounters } from './driver/observe.ts';
 import type { Distribution, GcUsage, Measurement } from './driver/result.ts';
 import { spreadOf } from './statistics.ts';
@@ -105,6 +106,12 @@ function costLines(measured: Measurement): readonly string[] {
       `(${((driver.cpuSeconds / seconds) * 100).toFixed(0)} % of a core), ` +
       `longest stall ${milliseconds(driver.stallMax)} ms`,
   );
+  const { rttMs, syncDelayMs } = measuredLatency(nodes);
+  if (rttMs > 0 || syncDelayMs > 0) {
+    lines.push(
+      `  real delays  ${rttMs.toFixed(2)} ms per round trip and ${syncDelayMs.toFixed(2)} ms per sync, on average`,
+    );
+  }
   const totals = Object.entries(totalCounters(nodes)).filter(([, value]) => value !== 0);
   if (totals.length > 0) lines.push('  per operation, summed over all nodes:');
   for (const [name, value] of totals.sort(([a], [b]) => (a < b ? -1 : 1))) {

@@ -10,6 +10,8 @@ import path from 'node:path';
 import process from 'node:process';
 import { QuorateError } from '../../base/errors.ts';
 import { programPath } from '../../src/app/host/package.ts';
+import { NO_LATENCY, delayArguments } from '../../src/bin/cli/delay-flags.ts';
+import type { Latency } from './latency.ts';
 import { countersOf, cpuSecondsOf, fetchStatus, pausesOf, rssBytesOf } from './observe.ts';
 import { connectSession } from './session.ts';
 import type { DriverSession, Endpoint, Observation, Target } from './target.ts';
@@ -35,6 +37,8 @@ export interface ClusterOptions {
   readonly isDemo?: boolean;
   /** Additional flags that are passed unchanged to the cluster's command, such as `['--raft-batch', 'off']`. */
   readonly flags?: readonly string[] | undefined;
+  /** The delays that the nodes add to their messages and syncs. */
+  readonly latency?: Latency | undefined;
   /** Flags for the Node.js processes, such as `['--prof']`. */
   readonly nodeFlags?: readonly string[] | undefined;
   /** The Node.js executable that runs the cluster. The default is this process's. */
@@ -140,6 +144,7 @@ export async function startCluster(options: ClusterOptions): Promise<LocalCluste
     String(options.httpPort),
     '--peer-port',
     String(options.peerPort),
+    ...delayArguments(options.latency ?? NO_LATENCY),
     ...(options.flags ?? []),
   ];
   let child: ChildProcess;

@@ -10,6 +10,7 @@ import { settingsOf } from '../../src/bin/cli/setting-flags.ts';
 import { DEFAULT_NODE_COUNT, portsOf, startCluster } from '../driver/cluster.ts';
 import type { Database, Sql } from '../driver/database.ts';
 import { databaseOf } from '../driver/database.ts';
+import { cannotDelay, latencyOf } from '../driver/latency.ts';
 import type { Target } from '../driver/target.ts';
 import { SERIALIZABLE, startPostgres, whyNoPostgres } from '../peers/postgres.ts';
 import type { IsolationLevel, Pattern } from './pattern.ts';
@@ -36,6 +37,11 @@ export async function runNoRetryCommand(flags: NoRetryFlags): Promise<number> {
       '--without and --simulate need a new cluster: omit --url and --data',
     );
   }
+  const latency = latencyOf(flags);
+  if (latency !== undefined && (isRunning || seed !== undefined))
+    throw cannotDelay('a running or simulated cluster', 'omit --url, --data and --simulate');
+  if (latency !== undefined && !flags['quorate-only'])
+    throw cannotDelay('PostgreSQL', 'add --quorate-only');
   const servers: { stop(): Promise<void> }[] = [];
   try {
     let withQuorate: (work: (database: Database) => Promise<Phase[]>) => Promise<Phase[]>;
@@ -45,7 +51,7 @@ export async function runNoRetryCommand(flags: NoRetryFlags): Promise<number> {
       withQuorate = (work) => work(databaseOf(target));
     } else {
       const options = { nodes: DEFAULT_NODE_COUNT, flags: ['--contention-off', without] };
-      const cluster = await startCluster({ ...options, ...portsOf(flags) });
+      const cluster = await startCluster({ ...options, ...portsOf(flags), latency });
       servers.push(cluster);
       withQuorate = (work) => work(databaseOf(cluster.target));
     }

@@ -7,6 +7,7 @@
 import process from 'node:process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { portsOf, startCluster } from '../driver/cluster.ts';
+import { latencyOf } from '../driver/latency.ts';
 import { measure, withSession } from '../driver/measure.ts';
 import type { Target } from '../driver/target.ts';
 import type { Field } from '../workload.ts';
@@ -19,7 +20,11 @@ const SPLIT_MAX_S = 60;
 const SETTLE_MS = 2000;
 
 export async function runPlacementCommand(plan: PlacementFlags): Promise<number> {
-  const cluster = await startCluster({ nodes: plan.nodes, ...portsOf(plan), flags: [] });
+  const cluster = await startCluster({
+    nodes: plan.nodes,
+    ...portsOf(plan),
+    latency: latencyOf(plan),
+  });
   try {
     const { target } = cluster;
     const workload = new HotKeys(plan.rows);

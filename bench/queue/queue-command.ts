@@ -4,6 +4,7 @@
  */
 import process from 'node:process';
 import { portsOf, startCluster } from '../driver/cluster.ts';
+import { latencyOf } from '../driver/latency.ts';
 import { measure, withSession } from '../driver/measure.ts';
 import type { Measurement } from '../driver/result.ts';
 import { JobQueue } from './job-queue.ts';
@@ -13,7 +14,11 @@ const WARM_UP_SECONDS = 10;
 const SHARE_MIN = 0.8;
 
 export async function runQueueCommand(plan: QueueFlags): Promise<number> {
-  const cluster = await startCluster({ nodes: plan.nodes, ...portsOf(plan), flags: [] });
+  const cluster = await startCluster({
+    nodes: plan.nodes,
+    ...portsOf(plan),
+    latency: latencyOf(plan),
+  });
   try {
     const { target } = cluster;
     const workload = new JobQueue(plan.backlog, plan.steps > 1);

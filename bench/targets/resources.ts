@@ -4,6 +4,7 @@
  */
 import type { ClusterOptions, LocalCluster } from '../driver/cluster.ts';
 import { startCluster } from '../driver/cluster.ts';
+import { cannotDelay } from '../driver/latency.ts';
 import type { Target } from '../driver/target.ts';
 import type { Etcd } from '../peers/etcd.ts';
 import { startEtcd } from '../peers/etcd.ts';
@@ -20,7 +21,9 @@ export interface Ports {
 }
 
 /** How a Quorate cluster differs from the default: three nodes of this build, with default settings. */
-export type Variant = Partial<Pick<ClusterOptions, 'nodes' | 'flags' | 'node' | 'program'>>;
+export type Variant = Partial<
+  Pick<ClusterOptions, 'nodes' | 'flags' | 'node' | 'program' | 'latency'>
+>;
 
 interface Stoppable {
   stop(): Promise<void>;
@@ -56,7 +59,9 @@ export class Resources {
     const step = (this.#variants.size + 1) * VARIANT_PORT_STEP;
     const { sql, http, peer } = this.#ports;
     const ports = { ...this.#ports, sql: sql + step, http: http + step, peer: peer + step };
-    const resources = this.#variants.get(key) ?? new Resources(ports, variant);
+    const resources =
+      this.#variants.get(key) ??
+      new Resources(ports, { ...variant, latency: this.#variant.latency });
     this.#variants.set(key, resources);
     return resources;
   }
@@ -93,8 +98,15 @@ export class Resources {
     return (await (this.#quorate ??= this.startQuorate([]))).target;
   }
 
+  /** Throws if Quorate runs with added latency, because a comparison with `what` would then be unfair. */
+  requireNoLatency(what: string): void {
+    if (this.#variant.latency === undefined) return;
+    throw cannotDelay(what, 'select targets that compare Quorate with itself, or use --baseline');
+  }
+
   /** `settings` apply to the target's sessions. `configuration` applies to the server, if this call starts it. */
   async postgres(standbys: 0 | 2, settings: string, configuration = ''): Promise<Target> {
+    this.requireNoLatency('PostgreSQL');
     let started = this.#postgres.get(standbys);
     if (started === undefined) {
       const port = this.#ports.postgres + (standbys === 2 ? 0 : PORT_STEP);
@@ -105,6 +117,7 @@ export class Resources {
   }
 
   etcd(): Promise<Etcd> {
+    this.requireNoLatency('etcd');
     return (this.#etcd ??= startEtcd(this.#ports.etcd));
   }
 

@@ -1,6 +1,7 @@
 /** Defines `quorate bench`. The benchmarks themselves are in bench/. */
 import type { CommandDefinition, FlagValues, Flags } from './definition.ts';
 import { command } from './definition.ts';
+import { DELAY_FLAGS } from './delay-flags.ts';
 
 interface IntegerFlag {
   readonly value: string;
@@ -32,6 +33,17 @@ function portFlags(max: number): Record<'sql-port' | 'http-port' | 'peer-port', 
 
 const RESULT_FILE = { value: 'file', description: 'Write the results to this JSON file.' } as const;
 
+const LATENCY_FLAGS = {
+  profile: {
+    value: 'rack|zones|regions',
+    description:
+      'Set `--rtt` and `--sync-delay` as for one rack (0.2 and 0.1), three zones (2 and 1) or three regions (60 and 1).',
+  },
+  ...DELAY_FLAGS,
+} as const satisfies Flags;
+
+export type LatencyFlags = FlagValues<typeof LATENCY_FLAGS>;
+
 const PEERS_FLAGS = {
   only: {
     value: 'name,...',
@@ -45,6 +57,7 @@ const PEERS_FLAGS = {
     value: 'dir',
     description: 'Compare with the build of Quorate in this directory, instead of with the peers.',
   },
+  ...LATENCY_FLAGS,
   out: RESULT_FILE,
   ...portFlags(65_000),
   'postgres-port': port('First port for PostgreSQL.', 17_550, 65_000),
@@ -173,6 +186,7 @@ const RUN_FLAGS = {
     description: 'Node setting for the new cluster, such as `raft-batch=off`.',
     isRepeatable: true,
   },
+  ...LATENCY_FLAGS,
   ...portFlags(65_000),
   data: { value: 'dir', description: 'Use the running cluster in this data directory.' },
   cluster: { value: 'dir', description: 'The same as `--data`.' },
@@ -213,6 +227,7 @@ const PIPELINE_FLAGS = {
     description: 'Directory for `bench-report.html` and `bench-report.json`.',
     default: '.',
   },
+  ...LATENCY_FLAGS,
   ...portFlags(65_000),
 } as const satisfies Flags;
 
@@ -242,6 +257,7 @@ const PLACEMENT_FLAGS = {
   clients: integer('Number of sessions.', 48),
   seconds: integer('Duration of the load.', 60),
   nodes: integer('Number of nodes.', 3),
+  ...LATENCY_FLAGS,
   ...portFlags(65_535),
 } as const satisfies Flags;
 
@@ -256,6 +272,7 @@ const QUEUE_FLAGS = {
     1,
   ),
   nodes: integer('Number of nodes.', 3),
+  ...LATENCY_FLAGS,
   ...portFlags(65_535),
 } as const satisfies Flags;
 
@@ -284,6 +301,7 @@ const NO_RETRY_FLAGS = {
   data: RUN_FLAGS.data,
   url: RUN_FLAGS.url,
   'quorate-only': { description: 'Do not measure PostgreSQL.' },
+  ...LATENCY_FLAGS,
   ...portFlags(65_000),
   'postgres-port': PEERS_FLAGS['postgres-port'],
 } as const satisfies Flags;

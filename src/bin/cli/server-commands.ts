@@ -1,6 +1,7 @@
 /** Defines the commands that run nodes. */
 import { MEMBERS_MAX } from '../../app/node/config.ts';
 import { ACCESS_FLAGS } from './access-flags.ts';
+import { DELAY_FLAGS } from './delay-flags.ts';
 import { SETTING_FLAGS } from './setting-flags.ts';
 import type { CommandDefinition, FlagValues, Flags } from './definition.ts';
 import { command } from './definition.ts';
@@ -42,6 +43,7 @@ const DEMO_FLAGS = {
     description: RESTART_AFTER,
     default: RESTART_AFTER_S,
   },
+  ...DELAY_FLAGS,
   ...SETTING_FLAGS,
 } as const satisfies Flags;
 
@@ -113,6 +115,7 @@ export const START_FLAGS = {
     description: `${RESTART_AFTER} Requires \`--nodes-per-host\`.`,
     shownDefault: RESTART_AFTER_S,
   },
+  ...DELAY_FLAGS,
   ...ACCESS_FLAGS,
   ...SETTING_FLAGS,
 } as const satisfies Flags;
@@ -124,7 +127,8 @@ export const START: CommandDefinition = command({
   summary: 'Run one node, or all nodes of this host',
   details:
     'Addresses and settings are saved in `node.json` in the data directory. An omitted flag keeps its saved value, so ' +
-    'a restart needs only `--data`. A supervisor also needs `--nodes-per-host` again, and does not save `--restart-after`.',
+    'a restart needs only `--data`. A supervisor also needs `--nodes-per-host` again. `--restart-after`, `--rtt` and ' +
+    '`--sync-delay` are not saved.',
   examples: [
     'start --data /var/lib/quorate --certs /etc/quorate --join db1:7532,db2:7532,db3:7532',
     'start --data /var/lib/quorate',

@@ -12,6 +12,7 @@ import { withEtcdPorts } from '../../app/host/supervisor/etcd-ports.ts';
 import type { HostOptions } from '../../app/host/supervisor/supervisor.ts';
 import { intOf, runHost } from '../../app/host/supervisor/supervisor.ts';
 import { RESTART_AFTER_MAX_S } from '../cli/defaults.ts';
+import { delayArguments, delaysOf } from '../cli/delay-flags.ts';
 import type { DemoFlags } from '../cli/server-commands.ts';
 
 export async function runDemo(flags: DemoFlags): Promise<number> {
@@ -52,7 +53,7 @@ function hostOptionsOf(values: DemoFlags): HostOptions {
     clusterId: undefined,
     // Parsing the settings here reports invalid ones on the terminal instead of in the nodes' logs.
     memoryBytes: settingsOf(values).memoryBytes,
-    passOn: argumentsOf(SETTING_FLAGS, values),
+    passOn: [...argumentsOf(SETTING_FLAGS, values), ...delayArguments(delaysOf(values))],
     isGivingUp: true,
     console: { host: values.host, port: consolePort },
     notes: today === undefined ? [] : [MEMBERS_CHANGED],

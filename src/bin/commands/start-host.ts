@@ -15,6 +15,7 @@ import { formatMembers } from '../../app/node/members.ts';
 import { networkWarnings } from '../../app/node/network-trust.ts';
 import { hostWarnings } from '../../app/node/host-warnings.ts';
 import { ACCESS_FLAGS, accessSettingsOf } from '../cli/access-flags.ts';
+import { delayArguments, delaysOf } from '../cli/delay-flags.ts';
 import { addNode } from '../../app/host/supervisor/add-node.ts';
 import type { HostNode, CurrentMembership } from '../../app/host/directory/host-nodes.ts';
 import {
@@ -111,6 +112,7 @@ export function hostOptionsOf(values: StartFlags): HostOptions {
     passOn: [
       ...(values.join === undefined ? [] : ['--join', values.join]),
       ...argumentsOf(SETTING_FLAGS, values),
+      ...delayArguments(delaysOf(values)),
       ...argumentsOf(ACCESS_FLAGS, { ...values, hba: file ?? values.hba }),
     ],
     isGivingUp: false,
@@ -214,7 +216,8 @@ function nodeOf(
 ): HostNode {
   const { host, values, known, dataDir, index } = of;
   const [first] = known;
-  // A node without a readable `node.json` keeps the ports in `cluster.json`, or else its place in the sequence of ports.
+  // A node without a readable `node.json` keeps the ports in `cluster.json`, or else its place in the sequence of
+  // ports.
   const listed = first === undefined ? [] : listedNodes(dataDir);
   const before = known.find(({ nodeId }) => nodeId === id) ?? listed.find((each) => each.id === id);
   const place = first === undefined ? 0 : id - first.nodeId;

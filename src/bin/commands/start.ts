@@ -18,6 +18,7 @@ import { membersOf } from '../../app/node/members.ts';
 import { checkNetworkTrust } from '../../app/node/network-trust.ts';
 import type { Admission } from '../../app/node/node-ports.ts';
 import { accessSettingsOf } from '../cli/access-flags.ts';
+import { delaysOf } from '../cli/delay-flags.ts';
 import { readRules } from '../../app/host/process/client-rules.ts';
 import { STOPPED } from '../../app/host/process/exit-codes.ts';
 import { knownNodes } from '../../app/host/directory/host-nodes.ts';
@@ -42,6 +43,7 @@ export async function runStart(values: StartFlags): Promise<number> {
   if (values['restart-after'] !== undefined) {
     throw new ConfigError('--restart-after requires --nodes-per-host');
   }
+  const latency = delaysOf(values);
   const dir = path.resolve(values.data);
   const known = readConfig(dir);
   if (known !== undefined && belongsToRemovedNode(dir, known)) {
@@ -68,7 +70,15 @@ export async function runStart(values: StartFlags): Promise<number> {
   });
   saveConfig(dir, started);
   const { runNode } = await import('../../app/host/process/node-process.ts');
-  const exitCode = await runNode({ config: started, dir, lockedMs, rules, admission, join });
+  const exitCode = await runNode({
+    config: started,
+    dir,
+    lockedMs,
+    rules,
+    admission,
+    join,
+    latency,
+  });
   // After a failure, files may still be open, so the lock is kept until the process exits.
   if (exitCode === STOPPED) await lock.release();
   return exitCode;

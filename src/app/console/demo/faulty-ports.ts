@@ -4,25 +4,21 @@
  * the timers, on which leases depend, are never changed.
  */
 import type { NodeId } from '../../../../base/ids.ts';
-import type { Disk, DiskFile } from '../../../../base/env/disk.ts';
-import type { Clock, Network, Scheduler } from '../../../../base/env/env.ts';
+import type { Disk } from '../../../../base/env/disk.ts';
+import type { Clock, Network } from '../../../../base/env/env.ts';
+import type { DelayPorts } from '../../../../base/env/node/latency/delayed-ports.ts';
+import { delayedDisk, delayedNetwork } from '../../../../base/env/node/latency/delayed-ports.ts';
 import { NO_FAULTS, isCut } from '../faults.ts';
 import type { Faults } from '../cluster-snapshot.ts';
-
-/** Limit on the bytes of delayed frames. Further frames are dropped. */
-const DELAYED_BYTES_MAX = 64 << 20;
 
 export class FaultyPorts {
   faults: Faults = NO_FAULTS;
   /** If true, no frames are sent or received, except for those already in flight. */
   isSilent = false;
   readonly #self: number;
-  readonly #scheduler: Scheduler;
-  #delayedBytes = 0;
 
-  constructor(self: number, scheduler: Scheduler) {
+  constructor(self: number) {
     this.#self = self;
-    this.#scheduler = scheduler;
   }
 
   clock(real: Clock): Clock {
@@ -37,7 +33,8 @@ export class FaultyPorts {
    * Wraps the network. A cut link keeps its TCP connection, like an unplugged cable, so the nodes have to detect the
    * failure by timeout.
    */
-  network(real: Network): Network {
+  network(direct: Network, ports: DelayPorts): Network {
+    const real = delayedNetwork(direct, () => this.faults.delayMs, ports);
     return {
       start: (handlers) =>
         real.start({
@@ -49,9 +46,7 @@ export class FaultyPorts {
           onPeerDown: (peer) => handlers.onPeerDown(peer),
         }),
       send: (to, frame) => {
-        if (!this.#passes(to)) return;
-        if (this.faults.delayMs === 0) real.send(to, frame);
-        else this.#sendLater(real, to, frame);
+        if (this.#passes(to)) real.send(to, frame);
       },
       setPeers: (membership) => real.setPeers?.(membership),
       setClusterVersion: (version) => real.setClusterVersion?.(version),
@@ -65,41 +60,7 @@ export class FaultyPorts {
     );
   }
 
-  #sendLater(real: Network, to: NodeId, frame: Uint8Array): void {
-    if (this.#delayedBytes > DELAYED_BYTES_MAX) return;
-    this.#delayedBytes += frame.length;
-    this.#scheduler.after(this.faults.delayMs, () => {
-      this.#delayedBytes -= frame.length;
-      real.send(to, frame);
-    });
-  }
-
-  disk(real: Disk): Disk {
-    return {
-      list: () => real.list(),
-      open: async (name) => this.#file(await real.open(name)),
-      create: async (name, sizeBytes) => this.#file(await real.create(name, sizeBytes)),
-      replace: (name, bytes) => real.replace(name, bytes),
-      readAll: (name) => real.readAll(name),
-      rename: (from, to) => real.rename(from, to),
-      remove: (name) => real.remove(name),
-    };
-  }
-
-  #file(real: DiskFile): DiskFile {
-    return {
-      name: real.name,
-      size: () => real.size(),
-      read: (offset, length) => real.read(offset, length),
-      readInto: (offset, into) => real.readInto(offset, into),
-      sync: () => this.#slowly(real.sync()),
-      writeDurably: (offset, bytes) => this.#slowly(real.writeDurably(offset, bytes)),
-      close: () => real.close(),
-    };
-  }
-
-  #slowly(durable: Promise<void>): Promise<void> {
-    const delayMs = this.faults.diskDelaysMs[this.#self] ?? 0;
-    return delayMs === 0 ? durable : durable.then(() => this.#scheduler.sleep(delayMs));
+  disk(real: Disk, ports: DelayPorts): Disk {
+    return delayedDisk(real, () => this.faults.diskDelaysMs[this.#self] ?? 0, ports);
   }
 }

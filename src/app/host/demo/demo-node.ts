@@ -41,7 +41,7 @@ export class DemoNode {
   }
 
   private constructor(self: number) {
-    this.ports = new FaultyPorts(self, nodeScheduler);
+    this.ports = new FaultyPorts(self);
     this.#channel = new DemoChannel(process, (question: ToNode) => this.#answer(question));
     process.once('disconnect', () => {
       this.ports.isSilent = false;

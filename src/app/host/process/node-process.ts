@@ -33,6 +33,9 @@ import { NodeScratchFiles } from '../../../../base/env/node/disk/scratch-files.t
 import { letHeapGrow } from '../../../../base/env/node/heap/heap-growth.ts';
 import { nurseryPolicy } from '../../../../base/env/node/heap/nursery.ts';
 import { V8HeapGauge } from '../../../../base/env/node/heap/v8-heap-gauge.ts';
+import type { Latency } from '../../../../base/env/node/latency/delayed-ports.ts';
+import { delayedDisk, delayedNetwork } from '../../../../base/env/node/latency/delayed-ports.ts';
+import { preciseTimer } from '../../../../base/env/node/latency/precise-timer.ts';
 import type { HttpServer } from '../../../../base/env/node/net/http-server.ts';
 import { serveHttp } from '../../../../base/env/node/net/http-server.ts';
 import { NodeCertificates } from '../../../../base/env/node/net/node-certificates.ts';
@@ -109,6 +112,8 @@ export interface NodeProcess {
   readonly admission: Admission | undefined;
   /** The addresses from `--join`. They may include members that are missing from the node's membership record. */
   readonly join: readonly NodeAddress[];
+  /** The delays of `--rtt` and `--sync-delay`. */
+  readonly latency: Latency;
 }
 
 /** Runs the node, and resolves with the exit code after shutdown. */
@@ -123,6 +128,9 @@ export async function runNode(started: NodeProcess): Promise<number> {
   for (const warning of networkWarnings(membersOf(config), config.settings)) {
     log.warn({}, `node: ${warning}`);
     process.stderr.write(`quorate: node ${config.nodeId}: ${warning}\n`);
+  }
+  if (started.latency.rttMs > 0 || started.latency.syncDelayMs > 0) {
+    log.warn({ ...started.latency }, 'node: --rtt or --sync-delay slows this node down');
   }
   const certificates = await openCertificates(config, log);
   const known = new SavedMembership(dir, config, log);
@@ -335,18 +343,19 @@ async function openNode(
   });
   const usage = watchProcess(dir);
   const dataSize = watchSize(['raft', 'state', 'scratch'].map((name) => path.join(dir, name)));
-  const tcp = new TcpNetwork(network, log);
-  const disk = new NodeDisk(path.join(dir, 'raft'));
+  const real = {
+    network: new TcpNetwork(network, log),
+    disk: new NodeDisk(path.join(dir, 'raft')),
+  };
   const memory = new NodeMemory(config.settings.statementsBytes, nurseryPolicy(env.scheduler));
   // The default of a demo is not saved, so that its directory can be moved or copied.
   const demoBackupDir = faulty === undefined ? undefined : path.join(dir, '..', 'backups');
   const { backupDir = demoBackupDir } = config.settings;
   const ports: NodePorts = {
     env,
-    network: faulty?.network(tcp) ?? tcp,
+    ...withDelays(real, started.latency, faulty, watched.counters),
     sockets: clientSockets(certificates),
     rules,
-    disk: faulty?.disk(disk) ?? disk,
     engine,
     scratch,
     backup: new NodeBackupPorts({ ...config.settings, backupDir }, dir),
@@ -425,6 +434,20 @@ async function openNode(
     if (isDiskFailure(error)) onFatal(error);
     throw error;
   }
+}
+
+/** Adds the emulated latency and the faults of a demo. Without them, the ports are used directly. */
+function withDelays(
+  real: Pick<NodePorts, 'network' | 'disk'>,
+  { rttMs, syncDelayMs }: Latency,
+  faulty: FaultyPorts | undefined,
+  counters: Counters,
+): Pick<NodePorts, 'network' | 'disk'> {
+  const ports = { timer: preciseTimer, counters };
+  const network = rttMs === 0 ? real.network : delayedNetwork(real.network, () => rttMs / 2, ports);
+  const disk = syncDelayMs === 0 ? real.disk : delayedDisk(real.disk, () => syncDelayMs, ports);
+  if (faulty === undefined) return { network, disk };
+  return { network: faulty.network(network, ports), disk: faulty.disk(disk, ports) };
 }
 
 function networkStatusOf({ certificates, known, repair }: ProcessServices): NetworkStatus {
