@@ -32,9 +32,10 @@ export function protocolOf(first: Buffer): Protocol | undefined {
 export function answerToSql(
   message: Buffer,
   text: string,
+  sqlState = '08P01',
 ): { readonly bytes: Uint8Array; readonly isLast: boolean } {
   if (wantsEncryption(message)) return { bytes: NO, isLast: false };
-  const fields = ['SFATAL', 'VFATAL', 'C08P01', `M${text}`].join('\0');
+  const fields = ['SFATAL', 'VFATAL', `C${sqlState}`, `M${text}`].join('\0');
   const body = Buffer.from(`${fields}\0\0`);
   const head = Buffer.from('E\0\0\0\0');
   head.writeUInt32BE(body.length + 4, 1);

@@ -251,6 +251,8 @@ export function parseMembers(text: string): MemberConfig[] {
 
 /** Maximum number of founding members. Each of them is a voter of the first range. */
 export const MEMBERS_MAX = 7;
+/** Maximum of `--nodes-per-host`. The default SQL ports of this many nodes end before the first HTTP port. */
+export const NODES_PER_HOST_MAX = 32;
 
 export function isPort(value: unknown): value is number {
   return Number.isSafeInteger(value) && (value as number) >= 0 && (value as number) <= 65535;

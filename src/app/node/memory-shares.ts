@@ -95,7 +95,7 @@ const MAX_MEMORY_BYTES = 2 ** 40;
  * Fraction of a container's memory limit that goes to nodes. The rest is for the supervisor, the allocator's free lists
  * and the kernel's page cache.
  */
-const CONTAINER_FRACTION = 0.8;
+export const CONTAINER_FRACTION = 0.8;
 
 /** Divides a budget into shares. Throws if the budget is out of range. */
 export function sharesOf(budgetBytes: number): MemoryShares {

@@ -20,6 +20,7 @@ import { SYSTEM_SPAN } from '../../../base/kv/keyspace.ts';
 import type { RecentError } from '../pgwire/client-statistics.ts';
 import type { AccessRules } from '../pgwire/login/access-rules.ts';
 import type { LoginHost } from '../pgwire/login/client-login.ts';
+import type { PortSharing } from '../pgwire/server.ts';
 import { SqlServer } from '../pgwire/server.ts';
 import type { RangeDescriptor } from '../../../cluster/protocol/range-descriptor.ts';
 import { firstReplicas } from '../../../cluster/protocol/range-descriptor.ts';
@@ -184,8 +185,21 @@ export class QuorateNode extends KvNode {
     this.#sql.accept(socket);
   }
 
+  sharePort(sharing: PortSharing): void {
+    this.#sql.sharing = sharing;
+  }
+
+  get socketCount(): number {
+    return this.#sql.socketCount;
+  }
+
   get isReady(): boolean {
-    return this.#isReady && !this.#isDraining && !this.#isStopping;
+    return this.#isReady && !this.isClosed;
+  }
+
+  /** True once the node is draining or stopping, and so accepts no more clients. */
+  get isClosed(): boolean {
+    return this.#isDraining || this.#isStopping;
   }
 
   /**

@@ -18,7 +18,7 @@ import type { AccessRules } from './login/access-rules.ts';
 import type { LoginHost } from './login/client-login.ts';
 import { BUILT_IN_RULES } from './login/built-in-rules.ts';
 import { LoginThrottle } from './login/login-throttle.ts';
-import { processIdOf } from './process-ids.ts';
+import { nodeOfProcess, processIdOf } from './process-ids.ts';
 
 export interface SqlServerOptions {
   /** Must contain at least one address. */
@@ -28,6 +28,12 @@ export interface SqlServerOptions {
   readonly rules?: AccessRules | undefined;
   /** Makes process ids unique across the cluster. May be omitted if there are no other nodes. */
   readonly nodeId?: number;
+}
+
+/** What a server needs if its node shares a port with the other nodes of its host. */
+export interface PortSharing {
+  onConnectionsChanged(): void;
+  forwardCancel(processId: number, secret: Uint8Array): Promise<void>;
 }
 
 /** Connection slots reserved for superusers, so that an administrator can connect when all others are taken. */
@@ -62,6 +68,7 @@ export class SqlServer {
   readonly #listeners: Listener[] = [];
   #isClosing = false;
   #sockets: Sockets | undefined;
+  sharing: PortSharing | undefined;
 
   constructor(env: Env, sessions: SessionFactory, options: SqlServerOptions) {
     this.#env = env;
@@ -77,6 +84,8 @@ export class SqlServer {
       rules: () => this.#rules,
       ownNetworks: () => this.#ownNetworks(),
       onCancelRequest: (id, key) => this.#cancel(id, key),
+      forwardCancel: (id, key) =>
+        nodeOfProcess(id) === options.nodeId ? undefined : this.sharing?.forwardCancel(id, key),
     };
   }
 
@@ -93,6 +102,11 @@ export class SqlServer {
   /** Number of clients that have logged in. */
   get connectionCount(): number {
     return this.#admittedCount;
+  }
+
+  /** Number of open connections, including those that have not logged in. */
+  get socketCount(): number {
+    return this.#connections.size;
   }
 
   async listen(sockets: Sockets): Promise<void> {
@@ -174,9 +188,11 @@ export class SqlServer {
         login.cancel();
         if (this.#connections.get(processId)?.isAdmitted === true) this.#admittedCount--;
         this.#connections.delete(processId);
+        this.sharing?.onConnectionsChanged();
       },
     });
     this.#connections.set(processId, { connection, secret, address, isAdmitted: false });
+    this.sharing?.onConnectionsChanged();
     const waitingCount = this.#connections.size - this.#admittedCount;
     if (waitingCount > this.#options.connectionsMax) this.#dropPendingLogin();
   }

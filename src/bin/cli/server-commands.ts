@@ -1,5 +1,5 @@
 /** Defines the commands that run nodes. */
-import { MEMBERS_MAX } from '../../app/node/config.ts';
+import { MEMBERS_MAX, NODES_PER_HOST_MAX } from '../../app/node/config.ts';
 import { ACCESS_FLAGS } from './access-flags.ts';
 import { DELAY_FLAGS } from './delay-flags.ts';
 import { SETTING_FLAGS } from './setting-flags.ts';
@@ -8,6 +8,9 @@ import { command } from './definition.ts';
 import { DEMO_DIR, RESTART_AFTER_MAX_S, RESTART_AFTER_S } from './defaults.ts';
 
 const RESTART_AFTER = `Restart a node this long after its process exits, at most ${RESTART_AFTER_MAX_S}. With 0, it stays down.`;
+
+const SHARED_PORT =
+  'One SQL port for all nodes of this host. Each connection is handed to the ready node with the fewest connections.';
 
 const DEMO_FLAGS = {
   data: {
@@ -22,6 +25,7 @@ const DEMO_FLAGS = {
     description: 'SQL port of the first node. The other nodes use the ports that follow.',
     default: '7432',
   },
+  'shared-port': { value: 'port|off', description: SHARED_PORT, shownDefault: 'off' },
   'http-port': { value: 'port', description: 'HTTP port of the first node.', default: '7480' },
   'etcd-port': {
     value: 'port|off',
@@ -104,11 +108,17 @@ export const START_FLAGS = {
     shownDefault: 'quorate, or a generated name if one supervisor runs all members',
   },
   'nodes-per-host': {
-    value: 'n',
+    value: 'n|auto',
     description:
       'Run this many nodes under a supervisor, one process each. The port flags give the first of consecutive ports. ' +
       'The nodes form a whole cluster, unless `--init-nodes` lists members on several hosts (those on `--host` run ' +
-      'here) or `--join` adds them to a running cluster.',
+      'here) or `--join` adds them to a running cluster. ' +
+      `At most ${NODES_PER_HOST_MAX}. With \`auto\`, the first start chooses the number from the cores and the memory.`,
+  },
+  'shared-port': {
+    value: 'port|off',
+    description: `${SHARED_PORT} Requires \`--nodes-per-host\`, and is saved in \`host.json\`.`,
+    shownDefault: 'off; with --nodes-per-host auto, the SQL port - 1',
   },
   'restart-after': {
     value: 'seconds',
@@ -133,6 +143,7 @@ export const START: CommandDefinition = command({
     'start --data /var/lib/quorate --certs /etc/quorate --join db1:7532,db2:7532,db3:7532',
     'start --data /var/lib/quorate',
     'start --data ./cluster --nodes-per-host 3',
+    'start --data /var/lib/quorate --nodes-per-host auto --shared-port 5432',
   ],
   flags: START_FLAGS,
   run: async ({ flags }) => (await import('../commands/start.ts')).runStart(flags),

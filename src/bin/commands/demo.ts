@@ -1,5 +1,7 @@
 /** `quorate demo`: a whole cluster of real node processes on this machine, with defaults for everything. */
 import path from 'node:path';
+import { readHostSettings } from '../../app/host/directory/host-file.ts';
+import { DEFAULT_SETTINGS } from '../../app/node/config.ts';
 import { formatMembers } from '../../app/node/members.ts';
 import {
   MEMBERS_CHANGED,
@@ -10,7 +12,7 @@ import { SETTING_FLAGS, argumentsOf, settingsOf } from '../cli/setting-flags.ts'
 import { checkBackupSettings } from '../../app/host/stores/check-settings.ts';
 import { withEtcdPorts } from '../../app/host/supervisor/etcd-ports.ts';
 import type { HostOptions } from '../../app/host/supervisor/supervisor.ts';
-import { intOf, runHost } from '../../app/host/supervisor/supervisor.ts';
+import { intOf, runHost, sharedPortOf } from '../../app/host/supervisor/supervisor.ts';
 import { RESTART_AFTER_MAX_S } from '../cli/defaults.ts';
 import { delayArguments, delaysOf } from '../cli/delay-flags.ts';
 import type { DemoFlags } from '../cli/server-commands.ts';
@@ -47,6 +49,8 @@ function hostOptionsOf(values: DemoFlags): HostOptions {
   const founders = today === undefined ? nodes : today.founders;
   return {
     dataDir,
+    sharedPort: sharedPortOf(values['shared-port'], readHostSettings(dataDir)),
+    listening: { host: values.host, settings: DEFAULT_SETTINGS },
     restartAfterMs: intOf('restart-after', values['restart-after'], 0, RESTART_AFTER_MAX_S) * 1000,
     nodes: withEtcdPorts(today?.nodes ?? nodes, values['etcd-port'], dataDir),
     members: formatMembers(founders),

@@ -5,12 +5,24 @@
  * - With `--init-nodes`, every host gets the same member list and runs the members whose host matches its `--host`.
  *   Later starts need no list, because each node's directory stores it.
  * - With `--join`, the nodes are added to a running cluster.
+ *
+ * With `auto`, or with more nodes than can found a cluster, the first start plans a number of nodes. The supervisor
+ * starts the founding members and then adds the others. Later starts run the nodes that exist, whatever the hardware.
  */
 import fs from 'node:fs';
 import path from 'node:path';
-import { ConfigError, DEFAULT_SETTINGS, MEMBERS_MAX, parseMembers } from '../../app/node/config.ts';
+import {
+  ConfigError,
+  DEFAULT_SETTINGS,
+  MEMBERS_MAX,
+  NODES_PER_HOST_MAX,
+  parseMembers,
+} from '../../app/node/config.ts';
 import type { MemberConfig, NodeConfig } from '../../app/node/config.ts';
 import { parseListenAddress } from '../../app/node/listen-addresses.ts';
+import { DEFAULT_MEMORY_BYTES, formatSize } from '../../app/node/memory-shares.ts';
+import { readHostSettings } from '../../app/host/directory/host-file.ts';
+import { hostResources, nodeCountFor } from '../../app/host/supervisor/host-size.ts';
 import { formatMembers } from '../../app/node/members.ts';
 import { networkWarnings } from '../../app/node/network-trust.ts';
 import { hostWarnings } from '../../app/node/host-warnings.ts';
@@ -31,7 +43,7 @@ import { SETTING_FLAGS, argumentsOf, settingsOf } from '../cli/setting-flags.ts'
 import { checkBackupSettings } from '../../app/host/stores/check-settings.ts';
 import { withEtcdPorts } from '../../app/host/supervisor/etcd-ports.ts';
 import type { HostOptions } from '../../app/host/supervisor/supervisor.ts';
-import { intOf, runHost } from '../../app/host/supervisor/supervisor.ts';
+import { intOf, runHost, sharedPortOf } from '../../app/host/supervisor/supervisor.ts';
 import type { StartFlags } from '../cli/server-commands.ts';
 import { RESTART_AFTER_MAX_S, RESTART_AFTER_S } from '../cli/defaults.ts';
 
@@ -39,6 +51,8 @@ const FLAG = 'nodes-per-host';
 const SQL_PORT = 7432;
 const HTTP_PORT = 7480;
 const PORT_MAX = 65535;
+/** A host that plans more nodes founds its cluster with this many, because each founding member adds a replica. */
+const PLANNED_FOUNDERS = 3;
 
 export async function runStartHost(values: StartFlags): Promise<number> {
   checkFlags(values);
@@ -52,7 +66,7 @@ export async function runStartHost(values: StartFlags): Promise<number> {
  * decommissioned and must not be replaced.
  */
 async function joinAll(values: StartFlags, join: string): Promise<void> {
-  const { count, dataDir, known, host, settings } = hostStateOf(values);
+  const { count, dataDir, known, host, settings, sharedPort } = hostStateOf(values);
   if (fs.existsSync(clusterFileOf(dataDir))) return;
   const sqlPort = basePort(values, 'sql-port', SQL_PORT, count);
   const httpPort = basePort(values, 'http-port', HTTP_PORT, count);
@@ -63,12 +77,12 @@ async function joinAll(values: StartFlags, join: string): Promise<void> {
   };
   const members = parseAddresses(join);
   for (let i = known.length; i < count; i++)
-    await addNode({ dataDir, host, ports, settings, members });
+    await addNode({ dataDir, host, ports, settings, members, sharedPort });
 }
 
 /** Combines the flags with the saved configuration of this host's nodes. Throws `ConfigError` if they are invalid. */
 function hostStateOf(values: StartFlags) {
-  const count = intOf(FLAG, values[FLAG] ?? '', 1, MEMBERS_MAX);
+  const given = countOf(values[FLAG] ?? '');
   const dataDir = path.resolve(values.data);
   if (fs.existsSync(path.join(dataDir, 'node.json'))) {
     throw new ConfigError(`${dataDir} contains a single node: start it without --${FLAG}`);
@@ -80,14 +94,52 @@ function hostStateOf(values: StartFlags) {
   const stated = { ...settingsOf(values), ...accessSettingsOf(values) };
   const settings = { ...(known[0]?.settings ?? DEFAULT_SETTINGS), ...stated };
   const { file } = readRules(dataDir, { host, sqlPort: SQL_PORT, settings });
-  if (count > 1) checkShared(settings.listen ?? []);
-  return { count, dataDir, known, host, stated, settings, file };
+  const saved = readHostSettings(dataDir);
+  const isAlone = values.join === undefined && values['init-nodes'] === undefined;
+  const fitting = fittingCount(settings.memoryBytes ?? DEFAULT_MEMORY_BYTES, isAlone);
+  const count = given ?? fitting.count;
+  const isLarge =
+    known.length === 0 ? isAlone && count > MEMBERS_MAX : count === saved.plannedNodes;
+  const isPlanned = given === undefined || isLarge;
+  const sharedPort = sharedPortOf(values['shared-port'], saved);
+  if (count > 1 || given === undefined || typeof sharedPort === 'number')
+    checkShared(settings.listen ?? []);
+  const isAuto = given === undefined;
+  const size = { count, isAuto, isPlanned, fitting, savedPlan: saved.plannedNodes };
+  return { ...size, dataDir, known, host, stated, settings, file, sharedPort };
+}
+
+/** Returns undefined for `auto`. */
+function countOf(text: string): number | undefined {
+  if (text === 'auto') return undefined;
+  const count = Number(text);
+  if (Number.isSafeInteger(count) && count >= 1 && count <= NODES_PER_HOST_MAX) return count;
+  throw new ConfigError(
+    `--${FLAG} takes a whole number from 1 to ${NODES_PER_HOST_MAX}, or auto, not "${text}"`,
+  );
+}
+
+/** Returns the number of nodes that suits this host, and a sentence that explains it. */
+function fittingCount(budgetBytes: number, isAlone: boolean): { count: number; note: string } {
+  const resources = hostResources();
+  const count = nodeCountFor(resources, budgetBytes, isAlone);
+  const cores = `${Number(resources.cores.toFixed(1))} core${resources.cores === 1 ? '' : 's'}`;
+  const nodes = `${count} node${count === 1 ? '' : 's'} of ${formatSize(budgetBytes)}`;
+  return {
+    count,
+    note: `a host with ${cores} and ${formatSize(resources.memoryBytes)} suits ${nodes}`,
+  };
 }
 
 export function hostOptionsOf(values: StartFlags): HostOptions {
   const here = hostStateOf(values);
-  const { count, dataDir, known, host, stated, settings, file } = here;
-  const founders = foundersOf(values, host, known, count);
+  const { count, isAuto, isPlanned, dataDir, known, host, stated, settings, file } = here;
+  const founders = foundersOf(
+    values,
+    host,
+    known,
+    isPlanned ? Math.min(count, PLANNED_FOUNDERS) : count,
+  );
   const today = currentMembershipIn(dataDir);
   const nodes =
     today === undefined
@@ -100,8 +152,14 @@ export function hostOptionsOf(values: StartFlags): HostOptions {
   const ofHosts = isAlone ? [] : hostWarnings(members);
   const clusterId =
     known[0]?.clusterId ?? values['cluster-id'] ?? (isAlone ? undefined : 'quorate');
+  const firstPlan = count > nodes.length ? count : undefined;
+  const plan = known.length === 0 ? firstPlan : here.savedPlan;
+  const belowNodes = Math.min(...nodes.map(({ sqlPort }) => sqlPort)) - 1;
   return {
     dataDir,
+    plannedNodes: isPlanned ? plan : undefined,
+    sharedPort: here.sharedPort ?? (isAuto ? belowNodes : undefined),
+    listening: { host, settings },
     nodes: withEtcdPorts(nodes, values['etcd-port'], dataDir),
     clusterId,
     memoryBytes: stated.memoryBytes,
@@ -117,6 +175,7 @@ export function hostOptionsOf(values: StartFlags): HostOptions {
     ],
     isGivingUp: false,
     notes: [
+      ...(isAuto ? [here.fitting.note] : []),
       ...(today === undefined ? ofHosts : [MEMBERS_CHANGED]),
       ...networkWarnings(members, settings),
     ],
@@ -180,6 +239,8 @@ interface HostState {
   readonly host: string;
   readonly known: readonly NodeConfig[];
   readonly count: number;
+  /** If true, `count` includes nodes that join later, so any number of founding members is right. */
+  readonly isPlanned: boolean;
   readonly dataDir: string;
 }
 
@@ -189,15 +250,21 @@ interface HostState {
  */
 function ownMembers(
   members: readonly MemberConfig[],
-  { host, known, count, dataDir }: HostState,
+  { host, known, count, isPlanned, dataDir }: HostState,
 ): readonly MemberConfig[] {
   const ids = new Set(known.map(({ nodeId }) => nodeId));
   const own = members.filter((each) => (ids.size > 0 ? ids.has(each.id) : each.host === host));
   if (ids.size > 0 && own.length < ids.size) {
     throw new ConfigError(`${dataDir} contains nodes that are not in --init-nodes`);
   }
-  if (own.length === count) return own;
+  if (own.length === count && !isPlanned) return own;
   const withLost = members.filter((each) => ids.has(each.id) || each.host === host);
+  if (isPlanned) {
+    if (withLost.length > 0) return withLost;
+    throw new ConfigError(
+      `--init-nodes names no node on ${host}: give this host's address with --host`,
+    );
+  }
   if (ids.size > 0 && withLost.length === count) return withLost;
   const what = ids.size > 0 ? `${dataDir} contains` : '--init-nodes names';
   const where = ids.size > 0 ? '' : ` on ${host}`;

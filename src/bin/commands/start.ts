@@ -40,8 +40,8 @@ import type { StartFlags } from '../cli/server-commands.ts';
 
 export async function runStart(values: StartFlags): Promise<number> {
   if (values['nodes-per-host'] !== undefined) return runStartHost(values);
-  if (values['restart-after'] !== undefined) {
-    throw new ConfigError('--restart-after requires --nodes-per-host');
+  for (const flag of ['restart-after', 'shared-port'] as const) {
+    if (values[flag] !== undefined) throw new ConfigError(`--${flag} requires --nodes-per-host`);
   }
   const latency = delaysOf(values);
   const dir = path.resolve(values.data);

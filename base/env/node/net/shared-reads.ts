@@ -34,10 +34,23 @@ export function withSharedReads(accepted: net.Socket, highWaterMark: number): ne
   if (typeof handle !== 'object' || handle === null || !(server instanceof net.Server)) {
     return accepted.resume();
   }
+  const socket = socketOn(handle, { highWaterMark, allowHalfOpen: accepted.allowHalfOpen });
+  const taken = socket as unknown as Inner;
+  if (taken._handle !== handle) return accepted.resume();
+  taken._server = server;
+  inner._handle = null;
+  inner._server = null;
+  return socket;
+}
+
+/** Returns a socket that reads from a connected handle into the shared buffer. It is already reading. */
+export function socketOn(
+  handle: unknown,
+  stream: { readonly highWaterMark: number; readonly allowHalfOpen: boolean },
+): net.Socket {
   const options = {
+    ...stream,
     handle,
-    highWaterMark,
-    allowHalfOpen: accepted.allowHalfOpen,
     onread: {
       buffer: shared,
       callback: (length: number, buffer: Uint8Array): boolean => {
@@ -47,10 +60,5 @@ export function withSharedReads(accepted: net.Socket, highWaterMark: number): ne
     },
   };
   const socket = new net.Socket(options);
-  const taken = socket as unknown as Inner;
-  if (taken._handle !== handle) return accepted.resume();
-  taken._server = server;
-  inner._handle = null;
-  inner._server = null;
   return socket;
 }

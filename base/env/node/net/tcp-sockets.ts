@@ -8,14 +8,22 @@ import net from 'node:net';
 import os from 'node:os';
 import { must } from '../../../assert.ts';
 import { QuorateError } from '../../../errors.ts';
-import type { Encryption, Listener, SocketHandlers, Sockets, StreamSocket } from '../../sockets.ts';
-import { SERVER_OPTIONS, withSharedReads } from './shared-reads.ts';
+import type {
+  Encryption,
+  ListenAddress,
+  Listener,
+  SocketHandlers,
+  Sockets,
+  StreamSocket,
+} from '../../sockets.ts';
+import { SERVER_OPTIONS, socketOn, withSharedReads } from './shared-reads.ts';
 import type { ServerCertificates } from './tls-upgrade.ts';
 import { beginTls, encryptionOf } from './tls-upgrade.ts';
 import { writeDirectly } from './direct-write.ts';
 
 const HIGH_WATER_BYTES = 256 * 1024;
 const BACKLOG = 511;
+const SQL_PROTOCOLS: readonly string[] = ['postgresql'];
 /** After `end`, how long the client may take to read the remaining output. */
 const FLUSH_TIMEOUT_MS = 60_000;
 /** After the output is flushed, how long the client may keep its side of the connection open. */
@@ -138,26 +146,53 @@ class TcpSocket implements StreamSocket {
 /** Creates the socket port for clients. With `certificates`, they can request TLS and one of the ALPN `protocols`. */
 export function clientSockets(
   certificates?: ServerCertificates,
-  protocols: readonly string[] = ['postgresql'],
+  protocols: readonly string[] = SQL_PROTOCOLS,
 ): Sockets {
-  const accepting = (onSocket: OnSocket) => (accepted: net.Socket) =>
-    onSocket(new TcpSocket(accepted, certificates, protocols));
   return {
     ownNetworks: () =>
       Object.values(os.networkInterfaces()).flatMap(
         (all) => all?.flatMap(({ cidr }) => cidr ?? []) ?? [],
       ),
 
-    async listen(address, onSocket) {
-      if ('path' in address) return listenAtPath(address.path, accepting(onSocket));
-      const { host, port } = address;
-      return listenAt(await addressesOf(host), port, accepting(onSocket));
-    },
+    listen: (address, onSocket) =>
+      listenWithoutReading(address, (accepted) => {
+        const socket = withSharedReads(accepted, HIGH_WATER_BYTES);
+        onSocket(new TcpSocket(socket, certificates, protocols));
+        return socket;
+      }),
   };
 }
 
-type OnAccepted = (socket: net.Socket) => void;
-type OnSocket = (socket: StreamSocket) => void;
+/**
+ * Returns a SQL client's socket for a handle that another process has accepted with `listenWithoutReading`, or
+ * undefined if the client has already disconnected. The socket does not keep the process alive.
+ */
+export function adoptClientSocket(
+  handle: unknown,
+  isTcp: boolean,
+  certificates: ServerCertificates | undefined,
+): StreamSocket | undefined {
+  const socket = socketOn(handle, { highWaterMark: HIGH_WATER_BYTES, allowHalfOpen: true }).unref();
+  socket.on('error', () => undefined);
+  // Without an address, the login rules would take the client for one on a Unix socket.
+  if (isTcp && socket.remoteAddress === undefined) {
+    socket.destroy();
+    return undefined;
+  }
+  return new TcpSocket(socket, certificates, SQL_PROTOCOLS);
+}
+
+/** Takes a paused socket. It may return a replacement, which the listener then tracks instead. */
+type OnAccepted = (socket: net.Socket) => net.Socket | void;
+
+/** Listens like `Sockets.listen`, but delivers plain sockets from which nothing has been read. */
+export async function listenWithoutReading(
+  address: ListenAddress,
+  onAccepted: OnAccepted,
+): Promise<Listener> {
+  if ('path' in address) return listenAtPath(address.path, onAccepted);
+  return listenAt(await addressesOf(address.host), address.port, onAccepted);
+}
 
 /**
  * Resolves a host to the addresses to listen on. Some may be unavailable on this machine, such as `::1` with IPv6
@@ -241,10 +276,9 @@ function newServer(onAccepted: OnAccepted): { server: net.Server; close: () => P
         accepted.destroy();
         return;
       }
-      const socket = withSharedReads(accepted, HIGH_WATER_BYTES);
+      const socket = onAccepted(accepted) ?? accepted;
       sockets.add(socket);
       socket.once('close', () => sockets.delete(socket));
-      onAccepted(socket);
     },
   );
   return { server, close: () => closeServer(server, sockets) };

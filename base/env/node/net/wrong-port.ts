@@ -10,7 +10,11 @@ import type { Protocol } from '../../../wrong-port.ts';
 export function rejectWrongPort(
   socket: net.Socket,
   first: Buffer,
-  { protocol, text }: { readonly protocol: Protocol; readonly text: string },
+  {
+    protocol,
+    text,
+    sqlState,
+  }: { readonly protocol: Protocol; readonly text: string; readonly sqlState?: string },
 ): void {
   if (protocol === 'http') {
     socket.end(answerToHttp(text));
@@ -19,7 +23,7 @@ export function rejectWrongPort(
   }
   const onMessage = (message: Buffer): void => {
     if (socket.writableEnded) return;
-    const { bytes, isLast } = answerToSql(message, text);
+    const { bytes, isLast } = answerToSql(message, text, sqlState);
     if (isLast) socket.end(bytes);
     else socket.write(bytes);
   };

@@ -24,7 +24,8 @@ import { nodeScheduler } from '../../../../base/env/node/node-scheduler.ts';
 import { callerOf, rejectCrossSite, rejectUnknownHost, text } from '../../node/page-callers.ts';
 import { consoleFile } from '../process/console-files.ts';
 import type { FaultOrders, ToDemo, ToNode } from './demo-channel.ts';
-import { DemoChannel } from './demo-channel.ts';
+import { DEMO_TOPIC } from './demo-channel.ts';
+import { IpcChannel } from '../process/ipc-channel.ts';
 import { makeReplay } from '../process/replay-process.ts';
 
 /** The supervisor operations that the console needs. */
@@ -38,7 +39,7 @@ export interface DemoHost {
 
 interface Running {
   readonly child: ChildProcess;
-  readonly line: DemoChannel<ToNode, ToDemo>;
+  readonly line: IpcChannel<ToNode, ToDemo>;
 }
 
 const POLL_TIMEOUT_MS = 1000;
@@ -104,7 +105,7 @@ export class DemoConsole {
   }
 
   onSpawned(node: number, child: ChildProcess): void {
-    const line = new DemoChannel<ToNode, ToDemo>(child, (question) =>
+    const line = new IpcChannel<ToNode, ToDemo>(child, DEMO_TOPIC, (question) =>
       this.#handleNodeRequest(node, question),
     );
     this.#running.set(node, { child, line });

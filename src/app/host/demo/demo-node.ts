@@ -15,7 +15,8 @@ import type { HttpAnswer } from '../../../../base/env/http.ts';
 import { nodeScheduler } from '../../../../base/env/node/node-scheduler.ts';
 import type { QuorateNode } from '../../node/quorate-node.ts';
 import type { FaultOrders, ToDemo, ToNode } from './demo-channel.ts';
-import { DemoChannel, IN_DEMO } from './demo-channel.ts';
+import { DEMO_TOPIC, IN_DEMO } from './demo-channel.ts';
+import { IpcChannel } from '../process/ipc-channel.ts';
 
 const ANSWER_MAX_MS = 18_000;
 /** Time for the last frames to leave the process before it is killed. */
@@ -23,7 +24,7 @@ const FLUSH_DELAY_MS = 20;
 
 export class DemoNode {
   readonly ports: FaultyPorts;
-  readonly #channel: DemoChannel<ToDemo, ToNode>;
+  readonly #channel: IpcChannel<ToDemo, ToNode>;
   #running: { readonly node: QuorateNode; readonly own: NodeConsole } | undefined;
   #killAtVote: number | undefined;
   #stopWatching: (() => void) | undefined;
@@ -42,7 +43,9 @@ export class DemoNode {
 
   private constructor(self: number) {
     this.ports = new FaultyPorts(self);
-    this.#channel = new DemoChannel(process, (question: ToNode) => this.#answer(question));
+    this.#channel = new IpcChannel(process, DEMO_TOPIC, (question: ToNode) =>
+      this.#answer(question),
+    );
     process.once('disconnect', () => {
       this.ports.isSilent = false;
       this.#applyOrders({ faults: NO_FAULTS, killAtVote: undefined });

@@ -87,6 +87,7 @@ import { NodeJoinHandler } from '../join/join-handler.ts';
 import { finishRecovery } from '../recovery/after-recovery.ts';
 import { damageIn, rebuildAdvice } from '../recovery/rebuild.ts';
 import { SelfRepair, keepDamagedData } from '../recovery/self-repair.ts';
+import { joinSharedPort } from '../shared-port/node-end.ts';
 import { NodeBackupPorts } from '../stores/node-backup-ports.ts';
 import { CallPool } from '../workers/call-pool.ts';
 import { readRules, writtenRules } from './client-rules.ts';
@@ -187,6 +188,7 @@ export async function runNode(started: NodeProcess): Promise<number> {
   const etcd = await openEtcdPort(config, { node, sessions, certificates, stretch, isOwnName });
   servers.etcd = etcd;
   await node.start();
+  joinSharedPort(node, certificates);
   etcd?.start();
   recorder.start(() => NodeDisk.inBackground(path.join(dir, 'metrics')));
   repair.finish(node).catch(onFatal);

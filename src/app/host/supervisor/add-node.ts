@@ -16,6 +16,7 @@ import { tryJoin } from '../join/query-members.ts';
 import { makeDataDirectory } from '../directory/data-directory.ts';
 import { lockDirectory } from '../directory/directory-lock.ts';
 import { portProblem } from '../join/free-port.ts';
+import { readHostSettings } from '../directory/host-file.ts';
 import type { HostNode } from '../directory/host-nodes.ts';
 import {
   withNewestMembership,
@@ -38,6 +39,10 @@ export interface Addition {
   readonly settings: NodeSettings;
   /** The existing members to ask for admission. */
   readonly members: readonly NodeAddress[];
+  /** The host's shared port, if it is not saved yet. */
+  readonly sharedPort?: number | 'off' | undefined;
+  /** Once this is aborted, no further attempt is made. */
+  readonly signal?: AbortSignal | undefined;
 }
 
 const ATTEMPTS_MAX = 60;
@@ -57,11 +62,18 @@ export async function addNode(addition: Addition): Promise<NodeConfig> {
 }
 
 /** Adds a node with the settings of the directory's last node, on the next free ports after that node's. */
-export function addNodeLikeLast(dataDir: string): Promise<NodeConfig> {
+export function addNodeLikeLast(dataDir: string, signal?: AbortSignal): Promise<NodeConfig> {
   const known = knownNodes(dataDir);
   const last = must(known.at(-1));
   const members = membersOf(withNewestMembership(known) ?? last);
-  return addNode({ dataDir, host: last.host, ports: last, settings: last.settings, members });
+  return addNode({
+    dataDir,
+    host: last.host,
+    ports: last,
+    settings: last.settings,
+    members,
+    signal,
+  });
 }
 
 async function admit(addition: Addition): Promise<NodeConfig> {
@@ -88,7 +100,7 @@ async function admit(addition: Addition): Promise<NodeConfig> {
         await makeDirectory(config, nodeDirOf(dataDir, nodeId), place.admission);
         return config;
       }
-      if (attempt === ATTEMPTS_MAX) {
+      if (attempt === ATTEMPTS_MAX || addition.signal?.aborted === true) {
         throw new ConfigError(`no node was added: ${place.problems[0] ?? 'no member responds'}`);
       }
       await sleep(ATTEMPT_MS);
@@ -116,11 +128,12 @@ async function makeDirectory(
 }
 
 /** Finds ports that no current or former node in this directory uses, and that no process listens on. */
-async function freePorts({ dataDir, host, ports }: Addition): Promise<Ports> {
+async function freePorts({ dataDir, host, ports, sharedPort }: Addition): Promise<Ports> {
   const nodes = [...knownNodes(dataDir), ...listedNodes(dataDir)];
-  const given = new Set(
+  const given = new Set<unknown>(
     nodes.flatMap((each) => [each.sqlPort, each.httpPort, each.etcdPort, each.peerPort]),
   );
+  given.add(sharedPort ?? readHostSettings(dataDir).sharedPort);
   const next = async (from: number): Promise<number> => {
     for (let port = from; port <= PORT_MAX; port++) {
       if (given.has(port)) continue;

@@ -9,7 +9,8 @@
  * left.
  *
  * The supervisor follows membership changes (host-nodes.ts): it starts a process for a new node directory, and forgets
- * a node that was removed from the cluster.
+ * a node that was removed from the cluster. If the host is to have more nodes than it has founding members, it adds the
+ * others once the cluster is ready. It can also offer one SQL port for all its nodes (shared-port.ts).
  */
 import type { ChildProcess } from 'node:child_process';
 import { spawn } from 'node:child_process';
@@ -24,6 +25,8 @@ import { makeDataDirectory } from '../directory/data-directory.ts';
 import { isLocked, lockDirectory } from '../directory/directory-lock.ts';
 import { FATAL_ERROR, COULD_NOT_START, RESTART_TO_REPAIR } from '../process/exit-codes.ts';
 import { portProblem } from '../join/free-port.ts';
+import type { HostSettings } from '../directory/host-file.ts';
+import { saveHostSettings } from '../directory/host-file.ts';
 import type { HostNode, CurrentMembership } from '../directory/host-nodes.ts';
 import {
   clusterFileOf,
@@ -43,15 +46,25 @@ import { hasData, rebuildAdvice, rebuildCommand } from '../recovery/rebuild.ts';
 import { takeRequest } from '../directory/operator-requests.ts';
 import { queryNode } from '../../admin/query-node.ts';
 import { programPath } from '../package.ts';
+import { HAS_SHARED_PORT } from '../shared-port/messages.ts';
+import { SharedPort } from '../shared-port/shared-port.ts';
+import type { ListenAddress } from '../../../../base/env/sockets.ts';
+import { QuorateError } from '../../../../base/errors.ts';
 import { withPort } from '../../../../base/ip-address.ts';
 import { ConfigError } from '../../node/config.ts';
+import type { ListenConfig } from '../../node/listen-addresses.ts';
+import { listenAddressesOf, nearestAddressOf } from '../../node/listen-addresses.ts';
 import { addressOf } from '../../node/members.ts';
 import { allocatorSettings, heapFlags } from '../../node/memory-shares.ts';
 import { NODES_ON_HOST, containerBudget } from '../process/container-memory.ts';
 import { DATA_DIR, WAITS_FOR_HEADER } from '../../node/wait-reason.ts';
 
-export interface HostOptions {
+export interface HostOptions extends HostSettings {
   readonly dataDir: string;
+  /**
+   * The host and the settings that decide where the nodes listen for SQL clients. The shared port listens there too.
+   */
+  readonly listening: Omit<ListenConfig, 'sqlPort'>;
   /** Delay before restarting a node that has exited. 0 means that the node stays down. */
   readonly restartAfterMs: number;
   /** The nodes that run on this host. */
@@ -101,15 +114,25 @@ export async function runHost(options: HostOptions): Promise<number> {
     throw new ConfigError(`another cluster is running on ${options.dataDir}`);
   }
   try {
-    return await new Supervisor(options).run(await checkPorts(options));
+    const portProblems = await checkPorts(options);
+    await SharedPort.check(sharedAddressesOf(options));
+    const { sharedPort, plannedNodes } = options;
+    saveHostSettings(options.dataDir, { sharedPort, plannedNodes });
+    return await new Supervisor(options).run(portProblems);
   } finally {
     await lock.release();
   }
 }
 
+function sharedAddressesOf({ sharedPort, listening }: HostOptions): readonly ListenAddress[] {
+  return typeof sharedPort === 'number'
+    ? listenAddressesOf({ ...listening, sqlPort: sharedPort })
+    : [];
+}
+
 /**
- * Returns why a node cannot listen, by node id. Throws instead if no node can listen, if a node of an earlier supervisor
- * is still running, or at the first start, when other ports can still be chosen.
+ * Returns why a node cannot listen, by node id. Throws instead if no node can listen, if a node of an earlier
+ * supervisor is still running, or at the first start, when other ports can still be chosen.
  */
 async function checkPorts(options: HostOptions): Promise<ReadonlyMap<number, string>> {
   const given = new Set<string>();
@@ -121,6 +144,9 @@ async function checkPorts(options: HostOptions): Promise<ReadonlyMap<number, str
     for (const port of [sqlPort, httpPort, etcdPort, peerPort]) {
       if (port === undefined) continue;
       const address = `${host}:${port}`;
+      if (port === options.sharedPort) {
+        throw new ConfigError(`--shared-port ${port} is also a port of node ${id}: choose another`);
+      }
       if (given.has(address)) throw new ConfigError(`port ${port} on ${host} is given twice`);
       given.add(address);
       const problem = problems.has(id) ? undefined : await portProblem(host, port);
@@ -146,6 +172,15 @@ export function intOf(name: string, text: string, min: number, max: number): num
   throw new ConfigError(`--${name} takes a whole number from ${min} to ${max}, not "${text}"`);
 }
 
+/** Parses `--shared-port`. An omitted flag keeps its saved value. */
+export function sharedPortOf(
+  flag: string | undefined,
+  saved: HostSettings,
+): HostSettings['sharedPort'] {
+  if (flag === undefined) return saved.sharedPort;
+  return flag === 'off' ? flag : intOf('shared-port', flag, 1, 65535);
+}
+
 class Supervisor {
   readonly #options: HostOptions;
   readonly #clusterId: string;
@@ -158,9 +193,10 @@ class Supervisor {
   readonly #restartTimers = new Map<number, NodeJS.Timeout>();
   /** Nodes that stay down until they have been rebuilt, or their disk has free space. */
   readonly #down = new Set<number>();
+  readonly #sharedPort: SharedPort | undefined;
+  readonly #stopping = new AbortController();
   #console: DemoConsole | undefined;
   #consoleUrl: string | undefined;
-  #isStopping = false;
   #hasServed = false;
   #exitCode = 0;
   #stopped: (() => void) | undefined;
@@ -170,6 +206,8 @@ class Supervisor {
     this.#nodes = new Map(options.nodes.map((node) => [node.id, node]));
     this.#membership = currentMembershipIn(options.dataDir);
     this.#clusterId = options.clusterId ?? clusterIdOf(options.dataDir);
+    const addresses = sharedAddressesOf(options);
+    this.#sharedPort = addresses.length === 0 ? undefined : new SharedPort(addresses, print);
   }
 
   async run(portProblems: ReadonlyMap<number, string>): Promise<number> {
@@ -200,7 +238,8 @@ class Supervisor {
     setInterval(() => this.#followMembers(), MEMBERS_POLL_MS).unref();
     if (await this.#whenReady()) {
       this.#hasServed = true;
-      this.#printConnectionInfo();
+      await this.#addPlannedNodes();
+      if (!this.#isStopping) this.#printConnectionInfo();
     } else if (!this.#isStopping) {
       print(
         `the cluster did not become ready; see the logs in ${path.join(dataDir, 'node*', 'log')}`,
@@ -210,6 +249,30 @@ class Supervisor {
     }
     await stopped;
     return this.#exitCode;
+  }
+
+  /**
+   * Adds nodes until the host has the planned number. They join like any other node, so all hosts agree on the members
+   * whatever their sizes. The plan is then erased, so that a decommissioned node is not replaced.
+   */
+  async #addPlannedNodes(): Promise<void> {
+    const { dataDir, plannedNodes, sharedPort } = this.#options;
+    if (plannedNodes === undefined) return;
+    const { addNodeLikeLast } = await import('./add-node.ts');
+    try {
+      for (let count = this.#nodes.size; count < plannedNodes; count++) {
+        if (this.#isStopping) return;
+        await addNodeLikeLast(dataDir, this.#stopping.signal);
+        this.#followMembers();
+      }
+      saveHostSettings(dataDir, { sharedPort });
+    } catch (error) {
+      if (!(error instanceof QuorateError)) throw error;
+      print(
+        `running ${this.#nodes.size} of ${plannedNodes} nodes until the next start: ${error.message}`,
+      );
+    }
+    await this.#whenReady();
   }
 
   async #openConsole(): Promise<void> {
@@ -286,6 +349,10 @@ class Supervisor {
     return isKnown ? join : [...join, '--peer-port', String(node.peerPort)];
   }
 
+  get #isStopping(): boolean {
+    return this.#stopping.signal.aborted;
+  }
+
   get #memberCount(): number {
     return (this.#membership?.members ?? this.#options.members.split(',')).length;
   }
@@ -322,13 +389,16 @@ class Supervisor {
     makeDataDirectory(dir);
     takeRequest(dir, 'rebuilt');
     const known = readConfig(dir);
-    const nodeCount = this.#options.nodes.length;
+    const nodeCount = Math.max(this.#options.nodes.length, this.#options.plannedNodes ?? 0);
     const budgetBytes = memoryBytes ?? known?.settings.memoryBytes ?? containerBudget(nodeCount);
     const env = {
       ...allocatorSettings(budgetBytes),
       ...process.env,
       [NODES_ON_HOST]: String(nodeCount),
+      ...(this.#console === undefined ? {} : { [IN_DEMO]: '1' }),
+      ...(this.#sharedPort === undefined ? {} : { [HAS_SHARED_PORT]: '1' }),
     };
+    const hasChannel = this.#console !== undefined || this.#sharedPort !== undefined;
     const outputStart = outputStartOf(dir);
     const output = fs.openSync(path.join(dir, 'stderr'), 'a');
     const child = spawn(
@@ -359,19 +429,14 @@ class Supervisor {
       ],
       // Each node gets its own process group, so that Ctrl-C reaches only the supervisor, which then stops the nodes
       // cleanly.
-      this.#console === undefined
-        ? { stdio: ['ignore', output, output], detached: true, env }
-        : {
-            stdio: ['ignore', output, output, 'ipc'],
-            detached: true,
-            env: { ...env, [IN_DEMO]: '1' },
-          },
+      { stdio: ['ignore', output, output, hasChannel ? 'ipc' : 'ignore'], detached: true, env },
     );
     fs.closeSync(output);
     this.#pids.set(node.id, child.pid ?? 0);
     this.#children.set(node.id, child);
     child.once('exit', (code, signal) => this.#onExit(node, code, signal, outputStart));
     this.#console?.onSpawned(node.id, child);
+    this.#sharedPort?.onSpawned(node.id, child);
   }
 
   #onExit(node: HostNode, code: number | null, signal: string | null, start: OutputStart): void {
@@ -502,8 +567,9 @@ class Supervisor {
       pid: this.#pids.get(id) ?? 0,
       ...node,
     }));
+    const sharedPort = this.#sharedPort === undefined ? undefined : this.#options.sharedPort;
     try {
-      fs.writeFileSync(`${file}.new`, JSON.stringify({ nodes }, undefined, 2) + '\n');
+      fs.writeFileSync(`${file}.new`, JSON.stringify({ nodes, sharedPort }, undefined, 2) + '\n');
       fs.renameSync(`${file}.new`, file);
     } catch (error) {
       print(`could not update ${file}: ${String(error)}`);
@@ -511,13 +577,19 @@ class Supervisor {
   }
 
   #printConnectionInfo(): void {
-    const { dataDir } = this.#options;
+    const { dataDir, sharedPort, listening } = this.#options;
     print('the cluster serves. Connect to any node:');
     for (const node of this.#nodes.values()) {
       if (this.#down.has(node.id)) continue;
       process.stdout.write(`  psql -h ${node.host} -p ${node.sqlPort} -U quorate quorate\n`);
       if (node.etcdPort === undefined) continue;
       process.stdout.write(`  etcdctl --endpoints ${node.host}:${node.etcdPort} member list\n`);
+    }
+    if (typeof sharedPort === 'number') {
+      const { host } = nearestAddressOf({ ...listening, sqlPort: sharedPort });
+      process.stdout.write(
+        `or to the shared port, which chooses a node:\n  psql -h ${host} -p ${sharedPort} -U quorate quorate\n`,
+      );
     }
     if (this.#consoleUrl !== undefined) {
       process.stdout.write(
@@ -532,8 +604,9 @@ class Supervisor {
 
   async #stop(): Promise<void> {
     if (this.#isStopping) return;
-    this.#isStopping = true;
+    this.#stopping.abort();
     print('stopping ...');
+    this.#sharedPort?.close();
     for (const pause of this.#restartTimers.values()) clearTimeout(pause);
     await this.#console?.close();
     if (this.#children.size === 0) this.#stopped?.();

@@ -55,7 +55,10 @@ export interface LoginHost {
   /** Returns the authentication rules currently in effect. */
   rules(): AccessRules;
   ownNetworks(): readonly IpRange[];
+  /** Cancels the statement of a session on this node, if the secret matches. */
   onCancelRequest(processId: number, secret: Uint8Array): void;
+  /** Returns undefined unless the request can be forwarded to another node. Resolves once that node has handled it. */
+  forwardCancel(processId: number, secret: Uint8Array): Promise<void> | undefined;
 }
 
 export interface LoginPorts {
@@ -149,11 +152,15 @@ export class ClientLogin {
       case 'gssenc':
         encoder.byte(0x4e);
         return undefined;
-      case 'cancel':
+      case 'cancel': {
         this.#disconnectReason = undefined;
+        // Clients wait for the close before their next statement, so that the request cannot cancel that one.
+        const forwarded = host.forwardCancel(message.processId, message.secret);
+        if (forwarded !== undefined) return forwarded.then(leave);
         host.onCancelRequest(message.processId, message.secret);
         leave();
         return undefined;
+      }
       case 'http':
         this.#disconnectReason =
           'the client sent HTTP to the SQL port: use the port set by --http-port';
