@@ -7,10 +7,13 @@
  */
 import path from 'node:path';
 import process from 'node:process';
+import { must } from '../../base/assert.ts';
 import { QuorateError } from '../../base/errors.ts';
 import { DEFAULT_NODE_COUNT, portsOf, startCluster } from '../driver/cluster.ts';
+import type { Latency } from '../driver/latency.ts';
+import { describeLatency, latencyOf, latencySettings } from '../driver/latency.ts';
 import { describeBuild, describeMachine } from '../driver/machine.ts';
-import { measure } from '../driver/measure.ts';
+import { measure, withSession } from '../driver/measure.ts';
 import type { Measurement, RunResult } from '../driver/result.ts';
 import { RESULT_FORMAT } from '../driver/result.ts';
 import type { Target } from '../driver/target.ts';
@@ -18,10 +21,13 @@ import { makeDirectory, writeResult, writeText } from '../result-file.ts';
 import type { Workload } from '../workload.ts';
 import { findWorkload } from '../workloads/catalog.ts';
 import { formatNumber } from './chart.ts';
+import { curvesOf } from './curves.ts';
+import { mainFindings } from './findings.ts';
+import { checkReadme, updateReadme } from './readme-chart.ts';
 import { renderReport } from './report.ts';
 import { SplitTable } from './split-table.ts';
 import type { Cell, CellGroup } from './sweeps.ts';
-import { planCells } from './sweeps.ts';
+import { planCells, warmUpSecondsOf } from './sweeps.ts';
 import type { PipelineFlags } from '../../src/bin/cli/bench-commands.ts';
 
 const WORKLOAD = 'point-write';
@@ -35,16 +41,17 @@ const BYTES = 256;
 const FIRST_WARM_UP_S = 10;
 const QUICK_FIRST_WARM_UP_S = 6;
 const WARM_UP_CLIENTS = 64;
-const WARM_UP_S = 1.5;
 /** Estimated seconds per group for starting, loading, checking and stopping. */
 const GROUP_S = 7;
-const CELL_S = 1;
+/** Estimated seconds per cell besides its window, mostly for the warm-up. */
+const CELL_S = 2.5;
 
 interface Plan {
   readonly groups: readonly CellGroup[];
   readonly seconds: number;
   readonly repeat: number;
   readonly firstWarmUp: number;
+  readonly latency: Latency | undefined;
   readonly out: string;
   readonly ports: {
     readonly sqlPort: number;
@@ -59,16 +66,18 @@ export async function runPipelineCommand(
 ): Promise<number> {
   const plan = planOf(flags);
   const { groups, repeat } = plan;
+  if (flags.readme !== undefined) checkReadme(flags.readme);
   makeDirectory(plan.out);
   const cells = groups.reduce((sum, group) => sum + group.cells.length, 0);
   print(`measuring ${cells} configurations ${repeat} times each: about ${minutesOf(plan)} minutes`);
+  if (plan.latency !== undefined) print(`with ${describeLatency(plan.latency)}`);
   const result: RunResult = {
     format: RESULT_FORMAT,
     date: new Date().toISOString(),
     machine: describeMachine(),
     build: describeBuild(),
     command: ['bench', 'pipeline', ...args],
-    settings: { nodes: DEFAULT_NODE_COUNT, isFresh: true },
+    settings: { nodes: DEFAULT_NODE_COUNT, isFresh: true, ...latencySettings(plan.latency) },
     measurements: [],
   };
   const measurements: Measurement[] = [];
@@ -79,7 +88,13 @@ export async function runPipelineCommand(
       writeReport(plan.out, { ...result, measurements });
     }
   }
+  for (const { layout, summary } of curvesOf({ ...result, measurements }))
+    for (const finding of mainFindings(summary)) print(`${layout}: ${finding}`);
   print(`wrote ${path.join(plan.out, 'bench-report.html')} and bench-report.json`);
+  if (flags.readme !== undefined) {
+    updateReadme(flags.readme, { ...result, measurements });
+    print(`updated ${flags.readme} and its chart`);
+  }
   return measurements.every(({ violations }) => violations.length === 0) ? 0 : 1;
 }
 
@@ -94,7 +109,8 @@ function planOf(flags: PipelineFlags): Plan {
     groups: planCells(flags.only?.split(','), quick),
     seconds: flags.seconds ?? (quick ? 2 : 5),
     repeat: flags.repeat ?? (quick ? 1 : 3),
-    firstWarmUp: quick ? QUICK_FIRST_WARM_UP_S : FIRST_WARM_UP_S,
+    firstWarmUp: flags.warmup ?? (quick ? QUICK_FIRST_WARM_UP_S : FIRST_WARM_UP_S),
+    latency: latencyOf(flags),
     out: path.resolve(flags.out),
     ports: portsOf(flags),
   };
@@ -103,7 +119,7 @@ function planOf(flags: PipelineFlags): Plan {
 function minutesOf({ groups, repeat, seconds, firstWarmUp }: Plan): number {
   let total = 0;
   for (const { cells } of groups) {
-    total += GROUP_S + firstWarmUp + cells.length * (seconds + WARM_UP_S + CELL_S);
+    total += GROUP_S + firstWarmUp + cells.length * (seconds + CELL_S);
   }
   return Math.ceil((total * repeat) / 60);
 }
@@ -114,26 +130,49 @@ async function measureGroup(
   repetition: number,
 ): Promise<Measurement[]> {
   const nodes = DEFAULT_NODE_COUNT;
-  const cluster = await startCluster({ nodes, ...plan.ports, flags: group.flags });
+  // Without automatic splits, a busy table keeps the number of ranges that its cell names.
+  const flags = [...group.flags, '--auto-split', 'off'];
+  const cluster = await startCluster({ nodes, ...plan.ports, flags, latency: plan.latency });
   try {
     const measurements: Measurement[] = [];
-    let workload: Workload | undefined;
-    let pipeline = 0;
-    for (const [i, cell] of group.cells.entries()) {
-      const isLoading = workload === undefined || cell.pipeline !== pipeline;
-      workload = isLoading || workload === undefined ? workloadOf(cell) : workload;
-      ({ pipeline } = cell);
-      // Check each table once, after its last cell. The workload object has tracked all writes to it.
-      const isChecking = group.cells[i + 1]?.pipeline !== cell.pipeline;
-      const { seconds } = plan;
-      const options = { isLoading: isLoading && i > 0, isChecking, repetition, seconds };
-      if (i === 0) await warmUp(cluster.target, workload, plan);
-      measurements.push(await measureCell(cluster.target, workload, cell, options));
+    for (const pipeline of new Set(group.cells.map((cell) => cell.pipeline))) {
+      const cells = group.cells.filter((cell) => cell.pipeline === pipeline);
+      const workload = workloadOf(must(cells[0]));
+      await withSession(cluster.target, (session) => workload.load(session));
+      if (measurements.length === 0) await warmUp(cluster.target, workload, plan);
+      const options = { repetition, seconds: plan.seconds };
+      measurements.push(...(await measureTable(cluster.target, workload, cells, options)));
     }
     return measurements;
   } finally {
     await cluster.stop();
   }
+}
+
+interface Window {
+  readonly seconds: number;
+  readonly repetition: number;
+}
+
+/**
+ * Measures the cells that share a loaded table, and then checks the table. The workload has tracked all writes to it.
+ */
+async function measureTable(
+  target: Target,
+  workload: Workload,
+  cells: readonly Cell[],
+  window: Window,
+): Promise<Measurement[]> {
+  const measurements: Measurement[] = [];
+  for (const cell of cells) {
+    const warmUpSeconds = warmUpSecondsOf(cell, measurements.at(-1));
+    if (warmUpSeconds === undefined)
+      print(`skipping ${cell.clients} clients: the setting is saturated`);
+    else measurements.push(await measureCell(target, workload, cell, { ...window, warmUpSeconds }));
+  }
+  const violations = await withSession(target, (session) => workload.check(session));
+  for (const violation of violations) print(`VIOLATED: ${violation}`);
+  return measurements.with(-1, { ...must(measurements.at(-1)), violations });
 }
 
 function workloadOf(cell: Cell): Workload {
@@ -143,37 +182,31 @@ function workloadOf(cell: Cell): Workload {
   return new SplitTable(workload, { rows: ROWS, ranges: cell.ranges });
 }
 
-/** Loads the table and warms up the cluster. */
 async function warmUp(target: Target, workload: Workload, { firstWarmUp }: Plan): Promise<void> {
   const load = { clients: WARM_UP_CLIENTS, warmUpSeconds: 0, seconds: firstWarmUp };
-  await measure(target, workload, { ...load, isChecking: false });
+  await measure(target, workload, { ...load, isLoading: false, isChecking: false });
 }
 
 async function measureCell(
   target: Target,
   workload: Workload,
   cell: Cell,
-  options: {
-    readonly seconds: number;
-    readonly isLoading: boolean;
-    readonly isChecking: boolean;
-    readonly repetition: number;
-  },
+  options: Window & { readonly warmUpSeconds: number },
 ): Promise<Measurement> {
   const { clients, ...rest } = cell;
   const measured = await measure(target, workload, {
     ...options,
     clients,
-    warmUpSeconds: WARM_UP_S,
+    isLoading: false,
+    isChecking: false,
     parameters: { rows: ROWS, bytes: BYTES, ...rest },
     units: { name: 'statements', perOperation: cell.pipeline },
   });
-  const { throughput, violations, errors } = measured;
+  const { throughput, errors } = measured;
   const failed = Object.entries(errors).map(([state, count]) => `, ${count} failed with ${state}`);
   const settings = Object.entries(cell).map(([name, value]) => `${name} ${value}`);
   const rate = formatNumber(throughput * cell.pipeline);
   print(`repetition ${options.repetition}: ${settings.join(', ')}: ${rate} /s${failed.join('')}`);
-  for (const violation of violations) print(`VIOLATED: ${violation}`);
   return measured;
 }
 

@@ -2,9 +2,12 @@
  * Renders the result of `quorate bench pipeline` as a self-contained HTML page that works on phones and in light and
  * dark mode. Values are the medians of the repetitions, and whiskers show their range.
  */
+import { describeLatency, measuredLatency } from '../driver/latency.ts';
 import type { Build, Machine, RunResult } from '../driver/result.ts';
 import type { Chart } from './chart.ts';
 import { formatNumber, renderChart, renderMarker } from './chart.ts';
+import { curvesOf, requestedLatency } from './curves.ts';
+import { GAIN_MIN, aloneFindings, mainFindings } from './findings.ts';
 import type { Markup } from './html.ts';
 import { html } from './html.ts';
 import type { Spread } from '../statistics.ts';
@@ -40,12 +43,12 @@ export function renderReport(result: RunResult): string {
           <p class="lead">
             This report shows how batching and pipelining affect throughput and latency. The
             workload writes single rows by primary key in autocommit mode, on a cluster of
-            ${Number(result.settings['nodes'] ?? 3)} processes. Every write is synced to disk on a
-            majority.
+            ${Number(result.settings['nodes'] ?? 3)} processes. Across ranges, a transaction writes
+            two rows. Every write is synced to disk on a majority.
           </p>
           ${headlines(summaries)} ${renderRun(result)} ${violationsOf(result)}
           ${summaries.length === 0 ? html`<p>This file contains no measurements from <code>quorate bench pipeline</code>.</p>` : []}
-          ${summaries.map(renderSweep)} ${READING}
+          ${renderFindings(result)} ${summaries.map(renderSweep)} ${READING}
         </main>
       </body>
     </html> `;
@@ -83,7 +86,8 @@ function headlines(summaries: readonly Summary[]): Markup {
   </section>`;
 }
 
-function renderRun({ date, machine, build, command, measurements }: RunResult): Markup {
+function renderRun(result: RunResult): Markup {
+  const { date, machine, build, command, measurements } = result;
   const repetitions = Math.max(0, ...measurements.map(({ repetition }) => repetition));
   const seconds = Math.round(Math.max(0, ...measurements.map((each) => each.seconds)));
   const parameters = measurements[0]?.parameters ?? {};
@@ -92,6 +96,7 @@ function renderRun({ date, machine, build, command, measurements }: RunResult): 
     ['Machine', machineOf(machine)],
     ['Quorate', `${build.version}, ${commitOf(build)}`],
     ['Command', `quorate ${command.join(' ')}`],
+    ['Latency', latencyFact(result)],
     ['Table', `${parameters['rows'] ?? '?'} rows of ${parameters['bytes'] ?? '?'} bytes`],
     ['Repetitions', `${repetitions} of ${seconds} s each${noiseOf(repetitions)}`],
   ];
@@ -104,6 +109,20 @@ function renderRun({ date, machine, build, command, measurements }: RunResult): 
         </div>`,
     )}
   </dl>`;
+}
+
+/** States the requested delays, and the real ones under the lightest and the heaviest load. */
+function latencyFact(result: RunResult): string {
+  const requested = requestedLatency(result);
+  if (requested === undefined) return 'none added; use --profile to emulate a network';
+  const counts = result.measurements.map(({ clients }) => clients);
+  const real = [...new Set([Math.min(...counts), Math.max(...counts)])].map((count) => {
+    const measurements = result.measurements.filter(({ clients }) => clients === count);
+    const { rttMs, syncDelayMs } = measuredLatency(measurements.flatMap(({ nodes }) => nodes));
+    const clients = `${count} ${count === 1 ? 'client' : 'clients'}`;
+    return `${formatNumber(rttMs)} and ${formatNumber(syncDelayMs)} ms with ${clients}`;
+  });
+  return `${describeLatency(requested)}; the real means, which include waiting for a busy node, were ${real.join(', and ')}`;
 }
 
 function noiseOf(repetitions: number): string {
@@ -133,6 +152,49 @@ function violationsOf({ measurements }: RunResult): Markup {
   </section>`;
 }
 
+/* ---------- latency against throughput ---------- */
+
+function renderFindings(result: RunResult): Markup {
+  const curves = curvesOf(result);
+  const [first] = curves;
+  if (first === undefined) return html``;
+  const figures = curves.map(({ layout, summary, chart }) => {
+    const findings = [...mainFindings(summary), ...aloneFindings(summary)];
+    return html`<figure>
+      <h3>${layout}</h3>
+      ${chart}
+      <ul>
+        ${findings.map((text) => html`<li>${text}</li>`)}
+      </ul>
+    </figure>`;
+  });
+  return html`<section id="findings">
+    <h2>When each technique pays</h2>
+    <p>
+      Each line follows one setting as the number of clients grows. Lower and further right is
+      better, and a line turns upward where its setting is saturated. A technique pays if it adds at
+      least ${Math.round((GAIN_MIN - 1) * 100)} % of throughput with the same clients, and the
+      repetitions do not overlap. Unless stated otherwise, the other technique is on.
+    </p>
+    ${renderLegend(first.summary.series)}
+    <div class="charts">${figures}</div>
+  </section>`;
+}
+
+function renderLegend(series: readonly Series[]): Markup {
+  return html`<ul class="legend">
+    ${series.map(
+      ({ label }, i) =>
+        html`<li class="s${i}">
+          <svg viewBox="0 0 34 12" aria-hidden="true">
+            <path class="line" d="M0 6H34" />
+            ${renderMarker(i, 17, 6)}</svg
+          >${label}
+        </li>`,
+    )}
+  </ul>`;
+}
+
 /* ---------- one sweep ---------- */
 
 function renderSweep({ sweep, series }: Summary): Markup {
@@ -158,17 +220,7 @@ function renderSweep({ sweep, series }: Summary): Markup {
   return html`<section id="${sweep.id}">
     <h2>${sweep.title}</h2>
     <p>${sweep.what}</p>
-    <ul class="legend">
-      ${series.map(
-        ({ label }, i) =>
-          html`<li class="s${i}">
-            <svg viewBox="0 0 34 12" aria-hidden="true">
-              <path class="line" d="M0 6H34" />
-              ${renderMarker(i, 17, 6)}</svg
-            >${label}
-          </li>`,
-      )}
-    </ul>
+    ${renderLegend(series)}
     <div class="charts">
       <figure>
         ${chart({ yLabel: 'committed statements per second', isLogarithmic: false }, 'throughput')}
@@ -254,7 +306,13 @@ const READING = html`<section id="reading">
       Each point is the median of the repetitions, which alternate between the settings. Its bar
       spans the lowest to the highest result. Where bars overlap, a difference may be noise.
     </li>
-    <li>Values on the horizontal axes are evenly spaced, not drawn to scale.</li>
+    <li>
+      Client counts and settings on the horizontal axes are evenly spaced, not drawn to scale.
+    </li>
+    <li>
+      A line ends early if its setting is so saturated that more clients would wait for many
+      seconds.
+    </li>
     <li>
       The tables show resource usage from the nodes’ counters. Disk syncs, bytes and CPU time are
       totals over all nodes. An operation consists of the statements before one Sync message.

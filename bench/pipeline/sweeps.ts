@@ -35,6 +35,8 @@ export interface Sweep {
   readonly values: readonly (string | number)[];
   readonly quickValues: readonly (string | number)[];
   readonly lines: readonly Line[];
+  /** Set if the lines are the four `SETTINGS`. It names the chart of latency against throughput. */
+  readonly layout?: string;
 }
 
 export const DEFAULT_CELL: Cell = {
@@ -49,6 +51,13 @@ export const DEFAULT_CELL: Cell = {
 const BATCH_ONLY = { 'raft-pipeline': 'off' };
 const PIPELINE_ONLY = { 'raft-batch': 'off' };
 
+export const SETTINGS = {
+  both: { label: 'both on', cell: {} },
+  batching: { label: 'batching only', cell: BATCH_ONLY },
+  pipelining: { label: 'pipelining only', cell: PIPELINE_ONLY },
+  neither: { label: 'both off', cell: { ...BATCH_ONLY, ...PIPELINE_ONLY } },
+} as const satisfies Record<string, Line>;
+
 export const SWEEPS: readonly Sweep[] = [
   {
     id: 'clients',
@@ -60,12 +69,24 @@ export const SWEEPS: readonly Sweep[] = [
     axisLabel: 'clients',
     values: [1, 4, 16, 64, 256],
     quickValues: [1, 16, 64],
-    lines: [
-      { label: 'both on', cell: {} },
-      { label: 'batching only', cell: BATCH_ONLY },
-      { label: 'pipelining only', cell: PIPELINE_ONLY },
-      { label: 'both off', cell: { ...BATCH_ONLY, ...PIPELINE_ONLY } },
-    ],
+    lines: Object.values(SETTINGS),
+    layout: 'One range',
+  },
+  {
+    id: 'across-ranges',
+    title: 'The same across ranges',
+    what:
+      'The table has six ranges, and each node leads two. A transaction writes two random rows, so five of six ' +
+      'transactions commit across ranges. Each range batches and pipelines its own entries.',
+    axis: 'clients',
+    axisLabel: 'clients',
+    values: [1, 4, 16, 64, 256],
+    quickValues: [1, 16, 64],
+    lines: Object.values(SETTINGS).map(({ label, cell }) => ({
+      label,
+      cell: { ...cell, ranges: 6, pipeline: 2 },
+    })),
+    layout: 'Across ranges',
   },
   {
     id: 'raft-batch',
@@ -179,4 +200,22 @@ function sweepsNamed(ids: readonly string[] | undefined): readonly Sweep[] {
 function flagsOf(cell: Cell): string[] {
   const names = ['raft-batch', 'raft-pipeline', 'group-commit'] as const;
   return names.flatMap((name) => [`--${name}`, cell[name]]);
+}
+
+const WARM_UP_S = 1.5;
+/** A cell in which an operation may take longer than this is not measured. */
+const OPERATION_MAX_S = 5;
+
+/**
+ * Returns the warm-up of a cell, or undefined if the cell should be skipped. The warm-up must outlast one operation, or
+ * the window would miss the queue of a saturated setting. `before` is the previous measurement on the same table.
+ */
+export function warmUpSecondsOf(
+  cell: Cell,
+  before: { readonly clients: number; readonly throughput: number } | undefined,
+): number | undefined {
+  if (before === undefined || before.clients >= cell.clients) return WARM_UP_S;
+  // By Little's law, this is the latency if the additional clients add no throughput.
+  const longestS = cell.clients / before.throughput;
+  return longestS > OPERATION_MAX_S ? undefined : Math.max(WARM_UP_S, longestS);
 }

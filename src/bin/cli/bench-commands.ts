@@ -207,7 +207,7 @@ const PIPELINE_FLAGS = {
   only: {
     value: 'name,...',
     description:
-      'Sweeps to run: `clients`, `raft-batch`, `raft-pipeline`, `group-commit` or `client-pipelining`.',
+      'Sweeps to run: `clients`, `across-ranges`, `raft-batch`, `raft-pipeline`, `group-commit` or `client-pipelining`.',
     shownDefault: 'all sweeps',
   },
   seconds: {
@@ -222,10 +222,20 @@ const PIPELINE_FLAGS = {
     range: [1, 100],
     shownDefault: '3, or 1 with --quick',
   },
+  warmup: {
+    value: 'n',
+    description: 'Seconds of warm-up for each new cluster.',
+    range: [1, 3600],
+    shownDefault: '10, or 6 with --quick',
+  },
   out: {
     value: 'dir',
     description: 'Directory for `bench-report.html` and `bench-report.json`.',
     default: '.',
+  },
+  readme: {
+    value: 'file',
+    description: "Update the chart and its caption in this copy of the project's `README.md`.",
   },
   ...LATENCY_FLAGS,
   ...portFlags(65_000),
@@ -420,7 +430,7 @@ export const BENCH: CommandDefinition = {
       name: 'pipeline',
       summary: 'Measure the effect of batching and pipelining',
       details: 'Writes an HTML report.',
-      examples: ['bench pipeline --quick --out ./report'],
+      examples: ['bench pipeline --quick --profile zones --out ./report'],
       flags: PIPELINE_FLAGS,
       run: async ({ flags, args }) =>
         (await import('../../../bench/pipeline/pipeline-command.ts')).runPipelineCommand(
@@ -439,12 +449,10 @@ export const BENCH: CommandDefinition = {
           description: 'HTML file to write.',
           shownDefault: "the result's name with .html",
         },
+        readme: PIPELINE_FLAGS.readme,
       },
       run: async ({ flags, operands: [file = ''] }) =>
-        (await import('../../../bench/pipeline/report-command.ts')).runReportCommand(
-          file,
-          flags.out,
-        ),
+        (await import('../../../bench/pipeline/report-command.ts')).runReportCommand(file, flags),
     }),
     command({
       name: 'placement',
