@@ -3,6 +3,7 @@ import type { BeginOptions, KvClient, SessionTxn } from './kv-client.ts';
 import { KvError } from './kv-errors.ts';
 import { untilAborted } from '../cancellation.ts';
 import type { Timestamp } from '../timestamp.ts';
+import { KEY_MIN, pointSpan } from '../span.ts';
 
 export interface RunOptions extends BeginOptions {
   /**
@@ -41,14 +42,16 @@ export async function runTransaction<T>(
  * raise it to a coarser resolution.
  */
 export async function publishedTimestamp(
-  kv: Pick<KvClient, 'advanceClock' | 'begin'>,
+  kv: Pick<KvClient, 'advanceClock' | 'begin' | 'isUnchanged'>,
   signal: AbortSignal,
   roundUp = (ts: Timestamp): Timestamp => ts,
 ): Promise<Timestamp> {
   const txn = kv.begin({ txnMaxBytes: 0, signal });
   const publish = async (): Promise<Timestamp> => {
     const ts = roundUp(await txn.takeSnapshot());
-    await kv.advanceClock(ts);
+    // A node that leads every range does not gather (CLOCK-5), and may be outside the majority that the publication
+    // reaches. A read at `ts` in the first range binds that node too.
+    await Promise.all([kv.advanceClock(ts), kv.isUnchanged([pointSpan(KEY_MIN)], ts, ts, signal)]);
     return ts;
   };
   try {

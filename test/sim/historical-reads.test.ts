@@ -8,6 +8,7 @@ import { nodeId } from '../../base/ids.ts';
 import type { Announcement } from '../../cluster/protocol/bodies/heartbeats.ts';
 import { MESSAGES } from '../../cluster/protocol/peer-messages.ts';
 import { Setting } from './setting.ts';
+import { addMs } from '../../base/timestamp.ts';
 
 const PAST = 'AS OF SYSTEM TIME follower_read_timestamp()';
 
@@ -59,6 +60,23 @@ describe('a historical read', () => {
       expect(isAhead).toBe('SELECT 1 t');
       const time = must(noted).replace('SELECT 1 ', '');
       const read = `SELECT n FROM t AS OF SYSTEM TIME '${time}'`;
+      const results = await setting.all(writer, ['UPDATE t SET n = n + 1', read]);
+      expect(results).toEqual(['UPDATE 1', `SELECT 1 ${n}`]);
+    }
+  });
+
+  it('at quorate_timestamp() excludes a later commit at a leader that the clock round has missed', async () => {
+    const setting = await Setting.start(1);
+    const { world, cluster } = setting;
+    const [writer, reader] = await world.settle(
+      Promise.all([setting.connect(setting.leader), setting.connect(setting.others[0])]),
+    );
+    await setting.all(writer, ['CREATE TABLE t (n int)', 'INSERT INTO t VALUES (0)']);
+    for (let n = 0; n < 16; n++) {
+      const { hlc } = must(cluster.at(setting.others[0]).node);
+      hlc.forward(addMs(hlc.read(), 100));
+      const [noted] = await setting.all(reader, ['SELECT quorate_timestamp()']);
+      const read = `SELECT n FROM t AS OF SYSTEM TIME '${must(noted).replace('SELECT 1 ', '')}'`;
       const results = await setting.all(writer, ['UPDATE t SET n = n + 1', read]);
       expect(results).toEqual(['UPDATE 1', `SELECT 1 ${n}`]);
     }

@@ -13,7 +13,7 @@ import type { OutputMessage } from '../../session/replication-channel.ts';
 export type PluginOptions = readonly (readonly [name: string, value: string | undefined])[];
 
 export interface LogicalStreamPorts {
-  readonly kv: Pick<KvClient, 'advanceClock' | 'begin' | 'feed' | 'now'>;
+  readonly kv: Pick<KvClient, 'advanceClock' | 'begin' | 'feed' | 'isUnchanged' | 'now'>;
   readonly env: Pick<SteadyFeedPorts, 'scheduler'>;
   readonly scratch: ScratchFiles | undefined;
 }
