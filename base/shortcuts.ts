@@ -6,6 +6,16 @@
 export const SHORTCUTS = [
   /** One round takes the snapshot, and lets the gateway's replicas serve the reads (TXN-29 to TXN-31). */
   'opening-round',
+  /** A gateway with a replica learns of a commit before the leader does (TXN-32). */
+  'early-reply',
+  /** A timestamp is published while its entry is replicated (CLOCK-6). */
+  'early-publish',
+  /** A clock round need not wait for the previous one (CLOCK-6). */
+  'overlapping-rounds',
+  /** The acceptors send their clocks straight to the leader that runs a row program (CLOCK-7). */
+  'relayed-gather',
+  /** A write gathers only for latest reads of its own keys that no other gather has covered (TXN-33). */
+  'covered-reads',
   /** The requests that a gateway sends to one node in one step travel as one message. */
   'batched-requests',
   /** A commit decision waits briefly for its range's next entry, and outcomes are freed in batches. */

@@ -20,4 +20,8 @@ export const SINCE = {
   presumedChecks: 5,
   /** An older node lends no sequence values. */
   sequenceLoans: 5,
+  /** An older leader cannot decode a commit request that accepts an early reply. */
+  earlyReplies: 5,
+  /** A leader would wait in vain for the clock of an older acceptor. */
+  relayedGathers: 5,
 } as const;

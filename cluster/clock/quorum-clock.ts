@@ -8,11 +8,10 @@
  * Any two majorities intersect, so a gather returns at least every timestamp that was published before it began.
  *
  * Both operations are one *round* of messages. The request carries the timestamp to publish (0 for none). The acceptor
- * forwards its clock to that timestamp and replies with its clock value. A node has one round in flight at a time.
- * Callers that arrive meanwhile share the next round, because a round that began before their call could miss a
- * publication. Rounds are numbered, so a late reply never counts for another round. A round first goes to just enough
- * acceptors for a majority, preferring those that replied last. If they are slow, it is resent to all that have not
- * replied.
+ * forwards its clock to that timestamp and replies with its clock value. Callers share the next round, because a round
+ * that began before their call could miss a publication. That round begins when the previous one has finished or is
+ * `OVERLAP_MS` old. A round first goes to just enough acceptors for a majority, preferring those that replied last. If
+ * they are slow, it is resent to all that have not replied.
  *
  * - CLOCK-1: an acceptor replies only with a value that its durable clock ceiling covers (`onRound`).
  * - CLOCK-3: the acceptor set can change, and every frame carries the generation of the set that its sender knows. A
@@ -22,11 +21,14 @@
  *   limits how far the local wall clock can raise the HLC (clock-guard.ts).
  * - CLOCK-5: a node that holds the lease of every range can gather without a round. The leader of a range has assigned
  *   or been forwarded to every timestamp committed in that range, and this node leads them all.
+ * - CLOCK-6: a timestamp may be published before its commit is known (`publishAhead`). It counts as published only
+ *   when a round with at least that timestamp has finished (`whenPublished`).
  */
 import { assert } from '../../base/assert.ts';
 import type { NodeId } from '../../base/ids.ts';
 import type { MaybePromise } from '../../base/maybe-promise.ts';
 import { isPromise } from '../../base/maybe-promise.ts';
+import type { Shortcuts } from '../../base/shortcuts.ts';
 import { isBroken } from '../../base/sim-hooks/mutant.ts';
 import { reached } from '../../base/sim-hooks/probe.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
@@ -60,11 +62,29 @@ interface Waiter {
   readonly sinceMs: number;
 }
 
+interface Round {
+  number: number;
+  /** The timestamp to publish. Once the round has begun, it includes those of the earlier rounds in flight. */
+  ts: Timestamp;
+  /** True if no client waits for the round. It then does not delay the next one. */
+  isBackground: boolean;
+  beganMs: number;
+  waiters: Waiter[];
+}
+
 /**
- * A round without a majority after `WIDEN_MS` is sent to all acceptors that have not replied, and again every
- * `RESEND_MS`.
+ * On a fast network a node has one round in flight, which limits the load on the acceptors. On a slow one, a caller
+ * waits at most this long for its round to begin.
  */
-const WIDEN_MS = 20;
+const OVERLAP_MS = 5;
+const IN_FLIGHT_MAX = 64;
+const FIRST_ROUND_MAX = 2 ** 20;
+/**
+ * A round is slow if it takes twice as long as the last one, within these bounds. It is then sent to all acceptors that
+ * have not replied, and again every `RESEND_MS`.
+ */
+const SLOW_MIN_MS = 20;
+const SLOW_MAX_MS = 400;
 const RESEND_MS = 150;
 /**
  * How long `tryGather` and `tryPublish` wait for a majority. They fail sooner if this node knows that it is partitioned
@@ -82,24 +102,31 @@ export class QuorumClock {
   /** The newest generation of the acceptor set seen in any frame. */
   #newestSeenGeneration = 0;
 
-  #round = 0;
-  /** `#current` holds the callers that share the round in flight. `#next` holds those that wait for the next round. */
-  #current: Waiter[] = [];
-  #next: Waiter[] = [];
-  #currentPublish = TS_ZERO;
-  #nextPublish = TS_ZERO;
-  #answered = new Set<NodeId>();
+  readonly #inFlightMax: number;
+  /** Oldest first. */
+  #inFlight: Round[] = [];
+  #next: Round | undefined;
+  /** Round numbers start at a random value, so that a reply to an earlier process of this node matches no round. */
+  #lastBegun: number;
+  #lastFinished = 0;
+  /** The newest round that each acceptor has answered. */
+  readonly #answered = new Map<NodeId, number>();
   /** The other acceptors, ordered with the most recent responder first. */
   #peersByLastReply: NodeId[];
   #highest = TS_ZERO;
-  #isInFlight = false;
+  /** The highest timestamp of a finished round. */
+  #published = TS_ZERO;
+  /** The duration of the last finished round. */
+  #roundTripMs = 0;
+  /** Begins the next round, if the previous one has not finished by then. */
+  #overlap: Timer | undefined;
   #isDeferred = false;
   #resend: Timer | undefined;
   /** The number of rounds started, for metrics. */
   #roundsTotal = 0;
 
   constructor(
-    ports: { env: Env; hlc: Hlc; ceiling: ClockCeiling; peers: ClockPeers },
+    ports: { env: Env; hlc: Hlc; ceiling: ClockCeiling; peers: ClockPeers; shortcuts: Shortcuts },
     self: NodeId,
     acceptors: Acceptors,
   ) {
@@ -110,7 +137,9 @@ export class QuorumClock {
     this.#peers = ports.peers;
     this.#self = self;
     this.#acceptors = acceptors;
-    this.#peersByLastReply = allAcceptors(acceptors).filter((acceptor) => acceptor !== self);
+    this.#inFlightMax = ports.shortcuts['overlapping-rounds'] ? IN_FLIGHT_MAX : 1;
+    this.#lastBegun = Math.floor(ports.env.random.next() * FIRST_ROUND_MAX);
+    this.#peersByLastReply = peersOf(self, acceptors);
   }
 
   get acceptors(): Acceptors {
@@ -132,13 +161,15 @@ export class QuorumClock {
   setAcceptors(acceptors: Acceptors): void {
     if (acceptors.generation <= this.#acceptors.generation) return;
     this.#acceptors = acceptors;
-    this.#peersByLastReply = allAcceptors(acceptors).filter((acceptor) => acceptor !== this.#self);
-    if (!this.#isInFlight) return;
+    this.#peersByLastReply = peersOf(this.#self, acceptors);
+    if (this.#inFlight.length === 0) return;
     reached('clock: the acceptors changed during a round');
     this.#resend?.cancel();
-    this.#next = [...this.#current, ...this.#next];
-    this.#nextPublish = maxTimestamp(this.#nextPublish, this.#currentPublish);
-    this.#begin();
+    const rounds = this.#openRounds();
+    const ts = rounds.reduce((highest, round) => maxTimestamp(highest, round.ts), TS_ZERO);
+    const waiters = rounds.flatMap((round) => round.waiters);
+    this.#inFlight = [];
+    this.#begin({ number: 0, ts, isBackground: false, beganMs: 0, waiters });
   }
 
   /** Returns whether the acceptors are exactly these nodes, with no change in progress. */
@@ -154,6 +185,21 @@ export class QuorumClock {
 
   get roundsTotal(): number {
     return this.#roundsTotal;
+  }
+
+  /** The number of the last round that has begun. A round with a higher number begins after this call. */
+  get lastBegun(): number {
+    return this.#lastBegun;
+  }
+
+  /** The number of the last round that has finished. Every round is a gather, so the HLC has its result. */
+  get lastFinished(): number {
+    return this.#lastFinished;
+  }
+
+  /** The time after which a reply of an acceptor is overdue. */
+  get slowMs(): number {
+    return Math.min(SLOW_MAX_MS, Math.max(SLOW_MIN_MS, 2 * this.#roundTripMs));
   }
 
   /** Returns a timestamp at or above everything published before this call, and forwards the local HLC to it. */
@@ -193,6 +239,30 @@ export class QuorumClock {
     return this.#join(ts, true);
   }
 
+  /** Like `tryPublish`, for periodic work. No other caller waits for this round to finish. */
+  publishInBackground(ts: Timestamp): Promise<Timestamp> {
+    return this.#join(ts, true, true);
+  }
+
+  /** Starts to publish a timestamp that `whenPublished` will probably be asked for. */
+  publishAhead(ts: Timestamp): void {
+    if (ts > this.#published) this.#roundWith(ts);
+  }
+
+  /**
+   * Waits until `ts` is published, using an earlier round if possible. Unlike `publish`, this is no gather. With
+   * `mayFail`, it throws like `tryPublish`.
+   */
+  whenPublished(ts: Timestamp, mayFail = false): Promise<unknown> | undefined {
+    if (ts <= this.#published) return undefined;
+    const round = this.#roundWith(ts);
+    return round !== this.#next && isBroken('CLOCK-6') ? undefined : this.#waitFor(round, mayFail);
+  }
+
+  #roundWith(ts: Timestamp): Round {
+    return this.#inFlight.find((round) => round.ts >= ts) ?? this.#want(ts, false);
+  }
+
   /**
    * Returns whether this node and `peer` are both acceptors and together form a majority. If so, any request to the
    * peer can double as a gather: the request carries this node's clock reading, and the reply carries the peer's.
@@ -201,6 +271,14 @@ export class QuorumClock {
     const { members } = this.#acceptors;
     if (peer === this.#self || members.length > 3 || !this.#isSettled()) return false;
     return members.includes(this.#self) && members.includes(peer);
+  }
+
+  /** Returns the acceptors to ask, so that they form a majority together with this node and `peer`. */
+  majorityWith(peer: NodeId): readonly NodeId[] {
+    const others = this.#peersByLastReply.filter((acceptor) => acceptor !== peer);
+    const { members, outgoing } = this.#acceptors;
+    if (outgoing.length > 0) return others;
+    return others.slice(0, Math.max(0, others.length - Math.floor((members.length - 1) / 2)));
   }
 
   /**
@@ -233,21 +311,44 @@ export class QuorumClock {
   }
 
   onAnswer(from: NodeId, answer: RoundAnswer): void {
-    if (!this.#isInFlight || answer.round !== this.#round || !this.isCurrent) return;
+    const [oldest] = this.#inFlight;
+    if (oldest === undefined || !this.isCurrent) return;
+    if (answer.round < oldest.number || answer.round > this.#lastBegun) return;
+    if (this.#hasAnswered(from, answer.round)) return;
     this.#highest = maxTimestamp(this.#highest, answer.ts);
-    this.#answered.add(from);
+    this.#answered.set(from, answer.round);
     if (from !== this.#self) this.#noteAnswer(from);
-    if (isQuorum(this.#acceptors, (node) => this.#answered.has(node))) this.#finish();
+    const last = this.#inFlight.findLastIndex(({ number }) =>
+      isQuorum(this.#acceptors, (node) => this.#hasAnswered(node, number)),
+    );
+    if (last >= 0) this.#finish(last + 1);
   }
 
-  #join(publish: Timestamp, mayFail = false): Promise<Timestamp> {
-    this.#nextPublish = maxTimestamp(this.#nextPublish, publish);
+  /**
+   * CLOCK-6: a reply to a later round counts too, because that round began later and carries at least the same `ts`.
+   */
+  #hasAnswered(node: NodeId, round: number): boolean {
+    return (this.#answered.get(node) ?? 0) >= round;
+  }
+
+  #join(publish: Timestamp, mayFail = false, isBackground = false): Promise<Timestamp> {
+    return this.#waitFor(this.#want(publish, isBackground), mayFail);
+  }
+
+  #waitFor(round: Round, mayFail: boolean): Promise<Timestamp> {
     const sinceMs = mayFail ? this.#env.clock.monotonicMs() : 0;
-    const promise = new Promise<Timestamp>((resolve, reject) =>
-      this.#next.push({ resolve, reject: mayFail ? reject : undefined, sinceMs }),
+    return new Promise((resolve, reject) =>
+      round.waiters.push({ resolve, reject: mayFail ? reject : undefined, sinceMs }),
     );
+  }
+
+  /** Returns the next round, which will publish `ts`. */
+  #want(ts: Timestamp, isBackground: boolean): Round {
+    const next = (this.#next ??= { number: 0, ts, isBackground, beganMs: 0, waiters: [] });
+    next.ts = maxTimestamp(next.ts, ts);
+    next.isBackground &&= isBackground;
     this.#scheduleRound();
-    return promise;
+    return next;
   }
 
   /**
@@ -255,43 +356,56 @@ export class QuorumClock {
    * round.
    */
   #scheduleRound(): void {
-    if (this.#isInFlight || this.#isDeferred) return;
+    if (this.#isDeferred || this.#overlap !== undefined) return;
     this.#isDeferred = true;
     this.#env.scheduler.defer(() => {
       this.#isDeferred = false;
-      if (!this.#isInFlight && this.#next.length > 0) this.#begin();
+      this.#beginIfDue();
     });
   }
 
-  #begin(): void {
-    this.#round++;
+  #beginIfDue(): void {
+    const next = this.#next;
+    if (next === undefined || this.#inFlight.length >= this.#inFlightMax) return;
+    const { clock, scheduler } = this.#env;
+    const previous = this.#inFlight.findLast((round) => !round.isBackground);
+    const waitMs = previous === undefined ? 0 : previous.beganMs + OVERLAP_MS - clock.monotonicMs();
+    if (waitMs <= 0) this.#begin(next);
+    else this.#overlap ??= scheduler.after(waitMs, () => this.#begin(next));
+  }
+
+  #begin(round: Round): void {
+    this.#overlap?.cancel();
+    this.#overlap = this.#next = undefined;
+    round.number = ++this.#lastBegun;
+    round.ts = maxTimestamp(round.ts, this.#inFlight.at(-1)?.ts ?? TS_ZERO);
+    round.beganMs = this.#env.clock.monotonicMs();
     this.#roundsTotal++;
-    this.#isInFlight = true;
-    this.#current = this.#next;
-    this.#next = [];
-    this.#currentPublish = this.#nextPublish;
-    this.#nextPublish = TS_ZERO;
-    this.#answered = new Set();
-    this.#highest = TS_ZERO;
+    if (this.#inFlight.push(round) === 1) this.#resendAfter(this.slowMs);
     const { members, outgoing } = this.#acceptors;
     const majority = outgoing.length === 0 ? Math.floor(members.length / 2) + 1 : Infinity;
-    this.#send(majority - (this.#isAcceptor() ? 1 : 0), WIDEN_MS);
+    this.#send(round, this.#peersByLastReply.slice(0, majority - (this.#isAcceptor() ? 1 : 0)));
   }
 
-  /** Sends the round to the first `count` acceptors that have not replied, and schedules a resend after `againMs`. */
-  #send(count: number, againMs: number): void {
-    const round = this.#round;
-    this.#resend = this.#env.scheduler.after(againMs, () => {
-      if (!this.#isInFlight || this.#round !== round) return;
+  /** Schedules a resend of the newest round to the acceptors that the oldest one still lacks. */
+  #resendAfter(delayMs: number): void {
+    this.#resend = this.#env.scheduler.after(delayMs, () => {
+      const [oldest, newest] = [this.#inFlight[0], this.#inFlight.at(-1)];
+      if (oldest === undefined || newest === undefined) return;
       reached('clock: a slow round was resent to all acceptors');
       this.#rejectOverdue();
-      this.#send(Infinity, RESEND_MS);
+      this.#resendAfter(RESEND_MS);
+      const silent = this.#peersByLastReply.filter(
+        (node) => !this.#hasAnswered(node, oldest.number),
+      );
+      this.#send(newest, silent);
     });
-    const request: RoundRequest = { round, ts: this.#currentPublish };
-    const silent = this.#peersByLastReply.filter((acceptor) => !this.#answered.has(acceptor));
-    for (const acceptor of silent.slice(0, count)) this.#peers.sendRound(acceptor, request);
-    if (!this.#isAcceptor() || this.#answered.has(this.#self)) return;
-    this.#hlc.forward(request.ts);
+  }
+
+  #send({ number: round, ts }: Round, acceptors: readonly NodeId[]): void {
+    for (const acceptor of acceptors) this.#peers.sendRound(acceptor, { round, ts });
+    if (!this.#isAcceptor() || this.#hasAnswered(this.#self, round)) return;
+    this.#hlc.forward(ts);
     const shown = this.#hlc.read();
     const covered: MaybePromise<void> = this.#ceiling.ensure(shown);
     const answer = (): void => this.onAnswer(this.#self, { round, ts: shown });
@@ -323,27 +437,46 @@ export class QuorumClock {
     const isPartitioned = this.#peers.isPartitioned();
     const isLate = ({ reject, sinceMs }: Waiter): boolean =>
       reject !== undefined && (isPartitioned || sinceMs < before);
-    const late = [...this.#current, ...this.#next].filter(isLate);
-    if (late.length === 0) return;
-    this.#current = this.#current.filter((waiter) => !isLate(waiter));
-    this.#next = this.#next.filter((waiter) => !isLate(waiter));
-    const error = new KvError(
-      'unavailable',
-      'could not reach a majority of the quorum clock acceptors',
-    );
-    for (const { reject } of late) reject?.(error);
+    for (const round of this.#openRounds()) {
+      const late = round.waiters.filter(isLate);
+      if (late.length === 0) continue;
+      round.waiters = round.waiters.filter((waiter) => !isLate(waiter));
+      const error = new KvError(
+        'unavailable',
+        'could not reach a majority of the quorum clock acceptors',
+      );
+      for (const { reject } of late) reject?.(error);
+    }
   }
 
-  #finish(): void {
-    this.#isInFlight = false;
-    this.#resend?.cancel();
-    const waiters = this.#current;
-    const highest = this.#highest;
-    this.#current = [];
-    this.#hlc.forward(highest);
-    for (const waiter of waiters) waiter.resolve(highest);
-    if (this.#next.length > 0) this.#scheduleRound();
+  #openRounds(): readonly Round[] {
+    return this.#next === undefined ? this.#inFlight : [...this.#inFlight, this.#next];
   }
+
+  /** Finishes the oldest `count` rounds. */
+  #finish(count: number): void {
+    const nowMs = this.#env.clock.monotonicMs();
+    this.#resend?.cancel();
+    this.#hlc.forward(this.#highest);
+    for (const { number, ts, beganMs, waiters } of this.#inFlight.splice(0, count)) {
+      this.#lastFinished = number;
+      this.#published = maxTimestamp(this.#published, ts);
+      this.#roundTripMs = nowMs - beganMs;
+      for (const waiter of waiters) waiter.resolve(this.#highest);
+    }
+    const [oldest] = this.#inFlight;
+    if (oldest !== undefined) this.#resendAfter(Math.max(0, oldest.beganMs + this.slowMs - nowMs));
+    this.#overlap?.cancel();
+    this.#overlap = undefined;
+    if (this.#next !== undefined) this.#scheduleRound();
+  }
+}
+
+/** Returns the other acceptors. Their order depends on the node, so that the rounds of all nodes spread over them. */
+function peersOf(self: NodeId, acceptors: Acceptors): NodeId[] {
+  const all = allAcceptors(acceptors);
+  const first = all.includes(self) ? all.indexOf(self) : self % all.length;
+  return [...all.slice(first), ...all.slice(0, first)].filter((acceptor) => acceptor !== self);
 }
 
 /** Ignores a failure to write the clock ceiling. A log failure terminates the node, so no reply is sent. */

@@ -8,6 +8,7 @@ import type { Env } from '../../base/env/env.ts';
 import type { NodeInfo } from '../../base/kv/kv-client.ts';
 import type { Hlc } from '../clock/hlc.ts';
 import type { QuorumClock } from '../clock/quorum-clock.ts';
+import type { RelayedGathers } from '../clock/relayed-gathers.ts';
 import type { DiskMonitor } from '../space/disk-monitor.ts';
 import type { RangeRouter } from './routing/range-router.ts';
 import type { RangeSender } from './routing/range-sender.ts';
@@ -20,6 +21,8 @@ import type { OpenSnapshots } from './reads/open-snapshots.ts';
 import type { OpeningRounds } from './reads/gateway-rounds.ts';
 import type { SpillOptions } from './writes/page-store.ts';
 import type { PeerQuestions } from './peer-questions.ts';
+import type { CommitSender } from './commit/commit-sender.ts';
+import type { PrepareNotices } from './commit/prepare-notices.ts';
 import type { Recovery } from './commit/recovery.ts';
 import type { SchemaInvalidations } from './schema-invalidations.ts';
 import type { LocalVersions } from './writes/unchanged-rows.ts';
@@ -35,6 +38,7 @@ export interface TxnServices {
   readonly shortcuts: Shortcuts;
   readonly hlc: Hlc;
   readonly clock: QuorumClock;
+  readonly relays: RelayedGathers;
   readonly router: RangeRouter;
   readonly sender: RangeSender;
   readonly replicas: LocalReplicas;
@@ -49,6 +53,8 @@ export interface TxnServices {
     of(range: RangeId): Timestamp;
   };
   readonly readLeases: ReadLeases;
+  readonly commits: CommitSender;
+  readonly notices: PrepareNotices;
   readonly recovery: Recovery;
   readonly deadlocks: DeadlockDetector;
   readonly census: LockCensus;
@@ -82,11 +88,11 @@ export class IdSource {
 
   /**
    * Returns a new id. `aheadMs` dates it in the future, so that the outcome horizon does not pass an attempt that needs
-   * that long to stage its writes (TXN-12).
+   * that long to stage its writes (TXN-12). The id's time is above the stamps of all frames sent so far (TXN-33).
    */
   next(aheadMs = 0): AttemptId {
     this.#counter = (this.#counter + 1) % 0x100000000;
-    return makeAttemptId(addMs(this.#hlc.read(), aheadMs), this.#self, this.#counter);
+    return makeAttemptId(addMs(this.#hlc.next(), aheadMs), this.#self, this.#counter);
   }
 
   /** Returns a new id with the time of `earlier`, so that a repeated attempt keeps its priority (TXN-14). */

@@ -18,6 +18,7 @@ import type { Timestamp } from '../../base/timestamp.ts';
 import { LockTable } from './locks/lock-table.ts';
 import { LeaderStats } from '../placement/leader-stats.ts';
 import type { Command } from '../replica/command.ts';
+import { EarlyReplies } from './commit/early-replies.ts';
 import { PendingWrites } from './commit/pending-writes.ts';
 import type { PendingCommit } from './commit/pending-writes.ts';
 import { LatestReadGuard } from './reads/latest-read-guard.ts';
@@ -47,6 +48,7 @@ export class LeaderState {
   readonly readLeases = new ReadLeaseTable();
   readonly guard = new LatestReadGuard();
   readonly keyLeases: KeyLeases;
+  readonly earlyReplies: EarlyReplies;
   /** Exists only while commits in this range may have to be backdated (TXN-24). */
   recentReads: RecentReads | undefined;
   /** The lock requests that are currently waiting, at most one (the newest) per transaction. */
@@ -107,6 +109,7 @@ export class LeaderState {
     this.keyLeases = new KeyLeases(env);
     this.locks = new LockTable(term, rangeId);
     this.reservations = new ReservationTable(env, this.locks);
+    this.earlyReplies = new EarlyReplies(this.pending, this.locks);
   }
 
   /** Releases the row locks and the reservations of a transaction that has ended. */
@@ -128,6 +131,11 @@ export class LeaderState {
   isLockedForQueuedProgram(key: Key): boolean {
     const owner = this.locks.ownerOf(key);
     return owner !== undefined && this.turns.get(owner) === key;
+  }
+
+  /** The log index of the newest unapplied proposal. There must be one. */
+  get lastProposedIndex(): number {
+    return must(this.#proposals.at(-1)).index;
   }
 
   addProposal(proposal: Proposal): void {

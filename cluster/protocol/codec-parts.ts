@@ -3,6 +3,7 @@
  * malformed input.
  */
 import { type ByteReader, type ByteWriter, ByteDecodeError } from '../../base/bytes.ts';
+import { type NodeId, NODE_ID_MAX, nodeId } from '../../base/ids.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
 import type { NewFence } from '../../base/kv/kv-client.ts';
 import type { LockGrant, LogPosition, RangeRequest, Write } from './requests.ts';
@@ -34,6 +35,12 @@ export function readTs(reader: ByteReader): Timestamp {
   const ts = reader.f64();
   if (!Number.isSafeInteger(ts) || ts < 0) throw new ByteDecodeError('invalid timestamp');
   return ts as Timestamp;
+}
+
+export function readNodeId(reader: ByteReader): NodeId {
+  const id = reader.varint();
+  if (id < 1 || id > NODE_ID_MAX) throw new ByteDecodeError('node id out of range');
+  return nodeId(id);
 }
 
 export function writeNewFences(out: ByteWriter, fences: readonly NewFence[]): void {

@@ -13,8 +13,8 @@ import type { Timestamp } from '../../base/timestamp.ts';
 import type { MembershipRecord } from '../membership/membership-record.ts';
 import type { SurveyRequest, SurveyResponse } from '../placement/survey.ts';
 import { call, cast } from '../transport/peer-message.ts';
-import type { RoundAnswer, RoundRequest } from './bodies/clock-rounds.ts';
-import { ROUND_CODEC } from './bodies/clock-rounds.ts';
+import type { PrepareNotice, Relay, RoundAnswer, RoundRequest } from './bodies/clock-rounds.ts';
+import { NOTICES_CODEC, RELAY_CODEC, ROUND_CODEC } from './bodies/clock-rounds.ts';
 import type { FeedAnswer, FeedPull } from './bodies/feeds.ts';
 import type {
   Announcement,
@@ -108,6 +108,27 @@ export const MESSAGES = {
     request: ROUND_CODEC,
     route: 'acceptor to node',
     purpose: 'Answer a round of the quorum clock.',
+  }),
+  clockRelay: cast<Relay>({
+    name: 'clock.relay',
+    since: 5,
+    request: RELAY_CODEC,
+    route: 'gateway to acceptors',
+    purpose: "Ask for the acceptor's clock to be sent to a leader.",
+  }),
+  clockRelayed: cast<Relay>({
+    name: 'clock.relayed',
+    since: 5,
+    request: RELAY_CODEC,
+    route: 'acceptor to leader',
+    purpose: 'Deliver that clock.',
+  }),
+  prepareNotices: cast<readonly PrepareNotice[]>({
+    name: 'clock.prepared',
+    since: 5,
+    request: NOTICES_CODEC,
+    route: 'leader to gateway',
+    purpose: 'Announce prepare timestamps, so that they are published during replication.',
   }),
 
   /* ---------- replication ---------- */

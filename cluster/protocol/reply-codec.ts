@@ -8,8 +8,22 @@ import type { Key } from '../../base/span.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
 import type { KvRow } from '../../base/kv/kv-client.ts';
 import { msgpack } from '../transport/body-codec.ts';
-import { readGrant, readPosition, readTs, writeGrant, writePosition } from './codec-parts.ts';
-import type { LockedReply, PackedReply, RangeReply, RowsReply, ValuesReply } from './requests.ts';
+import {
+  readGrant,
+  readNodeId,
+  readPosition,
+  readTs,
+  writeGrant,
+  writePosition,
+} from './codec-parts.ts';
+import type {
+  EarlyReply,
+  LockedReply,
+  PackedReply,
+  RangeReply,
+  RowsReply,
+  ValuesReply,
+} from './requests.ts';
 import { readList, writeValue, readValue } from '../../base/kv/field-codec.ts';
 
 const OTHER_CODEC = msgpack<RangeReply>();
@@ -23,6 +37,7 @@ const DONE = 5;
 const ROWS = 6;
 const REVALIDATED = 7;
 const PACKED = 8;
+const EARLY = 22;
 
 export function writeReply(out: ByteWriter, reply: RangeReply): void {
   switch (reply.kind) {
@@ -46,6 +61,13 @@ export function writeReply(out: ByteWriter, reply: RangeReply): void {
       out.u8(COMMITTED);
       out.f64(reply.ts);
       if (reply.result !== undefined) out.bytes(reply.result);
+      return;
+    case 'early':
+      out.u8(EARLY);
+      out.varint(reply.leader);
+      out.varint(reply.index);
+      out.varint(reply.term);
+      writeReply(out, reply.reply);
       return;
     case 'done':
       out.u8(DONE);
@@ -96,6 +118,8 @@ export function readReply(reader: ByteReader): RangeReply {
       if (reader.remaining === 0) return { kind: 'committed', ts };
       return { kind: 'committed', ts, result: reader.bytes() };
     }
+    case EARLY:
+      return readEarly(reader);
     case DONE:
       return { kind: 'done' };
     case ROWS:
@@ -111,6 +135,16 @@ export function readReply(reader: ByteReader): RangeReply {
     default:
       throw new ByteDecodeError(`unknown reply tag ${tag}`);
   }
+}
+
+function readEarly(reader: ByteReader): EarlyReply {
+  const leader = readNodeId(reader);
+  const index = reader.varint();
+  const term = reader.varint();
+  const reply = readReply(reader);
+  if (reply.kind !== 'prepared' && reply.kind !== 'committed')
+    throw new ByteDecodeError('an early reply must contain a vote or a commit');
+  return { kind: 'early', leader, index, term, reply };
 }
 
 const REVALIDATED_FLAG = 1;

@@ -60,6 +60,7 @@ const SCAN = 6;
 const REVALIDATE = 7;
 const RESOLVE = 8;
 const GET_VERSIONED = 9;
+const PREPARE_EARLY = 22;
 /** Precedes a prepare that has `notAfter`. */
 const NOT_AFTER = 23;
 /** Precedes a prepare that has `presumed`. */
@@ -121,7 +122,7 @@ export function writeRequest(out: ByteWriter, request: RangeRequest): void {
         out.u8(request.presumed.needsGather ? 1 : 0);
         writeKeys(out, request.presumed.unused);
       }
-      out.u8(PREPARE);
+      out.u8(request.acceptsEarlyReply === true ? PREPARE_EARLY : PREPARE);
       // Version 4 may ignore `commitAt`. No range has generation 0, so it refuses the request instead.
       writeRoute(out, request.commitAt === undefined ? request : { ...request, generation: 0 });
       writePrepare(out, request);
@@ -224,7 +225,8 @@ export function readRequest(reader: ByteReader): RangeRequest {
     case LOCK:
       return readLock(reader, rangeId, generation);
     case PREPARE:
-      return readPrepare(reader, rangeId, generation);
+    case PREPARE_EARLY:
+      return readPrepare(reader, rangeId, generation, tag === PREPARE_EARLY || undefined);
     case RUN:
       return readRun(reader, rangeId, generation);
     case RELEASE: {
@@ -429,7 +431,12 @@ function writePrepare(out: ByteWriter, request: PrepareRequest): void {
   out.varint(request.generation);
 }
 
-function readPrepare(reader: ByteReader, rangeId: number, generation: number): PrepareRequest {
+function readPrepare(
+  reader: ByteReader,
+  rangeId: number,
+  generation: number,
+  acceptsEarlyReply: true | undefined,
+): PrepareRequest {
   const flags = reader.u8();
   const request: PrepareRequest = {
     kind: 'prepare',
@@ -452,6 +459,7 @@ function readPrepare(reader: ByteReader, rangeId: number, generation: number): P
     anchor: reader.key(),
     participants: (flags & HAS_PARTICIPANTS) === 0 ? undefined : readSpans(reader),
     span: readSpan(reader),
+    acceptsEarlyReply,
   };
   if ((flags & (HAS_MORE_GRANTS | HAS_FILTERS | MAY_BACKDATE)) === 0) return request;
   const more = (flags & HAS_MORE_GRANTS) === 0 ? [] : readList(reader, readGrant);
@@ -487,6 +495,8 @@ function writeRun(out: ByteWriter, request: RunRequest): void {
   out.f64(request.readTs);
   out.varint(Math.ceil(request.timeoutMs));
   out.bytes(program.bytes);
+  out.u8(request.acceptsEarlyReply === true ? 1 : 0);
+  if (request.ticket !== undefined) out.f64(request.ticket);
 }
 
 function readRun(reader: ByteReader, rangeId: number, generation: number): RunRequest {
@@ -503,5 +513,7 @@ function readRun(reader: ByteReader, rangeId: number, generation: number): RunRe
     readTs: readTs(reader),
     timeoutMs: reader.varint(),
     program: { bytes: reader.bytes() },
+    acceptsEarlyReply: reader.u8() === 1 || undefined,
+    ticket: reader.remaining === 0 ? undefined : reader.f64(),
   };
 }

@@ -241,6 +241,8 @@ export interface PrepareRequest extends Routed {
    * may refuse such a request as `moved`.
    */
   readonly commitAt?: Timestamp | undefined;
+  /** Allows an `EarlyReply` (TXN-32). It needs `SINCE.earlyReplies`. */
+  readonly acceptsEarlyReply?: boolean | undefined;
   /** Requires `SINCE.presumedChecks`. */
   readonly presumed?: PresumedPart | undefined;
 }
@@ -274,6 +276,10 @@ export interface RunRequest extends Routed {
   readonly timeoutMs: number;
   /** The compiled program for a local request, or its encoded form for a remote one. */
   readonly program: Pick<BoundProgram, 'run'> | { readonly bytes: Uint8Array };
+  /** Allows an `EarlyReply` (TXN-32). */
+  readonly acceptsEarlyReply?: boolean | undefined;
+  /** Names the relayed gather that the gateway has started for this request (CLOCK-7). */
+  readonly ticket?: number | undefined;
 }
 
 /**
@@ -552,6 +558,15 @@ export interface ReadLeaseReply {
   /** After a refusal, the time before which another request is pointless. */
   readonly retryMs: number;
 }
+/**
+ * TXN-32: the leader has synced the commit's entry. `reply` becomes true when the gateway has synced that entry in the
+ * same term. Until then the outcome is unknown.
+ */
+export interface EarlyReply extends LogPosition {
+  readonly kind: 'early';
+  readonly leader: NodeId;
+  readonly reply: PreparedReply | CommittedReply;
+}
 export interface AbortedReply {
   readonly kind: 'aborted';
 }
@@ -646,6 +661,7 @@ export type RangeReply =
   | RevalidatedReply
   | PreparedReply
   | CommittedReply
+  | EarlyReply
   | AbortedReply
   | RefusedReply
   | LostReply

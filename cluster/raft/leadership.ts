@@ -9,7 +9,8 @@
  * batched for `spareDelayMs`, which saves most of those voters' messages and syncs. The delay applies only while the
  * other voters respond promptly, and every acknowledgment still counts toward the quorum. Spare voters are never
  * skipped entirely, because they would fall behind without bound. One cost is that their logs are shorter, so an
- * election after a leader failure may need an extra round.
+ * election after a leader failure may need an extra round. A follower that waits for an entry takes the place of the
+ * other one in the majority (`expedite`), so it gets the entry at once without more messages.
  *
  * Once a leadership transfer has begun, the leader accepts no proposals (RANGE-1, LEASE-2). The transfer cannot be
  * canceled: it either succeeds or the leader steps down. There is at most one transfer per term.
@@ -17,6 +18,7 @@
 import { assert } from '../../base/assert.ts';
 import type { Counters } from '../../base/counters.ts';
 import type { NodeId } from '../../base/ids.ts';
+import { isBroken } from '../../base/sim-hooks/mutant.ts';
 import type { AppendReply, Entry, HeartbeatReply, Message } from './messages.ts';
 import { Progress } from './progress.ts';
 import type { Configuration } from './quorum.ts';
@@ -80,6 +82,10 @@ export class Leadership {
   readonly #counters: Counters;
   /** Replication progress of every member except this node. */
   #peers: readonly Progress[] = [];
+  /** The peers in the order in which they are chosen for the majority. */
+  #sendOrder: readonly Progress[] = [];
+  /** The last entry that the first peer of `#sendOrder` waits for. */
+  #expeditedIndex = 0;
   /**
    * Number of other voters that a majority needs. Infinity if no voter is delayed, because `spareDelayMs` is 0 or the
    * configuration is joint.
@@ -133,6 +139,7 @@ export class Leadership {
     this.#peers = peersFrom(this.#self, configuration).map(
       (peer) => this.progressOf(peer) ?? new Progress(peer, this.#log.lastIndex + 1),
     );
+    this.#sendOrder = this.#peers;
     const { voters, outgoing } = configuration;
     const hasSpares = this.#options.spareDelayMs > 0 && outgoing.length === 0;
     this.#neededCount = hasSpares ? Math.floor(voters.length / 2) : Number.POSITIVE_INFINITY;
@@ -177,6 +184,25 @@ export class Leadership {
     const index = quorumValue(this.#configuration, this.#matchOf);
     const known = this.#log.commitIndex;
     return index > known && this.#log.termAt(index) === this.term ? index : known;
+  }
+
+  /**
+   * RAFT-7: returns whether the entry is committed as soon as `peer` syncs it in this term. The entry must also have
+   * been sent to the peer.
+   */
+  isLeftTo(peer: NodeId, index: number): boolean {
+    const progress = this.#partner(peer);
+    if (progress === undefined || progress.next <= index) return false;
+    if (this.#log.persistedIndex < index && !isBroken('RAFT-7')) return false;
+    return this.#log.termAt(index) === this.term;
+  }
+
+  /** Returns the peer's progress if it is replicating, and forms a majority of the voters with this node. */
+  #partner(peer: NodeId): Progress | undefined {
+    const { voters, outgoing } = this.#configuration;
+    if (outgoing.length > 0 || voters.length > 3 || !voters.includes(peer)) return undefined;
+    const progress = this.progressOf(peer);
+    return progress?.state === 'replicate' && !progress.abstains ? progress : undefined;
   }
 
   status(): PeerStatus[] {
@@ -235,10 +261,26 @@ export class Leadership {
 
   /* ---------- sending ---------- */
 
+  /**
+   * Chooses the peer for the majority of the last entry, unless another peer already waits for the next append. Returns
+   * false if the peer and this node are no majority.
+   */
+  expedite(peer: NodeId): boolean {
+    const progress = this.#partner(peer);
+    if (progress === undefined) return false;
+    const [first] = this.#sendOrder;
+    if (first !== progress) {
+      if (first?.state === 'replicate' && first.next <= this.#expeditedIndex) return true;
+      this.#sendOrder = [progress, ...this.#peers.filter((other) => other !== progress)];
+    }
+    this.#expeditedIndex = this.#log.lastIndex;
+    return true;
+  }
+
   sendAppends(sending: SendContext): void {
     this.wantsAppends = false;
     let promptCount = 0;
-    for (const progress of this.#peers) {
+    for (const progress of this.#sendOrder) {
       if (this.#isPromptVoter(progress, sending.now)) {
         promptCount++;
         if (promptCount > this.#neededCount && this.#canDelayAppends(progress, sending.now))

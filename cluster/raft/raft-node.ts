@@ -12,6 +12,8 @@
  * - RAFT-5 State machine safety: entries are delivered for application once, in order.
  * - RAFT-6 Voters change by joint consensus, one change at a time. A leader never removes itself, but transfers
  *   leadership first.
+ * - RAFT-7 A follower may commit an entry that it and the leader have synced in the entry's term, if they are a
+ *   majority.
  *
  * Durability: a leader counts its own log only as far as it is persisted. Followers can form a majority without it.
  *
@@ -56,6 +58,9 @@ export class RaftNode {
   /** Highest index that has been delivered to the caller for application. */
   #delivered: number;
   #applied: number;
+  /** The last entry that became durable while this node was still in the entry's term (RAFT-7). */
+  #syncedIndex = 0;
+  #syncedTerm = 0;
   /** First index of the durable log, or Infinity if the caller does not support reading that log. */
   #logFirst: number;
   /**
@@ -327,7 +332,32 @@ export class RaftNode {
    */
   persisted(last: { readonly index: number; readonly term: number }): void {
     this.#log.persisted(last.index, last.term);
+    if (last.term === this.#term) {
+      this.#syncedIndex = last.index;
+      this.#syncedTerm = last.term;
+    }
     this.#maybeCommit();
+  }
+
+  /** On the leader, sends the last entry to `peer` without delay. Returns false if the two are no majority. */
+  expedite(peer: NodeId): boolean {
+    return this.#leadership?.expedite(peer) ?? false;
+  }
+
+  /** On the leader, returns whether `peer` may call `commitWithLeader` for this entry (RAFT-7). */
+  isLeftTo(peer: NodeId, index: number): boolean {
+    return this.#leadership?.isLeftTo(peer, index) ?? false;
+  }
+
+  /**
+   * RAFT-7: commits an entry that the leader of its term has left to this node (`isLeftTo`). Returns false unless this
+   * node has synced the entry in that term. A copy from a later leader does not count, because this node may have voted
+   * for a candidate that lacks the entry.
+   */
+  commitWithLeader(index: number, term: number): boolean {
+    if (this.#syncedTerm !== term || this.#syncedIndex < index) return false;
+    this.learnCommitted(index, term);
+    return true;
   }
 
   /**

@@ -27,5 +27,5 @@ export function oncePublished<T>(
 ): MaybePromise<T> {
   const holder = replica.leaderState?.pending.get(attemptId);
   if (holder === undefined) return reply;
-  return replica.host.clock.publish(holder.ts).then(() => reply);
+  return replica.host.clock.whenPublished(holder.ts)?.then(() => reply) ?? reply;
 }

@@ -25,6 +25,7 @@ import type { Mvcc } from '../../storage/mvcc/mvcc.ts';
 import type { Hlc } from '../clock/hlc.ts';
 import type { ProgramRunner } from '../../base/kv/row-programs.ts';
 import type { QuorumClock } from '../clock/quorum-clock.ts';
+import type { RelayedGathers } from '../clock/relayed-gathers.ts';
 import type { SuspendDetector } from '../clock/suspend-detector.ts';
 import type { RangeDescriptor } from '../protocol/range-descriptor.ts';
 import type { RangeReply, RangeRequest, Write } from '../protocol/requests.ts';
@@ -56,6 +57,8 @@ export interface RaftHandle {
    * uncommitted data.
    */
   propose(data: Uint8Array): { readonly index: number } | undefined;
+  /** Sends the last entry to the peer without delay. Returns false if the peer and this node are no majority. */
+  expedite(peer: NodeId): boolean;
   /**
    * Returns the start of the lease: the latest send time that a quorum has acknowledged, in monotonic ms. Returns
    * -Infinity if there is none.
@@ -72,6 +75,7 @@ export interface ReplicaHost {
   readonly env: Env;
   readonly hlc: Hlc;
   readonly clock: QuorumClock;
+  readonly relays: Pick<RelayedGathers, 'whenGathered'>;
   readonly mvcc: Mvcc;
   readonly settings: ReplicaSettings;
   readonly suspendWatch: SuspendDetector;
@@ -83,6 +87,8 @@ export interface ReplicaHost {
   recover(attemptId: AttemptId, anchor: Key, span: Span): void;
   /** Asks a gateway whether these transactions are still running, and releases the locks of those that are not. */
   takeCensus(gateway: NodeId, rangeId: RangeId, txnIds: readonly TxnId[]): void;
+  /** Tells an attempt's gateway a prepare timestamp that replication will not publish (CLOCK-6). */
+  announcePrepare(attemptId: AttemptId, ts: Timestamp): void;
   /** Returns the adjacent ranges on this node, for `moved` replies. */
   neighbours(of: RangeDescriptor): readonly RangeDescriptor[];
   /** Schedules the `Ready` loop for the range, for example after a proposal. */
@@ -433,11 +439,14 @@ export class Replica {
       if (holder.txnId !== undefined) leader.release(holder.txnId);
     };
     leader.pending.noteApplied(holder);
-    if (isPublishedByAppends(this)) {
+    const publishing = isPublishedByAppends(this)
+      ? undefined
+      : this.host.clock.whenPublished(holder.ts);
+    if (publishing === undefined) {
       release();
       return;
     }
-    void this.host.clock.publish(holder.ts).then(() => {
+    void publishing.then(() => {
       release();
       // A feed may be waiting for this commit.
       this.host.wake(this.rangeId);
@@ -641,6 +650,7 @@ export class Replica {
       if (soon > this.#pendingCeiling(leader)) this.#extendCeiling(leader, soon);
     }
     if (now >= (leader.recentReads?.untilMs ?? Infinity)) leader.recentReads = undefined;
+    leader.guard.dropCovered(this.host.clock);
     this.#raiseThreshold(leader);
     for (const holder of leader.pending.values()) {
       if (holder.isPrepare && now - holder.sinceMs > UNDECIDED_MS) this.#startRecovery(holder);

@@ -28,7 +28,7 @@ export interface ClosedTimestampsPorts {
   readonly env: Pick<Env, 'clock' | 'scheduler'>;
   readonly self: NodeId;
   readonly transport: Pick<Transport, 'register' | 'cast' | 'peersUp'>;
-  readonly clock: Pick<QuorumClock, 'tryPublish'>;
+  readonly clock: Pick<QuorumClock, 'publishInBackground'>;
   readonly hlc: Hlc;
   readonly store: Pick<Store, 'group' | 'groups' | 'learnCommitted' | 'quiet'>;
   readonly onPublished: (ts: Timestamp) => void;
@@ -110,7 +110,7 @@ export class ClosedTimestamps {
     // The clock stands still while it is ahead of the wall clock, as after a restart. Idle feeds must still advance,
     // because leases expire only while they do.
     const ts = (this.#lastTs = hlc.read() > this.#lastTs ? hlc.read() : hlc.next());
-    clock.tryPublish(ts).then(
+    clock.publishInBackground(ts).then(
       () => {
         this.#isPublishing = false;
         this.#published = { ts, atMs: env.clock.monotonicMs() };

@@ -136,6 +136,8 @@ export class RaftGroup {
   quiet: Quiescence | undefined;
   /** Peers that are being sent a snapshot, each with a lower bound on that snapshot's log index. */
   readonly #receivers = new Map<NodeId, number>();
+  /** Called after each sync, until they return true. */
+  #syncWatchers: (() => boolean)[] = [];
 
   constructor(
     ports: GroupPorts,
@@ -341,6 +343,22 @@ export class RaftGroup {
     this.#ports.schedule(this);
   }
 
+  /**
+   * RAFT-7: commits an entry that its leader has synced. Returns false if this replica has not synced it in the same
+   * term, or does not count toward a majority (NODE-1).
+   */
+  commitWithLeader({ index, term }: LogPosition): boolean {
+    if (this.data.isInstalling || !this.#ports.isVotingMember()) return false;
+    if (!this.#raft.commitWithLeader(index, term)) return false;
+    if (this.#raft.hasReady()) this.#ports.schedule(this);
+    return true;
+  }
+
+  /** Calls `isDone` after each sync of this replica's log, until it returns true. */
+  watchSyncs(isDone: () => boolean): void {
+    this.#syncWatchers.push(isDone);
+  }
+
   hasWork(): boolean {
     return !this.data.isInstalling && !this.#toApply.isFull && this.#raft.hasReady();
   }
@@ -393,6 +411,8 @@ export class RaftGroup {
     const last = ready.entries.at(-1);
     if (last !== undefined) this.#raft.persisted(last);
     this.#send(ready.afterPersist);
+    if (this.#syncWatchers.length > 0)
+      this.#syncWatchers = this.#syncWatchers.filter((isDone) => !isDone());
   }
 
   /** Applies committed entries until the queue is empty or an entry has to wait. */
@@ -510,6 +530,7 @@ export class RaftGroup {
         this.wake();
         return this.#raft.propose(data);
       },
+      expedite: (peer) => this.#raft.expedite(peer),
       isQuiescent: () => this.quiet !== undefined,
       leaseQuorumSentAt: () => {
         this.#setNow();

@@ -51,6 +51,7 @@ import { RangeFinder } from './range-finder.ts';
 import { leadsEverything } from './sole-leader.ts';
 import type { Locate } from './unapplied-splits.ts';
 import { UnappliedSplits } from './unapplied-splits.ts';
+import type { FrameSender } from '../transport/frame-senders.ts';
 import { REQUEST_TRAITS } from '../protocol/request-traits.ts';
 import type { KeyLease } from '../../base/kv/key-lease.ts';
 import { leaseKeys } from '../leader/reads/lease-keys.ts';
@@ -63,6 +64,7 @@ export interface StorePorts {
   readonly transport: QuiescencePorts['transport'];
   /** Returns whether this node accepts Raft messages from the peer. */
   readonly accepts: (peer: NodeId) => boolean;
+  readonly senderOf: (peer: NodeId) => FrameSender | undefined;
   readonly sendRaft: (to: NodeId, range: RangeId, bytes: Uint8Array) => void;
   /** Sends the buffered peer messages now, instead of at the end of the event-loop iteration. */
   readonly flushSends: () => void;
@@ -312,12 +314,22 @@ export class Store {
     }
     if (group.quiet?.renew !== undefined && wakes) group.wake();
     group.replica.leaderState?.watch.note(from, request);
+    const guard = group.replica.leaderState?.guard;
+    const readCount = guard?.readCount;
     try {
       const reply = group.replica.handle(request, cancellation);
+      // TXN-33: a latest read that had to wait keeps an unknown sender, which is always safe.
+      if (guard?.readCount !== readCount) guard?.noteSender(this.#senderOf(from));
       return isPromise(reply) ? reply.catch(unavailableIfDamaged) : reply;
     } catch (error) {
       return unavailableIfDamaged(error);
     }
+  }
+
+  #senderOf(node: NodeId): FrameSender | undefined {
+    const { self, hlc } = this.#host;
+    if (node !== self) return this.#ports.senderOf(node);
+    return { node, epoch: 0, stamp: hlc.read(), isExpired: false };
   }
 
   /**
@@ -619,6 +631,7 @@ export class Store {
     else for (const each of persisting) this.#persist([each]);
     for (const group of groups) {
       group.applyCommitted();
+      group.replica.leaderState?.earlyReplies.sendDue(group.raft, group.state.appliedIndex);
       if (group.hasWork()) this.#schedule(group);
     }
     this.#onProgress?.();

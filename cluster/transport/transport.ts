@@ -29,6 +29,7 @@ import type { BodyCodec } from './body-codec.ts';
 import { writeSized } from './body-codec.ts';
 import type { Deadline } from './deadlines.ts';
 import { Deadlines } from './deadlines.ts';
+import { FrameSenders } from './frame-senders.ts';
 import { FrameWindow } from './frame-window.ts';
 import type { Ping } from './peer-monitor.ts';
 import { PeerMonitor } from './peer-monitor.ts';
@@ -126,6 +127,7 @@ interface Outstanding extends Deadline {
 }
 
 export class Transport {
+  readonly senders = new FrameSenders();
   readonly #env: Env;
   readonly #network: Network;
   readonly #ports: TransportPorts;
@@ -459,6 +461,7 @@ export class Transport {
       }
       const isNew = this.#windowOf(from).takeNew(epoch, seq);
       this.#peerMonitor.onHeard(from);
+      this.senders.note(from, epoch, hlc);
       this.#ports.onStamp(from, hlc, wallMs);
       while (reader.remaining > 0) this.#onMessage(from, reader, isNew);
     } catch (error) {

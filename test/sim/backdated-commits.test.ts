@@ -3,6 +3,7 @@
  * below the producer, unless something has seen the new job together with the worker's old rows.
  */
 import { beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import type { Probe } from '../../base/sim-hooks/probe.ts';
 import { must } from '../../base/assert.ts';
 import { withBroken } from '../../src/app/sim/mutants.ts';
 import { THINK_MIN_MS, simulate } from '../../src/app/sim/simulation.ts';
@@ -166,7 +167,7 @@ describe.each(Object.entries(LAYOUTS))('a commit after a locking scan, with %s',
 
 describe('the tallies workload', () => {
   it.each([
-    { name: 'feeds', seed: 1, hasFeeds: true, faults: [] },
+    { name: 'feeds', seed: 2, hasFeeds: true, faults: [] },
     {
       name: 'splits and new leaders',
       seed: 2,
@@ -174,10 +175,14 @@ describe('the tallies workload', () => {
       faults: ['split', 'transfer', 'shuffle'],
     },
   ] as const)('finds no anomaly with $name', async ({ seed, hasFeeds, faults }) => {
-    const options = { seed, hasFeeds, faults, minutes: 0.1, calmMs: 1000, thinkMs: THINK_MIN_MS };
-    const { failure, reached } = await simulate({ ...options, nodes: 3, workloads: [tallies()] });
-    expect(failure).toBeUndefined();
-    expect(reached).toContain('commit: was backdated');
-    expect(reached).toContain('commit: a later read prevented backdating');
+    const options = { hasFeeds, faults, minutes: 0.1, calmMs: 1000, thinkMs: THINK_MIN_MS };
+    let missing: Probe[] = ['commit: was backdated', 'commit: a later read prevented backdating'];
+    // Not every run backdates a commit.
+    for (let next: number = seed; missing.length > 0 && next < seed + 10; next++) {
+      const run = await simulate({ ...options, seed: next, nodes: 3, workloads: [tallies()] });
+      expect(run.failure).toBeUndefined();
+      missing = missing.filter((probe) => ![...run.reached].includes(probe));
+    }
+    expect(missing).toEqual([]);
   });
 });

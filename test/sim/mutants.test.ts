@@ -248,7 +248,7 @@ const STORIES: readonly (readonly [Rule, string, string])[] = [
   ['TXN-7', 'conflict-reported', "A proposes ann's prepare at t3: has read apple"],
   ['TXN-8', 'lost-reply', '8045  ann -> A: the transaction is aborted'],
   ['TXN-9', 'one-range', '20  ann: COMMIT'],
-  ['TXN-10', 'coordinator-dies', '3428  P -> node 1: aborted'],
+  ['TXN-10', 'coordinator-dies', '3537  P -> node 1: aborted'],
   ['TXN-11', 'lost-reply', '8045  ann: ERROR 40001'],
   ['TXN-13', 'conflict-retried', "A proposes ann's commit at t5: apple = 0, banana = 0"],
   ['TXN-14', 'write-skew', "A proposes ben's prepare at t5: apple = 0"],

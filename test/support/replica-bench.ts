@@ -84,7 +84,7 @@ export class ReplicaBench {
       isVotingMember: () => true,
     };
     const clock = new QuorumClock(
-      { env, hlc: this.hlc, ceiling, peers },
+      { env, hlc: this.hlc, ceiling, peers, shortcuts: shortcutsWithout() },
       this.self,
       firstAcceptors([this.self]),
     );
@@ -101,6 +101,7 @@ export class ReplicaBench {
         env,
         hlc: this.hlc,
         clock,
+        relays: { whenGathered: () => false },
         mvcc,
         settings: { leaseMs: 900, shortcuts: shortcutsWithout() },
         ages: new VersionAges(3_600_000, 0),
@@ -111,6 +112,7 @@ export class ReplicaBench {
         runProgram: () => false,
         decodeFilter: () => undefined,
         recover: (attemptId) => this.recovered.push(attemptId),
+        announcePrepare: () => undefined,
         neighbours: () => [],
         wake: () => undefined,
         takeCensus: () => undefined,
@@ -122,6 +124,7 @@ export class ReplicaBench {
         leader: () => this.self,
         propose: (data) => this.#propose(data),
         leaseQuorumSentAt: () => (this.hasLease ? this.nowMs : Number.NEGATIVE_INFINITY),
+        expedite: () => false,
         isQuiescent: () => false,
         hasSentTimeoutNow: () => false,
         transferLeader: () => undefined,

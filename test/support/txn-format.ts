@@ -192,6 +192,8 @@ export function replyWords(request: RangeRequest, reply: RangeReply): string | u
       return `prepared at ${timeWord(reply.ts)}`;
     case 'committed':
       return request.kind === 'resolve' ? undefined : `committed at ${timeWord(reply.ts)}`;
+    case 'early':
+      return `${replyWords(request, reply.reply) ?? ''}, once the gateway has synced the entry`;
     case 'aborted':
       return request.kind === 'resolve' ? undefined : 'aborted';
     case 'vote':

@@ -110,10 +110,10 @@ export class TxnTrace {
       cast(to, method, body);
     };
     const handle = store.handle.bind(store);
-    store.handle = (request, cancellation) => {
+    store.handle = (request, ...rest) => {
       const party = this.#party.getStore();
       const range = this.#nameOf(request.rangeId);
-      const reply = this.#party.run(range, () => handle(request, cancellation));
+      const reply = this.#party.run(range, () => handle(request, ...rest));
       if (request.kind === 'prepare') this.#noteLate(request, reply);
       if (party !== undefined) this.#follow(id, request, reply);
       if (isPromise(reply)) this.#noteBlockingPrepares(request);

@@ -121,6 +121,8 @@ async function commitSlow(
     if (!isStaged(input, participant)) continue;
     if (!(await stage(services, input, participant, attemptId))) isMoved = true;
   }
+  if (participants.length > 1 && services.shortcuts['early-publish'])
+    services.notices.expect(attemptId, participants);
   const votes: Vote[] = isMoved
     ? [{ kind: 'moved' }]
     : await Promise.all(
@@ -132,11 +134,13 @@ async function commitSlow(
               onePhase: participants.length === 1,
               participants: participant === (writers[0] ?? participants[0]) ? spans : undefined,
               span: must(spans[i]),
+              acceptsEarlyReply: services.commits.acceptsEarlyReply(participant.descriptor),
             });
             return await requestVote(services, participant.descriptor, request, input.meter);
           }),
         ),
       );
+  services.notices.forget(attemptId);
   return decide(services, input, { attemptId, anchor, spans, votes, regroups, blocked });
 }
 
@@ -281,7 +285,7 @@ async function commitBackdated(
 
 /**
  * Publishes and returns the commit timestamp, which is the highest prepare timestamp. No clock round is needed if the
- * replication of that prepare record has already published it (CLOCK-2).
+ * replication of that prepare record has already published it (CLOCK-2), or if it was published meanwhile (CLOCK-6).
  */
 async function publishHighest(
   services: TxnServices,
@@ -299,10 +303,8 @@ async function publishHighest(
   }
   if (isPublished) return ts;
   try {
-    return await meterRound(
-      meter,
-      services.clock.tryPublish(ts).then(() => ts),
-    );
+    await meterRound(meter, services.clock.whenPublished(ts, true));
+    return ts;
   } catch (error) {
     // The transaction is committed, but the client must not learn that before the timestamp is published (TXN-9).
     if (!(error instanceof KvError) || error.code !== 'unavailable') throw error;
@@ -327,6 +329,7 @@ function commitOnePhase(
     onePhase: true,
     participants: undefined,
     span,
+    acceptsEarlyReply: services.commits.acceptsEarlyReply(participant.descriptor),
   });
   const finish = (vote: Vote): MaybePromise<Timestamp | undefined> => {
     if (vote.kind === 'committed') {
@@ -359,7 +362,7 @@ function requestVote(
   meter: Meter | undefined,
 ): MaybePromise<Vote> {
   const options = { timeoutMs: voteTimeoutMs(request), meter };
-  const first = services.router.sendOnce(descriptor, request, options);
+  const first = services.commits.send(descriptor, request, options);
   if (!isPromise(first)) {
     const vote = voteOf(services, first);
     if (vote !== undefined) return vote;
@@ -382,7 +385,7 @@ async function requestVoteSlow(
     const isHinted = router.noteFailure(descriptor, attempted);
     if (router.hasGivenUp(deadline)) return { kind: 'unavailable' };
     if (!isHinted) await env.scheduler.sleep(Math.min(200, RETRY_MS * tries));
-    attempted = await router.sendOnce(descriptor, request, options, tries);
+    attempted = await services.commits.send(descriptor, request, options, tries);
   }
 }
 

@@ -204,7 +204,10 @@ function newParticipant(descriptor: RangeDescriptor): Participant {
 export function prepareOf(
   input: CommitInput,
   participant: Participant,
-  attempt: Pick<PrepareRequest, 'attemptId' | 'anchor' | 'onePhase' | 'participants' | 'span'>,
+  attempt: Pick<
+    PrepareRequest,
+    'attemptId' | 'anchor' | 'onePhase' | 'participants' | 'span' | 'acceptsEarlyReply'
+  >,
 ): Unrouted<PrepareRequest> {
   const { descriptor, reads, writes, deferred, fences, planned, fenceWrites } = participant;
   const { lockedKeys, stagedParts } = participant;
@@ -231,6 +234,7 @@ export function prepareOf(
     commitAt: input.commitAt,
     notAfter: input.leased?.until,
     presumed: participant.presumed,
+    acceptsEarlyReply: attempt.acceptsEarlyReply,
   };
 }
 

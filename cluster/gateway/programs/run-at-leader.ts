@@ -1,7 +1,7 @@
 /**
- * The gateway's side of a row program that runs and commits at the leader (cluster/leader/commit/eval-run.ts). It finds the
- * range, sends the program once, and determines the outcome (TXN-11, vote.ts). Unlike a prepare, a request that had no
- * effect is resent only if the leader asks for the program's body. Otherwise the caller runs the statement as an
+ * The gateway's side of a row program that runs and commits at the leader (cluster/leader/commit/eval-run.ts). It finds
+ * the range, sends the program once, and determines the outcome (TXN-11, vote.ts). Unlike a prepare, a request that had
+ * no effect is resent only if the leader asks for the program's body. Otherwise the caller runs the statement as an
  * ordinary transaction.
  */
 import { cancellationOf } from '../../../base/cancellation.ts';
@@ -24,8 +24,8 @@ import { learnOutcome, voteOf } from '../commit/vote.ts';
 const LOCK_TIMEOUT_MAX_MS = 2000;
 
 /**
- * Runs and commits a row program in one request to its leader. Returns undefined if it had no effect, and must run as an
- * ordinary transaction.
+ * Runs and commits a row program in one request to its leader. Returns undefined if it had no effect, and must run as
+ * an ordinary transaction.
  */
 export function runAtLeader(
   services: TxnServices,
@@ -38,7 +38,8 @@ export function runAtLeader(
 
 /**
  * Sends several row programs to their leader in one frame. Each names its predecessor, so they take effect in order
- * (TXN-15). The first program that belongs to another range or cannot be sent yields undefined, and so do all later ones.
+ * (TXN-15). The first program that belongs to another range or cannot be sent yields undefined, and so do all later
+ * ones.
  */
 export function runAllAtLeader(
   services: TxnServices,
@@ -94,6 +95,8 @@ function attemptOf(
     readTs,
     timeoutMs: program.lockTimeoutMs,
     program: bytes === undefined ? program : { bytes },
+    ticket: router.isSoleLeader(leader) ? undefined : services.relays.ask(leader),
+    acceptsEarlyReply: services.commits.acceptsEarlyReply(descriptor),
   };
   const cancellation = cancellationOf(signal);
   return { services, program, descriptor, request, signal, cancellation, mayResend };
@@ -112,9 +115,9 @@ interface Attempt {
 
 function send(attempt: Attempt): MaybePromise<ProgramCommit | undefined> {
   const { services, descriptor, request, cancellation } = attempt;
-  const { router, census, env } = services;
+  const { commits, census, env } = services;
   const options = { timeoutMs: REQUEST_TIMEOUT_MS, cancellation };
-  const sent = router.sendOnce(descriptor, request, options);
+  const sent = commits.send(descriptor, request, options);
   if (!isPromise(sent)) return outcomeOf(attempt, sent);
   env.counters.txnsBegun++;
   census.enter(request.txnId, cancellation);

@@ -27,7 +27,7 @@ const FORGET_MS = 60_000;
 export interface SnapshotFloorPorts {
   readonly env: Pick<Env, 'clock' | 'scheduler'>;
   readonly transport: Pick<Transport, 'register' | 'cast'>;
-  readonly clock: Pick<QuorumClock, 'tryPublish'>;
+  readonly clock: Pick<QuorumClock, 'publishInBackground'>;
   readonly snapshots: OpenSnapshots;
   readonly peers: () => readonly NodeId[];
   /** Returns a timestamp at or above the highest one that this node has applied. */
@@ -93,7 +93,7 @@ export class SnapshotFloor {
     const ts = appliedTs();
     if (this.#isPublishing || ts <= snapshots.published) return;
     this.#isPublishing = true;
-    clock.tryPublish(ts).then(
+    clock.publishInBackground(ts).then(
       () => {
         this.#isPublishing = false;
         snapshots.notePublished(ts);

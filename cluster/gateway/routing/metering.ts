@@ -38,7 +38,8 @@ export function meterRequest(
       if (isRemote) usage.movedBytes += bytes;
     }
     const isStaged = kind === 'stage' && reply.kind === 'done';
-    if (isStaged || reply.kind === 'prepared' || reply.kind === 'committed') meter.syncs++;
+    const isVote = reply.kind === 'prepared' || reply.kind === 'committed';
+    if (isStaged || isVote || reply.kind === 'early') meter.syncs++;
     if (reply.kind === 'locked' && reply.hasWaited) {
       meter.lockWaits++;
       meter.lockWaitMs += clock.monotonicMs() - sentMs;

@@ -42,6 +42,7 @@ export const FIND_LEADER_MS = 4000;
  * queue.
  */
 const LEADER_ANSWERS_MS = 1000;
+const SOLE_LEADER_RANGES_MAX = 16;
 const RETRY_MS = 20;
 const RETRY_MAX_MS = 200;
 
@@ -165,6 +166,15 @@ export class RangeRouter {
   /** Returns the presumed leader of the range, or undefined if it is unknown. */
   leaderOf(range: number): NodeId | undefined {
     return this.#leaders.get(range);
+  }
+
+  /**
+   * Returns whether the node seems to lead all of a few ranges, so that it needs no clock round to gather (CLOCK-5).
+   */
+  isSoleLeader(node: NodeId): boolean {
+    if (this.#leaders.size > SOLE_LEADER_RANGES_MAX) return false;
+    for (const leader of this.#leaders.values()) if (leader !== node) return false;
+    return true;
   }
 
   noteLeader(range: number, leader: NodeId | undefined): void {
@@ -433,6 +443,7 @@ function routed(request: Unrouted, { rangeId, generation }: RangeDescriptor): Ra
         anchor: request.anchor,
         participants: request.participants,
         span: request.span,
+        acceptsEarlyReply: request.acceptsEarlyReply,
       } satisfies Required<PrepareRequest>;
     case 'run':
       return {
@@ -446,6 +457,8 @@ function routed(request: Unrouted, { rangeId, generation }: RangeDescriptor): Ra
         readTs: request.readTs,
         timeoutMs: request.timeoutMs,
         program: request.program,
+        ticket: request.ticket,
+        acceptsEarlyReply: request.acceptsEarlyReply,
       } satisfies Required<RunRequest>;
     default:
       return { ...request, rangeId, generation };

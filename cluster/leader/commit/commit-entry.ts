@@ -1,9 +1,11 @@
 /**
  * Proposes the log entry of a commit: a one-phase commit, or a prepare record that blocks its keys until the decision.
  * The entry gets its timestamp and its log position in the same synchronous step. The reply is sent after the entry has
- * been applied, and reveals a commit only once its timestamp is published (TXN-9).
+ * been applied, and reveals a commit only once its timestamp is published (TXN-9). A gateway that can complete both
+ * majorities itself gets its reply earlier (TXN-32, early-replies.ts).
  */
 import type { AttemptId } from '../../../base/ids.ts';
+import { txnNode } from '../../../base/ids.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
@@ -76,14 +78,44 @@ export function proposeCommit(
         span,
         participants,
       };
+  // CLOCK-6: publish while the entry is replicated. The gateway does that once for all prepare records of an attempt.
+  if (!isPublishedByAppends(replica) && replica.host.settings.shortcuts['early-publish']) {
+    if (onePhase) replica.host.clock.publishAhead(ts);
+    else replica.host.announcePrepare(attemptId, ts);
+  }
   return new Promise((resolve) => {
     if (isBroken('TXN-9') && onePhase) resolve({ kind: 'committed', ts });
     const done = (isApplied: boolean): void => {
       resolve(isApplied ? answerApplied(replica, attemptId, result) : { kind: 'lost' });
     };
-    if (replica.propose(leader, command, done, holder)) return;
-    resolve({ kind: 'unavailable', reason: 'its Raft log is not accepting entries' });
+    if (!replica.propose(leader, command, done, holder)) {
+      resolve({ kind: 'unavailable', reason: 'its Raft log is not accepting entries' });
+    } else if (job.asked.acceptsEarlyReply === true) planEarlyReply(job, holder, resolve);
   });
+}
+
+/**
+ * TXN-32: arranges an early reply to the commit that has just been proposed, if its result is already certain. Staged
+ * parts may be gone when the entry is applied. A new schema version must be applied here before a statement names it.
+ */
+function planEarlyReply(
+  { replica, leader, commit, result }: CommitJob,
+  holder: PendingCommit,
+  resolve: (reply: RangeReply) => void,
+): void {
+  const { clock, self } = replica.host;
+  const gateway = txnNode(commit.txnId);
+  if (commit.stagedParts > 0 || commit.fenceWrites.length > 0) return;
+  if (!clock.isMajorityWith(gateway) || !replica.raft.expedite(gateway)) return;
+  const { ts, isPrepare } = holder;
+  const index = leader.lastProposedIndex;
+  const send = (): void => {
+    const reply = isPrepare
+      ? ({ kind: 'prepared', ts, isPublished: true } as const)
+      : ({ kind: 'committed', ts, result } as const);
+    resolve({ kind: 'early', leader: self, index, term: leader.term, reply });
+  };
+  leader.earlyReplies.add({ gateway, index, holder, send });
 }
 
 function timestampOf({ replica, leader, commit, snapshot }: CommitJob): Timestamp {
@@ -118,7 +150,7 @@ function answerApplied(
     const reply: RangeReply =
       result === undefined ? { kind: 'committed', ts } : { kind: 'committed', ts, result };
     if (isPublishedByAppends(replica)) return reply;
-    return host.clock.publish(outcome.commitTs).then(() => reply);
+    return host.clock.whenPublished(ts)?.then(() => reply) ?? reply;
   }
   const record = state.prepared.get(attemptId);
   if (record === undefined) return { kind: 'lost' };

@@ -180,7 +180,7 @@ function tryCommit(job: CommitJob, diskFreezes: number | undefined): CommitStep 
     // If the programs now write keys that were not guarded during the gather, give up. Gathering again might never
     // converge.
     if (!areGuarded(job.guarded.keys, writes)) return ELSEWHERE;
-  } else if (!job.isGathered || !job.leader.guard.tryCover(job.replica.host.clock)) {
+  } else if (!job.isGathered || !areReadsCovered(job, footprint, writes)) {
     return waitUntil(gatherGuarded(job, footprint, writes));
   }
   const reply = proposeCommit(job, kept, writes);
@@ -362,6 +362,23 @@ function revalidateInMemory({ replica, commit, snapshot }: CommitJob): boolean {
 }
 
 /* ---------- the clock ---------- */
+
+/** Returns whether every latest read of the written keys is covered by a gather (TXN-5, TXN-33). */
+function areReadsCovered(
+  { replica: { host }, leader, commit }: CommitJob,
+  { stagedSpans }: Footprint,
+  writes: readonly Write[],
+): boolean {
+  if (leader.guard.tryCover(host.clock)) return true;
+  if (!host.settings.shortcuts['covered-reads']) return false;
+  // A read does not list its schema fences. A commit can be backdated only past reads that a gather here has covered.
+  const isSpecial = commit.fenceWrites.length > 0 || leader.recentReads !== undefined;
+  if (isSpecial || stagedSpans.length > 0) return false;
+  const keys = writes.map(({ key }) => key);
+  if (!leader.guard.areCoveredFor(commit.txnId, keys)) return false;
+  reached('latest reads: a write needed no gather, although the range had some');
+  return true;
+}
 
 /**
  * Gathers the quorum clock before a write. Latest reads of the written keys are blocked from now until the commit

@@ -4,7 +4,7 @@
  * (eval-commit.ts) in these ways:
  *
  * - TXN-1: the leader performs the transaction's initial gather, unless the gateway and this node are a majority of the
- *   acceptors.
+ *   acceptors. The gateway may already have started it (CLOCK-7).
  * - TXN-14: it holds no locks while it waits, so it cannot deadlock. It may wait in a row lock's queue until its
  *   `lock_timeout`, or for `WAIT_MAX_MS` at most.
  * - TXN-15: a pipelined statement runs only if its predecessor has been proposed here. Both are then in one log in the
@@ -76,8 +76,15 @@ export function runAndCommit(
     result: undefined,
     programReads: undefined,
   };
+  if (!job.isGathered && request.ticket !== undefined)
+    return commitAfter(job, waitUntil(gatherRelayed(job, request.ticket)));
   // If latest reads require a gather anyway (TXN-5), the commit performs it once its keys are known. That gather also
   // serves as the transaction's initial one.
   if (job.isGathered || leader.guard.needsGather) return commit(job);
   return commitAfter(job, waitUntil(gather(job)));
+}
+
+async function gatherRelayed(job: CommitJob, ticket: number): Promise<RangeReply | undefined> {
+  job.isGathered = await job.replica.host.relays.whenGathered(txnNode(job.commit.txnId), ticket);
+  return job.isGathered ? undefined : gather(job);
 }

@@ -51,6 +51,7 @@ import { unsettledReads } from '../commit/filtered-reads.ts';
 import { lockAfterReservations } from '../reservations/reservation-waits.ts';
 import { moved, notLeader, whenApplied } from '../replies.ts';
 import type { LeaderState } from '../leader-state.ts';
+import { whenReleased } from '../leader-state.ts';
 import type { PendingCommit } from '../commit/pending-writes.ts';
 import type { Replica } from '../../replica/replica.ts';
 
@@ -95,6 +96,12 @@ function lockOrWait(
   for (const key of request.alsoRead) if (!replica.owns(key)) return moved(replica);
   for (const span of request.revalidate) {
     if (!spanCovers(replica.state.descriptor, span)) return moved(replica);
+  }
+  const answered = leader.earlyReplies.awaitedBy(request);
+  if (answered !== undefined) {
+    return Promise.all(answered.map(whenReleased)).then(() =>
+      replica.handle(request, cancellation),
+    );
   }
   for (const { tableId } of leader.locks.hasClaims ? request.fences : []) {
     const fence = replica.fences.keyOf(tableId);

@@ -423,6 +423,12 @@ export class LockTable {
     return this.#locks.get(key)?.holders.has(txnId) ?? false;
   }
 
+  /** Returns whether the transaction has a row lock or a span lock on the key. */
+  isHeldBy(key: Key, txnId: TxnId): boolean {
+    if (this.holdsKey(key, txnId)) return true;
+    return !this.#spans.isEmpty && this.#spanLocksOn(key).some((span) => span.txnId === txnId);
+  }
+
   /** Returns whether another transaction holds the key with strength `update`. */
   isHeldExclusivelyByOther(key: Key, txnId: TxnId): boolean {
     const lock = this.#locks.get(key);

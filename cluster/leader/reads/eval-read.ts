@@ -35,6 +35,7 @@ import { unsettledReads } from '../commit/filtered-reads.ts';
 import { moved } from '../replies.ts';
 import type { LeaderState } from '../leader-state.ts';
 import type { PendingCommit } from '../commit/pending-writes.ts';
+import type { ReadKeys } from './latest-read-guard.ts';
 import type { Replica } from '../../replica/replica.ts';
 import type { ReadAt } from '../../replica/state-read.ts';
 import { ifStillReadable, keysAt, rowsAt } from '../../replica/state-read.ts';
@@ -71,7 +72,7 @@ export function readKeys(
   const blocked = admitRead(replica, leader, request.ts, fences, {
     pending: (upTo) => firstWriter(leader, keys, upTo),
     isGuarded: () => keys.some((key) => leader.guard.blocksKey(key)),
-    isNonTransactional: request.isNonTransactional,
+    latest: request.isNonTransactional === true ? undefined : request,
   });
   if (blocked !== undefined) return isPromise(blocked) ? blocked.then(again) : blocked;
   if (request.isNonTransactional !== true) {
@@ -92,6 +93,7 @@ export function readSpan(
   const blocked = admitRead(replica, leader, request.ts, fences, {
     pending: (upTo) => leader.pending.writerOfSpan(span, upTo),
     isGuarded: () => leader.guard.blocksSpan(span),
+    latest: request,
   });
   if (blocked !== undefined) return isPromise(blocked) ? blocked.then(again) : blocked;
   leader.recentReads?.noteSpans([span], request.ts, latestNumber(leader, request.ts));
@@ -154,6 +156,7 @@ export function revalidate(
   const blocked = admitRead(replica, leader, toTs, [], {
     pending: (upTo) => firstSpanWriter(leader, spans, upTo),
     isGuarded: () => false,
+    latest: undefined,
   });
   if (blocked !== undefined) return isPromise(blocked) ? blocked.then(again) : blocked;
   if (fromTs < replica.state.threshold) return { kind: 'tooOld' };
@@ -297,7 +300,8 @@ function rowExists(mvcc: Mvcc, { start }: Span): boolean {
 interface ReadTarget {
   readonly pending: (upTo: Timestamp) => PendingCommit | undefined;
   readonly isGuarded: () => boolean;
-  readonly isNonTransactional?: boolean | undefined;
+  /** What later writes must follow if this is a latest read (TXN-5). */
+  readonly latest: ReadKeys | undefined;
 }
 
 /**
@@ -349,7 +353,7 @@ function admitLatest(
   if (target.isGuarded()) return leader.guard.whenUnguarded();
   const holder = target.pending(TS_MAX) ?? fenceWriter(replica, leader, fences, TS_MAX);
   if (holder !== undefined && !isBroken('TXN-3')) return replica.waitForHolder(holder);
-  if (target.isNonTransactional !== true) leader.guard.noteRead();
+  if (target.latest !== undefined) leader.guard.noteRead(target.latest, replica.host.clock);
   return undefined;
 }
 

@@ -3,19 +3,47 @@
  * write takes its timestamp only after a gather that began after the last latest read of its keys. While the write
  * gathers, its keys are *guarded*: new latest reads of them wait.
  *
- * Latest reads are counted per range, not per key. If none has arrived since the last completed gather began, a write
- * needs no new gather. A new leader's initial gather covers the reads that earlier leaders served.
+ * A gather *covers* the reads that arrived before it began. Every clock round of this node is a gather, whatever its
+ * purpose. A new leader's initial gather covers the reads that earlier leaders served.
+ *
+ * TXN-33: the guard lists the reads that are not covered yet. A write can ignore those of other keys. It can also
+ * ignore those that its gateway sent before the transaction began, because the transaction's own gather covers them.
  */
 import { ChurnMap } from '../../../base/collections/churn-map.ts';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
+import { lowerBound } from '../../../base/collections/sorted-map.ts';
+import type { AttemptId, TxnId } from '../../../base/ids.ts';
+import { attemptTime, txnNode } from '../../../base/ids.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
+import { TS_MAX } from '../../../base/timestamp.ts';
+import type { FrameSender } from '../../transport/frame-senders.ts';
 import type { QuorumClock } from '../../clock/quorum-clock.ts';
 import type { Key, Span } from '../../../base/span.ts';
-import { spanContains, spansOverlap } from '../../../base/span.ts';
+import { KEY_MAX, KEY_MIN, spanContains, spansOverlap } from '../../../base/span.ts';
 
 export interface GuardedKeys {
   readonly keys: readonly Key[];
   readonly spans: readonly Span[];
 }
+
+/** The keys or the span of a latest read. */
+export type ReadKeys = { readonly keys: readonly Key[] } | { readonly span: Span };
+
+export type GuardClock = Pick<QuorumClock, 'lastBegun' | 'lastFinished' | 'gatherLocally'>;
+
+interface UncoveredRead {
+  readonly read: ReadKeys;
+  readonly number: number;
+  /** The last clock round that began before the read. */
+  readonly round: number;
+  sender: FrameSender | undefined;
+  /** A transaction of `sender` with a later id began after the read. */
+  stamp: Timestamp;
+}
+
+/** The most keys and spans in the list of uncovered reads. Beyond that, they count as one read of the whole range. */
+const UNCOVERED_MAX = 256;
+const EVERYTHING: ReadKeys = { span: { start: KEY_MIN, end: KEY_MAX } };
 
 export class LatestReadGuard {
   /** The number of latest reads admitted in this term. */
@@ -26,8 +54,56 @@ export class LatestReadGuard {
   readonly #keyCounts = new ChurnMap<Key, number>();
   #waiters: (() => void)[] = [];
 
-  noteRead(): void {
-    this.#reads++;
+  /** In order of arrival. */
+  #uncovered: UncoveredRead[] = [];
+  #uncoveredKeys = 0;
+
+  noteRead(read: ReadKeys, clock: GuardClock): void {
+    this.dropCovered(clock);
+    this.#uncoveredKeys += sizeOf(read);
+    const isFull = this.#uncoveredKeys > UNCOVERED_MAX;
+    if (isFull) [this.#uncovered, this.#uncoveredKeys] = [[], sizeOf(EVERYTHING)];
+    this.#uncovered.push({
+      read: isFull ? EVERYTHING : read,
+      number: ++this.#reads,
+      round: clock.lastBegun,
+      sender: undefined,
+      stamp: TS_MAX,
+    });
+  }
+
+  /** Records the gateway of the read that has just arrived. */
+  noteSender(sender: FrameSender | undefined): void {
+    const last = this.#uncovered.at(-1);
+    if (sender === undefined || last === undefined || last.read === EVERYTHING) return;
+    last.sender = sender;
+    last.stamp = sender.stamp;
+  }
+
+  /** Drops the reads that a clock round has covered from the list. */
+  dropCovered(clock: GuardClock): void {
+    let count = 0;
+    for (const { read, number, round } of this.#uncovered) {
+      if (number > this.#coveredReads && round >= clock.lastFinished) break;
+      this.#coveredReads = Math.max(this.#coveredReads, number);
+      this.#uncoveredKeys -= sizeOf(read);
+      count++;
+    }
+    if (count > 0) this.#uncovered.splice(0, count);
+  }
+
+  /**
+   * Returns whether the transaction's own gather covers every uncovered read of these keys, which must be in ascending
+   * order (TXN-33).
+   */
+  areCoveredFor(txnId: TxnId, keys: readonly Key[]): boolean {
+    const beganAt = attemptTime(txnId as string as AttemptId);
+    return this.#uncovered.every(({ read, sender, stamp }) => {
+      const isEarlier = stamp < beganAt || isBroken('TXN-33');
+      if (isEarlier && sender?.isExpired === false && sender.node === txnNode(txnId)) return true;
+      if ('keys' in read) return read.keys.every((key) => keys[lowerBound(keys, key)] !== key);
+      return (keys[lowerBound(keys, read.span.start)] ?? read.span.end) >= read.span.end;
+    });
   }
 
   /** Latest reads are numbered from 1. This is the number of the last one. */
@@ -49,11 +125,11 @@ export class LatestReadGuard {
    * Returns true if a write may proceed without a clock round: no gather is needed, or this node can gather locally
    * (CLOCK-5). Otherwise the write must call `gather` first.
    */
-  tryCover(clock: QuorumClock): boolean {
+  tryCover(clock: GuardClock): boolean {
     if (!this.needsGather) return true;
-    if (clock.gatherLocally() === undefined) return false;
-    this.#coveredReads = this.#reads;
-    return true;
+    if (clock.gatherLocally() !== undefined) this.#coveredReads = this.#reads;
+    this.dropCovered(clock);
+    return this.#coveredReads === this.#reads;
   }
 
   /**
@@ -116,4 +192,8 @@ export class LatestReadGuard {
     this.#waiters = [];
     for (const wake of waiters) wake();
   }
+}
+
+function sizeOf(read: ReadKeys): number {
+  return 'keys' in read ? Math.max(1, read.keys.length) : 1;
 }

@@ -1,6 +1,9 @@
-/** The rounds of the quorum clock. Both the request and the reply consist of a round number and a timestamp. */
+/** The messages of the quorum clock. Both the request and the reply of a round are its number and a timestamp. */
+import type { AttemptId, NodeId } from '../../../base/ids.ts';
+import { readList } from '../../../base/kv/field-codec.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import type { BodyCodec } from '../../transport/body-codec.ts';
+import { readNodeId, readTs } from '../codec-parts.ts';
 
 export interface RoundRequest {
   readonly round: number;
@@ -19,4 +22,46 @@ export const ROUND_CODEC: BodyCodec<RoundRequest & RoundAnswer> = {
     out.f64(ts);
   },
   read: (reader) => ({ round: reader.varint(), ts: reader.f64() as Timestamp }),
+};
+
+/** The timestamp of a prepare record that has just been proposed. */
+export interface PrepareNotice {
+  readonly attemptId: AttemptId;
+  readonly ts: Timestamp;
+}
+
+export const NOTICES_CODEC: BodyCodec<readonly PrepareNotice[]> = {
+  write: (out, notices) => {
+    out.varint(notices.length);
+    for (const { attemptId, ts } of notices) {
+      out.key(attemptId);
+      out.f64(ts);
+    }
+  },
+  read: (reader) =>
+    readList(reader, (from) => ({
+      attemptId: from.key() as string as AttemptId,
+      ts: readTs(from),
+    })),
+};
+
+/** Asks an acceptor to send its clock to `leader` (CLOCK-7). The acceptor passes the same body on. */
+export interface Relay {
+  readonly ticket: number;
+  readonly leader: NodeId;
+  /** The generation of the acceptors, as the gateway knows it. */
+  readonly generation: number;
+}
+
+export const RELAY_CODEC: BodyCodec<Relay> = {
+  write: (out, { ticket, leader, generation }) => {
+    out.f64(ticket);
+    out.varint(leader);
+    out.varint(generation);
+  },
+  read: (reader) => ({
+    ticket: reader.f64(),
+    leader: readNodeId(reader),
+    generation: reader.varint(),
+  }),
 };

@@ -5,6 +5,7 @@ import type { NodeInfo } from '../../../base/kv/kv-client.ts';
 import type { SpaceAdmin } from '../../../base/kv/space-admin.ts';
 import type { Hlc } from '../../../cluster/clock/hlc.ts';
 import type { QuorumClock } from '../../../cluster/clock/quorum-clock.ts';
+import type { RelayedGathers } from '../../../cluster/clock/relayed-gathers.ts';
 import { FeedServer } from '../../../cluster/feed/feed-server.ts';
 import { ClusterKvClient } from '../../../cluster/gateway/cluster-kv-client.ts';
 import { ContentionTracker } from '../../../base/contention/contention-tracker.ts';
@@ -17,6 +18,8 @@ import { PeerQuestions } from '../../../cluster/gateway/peer-questions.ts';
 import { LeaderScans } from '../../../cluster/gateway/reads/leader-scans.ts';
 import type { OpenSnapshots } from '../../../cluster/gateway/reads/open-snapshots.ts';
 import { OpeningRounds } from '../../../cluster/gateway/reads/gateway-rounds.ts';
+import { CommitSender } from '../../../cluster/gateway/commit/commit-sender.ts';
+import { PrepareNotices } from '../../../cluster/gateway/commit/prepare-notices.ts';
 import { Recovery } from '../../../cluster/gateway/commit/recovery.ts';
 import { RangeRouter } from '../../../cluster/gateway/routing/range-router.ts';
 import { RangeSender } from '../../../cluster/gateway/routing/range-sender.ts';
@@ -48,6 +51,7 @@ interface GatewayParts {
   readonly settings: NodeSettings;
   readonly hlc: Hlc;
   readonly clock: QuorumClock;
+  readonly relays: RelayedGathers;
   readonly transport: Transport;
   readonly membership: MembershipManager;
   readonly version: ClusterVersion;
@@ -73,6 +77,7 @@ export interface Gateway {
   /** Range leaders use `recovery` to resolve abandoned prepare records, and `census` to find abandoned locks. */
   readonly recovery: Recovery;
   readonly census: LockCensus;
+  readonly notices: PrepareNotices;
 }
 
 export function makeGateway(parts: GatewayParts): Gateway {
@@ -92,6 +97,7 @@ export function makeGateway(parts: GatewayParts): Gateway {
     () => shortcuts['batched-decisions'] && hasBatches(),
   );
   const census = new LockCensus({ self, sender, router, transport });
+  const notices = new PrepareNotices({ self, scheduler: env.scheduler, transport, clock });
   const peers = (): readonly NodeId[] => membership.peers;
   const services = {
     self,
@@ -99,6 +105,7 @@ export function makeGateway(parts: GatewayParts): Gateway {
     shortcuts,
     hlc,
     clock,
+    relays: parts.relays,
     router,
     sender,
     readLeases: new ReadLeases({
@@ -110,6 +117,15 @@ export function makeGateway(parts: GatewayParts): Gateway {
       router,
       isEnabled: () => shortcuts['read-leases'] && parts.version.current >= SINCE.readLeases,
     }),
+    commits: new CommitSender({
+      env,
+      router,
+      clock,
+      shortcuts,
+      version: parts.version,
+      logOf: (range) => store.group(range),
+    }),
+    notices,
     recovery,
     census,
     deadlocks: new DeadlockDetector({
@@ -150,7 +166,7 @@ export function makeGateway(parts: GatewayParts): Gateway {
     isUp: (node) => parts.nodeInfo(node).isUp,
   }).serve(transport);
   const holdWatch = new AdvisoryLockMonitor({ env, self, clock, transport });
-  return { kv: new ClusterKvClient(services, holdWatch, parts.whole), recovery, census };
+  return { kv: new ClusterKvClient(services, holdWatch, parts.whole), recovery, census, notices };
 }
 
 function makeOpeningRounds(

@@ -7,6 +7,7 @@ import type { NodeId, RangeId } from '../../../base/ids.ts';
 import { nodeId } from '../../../base/ids.ts';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import { TS_ZERO } from '../../../base/timestamp.ts';
+import { SINCE } from '../../../base/version.ts';
 import type { Env } from '../../../base/env/env.ts';
 import type { NodeInfo } from '../../../base/kv/kv-client.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
@@ -16,6 +17,7 @@ import { ClockGuard } from '../../../cluster/clock/clock-guard.ts';
 import { Hlc } from '../../../cluster/clock/hlc.ts';
 import type { RoundAnswer, RoundRequest } from '../../../cluster/protocol/bodies/clock-rounds.ts';
 import { QuorumClock } from '../../../cluster/clock/quorum-clock.ts';
+import { RelayedGathers } from '../../../cluster/clock/relayed-gathers.ts';
 import { SuspendDetector } from '../../../cluster/clock/suspend-detector.ts';
 import { waitsForLocks } from '../../../cluster/protocol/request-traits.ts';
 import type { GroupLog } from '../../../cluster/store/raft-group.ts';
@@ -82,6 +84,7 @@ export abstract class KvNode {
   readonly #self: NodeId;
   readonly hlc: Hlc;
   readonly clock: QuorumClock;
+  readonly #relays: RelayedGathers;
   readonly store: Store;
   readonly transport: Transport;
   readonly membership: MembershipManager;
@@ -177,6 +180,7 @@ export abstract class KvNode {
       durable.floor,
     );
     this.clock = this.#makeClock(ceiling);
+    this.#relays = this.#makeRelays();
     this.#floor = new SnapshotFloor({
       env,
       transport: this.transport,
@@ -346,7 +350,13 @@ export abstract class KvNode {
       isVotingMember: () => this.ownMembership.isVotingMember,
     };
     const clock = new QuorumClock(
-      { env: this.env, hlc: this.hlc, ceiling, peers },
+      {
+        env: this.env,
+        hlc: this.hlc,
+        ceiling,
+        peers,
+        shortcuts: shortcutsWithout(this.config.settings.shortcutsOff),
+      },
       this.#self,
       this.membership.current.acceptors,
     );
@@ -359,6 +369,18 @@ export abstract class KvNode {
       if (this.ownMembership.accepts(from)) clock.onAnswer(from, body);
     });
     return clock;
+  }
+
+  #makeRelays(): RelayedGathers {
+    const isOn = shortcutsWithout(this.config.settings.shortcutsOff)['relayed-gather'];
+    return new RelayedGathers({
+      self: this.#self,
+      env: this.env,
+      clock: this.clock,
+      transport: this.transport,
+      accepts: (peer) => this.ownMembership.accepts(peer),
+      isEnabled: () => isOn && this.version.current >= SINCE.relayedGathers,
+    });
   }
 
   #makeStore(ceiling: ClockCeiling, recovered: Map<RangeId, GroupLog>): Store {
@@ -375,6 +397,7 @@ export abstract class KvNode {
         log: this.raftLog,
         transport,
         accepts: (peer) => this.ownMembership.accepts(peer),
+        senderOf: (node) => transport.senders.of(node),
         sendRaft: (to, range, bytes) => transport.sendRaft(to, range, bytes),
         flushSends: () => transport.flush(),
         flushAnswers: () => this.flushAnswers(),
@@ -390,6 +413,7 @@ export abstract class KvNode {
         env,
         hlc: this.hlc,
         clock: this.clock,
+        relays: this.#relays,
         mvcc: this.mvcc,
         settings: {
           leaseMs: leaseMsOf(settings),
@@ -402,6 +426,7 @@ export abstract class KvNode {
           if (this.#isUp(gateway)) this.#gateway.census.sendCensus(gateway, range, txnIds);
           else this.store.group(range)?.replica.releaseLocksOf(gateway);
         },
+        announcePrepare: (attemptId, ts) => this.#gateway.notices.announce(attemptId, ts),
         snapshotFloor: () => this.#floor.lowest(),
         protectedFrom: (range) => this.space.follower.limitOf(range),
         isDiskNearlyFull: ({ replicas }) => replicas.some((id) => this.#disks.isNearlyFullAt(id)),
@@ -442,6 +467,7 @@ export abstract class KvNode {
       settings: this.config.settings,
       hlc,
       clock,
+      relays: this.#relays,
       transport,
       membership,
       version: this.version,

@@ -7,6 +7,7 @@
  * command such as `ann: connect 1` precedes its first statement.
  *
  *   cluster defer=0           like `cluster`, but every table counts as contended
+ *   [fast] cluster            like `cluster`, with the shortcuts in `COMMIT_SHORTCUTS`
  *   ann:> SQL                 run a statement until it is answered and its follow-up work is done,
  *                             or until it is blocked and only a later command can unblock it
  *   ann: [send]> SQL          send a statement without letting time pass
@@ -26,6 +27,7 @@ import { TxnTrace } from '../../support/txn-trace.ts';
 import { nameTimestamps } from '../../support/txn-format.ts';
 import { must } from '../../../base/assert.ts';
 import { nodeId } from '../../../base/ids.ts';
+import type { Shortcut } from '../../../base/shortcuts.ts';
 import { CollectingSink } from '../../../src/app/sim/collecting-sink.ts';
 import { SqlError } from '../../../sql/errors/sql-error.ts';
 import type { Session } from '../../../sql/session/session-api.ts';
@@ -56,6 +58,9 @@ const CHANGES = ['apple', 'pear'].flatMap((item) =>
 const CHANGE_TIMES = 5;
 /** How far the wall clock of node 2 is ahead. */
 const AHEAD_MS = 5;
+
+/** Most scripts explain the protocol without these. */
+const COMMIT_SHORTCUTS: readonly Shortcut[] = ['early-reply', 'covered-reads'];
 
 export const TXN_SCRIPTS: ScriptOptions = { namesActors: true, finish: nameTimestamps };
 /** The scripts show every request and entry on its own. */
@@ -90,7 +95,8 @@ class TxnScript {
 
   static async start(command: Command): Promise<TxnScript> {
     const deferAfterWaits = command.number('defer', 16);
-    const setting = await Setting.start(1, { deferAfterWaits, shortcutsOff: PLAIN });
+    const shortcutsOff = [...PLAIN, ...(command.tag('fast') ? [] : COMMIT_SHORTCUTS)];
+    const setting = await Setting.start(1, { deferAfterWaits, shortcutsOff });
     const { world, cluster } = setting;
     const clients = await Promise.all(
       cluster.machines.map(({ id }) => world.settle(setting.connect(id))),

@@ -38,7 +38,35 @@ const EVENTS: readonly (readonly [event: Event, weights: readonly number[]])[] =
   [(cluster, _, id) => cluster.leader()?.node.reportUnreachable(nodeId(id)), [0, 0.5]],
   [(cluster, _, id) => campaign(cluster, id), [0, 1, 10]],
   [(cluster) => cluster.checkLogs(), [1]],
+  [(cluster, random, id) => leaveTo(cluster, random, id), [0, 10]],
+  [(cluster, random) => commitWithLeader(cluster, random), [0, 20]],
 ];
+
+/** For each cluster, the entries that a leader has left to a follower (RAFT-7). They are used at any later time. */
+const LEFT = new WeakMap<RaftCluster, { peer: number; index: number; term: number }[]>();
+const LEFT_MAX = 8;
+let followerCommits = 0;
+
+/** Has each leader, deposed or not, leave one of its last entries to node `peer`. */
+function leaveTo(cluster: RaftCluster, random: Random, peer: number): void {
+  for (const { node } of cluster.members) {
+    const index = node.lastIndex - random.int(0, 2);
+    if (!node.expedite(nodeId(peer)) || !node.isLeftTo(nodeId(peer), index)) continue;
+    const left = [...(LEFT.get(cluster) ?? []), { peer, index, term: node.term }];
+    LEFT.set(cluster, left.slice(-LEFT_MAX));
+  }
+}
+
+function commitWithLeader(cluster: RaftCluster, random: Random): void {
+  const left = LEFT.get(cluster);
+  if (left === undefined) return;
+  const { peer, index, term } = left[random.int(0, left.length - 1)]!;
+  const { node } = cluster.at(peer);
+  const before = node.commitIndex;
+  node.commitWithLeader(index, term);
+  if (node.commitIndex > before) followerCommits++;
+  cluster.collect(peer);
+}
 
 function deliver(cluster: RaftCluster, random: Random): void {
   if (cluster.wire.length === 0) return;
@@ -211,6 +239,13 @@ describe('raft', () => {
     const seen = runMany(600, (seed) => runFree(seed, { size: 3 }));
     expect(seen.snapshots).toBeGreaterThan(100);
     expect(seen.transfers).toBeGreaterThan(20);
+    expect(followerCommits).toBeGreaterThan(100);
+  });
+
+  it('violates its safety properties if a follower commits before the leader has synced (RAFT-7)', async () => {
+    const run = (): unknown => runMany(600, (seed) => runFree(seed, { size: 3 }));
+    const broken = withBroken('RAFT-7', async () => Promise.resolve(run()));
+    await expect(broken).rejects.toThrow(/RAFT-[45]/);
   });
 
   it('keeps its safety properties on five nodes', () => {

@@ -13,6 +13,7 @@ import { MAJORITY_MAX_MS, QuorumClock } from '../../../../cluster/clock/quorum-c
 import { Counters } from '../../../../base/counters.ts';
 import type { NodeId } from '../../../../base/ids.ts';
 import { nodeId } from '../../../../base/ids.ts';
+import { shortcutsWithout } from '../../../../base/shortcuts.ts';
 import type { Timestamp } from '../../../../base/timestamp.ts';
 import { EPOCH_UNIX_MS, TS_MAX, TS_ZERO } from '../../../../base/timestamp.ts';
 import type { Env, Logger } from '../../../../base/env/env.ts';
@@ -28,7 +29,7 @@ const silent: Logger = {
 
 class Bench {
   readonly deferred: (() => void)[] = [];
-  readonly timers: (() => void)[] = [];
+  timers: (() => void)[] = [];
   readonly wire: (() => void)[] = [];
   readonly syncs: (() => void)[] = [];
   readonly clocks = new Map<NodeId, QuorumClock>();
@@ -52,7 +53,7 @@ class Bench {
         scheduler: {
           after: (_ms, fn) => {
             this.timers.push(fn);
-            return { cancel: () => undefined };
+            return { cancel: () => void (this.timers = this.timers.filter((each) => each !== fn)) };
           },
           defer: (fn) => this.deferred.push(fn),
           deferLast: (fn) => this.deferred.push(fn),
@@ -78,7 +79,11 @@ class Bench {
       this.hlcs.set(self, hlc);
       this.clocks.set(
         self,
-        new QuorumClock({ env, hlc, ceiling, peers }, self, firstAcceptors(ids)),
+        new QuorumClock(
+          { env, hlc, ceiling, peers, shortcuts: shortcutsWithout() },
+          self,
+          firstAcceptors(ids),
+        ),
       );
     });
   }
@@ -156,6 +161,38 @@ describe('quorum clock', () => {
     bench.deliver();
     await second;
     expect(clock.roundsTotal).toBe(2);
+  });
+
+  it('CLOCK-6: rounds overlap on a slow network, and the reply to a later one counts for both', async () => {
+    const bench = new Bench([1, 2, 3]);
+    const clock = bench.at(1);
+    const ts = (9000 * 4096) as Timestamp;
+    clock.publishAhead(ts);
+    bench.turn();
+    bench.wire.splice(0);
+    const published = clock.whenPublished(ts);
+    expect(published).toBeDefined();
+    bench.nowMs += 5;
+    const gathered = clock.gather();
+    bench.turn();
+    bench.deliver();
+    await Promise.all([published, gathered]);
+    expect(bench.hlc(2).read()).toBe(ts);
+    expect([clock.whenPublished(ts), clock.roundsTotal]).toEqual([undefined, 2]);
+  });
+
+  it('does not count the reply to an earlier round for a later one', async () => {
+    const bench = new Bench([1, 2, 3]);
+    const ts = (9000 * 4096) as Timestamp;
+    const background = bench.at(1).publishInBackground(TS_ZERO);
+    bench.turn();
+    bench.at(1).publishAhead(ts);
+    bench.turn();
+    // The second round has begun at once, because no client waits for the first.
+    expect(bench.wire.splice(1)).toHaveLength(1);
+    bench.deliver();
+    await background;
+    expect(bench.at(1).whenPublished(ts)).toBeDefined();
   });
 
   it('first asks the acceptors that answered the last round', async () => {

@@ -58,7 +58,7 @@ class Cluster {
         peers: () => ids.filter((peer) => peer !== id),
         appliedTs: () => this.applied.get(id) ?? TS_ZERO,
         clock: {
-          tryPublish: (ts) => {
+          publishInBackground: (ts) => {
             if (this.cut.has(id)) return Promise.reject(new Error('no majority'));
             this.published.push(ts);
             return env.scheduler.sleep(10).then(() => ts);

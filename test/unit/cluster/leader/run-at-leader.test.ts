@@ -144,7 +144,7 @@ describe('a row program at the leader', () => {
     const { clock } = bench.replica.host;
     // The range's replicas become the clock acceptors after the first change, so later changes need no publish round.
     const areAcceptors = vi.spyOn(clock, 'hasAcceptors').mockReturnValue(false);
-    vi.spyOn(clock, 'publish').mockReturnValue(new Promise(() => undefined));
+    vi.spyOn(clock, 'whenPublished').mockReturnValue(new Promise(() => undefined));
     const first = change(append(a, '1'));
     await bench.settle();
     await bench.commit();

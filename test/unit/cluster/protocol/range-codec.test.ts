@@ -117,7 +117,12 @@ const plainRequests = fc.oneof(
 const requests = fc
   .tuple(
     plainRequests,
-    fc.constantFrom({}, { mayBackdate: true }, { mayBackdate: true, commitAt: 7 }),
+    fc.constantFrom(
+      {},
+      { mayBackdate: true },
+      { mayBackdate: true, commitAt: 7 },
+      { acceptsEarlyReply: true },
+    ),
   )
   .map(([request, more]) => (request.kind === 'prepare' ? { ...request, ...more } : request));
 
@@ -157,6 +162,13 @@ const replies = fc.oneof(
   }),
   fc.record({ kind: fc.constant('prepared'), ts: number, isPublished: fc.boolean() }),
   fc.record({ kind: fc.constant('committed'), ts: number }),
+  fc.record({
+    kind: fc.constant('early'),
+    leader: fc.integer({ min: 1, max: NODE_ID_MAX }),
+    index: number,
+    term: number,
+    reply: fc.record({ kind: fc.constant('committed'), ts: number, result: bytes }),
+  }),
   fc.record({ kind: fc.constant('done') }),
   fc.record({
     kind: fc.constant('rows'),

@@ -308,6 +308,54 @@ describe('durability', () => {
   });
 });
 
+describe('a follower that commits together with the leader (RAFT-7)', () => {
+  it('needs its own sync', () => {
+    const node = makeNode();
+    node.step(append({ entries: entriesOf([1]) }));
+    expect(node.commitWithLeader(1, 1)).toBe(false);
+    settle(node);
+    expect([node.commitWithLeader(2, 1), node.commitWithLeader(1, 1)]).toEqual([false, true]);
+    expect(node.commitIndex).toBe(1);
+  });
+
+  it('does not count a copy of the entry from a later leader', () => {
+    const node = makeNode();
+    node.step(append({ term: 3, entries: entriesOf([1]) }));
+    settle(node);
+    expect(node.commitWithLeader(1, 1)).toBe(false);
+  });
+
+  it('gets the entry in place of the other follower, without more appends', () => {
+    const node = makeLeader({}, { spareDelayMs: 10 });
+    settle(node);
+    for (const peer of [A, B]) accept(node, peer, 1);
+    const receivers = (waiting: readonly (typeof A)[]): number[] => {
+      for (const peer of waiting) {
+        node.propose(Buffer.from('x'));
+        node.expedite(peer);
+      }
+      return settle(node).messages.map(({ to }) => to);
+    };
+    expect([[B], [A], [B, A]].map(receivers)).toEqual([[B], [A], [B]]);
+    expect([A, B].map((peer) => node.isLeftTo(peer, node.lastIndex))).toEqual([false, true]);
+  });
+
+  it.each([
+    ['five voters', { voters: [ME, A, B, nodeId(4), nodeId(5)], outgoing: [], learners: [] }],
+    ['a joint configuration', { voters: [ME, A, B], outgoing: [ME, B], learners: [] }],
+    ['a learner', { voters: [ME, B], outgoing: [], learners: [A] }],
+  ])('is not possible with %s', (_, next) => {
+    const node = makeNode({ configuration: next });
+    ticks(node, TICKS + 1);
+    for (const kind of ['prevoteReply', 'voteReply'] as const) {
+      for (const from of [A, B]) node.step({ kind, from, to: ME, term: 2, isGranted: true });
+    }
+    settle(node);
+    accept(node, A, 1);
+    expect([node.isLeader, node.isLeftTo(A, 1)]).toEqual([true, false]);
+  });
+});
+
 describe('the log', () => {
   it('is sent instead of a snapshot to a peer that a new leader could not reach', () => {
     const node = makeLeader({ applied: { index: 500, term: 1 } });
