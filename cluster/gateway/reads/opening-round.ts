@@ -119,7 +119,7 @@ export class OpeningRound {
   closedAt(range: RangeId, ts: Timestamp): ClosedRange | undefined {
     const closing = this.#closings.get(range);
     if (closing === undefined) return undefined;
-    return ts <= closing.ts || isBroken('TXN-31') ? closing.closed : undefined;
+    return isBroken('TXN-31') || ts <= closing.ts ? closing.closed : undefined;
   }
 
   /** Returns whether the range's leader was asked, and has not closed it. */
