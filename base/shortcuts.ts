@@ -1,7 +1,7 @@
 /**
  * The shortcuts of the transaction protocol. Each saves round trips or messages, and none changes a result. A node can
- * switch any of them off (`--shortcuts-off`), so that tests and benchmarks can compare both ways. The nodes of a cluster
- * need not agree.
+ * switch any of them off (`--shortcuts-off`), so that tests and benchmarks can compare both ways. The nodes of a
+ * cluster need not agree.
  */
 export const SHORTCUTS = [
   /** One round takes the snapshot, and lets the gateway's replicas serve the reads (TXN-29 to TXN-31). */
@@ -26,6 +26,10 @@ export const SHORTCUTS = [
   'presumed-checks',
   /** A transaction block borrows the sequences that it will probably use (TXN-40). */
   'sequence-loans',
+  /** The partitioned tables that this node creates are confirmed by the schema fences of their partitions. */
+  'partition-fences',
+  /** Placement brings together the leaders of ranges that commit together, and moves leaders to their gateways. */
+  'gathered-leaders',
 ] as const;
 
 export type Shortcut = (typeof SHORTCUTS)[number];

@@ -24,4 +24,8 @@ export const SINCE = {
   earlyReplies: 5,
   /** A leader would wait in vain for the clock of an older acceptor. */
   relayedGathers: 5,
+  /** An older node would change a partitioned table without changing the fences of its partitions (RANGE-7). */
+  partitionFences: 5,
+  /** An older placement controller would separate the leaders of ranges that commit together. */
+  commitPartners: 5,
 } as const;

@@ -65,6 +65,19 @@ export function tableSpan(tableId: number): Span {
   return span;
 }
 
+/**
+ * The table ids of partition groups. Each group has `perGroup` consecutive ids, so the rows, indexes and schema fences
+ * of its tables are adjacent keys.
+ */
+export const GROUP_IDS = { first: 0x2000_0000, end: 0x3000_0000, perGroup: 2048 } as const;
+
+/** Returns the first key of the partition group that contains `key`, or undefined if no group does. */
+export function groupStartOf(key: Key): Key | undefined {
+  const id = tableIdOf(key) ?? 0;
+  const isInGroup = id >= GROUP_IDS.first && id < GROUP_IDS.end;
+  return isInGroup ? tablePrefix(id - (id % GROUP_IDS.perGroup)) : undefined;
+}
+
 export function indexPrefix(tableId: number, indexId: number): Key {
   return (tablePrefix(tableId) + encodeId(indexId)) as Key;
 }

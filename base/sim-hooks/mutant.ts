@@ -41,6 +41,7 @@ export const RULES = [
   'RAFT-6',
   'RAFT-7',
   'RANGE-1',
+  'RANGE-7',
   'RANGE-2',
   'RANGE-3',
   'RANGE-4',

@@ -22,6 +22,8 @@ export interface InsertChange {
   readonly table: TableDescriptor;
   /** The partition tree that rows are routed into. Set only for a partitioned table. */
   readonly tree?: Member | undefined;
+  /** In a partition plan, the partitioned table that the statement names. `table` is one of its partitions. */
+  readonly routedFrom?: TableDescriptor | undefined;
   readonly source: Rel;
   /**
    * The value of each table column, as an expression over the columns of `source`. Undefined for the hidden row id

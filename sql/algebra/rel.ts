@@ -76,6 +76,8 @@ export interface ScanRel {
    * that merely inherit from it.
    */
   readonly tree?: Member | undefined;
+  /** In a partition plan, the partitioned table that the statement names. `table` is one of its partitions. */
+  readonly routedFrom?: TableDescriptor | undefined;
   /** Returns the statistics of a table in `tree`. Replaces `statistics` when `tree` is set. */
   readonly statisticsBelow?: (table: TableDescriptor) => TableStatistics | undefined;
   /**

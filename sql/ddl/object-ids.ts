@@ -2,11 +2,20 @@
  * Allocates the ids of catalog objects. Ids are reserved in batches by separate small transactions, so that sessions
  * creating different objects do not block each other. A reserved id that is not used is lost.
  */
-import type { KvClient, LockOptions } from '../../base/kv/kv-client.ts';
+import { sha256 } from '@noble/hashes/sha2.js';
+import { GROUP_IDS, RECOVERY_KEY } from '../../base/kv/keyspace.ts';
+import type { Key } from '../../base/span.ts';
+import type { KvClient, KvTxn, LockOptions } from '../../base/kv/kv-client.ts';
 import { runTransaction } from '../../base/kv/run-transaction.ts';
-import { FIRST_OBJECT_ID, ID_COUNTER_KEY } from '../catalog/store/catalog-keys.ts';
+import {
+  FIRST_OBJECT_ID,
+  GROUP_COUNTER_KEY,
+  ID_COUNTER_KEY,
+  groupKey,
+} from '../catalog/store/catalog-keys.ts';
 
 const BATCH_SIZE = 64;
+const DIGEST_BYTES = 16;
 const TXN_BYTES = 1 << 16;
 const LOCK: LockOptions = { strength: 'update', wait: 'block', timeoutMs: 10_000 };
 
@@ -45,19 +54,50 @@ export class ObjectIds {
 
   /** Reserves `count` consecutive ids, and returns the first. */
   reserve(count: number): Promise<number> {
-    const { signal } = new AbortController();
-    // Retrying after an ambiguous commit is safe. At worst, one batch of ids is lost.
-    return runTransaction(
-      this.#kv,
-      { txnMaxBytes: TXN_BYTES, signal, retry: 'ambiguous' },
-      async (txn) => {
-        const [row] = await txn.lock([ID_COUNTER_KEY], undefined, LOCK);
-        const text = Buffer.from(row?.value ?? []).toString('latin1');
-        // The counter stores the highest id reserved so far.
-        const last = text === '' ? FIRST_OBJECT_ID - 1 : Number(text);
-        await txn.put(ID_COUNTER_KEY, Buffer.from(String(last + count), 'latin1'), undefined);
-        return last + 1;
-      },
-    );
+    return this.#inTransaction(async (txn) => {
+      const last = (await lockCounter(txn, ID_COUNTER_KEY)) ?? FIRST_OBJECT_ID - 1;
+      await writeCounter(txn, ID_COUNTER_KEY, last + count);
+      return last + 1;
+    });
   }
+
+  /**
+   * Allocates a table id in the block of the partition group with this name. A group that has used up its block gets a
+   * new one. If no block is left, the result is an ordinary id.
+   */
+  async nextInGroup(name: string): Promise<number> {
+    const { first, end, perGroup } = GROUP_IDS;
+    const id = await this.#inTransaction(async (txn) => {
+      // `quorate recover` may set a group's counter back, so all groups get new blocks after it.
+      const recovery = (await txn.get(RECOVERY_KEY, undefined)) ?? [];
+      const digest = sha256(Buffer.concat([Buffer.from(recovery), Buffer.from(`\0${name}`)]));
+      const key = groupKey(Buffer.from(digest).toString('latin1', 0, DIGEST_BYTES));
+      let next = ((await lockCounter(txn, key)) ?? -1) + 1;
+      if (next % perGroup === 0) {
+        const blocks = (await lockCounter(txn, GROUP_COUNTER_KEY)) ?? 0;
+        next = first + blocks * perGroup;
+        if (next >= end) return undefined;
+        await writeCounter(txn, GROUP_COUNTER_KEY, blocks + 1);
+      }
+      await writeCounter(txn, key, next);
+      return next;
+    });
+    return id ?? this.next();
+  }
+
+  #inTransaction<T>(work: (txn: KvTxn) => Promise<T>): Promise<T> {
+    const { signal } = new AbortController();
+    // Retrying after an ambiguous commit is safe. At worst, some ids are lost.
+    return runTransaction(this.#kv, { txnMaxBytes: TXN_BYTES, signal, retry: 'ambiguous' }, work);
+  }
+}
+
+async function lockCounter(txn: KvTxn, key: Key): Promise<number | undefined> {
+  const [row] = await txn.lock([key], undefined, LOCK);
+  const text = Buffer.from(row?.value ?? []).toString('latin1');
+  return text === '' ? undefined : Number(text);
+}
+
+async function writeCounter(txn: KvTxn, key: Key, value: number): Promise<void> {
+  await txn.put(key, Buffer.from(String(value), 'latin1'), undefined);
 }

@@ -123,12 +123,12 @@ export class SchemaEditor extends SchemaNames implements ObjectSource {
 
   /**
    * Allocates an object id. Pass the `schema` of the relation that the id is for, so that a temporary object gets a
-   * temporary id.
+   * temporary id. A table with a `group` gets an id next to the other tables of that partition group.
    */
-  *newObjectId(schema?: string): Steps<number> {
+  *newObjectId(schema?: string, group?: string): Steps<number> {
     const { catalog, objectIds } = this.ports;
     if (schema === TEMPORARY_SCHEMA) return catalog.newTemporaryId();
-    const id = yield* wait(objectIds.next());
+    const id = yield* wait(group === undefined ? objectIds.next() : objectIds.nextInGroup(group));
     catalog.noteNewId(id);
     return id;
   }

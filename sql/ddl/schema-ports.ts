@@ -53,6 +53,8 @@ export interface SchemaPorts {
   readonly runCoordScript?: (editor: SchemaEditor) => Steps<void>;
   readonly expressions: SchemaExpressions;
   readonly objectIds: ObjectIds;
+  /** Returns whether a partitioned table may start to version its definition. An older node would not maintain that. */
+  readonly versionsDefinitions?: () => boolean;
   /** Set while an extension's script runs. The objects that the script creates become members of the extension. */
   readonly extensionOid?: number | undefined;
   /**

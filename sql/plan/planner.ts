@@ -88,6 +88,7 @@ import { LongListFound } from '../binder/expressions/long-lists.ts';
 import { mentionsCtid } from '../algebra/ctid.ts';
 import { columnUsesOf } from './column-uses.ts';
 import { mayPresumeChecks } from './changes/presuming-changes.ts';
+import { onPartition, partitionChoiceOf } from './partition-choice.ts';
 
 export class Planner extends ConstantPlanner implements StatementPlanner {
   constructor() {
@@ -151,9 +152,9 @@ function* planQuery(
     readonly columns: readonly RelColumn[];
     readonly sources: readonly (ScopeColumn | undefined)[];
   },
-  { isCursor = false, values, statisticsOf }: PlanRequest,
+  { isCursor = false, values, statisticsOf, partition }: PlanRequest,
 ): Work<Plan> {
-  const bound = secure(ctx, query.rel);
+  const bound = onPartition(ctx, secure(ctx, query.rel), partition);
   const parameterTypes = ctx.parameters.finish();
   const counter = isCursor || query.columns.length !== 1 ? undefined : counterPlanOf(ctx, bound);
   const { rel: whole, behind } = isCursor ? withRowKeys(bound) : { rel: bound, behind: [] };
@@ -225,6 +226,7 @@ function* planQuery(
       : [],
     program,
     ineligibility,
+    choosePartition: isCursor ? undefined : partitionChoiceOf(ctx, rel),
     ...counter,
     open: (execution) =>
       checkingViews({ views, viewsOfPolicies }, execution, () =>
@@ -394,9 +396,9 @@ function* planChange(
   ctx: BindContext,
   builder: PlanBuilder,
   { change: bound, returning }: Bound<Change>,
-  { statisticsOf }: PlanRequest,
+  { statisticsOf, partition }: PlanRequest,
 ): Work<Plan> {
-  const secured = secure(ctx, { kind: 'change', change: bound });
+  const secured = onPartition(ctx, secure(ctx, { kind: 'change', change: bound }), partition);
   yield STAGE_ROWS;
   const rel = yield* optimize(secured, ctx.evalContext, statisticsOf);
   yield STAGE_ROWS;
@@ -460,6 +462,7 @@ function* planChange(
     countParameters: [],
     program,
     ineligibility,
+    choosePartition: partitionChoiceOf(ctx, rel),
     open: (execution) =>
       checkingViews(ctx, execution, () =>
         openChange(node, change, execution, changes ? shared.values() : undefined),

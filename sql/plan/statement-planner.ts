@@ -29,6 +29,7 @@ import type { PlannedStatement } from '../parser/planned-statement.ts';
 import type { NoWaitLocking } from './build/build-lock.ts';
 import type { ColumnUse } from './column-uses.ts';
 import type { Ineligibility, RowProgram } from './programs/eligibility.ts';
+import type { PartitionChoice } from './partition-choice.ts';
 
 export interface PlanRequest {
   /** The SQL text that error positions refer to. */
@@ -47,6 +48,8 @@ export interface PlanRequest {
   readonly isCursor?: boolean | undefined;
   /** Parameter values, given for a custom plan that is valid only for these values. */
   readonly values?: readonly Datum[] | undefined;
+  /** Asks for a partition plan. This is a result of the `choosePartition` of the statement's own plan. */
+  readonly partition?: TableDescriptor | undefined;
   /** Collects execution statistics for EXPLAIN. An instrumented plan can be executed only once. */
   readonly instruments?: Instruments | undefined;
 }
@@ -129,6 +132,8 @@ export interface Plan {
   open(execution: Execution): Steps<Running | undefined>;
   /** The alternative to `open` for a statement on one row. */
   readonly program: RowProgram | undefined;
+  /** Set if some executions can use a partition plan instead of this one (partition-choice.ts). */
+  readonly choosePartition: PartitionChoice | undefined;
   /** The reason why the statement has no row program. */
   readonly ineligibility: Ineligibility | undefined;
   /** Returns the EXPLAIN output, one string per result row. */

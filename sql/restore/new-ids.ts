@@ -19,11 +19,18 @@ import { idMapOf } from '../objects/remap.ts';
 import { enumOidOf } from '../types/enumeration.ts';
 import { withMappedValues } from './descriptor-values.ts';
 import { mapOids, storesOids } from './oid-values.ts';
+import { groupOfCopy } from '../catalog/partitions/partition-groups.ts';
 
 /** The most ids that one restore translates. */
 const IDS_MAX = 2_000_000;
 /** The estimated memory of a translated id. */
 const ID_BYTES = 64;
+
+interface Renumbering {
+  readonly database: number;
+  readonly others?: Iterable<number>;
+  readonly reused?: ReadonlyMap<number, number>;
+}
 
 export class NewIds {
   readonly #objectIds: ObjectIds;
@@ -74,12 +81,12 @@ export class NewIds {
 
   /**
    * Returns the descriptors with new ids. References to the objects in `reused` get the ids given there. The `others`
-   * are reserved in the same step.
+   * are reserved in the same step. Partitions join the partition groups of `database`.
    */
   *renumber(
     { ports }: SchemaEditor,
     descriptors: readonly LocalDescriptor[],
-    { others = [], reused }: { others?: Iterable<number>; reused?: ReadonlyMap<number, number> },
+    { database, others = [], reused }: Renumbering,
   ): Steps<LocalDescriptor[]> {
     const seen = new Set(others);
     const note: IdMap = (id) => (seen.add(id), id);
@@ -92,6 +99,9 @@ export class NewIds {
     for (const descriptor of descriptors) {
       yield* ports.yieldIfDue();
       mapped(descriptor, note, note);
+      const group = this.#new.has(descriptor.id) ? undefined : groupOfCopy(database, descriptor);
+      if (group !== undefined)
+        this.#new.set(descriptor.id, yield* wait(this.#objectIds.nextInGroup(group)));
     }
     yield* this.reserve(seen);
     const ids = idMapOf((id) => reused?.get(id) ?? this.#new.get(id));

@@ -104,7 +104,7 @@ export function* planContents(
     noteUnfinishedIndexes(restore, source, descriptor.id);
     stored.push(roles.descriptor(descriptor));
   }
-  const descriptors = yield* ids.renumber(editor, stored, { others });
+  const descriptors = yield* ids.renumber(editor, stored, { database, others });
   const tables = descriptors.flatMap((after, i) => {
     const before = must(stored[i]);
     return before.kind === 'table' && after.kind === 'table' ? { before, after, database } : [];

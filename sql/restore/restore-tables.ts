@@ -85,7 +85,8 @@ export function* planTables(
   const stored = named.filter(({ id }) => !isFixedOid(id)).map((each) => roles.descriptor(each));
   const others = schemas.map(({ entry }) => entry.oid);
   const reused = liveIdsOf(source, needed);
-  const renumbered = (yield* ids.renumber(editor, stored, { others, reused })) as Ownable[];
+  const renumbering = { database: editor.catalog.database, others, reused };
+  const renumbered = (yield* ids.renumber(editor, stored, renumbering)) as Ownable[];
   const objects: Objects = new Map(renumbered.map((each) => [each.id, each]));
   yield* updateReferences(editor, restore, source, objects, needed);
 

@@ -6,7 +6,7 @@
 import { must } from '../../base/assert.ts';
 import { bulkSizes } from '../../base/bulk-sizes.ts';
 import type { BackupSnapshot } from '../../base/kv/backups.ts';
-import { indexPrefix, tablePrefix } from '../../base/kv/keyspace.ts';
+import { groupStartOf, indexPrefix, tablePrefix } from '../../base/kv/keyspace.ts';
 import type { KvClient, TableFence } from '../../base/kv/kv-client.ts';
 import { KvError, SchemaMismatch } from '../../base/kv/kv-errors.ts';
 import { PackedRows, allOf, unpacked } from '../../base/packed-rows.ts';
@@ -30,6 +30,8 @@ const BATCH_INDEXES_MAX = 256;
 const IN_FLIGHT_MAX = 3;
 /** The size after which the load continues in a new range, in staged parts. It is half of the default range size. */
 const RANGE_PARTS = 32;
+/** A partition group stays in one range up to this many times that size. */
+const GROUP_FACTOR = 16;
 /** The most rows that are decoded between two yields. */
 const DECODED_ROWS = 500;
 /** The memory that an unpacked row takes beyond its key and value. */
@@ -152,6 +154,8 @@ class Batches {
   /** The commits in flight, oldest first. */
   readonly #sent: Promise<void>[] = [];
   #rangeBytes = 0;
+  /** The first key of the partition group of the latest rows. */
+  #group: Key | undefined;
   #isFirst = true;
   #isClosed = false;
 
@@ -161,13 +165,23 @@ class Batches {
 
   *addPacked(tableId: number, rows: PackedRows): Steps<void> {
     const bytes = rows.sizeOf(0, rows.count);
+    const bytesMax = RANGE_PARTS * bulkSizes.partBytes;
+    const group = groupStartOf(tablePrefix(tableId));
+    if (group !== undefined && group !== this.#group && this.#rangeBytes >= bytesMax)
+      yield* this.#continueAt(group);
+    this.#group = group;
     this.#next.packed.push([tableId, rows]);
     this.#next.bytes += bytes;
     this.#rangeBytes += bytes;
-    if (this.#rangeBytes < RANGE_PARTS * bulkSizes.partBytes) return yield* this.#sendIfFull();
+    const isFull = this.#rangeBytes >= bytesMax * (group === undefined ? 1 : GROUP_FACTOR);
+    yield* isFull ? this.#continueAt(keyAfter(rows.key(rows.count - 1))) : this.#sendIfFull();
+  }
+
+  /** Starts a new range for the rows from `key` on. */
+  *#continueAt(key: Key): Steps<void> {
     this.#rangeBytes = 0;
     yield* this.flush();
-    yield* this.#splitAt(keyAfter(rows.key(rows.count - 1)));
+    yield* this.#splitAt(key);
   }
 
   *addEntries(entries: readonly TableEntry[]): Steps<void> {
@@ -206,7 +220,8 @@ class Batches {
       // A large load gets its own range, so that it does not delay the writes to live tables.
       this.#isFirst = false;
       yield* this.#settle(0);
-      yield* this.#splitAt(tablePrefix(this.#next.firstTableId));
+      const start = tablePrefix(this.#next.firstTableId);
+      yield* this.#splitAt(groupStartOf(start) ?? start);
     }
     if (isLarge || packed.length >= BATCH_INDEXES_MAX) yield* this.#send();
   }

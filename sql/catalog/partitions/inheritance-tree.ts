@@ -87,12 +87,12 @@ export function placementIn(
   { id, family, referencedBy }: TableDescriptor,
   childId: number,
 ): PartitionPlacement {
-  const { key, children } = must(family);
+  const { key, children, definition } = must(family);
   const bound = must(children.find(({ tableId }) => tableId === childId)?.bound);
   const others =
     bound.kind === 'default' ? children.filter(({ tableId }) => tableId !== childId) : undefined;
   const beside = others?.map((child) => must(child.bound));
-  return { parentId: id, key: must(key), bound, beside, referrers: referencedBy };
+  return { parentId: id, key: must(key), bound, beside, referrers: referencedBy, definition };
 }
 
 function fits(child: TableDescriptor, parent: TableDescriptor): boolean {

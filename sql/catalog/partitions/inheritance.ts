@@ -1,8 +1,8 @@
 /**
  * Descriptor fields for partitioning and table inheritance. Each partition or child is a separate table with its own
  * rows, indexes and schema fence. A parent lists its children and their bounds, and a partition stores all bounds that
- * its rows must satisfy. A statement that goes through the parent therefore depends on the parent's fence, and a direct
- * write to a partition depends only on the partition's fence.
+ * its rows must satisfy. A statement that depends on the whole set of partitions checks the parent's fence. One that
+ * uses only some partitions checks only theirs (partition-groups.ts).
  */
 import type { IndexColumn, Referrer } from '../descriptors.ts';
 
@@ -17,6 +17,15 @@ export interface Inheritance {
   readonly children: readonly Child[];
   /** For a partition, its placement in its parent, followed by the parent's placement in the grandparent, and so on. */
   readonly places?: readonly PartitionPlacement[] | undefined;
+  /** Set only for a partitioned table, and only if it was last changed under cluster version 5 or later. */
+  readonly definition?: DefinitionVersion | undefined;
+}
+
+/** The version of a partitioned table, not counting changes to its set of partitions or its statistics. */
+export interface DefinitionVersion {
+  readonly version: number;
+  /** The version of the last change that did more than add to the table, and so invalidated earlier reads. */
+  readonly readableFrom: number;
 }
 
 export interface PartitionKey {
@@ -52,4 +61,6 @@ export interface PartitionPlacement {
    * none.
    */
   readonly referrers?: readonly Referrer[] | undefined;
+  /** A copy of the parent's `definition`. */
+  readonly definition?: DefinitionVersion | undefined;
 }

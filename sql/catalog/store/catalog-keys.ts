@@ -14,6 +14,8 @@
  *   0x02 'w' <id>                       for each descriptor in such a database, the database's OID
  *   0x02 'x' <database>                 whether such a database exists
  *   0x02 'i'                            the highest object id allocated
+ *   0x02 'I'                            the number of id blocks given to partition groups
+ *   0x02 'G' <digest>                   the highest table id allocated in a partition group (object-ids.ts)
  *   0x02 'q' <state id>                 the state of a sequence
  *   0x02 'g' <table> <index>            a dropped index whose entries are yet to be deleted (garbage-sweeper.ts)
  *   0x02 'b' <table> <index>            an index that is being backfilled (index-build.ts)
@@ -40,6 +42,7 @@ export const LOAD_SPAN: Span = prefixSpan((ROOT + 'l') as Key);
 export const MAINTENANCE_SPAN: Span = prefixSpan((ROOT + 'a') as Key);
 export const SUBSCRIPTIONS_SPAN: Span = prefixSpan((ROOT + 'S') as Key);
 export const ID_COUNTER_KEY = (ROOT + 'i') as Key;
+export const GROUP_COUNTER_KEY = (ROOT + 'I') as Key;
 export const READ_SITES_KEY = (ROOT + 'r') as Key;
 
 /** Lower object ids are reserved for PostgreSQL's built-in objects, such as catalog tables and types. */
@@ -174,6 +177,10 @@ export function databaseKey(database: number): Key {
  */
 export function garbageKey(tableId: number, indexId: number): Key {
   return (ROOT + 'g' + encodeId(tableId) + encodeId(indexId)) as Key;
+}
+
+export function groupKey(digest: string): Key {
+  return (ROOT + 'G' + digest) as Key;
 }
 
 export function buildKey(tableId: number, indexId: number): Key {

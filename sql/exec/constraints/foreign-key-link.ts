@@ -55,6 +55,8 @@ export class ForeignKeyLink implements ScanSite {
   readonly key: ForeignKeyDescriptor;
   readonly from: TableDescriptor;
   readonly to: TableDescriptor;
+  /** The name of the referenced table. `to` may be only one of its partitions. */
+  readonly toName: string;
   /** Ordinals of the referencing columns. `toOrdinals` has the referenced columns in the same order. */
   readonly fromOrdinals: readonly number[];
   readonly toOrdinals: readonly number[];
@@ -72,8 +74,10 @@ export class ForeignKeyLink implements ScanSite {
     key: ForeignKeyDescriptor,
     to: TableDescriptor,
     tree?: Member,
+    toName = to.name,
   ) {
     this.tree = tree;
+    this.toName = toName;
     this.key = key;
     this.from = from;
     this.to = to;
@@ -247,7 +251,7 @@ export class ForeignKeyLink implements ScanSite {
   /* ---------- errors ---------- */
 
   notPresent(row: Row, ctx: ReadContext & DetailContext): SqlError {
-    const { from, key, to } = this;
+    const { from, key, toName } = this;
     const message = `insert or update on table "${from.name}" violates foreign key constraint "${key.name}"`;
     if (this.referenceOf(row, ctx) === 'mixed')
       return this.#violation(
@@ -255,7 +259,7 @@ export class ForeignKeyLink implements ScanSite {
         'MATCH FULL does not allow mixing of null and nonnull key values.',
       );
     const shown = describeKey(from, this.fromOrdinals, row, ctx);
-    const error = this.#violation(message, `${shown} is not present in table "${to.name}".`);
+    const error = this.#violation(message, `${shown} is not present in table "${toName}".`);
     return error.with({ facts: { kind: 'missing key', key: shown } });
   }
 
@@ -322,7 +326,9 @@ function describeKey(
   return text === undefined ? 'Key' : `Key ${text}`;
 }
 
-const links = new WeakMap<ForeignKeyDescriptor, ForeignKeyLink>();
+const plainLinks = new WeakMap<ForeignKeyDescriptor, ForeignKeyLink>();
+/** A foreign key can have both: a link to a partition tree, and a plain link to one of its partitions. */
+const treeLinks = new WeakMap<ForeignKeyDescriptor, ForeignKeyLink>();
 
 /** Returns the link for a foreign key. It is cached for as long as the descriptors stay the same. */
 export function linkOf(
@@ -330,10 +336,13 @@ export function linkOf(
   key: ForeignKeyDescriptor,
   to: TableDescriptor,
   tree?: Member,
+  toName?: string,
 ): ForeignKeyLink {
+  const links = tree === undefined ? plainLinks : treeLinks;
   const known = links.get(key);
-  if (known?.from === from && known.to === to && known.tree === tree) return known;
-  const link = new ForeignKeyLink(from, key, to, tree);
+  const isSame = known?.from === from && known.to === to && known.tree === tree;
+  if (isSame && known.toName === (toName ?? known.toName)) return known;
+  const link = new ForeignKeyLink(from, key, to, tree, toName);
   links.set(key, link);
   return link;
 }

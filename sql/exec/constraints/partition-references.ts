@@ -8,9 +8,14 @@ import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
 import type { KvTxn } from '../../../base/kv/kv-client.ts';
 import { SchemaMismatch } from '../../../base/kv/kv-errors.ts';
-import type { TableDescriptor } from '../../catalog/descriptors.ts';
+import type {
+  ForeignKeyDescriptor,
+  IndexColumn,
+  TableDescriptor,
+} from '../../catalog/descriptors.ts';
 import type { Member } from '../../catalog/partitions/inheritance-tree.ts';
 import {
+  columnIdIn,
   isPartitioned,
   membersOf,
   readDescendants,
@@ -19,35 +24,98 @@ import {
 import { SqlError } from '../../errors/sql-error.ts';
 import { noRowKey } from '../tables/partition-routes.ts';
 import type { RelatedTables } from './referential-ports.ts';
-import { codecOf } from '../tables/table-codec.ts';
+import { INT2, INT4, INT8 } from '../../types/sql-type.ts';
+import { codecOf, columnById } from '../tables/table-codec.ts';
+import { boundText, confirms, topmostBound } from '../../catalog/partitions/partition-groups.ts';
+import type { Bound } from '../../catalog/partitions/inheritance.ts';
+
+const INTEGER_OIDS: readonly number[] = [INT2.oid, INT4.oid, INT8.oid];
 
 /** Whether a foreign key references a partitioned ancestor of this table. */
 export function hasReferencedAncestor({ family }: TableDescriptor): boolean {
   return family?.places?.some(({ referrers }) => referrers !== undefined) === true;
 }
 
-/**
- * Loads the partition tree of a table for which the plan has none. Reads the schema fence of each partitioned table in
- * the tree, so that the transaction notices if the tree is out of date.
- */
-export function* currentPartitionTree(
-  root: TableDescriptor,
-  tables: RelatedTables,
-  txn: KvTxn,
-): Steps<Member> {
+/** Loads the partition tree of a table for which the plan has none. It may be out of date until it is confirmed. */
+export function* loadPartitionTree(root: TableDescriptor, tables: RelatedTables): Steps<Member> {
   const below = yield* readDescendants(root, (id) => tables.byId(id));
-  let tree: Member;
   try {
-    tree = treeOf(root, (id) => below.get(id));
+    return treeOf(root, (id) => below.get(id));
   } catch (error) {
     if (!(error instanceof SqlError)) throw error;
     for (const id of below.keys()) tables.forget(id);
     throw new SchemaMismatch(root.id, root.version);
   }
+}
+
+/** Reads the schema fence of each partitioned table in the tree, so that the transaction notices an outdated tree. */
+export function* confirmPartitionTree(tree: Member, txn: KvTxn): Steps<void> {
   for (const { table } of membersOf(tree)) {
     if (isPartitioned(table)) yield* wait(txn.get(noRowKey(table), codecOf(table).fence));
   }
+}
+
+export function* currentPartitionTree(
+  root: TableDescriptor,
+  tables: RelatedTables,
+  txn: KvTxn,
+): Steps<Member> {
+  const tree = yield* loadPartitionTree(root, tables);
+  yield* confirmPartitionTree(tree, txn);
   return tree;
+}
+
+/** Returns true if a foreign key of the partition `from` maps its partition key to that of `to`, column by column. */
+export function keepsPartitionKey(
+  from: TableDescriptor,
+  { columnIds, referencedColumnIds }: ForeignKeyDescriptor,
+  to: TableDescriptor,
+): boolean {
+  const own = from.family?.places?.at(-1)?.key.columns ?? [];
+  const theirs = to.family?.key?.columns ?? [];
+  const isMapped = ({ columnId }: IndexColumn, i: number): boolean => {
+    const id = referencedColumnIds[columnIds.indexOf(columnId)];
+    if (id === undefined || id !== theirs[i]?.columnId) return false;
+    // Integers of different widths have the same hashes and stored bounds. Other types may not.
+    const oids = [columnById(from, columnId), columnById(to, id)].map(({ type }) => type.oid);
+    return oids[0] === oids[1] || oids.every((oid) => INTEGER_OIDS.includes(oid));
+  };
+  return own.length > 0 && own.length === theirs.length && own.every(isMapped);
+}
+
+const counterparts = new WeakMap<
+  ForeignKeyDescriptor,
+  { readonly to: TableDescriptor; readonly partition: TableDescriptor }
+>();
+
+/**
+ * Returns the cached partition of `to` in which the rows of the partition `from` find their referenced rows: the one
+ * with the same bound. No other partition can have them.
+ */
+export function referencedPartition(
+  from: TableDescriptor,
+  key: ForeignKeyDescriptor,
+  to: TableDescriptor,
+  tables: RelatedTables,
+): TableDescriptor | undefined {
+  const known = counterparts.get(key);
+  if (known?.to === to && tables.cached(known.partition.id) === known.partition)
+    return known.partition;
+  const own = keepsPartitionKey(from, key, to) ? topmostBound(from) : undefined;
+  // Two default partitions may have different siblings.
+  if (own === undefined || own.kind === 'default') return undefined;
+  const text = boundText(own);
+  const hasBound = (each: { readonly bound?: Bound | undefined } | undefined): boolean =>
+    each?.bound !== undefined && boundText(each.bound) === text;
+  const child = to.family?.children.find(hasBound);
+  const partition = child && tables.cached(child.tableId);
+  if (partition === undefined || isPartitioned(partition) || !confirms(partition, to))
+    return undefined;
+  const [place] = partition.family?.places ?? [];
+  const hasSameIds = key.referencedColumnIds.every((id) => columnIdIn(partition, to, id) === id);
+  if (place?.parentId !== to.id || !hasBound(place) || !hasSameIds) return undefined;
+  counterparts.set(key, { to, partition });
+  return partition;
 }
 
 /**

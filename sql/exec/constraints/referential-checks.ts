@@ -86,8 +86,7 @@ export class ReferenceCheck implements EventHandler {
   /** Returns the key that a check of the row would look up, if there is one. */
   keysFor(row: Row): FencedKey[] {
     const link = this.#link;
-    const key =
-      link.tree === undefined ? keyIn(link.referenceOf(row, this.#context.ports.ctx)) : null;
+    const key = keyIn(link.referenceOf(row, this.#context.ports.ctx));
     return key === null ? [] : [link.fenced(key)];
   }
 
@@ -185,6 +184,8 @@ export class ReferenceCheck implements EventHandler {
     const now = keyIn(reference);
     if (reference === 'nothing' || (link === this.#link && now !== referenced)) return;
     ports.tables.countScans(link.referencedOid, 1);
+    // The key may belong to a partition that this node does not know yet.
+    if (now === null) yield* links.confirm(link.tree);
     const [exists] = now === null ? [false] : yield* link.mayReference(ports.txn, [now]);
     if (exists === true || (yield* this.#isSuperseded(event as CheckEvent))) return;
     throw link.notPresent(row, ports.ctx);

@@ -6,8 +6,13 @@ import type { Steps } from '../../../base/steps.ts';
 import { SchemaMismatch } from '../../../base/kv/kv-errors.ts';
 import type { ForeignKeyDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
 import type { Member } from '../../catalog/partitions/inheritance-tree.ts';
-import { isPartitioned } from '../../catalog/partitions/inheritance-tree.ts';
-import { currentPartitionTree } from './partition-references.ts';
+import { isPartitioned, membersById } from '../../catalog/partitions/inheritance-tree.ts';
+import { isConfirmedByPartitions } from '../../catalog/partitions/partition-groups.ts';
+import {
+  confirmPartitionTree,
+  loadPartitionTree,
+  referencedPartition,
+} from './partition-references.ts';
 import type { ForeignKeyLink } from './foreign-key-link.ts';
 import { linkOf } from './foreign-key-link.ts';
 import type { ReferentialPorts, RelatedTables } from './referential-ports.ts';
@@ -15,6 +20,7 @@ import type { ReferentialPorts, RelatedTables } from './referential-ports.ts';
 export class ReferentialLinks {
   readonly #ports: Pick<ReferentialPorts, 'tables' | 'txn'>;
   #trees: Map<TableDescriptor, Member> | undefined;
+  #confirmed: Set<Member> | undefined;
 
   constructor(ports: Pick<ReferentialPorts, 'tables' | 'txn'>) {
     this.#ports = ports;
@@ -29,9 +35,10 @@ export class ReferentialLinks {
 
   /**
    * Returns the foreign keys that reference the table, in creation order. The copies that partitions inherit are left
-   * out, because an action must run on the whole partitioned table to be able to move rows.
+   * out, because an action must run on the whole partitioned table to be able to move rows. `written` is the table or
+   * partition whose rows change.
    */
-  *incoming(table: TableDescriptor): Steps<ForeignKeyLink[]> {
+  *incoming(table: TableDescriptor, written: TableDescriptor): Steps<ForeignKeyLink[]> {
     const { tables } = this.#ports;
     const referring = [table];
     for (const { tableId, version } of table.referencedBy ?? []) {
@@ -48,7 +55,9 @@ export class ReferentialLinks {
     for (const from of referring) {
       for (const key of from.foreignKeys) {
         if (key.referencedTableId !== table.id || key.parentOid !== undefined) continue;
-        links.push(linkOf(from, key, table, yield* this.treeOf(table)));
+        const tree = yield* this.treeOf(table);
+        if (tree && membersById(tree).get(written.id)?.table !== written) yield* this.confirm(tree);
+        links.push(linkOf(from, key, table, tree));
       }
     }
     return links.sort(byCreation);
@@ -60,17 +69,30 @@ export class ReferentialLinks {
     this.#trees = undefined;
     const from = yield* this.#ports.tables.byId(tableId);
     const key = from?.foreignKeys.find((each) => each.oid === oid);
-    return from === undefined || key === undefined ? undefined : yield* this.#linkFrom(from, key);
+    if (from === undefined || key === undefined) return undefined;
+    const link = yield* this.#linkFrom(from, key);
+    yield* this.confirm(link.tree);
+    return link;
   }
 
-  /** Returns the partition tree of the table, or undefined if it is not partitioned. */
+  /**
+   * Returns the partition tree of the table, or undefined if it is not partitioned. A request to a partition confirms
+   * that partition's place in the tree (RANGE-7). A caller that relies on the whole set of partitions must `confirm`
+   * it.
+   */
   *treeOf(table: TableDescriptor): Steps<Member | undefined> {
     if (!isPartitioned(table)) return undefined;
-    const { tables, txn } = this.#ports;
     this.#trees ??= new Map();
-    const tree = this.#trees.get(table) ?? (yield* currentPartitionTree(table, tables, txn));
+    const tree = this.#trees.get(table) ?? (yield* loadPartitionTree(table, this.#ports.tables));
     this.#trees.set(table, tree);
+    if (!isConfirmedByPartitions(tree)) yield* this.confirm(tree);
     return tree;
+  }
+
+  *confirm(tree: Member | undefined): Steps<void> {
+    if (tree === undefined || this.#confirmed?.has(tree) === true) return;
+    yield* confirmPartitionTree(tree, this.#ports.txn);
+    (this.#confirmed ??= new Set()).add(tree);
   }
 
   *#linkFrom(table: TableDescriptor, key: ForeignKeyDescriptor): Steps<ForeignKeyLink> {
@@ -89,7 +111,8 @@ export class ReferentialLinks {
 
 /**
  * Returns the foreign keys that the table's new rows must satisfy, without waiting. Returns undefined if a referenced
- * table is partitioned, or its descriptor is not cached or is outdated.
+ * table's descriptor is not cached or is outdated. A link to a partitioned table leads to one partition
+ * (`referencedPartition`).
  */
 export function cachedLinksFrom(
   table: TableDescriptor,
@@ -99,9 +122,10 @@ export function cachedLinksFrom(
   if (table.foreignKeys.length === 0 || !areReferencesEnforced(table, tables)) return links;
   for (const key of table.foreignKeys) {
     const to = key.referencedTableId === table.id ? table : tables.cached(key.referencedTableId);
-    if (to === undefined || isPartitioned(to) || (to !== table && !agree(table, to)))
-      return undefined;
-    links.push(linkOf(table, key, to));
+    if (to === undefined || (to !== table && !agree(table, to))) return undefined;
+    const holder = isPartitioned(to) ? referencedPartition(table, key, to, tables) : to;
+    if (holder === undefined) return undefined;
+    links.push(linkOf(table, key, holder, undefined, to.name));
   }
   return links;
 }

@@ -126,7 +126,7 @@ export class ReferentialWork {
       : [];
     const keys: IncomingKey[] = [];
     for (const referenced of [table, ...above]) {
-      const links = yield* this.links.incoming(referenced);
+      const links = yield* this.links.incoming(referenced, table);
       for (const link of this.#isEnforced(referenced) ? links : []) {
         const places = referenced === table ? undefined : ordinalsIn(table, referenced);
         keys.push({

@@ -20,6 +20,8 @@ import { KeyMap } from '../key-map.ts';
 import { MemoryBudget, datumBytes, rowBytes } from '../memory-budget.ts';
 import type { EventContext } from './referential-work.ts';
 import { IndexCodec, codecOf } from '../tables/table-codec.ts';
+import { must } from '../../../base/assert.ts';
+import { partitionFor } from '../tables/partition-routes.ts';
 
 /** A table that holds referencing rows: the table of the foreign key, or one of its partitions. */
 interface ReferencingTable {
@@ -48,6 +50,7 @@ export class Referrers {
   readonly #context: EventContext;
   readonly #link: ForeignKeyLink;
   readonly #referencingTables: ReadonlyMap<number, ReferencingTable>;
+  readonly #tree: Member | undefined;
   readonly #upcoming: UpcomingRows;
   readonly #budget: MemoryBudget;
   /** The referencing rows of each referenced key. A list may contain duplicates, and rows that have changed since. */
@@ -69,6 +72,7 @@ export class Referrers {
     this.#context = context;
     this.#link = link;
     this.#referencingTables = referencingTablesOf(link, tree);
+    this.#tree = tree;
     this.#upcoming = upcoming;
     this.#budget = MemoryBudget.forUnspillable('foreign key check', context.ports);
   }
@@ -192,8 +196,11 @@ export class Referrers {
     limit?: 1,
   ): Steps<boolean> {
     const { ports, queue } = this.#context;
-    const [first] = this.#referencingTables.values();
-    for (const holder of this.#referencingTables.values()) {
+    const pruned = this.#partitionsFor(rows);
+    if (pruned === undefined) yield* this.#context.links.confirm(this.#tree);
+    const holders = pruned ?? [...this.#referencingTables.values()];
+    const [first] = holders;
+    for (const holder of holders) {
       const { link } = holder;
       const codec = codecOf(link.from);
       const usesIndex = link.isIndexed && rows.length <= SEARCHES_MAX;
@@ -227,6 +234,32 @@ export class Referrers {
       }
     }
     return true;
+  }
+
+  /**
+   * Returns the only partitions that can have rows which reference `rows`, in the order of the tree. Returns undefined
+   * unless the foreign key determines a partition for each of them.
+   */
+  #partitionsFor(rows: readonly Row[]): readonly ReferencingTable[] | undefined {
+    const tree = this.#tree;
+    if (tree === undefined || rows.length > SEARCHES_MAX) return undefined;
+    const { from, fromOrdinals } = this.#link;
+    const isKnown = (member: Member): boolean =>
+      must(member.table.family?.key).columns.every(({ columnId }) =>
+        this.#link.key.columnIds.includes(columnIdIn(from, member.table, columnId)),
+      );
+    const found = new Set<Member>();
+    for (const row of rows) {
+      const values = this.#link.referencingValues([row], this.#context.ports.ctx);
+      if (values?.every(({ length }) => length === 1) !== true) return undefined;
+      const referencing = from.columns.map((_, i) => values[fromOrdinals.indexOf(i)]?.[0] ?? null);
+      let member: Member | undefined = tree;
+      while (member !== undefined && isPartitioned(member.table))
+        member = isKnown(member) ? partitionFor(member, referencing) : undefined;
+      if (member === undefined) return undefined;
+      found.add(member);
+    }
+    return [...this.#referencingTables.values()].filter(({ member }) => found.has(must(member)));
   }
 
   /** Unless its span holds only referencing rows, a scan has a read filter, so that other rows cause no conflict. */

@@ -3,9 +3,10 @@
  * column layout. Each is written by the ordinary writer of the table that it belongs to. A row whose partition key
  * changes is deleted from the old partition and inserted into the new one.
  *
- * Before a row is routed through a partitioned table, that table's schema fence is read. The commit then fails if a
- * partition was attached or detached in the meantime. In a transaction block the writer takes a shared lock instead,
- * which makes such a schema change wait.
+ * The schema fence of a row's partition usually confirms the routing (RANGE-7). Otherwise, as for a row that has no
+ * partition, the fence of each partitioned table on the way is read. The commit then fails if a partition was attached
+ * or detached in the meantime. In a transaction block the writer takes a shared lock instead, which makes such a schema
+ * change wait.
  */
 import { must } from '../../../base/assert.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
@@ -28,6 +29,7 @@ import {
   noPartition,
   noRowKey,
   partitionFor,
+  satisfiesPartitionConstraint,
   decodeInParentLayout,
 } from './partition-routes.ts';
 import type { TableCodec } from './table-codec.ts';
@@ -38,6 +40,7 @@ import { evaluating, evaluatingEach } from '../evaluation-wait.ts';
 import { requireNotRefused } from '../../catalog/tables/replica-identity.ts';
 import type { RowConflict } from './row-entries.ts';
 import { presumeNewRows } from '../constraints/presumed-constraints.ts';
+import { isConfirmedByPartitions } from '../../catalog/partitions/partition-groups.ts';
 
 /** `checks` holds the WITH CHECK OPTION conditions of views, which are evaluated on rows in the parent's layout. */
 export interface InheritanceWriterPorts extends Omit<WriterPorts, 'watcher' | 'written'> {
@@ -74,7 +77,7 @@ export class InheritanceWriter implements RowWriter {
   readonly #tree: Member;
   readonly #ports: InheritanceWriterPorts;
   readonly #writers = new Map<Member, TableWriter>();
-  /** The partitioned tables whose schema fence this writer has already read or locked. */
+  /** The tables whose schema fence this writer has already read or locked. */
   readonly #fenced = new Set<Member>();
   /**
    * Rows returned by BEFORE UPDATE triggers, kept until they are written because they have columns that the parent
@@ -340,7 +343,8 @@ export class InheritanceWriter implements RowWriter {
   *#stored(key: Key, given: Row): Steps<Routed> {
     const member = memberAt(this.#tree, key);
     const writer = yield* this.#writerOf(member);
-    if (isPartitioned(this.table)) yield* this.#checkFence(this.#tree);
+    if (isPartitioned(this.table) && !isConfirmedByPartitions(this.#tree))
+      yield* this.#checkFence(this.#tree);
     const { ordinals } = member;
     if (!ordinals.includes(-1)) return { member, writer, row: rowAt(given, ordinals) };
     const value = yield* wait(this.#ports.txn.get(key, writer.codec.fence));
@@ -363,7 +367,11 @@ export class InheritanceWriter implements RowWriter {
    */
   *#placed(given: Row, command: keyof RowShapes): Steps<Routed> {
     const { format, shapes } = this.#ports;
-    let member = this.#tree;
+    const confirming = this.#confirmingPartition(given);
+    // A trigger may skip the row, and no write would then check the partition's fence.
+    if (confirming !== undefined && this.approver !== undefined)
+      yield* this.#checkFence(confirming);
+    let member = confirming ?? this.#tree;
     while (isPartitioned(member.table)) {
       yield* this.#checkFence(member);
       if (member === this.#tree)
@@ -378,6 +386,12 @@ export class InheritanceWriter implements RowWriter {
     const rowId = member.table.columns.findIndex(({ isHidden }) => isHidden);
     if (rowId >= 0) row[rowId] ??= this.#ports.newRowId();
     return { member, writer: yield* this.#writerOf(member), row };
+  }
+
+  /** Returns the partition that accepts the row, if there is one and its fence confirms the whole route. */
+  #confirmingPartition(given: Row): Member | undefined {
+    if (!isConfirmedByPartitions(this.#tree)) return undefined;
+    return satisfiesPartitionConstraint(this.table, given) ? leafFor(this.#tree, given) : undefined;
   }
 
   *#checkFence(member: Member): Steps<void> {

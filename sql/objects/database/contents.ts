@@ -39,6 +39,7 @@ import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import { removeReplicaCount, inheritReplicaCount } from '../table/table-replicas.ts';
 import { nameEntriesOf } from '../../catalog/namespaces.ts';
 import { idMapOf } from '../remap.ts';
+import { groupOfCopy } from '../../catalog/partitions/partition-groups.ts';
 
 /** Number of rows copied between yields. */
 const ROWS_AT_ONCE = 1000;
@@ -69,7 +70,10 @@ export function* copyContents(
   const [from, to] = [new DatabaseKeys(template), new DatabaseKeys(database)];
   const all = yield* storedIn(editor, from);
   const newIds = new Map<number, number>();
-  for (const { id } of all) if (!isFixedOid(id)) newIds.set(id, yield* editor.newObjectId());
+  for (const each of all) {
+    if (isFixedOid(each.id)) continue;
+    newIds.set(each.id, yield* editor.newObjectId(undefined, groupOfCopy(database, each)));
+  }
   const ids = idMapOf((id) => newIds.get(id));
   const copy = { editor, ids, from, to };
   yield* writeDatabaseExists(txn, database, true);

@@ -53,15 +53,16 @@ import { columnsOfType } from './typed-tables.ts';
 
 /**
  * Creates a table. Returns undefined if IF NOT EXISTS skipped it. `inherit` adds the columns of the parent tables and
- * returns the part of the statement that is left to process.
+ * returns the part of the statement that is left to process. `groupOf` names the table's partition group.
  */
 export function* createTable(
   editor: SchemaEditor,
   whole: CreateTable,
   inherit: (builder: TableBuilder) => Steps<CreateTable>,
+  groupOf?: () => Steps<string | undefined>,
 ): Steps<TableDescriptor | undefined> {
   checkTableParameters(whole.storage);
-  const builder = yield* beginTable(editor, whole);
+  const builder = yield* beginTable(editor, whole, groupOf);
   if (builder === undefined) return undefined;
   const statement = yield* inherit(builder);
   const { schema } = builder;
@@ -114,6 +115,7 @@ export function* createTable(
 export function* beginTable(
   editor: SchemaEditor,
   statement: CreateTable | CreateTableAs,
+  groupOf?: () => Steps<string | undefined>,
 ): Steps<TableBuilder | undefined> {
   const { name, ifNotExists, storage, persistence, onCommit, tablespace, accessMethod } = statement;
   if (tablespace !== undefined) checkTablespace(tablespace);
@@ -129,7 +131,8 @@ export function* beginTable(
   }
   yield* editor.requireNoTypeNamed(schema, name.name);
   const owned = yield* ownedByUser(editor, 'r', schema);
-  const builder = TableBuilder.create(yield* editor.newObjectId(schema), schema, name.name, owned);
+  const id = yield* editor.newObjectId(schema, groupOf && (yield* groupOf()));
+  const builder = TableBuilder.create(id, schema, name.name, owned);
   builder.parameters = parametersAfter(undefined, storage);
   if (persistence === 'unlogged') builder.setTraits({ isUnlogged: true });
   if (onCommit !== undefined) builder.setTraits({ onCommit: onCommitOf(schema, onCommit) });

@@ -113,6 +113,11 @@ export const TABLE_KIND: DescriptorKind<TableDescriptor> = {
   *check(table, catalog) {
     yield* staleCopies(table, catalog);
     yield* missingBackPointers(table, catalog);
+    for (const { parentId, definition } of table.family?.places ?? []) {
+      const parent = catalog.byId(parentId);
+      if (parent?.kind === 'table' && parent.family?.definition?.version !== definition?.version)
+        yield `records an outdated definition of its ancestor "${parent.name}"`;
+    }
     const refusals = writeRefusalsOf(table, catalog.ofKind('publication'), catalog.byId);
     if (!hasWriteRefusals(table, refusals))
       yield 'refuses other writes than its publications require';
@@ -222,11 +227,12 @@ function remapTableIds<T extends { readonly tableId: number }>(all: readonly T[]
 }
 
 function remapInheritance(
-  { key, parentIds, children, places }: Inheritance,
+  { key, parentIds, children, places, definition }: Inheritance,
   ids: IdMap,
 ): Inheritance {
   return {
     key: key && remapKey(key, ids),
+    definition,
     parentIds: parentIds.map(ids),
     children: remapTableIds(children, ids),
     places: places?.map((place) => ({

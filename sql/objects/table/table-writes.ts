@@ -17,6 +17,12 @@ import { propagateTypeChange } from '../type/type-propagation.ts';
 import { mayChangeRefusals } from '../../catalog/tables/replica-identity.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import { noteRepublished } from '../publication/write-refusals.ts';
+import { must } from '../../../base/assert.ts';
+import type {
+  DefinitionVersion,
+  PartitionPlacement,
+} from '../../catalog/partitions/inheritance.ts';
+import { encodeDescriptor } from '../../catalog/store/descriptor-codec.ts';
 
 export function* beforeTableWrite(
   editor: SchemaEditor,
@@ -25,7 +31,7 @@ export function* beforeTableWrite(
 ): Steps<PreparedWrite<TableDescriptor>> {
   const { catalog, txn, lock } = editor.ports;
   const numbered = yield* withOids(given, () => editor.newObjectId(given.schema));
-  const table = withMembership(editor, before, numbered);
+  const table = withDefinition(editor, before, withMembership(editor, before, numbered));
   if (before === undefined) return { descriptor: table };
   if (editor.ports.isChanging(table.id) && !isSameShape(before, table))
     editor.requireNotInUse(table, 'alter');
@@ -47,6 +53,42 @@ export function* afterTableWrite(
   if (after.family !== undefined && !unsettled.has(after.id)) unsettled.set(after.id, before);
   if (mayChangeRefusals(before, after)) noteRepublished(editor, after.id, before);
   yield* propagateTypeChange(editor, before, after);
+}
+
+/** Gives a partitioned table the version of its definition, which its partitions then copy (RANGE-7). */
+function withDefinition(
+  { ports }: SchemaEditor,
+  before: TableDescriptor | undefined,
+  table: TableDescriptor,
+): TableDescriptor {
+  const { family, version } = table;
+  if (family?.key === undefined) return table;
+  const old = before?.family?.definition;
+  let definition: DefinitionVersion | undefined;
+  if (before !== undefined && old !== undefined) {
+    const keepsReads = onlyAdds(before, {
+      ...table,
+      family: { ...family, children: must(before.family).children },
+    });
+    const readableFrom = keepsReads ? old.readableFrom : version;
+    definition = hasSameDefinition(before, table) ? old : { version, readableFrom };
+  } else if (ports.versionsDefinitions?.() === true)
+    definition = { version, readableFrom: version };
+  return { ...table, family: { ...family, definition } };
+}
+
+function hasSameDefinition(before: TableDescriptor, after: TableDescriptor): boolean {
+  const definitionOf = (table: TableDescriptor): Uint8Array =>
+    encodeDescriptor({
+      ...table,
+      version: 0,
+      statistics: undefined,
+      analyses: undefined,
+      // Partitions have their own copies of `referencedBy`, and of the `places` of their ancestors.
+      referencedBy: undefined,
+      family: { key: table.family?.key, parentIds: [], children: [] },
+    });
+  return Buffer.compare(definitionOf(before), definitionOf(after)) === 0;
 }
 
 /**
@@ -72,7 +114,11 @@ function onlyAdds(before: TableDescriptor, after: TableDescriptor): boolean {
   };
   const isIndexKept = ({ id }: IndexDescriptor): boolean =>
     after.indexes.some((index) => index.id === id);
+  // A partition may have been read through an ancestor, whose own fence is then not in the read set (RANGE-7).
+  const isPlaceKept = (place: PartitionPlacement, level: number): boolean =>
+    readsThrough(place) === readsThrough(after.family?.places?.[level]);
   return (
+    (before.family?.places ?? []).every(isPlaceKept) &&
     before.schema === after.schema &&
     before.name === after.name &&
     before.primary.id === after.primary.id &&
@@ -81,4 +127,14 @@ function onlyAdds(before: TableDescriptor, after: TableDescriptor): boolean {
     before.columns.every(isColumnKept) &&
     before.indexes.every(isIndexKept)
   );
+}
+
+/** Returns a text that changes when earlier reads through this ancestor become invalid. */
+function readsThrough(place: PartitionPlacement | undefined): string {
+  return JSON.stringify([
+    place?.parentId,
+    place?.bound,
+    place?.beside,
+    place?.definition?.readableFrom,
+  ]);
 }

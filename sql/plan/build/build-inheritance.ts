@@ -1,7 +1,8 @@
 /**
  * Builds the scan of a table with partitions or inheritance children. Each descendant is scanned like an ordinary
  * table, with its own indexes and statistics but with the parent's column ids. A scan of a partitioned table first
- * checks that table's schema fence, which confirms that the set of partitions is unchanged.
+ * checks that table's schema fence, which confirms that the set of partitions is unchanged. That is not needed if
+ * no other partition could have a matching row (RANGE-7).
  */
 import { must } from '../../../base/assert.ts';
 import type { Steps } from '../../../base/steps.ts';
@@ -39,6 +40,7 @@ import { formatScalar, formatSortKey } from '../explain/format-scalar.ts';
 import { FILTER_FRACTION } from '../../optimize/estimate.ts';
 import { goalBelow } from '../row-goal.ts';
 import { compileSortKeys } from './sort-keys.ts';
+import { isConfirmedByPartitions } from '../../catalog/partitions/partition-groups.ts';
 
 export interface InheritanceBuilder {
   /**
@@ -121,8 +123,13 @@ function nodeOf(member: Member, reading: TreeScanContext): PlanNode {
   const below = (child: Member | undefined): PlanNode => nodeOf(must(child), reading);
   if (isPartitioned(member.table)) {
     const pruned = pruning(scan, [...conjunctsOf(root.guard), ...conjuncts], makeEnv([]));
-    const inputs = new Map(pruned.candidates.map((i) => [i, below(member.children[i])]));
-    return appended(scan, inputs, pruned.choose, reading);
+    const inputs = new Map(pruned.candidates.partitions.map((i) => [i, below(member.children[i])]));
+    return appended(
+      scan,
+      inputs,
+      { ...pruned, isConfirmed: isConfirmedByPartitions(member) },
+      reading,
+    );
   }
   const own = ownRows(scan, reading);
   if (member.children.length === 0) return own;
@@ -166,13 +173,14 @@ function ownRows(
   };
 }
 
-/** Builds an Append or Merge Append over `inputs`, which are keyed by the partition numbers that `choose` returns. */
+/** Builds an Append or Merge Append over `inputs`. For a partitioned table, they are keyed by partition number. */
 function appended(
   scan: ScanRel,
   inputs: ReadonlyMap<number, PlanNode>,
-  choose: Pruning['choose'],
+  pruned: (Pruning & { readonly isConfirmed: boolean }) | undefined,
   { needs: { order }, columns, makeEnv, watched }: TreeScanContext,
 ): PlanNode {
+  const choose = pruned?.choose;
   const children = [...inputs.values()];
   const isOrdered = order !== undefined && children.every((child) => child.isOrdered);
   const keys = isOrdered && children.length > 1 ? order.keys : [];
@@ -180,9 +188,12 @@ function appended(
   const merged = turn === undefined ? compileSortKeys(keys, makeEnv(columns)) : [];
   const rows = children.reduce((sum, child) => sum + child.rows, 0);
   function* chosen(frame: Frame): Steps<readonly (() => Operator)[]> {
-    if (isPartitioned(scan.table)) yield* checkSchemaFence(scan, frame);
-    const numbers = choose === undefined ? inputs.keys() : yield* evaluating(() => choose(frame));
-    const opens = [...numbers].map((i) => () => must(inputs.get(i)).open(frame));
+    const selected = choose ? yield* evaluating(() => choose(frame)) : pruned?.candidates;
+    if (pruned !== undefined && !(pruned.isConfirmed && selected?.isClosed === true))
+      yield* checkSchemaFence(scan, frame);
+    const opens = (selected?.partitions ?? [...inputs.keys()]).map(
+      (i) => () => must(inputs.get(i)).open(frame),
+    );
     return turn === 'backward' ? opens.reverse() : opens;
   }
   return watched({

@@ -9,40 +9,60 @@ import type { ScanRel } from '../../algebra/rel.ts';
 import type { Scalar } from '../../algebra/scalar.ts';
 import { indexOfKey, partitionMapOf } from '../../catalog/partitions/partition-map.ts';
 import { FOLD_CONTEXT } from '../../compile/fold-context.ts';
-import type { RowEnv } from '../../compile/row-env.ts';
+import type { CompileEnv } from '../../compile/compile-scalar.ts';
 import { frameOf } from '../../compile/frame.ts';
 import { isBounded, pathByIndex } from '../../optimize/access-path.ts';
 import { compileAccess } from '../scans/compile-access.ts';
 
-/** The result of pruning. Partitions are identified by their positions in `Family.children`, in ascending order. */
+/** Partitions of a table, by their positions in `Family.children`, in ascending order. */
+export interface Selection {
+  readonly partitions: readonly number[];
+  /** True if the conditions name single keys, and each has a partition. A further partition cannot have such rows. */
+  readonly isClosed: boolean;
+}
+
 export interface Pruning {
-  readonly candidates: readonly number[];
+  readonly candidates: Selection;
   /**
    * Selects the candidates that one execution reads. Undefined if all candidates are always read. May throw
    * `EvaluationWait`.
    */
-  readonly choose: ((frame: ScalarFrame) => readonly number[]) | undefined;
+  readonly choose: ((frame: ScalarFrame) => Selection) | undefined;
+  /** The expressions that the partition key is compared with. Empty if nothing is pruned. */
+  readonly values: readonly Scalar[];
 }
 
 /** Prunes the partitions of the partitioned table that `scan` reads. `env` must have no columns. */
-export function pruning(scan: ScanRel, conjuncts: readonly Scalar[], env: RowEnv): Pruning {
+export function pruning(scan: ScanRel, conjuncts: readonly Scalar[], env: CompileEnv): Pruning {
   const { table } = scan;
   const { key, children } = must(table.family);
-  const all = [...children.keys()];
+  const all = { partitions: [...children.keys()], isClosed: false };
   const path = pathByIndex(scan, indexOfKey(must(key)), conjuncts);
-  if (path === undefined || !isBounded(path)) return { candidates: all, choose: undefined };
+  if (path === undefined || !isBounded(path))
+    return { candidates: all, choose: undefined, values: [] };
   const map = partitionMapOf(table);
   const access = compileAccess(table, path, env);
-  const choose = (frame: ScalarFrame): readonly number[] => {
+  const choose = (frame: ScalarFrame): Selection => {
     const asked = access(frame);
-    const found =
-      asked.kind === 'points'
-        ? asked.keys.flatMap((each) => map.findEntry(each) ?? [])
-        : asked.spans.flatMap((span) => map.findSpan(span));
-    return [...new Set(found)].sort((a, b) => a - b);
+    if (asked.kind === 'spans')
+      return selection(
+        asked.spans.flatMap((span) => map.findSpan(span)),
+        false,
+      );
+    const found = asked.keys.flatMap((each) => map.findEntry(each) ?? []);
+    return selection(found, found.length > 0 && found.length === asked.keys.length);
   };
-  const values = [...path.equal.flatMap((part) => part.values), path.low?.expr, path.high?.expr];
-  return values.every((value) => value === undefined || value.kind === 'constant')
-    ? { candidates: choose(frameOf(FOLD_CONTEXT)), choose: undefined }
-    : { candidates: all, choose };
+  const values = [
+    ...path.equal.flatMap((part) => part.values),
+    path.low?.expr,
+    path.high?.expr,
+  ].filter((value) => value !== undefined);
+  return values.every(({ kind }) => kind === 'constant')
+    ? { candidates: choose(frameOf(FOLD_CONTEXT)), choose: undefined, values }
+    : { candidates: all, choose, values };
+}
+
+function selection(found: readonly number[], isClosed: boolean): Selection {
+  const partitions = found.length < 2 ? found : [...new Set(found)].sort((a, b) => a - b);
+  return { partitions, isClosed };
 }

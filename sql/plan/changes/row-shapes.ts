@@ -9,7 +9,8 @@ import type { RowShape, RowShapes } from '../../exec/constraints/constraint-deta
  * reveal the stored value.
  */
 export function rowShapesOf(change: Change): RowShapes {
-  const { table } = change.kind === 'insert' ? change : change.scan;
+  const target = change.kind === 'insert' ? change : change.scan;
+  const table = target.routedFrom ?? target.table;
   const inserts: (readonly number[])[] = [];
   const updates: (readonly number[])[] = [];
   for (const step of stepsOfChange(change)) {

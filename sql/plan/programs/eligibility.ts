@@ -21,7 +21,7 @@ import {
 } from '../../algebra/walk.ts';
 import type { BindContext } from '../../binder/bind-context.ts';
 import { columnScalar } from '../../binder/bind-context.ts';
-import type { TableDescriptor } from '../../catalog/descriptors.ts';
+import type { ForeignKeyDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
 import { isPartitioned } from '../../catalog/partitions/inheritance-tree.ts';
 import { isCheckedAfterwards } from '../../catalog/tables/exclusion.ts';
 import { fencedBy } from '../../catalog/tables/fenced-by.ts';
@@ -31,7 +31,10 @@ import { isTableOfView } from '../../catalog/tables/triggered-views.ts';
 import { isTemporary } from '../../catalog/temporary/temporary-ids.ts';
 import { mayOffload } from '../../compile/costly-calls.ts';
 import { checksOf } from '../../compile/table-checks.ts';
-import { hasReferencedAncestor } from '../../exec/constraints/partition-references.ts';
+import {
+  hasReferencedAncestor,
+  keepsPartitionKey,
+} from '../../exec/constraints/partition-references.ts';
 import { isReferredTo } from '../../exec/constraints/referential-work.ts';
 import { codecOf } from '../../exec/tables/table-codec.ts';
 import { isCausedBy } from '../../exec/triggers/statement-triggers.ts';
@@ -50,7 +53,7 @@ export type RowProgram = ReadProgram | ChangeProgram;
 /** The reasons why a statement has no row program. */
 export const INELIGIBLE = {
   notOneRow: 'it neither names one row by its primary key nor inserts one row of values',
-  inheritance: 'it uses a table with partitions or children',
+  inheritance: 'it uses a table with partitions or children, and has no partition plan',
   subquery: 'it has a subquery or a WITH query',
   view: 'it uses a view',
   temporary: 'it uses a temporary table',
@@ -67,7 +70,8 @@ export const INELIGIBLE = {
   primaryKey: 'it updates the primary key',
   referenced: 'it deletes or updates a key that a foreign key references',
   deferrable: 'it must check a deferrable key or an exclusion constraint',
-  specialParent: 'it must check a foreign key to a partitioned table or to coord.leases',
+  specialParent:
+    'it must check a foreign key to coord.leases, or to a table with another partition key',
 } as const;
 
 export type Ineligibility = keyof typeof INELIGIBLE;
@@ -140,11 +144,12 @@ export function rowProgramOf({ ctx, rel, columns, scans }: PlannedRel): RowProgr
       ({ columnIds }) => isInserting || columnIds.some((id) => assigned.has(id)),
     )
   ) {
-    const parents = written.foreignKeys.map(({ referencedTableId }) =>
-      tableWithId(ctx, referencedTableId),
-    );
-    if (parents.some((to) => to === undefined || isPartitioned(to) || isLeaseTable(to)))
-      return 'specialParent';
+    const isSpecial = (key: ForeignKeyDescriptor): boolean => {
+      const to = tableWithId(ctx, key.referencedTableId);
+      if (to === undefined || isLeaseTable(to)) return true;
+      return isPartitioned(to) && !keepsPartitionKey(written, key, to);
+    };
+    if (written.foreignKeys.some(isSpecial)) return 'specialParent';
   }
 
   const slots = slotsOf(change.kind === 'insert' ? change : must(scan));

@@ -1,7 +1,8 @@
 /**
  * Sends pipelined row programs ahead: autocommit statements that a client has sent without waiting for the responses.
  * When one of them begins, it goes to its leader together with those that follow. The leader applies writes in order
- * (TXN-15), and serves reads at a single point in time. Each later statement finds its outcome here when its turn comes.
+ * (TXN-15), and serves reads at a single point in time. Each later statement finds its outcome here when its turn
+ * comes.
  *
  * Invariant: if the request for one statement has no effect, neither has that for any later one. Such a statement runs
  * as if it were not pipelined, and the next one starts a new batch. The client sees no difference other than latency.
@@ -24,22 +25,25 @@ import type { ProgramCall, ProgramResult } from './program-runner.ts';
 import { bindChange, committed, frameOfCall, writeOf } from './program-runner.ts';
 import { translateError } from './statement-failure.ts';
 import { ONLY_STATEMENT, countRoute, rowRouteOf } from './statement-route.ts';
+import { anyPartitionPlan, cachedPartitionPlan } from './partition-plans.ts';
 
 /** Completes a statement whose request has been answered, or throws its error. */
 type Outcome = () => MaybePromise<ProgramResult>;
 
 /** Returns the kind of batch that a prepared statement can join, or undefined if it cannot be batched now. */
 export function pipelineKindOf(ctx: SessionContext, statement: string): PipelineKind | undefined {
-  return batchable(ctx, { statement, parameters: [] })?.kind;
+  return batchable(ctx, { statement, parameters: [] }, anyPartitionPlan)?.kind;
 }
 
 function batchable(
   ctx: SessionContext,
   bound: BoundStatement,
+  planFor = cachedPartitionPlan,
 ): (Pick<ProgramCall, 'plan' | 'route'> & { readonly kind: PipelineKind }) | undefined {
   const prepared = ctx.prepared.get(bound.statement);
   if (prepared?.description === undefined || ctx.block !== undefined) return undefined;
-  const plan = readyPlanFor(prepared, parametersOf(prepared, bound), ctx.settings)?.known.plan;
+  const whole = readyPlanFor(prepared, parametersOf(prepared, bound), ctx.settings)?.known.plan;
+  const plan = whole && planFor(ctx, whole, bound.parameters);
   // A refused batch would lose the numbers that it has taken from sequences.
   if (plan === undefined || (plan.program?.kind === 'change' && plan.program.usesSequences))
     return undefined;

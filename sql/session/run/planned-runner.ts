@@ -44,6 +44,7 @@ import type { BoundParameters, WithValues } from './bound-parameters.ts';
 import { NO_PARAMETERS, withValues } from './bound-parameters.ts';
 import { noDraws } from '../conflicts/draw-order.ts';
 import { respond, runProgram, type ProgramResult } from './program-runner.ts';
+import { cachedPartitionPlan, keyOfNewPlan, partitionOf } from './partition-plans.ts';
 
 export interface Source {
   readonly text: string;
@@ -54,6 +55,8 @@ export interface Source {
   readonly variables?: Variables | undefined;
   /** True for the query of DECLARE CURSOR. */
   readonly isCursor?: boolean | undefined;
+  /** Set to get a partition plan. `key` must then be that plan's key. */
+  readonly partition?: PlanRequest['partition'];
   /** The plan cache key. It is computed on first lookup, and reused while the search path is unchanged. */
   key?: PlanKey | undefined;
 }
@@ -68,7 +71,7 @@ interface Planned {
 }
 
 /** Planner inputs that make a plan valid for one execution only. */
-type PlannedOnce = Pick<PlanRequest, 'values' | 'instruments'>;
+type PlannedOnce = Pick<PlanRequest, 'values' | 'instruments' | 'partition'>;
 
 /** The parts of a job that are needed to evaluate its AS OF SYSTEM TIME clauses. */
 type AsOfJob = Pick<Job, 'text' | 'parsed' | 'parameters'>;
@@ -193,10 +196,12 @@ export class PlannedRunner {
   ): Steps<Executable> {
     const isShared = past === undefined && this.#ctx.block?.catalog.isPrivate !== true;
     const ready = isShared ? readyPlanFor(prepared, bound, this.#ctx.settings) : undefined;
-    const generic =
+    let generic =
       ready === undefined
         ? yield* this.#planAgain(prepared, bound, statement, past)
         : { plan: ready.known.plan, parameters: bound.values };
+    if (generic.plan.choosePartition !== undefined)
+      generic = yield* this.#planPartition(prepared, statement, generic);
     const isQuery = statement.kind === 'query' && past === undefined;
     if (!isQuery || !needsCustomPlan(generic.plan, generic.parameters)) return generic;
     const once = { values: generic.parameters };
@@ -223,6 +228,26 @@ export class PlannedRunner {
     prepared.ready = ready;
     this.#ctx.kept.unnamed.note(prepared);
     return made;
+  }
+
+  /** Returns the partition plan for an execution of the cached plan of `source`, or else `whole` itself. */
+  *#planPartition(
+    source: Source,
+    statement: PlannedStatement,
+    whole: Executable,
+  ): Steps<Executable> {
+    const { parameters } = whole;
+    const known = cachedPartitionPlan(this.#ctx, whole.plan, parameters);
+    if (known !== whole.plan) return { plan: known, parameters };
+    const partition = partitionOf(this.#ctx, known, parameters);
+    const { text, start, declaredTypes, key: own } = source;
+    if (!partition || !own || this.#readyPlanOf(source)?.known.plan !== known) return whole;
+    const keyText = keyOfNewPlan(known, own.text, partition.id);
+    if (keyText === undefined) return whole;
+    const key = { searchPath: own.searchPath, text: keyText };
+    const plan = yield* this.plan({ text, start, declaredTypes, partition, key }, statement);
+    // After a schema change, the new plan may have other parameter types or result columns.
+    return this.#readyPlanOf(source)?.known.plan === known ? { plan, parameters } : whole;
   }
 
   /** Returns the cache entry of a statement that has just been planned, or undefined if its plan was not cached. */
@@ -259,10 +284,19 @@ export class PlannedRunner {
     const known = isPrivate(true) ? undefined : this.#ctx.kept.plans.get(key);
     if (known !== undefined && !isPrivate(BUILT_IN_PLANS.has(known.plan))) return known.plan;
     const ctx = this.#ctx;
-    const { text, isCursor, variables } = source;
+    const { text, isCursor, variables, partition } = source;
     const evalContext = new SessionEvalContext(ctx);
     const { statisticsOf } = shared.catalogCache;
-    const request = { text, statement, evalContext, isCursor, variables, statisticsOf, ...once };
+    const request = {
+      text,
+      statement,
+      evalContext,
+      isCursor,
+      variables,
+      statisticsOf,
+      partition,
+      ...once,
+    };
     const planning = function* (catalog: StatementNames): Steps<Plan> {
       const parameterTypes = variables?.types ?? (yield* catalog.declared(source.declaredTypes));
       const work = shared.planner.plan({
@@ -348,12 +382,16 @@ export class PlannedRunner {
       return yield* this.#planPrepared({ prepared, parameters }, statement, past);
     const lifted = liftLiterals(text.slice(parsed.start, parsed.end));
     const shared = lifted && (yield* this.#liftedPlan(lifted, past));
-    return (
-      shared ?? {
-        plan: yield* this.plan(sourceOf(job), statement, past),
-        parameters: parameters.values,
-      }
-    );
+    if (shared !== undefined) return shared;
+    const source = sourceOf(job);
+    const whole = {
+      plan: yield* this.plan(source, statement, past),
+      parameters: parameters.values,
+    };
+    // A text with literals is unlikely to recur, so a second plan for it would not pay.
+    return whole.plan.choosePartition && !lifted
+      ? yield* this.#planPartition(source, statement, whole)
+      : whole;
   }
 
   /**
@@ -373,7 +411,8 @@ export class PlannedRunner {
       const statement = parsed === undefined ? undefined : plannedOf(parsed.statement);
       if (statement === undefined) return undefined;
       const plan = yield* this.plan(source, statement);
-      if (plan.prefersCustomPlan || plan.tables.some(hasIndexWithLiterals)) return undefined;
+      if (plan.prefersCustomPlan && plan.choosePartition === undefined) return undefined;
+      if (plan.tables.some(hasIndexWithLiterals)) return undefined;
       // Parsing a literal that names an object, such as a `regclass`, may have to wait for the catalog.
       if (plan.parameterTypes.some(containsObjectNames)) return undefined;
       // Under a historical schema, a literal may have a different type.
@@ -384,7 +423,9 @@ export class PlannedRunner {
       if (ready !== undefined && parsed?.cutNames === undefined) {
         this.#ctx.kept.programTexts.note(lifted, ready);
       }
-      return { plan, parameters };
+      if (plan.choosePartition === undefined) return { plan, parameters };
+      const chosen = yield* this.#planPartition(source, statement, { plan, parameters });
+      return chosen.plan.prefersCustomPlan ? undefined : chosen;
     } catch (error) {
       if (error instanceof SqlError) return undefined;
       throw error;

@@ -26,7 +26,8 @@ export class ProgramTexts {
   }
 
   note(lifted: LiftedStatement, ready: ReadyPlan): void {
-    if (ready.known.plan.program === undefined) return;
+    const { program, choosePartition } = ready.known.plan;
+    if (program === undefined && choosePartition === undefined) return;
     if (ready.known.bytes > PLAN_BYTES_MAX) return;
     if (lifted.text.length <= TEXT_LENGTH_MAX) this.#plans.set(keyOf(lifted), ready);
   }

@@ -64,6 +64,8 @@ import { unitAt } from './statement-retry.ts';
 import { rowRouteOf } from './statement-route.ts';
 import { finishPresuming, openPresumptions, throwEarlierViolation } from './presuming-statement.ts';
 import { expectSequences } from './expected-sequences.ts';
+import { cachedPartitionPlan } from './partition-plans.ts';
+import type { Plan } from '../../plan/statement-planner.ts';
 
 /** The only statement of a Query message, unparsed. It differs from an earlier row program only in its literals. */
 interface KnownText {
@@ -281,18 +283,22 @@ export class StatementLifecycle {
         : job.prepared?.ready && readyPlanFor(job.prepared, job.parameters, ctx.settings);
     if (!ready) return undefined;
     const { plan } = ready.known;
+    if (plan.choosePartition !== undefined) return this.#partitionCall(job, plan, mode);
     const route = rowRouteOf(ctx, plan, mode);
     if (route === undefined) return undefined;
     const evalContext = this.evalContext();
-    if (job.parsed) return { plan, route, evalContext, parameters: job.parameters.values };
-    try {
-      const parameters = liftedValues(job.lifted, plan.parameterTypes, evalContext);
-      return { plan, route, evalContext, parameters };
-    } catch (error) {
-      // The parsed statement reports the error, with its position.
-      if (error instanceof SqlError) return undefined;
-      throw error;
-    }
+    const parameters = parametersOf(job, plan, evalContext);
+    return parameters && { plan, route, evalContext, parameters };
+  }
+
+  /** Like `#readyCall`, for a statement whose row program depends on the partition that its parameters select. */
+  #partitionCall(job: ClientJob, whole: Plan, mode: RunMode): ProgramCall | undefined {
+    const evalContext = this.evalContext();
+    const parameters = parametersOf(job, whole, evalContext);
+    if (parameters === undefined) return undefined;
+    const plan = cachedPartitionPlan(this.#ctx, whole, parameters);
+    const route = rowRouteOf(this.#ctx, plan, mode);
+    return route && { plan, route, evalContext, parameters };
   }
 
   /** Gives undefined if the statement must go to its handler. That includes a restart, which may need a new plan. */
@@ -345,6 +351,21 @@ export class StatementLifecycle {
     return ctx.shared.env.scheduler.after(statementTimeoutMs, () => {
       ctx.abort(queryCanceled('canceling statement due to statement timeout'));
     });
+  }
+}
+
+function parametersOf(
+  job: ClientJob,
+  plan: Plan,
+  evalContext: SessionEvalContext,
+): ProgramCall['parameters'] | undefined {
+  if (job.parsed) return job.parameters.values;
+  try {
+    return liftedValues(job.lifted, plan.parameterTypes, evalContext);
+  } catch (error) {
+    // The parsed statement reports the error, with its position.
+    if (error instanceof SqlError) return undefined;
+    throw error;
   }
 }
 

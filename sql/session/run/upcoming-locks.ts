@@ -12,6 +12,8 @@ import { SessionEvalContext } from '../evaluation/session-eval-context.ts';
 import { executionOf } from './execution.ts';
 import { readyPlanFor } from './prepared-statement.ts';
 import { rowRouteOf } from './statement-route.ts';
+import { cachedPartitionPlan } from './partition-plans.ts';
+import type { Datum } from '../../types/datum.ts';
 
 /** The prediction looks at no more statements than this, including those that only read. */
 const STATEMENTS_MAX = 64;
@@ -29,14 +31,19 @@ export function* upcomingLocks(
     const { description } = prepared;
     const ready = readyPlanFor(prepared, { types: description.parameterTypes }, ctx.settings);
     if (ready === undefined) return;
-    const { plan } = ready.known;
-    if (rowRouteOf(ctx, plan, { isAlone: false }) !== 'row in the block') return;
     if (++count > STATEMENTS_MAX) return;
-    if (plan.isReadOnly) continue;
+    let { plan } = ready.known;
     let lock: UpcomingLock | undefined;
     try {
+      let parameters: readonly Datum[] | undefined;
+      if (plan.choosePartition !== undefined) {
+        parameters = upcoming.parameters(description, (reading ??= new SessionEvalContext(ctx)));
+        plan = cachedPartitionPlan(ctx, plan, parameters);
+      }
+      if (rowRouteOf(ctx, plan, { isAlone: false }) !== 'row in the block') return;
+      if (plan.isReadOnly) continue;
       reading ??= new SessionEvalContext(ctx);
-      const parameters = upcoming.parameters(description, reading);
+      parameters ??= upcoming.parameters(description, reading);
       const evalContext = programContext(reading, reading.offloader !== undefined);
       lock = plan.program?.upcomingLock(
         programFrame(executionOf(ctx, { parameters, evalContext })),

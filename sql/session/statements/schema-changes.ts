@@ -79,6 +79,8 @@ export function* runSchemaChange(
     yield* ctx.routines.around([], applyOrRestart(editor));
     yield* propagateToChildren(editor);
     yield* updateWriteRefusals(editor);
+    // New refusals of a partitioned table are a new definition, which its partitions record.
+    yield* propagateToChildren(editor);
     for (const notice of notices) ctx.notice(mode.sink, notice);
   };
   yield* restarting(ctx, attempt);

@@ -19,6 +19,7 @@ import type { SessionContext } from '../state/session-context.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
 import { withReferentialWork } from './deferred-checks.ts';
 import { settingOf } from './setting-statements.ts';
+import { SINCE } from '../../../base/version.ts';
 
 /** Work on one object of the catalog counts as this many rows, so that the clock is read after every few objects. */
 export const ROWS_PER_OBJECT = 64;
@@ -82,6 +83,8 @@ export function makeEditor(
     }),
     expressions: planner.schemaExpressions(job.text, evalContext),
     objectIds: ctx.shared.objectIds,
+    versionsDefinitions: () =>
+      kv.clusterVersion() >= SINCE.partitionFences && kv.shortcuts['partition-fences'],
     unsettled: new Map(),
     republished: new Map(),
     buildLater,

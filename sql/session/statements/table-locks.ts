@@ -55,8 +55,11 @@ export function* lockTables(
       for (const tableId of ids) {
         yield* wait(txn.lockTable(tableId, how));
         block.tableLocks = [...block.tableLocks, { tableId, mode: lockModeName(statement.mode) }];
-        const locked = name.only === true ? undefined : yield* block.catalog.byId(tableId);
-        for (const id of locked?.kind === 'table' ? childIdsOf(locked) : []) ids.add(id);
+        const locked = yield* block.catalog.byId(tableId);
+        // Writers lock only their partition, even if they name the parent (RANGE-7). So ONLY must lock it too.
+        if (locked?.kind !== 'table' || (name.only === true && !locked.family?.definition))
+          continue;
+        for (const id of childIdsOf(locked)) ids.add(id);
       }
     } catch (error) {
       if (!(error instanceof KvError) || error.code !== 'lock_not_available') throw error;

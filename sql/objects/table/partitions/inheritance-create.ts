@@ -27,7 +27,9 @@ import {
   wrongTable,
 } from './inheritance-rules.ts';
 import { fenceNewChild } from './inheritance-fencing.ts';
-import { boundOf, partitionKeyOf } from './partition-bounds.ts';
+import type { Bound } from '../../../catalog/partitions/inheritance.ts';
+import { groupName, topmostBound } from '../../../catalog/partitions/partition-groups.ts';
+import { boundOf, evaluateBound, partitionKeyOf } from './partition-bounds.ts';
 import type { SchemaEditor } from '../../../ddl/schema-editor.ts';
 
 export function* createTableWithInheritance(
@@ -40,14 +42,29 @@ export function* createTableWithInheritance(
     throw new SqlError(SQLSTATE.INVALID_OBJECT_DEFINITION, message);
   }
   const parents: TableDescriptor[] = [];
-  const table = yield* createTable(editor, statement, function* (builder): Steps<CreateTable> {
+  let evaluated: Bound | undefined;
+  const groupOf = function* (): Steps<string | undefined> {
+    if (partitionOf === undefined) return undefined;
+    const parent = yield* parentNamed(editor, partitionOf.parent, [], true);
+    try {
+      const { name } = statement.name;
+      evaluated = yield* evaluateBound({ editor, parent, name, spec: partitionOf.bound });
+    } catch (error) {
+      // `boundOf` reports the error later, because PostgreSQL checks the columns first.
+      if (error instanceof SqlError && error.retry === 'never') return undefined;
+      throw error;
+    }
+    return groupName(editor.catalog.database, topmostBound(parent) ?? evaluated);
+  };
+  const inherit = function* (builder: TableBuilder): Steps<CreateTable> {
     for (const name of partitionOf === undefined ? inherits : [partitionOf.parent]) {
       parents.push(yield* parentNamed(editor, name, parents, partitionOf !== undefined));
     }
     return parents.length === 0
       ? statement
       : yield* inheritColumns(editor, builder, parents, statement);
-  });
+  };
+  const table = yield* createTable(editor, statement, inherit, groupOf);
   if (table === undefined) return;
   if (partitionBy !== undefined) {
     const key = yield* partitionKeyOf(editor, table, partitionBy);
@@ -58,7 +75,7 @@ export function* createTableWithInheritance(
     const parent = yield* tableWithId(editor, id);
     const { name } = table;
     const bound =
-      partitionOf && (yield* boundOf({ editor, parent, name, spec: partitionOf.bound }));
+      partitionOf && (yield* boundOf({ editor, parent, name, spec: partitionOf.bound }, evaluated));
     yield* link(editor, id, table.id, bound);
     yield* fenceNewChild(editor, parent, table.id);
   }

@@ -32,6 +32,7 @@ import {
 import { propagateForeignKeys, propagateIndexes } from './partition-parts.ts';
 import type { SchemaEditor } from '../../../ddl/schema-editor.ts';
 import { propagateTriggers } from '../../trigger/partition-triggers.ts';
+import { isBroken } from '../../../../base/sim-hooks/mutant.ts';
 
 export function* propagateToChildren(editor: SchemaEditor): Steps<void> {
   const { catalog, unsettled } = editor.ports;
@@ -72,6 +73,8 @@ function affectedChildren(
       each.triggers,
       family?.key,
       family?.places,
+      // RANGE-7: a new definition of the parent changes the fence of every partition.
+      isBroken('RANGE-7') ? undefined : family?.definition,
     ]);
   };
   if (before === undefined || passed(before) !== passed(table)) return childIdsOf(table);

@@ -117,10 +117,13 @@ interface BoundRequest {
   readonly spec: BoundSpec;
 }
 
-/** Evaluates a new partition's bound. Throws 42P17 if it overlaps the bound of an existing partition. */
-export function* boundOf(bounding: BoundRequest): Steps<Bound> {
+/**
+ * Evaluates a new partition's bound, unless it is given as `evaluated`. Throws 42P17 if it overlaps the bound of an
+ * existing partition.
+ */
+export function* boundOf(bounding: BoundRequest, evaluated?: Bound): Steps<Bound> {
   const { editor, parent, name, spec } = bounding;
-  const bound = yield* evaluateBound(bounding);
+  const bound = evaluated ?? (yield* evaluateBound(bounding));
   const other = must(parent.family).children[partitionMapOf(parent).overlapOf(bound) ?? -1];
   if (other === undefined) return bound;
   const { name: its } = yield* tableWithId(editor, other.tableId);
@@ -144,7 +147,7 @@ function overlapPosition(parent: TableDescriptor, spec: BoundSpec, bound: Bound)
   return must(first === map.overlapOf(bound) ? spec.from[0] : spec.to[0]).position;
 }
 
-function* evaluateBound(bounding: BoundRequest): Steps<Bound> {
+export function* evaluateBound(bounding: BoundRequest): Steps<Bound> {
   const { editor, parent, spec } = bounding;
   const { strategy } = must(parent.family?.key);
   if (spec.kind === 'default' && strategy === 'hash') {

@@ -18,6 +18,7 @@ import { rewrite } from '../../../../cluster/recover/rewrite.ts';
 import { rangesIn } from '../../../../cluster/store/local-blobs.ts';
 import {
   FIRST_OBJECT_ID,
+  GROUP_COUNTER_KEY,
   ID_COUNTER_KEY,
   isDescriptorKey,
 } from '../../../../sql/catalog/store/catalog-keys.ts';
@@ -65,6 +66,8 @@ interface Copy extends Survivor {
 const WORK = 'recovering';
 /** Recovery advances the object id counter by this much, to skip ids that lost catalog writes may have used. */
 const OBJECT_IDS_AHEAD = 1 << 16;
+/** Id blocks of partition groups that are skipped, because lost commits may have used them. */
+const GROUPS_AHEAD = 4096;
 
 export async function surveyDirectory(survivor: NodeDirectory): Promise<NodeSurvey> {
   const { dir, config } = survivor;
@@ -149,6 +152,7 @@ async function build(survivor: NodeDirectory, plan: RecoveryPlan, token: string)
     { key: RANGE_ID_KEY, raised: (next = 0) => Math.max(next, plan.nextRangeId) },
     { key: RECOVERY_KEY, raised: () => plan.ts },
     { key: ID_COUNTER_KEY, raised: (last = FIRST_OBJECT_ID) => last + OBJECT_IDS_AHEAD },
+    { key: GROUP_COUNTER_KEY, raised: (blocks = 0) => blocks + GROUPS_AHEAD },
   ];
   const record = await withCopy(survivor, async (copy) => {
     await rewrite(copy, plan, counters);

@@ -1,0 +1,66 @@
+/**
+ * Finds the partition plans of a statement (sql/plan/partition-choice.ts). They are entries of the plan cache, whose
+ * keys are the statement's key and the partition's id.
+ */
+import type { TableDescriptor } from '../../catalog/descriptors.ts';
+import type { Plan } from '../../plan/statement-planner.ts';
+import type { Datum } from '../../types/datum.ts';
+import type { SessionWith } from '../state/session-context.ts';
+
+/**
+ * A statement may be planned for this many partitions at once, and then once in `RUNS_PER_PLAN` executions. That bounds
+ * the planning time if a table has more partitions than the cache can hold plans for.
+ */
+const PLANS_AT_ONCE = 256;
+const RUNS_PER_PLAN = 64;
+
+type PlanContext = SessionWith<'block' | 'kept' | 'settings'>;
+
+class PartitionPlans {
+  /** The cache key of each partition that has been planned. The strings are kept, so that they are hashed only once. */
+  readonly keys = new Map<number, string>();
+  allowance = PLANS_AT_ONCE;
+}
+
+const ofStatements = new WeakMap<Plan, PartitionPlans>();
+
+/** Returns the partition for which this execution should have its own plan. */
+export function partitionOf(
+  { block, settings }: PlanContext,
+  plan: Plan,
+  parameters: readonly Datum[],
+): TableDescriptor | undefined {
+  const isOff = block?.catalog.isPrivate === true || settings.config.rowPrograms === 'off';
+  return isOff ? undefined : plan.choosePartition?.(parameters);
+}
+
+/** Returns the cached partition plan for these parameters, or else `plan` itself. */
+export function cachedPartitionPlan(
+  ctx: PlanContext,
+  plan: Plan,
+  parameters: readonly Datum[],
+): Plan {
+  if (plan.choosePartition === undefined) return plan;
+  const key = ofStatements.get(plan)?.keys.get(partitionOf(ctx, plan, parameters)?.id ?? 0);
+  return (key === undefined ? undefined : ctx.kept.plans.get(key)?.plan) ?? plan;
+}
+
+/** Returns any cached partition plan of the statement, or else `plan` itself. It shows which route to expect. */
+export function anyPartitionPlan(ctx: PlanContext, plan: Plan): Plan {
+  const [key] = plan.choosePartition ? (ofStatements.get(plan)?.keys.values() ?? []) : [];
+  return (key === undefined ? undefined : ctx.kept.plans.get(key)?.plan) ?? plan;
+}
+
+/** Returns the cache key for a new partition plan, or undefined if the statement has used up its allowance. */
+export function keyOfNewPlan(plan: Plan, planKey: string, partitionId: number): string | undefined {
+  const plans = ofStatements.get(plan) ?? new PartitionPlans();
+  ofStatements.set(plan, plans);
+  if (plans.allowance < 1) {
+    plans.allowance += 1 / RUNS_PER_PLAN;
+    return undefined;
+  }
+  plans.allowance--;
+  const key = `${partitionId}\0\0\0${planKey}`;
+  plans.keys.set(partitionId, key);
+  return key;
+}
