@@ -122,11 +122,21 @@ export class Controller {
     this.#history.forgetUnseen(now);
     return ranges.map((range) => {
       const { descriptor, leader } = range;
-      const { facts, rest, isCold } = this.#history.note(range, now);
+      const { facts, rest, isCold, isSteadilyUsed } = this.#history.note(range, now);
       const copies = copiesOf(rules, knowledge.defaultCopies, descriptor);
       const preference = preferenceOf(rules, descriptor);
       const isAutomatic = isCold && this.#isAutomatic(range);
-      return { descriptor, leader, facts, copies, preference, rest, isCold, isAutomatic };
+      return {
+        descriptor,
+        leader,
+        facts,
+        copies,
+        preference,
+        rest,
+        isCold,
+        isSteadilyUsed,
+        isAutomatic,
+      };
     });
   }
 

@@ -3,11 +3,14 @@
  * time the sample fills up. A request that is not sampled costs only an increment and a comparison.
  */
 import type { Key, Span } from '../../base/span.ts';
+import { groupStartOf } from '../../base/kv/keyspace.ts';
 
 /** The lowest and the highest key of a request. */
 export interface KeyBounds {
   readonly low: Key;
   readonly high: Key;
+  /** Like `low`, but without the spans that a commit has read outside the partition groups, as in a shared table. */
+  readonly ownLow: Key;
 }
 
 export interface Sample {
@@ -40,7 +43,10 @@ export class KeySamples {
       if (key < low) low = key;
       if (key > high) high = key;
     }
-    if (this.#samples.push({ low, high }) < SAMPLES_MAX) return;
+    let ownLow = high;
+    for (const key of keys) if (key < ownLow) ownLow = key;
+    for (const { start } of spans) if (start < ownLow && groupStartOf(start)) ownLow = start;
+    if (this.#samples.push({ low, high, ownLow }) < SAMPLES_MAX) return;
     this.#samples = this.#samples.filter((_, i) => i % 2 === 0);
     this.#stride *= 2;
   }

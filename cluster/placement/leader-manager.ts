@@ -33,6 +33,9 @@ export interface LeaderManagerPorts {
   readonly rules: () => RangeRules;
   readonly splitAt: (key: Key) => Promise<void>;
   readonly distances: Distances;
+  readonly reportsPartners: () => boolean;
+  /** Returns whether some members have no replica of the range. */
+  readonly hasSpareNodes: (group: RaftGroup) => boolean;
 }
 
 const POLL_MS = 1000;
@@ -112,21 +115,31 @@ export class LeaderManager {
   /**
    * Returns the nodes that could take over the range for load balancing, or undefined if the range has too little
    * traffic to tell. A node qualifies if it would not transfer the range away again, and is the gateway for at least
-   * half as many requests as this node. No node qualifies if most commits span several ranges, because the other
-   * participants may be led here.
+   * half as many requests as this node. With spare nodes, that is required only while this node is the main gateway.
+   * Unless the planner knows which ranges commit together, no node qualifies if most commits span several ranges,
+   * because the other participants may be led here.
    */
   transferTargetsOf(group: RaftGroup): readonly NodeId[] | undefined {
-    const { env, self } = this.#ports;
+    const { env, self, reportsPartners, hasSpareNodes } = this.#ports;
     const counts = group.replica.leaderState?.watch.last;
     if (counts === undefined || countOf(counts) < REQUESTS_MIN) return undefined;
-    if (counts.shared > counts.commits / 2) return [];
+    if (!reportsPartners() && counts.shared > counts.commits / 2) return [];
     const able = this.#eligibleFollowers(group, env.clock.monotonicMs());
     const range = this.#rangeAs(group, [...able, self]);
     const through = (node: NodeId): number => counts.requests.get(node) ?? 0;
+    const isFree = reportsPartners() && hasSpareNodes(group) && this.mainGatewayOf(group) !== self;
     return able.filter((leader) => {
-      const isNear = through(leader) >= through(self) / 2;
+      const isNear = isFree || through(leader) >= through(self) / 2;
       return isNear && betterLeader({ ...range, leader }) === undefined;
     });
+  }
+
+  /** Returns the node through which two thirds of the range's recent requests arrived, if there is one. */
+  mainGatewayOf({ replica }: RaftGroup): NodeId | undefined {
+    const counts = replica.leaderState?.watch.last;
+    const total = counts === undefined ? 0 : countOf(counts);
+    if (counts === undefined || total < REQUESTS_MIN) return undefined;
+    return [...counts.requests].find(([, times]) => times * 3 >= total * 2)?.[0];
   }
 
   /**

@@ -1,8 +1,8 @@
 /**
  * Traffic statistics that a leader collects for its range. Leader placement (`leader-manager.ts`) uses the number of
- * requests per gateway and the age of the leadership. Load-based splitting (`led-range-tracker.ts`) uses a sample of the
- * accessed keys. This code runs for every request, so it only counts and never reads the clock. The consumers of the
- * counts measure time.
+ * requests per gateway and the age of the leadership. Load-based splitting (`led-range-tracker.ts`) uses a sample of
+ * the accessed keys. This code runs for every request, so it only counts and never reads the clock. The consumers of
+ * the counts measure time.
  */
 import type { NodeId } from '../../base/ids.ts';
 import type { Span } from '../../base/span.ts';
@@ -10,6 +10,7 @@ import type { RangeRequest, Write } from '../protocol/requests.ts';
 import { KeySamples } from './key-samples.ts';
 import type { Traffic } from './split-choice.ts';
 import { REQUEST_TRAITS } from '../protocol/request-traits.ts';
+import { CommitPartners } from './commit-partners.ts';
 
 export interface RequestCounts {
   /** Number of requests per gateway node. */
@@ -35,6 +36,9 @@ export class LeaderStats {
   fartherCount = 0;
   /** Number of commits that this leader has proposed. */
   proposed = 0;
+  /** Size of the keys and values that this leader has proposed or staged, before compression. */
+  writtenBytes = 0;
+  readonly partners = new CommitPartners();
   #requests = new Map<NodeId, number>();
   #commits = 0;
   #shared = 0;
@@ -44,10 +48,13 @@ export class LeaderStats {
   /** Counts a request if a client typically waits for it. Background requests, such as resolves, are ignored. */
   note(from: NodeId, request: RangeRequest): void {
     const { role } = REQUEST_TRAITS[request.kind];
+    if (request.kind === 'stage') this.writtenBytes += request.chunk.length;
     if (role === 'other') return;
     if (role === 'commit') this.#commits++;
     if (request.kind === 'prepare') {
       if (!request.onePhase) this.#shared++;
+      if (!request.onePhase && request.participants)
+        this.partners.note(request.span, request.participants);
     } else if (request.kind === 'get' || request.kind === 'lock') {
       if (this.#readKeys.isDue()) this.#readKeys.note(request.keys.slice(0, SAMPLED_ROWS_MAX));
     } else if (request.kind === 'scan' && this.#readKeys.isDue()) {
@@ -62,6 +69,7 @@ export class LeaderStats {
    */
   noteCommit(writes: readonly Write[], reads: readonly Span[]): void {
     this.proposed++;
+    for (const { key, value } of writes) this.writtenBytes += key.length + (value?.length ?? 0);
     const isSmall = writes.length <= SAMPLED_ROWS_MAX && reads.length <= 10 * SAMPLED_ROWS_MAX;
     if (!isSmall || !this.#commitKeys.isDue()) return;
     const keys = writes.map(({ key }) => key);

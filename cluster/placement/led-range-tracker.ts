@@ -15,12 +15,12 @@ import { newRangeId, clearAutoSplitMarker } from '../gateway/routing/range-ids.t
 import type { LeaderState } from '../leader/leader-state.ts';
 import type { RaftGroup } from '../store/raft-group.ts';
 import type { Store } from '../store/store.ts';
-import { contentsOf, hasSeveralTables } from './range-contents.ts';
+import { contentsOf, isOneGroup } from './range-contents.ts';
 import type { RangeFacts } from './range-facts.ts';
 import { isSame, unusedEnds } from './range-facts.ts';
 import type { Contents } from './split-choice.ts';
 import type { SplitLimits } from './split-decider.ts';
-import { SplitDecider } from './split-decider.ts';
+import { OVERSIZE, SplitDecider, spreadLoadOf } from './split-decider.ts';
 
 export interface LedRangeTrackerPorts {
   readonly env: Env;
@@ -33,6 +33,11 @@ export interface LedRangeTrackerPorts {
   readonly wholeSpans: () => readonly Span[];
   /** Returns the nodes that could lead the range equally well, or undefined if the range has little traffic. */
   readonly transferTargetsOf: (group: RaftGroup) => readonly NodeId[] | undefined;
+  readonly mainGatewayOf: (group: RaftGroup) => NodeId | undefined;
+  /** Returns whether the controller is told which ranges commit together, and which gateway uses them. */
+  readonly reportsPartners: () => boolean;
+  readonly hasSpareNodes: (group: RaftGroup) => boolean;
+  readonly memberIds: () => readonly NodeId[];
   /** Returns the total requests per second to the ranges that `node` leads, or undefined if that is unknown. */
   readonly loadOf: (node: NodeId) => number | undefined;
 }
@@ -67,6 +72,8 @@ const SHRINKING_SHARE = 1 / 8;
  * of this node's current load.
  */
 const TARGET_LOAD_RATIO = 0.8;
+/** A split between partition groups makes at most this many ranges per node. */
+const PARTS_PER_NODE = 4;
 
 export class LedRangeTracker {
   readonly #ports: LedRangeTrackerPorts;
@@ -144,9 +151,10 @@ export class LedRangeTracker {
     if (known !== undefined) return { group, leader, known };
     const { descriptor } = group.state;
     leader.watch.takeTraffic();
+    leader.watch.partners.take(0, 1);
     this.#measurements.set(leader, {
       generation: descriptor.generation,
-      splits: new SplitDecider(descriptor, this.#ports.settings),
+      splits: new SplitDecider(descriptor, this.#ports.settings, leader.watch.writtenBytes),
       periodSinceMs: this.#ports.env.clock.monotonicMs(),
       size: undefined,
       counted: undefined,
@@ -180,7 +188,10 @@ export class LedRangeTracker {
   #endPeriod({ group, leader, known }: TrackedRange, now: number): void {
     const traffic = leader.watch.takeTraffic();
     const count = traffic.reads.count + traffic.commits.count;
-    const load = Math.round((count * 1000) / Math.max(1, now - known.periodSinceMs));
+    const seconds = Math.max(1, now - known.periodSinceMs) / 1000;
+    const load = Math.round(count / seconds);
+    const partners = leader.watch.partners.take(traffic.commits.count, seconds);
+    const isReported = this.#ports.reportsPartners();
     known.periodSinceMs = now;
     known.splits.noteTraffic(traffic, load, now);
     if (known.size === undefined) return;
@@ -191,6 +202,8 @@ export class LedRangeTracker {
       bytes: Math.max(known.size.bytes, known.counted?.bytes ?? 0),
       load,
       heirs: this.#ports.transferTargetsOf(group),
+      partners: isReported && partners.length > 0 ? partners : undefined,
+      gateway: isReported ? this.#ports.mainGatewayOf(group) : undefined,
       ...unusedEnds(group),
     };
     if (known.facts === undefined || !isSame(known.facts, facts)) known.facts = facts;
@@ -215,15 +228,20 @@ export class LedRangeTracker {
     // A range cannot split while parts of a large transaction are staged, and a size scan would miss those parts.
     if (facts === undefined || group.state.staged.size > 0) return;
     if (this.#isKeptWhole(group)) return;
-    const halving = splits.cutByLoad(() => this.#hasLessLoadedTarget(facts));
+    const between = this.#cutsByGroups(led, facts);
+    if (between.length > 0) {
+      await this.#split(group, between, 'load');
+      return;
+    }
+    const halving = splits.cutByLoad(() => this.#isAnyLessLoaded(facts.heirs, facts));
     if (halving !== undefined) {
       await this.#split(group, [halving], 'load');
       return;
     }
-    if (splits.wantsContents(known.size?.bytes ?? 0)) {
+    if (splits.wantsContents(known.size?.bytes ?? 0, led.leader.watch.writtenBytes)) {
       const { descriptor } = group.state;
-      if (!splits.mayBeOversized && (await hasSeveralTables(group.replica.host.mvcc, descriptor))) {
-        splits.noteShared();
+      if (!splits.mayBeOversized && (await isOneGroup(group.replica.host.mvcc, descriptor))) {
+        splits.noteOneGroup();
       } else {
         const contents = await this.#contentsOf(led, Infinity);
         if (contents === undefined || !this.#isStillLed(led)) return;
@@ -233,8 +251,8 @@ export class LedRangeTracker {
     const cuts = splits.cutsBySize();
     if (cuts.length === 0) return;
     // A node that leads every range can take snapshots without a clock round (CLOCK-5). A split by size preserves that
-    // advantage by keeping the new ranges here. Only a split by load gives it up.
-    const isSole = store.leadsEverything();
+    // advantage by keeping the new ranges here. Only a split by load, or spare nodes, give it up.
+    const isSole = store.leadsEverything() && !this.#ports.hasSpareNodes(group);
     const parts = await this.#split(group, cuts, 'size');
     if (isSole) for (const part of parts) await kv.transferLeader(rangeId(part), self, signal);
   }
@@ -247,13 +265,27 @@ export class LedRangeTracker {
       scheduler,
       isReplicaUnchanged: () => this.#isStillLed(led),
     };
-    return contentsOf(ports, state.descriptor, bytesMax);
+    const groupBytesMax = OVERSIZE * this.#ports.settings.rangeBytes;
+    return contentsOf(ports, state.descriptor, { bytesMax, groupBytesMax });
   }
 
-  #hasLessLoadedTarget({ heirs = [], load }: RangeFacts): boolean {
+  #cutsByGroups({ group, known }: TrackedRange, facts: RangeFacts): readonly Key[] {
+    const { settings, memberIds } = this.#ports;
+    const members = memberIds();
+    const hasSpareNodes = this.#ports.hasSpareNodes(group);
+    // The planner gives a spare node a replica, so that it can take over.
+    const targets = hasSpareNodes ? members : facts.heirs;
+    return known.splits.cutsByGroups(
+      spreadLoadOf(settings, hasSpareNodes),
+      members.length * PARTS_PER_NODE,
+      () => this.#isAnyLessLoaded(targets, facts),
+    );
+  }
+
+  #isAnyLessLoaded(targets: readonly NodeId[] = [], { load }: RangeFacts): boolean {
     const { self, loadOf } = this.#ports;
     const own = Math.max(load, loadOf(self) ?? 0);
-    return heirs.some(
+    return targets.some(
       (target) => (loadOf(target) ?? Infinity) + load / 2 < own * TARGET_LOAD_RATIO,
     );
   }

@@ -1,7 +1,7 @@
 /**
- * Connects the placement components of a node. The node splits the ranges that it leads (`led-range-tracker.ts`), transfers
- * leadership to better nodes (`leader-manager.ts`), and answers the controller's requests. While it leads the first
- * range, it also runs the controller (`controller.ts`). The SQL layer administers the cluster through this class.
+ * Connects the placement components of a node. The node splits the ranges that it leads (`led-range-tracker.ts`),
+ * transfers leadership to better nodes (`leader-manager.ts`), and answers the controller's requests. While it leads the
+ * first range, it also runs the controller (`controller.ts`). The SQL layer administers the cluster through this class.
  */
 import type { NodeId } from '../../base/ids.ts';
 import type { Span } from '../../base/span.ts';
@@ -39,6 +39,7 @@ import { SurveyResponder } from './survey.ts';
 import type { RaftGroup } from '../store/raft-group.ts';
 import type { RangeFacts } from './range-facts.ts';
 import { MESSAGES } from '../protocol/peer-messages.ts';
+import { SINCE } from '../../base/version.ts';
 
 export interface PlacementPorts extends Omit<KnowledgePorts, 'clock' | 'deadAfterMs'> {
   readonly env: Env;
@@ -78,8 +79,14 @@ export class Placement implements ClusterAdmin {
     const { deadAfterMs } = settings;
     const knowledge = new NodeKnowledge({ ...ports, clock: env.clock, deadAfterMs });
     this.#knowledge = knowledge;
+    const reportsPartners = (): boolean =>
+      kv.shortcuts['gathered-leaders'] && kv.clusterVersion() >= SINCE.commitPartners;
+    const hasSpareNodes = ({ state }: RaftGroup): boolean =>
+      knowledge.memberIds().length > state.descriptor.replicas.length;
     this.leaders = new LeaderManager({
       ...ports,
+      hasSpareNodes,
+      reportsPartners,
       rules: () => knowledge.rules(),
       splitAt: (key) => kv.splitAt(key, signal),
     });
@@ -88,6 +95,10 @@ export class Placement implements ClusterAdmin {
       ...ports,
       signal,
       transferTargetsOf: (group) => this.leaders.transferTargetsOf(group),
+      reportsPartners,
+      mainGatewayOf: (group) => this.leaders.mainGatewayOf(group),
+      hasSpareNodes,
+      memberIds: () => knowledge.memberIds(),
       loadOf: (node) => knowledge.loadOf(node),
     });
     this.#overview = new Overview({ ...ports, knowledge, led: this.#led });

@@ -6,12 +6,13 @@
 import type { Key, Span } from '../../base/span.ts';
 import { TS_MAX } from '../../base/timestamp.ts';
 import type { Scheduler } from '../../base/env/env.ts';
-import { TABLES_SPAN, tableIdOf, tableSpan } from '../../base/kv/keyspace.ts';
+import { TABLES_SPAN, groupStartOf, tableIdOf, tableSpan } from '../../base/kv/keyspace.ts';
 import { ignoreDamagedEntry } from '../../storage/engine/engine.ts';
 import type { MvccScanResult } from '../../storage/mvcc/mvcc-types.ts';
 import type { Mvcc } from '../../storage/mvcc/mvcc.ts';
-import type { Contents } from './split-choice.ts';
+import type { Contents, Cut } from './split-choice.ts';
 import { cutBefore } from './split-choice.ts';
+import { must } from '../../base/assert.ts';
 
 export interface ContentPorts {
   readonly mvcc: Pick<Mvcc, 'scan'>;
@@ -26,21 +27,93 @@ const PAUSE_MS = 2;
 /** Maximum number of candidate split keys. Above it, every second candidate is dropped. */
 const CUTS_MAX = 4096;
 
-/** Returns whether the range has rows of several tables. It reads only the first rows of each table. */
-export async function hasSeveralTables(mvcc: ContentPorts['mvcc'], range: Span): Promise<boolean> {
+/**
+ * Returns whether the range has rows of several tables that all belong to one partition group. It reads only the first
+ * rows of each table.
+ */
+export async function isOneGroup(mvcc: ContentPorts['mvcc'], range: Span): Promise<boolean> {
   const scan = async (start: Key): Promise<MvccScanResult> =>
     mvcc.scan({ start, end: range.end }, TS_MAX, FEW_ROWS);
-  let hasOne = false;
+  let group: Key | undefined;
+  let tables = 0;
   let start: Key | undefined = range.start > TABLES_SPAN.start ? range.start : TABLES_SPAN.start;
   while (start !== undefined && start < range.end) {
     const batch: MvccScanResult | undefined = await scan(start).catch(ignoreDamagedEntry);
     const row: Key | undefined = batch?.rows.find(({ key }) => cutBefore(key, range))?.key;
-    const tableId: number | undefined = row === undefined ? undefined : tableIdOf(row);
-    if (tableId !== undefined && hasOne) return true;
-    hasOne ||= tableId !== undefined;
-    start = tableId === undefined ? batch?.resume : tableSpan(tableId).end;
+    start = row === undefined ? batch?.resume : tableSpan(must(tableIdOf(row))).end;
+    if (row === undefined) continue;
+    group ??= groupStartOf(row);
+    if (group === undefined || group !== groupStartOf(row)) return false;
+    tables++;
   }
-  return false;
+  return tables > 1;
+}
+
+/** Collects the candidate split keys of a range from its rows, which arrive in key order. */
+export class CutCollector {
+  bytes = 0;
+  readonly #range: Span;
+  readonly #groupBytesMax: number;
+  #cuts: Cut[] = [];
+  #stepBytes = 1;
+  /** The end of the span of the latest row's table. */
+  #tableEnd = TABLES_SPAN.start;
+  /** The partition group of the latest row, with the number of its tables that have rows. */
+  #group: (Cut & { tables: number }) | undefined;
+
+  /** A partition group with several tables offers no split key inside itself, unless it exceeds `groupBytesMax`. */
+  constructor(range: Span, groupBytesMax: number) {
+    this.#range = range;
+    this.#groupBytesMax = groupBytesMax;
+  }
+
+  add(key: Key, bytes: number): void {
+    const isNewTable = key >= this.#tableEnd;
+    const isDue = this.bytes >= (this.#cuts.at(-1)?.bytesBefore ?? 0) + this.#stepBytes;
+    const at = isDue || isNewTable ? cutBefore(key, this.#range) : undefined;
+    const isNewGroup = at !== undefined && isNewTable && this.#enterTable(at);
+    if (at !== undefined && isDue && !isNewGroup) this.#cuts.push({ at, bytesBefore: this.bytes });
+    this.bytes += bytes;
+    if (this.#cuts.length <= CUTS_MAX) return;
+    // The starts of groups stay, as long as they are a minority.
+    const starts = this.#cuts.filter(isGroupStart).length;
+    this.#cuts = this.#cuts.filter(
+      (cut, i) => i % 2 === 0 || (starts < CUTS_MAX / 2 && isGroupStart(cut)),
+    );
+    this.#stepBytes = (2 * this.bytes) / CUTS_MAX;
+  }
+
+  finish(): Contents {
+    this.#leaveGroup();
+    return { bytes: this.bytes, cuts: this.#cuts };
+  }
+
+  /** Returns true if the table is the first of a partition group. */
+  #enterTable(key: Key): boolean {
+    this.#tableEnd = tableSpan(must(tableIdOf(key))).end;
+    const at = groupStartOf(key);
+    if (this.#group !== undefined && at === this.#group.at) {
+      this.#group.tables++;
+      return false;
+    }
+    this.#leaveGroup();
+    if (at === undefined) return false;
+    this.#group = { at, bytesBefore: this.bytes, tables: 1 };
+    if (at > this.#range.start) this.#cuts.push({ at, bytesBefore: this.bytes });
+    return true;
+  }
+
+  #leaveGroup(): void {
+    const group = this.#group;
+    this.#group = undefined;
+    if (group === undefined || group.tables === 1) return;
+    if (this.bytes - group.bytesBefore > this.#groupBytesMax) return;
+    while ((this.#cuts.at(-1)?.at ?? group.at) > group.at) this.#cuts.pop();
+  }
+}
+
+function isGroupStart({ at }: Cut): boolean {
+  return groupStartOf(at) === at;
 }
 
 /**
@@ -50,38 +123,20 @@ export async function hasSeveralTables(mvcc: ContentPorts['mvcc'], range: Span):
 export async function contentsOf(
   ports: ContentPorts,
   range: Span,
-  bytesMax = Infinity,
+  { bytesMax, groupBytesMax }: { readonly bytesMax: number; readonly groupBytesMax: number },
 ): Promise<Contents | undefined> {
   const scan = async (span: Span): Promise<MvccScanResult> => ports.mvcc.scan(span, TS_MAX, BATCH);
-  let cuts: Contents['cuts'][number][] = [];
-  let stepBytes = 1;
-  let bytes = 0;
-  let firstTable: number | undefined;
-  let isShared = false;
+  const collector = new CutCollector(range, groupBytesMax);
   let start: Key | undefined = range.start;
-  while (start !== undefined && bytes <= bytesMax) {
+  while (start !== undefined && collector.bytes <= bytesMax) {
     if (!ports.isReplicaUnchanged()) return undefined;
     const batch: MvccScanResult | undefined = await scan({ start, end: range.end }).catch(
       ignoreDamagedEntry,
     );
     if (batch === undefined) return undefined;
-    const { rows, resume }: MvccScanResult = batch;
-    for (const { key, value } of rows) {
-      const isDue: boolean = bytes >= (cuts.at(-1)?.bytesBefore ?? 0) + stepBytes;
-      const at: Key | undefined = isDue || !isShared ? cutBefore(key, range) : undefined;
-      if (at !== undefined) {
-        firstTable ??= tableIdOf(at);
-        isShared ||= tableIdOf(at) !== firstTable;
-        if (isDue) cuts.push({ at, bytesBefore: bytes });
-      }
-      bytes += key.length + value.length;
-    }
-    if (cuts.length > CUTS_MAX) {
-      cuts = cuts.filter((_, i) => i % 2 === 0);
-      stepBytes = (2 * bytes) / CUTS_MAX;
-    }
-    start = resume;
+    for (const { key, value } of batch.rows) collector.add(key, key.length + value.length);
+    start = batch.resume;
     await ports.scheduler.sleep(PAUSE_MS);
   }
-  return { bytes, cuts, isShared };
+  return collector.finish();
 }

@@ -4,6 +4,7 @@ import type { Key } from '../../base/span.ts';
 import { tableIdOf, tablePrefix, tableSpan } from '../../base/kv/keyspace.ts';
 import { ignoreDamagedEntry } from '../../storage/engine/engine.ts';
 import type { RaftGroup } from '../store/raft-group.ts';
+import type { Partner } from './commit-partners.ts';
 
 export interface RangeFacts {
   /** Approximate size, including old versions. */
@@ -15,6 +16,10 @@ export interface RangeFacts {
    * traffic. These are the transfer targets. The field keeps its name because it travels between nodes.
    */
   readonly heirs: readonly NodeId[] | undefined;
+  /** The ranges that take part in many of the commits which this range anchors. */
+  readonly partners?: readonly Partner[] | undefined;
+  /** The node through which most requests arrive, if there is one. */
+  readonly gateway?: NodeId | undefined;
   /**
    * True if the range's first keys belong to a table that was dropped or does not exist yet. `isEndUnused` checks its
    * last keys.
@@ -32,9 +37,18 @@ export function isSame(one: RangeFacts, other: RangeFacts): boolean {
     isNear(one.bytes, other.bytes) &&
     isNear(one.load, other.load) &&
     one.heirs?.join() === other.heirs?.join() &&
+    one.gateway === other.gateway &&
+    startsOf(one) === startsOf(other) &&
     one.isStartUnused === other.isStartUnused &&
     one.isEndUnused === other.isEndUnused
   );
+}
+
+function startsOf({ partners = [] }: RangeFacts): string {
+  return partners
+    .map(([start]) => start)
+    .sort()
+    .join();
 }
 
 /**

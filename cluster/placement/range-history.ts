@@ -13,6 +13,8 @@ interface Entry {
   facts: RangeFacts | undefined;
   restsUntilMs: number;
   warmMs: number;
+  /** Since when the range has had traffic without a pause, and the same main gateway. */
+  usedSinceMs: number;
   seenMs: number;
   failure: { readonly why: string; readonly untilMs: number; readonly count: number } | undefined;
 }
@@ -30,6 +32,8 @@ const RETRY_MAX_MS = 60_000;
 const FORGOTTEN_MS = 60_000;
 /** A range is cold while it gets fewer requests per second than this. */
 const COLD_LOAD = 5;
+/** Traffic must last this long before leadership follows it. */
+const STEADY_USE_MS = 30_000;
 
 export class RangeHistory {
   readonly #entries = new Map<RangeId, Entry>();
@@ -40,7 +44,10 @@ export class RangeHistory {
   }
 
   /** Records a surveyed range, and returns its measurements, its cooldown state and whether it is cold. */
-  note(range: SurveyedRange, now: number): Pick<RangeView, 'facts' | 'rest' | 'isCold'> {
+  note(
+    range: SurveyedRange,
+    now: number,
+  ): Pick<RangeView, 'facts' | 'rest' | 'isCold' | 'isSteadilyUsed'> {
     const entry = this.#entryOf(range, now);
     const { descriptor, leader } = entry.last;
     if (descriptor.generation !== range.descriptor.generation) entry.facts = undefined;
@@ -49,12 +56,16 @@ export class RangeHistory {
     }
     entry.last = range;
     entry.seenMs = now;
+    const gateway = entry.facts?.gateway;
     entry.facts = range.facts ?? entry.facts;
-    if ((entry.facts?.load ?? 0) >= COLD_LOAD) entry.warmMs = now;
+    const isWarm = (entry.facts?.load ?? 0) >= COLD_LOAD;
+    if (isWarm) entry.warmMs = now;
+    if (!isWarm || entry.facts?.gateway !== gateway) entry.usedSinceMs = now;
     const hasFailed = now < (entry.failure?.untilMs ?? 0);
     const rest = now < entry.restsUntilMs ? 'new' : 'none';
     const isCold = now - entry.warmMs >= this.#mergeAfterMs;
-    return { facts: entry.facts, rest: hasFailed ? 'failed' : rest, isCold };
+    const isSteadilyUsed = now - entry.usedSinceMs >= STEADY_USE_MS;
+    return { facts: entry.facts, rest: hasFailed ? 'failed' : rest, isCold, isSteadilyUsed };
   }
 
   /** Records the result of a step. `whyNot` is the reason for a failure, or undefined on success. */
@@ -84,7 +95,12 @@ export class RangeHistory {
     const { rangeId } = last.descriptor;
     let entry = this.#entries.get(rangeId);
     if (entry === undefined) {
-      const times = { restsUntilMs: now + FIRST_COOLDOWN_MS, warmMs: now, seenMs: now };
+      const times = {
+        restsUntilMs: now + FIRST_COOLDOWN_MS,
+        warmMs: now,
+        usedSinceMs: now,
+        seenMs: now,
+      };
       entry = { last, facts: undefined, failure: undefined, ...times };
       this.#entries.set(rangeId, entry);
     }

@@ -1,19 +1,22 @@
 /**
  * Pure functions that choose split keys ("cuts"). A large range is split into equal parts, and a busy range at the key
  * that halves its load. A cut is avoided if it would make many transactions need two-phase commit. A cut lies just
- * before a table row, and is never a row's key.
+ * before a table row or a partition group, and is never a row's key.
  */
 import type { Key, Span } from '../../base/span.ts';
-import { ROW_END, indexPrefixOf } from '../../base/kv/keyspace.ts';
+import { ROW_END, groupStartOf, indexPrefixOf, isFenceKey } from '../../base/kv/keyspace.ts';
 import type { Sample, KeyBounds } from './key-samples.ts';
 
 /** Summary of a range's current rows, excluding old versions. */
 export interface Contents {
   readonly bytes: number;
   /** Candidate split keys in key order, each with the size of the rows before it. */
-  readonly cuts: readonly { readonly at: Key; readonly bytesBefore: number }[];
-  /** True if the range has rows of several tables. */
-  readonly isShared: boolean;
+  readonly cuts: readonly Cut[];
+}
+
+export interface Cut {
+  readonly at: Key;
+  readonly bytesBefore: number;
 }
 
 /** Sampled keys of the reads and commits that a range received in one period. */
@@ -38,6 +41,8 @@ const ACROSS_MAX = 0.2;
 export function cutBefore(row: Key, range: Span): Key | undefined {
   const index = indexPrefixOf(row);
   if (index === undefined || !row.endsWith(ROW_END) || row.length <= index.length) return undefined;
+  // A schema fence ends in `ROW_END` if its table's id does.
+  if (isFenceKey(row, range.start)) return undefined;
   const at = row.slice(0, -ROW_END.length) as Key;
   return range.start < at && at < range.end ? at : undefined;
 }
@@ -52,11 +57,53 @@ export function evenCuts({ bytes, cuts }: Contents, rangeBytes: number): readonl
   const inner = cuts.filter(({ bytesBefore }) => bytesBefore >= bytes / parts / 2);
   const found = new Set<Key>();
   for (let part = 1; part < parts; part++) {
-    const cut = inner.find(({ bytesBefore }) => bytesBefore >= (bytes * part) / parts);
-    const nearest = cut ?? inner.at(-1);
+    const nearest = nearestCut(inner, (bytes * part) / parts);
     if (nearest !== undefined) found.add(nearest.at);
   }
   return [...found];
+}
+
+function nearestCut(cuts: readonly Cut[], bytes: number): Cut | undefined {
+  const next = cuts.findIndex(({ bytesBefore }) => bytesBefore >= bytes);
+  const [before, after] = next < 0 ? [cuts.at(-1), undefined] : [cuts[next - 1], cuts[next]];
+  if (before === undefined || after === undefined) return before ?? after;
+  return bytes - before.bytesBefore < after.bytesBefore - bytes ? before : after;
+}
+
+/**
+ * Returns sorted split keys between the partition groups that have traffic, for at most `partsMax` parts with similar
+ * loads. Returns none unless several groups have traffic, and most commits write in only one of them.
+ */
+export function groupCuts(traffic: Traffic, range: Span, partsMax: number): readonly Key[] {
+  const { reads, commits } = traffic;
+  const isInOneGroup = ({ ownLow, high }: KeyBounds): boolean =>
+    groupStartOf(ownLow) === groupStartOf(high);
+  if (countOf(commits, (touch) => !isInOneGroup(touch)) > commits.count * ACROSS_MAX) return [];
+  const loads = new Map<Key, number>();
+  let total = 0;
+  for (const sample of [reads, commits]) {
+    for (const touch of sample.touches) {
+      const group = isInOneGroup(touch) ? groupStartOf(touch.ownLow) : undefined;
+      if (group === undefined) continue;
+      loads.set(group, (loads.get(group) ?? 0) + weightIn(sample));
+      total += weightIn(sample);
+    }
+  }
+  const isDivisible = Math.max(...loads.values()) <= total * (1 - HALF_MIN);
+  if (!isDivisible || total < (reads.count + commits.count) * HALF_MIN) return [];
+  const cuts: Key[] = [];
+  let before = 0;
+  let lastPart = -1;
+  for (const [i, group] of [...loads.keys()].sort().entries()) {
+    const load = loads.get(group) ?? 0;
+    const part = loads.size <= partsMax ? i : Math.floor(((before + load / 2) * partsMax) / total);
+    // The first group stays with any groups before it, but is separated from the tables outside the groups.
+    const isCut = i > 0 ? part > lastPart : groupStartOf(range.start) === undefined;
+    if (isCut && group > range.start) cuts.push(group);
+    lastPart = part;
+    before += load;
+  }
+  return cuts;
 }
 
 /** Returns the split key that divides this period's load most evenly, or undefined if no key divides it well enough. */

@@ -2,16 +2,15 @@
  * Decides when to split a range, from the traffic and size that its leader observes over successive periods. It does no
  * I/O.
  *
- * A transaction within one range commits in one phase, but one that spans ranges needs two-phase commit. An oversized
- * range is therefore not split while many recent transactions would span the cut, until it reaches `OVERSIZE` times the
- * split size. The same holds for a range with several tables, whatever its traffic: applications change their tables
- * together, and a split in a quiet hour would slow them down permanently. A load-based split requires that the same key
- * has halved the load for several periods.
+ * A range is split when it exceeds the split size. A partition group with several tables is the exception: its
+ * transactions commit in one phase, so it stays whole up to `OVERSIZE` times that size. A load-based split must not
+ * make many recent transactions span the cut, and its reason must have lasted for several periods. It cuts between
+ * partition groups if it can, and otherwise at the key that halves the load.
  */
 import type { Key, Span } from '../../base/span.ts';
 import type { Sample } from './key-samples.ts';
 import type { Contents, Traffic } from './split-choice.ts';
-import { evenCuts, halvingCut, isHalving, wouldSplitCommits } from './split-choice.ts';
+import { evenCuts, groupCuts, halvingCut, isHalving, wouldSplitCommits } from './split-choice.ts';
 
 export interface SplitLimits {
   readonly rangeBytes: number;
@@ -19,7 +18,17 @@ export interface SplitLimits {
   readonly busyRequests: number;
 }
 
-const OVERSIZE = 8;
+/**
+ * Returns the load, in requests per second, from which a node should share its work with others. Spreading pays much
+ * earlier if it brings in nodes that have no replica yet, because every replica applies every write.
+ */
+export function spreadLoadOf({ busyRequests }: SplitLimits, hasSpareNodes: boolean): number {
+  return hasSpareNodes ? busyRequests / 10 : busyRequests;
+}
+
+export const OVERSIZE = 8;
+/** The best ratio of the storage engine's compression. */
+const COMPRESSION_MAX = 22;
 /** Minimum number of commits in a period for its sample to be representative. */
 const COMMITS_MIN = 50;
 /** How long a representative sample of commits is remembered. */
@@ -39,13 +48,22 @@ export class SplitDecider {
    * growth.
    */
   #estimatedBytes = 0;
-  /** The sum of those increases. */
+  /** The sum of the growth so far. */
   #grownBytes = 0;
   /** Remaining growth before the range is scanned again. */
   #growthBytes: number;
-  #large: { cuts: readonly Key[]; bytes: number; isShared: boolean } | undefined;
+  #writtenBytes: number;
+  /** The bytes written before the first scan. */
+  #unmeasuredBytes = 0;
+  #isLarge = false;
+  #cuts: readonly Key[] = [];
+  #latest: { readonly traffic: Traffic; readonly load: number } | undefined;
+  /** Number of consecutive periods whose traffic favored a split between partition groups. */
+  #groupPeriods = 0;
 
-  constructor(range: Span, limits: SplitLimits) {
+  /** `writtenBytes` is the leader's count so far (see `wantsContents`). */
+  constructor(range: Span, limits: SplitLimits, writtenBytes = 0) {
+    this.#writtenBytes = writtenBytes;
     this.#range = range;
     this.#limits = limits;
     this.#growthBytes = limits.rangeBytes;
@@ -54,6 +72,7 @@ export class SplitDecider {
   /** Records a period's traffic. `load` is in requests per second. */
   noteTraffic(traffic: Traffic, load: number, nowMs: number): void {
     const { commits } = traffic;
+    this.#latest = { traffic, load };
     if (commits.count >= COMMITS_MIN) this.#commits = { sample: commits, atMs: nowMs };
     else if (nowMs - (this.#commits?.atMs ?? nowMs) > REMEMBERED_MS) this.#commits = undefined;
     this.whyNotSplit = undefined;
@@ -69,70 +88,88 @@ export class SplitDecider {
   }
 
   /**
-   * Returns the key for a load-based split, or undefined if none is due. `wouldMoveHelp` returns whether moving half of the
-   * load to another node would help.
+   * Returns the key for a load-based split, or undefined if none is due. `wouldMoveHelp` returns whether moving half of
+   * the load to another node would help.
    */
   cutByLoad(wouldMoveHelp: () => boolean): Key | undefined {
     if (this.#halving === undefined || this.#halving.periods < PERIODS_MIN) return undefined;
     const { at } = this.#halving;
-    if (this.#wouldSplitCommits([at]))
-      this.whyNotSplit = `the range is busy, but ${WOULD_SPLIT_COMMITS}`;
+    if (this.#commits !== undefined && wouldSplitCommits(this.#commits.sample, [at]))
+      this.whyNotSplit =
+        'the range is busy, but a split would force its transactions to use two-phase commit';
     else if (wouldMoveHelp()) return at;
     else
       this.whyNotSplit = 'the range is busy, but no other node has the capacity to lead half of it';
     return undefined;
   }
 
-  /** Records the store's new size estimate, and returns true if the range has grown enough to be scanned again. */
-  wantsContents(estimatedBytes: number): boolean {
-    const growth = Math.max(0, estimatedBytes - this.#estimatedBytes);
-    this.#grownBytes += growth;
-    this.#growthBytes -= growth;
-    this.#estimatedBytes = estimatedBytes;
-    return this.#growthBytes < 0;
+  /**
+   * Returns the keys for a split between busy partition groups, or none. `loadMin` is the load from which that pays,
+   * and `wouldMoveHelp` is as in `cutByLoad`.
+   */
+  cutsByGroups(loadMin: number, partsMax: number, wouldMoveHelp: () => boolean): readonly Key[] {
+    const { traffic, load } = this.#latest ?? {};
+    const isBusy = traffic !== undefined && (load ?? 0) >= loadMin;
+    const cuts = isBusy ? groupCuts(traffic, this.#range, partsMax) : [];
+    this.#latest = undefined;
+    this.#groupPeriods = cuts.length === 0 ? 0 : this.#groupPeriods + 1;
+    if (cuts.length === 0) return cuts;
+    // The key that halves the load may lie inside a group.
+    this.#halving = undefined;
+    this.whyNotSplit = undefined;
+    return this.#groupPeriods >= PERIODS_MIN && wouldMoveHelp() ? cuts : [];
   }
 
   /**
-   * Whether the range has to be scanned even if it has several tables. A scan takes seconds of CPU time, and would be
-   * repeated by every new leader.
+   * Records the store's new size estimate and the bytes that this leader has written so far. Returns true if the range
+   * may have grown enough to be scanned again.
+   */
+  wantsContents(estimatedBytes: number, writtenBytes: number): boolean {
+    const { rangeBytes } = this.#limits;
+    const written = writtenBytes - this.#writtenBytes;
+    const growth = Math.max(written, estimatedBytes - this.#estimatedBytes);
+    this.#grownBytes += growth;
+    this.#growthBytes -= growth;
+    this.#estimatedBytes = estimatedBytes;
+    this.#writtenBytes = writtenBytes;
+    // Before the first scan, compression may hide most of the size. So that scan comes early in a range that is
+    // written.
+    this.#unmeasuredBytes += written;
+    const mayBeLarge = estimatedBytes * COMPRESSION_MAX > rangeBytes;
+    return this.#growthBytes < 0 || (mayBeLarge && this.#unmeasuredBytes > rangeBytes / 4);
+  }
+
+  /**
+   * Whether the range has to be scanned even if it is one partition group. A scan takes seconds of CPU time, and would
+   * be repeated by every new leader.
    */
   get mayBeOversized(): boolean {
     return this.#grownBytes > OVERSIZE * this.#limits.rangeBytes;
   }
 
-  /** Records that the range has several tables, and keeps it whole until it may be oversized. */
-  noteShared(): void {
+  /** Records that the range is one partition group, and keeps it whole until it may be oversized. */
+  noteOneGroup(): void {
     const { rangeBytes } = this.#limits;
-    const bytes = this.#estimatedBytes;
-    this.#large = bytes > rangeBytes ? { cuts: [], bytes, isShared: true } : undefined;
+    this.#cuts = [];
+    this.#isLarge = this.#estimatedBytes > rangeBytes;
     this.#growthBytes = Math.min(rangeBytes, OVERSIZE * rangeBytes - this.#grownBytes);
+    this.#unmeasuredBytes = -Infinity;
   }
 
   noteContents(contents: Contents): void {
     const { rangeBytes } = this.#limits;
-    const { bytes, isShared } = contents;
-    const cuts = evenCuts(contents, rangeBytes);
-    this.#large = cuts.length === 0 ? undefined : { cuts, bytes, isShared };
+    const { bytes } = contents;
+    this.#cuts = evenCuts(contents, rangeBytes);
+    this.#isLarge = bytes > rangeBytes;
     // A scan's cost is proportional to the range's size, so wait until the range has grown by at least a quarter.
-    const roomBytes = (cuts.length === 0 ? rangeBytes : OVERSIZE * rangeBytes) - bytes;
-    this.#growthBytes = Math.max(roomBytes, Math.max(bytes, rangeBytes) / 4);
+    this.#growthBytes = Math.max(rangeBytes - bytes, Math.max(bytes, rangeBytes) / 4);
+    this.#unmeasuredBytes = -Infinity;
   }
 
   /** Returns the sorted keys for a size-based split, or none if the range should not be split now. */
   cutsBySize(): readonly Key[] {
-    if (this.#large === undefined) return [];
-    const { cuts, bytes, isShared } = this.#large;
-    if (bytes > OVERSIZE * this.#limits.rangeBytes) return cuts;
-    if (this.#wouldSplitCommits(cuts))
-      this.whyNotSplit = `the range is large, but ${WOULD_SPLIT_COMMITS}`;
-    else if (!isShared) return cuts;
-    else this.whyNotSplit = 'the range is large, but is kept whole because it has several tables';
-    return [];
-  }
-
-  #wouldSplitCommits(cuts: readonly Key[]): boolean {
-    return this.#commits !== undefined && wouldSplitCommits(this.#commits.sample, cuts);
+    if (this.#isLarge && this.#cuts.length === 0)
+      this.whyNotSplit = 'the range is large, but a split would divide a partition group or a row';
+    return this.#cuts;
   }
 }
-
-const WOULD_SPLIT_COMMITS = 'a split would force its transactions to use two-phase commit';

@@ -34,6 +34,8 @@ export interface RangeView {
   readonly rest: 'none' | 'new' | 'failed';
   /** True if the range has had almost no requests for a long time. */
   readonly isCold: boolean;
+  /** True if the range's traffic has lasted long enough for leadership to follow it. */
+  readonly isSteadilyUsed: boolean;
   /**
    * True if the range is cold and an automatic split created it. The origin of other ranges is not looked up, because
    * only cold ranges are merged.

@@ -8,6 +8,8 @@ import { KEY_MIN } from '../../../base/span.ts';
 import { isSettled } from '../../protocol/range-descriptor.ts';
 import type { ClusterView, NodeView, RangeView, Step } from './cluster-view.ts';
 import { hasDiskSpace, isStaying, rangesOf } from './cluster-view.ts';
+import { spreadLoadOf } from '../split-decider.ts';
+import { Affinities } from './affinities.ts';
 
 /** Projected usage of one node. */
 export interface NodeUsage {
@@ -34,6 +36,13 @@ const LOAD_WEIGHT_MAX = 4;
 export class Plan {
   readonly view: ClusterView;
   readonly steps: Step[] = [];
+  readonly affinities: Affinities;
+  /** True if some range lacks a replica on some node. */
+  readonly hasSpareNodes: boolean;
+  /** The load from which a node should share its work. */
+  readonly spreadLoad: number;
+  /** The mean load of the fit nodes. */
+  readonly meanLoad: number;
   readonly #nodes: ReadonlyMap<NodeId, NodeView>;
   readonly #fit: ReadonlySet<NodeId>;
   readonly #usage = new Map<NodeId, NodeUsage>();
@@ -47,6 +56,12 @@ export class Plan {
       (node) => isStaying(node) && node.health === 'up' && node.isSteady,
     );
     this.#fit = new Set(fit.map(({ id }) => id));
+    const staying = view.nodes.filter(isStaying).length;
+    this.hasSpareNodes = view.ranges.some(({ descriptor }) => descriptor.replicas.length < staying);
+    this.spreadLoad = spreadLoadOf(view.limits, this.hasSpareNodes);
+    this.meanLoad =
+      view.ranges.reduce((sum, each) => sum + this.loadOf(each), 0) / Math.max(1, fit.length);
+    this.affinities = new Affinities(view.ranges, view.limits.busyRequests * NOISE);
     const stepOf = new Map(view.underWay.map((step) => [step.range.descriptor.rangeId, step]));
     for (const now of view.ranges) {
       // If the range has a running step, which may be half done, start from its state before the step. The step is
@@ -90,6 +105,11 @@ export class Plan {
   loadOf({ facts }: RangeView): number {
     const load = facts?.load ?? 0;
     return load < this.view.limits.busyRequests * NOISE ? 0 : load;
+  }
+
+  /** Returns true if traffic determines the range's leader: its own, or that of its commit partners. */
+  isInUse(range: RangeView): boolean {
+    return this.loadOf(range) > 0 || this.affinities.nodesOf(range).length > 0;
   }
 
   countOf(kind: Step['kind']): number {
@@ -171,6 +191,7 @@ export class Plan {
 
   #lead(range: RangeView, id: NodeId, sign: 1 | -1): void {
     const usage = this.usageOf(id);
+    if (sign > 0) this.affinities.noteLeader(range, id);
     usage.leaders += sign;
     usage.load += sign * this.loadOf(range);
   }

@@ -4,7 +4,7 @@
  * steps. No steps are needed if every node has every range, no range is busy, and there is nothing to merge.
  */
 import type { ClusterView, Step } from './cluster-view.ts';
-import { planLeaderBalance } from './leader-balance.ts';
+import { planBusyLeaders, planIdleLeaders } from './leader-balance.ts';
 import { planMerges } from './merges.ts';
 import { Plan } from './plan.ts';
 import { planRepairs } from './repairs.ts';
@@ -15,7 +15,8 @@ export function nextSteps(view: ClusterView): readonly Step[] {
   planRepairs(plan);
   planSpread(plan);
   planMerges(plan);
+  planBusyLeaders(plan);
   planReplicaBalance(plan);
-  planLeaderBalance(plan);
+  planIdleLeaders(plan);
   return plan.steps;
 }

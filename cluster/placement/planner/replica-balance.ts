@@ -10,6 +10,7 @@ import { hasDiskSpace } from './cluster-view.ts';
 import type { Plan } from './plan.ts';
 import { bestOf, isFirstRange, without } from './plan.ts';
 import { crowding } from './spread.ts';
+import { isBetterLeader } from './leader-gains.ts';
 
 /** No rebalancing move starts while this many moves of any kind are in progress. */
 const MOVES_MAX = 2;
@@ -51,6 +52,32 @@ export function planSpread(plan: Plan): void {
   }
 }
 
+/**
+ * Gives a range a replica on a node that should lead it, in place of a follower. A range that already has such a
+ * follower gets none, even if its leader does not accept that follower: it might not accept the next one either.
+ */
+export function planReplicasForLeaders(plan: Plan, busy: readonly RangeView[]): void {
+  if (!plan.hasSpareNodes) return;
+  for (const range of busy) {
+    if (!canAddRebalanceMove(plan)) return;
+    const { descriptor, leader, preference } = range;
+    const followers = without(descriptor.replicas, leader);
+    if (preference.length > 0 || isFirstRange(range) || !plan.canRebalance(range)) continue;
+    if (followers.some((id) => isBetterLeader(plan, range, id))) continue;
+    const now = crowdingOf(plan, range, descriptor.replicas);
+    const moves = plan
+      .replicaTargets(range)
+      .filter((to) => mayTake(plan, range, to) && isBetterLeader(plan, range, to.id))
+      .flatMap((to) => followers.map((from) => ({ from, to })))
+      .filter(({ from, to }) => crowdingAfter(plan, range, from, to) <= now);
+    const best = bestOf(moves, ({ from, to }) => [
+      -plan.affinities.of(range, to.id),
+      -gapOf(plan, from, to),
+    ]);
+    if (best !== undefined) plan.add(moveOf(range, best, 'which should lead the range'));
+  }
+}
+
 export function planReplicaBalance(plan: Plan): void {
   const fit = plan.view.nodes.filter(({ id }) => plan.isFit(id));
   const weightOf = ({ id }: NodeView): number => plan.usageOf(id).weight;
@@ -77,12 +104,12 @@ function bestMoveTo(plan: Plan, to: NodeView): Move | undefined {
     for (const from of replicas) {
       // Do not move the leader's replica of a range with traffic, whose leader is chosen by latency, or of the first
       // range, whose leader runs the controller.
-      if (from === range.leader && (range.facts?.heirs !== undefined || isFirstRange(range)))
-        continue;
+      const hasTraffic = range.facts?.heirs !== undefined || plan.isInUse(range);
+      if (from === range.leader && (hasTraffic || isFirstRange(range))) continue;
       const left = gapOf(plan, from, to) - weight;
       if (left <= Math.max(weight * MARGIN, plan.usageOf(from).weight * NODE_MARGIN)) continue;
       const gain = weight * left;
-      if (gain <= (best?.gain ?? 0)) continue;
+      if (gain <= (best?.gain ?? 0) || isBetterLeader(plan, range, from)) continue;
       if (crowdingAfter(plan, range, from, to) > crowdingOf(plan, range, replicas)) continue;
       best = { range, from, gain };
     }

@@ -17,7 +17,7 @@ import { nodeId, rangeId } from '../../../base/ids.ts';
 import { key } from '../../../base/span.ts';
 
 const LIMITS = { rangeBytes: 1000, busyRequests: 1000 };
-const SEED = { seed: 27, numRuns: 150 };
+const SEED = { seed: 27, numRuns: 150, endOnFailure: true };
 const ROUNDS_MAX = 1000;
 
 function nodeOf(id: number, given: Partial<NodeView> = {}): NodeView {
@@ -29,19 +29,34 @@ interface Drawn extends Partial<Pick<RangeView, 'copies' | 'preference' | 'isAut
   readonly voters: readonly number[];
   readonly bytes?: number;
   readonly load?: number;
+  /** The positions of the ranges that take part in half of this range's requests. */
+  readonly partners?: readonly number[];
+  readonly gateway?: number | undefined;
 }
 
-function rangeOf({ voters, bytes = 0, load = 0, ...given }: Drawn, i: number): RangeView {
+function rangeOf(
+  { voters, bytes = 0, load = 0, partners = [], gateway, ...given }: Drawn,
+  i: number,
+): RangeView {
   const replicas = voters.map((id) => nodeId(id));
   const [start, end] = [key(String(1000 + i)), key(String(1001 + i))];
   return {
     descriptor: { rangeId: rangeId(i + 1), generation: 1, start, end, ...firstReplicas(replicas) },
     leader: must(replicas[0]),
-    facts: { bytes, load, heirs: undefined, isStartUnused: false, isEndUnused: false },
+    facts: {
+      bytes,
+      load,
+      heirs: undefined,
+      partners: partners.map((other) => [key(String(1000 + other)), load / 2]),
+      gateway: gateway === undefined ? undefined : nodeId(gateway),
+      isStartUnused: false,
+      isEndUnused: false,
+    },
     copies: 3,
     preference: [],
     rest: 'none',
     isCold: load === 0,
+    isSteadilyUsed: load > 0,
     isAutomatic: false,
     ...given,
   };
@@ -69,6 +84,8 @@ const anyRange = (ids: readonly number[]): fc.Arbitrary<Drawn> =>
     copies: often(3, 5),
     preference: often<string[]>([], ['r=us'], ['node=2', 'r=eu']),
     isAutomatic: fc.boolean(),
+    partners: fc.uniqueArray(fc.nat(12), { maxLength: 2 }),
+    gateway: often<number | undefined>(undefined, 1, 2),
   });
 /** A range may have a replica on a node that does not exist. */
 const anyCluster = fc.array(anyNode, { minLength: 1, maxLength: 8, size: 'max' }).chain((drawn) => {
@@ -205,6 +222,48 @@ describe('the planner', () => {
       shares(settled(viewOf(nodesUpTo(3), times(3, range))), ({ leader }) => [leader]);
     expect(leaders(busy)).toEqual([1, 1, 1]);
     expect(leaders({ ...busy, preference: ['node=1'] })).toEqual([3, 0, 0]);
+  });
+
+  it.each([6, 12])('gives each of %i nodes an equal share of the busy ranges', (count) => {
+    const view = settled(viewOf(nodesUpTo(count), times(12, { voters: [1, 2, 3], load: 100 })));
+    expect(new Set(shares(view, ({ leader }) => [leader]))).toEqual(new Set([12 / count]));
+  });
+
+  const leadersOf = (nodes: number, ranges: readonly Drawn[]): number[] =>
+    settled(viewOf(nodesUpTo(nodes), ranges)).ranges.map(({ leader }) => leader);
+  const ledBy = (leader: number, given: Partial<Drawn>): Drawn => ({
+    voters: [leader, ...[1, 2, 3].filter((id) => id !== leader)],
+    ...given,
+  });
+
+  it('gathers the leaders of commit partners, with a new replica if necessary', () => {
+    const ranges = [
+      { voters: [1, 2, 3], load: 40 },
+      { voters: [4, 5, 6], load: 40, partners: [0] },
+    ];
+    const others = [2, 3, 5, 6].map((id) => ({ voters: [id, 1, 4], load: 90 }));
+    const [one, other] = leadersOf(6, [...ranges, ...others]);
+    expect(one).toBe(other);
+  });
+
+  it('gathers partners on fully loaded nodes by exchanging leaders', () => {
+    const ranges = [1, 2, 3, 2, 3, 1].map((leader, i) =>
+      ledBy(leader, { load: 900, partners: [(i + 3) % 6] }),
+    );
+    const leaders = leadersOf(3, ranges);
+    expect(leaders.slice(3)).toEqual(leaders.slice(0, 3));
+    expect(new Set(leaders).size).toBe(3);
+  });
+
+  it('does not overload the leader of a range that takes part in all commits', () => {
+    const tenants = times(5, { voters: [1, 2, 3], load: 400, partners: [0] });
+    expect(new Set(leadersOf(6, [{ voters: [1, 2, 3], load: 400 }, ...tenants])).size).toBe(6);
+  });
+
+  it('moves a leader to its main gateway, unless one node leads every range', () => {
+    const used = ledBy(1, { load: 100, gateway: 3 });
+    expect(leadersOf(3, [ledBy(2, {}), used])).toEqual([2, 3]);
+    expect(leadersOf(3, [ledBy(1, {}), used])).toEqual([1, 1]);
   });
 
   it('merges small idle neighbors on any nodes, unless the split was manual', () => {

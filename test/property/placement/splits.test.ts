@@ -3,12 +3,13 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { KeySamples } from '../../../cluster/placement/key-samples.ts';
 import type { Contents, Traffic } from '../../../cluster/placement/split-choice.ts';
-import { cutBefore, evenCuts } from '../../../cluster/placement/split-choice.ts';
+import { cutBefore, evenCuts, groupCuts } from '../../../cluster/placement/split-choice.ts';
+import { CutCollector } from '../../../cluster/placement/range-contents.ts';
 import { SplitDecider } from '../../../cluster/placement/split-decider.ts';
 import { must } from '../../../base/assert.ts';
-import type { Key } from '../../../base/span.ts';
-import { KEY_MAX, KEY_MIN, key } from '../../../base/span.ts';
-import { ROW_END, indexPrefix } from '../../../base/kv/keyspace.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import { KEY_MAX, KEY_MIN, key, pointSpan } from '../../../base/span.ts';
+import { GROUP_IDS, ROW_END, indexPrefix, tablePrefix } from '../../../base/kv/keyspace.ts';
 
 const ALL = { start: KEY_MIN, end: KEY_MAX };
 const LIMITS = { rangeBytes: 1000, busyRequests: 1000 };
@@ -19,17 +20,28 @@ const numberOf = (cut: Key): number => Number(cut.slice(-6));
 const scattered = (i: number): number => (i * 7919) % 1000;
 
 /** Returns the contents of a range with `rows` rows of one byte each. */
-function contentsOf(rows: number, isShared = false): Contents {
+function contentsOf(rows: number): Contents {
   const cuts = Array.from({ length: rows }, (_, n) => ({
     at: must(cutBefore(row(n), ALL)),
     bytesBefore: n,
   }));
-  return { bytes: rows, cuts, isShared };
+  return { bytes: rows, cuts };
 }
 
-function commitsOf(keysOf: (i: number) => Key[], from = 0): Traffic {
+const inGroup = (group: number, member = 0): number =>
+  GROUP_IDS.first + group * GROUP_IDS.perGroup + member;
+const startOf = (group: number): Key => tablePrefix(inGroup(group));
+
+/** Returns the contents of a range whose tables have the given numbers of rows, of one byte each. */
+function collected(...tables: (readonly [id: number, rows: number])[]): Contents {
+  const collector = new CutCollector(ALL, 8000);
+  for (const [id, rows] of tables) for (let n = 0; n < rows; n++) collector.add(row(n, id), 1);
+  return collector.finish();
+}
+
+function commitsOf(keysOf: (i: number) => Key[], from = 0, reads: Span[] = []): Traffic {
   const samples = new KeySamples();
-  for (let i = from; i < from + 10_000; i++) if (samples.isDue()) samples.note(keysOf(i));
+  for (let i = from; i < from + 10_000; i++) if (samples.isDue()) samples.note(keysOf(i), reads);
   return { reads: { count: 0, touches: [] }, commits: samples.take() };
 }
 
@@ -54,44 +66,77 @@ describe('a large range', () => {
 
   it('is split only at table row boundaries', () => {
     expect(cutBefore(row(5), ALL)).toBe(row(5).slice(0, -1));
+    expect(cutBefore(tablePrefix(257), ALL)).toBeUndefined();
     expect(cutBefore(key(`\x02name${ROW_END}`), ALL)).toBeUndefined();
     expect(cutBefore(row(5), { start: key(row(5).slice(0, -1)), end: KEY_MAX })).toBeUndefined();
   });
 
-  it('is not split if that would cause two-phase commits, up to eight times the size limit', () => {
+  it('is split even if it has several tables whose rows commit together', () => {
     const watch = watched(1, (i) => [row(scattered(i)), row(1, 8)]);
-    watch.noteContents(contentsOf(7000));
-    expect(watch.cutsBySize()).toEqual([]);
-    expect(watch.whyNotSplit).toContain('two-phase');
-    watch.noteContents(contentsOf(8001));
-    expect(watch.cutsBySize()).toHaveLength(10);
+    watch.noteContents(collected([7, 600], [8, 600]));
+    expect(watch.cutsBySize()).toEqual([cutBefore(row(0, 8), ALL)]);
   });
 
   it('is measured again after enough writes, even if compression hides its size', () => {
     const watch = new SplitDecider(ALL, LIMITS);
-    const wanted = [600, 50, 400, 500].map((bytes) => watch.wantsContents(bytes));
+    const wanted = [600, 50, 400, 500].map((bytes) => watch.wantsContents(bytes, 0));
     expect(wanted).toEqual([false, false, false, true]);
+    const hidden = new SplitDecider(ALL, LIMITS);
+    expect([200, 300].map((written) => hidden.wantsContents(50, written))).toEqual([false, true]);
+    hidden.noteContents(contentsOf(500));
+    expect([700, 900].map((written) => hidden.wantsContents(50, written))).toEqual([false, true]);
   });
 
-  it('is not scanned while it has several tables and cannot be oversized', () => {
+  it('is not scanned while it is one partition group and cannot be oversized', () => {
     const watch = new SplitDecider(ALL, LIMITS);
-    expect([watch.wantsContents(7500), watch.mayBeOversized]).toEqual([true, false]);
-    watch.noteShared();
+    expect([watch.wantsContents(7500, 0), watch.mayBeOversized]).toEqual([true, false]);
+    watch.noteOneGroup();
     expect(watch.cutsBySize()).toEqual([]);
-    expect(watch.whyNotSplit).toContain('several tables');
+    expect(watch.whyNotSplit).toContain('partition group');
     // Compression halves the estimate, and further writes raise it again.
-    expect([watch.wantsContents(3750), watch.wantsContents(4300)]).toEqual([false, true]);
+    expect([watch.wantsContents(3750, 0), watch.wantsContents(4300, 0)]).toEqual([false, true]);
     expect(watch.mayBeOversized).toBe(true);
   });
 
-  it('is kept whole even without traffic if it contains several tables', () => {
-    const watch = new SplitDecider(ALL, LIMITS);
-    watch.noteContents(contentsOf(1200));
-    expect(watch.cutsBySize().map(numberOf)).toEqual([600]);
-    watch.noteContents(contentsOf(8000, true));
-    expect(watch.cutsBySize()).toEqual([]);
-    watch.noteContents(contentsOf(8001, true));
-    expect(watch.cutsBySize()).toHaveLength(10);
+  it('is split inside a partition group only if that is oversized or has one table', () => {
+    const cutsOf = (...tables: [number, number][]): readonly Key[] =>
+      evenCuts(collected(...tables), 1000);
+    const two = (group: number, rows: number): [number, number][] => [
+      [inGroup(group), rows],
+      [inGroup(group, 1), rows],
+    ];
+    expect(cutsOf(...two(0, 4000))).toEqual([]);
+    expect(cutsOf(...two(0, 900), ...two(1, 200), ...two(2, 900))).toEqual([
+      startOf(1),
+      startOf(2),
+    ]);
+    expect(cutsOf(...two(0, 4001))).toHaveLength(10);
+    expect(cutsOf([inGroup(0), 1200]).map(numberOf)).toEqual([600]);
+  });
+});
+
+describe('a range with busy partition groups', () => {
+  const tenant = (i: number, groups = 4): Key[] => {
+    const group = Math.floor((scattered(i) * groups) / 1000);
+    return [row(i, inGroup(group)), row(i, inGroup(group, 1))];
+  };
+  const cutsOf = (
+    keysOf: (i: number) => Key[],
+    partsMax = 24,
+    reads: Span[] = [],
+  ): readonly Key[] => groupCuts(commitsOf(keysOf, 0, reads), ALL, partsMax);
+
+  it('is split between them, even if every commit reads a shared table', () => {
+    expect(cutsOf(tenant, 24, [pointSpan(row(1))])).toEqual([0, 1, 2, 3].map(startOf));
+    expect(cutsOf((i) => tenant(i, 100), 5)).toHaveLength(5);
+  });
+
+  it.each<[string, (i: number) => Key[]]>([
+    ['one group', (i) => tenant(i, 1)],
+    ['commits that write to a shared table', (i) => [row(1), ...tenant(i)]],
+    ['commits in two groups', (i) => [...tenant(i), ...tenant(i + 1)]],
+  ])('is not split for %s', (_, keysOf) => {
+    expect(cutsOf(keysOf)).toEqual([]);
   });
 });
 
