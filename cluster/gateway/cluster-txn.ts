@@ -134,6 +134,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, LockingTxn {
     const { ts } = this.snapshot;
     if (ts === undefined || this.isEnded) return;
     if (this.reads.count > BACKDATED_READS_MAX || this.#options.mayBackdate?.() !== true) return;
+    this.avoidFurtherRounds();
     this.#backdating ??= new Backdating(this.services.router, this.txnId);
     this.#backdating.noteReads(this.reads.spans(), ts);
   }

@@ -367,6 +367,11 @@ export abstract class ReadingTxn {
     return this.#followerReads.open(range, request, this.sendOptions());
   }
 
+  /** A further opening round closes ranges above the snapshot, which could rule out a backdated commit (TXN-24). */
+  protected avoidFurtherRounds(): void {
+    this.#followerReads.mayJoinFurtherRounds = false;
+  }
+
   /** Keeps the value of a row that was locked or read. The snapshot must already include that value. */
   keepRow(
     key: Key,

@@ -2,11 +2,12 @@
  * Opening rounds (TXN-29 to TXN-31): what reads cost, and directed runs that expose each rule's mutant. Every link has
  * the same delay, so simulated time counts round trips.
  */
-import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { afterEach, describe, expect, it, vi } from 'vitest';
 import { must } from '../../base/assert.ts';
 import { nodeId, rangeId } from '../../base/ids.ts';
 import type { Rule } from '../../base/sim-hooks/mutant.ts';
 import { addMs } from '../../base/timestamp.ts';
+import { keepRecordOfReads } from '../../cluster/leader/commit/backdated-commit.ts';
 import { RangeCloser } from '../../cluster/store/range-closer.ts';
 import type { NodeSettings } from '../../src/app/node/config.ts';
 import { withBroken } from '../../src/app/sim/mutants.ts';
@@ -75,6 +76,8 @@ function cutRaft(at: Reshaping, node: number, range: number): () => void {
   return () => spies.forEach((spy) => spy.mockRestore());
 }
 
+afterEach(() => void vi.restoreAllMocks());
+
 describe('on three nodes', () => {
   it('one round trip serves all reads, and leaves idle ranges quiescent', async () => {
     const at = await start();
@@ -123,6 +126,20 @@ describe('on three nodes', () => {
     ]);
   });
 
+  it('a range that its leader does not close is read there without a round first', async () => {
+    const at = await start();
+    const client = await warmClient(at, 3);
+    const { replica } = must(at.replica(1, LEFT));
+    keepRecordOfReads(replica, must(replica.leaderState)).wasConsulted = true;
+    const writer = await warmClient(at, 2);
+    await at.setting.all(writer, ['begin', 'update t set n = 2 where id in (50, 170)']);
+    cutRaft(at, 2, RIGHT);
+    void writer.run('commit');
+    await at.world.run(50);
+    const trips = () => roundTrips(at, client, ONLY_LEFT);
+    expect([await trips(), await trips()]).toEqual([2, 1]);
+  });
+
   it('transactions that begin together share a round', async () => {
     const at = await start();
     const clients = [await warmClient(at, 3), await warmClient(at, 3), await warmClient(at, 3)];
@@ -147,12 +164,14 @@ describe('TXN-29', () => {
     const reader = await warmClient(at, 1);
     await at.sql(2, 'update t set n = 1 where id = 12');
     const ticks = vi.spyOn(must(at.replica(1, LEFT)), 'tick').mockReturnValue();
+    // Node 3 must win, because node 2 gets the reader's round and would report itself as the leader.
+    const voter = must(at.replica(2, LEFT));
+    const tick = voter.tick.bind(voter);
+    vi.spyOn(voter, 'tick').mockImplementation(() => tick(false));
     const heal = cutRaft(at, 1, LEFT);
-    await at.until(() => [2, 3].some((id) => at.replica(id, LEFT)?.raft.isLeader));
-    const successor = at.replica(2, LEFT)?.raft.isLeader === true ? 2 : 3;
-    await at.world.run(100);
-    at.node(successor).kv.leaderOf(must(at.replica(successor, LEFT)).state.descriptor.start);
-    expect(await at.sql(successor, 'update t set n = 2 where id = 10')).toBe('UPDATE 1');
+    await at.until(() => at.replica(3, LEFT)?.replica.leaderState?.isServing === true);
+    at.node(3).kv.leaderOf(voter.state.descriptor.start);
+    expect(await at.sql(3, 'update t set n = 2 where id = 10')).toBe('UPDATE 1');
     at.world.after(500, () => {
       ticks.mockRestore();
       heal();
@@ -249,7 +268,6 @@ describe('a snapshot does not change', () => {
   ];
 
   it.each(RUNS)('%s: through %s', async (rule, _, run) => {
-    onTestFinished(() => void vi.restoreAllMocks());
     const [during, after] = await run();
     expect(during).toMatch(/^SELECT 1 [23]$/);
     expect(after).toBe(during);

@@ -74,6 +74,7 @@ export class FollowerReads {
   #opening: { readonly request: SnapshotRead; readonly reply: ReadReply } | undefined;
   /** Created with the first opening round. */
   #rounds: TxnRounds | undefined;
+  mayJoinFurtherRounds = true;
 
   constructor(services: Services) {
     this.#services = services;
@@ -204,12 +205,16 @@ export class FollowerReads {
       : undefined;
   }
 
-  /** Returns whether this node can serve snapshot reads of the range at `ts`, except for keys with undecided writes. */
+  /**
+   * Returns whether this node can serve snapshot reads of the range at `ts`, except for keys with undecided writes. It
+   * may still have to wait for a reply that is on its way.
+   */
   isLocal(descriptor: RangeDescriptor, ts: Timestamp): boolean {
     const { replicas, openingRounds } = this.#services;
     if (replicas.leads(descriptor.rangeId)) return true;
-    const hasReplica = openingRounds.closerOf(descriptor.rangeId) !== undefined;
-    return hasReplica && this.#closedPosition(descriptor, ts) !== undefined;
+    if (!openingRounds.hasReplica(descriptor.rangeId)) return false;
+    const isClosed = this.#closedPosition(descriptor, ts) !== undefined;
+    return isClosed || this.#rounds?.isClosing(descriptor.rangeId, ts) === true;
   }
 
   /** Serves a read from the local replica if possible, and otherwise sends it to the leader with `RangeRouter.send`. */
@@ -305,7 +310,12 @@ export class FollowerReads {
     const { hlc, openingRounds } = this.#services;
     if (isOnlyRange(descriptor) || !openingRounds.isEnabled) return undefined;
     if (ts === TS_ZERO || ts > hlc.read()) return undefined;
-    const closing = this.#roundsFrom(rangeId).awaitClosing(rangeId, ts, cancellation);
+    const closing = this.#roundsFrom(rangeId).awaitClosing(
+      rangeId,
+      ts,
+      this.mayJoinFurtherRounds,
+      cancellation,
+    );
     const meter = meterOf(cancellation);
     return closing && (meter?.roundTrip(closing) ?? closing);
   }

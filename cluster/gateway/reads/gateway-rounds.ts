@@ -8,7 +8,7 @@ import type { Shortcuts } from '../../../base/shortcuts.ts';
 import { SINCE } from '../../../base/version.ts';
 import type { LeaderForecast } from './leader-forecast.ts';
 import { LeaderForecasts } from './leader-forecast.ts';
-import type { RoundPorts } from './opening-round.ts';
+import type { RoundOwner, RoundPorts } from './opening-round.ts';
 import { OpeningRound } from './opening-round.ts';
 import { ReplyTimes } from './reply-times.ts';
 
@@ -17,6 +17,9 @@ import { ReplyTimes } from './reply-times.ts';
  * recently.
  */
 const LIKELY_RANGES_MAX = 64;
+/** A range that its leader has refused to close is read at the leader for this long. A round would only add a delay. */
+const REFUSED_MS = 1000;
+const REFUSED_RANGES_MAX = 1024;
 
 interface Ports extends RoundPorts {
   readonly shortcuts: Shortcuts;
@@ -25,11 +28,24 @@ interface Ports extends RoundPorts {
 
 export class OpeningRounds {
   readonly #ports: Ports;
-  readonly #times = new ReplyTimes();
   readonly #forecasts = new LeaderForecasts();
   /** The most recently read range comes last. Only a node with many replicas keeps this. */
   readonly #recent = new Set<RangeId>();
+  /** The monotonic time of each range's last refusal. */
+  readonly #refusedMs = new Map<RangeId, number>();
   #next: OpeningRound | undefined;
+  readonly #owner: RoundOwner = {
+    times: new ReplyTimes(),
+    onSend: () => {
+      this.#next = undefined;
+      const { localRanges } = this.#ports.closer;
+      return this.#hasManyRanges ? this.#recent : localRanges.map(({ rangeId }) => rangeId);
+    },
+    onRefused: (range) => {
+      if (this.#refusedMs.size >= REFUSED_RANGES_MAX) this.#refusedMs.clear();
+      this.#refusedMs.set(range, this.#ports.env.clock.monotonicMs());
+    },
+  };
 
   constructor(ports: Ports) {
     this.#ports = ports;
@@ -42,7 +58,15 @@ export class OpeningRounds {
 
   /** Returns the leader of the range, or undefined if a round cannot make the local replica serve its reads. */
   closerOf(range: RangeId): NodeId | undefined {
-    return this.#ports.closer.closerOf(range);
+    const { closer, env } = this.#ports;
+    const refusedMs = this.#refusedMs.get(range);
+    if (refusedMs !== undefined && env.clock.monotonicMs() < refusedMs + REFUSED_MS)
+      return undefined;
+    return closer.closerOf(range);
+  }
+
+  hasReplica(range: RangeId): boolean {
+    return this.#ports.closer.closerOf(range) !== undefined;
   }
 
   /** Counts a new transaction that reads `firstRange` first, and returns the leaders that it may need. */
@@ -52,11 +76,7 @@ export class OpeningRounds {
 
   /** Returns the next round. It will also ask the leaders that `forecast` expects. */
   join(forecast: LeaderForecast | undefined): OpeningRound {
-    this.#next ??= new OpeningRound(this.#ports, this.#times, () => {
-      this.#next = undefined;
-      const { localRanges } = this.#ports.closer;
-      return this.#hasManyRanges ? this.#recent : localRanges.map(({ rangeId }) => rangeId);
-    });
+    this.#next ??= new OpeningRound(this.#ports, this.#owner);
     if (forecast !== undefined) this.#next.expect(forecast);
     return this.#next;
   }

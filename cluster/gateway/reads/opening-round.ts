@@ -38,6 +38,14 @@ export interface RoundPorts {
   readonly closer: RangeCloser;
 }
 
+export interface RoundOwner {
+  readonly times: ReplyTimes;
+  /** Called when no more transactions may join. Returns the ranges that are worth closing. */
+  onSend(): Iterable<RangeId>;
+  /** Called when a leader has replied without closing a range that a transaction was about to read. */
+  onRefused(range: RangeId): void;
+}
+
 /** The ranges to name to one node. */
 interface Wanted {
   readonly needed: RangeId[];
@@ -54,6 +62,7 @@ interface Closing {
 
 export class OpeningRound {
   readonly #ports: RoundPorts;
+  readonly #owner: RoundOwner;
   readonly #times: ReplyTimes;
   readonly #needed = new Set<RangeId>();
   readonly #forecasts = new Set<LeaderForecast>();
@@ -72,15 +81,15 @@ export class OpeningRound {
   /** Resolves when the requests have been sent. Undefined from then on. */
   #sent: Promise<void> | undefined;
 
-  /** `onSend` is called when no more transactions may join. It returns the ranges that are worth closing. */
-  constructor(ports: RoundPorts, times: ReplyTimes, onSend: () => Iterable<RangeId>) {
+  constructor(ports: RoundPorts, owner: RoundOwner) {
     this.#ports = ports;
-    this.#times = times;
+    this.#owner = owner;
+    this.#times = owner.times;
     // The requests leave after the input of this event-loop iteration, so that all its transactions share them.
     this.#sent = new Promise((resolve) => {
       ports.env.scheduler.defer(() => {
         this.#sent = undefined;
-        this.#send(onSend());
+        this.#send(owner.onSend());
         resolve();
       });
     });
@@ -114,6 +123,10 @@ export class OpeningRound {
     if (this.#sent === undefined) return this.#closings.get(range)?.answered;
     if (this.#needed.size < NEEDED_RANGES_MAX) this.#needed.add(range);
     return this.#sent.then(() => this.awaitRange(range));
+  }
+
+  isOutstanding(range: RangeId): boolean {
+    return this.#closings.get(range)?.answered !== undefined;
   }
 
   closedAt(range: RangeId, ts: Timestamp): ClosedRange | undefined {
@@ -202,7 +215,7 @@ export class OpeningRound {
       .ask(node, MESSAGES.openSnapshot, request)
       .then((reply) => {
         for (const closing of closings) closing.answered = undefined;
-        this.#onReply(node, reply);
+        this.#onReply(node, reply, needed);
       });
     const closings = ranges.map((range) => {
       const closing: Closing = { answered, closed: undefined, ts: TS_ZERO };
@@ -211,7 +224,7 @@ export class OpeningRound {
     });
   }
 
-  #onReply(node: NodeId, reply: OpeningReply | undefined): void {
+  #onReply(node: NodeId, reply: OpeningReply | undefined, needed: readonly RangeId[]): void {
     const { env, closer, router } = this.#ports;
     const closed = reply && closer.accept(node, reply);
     if (reply === undefined || closed === undefined) {
@@ -224,6 +237,7 @@ export class OpeningRound {
       router.noteLeader(range.rangeId, node);
       this.#closings.set(range.rangeId, { answered: undefined, closed: range, ts: reply.ts });
     }
+    for (const range of needed) if (this.wasRefused(range)) this.#owner.onRefused(range);
     this.#times.noteReply(node, env.clock.monotonicMs() - this.#sentMs);
     this.#count(node, reply.highestSeen);
   }

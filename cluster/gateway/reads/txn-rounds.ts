@@ -61,6 +61,11 @@ export class TxnRounds {
     return undefined;
   }
 
+  /** Returns whether the reply of the range's leader is on its way. */
+  isClosing(range: RangeId, ts: Timestamp): boolean {
+    return ts <= this.#ts && this.#rounds.some((round) => round.isOutstanding(range));
+  }
+
   /**
    * Waits for a reply that may close the range at `ts`, which must not be above this node's clock. Returns undefined if
    * the read should go to the leader instead.
@@ -68,6 +73,7 @@ export class TxnRounds {
   awaitClosing(
     range: RangeId,
     ts: Timestamp,
+    mayJoin: boolean,
     cancellation: Cancellation | undefined,
   ): Promise<void> | undefined {
     const leader = this.#all.closerOf(range);
@@ -84,7 +90,8 @@ export class TxnRounds {
       if (answered !== undefined) return untilCancelled(answered, cancellation);
       if (round.wasRefused(range)) return undefined;
     }
-    if (this.#missed.includes(range) || this.#missed.length >= FURTHER_ROUNDS_MAX) return undefined;
+    if (!mayJoin || this.#missed.includes(range) || this.#missed.length >= FURTHER_ROUNDS_MAX)
+      return undefined;
     reached('opening round: a read needed a further round');
     this.#missed.push(range);
     const round = this.#all.join(isNewSnapshot ? this.forecast : undefined);

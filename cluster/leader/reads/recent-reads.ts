@@ -45,6 +45,8 @@ interface Hold {
 export class RecentReads {
   /** The monotonic time at which the leader drops the record. */
   untilMs = 0;
+  /** Whether a commit has asked to write at an earlier timestamp since the record began. */
+  wasConsulted = false;
   #floor: Timestamp;
   /** The number of the last latest read that the record lacks, or 0 if the floor covers it. */
   #floorAwaits: number;
@@ -104,6 +106,7 @@ export class RecentReads {
 
   /** Returns whether every read of these keys, which must be in ascending order, was below `ts`. */
   areUnreadFrom(keys: readonly Key[], ts: Timestamp): boolean {
+    this.wasConsulted = true;
     if (this.#floorAwaits > 0 || this.#floor >= ts) return false;
     return this.#reads.every((read) => {
       const key = read.ts < ts ? undefined : keys[lowerBound(keys, read.start)];
