@@ -11,7 +11,7 @@ import { seededRandom } from '../../src/app/sim/world.ts';
 import { SqlError } from '../../sql/errors/sql-error.ts';
 import type { Client } from './setting.ts';
 import { Setting } from './setting.ts';
-import { placeLeaders } from './split-setting.ts';
+import { placeLeaders } from './place-leaders.ts';
 
 const SCHEMA = [
   `CREATE TABLE teams (id int PRIMARY KEY); INSERT INTO teams VALUES (1), (2), (3);
@@ -91,7 +91,9 @@ describe('a statement whose keys lie in several ranges', () => {
     const other = await at.world.settle(at.connect(leader));
     await at.all(other, ['BEGIN', 'LOCK TABLE users IN EXCLUSIVE MODE']);
     const texts = ['SET lock_timeout = 100', 'INSERT INTO users VALUES (70, 70, 3)'];
+    const startMs = at.world.nowMs;
     expect(await at.all(client, texts)).toEqual(['SET', '55P03']);
+    expect(at.world.nowMs - startMs).toBeLessThan(200);
     await at.all(other, ['ROLLBACK']);
     await at.all(client, ['RESET lock_timeout']);
   });

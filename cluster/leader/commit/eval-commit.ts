@@ -52,7 +52,7 @@ import { unsettledReads } from './filtered-reads.ts';
 import type { LeaderState } from '../leader-state.ts';
 import { WAIT_MAX_MS, moved, readConflict, refused } from '../replies.ts';
 import { leaveReservations, waitForReservations } from '../reservations/reservation-waits.ts';
-import { checkPresumed } from './presumed-keys.ts';
+import { checkPresumed, isBehindTableLock } from './presumed-keys.ts';
 
 /**
  * How long a deferred program waits for a row lock. The lock's holder may be waiting for a lock of this transaction,
@@ -152,6 +152,7 @@ function tryCommit(job: CommitJob, diskFreezes: number | undefined): CommitStep 
   const filtered = applyFilters(job, footprint);
   if (filtered === undefined) return readConflict(undefined);
   const { reads, checked, kept } = filtered;
+  if (job.commit.presumed !== undefined && isBehindTableLock(job)) return readConflict(undefined);
   const obstacle = findObstacle(job, checked);
   if (obstacle !== undefined)
     return obstacle.kind === 'wait' ? obstacle : withBackdateHint(job, obstacle);

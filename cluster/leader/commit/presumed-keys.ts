@@ -1,7 +1,7 @@
 /**
  * Verifies the checks that a gateway has presumed without reading (TXN-38). A presumed row arrives as an existence
- * check, and is validated like any other (TXN-18). This file has what remains. It runs in the step that proposes the
- * commit, when none of the written keys has a pending write.
+ * check, and is validated like any other (TXN-18). A refusal makes the gateway run the ordinary checks, so a commit never
+ * passes a lock for which those would wait.
  */
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
@@ -12,6 +12,14 @@ import { readConflict } from '../replies.ts';
 import type { CommitJob, CommitWait } from './commit-job.ts';
 import { waitOrRefuse } from './commit-obstacles.ts';
 
+/** The ordinary checks decide how long to wait for a table lock, because they know the session's `lock_timeout`. */
+export function isBehindTableLock({ replica, leader, commit }: CommitJob): boolean {
+  return commit.planned.some(
+    ({ tableId }) => !leader.locks.isFree(replica.fences.keyOf(tableId), commit.txnId, 'share'),
+  );
+}
+
+/** Must run in the step that proposes the commit, when none of the written keys has a pending write. */
 export function checkPresumed(
   job: CommitJob,
   { unused }: PresumedPart,
@@ -19,11 +27,6 @@ export function checkPresumed(
   const { replica, leader, commit } = job;
   const { mvcc } = replica.host;
   const { locks, pending } = leader;
-  // The commit must not pass a row lock or a waiting schema change for which the ordinary check would wait.
-  const isBehindSchemaChange = commit.planned.some(
-    ({ tableId }) => !locks.isFree(replica.fences.keyOf(tableId), commit.txnId, 'share'),
-  );
-  if (isBehindSchemaChange) return readConflict(undefined);
   for (const key of unused) {
     const isUsed = mvcc.newest(key)?.value !== undefined && !isBroken('TXN-38');
     if (!isUsed && locks.isFree(key, commit.txnId, 'update')) continue;

@@ -25,6 +25,7 @@ export class LeaderRunBackoff {
   note(program: ChangeProgram, isDone: boolean): void {
     if (isDone) {
       this.#misses.delete(program);
+      this.spread.delete(program);
       return;
     }
     const missed = this.#misses.get(program);

@@ -49,7 +49,10 @@ function batchable(
     return undefined;
   const route = rowRouteOf(ctx, plan, ONLY_STATEMENT);
   if (route === 'latest row') return { plan, route, kind: 'read' };
-  return route === 'row at its leader' ? { plan, route, kind: 'change' } : undefined;
+  const isSent =
+    route === 'row at its leader' &&
+    !ctx.shared.leaderRuns.spread.has(plan.program as ChangeProgram);
+  return isSent ? { plan, route, kind: 'change' } : undefined;
 }
 
 export class Pipeline {
@@ -159,7 +162,7 @@ export class Pipeline {
       }
       const commit = each.value;
       // A later program may have been refused only because an earlier one was waiting.
-      if (commit !== undefined || i === 0)
+      if (commit !== undefined || (i === 0 && kv.isInOneRange(must(writes[0]))))
         leaderRuns.note(plan.program as ChangeProgram, commit !== undefined);
       return (
         commit &&

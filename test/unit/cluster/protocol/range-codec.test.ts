@@ -121,6 +121,7 @@ const requests = fc
       {},
       { mayBackdate: true },
       { mayBackdate: true, commitAt: 7 },
+      { presumed: { unused: ['a'], needsGather: true } },
       { acceptsEarlyReply: true },
     ),
   )
