@@ -78,6 +78,8 @@ export const COUNTER_DESCRIPTIONS = {
       'Transactions that admission control delayed because their session recently had serialization conflicts.',
     statementRestarts:
       'Statements that ran again because their snapshot advanced or the schema changed.',
+    locksOptimistic: 'Row locks that a write requested without waiting for the reply.',
+    txnsOptimisticFailed: 'Transactions that found such a row locked or changed.',
     changesDeferred: 'Single-row statements that were deferred until the commit.',
     deferralsUndone:
       'Commits that first had to run their deferred statements as ordinary statements.',

@@ -50,6 +50,8 @@ export class Counters implements AllDescribed<Counters> {
   statementRestarts = 0;
   deadlocks = 0;
   changesDeferred = 0;
+  locksOptimistic = 0;
+  txnsOptimisticFailed = 0;
   deferralsUndone = 0;
   txnsHeldBack = 0;
 

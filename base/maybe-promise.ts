@@ -40,3 +40,13 @@ export function abandon(read: Promise<unknown>): void {
 export function allMaybe<T>(values: readonly MaybePromise<T>[]): MaybePromise<readonly T[]> {
   return values.some(isPromise) ? Promise.all(values) : (values as readonly T[]);
 }
+
+/**
+ * Like `Promise.all`, but waits for all the promises even if one rejects, so that no work goes on behind the caller.
+ */
+export async function allEnded<const T extends readonly unknown[]>(
+  promises: T,
+): Promise<{ -readonly [P in keyof T]: Awaited<T[P]> }> {
+  await Promise.allSettled(promises);
+  return Promise.all(promises);
+}

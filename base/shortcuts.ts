@@ -30,6 +30,8 @@ export const SHORTCUTS = [
   'partition-fences',
   /** Placement brings together the leaders of ranges that commit together, and moves leaders to their gateways. */
   'gathered-leaders',
+  /** A write to an uncontended table does not wait for the reply to its lock request (TXN-35). */
+  'optimistic-locks',
 ] as const;
 
 export type Shortcut = (typeof SHORTCUTS)[number];

@@ -28,4 +28,6 @@ export const SINCE = {
   partitionFences: 5,
   /** An older placement controller would separate the leaders of ranges that commit together. */
   commitPartners: 5,
+  /** An older leader does not know `tryLock`, or a prepare with optimistic locks. */
+  optimisticLocks: 5,
 } as const;

@@ -10,7 +10,20 @@ import type { ReservationMode } from '../kv/read-advisor.ts';
  * it had read, and a `ConflictRole` if it caused a conflict. A table has `contention` if any read of it conflicted or
  * waited, and `suspension` if some node has found that its reservations do not help.
  */
-export type Evidence = 'write' | 'writer' | 'reader' | 'order' | 'contention' | 'suspension';
+export type ReadEvidence = 'write' | 'writer' | 'reader' | 'order' | 'contention' | 'suspension';
+
+/**
+ * The reasons against optimistic locks in a table (TXN-35):
+ *
+ * - `overlap`: a writer of the table was open at the same time as another writer.
+ * - `collision`: a lock was held by another open transaction, or its row had changed since the snapshot.
+ * - `abort`: a transaction aborted after that had happened to an optimistic lock.
+ * - `explicit`: a locking clause or LOCK TABLE was used.
+ */
+export type LockEvidence = 'overlap' | 'collision' | 'abort' | 'explicit';
+
+/** A table has `free` once a few of its writers have committed without such a reason. */
+export type Evidence = ReadEvidence | LockEvidence | 'free';
 
 /** For each kind of evidence, the Unix time in milliseconds at which it expires. */
 export type Expiries = Partial<Record<Evidence, number>>;
@@ -26,6 +39,8 @@ export interface TableRecord {
   readonly until: Expiries;
   /** When the latest run of row lock waits stops deferring the table's updates (TXN-17). */
   deferredUntilMs: number;
+  /** The writers of the table that have committed on this node in a row while it had `overlap`, and no other reason. */
+  freeOverlaps: number;
   /** The writing transactions that read the table with reservations, and those that read it during a suspension. */
   reserved: Outcomes;
   suspended: Outcomes;
@@ -64,6 +79,8 @@ const FAILING_ABORTS = 2;
 const BENEFIT_MIN = 4;
 /** The aborts per commit at which admission control lets in only one transaction at a time. */
 const SERIAL_ABORTS_PER_COMMIT = 0.5;
+/** Concurrent writers wait for their locks until this many have committed on the node without a collision. */
+const FREE_OVERLAPS_MIN = 50;
 
 /** `site` is the record of the read that asks, if it has one. `isLocking` says that the read takes row locks anyway. */
 export function policyOf(
@@ -86,6 +103,22 @@ export function policyOf(
   };
 }
 
+/** Returns whether a write to the table may continue before its lock is granted (TXN-35). */
+export function locksOptimistically(table: TableRecord, nowMs: number): boolean {
+  if (!has(table, 'free', nowMs) || needsLockWaits(table, nowMs)) return false;
+  return table.freeOverlaps >= FREE_OVERLAPS_MIN || !has(table, 'overlap', nowMs);
+}
+
+export function needsLockWaits(table: TableRecord, nowMs: number): boolean {
+  return (
+    nowMs < table.deferredUntilMs ||
+    has(table, 'contention', nowMs) ||
+    has(table, 'collision', nowMs) ||
+    has(table, 'abort', nowMs) ||
+    has(table, 'explicit', nowMs)
+  );
+}
+
 function reservationOf(
   table: TableRecord,
   site: SiteRecord | undefined,
@@ -106,8 +139,8 @@ function reservationOf(
 
 /**
  * Returns how many transactions the admission gate lets in at once, given how those that it let in have ended. The
- * limit is 9 at first, 1 if more than a quarter abort, and 11 if one in eight does. It belongs to the node and not to a table,
- * because a transaction's first statement does not show where it will conflict.
+ * limit is 9 at first, 1 if more than a quarter abort, and 11 if one in eight does. It belongs to the node and not to a
+ * table, because a transaction's first statement does not show where it will conflict.
  */
 export function admissionLimitOf(admitted: Outcomes, nowMs: number): number {
   const { commits, aborts } = recent(admitted, nowMs);

@@ -10,8 +10,23 @@
 import type { Clock, Scheduler } from '../env/env.ts';
 import type { ConflictRole, ReadOutcome } from '../kv/read-advisor.ts';
 import { LruCache } from '../lru-cache.ts';
-import type { Evidence, Policy, SiteRecord, TableRecord } from './contention-policy.ts';
-import { AVERAGED_RUNS, NO_OUTCOMES, has, policyOf, withOutcome } from './contention-policy.ts';
+import type {
+  Evidence,
+  LockEvidence,
+  Policy,
+  ReadEvidence,
+  SiteRecord,
+  TableRecord,
+} from './contention-policy.ts';
+import {
+  AVERAGED_RUNS,
+  NO_OUTCOMES,
+  has,
+  locksOptimistically,
+  needsLockWaits,
+  policyOf,
+  withOutcome,
+} from './contention-policy.ts';
 import type { Mechanism } from './mechanisms.ts';
 
 /** The limit on the sites, and also on the tables. The least recently used is forgotten. */
@@ -25,7 +40,14 @@ const LASTS_MS: Record<Evidence, number> = {
   contention: 60 * MINUTE_MS,
   order: 2 * MINUTE_MS,
   suspension: 10_000,
+  free: 60 * MINUTE_MS,
+  overlap: 10_000,
+  collision: MINUTE_MS,
+  abort: 60 * MINUTE_MS,
+  explicit: 10 * MINUTE_MS,
 };
+/** A table gets the evidence `free` after this many of its writers have committed on one node. */
+const FREE_COMMITS = 2;
 /**
  * Conflicts in spite of reservations make a site reserve its whole table, if there are two within about this many
  * executions, or one within the first so many.
@@ -56,6 +78,9 @@ interface Table extends TableRecord, ReadSite {
   waitsSinceMs: number;
   deferredForMs: number;
   lastAbortMs: number;
+  freeCommits: number;
+  /** Resolves when the other nodes have learned that the table's writers must wait for their locks. */
+  withdrawal: Promise<void> | undefined;
 }
 
 export interface ContentionSettings {
@@ -70,15 +95,22 @@ interface TrackerEnv {
 }
 
 export class ContentionTracker {
-  /** Called with new evidence for the other nodes, at most once in each event-loop iteration. */
-  onEvidence: (sites: readonly ReadSite[]) => void = () => undefined;
+  /**
+   * Called with new evidence for the other nodes, at most once in each event-loop iteration. It may return a promise
+   * that resolves when they have it or are unreachable.
+   */
+  onEvidence: (sites: readonly ReadSite[]) => unknown = () => undefined;
   /** Called when this node has learned something that is worth storing. */
   onLearned: () => void = () => undefined;
+  /** The number of this node's open transactions that have locked rows in order to write them. */
+  openWriters = 0;
   readonly #env: TrackerEnv;
   readonly #settings: ContentionSettings;
   readonly #tables = new LruCache<number, Table>(SITES_MAX);
   readonly #sites = new LruCache<string, Site>(SITES_MAX);
   readonly #unsent = new Set<ReadSite>();
+  /** Resolves when the other nodes have the evidence that was added last. */
+  #sending: Promise<unknown> = Promise.resolve();
 
   constructor(env: TrackerEnv, settings: ContentionSettings) {
     this.#env = env;
@@ -103,6 +135,45 @@ export class ContentionTracker {
     if (this.isOff('deferral')) return false;
     if (this.#settings.deferAfterWaits === 0) return true;
     return this.#policyOf(tableId, undefined, false)?.defersUpdates === true;
+  }
+
+  locksOptimistically(tableId: number): boolean {
+    if (this.isOff('lock-history')) return true;
+    const table = this.#tables.get(tableId);
+    return table !== undefined && locksOptimistically(table, this.#env.clock.wallMs());
+  }
+
+  /**
+   * Records a reason against optimistic locks. If other nodes may be taking them in the table, returns a promise that
+   * resolves when they have learned the reason.
+   */
+  noteLocking(tableId: number, evidence: LockEvidence): Promise<void> | undefined {
+    if (this.isOff('lock-history')) return undefined;
+    const table = this.#table(tableId);
+    const now = this.#env.clock.wallMs();
+    const wasWaiting = needsLockWaits(table, now);
+    if (wasWaiting && evidence === 'overlap') return table.withdrawal;
+    const isNew = !has(table, evidence, now);
+    this.#share(table, evidence);
+    if (isNew && !wasWaiting && has(table, 'free', now)) {
+      table.freeOverlaps = 0;
+      const withdrawal: Promise<void> = this.#sending.then(() => {
+        if (table.withdrawal === withdrawal) table.withdrawal = undefined;
+      });
+      table.withdrawal = withdrawal;
+    }
+    return table.withdrawal;
+  }
+
+  /** Records the commit of a transaction that has locked rows of the table in order to write them. */
+  noteLocksFree(tableId: number): void {
+    if (this.isOff('lock-history')) return;
+    const table = this.#table(tableId);
+    const now = this.#env.clock.wallMs();
+    const isWaiting = needsLockWaits(table, now);
+    table.freeOverlaps = !isWaiting && has(table, 'overlap', now) ? table.freeOverlaps + 1 : 0;
+    table.freeCommits = isWaiting ? 0 : table.freeCommits + 1;
+    if (table.freeCommits >= FREE_COMMITS) this.#share(table, 'free');
   }
 
   reservationOf(statement: string, tableId: number, isLocking = false): Policy['reservation'] {
@@ -194,20 +265,28 @@ export class ContentionTracker {
       .map(sharedPartOf);
   }
 
-  #addEvidence(record: ReadSite, evidence: Evidence): void {
+  #addEvidence(record: ReadSite, evidence: ReadEvidence): void {
+    if (this.isOff(evidence) || !this.#share(record, evidence)) return;
+    if (evidence !== 'suspension') this.onLearned();
+  }
+
+  /** Records the evidence, and sends it to the other nodes. Returns false if it was known already. */
+  #share(record: ReadSite, evidence: Evidence): boolean {
     const now = this.#env.clock.wallMs();
     // Evidence is renewed only when half of its time has passed, so a steady workload causes no messages.
-    if (this.isOff(evidence) || has(record, evidence, now + LASTS_MS[evidence] / 2)) return;
+    if (has(record, evidence, now + LASTS_MS[evidence] / 2)) return false;
     record.until[evidence] = Math.round(now + LASTS_MS[evidence]);
     if (this.#unsent.size === 0) {
-      this.#env.scheduler.defer(() => {
-        const sites = Array.from(this.#unsent, sharedPartOf);
-        this.#unsent.clear();
-        this.onEvidence(sites);
+      this.#sending = new Promise((resolve) => {
+        this.#env.scheduler.defer(() => {
+          const sites = Array.from(this.#unsent, sharedPartOf);
+          this.#unsent.clear();
+          resolve(this.onEvidence(sites));
+        });
       });
     }
     this.#unsent.add(record);
-    if (evidence !== 'suspension') this.onLearned();
+    return true;
   }
 
   #table(tableId: number): Table {
@@ -226,6 +305,9 @@ export class ContentionTracker {
       reserved: NO_OUTCOMES,
       suspended: NO_OUTCOMES,
       lastAbortMs: 0,
+      freeCommits: 0,
+      freeOverlaps: 0,
+      withdrawal: undefined,
     };
     this.#tables.set(tableId, table);
     return table;

@@ -130,11 +130,16 @@ export interface LockOptions {
    */
   readonly isClaim?: boolean;
   /**
+   * True if the statement locks the rows only because it writes them. On an uncontended table, the call may then return
+   * the snapshot's values before the lock is granted (TXN-35).
+   */
+  readonly isImplicit?: boolean | undefined;
+  /**
    * Extra keys to read along with the locked rows, without locking them. Their values follow the locked rows in the
    * result.
    */
   readonly alsoRead?: readonly Key[];
-  /** Returns keys that the caller is about to read. The request may fetch them too, to save another one. */
+  /** Returns keys that the caller is about to read. They may be fetched in the same round trip. */
   readonly prefetch?: (() => readonly FencedKey[]) | undefined;
 }
 
@@ -243,6 +248,8 @@ export interface BeginOptions {
   readonly mayBackdate?: (() => boolean) | undefined;
   /** Asks for `KvTxn.presumptions`. The transaction must consist of one statement, and commit when that ends. */
   readonly mayPresume?: boolean | undefined;
+  /** Tells whether a conflict would now lead to a retry or a replay. Only then may locks be optimistic (TXN-35). */
+  readonly mayRunAgain?: (() => boolean) | undefined;
 }
 
 /** Pushes a transaction's scans down to the leaders of the scanned ranges. See `scan-programs.ts`. */
@@ -301,6 +308,11 @@ export interface KvTxn {
   haveRows(keys: readonly Key[], table: TableFence): MaybePromise<readonly boolean[]>;
   /** Absent unless `BeginOptions.mayPresume` was set and the cluster can verify presumed checks. */
   readonly presumptions?: Presumptions | undefined;
+  /**
+   * Announces keys that the caller is about to read, so that one round trip can fetch them all. It adds nothing to the
+   * read set, and leaves errors to the reads. Absent in implementations that have no cluster behind them.
+   */
+  prefetch?(keys: () => readonly FencedKey[]): MaybePromise<void>;
   /** Returns false only if the transaction has neither put nor deleted the key. Adds nothing to the read set. */
   wrote(k: Key): boolean;
   /** Scans a span at the snapshot. Only the part of the span that was actually read is added to the read set. */
@@ -577,16 +589,16 @@ export interface KvClient {
   ): MaybePromise<LatestScan>;
 
   /**
-   * Runs the program and commits it, in one request to one leader. Returns undefined if it had no effect, and the caller
-   * must then run it as an ordinary transaction. Throws `lock_timeout`, `cancelled` or `ambiguous`.
+   * Runs the program and commits it, in one request to one leader. Returns undefined if it had no effect, and the
+   * caller must then run it as an ordinary transaction. Throws `lock_timeout`, `cancelled` or `ambiguous`.
    */
   runAtLeader(program: BoundProgram, signal: AbortSignal): MaybePromise<ProgramCommit | undefined>;
   /** Returns false if `runAtLeader` asks no leader, because the program needs keys of several ranges. */
   isInOneRange(program: BoundProgram): boolean;
   /**
    * Pipelines several programs of one client, each as with `runAtLeader` (TXN-15). A program commits only if all
-   * earlier ones do, and is serialized after them. If a result is undefined, neither that program nor any later one had an
-   * effect.
+   * earlier ones do, and is serialized after them. If a result is undefined, neither that program nor any later one had
+   * an effect.
    */
   runAllAtLeader(
     programs: readonly BoundProgram[],

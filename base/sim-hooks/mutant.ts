@@ -84,6 +84,8 @@ export const RULES = [
   'TXN-32',
   'TXN-32 nowait',
   'TXN-33',
+  'TXN-35',
+  'TXN-35 late',
   'TXN-41',
   'TXN-41 late commit',
   'TXN-38',

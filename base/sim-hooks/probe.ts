@@ -74,6 +74,8 @@ export const PROBES = [
   'lock: a grant was lost',
   'lock: a row chosen by SKIP LOCKED had changed',
   'lock: adopted by the next leader',
+  'lock: an optimistic lock arrived too late',
+  'lock: an optimistic lock was not available',
   'lock: the reply served as the gather',
   'lock: waited for a commit that had an early reply',
   'lock: waited for a schema change',

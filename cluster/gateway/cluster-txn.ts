@@ -9,7 +9,13 @@
  * has ended throws `cancelled`.
  */
 import { cancellationOf } from '../../base/cancellation.ts';
-import { type MaybePromise, eachMaybe, isPromise, thenMaybe } from '../../base/maybe-promise.ts';
+import {
+  type MaybePromise,
+  allEnded,
+  eachMaybe,
+  isPromise,
+  thenMaybe,
+} from '../../base/maybe-promise.ts';
 import type { PackedPart } from '../../base/packed-rows.ts';
 import { type Key, type Span, KEY_MIN, spanContains } from '../../base/span.ts';
 import { type Timestamp, TS_ZERO } from '../../base/timestamp.ts';
@@ -60,6 +66,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, LockingTxn {
   readonly #options: BeginOptions;
   readonly grants: Grants;
   readonly presumptions: PresumedChecks | undefined;
+  readonly beganMs: number;
   /** Created on the first lock request, because many transactions lock nothing. */
   #createdLocks: TxnLocks | undefined;
   /** Created by the first locking scan of a transaction block. */
@@ -86,6 +93,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, LockingTxn {
       services.shortcuts['presumed-checks'] &&
       services.version.current >= SINCE.presumedChecks;
     this.presumptions = mayPresume ? new PresumedChecks(services, this) : undefined;
+    this.beganMs = services.env.clock.monotonicMs();
   }
 
   tableUses(): ReturnType<typeof usesOf> {
@@ -115,7 +123,10 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, LockingTxn {
     this.reservations?.tracker.noteLock(this.advisor, table, keys, options);
     const entering = this.snapshot.enter();
     if (isPromise(entering)) return entering.then(() => this.lock(keys, table, options));
-    return this.#locks.lock(keys, table, options);
+    const fetching = options.prefetch && this.prefetch(options.prefetch);
+    if (!isPromise(fetching)) return this.#locks.lock(keys, table, options);
+    const locking = (async () => this.#locks.lock(keys, table, options))();
+    return allEnded([locking, fetching]).then(([rows]) => rows);
   }
 
   lockSkipLocked(
@@ -145,6 +156,11 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, LockingTxn {
 
   get upcomingLocks(): TxnStatement['upcomingLocks'] {
     return this.deferred.isEmpty ? this.statement?.upcomingLocks : undefined;
+  }
+
+  mayRunAgain(): boolean {
+    // The locks that confirm refused presumptions must wait, because a retry would only presume again (TXN-38).
+    return this.presumptions?.isEmpty !== false && this.#options.mayRunAgain?.() === true;
   }
 
   noteAborted(): void {
@@ -292,7 +308,9 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, LockingTxn {
     this.#dropWrites(mark);
     this.reads.dropFiltersSince(mark.readCount);
     this.knownRows = undefined;
+    if (mark.lockCount >= this.grants.count) return;
     this.grants.releaseSince(mark.lockCount, this.services.router, this.txnId);
+    this.#locks.optimistic.dropReleased();
   }
 
   whenUnlocked(): MaybePromise<void> {
@@ -367,6 +385,8 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, LockingTxn {
     }
     const from = await this.readTs();
     await this.#aborting;
+    this.#locks.optimistic.stop();
+    if (!this.#locks.optimistic.isEmpty) await this.#locks.confirm();
     const to = await meterRound(meterOf(this.cancellation), this.services.clock.tryGather());
     this.checkActive();
     const old = [this.writes, this.reads, this.deferred, this.fences] as const;
@@ -456,7 +476,22 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, LockingTxn {
     });
   }
 
+  /** TXN-35: if an optimistic lock was not available, waits for it, and commits again unless its row has changed. */
   #commitWrites(readTs: Timestamp): MaybePromise<Timestamp> {
+    const optimistic = this.#createdLocks?.optimistic;
+    if (optimistic?.isEmpty !== false) return this.#commitOnce(readTs);
+    return (async () => this.#commitOnce(readTs))().catch(async (error: unknown) => {
+      const key = error instanceof ReadConflict ? error.key : undefined;
+      if (key === undefined || !optimistic.has(key)) throw error;
+      optimistic.noteRefusal(key);
+      await this.#aborting;
+      const changedKey = await this.#locks.confirm();
+      if (changedKey !== undefined) throw this.reads.conflictAt(changedKey);
+      return this.#commitOnce(this.snapshot.ts ?? readTs);
+    });
+  }
+
+  #commitOnce(readTs: Timestamp): MaybePromise<Timestamp> {
     const { presumptions } = this;
     if (presumptions !== undefined && (!presumptions.isEmpty || readTs === TS_ZERO))
       return this.#commitPresumed(presumptions);
@@ -500,6 +535,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, LockingTxn {
       deferred: this.deferred.list,
       locks: this.grants.locks,
       grants: this.grants,
+      optimisticLocks: this.#createdLocks?.optimistic.unconfirmed,
       fenceWrites: this.fences.bumps(),
       planned: this.fences.planned(),
       mayBackdate: this.#backdating !== undefined && this.#mayBackdate(),
@@ -563,6 +599,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, LockingTxn {
     env.counters.txnsEnded++;
     this.reservations?.end(this.hasWrites, this.#outcome === 'aborted');
     this.#backdating?.end();
+    this.#createdLocks?.optimistic.noteEnd(this.#outcome);
     this.writes.close();
     if (this.#keySets !== undefined) for (const keys of this.#keySets) keys.close();
     this.snapshot.close(this.#outcome);

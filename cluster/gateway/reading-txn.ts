@@ -6,7 +6,7 @@ import type { Cancellation } from '../../base/cancellation.ts';
 import { cancellationOf } from '../../base/cancellation.ts';
 import type { TxnId } from '../../base/ids.ts';
 import type { MaybePromise } from '../../base/maybe-promise.ts';
-import { thenMaybe } from '../../base/maybe-promise.ts';
+import { allEnded, thenMaybe } from '../../base/maybe-promise.ts';
 import { isBroken } from '../../base/sim-hooks/mutant.ts';
 import type { Key, Span } from '../../base/span.ts';
 import { spanHasAll } from '../../base/span.ts';
@@ -14,6 +14,7 @@ import type { Timestamp } from '../../base/timestamp.ts';
 import { TS_ZERO } from '../../base/timestamp.ts';
 import type {
   BeginOptions,
+  FencedKey,
   KvCursor,
   KvReads,
   KvVersion,
@@ -22,10 +23,11 @@ import type {
   TableFence,
   TxnStatement,
 } from '../../base/kv/kv-client.ts';
-import { KvError, SchemaMismatch, ReadConflict } from '../../base/kv/kv-errors.ts';
+import { KvError, SchemaMismatch, ReadConflict, ignoreKvError } from '../../base/kv/kv-errors.ts';
 import type { LockStrength } from '../../base/kv/lock-strength.ts';
 import type { ReadAdvisor } from '../../base/kv/read-advisor.ts';
 import type { ReadFilter } from '../../base/kv/read-filter.ts';
+import type { RangeDescriptor } from '../protocol/range-descriptor.ts';
 import type { RangeReply } from '../protocol/requests.ts';
 import { decodeVersioned } from '../protocol/versioned-values.ts';
 import type { SendOptions } from './routing/range-router.ts';
@@ -47,6 +49,9 @@ import { REQUEST_TIMEOUT_MS } from './txn-services.ts';
 import type { ViewedTxn } from './reads/txn-view.ts';
 import { TxnView } from './reads/txn-view.ts';
 import { WriteBuffer } from './writes/write-buffer.ts';
+
+/** More keys are not fetched ahead, because `KnownRows` could not keep them beside the other rows. */
+const PREFETCHED_KEYS_MAX = 64;
 
 export abstract class ReadingTxn {
   readonly txnId: TxnId;
@@ -197,6 +202,40 @@ export abstract class ReadingTxn {
       if (value !== undefined) this.reads.keepExistenceCheck(key);
       return value;
     });
+  }
+
+  peek(keys: readonly Key[], table: TableFence): MaybePromise<readonly (Uint8Array | undefined)[]> {
+    return this.writes.overlay(keys, (missing) => this.#valuesOf(missing, table));
+  }
+
+  isLocal(range: RangeDescriptor): boolean {
+    const { ts } = this.snapshot;
+    return ts !== undefined && this.#followerReads.isLocal(range, ts);
+  }
+
+  prefetch(keys: () => readonly FencedKey[]): MaybePromise<void> {
+    const { ts } = this.snapshot;
+    if (ts === undefined) return undefined;
+    const { router } = this.services;
+    const isRemote = ({ key, table }: FencedKey): boolean =>
+      !this.isLocal(router.find(key)) &&
+      !this.wrote(key) &&
+      this.knownRows?.find([key], table, ts) === undefined;
+    const remote = keys().filter(isRemote);
+    if (remote.length === 0 || remote.length > PREFETCHED_KEYS_MAX) return undefined;
+    const tables = new Map(remote.map(({ table }) => [table.tableId, table]));
+    const reads = router.together(() =>
+      Array.from(tables.values(), async (table) => {
+        const here = remote
+          .filter((each) => each.table.tableId === table.tableId)
+          .map(({ key }) => key);
+        const values = await this.#readKeys(here, table, false);
+        // A lock request in the same round trip may have moved the snapshot.
+        if (this.snapshot.ts !== ts) return;
+        here.forEach((key, i) => this.keepRow(key, values[i], table, undefined));
+      }),
+    );
+    return allEnded(reads).then(() => undefined, ignoreKvError);
   }
 
   wrote(key: Key): boolean {

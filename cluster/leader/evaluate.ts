@@ -16,6 +16,7 @@ import { describeRange, splitRange, transferLeadership } from './eval-admin.ts';
 import { recordReads } from './commit/backdated-commit.ts';
 import { prepareTxn } from './commit/eval-commit.ts';
 import { blockersOf, checkGrant, lockRows, releaseLocks, unlockKeys } from './locks/eval-lock.ts';
+import { tryLock } from './locks/eval-try-lock.ts';
 import { forgetOutcome, resolveTxn, stagePart, voteOnTxn } from './commit/eval-outcome.ts';
 import { readEarly } from './reads/early-read.ts';
 import { takeSnapshotAndRead, readKeys, readSpan, revalidate } from './reads/eval-read.ts';
@@ -74,6 +75,8 @@ function dispatch(
       return revalidate(replica, leader, request, cancellation);
     case 'lock':
       return lockRows(replica, leader, request, cancellation);
+    case 'tryLock':
+      return tryLock(replica, leader, request);
     case 'prepare':
       return prepareTxn(replica, leader, request);
     case 'run':

@@ -13,8 +13,12 @@
 import { ChurnMap } from '../../base/collections/churn-map.ts';
 import { assert, must } from '../../base/assert.ts';
 import type { AttemptId, TxnId } from '../../base/ids.ts';
+import { TABLES_SPAN } from '../../base/kv/keyspace.ts';
+import { LruCache } from '../../base/lru-cache.ts';
 import type { Key } from '../../base/span.ts';
+import { spanContains } from '../../base/span.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
+import { TS_MAX } from '../../base/timestamp.ts';
 import { LockTable } from './locks/lock-table.ts';
 import { LeaderStats } from '../placement/leader-stats.ts';
 import type { Command } from '../replica/command.ts';
@@ -28,6 +32,9 @@ import { ReservationTable } from './reservations/reservation-table.ts';
 import { DelayedProposals } from './delayed-proposals.ts';
 import { ReadLeaseTable } from './reads/read-lease-table.ts';
 import { KeyLeases } from './reads/key-leases.ts';
+
+/** How many transactions a leader remembers in order to ignore their late lock requests. The census finds the rest. */
+const LATE_LOCKERS_MAX = 256;
 
 export interface Proposal {
   readonly index: number;
@@ -103,6 +110,7 @@ export class LeaderState {
   #proposals: (Proposal | undefined)[] = [];
   #head = 0;
   #changed: (() => void)[] = [];
+  #lateLockers: LruCache<TxnId, true> | undefined;
 
   constructor(term: number, rangeId: number, env: ReservationEnv) {
     this.term = term;
@@ -117,6 +125,24 @@ export class LeaderState {
     this.locks.release(txnId);
     this.reservations.release(txnId);
     this.recentReads?.release(txnId);
+  }
+
+  /** From now on, the optimistic locks that the transaction has sent earlier must not be granted (TXN-35). */
+  closeToLateLocks(txnId: TxnId): void {
+    (this.#lateLockers ??= new LruCache(LATE_LOCKERS_MAX)).set(txnId, true);
+  }
+
+  isClosedToLateLocks(txnId: TxnId): boolean {
+    return this.#lateLockers?.get(txnId) === true;
+  }
+
+  /** Returns whether another transaction seems to hold row locks in a table, and has not begun to commit. */
+  hasOtherLockHolder(txnId: TxnId): boolean {
+    return this.locks.hasOtherHolder(
+      txnId,
+      (key) =>
+        spanContains(TABLES_SPAN, key) && this.pending.writerOfKey(key, TS_MAX) === undefined,
+    );
   }
 
   /**

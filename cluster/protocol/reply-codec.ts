@@ -150,6 +150,8 @@ function readEarly(reader: ByteReader): EarlyReply {
 const REVALIDATED_FLAG = 1;
 const GATHER = 2;
 const WAITED = 4;
+const COLLIDED = 8;
+const OVERLAP = 16;
 
 const ROW_GRANTED = 1;
 const ROW_CHANGED = 2;
@@ -166,7 +168,9 @@ function writeLocked(out: ByteWriter, reply: LockedReply): void {
   out.u8(
     (reply.isRevalidated ? REVALIDATED_FLAG : 0) |
       (reply.isGather ? GATHER : 0) |
-      (reply.hasWaited ? WAITED : 0),
+      (reply.hasWaited ? WAITED : 0) |
+      (reply.hasCollided === true ? COLLIDED : 0) |
+      (reply.hasOverlap === true ? OVERLAP : 0),
   );
   writeChangedKey(out, reply);
 }
@@ -192,6 +196,8 @@ function readLocked(reader: ByteReader): LockedReply {
     isRevalidated,
     isGather: (flags & GATHER) !== 0,
     hasWaited: (flags & WAITED) !== 0,
+    hasCollided: (flags & COLLIDED) !== 0 || undefined,
+    hasOverlap: (flags & OVERLAP) !== 0 || undefined,
     changedKey: readChangedKey(reader),
   };
 }

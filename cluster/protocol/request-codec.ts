@@ -30,6 +30,7 @@ import type {
   ReleaseRequest,
   ResolveRequest,
   RevalidateRequest,
+  RowLock,
   RunRequest,
   ScanRequest,
 } from './requests.ts';
@@ -65,6 +66,9 @@ const PREPARE_EARLY = 22;
 const NOT_AFTER = 23;
 /** Precedes a prepare that has `presumed`. */
 const PRESUMED = 30;
+/** Precedes a prepare that has `optimisticLocks`. */
+const OPTIMISTIC_LOCKS = 20;
+const TRY_LOCK = 21;
 
 /** Scan modes. */
 const FORWARD = 0;
@@ -102,6 +106,10 @@ export function writeRequest(out: ByteWriter, request: RangeRequest): void {
     out.u8(NOT_AFTER);
     out.f64(request.notAfter);
   }
+  if (request.kind === 'prepare' && request.optimisticLocks !== undefined) {
+    out.u8(OPTIMISTIC_LOCKS);
+    writeRowLocks(out, request.optimisticLocks);
+  }
   switch (request.kind) {
     case 'get':
       out.u8(request.isVersioned === true ? GET_VERSIONED : GET);
@@ -115,6 +123,13 @@ export function writeRequest(out: ByteWriter, request: RangeRequest): void {
       out.u8(LOCK);
       writeRoute(out, request);
       writeLock(out, request);
+      return;
+    case 'tryLock':
+      out.u8(TRY_LOCK);
+      writeRoute(out, request);
+      out.key(request.txnId);
+      writeRowLocks(out, request.locks);
+      out.u8(request.isAwaited ? 1 : 0);
       return;
     case 'prepare':
       if (request.presumed !== undefined) {
@@ -198,6 +213,7 @@ export function readRequest(reader: ByteReader): RangeRequest {
     const presumed = { needsGather: reader.u8() === 1, unused: readKeys(reader) };
     return Object.assign(readRequest(reader), { presumed });
   }
+  if (tag === OPTIMISTIC_LOCKS) return readOptimisticPrepare(reader);
   const rangeId = reader.varint();
   const generation = reader.varint();
   switch (tag) {
@@ -224,6 +240,11 @@ export function readRequest(reader: ByteReader): RangeRequest {
     }
     case LOCK:
       return readLock(reader, rangeId, generation);
+    case TRY_LOCK: {
+      const txnId = reader.key() as string as TxnId;
+      const locks = readList(reader, readRowLock);
+      return { kind: 'tryLock', rangeId, generation, txnId, locks, isAwaited: reader.u8() === 1 };
+    }
     case PREPARE:
     case PREPARE_EARLY:
       return readPrepare(reader, rangeId, generation, tag === PREPARE_EARLY || undefined);
@@ -378,6 +399,25 @@ function readLock(reader: ByteReader, rangeId: number, generation: number): Lock
     revalidate:
       reader.remaining === 0 ? request.revalidate : readFilters(reader, request.revalidate),
   };
+}
+
+function writeRowLocks(out: ByteWriter, locks: readonly RowLock[]): void {
+  out.varint(locks.length);
+  for (const { key, strength } of locks) {
+    out.key(key);
+    out.u8(STRENGTHS.indexOf(strength));
+  }
+}
+
+function readRowLock(reader: ByteReader): RowLock {
+  return { key: reader.key(), strength: oneOf(STRENGTHS, reader.u8()) };
+}
+
+function readOptimisticPrepare(reader: ByteReader): PrepareRequest {
+  const optimisticLocks = readList(reader, readRowLock);
+  const request = readRequest(reader);
+  if (request.kind !== 'prepare') throw new ByteDecodeError('optimistic locks without a prepare');
+  return Object.assign(request, { optimisticLocks });
 }
 
 const ONE_PHASE = 1;

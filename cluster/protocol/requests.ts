@@ -139,6 +139,24 @@ export interface LockRequest extends Routed {
   readonly isAhead?: boolean | undefined;
 }
 
+export interface RowLock {
+  readonly key: Key;
+  readonly strength: LockStrength;
+}
+
+/**
+ * Takes row locks that are free, and never queues for one (TXN-35). With `isAwaited`, the reply is `lockRefused`, or
+ * `locked` without rows. Its `newestTs` then counts pending writes too, and `changedKey` is the key with that
+ * timestamp.
+ */
+export interface TryLockRequest extends Routed {
+  readonly kind: 'tryLock';
+  readonly txnId: TxnId;
+  readonly locks: readonly RowLock[];
+  /** False if the gateway continues without the reply, so that its later requests can overtake this one. */
+  readonly isAwaited: boolean;
+}
+
 /**
  * Asks whether any key in `spans` has a version in (`fromTs`, `toTs`]. In all other respects it behaves like a snapshot
  * read at `toTs`.
@@ -221,6 +239,8 @@ export interface PrepareRequest extends Routed {
    * after a split or merge.
    */
   readonly grants: readonly LockGrant[];
+  /** The locks in this range that have no grant. Each must be held by the transaction, or be free (TXN-35). */
+  readonly optimisticLocks?: readonly RowLock[] | undefined;
   /** Number of parts staged for this attempt in this range. */
   readonly stagedParts: number;
   /** A key in the anchor range, the participant whose prepare record lists all participants. */
@@ -410,6 +430,7 @@ export type RangeRequest =
   | GetRequest
   | ScanRequest
   | LockRequest
+  | TryLockRequest
   | RevalidateRequest
   | PrepareRequest
   | RunRequest
@@ -518,6 +539,10 @@ export interface LockedReply {
   readonly isGather: boolean;
   /** True if the request waited in a lock queue or for a pending write. */
   readonly hasWaited: boolean;
+  /** True if it waited for a transaction that had not begun to commit. Version 4 omits this. */
+  readonly hasCollided?: boolean | undefined;
+  /** True if such a transaction holds any row locks in the range. Version 4 omits this. */
+  readonly hasOverlap?: boolean | undefined;
   /** A key inside a read that is no longer valid, if the leader found one. */
   readonly changedKey?: Key | undefined;
 }

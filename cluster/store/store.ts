@@ -24,7 +24,7 @@ import type { MaybePromise } from '../../base/maybe-promise.ts';
 import { isPromise } from '../../base/maybe-promise.ts';
 import { isBroken } from '../../base/sim-hooks/mutant.ts';
 import type { Key, Span } from '../../base/span.ts';
-import { KEY_MAX, KEY_MIN } from '../../base/span.ts';
+import { KEY_MAX, KEY_MIN, pointSpan } from '../../base/span.ts';
 import type { LockQueue } from '../../base/kv/lock-queue.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
 import { TS_ZERO, maxTimestamp } from '../../base/timestamp.ts';
@@ -365,6 +365,12 @@ export class Store {
   newestAt(key: Key): Uint8Array | undefined {
     const group = this.groupAt(key);
     return group === undefined ? undefined : this.newestLocal(group.rangeId, key);
+  }
+
+  /** Returns whether the local replica of `range` has recently applied a version of the key above `ts`. */
+  hasNewerLocal(range: RangeId, key: Key, ts: Timestamp): boolean {
+    const group = this.#groups.get(range);
+    return group?.hasData === true && group.replica.host.mvcc.newerInMemory(pointSpan(key), ts);
   }
 
   /**

@@ -293,6 +293,8 @@ export interface LockTarget {
   readonly wait: LockWait;
   /** Whether rows locked by other transactions are skipped (SKIP LOCKED). */
   readonly isSkipping: boolean;
+  /** True for the target of an UPDATE or DELETE, as opposed to a locking clause. */
+  readonly isImplicit?: boolean;
 }
 
 /**

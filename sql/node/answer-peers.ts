@@ -32,7 +32,7 @@ export function answerPeers(shared: SharedState): void {
   acknowledge(QUESTIONS.resetConflicts, () => conflictCounts.reset());
   peers.onQuestion(QUESTIONS.scans, () => shared.scanCounts.all());
   acknowledge(QUESTIONS.readSites, ({ sites }) => contention.merge(sites));
-  contention.onEvidence = (sites) => void peers.askPeers(QUESTIONS.readSites, { sites });
+  contention.onEvidence = (sites) => peers.askPeers(QUESTIONS.readSites, { sites });
   acknowledge(QUESTIONS.firstRuns, (request) => firstRuns.merge(request));
   peers.onQuestion(SEQUENCE_QUESTIONS.reserve, (request) => reserves.answer(request));
   peers.onQuestion(SEQUENCE_QUESTIONS.releaseReserves, () => reserves.releaseAll());

@@ -45,8 +45,8 @@ export function txnOf({ execution }: Frame): KvTxn {
 }
 
 export function lockOptionsOf(target: LockTarget, { execution }: Frame): LockOptions {
-  const { strength, wait } = target;
-  return { strength, wait, timeoutMs: execution.lock.timeoutMs };
+  const { strength, wait, isImplicit } = target;
+  return { strength, wait, timeoutMs: execution.lock.timeoutMs, isImplicit };
 }
 
 /** Returns the frame for a row program, which has no subqueries and so needs no memo. */

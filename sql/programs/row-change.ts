@@ -201,7 +201,10 @@ export class CompiledChange {
       // Only the arbiters decide what an upsert does. Its other keys can be presumed to be unused.
       const arbiters = txn.presumptions && this.#arbiters;
       const keys = arbiters ? unique.filter((k) => arbiters.has(indexOfKey(codec, k).id)) : unique;
-      const locked = keys.length === 0 ? NONE : yield* wait(txn.lock(keys, codec.fence, lock));
+      const prefetch = (): Reference[] => referencesOf(row, args);
+      const options =
+        args.links.length === 0 || txn.presumptions !== undefined ? lock : { ...lock, prefetch };
+      const locked = keys.length === 0 ? NONE : yield* wait(txn.lock(keys, codec.fence, options));
       const values = locked.map((each) => each.value);
       const conflict = conflictAmong(codec, keys, values, this.#arbiters);
       if (conflict === undefined) {
@@ -217,7 +220,8 @@ export class CompiledChange {
     if (row === undefined && session !== undefined)
       value = (yield* wait(session.lockRow(key)))?.value;
     else if (value === undefined) {
-      const options = { strength: change.strength, wait: lock.wait, timeoutMs: lock.timeoutMs };
+      const { timeoutMs, isImplicit } = lock;
+      const options = { strength: change.strength, wait: lock.wait, timeoutMs, isImplicit };
       value = (yield* wait(txn.lock([key], codec.fence, options)))[0]?.value;
     }
     if (value === undefined) return undefined;
@@ -305,6 +309,12 @@ function presumesPresent(
   return presumptions.tryAdd(
     present.map(({ link, key }) => referencedRow(link, key, row, frame.ctx)),
   );
+}
+
+function referencesOf(row: Row, args: ChangeArguments): Reference[] {
+  const present: Reference[] = [];
+  addReferences(args.links, undefined, row, args, present);
+  return present;
 }
 
 /** Appends the keys that `after` references and `before` did not. Returns false if one of them cannot exist. */

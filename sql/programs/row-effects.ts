@@ -1,6 +1,7 @@
 /**
  * The effects of a change of one row: its writes, and the checks that must hold for them. They are plain data, and
- * their keys may lie in several ranges: the row's, those of its index entries, and those of the rows that it references.
+ * their keys may lie in several ranges: the row's, those of its index entries, and those of the rows that it
+ * references.
  *
  * The effects of an INSERT depend on no stored data. The gateway therefore computes them and sends them as they are:
  *
@@ -50,8 +51,11 @@ export function* writeUnlessUsed(
       wait: lock.wait,
       timeoutMs: lock.timeoutMs,
       isClaim: true,
+      isImplicit: lock.isImplicit,
       prefetch: () => present,
     };
+    if (claim === undefined && present.length > 0)
+      yield* wait(txn.prefetch?.(() => [...unused.map((key) => ({ key, table })), ...present]));
     const values = claim
       ? (yield* wait(txn.lock(unused, table, claim))).map(({ value }) => value)
       : yield* wait(txn.getMany(unused, table));
@@ -63,6 +67,7 @@ export function* writeUnlessUsed(
 }
 
 export function* arePresent(txn: RowTxn, keys: readonly FencedKey[]): Steps<boolean> {
+  if (keys.length > 1) yield* wait(txn.prefetch?.(() => keys));
   for (const { key, table } of keys) {
     const [isFound] = yield* wait(txn.haveRows([key], table));
     if (isFound !== true) return false;

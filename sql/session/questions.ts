@@ -40,7 +40,8 @@ export const QUESTIONS = {
   }),
   readSites: question<{ readonly sites: readonly ReadSite[] }, true>({
     kind: 'read sites',
-    purpose: 'Share which reads should take reservations.',
+    purpose:
+      'Share which reads should take reservations, and which writes must wait for their locks.',
   }),
   firstRuns: question<FirstRunsQuestion, true>({
     kind: 'first runs',

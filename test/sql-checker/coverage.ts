@@ -23,6 +23,8 @@ export const COUNTERS = [
   'txnsBackdated',
   'statementRestarts',
   'deferralsUndone',
+  'locksOptimistic',
+  'txnsOptimisticFailed',
   'deadlocks',
   'lockWaits',
   'reservationWaits',

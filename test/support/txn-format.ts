@@ -126,6 +126,8 @@ export function requestWords(
         : `read ${spanWords(request.span, range)}${atWord(request)}`;
     case 'lock':
       return request.keys.some(isRow) ? `lock ${list(request.keys.map(itemOf))}` : undefined;
+    case 'tryLock':
+      return `lock ${list(request.locks.map(({ key }) => itemOf(key)))} if free`;
     case 'revalidate':
       return `is ${readWords(request.spans, range)} unchanged from ${timeWord(request.fromTs)} to ${timeWord(request.toTs)}?`;
     case 'prepare': {

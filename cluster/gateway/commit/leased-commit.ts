@@ -4,6 +4,7 @@
  */
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
+import { spanContains } from '../../../base/span.ts';
 import { TS_MAX } from '../../../base/timestamp.ts';
 import type { Leased } from '../reads/read-leases.ts';
 import type { TxnServices } from '../txn-services.ts';
@@ -46,9 +47,10 @@ export function commitWithLeases<Result>(
   })();
 }
 
-function onlyReads({ grants }: CommitInput, participant: Participant): boolean {
+function onlyReads({ grants, optimisticLocks }: CommitInput, participant: Participant): boolean {
   const { writes, deferred, lockedKeys, descriptor } = participant;
   // Nothing has read the keys of presumed checks, so only a vote verifies them (TXN-38).
   if (participant.presumed !== undefined) return false;
+  if (optimisticLocks?.some(({ key }) => spanContains(descriptor, key)) === true) return false;
   return writes.length + deferred.length + lockedKeys.length + grants.of(descriptor).length === 0;
 }

@@ -18,7 +18,13 @@ import { filteredWithin } from '../../../base/kv/read-filter.ts';
 import type { LockStrength } from '../../../base/kv/lock-strength.ts';
 import { excludes } from '../../../base/kv/lock-strength.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
-import type { DeferredProgram, PrepareRequest, Unrouted, Write } from '../../protocol/requests.ts';
+import type {
+  DeferredProgram,
+  PrepareRequest,
+  RowLock,
+  Unrouted,
+  Write,
+} from '../../protocol/requests.ts';
 import type { Grants } from '../locks/grants.ts';
 import type { ReadSet } from '../reads/read-set.ts';
 import type { RangeRouter } from '../routing/range-router.ts';
@@ -38,6 +44,8 @@ export interface CommitInput {
   /** The transaction's row locks. A lock that conflicts with FOR SHARE counts as a write in the prepare record. */
   readonly locks: ReadonlyMap<Key, LockStrength>;
   readonly grants: Grants;
+  /** Those of `locks` that have no grant (TXN-35). */
+  readonly optimisticLocks: readonly RowLock[] | undefined;
   /** The new schema versions that the transaction writes. */
   readonly fenceWrites: readonly NewFence[];
   /**
@@ -211,6 +219,7 @@ export function prepareOf(
 ): Unrouted<PrepareRequest> {
   const { descriptor, reads, writes, deferred, fences, planned, fenceWrites } = participant;
   const { lockedKeys, stagedParts } = participant;
+  const optimisticLocks = input.optimisticLocks?.filter(({ key }) => spanContains(descriptor, key));
   return {
     kind: 'prepare',
     attemptId: attempt.attemptId,
@@ -229,6 +238,7 @@ export function prepareOf(
     lockedKeys,
     stagedParts,
     grants: input.grants.of(descriptor),
+    optimisticLocks: optimisticLocks?.length === 0 ? undefined : optimisticLocks,
     isFirstSend: true,
     mayBackdate: input.mayBackdate,
     commitAt: input.commitAt,

@@ -242,10 +242,10 @@ export class Grants {
   }
 
   /**
-   * Records the grant from the reply to the last request. Throws `conflict` if the grant shows that the range has lost
-   * locks that it granted earlier.
+   * Records the grant from the reply to a request, by default the last one. Throws `conflict` if the grant shows that
+   * the range has lost locks that it granted earlier.
    */
-  keep(grant: LockGrant, range: Span): void {
+  keep(grant: LockGrant, range: Span, asked?: Omit<RequestedLocks, 'strength'>): void {
     let kept: HeldGrant | undefined;
     for (const each of this.#grants) {
       const known = each.grant;
@@ -259,7 +259,7 @@ export class Grants {
       if (this.#grants === NO_GRANTS) this.#grants = [kept];
       else this.#grants.push(kept);
     }
-    const { keys, fenceLocks, inSpans } = must(this.#lastRequest);
+    const { keys, fenceLocks, inSpans } = asked ?? must(this.#lastRequest);
     if (inSpans === true) {
       kept.spanned = widened(kept.spanned, keys);
       return;

@@ -41,6 +41,8 @@ export interface LockingTxn {
   readonly readsIn: (range: RangeDescriptor) => readonly Span[];
   /** Throws if the reply is an error that ends the statement. */
   readonly check: (reply: RangeReply) => void;
+  /** Called when rows of a table have been locked. `isNewer` is true if one has changed since the snapshot. */
+  readonly onReply?: (tableId: number, reply: LockedReply, isNewer: boolean) => MaybePromise<void>;
 }
 
 export interface WantedLocks {
@@ -114,9 +116,11 @@ export class LockClient {
           grants.noteSkipped(new Set(keys.filter(isSkipped)));
         }
         const [table] = fences;
-        if (answer.hasWaited && table !== undefined)
-          this.#services.contention.noteLockWait(table.tableId);
-        return answer;
+        if (table === undefined) return answer;
+        if (answer.hasWaited) this.#services.contention.noteLockWait(table.tableId);
+        const isNewer = opening === undefined && answer.newestTs > request.readTs;
+        const sharing = this.#txn.onReply?.(table.tableId, answer, isNewer);
+        return isPromise(sharing) ? sharing.then(() => answer) : answer;
       },
     );
   }

@@ -4,11 +4,11 @@
  * - TXN-1: the first lock request can double as the gather that takes the snapshot.
  * - TXN-6: lock grants are kept so that COMMIT can verify them.
  * - TXN-13: the snapshot advances only if all earlier reads are still valid at the new timestamp.
+ * - TXN-35: a write to an uncontended table need not wait for its locks (optimistic-locks.ts).
  */
-import type { Cancellation } from '../../../base/cancellation.ts';
-import type { TxnId } from '../../../base/ids.ts';
+import { must } from '../../../base/assert.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
-import { thenMaybe } from '../../../base/maybe-promise.ts';
+import { allEnded, isPromise, thenMaybe } from '../../../base/maybe-promise.ts';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
 import type { Key, Span } from '../../../base/span.ts';
@@ -24,24 +24,23 @@ import type {
   TableFence,
   TxnStatement,
 } from '../../../base/kv/kv-client.ts';
-import { KvError } from '../../../base/kv/kv-errors.ts';
+import { KvError, SchemaMismatch } from '../../../base/kv/kv-errors.ts';
 import type { LockStrength } from '../../../base/kv/lock-strength.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
-import type { LockGrant, LockedReply, RangeReply } from '../../protocol/requests.ts';
+import type { LockGrant, LockedReply, RangeReply, RowLock } from '../../protocol/requests.ts';
 import type { KnownRows } from '../reads/known-rows.ts';
-import type { Grants } from './grants.ts';
 import type { FenceLockPorts } from './range-locks.ts';
 import { lockFences, lockKeys, clockReadingForLocks } from './range-locks.ts';
 import { keysWithUpcoming } from './lock-ahead.ts';
+import type { OptimisticTxn } from './optimistic-locks.ts';
+import { OptimisticLocks } from './optimistic-locks.ts';
 import type { SkipLockedPorts } from './skip-locked.ts';
 import { lockFreeRows } from './skip-locked.ts';
 import type { WantedLocks } from './lock-client.ts';
 import { LockClient } from './lock-client.ts';
-import type { ReadSet } from '../reads/read-set.ts';
 import type { Change } from '../reads/revalidation.ts';
 import type { TxnFences } from '../txn-fences.ts';
 import type { TxnServices } from '../txn-services.ts';
-import type { TxnSnapshot } from '../reads/txn-snapshot.ts';
 import { MOVED_PAUSE_MS } from '../txn-services.ts';
 import type { WriteBuffer } from '../writes/write-buffer.ts';
 
@@ -51,18 +50,19 @@ import type { WriteBuffer } from '../writes/write-buffer.ts';
  */
 const SENT_READS_MAX = 16;
 
+type Values = readonly (Uint8Array | undefined)[];
+
 /** The transaction that takes the locks. A replay replaces its buffers, so they must not be cached. */
-export interface LockingTxn extends Pick<SessionTxn, 'getMany'> {
-  readonly txnId: TxnId;
-  readonly snapshot: TxnSnapshot;
-  readonly grants: Grants;
-  readonly reads: ReadSet;
+export interface LockingTxn extends Pick<SessionTxn, 'getMany'>, OptimisticTxn {
   readonly writes: WriteBuffer;
   readonly fences: TxnFences;
   readonly knownRows: KnownRows | undefined;
-  readonly cancellation: Cancellation;
   /** Undefined if the locks of later statements must not be taken now. */
   readonly upcomingLocks: TxnStatement['upcomingLocks'];
+  /** Reads keys at the snapshot, with the transaction's own writes, and adds nothing to the read set. */
+  peek(keys: readonly Key[], table: TableFence): MaybePromise<readonly (Uint8Array | undefined)[]>;
+  /** Returns whether a read of the range at the snapshot needs no round trip. */
+  isLocal(range: RangeDescriptor): boolean;
   keepRow(
     key: Key,
     value: Uint8Array | undefined,
@@ -74,13 +74,12 @@ export interface LockingTxn extends Pick<SessionTxn, 'getMany'> {
   movedError(changedKey: Key | undefined): KvError;
   /** Records that the transaction aborts because of another one. */
   noteAborted(): void;
-  /** Throws `cancelled` if the transaction has ended. */
-  checkActive(): void;
   /** Like `checkActive`, and also throws if the reply reports a changed schema or a snapshot that is too old. */
   check(reply: RangeReply): void;
 }
 
 export class TxnLocks {
+  readonly optimistic: OptimisticLocks;
   readonly #services: TxnServices;
   readonly #txn: LockingTxn;
   #lockClient: LockClient | undefined;
@@ -92,9 +91,149 @@ export class TxnLocks {
   constructor(services: TxnServices, txn: LockingTxn) {
     this.#services = services;
     this.#txn = txn;
+    this.optimistic = new OptimisticLocks(services, txn);
   }
 
   lock(
+    keys: readonly Key[],
+    table: TableFence | undefined,
+    options: LockOptions,
+  ): MaybePromise<LockedRow[]> {
+    if (table === undefined) return this.#confirmAndLock(keys, table, options);
+    const isImplicit = options.isImplicit === true;
+    const sharing = this.optimistic.noteRequest(table.tableId, isImplicit);
+    if (isPromise(sharing)) return sharing.then(() => this.lock(keys, table, options));
+    if (!isImplicit || !this.#isOptimistic(keys, table, options))
+      return this.#confirmAndLock(keys, table, options);
+    this.#txn.reads.addTable(table.tableId);
+    const wanted = options.alsoRead === undefined ? keys : [...keys, ...options.alsoRead];
+    const values =
+      this.#txn.snapshot.ts === undefined
+        ? this.#lockWhileOpening(keys, wanted, table, options)
+        : this.#lockOptimistically(keys, wanted, table, options);
+    return thenMaybe(values, (found) =>
+      found === undefined
+        ? this.#confirmAndLock(keys, table, options)
+        : wanted.map((key, i) => this.#lockedRow(key, found[i])),
+    );
+  }
+
+  /* ---------- optimistic locks (TXN-35) ---------- */
+
+  /** Returns whether optimistic locks are allowed for the keys, and would save a round trip. */
+  #isOptimistic(keys: readonly Key[], table: TableFence, options: LockOptions): boolean {
+    const { router, self } = this.#services;
+    const { snapshot, knownRows } = this.#txn;
+    const [first] = keys;
+    if (first === undefined) return false;
+    if (this.optimistic.hasAll(keys, options.strength)) return true;
+    const range = router.find(first);
+    const leader = router.leaderOf(range.rangeId);
+    const isOneRange = spanHasAll(range, keys) && spanHasAll(range, options.alsoRead ?? []);
+    const mustConfirm = this.optimistic.mustPrecede(keys, options.isClaim === true);
+    if (leader === undefined || (leader === self && isOneRange && !mustConfirm)) return false;
+    if (!this.optimistic.mayAdd(keys, table.tableId, options)) return false;
+    if (snapshot.ts === undefined || mustConfirm || !isOneRange) return true;
+    return this.#txn.isLocal(range) || knownRows?.find(keys, table, snapshot.ts) !== undefined;
+  }
+
+  /** Returns the values of `wanted` at the snapshot, or undefined if the keys need an ordinary request. */
+  #lockOptimistically(
+    keys: readonly Key[],
+    wanted: readonly Key[],
+    table: TableFence,
+    options: LockOptions,
+  ): MaybePromise<Values | undefined> {
+    return thenMaybe(this.#txn.peek(wanted, table), (values) => {
+      // An INSERT of a key that is in use waits for a transaction that may be deleting it.
+      if (options.isClaim === true && keys.some((_, i) => values[i] !== undefined))
+        return undefined;
+      const ts = must(this.#txn.snapshot.ts);
+      return this.optimistic.add(keys, table, options, ts) ? values : undefined;
+    });
+  }
+
+  /**
+   * Takes the transaction's first locks in the round trip that takes its snapshot. Unlike a lock request that doubles
+   * as the gather, that round trip lets the local replicas serve the later statements.
+   */
+  async #lockWhileOpening(
+    keys: readonly Key[],
+    wanted: readonly Key[],
+    table: TableFence,
+    options: LockOptions,
+  ): Promise<Values | undefined> {
+    const [replies, values] = await this.#services.router.together(() =>
+      allEnded([
+        this.optimistic.tryAll(keys, table, options),
+        (async () => this.#txn.peek(wanted, table))(),
+      ]),
+    );
+    const ts = await this.#txn.snapshot.read();
+    if (replies === false || replies.some(({ newestTs }) => newestTs > ts)) return undefined;
+    for (const reply of replies) await this.optimistic.noteReply(table.tableId, reply, false);
+    keys.forEach((key, i) => {
+      if (this.#txn.writes.get(key) === undefined)
+        this.#txn.keepRow(key, values[i], table, options.strength);
+    });
+    return values;
+  }
+
+  /** Confirms the optimistic locks. Resolves to a key whose row has changed since it was read, if it finds one. */
+  confirm(): Promise<Key | undefined> {
+    return this.optimistic.confirm((lock, table) => this.#waitFor(lock, table));
+  }
+
+  /** Confirms the optimistic locks, if they must be granted before the transaction waits for these keys. */
+  #confirmBefore(keys: readonly Key[], isClaim = false): Promise<void> | undefined {
+    if (!this.optimistic.mustPrecede(keys, isClaim)) return undefined;
+    return this.confirm().then((changedKey) => {
+      if (changedKey !== undefined) throw this.#txn.movedError(changedKey);
+    });
+  }
+
+  async #waitFor({ key, strength }: RowLock, table: TableFence): Promise<boolean> {
+    const options = { strength, wait: 'block', timeoutMs: 0 } as const;
+    const fences = this.#txn.fences.fencesToCheck(table);
+    for (;;) {
+      const range = this.#services.router.find(key);
+      try {
+        const reply = await this.#requestLocks(range, { keys: [key], fences, options });
+        if (reply !== undefined) {
+          this.#keepGrant(reply.grant, range);
+          return reply.newestTs <= must(this.#txn.snapshot.ts);
+        }
+      } catch (error) {
+        // The statement has ended and cannot be planned again, so a change of the schema is a conflict.
+        if (error instanceof SchemaMismatch) return false;
+        throw error;
+      }
+      await this.#pause();
+    }
+  }
+
+  /* ---------- ordinary locks ---------- */
+
+  #confirmAndLock(
+    keys: readonly Key[],
+    table: TableFence | undefined,
+    options: LockOptions,
+  ): MaybePromise<LockedRow[]> {
+    if (keys.length > 0 && table !== undefined && options.alsoRead === undefined) {
+      const known = this.#txn.knownRows?.find(keys, table, this.#txn.snapshot.ts, options.strength);
+      if (known !== undefined) {
+        this.#txn.reads.addTable(table.tableId);
+        return keys.map((key, i) => this.#lockedRow(key, known[i]));
+      }
+    }
+    const confirming = this.#confirmBefore(keys, options.isClaim);
+    if (confirming !== undefined)
+      return confirming.then(() => this.#lockFirst(keys, table, options));
+    return this.#lockFirst(keys, table, options);
+  }
+
+  /** Locks the keys, and takes the snapshot if there is none yet. */
+  #lockFirst(
     keys: readonly Key[],
     table: TableFence | undefined,
     options: LockOptions,
@@ -160,10 +299,6 @@ export class TxnLocks {
   ): MaybePromise<LockedRow[]> {
     if (keys.length > 0) {
       const isPlain = table !== undefined && options.alsoRead === undefined;
-      const known = isPlain
-        ? this.#txn.knownRows?.find(keys, table, this.#txn.snapshot.ts, options.strength)
-        : undefined;
-      if (known !== undefined) return keys.map((key, i) => this.#lockedRow(key, known[i]));
       const descriptor = this.#services.router.find(keys[0] ?? ('' as Key));
       if (spanHasAll(descriptor, keys) && spanHasAll(descriptor, options.alsoRead ?? [])) {
         const ahead = isPlain ? this.#lockAhead(descriptor, keys, table, options) : undefined;
@@ -295,6 +430,7 @@ export class TxnLocks {
         return this.#hasSentReads ? this.#txn.reads.within(range) : [];
       },
       check: (reply) => this.#txn.check(reply),
+      onReply: (tableId, reply, isNewer) => this.optimistic.noteReply(tableId, reply, isNewer),
     });
     return this.#lockClient.lock(descriptor, wanted);
   }
@@ -304,6 +440,9 @@ export class TxnLocks {
     table: TableFence | undefined,
     options: SkipLockedOptions,
   ): MaybePromise<SkipLockedResult> {
+    const before =
+      (table && this.optimistic.noteRequest(table.tableId, false)) ?? this.#confirmBefore(keys);
+    if (isPromise(before)) return before.then(() => this.lockSkipLocked(keys, table, options));
     if (table !== undefined) this.#txn.reads.addTable(table.tableId);
     const ports: SkipLockedPorts = {
       router: this.#services.router,
@@ -355,6 +494,7 @@ export class TxnLocks {
 
   async lockTable(tableId: number, options: LockOptions): Promise<void> {
     await this.#txn.snapshot.read();
+    await this.#confirmBefore([]);
     const ports: FenceLockPorts = {
       router: this.#services.router,
       pause: () => this.#pause(),

@@ -42,6 +42,7 @@ export interface LocalReplicas {
    * there is no such row or no local replica.
    */
   newestLocal(range: RangeId, key: Key): Uint8Array | undefined;
+  hasNewerLocal(range: RangeId, key: Key, ts: Timestamp): boolean;
   leads(range: RangeId): boolean;
   leaseKeys(range: RangeId, keys: readonly Key[], onWanted: () => void): KeyLease | undefined;
   /** Returns the lock queues of the ranges that this node leads. */

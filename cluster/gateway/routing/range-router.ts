@@ -439,6 +439,7 @@ function routed(request: Unrouted, { rangeId, generation }: RangeDescriptor): Ra
         fenceWrites: request.fenceWrites,
         lockedKeys: request.lockedKeys,
         grants: request.grants,
+        optimisticLocks: request.optimisticLocks,
         stagedParts: request.stagedParts,
         anchor: request.anchor,
         participants: request.participants,

@@ -5,8 +5,8 @@
  *
  * 1. If the range already knows the attempt, reply with what it knows (TXN-11).
  * 2. Check the preconditions. The range is the one that the request names. The attempt is not below the outcome
- *    horizon. Its lock grants are still valid, and its schema versions are current. A pipelined statement's predecessor
- *    is in this log (TXN-15).
+ *    horizon. Its lock grants are still valid, its optimistic locks are available (TXN-35), and its schema versions are
+ *   current. A pipelined statement's predecessor is in this log (TXN-15).
  * 3. Run the row programs, which must behave as predicted (TXN-17, commit-programs.ts).
  * 4. Check for conflicts. No other transaction has a pending write to a key that the commit reads or writes, and no
  *    prepare record has read a key that it writes (commit-obstacles.ts). Nothing that it read has a newer version. Rows
@@ -42,6 +42,7 @@ import { isWait, waitUntil } from './commit-job.ts';
 import { findObstacle } from './commit-obstacles.ts';
 import { leaveQueue, runPrograms } from './commit-programs.ts';
 import { isGrantValid } from '../locks/eval-lock.ts';
+import { checkOptimisticLocks } from '../locks/eval-try-lock.ts';
 import {
   areStillUnchanged,
   areUnchanged,
@@ -257,6 +258,8 @@ function checkPreconditions({
     reached('lock: a grant was lost');
     return refused('lockLost');
   }
+  const notAvailable = checkOptimisticLocks(replica, leader, commit);
+  if (notAvailable !== undefined) return notAvailable;
   for (const { tableId, version } of commit.planned) {
     const foundVersion = replica.fences.newest(tableId);
     if (foundVersion !== version) return { kind: 'schemaMismatch', tableId, foundVersion };

@@ -127,6 +127,7 @@ function lockOrWait(
     changed: new Set(),
     taken: [],
     hasWaited: false,
+    hasCollided: false,
   };
   if (request.wait === 'skip') return lockSkippingLocked(job);
   for (let i = 0; i < keys.length; i++) {
@@ -185,6 +186,7 @@ interface LockJob {
   /** The keys that this request has newly locked. */
   readonly taken: Key[];
   readonly hasWaited: boolean;
+  hasCollided: boolean;
   /** The result of validating the earlier reads on disk, and the memtable freeze count when that validation began. */
   readonly disk?: { readonly isSame: boolean; readonly freezes: number };
 }
@@ -271,6 +273,7 @@ async function lockSlow(job: LockJob, first: number): Promise<RangeReply> {
     const { txnId, strength } = request;
     const wanted = { key, txnId, strength };
     const wasHeld = leader.locks.holdsKey(key, txnId);
+    job.hasCollided ||= leader.pending.writerOfKey(key, TS_MAX) === undefined;
     const outcome = await waitInQueue(replica, leader, wanted, deadline, job.cancellation);
     if (outcome === 'timeout') return { kind: 'lockRefused', reason: 'timeout' };
     if (outcome === 'cancelled') return GIVEN_UP;
@@ -477,13 +480,15 @@ function locked(job: LockJob, found: Found): RangeReply {
   const isGather = request.isOpening && isGatherWith(job);
   return {
     kind: 'locked',
-    grant: grantOf(job),
+    grant: grantOf(replica, leader, request.txnId),
     rows,
     newestTs,
     hlc,
     isRevalidated,
     isGather,
     hasWaited: job.hasWaited,
+    hasCollided: job.hasCollided,
+    hasOverlap: leader.hasOtherLockHolder(request.txnId),
     changedKey: found.changedKey,
   };
 }
@@ -497,13 +502,14 @@ function isGatherWith({ replica, request }: LockJob): boolean {
   return clock.isMajorityWith(txnNode(request.txnId)) && clock.reading() !== undefined;
 }
 
-function grantOf({ replica, leader, request }: LockJob): LockGrant {
+export function grantOf(replica: Replica, leader: LeaderState, txnId: TxnId): LockGrant {
   const { rangeId, generation } = replica.state.descriptor;
-  const { term, epoch } = leader.locks.nameOf(request.txnId);
+  const { term, epoch } = leader.locks.nameOf(txnId);
   return { rangeId, generation, term, epoch };
 }
 
 export function releaseLocks(leader: LeaderState, request: ReleaseRequest): RangeReply {
+  leader.closeToLateLocks(request.txnId);
   leader.release(request.txnId);
   return { kind: 'done' };
 }
@@ -514,9 +520,11 @@ export function releaseLocks(leader: LeaderState, request: ReleaseRequest): Rang
  */
 export function unlockKeys(
   replica: Replica,
-  { locks }: LeaderState,
+  leader: LeaderState,
   { txnId, keys, weakened, fences, endsSpans, generation }: UnlockRequest,
 ): RangeReply {
+  const { locks } = leader;
+  leader.closeToLateLocks(txnId);
   if (endsSpans === true) locks.unlockSpans(txnId);
   locks.unlock(txnId, [...keys, ...fences.map((id) => replica.fences.keyOf(id))]);
   for (const { key, strength } of weakened) locks.weaken(txnId, key, strength);

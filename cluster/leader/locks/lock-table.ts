@@ -48,6 +48,7 @@ import type { LockContents, MovedFence } from './lock-export.ts';
  * block the event loop.
  */
 const MANY_LOCKS = 1000;
+const SAMPLED_HOLDERS = 8;
 
 interface Waiting {
   readonly txnId: TxnId;
@@ -427,6 +428,18 @@ export class LockTable {
   isHeldBy(key: Key, txnId: TxnId): boolean {
     if (this.holdsKey(key, txnId)) return true;
     return !this.#spans.isEmpty && this.#spanLocksOn(key).some((span) => span.txnId === txnId);
+  }
+
+  /** Tests the first key of each of a few other transactions, and returns whether `isWanted` accepts one. */
+  hasOtherHolder(txnId: TxnId, isWanted: (key: Key) => boolean): boolean {
+    let count = 0;
+    for (const [holder, { keys }] of this.#txns) {
+      if (holder === txnId) continue;
+      const [first] = keys;
+      if (first !== undefined && isWanted(first)) return true;
+      if (++count === SAMPLED_HOLDERS) break;
+    }
+    return false;
   }
 
   /** Returns whether another transaction holds the key with strength `update`. */

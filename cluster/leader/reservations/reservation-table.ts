@@ -89,18 +89,7 @@ export class ReservationTable {
     if (cancellation?.isCancelled === true) return undefined;
     const sinceMs = this.#env.clock.monotonicMs();
     this.noteProgress(claim.txnId);
-    this.#budget.stepsLeft = FILTER_STEPS_MAX;
-    const waiter: Waiter = {
-      claim,
-      sinceMs,
-      advancedMs: sinceMs,
-      wake: () => undefined,
-      rivals: new Set(),
-      holders: [],
-      behind: undefined,
-      passed: [],
-    };
-    for (const held of this.#granted) if (mayConflict(claim, held)) waiter.rivals.add(held);
+    const waiter = this.#waiterOf(claim, sinceMs);
     if (claim.waitMaxMs === 0 || !this.#isBlocked(waiter, sinceMs)) {
       if (claim.mode !== 'write') this.#grant(claim, sinceMs);
       return undefined;
@@ -117,6 +106,27 @@ export class ReservationTable {
       this.#queue.push(waiter);
       this.recheck();
     });
+  }
+
+  wouldWait(claim: Claim): boolean {
+    const now = this.#env.clock.monotonicMs();
+    return this.#isBlocked(this.#waiterOf(claim, now), now);
+  }
+
+  #waiterOf(claim: Claim, sinceMs: number): Waiter {
+    this.#budget.stepsLeft = FILTER_STEPS_MAX;
+    const waiter: Waiter = {
+      claim,
+      sinceMs,
+      advancedMs: sinceMs,
+      wake: () => undefined,
+      rivals: new Set(),
+      holders: [],
+      behind: undefined,
+      passed: [],
+    };
+    for (const held of this.#granted) if (mayConflict(claim, held)) waiter.rivals.add(held);
+    return waiter;
   }
 
   /** Returns whether the transaction has waited as a writer, and has not finished that write yet. */

@@ -1,7 +1,8 @@
 /** Makes writers wait for reservations (TXN-22): before they lock a row, and before they commit. */
 import type { Cancellation } from '../../../base/cancellation.ts';
+import type { TxnId } from '../../../base/ids.ts';
 import { excludes } from '../../../base/kv/lock-strength.ts';
-import type { LockRequest, RangeReply, Write } from '../../protocol/requests.ts';
+import type { LockRequest, RangeReply, RowLock, Write } from '../../protocol/requests.ts';
 import type { Replica } from '../../replica/replica.ts';
 import type { CommitJob, CommitWait } from '../commit/commit-job.ts';
 import { waitUntil } from '../commit/commit-job.ts';
@@ -43,6 +44,13 @@ export function lockAfterReservations(
     .acquire(claim, cancellation)
     ?.then(() => replica.handle(request, cancellation))
     .finally(() => reservations.remove(claim));
+}
+
+/** Returns whether a request for the lock would wait for a reservation. */
+export function isReserved({ reservations }: LeaderState, txnId: TxnId, lock: RowLock): boolean {
+  if (reservations.isEmpty || !excludes(lock.strength, 'share')) return false;
+  const written = new Map([[lock.key, undefined]]);
+  return reservations.wouldWait(writeClaim(written, { txnId, waitMaxMs: LOCK_WAIT_MAX_MS }));
 }
 
 /**

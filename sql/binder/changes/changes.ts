@@ -173,7 +173,7 @@ function lockMatchingRows(
   if (cursor !== undefined) {
     input = { kind: 'filter', input, condition: isCurrentRow(target.scan, cursor) };
   }
-  const lock = { strength: 'update', wait: 'block', isSkipping: false } as const;
+  const lock = { strength: 'update', wait: 'block', isSkipping: false, isImplicit: true } as const;
   return { kind: 'lock', input, targets: [{ table, tree, keyColumn, ...lock }] };
 }
 

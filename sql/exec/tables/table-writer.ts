@@ -44,6 +44,9 @@ import {
 } from './row-entries.ts';
 import { presumeNewRows } from '../constraints/presumed-constraints.ts';
 
+/** The referenced rows of a larger batch are read with one request for each foreign key. */
+const PREFETCHED_ROWS_MAX = 32;
+
 /** A row that an update moves to another partition, with that partition. */
 export interface MovedRow {
   readonly table: TableDescriptor;
@@ -231,10 +234,10 @@ export class TableWriter {
     // A missing fencing token takes precedence over a duplicate key, and must not wait for a lock.
     if (this.#writes.requireToken !== undefined) yield* wait(this.#writes.requireToken());
     const { claims, owners, failure } = yield* this.#checkRows(rows, areChecked);
-    const first = failure?.row === 0 ? undefined : rows[0];
+    const checked = failure === undefined ? rows : rows.slice(0, failure.row);
     const taken = yield* locks
-      ? this.#read(claims, this.#lockFor(first, true))
-      : this.#readBatch(claims, first);
+      ? this.#read(claims, this.#lockFor(checked, true))
+      : this.#readBatch(claims, checked);
     const lost = firstDuplicateClaim(claims, taken);
     if (lost !== undefined) {
       this.failedRow = owners[lost] ?? 0;
@@ -246,15 +249,21 @@ export class TableWriter {
     }
   }
 
-  /** Returns the options for locking a new row's keys. The same request can fetch the rows that it references. */
-  #lockFor(row: Row | undefined, isClaim: boolean): LockOptions {
+  /**
+   * Returns the options for locking the keys of new rows. The same round trip can fetch the rows that they reference.
+   */
+  #lockFor(rows: readonly Row[], isClaim: boolean): LockOptions {
     const { lock, watcher } = this.#ports;
-    const prefetch = row && watcher && (() => watcher.referencedKeys?.(row) ?? []);
+    const mayPrefetch = watcher !== undefined && rows.length <= PREFETCHED_ROWS_MAX;
+    const prefetch = mayPrefetch
+      ? () => rows.flatMap((row) => watcher.referencedKeys?.(row) ?? [])
+      : undefined;
     return {
       strength: lock.strength,
       wait: lock.wait,
       timeoutMs: lock.timeoutMs,
       isClaim,
+      isImplicit: lock.isImplicit,
       prefetch,
     };
   }
@@ -310,7 +319,7 @@ export class TableWriter {
     locks: boolean,
   ): Steps<RowConflict | undefined> {
     const claims = uniqueKeysOf(this.codec, row);
-    const taken = yield* this.#read(claims, locks ? this.#lockFor(row, false) : undefined);
+    const taken = yield* this.#read(claims, locks ? this.#lockFor([row], false) : undefined);
     const found =
       (yield* this.#excludedBy(row, arbiters)) ??
       conflictAmong(this.codec, claims, taken, arbiters);
@@ -408,20 +417,21 @@ export class TableWriter {
 
   /**
    * Reads the claimed keys of a batch. In a transaction block, the first batch also locks its lowest key, so that
-   * schema changes wait for the transaction. If there are no claims, it locks the key of `row`.
+   * schema changes wait for the transaction. If there are no claims, it locks the key of the first row.
    */
   *#readBatch(
     claims: readonly Key[],
-    row: Row | undefined,
+    batch: readonly Row[],
   ): Steps<readonly (Uint8Array | undefined)[]> {
-    const { txn, lock, isInBlock } = this.#ports;
+    const { txn, isInBlock } = this.#ports;
+    const [row] = batch;
     if (!isInBlock || this.#hasLockedRow || row === undefined) {
       return yield* this.#read(claims, undefined);
     }
     const keys = claims.length === 0 ? [this.codec.primaryKey(row)] : claims;
     const first = keys.reduce((least, key) => (key < least ? key : least));
     const alsoRead = keys.filter((key) => key !== first);
-    const claiming = { ...lock, isClaim: true, alsoRead };
+    const claiming = { ...this.#lockFor(batch, true), alsoRead };
     const rows = yield* wait(txn.lock([first], this.codec.fence, claiming));
     this.#hasLockedRow = true;
     const found = new Map(rows.map(({ key, value }) => [key, value]));

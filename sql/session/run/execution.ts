@@ -53,7 +53,7 @@ export function executionOf(
     txn: ctx.block?.txn,
     openSystemRows: ctx.openSystemRows,
     present: ctx.block?.asOf === undefined ? undefined : presentOf(ctx),
-    lock: lockOptions(ctx),
+    lock: lockOptions(ctx, true),
     isInBlock: ctx.block?.isExplicit === true && !isOneOfMany,
     hasStrictClaims: ctx.settings.chosenIsolation === 'serializable',
     isOneOfMany,
@@ -83,11 +83,15 @@ export function execPorts(ctx: YieldContext & Pick<SessionContext, 'settings'>):
   return { signal, workMemBytes, scratch, pause, slice };
 }
 
-export function lockOptions(ctx: Pick<SessionContext, 'settings'>): LockOptions {
+export function lockOptions(
+  ctx: Pick<SessionContext, 'settings'>,
+  isImplicit = false,
+): LockOptions {
   return {
     strength: 'update',
     wait: 'block',
     timeoutMs: ctx.settings.config.lockTimeoutMs,
+    isImplicit,
   };
 }
 

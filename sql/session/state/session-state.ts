@@ -141,6 +141,12 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
     this.block?.isExplicit !== false &&
     !this.advisory.isInUse &&
     this.settings.show('backdate_commits') === 'on';
+  readonly #mayRunAgain = (): boolean => {
+    const { block } = this;
+    if (block === undefined) return false;
+    if (block.log === undefined) return !block.isExplicit;
+    return block.log.refusal === undefined && this.settings.config.isReplayOn;
+  };
 
   constructor(
     shared: SharedState,
@@ -336,6 +342,7 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
         skipsRowLocks,
         mayBackdate,
         mayPresume,
+        mayRunAgain: this.#mayRunAgain,
       });
     if (this.statement !== undefined) txn.beginStatement(this.statement);
     const catalog = new TxnCatalog(txn, kv, catalogCache, this, asOf !== undefined);

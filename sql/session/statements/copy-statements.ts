@@ -251,7 +251,7 @@ function* writerInto(
   const { txn, isExplicit: isInBlock, changes } = must(ctx.block);
   const shape = { table, supplied: ordinals.map((ordinal) => must(table.columns[ordinal]).name) };
   const shapes = { insert: shape, update: shape };
-  const ports = { txn, lock: lockOptions(ctx), format, shapes, isInBlock };
+  const ports = { txn, lock: lockOptions(ctx, true), format, shapes, isInBlock };
   const writerOf = function* (each: TableDescriptor): Steps<TableWriter> {
     const checks = ctx.related.checksOf(each, format);
     const isWatched = checksNewRows(each) || scope.watches(each);

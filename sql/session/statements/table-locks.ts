@@ -53,6 +53,7 @@ export function* lockTables(
       // The set grows during the loop, as child tables are found.
       const ids = new Set([table.id]);
       for (const tableId of ids) {
+        yield* wait(ctx.shared.kv.contention.noteLocking(tableId, 'explicit'));
         yield* wait(txn.lockTable(tableId, how));
         block.tableLocks = [...block.tableLocks, { tableId, mode: lockModeName(statement.mode) }];
         const locked = yield* block.catalog.byId(tableId);

@@ -20,6 +20,7 @@ function tableWith(fields: Partial<TableRecord>): TableRecord {
   return {
     until: {},
     deferredUntilMs: 0,
+    freeOverlaps: 0,
     reserved: NO_OUTCOMES,
     suspended: NO_OUTCOMES,
     ...fields,

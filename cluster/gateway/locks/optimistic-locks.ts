@@ -1,0 +1,344 @@
+/**
+ * Optimistic locks (TXN-35): row locks that a transaction has requested without waiting for the reply. A statement that
+ * writes to an uncontended table reads its rows from the snapshot, casts a `tryLock` request, and continues. The
+ * prepare then checks the locks, and validates the rows like any other read.
+ *
+ * A transaction *confirms* its optimistic locks before it waits for any other lock, before a replay, and when a prepare
+ * is refused because of one. That takes one round trip, and turns them into ordinary locks. If one is not available,
+ * the transaction releases that lock and the later ones, and waits for them in statement order. So transactions that
+ * lock rows in the same order still cannot deadlock.
+ *
+ * This class also reports to the contention tracker, which decides which tables are uncontended (contention-policy.ts).
+ */
+import { must } from '../../../base/assert.ts';
+import type { Cancellation } from '../../../base/cancellation.ts';
+import type { TxnId } from '../../../base/ids.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import { allEnded, isPromise } from '../../../base/maybe-promise.ts';
+import { reached } from '../../../base/sim-hooks/probe.ts';
+import type { Key } from '../../../base/span.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
+import { SINCE } from '../../../base/version.ts';
+import type { LockOptions, TableFence } from '../../../base/kv/kv-client.ts';
+import type { LockStrength } from '../../../base/kv/lock-strength.ts';
+import { includes } from '../../../base/kv/lock-strength.ts';
+import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
+import type { LockedReply, RowLock, TryLockRequest } from '../../protocol/requests.ts';
+import type { TxnEnd } from '../contention-gate.ts';
+import type { ReadSet } from '../reads/read-set.ts';
+import type { TxnSnapshot } from '../reads/txn-snapshot.ts';
+import type { TxnServices } from '../txn-services.ts';
+import { REQUEST_TIMEOUT_MS } from '../txn-services.ts';
+import type { Grants } from './grants.ts';
+import { unlock } from './unlock.ts';
+
+/** The limit on a transaction's unconfirmed locks. It keeps the prepare small, and the leader's check short. */
+const OPTIMISTIC_LOCKS_MAX = 256;
+/**
+ * An older transaction waits for its locks. Its snapshot is more likely to be outdated, a round trip adds little to its
+ * duration, and its client may be a person who expects to see the wait.
+ */
+const OPTIMISTIC_AGE_MAX_MS = 1000;
+const NO_TABLES: readonly number[] = [];
+
+export interface OptimisticTxn {
+  readonly txnId: TxnId;
+  readonly snapshot: TxnSnapshot;
+  readonly grants: Grants;
+  readonly reads: ReadSet;
+  readonly cancellation: Cancellation;
+  /** The monotonic time at which the transaction began. */
+  readonly beganMs: number;
+  /** Returns whether a serialization conflict would lead to a retry or a replay, and not to an error at once. */
+  mayRunAgain(): boolean;
+  /** Throws `cancelled` if the transaction has ended. */
+  checkActive(): void;
+}
+
+/** Waits for a lock with an ordinary request. Resolves to false if its row or table has changed since the snapshot. */
+export type WaitForLock = (lock: RowLock, table: TableFence) => Promise<boolean>;
+
+interface Unconfirmed extends RowLock {
+  readonly table: TableFence;
+  readonly isClaim: boolean;
+}
+
+export class OptimisticLocks {
+  readonly #services: TxnServices;
+  readonly #txn: OptimisticTxn;
+  /** In the order in which they were requested. */
+  #unconfirmed: Map<Key, Unconfirmed> | undefined;
+  /** The tables in which the transaction has requested implicit locks of either kind. */
+  readonly #tables: number[] = [];
+  /** A table in which an optimistic lock was not available, or its row had changed. */
+  #failedTable: number | undefined;
+  /** Whether another open transaction has held row locks at the same time as this one. */
+  #hasOverlap = false;
+  #isStopped = false;
+
+  constructor(services: TxnServices, txn: OptimisticTxn) {
+    this.#services = services;
+    this.#txn = txn;
+  }
+
+  get isEmpty(): boolean {
+    return this.#unconfirmed === undefined;
+  }
+
+  get unconfirmed(): readonly RowLock[] | undefined {
+    return this.#unconfirmed && [...this.#unconfirmed.values()];
+  }
+
+  has(key: Key): boolean {
+    return this.#unconfirmed?.has(key) === true;
+  }
+
+  /** Returns whether all the keys have an optimistic lock of at least this strength. */
+  hasAll(keys: readonly Key[], strength: LockStrength): boolean {
+    const unconfirmed = this.#unconfirmed;
+    if (unconfirmed === undefined) return false;
+    return keys.every((key) => includes(unconfirmed.get(key)?.strength, strength));
+  }
+
+  /** Returns whether these keys of the table may get optimistic locks. */
+  mayAdd(keys: readonly Key[], tableId: number, options: LockOptions): boolean {
+    const { contention, shortcuts, version, env } = this.#services;
+    const { grants, snapshot, beganMs } = this.#txn;
+    // A session with a `lock_timeout` expects the error from the statement that would wait.
+    if (this.#isStopped || options.wait !== 'block' || options.timeoutMs > 0) return false;
+    if (!shortcuts['optimistic-locks'] || version.current < SINCE.optimisticLocks) return false;
+    if (!contention.locksOptimistically(tableId) || snapshot.isPinned) return false;
+    if ((this.#unconfirmed?.size ?? 0) + keys.length > OPTIMISTIC_LOCKS_MAX) return false;
+    if (env.clock.monotonicMs() - beganMs > OPTIMISTIC_AGE_MAX_MS) return false;
+    // Releasing an optimistic lock must not release one that the transaction already had.
+    const isUpgrade = (key: Key): boolean =>
+      grants.locks.has(key) && !includes(this.#unconfirmed?.get(key)?.strength, options.strength);
+    return !keys.some(isUpgrade) && !grants.needsSpans(keys) && this.#txn.mayRunAgain();
+  }
+
+  /**
+   * Returns whether the optimistic locks must be confirmed before an ordinary request for these keys. The order of
+   * locks on new rows does not matter, because other transactions rarely wait for them.
+   */
+  mustPrecede(keys: readonly Key[], isClaim: boolean): boolean {
+    const unconfirmed = this.#unconfirmed;
+    if (unconfirmed === undefined) return false;
+    if (keys.some((key) => unconfirmed.has(key))) return true;
+    if (!isClaim) for (const lock of unconfirmed.values()) if (!lock.isClaim) return true;
+    return false;
+  }
+
+  /**
+   * Requests the locks without waiting. Returns false if this node can tell that one is not available, or that its row
+   * has changed since the snapshot `ts`. The caller must then make an ordinary request.
+   */
+  add(keys: readonly Key[], table: TableFence, options: LockOptions, ts: Timestamp): boolean {
+    const { router, replicas, self, env } = this.#services;
+    const { txnId } = this.#txn;
+    const { strength, isClaim = false } = options;
+    const fresh = keys.filter((key) => !this.has(key));
+    const groups = this.#byRange(fresh.map((key) => ({ key, strength, table, isClaim })));
+    for (const [{ rangeId }, locks] of groups) {
+      if (locks.some(({ key }) => replicas.hasNewerLocal(rangeId, key, ts))) return false;
+    }
+    for (const [range, locks] of groups) {
+      const { rangeId, generation } = range;
+      this.#record(range, locks);
+      for (const lock of locks) (this.#unconfirmed ??= new Map()).set(lock.key, lock);
+      env.counters.locksOptimistic += locks.length;
+      const request = {
+        kind: 'tryLock',
+        rangeId,
+        generation,
+        txnId,
+        locks,
+        isAwaited: false,
+      } as const;
+      if (router.leaderOf(rangeId) !== self) router.cast(request);
+      else if (!this.#tryHere(range, request)) return this.#giveUp(fresh, groups.size);
+    }
+    return true;
+  }
+
+  /**
+   * Leaves the keys to an ordinary request. One leader has taken a prefix of them, which the request can continue. With
+   * several leaders, the locks may be out of order, and must be confirmed first.
+   */
+  #giveUp(keys: readonly Key[], rangeCount: number): false {
+    if (rangeCount === 1) for (const key of keys) this.#remove(key);
+    return false;
+  }
+
+  #tryHere(range: RangeDescriptor, request: TryLockRequest): boolean {
+    const sent = this.#services.router.sendOnce(range, request, { timeoutMs: REQUEST_TIMEOUT_MS });
+    return !isPromise(sent) && sent.kind === 'reply' && sent.reply.kind === 'done';
+  }
+
+  /**
+   * Takes ordinary locks if they are free, in all ranges at once. The request needs no snapshot. Resolves to the
+   * replies, or to false if a lock was not available.
+   */
+  tryAll(
+    keys: readonly Key[],
+    table: TableFence,
+    { strength, isClaim = false }: LockOptions,
+  ): Promise<readonly LockedReply[] | false> {
+    const locks = keys.map((key) => ({ key, strength, table, isClaim }));
+    for (const lock of locks) (this.#unconfirmed ??= new Map()).set(lock.key, lock);
+    const rangeCount = this.#byRange(locks).size;
+    return this.#tryUnconfirmed().then((replies) =>
+      this.#unconfirmed === undefined ? replies : this.#giveUp(keys, rangeCount),
+    );
+  }
+
+  /**
+   * Turns the optimistic locks into ordinary ones, and waits for those that are not available. Resolves to a key that
+   * the transaction has read and that has changed since the snapshot, if it finds one.
+   */
+  async confirm(waitFor: WaitForLock): Promise<Key | undefined> {
+    const tables = new Map(this.#unconfirmed);
+    const replies = await this.#tryUnconfirmed();
+    const { snapshot, txnId } = this.#txn;
+    const newer = replies.find(({ newestTs }) => newestTs > must(snapshot.ts));
+    let changedKey = newer?.changedKey;
+    const left = [...(this.#unconfirmed?.values() ?? [])];
+    if (left.length > 0) {
+      reached('lock: an optimistic lock was not available');
+      this.stop();
+      const keys = left.map(({ key }) => key);
+      await unlock(this.#services.router, txnId, { keys, weakened: [], fences: [], spans: [] });
+    }
+    for (const lock of left) {
+      if (!(await waitFor(lock, lock.table))) changedKey ??= lock.key;
+      this.#remove(lock.key);
+    }
+    if (changedKey === undefined || !this.#txn.reads.has(changedKey)) return undefined;
+    this.#noteFailure(must(tables.get(changedKey)).table.tableId);
+    return changedKey;
+  }
+
+  /** Asks all leaders at once, and confirms the locks that precede the first one that is not available. */
+  async #tryUnconfirmed(): Promise<readonly LockedReply[]> {
+    const { router } = this.#services;
+    const { txnId, grants, cancellation } = this.#txn;
+    const all = [...(this.#unconfirmed?.values() ?? [])];
+    const groups = [...this.#byRange(all)];
+    const options = { timeoutMs: REQUEST_TIMEOUT_MS, cancellation };
+    const replies = await router.together(() =>
+      allEnded(
+        groups.map(async ([range, locks]) => {
+          this.#record(range, locks);
+          try {
+            const request = { kind: 'tryLock', txnId, locks, isAwaited: true } as const;
+            return await router.send(range, request, options);
+          } catch (error) {
+            grants.noteUnanswered();
+            throw error;
+          }
+        }),
+      ),
+    );
+    this.#txn.checkActive();
+    const granted = new Map<Key, readonly [RangeDescriptor, LockedReply]>();
+    for (const [i, [range, locks]] of groups.entries()) {
+      const reply = must(replies[i]);
+      if (reply.kind === 'locked') for (const { key } of locks) granted.set(key, [range, reply]);
+    }
+    for (const { key } of all) {
+      const [range, reply] = granted.get(key) ?? [];
+      if (range === undefined || reply === undefined) break;
+      grants.keep(reply.grant, range, { keys: [key], fenceLocks: NO_TABLES });
+      this.#remove(key);
+    }
+    return replies.filter((reply) => reply.kind === 'locked');
+  }
+
+  #byRange(locks: readonly Unconfirmed[]): ReadonlyMap<RangeDescriptor, readonly Unconfirmed[]> {
+    const groups = new Map<RangeDescriptor, Unconfirmed[]>();
+    for (const lock of locks) {
+      const range = this.#services.router.find(lock.key);
+      const group = groups.get(range);
+      if (group === undefined) groups.set(range, [lock]);
+      else group.push(lock);
+    }
+    return groups;
+  }
+
+  /** Records the locks before they are requested, so that the end of the transaction releases them. */
+  #record({ rangeId }: RangeDescriptor, locks: readonly RowLock[]): void {
+    const { txnId, grants } = this.#txn;
+    this.#txn.checkActive();
+    for (const { key, strength } of locks) {
+      const isFirst = grants.recordRequest(rangeId, {
+        keys: [key],
+        strength,
+        fenceLocks: NO_TABLES,
+      });
+      if (isFirst) this.#services.census.enter(txnId, grants);
+    }
+  }
+
+  #remove(key: Key): void {
+    this.#unconfirmed?.delete(key);
+    if (this.#unconfirmed?.size === 0) this.#unconfirmed = undefined;
+  }
+
+  /** Takes no further optimistic locks. A leader ignores them once it has released any lock of the transaction. */
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  /** Forgets the locks that a rollback to a savepoint has released. */
+  dropReleased(): void {
+    this.stop();
+    for (const key of this.#unconfirmed?.keys() ?? []) {
+      if (!this.#txn.grants.locks.has(key)) this.#remove(key);
+    }
+  }
+
+  /* ---------- reports to the contention tracker ---------- */
+
+  /**
+   * Reports a lock request before it is made. Returns a promise if the request must wait until the other nodes have
+   * stopped taking optimistic locks in the table.
+   */
+  noteRequest(tableId: number, isImplicit: boolean): MaybePromise<void> {
+    const { contention } = this.#services;
+    if (!isImplicit) return contention.noteLocking(tableId, 'explicit');
+    if (this.#tables.includes(tableId)) return undefined;
+    this.#txn.checkActive();
+    if (this.#tables.push(tableId) === 1) contention.openWriters++;
+    this.#hasOverlap ||= contention.openWriters > 1;
+    return this.#hasOverlap ? contention.noteLocking(tableId, 'overlap') : undefined;
+  }
+
+  /** Reports what an ordinary request has found. Returns a promise like `noteRequest`. */
+  noteReply(tableId: number, reply: LockedReply, isNewer: boolean): MaybePromise<void> {
+    const { contention } = this.#services;
+    // The caller holds a lock that others want, so it does not wait for the other nodes here.
+    if (isNewer || reply.hasCollided === true) void contention.noteLocking(tableId, 'collision');
+    if (reply.hasOverlap !== true) return undefined;
+    this.#hasOverlap = true;
+    return contention.noteLocking(tableId, 'overlap');
+  }
+
+  /** Reports that a commit was refused because of the optimistic lock on `key`. */
+  noteRefusal(key: Key): void {
+    this.#noteFailure(must(this.#unconfirmed?.get(key)).table.tableId);
+  }
+
+  #noteFailure(tableId: number): void {
+    if (this.#failedTable === undefined) this.#services.env.counters.txnsOptimisticFailed++;
+    this.#failedTable = tableId;
+    this.stop();
+    void this.#services.contention.noteLocking(tableId, 'collision');
+  }
+
+  noteEnd(outcome: TxnEnd): void {
+    const { contention } = this.#services;
+    if (this.#tables.length > 0) contention.openWriters--;
+    if (outcome === 'committed') for (const id of this.#tables) contention.noteLocksFree(id);
+    else if (outcome === 'aborted' && this.#failedTable !== undefined)
+      void contention.noteLocking(this.#failedTable, 'abort');
+  }
+}

@@ -1,0 +1,109 @@
+/**
+ * The leader's side of optimistic locks (TXN-35, gateway/locks/optimistic-locks.ts). A `tryLock` request takes locks
+ * that are free, and never queues for one. A prepare checks that no other transaction has locked or reserved those
+ * rows.
+ *
+ * A gateway does not wait for the first `tryLock` of a row, so that request can arrive after the prepare or the release
+ * that follows it. The leader then ignores it, because nothing would release the lock until the next census.
+ */
+import type { TxnId } from '../../../base/ids.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import { isBroken } from '../../../base/sim-hooks/mutant.ts';
+import { reached } from '../../../base/sim-hooks/probe.ts';
+import type { Key } from '../../../base/span.ts';
+import { pointSpan } from '../../../base/span.ts';
+import { TS_MAX, TS_ZERO, maxTimestamp } from '../../../base/timestamp.ts';
+import { tableIdOf } from '../../../base/kv/keyspace.ts';
+import type {
+  PrepareRequest,
+  RangeReply,
+  RowLock,
+  TryLockRequest,
+} from '../../protocol/requests.ts';
+import type { Replica } from '../../replica/replica.ts';
+import type { LeaderState } from '../leader-state.ts';
+import { moved, readConflict } from '../replies.ts';
+import { isReserved } from '../reservations/reservation-waits.ts';
+import { grantOf } from './eval-lock.ts';
+
+const DONE: RangeReply = { kind: 'done' };
+const NOT_AVAILABLE: RangeReply = { kind: 'lockRefused', reason: 'notAvailable' };
+
+/** Takes the locks in order, up to the first one that is not free. */
+export function tryLock(
+  replica: Replica,
+  leader: LeaderState,
+  request: TryLockRequest,
+): MaybePromise<RangeReply> {
+  const { txnId, locks, isAwaited } = request;
+  if (!isAwaited && !isBroken('TXN-35 late') && leader.isClosedToLateLocks(txnId)) {
+    reached('lock: an optimistic lock arrived too late');
+    return DONE;
+  }
+  for (const { key } of locks) if (!replica.owns(key)) return moved(replica);
+  if (!leader.reservations.isEmpty) leader.reservations.noteProgress(txnId);
+  for (const lock of locks) {
+    if (!isAvailable(replica, leader, txnId, lock)) {
+      // The client may already know that the holder has committed.
+      const holder = isAwaited ? leader.pending.writerOfKey(lock.key, TS_MAX) : undefined;
+      if (holder === undefined) return NOT_AVAILABLE;
+      return replica.waitForHolder(holder).then(() => {
+        return leader.isClosedToLateLocks(txnId)
+          ? NOT_AVAILABLE
+          : replica.handle(request, undefined);
+      });
+    }
+    const fence = claimedFenceOf(replica, leader, lock.key);
+    if (fence !== undefined) leader.locks.tryAcquire(fence, txnId, 'share');
+    leader.locks.tryAcquire(lock.key, txnId, lock.strength);
+  }
+  if (!isAwaited) return DONE;
+  let newestTs = TS_ZERO;
+  let changedKey: Key | undefined;
+  for (const { key } of locks) {
+    const pending = leader.pending.writersOf(pointSpan(key), TS_MAX).map(({ ts }) => ts);
+    const ts = pending.reduce(maxTimestamp, replica.host.mvcc.newest(key)?.ts ?? TS_ZERO);
+    if (ts > newestTs) [newestTs, changedKey] = [ts, key];
+  }
+  return {
+    kind: 'locked',
+    grant: grantOf(replica, leader, txnId),
+    rows: [],
+    newestTs,
+    hlc: TS_ZERO,
+    isRevalidated: false,
+    isGather: false,
+    hasWaited: false,
+    hasOverlap: leader.hasOtherLockHolder(txnId),
+    changedKey,
+  };
+}
+
+/** Returns the refusal of a prepare, if one of its optimistic locks is not available. */
+export function checkOptimisticLocks(
+  replica: Replica,
+  leader: LeaderState,
+  { txnId, optimisticLocks }: Pick<PrepareRequest, 'txnId' | 'optimisticLocks'>,
+): RangeReply | undefined {
+  if (optimisticLocks === undefined) return undefined;
+  leader.closeToLateLocks(txnId);
+  if (isBroken('TXN-35')) return undefined;
+  const taken = optimisticLocks.find((lock) => !isAvailable(replica, leader, txnId, lock));
+  return taken === undefined ? undefined : readConflict(taken.key);
+}
+
+/** Returns whether the transaction holds the lock, or an ordinary request would get it without waiting. */
+function isAvailable(replica: Replica, leader: LeaderState, txnId: TxnId, lock: RowLock): boolean {
+  const { locks } = leader;
+  const fence = claimedFenceOf(replica, leader, lock.key);
+  if (fence !== undefined && !locks.isFree(fence, txnId, 'share')) return false;
+  if (!locks.isFree(lock.key, txnId, lock.strength)) return false;
+  return locks.holdsKey(lock.key, txnId) || !isReserved(leader, txnId, lock);
+}
+
+/** Returns the schema fence of the key's table, if some transaction holds or awaits a lock on that fence. */
+function claimedFenceOf(replica: Replica, { locks }: LeaderState, key: Key): Key | undefined {
+  const tableId = locks.hasClaims ? tableIdOf(key) : undefined;
+  const fence = tableId === undefined ? undefined : replica.fences.keyOf(tableId);
+  return fence !== undefined && locks.isClaimed(fence) ? fence : undefined;
+}
