@@ -51,6 +51,8 @@ describe('a statement whose keys lie in several ranges', () => {
   it.each([
     ['INSERT INTO users VALUES (#1, #1, 3)', 0],
     ['INSERT INTO users VALUES (#2, #2, 1, #3), (#3, #3, 3, NULL) RETURNING id', 0],
+    ['INSERT INTO notes VALUES (1, #1, 1), (2, #1, 2), (3, #1, 3)', 0],
+    ['INSERT INTO notes VALUES (3, #4, 3)', 0],
     ['UPDATE users SET email = #4, team = 1 WHERE id = #1', 1],
     ['INSERT INTO users VALUES (#5, #5, 1) ON CONFLICT (id) DO UPDATE SET n = 2', 1],
   ])('reads only the row that it changes: %s', async (text, locks) => {
