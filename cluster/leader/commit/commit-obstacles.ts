@@ -13,6 +13,7 @@ import { waitUntil } from './commit-job.ts';
 import { waitInQueue } from '../locks/eval-lock.ts';
 import type { PendingCommit } from './pending-writes.ts';
 import { readConflict, refused } from '../replies.ts';
+import { isPromise, type MaybePromise } from '../../../base/maybe-promise.ts';
 
 /**
  * How long a commit waits for a schema change if its transaction may hold locks, and so could be part of a deadlock.
@@ -58,6 +59,20 @@ export function findObstacle(
     if (holder !== undefined) return waitOrRefuse(job, holder);
   }
   return undefined;
+}
+
+/**
+ * Turns a schema mismatch into a wait if the table's fence has a pending write. The gateway may have planned with a
+ * change that is committed, but not yet resolved here. No read has waited for it if the commit's writes are blind.
+ */
+export function waitForPlannedFence(
+  job: CommitJob,
+  refusal: MaybePromise<RangeReply>,
+): CommitWait | undefined {
+  if (isPromise(refusal) || refusal.kind !== 'schemaMismatch') return undefined;
+  const holder = job.leader.pending.writerOfKey(job.replica.fences.keyOf(refusal.tableId), TS_MAX);
+  const step = holder && waitOrRefuse(job, holder);
+  return step?.kind === 'wait' ? step : undefined;
 }
 
 /**

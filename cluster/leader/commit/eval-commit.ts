@@ -39,7 +39,7 @@ import { isValidAt, keepRecordOfReads, withBackdateHint } from './backdated-comm
 import { proposeCommit } from './commit-entry.ts';
 import type { CommitJob, CommitStep, CommitWait, Footprint } from './commit-job.ts';
 import { isWait, waitUntil } from './commit-job.ts';
-import { findObstacle } from './commit-obstacles.ts';
+import { findObstacle, waitForPlannedFence } from './commit-obstacles.ts';
 import { leaveQueue, runPrograms } from './commit-programs.ts';
 import { isGrantValid } from '../locks/eval-lock.ts';
 import { checkOptimisticLocks } from '../locks/eval-try-lock.ts';
@@ -145,7 +145,7 @@ export async function commitAfter(job: CommitJob, first: CommitWait): Promise<Ra
  */
 function tryCommit(job: CommitJob, diskFreezes: number | undefined): CommitStep {
   const refusal = knownAttempt(job) ?? checkPreconditions(job);
-  if (refusal !== undefined) return refusal;
+  if (refusal !== undefined) return waitForPlannedFence(job, refusal) ?? refusal;
   const footprint = footprintOf(job);
   if (footprint === undefined) return refused('stagedLost');
   const changes = runPrograms(job);
