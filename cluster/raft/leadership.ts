@@ -277,6 +277,15 @@ export class Leadership {
     return true;
   }
 
+  /** Ends the delay of a spare voter that has not been sent the entry at `index`. Returns whether there was one. */
+  endDelay(peer: NodeId, index: number): boolean {
+    const progress = this.progressOf(peer);
+    if (progress?.state !== 'replicate' || progress.next > index) return false;
+    progress.appendedAt = Number.NEGATIVE_INFINITY;
+    this.wantsAppends = true;
+    return true;
+  }
+
   sendAppends(sending: SendContext): void {
     this.wantsAppends = false;
     let promptCount = 0;

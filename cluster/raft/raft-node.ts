@@ -344,6 +344,11 @@ export class RaftNode {
     return this.#leadership?.expedite(peer) ?? false;
   }
 
+  /** On the leader, sends `peer` the entries up to `index` if they are being held back. Returns whether they were. */
+  endDelay(peer: NodeId, index: number): boolean {
+    return this.#leadership?.endDelay(peer, index) ?? false;
+  }
+
   /** On the leader, returns whether `peer` may call `commitWithLeader` for this entry (RAFT-7). */
   isLeftTo(peer: NodeId, index: number): boolean {
     return this.#leadership?.isLeftTo(peer, index) ?? false;

@@ -66,7 +66,10 @@ export class RangeCloser {
         if (group.raft.leader === from || isBroken('TXN-29'))
           followed.push({ rangeId, term: group.raft.term });
         const range = closeForVoter(group.replica, from, ts, ranges === request.needed);
-        if (range !== undefined) closed.push(range);
+        if (range === undefined) continue;
+        closed.push(range);
+        // The gateway may be a spare voter. Its missing entries leave in the same frame as this reply.
+        if (group.raft.endDelay(from, range.index)) group.replica.host.wake(rangeId);
       }
     }
     return { ts, highestSeen, closed, followed };

@@ -108,6 +108,20 @@ describe('on three nodes', () => {
     expect(await roundTrips(at, reader, BOTH)).toBe(1);
   });
 
+  it('a voter outside the majority gets the committed entries with the reply', async () => {
+    const at = await start();
+    const reader = await warmClient(at, 3);
+    const writer = await warmClient(at, 1);
+    at.cluster.net.faults = { ...at.cluster.net.faults, delayMinMs: 0.1, delayMaxMs: 0.1 };
+    await at.setting.all(writer, Array<string>(3).fill('update t set n = n + 1 where id = 10'));
+    const lastIndex = (id: number) => must(at.replica(id, LEFT)).raft.lastIndex;
+    expect(lastIndex(3)).toBeLessThan(lastIndex(1));
+    const counts = await at.setting.counted(3, async () => {
+      expect(await reader.run(ONLY_LEFT)).toBe('BEGIN; SELECT 1 5; COMMIT');
+    });
+    expect(counts).toMatchObject({ rangeReadsRemote: 0, rangeReadsSettled: 1 });
+  });
+
   it('a stalled node delays no transaction that does not need it', async () => {
     const at = await start();
     const client = await warmClient(at, 3);
