@@ -1,15 +1,15 @@
 /**
- * Partition plans. A statement on a partitioned table often uses a single partition, which its parameters determine, as
- * in `WHERE tenant = $1`. It can then run with a plan for that partition alone, and gets the row program or the latest
- * read that it would have on an ordinary table. Names, privileges, defaults and policies remain those of the parent,
- * because the partition replaces the parent only after the statement has been bound.
+ * Partition plans. A statement often uses a single partition of each partitioned table, which its parameters determine,
+ * as in `WHERE tenant = $1`. It can then run with a plan for those partitions alone, and gets the row program, latest
+ * read or batched join that it would have on ordinary tables. Names, privileges, defaults and policies remain those of
+ * the parent, because a partition replaces its parent only after the statement has been bound.
  */
 import { must } from '../../base/assert.ts';
 import type { Change, InsertChange } from '../algebra/change.ts';
 import { stepsOfChange } from '../algebra/change-parts.ts';
 import { mentionsCtid } from '../algebra/ctid.ts';
-import type { Rel, ScanRel } from '../algebra/rel.ts';
-import { outputColumns } from '../algebra/rel.ts';
+import type { LockTarget, Rel, ScanRel } from '../algebra/rel.ts';
+import { outputColumns, outputIds } from '../algebra/rel.ts';
 import type { Scalar } from '../algebra/scalar.ts';
 import {
   columnsIn,
@@ -17,6 +17,7 @@ import {
   isImmutable,
   isSettingChange,
   mapInputs,
+  mapScalars,
   mayWait,
   relsIn,
   rewriteScalar,
@@ -42,35 +43,57 @@ import { conjunctsOf } from '../optimize/conditions.ts';
 import { BY_SLOT } from '../programs/slot-expressions.ts';
 import type { Datum } from '../types/datum.ts';
 import { pruning } from './build/prune-partitions.ts';
+import { tableOf } from './changes/change-plan.ts';
 import { rowSourceOf } from './programs/row-source.ts';
 
-/** Returns the only partition that an execution uses, or undefined if the statement's own plan must run. */
-export type PartitionChoice = (parameters: readonly Datum[]) => TableDescriptor | undefined;
+/**
+ * Returns the partitions that an execution uses, one for each table that a partition plan replaces. Returns undefined
+ * if the statement's own plan must run.
+ */
+export type PartitionChoice = (
+  parameters: readonly Datum[],
+) => readonly TableDescriptor[] | undefined;
 
-/** Returns the position of the only partition that an execution uses. */
+/** Returns the position of the only partition that one use of a table needs. */
 type Router = (frame: ScalarFrame) => number | undefined;
 
-/** Returns undefined if the optimized statement `rel` can never have a partition plan. */
+type TableUse = ScanRel | InsertChange;
+
+/**
+ * Returns undefined if the optimized statement `rel` can never have a partition plan. A table is replaced only if all
+ * its uses are restricted to the same partition. The result then cannot depend on its other partitions.
+ */
 export function partitionChoiceOf(ctx: BindContext, rel: Rel): PartitionChoice | undefined {
-  const target = targetOf(ctx, rel);
-  const tree = target?.tree;
-  if (target === undefined || tree === undefined) return undefined;
-  const route = target.kind === 'insert' ? insertRouter(target) : scanRouter(target, rel);
-  if (route === undefined) return undefined;
-  const change = rel.kind === 'change' ? rel.change : undefined;
-  const partitions = tree.children.map((child) =>
-    canReplace(child, tree.table, change) ? child.table : undefined,
-  );
+  const tables = [...usesOf(ctx, rel)].flatMap(([tree, uses]) => {
+    const routers = uses.flatMap(
+      (use) => (use.kind === 'insert' ? insertRouter(use) : scanRouter(use, rel)) ?? [],
+    );
+    const partitions = tree.children.map((child) =>
+      canReplace(child, tree.table, rel) ? child.table : undefined,
+    );
+    const isRouted =
+      routers.length === uses.length && partitions.some((each) => each !== undefined);
+    return isRouted ? { routers, partitions } : [];
+  });
+  if (tables.length === 0) return undefined;
   return (parameters) => {
+    const frame = {
+      execution: undefined,
+      parameters,
+      ctx: FOLD_CONTEXT,
+      outer: NO_ROW,
+      memo: NO_MEMO,
+    };
+    const chosen: TableDescriptor[] = [];
     try {
-      const frame = {
-        execution: undefined,
-        parameters,
-        ctx: FOLD_CONTEXT,
-        outer: NO_ROW,
-        memo: NO_MEMO,
-      };
-      return partitions[route(frame) ?? -1];
+      for (const { routers, partitions } of tables) {
+        const position = must(routers[0])(frame);
+        const partition = partitions[position ?? -1];
+        if (partition === undefined) return undefined;
+        if (routers.some((route, i) => i > 0 && route(frame) !== position)) return undefined;
+        chosen.push(partition);
+      }
+      return chosen;
     } catch (error) {
       // The statement's own plan reports the error.
       if (error instanceof SqlError) return undefined;
@@ -80,66 +103,83 @@ export function partitionChoiceOf(ctx: BindContext, rel: Rel): PartitionChoice |
 }
 
 /**
- * Replaces the partitioned table of a bound statement with the partition that its `PartitionChoice` returned. Changes
+ * Replaces the partitioned tables of a bound statement with the partitions that its `PartitionChoice` returned. Changes
  * nothing if the schema has changed since then.
  */
-export function onPartition(ctx: BindContext, root: Rel, table: TableDescriptor | undefined): Rel {
-  const tree = table && targetOf(ctx, root)?.tree;
-  const member = tree?.children.find((child) => child.table === table);
-  const change = root.kind === 'change' ? root.change : undefined;
-  if (!table || !tree || !member || !canReplace(member, tree.table, change)) return root;
-  const partition = { table, tree: undefined, routedFrom: tree.table };
-  const scanOf = (scan: ScanRel): ScanRel => ({
-    ...scan,
-    ...partition,
-    alias: scan.alias === scan.table.name ? table.name : scan.alias,
-  });
-  const changeOf = (each: Change): Change => {
-    if (each.kind !== 'insert') return { ...each, scan: scanOf(each.scan) };
-    const rule = each.onConflict;
-    const arbiters = rule?.arbiters && new Set(arbitersIn(table, each));
-    return { ...each, ...partition, onConflict: rule && { ...rule, arbiters } };
+export function onPartitions(
+  ctx: BindContext,
+  root: Rel,
+  partitions: readonly TableDescriptor[] | undefined,
+): Rel {
+  if (partitions === undefined) return root;
+  const chosen = new Map<Member | undefined, TableDescriptor>();
+  for (const tree of usesOf(ctx, root).keys()) {
+    const member = tree.children.find(({ table }) => partitions.includes(table));
+    if (member !== undefined && canReplace(member, tree.table, root))
+      chosen.set(tree, member.table);
+  }
+  if (chosen.size !== partitions.length) return root;
+  const scanOf = (scan: ScanRel): ScanRel => {
+    const table = chosen.get(scan.tree);
+    if (table === undefined) return scan;
+    const alias = scan.alias === scan.table.name ? table.name : scan.alias;
+    return { ...scan, table, alias, tree: undefined, routedFrom: scan.table };
+  };
+  const changeOf = (change: Change): Change => {
+    if (change.kind !== 'insert') return { ...change, scan: scanOf(change.scan) };
+    const table = chosen.get(change.tree);
+    if (table === undefined) return change;
+    const rule = change.onConflict;
+    const arbiters = rule?.arbiters && new Set(arbitersIn(table, change));
+    const onConflict = rule && { ...rule, arbiters };
+    return { ...change, table, tree: undefined, routedFrom: change.table, onConflict };
+  };
+  const targetOf = (target: LockTarget): LockTarget => {
+    const table = chosen.get(target.tree);
+    return table === undefined ? target : { ...target, table, tree: undefined };
   };
   const rewrite = (given: Rel): Rel => {
-    const rel = mapInputs(given, rewrite);
+    const rel = mapScalars(mapInputs(given, rewrite), (each) =>
+      rewriteScalar(each, () => undefined, rewrite),
+    );
     if (rel.kind === 'scan') return scanOf(rel);
     if (rel.kind === 'change') return { ...rel, change: changeOf(rel.change) };
-    if (rel.kind !== 'lock') return rel;
-    return { ...rel, targets: rel.targets.map((each) => ({ ...each, table, tree: undefined })) };
+    return rel.kind === 'lock' ? { ...rel, targets: rel.targets.map(targetOf) } : rel;
   };
   return rewrite(root);
 }
 
-/** Returns the statement's only use of a table, if that is a partitioned table and the statement is simple enough. */
-function targetOf(ctx: BindContext, root: Rel): ScanRel | InsertChange | undefined {
+/** Returns the uses of each partitioned table that could be replaced. There are none unless the statement is simple. */
+function usesOf(ctx: BindContext, root: Rel): ReadonlyMap<Member, readonly TableUse[]> {
   const parts = relsIn(root);
-  const [target, other] = parts.flatMap((part): (ScanRel | InsertChange)[] => {
-    if (part.kind === 'change' && part.change.kind === 'insert') return [part.change];
-    return part.kind === 'scan' ? [part] : [];
-  });
-  if (target?.tree === undefined || other !== undefined) return undefined;
+  const uses = new Map<Member, TableUse[]>();
+  for (const part of parts) {
+    const use = part.kind === 'change' ? part.change : part;
+    if (use.kind === 'merge' || use.kind === 'with') return new Map();
+    if (use.kind === 'scan' && use.asOf !== undefined) return new Map();
+    if ((use.kind !== 'scan' && use.kind !== 'insert') || use.tree === undefined) continue;
+    if (isPartitioned(use.table) && !isPartition(use.table) && !isTemporary(use.table))
+      uses.set(use.tree, [...(uses.get(use.tree) ?? []), use]);
+  }
   const isPlain =
-    isPartitioned(target.table) &&
-    !isPartition(target.table) &&
-    !isTemporary(target.table) &&
-    (target.kind === 'insert' || target.asOf === undefined) &&
-    parts.every(({ kind }) => kind !== 'with') &&
-    (root.kind !== 'change' || root.change.kind !== 'merge') &&
+    uses.size > 0 &&
     ctx.views.length === 0 &&
     ctx.isWithoutRoutines &&
     !mentionsCtid(ctx.text) &&
-    !someInRel(root, hasSubquery) &&
     !someInRel(root, isSettingChange);
-  return isPlain ? target : undefined;
+  return isPlain ? uses : new Map();
 }
 
 function scanRouter(scan: ScanRel, root: Rel): Router | undefined {
   const filters = relsIn(root).flatMap((part) =>
     part.kind === 'filter' && part.input === scan ? conjunctsOf(part.condition) : [],
   );
-  const usable = [...conjunctsOf(scan.guard), ...filters].filter(needsNoSession);
+  const own = outputIds(scan);
+  const usable = [...conjunctsOf(scan.guard), ...filters].filter(
+    (each) => needsNoSession(each) && [...columnsIn(each)].every((id) => own.has(id)),
+  );
   const { candidates, choose, values } = pruning(scan, usable, BY_SLOT);
-  if (values.length === 0 || values.some((value) => columnsIn(value).size > 0)) return undefined;
+  if (values.length === 0) return undefined;
   return (frame) => {
     const { partitions, isClosed } = choose?.(frame) ?? candidates;
     return isClosed && partitions.length === 1 ? partitions[0] : undefined;
@@ -168,15 +208,11 @@ function valuesOfOnlyRow(source: Rel, wanted: readonly Scalar[]): readonly Scala
 }
 
 function needsNoSession(scalar: Scalar): boolean {
-  return isImmutable(scalar) && !mayWait(scalar) && !mayOffload([scalar]);
+  return isImmutable(scalar) && !hasSubquery(scalar) && !mayWait(scalar) && !mayOffload([scalar]);
 }
 
 /** Returns true if the statement has the same effect on the partition as through its parent. */
-function canReplace(
-  { table, ordinals }: Member,
-  parent: TableDescriptor,
-  change: Change | undefined,
-): boolean {
+function canReplace({ table, ordinals }: Member, parent: TableDescriptor, root: Rel): boolean {
   const hasSameColumns =
     table.columns.length === parent.columns.length &&
     ordinals.every(
@@ -184,7 +220,8 @@ function canReplace(
         ordinal === i && table.columns[i]?.generatedSql === parent.columns[i]?.generatedSql,
     );
   if (!hasSameColumns || isPartitioned(table) || !confirms(table, parent)) return false;
-  if (change === undefined) return true;
+  const change = root.kind === 'change' ? root.change : undefined;
+  if (change === undefined || tableOf(change) !== parent) return true;
   // A trigger or an assignment may move the row to another partition. Statement triggers belong to the parent.
   const key = indexOfKey(must(parent.family?.key));
   const movesRow = stepsOfChange(change).some(

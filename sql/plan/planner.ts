@@ -88,7 +88,7 @@ import { LongListFound } from '../binder/expressions/long-lists.ts';
 import { mentionsCtid } from '../algebra/ctid.ts';
 import { columnUsesOf } from './column-uses.ts';
 import { mayPresumeChecks } from './changes/presuming-changes.ts';
-import { onPartition, partitionChoiceOf } from './partition-choice.ts';
+import { onPartitions, partitionChoiceOf } from './partition-choice.ts';
 
 export class Planner extends ConstantPlanner implements StatementPlanner {
   constructor() {
@@ -152,9 +152,9 @@ function* planQuery(
     readonly columns: readonly RelColumn[];
     readonly sources: readonly (ScopeColumn | undefined)[];
   },
-  { isCursor = false, values, statisticsOf, partition }: PlanRequest,
+  { isCursor = false, values, statisticsOf, partitions }: PlanRequest,
 ): Work<Plan> {
-  const bound = onPartition(ctx, secure(ctx, query.rel), partition);
+  const bound = onPartitions(ctx, secure(ctx, query.rel), partitions);
   const parameterTypes = ctx.parameters.finish();
   const counter = isCursor || query.columns.length !== 1 ? undefined : counterPlanOf(ctx, bound);
   const { rel: whole, behind } = isCursor ? withRowKeys(bound) : { rel: bound, behind: [] };
@@ -226,6 +226,7 @@ function* planQuery(
       : [],
     program,
     ineligibility,
+    partitions,
     choosePartition: isCursor ? undefined : partitionChoiceOf(ctx, rel),
     ...counter,
     open: (execution) =>
@@ -396,9 +397,9 @@ function* planChange(
   ctx: BindContext,
   builder: PlanBuilder,
   { change: bound, returning }: Bound<Change>,
-  { statisticsOf, partition }: PlanRequest,
+  { statisticsOf, partitions }: PlanRequest,
 ): Work<Plan> {
-  const secured = onPartition(ctx, secure(ctx, { kind: 'change', change: bound }), partition);
+  const secured = onPartitions(ctx, secure(ctx, { kind: 'change', change: bound }), partitions);
   yield STAGE_ROWS;
   const rel = yield* optimize(secured, ctx.evalContext, statisticsOf);
   yield STAGE_ROWS;
@@ -462,6 +463,7 @@ function* planChange(
     countParameters: [],
     program,
     ineligibility,
+    partitions,
     choosePartition: partitionChoiceOf(ctx, rel),
     open: (execution) =>
       checkingViews(ctx, execution, () =>

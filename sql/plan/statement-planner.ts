@@ -49,7 +49,7 @@ export interface PlanRequest {
   /** Parameter values, given for a custom plan that is valid only for these values. */
   readonly values?: readonly Datum[] | undefined;
   /** Asks for a partition plan. This is a result of the `choosePartition` of the statement's own plan. */
-  readonly partition?: TableDescriptor | undefined;
+  readonly partitions?: readonly TableDescriptor[] | undefined;
   /** Collects execution statistics for EXPLAIN. An instrumented plan can be executed only once. */
   readonly instruments?: Instruments | undefined;
 }
@@ -132,6 +132,8 @@ export interface Plan {
   open(execution: Execution): Steps<Running | undefined>;
   /** The alternative to `open` for a statement on one row. */
   readonly program: RowProgram | undefined;
+  /** Set for a partition plan: the partitions that were asked for. */
+  readonly partitions: PlanRequest['partitions'];
   /** Set if some executions can use a partition plan instead of this one (partition-choice.ts). */
   readonly choosePartition: PartitionChoice | undefined;
   /** The reason why the statement has no row program. */

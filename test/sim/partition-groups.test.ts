@@ -80,6 +80,10 @@ it("runs a tenant's statements in the range of its group, and single rows as row
   );
   const alone = await setting.counted(gateway, () => run([1, 2, 3].flatMap((t) => rows(t, 3))));
   expect(alone).toMatchObject({ routeRowAtLeader: 12, routeLatestRow: 3, sqlPlans: 0 });
+  const join =
+    'SELECT n FROM orders o JOIN customer c ON (c.t, c.id) = (o.t, o.customer) WHERE o.t = $1 AND c.t = $1';
+  const [, plan] = await setting.all(owner, [`PREPARE j AS ${join}`, 'EXPLAIN EXECUTE j(2)']);
+  expect(plan).toMatch(/^(?!.*Append).*customer_2/);
   const sink = new CollectingSink(() => owner.session.format());
   const orphan = async (): Promise<void> =>
     owner.session.simpleQuery('INSERT INTO orders VALUES (1, 9, 9)', sink);
@@ -180,6 +184,11 @@ function script(seed: number): readonly (readonly ['owner' | 'stale', string])[]
       `SELECT n FROM customer WHERE t = ${t} AND id = ${id} FOR UPDATE`,
       `SELECT id, customer FROM orders WHERE t IN (${t}, ${other}) ORDER BY t, id`,
       `SELECT count(*) FROM customer c JOIN orders o USING (t) WHERE t = ${t}`,
+      `SELECT c.id, o.id FROM customer c LEFT JOIN orders o ON o.t = ${other} AND o.customer = c.id WHERE c.t = ${t} ORDER BY 1, 2`,
+      `SELECT (SELECT count(*) FROM orders WHERE t = ${other}), count(*) FROM orders WHERE t = ${t}`,
+      `SELECT count(*) FROM orders WHERE t = ${t} AND id IN (SELECT id FROM orders)`,
+      `UPDATE customer c SET n = 1 FROM orders o WHERE c.t = ${t} AND (o.t, o.customer) = (c.t, c.id)`,
+      `INSERT INTO orders SELECT ${other}, id, NULL FROM orders WHERE t = ${t} ON CONFLICT DO NOTHING`,
       'SELECT t, id, customer FROM orders ORDER BY t, id',
     ];
     if (random.int(0, 7) === 0) return ['owner', pick(change)];

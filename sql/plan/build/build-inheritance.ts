@@ -169,6 +169,7 @@ function ownRows(
   return {
     ...node,
     columns,
+    lookUps: undefined,
     open: (frame) => new ProjectOperator(node.open(frame), picks, 'never'),
   };
 }
@@ -196,8 +197,11 @@ function appended(
     );
     return turn === 'backward' ? opens.reverse() : opens;
   }
+  const isOnePartition =
+    !choose && pruned?.isConfirmed && pruned.candidates.isClosed && children.length === 1;
   return watched({
     columns,
+    lookUps: isOnePartition === true ? children[0]?.lookUps : undefined,
     isOrdered,
     rows: Math.max(1, choose === undefined ? rows : rows / Math.max(1, children.length)),
     title: merged.length === 0 ? 'Append' : 'Merge Append',

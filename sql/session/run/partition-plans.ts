@@ -1,11 +1,12 @@
 /**
  * Finds the partition plans of a statement (sql/plan/partition-choice.ts). They are entries of the plan cache, whose
- * keys are the statement's key and the partition's id.
+ * keys are the statement's key and the partitions' ids.
  */
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import type { Plan } from '../../plan/statement-planner.ts';
 import type { Datum } from '../../types/datum.ts';
 import type { SessionWith } from '../state/session-context.ts';
+import { must } from '../../../base/assert.ts';
 
 /**
  * A statement may be planned for this many partitions at once, and then once in `RUNS_PER_PLAN` executions. That bounds
@@ -13,23 +14,28 @@ import type { SessionWith } from '../state/session-context.ts';
  */
 const PLANS_AT_ONCE = 256;
 const RUNS_PER_PLAN = 64;
+/** A statement forgets its plans' keys when it has this many. */
+const KEYS_MAX = 1024;
 
 type PlanContext = SessionWith<'block' | 'kept' | 'settings'>;
 
 class PartitionPlans {
-  /** The cache key of each partition that has been planned. The strings are kept, so that they are hashed only once. */
-  readonly keys = new Map<number, string>();
+  /**
+   * The cache key of each choice of partitions that has been planned. The strings are kept, so that they are hashed
+   * only once.
+   */
+  readonly keys = new Map<number | string, string>();
   allowance = PLANS_AT_ONCE;
 }
 
 const ofStatements = new WeakMap<Plan, PartitionPlans>();
 
-/** Returns the partition for which this execution should have its own plan. */
-export function partitionOf(
+/** Returns the partitions for which this execution should have its own plan. */
+export function partitionsOf(
   { block, settings }: PlanContext,
   plan: Plan,
   parameters: readonly Datum[],
-): TableDescriptor | undefined {
+): readonly TableDescriptor[] | undefined {
   const isOff = block?.catalog.isPrivate === true || settings.config.rowPrograms === 'off';
   return isOff ? undefined : plan.choosePartition?.(parameters);
 }
@@ -41,7 +47,8 @@ export function cachedPartitionPlan(
   parameters: readonly Datum[],
 ): Plan {
   if (plan.choosePartition === undefined) return plan;
-  const key = ofStatements.get(plan)?.keys.get(partitionOf(ctx, plan, parameters)?.id ?? 0);
+  const partitions = partitionsOf(ctx, plan, parameters);
+  const key = partitions && ofStatements.get(plan)?.keys.get(nameOf(partitions));
   return (key === undefined ? undefined : ctx.kept.plans.get(key)?.plan) ?? plan;
 }
 
@@ -52,7 +59,11 @@ export function anyPartitionPlan(ctx: PlanContext, plan: Plan): Plan {
 }
 
 /** Returns the cache key for a new partition plan, or undefined if the statement has used up its allowance. */
-export function keyOfNewPlan(plan: Plan, planKey: string, partitionId: number): string | undefined {
+export function keyOfNewPlan(
+  plan: Plan,
+  planKey: string,
+  partitions: readonly TableDescriptor[],
+): string | undefined {
   const plans = ofStatements.get(plan) ?? new PartitionPlans();
   ofStatements.set(plan, plans);
   if (plans.allowance < 1) {
@@ -60,7 +71,13 @@ export function keyOfNewPlan(plan: Plan, planKey: string, partitionId: number): 
     return undefined;
   }
   plans.allowance--;
-  const key = `${partitionId}\0\0\0${planKey}`;
-  plans.keys.set(partitionId, key);
+  const key = `${nameOf(partitions)}\0\0\0${planKey}`;
+  if (plans.keys.size >= KEYS_MAX) plans.keys.clear();
+  plans.keys.set(nameOf(partitions), key);
   return key;
+}
+
+/** The usual case of one partition needs no string. */
+function nameOf(partitions: readonly TableDescriptor[]): number | string {
+  return partitions.length === 1 ? must(partitions[0]).id : partitions.map(({ id }) => id).join();
 }

@@ -44,7 +44,7 @@ import type { BoundParameters, WithValues } from './bound-parameters.ts';
 import { NO_PARAMETERS, withValues } from './bound-parameters.ts';
 import { noDraws } from '../conflicts/draw-order.ts';
 import { respond, runProgram, type ProgramResult } from './program-runner.ts';
-import { cachedPartitionPlan, keyOfNewPlan, partitionOf } from './partition-plans.ts';
+import { cachedPartitionPlan, keyOfNewPlan, partitionsOf } from './partition-plans.ts';
 
 export interface Source {
   readonly text: string;
@@ -56,7 +56,7 @@ export interface Source {
   /** True for the query of DECLARE CURSOR. */
   readonly isCursor?: boolean | undefined;
   /** Set to get a partition plan. `key` must then be that plan's key. */
-  readonly partition?: PlanRequest['partition'];
+  readonly partitions?: PlanRequest['partitions'];
   /** The plan cache key. It is computed on first lookup, and reused while the search path is unchanged. */
   key?: PlanKey | undefined;
 }
@@ -71,7 +71,7 @@ interface Planned {
 }
 
 /** Planner inputs that make a plan valid for one execution only. */
-type PlannedOnce = Pick<PlanRequest, 'values' | 'instruments' | 'partition'>;
+type PlannedOnce = Pick<PlanRequest, 'values' | 'instruments' | 'partitions'>;
 
 /** The parts of a job that are needed to evaluate its AS OF SYSTEM TIME clauses. */
 type AsOfJob = Pick<Job, 'text' | 'parsed' | 'parameters'>;
@@ -204,7 +204,7 @@ export class PlannedRunner {
       generic = yield* this.#planPartition(prepared, statement, generic);
     const isQuery = statement.kind === 'query' && past === undefined;
     if (!isQuery || !needsCustomPlan(generic.plan, generic.parameters)) return generic;
-    const once = { values: generic.parameters };
+    const once = { values: generic.parameters, partitions: generic.plan.partitions };
     return yield* planLike(generic, prepared, (source) => this.plan(source, statement, past, once));
   }
 
@@ -239,13 +239,13 @@ export class PlannedRunner {
     const { parameters } = whole;
     const known = cachedPartitionPlan(this.#ctx, whole.plan, parameters);
     if (known !== whole.plan) return { plan: known, parameters };
-    const partition = partitionOf(this.#ctx, known, parameters);
+    const partitions = partitionsOf(this.#ctx, known, parameters);
     const { text, start, declaredTypes, key: own } = source;
-    if (!partition || !own || this.#readyPlanOf(source)?.known.plan !== known) return whole;
-    const keyText = keyOfNewPlan(known, own.text, partition.id);
+    if (!partitions || !own || this.#readyPlanOf(source)?.known.plan !== known) return whole;
+    const keyText = keyOfNewPlan(known, own.text, partitions);
     if (keyText === undefined) return whole;
     const key = { searchPath: own.searchPath, text: keyText };
-    const plan = yield* this.plan({ text, start, declaredTypes, partition, key }, statement);
+    const plan = yield* this.plan({ text, start, declaredTypes, partitions, key }, statement);
     // After a schema change, the new plan may have other parameter types or result columns.
     return this.#readyPlanOf(source)?.known.plan === known ? { plan, parameters } : whole;
   }
@@ -284,7 +284,7 @@ export class PlannedRunner {
     const known = isPrivate(true) ? undefined : this.#ctx.kept.plans.get(key);
     if (known !== undefined && !isPrivate(BUILT_IN_PLANS.has(known.plan))) return known.plan;
     const ctx = this.#ctx;
-    const { text, isCursor, variables, partition } = source;
+    const { text, isCursor, variables, partitions } = source;
     const evalContext = new SessionEvalContext(ctx);
     const { statisticsOf } = shared.catalogCache;
     const request = {
@@ -294,7 +294,7 @@ export class PlannedRunner {
       isCursor,
       variables,
       statisticsOf,
-      partition,
+      partitions,
       ...once,
     };
     const planning = function* (catalog: StatementNames): Steps<Plan> {

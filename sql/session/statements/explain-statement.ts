@@ -27,7 +27,7 @@ import { executedJob } from './sql-prepared.ts';
 import type { Job, RunMode } from '../run/job.ts';
 import { commitBlock } from './transaction-statements.ts';
 import { withValues } from '../run/bound-parameters.ts';
-import { partitionOf } from '../run/partition-plans.ts';
+import { partitionsOf } from '../run/partition-plans.ts';
 
 interface Call {
   readonly job: Job;
@@ -57,10 +57,10 @@ export function* explain(runner: Runner, whole: Explain, own: Job, mode: RunMode
   let generic = yield* withValues(source, job.parameters, () =>
     planned.planNow(job, statement, source),
   );
-  const partition = partitionOf(ctx, generic.plan, generic.parameters);
-  if (partition !== undefined) {
+  const partitions = partitionsOf(ctx, generic.plan, generic.parameters);
+  if (partitions !== undefined) {
     generic = yield* planLike(generic, source, (same) =>
-      planned.planNow(job, statement, same, { partition }),
+      planned.planNow(job, statement, same, { partitions }),
     );
   }
   const route = routeOf(ctx, generic.plan, ONLY_STATEMENT);
@@ -70,7 +70,7 @@ export function* explain(runner: Runner, whole: Explain, own: Job, mode: RunMode
     statement.kind === 'query' &&
     job.parsed.asOf === undefined &&
     needsCustomPlan(generic.plan, generic.parameters);
-  const once = { instruments, partition, values: isCustom ? generic.parameters : undefined };
+  const once = { instruments, partitions, values: isCustom ? generic.parameters : undefined };
   const run = (): Steps<Analyzed> => analyze(planned, { job, statement, mode, generic }, once);
   const { plan, analysis } = !options.isAnalyzed
     ? {
