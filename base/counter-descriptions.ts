@@ -33,6 +33,8 @@ export const COUNTER_DESCRIPTIONS = {
     netMessagesReceived: 'Messages received from other nodes.',
     netBytesSent: 'Bytes sent to other nodes.',
     netBytesReceived: 'Bytes received from other nodes.',
+    netPeersSuspected:
+      'Silent gossip neighbors that this node has reported, in a cluster of eight or more nodes.',
     clockRounds:
       'Rounds of the quorum clock that this node started. Concurrent requests share a round.',
   },

@@ -25,6 +25,7 @@ export class Counters implements AllDescribed<Counters> {
   netMessagesReceived = 0;
   netBytesSent = 0;
   netBytesReceived = 0;
+  netPeersSuspected = 0;
 
   rangeReadsLocal = 0;
   rangeReadsRemote = 0;

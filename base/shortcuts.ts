@@ -16,6 +16,8 @@ export const SHORTCUTS = [
   'relayed-gather',
   /** A write gathers only for latest reads of its own keys that no other gather has covered (TXN-33). */
   'covered-reads',
+  /** A node of a large cluster pings only a few neighbors, and routes requests by gossiped hints. */
+  'gossip',
   /** The requests that a gateway sends to one node in one step travel as one message. */
   'batched-requests',
   /** A commit decision waits briefly for its range's next entry, and outcomes are freed in batches. */

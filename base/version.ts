@@ -30,4 +30,6 @@ export const SINCE = {
   commitPartners: 5,
   /** An older leader does not know `tryLock`, or a prepare with optimistic locks. */
   optimisticLocks: 5,
+  /** An older node expects pings, reports and closed timestamps directly from every peer. */
+  gossip: 5,
 } as const;

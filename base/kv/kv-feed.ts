@@ -32,6 +32,8 @@ export interface FeedOptions {
    * lag.
    */
   readonly paceMs?: number | undefined;
+  /** Returns the interval at which a feed that is not prompt pulls. The default is half a second. */
+  readonly pollMs?: () => number;
   /** What the feed is for, such as `backup`. Only feeds with a purpose are shown to operators. */
   readonly purpose?: string | undefined;
   /** Closes the feed. A pending `next` then throws `cancelled`. */

@@ -62,6 +62,8 @@ export const PROBES = [
   'filter: a pending write affected the read',
   'filter: applied writes did not affect the read',
   'filter: pending writes did not affect the read',
+  'gossip: a silent neighbor was reported',
+  'gossip: all peers were checked',
   'index: a sorted batch was retried',
   'index: the backfill skipped a concurrently changed row',
   'index: entries spilled to a scratch file',

@@ -240,9 +240,10 @@ export class FeedReader implements KvFeed {
     const isFull = this.#spooledBytes >= READ_AHEAD_BYTES;
     if (isFull && lowest > this.#resolved) return [];
     const spans: PulledSpan[] = [];
+    const doubtMs = DOUBT_MS + this.#pollMs - POLL_MS;
     for (const { start, end, ts, node, sinceMs } of pieces) {
       if (isFull && ts > lowest) continue;
-      const isInDoubt = node === undefined || !live.includes(node) || now - sinceMs > DOUBT_MS;
+      const isInDoubt = node === undefined || !live.includes(node) || now - sinceMs > doubtMs;
       if (node === to || isInDoubt) spans.push({ start, end, after: ts, isExpected: node === to });
     }
     return spans;
@@ -284,7 +285,11 @@ export class FeedReader implements KvFeed {
     if (answer === undefined) return SEARCH_MS;
     if (answer.hasMore) return 0;
     if (this.#options.isPrompt === true) return this.#options.paceMs ?? 0;
-    return answer.isRecovering === true ? SEARCH_MS : POLL_MS;
+    return answer.isRecovering === true ? SEARCH_MS : this.#pollMs;
+  }
+
+  get #pollMs(): number {
+    return this.#options.pollMs?.() ?? POLL_MS;
   }
 
   async #recordAnswers(): Promise<void> {

@@ -3,9 +3,10 @@
  * a key. So there is no central directory that could become outdated. A reply is only a hint about the present, but the
  * state that it reports was committed.
  */
+import type { NodeId } from '../../base/ids.ts';
 import type { Key, Span } from '../../base/span.ts';
 import type { RangeDescriptor } from '../protocol/range-descriptor.ts';
-import { isNewer } from '../protocol/range-descriptor.ts';
+import { isNewer, replicaNodesOf } from '../protocol/range-descriptor.ts';
 import type { Store } from '../store/store.ts';
 import type { Transport } from '../transport/transport.ts';
 import type { LocatedReplica } from '../protocol/bodies/placement.ts';
@@ -26,12 +27,14 @@ export class RangeLocator {
   }
 
   /**
-   * Returns the newest report of the range at each key, from this node and all reachable peers. An element is undefined
-   * if no node reports a replica there. Never rejects.
+   * Returns the newest report of the range at each key, from this node and `peers`, by default all reachable ones. An
+   * element is undefined if no node reports a replica there. Never rejects.
    */
-  async locate(keys: readonly Key[]): Promise<(LocatedReplica | undefined)[]> {
-    const transport = this.#transport;
-    const asked = transport.askAll(transport.peersUp(), MESSAGES.rangesLocate, keys);
+  async locate(
+    keys: readonly Key[],
+    peers: readonly NodeId[] = this.#transport.peersUp(),
+  ): Promise<(LocatedReplica | undefined)[]> {
+    const asked = this.#transport.askAll(peers, MESSAGES.rangesLocate, keys);
     const newest = this.#localReports(keys);
     for (const answer of await asked) {
       answer?.forEach((sighting, i) => {
@@ -39,6 +42,16 @@ export class RangeLocator {
       });
     }
     return newest;
+  }
+
+  /**
+   * Asks only the replicas of a cached descriptor for the range at `key`. Asks all peers if none of them has that
+   * descriptor or a newer one. Never rejects.
+   */
+  async locateFrom(key: Key, cached: RangeDescriptor): Promise<LocatedReplica | undefined> {
+    const [near] = await this.locate([key], replicaNodesOf(cached));
+    if (near !== undefined && !isNewer(cached, near.descriptor)) return near;
+    return (await this.locate([key]))[0];
   }
 
   /**

@@ -72,7 +72,7 @@ export class Controller {
     this.#ended = this.#ended.slice(ended);
     const ranges = this.#survey.ranges();
     const nodes = knowledge.nodesBy(answers);
-    this.#nodes = bulletinOf(nodes, ranges);
+    this.#nodes = bulletinOf(knowledge.toList(nodes), ranges);
     if (!isLeading()) return;
     // Remove leaving nodes only if every reply was based on the current membership record. A leader that did not yet
     // know that a node is leaving may have given it a replica after replying.

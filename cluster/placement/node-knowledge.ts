@@ -1,11 +1,15 @@
 /**
  * A node's view of the other nodes and of the tables' placement rules. The view comes from the membership record, the
- * node's connections and its replica of the system range. The controller's last bulletin fills in the rest.
+ * node's connections and its replica of the system range. Gossip supplies the load of the other nodes, and the
+ * controller's last bulletin fills in the rest.
  */
 import type { NodeId, RangeId } from '../../base/ids.ts';
 import type { Clock } from '../../base/env/env.ts';
 import { LEADER_PREFERENCES_KEY, decodePreferences } from '../../base/kv/leader-preference.ts';
 import { TABLE_COPIES_KEY, decodeCopies } from '../../base/kv/table-copies.ts';
+import type { Gossip } from '../gossip/gossip.ts';
+import type { NodeLoad } from '../protocol/gossip-topics.ts';
+import { TOPICS } from '../protocol/gossip-topics.ts';
 import type { MembershipRecord, MemberNode } from '../membership/membership-record.ts';
 import type { Store } from '../store/store.ts';
 import type { Transport } from '../transport/transport.ts';
@@ -19,6 +23,7 @@ export interface KnowledgePorts {
   readonly self: NodeId;
   readonly store: Store;
   readonly transport: Transport;
+  readonly gossip: Gossip;
   readonly membership: { readonly current: MembershipRecord };
   readonly localityOf: (node: NodeId) => string | undefined;
   readonly deadAfterMs: number;
@@ -26,10 +31,13 @@ export interface KnowledgePorts {
 
 /** The node states and range notes in a bulletin expire after this time. */
 const BULLETIN_MS = 10_000;
+/** A node gossips its load and its disk space again when one of them has changed by this fraction. */
+const CHANGE_MIN_SHARE = 1 / 32;
 
 export class NodeKnowledge {
   readonly #ports: KnowledgePorts;
   readonly #health: NodeHealth;
+  readonly #loads = new Map<NodeId, NodeLoad>();
   #lastBulletin:
     | { bulletin: Bulletin; notes: ReadonlyMap<RangeId, string>; atMs: number }
     | undefined;
@@ -38,6 +46,7 @@ export class NodeKnowledge {
     this.#ports = ports;
     this.#health = new NodeHealth(ports.clock, ports.self, ports.deadAfterMs);
     ports.transport.onPeerChange((peer, isUp) => this.#health.onPeerChange(peer, isUp));
+    ports.gossip.onReport(TOPICS.load, (node, load) => this.#loads.set(node, load));
   }
 
   get defaultCopies(): number {
@@ -54,7 +63,24 @@ export class NodeKnowledge {
 
   /** Passes the current members to the failure detector. Called periodically. */
   noteMembers(): void {
-    this.#health.noteMembers(this.memberIds());
+    const members = this.memberIds();
+    this.#health.noteMembers(members);
+    for (const node of this.#loads.keys()) if (!members.includes(node)) this.#loads.delete(node);
+  }
+
+  /** Gossips this node's requests per second and its disk space for new replicas. */
+  reportLoad(load: number, roomBytes: number): void {
+    const { gossip, self } = this.#ports;
+    const last = this.#loads.get(self);
+    const isSame = last !== undefined && isClose(last[0], load) && isClose(last[1], roomBytes);
+    if (isSame || !gossip.isEnabled) return;
+    this.#loads.set(self, [load, roomBytes]);
+    gossip.report(TOPICS.load, [load, roomBytes]);
+  }
+
+  /** Returns the nodes that a bulletin must list. With gossip, these are only the nodes that are not up. */
+  toList(nodes: readonly NodeView[]): readonly NodeView[] {
+    return this.#ports.gossip.isEnabled ? nodes.filter(({ health }) => health !== 'up') : nodes;
   }
 
   noteBulletin(bulletin: Bulletin): void {
@@ -99,16 +125,18 @@ export class NodeKnowledge {
   nodes(): ReadonlyMap<NodeId, NodeView> {
     const views = this.#ports.membership.current.nodes.map((member): NodeView => {
       const entry = this.#bulletinEntryOf(member.id);
-      const node = this.#viewOf(member, entry?.roomBytes ?? Infinity);
-      if (entry === undefined || node.health === 'up') return node;
-      return { ...node, health: entry.isDead ? 'dead' : 'down' };
+      const roomBytes = entry?.roomBytes ?? this.#loads.get(member.id)?.[1];
+      const node = this.#viewOf(member, roomBytes ?? Infinity);
+      if (!this.#isFresh() || node.health === 'up') return node;
+      return { ...node, health: entry?.isDead === true ? 'dead' : 'down' };
     });
     return new Map(views.map((node) => [node.id, node]));
   }
 
   /** Returns the total requests per second to the ranges that `node` leads, or undefined without a recent bulletin. */
   loadOf(node: NodeId): number | undefined {
-    return this.#bulletinEntryOf(node)?.load;
+    if (!this.#isFresh()) return undefined;
+    return this.#bulletinEntryOf(node)?.load ?? this.#loads.get(node)?.[0];
   }
 
   noteOf(range: RangeId): string | undefined {
@@ -129,4 +157,8 @@ export class NodeKnowledge {
   #isFresh(): boolean {
     return this.#ports.clock.monotonicMs() - (this.#lastBulletin?.atMs ?? -Infinity) < BULLETIN_MS;
   }
+}
+
+function isClose(last: number, now: number): boolean {
+  return now === last || Math.abs(now / last - 1) < CHANGE_MIN_SHARE;
 }

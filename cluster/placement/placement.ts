@@ -178,9 +178,12 @@ export class Placement implements ClusterAdmin {
     const led = [...store.groups()]
       .filter(({ replica }) => replica.leaderState?.isServing === true)
       .map((group) => ({ descriptor: group.state.descriptor, facts: this.#led.factsOf(group) }));
+    const roomBytes = availableBytes(disk());
+    const load = led.reduce((sum, { facts }) => sum + (facts?.load ?? 0), 0);
+    this.#knowledge.reportLoad(load, roomBytes);
     return {
       ...this.#surveyResponder.changes(since, led),
-      roomBytes: availableBytes(disk()),
+      roomBytes,
       peersUp: transport.peersUp(),
       rosterVersion: this.#knowledge.membershipVersion,
     };

@@ -16,6 +16,8 @@ import { call, cast } from '../transport/peer-message.ts';
 import type { PrepareNotice, Relay, RoundAnswer, RoundRequest } from './bodies/clock-rounds.ts';
 import { NOTICES_CODEC, RELAY_CODEC, ROUND_CODEC } from './bodies/clock-rounds.ts';
 import type { FeedAnswer, FeedPull } from './bodies/feeds.ts';
+import type { GossipPing, Suspicion } from './bodies/gossip.ts';
+import { GOSSIP_PING_CODEC } from './bodies/gossip.ts';
 import type {
   Announcement,
   CoalescedHeartbeat,
@@ -105,6 +107,7 @@ export const MESSAGES = {
   }),
   clockAnswer: cast<RoundAnswer>({
     name: 'clock.answer',
+    isUnanswered: true,
     request: ROUND_CODEC,
     route: 'acceptor to node',
     purpose: 'Answer a round of the quorum clock.',
@@ -136,17 +139,20 @@ export const MESSAGES = {
   quietBeat: cast<CoalescedHeartbeat>({
     name: 'quiet.beat',
     route: 'leader to follower',
-    purpose: 'Send one heartbeat for all quiescent ranges.',
+    purpose:
+      'Send one heartbeat for all quiescent ranges. In a large cluster, it carries closed timestamps.',
   }),
   quietAnswer: cast<CoalescedHeartbeatReply>({
     name: 'quiet.answer',
+    isUnanswered: true,
     route: 'follower to leader',
     purpose: 'Answer a coalesced heartbeat.',
   }),
   rangesClosed: cast<Announcement>({
     name: 'ranges.closed',
+    isUnanswered: true,
     route: 'node to all',
-    purpose: 'Announce closed timestamps.',
+    purpose: 'Announce closed timestamps. In a large cluster, only followers get them.',
   }),
   rangesMissed: cast<true>({
     name: 'ranges.missed',
@@ -246,11 +252,26 @@ export const MESSAGES = {
   oldestSnapshot: cast<Timestamp>({
     name: 'snapshots.oldest',
     route: 'node to all',
-    purpose: 'Report the oldest snapshot in use.',
+    purpose: 'Report the oldest snapshot in use, until the cluster uses gossip.',
   }),
 
   /* ---------- membership ---------- */
 
+  gossipPing: cast<GossipPing>({
+    name: 'gossip',
+    since: SINCE.gossip,
+    isUnanswered: true,
+    request: GOSSIP_PING_CODEC,
+    route: 'node to neighbors',
+    purpose: 'Ping a peer, and pass on gossiped items.',
+  }),
+  gossipSuspect: cast<Suspicion>({
+    name: 'gossip.suspect',
+    since: SINCE.gossip,
+    isUnanswered: true,
+    route: 'node to all',
+    purpose: 'Report a silent neighbor, so that every node pings it.',
+  }),
   memberState: cast<MemberAnnouncement>({
     name: 'member.state',
     route: 'node to all',
@@ -283,7 +304,7 @@ export const MESSAGES = {
   peerDistances: cast<DistanceReport>({
     name: 'peer.distances',
     route: 'node to all',
-    purpose: 'Share round-trip times.',
+    purpose: 'Share round-trip times, until the cluster uses gossip.',
   }),
 
   /* ---------- placement ---------- */
@@ -348,7 +369,8 @@ export const MESSAGES = {
   diskRoom: cast<SpaceReport>({
     name: 'disk.room',
     route: 'node to all',
-    purpose: 'Report free disk space when it is low.',
+    purpose:
+      'Report free disk space when it is low. A large cluster uses gossip until it is very low.',
   }),
   spacePurge: call<readonly DroppedSpan[], readonly boolean[]>({
     name: 'space.purge',

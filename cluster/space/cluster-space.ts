@@ -18,6 +18,7 @@ import type { KeptHistory } from '../../base/kv/feed-status.ts';
 
 export interface SpacePorts extends Omit<ReclaimerPorts, 'dropped'> {
   readonly kv: FollowerPorts['kv'] & Pick<KvClient, 'now'>;
+  readonly gossip: FollowerPorts['gossip'];
   readonly feedRetentionMs: number;
   readonly self: NodeId;
   readonly transport: Transport;

@@ -1,7 +1,7 @@
 /**
  * Rejects new data before a disk is full. Each node measures its *room*: the free space minus its reserve and minus
  * what the next checkpoint will write. It reports that to its peers, so every gateway knows the room at all replicas of
- * a key.
+ * a key. In a large cluster, the reports travel by gossip until the room is below `SHORT_BYTES`.
  *
  * A write needs room at each replica whose node is up. Deletions may also use most of the reserve. This protects only
  * availability. Measurements are up to 100 ms old, and a node whose disk does fill up still exits safely (LOG-2).
@@ -9,6 +9,8 @@
 import type { NodeId } from '../../base/ids.ts';
 import type { Env } from '../../base/env/env.ts';
 import { KvError } from '../../base/kv/kv-errors.ts';
+import type { Gossip } from '../gossip/gossip.ts';
+import { TOPICS } from '../protocol/gossip-topics.ts';
 import type { DiskSpace } from '../placement/disk-space.ts';
 import type { Transport } from '../transport/transport.ts';
 import { reserveOf } from './disk-shares.ts';
@@ -49,6 +51,7 @@ export interface DiskMonitorPorts {
   readonly env: Env;
   readonly self: NodeId;
   readonly transport: Pick<Transport, 'register' | 'cast' | 'isUp'>;
+  readonly gossip: Pick<Gossip, 'isSparse' | 'reportMs' | 'report' | 'onReport'>;
   readonly peers: () => readonly NodeId[];
   readonly space: () => DiskSpace;
   /** The estimated bytes that the next checkpoint will write. */
@@ -71,6 +74,7 @@ export class DiskMonitor {
   constructor(ports: DiskMonitorPorts) {
     this.#ports = ports;
     ports.transport.register(MESSAGES.diskRoom, (body, { from }) => this.#note(from, body));
+    ports.gossip.onReport(TOPICS.diskRoom, (node, room) => this.#note(node, room));
   }
 
   start(): void {
@@ -190,10 +194,14 @@ export class DiskMonitor {
     const hasChanged =
       Math.abs(roomBytes - this.#lastReport.roomBytes) > Math.abs(roomBytes) / 32 ||
       room.isFreeing !== this.#lastReport.isFreeing;
-    if (roomBytes >= AMPLE_BYTES || (!hasChanged && atMs - this.#lastReport.atMs < REPORT_MS))
+    const { gossip } = this.#ports;
+    const isGossiped = gossip.isSparse && roomBytes >= SHORT_BYTES;
+    const intervalMs = isGossiped ? 2 * gossip.reportMs : REPORT_MS;
+    if (roomBytes >= AMPLE_BYTES || (!hasChanged && atMs - this.#lastReport.atMs < intervalMs))
       return;
     this.#lastReport = { ...room, atMs };
-    for (const peer of peers()) transport.cast(peer, MESSAGES.diskRoom, room);
+    if (isGossiped) gossip.report(TOPICS.diskRoom, room);
+    else for (const peer of peers()) transport.cast(peer, MESSAGES.diskRoom, room);
   }
 
   #note(from: NodeId, room: SpaceReport): void {
@@ -203,11 +211,12 @@ export class DiskMonitor {
 
   /** Drops the reports of unreachable or silent nodes, so that they do not block writes. Called periodically. */
   forgetSilent(): void {
-    const { env, self, transport } = this.#ports;
+    const { env, self, transport, gossip } = this.#ports;
     const now = env.clock.monotonicMs();
+    const forgetMs = FORGET_MS + (gossip.isSparse ? 2 * gossip.reportMs : 0);
     this.#leastBytes = Infinity;
     for (const [node, room] of this.#reports) {
-      const isSilent = node !== self && (!transport.isUp(node) || now - room.atMs > FORGET_MS);
+      const isSilent = node !== self && (!transport.isUp(node) || now - room.atMs > forgetMs);
       if (isSilent || room.roomBytes >= AMPLE_BYTES) this.#reports.delete(node);
       else this.#leastBytes = Math.min(this.#leastBytes, room.roomBytes);
     }

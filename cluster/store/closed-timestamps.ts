@@ -7,14 +7,23 @@
  * out, and its closed timestamp advances with the node's (`closed-timestamp-registry.ts`). Quiescent ranges are not
  * even examined while their coalesced heartbeats are answered (LEASE-6). A node that misses an announcement requests a
  * full one.
+ *
+ * In a large cluster, the announcements go only to the followers, inside the coalesced heartbeats that confirm the next
+ * one. A node whose ranges are all quiescent does not publish, so that the acceptors need not answer every node. It
+ * closes its ranges at a publication that it has learned by gossip (LEASE-7), and is up to a second further behind.
  */
 import type { NodeId, RangeId } from '../../base/ids.ts';
+import { lazy } from '../../base/lazy.ts';
 import { isBroken } from '../../base/sim-hooks/mutant.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
 import { TS_ZERO, maxTimestamp, minTimestamp } from '../../base/timestamp.ts';
 import type { Env } from '../../base/env/env.ts';
 import type { Hlc } from '../clock/hlc.ts';
 import type { QuorumClock } from '../clock/quorum-clock.ts';
+import type { Gossip } from '../gossip/gossip.ts';
+import { allAcceptors } from '../clock/acceptors.ts';
+import { TOPICS } from '../protocol/gossip-topics.ts';
+import { replicaNodesOf } from '../protocol/range-descriptor.ts';
 import type { Published } from '../leader/reads/close-timestamp.ts';
 import { tryCloseTimestamp } from '../leader/reads/close-timestamp.ts';
 import type { Transport } from '../transport/transport.ts';
@@ -22,28 +31,38 @@ import type { Announcement, Position } from '../protocol/bodies/heartbeats.ts';
 import { ClosedTimestampRegistry } from './closed-timestamp-registry.ts';
 import type { RaftGroup } from './raft-group.ts';
 import type { Store } from './store.ts';
+import { TICK_MS } from './store.ts';
 import { MESSAGES } from '../protocol/peer-messages.ts';
 
 export interface ClosedTimestampsPorts {
   readonly env: Pick<Env, 'clock' | 'scheduler'>;
   readonly self: NodeId;
   readonly transport: Pick<Transport, 'register' | 'cast' | 'peersUp'>;
-  readonly clock: Pick<QuorumClock, 'publishInBackground'>;
+  readonly gossip: Gossip;
+  readonly clock: Pick<QuorumClock, 'publishInBackground' | 'acceptors'>;
   readonly hlc: Hlc;
   readonly store: Pick<Store, 'group' | 'groups' | 'learnCommitted' | 'quiet'>;
   readonly onPublished: (ts: Timestamp) => void;
 }
 
 const ANNOUNCE_MS = 500;
+/** An idle node publishes for itself if gossip has brought no newer publication for this long. */
+const GOSSIP_STALLED_MS = 1500;
+/** A heartbeat confirms a publication only if it leaves strictly later. */
+const BEAT_DELAY_MS = 1;
 
 export class ClosedTimestamps {
   readonly #ports: ClosedTimestampsPorts;
   readonly #registry: ClosedTimestampRegistry;
   #published: Published | undefined;
+  /** The highest publication that gossip has brought, with the time of its arrival. */
+  #gossiped: Published = { ts: TS_ZERO, atMs: -Infinity };
+  /** The nodes that got the last announcement, in a large cluster. */
+  #recipients = new Set<NodeId>();
   #isPublishing = false;
   #lastTs = TS_ZERO;
   /**
-   * The number of the next announcement. It starts at the first announced timestamp, so that a peer cannot mistake an
+   * The number of the next announcement. It starts at a reading of the clock, so that a peer cannot mistake an
    * announcement after a restart for the successor of one from before it.
    */
   #number: number | undefined;
@@ -65,6 +84,11 @@ export class ClosedTimestamps {
     this.#ports = ports;
     this.#registry = new ClosedTimestampRegistry((range) => store.group(range)?.replica);
     transport.register(MESSAGES.rangesClosed, (body, { from }) => this.#take(from, body));
+    store.quiet.onAnnouncement((from, body) => this.#take(from, body));
+    ports.gossip.onOffer(TOPICS.published, (ts) => {
+      this.#gossiped = { ts, atMs: ports.env.clock.monotonicMs() };
+      ports.onPublished(ts);
+    });
     transport.register(MESSAGES.rangesMissed, () => {
       this.#isWholeWanted = true;
     });
@@ -77,9 +101,19 @@ export class ClosedTimestamps {
 
   start(): void {
     if (this.#isStopped) return;
-    this.#ports.env.scheduler.after(ANNOUNCE_MS, () => this.start());
-    this.#announce();
-    this.#publish();
+    const { env, store, gossip, transport } = this.#ports;
+    const roundMs = Math.max(ANNOUNCE_MS, store.quiet.beats.beatTicks * TICK_MS);
+    env.scheduler.after(roundMs, () => this.start());
+    if (gossip.isSparse) {
+      if (!this.#isPublishing) void this.#runSparseRound();
+      return;
+    }
+    const announcement = this.#announce();
+    if (announcement !== undefined) {
+      for (const peer of transport.peersUp())
+        transport.cast(peer, MESSAGES.rangesClosed, announcement);
+    }
+    if (!this.#isPublishing && this.#isLeading()) void this.#publish();
   }
 
   stop(): void {
@@ -103,21 +137,69 @@ export class ClosedTimestamps {
     return (this.#everywhere = maxTimestamp(this.#everywhere, lowest ?? TS_ZERO));
   }
 
-  #publish(): void {
+  /** Announces the previous publication in the heartbeats that follow the next one. */
+  async #runSparseRound(): Promise<void> {
+    const { env, gossip, store, transport, self } = this.#ports;
+    const recipients = new Set(store.quiet.beats.followers());
+    for (const { raft, state } of this.#toExamine) {
+      if (raft.isLeader) for (const node of replicaNodesOf(state.descriptor)) recipients.add(node);
+    }
+    recipients.delete(self);
+    const announcement = this.#announce();
+    const bodies = announcement && this.#bodiesFor(recipients, announcement);
+    if (this.#mustPublish()) {
+      await this.#publish();
+      const ts = this.#published?.ts;
+      if (ts !== undefined) gossip.offer(TOPICS.published, 0, { major: ts, minor: 0 }, ts);
+    } else {
+      // LEASE-7: the time is that of this round, not that of the publication, which this node cannot know.
+      const atMs = isBroken('LEASE-7') ? 0 : env.clock.monotonicMs();
+      this.#published = { ts: this.#gossiped.ts, atMs };
+    }
+    await env.scheduler.sleep(BEAT_DELAY_MS);
+    if (this.#isStopped) return;
+    for (const peer of recipients) {
+      const body = bodies?.get(peer);
+      if (!store.quiet.beats.beatTo(peer, body) && body !== undefined)
+        transport.cast(peer, MESSAGES.rangesClosed, body);
+    }
+  }
+
+  /** A node that did not get the last announcement gets a full one. */
+  #bodiesFor(recipients: Set<NodeId>, announcement: Announcement): Map<NodeId, Announcement> {
+    const known = this.#recipients;
+    this.#recipients = recipients;
+    const whole = lazy((): Announcement => {
+      return { ...announcement, isWhole: true, closed: [...this.#announced.values()], open: [] };
+    });
+    return new Map([...recipients].map((peer) => [peer, known.has(peer) ? announcement : whole()]));
+  }
+
+  /** The acceptors supply the gossip, and a range that is being written should be closed with little lag. */
+  #mustPublish(): boolean {
+    const { env, clock, self } = this.#ports;
+    return (
+      allAcceptors(clock.acceptors).includes(self) ||
+      env.clock.monotonicMs() - this.#gossiped.atMs > GOSSIP_STALLED_MS ||
+      [...this.#toExamine].some(({ raft, quiet }) => raft.isLeader && quiet === undefined)
+    );
+  }
+
+  /** Never rejects. */
+  #publish(): Promise<void> {
     const { clock, env, hlc, onPublished } = this.#ports;
-    if (this.#isPublishing || !this.#isLeading()) return;
     this.#isPublishing = true;
     // The clock stands still while it is ahead of the wall clock, as after a restart. Idle feeds must still advance,
     // because leases expire only while they do.
     const ts = (this.#lastTs = hlc.read() > this.#lastTs ? hlc.read() : hlc.next());
-    clock.publishInBackground(ts).then(
+    return clock.publishInBackground(ts).then(
       () => {
         this.#isPublishing = false;
         this.#published = { ts, atMs: env.clock.monotonicMs() };
         onPublished(ts);
       },
       // No majority of the acceptors replied. The next round tries again.
-      () => (this.#isPublishing = false),
+      () => void (this.#isPublishing = false),
     );
   }
 
@@ -125,8 +207,9 @@ export class ClosedTimestamps {
     return this.#announced.size > 0 || [...this.#toExamine].some(({ raft }) => raft.isLeader);
   }
 
-  #announce(): void {
-    const { self, store, transport, hlc } = this.#ports;
+  /** Closes the ranges at the last publication. Returns the announcement for the peers, if there is one. */
+  #announce(): Announcement | undefined {
+    const { self, store, hlc } = this.#ports;
     for (const group of this.#toExamine) {
       const isGone = store.group(group.rangeId) !== group;
       const isOthers = isGone || (group.quiet !== undefined && !group.raft.isLeader);
@@ -134,11 +217,11 @@ export class ClosedTimestamps {
     }
     const published = isBroken('TXN-19') ? { ts: hlc.read(), atMs: 0 } : this.#published;
     this.#published = undefined;
-    if (published === undefined) return;
+    if (published === undefined) return undefined;
     const { closed, open } = this.#changes(published);
     const isWhole = this.#isWholeWanted;
     this.#isWholeWanted = false;
-    this.#number ??= published.ts;
+    this.#number ??= hlc.read();
     const announcement: Announcement = {
       number: this.#number++,
       ts: published.ts,
@@ -147,8 +230,7 @@ export class ClosedTimestamps {
       open: isWhole ? [] : open,
     };
     this.#take(self, announcement);
-    for (const peer of transport.peersUp())
-      transport.cast(peer, MESSAGES.rangesClosed, announcement);
+    return announcement;
   }
 
   /**

@@ -62,6 +62,7 @@ export interface StorePorts {
   readonly log: RaftLogStore;
   readonly ceiling: ClockCeiling;
   readonly transport: QuiescencePorts['transport'];
+  readonly gossip: QuiescencePorts['gossip'];
   /** Returns whether this node accepts Raft messages from the peer. */
   readonly accepts: (peer: NodeId) => boolean;
   readonly senderOf: (peer: NodeId) => FrameSender | undefined;
@@ -179,6 +180,7 @@ export class Store {
       env: ports.env,
       self: host.self,
       transport: ports.transport,
+      gossip: ports.gossip,
       silentTicks: options.electionTicks,
       idleTicks: Math.ceil(options.quietAfterMs / TICK_MS),
       group: (range) => this.#groups.get(range),

@@ -27,9 +27,9 @@ export class PeerEcho {
     transport.register(MESSAGES.peerEcho, () => this.#clock.wallMs());
   }
 
-  /** Starts measuring all reachable peers in the background. */
-  measure(): void {
-    for (const peer of this.#transport.peersUp()) {
+  /** Starts measuring the peers in the background, by default all that are reachable. */
+  measure(peers: readonly NodeId[] = this.#transport.peersUp()): void {
+    for (const peer of peers) {
       if (!this.#measuring.has(peer)) void this.#measure(peer);
     }
   }

@@ -7,6 +7,8 @@ interface Declaration {
   readonly name: string;
   /** Set if the oldest peer lacks the message: the first release that handles it. It is not sent to an older node. */
   readonly since?: number | undefined;
+  /** Set for a periodic cast that gets no response. After any other message, silence makes the receiver a suspect. */
+  readonly isUnanswered?: boolean;
   /** The sender and the receiver, for the manual. */
   readonly route: string;
   /** For the manual. */

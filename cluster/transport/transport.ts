@@ -189,6 +189,11 @@ export class Transport {
     return this.#network.stop();
   }
 
+  /** The failure detector, for the gossip overlay. */
+  get monitor(): PeerMonitor {
+    return this.#peerMonitor;
+  }
+
   isUp(peer: NodeId): boolean {
     return this.#peerMonitor.isUp(peer);
   }
@@ -238,6 +243,7 @@ export class Transport {
   /* ---------- sending ---------- */
 
   sendRaft(to: NodeId, range: RangeId, bytes: Uint8Array): void {
+    this.#peerMonitor.expect(to);
     const frame = this.#frameFor(to);
     frame.u8(KIND_RAFT);
     frame.varint(range);
@@ -256,6 +262,7 @@ export class Transport {
 
   cast<Request>(to: NodeId, message: PeerMessage<Request, unknown>, body: NoInfer<Request>): void {
     if (!this.#isKnownAt(to, message)) return;
+    if (message.isUnanswered !== true) this.#peerMonitor.expect(to);
     const frame = this.#frameFor(to);
     this.onSent?.({ kind: 'cast', to, name: message.name, id: undefined, body });
     frame.u8(KIND_CAST);
@@ -288,6 +295,7 @@ export class Transport {
         new TransportError('overloaded', 'too many requests are in flight', false),
       );
     }
+    this.#peerMonitor.expect(to);
     const id = ++this.#lastId;
     const frame = this.#frameFor(to);
     this.onSent?.({ kind: 'call', to, name: message.name, id, body });

@@ -3,8 +3,9 @@
  * transaction reads.
  *
  * Twice a second, every node publishes its highest applied timestamp to the quorum clock, if it has risen. It also
- * sends its oldest open snapshot (open-snapshots.ts) to all peers. A report stays true forever, even across a restart,
- * because new snapshots are at or above every published timestamp. So reports may arrive late or out of order.
+ * gossips its oldest open snapshot (open-snapshots.ts). A report stays true forever, even across a restart, because new
+ * snapshots are at or above every published timestamp. So reports may arrive late or out of order. In a large cluster,
+ * they are rarer, and the published timestamps come from closed-timestamps.ts.
  *
  * A report is based on published timestamps, and not on the node's clock. A node whose clock was ahead could restart
  * with a lower one.
@@ -17,6 +18,8 @@ import type { Timestamp } from '../../../base/timestamp.ts';
 import { minTimestamp } from '../../../base/timestamp.ts';
 import type { Env } from '../../../base/env/env.ts';
 import type { QuorumClock } from '../../clock/quorum-clock.ts';
+import type { Gossip } from '../../gossip/gossip.ts';
+import { TOPICS } from '../../protocol/gossip-topics.ts';
 import type { Transport } from '../../transport/transport.ts';
 import type { OpenSnapshots } from './open-snapshots.ts';
 import { MESSAGES } from '../../protocol/peer-messages.ts';
@@ -27,6 +30,7 @@ const FORGET_MS = 60_000;
 export interface SnapshotFloorPorts {
   readonly env: Pick<Env, 'clock' | 'scheduler'>;
   readonly transport: Pick<Transport, 'register' | 'cast'>;
+  readonly gossip: Pick<Gossip, 'isEnabled' | 'isSparse' | 'reportMs' | 'report' | 'onReport'>;
   readonly clock: Pick<QuorumClock, 'publishInBackground'>;
   readonly snapshots: OpenSnapshots;
   readonly peers: () => readonly NodeId[];
@@ -43,6 +47,7 @@ interface PeerReport {
 export class SnapshotFloor {
   readonly #ports: SnapshotFloorPorts;
   readonly #reports = new Map<NodeId, PeerReport>();
+  #lastReport: { readonly oldest: Timestamp; readonly atMs: number } | undefined;
   #isPublishing = false;
   #isStopped = false;
 
@@ -52,16 +57,30 @@ export class SnapshotFloor {
     ports.transport.register(MESSAGES.oldestSnapshot, (oldest, { from }) =>
       this.#note(from, oldest),
     );
+    ports.gossip.onReport(TOPICS.oldestSnapshot, (node, oldest) => this.#note(node, oldest));
   }
 
   start(): void {
     if (this.#isStopped) return;
-    const { env, peers, transport, snapshots } = this.#ports;
+    const { env, peers, transport, gossip, snapshots } = this.#ports;
     env.scheduler.after(REPORT_MS, () => this.start());
-    this.#publish();
+    if (!gossip.isSparse) this.#publish();
     const oldest = snapshots.oldest();
     this.#expectPeers();
-    for (const peer of peers()) transport.cast(peer, MESSAGES.oldestSnapshot, oldest);
+    if (gossip.isEnabled) this.#report(oldest);
+    else for (const peer of peers()) transport.cast(peer, MESSAGES.oldestSnapshot, oldest);
+  }
+
+  /** A historical read can lower the oldest snapshot. That is reported without waiting for the interval. */
+  #report(oldest: Timestamp): void {
+    const { env, gossip } = this.#ports;
+    const atMs = env.clock.monotonicMs();
+    const last = this.#lastReport;
+    // Half a period of tolerance keeps an early timer from skipping a report.
+    const isDue = last === undefined || atMs - last.atMs > gossip.reportMs - REPORT_MS / 2;
+    if (!isDue && oldest >= last.oldest) return;
+    this.#lastReport = { oldest, atMs };
+    gossip.report(TOPICS.oldestSnapshot, oldest);
   }
 
   stop(): void {

@@ -13,6 +13,10 @@ export interface CoalescedHeartbeat {
   readonly offers: readonly QuiesceOffer[];
   /** Ranges that the leader has woken since the previous beat. */
   readonly woken: readonly RangeId[];
+  /** Ticks that the follower adds to its election timeout, because the next beat is not due within half of it. */
+  readonly graceTicks?: number;
+  /** The leader's closed timestamps, if its beats are as rare as its announcements. */
+  readonly announcement?: Announcement;
 }
 
 export interface CoalescedHeartbeatReply {

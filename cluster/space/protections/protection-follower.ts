@@ -25,6 +25,8 @@ import { TS_ZERO, maxTimestamp, minTimestamp, type Timestamp } from '../../../ba
 export interface FollowerPorts {
   readonly env: Env;
   readonly kv: Pick<KvClient, 'feed'> & { readonly protections: ProtectionRows };
+  /** Every node follows the same leader, so the nodes of a large cluster pull less often. */
+  readonly gossip: { readonly reportMs: number };
   readonly onFatal: (error: unknown) => void;
 }
 
@@ -107,7 +109,9 @@ export class ProtectionFollower {
   /** Returns when the feed fails, for example with `too_old` after this node was cut off for a long time. */
   async #follow(): Promise<void> {
     const { signal } = this.#stopping;
-    const feed = this.#ports.kv.feed({ spans: [PROTECTIONS_SPAN], after: this.#followed, signal });
+    const { kv, gossip } = this.#ports;
+    const pollMs = (): number => gossip.reportMs;
+    const feed = kv.feed({ spans: [PROTECTIONS_SPAN], after: this.#followed, pollMs, signal });
     try {
       for (;;) this.#apply(await feed.next());
     } catch (error) {

@@ -27,7 +27,9 @@ interface Session {
   readonly id: number;
   /** Sequence number of the last coalesced heartbeat received. */
   number: number;
+  /** Ticks since that heartbeat, minus `graceTicks`. Counting too few only keeps the promise not to vote longer. */
   silentTicks: number;
+  graceTicks: number;
   readonly held: Set<RaftGroup>;
   /**
    * Ranges to report as woken in the next answer. A range appears at most once, because only the next coalesced
@@ -60,11 +62,22 @@ export class QuiescentFollowers {
     for (const leader of this.#sessions.keys()) this.#end(leader);
   }
 
-  onHeartbeat(from: NodeId, { number, sentAt, offers, woken }: CoalescedHeartbeat): void {
+  /** Withdraws the grace period of a leader that is down, so that rare beats do not delay the elections. */
+  onPeerDown(leader: NodeId): void {
+    const session = this.#sessions.get(leader);
+    if (session === undefined) return;
+    const { silentTicks, graceTicks } = session;
+    session.silentTicks = Math.min(silentTicks + graceTicks, this.#ports.silentTicks - 1);
+    session.graceTicks = 0;
+  }
+
+  onHeartbeat(from: NodeId, beat: CoalescedHeartbeat): void {
+    const { number, sentAt, offers, woken, graceTicks = 0 } = beat;
     const { group, transport } = this.#ports;
     const session = this.#sessionFor(from, number);
     session.number = number;
-    session.silentTicks = 0;
+    session.silentTicks = -graceTicks;
+    session.graceTicks = graceTicks;
     for (const offer of offers) {
       if (!this.#acceptOffer(session, offer, { from, sentAt })) session.woken.push(offer[0]);
     }
@@ -91,7 +104,14 @@ export class QuiescentFollowers {
     if (known?.number === number - 1) return known;
     this.#end(leader);
     const id = randomId(this.#ports.env.random);
-    const session: Session = { id, number, silentTicks: 0, held: new Set(), woken: [] };
+    const session: Session = {
+      id,
+      number,
+      silentTicks: 0,
+      graceTicks: 0,
+      held: new Set(),
+      woken: [],
+    };
     this.#sessions.set(leader, session);
     return session;
   }

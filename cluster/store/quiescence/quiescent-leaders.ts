@@ -13,18 +13,24 @@ import { reached } from '../../../base/sim-hooks/probe.ts';
 import { isSettled } from '../../protocol/range-descriptor.ts';
 import type { RaftGroup } from '../raft-group.ts';
 import type {
+  Announcement,
   CoalescedHeartbeat,
   CoalescedHeartbeatReply,
   QuiesceOffer,
 } from '../../protocol/bodies/heartbeats.ts';
 import type { HeartbeatPorts } from './coalesced-heartbeats.ts';
-import { randomId } from './coalesced-heartbeats.ts';
+import { BEATS_PER_NEIGHBOR, ROUND_TICKS, randomId } from './coalesced-heartbeats.ts';
 import { MESSAGES } from '../../protocol/peer-messages.ts';
 
 export interface LeaderPorts extends HeartbeatPorts {
   readonly onQuiesce: (group: RaftGroup) => void;
   readonly onAwake: (group: RaftGroup) => void;
 }
+
+/** Ticks by which a round may be late, or a beat unanswered, before the tick sends a beat. */
+const LATE_TICKS = 2;
+/** In a large cluster, a link that has had no range for this long is dropped. */
+const UNUSED_TICKS = 50;
 
 /** State of the coalesced heartbeats to one follower node. */
 interface Link {
@@ -34,6 +40,10 @@ interface Link {
   next: number;
   answer: CoalescedHeartbeatReply | undefined;
   silentTicks: number;
+  /** The interval that the follower expects after the last beat, and the ticks that have passed since that beat. */
+  beatTicks: number;
+  ticksSinceBeat: number;
+  unusedTicks: number;
   readonly ranges: Map<RangeId, RaftGroup>;
   /** The offers to quiesce a range, and the woken ranges, to send with the next coalesced heartbeat. */
   offers: QuiesceOffer[];
@@ -73,9 +83,13 @@ export class QuiescentLeaders {
       link.ranges.set(rangeId, group);
       link.offers.push([rangeId, term, raft.lastIndex]);
     }
-    const renew = (): void => this.#renew(group, term, holders);
+    const renew = (): void => {
+      this.#renew(group, term, holders);
+      // The lease is in use, so it must not lapse during a long round.
+      for (const link of links) if (link.ticksSinceBeat > ROUND_TICKS) this.#beat(link);
+    };
     const wake = (): void => {
-      renew();
+      this.#renew(group, term, holders);
       this.#wake(group, links);
     };
     group.quiet = { wake, renew };
@@ -84,12 +98,36 @@ export class QuiescentLeaders {
     return true;
   }
 
-  /** Sends a coalesced heartbeat to each follower node, and wakes the ranges of silent followers. Called every tick. */
+  /** The ticks between two beats to a follower. If it is above 1, the rounds of closed timestamps send them. */
+  get beatTicks(): number {
+    const { isSparse, neighborsMax } = this.#ports.gossip;
+    if (!isSparse) return 1;
+    const rounds = Math.ceil(this.#links.size / (BEATS_PER_NEIGHBOR * neighborsMax));
+    return ROUND_TICKS * Math.max(1, rounds);
+  }
+
+  /** The nodes that get this node's beats. */
+  followers(): Iterable<NodeId> {
+    return this.#links.keys();
+  }
+
+  /** Sends the coalesced heartbeats that are due, and wakes the ranges of silent followers. Called every tick. */
   tick(): void {
     for (const link of this.#links.values()) {
-      if (++link.silentTicks > this.#ports.silentTicks) this.#end(link);
-      else this.#beat(link);
+      link.ticksSinceBeat++;
+      link.unusedTicks = link.ranges.size > 0 ? 0 : link.unusedTicks + 1;
+      const isUnused = link.beatTicks > 1 && link.unusedTicks > UNUSED_TICKS;
+      const isSilent = ++link.silentTicks >= this.#ports.silentTicks + link.beatTicks;
+      if (isSilent || isUnused) this.#end(link);
+      else if (isDue(link)) this.#beat(link);
     }
+  }
+
+  /** Sends the beat of a round. Returns false if `peer` gets no beats. */
+  beatTo(peer: NodeId, announcement: Announcement | undefined): boolean {
+    const link = this.#links.get(peer);
+    if (link !== undefined) this.#beat(link, announcement);
+    return link !== undefined;
   }
 
   /** Sends the coalesced heartbeats now, in addition to those of the ticks. */
@@ -97,13 +135,17 @@ export class QuiescentLeaders {
     for (const link of this.#links.values()) this.#beat(link);
   }
 
-  #beat(link: Link): void {
+  #beat(link: Link, announcement?: Announcement): void {
     const { env, transport } = this.#ports;
+    link.beatTicks = this.beatTicks;
+    link.ticksSinceBeat = 0;
     const beat: CoalescedHeartbeat = {
       number: link.next++,
       sentAt: env.clock.monotonicMs(),
       offers: link.offers,
       woken: link.woken,
+      ...(link.beatTicks > ROUND_TICKS && { graceTicks: link.beatTicks - ROUND_TICKS }),
+      ...(announcement && { announcement }),
     };
     link.offers = [];
     link.woken = [];
@@ -162,7 +204,10 @@ export class QuiescentLeaders {
 
   #linkTo(peer: NodeId): Link {
     const known = this.#links.get(peer);
-    if (known !== undefined) return known;
+    if (known !== undefined) {
+      known.unusedTicks = 0;
+      return known;
+    }
     const first = randomId(this.#ports.env.random);
     const link: Link = {
       peer,
@@ -170,6 +215,9 @@ export class QuiescentLeaders {
       next: first,
       answer: undefined,
       silentTicks: 0,
+      beatTicks: 1,
+      ticksSinceBeat: 0,
+      unusedTicks: 0,
       ranges: new Map(),
       offers: [],
       woken: [],
@@ -207,6 +255,13 @@ export class QuiescentLeaders {
     }
     this.#ports.onAwake(group);
   }
+}
+
+/** Returns whether this tick must send a beat. An offered range gets no Raft heartbeats, so its offer cannot wait. */
+function isDue({ beatTicks, ticksSinceBeat, offers, woken, answer, next }: Link): boolean {
+  if (beatTicks === 1 || offers.length + woken.length > 0) return true;
+  const isAnswered = answer?.number === next - 1;
+  return ticksSinceBeat >= (isAnswered ? beatTicks : 1) + LATE_TICKS;
 }
 
 /**

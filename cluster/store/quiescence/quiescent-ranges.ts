@@ -9,6 +9,7 @@
  * data wakes all its ranges.
  */
 import type { NodeId, RangeId } from '../../../base/ids.ts';
+import type { Announcement } from '../../protocol/bodies/heartbeats.ts';
 import type { Transport } from '../../transport/transport.ts';
 import { nextCampaigners } from '../campaigns.ts';
 import type { RaftGroup } from '../raft-group.ts';
@@ -56,6 +57,7 @@ export class QuiescentRanges {
   /** Quiescent ranges that this node leads and whose GC threshold has not passed their newest version yet. */
   readonly #awaitingGc = new Set<RaftGroup>();
   readonly #watchers: ((group: RaftGroup) => void)[] = [];
+  #onAnnouncement: ((from: NodeId, announcement: Announcement) => void) | undefined;
   #maintenanceRounds = 0;
 
   constructor(ports: QuiescencePorts) {
@@ -70,13 +72,27 @@ export class QuiescentRanges {
     const { transport, listensTo } = ports;
     transport.register(MESSAGES.quietBeat, (body, { from }) => {
       if (listensTo(from)) this.#followers.onHeartbeat(from, body);
+      if (body.announcement !== undefined) this.#onAnnouncement?.(from, body.announcement);
     });
     transport.register(MESSAGES.quietAnswer, (body, { from }) => {
       if (!listensTo(from)) return;
       this.#leaders.onHeartbeatReply(from, body);
       ports.onAnswered();
     });
-    transport.onPeerChange((peer) => this.#leaders.onPeerChange(peer));
+    transport.onPeerChange((peer, isUp) => {
+      this.#leaders.onPeerChange(peer);
+      if (!isUp) this.#followers.onPeerDown(peer);
+    });
+  }
+
+  /** The coalesced heartbeats of this node, for the rounds of closed timestamps. */
+  get beats(): Pick<QuiescentLeaders, 'beatTicks' | 'followers' | 'beatTo'> {
+    return this.#leaders;
+  }
+
+  /** Sets the handler for the closed timestamps that arrive in coalesced heartbeats. */
+  onAnnouncement(handler: (from: NodeId, announcement: Announcement) => void): void {
+    this.#onAnnouncement = handler;
   }
 
   get awakeCount(): number {

@@ -128,6 +128,8 @@ export interface NodeSettings extends MemoryShares, BackupSettings {
   readonly feedRetentionMs: number;
   /** A range quiesces after this long without a new log entry (LEASE-6). */
   readonly quietAfterMs: number;
+  /** The number of gossip neighbors, which tests lower so that a small cluster behaves like a large one. */
+  readonly gossipNeighbors?: number | undefined;
   /** Absolute path of the certificate directory. If undefined, traffic between nodes is not encrypted. */
   readonly certs?: string | undefined;
   /** The node's locality labels (see `base/kv/locality.ts`), if the operator has set any. */

@@ -32,6 +32,8 @@ import type { Placement } from '../../../cluster/placement/placement.ts';
 import type { DiskMonitor } from '../../../cluster/space/disk-monitor.ts';
 import type { ClosedTimestamps } from '../../../cluster/store/closed-timestamps.ts';
 import { RangeCloser } from '../../../cluster/store/range-closer.ts';
+import type { Gossip } from '../../../cluster/gossip/gossip.ts';
+import { RangeHints } from '../../../cluster/gateway/routing/range-hints.ts';
 import type { Store } from '../../../cluster/store/store.ts';
 import type { MajorityMonitor } from '../../../cluster/transport/majority-monitor.ts';
 import type { Transport } from '../../../cluster/transport/transport.ts';
@@ -53,6 +55,7 @@ interface GatewayParts {
   readonly clock: QuorumClock;
   readonly relays: RelayedGathers;
   readonly transport: Transport;
+  readonly gossip: Gossip;
   readonly membership: MembershipManager;
   readonly version: ClusterVersion;
   readonly store: Store;
@@ -78,6 +81,7 @@ export interface Gateway {
   readonly recovery: Recovery;
   readonly census: LockCensus;
   readonly notices: PrepareNotices;
+  readonly hints: RangeHints;
 }
 
 export function makeGateway(parts: GatewayParts): Gateway {
@@ -166,7 +170,18 @@ export function makeGateway(parts: GatewayParts): Gateway {
     isUp: (node) => parts.nodeInfo(node).isUp,
   }).serve(transport);
   const holdWatch = new AdvisoryLockMonitor({ env, self, clock, transport });
-  return { kv: new ClusterKvClient(services, holdWatch, parts.whole), recovery, census, notices };
+  const hints = new RangeHints({
+    env,
+    self,
+    gossip: parts.gossip,
+    store,
+    transport,
+    router,
+    isNeeded: () => !isBootstrapVersion(membership.current),
+    isUsed: services.shortcuts.gossip,
+  });
+  const kv = new ClusterKvClient(services, holdWatch, parts.whole);
+  return { kv, recovery, census, notices, hints };
 }
 
 function makeOpeningRounds(
@@ -190,13 +205,18 @@ function makeOpeningRounds(
 }
 
 function makeRouter(parts: GatewayParts, sender: RangeSender): RangeRouter {
-  const { env, transport, membership, locator, majority } = parts;
+  const { env, transport, membership, locator, majority, gossip } = parts;
   const members = membership.current.nodes.map(({ id }) => id);
-  const router = new RangeRouter(env, sender, members, {
+  const router: RangeRouter = new RangeRouter(env, sender, members, {
     isPartitioned: () => majority.isPartitioned,
     // While the initial membership is in effect, every node has a replica of every range, so no lookup is needed.
-    locate: async (key) =>
-      isBootstrapVersion(membership.current) ? undefined : (await locator.locate([key]))[0],
+    locate: async (key) => {
+      if (isBootstrapVersion(membership.current)) return undefined;
+      // In a large cluster, the cached replicas suffice. If they are all stale, gossip brings the newer descriptor.
+      const cached = router.find(key);
+      if (gossip.isSparse && cached.generation > 0) return locator.locateFrom(key, cached);
+      return (await locator.locate([key]))[0];
+    },
     within: async (span) => (isBootstrapVersion(membership.current) ? [] : locator.within(span)),
   });
   transport.onPeerChange((peer, isUp) => {

@@ -28,6 +28,8 @@ import type { ClusterKvClient } from '../../../cluster/gateway/cluster-kv-client
 import { OpenSnapshots } from '../../../cluster/gateway/reads/open-snapshots.ts';
 import { SnapshotFloor } from '../../../cluster/gateway/reads/snapshot-floor.ts';
 import { ClosedTimestamps } from '../../../cluster/store/closed-timestamps.ts';
+import { Gossip, NEIGHBORS_MAX } from '../../../cluster/gossip/gossip.ts';
+import { Overlay } from '../../../cluster/gossip/overlay.ts';
 import { RangeChanges } from '../../../cluster/membership/range-changes.ts';
 import { RangeLocator } from '../../../cluster/membership/range-locator.ts';
 import { MembershipAdmin } from '../../../cluster/membership/membership-admin.ts';
@@ -87,6 +89,7 @@ export abstract class KvNode {
   readonly #relays: RelayedGathers;
   readonly store: Store;
   readonly transport: Transport;
+  readonly gossip: Gossip;
   readonly membership: MembershipManager;
   readonly version: ClusterVersion;
   readonly admin: MembershipAdmin;
@@ -145,6 +148,7 @@ export abstract class KvNode {
     this.membership = this.#makeMembership(membership);
     this.version = new ClusterVersion(this.membership, durable.record.clusterVersion);
     const peers = (): readonly NodeId[] => this.membership.peers;
+    this.gossip = this.#makeGossip();
     this.ownMembership = new Membership(
       {
         env,
@@ -184,6 +188,7 @@ export abstract class KvNode {
     this.#floor = new SnapshotFloor({
       env,
       transport: this.transport,
+      gossip: this.gossip,
       clock: this.clock,
       snapshots: this.#snapshots,
       peers,
@@ -198,6 +203,7 @@ export abstract class KvNode {
     this.#closedTimes = new ClosedTimestamps({
       env,
       transport,
+      gossip: this.gossip,
       clock: this.clock,
       hlc: this.hlc,
       self: this.#self,
@@ -243,6 +249,22 @@ export abstract class KvNode {
       },
       membership,
     );
+  }
+
+  #makeGossip(): Gossip {
+    const { env, hlc, transport } = this;
+    const { gossipNeighbors = NEIGHBORS_MAX, shortcutsOff } = this.config.settings;
+    const peers = (): readonly NodeId[] => this.membership.peers;
+    const gossip = new Gossip({
+      env,
+      self: this.#self,
+      hlc,
+      peers,
+      clusterVersion: () => this.version.current,
+      neighborsMax: shortcutsWithout(shortcutsOff).gossip ? gossipNeighbors : Infinity,
+    });
+    transport.monitor.overlay = new Overlay({ env, self: this.#self, transport, gossip, peers });
+    return gossip;
   }
 
   #applyMembership(membership: MembershipRecord): void {
@@ -304,6 +326,7 @@ export abstract class KvNode {
       env: this.env,
       self: this.#self,
       transport: this.transport,
+      gossip: this.gossip,
       peers: () => this.membership.peers,
       space: () => this.ports.usage().disk,
       unflushedBytes: () => this.mvcc.unflushed().bytes,
@@ -316,6 +339,7 @@ export abstract class KvNode {
       env: this.env,
       self: this.#self,
       transport: this.transport,
+      gossip: this.gossip,
       peers: () => this.membership.peers,
       store: this.store,
       mvcc: this.mvcc,
@@ -396,6 +420,7 @@ export abstract class KvNode {
         mvcc: this.mvcc,
         log: this.raftLog,
         transport,
+        gossip: this.gossip,
         accepts: (peer) => this.ownMembership.accepts(peer),
         senderOf: (node) => transport.senders.of(node),
         sendRaft: (to, range, bytes) => transport.sendRaft(to, range, bytes),
@@ -469,6 +494,7 @@ export abstract class KvNode {
       clock,
       relays: this.#relays,
       transport,
+      gossip: this.gossip,
       membership,
       version: this.version,
       store,
@@ -492,6 +518,7 @@ export abstract class KvNode {
       self: this.#self,
       settings: this.config.settings,
       transport,
+      gossip: this.gossip,
       store,
       kv,
       membership,
@@ -504,6 +531,7 @@ export abstract class KvNode {
       isFit: (peer) => transport.isAsConnected(peer) && !this.#guard.isTooFarAhead(peer),
       distances: new Distances({
         transport,
+        gossip: this.gossip,
         echo: this.echo,
         self: this.#self,
         hosts: () => new Map(this.membership.current.nodes.map(({ id, host }) => [id, host])),
@@ -533,6 +561,7 @@ export abstract class KvNode {
     this.#disks.start();
     this.#floor.start();
     this.#closedTimes.start();
+    this.#gateway.hints.start();
     this.#maintenance.start();
     this.placement.start();
   }
@@ -551,6 +580,7 @@ export abstract class KvNode {
     this.ownMembership.stop();
     this.#floor.stop();
     this.#closedTimes.stop();
+    this.#gateway.hints.stop();
     this.#maintenance.stop();
     this.placement.stop();
     this.#disks.stop();

@@ -162,6 +162,13 @@ export class EmbeddedCluster {
 
   /** Adds a machine: asks node `at` to admit it, then starts it. Throws `MembershipError` or `KvError`. */
   async join(at = must(this.alive()[0]).id): Promise<NodeId> {
+    const admission = await this.admit(at);
+    await this.boot(admission.id, admission);
+    return admission.id;
+  }
+
+  /** Adds a machine as `join` does, but does not start it. */
+  async admit(at: NodeId): Promise<Admission> {
     const address = { host: this.#hostOf(this.machines.length + 1), peerPort: 1 + ++this.#joins };
     const { node, process } = this.at(at);
     const outcome: { admission?: Admission; error?: Error } = {};
@@ -179,8 +186,7 @@ export class EmbeddedCluster {
       outcome;
     if (admission === undefined) throw error;
     this.machines.push(this.#newMachine(admission.id, admission));
-    await this.boot(admission.id, admission);
-    return admission.id;
+    return admission;
   }
 
   /** Kills a node permanently. */

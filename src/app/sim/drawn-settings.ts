@@ -44,3 +44,8 @@ export function drawLockHistory(random: Random): Partial<NodeSettings> {
   random.next();
   return random.next() < 0.25 ? { contentionOff: ['lock-history'] } : {};
 }
+
+/** In every fourth draw, allows so few gossip neighbors that a small cluster behaves like a large one. */
+export function drawGossip(random: Random): Partial<NodeSettings> {
+  return random.next() < 0.25 ? { gossipNeighbors: random.int(1, 2) } : {};
+}

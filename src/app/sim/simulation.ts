@@ -20,7 +20,7 @@ import { ReplicaChecker } from './checkers.ts';
 import { ConnectionLost, SimClient, isExpected } from './client.ts';
 import { EmbeddedCluster } from './cluster.ts';
 import { FaultInjector } from './faults.ts';
-import { drawBatching, drawLockHistory, drawShortcuts } from './drawn-settings.ts';
+import { drawBatching, drawGossip, drawLockHistory, drawShortcuts } from './drawn-settings.ts';
 import {
   SHORT_HORIZONS_MS,
   shortenOutcomeHorizon,
@@ -213,6 +213,7 @@ class Simulation {
       ...drawSettings(random),
       ...drawShortcuts(seededRandom(options.seed + 11)),
       ...drawLockHistory(seededRandom(options.seed + 35)),
+      ...drawGossip(seededRandom(options.seed + 17)),
       deferAfterWaits: drawDeferring(options.seed),
       quietAfterMs: QUIESCE_AFTER_MS[options.seed % QUIESCE_AFTER_MS.length] ?? 0,
     };

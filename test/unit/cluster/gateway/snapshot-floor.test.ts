@@ -47,7 +47,7 @@ class Cluster {
 
   constructor(size: number) {
     const ids = Array.from({ length: size }, (_, i) => nodeId(i + 1));
-    const handlers = new Map<NodeId, (body: unknown, context: { from: NodeId }) => unknown>();
+    const listeners = new Map<NodeId, (from: NodeId, oldest: unknown) => void>();
     for (const id of ids) {
       const { env } = new SimProcess(this.world, new SimClock(this.world, { skewMs: 0, rate: 1 }));
       const snapshots = new OpenSnapshots();
@@ -64,10 +64,16 @@ class Cluster {
             return env.scheduler.sleep(10).then(() => ts);
           },
         },
-        transport: {
-          register: (_, handler) => void handlers.set(id, handler as never),
-          cast: (to, _, body) => {
-            if (!this.cut.has(id) && !this.cut.has(to)) handlers.get(to)?.(body, { from: id });
+        transport: { register: () => undefined, cast: () => undefined },
+        gossip: {
+          isEnabled: true,
+          isSparse: false,
+          reportMs: 500,
+          onReport: (_, listener) => void listeners.set(id, listener as never),
+          report: (_, oldest) => {
+            for (const [to, listener] of listeners) {
+              if (to !== id && !this.cut.has(id) && !this.cut.has(to)) listener(id, oldest);
+            }
           },
         },
       });

@@ -14,6 +14,7 @@ it('fails a commit with disk_full if it waits too long for another that never en
     env,
     self,
     transport: { register: () => undefined, cast: () => undefined, isUp: () => true },
+    gossip: { isSparse: false, reportMs: 500, report: () => undefined, onReport: () => undefined },
     peers: () => [],
     space: () => ({ freeBytes: 90 * MIB, sizeBytes: 100 * MIB }),
     unflushedBytes: () => 0,
