@@ -8,6 +8,7 @@ import { nodeId, rangeId } from '../../base/ids.ts';
 import type { Rule } from '../../base/sim-hooks/mutant.ts';
 import { addMs } from '../../base/timestamp.ts';
 import { keepRecordOfReads } from '../../cluster/leader/commit/backdated-commit.ts';
+import type { OpeningRequest } from '../../cluster/protocol/bodies/opening-rounds.ts';
 import { RangeCloser } from '../../cluster/store/range-closer.ts';
 import type { NodeSettings } from '../../src/app/node/config.ts';
 import { withBroken } from '../../src/app/sim/mutants.ts';
@@ -152,6 +153,22 @@ describe('on three nodes', () => {
     await at.world.run(50);
     const trips = () => roundTrips(at, client, ONLY_LEFT);
     expect([await trips(), await trips()]).toEqual([2, 1]);
+  });
+
+  it('a node with many ranges closes only those that it has read', async () => {
+    const at = await start();
+    const keys = Array.from({ length: 64 }, (_, i) => `(${1000 + i})`);
+    expect(await at.sql(2, `alter table t split at values ${keys.join()}`)).toBe('ALTER TABLE');
+    await at.lead(RIGHT, 2);
+    const client = await warmClient(at, 3);
+    const spy = vi.spyOn(at.node(3).transport, 'call');
+    expect(await roundTrips(at, client, BOTH)).toBe(1);
+    const named = spy.mock.calls.flatMap(([, { name }, body]) => {
+      const { needed, likely } = body as OpeningRequest;
+      return name === 'snapshot.open' ? [...needed, ...likely] : [];
+    });
+    expect(named).toEqual(expect.arrayContaining([LEFT, RIGHT]));
+    expect(named.length).toBeLessThan(5);
   });
 
   it('transactions that begin together share a round', async () => {

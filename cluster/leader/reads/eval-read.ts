@@ -6,8 +6,8 @@
  * pass. Rows that must come from disk are read at that step's HLC value, and every later write gets a higher timestamp.
  *
  * A snapshot read (TXN-2, TXN-4) forwards the HLC to its timestamp, and waits for writes that are prepared or in flight
- * at or below it. It needs no lease, but the read ceiling must cover its timestamp. The reply says whether the whole
- * range is closed at that timestamp, which allows follower reads.
+ * at or below it. It needs no lease, but the read ceiling or an opening round must cover its timestamp. The reply says
+ * whether the whole range is closed at that timestamp, which allows follower reads.
  *
  * A transaction's first read can also take its snapshot here (TXN-1). If the gateway and this node are a majority of
  * the acceptors, the snapshot is this node's clock, forwarded to the gateway's.
