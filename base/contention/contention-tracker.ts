@@ -104,6 +104,8 @@ export class ContentionTracker {
   onLearned: () => void = () => undefined;
   /** The number of this node's open transactions that have locked rows in order to write them. */
   openWriters = 0;
+  /** How many replies that took a snapshot have reported such a transaction on another node. */
+  remoteWriterSightings = 0;
   readonly #env: TrackerEnv;
   readonly #settings: ContentionSettings;
   readonly #tables = new LruCache<number, Table>(SITES_MAX);

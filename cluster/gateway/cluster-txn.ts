@@ -67,6 +67,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, LockingTxn {
   readonly grants: Grants;
   readonly presumptions: PresumedChecks | undefined;
   readonly beganMs: number;
+  readonly sightingsAtBegin: number;
   /** Created on the first lock request, because many transactions lock nothing. */
   #createdLocks: TxnLocks | undefined;
   /** Created by the first locking scan of a transaction block. */
@@ -93,6 +94,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, LockingTxn {
       services.shortcuts['presumed-checks'] &&
       services.version.current >= SINCE.presumedChecks;
     this.presumptions = mayPresume ? new PresumedChecks(services, this) : undefined;
+    this.sightingsAtBegin = services.contention.remoteWriterSightings;
     this.beganMs = services.env.clock.monotonicMs();
   }
 

@@ -12,7 +12,7 @@
  */
 import { ChurnMap } from '../../base/collections/churn-map.ts';
 import { assert, must } from '../../base/assert.ts';
-import type { AttemptId, TxnId } from '../../base/ids.ts';
+import type { AttemptId, NodeId, TxnId } from '../../base/ids.ts';
 import { TABLES_SPAN } from '../../base/kv/keyspace.ts';
 import { LruCache } from '../../base/lru-cache.ts';
 import type { Key } from '../../base/span.ts';
@@ -136,10 +136,10 @@ export class LeaderState {
     return this.#lateLockers?.get(txnId) === true;
   }
 
-  /** Returns whether another transaction seems to hold row locks in a table, and has not begun to commit. */
-  hasOtherLockHolder(txnId: TxnId): boolean {
-    return this.locks.hasOtherHolder(
-      txnId,
+  /** Returns whether a transaction of another gateway seems to hold row locks in a table, and has not begun to commit. */
+  hasWritersBeside(gateway: NodeId): boolean {
+    return this.locks.hasHolderBeside(
+      gateway,
       (key) =>
         spanContains(TABLES_SPAN, key) && this.pending.writerOfKey(key, TS_MAX) === undefined,
     );

@@ -105,6 +105,7 @@ export function readReply(reader: ByteReader): RangeReply {
         closedBehind,
         openedAt: readOpenedAt(reader),
         waitedMs: readWaitedMs(reader),
+        hasWriters: readHasWriters(reader),
       };
     }
     case LOCKED:
@@ -243,6 +244,7 @@ function readRows(reader: ByteReader): RowsReply {
     closedBehind,
     openedAt: readOpenedAt(reader),
     waitedMs: readWaitedMs(reader),
+    hasWriters: readHasWriters(reader),
   };
 }
 
@@ -272,6 +274,7 @@ function readPacked(reader: ByteReader): PackedReply {
     closedBehind,
     openedAt: readOpenedAt(reader),
     waitedMs: readWaitedMs(reader),
+    hasWriters: readHasWriters(reader),
   };
 }
 
@@ -310,11 +313,16 @@ function readBatchEnd(reader: ByteReader): BatchEnd {
 /** These optional fields come last, and are only sent in reply to a request with `openedBy` or `isEarly`. */
 function writeOpenedAt(
   out: ByteWriter,
-  { openedAt, waitedMs }: Pick<ValuesReply, 'openedAt' | 'waitedMs'>,
+  { openedAt, waitedMs, hasWriters }: Pick<ValuesReply, 'openedAt' | 'waitedMs' | 'hasWriters'>,
 ): void {
   if (openedAt === undefined) return;
   out.f64(openedAt);
-  if (waitedMs !== undefined) out.varint(waitedMs);
+  if (waitedMs !== undefined || hasWriters === true) out.varint(waitedMs ?? 0);
+  if (hasWriters === true) out.u8(1);
+}
+
+function readHasWriters(reader: ByteReader): true | undefined {
+  return (reader.remaining > 0 && reader.u8() === 1) || undefined;
 }
 
 function readWaitedMs(reader: ByteReader): number | undefined {

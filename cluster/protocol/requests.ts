@@ -501,6 +501,8 @@ export interface ValuesReply {
   readonly openedAt?: Timestamp | undefined;
   /** How long a read with a reservation has waited for it. */
   readonly waitedMs?: number | undefined;
+  /** Set with `openedAt` if a transaction of another gateway holds row locks here (TXN-35). Version 4 omits this. */
+  readonly hasWriters?: boolean | undefined;
 }
 export interface RowsReply {
   readonly kind: 'rows';
@@ -513,10 +515,11 @@ export interface RowsReply {
   readonly closedBehind: LogPosition | undefined;
   readonly openedAt?: Timestamp | undefined;
   readonly waitedMs?: number | undefined;
+  readonly hasWriters?: boolean | undefined;
 }
 export interface PackedReply extends Pick<
   RowsReply,
-  'resume' | 'closedBehind' | 'openedAt' | 'waitedMs'
+  'resume' | 'closedBehind' | 'openedAt' | 'waitedMs' | 'hasWriters'
 > {
   readonly kind: 'packed';
   readonly parts: readonly PackedPart[];
@@ -541,7 +544,7 @@ export interface LockedReply {
   readonly hasWaited: boolean;
   /** True if it waited for a transaction that had not begun to commit. Version 4 omits this. */
   readonly hasCollided?: boolean | undefined;
-  /** True if such a transaction holds any row locks in the range. Version 4 omits this. */
+  /** True if such a transaction of another gateway holds any row locks in the range. Version 4 omits this. */
   readonly hasOverlap?: boolean | undefined;
   /** A key inside a read that is no longer valid, if the leader found one. */
   readonly changedKey?: Key | undefined;

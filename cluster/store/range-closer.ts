@@ -29,6 +29,7 @@ export interface RangeCloserPorts {
   readonly store: Pick<Store, 'group' | 'inKeyOrder'>;
   /** Returns whether this node accepts Raft and clock messages from the peer. */
   readonly accepts: (peer: NodeId) => boolean;
+  readonly contention: { readonly openWriters: number };
 }
 
 export class RangeCloser {
@@ -52,7 +53,7 @@ export class RangeCloser {
   }
 
   #answer(from: NodeId, request: OpeningRequest): OpeningReply | undefined {
-    const { hlc, clock, store, accepts } = this.#ports;
+    const { hlc, clock, store, accepts, contention } = this.#ports;
     hlc.forward(request.ts);
     const ts = accepts(from) ? clock.reading() : undefined;
     if (ts === undefined) return undefined;
@@ -72,7 +73,7 @@ export class RangeCloser {
         if (group.raft.endDelay(from, range.index)) group.replica.host.wake(rangeId);
       }
     }
-    return { ts, highestSeen, closed, followed };
+    return { ts, highestSeen, closed, followed, hasWriters: contention.openWriters > 0 };
   }
 
   /**

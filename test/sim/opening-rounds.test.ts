@@ -226,7 +226,13 @@ describe('TXN-29', () => {
     const closed = [
       { rangeId: rangeId(LEFT), term: raft.term, generation, index: state.appliedIndex, inFlight },
     ];
-    const reply = { ts: hlc.read(), highestSeen: hlc.highestSeen, closed, followed: [] };
+    const reply = {
+      ts: hlc.read(),
+      highestSeen: hlc.highestSeen,
+      closed,
+      followed: [],
+      hasWriters: false,
+    };
     expect(closer.accept(nodeId(1), reply)).toEqual(closed);
     await at.lead(LEFT, 2);
     expect(closer.accept(nodeId(1), reply)).toEqual([]);

@@ -141,6 +141,19 @@ describe('a write to an uncontended table', () => {
     expect([await update(), ...(await at.all(one, ['COMMIT']))]).toEqual(['UPDATE 1', 'COMMIT']);
   });
 
+  it.each([
+    ['one range', []],
+    ['two ranges', ['ALTER TABLE item SPLIT AT VALUES (5)', 'SELECT pg_sleep(2)']],
+  ])('waits for a writer that was open at its snapshot, in %s', async (_, setUp) => {
+    const { at, one, other, blocked } = await start();
+    await at.all(one, setUp);
+    await at.all(other, [...OPEN, add(1)]);
+    await at.all(one, OPEN);
+    const second = await blocked(one, `${add(1)} RETURNING n`);
+    await at.all(other, ['COMMIT']);
+    expect(await second()).toBe('UPDATE 1 2');
+  });
+
   it('waits once two writers have been open together, so a deadlock ends a statement', async () => {
     const { at, one, other, blocked } = await start();
     await at.all(one, ['BEGIN', add(1)]);

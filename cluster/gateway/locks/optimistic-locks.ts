@@ -49,6 +49,8 @@ export interface OptimisticTxn {
   readonly cancellation: Cancellation;
   /** The monotonic time at which the transaction began. */
   readonly beganMs: number;
+  /** The contention tracker's `remoteWriterSightings` at that time. */
+  readonly sightingsAtBegin: number;
   /** Returns whether a serialization conflict would lead to a retry or a replay, and not to an error at once. */
   mayRunAgain(): boolean;
   /** Throws `cancelled` if the transaction has ended. */
@@ -305,10 +307,11 @@ export class OptimisticLocks {
   noteRequest(tableId: number, isImplicit: boolean): MaybePromise<void> {
     const { contention } = this.#services;
     if (!isImplicit) return contention.noteLocking(tableId, 'explicit');
-    if (this.#tables.includes(tableId)) return undefined;
     this.#txn.checkActive();
-    if (this.#tables.push(tableId) === 1) contention.openWriters++;
-    this.#hasOverlap ||= contention.openWriters > 1;
+    if (!this.#tables.includes(tableId) && this.#tables.push(tableId) === 1)
+      contention.openWriters++;
+    this.#hasOverlap ||=
+      contention.openWriters > 1 || contention.remoteWriterSightings > this.#txn.sightingsAtBegin;
     return this.#hasOverlap ? contention.noteLocking(tableId, 'overlap') : undefined;
   }
 

@@ -59,7 +59,15 @@ const FIRST_BYTES = 16 << 10;
 
 type Services = Pick<
   TxnServices,
-  'self' | 'env' | 'hlc' | 'clock' | 'router' | 'replicas' | 'closedTimes' | 'openingRounds'
+  | 'self'
+  | 'env'
+  | 'hlc'
+  | 'clock'
+  | 'router'
+  | 'replicas'
+  | 'closedTimes'
+  | 'openingRounds'
+  | 'contention'
 >;
 
 export class FollowerReads {
@@ -173,6 +181,7 @@ export class FollowerReads {
     return thenMaybe(sent, (reply) => {
       if (!isRead(reply) || reply.openedAt === undefined) return undefined;
       reached('read: the reply served as the gather');
+      if (reply.hasWriters === true) this.#services.contention.remoteWriterSightings++;
       this.#noteClosed(descriptor, reply.openedAt, reply);
       this.#opening = { request, reply };
       return reply.openedAt;

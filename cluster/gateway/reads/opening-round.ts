@@ -36,6 +36,7 @@ export interface RoundPorts {
   readonly transport: Pick<Transport, 'ask' | 'isUp'>;
   readonly router: Pick<RangeRouter, 'noteLeader'>;
   readonly closer: RangeCloser;
+  readonly contention: { remoteWriterSightings: number };
 }
 
 export interface RoundOwner {
@@ -232,6 +233,7 @@ export class OpeningRound {
       this.#fallBack();
       return;
     }
+    if (reply.hasWriters) this.#ports.contention.remoteWriterSightings++;
     for (const range of closed) {
       // The router learns from replies, and a commit should not have to find the leader of a range that it has read.
       router.noteLeader(range.rangeId, node);

@@ -488,7 +488,7 @@ function locked(job: LockJob, found: Found): RangeReply {
     isGather,
     hasWaited: job.hasWaited,
     hasCollided: job.hasCollided,
-    hasOverlap: leader.hasOtherLockHolder(request.txnId),
+    hasOverlap: leader.hasWritersBeside(txnNode(request.txnId)),
     changedKey: found.changedKey,
   };
 }

@@ -7,6 +7,7 @@
  * that follows it. The leader then ignores it, because nothing would release the lock until the next census.
  */
 import type { TxnId } from '../../../base/ids.ts';
+import { txnNode } from '../../../base/ids.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
@@ -74,7 +75,7 @@ export function tryLock(
     isRevalidated: false,
     isGather: false,
     hasWaited: false,
-    hasOverlap: leader.hasOtherLockHolder(txnId),
+    hasOverlap: leader.hasWritersBeside(txnNode(txnId)),
     changedKey,
   };
 }

@@ -430,13 +430,12 @@ export class LockTable {
     return !this.#spans.isEmpty && this.#spanLocksOn(key).some((span) => span.txnId === txnId);
   }
 
-  /** Tests the first key of each of a few other transactions, and returns whether `isWanted` accepts one. */
-  hasOtherHolder(txnId: TxnId, isWanted: (key: Key) => boolean): boolean {
+  /** Samples the transactions of other gateways, and returns whether `isWanted` accepts the first key of one. */
+  hasHolderBeside(gateway: NodeId, isWanted: (key: Key) => boolean): boolean {
     let count = 0;
     for (const [holder, { keys }] of this.#txns) {
-      if (holder === txnId) continue;
       const [first] = keys;
-      if (first !== undefined && isWanted(first)) return true;
+      if (txnNode(holder) !== gateway && first !== undefined && isWanted(first)) return true;
       if (++count === SAMPLED_HOLDERS) break;
     }
     return false;

@@ -55,8 +55,10 @@ export function takeSnapshotAndRead(
   const openedAt = isGather ? clock.reading() : undefined;
   const ts = openedAt ?? request.ts;
   return thenMaybe(replica.handle({ ...request, ts }, cancellation), (reply) => {
+    if (!isRead(reply)) return reply;
+    const hasWriters = (isGather && replica.leaderState?.hasWritersBeside(openedBy)) || undefined;
     // V8 makes a new hidden class each time that a property is added after a spread.
-    return isRead(reply) ? Object.assign({}, reply, { openedAt }) : reply;
+    return Object.assign({}, reply, { openedAt, hasWriters });
   });
 }
 

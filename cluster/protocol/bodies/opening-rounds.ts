@@ -51,6 +51,8 @@ export interface OpeningReply {
   readonly closed: readonly ClosedRange[];
   /** The requested ranges in which the node follows the gateway. */
   readonly followed: readonly RangeTerm[];
+  /** Whether the node is the gateway of an open transaction that has locked rows in order to write them (TXN-35). */
+  readonly hasWriters: boolean;
 }
 
 export const OPENING_REQUEST_CODEC: BodyCodec<OpeningRequest> = {
@@ -76,6 +78,7 @@ export const OPENING_REPLY_CODEC: BodyCodec<OpeningReply | undefined> = {
     for (const range of reply.closed) writeClosed(out, range);
     out.varint(reply.followed.length);
     for (const range of reply.followed) writeTerm(out, range);
+    out.u8(reply.hasWriters ? 1 : 0);
   },
   read: (reader) => {
     if (reader.remaining === 0) return undefined;
@@ -84,6 +87,7 @@ export const OPENING_REPLY_CODEC: BodyCodec<OpeningReply | undefined> = {
       highestSeen: readTs(reader),
       closed: readList(reader, readClosed),
       followed: readList(reader, readTerm),
+      hasWriters: reader.u8() === 1,
     };
   },
 };

@@ -100,6 +100,7 @@ export function makeGateway(parts: GatewayParts): Gateway {
     clock,
     () => shortcuts['batched-decisions'] && hasBatches(),
   );
+  const contention = new ContentionTracker(env, settings);
   const census = new LockCensus({ self, sender, router, transport });
   const notices = new PrepareNotices({ self, scheduler: env.scheduler, transport, clock });
   const peers = (): readonly NodeId[] => membership.peers;
@@ -147,11 +148,11 @@ export function makeGateway(parts: GatewayParts): Gateway {
       scratch: parts.scratch,
     },
     disks: parts.disks,
-    contention: new ContentionTracker(env, settings),
+    contention,
     gate: new ContentionGate(env),
     snapshots: parts.snapshots,
     replicas: store,
-    openingRounds: makeOpeningRounds(parts, router, shortcuts),
+    openingRounds: makeOpeningRounds(parts, router, shortcuts, contention),
     versions: parts.mvcc,
     closedTimes: parts.closedTimes,
     schemaInvalidations: new SchemaInvalidations(transport, peers, () => hlc.read()),
@@ -188,9 +189,10 @@ function makeOpeningRounds(
   parts: GatewayParts,
   router: RangeRouter,
   shortcuts: Shortcuts,
+  contention: ContentionTracker,
 ): OpeningRounds {
   const { self, env, hlc, clock, transport, store, version, accepts } = parts;
-  const closer = new RangeCloser({ self, hlc, clock, store, accepts }, transport);
+  const closer = new RangeCloser({ self, hlc, clock, store, accepts, contention }, transport);
   return new OpeningRounds({
     self,
     env,
@@ -199,6 +201,7 @@ function makeOpeningRounds(
     transport,
     router,
     closer,
+    contention,
     version,
     shortcuts,
   });
