@@ -136,7 +136,9 @@ export class LeaderState {
     return this.#lateLockers?.get(txnId) === true;
   }
 
-  /** Returns whether a transaction of another gateway seems to hold row locks in a table, and has not begun to commit. */
+  /**
+   * Returns whether a transaction of another gateway seems to hold row locks in a table, and has not begun to commit.
+   */
   hasWritersBeside(gateway: NodeId): boolean {
     return this.locks.hasHolderBeside(
       gateway,

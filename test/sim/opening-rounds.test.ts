@@ -218,7 +218,14 @@ describe('TXN-29', () => {
   it('a gateway ignores a range that was closed before its vote', async () => {
     const at = await start();
     const { hlc, clock, store } = at.node(3);
-    const ports = { self: nodeId(3), hlc, clock, store, accepts: () => true };
+    const ports = {
+      self: nodeId(3),
+      hlc,
+      clock,
+      store,
+      accepts: () => true,
+      contention: { openWriters: 0 },
+    };
     const closer = new RangeCloser(ports, { register: () => undefined });
     const { raft, state } = must(at.replica(1, LEFT));
     const { generation } = state.descriptor;

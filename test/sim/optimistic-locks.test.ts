@@ -186,6 +186,24 @@ describe('a write to an uncontended table', () => {
   });
 });
 
+describe('the checks of a statement at a node without replicas', () => {
+  it.each([
+    'INSERT INTO line VALUES (1, 1, 1)',
+    'INSERT INTO line VALUES (1, 1, 1), (2, 2, 2)',
+    'INSERT INTO line VALUES (1, 1, 1) ON CONFLICT DO NOTHING',
+  ])('share one round trip: %s', async (text) => {
+    const { at, timed } = await start({}, 4);
+    const client = await at.world.settle(at.connect(4));
+    await at.all(client, [
+      'CREATE TABLE line (id int PRIMARY KEY, item int REFERENCES item, note int REFERENCES note)',
+      'INSERT INTO note (id) VALUES (1), (2)',
+      ...['BEGIN', text, 'ROLLBACK'],
+      ...OPEN,
+    ]);
+    expect((await timed(client, [text]))[0]).toMatch(/^INSERT 0 \d in 1$/);
+  });
+});
+
 describe('an optimistic lock that is not available', () => {
   it.each([
     ['COMMIT', '2'],

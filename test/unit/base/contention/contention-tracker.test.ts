@@ -149,3 +149,40 @@ describe('read sites', () => {
     expect([tracker.all().length, tracker.hasTable(0)]).toEqual([SITES_MAX, false]);
   });
 });
+
+describe('optimistic locks', () => {
+  /** Returns how many writers have to commit before the next one need not wait, or Infinity. */
+  function commitsNeeded({ tracker }: Node): number {
+    for (let count = 0; count < 100; count++) {
+      if (tracker.locksOptimistically(1)) return count;
+      tracker.noteLocksFree(1);
+    }
+    return Infinity;
+  }
+
+  it('need more commits if writers overlap', () => {
+    const node = start();
+    expect(commitsNeeded(node)).toBe(2);
+    void node.tracker.noteLocking(1, 'overlap');
+    expect(commitsNeeded(node)).toBe(50);
+  });
+
+  it.each([
+    ['collision', HOUR_MS / 60],
+    ['explicit', HOUR_MS / 6],
+    ['abort', HOUR_MS],
+  ] as const)('stop on all nodes after the evidence %s', async (evidence, ms) => {
+    const node = start();
+    const peer = start({}, node.time);
+    node.tracker.onEvidence = (sites) => peer.tracker.merge(sites);
+    commitsNeeded(node);
+    await Promise.resolve();
+    expect(commitsNeeded(peer)).toBe(0);
+    await node.tracker.noteLocking(1, evidence);
+    expect(node.tracker.noteLocking(1, evidence)).toBeUndefined();
+    node.time.ms += ms - 1;
+    expect(commitsNeeded(peer)).toBe(Infinity);
+    node.time.ms++;
+    expect(commitsNeeded(peer)).toBeLessThanOrEqual(2);
+  });
+});

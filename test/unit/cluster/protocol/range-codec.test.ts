@@ -72,6 +72,13 @@ const plainRequests = fc.oneof(
     span,
     isFirstSend: fc.boolean(),
   }),
+  fc.record({
+    kind: fc.constant('tryLock'),
+    ...route,
+    txnId: latin1(13),
+    locks: list(fc.record({ key, strength: fc.constantFrom('update', 'key share') })),
+    isAwaited: fc.boolean(),
+  }),
   fc.record({ kind: fc.constant('release'), ...route, txnId: latin1(13) }),
   fc
     .record({
@@ -123,6 +130,7 @@ const requests = fc
       { mayBackdate: true, commitAt: 7 },
       { presumed: { unused: ['a'], needsGather: true } },
       { acceptsEarlyReply: true },
+      { optimisticLocks: [{ key: 'a', strength: 'share' }], notAfter: 7, acceptsEarlyReply: true },
     ),
   )
   .map(([request, more]) => (request.kind === 'prepare' ? { ...request, ...more } : request));
@@ -144,6 +152,7 @@ const openingReplies = fc.record({
     }),
   ),
   followed: list(fc.record({ rangeId: number, term: number })),
+  hasWriters: fc.boolean(),
 });
 
 const position = fc.record({ index: fc.integer({ min: 1 }), term: number });
@@ -160,6 +169,15 @@ const replies = fc.oneof(
     isRevalidated: fc.boolean(),
     isGather: fc.boolean(),
     hasWaited: fc.boolean(),
+    hasCollided: fc.constantFrom(true, undefined),
+    hasOverlap: fc.constantFrom(true, undefined),
+  }),
+  fc.record({
+    kind: fc.constant('values'),
+    values: list(value),
+    openedAt: number,
+    waitedMs: number,
+    hasWriters: fc.constantFrom(true, undefined),
   }),
   fc.record({ kind: fc.constant('prepared'), ts: number, isPublished: fc.boolean() }),
   fc.record({ kind: fc.constant('committed'), ts: number }),
