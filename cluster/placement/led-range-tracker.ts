@@ -154,7 +154,7 @@ export class LedRangeTracker {
     leader.watch.partners.take(0, 1);
     this.#measurements.set(leader, {
       generation: descriptor.generation,
-      splits: new SplitDecider(descriptor, this.#ports.settings, leader.watch.writtenBytes),
+      splits: new SplitDecider(descriptor, this.#ports.settings),
       periodSinceMs: this.#ports.env.clock.monotonicMs(),
       size: undefined,
       counted: undefined,

@@ -52,7 +52,8 @@ export class SplitDecider {
   #grownBytes = 0;
   /** Remaining growth before the range is scanned again. */
   #growthBytes: number;
-  #writtenBytes: number;
+  /** Starts at zero, because a load may reach a new range before its first period. */
+  #writtenBytes = 0;
   /** The bytes written before the first scan. */
   #unmeasuredBytes = 0;
   #isLarge = false;
@@ -61,9 +62,7 @@ export class SplitDecider {
   /** Number of consecutive periods whose traffic favored a split between partition groups. */
   #groupPeriods = 0;
 
-  /** `writtenBytes` is the leader's count so far (see `wantsContents`). */
-  constructor(range: Span, limits: SplitLimits, writtenBytes = 0) {
-    this.#writtenBytes = writtenBytes;
+  constructor(range: Span, limits: SplitLimits) {
     this.#range = range;
     this.#limits = limits;
     this.#growthBytes = limits.rangeBytes;
