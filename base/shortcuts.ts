@@ -12,7 +12,7 @@ export const SHORTCUTS = [
   'early-publish',
   /** A clock round need not wait for the previous one (CLOCK-6). */
   'overlapping-rounds',
-  /** The acceptors send their clocks straight to the leader that runs a row program (CLOCK-7). */
+  /** The acceptors send their clocks straight to the leader of a commit without a snapshot (CLOCK-7). */
   'relayed-gather',
   /** A write gathers only for latest reads of its own keys that no other gather has covered (TXN-33). */
   'covered-reads',

@@ -8,7 +8,6 @@ import type { Env } from '../../base/env/env.ts';
 import type { NodeInfo } from '../../base/kv/kv-client.ts';
 import type { Hlc } from '../clock/hlc.ts';
 import type { QuorumClock } from '../clock/quorum-clock.ts';
-import type { RelayedGathers } from '../clock/relayed-gathers.ts';
 import type { DiskMonitor } from '../space/disk-monitor.ts';
 import type { RangeRouter } from './routing/range-router.ts';
 import type { RangeSender } from './routing/range-sender.ts';
@@ -38,7 +37,6 @@ export interface TxnServices {
   readonly shortcuts: Shortcuts;
   readonly hlc: Hlc;
   readonly clock: QuorumClock;
-  readonly relays: RelayedGathers;
   readonly router: RangeRouter;
   readonly sender: RangeSender;
   readonly replicas: LocalReplicas;

@@ -25,6 +25,7 @@ import type {
   GetRequest,
   LockRequest,
   PrepareRequest,
+  PresumedPart,
   RangeRequest,
   RecordReadsRequest,
   ReleaseRequest,
@@ -134,8 +135,7 @@ export function writeRequest(out: ByteWriter, request: RangeRequest): void {
     case 'prepare':
       if (request.presumed !== undefined) {
         out.u8(PRESUMED);
-        out.u8(request.presumed.needsGather ? 1 : 0);
-        writeKeys(out, request.presumed.unused);
+        writePresumed(out, request.presumed);
       }
       out.u8(request.acceptsEarlyReply === true ? PREPARE_EARLY : PREPARE);
       // Version 4 may ignore `commitAt`. No range has generation 0, so it refuses the request instead.
@@ -210,7 +210,7 @@ export function readRequest(reader: ByteReader): RangeRequest {
   if (tag === OTHER) return readOther(reader);
   if (tag === NOT_AFTER) return readNotAfter(reader);
   if (tag === PRESUMED) {
-    const presumed = { needsGather: reader.u8() === 1, unused: readKeys(reader) };
+    const presumed = readPresumed(reader);
     return Object.assign(readRequest(reader), { presumed });
   }
   if (tag === OPTIMISTIC_LOCKS) return readOptimisticPrepare(reader);
@@ -276,6 +276,21 @@ export function readRequest(reader: ByteReader): RangeRequest {
     default:
       throw new ByteDecodeError(`unknown request tag ${tag}`);
   }
+}
+
+const NEEDS_GATHER = 1;
+const HAS_TICKET = 2;
+
+function writePresumed(out: ByteWriter, { needsGather, ticket, unused }: PresumedPart): void {
+  out.u8((needsGather ? NEEDS_GATHER : 0) | (ticket === undefined ? 0 : HAS_TICKET));
+  if (ticket !== undefined) out.f64(ticket);
+  writeKeys(out, unused);
+}
+
+function readPresumed(reader: ByteReader): PresumedPart {
+  const flags = reader.u8();
+  const ticket = (flags & HAS_TICKET) === 0 ? undefined : reader.f64();
+  return { needsGather: (flags & NEEDS_GATHER) !== 0, ticket, unused: readKeys(reader) };
 }
 
 function writeScan(out: ByteWriter, request: ScanRequest): void {

@@ -273,6 +273,8 @@ export interface PresumedPart {
   readonly unused: readonly Key[];
   /** True if the participant must gather before it takes a timestamp, because the transaction has not (TXN-39). */
   readonly needsGather: boolean;
+  /** Names the relayed gather that the gateway has started for that (CLOCK-7). */
+  readonly ticket?: number | undefined;
 }
 
 /**

@@ -184,6 +184,9 @@ describe('a relayed gather (CLOCK-7)', () => {
     expect(await roundTrips(on, [UPDATE])).toEqual([2.5, 2.5, 2.5, 2, 2.5, 2.5]);
     expect(await roundTrips(on, [READ, UPDATE])).toEqual([2.5, 2.5, 2.5, 2, 2.5, 2.5]);
     expect(await roundTrips(off, [UPDATE])).toEqual([3, 3, 3, 2, 3, 3]);
+    // An insert into two ranges has no snapshot either, so one of its participants gathers.
+    const insert = ['delete from t where id in (2, 102)', 'insert into t values (2), (102)'];
+    expect(Math.max(...(await roundTrips(on, insert)))).toBe(2.5);
   });
 
   it('orders the commit after everything that was published', async () => {

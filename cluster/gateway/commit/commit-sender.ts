@@ -15,6 +15,7 @@ import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
 import { SINCE } from '../../../base/version.ts';
 import type { QuorumClock } from '../../clock/quorum-clock.ts';
+import type { RelayedGathers } from '../../clock/relayed-gathers.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type {
   EarlyReply,
@@ -44,6 +45,7 @@ export interface CommitSenderPorts {
   readonly env: Env;
   readonly router: RangeRouter;
   readonly clock: QuorumClock;
+  readonly relays: RelayedGathers;
   readonly shortcuts: Shortcuts;
   readonly version: { readonly current: number };
   readonly logOf: (range: RangeId) => LocalLog | undefined;
@@ -66,6 +68,13 @@ export class CommitSender {
     if (leader === undefined || !clock.isMajorityWith(leader)) return false;
     if (!shortcuts['early-reply'] || version.current < SINCE.earlyReplies) return false;
     return env.clock.monotonicMs() >= this.#pausedUntilMs;
+  }
+
+  /** Starts a relayed gather for a request that is about to go to the range's leader, if that helps (CLOCK-7). */
+  ticketFor({ rangeId }: RangeDescriptor): number | undefined {
+    const { router, relays } = this.#ports;
+    const leader = router.leaderOf(rangeId);
+    return leader === undefined || router.isSoleLeader(leader) ? undefined : relays.ask(leader);
   }
 
   /** Like `RangeRouter.sendOnce`. The result is never an early reply. */

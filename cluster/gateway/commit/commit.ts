@@ -128,6 +128,7 @@ async function commitSlow(
     : await Promise.all(
         services.router.together(() =>
           participants.map(async (participant, i) => {
+            relayGather(services, participant);
             const request = prepareOf(input, participant, {
               attemptId,
               anchor,
@@ -142,6 +143,13 @@ async function commitSlow(
       );
   services.notices.forget(attemptId);
   return decide(services, input, { attemptId, anchor, spans, votes, regroups, blocked });
+}
+
+/** Starts the gather that a participant must make for a transaction without a snapshot (TXN-39). */
+function relayGather({ commits }: TxnServices, participant: Participant): void {
+  const { presumed, descriptor } = participant;
+  if (presumed?.needsGather === true)
+    participant.presumed = { ...presumed, ticket: commits.ticketFor(descriptor) };
 }
 
 function areDistinct(participants: readonly Participant[]): boolean {
@@ -323,6 +331,7 @@ function commitOnePhase(
   const { start, end } = participant.descriptor;
   const anchor = firstKeyWritten(input, participant);
   const span = { start, end };
+  relayGather(services, participant);
   const request = prepareOf(input, participant, {
     attemptId,
     anchor,

@@ -21,6 +21,7 @@ import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type {
   DeferredProgram,
   PrepareRequest,
+  PresumedPart,
   RowLock,
   Unrouted,
   Write,
@@ -87,7 +88,7 @@ export interface Participant {
   readonly planned: TableFence[];
   readonly fenceWrites: NewFence[];
   stagedParts: number;
-  presumed: { readonly unused: Key[]; needsGather: boolean } | undefined;
+  presumed: PresumedPart | undefined;
 }
 
 /**

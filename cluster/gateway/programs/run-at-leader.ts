@@ -95,7 +95,7 @@ function attemptOf(
     readTs,
     timeoutMs: program.lockTimeoutMs,
     program: bytes === undefined ? program : { bytes },
-    ticket: router.isSoleLeader(leader) ? undefined : services.relays.ask(leader),
+    ticket: services.commits.ticketFor(descriptor),
     acceptsEarlyReply: services.commits.acceptsEarlyReply(descriptor),
   };
   const cancellation = cancellationOf(signal);

@@ -69,7 +69,7 @@ export function prepareTxn(
   request: PrepareRequest,
 ): MaybePromise<RangeReply> {
   if (request.mayBackdate === true) keepRecordOfReads(replica, leader);
-  return commit({
+  const job: CommitJob = {
     replica,
     leader,
     asked: request,
@@ -89,7 +89,9 @@ export function prepareTxn(
     hasLoaded: false,
     result: undefined,
     programReads: undefined,
-  });
+  };
+  const ticket = job.isGathered ? undefined : request.presumed?.ticket;
+  return ticket === undefined ? commit(job) : commitAfterRelay(job, ticket);
 }
 
 /** TXN-39: returns whether the request and its clock reading can stand for the gather that the gateway has skipped. */
@@ -397,6 +399,16 @@ function gatherGuarded(
   job.guarded = { keys: writes.map((write) => write.key), spans: stagedSpans };
   job.leader.guard.enter(job.guarded);
   return gather(job);
+}
+
+/** Waits for the gather that the gateway has started (CLOCK-7), or gathers here if that one is overdue. */
+export function commitAfterRelay(job: CommitJob, ticket: number): Promise<RangeReply> {
+  const relayed = job.replica.host.relays.whenGathered(txnNode(job.commit.txnId), ticket);
+  const gathered = Promise.resolve(relayed).then((isGathered) => {
+    job.isGathered = isGathered;
+    return isGathered ? undefined : gather(job);
+  });
+  return commitAfter(job, waitUntil(gathered));
 }
 
 export async function gather(job: CommitJob): Promise<RangeReply | undefined> {

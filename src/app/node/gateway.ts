@@ -110,7 +110,6 @@ export function makeGateway(parts: GatewayParts): Gateway {
     shortcuts,
     hlc,
     clock,
-    relays: parts.relays,
     router,
     sender,
     readLeases: new ReadLeases({
@@ -126,6 +125,7 @@ export function makeGateway(parts: GatewayParts): Gateway {
       env,
       router,
       clock,
+      relays: parts.relays,
       shortcuts,
       version: parts.version,
       logOf: (range) => store.group(range),
