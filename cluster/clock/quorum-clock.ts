@@ -256,7 +256,8 @@ export class QuorumClock {
   whenPublished(ts: Timestamp, mayFail = false): Promise<unknown> | undefined {
     if (ts <= this.#published) return undefined;
     const round = this.#roundWith(ts);
-    return round !== this.#next && isBroken('CLOCK-6') ? undefined : this.#waitFor(round, mayFail);
+    if (isBroken('CLOCK-6') && round !== this.#next) return undefined;
+    return this.#waitFor(round, mayFail);
   }
 
   #roundWith(ts: Timestamp): Round {

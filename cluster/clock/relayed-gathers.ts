@@ -126,24 +126,24 @@ export class RelayedGathers {
   }
 
   /**
-   * Waits for the relay of a request from `gateway`. Returns true once the HLC is at or above everything that was
-   * published before the gateway asked, and false if the relay is overdue.
+   * Waits until the HLC is at or above everything that was published before `gateway` asked for the relay. If the relay
+   * is overdue, this node also gathers by itself, and the first to finish counts. Throws like `tryGather`.
    */
-  whenGathered(gateway: NodeId, ticket: number): MaybePromise<boolean> {
+  whenGathered(gateway: NodeId, ticket: number): MaybePromise<unknown> {
     const { clock, env } = this.#ports;
     const arrivals = this.#arrivalsOf(ticket);
-    if (this.#isComplete(gateway, arrivals)) return true;
-    return new Promise((resolve) => {
-      const finish = (isGathered: boolean): void => {
-        if (!isGathered) reached('clock: a relayed gather was overdue');
+    if (this.#isComplete(gateway, arrivals)) return undefined;
+    return new Promise((resolve, reject) => {
+      const check = (): void => {
+        if (!this.#isComplete(gateway, arrivals)) return;
         timer.cancel();
         arrivals.waiters.delete(check);
-        resolve(isGathered);
+        resolve(undefined);
       };
-      const check = (): void => {
-        if (this.#isComplete(gateway, arrivals)) finish(true);
-      };
-      const timer = env.scheduler.after(clock.slowMs, () => finish(false));
+      const timer = env.scheduler.after(clock.slowMs, () => {
+        reached('clock: a relayed gather was overdue');
+        Promise.resolve(clock.tryGather()).then(resolve, reject);
+      });
       arrivals.waiters.add(check);
     });
   }

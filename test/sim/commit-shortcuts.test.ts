@@ -64,14 +64,16 @@ async function warm(at: Reshaping, id: number): Promise<Client> {
   return client;
 }
 
-/** Runs the statements from each node in turn, and returns the round trips of the last statement. */
+/** Runs the statements from each node in turn, and returns the round trips of the last one, in which `?` is the node. */
 async function roundTrips(at: Reshaping, texts: readonly string[]): Promise<number[]> {
   const counts: number[] = [];
   for (const { id } of at.cluster.machines) {
     const client = await warm(at, id);
     await at.setting.all(client, texts.slice(0, -1));
     const fromMs = at.world.nowMs;
-    const ended = client.run(texts.at(-1) ?? '').then(() => at.world.nowMs);
+    const ended = client
+      .run(texts.at(-1)?.replaceAll('?', String(id)) ?? '')
+      .then(() => at.world.nowMs);
     counts.push(Math.round(((await at.world.settle(ended)) - fromMs) / ONE_WAY_MS) / 2);
   }
   return counts;
@@ -179,14 +181,15 @@ async function publishAside(at: Reshaping): Promise<Timestamp> {
 }
 
 describe('a relayed gather (CLOCK-7)', () => {
-  it('saves half a round trip of a row program', async () => {
+  it('saves half a round trip of a commit without a snapshot', async () => {
     const [on, off] = [await sixNodes(), await sixNodes(['relayed-gather'])];
     expect(await roundTrips(on, [UPDATE])).toEqual([2.5, 2.5, 2.5, 2, 2.5, 2.5]);
     expect(await roundTrips(on, [READ, UPDATE])).toEqual([2.5, 2.5, 2.5, 2, 2.5, 2.5]);
     expect(await roundTrips(off, [UPDATE])).toEqual([3, 3, 3, 2, 3, 3]);
     // An insert into two ranges has no snapshot either, so one of its participants gathers.
-    const insert = ['delete from t where id in (2, 102)', 'insert into t values (2), (102)'];
-    expect(Math.max(...(await roundTrips(on, insert)))).toBe(2.5);
+    const insert = 'insert into t values (?0), (?000)';
+    await on.sql(4, 'delete from t where id between 10 and 60');
+    expect(await roundTrips(on, [insert])).toEqual([2.5, 2.5, 2.5, 2, 2, 2.5]);
   });
 
   it('orders the commit after everything that was published', async () => {

@@ -101,7 +101,7 @@ export class ReplicaBench {
         env,
         hlc: this.hlc,
         clock,
-        relays: { whenGathered: () => false },
+        relays: { whenGathered: () => clock.tryGather() },
         mvcc,
         settings: { leaseMs: 900, shortcuts: shortcutsWithout() },
         ages: new VersionAges(3_600_000, 0),

@@ -91,7 +91,7 @@ export function prepareTxn(
     programReads: undefined,
   };
   const ticket = job.isGathered ? undefined : request.presumed?.ticket;
-  return ticket === undefined ? commit(job) : commitAfterRelay(job, ticket);
+  return ticket === undefined ? commit(job) : commitAfter(job, waitUntil(gather(job, ticket)));
 }
 
 /** TXN-39: returns whether the request and its clock reading can stand for the gather that the gateway has skipped. */
@@ -401,19 +401,12 @@ function gatherGuarded(
   return gather(job);
 }
 
-/** Waits for the gather that the gateway has started (CLOCK-7), or gathers here if that one is overdue. */
-export function commitAfterRelay(job: CommitJob, ticket: number): Promise<RangeReply> {
-  const relayed = job.replica.host.relays.whenGathered(txnNode(job.commit.txnId), ticket);
-  const gathered = Promise.resolve(relayed).then((isGathered) => {
-    job.isGathered = isGathered;
-    return isGathered ? undefined : gather(job);
-  });
-  return commitAfter(job, waitUntil(gathered));
-}
-
-export async function gather(job: CommitJob): Promise<RangeReply | undefined> {
+/** With a `ticket`, waits for the gather that the gateway has started (CLOCK-7). */
+export async function gather(job: CommitJob, ticket?: number): Promise<RangeReply | undefined> {
+  const { clock, relays } = job.replica.host;
   try {
-    await job.leader.guard.gather(job.replica.host.clock);
+    if (ticket === undefined) await job.leader.guard.gather(clock);
+    else await relays.whenGathered(txnNode(job.commit.txnId), ticket);
   } catch (error) {
     if (!(error instanceof KvError) || error.code !== 'unavailable') throw error;
     return { kind: 'unavailable', reason: error.message };

@@ -20,7 +20,7 @@ import type { RangeReply, RunRequest } from '../../protocol/requests.ts';
 import type { Replica } from '../../replica/replica.ts';
 import type { CommitJob } from './commit-job.ts';
 import { waitUntil } from './commit-job.ts';
-import { commit, commitAfter, commitAfterRelay, gather } from './eval-commit.ts';
+import { commit, commitAfter, gather } from './eval-commit.ts';
 import type { LeaderState } from '../leader-state.ts';
 import { WAIT_MAX_MS } from '../replies.ts';
 
@@ -76,9 +76,9 @@ export function runAndCommit(
     result: undefined,
     programReads: undefined,
   };
-  if (!job.isGathered && request.ticket !== undefined) return commitAfterRelay(job, request.ticket);
   // If latest reads require a gather anyway (TXN-5), the commit performs it once its keys are known. That gather also
   // serves as the transaction's initial one.
-  if (job.isGathered || leader.guard.needsGather) return commit(job);
-  return commitAfter(job, waitUntil(gather(job)));
+  const { ticket } = request;
+  if (job.isGathered || (leader.guard.needsGather && ticket === undefined)) return commit(job);
+  return commitAfter(job, waitUntil(gather(job, ticket)));
 }

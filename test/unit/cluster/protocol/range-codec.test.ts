@@ -131,6 +131,7 @@ const requests = fc
       { presumed: { unused: ['a'], needsGather: true } },
       { acceptsEarlyReply: true },
       { optimisticLocks: [{ key: 'a', strength: 'share' }], notAfter: 7, acceptsEarlyReply: true },
+      { presumed: { needsGather: true, ticket: 2 ** 51, unused: ['a'] } },
     ),
   )
   .map(([request, more]) => (request.kind === 'prepare' ? { ...request, ...more } : request));
