@@ -38,35 +38,7 @@ const EVENTS: readonly (readonly [event: Event, weights: readonly number[]])[] =
   [(cluster, _, id) => cluster.leader()?.node.reportUnreachable(nodeId(id)), [0, 0.5]],
   [(cluster, _, id) => campaign(cluster, id), [0, 1, 10]],
   [(cluster) => cluster.checkLogs(), [1]],
-  [(cluster, random, id) => leaveTo(cluster, random, id), [0, 10]],
-  [(cluster, random) => commitWithLeader(cluster, random), [0, 20]],
 ];
-
-/** For each cluster, the entries that a leader has left to a follower (RAFT-7). They are used at any later time. */
-const LEFT = new WeakMap<RaftCluster, { peer: number; index: number; term: number }[]>();
-const LEFT_MAX = 8;
-let followerCommits = 0;
-
-/** Has each leader, deposed or not, leave one of its last entries to node `peer`. */
-function leaveTo(cluster: RaftCluster, random: Random, peer: number): void {
-  for (const { node } of cluster.members) {
-    const index = node.lastIndex - random.int(0, 2);
-    if (!node.expedite(nodeId(peer)) || !node.isLeftTo(nodeId(peer), index)) continue;
-    const left = [...(LEFT.get(cluster) ?? []), { peer, index, term: node.term }];
-    LEFT.set(cluster, left.slice(-LEFT_MAX));
-  }
-}
-
-function commitWithLeader(cluster: RaftCluster, random: Random): void {
-  const left = LEFT.get(cluster);
-  if (left === undefined) return;
-  const { peer, index, term } = left[random.int(0, left.length - 1)]!;
-  const { node } = cluster.at(peer);
-  const before = node.commitIndex;
-  node.commitWithLeader(index, term);
-  if (node.commitIndex > before) followerCommits++;
-  cluster.collect(peer);
-}
 
 function deliver(cluster: RaftCluster, random: Random): void {
   if (cluster.wire.length === 0) return;
@@ -217,6 +189,54 @@ function runChanging(seed: number): RaftCluster {
   return cluster;
 }
 
+/**
+ * Runs four nodes, initially with three voters, in which followers commit together with the leader (RAFT-7). They use a
+ * leader's word at once, and again at any later time. Returns how often that advanced a commit index.
+ */
+function runSharing(seed: number): number {
+  const random = seededRandom(seed);
+  const raft = {
+    electionTicks: 3,
+    appendEntriesMax: random.int(1, 3),
+    spareDelayMs: 5 * (seed % 4),
+  };
+  const cluster = new RaftCluster({ size: 4, voters: 3, raft }, random);
+  const left = new Map<string, { peer: number; index: number; term: number }>();
+  let commits = 0;
+  const share = (): void => {
+    const peer = nodeId(random.int(1, 4));
+    for (const { node } of cluster.members) {
+      const { lastIndex: index, term } = node;
+      if (node.expedite(peer) && node.isLeftTo(peer, index))
+        left.set(`${peer} ${term}`, { peer, index, term });
+    }
+    for (const { peer: id, index, term } of left.values()) {
+      const { node } = cluster.at(id);
+      const before = node.commitIndex;
+      node.commitWithLeader(index, term);
+      if (node.commitIndex > before) commits++;
+      cluster.collect(id);
+    }
+  };
+  for (let round = 0; round < 12; round++) {
+    cluster.settle(10);
+    cluster.cut.clear();
+    const leader = cluster.leader();
+    if (leader !== undefined && random.next() < 0.2) change(cluster, random, leader.id);
+    propose(cluster, `p${round}`);
+    for (let step = random.int(0, 12); step > 0; step--) {
+      if (random.next() < 0.4) deliver(cluster, random);
+      else cluster.sync(random.int(1, 4));
+      share();
+    }
+    cluster.wire.length = 0;
+    if (leader !== undefined && random.next() < 0.5) cluster.crash(leader.id);
+    cluster.isolate(random.int(1, 4));
+  }
+  heal(cluster, seed);
+  return commits;
+}
+
 function runMany(count: number, run: (seed: number) => RaftCluster): RaftCluster['seen'] {
   const total = {
     snapshots: 0,
@@ -239,13 +259,6 @@ describe('raft', () => {
     const seen = runMany(600, (seed) => runFree(seed, { size: 3 }));
     expect(seen.snapshots).toBeGreaterThan(100);
     expect(seen.transfers).toBeGreaterThan(20);
-    expect(followerCommits).toBeGreaterThan(100);
-  });
-
-  it('violates its safety properties if a follower commits before the leader has synced (RAFT-7)', async () => {
-    const run = (): unknown => runMany(600, (seed) => runFree(seed, { size: 3 }));
-    const broken = withBroken('RAFT-7', async () => Promise.resolve(run()));
-    await expect(broken).rejects.toThrow(/RAFT-[45]/);
   });
 
   it('keeps its safety properties on five nodes', () => {
@@ -275,6 +288,18 @@ describe('raft', () => {
   it('violates its safety properties if voters change without joint consensus', async () => {
     const broken = withBroken('RAFT-6', async () => Promise.resolve(runMany(150, runChanging)));
     await expect(broken).rejects.toThrow(/RAFT-[145]|LEASE/);
+  });
+
+  const share = (): number =>
+    Array.from({ length: 150 }, (_, i) => runSharing(i + 1)).reduce((a, b) => a + b);
+
+  it('keeps its safety properties when followers commit together with the leader (RAFT-7)', () => {
+    expect(share()).toBeGreaterThan(50);
+  });
+
+  it('violates its safety properties if a follower commits before the leader has synced', async () => {
+    const broken = withBroken('RAFT-7', async () => Promise.resolve(share()));
+    await expect(broken).rejects.toThrow(/RAFT-[45]/);
   });
 
   it('has one lease at a time when clocks run at the same rate (LEASE)', () => {
