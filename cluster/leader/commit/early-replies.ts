@@ -66,13 +66,13 @@ export class EarlyReplies {
     return this.#pending.get(holder.attemptId) === holder;
   }
 
-  /** Returns a pending one-phase commit that writes or has locked the key, and whose client may know its result. */
-  holderOf(key: Key): PendingCommit | undefined {
-    return this.#sent.findLast((sent) => {
+  /** Returns whether a pending commit that got an early reply writes or has locked the key. */
+  #isHeld(key: Key): boolean {
+    return this.#sent.some((sent) => {
       const { keys, txnId } = sent.holder;
       if (!this.#isPending(sent)) return false;
       return this.#locks.isHeldBy(key, must(txnId)) || includesKey(keys, key);
-    })?.holder;
+    });
   }
 
   /** Returns the commits that a `NOWAIT` or `SKIP LOCKED` request must wait for. */
@@ -84,8 +84,7 @@ export class EarlyReplies {
       !this.#locks.isFree(key, txnId, strength) ||
       this.#pending.writerOfKey(key, TS_MAX) !== undefined;
     const isAffected =
-      fenceLocks.length > 0 ||
-      keys.some((key) => isBlocked(key) && this.holderOf(key) !== undefined);
+      fenceLocks.length > 0 || keys.some((key) => isBlocked(key) && this.#isHeld(key));
     if (!isAffected) return undefined;
     reached('lock: waited for a commit that had an early reply');
     this.#caughtUp.add(request);
