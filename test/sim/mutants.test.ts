@@ -238,7 +238,7 @@ const VIOLATIONS: Partial<Record<Rule, RegExp>> = {
 
 /** For each rule, a script of test/golden/txn and an output line that appears only when the rule is broken. */
 const STORIES: readonly (readonly [Rule, string, string])[] = [
-  ['RANGE-2', 'split', 'ann -> A: prepare apple = 0, unless apple changed after t4'],
+  ['RANGE-2', 'split', 'ann: quince 10'],
   ['TXN-1', 'snapshot-read', 'ann -> A: read apple at t1'],
   ['TXN-2', 'snapshot-read', 'ann -> A: read apple at t2'],
   ['TXN-3', 'latest-read', '20  A -> ann: apple = 10'],
