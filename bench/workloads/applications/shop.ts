@@ -106,6 +106,16 @@ const SCRIPTS: readonly Script[] = [
       order by created_at desc limit ${PAGE_ROWS} offset :skipped;`,
   },
   {
+    name: 'counted-page',
+    isReadOnly: true,
+    // No index has this order, so every page sorts its category.
+    text: `\\set category random(1, ${CATEGORIES})
+      \\set skipped ${PAGE_ROWS} * random(0, 4)
+      select id, name, price from products where category = :category and is_listed
+      order by price, id limit ${PAGE_ROWS} offset :skipped;
+      select count(*) from products where category = :category and is_listed;`,
+  },
+  {
     name: 'in-list',
     isReadOnly: true,
     text: `${IN_LIST.map((name) => `\\set ${name} random(1, ${PRODUCTS})`).join('\n')}
