@@ -12,7 +12,14 @@ import { QuorateError } from '../../base/errors.ts';
 import { programPath } from '../../src/app/host/package.ts';
 import { NO_LATENCY, delayArguments } from '../../src/bin/cli/delay-flags.ts';
 import type { Latency } from './latency.ts';
-import { countersOf, cpuSecondsOf, fetchStatus, pausesOf, rssBytesOf } from './observe.ts';
+import {
+  countersOf,
+  cpuSecondsOf,
+  fetchStatus,
+  mainThreadSecondsOf,
+  pausesOf,
+  rssBytesOf,
+} from './observe.ts';
 import { connectSession } from './session.ts';
 import type { DriverSession, Endpoint, Observation, Target } from './target.ts';
 
@@ -96,6 +103,7 @@ async function observeNode({ name, host, httpPort, pid }: ClusterNode): Promise<
   return {
     name,
     cpuSeconds: pid === undefined ? undefined : cpuSecondsOf(pid),
+    mainThreadSeconds: pid === undefined ? undefined : mainThreadSecondsOf(pid),
     rssBytes: pid === undefined ? undefined : rssBytesOf(pid),
     ...countersOf(status),
     pauses: pausesOf(status),

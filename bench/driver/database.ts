@@ -15,12 +15,17 @@ export interface Connection {
   close(): void;
 }
 
-/** A real or a simulated database, with the clock of its clients. */
-export interface Database {
-  connect(client: number, clients: number): Promise<Connection>;
+export interface Clock {
   nowMs(): number;
   sleep(ms: number): Promise<void>;
 }
+
+/** A real or a simulated database, with the clock of its clients. */
+export interface Database extends Clock {
+  connect(client: number, clients: number): Promise<Connection>;
+}
+
+export const REAL_CLOCK: Clock = { nowMs: () => performance.now(), sleep };
 
 /** Returns the SQLSTATE of an error from the benchmark driver, `pg` or `quorate/testing`. */
 export function sqlStateOf(error: unknown): string | undefined {
@@ -33,7 +38,7 @@ export function databaseOf(target: Target): Database {
     const session = await target.connect(client, clients);
     return { sql: sqlOf(session), close: () => session.close() };
   };
-  return { connect, nowMs: () => performance.now(), sleep };
+  return { connect, ...REAL_CLOCK };
 }
 
 /** Prepares each statement that has parameters once. */

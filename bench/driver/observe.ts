@@ -16,6 +16,12 @@ export function cpuSecondsOf(pid: number): number | undefined {
   return text === undefined ? undefined : cpuSecondsIn(text);
 }
 
+/** Returns the user and system CPU time of the thread that runs a node's event loop. */
+export function mainThreadSecondsOf(pid: number): number | undefined {
+  const text = readText(`/proc/${pid}/task/${pid}/stat`);
+  return text === undefined ? undefined : cpuSecondsIn(text);
+}
+
 /**
  * Parses the CPU time from /proc/PID/stat. The program name is in parentheses and can contain any character, so parsing
  * starts after the last `)`.
@@ -119,6 +125,7 @@ export function usageBetween(
     return {
       name: node.name,
       cpuSeconds: difference(first?.cpuSeconds, node.cpuSeconds),
+      mainThreadSeconds: difference(first?.mainThreadSeconds, node.mainThreadSeconds),
       rssMaxBytes: rss.length === 0 ? undefined : Math.max(...rss),
       counters,
       gc: gcBetween(first?.pauses, node.pauses, counters),

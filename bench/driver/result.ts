@@ -129,6 +129,8 @@ export interface NodeUsage {
   readonly name: string;
   /** User and system CPU time of the node's processes. Undefined if the operating system does not report it. */
   readonly cpuSeconds?: number | undefined;
+  /** The part of `cpuSeconds` that a Quorate node spent in its main thread. */
+  readonly mainThreadSeconds?: number | undefined;
   /** Peak resident memory, sampled about once a second. */
   readonly rssMaxBytes?: number | undefined;
   /** The increase of each counter that the node publishes. Empty if it publishes none. */

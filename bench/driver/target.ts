@@ -21,6 +21,7 @@ export interface DriverSession extends Session {
 export interface Observation {
   readonly name: string;
   readonly cpuSeconds?: number | undefined;
+  readonly mainThreadSeconds?: number | undefined;
   readonly rssBytes?: number | undefined;
   readonly counters: Readonly<Record<string, number>>;
   readonly gauges: Readonly<Record<string, number>>;

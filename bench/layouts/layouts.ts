@@ -1,6 +1,6 @@
 /** The ways in which benchmarks spread their tables over nodes, and the statements that arrange them. */
 import { QuorateError } from '../../base/errors.ts';
-import type { Database, Sql } from '../driver/database.ts';
+import type { Clock, Sql } from '../driver/database.ts';
 import { sqlStateOf } from '../driver/database.ts';
 
 export interface Layout {
@@ -21,23 +21,21 @@ export const REPLICAS = 3;
 
 const POLL_MS = 200;
 const LEADERS_MAX_MS = 60_000;
+const REPLICAS_MAX_MS = 300_000;
 
 export interface RangePlace {
   readonly id: number;
   readonly leader: number | undefined;
   readonly replicas: readonly number[];
-  /** True if placement is changing the range, or wants to. */
-  readonly isChanging: boolean;
 }
 
 /** Returns the ranges of the cluster or of one table, in key order. */
 export async function rangesOf(sql: Sql, table?: string): Promise<readonly RangePlace[]> {
   const rows = await sql(table === undefined ? 'SHOW RANGES' : `SHOW RANGES FROM TABLE ${table}`);
-  return rows.map(([id, , , leader, replicas, , , , why]) => ({
+  return rows.map(([id, , , leader, replicas]) => ({
     id: Number(id),
     leader: leader === null ? undefined : Number(leader),
     replicas: replicas === null ? [] : String(replicas).split(',').map(Number),
-    isChanging: why !== null,
   }));
 }
 
@@ -46,27 +44,49 @@ export async function rangesOf(sql: Sql, table?: string): Promise<readonly Range
  * n-th range goes to the n-th node, wrapping around. Adjacent ranges therefore get different leaders.
  */
 export function evenLeaders(ranges: readonly RangePlace[], nodes: number): Map<number, number> {
-  const led = new Map<number, number>();
   const leaders = new Map<number, number>();
-  for (const [i, { id, replicas }] of ranges.entries()) {
-    const rank = (node: number): number =>
-      (led.get(node) ?? 0) * nodes + ((node - 1 + nodes - (i % nodes)) % nodes);
-    const [leader] = replicas.toSorted((a, b) => rank(a) - rank(b));
-    if (leader === undefined) continue;
-    led.set(leader, (led.get(leader) ?? 0) + 1);
-    leaders.set(id, leader);
+  const ledBy = (node: number): RangePlace[] => ranges.filter(({ id }) => leaders.get(id) === node);
+  let ledMax = 1;
+  // Bipartite matching by augmenting paths: a range may take the place of one that can go to another node.
+  const assign = (range: RangePlace, tried: Set<number>): boolean => {
+    const turn = (node: number): number =>
+      (node - 1 + nodes - (ranges.indexOf(range) % nodes)) % nodes;
+    const candidates = range.replicas
+      .filter((node) => !tried.has(node))
+      .sort((a, b) => turn(a) - turn(b));
+    for (const node of candidates) tried.add(node);
+    const leader =
+      candidates.find((node) => ledBy(node).length < ledMax) ??
+      candidates.find((node) => ledBy(node).some((other) => assign(other, tried)));
+    if (leader !== undefined) leaders.set(range.id, leader);
+    return leader !== undefined;
+  };
+  for (const range of ranges) {
+    while (range.replicas.length > 0 && !assign(range, new Set())) ledMax++;
   }
   return leaders;
 }
 
+/** Sets the number of replicas, and waits until every range has that many, or one on each node. */
+export async function setReplicas(clock: Clock, sql: Sql, count: number): Promise<void> {
+  await sql(`ALTER CLUSTER SET (replicas = ${count})`);
+  const reachable = Math.min(count, (await sql('SHOW NODES')).length);
+  const deadlineMs = clock.nowMs() + REPLICAS_MAX_MS;
+  while ((await rangesOf(sql)).some(({ replicas }) => replicas.length !== reachable)) {
+    if (clock.nowMs() > deadlineMs)
+      throw new QuorateError('bench', `the ranges did not reach ${reachable} replicas`);
+    await clock.sleep(POLL_MS);
+  }
+}
+
 /** Transfers leaderships until every range has the leader that `choose` returns for it, by range id. */
 export async function placeLeaders(
-  database: Database,
+  clock: Clock,
   sql: Sql,
   choose: (ranges: readonly RangePlace[]) => ReadonlyMap<number, number>,
 ): Promise<void> {
-  const deadlineMs = database.nowMs() + LEADERS_MAX_MS;
-  while (database.nowMs() < deadlineMs) {
+  const deadlineMs = clock.nowMs() + LEADERS_MAX_MS;
+  while (clock.nowMs() < deadlineMs) {
     const ranges = await rangesOf(sql);
     const leaders = choose(ranges);
     const misplaced = ranges.filter(
@@ -81,7 +101,7 @@ export async function placeLeaders(
         },
       );
     }
-    await database.sleep(POLL_MS);
+    await clock.sleep(POLL_MS);
   }
   throw new QuorateError('bench', 'could not transfer the range leaders to the chosen nodes');
 }

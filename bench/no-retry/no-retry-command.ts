@@ -20,6 +20,7 @@ import { MECHANISM_PATTERNS } from './mechanism-patterns.ts';
 import { simulate } from '../layouts/simulated-cluster.ts';
 import type { Phase } from './report.ts';
 import { formatPattern } from './report.ts';
+import { splitTables } from './split-tables.ts';
 import { runningCluster } from '../driver/running-cluster.ts';
 import { didYouMean } from '../../base/similar-words.ts';
 
@@ -73,7 +74,10 @@ export async function runNoRetryCommand(flags: NoRetryFlags): Promise<number> {
       );
       const postgres = new Map<IsolationLevel, readonly Phase[]>();
       for (const [level, peer] of peers)
-        postgres.set(level, await measurePattern(databaseOf(peer), pattern, clients, flags));
+        postgres.set(
+          level,
+          await measurePattern(databaseOf(peer), pattern, clients, { ...flags, split: false }),
+        );
       process.stdout.write(`${formatPattern({ pattern, quorate, postgres })}\n`);
       if (quorate.some(({ isInvariantTrue }) => !isInvariantTrue)) exitCode = 1;
     }
@@ -112,8 +116,10 @@ async function measurePattern(
 ): Promise<Phase[]> {
   const connections = [await database.connect(0, 1)];
   try {
-    const run = new PatternRun(pattern, must(connections[0]).sql);
+    const admin = must(connections[0]).sql;
+    const run = new PatternRun(pattern, admin);
     await run.load();
+    if (flags.split) await splitTables(database, admin);
     const phases: Phase[] = [];
     for (const clients of [...counts.slice(0, 1), ...counts]) {
       const isCold = phases.length === 0;

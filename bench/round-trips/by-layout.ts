@@ -26,6 +26,8 @@ const MEASURED_RUNS: readonly Halves[] = ['000111', '101010', '011100', '110001'
 );
 export const RUNS_PER_GATEWAY = MEASURED_RUNS.length;
 
+/** A new leader's clock starts ahead of the other clocks, and its lease takes a few heartbeats. */
+export const SETTLE_MS = 5000;
 /** The pause after a run, in round trips. It is uneven, so that runs meet different phases of the periodic traffic. */
 const PAUSE_TRIPS = 1.37;
 /** A prime number, so that successive rows are distinct and far apart. */

@@ -6,12 +6,14 @@ import process from 'node:process';
 import { QuorateError } from '../../base/errors.ts';
 import type { RoundTripsFlags } from '../../src/bin/cli/bench-commands.ts';
 import { chosen } from '../chosen.ts';
+import { portsOf } from '../driver/cluster.ts';
 import type { Layout } from '../layouts/layouts.ts';
 import { LAYOUTS } from '../layouts/layouts.ts';
 import type { Schema, Transaction } from '../layouts/schema.ts';
 import { SCHEMAS } from './by-layout.ts';
 import type { Costs } from './by-leader.ts';
 import { PLACES, measureRoundTrips } from './by-leader.ts';
+import { measureOnProcesses } from './real-layout.ts';
 import {
   formatCounts,
   formatMessageTypes,
@@ -20,11 +22,12 @@ import {
   formatTrace,
 } from './report.ts';
 import type { Counts } from './simulated-layout.ts';
-import { SimulatedLayout } from './simulated-layout.ts';
+import { SIMULATED_RTT_MS, SimulatedLayout } from './simulated-layout.ts';
 import { SCHEMA_CHANGES, TRANSACTIONS } from './statements.ts';
 
 /** The simulated one-way latencies between nodes, for the plain table. */
 const ONE_WAYS_MS = [1, 10, 50];
+const REAL_RTT_MS = 100;
 const PLAIN = { name: 'plain' };
 
 export async function runRoundTripsCommand(flags: RoundTripsFlags): Promise<number> {
@@ -37,7 +40,10 @@ export async function runRoundTripsCommand(flags: RoundTripsFlags): Promise<numb
   const small = layouts.find(({ nodes }) => nodes < (gateway ?? 0));
   if (small !== undefined)
     throw new QuorateError('config', `the layout ${small.name} has no node ${gateway} to trace`);
-  const isNarrowed = [flags.layout, flags.only, gateway].some((flag) => flag !== undefined);
+  const isNarrowed =
+    flags.processes || [flags.layout, flags.only, gateway].some((flag) => flag !== undefined);
+  if (flags.processes && gateway !== undefined)
+    throw new QuorateError('config', '--trace needs the simulator: omit --processes');
   if (isNarrowed && schemas.length === 0)
     throw new QuorateError('config', 'the schema plain takes no other flags');
   if (named.includes(PLAIN) && !isNarrowed) await printPlainTable();
@@ -46,7 +52,7 @@ export async function runRoundTripsCommand(flags: RoundTripsFlags): Promise<numb
     if (transactions.length === 0) continue;
     for (const layout of layouts) {
       print(`${schema.name}: ${layout.title}`);
-      await printSimulated(schema, layout, transactions, flags);
+      await (flags.processes ? printReal : printSimulated)(schema, layout, transactions, flags);
     }
   }
   return 0;
@@ -65,7 +71,7 @@ async function printSimulated(
   schema: Schema,
   layout: Layout,
   transactions: readonly Transaction[],
-  { rtt: rttMs, trace: gateway }: RoundTripsFlags,
+  { rtt: rttMs = SIMULATED_RTT_MS, trace: gateway }: RoundTripsFlags,
 ): Promise<void> {
   const simulated = await SimulatedLayout.start(schema, layout, rttMs);
   if (gateway !== undefined) print(formatRanges(simulated.tables));
@@ -79,6 +85,18 @@ async function printSimulated(
     print(formatMessageTypes(measured));
   }
   print(formatCounts(counts));
+}
+
+async function printReal(
+  schema: Schema,
+  layout: Layout,
+  transactions: readonly Transaction[],
+  flags: RoundTripsFlags,
+): Promise<void> {
+  const options = { rttMs: flags.rtt ?? REAL_RTT_MS, ...portsOf(flags) };
+  const { counts, movedRanges } = await measureOnProcesses(schema, layout, transactions, options);
+  print(formatCounts(counts));
+  if (movedRanges > 0) print(`${movedRanges} ranges moved during the measurement\n`);
 }
 
 function print(text: string): void {

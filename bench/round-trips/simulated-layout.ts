@@ -10,12 +10,12 @@ import { evenLeaders, placeLeaders, rangesOf } from '../layouts/layouts.ts';
 import type { Schema, Transaction } from '../layouts/schema.ts';
 import { loadSchema } from '../layouts/schema.ts';
 import { SimulatedCluster } from '../layouts/simulated-cluster.ts';
-import { RUNS_PER_GATEWAY, TransactionRunner } from './by-layout.ts';
+import { RUNS_PER_GATEWAY, SETTLE_MS, TransactionRunner } from './by-layout.ts';
 import type { LoggedMessage } from './message-log.ts';
 import { countByType, logMessages } from './message-log.ts';
 
-/** A new leader's clock starts ahead of the other clocks, and its lease takes a few heartbeats. */
-const SETTLE_MS = 5000;
+/** Long enough that the delays for batching round to zero. Longer times cost more CPU for periodic traffic. */
+export const SIMULATED_RTT_MS = 50;
 /** The time for a transaction's background work, such as forgetting its outcome. */
 const BACKGROUND_MS = 1200;
 const IDLE_MS = 10_000;

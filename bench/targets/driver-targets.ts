@@ -8,8 +8,10 @@ import type { KeyOperation } from '../coord/key-rates.ts';
 import { measureKeyRate } from '../coord/key-rates.ts';
 import { etcdSide, measureOn } from '../coord/sides.ts';
 import type { Trial } from '../coord/window.ts';
+import { REAL_CLOCK, sqlOf } from '../driver/database.ts';
 import { measure, withSession } from '../driver/measure.ts';
 import type { Measurement } from '../driver/result.ts';
+import { REPLICAS, setReplicas } from '../layouts/layouts.ts';
 import { whyNoEtcd } from '../peers/etcd.ts';
 import { SplitTable } from '../pipeline/split-table.ts';
 import type { Workload } from '../workload.ts';
@@ -167,6 +169,8 @@ function splitTransfers(nodes: number): Cell {
     await resources.once('bank', () =>
       withSession(target, async (session) => {
         await bank.load(session);
+        // A new cluster has as many replicas as founding members.
+        if (nodes > REPLICAS) await setReplicas(REAL_CLOCK, sqlOf(session), REPLICAS);
         await untilOnAllNodes(session, 'bench_bank', nodes);
       }),
     );

@@ -9,6 +9,7 @@ import { must } from '../../base/assert.ts';
 import { LAYOUTS } from '../../bench/layouts/layouts.ts';
 import { SCHEMAS } from '../../bench/round-trips/by-layout.ts';
 import {
+  SIMULATED_RTT_MS,
   SimulatedLayout,
   meanTrips,
   messagesOf,
@@ -16,7 +17,6 @@ import {
 import { aligned } from '../../bench/targets/report.ts';
 import { ROOT } from '../support/project-root.ts';
 
-const RTT_MS = 50;
 const BOUNDS = path.join(ROOT, 'test/sim/round-trips.txt');
 const MANUAL = path.join(ROOT, 'docs/guide/transactions-and-retries.md');
 const isUpdating = process.env['GOLDEN_UPDATE'] === '1';
@@ -50,7 +50,7 @@ function lineOf([key, { trips, messages }]: readonly [string, Bound]): string {
 for (const schema of SCHEMAS) {
   for (const layout of LAYOUTS) {
     it(`${schema.name} ${layout.name} stays within its bounds`, async () => {
-      const simulated = await SimulatedLayout.start(schema, layout, RTT_MS);
+      const simulated = await SimulatedLayout.start(schema, layout, SIMULATED_RTT_MS);
       const measured = new Map<string, Bound>();
       for (const transaction of schema.transactions) {
         const counts = await simulated.measure(transaction);

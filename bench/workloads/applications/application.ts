@@ -41,7 +41,7 @@ export interface Runs {
 /** Returns one sentence per violation. A script's total is checked only if `runs` has an entry for the script. */
 export async function checkApplication(
   session: Session,
-  { invariants }: Application,
+  { invariants }: Pick<Application, 'invariants'>,
   runs: ReadonlyMap<Script, Runs>,
 ): Promise<string[]> {
   const violations: string[] = [];

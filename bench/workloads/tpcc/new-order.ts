@@ -52,12 +52,21 @@ const INSERT_NEW_ORDER: Statement = {
   text: 'insert into new_order (no_w_id, no_d_id, no_o_id) values ($1, $2, $3)',
 };
 
-/** Item lookups, indexed by the number of items. */
-const ITEMS: readonly Statement[] = Array.from({ length: LINES_MAX + 1 }, (_, count) => {
-  const numbers = Array.from({ length: count }, (_unused, i) => `$${i + 1}`);
-  const text = `select i_id, i_price, i_name, i_data from item where i_id in (${numbers.join(', ')})`;
-  return { name: `tpcc_items_${count}`, text };
-});
+/** Returns item lookups, indexed by the number of items. */
+function itemLookups(
+  table: string,
+  condition: (parameter: string) => string,
+): readonly Statement[] {
+  return Array.from({ length: LINES_MAX + 1 }, (_, count) => {
+    const numbers = Array.from({ length: count }, (_unused, i) => `$${i + 1}`);
+    const where = `i_id in (${numbers.join(', ')})${condition(`$${count + 1}`)}`;
+    const text = `select i_id, i_price, i_name, i_data from ${table} where ${where}`;
+    return { name: `tpcc_${table}s_${count}`, text };
+  });
+}
+
+const ITEMS = itemLookups('item', () => '');
+const ITEM_COPIES = itemLookups('item_copy', (warehouse) => ` and i_w_id = ${warehouse}`);
 
 /** Stock updates, indexed by district, because each district has its own column in `stock`. */
 const TAKE_STOCK: readonly Statement[] = Array.from({ length: 11 }, (_, district) => ({
@@ -113,7 +122,7 @@ export async function newOrder(terminal: Terminal, session: Session): Promise<vo
   const warehouseTax = Number(firstRow(taxed, 'warehouse')[0]);
   const discount = Number(firstRow(bought, 'customer')[0]);
   const [id, districtTax] = firstRow(next, 'district').map(Number);
-  const prices = await pricesOf(session, lines);
+  const prices = await pricesOf(terminal, session, lines);
   const known = lines.filter(({ item }) => prices.has(item));
   const orderId = [...where, String(id)];
   const texts = await enter(terminal, session, { ...order, orderId, known });
@@ -149,9 +158,15 @@ function drawOrder(terminal: Terminal): Order {
 }
 
 /** Returns the price of each item. Items that do not exist are missing from the map. */
-async function pricesOf(session: Session, lines: readonly Line[]): Promise<Map<number, number>> {
+async function pricesOf(
+  { warehouse, hasItemCopies }: Terminal,
+  session: Session,
+  lines: readonly Line[],
+): Promise<Map<number, number>> {
   const asked = [...new Set(lines.map(({ item }) => item))].sort((a, b) => a - b);
-  const { rows } = await session.execute(statementOf(ITEMS, asked.length), asked.map(String));
+  const lookup = statementOf(hasItemCopies ? ITEM_COPIES : ITEMS, asked.length);
+  const values = hasItemCopies ? [...asked, warehouse] : asked;
+  const { rows } = await session.execute(lookup, values.map(String));
   return new Map(rows.map(([id, price]) => [Number(id), Number(price)]));
 }
 

@@ -84,3 +84,18 @@ export const CREATE_TABLES: readonly string[] = [
   'create index customer_by_name on customer (c_w_id, c_d_id, c_last, c_first)',
   'create index orders_by_customer on orders (o_w_id, o_d_id, o_c_id, o_id)',
 ];
+
+/** A copy of the items for each warehouse, which is not part of TPC-C. It lets an order stay within its warehouse. */
+export const CREATE_ITEM_COPIES = `create table item_copy (
+    i_w_id int not null, i_id int not null, i_name varchar(24) not null,
+    i_price numeric(5,2) not null, i_data varchar(50) not null,
+    primary key (i_w_id, i_id))`;
+
+/** The first table that is partitioned. Its partitions come first among those of their warehouse. */
+export const FIRST_PARTITIONED_TABLE = 'warehouse';
+
+/** Adds `partition by` to a statement that creates a table whose primary key starts with the warehouse. */
+export function partitionedByWarehouse(statement: string): string {
+  const column = /primary key \((\w*w_id)\b/.exec(statement)?.[1];
+  return column === undefined ? statement : `${statement} partition by list (${column})`;
+}

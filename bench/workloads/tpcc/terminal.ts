@@ -18,6 +18,7 @@ export interface Terminal {
   readonly warehouse: number;
   readonly district: number;
   readonly isPipelined: boolean;
+  readonly hasItemCopies: boolean;
 }
 
 export const BEGIN: Statement = { name: 'tpcc_begin', text: 'begin' };

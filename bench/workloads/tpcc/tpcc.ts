@@ -7,6 +7,7 @@
  * to pace them). Delivery runs synchronously instead of being queued. Any number of terminals can share a warehouse.
  */
 import type { Client, Random, Session, Workload } from '../../workload.ts';
+import { createPartitions } from '../partitions.ts';
 import { checkConsistency } from './consistency.ts';
 import type { Kind } from './deck.ts';
 import { Deck } from './deck.ts';
@@ -16,7 +17,13 @@ import { newOrder } from './new-order.ts';
 import { payment } from './payment.ts';
 import { orderStatus, stockLevel } from './reads.ts';
 import type { Scale } from './scale.ts';
-import { CREATE_TABLES, TABLES, TABLES_BY_WAREHOUSE } from './schema.ts';
+import {
+  CREATE_ITEM_COPIES,
+  CREATE_TABLES,
+  TABLES,
+  TABLES_BY_WAREHOUSE,
+  partitionedByWarehouse,
+} from './schema.ts';
 import type { Terminal } from './terminal.ts';
 
 export interface TpccOptions {
@@ -27,6 +34,10 @@ export interface TpccOptions {
   readonly isPipelined: boolean;
   /** If true, each warehouse gets its own ranges, with leaders spread over the nodes. This works only on Quorate. */
   readonly isSplit: boolean;
+  /** If true, each table except `item` has a partition for each warehouse. */
+  readonly isPartitioned?: boolean;
+  /** If true, New-Order reads the items from its warehouse's own copy. */
+  readonly hasItemCopies?: boolean;
 }
 
 const TRANSACTIONS: Readonly<
@@ -44,24 +55,36 @@ export class Tpcc implements Workload {
   }
 
   async load(session: Session): Promise<void> {
-    const { scale, random, isSplit } = this.#options;
-    for (const table of TABLES) await session.query(`drop table if exists ${table}`);
-    for (const statement of CREATE_TABLES) await session.query(statement);
+    const { scale, random, isSplit, isPartitioned = false, hasItemCopies = false } = this.#options;
+    for (const table of [...TABLES, 'item_copy'])
+      await session.query(`drop table if exists ${table}`);
+    for (const statement of hasItemCopies ? [...CREATE_TABLES, CREATE_ITEM_COPIES] : CREATE_TABLES)
+      await session.query(isPartitioned ? partitionedByWarehouse(statement) : statement);
+    if (isPartitioned) {
+      const tables = [...TABLES_BY_WAREHOUSE.toReversed(), ...(hasItemCopies ? ['item_copy'] : [])];
+      for (const statement of createPartitions(tables, scale.warehouses))
+        await session.query(statement);
+    }
     if (isSplit) await splitByWarehouse(session, scale.warehouses);
     await loadItems(session, scale, random);
     for (let warehouse = 1; warehouse <= scale.warehouses; warehouse++) {
       await loadWarehouse(session, scale, random, warehouse);
+    }
+    if (hasItemCopies) {
+      await session.query(
+        'insert into item_copy select w_id, i_id, i_name, i_price, i_data from warehouse, item',
+      );
     }
     await session.query('analyze');
   }
 
   /** Returns a terminal. Terminals are assigned round-robin to warehouses, and then to districts. */
   client(index: number, _count: number, random: Random): Client {
-    const { scale, isPipelined } = this.#options;
+    const { scale, isPipelined, hasItemCopies = false } = this.#options;
     const deck = new Deck(random);
     const district = 1 + (Math.floor(index / scale.warehouses) % scale.districtsPerWarehouse);
     const warehouse = 1 + (index % scale.warehouses);
-    const terminal: Terminal = { scale, random, warehouse, district, isPipelined };
+    const terminal: Terminal = { scale, random, warehouse, district, isPipelined, hasItemCopies };
     return {
       run: async (session) => {
         const kind = deck.top();

@@ -303,6 +303,9 @@ const NO_RETRY_FLAGS = {
     value: 'name,...',
     description: 'Mechanisms to switch off, as for `quorate start --contention-off`.',
   },
+  split: {
+    description: "Split each of Quorate's tables in two, and spread the leaders over the nodes.",
+  },
   simulate: {
     value: 'seed',
     range: [1, 2 ** 32 - 1],
@@ -354,10 +357,47 @@ const ROUND_TRIPS_FLAGS = {
     range: [1, 6],
     description: 'Also print every message of the transactions that run through this node.',
   },
-  rtt: { ...integer('Round-trip time between nodes in milliseconds.', 50, 1, 200), value: 'ms' },
+  rtt: {
+    value: 'ms',
+    range: [1, 200],
+    description:
+      'Round-trip time between nodes. A count is exact if other delays stay below a quarter of it.',
+    shownDefault: '50, or 100 with --processes',
+  },
+  processes: {
+    description: 'Run real processes that delay their messages, instead of the simulator.',
+  },
+  ...portFlags(65_000),
 } as const satisfies Flags;
 
 export type RoundTripsFlags = FlagValues<typeof ROUND_TRIPS_FLAGS>;
+
+const SCALE_FLAGS = {
+  nodes: {
+    value: 'n,...',
+    description: 'Sizes of the clusters with split tables.',
+    default: '3,6,12',
+  },
+  only: {
+    value: 'name,...',
+    description:
+      'Workloads to measure: `transfer`, `join`, `order`, `tenants`, `tenants-near`, `tpcc`, `tpcc-near` or ' +
+      '`tpcc-copies`.',
+    shownDefault: 'all workloads',
+  },
+  clients: integer('Number of sessions.', 24, 1, 1000),
+  seconds: integer('Length of each measurement.', 6, 1, 3600),
+  warmup: integer(
+    'Seconds of warm-up on three nodes. Twelve nodes get twice as long.',
+    25,
+    0,
+    3600,
+  ),
+  ...LATENCY_FLAGS,
+  ...portFlags(65_000),
+} as const satisfies Flags;
+
+export type ScaleFlags = FlagValues<typeof SCALE_FLAGS>;
 
 export const BENCH: CommandDefinition = {
   name: 'bench',
@@ -548,6 +588,17 @@ export const BENCH: CommandDefinition = {
       flags: INSERTS_FLAGS,
       run: async ({ flags }) =>
         (await import('../../../bench/embedded/inserts-command.ts')).runInsertsCommand(flags),
+    }),
+    command({
+      name: 'scale',
+      summary: 'Measure the cost of a transaction as the cluster grows',
+      details:
+        'Reports messages, log entries, syncs and CPU time, and projects the rate with a machine for each node. The ' +
+        'exit code is 1 if a data check fails.',
+      examples: ['bench scale', 'bench scale --nodes 6 --only order --warmup 5 --seconds 2'],
+      flags: SCALE_FLAGS,
+      run: async ({ flags }) =>
+        (await import('../../../bench/scale/scale-command.ts')).runScaleCommand(flags),
     }),
     command({
       name: 'round-trips',

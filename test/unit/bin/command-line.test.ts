@@ -91,7 +91,8 @@ describe('command lines of earlier releases', () => {
     ['bench console --repetitions 2', 'bench console', { repetitions: 2, ranges: 1 }],
     ['bench placement --rows 1e3', 'bench placement', { rows: 1000, clients: 48 }],
     ['bench embedded --tables 2', 'bench embedded', { tables: 2, repeat: 5 }],
-    ['bench round-trips', 'bench round-trips', {}],
+    ['bench round-trips --trace 2', 'bench round-trips', { trace: 2, processes: false }],
+    ['bench scale --only order', 'bench scale', { only: 'order', nodes: '3,6,12' }],
   ])('quorate %s', (line, command, flags, operands = []) => {
     expect(parseCommandLine(words(line))).toMatchObject({ path: words(command), flags, operands });
   });
