@@ -8,6 +8,9 @@ import { setTimeout as pause } from 'node:timers/promises';
 import pg from 'pg';
 import type { HistoryEvent, Operation } from '../../src/app/check/history.ts';
 import type { Random } from '../../base/env/env.ts';
+import type { Sql, Value } from '../../bench/driver/database.ts';
+import { REAL_CLOCK } from '../../bench/driver/database.ts';
+import { evenLeaders, placeLeaders, setReplicas } from '../../bench/layouts/layouts.ts';
 import type { ClusterNode, ProcessCluster } from '../support/process-cluster.ts';
 import type { Availability } from './availability.ts';
 
@@ -119,18 +122,18 @@ export class ChaosClients {
     return led;
   }
 
-  /** Spreads the leaders over the nodes, ignoring transfers that fail. */
-  async spreadLeaders(): Promise<void> {
-    const { nodes } = this.#cluster;
-    const client = await connect(this.#cluster.node(1));
-    const { rows } = await client.query<unknown[]>({
-      text: 'SHOW RANGES FROM TABLE lists',
-      rowMode: 'array',
-    });
-    for (const [range, row] of rows.entries()) {
-      const to = nodes[range % nodes.length]?.id ?? 1;
-      if (Number(row[3]) === to) continue;
-      await client.query(`ALTER RANGE ${Number(row[0])} TRANSFER LEADER TO ${to}`).catch(ignore);
+  /** Gives every range `replicas` replicas, if that is defined, and spreads the leaders over the nodes. */
+  async spreadRanges(replicas?: number): Promise<void> {
+    const client = await connect(this.#cluster.first);
+    const sql: Sql = async (text) => (await client.query<Value[]>({ text, rowMode: 'array' })).rows;
+    const nodes = this.#cluster.nodes.length;
+    const spreadLeaders = (): Promise<void> =>
+      placeLeaders(REAL_CLOCK, sql, (ranges) => evenLeaders(ranges, nodes));
+    // A range keeps its leader's replica when it loses others, so the leaders are spread first.
+    await spreadLeaders();
+    if (replicas !== undefined) {
+      await setReplicas(REAL_CLOCK, sql, replicas);
+      await spreadLeaders();
     }
     await client.end();
   }

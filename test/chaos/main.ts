@@ -37,6 +37,8 @@ interface Options {
   readonly minutes: number;
   readonly seed: number;
   readonly nodes: number;
+  /** The number of replicas of each range. If undefined, every node has one. */
+  readonly replicas: number | undefined;
   readonly faults: readonly Fault[];
   readonly hasPgbench: boolean;
   /** The pause of a list client between its transactions. */
@@ -138,7 +140,7 @@ class Chaos {
     await clients.setUp();
     await pgbench?.setUp();
     if (this.#disk !== undefined) await setUpBallast(cluster);
-    await clients.spreadLeaders();
+    await clients.spreadRanges(this.#options.replicas);
     clients.start();
     pgbench?.start();
     const kinds = this.#possible();
@@ -266,6 +268,7 @@ function readOptions(): Options {
       minutes: { type: 'string', default: '5' },
       seed: { type: 'string', default: '1' },
       nodes: { type: 'string', default: '3' },
+      replicas: { type: 'string' },
       faults: { type: 'string', default: FAULTS.join(',') },
       pgbench: { type: 'string', default: 'auto' },
       think: { type: 'string', default: '0' },
@@ -289,7 +292,11 @@ function readOptions(): Options {
   const scenario =
     SCENARIOS.find((each) => each === values.scenario) ??
     usage(`--scenario must be one of ${SCENARIOS.join(', ')}`);
+  const replicas = values.replicas === undefined ? undefined : Number(values.replicas);
+  if (replicas !== undefined && ![3, 5, 7].includes(replicas))
+    usage('--replicas must be 3, 5 or 7');
   return {
+    replicas,
     scenario,
     faults,
     minutes: numberOf('minutes', 0, 10_000),

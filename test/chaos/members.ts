@@ -48,7 +48,7 @@ export class MemberChanges {
     const { cluster, clients, print } = this.#stage;
     await clients.setUp();
     await this.#bank.setUp();
-    await clients.spreadLeaders();
+    await clients.spreadRanges();
     clients.start();
     this.#bank.start();
     await this.#step('nodes 4 and 5 join', () => this.#grow());

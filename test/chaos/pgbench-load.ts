@@ -15,6 +15,12 @@ const SCALE = 2;
  */
 const RATE = 20;
 const RESTART_MS = 500;
+/** The tables are split at these keys, so that most transactions commit in several ranges. */
+const MIDDLE_KEYS = {
+  pgbench_accounts: SCALE * 50_000 + 1,
+  pgbench_tellers: SCALE * 5 + 1,
+  pgbench_branches: SCALE / 2 + 1,
+};
 
 const BOOKS = `
   SELECT (SELECT sum(abalance) FROM pgbench_accounts) AS accounts,
@@ -43,6 +49,10 @@ export class PgbenchLoad {
   async setUp(): Promise<void> {
     const args = [...this.#target(this.#cluster.node(1)), '-i', '-s', String(SCALE), '-q'];
     await promisify(execFile)('pgbench', args);
+    const client = await connect(this.#cluster.node(1));
+    for (const [table, middle] of Object.entries(MIDDLE_KEYS))
+      await client.query(`ALTER TABLE ${table} SPLIT AT VALUES (${middle})`);
+    await client.end();
   }
 
   start(): void {
