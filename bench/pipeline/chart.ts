@@ -45,6 +45,8 @@ const TOP = 26;
 const BOTTOM = 44;
 const MARKER = 4;
 const TICKS = 5;
+/** A tick that is closer than this to an end of the x axis gets no label. */
+const LABEL_WIDTH = 32;
 
 interface Scale {
   readonly ticks: readonly number[];
@@ -73,6 +75,10 @@ export function renderCurves({ title, lines }: CurveChart, all: CurveChart['line
   const rates = all.flatMap(({ points }) => points.map(({ x }) => x));
   const ticks = logTicks(Math.min(...rates), Math.max(...rates));
   const xOf = (rate: number): number => LEFT + logShare(rate, ticks) * (WIDTH - LEFT - RIGHT);
+  const isClear = (tick: number, i: number): boolean =>
+    i === 0 ||
+    i === ticks.length - 1 ||
+    Math.min(xOf(tick) - LEFT, WIDTH - RIGHT - xOf(tick)) >= LABEL_WIDTH;
   const description = lines.map(({ label, points }) => {
     const values = points.map(
       ({ place, x, y }) => `${place}: ${formatNumber(x)} per second at ${formatNumber(y)} ms`,
@@ -89,7 +95,7 @@ export function renderCurves({ title, lines }: CurveChart, all: CurveChart['line
     <text class="y-label" x="2" y="12">median latency, ms (log scale)</text>
     ${scale.ticks.map((tick) => yTick(tick, scale.toY(tick)))}
     ${ticks.map((tick) => html`<path class="grid" d="M${fixed(xOf(tick))} ${TOP}V${HEIGHT - BOTTOM}" />`)}
-    ${ticks.map((tick) => xTick(formatNumber(tick), xOf(tick)))}
+    ${ticks.filter(isClear).map((tick) => xTick(formatNumber(tick), xOf(tick)))}
     <text class="x-label" x="${(LEFT + WIDTH - RIGHT) / 2}" y="${HEIGHT - 6}">
       transactions per second (log scale)
     </text>

@@ -71,8 +71,10 @@ function pairsOf({ series }: Summary, on: Setting, off: Setting): Pair[] {
   });
 }
 
-function isAbove({ throughput: high }: Point, { throughput: low }: Point): boolean {
-  return high.median >= low.median * GAIN_MIN && high.min > low.max;
+function isAbove(above: Point, below: Point): boolean {
+  const [high, low] = [above.throughput, below.throughput];
+  const isResolved = high.median - low.median > above.resolution + below.resolution;
+  return isResolved && high.median >= low.median * GAIN_MIN && high.min > low.max;
 }
 
 /** Describes the client counts of `some`, which are among `all`. */

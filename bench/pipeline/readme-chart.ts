@@ -85,8 +85,8 @@ function captionOf(result: RunResult, curves: readonly Curves[]): string {
   const commit = build.commit?.replace(/^(\w{8})\w*/, '$1') ?? 'unknown';
   const method =
     `Each line shows upserts from ${Math.min(...counts)} to ${Math.max(...counts)} clients under one setting of ` +
-    `Raft, with ${describeLatency(requestedLatency(result))}. Lower and further right is better. All processes ran ` +
-    `on ${machine.cpus} cores, at commit ${commit}. See [the method](bench/README.md#batching-and-pipelining).`;
+    `Raft, with ${describeLatency(requestedLatency(result))}. Across ranges, a transaction writes two rows. ` +
+    `Lower and further right is better. All processes ran on ${machine.cpus} cores, at commit ${commit}.`;
   const findings = curves.map(({ layout, summary }) =>
     wrapped(`- **${layout}.** ${mainFindings(summary).join(' ')}`, '  '),
   );

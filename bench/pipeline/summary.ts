@@ -14,6 +14,8 @@ export interface Point {
   readonly repetitions: number;
   /** Committed statements per second. */
   readonly throughput: Spread;
+  /** The error in `throughput` that the ends of the window can cause: one operation for each client. */
+  readonly resolution: number;
   /** Milliseconds from sending a batch of statements until the response to its Sync. */
   readonly p50: Spread;
   readonly p99: Spread;
@@ -75,6 +77,8 @@ function pointOf(value: string | number, found: readonly Measurement[]): Point {
     value,
     repetitions: found.length,
     throughput: spread((each) => each.throughput * (each.units?.perOperation ?? 1)),
+    resolution: spread((each) => (each.clients * (each.units?.perOperation ?? 1)) / each.seconds)
+      .max,
     p50: spread((each) => latencyOf(each, 'p50')),
     p99: spread((each) => latencyOf(each, 'p99')),
     entriesPerAppend: ratio('raftAppendEntries', 'raftAppends'),

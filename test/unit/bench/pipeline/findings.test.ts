@@ -50,6 +50,10 @@ describe('a verdict', () => {
     );
   });
 
+  it('claims nothing for a difference of a few operations', () => {
+    expect(pipeliningVerdict([[2, 8]], [1, 5])).toContain('makes no clear difference');
+  });
+
   it('claims nothing for a small difference, or one within the range of the repetitions', () => {
     const none = 'Pipelining makes no clear difference with 1 or 4 clients.';
     expect(pipeliningVerdict([[11, 44]], [10, 40])).toBe(none);
