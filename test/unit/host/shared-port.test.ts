@@ -23,10 +23,11 @@ class ScriptedNode extends EventEmitter {
 
   send(sent: { id: number; question?: ToNode }): void {
     if (sent.question !== undefined) this.requests.push({ id: sent.id, question: sent.question });
+    this.emit('sent');
   }
 
   async asked(kind: ToNode['kind']): Promise<void> {
-    while (this.requests.length === 0) await turn();
+    while (this.requests.length === 0) await once(this, 'sent');
     expect(this.requests[0]?.question.kind).toBe(kind);
   }
 
