@@ -85,6 +85,8 @@ describe.each([
     expect(await at.all(one, ['UPDATE t SET v = 0 WHERE id = 4'])).toEqual(['40001']);
     const again = ['ROLLBACK TO s', 'UPDATE t SET v = 0 WHERE id = 4', 'COMMIT'];
     expect(await at.all(one, again)).toEqual(['ROLLBACK', 'UPDATE 1', 'COMMIT']);
+    // The client is acknowledged before the leader applies the commit (TXN-32).
+    await at.world.run(20);
     expect(locksLeft(at)).toBe(0);
   });
 
