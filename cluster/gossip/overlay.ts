@@ -31,6 +31,10 @@ export interface OverlayPorts {
   readonly transport: Pick<Transport, 'register' | 'cast' | 'monitor' | 'onPeerChange'>;
   readonly gossip: Gossip;
   readonly peers: () => readonly NodeId[];
+  /**
+   * Returns false until the peer has shown that it belongs to this cluster. Its items are not acknowledged until then.
+   */
+  readonly accepts: (peer: NodeId) => boolean;
 }
 
 /** Pings between two checks of a further peer, and between two passes that drop unused items. */
@@ -132,7 +136,8 @@ export class Overlay implements MonitorOverlay {
 
   #onPing(from: NodeId, ping: GossipPing): void {
     this.#monitor.onPing(from, ping);
-    if (ping.batch !== undefined) this.#ports.gossip.onBatch(from, ping.batch);
+    const { gossip, accepts } = this.#ports;
+    if (ping.batch !== undefined && accepts(from)) gossip.onBatch(from, ping.batch);
     if (!ping.wantsReply) return;
     const reply = { isHeard: true, wantsReply: false, reach: this.#monitor.reach };
     this.#send(from, reply, ping.batch !== undefined);

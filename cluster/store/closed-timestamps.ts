@@ -87,6 +87,8 @@ export class ClosedTimestamps {
     store.quiet.onAnnouncement((from, body) => this.#take(from, body));
     ports.gossip.onOffer(TOPICS.published, (ts) => {
       this.#gossiped = { ts, atMs: ports.env.clock.monotonicMs() };
+      // Quiescent ranges are closed without being examined, so their next writes must already get higher timestamps.
+      ports.hlc.forward(ts);
       ports.onPublished(ts);
     });
     transport.register(MESSAGES.rangesMissed, () => {

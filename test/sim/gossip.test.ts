@@ -7,6 +7,7 @@ import { unixMsOf } from '../../base/timestamp.ts';
 import { ClusterVersion } from '../../cluster/membership/cluster-version.ts';
 import { MESSAGES } from '../../cluster/protocol/peer-messages.ts';
 import type { RangeReply } from '../../cluster/protocol/requests.ts';
+import { DiskMonitor } from '../../cluster/space/disk-monitor.ts';
 import { Distances } from '../../cluster/transport/distances.ts';
 import { PING_MS, SILENT_MS } from '../../cluster/transport/peer-monitor.ts';
 import type { SqlError } from '../../sql/errors/sql-error.ts';
@@ -237,6 +238,28 @@ describe('the quiescent ranges of a large cluster', () => {
     expect(await closedAfterCutMs()).toBeLessThanOrEqual(0);
     expect(await withBroken('LEASE-7', closedAfterCutMs)).toBeGreaterThan(1000);
   });
+});
+
+it('a node gossips its free disk space, and sends it directly once it is very low', async () => {
+  const at = await startRing();
+  const setFree = (mebibytes: number): void => {
+    at.cluster.at(8).diskSpace = { freeBytes: mebibytes * 2 ** 20, sizeBytes: 2 ** 32 };
+  };
+  at.cluster.crash(8);
+  setFree(2000);
+  await at.cluster.boot(8);
+  const { calls } = vi.spyOn(at.node(8).transport, 'cast').mock;
+  const sent = (): number => calls.filter(([, message]) => message === MESSAGES.diskRoom).length;
+  await at.world.run(1500);
+  const polls = vi.spyOn(DiskMonitor.prototype, 'forgetSilent').mock;
+  await at.world.run(1500);
+  const fits = [...new Set(polls.contexts as DiskMonitor[])].map((disks) =>
+    disks.fitsEverywhere(2 ** 30),
+  );
+  expect([fits, sent()]).toEqual([at.ids.map(() => false), 0]);
+  setFree(1);
+  await at.world.run(200);
+  expect(sent()).toBe(8);
 });
 
 it('every node learns all round-trip times, which each measures for a few peers at a time', async () => {

@@ -263,7 +263,14 @@ export abstract class KvNode {
       clusterVersion: () => this.version.current,
       neighborsMax: shortcutsWithout(shortcutsOff).gossip ? gossipNeighbors : Infinity,
     });
-    transport.monitor.overlay = new Overlay({ env, self: this.#self, transport, gossip, peers });
+    transport.monitor.overlay = new Overlay({
+      env,
+      self: this.#self,
+      transport,
+      gossip,
+      peers,
+      accepts: (peer) => this.ownMembership.accepts(peer),
+    });
     return gossip;
   }
 
