@@ -42,6 +42,7 @@ export class LeaderStats {
   #requests = new Map<NodeId, number>();
   #commits = 0;
   #shared = 0;
+  #rounds = 0;
   readonly #readKeys = new KeySamples();
   readonly #commitKeys = new KeySamples();
 
@@ -61,6 +62,22 @@ export class LeaderStats {
       this.#readKeys.note([], [request.span]);
     }
     this.#requests.set(from, (this.#requests.get(from) ?? 0) + 1);
+  }
+
+  /**
+   * Counts an opening round that a read of the range has waited for. The gateway's replica serves that read, so the
+   * round is the only sign of it. Otherwise a range that is busy with reads would seem cold, and would be merged.
+   */
+  noteRound(from: NodeId): void {
+    this.#rounds++;
+    this.#requests.set(from, (this.#requests.get(from) ?? 0) + 1);
+  }
+
+  /** Returns the number of rounds since the last call. */
+  takeRounds(): number {
+    const rounds = this.#rounds;
+    this.#rounds = 0;
+    return rounds;
   }
 
   /**

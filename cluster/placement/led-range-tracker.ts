@@ -151,6 +151,7 @@ export class LedRangeTracker {
     if (known !== undefined) return { group, leader, known };
     const { descriptor } = group.state;
     leader.watch.takeTraffic();
+    leader.watch.takeRounds();
     leader.watch.partners.take(0, 1);
     this.#measurements.set(leader, {
       generation: descriptor.generation,
@@ -187,7 +188,7 @@ export class LedRangeTracker {
 
   #endPeriod({ group, leader, known }: TrackedRange, now: number): void {
     const traffic = leader.watch.takeTraffic();
-    const count = traffic.reads.count + traffic.commits.count;
+    const count = traffic.reads.count + traffic.commits.count + leader.watch.takeRounds();
     const seconds = Math.max(1, now - known.periodSinceMs) / 1000;
     const load = Math.round(count / seconds);
     const partners = leader.watch.partners.take(traffic.commits.count, seconds);

@@ -45,6 +45,7 @@ export function closeForVoter(
   if (leader.pending.size > 0) replica.keepCeilingAhead(leader, ts);
   const inFlight = inFlightWrites(replica, leader);
   if (inFlight === undefined || !tryRecordClosing(replica, leader, ts, isNeeded)) return undefined;
+  if (isNeeded) leader.watch.noteRound(voter);
   const { rangeId, descriptor, appliedIndex: index } = replica.state;
   return { rangeId, term: leader.term, generation: descriptor.generation, index, inFlight };
 }
