@@ -9,6 +9,9 @@ import type { InFlightWrites } from '../protocol/bodies/opening-rounds.ts';
 import type { GetRequest, ScanRequest, Unrouted, Write } from '../protocol/requests.ts';
 import type { Replica } from './replica.ts';
 
+/** While a prepare record has more locked keys than this, all reads go to the leader. The keys are not sorted. */
+const SEARCHED_LOCKS_MAX = 256;
+
 export function meetsUndecidedWrite(
   replica: Replica,
   request: Unrouted<GetRequest> | Unrouted<ScanRequest>,
@@ -21,10 +24,12 @@ export function meetsUndecidedWrite(
   if (!isBroken('TXN-30 in flight')) {
     if (hasAnyKey(reads, inFlight.keys) || overlapsAny(reads, inFlight.spans)) return true;
   }
-  for (const { attemptId, ts, writes, stagedParts } of prepared.values()) {
+  for (const { attemptId, ts, writes, lockedKeys, stagedParts } of prepared.values()) {
     // A record commits at or above its own timestamp.
     if (ts > request.ts || isBroken('TXN-30 prepared')) continue;
     if (reads.some((read) => writesInto(writes, read))) return true;
+    // Validation counts a locked row as written (TXN-6), so a read that did not wait for it would fail at COMMIT.
+    if (lockedKeys.length > SEARCHED_LOCKS_MAX || hasAnyKey(reads, lockedKeys)) return true;
     if (stagedParts > 0 && overlapsAny(reads, staged.get(attemptId)?.spans ?? [])) return true;
   }
   return false;

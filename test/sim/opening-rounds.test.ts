@@ -20,6 +20,8 @@ const IN_LEFT = 'select sum(n) from t where id between 10 and 11';
 const IN_RIGHT = 'select sum(n) from t where id between 150 and 151';
 const BOTH = `begin; ${IN_LEFT}; ${IN_RIGHT}; select n from t where id in (20, 160); commit`;
 const ONLY_LEFT = `begin; ${IN_LEFT}; commit`;
+/** The rollback removes the read's filter, so every pending write to its rows counts (TXN-26). */
+const UNFILTERED = ['savepoint s', IN_LEFT, 'rollback to s'];
 
 /** Node 1 leads `LEFT`. Node 2 leads `RIGHT`, or on five nodes node 4, and node 5 then has no replica. */
 async function start(nodes = 3, settings: Partial<NodeSettings> = {}): Promise<Reshaping> {
@@ -169,6 +171,61 @@ describe('on three nodes', () => {
     });
     expect(named).toEqual(expect.arrayContaining([LEFT, RIGHT]));
     expect(named.length).toBeLessThan(5);
+  });
+
+  it('a leader counts the rounds that replace reads as load from their gateway', async () => {
+    const at = await start();
+    const client = await warmClient(at, 3);
+    const { watch } = must(at.replica(1, LEFT)?.replica.leaderState);
+    watch.takeRounds();
+    watch.endPeriod();
+    await at.setting.all(client, [BOTH, BOTH, ONLY_LEFT]);
+    watch.endPeriod();
+    expect([watch.takeRounds(), watch.last?.requests.get(nodeId(3))]).toEqual([3, 3]);
+  });
+
+  it('a row that an undecided transaction has only locked causes no conflict', async () => {
+    const at = await start();
+    const [locker, reader] = [await warmClient(at, 1), await warmClient(at, 3)];
+    const lock = 'select n from t where id = 10 for update';
+    await at.setting.all(locker, ['begin', lock, 'update t set n = 2 where id = 170']);
+    // The second vote is late, so the first prepare record stays undecided.
+    for (const node of [1, 3]) at.cluster.net.clog(nodeId(2), nodeId(node), 200);
+    void locker.run('commit');
+    await at.world.run(30);
+    const texts = ['begin', ...UNFILTERED, 'update t set n = 2 where id = 50', 'commit'];
+    const counts = await at.setting.counted(3, async () => {
+      for (const text of texts) await reader.run(text);
+    });
+    expect(counts).toMatchObject({ txnsOnePhase: 1, txnsReplayed: 0 });
+  });
+
+  it('a commit may have read a decision that the leader has not applied yet', async () => {
+    const at = await start();
+    const [first, second] = [await warmClient(at, 3), await warmClient(at, 3)];
+    await at.setting.all(first, ['begin', 'update t set n = 2 where id in (10, 170)', 'commit']);
+    await at.world.run(ONE_WAY_MS + 1);
+    // The leader has applied the prepare record. It gets no further acknowledgment until the last commit has arrived.
+    const { store } = at.node(1);
+    const receive = store.onRaftMessage.bind(store);
+    const held: Parameters<typeof receive>[] = [];
+    const spy = vi.spyOn(store, 'onRaftMessage').mockImplementation((...message) => {
+      held.push(message);
+    });
+    await at.setting.all(second, ['begin', 'select n from t where id = 20']);
+    await at.setting.all(first, ['update t set n = 2 where id = 30']);
+    await at.world.run(1);
+    expect(at.replica(3, LEFT)?.state.prepared.size).toBe(0);
+    await at.setting.all(second, [...UNFILTERED, 'update t set n = 2 where id = 50']);
+    const counts = await at.setting.counted(3, async () => {
+      const committed = second.run('commit');
+      at.node(1).env.scheduler.after(2 * ONE_WAY_MS, () => {
+        spy.mockRestore();
+        for (const message of held) receive(...message);
+      });
+      expect(await committed).toBe('COMMIT');
+    });
+    expect(counts).toMatchObject({ txnsOnePhase: 1, txnsReplayed: 0 });
   });
 
   it('transactions that begin together share a round', async () => {

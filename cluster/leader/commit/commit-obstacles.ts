@@ -6,7 +6,7 @@
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
 import type { Key } from '../../../base/span.ts';
-import { TS_MAX } from '../../../base/timestamp.ts';
+import { TS_MAX, TS_ZERO } from '../../../base/timestamp.ts';
 import type { RangeReply, RefusedReply } from '../../protocol/requests.ts';
 import type { CommitJob, CommitWait, Footprint } from './commit-job.ts';
 import { waitUntil } from './commit-job.ts';
@@ -36,12 +36,12 @@ export function findObstacle(
   }
   if (pending.size === 0) return undefined;
   const { attemptId } = commit;
-  // A pending write to the read set will invalidate the read when it commits, so waiting would not help.
+  // A pending write to the read set will invalidate the read when it commits, so waiting seldom helps.
   for (const span of reads) {
     const holder = pending.invalidatorOf(span, TS_MAX, attemptId);
-    if (holder !== undefined) {
-      return isBroken('TXN-14') ? waitForHolder(job, holder) : readConflict(span.start);
-    }
+    if (holder === undefined) continue;
+    const mayWait = isBroken('TXN-14') || mayBeInSnapshot(job, holder);
+    return mayWait ? waitForHolder(job, holder) : readConflict(span.start);
   }
   for (const { key, value } of writes) {
     const writer = pending.writerOfKey(key, TS_MAX, attemptId);
@@ -59,6 +59,17 @@ export function findObstacle(
     if (holder !== undefined) return waitOrRefuse(job, holder);
   }
   return undefined;
+}
+
+/**
+ * Returns whether the transaction may have read the result of a decided prepare record. A gateway's replica can apply
+ * the decision before the leader does (RAFT-7). The decision waits for no transaction.
+ */
+function mayBeInSnapshot(
+  { leader, snapshot = TS_ZERO }: CommitJob,
+  holder: PendingCommit,
+): boolean {
+  return holder.ts <= snapshot && leader.deciding.has(holder.attemptId);
 }
 
 /**
