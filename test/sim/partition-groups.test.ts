@@ -32,12 +32,15 @@ interface Nodes {
   readonly stale: Client;
 }
 
-async function start(settings: Partial<NodeSettings> = {}): Promise<Nodes> {
+async function start(
+  settings: Partial<NodeSettings> = {},
+  setup: readonly string[] = [],
+): Promise<Nodes> {
   const setting = await Setting.start(1, settings);
   const { world, cluster, others } = setting;
   const owner = await world.settle(setting.connect(others[0]));
   const stale = await world.settle(setting.connect(others[1]));
-  await setting.all(owner, [SCHEMA]);
+  await setting.all(owner, [SCHEMA, ...setup]);
   cluster.net.cut(cluster.at(others[0]).id, cluster.at(others[1]).id);
   return { setting, owner, stale };
 }
@@ -153,6 +156,55 @@ it('LOCK TABLE ONLY on a partitioned table blocks the writers that name it', asy
   await setting.all(owner, ['BEGIN', 'LOCK TABLE ONLY customer']);
   const texts = ["SET lock_timeout = '100ms'", 'BEGIN', 'INSERT INTO customer VALUES (1, 1)'];
   expect((await setting.all(stale, texts)).at(-1)).toBe('55P03');
+});
+
+it('LOCK TABLE ONLY in a mode that admits writers leaves the partitions unlocked', async () => {
+  const { setting, owner, stale } = await start();
+  await setting.all(owner, ['BEGIN', 'LOCK TABLE ONLY customer IN ROW EXCLUSIVE MODE']);
+  const output = await setting.all(stale, ['BEGIN', 'LOCK TABLE customer_1 NOWAIT']);
+  expect(output).toEqual(['BEGIN', 'LOCK TABLE']);
+});
+
+it('LOCK TABLE blocks the writers of a partition that its node has not heard of', async () => {
+  const { setting, owner, stale } = await start();
+  await setting.all(stale, ['SELECT count(*) FROM customer']);
+  await setting.all(owner, [partitions(4)]);
+  await setting.all(stale, ['BEGIN', 'LOCK TABLE customer IN SHARE MODE']);
+  const texts = ["SET lock_timeout = '100ms'", 'BEGIN', 'INSERT INTO customer VALUES (4, 1)'];
+  expect((await setting.all(owner, texts)).at(-1)).toBe('55P03');
+});
+
+it('applies changes of access to the parent to cached partition plans', async () => {
+  const { setting, owner, stale } = await start({}, [
+    'CREATE ROLE clerk; CREATE POLICY p ON customer USING (id < 0); INSERT INTO customer VALUES (1, 1)',
+  ]);
+  expect(await setting.all(stale, ['SET ROLE clerk'])).toEqual(['SET']);
+  let id = 1;
+  const texts = [
+    () => 'SELECT id FROM customer WHERE t = 1 AND id = 1',
+    () => 'UPDATE customer SET n = 1 WHERE t = 1 AND id = 1',
+    () => `INSERT INTO customer VALUES (1, ${++id})`,
+  ];
+  const allowed = ['SELECT 1 1', 'UPDATE 1', 'INSERT 0 1'];
+  const revoked = ['42501', '42501', '42501'];
+  const filtered = ['SELECT 0', 'UPDATE 0', '42501'];
+  const grant = 'GRANT ALL ON customer TO clerk';
+  const security = (how: string): string => `ALTER TABLE customer ${how} ROW LEVEL SECURITY`;
+  const policy = (test: string): string => `ALTER POLICY p ON customer USING (${test})`;
+  const cases = [
+    [grant, 'REVOKE ALL ON customer FROM clerk', revoked],
+    [grant, 'DROP OWNED BY clerk', revoked],
+    [`${grant}; ${security('DISABLE')}`, security('ENABLE'), filtered],
+    [policy('id > 0'), policy('id < 0'), filtered],
+  ] as const;
+  for (const [allow, deny, expected] of cases) {
+    for (const [i, text] of texts.entries()) {
+      await setting.all(owner, [allow]);
+      expect(await setting.all(stale, [text(), text()]), allow).toEqual([allowed[i], allowed[i]]);
+      await setting.all(owner, [deny]);
+      expect(await setting.all(stale, [text()]), deny).toEqual([expected[i]]);
+    }
+  }
 });
 
 /** Returns random statements. Those for the owner change the schema, and may fail. */

@@ -321,8 +321,11 @@ export class TxnCatalog {
   /** Returns the newest descriptor with this id. Uses the node's cache if possible. */
   *newestById(id: number): Steps<Descriptor | undefined> {
     if (isTemporaryId(id)) return this.temporary?.byId(id);
-    const known = this.#cache.byId(id);
-    if (known !== undefined) return known;
+    return this.#cache.byId(id) ?? (yield* this.committedById(id));
+  }
+
+  /** Reads and caches the newest committed descriptor with this id, in a separate transaction. */
+  *committedById(id: number): Steps<Descriptor | undefined> {
     const descriptor = yield* newestIn(this.#kv, this.#cache, id, this.#caller.signal);
     if (descriptor !== undefined) this.#cache.put(descriptor);
     return descriptor;

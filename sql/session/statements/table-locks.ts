@@ -16,7 +16,9 @@ import { requireLockPrivilege } from './privilege-checks.ts';
 import type { SessionContext, CatalogContext } from '../state/session-context.ts';
 import { findTable } from '../catalog/table-lookup.ts';
 import { requireTransactionBlock } from './block-checks.ts';
-import { childIdsOf } from '../../catalog/partitions/inheritance-tree.ts';
+import { childIdsOf, isPartitioned } from '../../catalog/partitions/inheritance-tree.ts';
+import type { TxnCatalog } from '../../catalog/store/txn-catalog.ts';
+import { isTemporary } from '../../catalog/temporary/temporary-ids.ts';
 
 /** Maps PostgreSQL's lock modes to lock strengths. Statements that change rows hold `share`. */
 const STRENGTHS: Readonly<Record<string, LockStrength>> = {
@@ -56,11 +58,8 @@ export function* lockTables(
         yield* wait(ctx.shared.kv.contention.noteLocking(tableId, 'explicit'));
         yield* wait(txn.lockTable(tableId, how));
         block.tableLocks = [...block.tableLocks, { tableId, mode: lockModeName(statement.mode) }];
-        const locked = yield* block.catalog.byId(tableId);
-        // Writers lock only their partition, even if they name the parent (RANGE-7). So ONLY must lock it too.
-        if (locked?.kind !== 'table' || (name.only === true && !locked.family?.definition))
-          continue;
-        for (const id of childIdsOf(locked)) ids.add(id);
+        const children = childrenToLock(block.catalog, tableId, strength, name.only === true);
+        for (const id of yield* children) ids.add(id);
       }
     } catch (error) {
       if (!(error instanceof KvError) || error.code !== 'lock_not_available') throw error;
@@ -72,6 +71,27 @@ export function* lockTables(
     }
   }
   return 'LOCK TABLE';
+}
+
+/**
+ * Returns the children that must be locked after their parent. A writer locks only its partition, even if it names the
+ * parent (RANGE-7). So a lock that blocks writers needs all current partitions, even with ONLY.
+ */
+function* childrenToLock(
+  catalog: TxnCatalog,
+  tableId: number,
+  strength: LockStrength,
+  isOnly: boolean,
+): Steps<readonly number[]> {
+  const known = yield* catalog.byId(tableId);
+  if (known?.kind !== 'table') return [];
+  const blocksWriters = strength === 'update' || strength === 'no key update';
+  if (!blocksWriters || !isPartitioned(known) || isTemporary(known))
+    return isOnly ? [] : childIdsOf(known);
+  // The node's cache may lack a new partition.
+  const table = catalog.hasChanged ? known : yield* catalog.committedById(tableId);
+  if (table?.kind !== 'table') return [];
+  return isOnly && table.family?.definition === undefined ? [] : childIdsOf(table);
 }
 
 /** Converts a lock mode to its name in `pg_locks`, such as `share update exclusive` to `ShareUpdateExclusiveLock`. */
