@@ -1,6 +1,7 @@
 /**
  * The ids that a restore gives to the objects of a backup. The backup's own ids cannot be kept, because the target may
  * have used or reserved them. Ids that are reserved together keep their order, and so the order of creation.
+ * Partitions get the ids of their partition groups instead.
  */
 import type { ReserveMemory } from '../../base/kv/backups.ts';
 import type { Steps } from '../../base/steps.ts';
@@ -19,7 +20,7 @@ import { idMapOf } from '../objects/remap.ts';
 import { enumOidOf } from '../types/enumeration.ts';
 import { withMappedValues } from './descriptor-values.ts';
 import { mapOids, storesOids } from './oid-values.ts';
-import { groupOfCopy } from '../catalog/partitions/partition-groups.ts';
+import { groupOfCopy, withoutDefinition } from '../catalog/partitions/partition-groups.ts';
 
 /** The most ids that one restore translates. */
 const IDS_MAX = 2_000_000;
@@ -108,7 +109,9 @@ export class NewIds {
     const renumbered: LocalDescriptor[] = [];
     for (const descriptor of descriptors) {
       yield* ports.yieldIfDue();
-      const after = mapped(descriptor, ids, this.ofValue);
+      const copy = mapped(descriptor, ids, this.ofValue);
+      // During a rolling upgrade, an older node would not maintain the backup's definition versions (RANGE-7).
+      const after = ports.versionsDefinitions?.() === true ? copy : withoutDefinition(copy);
       // The version of a table must be above `LOADING_VERSION`.
       renumbered.push(after.kind === 'table' ? { ...after, version: after.version + 1 } : after);
     }

@@ -41,6 +41,12 @@ export function confirms(partition: TableDescriptor, ancestor: TableDescriptor):
   return version !== undefined && place?.definition?.version === version;
 }
 
+/** Returns the object without its definition version, so that statements check the table's own fence. */
+export function withoutDefinition<D extends Descriptor>(descriptor: D): D {
+  if (descriptor.kind !== 'table' || descriptor.family?.definition === undefined) return descriptor;
+  return { ...descriptor, family: { ...descriptor.family, definition: undefined } };
+}
+
 const confirmedTrees = new WeakMap<Member, boolean>();
 
 /** Returns true if the fence of any one partition in the tree confirms all partitioned tables above it. */

@@ -41,6 +41,7 @@ import { constraintReferences } from './constraints/kind.ts';
 import { indexReferences } from './indexes/kind.ts';
 import { requireTokenToDrop } from './partitions/inheritance-fencing.ts';
 import { removeChildFromParent } from './partitions/inheritance-links.ts';
+import { confirms } from '../../catalog/partitions/partition-groups.ts';
 import { afterTableWrite, beforeTableWrite } from './table-writes.ts';
 import { sequencesOf } from '../sequence/stored-sequences.ts';
 import { moveObject } from '../../ddl/alter-object.ts';
@@ -113,9 +114,9 @@ export const TABLE_KIND: DescriptorKind<TableDescriptor> = {
   *check(table, catalog) {
     yield* staleCopies(table, catalog);
     yield* missingBackPointers(table, catalog);
-    for (const { parentId, definition } of table.family?.places ?? []) {
+    for (const { parentId } of table.family?.places ?? []) {
       const parent = catalog.byId(parentId);
-      if (parent?.kind === 'table' && parent.family?.definition?.version !== definition?.version)
+      if (parent?.kind === 'table' && parent.family?.definition && !confirms(table, parent))
         yield `records an outdated definition of its ancestor "${parent.name}"`;
     }
     const refusals = writeRefusalsOf(table, catalog.ofKind('publication'), catalog.byId);
