@@ -13,6 +13,8 @@ import {
   ID_COUNTER_KEY,
   groupKey,
 } from '../catalog/store/catalog-keys.ts';
+import { SqlError } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
 
 const BATCH_SIZE = 64;
 const DIGEST_BYTES = 16;
@@ -52,10 +54,15 @@ export class ObjectIds {
     this.#end = this.#next + this.#batchSize;
   }
 
-  /** Reserves `count` consecutive ids, and returns the first. */
+  /** Reserves `count` consecutive ids below those of the partition groups, and returns the first. */
   reserve(count: number): Promise<number> {
     return this.#inTransaction(async (txn) => {
       const last = (await lockCounter(txn, ID_COUNTER_KEY)) ?? FIRST_OBJECT_ID - 1;
+      if (last + count >= GROUP_IDS.first) {
+        const message = 'the cluster has used up its object ids';
+        const hint = 'Restore a backup into a new cluster, which renumbers all objects.';
+        throw new SqlError(SQLSTATE.PROGRAM_LIMIT_EXCEEDED, message, { hint });
+      }
       await writeCounter(txn, ID_COUNTER_KEY, last + count);
       return last + 1;
     });

@@ -85,7 +85,7 @@ export function keepsPartitionKey(
 
 const counterparts = new WeakMap<
   ForeignKeyDescriptor,
-  { readonly to: TableDescriptor; readonly partition: TableDescriptor }
+  Readonly<Record<'from' | 'to' | 'partition', TableDescriptor>>
 >();
 
 /**
@@ -99,7 +99,11 @@ export function referencedPartition(
   tables: RelatedTables,
 ): TableDescriptor | undefined {
   const known = counterparts.get(key);
-  if (known?.to === to && tables.cached(known.partition.id) === known.partition)
+  if (
+    known?.from === from &&
+    known.to === to &&
+    tables.cached(known.partition.id) === known.partition
+  )
     return known.partition;
   const own = keepsPartitionKey(from, key, to) ? topmostBound(from) : undefined;
   // Two default partitions may have different siblings.
@@ -114,7 +118,7 @@ export function referencedPartition(
   const [place] = partition.family?.places ?? [];
   const hasSameIds = key.referencedColumnIds.every((id) => columnIdIn(partition, to, id) === id);
   if (place?.parentId !== to.id || !hasBound(place) || !hasSameIds) return undefined;
-  counterparts.set(key, { to, partition });
+  counterparts.set(key, { from, to, partition });
   return partition;
 }
 
