@@ -13,7 +13,7 @@ export const SINCE = {
   openingRounds: 5,
   /** An older leader expects a statement's text, and cannot run a row program. */
   rowPrograms: 5,
-  /** Several range requests in one message, and several attempts in one `forget`. */
+  /** Several range requests in one message, several attempts in one `forget`, and no `release` after a decision. */
   batches: 5,
   readLeases: 5,
   /** An older leader cannot decode a prepare with presumed checks. */

@@ -1,7 +1,8 @@
 /**
  * A leader's entries that no request is waiting for: the decisions of commits, and `forget` entries. They are proposed
- * just before the range's next entry, and so share its appends and syncs. The log therefore has all entries in the order
- * in which they were evaluated. A request that meets a decided prepare record has them proposed at once.
+ * just before the range's next entry, and so share its appends and syncs. The log therefore has all entries in the
+ * order in which they were evaluated. A request that meets a decided prepare record must wait for it and not fail.
+ * `Replica.waitForHolder` then proposes the entries at once.
  */
 import type { Scheduler, Timer } from '../../base/env/env.ts';
 import type { Command } from '../replica/command.ts';

@@ -2,6 +2,7 @@
 import { afterEach, expect, it, vi } from 'vitest';
 import { must } from '../../base/assert.ts';
 import type { Shortcut } from '../../base/shortcuts.ts';
+import { RangeSender } from '../../cluster/gateway/routing/range-sender.ts';
 import { Replica } from '../../cluster/replica/replica.ts';
 import { OutcomeTable } from '../../cluster/replica/outcome-table.ts';
 import { Transport } from '../../cluster/transport/transport.ts';
@@ -48,4 +49,43 @@ it('sends one message for all ranges of a node, and frees outcomes in batches', 
 it('sends every request alone without the shortcuts', async () => {
   const counts = await measure(['batched-requests', 'batched-decisions']);
   expect(counts).toEqual({ prepare: 10, resolve: 10, forget: 10, forgetEntries: 10 });
+});
+
+it('does not abort a commit for a schema change whose decision is delayed', async () => {
+  const test = await Reshaping.start({ joining: 0 });
+  // The right range has this table, and also a schema fence of `t`.
+  await test.sql(1, 'create table copies (id int primary key)');
+  for (const range of [LEFT, RIGHT]) await test.lead(range, 1);
+  const client = await test.connect(1);
+  const copy = (id: number): string =>
+    `begin; select n from t where id = 1; insert into copies values (${id}); commit`;
+  // The splits have put the clocks ahead. Until that ends, a read proposes a read ceiling, and the decision with it.
+  await test.world.run(3000);
+  await test.setting.all(client, [copy(1)]);
+  const counts = await test.setting.counted(1, async () => {
+    await client.run('alter table t add column extra int');
+    expect(await client.run(copy(2))).toMatch(/COMMIT$/);
+  });
+  expect(counts).toMatchObject({ txnRetries: 0, txnsReplayed: 0 });
+});
+
+it('lets NOWAIT wait for the delayed decision of a slow commit', async () => {
+  const test = await Reshaping.start({ joining: 0 });
+  for (const range of [LEFT, RIGHT]) await test.lead(range, 1);
+  const client = await test.connect(1);
+  const lock = 'select n from t where id = 1 for update nowait';
+  await test.setting.all(client, [lock]);
+  const held: (() => void)[] = [];
+  const send = Reflect.get(RangeSender.prototype, 'send');
+  const sending = vi.spyOn(RangeSender.prototype, 'send');
+  sending.mockImplementation(function (this: RangeSender, to, request, options) {
+    const go = (): ReturnType<typeof send> => send.call(this, to, request, options);
+    if (request.kind !== 'resolve') return go();
+    return new Promise<void>((resolve) => held.push(resolve)).then(go);
+  });
+  await test.setting.all(client, ['update t set n = 2 where id in (1, 101)']);
+  await test.world.run(600);
+  for (const go of held) go();
+  await test.world.run(1);
+  expect(await test.setting.all(client, [lock])).toEqual(['SELECT 1 2']);
 });

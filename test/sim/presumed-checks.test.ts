@@ -68,8 +68,9 @@ describe('a statement whose keys lie in several ranges', () => {
       txnsTwoPhase: 1,
       rangeLocksRemote: locks,
       rangeReadsRemote: 0,
-      rangeReadsSettled: 0,
     });
+    // An optimistic lock reads its row from the local replica.
+    expect(counted['rangeReadsSettled']).toBeLessThanOrEqual(locks);
   });
 
   it('waits for a block that has inserted the same key, and does not abort it', async () => {

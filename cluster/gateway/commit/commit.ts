@@ -21,6 +21,7 @@ import { reached } from '../../../base/sim-hooks/probe.ts';
 import type { Key, Span } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import { TS_ZERO } from '../../../base/timestamp.ts';
+import { SINCE } from '../../../base/version.ts';
 import { KvError, LeaderChange, ReadConflict } from '../../../base/kv/kv-errors.ts';
 import type { LockStrength } from '../../../base/kv/lock-strength.ts';
 import { yieldToEventLoop } from '../../../storage/mvcc/maintenance/batch-writer.ts';
@@ -208,8 +209,10 @@ async function decide(
   if (votes.every((vote) => vote.kind === 'prepared' || vote.kind === 'committed')) {
     const ts = await publishHighest(services, votes, input.meter);
     recovery.resolveInBackground(attemptId, anchor, spans, ts);
-    // The decision releases the locks.
-    for (const { start } of spans) input.onReleased(services.router.find(start).rangeId);
+    // The decision releases the locks. Version 4 does so only when it applies the entry, and could transfer them to
+    // another leader before that.
+    if (services.version.current >= SINCE.batches)
+      for (const { start } of spans) input.onReleased(services.router.find(start).rangeId);
     services.env.counters.txnsTwoPhase++;
     return ts;
   }

@@ -1,7 +1,7 @@
 /**
  * Collects the commits that all participants have confirmed, so that one request and one log entry let a range forget
- * many outcomes (TXN-12). Nothing waits for a `forget`. If the gateway crashes, the queued outcomes are kept forever, so
- * the wait is short.
+ * many outcomes (TXN-12). Nothing waits for a `forget`. If the gateway crashes, the queued outcomes are kept forever,
+ * so the wait is short.
  */
 import type { Scheduler } from '../../../base/env/env.ts';
 import type { AttemptId } from '../../../base/ids.ts';

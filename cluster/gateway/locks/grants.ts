@@ -301,10 +301,7 @@ export class Grants {
     }
   }
 
-  /**
-   * Records that a range has released the transaction's locks as part of a one-phase commit, and needs no release
-   * request.
-   */
+  /** Records that the commit releases the transaction's locks in a range, which then needs no release request. */
   noteReleased(rangeId: number): void {
     // A request that got no reply may still be granted later, so the range must get a release anyway.
     if (this.#hasUnanswered) return;

@@ -1,12 +1,13 @@
 /**
  * A gateway's read leases (TXN-41). Many transactions write one range and read a table in another that seldom changes,
- * such as a list of products. That range would have to vote on each of them, and would turn each commit into a two-phase
- * commit. Its leader therefore promises that the table has no version between two timestamps (`read-lease-table.ts`).
- * A transaction whose snapshot and commit both lie between them leaves the range out.
+ * such as a list of products. That range would have to vote on each of them, and would turn each commit into a
+ * two-phase commit. Its leader therefore promises that the table has no version between two timestamps
+ * (`read-lease-table.ts`). A transaction whose snapshot and commit both lie between them leaves the range out.
  *
  * A gateway without a replica of the range also caches the rows that it reads under a lease (`leased-rows.ts`).
  *
- * A gateway asks for a lease in the background when transactions keep reading a table, and renews it only while they do.
+ * A gateway asks for a lease in the background when transactions keep reading a table, and renews it only while they
+ * do.
  */
 import { must } from '../../../base/assert.ts';
 import type { Env } from '../../../base/env/env.ts';

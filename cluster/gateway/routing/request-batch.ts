@@ -1,8 +1,8 @@
 /**
- * Collects the range requests that a gateway sends in one synchronous step, and sends them as one message for each node.
- * The reply to that message waits for all its requests. That is the same as a slow network, so it cannot affect safety.
- * It could stall a caller that needs one reply to obtain another, so a caller batches only requests that it awaits
- * together.
+ * Collects the range requests that a gateway sends in one synchronous step, and sends them as one message for each
+ * node. The reply to that message waits for all its requests. That is the same as a slow network, so it cannot affect
+ * safety. It could stall a caller that needs one reply to obtain another, so a caller batches only requests that it
+ * awaits together.
  */
 import { must } from '../../../base/assert.ts';
 import type { NodeId } from '../../../base/ids.ts';

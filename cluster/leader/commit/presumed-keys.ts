@@ -1,7 +1,7 @@
 /**
  * Verifies the checks that a gateway has presumed without reading (TXN-38). A presumed row arrives as an existence
- * check, and is validated like any other (TXN-18). A refusal makes the gateway run the ordinary checks, so a commit never
- * passes a lock for which those would wait.
+ * check, and is validated like any other (TXN-18). A refusal makes the gateway run the ordinary checks, so a commit
+ * never passes a lock for which those would wait.
  */
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';

@@ -236,14 +236,16 @@ function lockSkippingLocked(job: LockJob): MaybePromise<RangeReply> {
 }
 
 /**
- * If `holder` is a recent prepare record, waits briefly for its decision and then evaluates the request again.
+ * If `holder` is a recent or decided prepare record, waits briefly for it and then evaluates the request again.
  * Otherwise returns undefined.
  */
 function retryWhenDecided(
-  { replica, request, cancellation }: LockJob,
+  { replica, leader, request, cancellation }: LockJob,
   holder: PendingCommit | undefined,
 ): Promise<RangeReply> | undefined {
   if (holder?.isPrepare !== true) return undefined;
+  if (leader.deciding.has(holder.attemptId))
+    return replica.waitForHolder(holder).then(() => replica.handle(request, cancellation));
   const { clock, scheduler } = replica.host.env;
   const leftMs = holder.sinceMs + DECIDED_WITHIN_MS - clock.monotonicMs();
   if (leftMs <= 0) return undefined;
