@@ -11,6 +11,7 @@ import path from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { must } from '../../base/assert.ts';
 import type { Rule } from '../../base/sim-hooks/mutant.ts';
+import { SHORTCUTS } from '../../base/shortcuts.ts';
 import type { NodeSettings } from '../../src/app/node/config.ts';
 import { withBroken } from '../../src/app/sim/mutants.ts';
 import type { Reshape } from '../../src/app/sim/reshaper.ts';
@@ -271,6 +272,12 @@ async function replayed(script: string, rule: Rule): Promise<string> {
   return runScript(script, run, TXN_SCRIPTS).catch((error: unknown) => String(error));
 }
 
+/**
+ * The shortcuts would often bypass the broken rule, and each change to one would make the seeds drift. Their own mutants
+ * have directed tests.
+ */
+const PLAIN_PROTOCOL = { shortcutsOff: SHORTCUTS };
+
 /** Workloads keep state, so each run needs new options. */
 function optionsOf(attack: Attack, seed: number): SimulationOptions {
   const { rule, workloads, faults, reshapes = [], nodes, settings } = attack;
@@ -283,7 +290,7 @@ function optionsOf(attack: Attack, seed: number): SimulationOptions {
     faults,
     reshapes,
     nodes,
-    settings,
+    settings: { ...PLAIN_PROTOCOL, ...settings },
     hasFeeds: /^(FEED|SLOT)/.test(rule),
     hasBackups: rule.startsWith('BACKUP'),
   };
