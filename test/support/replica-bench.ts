@@ -14,7 +14,7 @@ import { RangeState } from '../../cluster/replica/range-state.ts';
 import { VersionAges } from '../../cluster/replica/age-marks.ts';
 import { Replica } from '../../cluster/replica/replica.ts';
 import { Counters } from '../../base/counters.ts';
-import { nodeId, rangeId } from '../../base/ids.ts';
+import { nodeId, rangeId, type TxnId } from '../../base/ids.ts';
 import type { Key } from '../../base/span.ts';
 import { KEY_MAX, KEY_MIN } from '../../base/span.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
@@ -34,6 +34,11 @@ const silent: Logger = {
   error: () => undefined,
   child: () => silent,
 };
+
+/** Returns the id of a transaction of node 1. The name has at most seven characters. */
+export function txnNamed(name: string): TxnId {
+  return `${name.padEnd(7)}\0\x01\0\0\0\0` as TxnId;
+}
 
 interface Timed {
   readonly at: number;

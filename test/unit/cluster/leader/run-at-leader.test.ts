@@ -16,7 +16,7 @@ import type { Key } from '../../../../base/span.ts';
 import { TS_ZERO } from '../../../../base/timestamp.ts';
 import { thenMaybe } from '../../../../base/maybe-promise.ts';
 import type { RowTxn } from '../../../../base/kv/row-programs.ts';
-import { ReplicaBench } from '../../../support/replica-bench.ts';
+import { ReplicaBench, txnNamed } from '../../../support/replica-bench.ts';
 
 const a = key('\x10\x01\x05a');
 const outside = key('\x10\x01\x04');
@@ -75,7 +75,7 @@ function prepare(over: Partial<PrepareRequest>): Promise<RangeReply> {
   return bench.ask({
     kind: 'prepare',
     attemptId: newTxn(),
-    txnId: 'rival' as TxnId,
+    txnId: txnNamed('rival'),
     onePhase: false,
     span,
     readTs: bench.hlc.read(),
@@ -98,7 +98,7 @@ function prepare(over: Partial<PrepareRequest>): Promise<RangeReply> {
 function lock(txnId: string, k: Key): Promise<RangeReply> {
   return bench.ask({
     kind: 'lock',
-    txnId: txnId as TxnId,
+    txnId: txnNamed(txnId),
     keys: [k],
     strength: 'update',
     wait: 'block',
@@ -190,7 +190,7 @@ describe('a row program at the leader', () => {
     const late = change(append(a, '4'), { attemptId: waiting });
     await bench.settle();
     expect(await change(append(b, '5'), { after: waiting })).toMatchObject(elsewhere);
-    await bench.ask({ kind: 'release', txnId: 'holder' as TxnId });
+    await bench.ask({ kind: 'release', txnId: txnNamed('holder') });
     await bench.settle();
     await bench.commit();
     expect(await late).toMatchObject({ kind: 'committed' });
@@ -212,7 +212,7 @@ describe('a row program at the leader', () => {
     const changing = change(append(a, 'x'));
     expect(await settled(changing)).toBeUndefined();
     const second = lock('two', a);
-    await bench.ask({ kind: 'release', txnId: 'one' as TxnId });
+    await bench.ask({ kind: 'release', txnId: txnNamed('one') });
     await bench.settle();
     await bench.commit();
     await bench.commit();
@@ -227,7 +227,7 @@ describe('a row program at the leader', () => {
     await bench.settle();
     bench.advance(101);
     expect(await changing).toEqual({ kind: 'lockRefused', reason: 'timeout' });
-    await bench.ask({ kind: 'release', txnId: 'one' as TxnId });
+    await bench.ask({ kind: 'release', txnId: txnNamed('one') });
     expect(await lock('two', a)).toMatchObject({ kind: 'locked' });
   });
 
@@ -395,7 +395,7 @@ describe('deferred row programs', () => {
     ];
     await bench.settle();
     expect(bench.log).toHaveLength(0);
-    await bench.ask({ kind: 'release', txnId: 'holder' as TxnId });
+    await bench.ask({ kind: 'release', txnId: txnNamed('holder') });
     await bench.settle();
     expect(bench.log).toHaveLength(2);
     await bench.commit();
@@ -430,7 +430,7 @@ describe('deferred row programs', () => {
     all.push(...some());
     await bench.settle();
     runs = 0;
-    await bench.ask({ kind: 'release', txnId: 'holder' as TxnId });
+    await bench.ask({ kind: 'release', txnId: txnNamed('holder') });
     await bench.settle();
     expect(runs).toBe(2 * all.length);
     await bench.commit();
@@ -446,10 +446,10 @@ describe('deferred row programs', () => {
     ]);
     await bench.settle();
     await lock('two', b);
-    await bench.ask({ kind: 'release', txnId: 'one' as TxnId });
+    await bench.ask({ kind: 'release', txnId: txnNamed('one') });
     expect(await settled(waiting)).toBeUndefined();
     expect(bench.log).toHaveLength(0);
-    await bench.ask({ kind: 'release', txnId: 'two' as TxnId });
+    await bench.ask({ kind: 'release', txnId: txnNamed('two') });
     await bench.settle();
     await bench.commit();
     expect(await waiting).toMatchObject({ kind: 'committed' });
@@ -463,7 +463,7 @@ describe('deferred row programs', () => {
     await bench.settle();
     await bench.commit();
     await overwriting;
-    await bench.ask({ kind: 'release', txnId: 'holder' as TxnId });
+    await bench.ask({ kind: 'release', txnId: txnNamed('holder') });
     expect(await waiting).toMatchObject({ reason: 'conflict' });
     expect(await lock('two', a)).toMatchObject({ kind: 'locked', hasWaited: false });
   });
@@ -484,7 +484,7 @@ describe('deferred row programs', () => {
     await bench.settle();
     bench.advance(501);
     expect(await waiting).toMatchObject(elsewhere);
-    await bench.ask({ kind: 'release', txnId: 'holder' as TxnId });
+    await bench.ask({ kind: 'release', txnId: txnNamed('holder') });
     expect(await lock('two', a)).toMatchObject({ kind: 'locked', hasWaited: false });
   });
 

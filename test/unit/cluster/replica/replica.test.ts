@@ -1,7 +1,7 @@
 /** Tests the leader's side of a range on a single replica: reads, locks, votes and decisions. */
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { PrepareRequest, RangeReply } from '../../../../cluster/protocol/requests.ts';
-import type { AttemptId, TxnId } from '../../../../base/ids.ts';
+import type { AttemptId } from '../../../../base/ids.ts';
 import { must } from '../../../../base/assert.ts';
 import { makeAttemptId, nodeId } from '../../../../base/ids.ts';
 import type { Key } from '../../../../base/span.ts';
@@ -17,7 +17,7 @@ import type { Timestamp } from '../../../../base/timestamp.ts';
 import { TS_ZERO, addMs } from '../../../../base/timestamp.ts';
 import { tablePrefix } from '../../../../base/kv/keyspace.ts';
 import { commandKind } from '../../../../cluster/replica/command.ts';
-import { ReplicaBench } from '../../../support/replica-bench.ts';
+import { ReplicaBench, txnNamed } from '../../../support/replica-bench.ts';
 
 const a = key('\x10\x01\x05a');
 const b = key('\x10\x01\x05b');
@@ -38,7 +38,7 @@ function prepare(over: Partial<PrepareRequest>): Promise<RangeReply> {
   return bench.ask({
     kind: 'prepare',
     attemptId: newTxn(),
-    txnId: 'lock' as TxnId,
+    txnId: txnNamed('lock'),
     onePhase: true,
     readTs: bench.hlc.read(),
     reads: [],
@@ -288,7 +288,7 @@ describe('replica', () => {
     const lock = (txnId: string, readTs: Timestamp): Promise<RangeReply> =>
       bench.ask({
         kind: 'lock',
-        txnId: txnId as TxnId,
+        txnId: txnNamed(txnId),
         keys: [a],
         strength: 'update',
         wait: 'block',
@@ -312,7 +312,7 @@ describe('replica', () => {
     const second = lock('two', readTs);
     expect(await settled(second)).toBeUndefined();
     void prepare({
-      txnId: 'one' as TxnId,
+      txnId: txnNamed('one'),
       grants: first.kind === 'locked' ? [first.grant] : [],
       reads: [pointSpan(a)],
       writes: [{ key: a, value: value('x') }],
@@ -327,7 +327,7 @@ describe('replica', () => {
   });
 
   it('TXN-6: without a lease, a log entry confirms that the locks are still held', async () => {
-    const txnId = 'one' as TxnId;
+    const txnId = txnNamed('one');
     const asked = bench.ask({
       kind: 'lock',
       txnId,

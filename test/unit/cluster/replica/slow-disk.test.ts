@@ -1,12 +1,11 @@
 /** Tests changes to a range that happen while a request is waiting for the disk. */
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { RangeReply, Unrouted } from '../../../../cluster/protocol/requests.ts';
-import type { TxnId } from '../../../../base/ids.ts';
 import { makeAttemptId, nodeId } from '../../../../base/ids.ts';
 import type { Key } from '../../../../base/span.ts';
 import { KEY_MAX, KEY_MIN, key } from '../../../../base/span.ts';
 import type { Timestamp } from '../../../../base/timestamp.ts';
-import { ReplicaBench } from '../../../support/replica-bench.ts';
+import { ReplicaBench, txnNamed } from '../../../support/replica-bench.ts';
 
 const row = (name: string): Key => key(`\x10\x01\x05${name}`);
 const [LOCKED, LOW, MIDDLE, HIGH] = [row('a'), row('l'), row('m'), row('n')];
@@ -22,7 +21,7 @@ async function write(keys: readonly Key[], onePhase = true): Promise<void> {
   void bench.ask({
     kind: 'prepare',
     attemptId: makeAttemptId(bench.hlc.read(), nodeId(1), ++attempts),
-    txnId: 'writer' as TxnId,
+    txnId: txnNamed('writer'),
     onePhase,
     readTs: bench.hlc.read(),
     reads: [],
@@ -110,7 +109,7 @@ describe('a read', () => {
 describe('TXN-13: a lock that advances the snapshot', () => {
   const lock = (): Unrouted => ({
     kind: 'lock',
-    txnId: 'reader' as TxnId,
+    txnId: txnNamed('reader'),
     keys: [LOCKED],
     strength: 'update',
     wait: 'block',
