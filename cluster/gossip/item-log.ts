@@ -9,7 +9,7 @@ import { must } from '../../base/assert.ts';
 import type { NodeId } from '../../base/ids.ts';
 import type { GossipItem, ItemBatch, ItemVersion, LogCursor } from '../protocol/bodies/gossip.ts';
 
-/** Items with further keys are ignored. */
+/** The limit for each topic, so that range hints cannot crowd out a node's oldest snapshot. Further keys are ignored. */
 const ITEMS_MAX = 100_000;
 /** A batch ends once its values reach this size. The following pings carry the rest. */
 const BATCH_BYTES_MAX = 64 * 1024;
@@ -52,7 +52,7 @@ export class ItemLog {
 
   isNew({ topic, key, major, minor }: GossipItem): boolean {
     const known = this.versionOf(topic, key);
-    if (known === undefined) return this.#size < ITEMS_MAX;
+    if (known === undefined) return (this.#byTopic.get(topic)?.size ?? 0) < ITEMS_MAX;
     return major === known.major ? minor > known.minor : major > known.major;
   }
 

@@ -144,4 +144,11 @@ describe('gossip', () => {
     });
     expect(counts).toEqual([64, 64, 22, 0]);
   });
+
+  it('takes the reports of nodes when it has no room for further ranges', () => {
+    const log = new ItemLog(1);
+    const item = { topic: TOPICS.range.id, key: 0, major: 1, minor: 0, value: new Uint8Array() };
+    for (; log.isNew(item); item.key++) log.add(item);
+    expect(log.isNew({ ...item, topic: TOPICS.oldestSnapshot.id, key: 2 })).toBe(true);
+  });
 });
