@@ -466,6 +466,11 @@ export interface SessionTxn extends KvTxn {
    */
   tryAdvance(): Promise<ReadConflict | undefined>;
   /**
+   * Waits until the optimistic locks are granted (TXN-35), so that an advisory lock is taken after them. Throws like
+   * `lock`. Absent in implementations that have no cluster behind them.
+   */
+  confirmLocks?(): MaybePromise<void>;
+  /**
    * Returns a conflict if a span that the transaction has scanned in one of the tables has changed since `ts`, and the
    * snapshot is later than that (TXN-27). Reads of single keys do not count.
    */

@@ -143,6 +143,10 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, LockingTxn {
     return this.#locks.lockSkipLocked(keys, table, options);
   }
 
+  confirmLocks(): MaybePromise<void> {
+    return this.#createdLocks?.confirmBefore([]);
+  }
+
   noteLockingScan(): void {
     const { ts } = this.snapshot;
     if (ts === undefined || this.isEnded) return;

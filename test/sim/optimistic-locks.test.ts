@@ -264,6 +264,68 @@ describe('an optimistic lock that is not available', () => {
   });
 });
 
+describe('a transaction that relies on waiting', () => {
+  const ADVISORY = 'SELECT pg_advisory_xact_lock(1)';
+
+  it.each([
+    ['a locking clause', [lock(5), `${add(1)} RETURNING n`]],
+    ['SKIP LOCKED', [lock(5, 'UPDATE SKIP LOCKED'), `${add(1)} RETURNING n`]],
+    ['an advisory lock', [ADVISORY, 'SELECT sum(n) FROM item', `${add(1)} RETURNING n`]],
+  ])('waits for the locks that follow %s', async (_, texts) => {
+    const { at, one, counters } = await start(ALWAYS);
+    const before = counters().locksOptimistic;
+    expect((await at.all(one, [...OPEN, ...texts])).at(-1)).toBe('UPDATE 1 1');
+    expect(counters().locksOptimistic).toBe(before);
+  });
+
+  it('does not deadlock if all lock a row before an advisory lock', async () => {
+    const { at, one, other, blocked } = await start(ALWAYS);
+    await at.all(other, ['BEGIN', lock(1)]);
+    await at.all(one, [...OPEN, add(1)]);
+    const waiting = await blocked(one, ADVISORY);
+    expect((await at.all(other, [ADVISORY, add(1), 'COMMIT'])).at(-1)).toBe('COMMIT');
+    expect(await waiting()).toMatch(/^SELECT 1/);
+    expect(await at.all(one, ['COMMIT', lock(1)])).toEqual(['COMMIT', 'SELECT 1 2']);
+  });
+
+  it('does not fail in an autocommit statement that cannot be retried', async () => {
+    const { at, one, other, blocked } = await start(ALWAYS);
+    await at.all(other, ['BEGIN', add(1)]);
+    const body = `${add(2)}; COMMIT; PERFORM n FROM item WHERE id = 9; ${add(1)};`;
+    const waiting = await blocked(one, `DO $$ BEGIN ${body} END $$`);
+    await at.all(other, ['COMMIT']);
+    expect(await waiting()).toBe('DO');
+  });
+
+  it('gets 23505 for a concurrent duplicate key, at the latest when it is retried', async () => {
+    const { at, one, other, blocked } = await start(ALWAYS);
+    const insert = (id: number): string => `INSERT INTO note VALUES (${id}, NULL, 1)`;
+    await at.all(other, ['BEGIN', insert(1)]);
+    await at.all(one, [...OPEN, insert(1)]);
+    await at.all(other, ['COMMIT']);
+    expect(await at.all(one, ['COMMIT'])).toEqual(['40001']);
+    expect((await at.all(one, [...OPEN, insert(1), 'ROLLBACK']))[2]).toBe('23505');
+    await at.all(other, ['BEGIN', insert(2)]);
+    const waiting = await blocked(
+      one,
+      'INSERT INTO note SELECT 2, NULL, id FROM item WHERE id = 9',
+    );
+    await at.all(other, ['COMMIT']);
+    expect(await waiting()).toBe('23505');
+  });
+
+  it('leaks no lock if its first request arrives after a confirmation and the commit', async () => {
+    const { at, one, other, delay } = await start(ALWAYS);
+    await at.all(one, OPEN);
+    delay(200);
+    await at.all(one, [add(1)]);
+    await at.world.run(1);
+    delay(ONE_WAY_MS);
+    await at.all(one, [lock(2), 'COMMIT', 'SELECT pg_sleep(0.3)']);
+    expect(await at.all(other, [lock(1, 'UPDATE NOWAIT')])).toEqual(['SELECT 1 1']);
+  });
+});
+
 describe('the mutants of TXN-35', () => {
   /** Returns how the holder of an explicit lock ends, while a writer of its row tries to commit. */
   const holderOf = (broken: Rule | undefined): Promise<string[]> =>

@@ -239,7 +239,7 @@ export function prepareOf(
     lockedKeys,
     stagedParts,
     grants: input.grants.of(descriptor),
-    optimisticLocks: optimisticLocks?.length === 0 ? undefined : optimisticLocks,
+    optimisticLocks,
     isFirstSend: true,
     mayBackdate: input.mayBackdate,
     commitAt: input.commitAt,

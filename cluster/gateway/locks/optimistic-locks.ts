@@ -76,6 +76,8 @@ export class OptimisticLocks {
   #failedTable: number | undefined;
   /** Whether another open transaction has held row locks at the same time as this one. */
   #hasOverlap = false;
+  /** Whether a request has been sent without waiting for its reply. */
+  #hasCast = false;
   #isStopped = false;
 
   constructor(services: TxnServices, txn: OptimisticTxn) {
@@ -87,8 +89,10 @@ export class OptimisticLocks {
     return this.#unconfirmed === undefined;
   }
 
+  /** The list may be empty. It then only makes a leader ignore the requests that the prepare has overtaken. */
   get unconfirmed(): readonly RowLock[] | undefined {
-    return this.#unconfirmed && [...this.#unconfirmed.values()];
+    if (this.#unconfirmed === undefined) return this.#hasCast ? [] : undefined;
+    return [...this.#unconfirmed.values()];
   }
 
   has(key: Key): boolean {
@@ -156,8 +160,10 @@ export class OptimisticLocks {
         locks,
         isAwaited: false,
       } as const;
-      if (router.leaderOf(rangeId) !== self) router.cast(request);
-      else if (!this.#tryHere(range, request)) return this.#giveUp(fresh, groups.size);
+      if (router.leaderOf(rangeId) !== self) {
+        this.#hasCast = true;
+        router.cast(request);
+      } else if (!this.#tryHere(range, request)) return this.#giveUp(fresh, groups.size);
     }
     return true;
   }

@@ -185,7 +185,7 @@ export class TxnLocks {
   }
 
   /** Confirms the optimistic locks, if they must be granted before the transaction waits for these keys. */
-  #confirmBefore(keys: readonly Key[], isClaim = false): Promise<void> | undefined {
+  confirmBefore(keys: readonly Key[], isClaim = false): Promise<void> | undefined {
     if (!this.optimistic.mustPrecede(keys, isClaim)) return undefined;
     return this.confirm().then((changedKey) => {
       if (changedKey !== undefined) throw this.#txn.movedError(changedKey);
@@ -226,7 +226,7 @@ export class TxnLocks {
         return keys.map((key, i) => this.#lockedRow(key, known[i]));
       }
     }
-    const confirming = this.#confirmBefore(keys, options.isClaim);
+    const confirming = this.confirmBefore(keys, options.isClaim);
     if (confirming !== undefined)
       return confirming.then(() => this.#lockFirst(keys, table, options));
     return this.#lockFirst(keys, table, options);
@@ -297,6 +297,9 @@ export class TxnLocks {
     table: TableFence | undefined,
     options: LockOptions,
   ): MaybePromise<LockedRow[]> {
+    // An explicit lock often guards other rows. Its previous holder may have changed them after the snapshot, and only
+    // an ordinary request advances the snapshot. A request that doubles as the gather does not come here.
+    if (options.isImplicit !== true) this.optimistic.stop();
     if (keys.length > 0) {
       const isPlain = table !== undefined && options.alsoRead === undefined;
       const descriptor = this.#services.router.find(keys[0] ?? ('' as Key));
@@ -441,8 +444,9 @@ export class TxnLocks {
     options: SkipLockedOptions,
   ): MaybePromise<SkipLockedResult> {
     const before =
-      (table && this.optimistic.noteRequest(table.tableId, false)) ?? this.#confirmBefore(keys);
+      (table && this.optimistic.noteRequest(table.tableId, false)) ?? this.confirmBefore(keys);
     if (isPromise(before)) return before.then(() => this.lockSkipLocked(keys, table, options));
+    this.optimistic.stop();
     if (table !== undefined) this.#txn.reads.addTable(table.tableId);
     const ports: SkipLockedPorts = {
       router: this.#services.router,
@@ -494,7 +498,7 @@ export class TxnLocks {
 
   async lockTable(tableId: number, options: LockOptions): Promise<void> {
     await this.#txn.snapshot.read();
-    await this.#confirmBefore([]);
+    await this.confirmBefore([]);
     const ports: FenceLockPorts = {
       router: this.#services.router,
       pause: () => this.#pause(),

@@ -19,7 +19,14 @@ import { noDraws } from '../conflicts/draw-order.ts';
 type RetryContext = RewindableSession &
   Pick<
     SessionContext,
-    'beginBlock' | 'block' | 'contention' | 'leaveBlock' | 'signal' | 'statement' | 'time'
+    | 'beginBlock'
+    | 'block'
+    | 'contention'
+    | 'effects'
+    | 'leaveBlock'
+    | 'signal'
+    | 'statement'
+    | 'time'
   > & { readonly shared: ConflictRecords };
 
 const RETRIES_MAX = 10;
@@ -85,5 +92,6 @@ export class RetryUnit {
  * cannot be replayed.
  */
 export function unitAt(ctx: RetryContext, index: number): RetryUnit | undefined {
-  return ctx.block === undefined || ctx.block.isFresh ? new RetryUnit(ctx, index) : undefined;
+  ctx.effects.allowsRetry = ctx.block === undefined || ctx.block.isFresh;
+  return ctx.effects.allowsRetry ? new RetryUnit(ctx, index) : undefined;
 }

@@ -14,6 +14,8 @@ interface Recorder {
 export class Effects {
   readonly #recorder: Recorder;
   #counts: EffectCounts = { restart: 0, retry: 0 };
+  /** True if a retry unit covers the running statement, and no effect has prevented its retry so far. */
+  allowsRetry = true;
 
   constructor(recorder: Recorder) {
     this.#recorder = recorder;
@@ -43,6 +45,7 @@ export class Effects {
   }
 
   #add(restart: number, retry: number): void {
+    if (retry > 0) this.allowsRetry = false;
     this.#counts = { restart: this.#counts.restart + restart, retry: this.#counts.retry + retry };
   }
 

@@ -141,10 +141,11 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
     this.block?.isExplicit !== false &&
     !this.advisory.isInUse &&
     this.settings.show('backdate_commits') === 'on';
+  /** The holder of an advisory lock expects no conflict, even if its snapshot is older than that lock. */
   readonly #mayRunAgain = (): boolean => {
     const { block } = this;
-    if (block === undefined) return false;
-    if (block.log === undefined) return !block.isExplicit;
+    if (block === undefined || this.advisory.isInUse) return false;
+    if (block.log === undefined) return !block.isExplicit && this.effects.allowsRetry;
     return block.log.refusal === undefined && this.settings.config.isReplayOn;
   };
 

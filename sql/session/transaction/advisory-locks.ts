@@ -49,7 +49,7 @@ interface LockingSession {
   readonly signal: AbortSignal;
   readonly effects: Effects;
   readonly block:
-    | { hasNewAdvisoryLock: boolean; readonly txn: Pick<SessionTxn, 'snapshotTs'> }
+    | { hasNewAdvisoryLock: boolean; readonly txn: Pick<SessionTxn, 'snapshotTs' | 'confirmLocks'> }
     | undefined;
   warn(sqlState: SqlState, message: string): void;
 }
@@ -207,6 +207,7 @@ export class AdvisoryLocks implements AdvisoryHooks {
     // Wait for pending releases first. Otherwise the request could conflict with a lock that this session has just
     // released.
     yield* wait(this.#pendingReleases);
+    yield* wait(ctx.block?.txn.confirmLocks?.());
     const { name, strength } = taken;
     const held = this.#held.get(name) ?? this.#add(name);
     const timeoutMs = ctx.settings.config.lockTimeoutMs;

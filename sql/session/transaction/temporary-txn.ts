@@ -202,6 +202,10 @@ export class TemporaryTxn implements SessionTxn {
     return this.#txn.restart(mark);
   }
 
+  confirmLocks(): MaybePromise<void> {
+    return this.#txn.confirmLocks?.();
+  }
+
   tryAdvance(): ReturnType<SessionTxn['tryAdvance']> {
     return this.#txn.tryAdvance();
   }
