@@ -37,8 +37,14 @@ describeSqlScripts(
   isEverywhere ? ALL_SCRIPTS : [...ABOUT_LOCKS, ...AT_LEADER.filter((file) => !mayDefer(file))],
   () => clusterHost({ at: 'leader' }),
 );
-describeSqlScripts('sql scripts at another node', isEverywhere ? ALL_SCRIPTS : ABOUT_LOCKS, () =>
-  clusterHost({ at: 'other' }),
+describeSqlScripts(
+  'sql scripts at another node',
+  (isEverywhere ? ALL_SCRIPTS : ABOUT_LOCKS).filter((file) => file !== 'anomalies.txt'),
+  () => clusterHost({ at: 'other' }),
+);
+// With an optimistic lock, the 40001 of a lost update can come from COMMIT instead of the UPDATE.
+describeSqlScripts('sql scripts at another node, waiting for locks', ['anomalies.txt'], () =>
+  clusterHost({ at: 'other', settings: { shortcutsOff: ['optimistic-locks'] } }),
 );
 describeSqlScripts(
   'sql scripts with changes that are deferred',
