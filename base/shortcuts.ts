@@ -22,17 +22,17 @@ export const SHORTCUTS = [
   'batched-requests',
   /** A commit decision waits briefly for its range's next entry, and outcomes are freed in batches. */
   'batched-decisions',
-  /** A range does not vote on a commit that only reads tables which it has promised not to write (TXN-41). */
+  /** A range does not vote on a commit that only reads tables which it has promised not to write (TXN-38). */
   'read-leases',
-  /** An autocommit statement leaves its uniqueness and foreign key checks to its commit (TXN-38, TXN-39). */
+  /** An autocommit statement leaves its uniqueness and foreign key checks to its commit (TXN-35, TXN-36). */
   'presumed-checks',
-  /** A transaction block borrows the sequences that it will probably use (TXN-40). */
+  /** A transaction block borrows the sequences that it will probably use (TXN-37). */
   'sequence-loans',
   /** The partitioned tables that this node creates are confirmed by the schema fences of their partitions. */
   'partition-fences',
   /** Placement brings together the leaders of ranges that commit together, and moves leaders to their gateways. */
   'gathered-leaders',
-  /** A write to an uncontended table does not wait for the reply to its lock request (TXN-35). */
+  /** A write to an uncontended table does not wait for the reply to its lock request (TXN-34). */
   'optimistic-locks',
 ] as const;
 

@@ -13,7 +13,7 @@ import type { ReservationMode } from '../kv/read-advisor.ts';
 export type ReadEvidence = 'write' | 'writer' | 'reader' | 'order' | 'contention' | 'suspension';
 
 /**
- * The reasons against optimistic locks in a table (TXN-35):
+ * The reasons against optimistic locks in a table (TXN-34):
  *
  * - `overlap`: a writer of the table was open at the same time as another writer.
  * - `collision`: a lock was held by another open transaction, or its row had changed since the snapshot.
@@ -103,7 +103,7 @@ export function policyOf(
   };
 }
 
-/** Returns whether a write to the table may continue before its lock is granted (TXN-35). */
+/** Returns whether a write to the table may continue before its lock is granted (TXN-34). */
 export function locksOptimistically(table: TableRecord, nowMs: number): boolean {
   if (!has(table, 'free', nowMs) || needsLockWaits(table, nowMs)) return false;
   return table.freeOverlaps >= FREE_OVERLAPS_MIN || !has(table, 'overlap', nowMs);

@@ -1,5 +1,5 @@
 /**
- * A key lease is the promise of a range's leader that some keys keep their values for a time (TXN-40). The time lies
+ * A key lease is the promise of a range's leader that some keys keep their values for a time (TXN-37). The time lies
  * within the leader's own lease, so the promise also binds its successors. The leader's node can pass it on to another
  * node.
  */

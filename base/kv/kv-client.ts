@@ -131,7 +131,7 @@ export interface LockOptions {
   readonly isClaim?: boolean;
   /**
    * True if the statement locks the rows only because it writes them. On an uncontended table, the call may then return
-   * the snapshot's values before the lock is granted (TXN-35).
+   * the snapshot's values before the lock is granted (TXN-34).
    */
   readonly isImplicit?: boolean | undefined;
   /**
@@ -248,7 +248,7 @@ export interface BeginOptions {
   readonly mayBackdate?: (() => boolean) | undefined;
   /** Asks for `KvTxn.presumptions`. The transaction must consist of one statement, and commit when that ends. */
   readonly mayPresume?: boolean | undefined;
-  /** Tells whether a conflict would now lead to a retry or a replay. Only then may locks be optimistic (TXN-35). */
+  /** Tells whether a conflict would now lead to a retry or a replay. Only then may locks be optimistic (TXN-34). */
   readonly mayRunAgain?: (() => boolean) | undefined;
 }
 
@@ -466,7 +466,7 @@ export interface SessionTxn extends KvTxn {
    */
   tryAdvance(): Promise<ReadConflict | undefined>;
   /**
-   * Waits until the optimistic locks are granted (TXN-35), so that an advisory lock is taken after them. Throws like
+   * Waits until the optimistic locks are granted (TXN-34), so that an advisory lock is taken after them. Throws like
    * `lock`. Absent in implementations that have no cluster behind them.
    */
   confirmLocks?(): MaybePromise<void>;
@@ -641,7 +641,7 @@ export interface KvClient {
   leaderOf(k: Key): NodeId | undefined;
 
   /**
-   * Leases catalog keys (TXN-40). Returns undefined unless this node leads their range under a lease, and no write to
+   * Leases catalog keys (TXN-37). Returns undefined unless this node leads their range under a lease, and no write to
    * them is pending. `onWanted` is called when a request waits for the lease.
    */
   leaseKeys(keys: readonly Key[], onWanted: () => void): KeyLease | undefined;

@@ -86,15 +86,15 @@ export const RULES = [
   'TXN-32',
   'TXN-32 nowait',
   'TXN-33',
-  'TXN-35',
-  'TXN-35 late',
-  'TXN-41',
-  'TXN-41 late commit',
+  'TXN-34',
+  'TXN-34 late',
   'TXN-38',
-  'TXN-39',
-  'TXN-40',
-  'TXN-40 expiry',
-  'TXN-40 write',
+  'TXN-38 late commit',
+  'TXN-35',
+  'TXN-36',
+  'TXN-37',
+  'TXN-37 expiry',
+  'TXN-37 write',
 ] as const;
 export type Rule = (typeof RULES)[number];
 

@@ -165,7 +165,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, LockingTxn {
   }
 
   mayRunAgain(): boolean {
-    // The locks that confirm refused presumptions must wait, because a retry would only presume again (TXN-38).
+    // The locks that confirm refused presumptions must wait, because a retry would only presume again (TXN-35).
     return this.presumptions?.isEmpty !== false && this.#options.mayRunAgain?.() === true;
   }
 
@@ -419,7 +419,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, LockingTxn {
   commit(mayReplay = false): MaybePromise<Timestamp> {
     this.checkActive();
     if (!this.hasWrites) return this.#commitReadOnly();
-    // TXN-39: a transaction that has presumed everything needs no snapshot.
+    // TXN-36: a transaction that has presumed everything needs no snapshot.
     const ts = this.presumptions === undefined ? this.readTs() : (this.snapshot.ts ?? TS_ZERO);
     const committing = thenMaybe(ts, (readTs) =>
       thenMaybe(this.#endVoidClaims(readTs), () => this.#commitWithDiskCheck(readTs)),
@@ -482,7 +482,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, LockingTxn {
     });
   }
 
-  /** TXN-35: if an optimistic lock was not available, waits for it, and commits again unless its row has changed. */
+  /** TXN-34: if an optimistic lock was not available, waits for it, and commits again unless its row has changed. */
   #commitWrites(readTs: Timestamp): MaybePromise<Timestamp> {
     const optimistic = this.#createdLocks?.optimistic;
     if (optimistic?.isEmpty !== false) return this.#commitOnce(readTs);
@@ -516,7 +516,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, LockingTxn {
     });
   }
 
-  /** TXN-38: if the leaders refuse the presumed checks, makes them in the ordinary way and commits again. */
+  /** TXN-35: if the leaders refuse the presumed checks, makes them in the ordinary way and commits again. */
   async #commitPresumed(presumptions: PresumedChecks): Promise<Timestamp> {
     const presumed = await presumptions.forCommit();
     this.checkActive();

@@ -8,7 +8,7 @@
  * - RANGE-1: a leadership transfer begins with a `handover` entry, which sets the read ceiling to the leader's HLC.
  *   After proposing it, the leader serves nothing more in its term.
  * - TXN-6: both entries carry the row locks that pass to another leader.
- * - TXN-40: both wait until the key leases have ended.
+ * - TXN-37: both wait until the key leases have ended.
  */
 import type { MaybePromise } from '../../base/maybe-promise.ts';
 import { thenMaybe } from '../../base/maybe-promise.ts';
@@ -84,7 +84,7 @@ export function transferLeadership(
   const leased = leader.keyLeases.whenFree();
   if (leased !== undefined) return leased.then(() => replica.handle(request, undefined));
   const locks = locksForSuccessor(leader);
-  // TXN-41: the entry lowers the read ceiling to the clock.
+  // TXN-38: the entry lowers the read ceiling to the clock.
   host.hlc.forward(leader.readLeases.endAll());
   const command = { kind: 'handover', ts: host.hlc.next(), locks } as const;
   return new Promise((resolve) => {

@@ -127,7 +127,7 @@ export class LeaderState {
     this.recentReads?.release(txnId);
   }
 
-  /** From now on, the optimistic locks that the transaction has sent earlier must not be granted (TXN-35). */
+  /** From now on, the optimistic locks that the transaction has sent earlier must not be granted (TXN-34). */
   closeToLateLocks(txnId: TxnId): void {
     (this.#lateLockers ??= new LruCache(LATE_LOCKERS_MAX)).set(txnId, true);
   }

@@ -63,7 +63,7 @@ async function freeze(right: LedRange, merge: Timestamp): Promise<string | undef
   if (!isIdle()) return 'the right range has transactions in progress';
   // Stop serving until the freeze entry is applied. From then on, the range's state decides whether it serves.
   leader.isServing = isBroken('RANGE-3');
-  // TXN-41: the left range's leader does not know of these leases.
+  // TXN-38: the left range's leader does not know of these leases.
   group.replica.host.hlc.forward(leader.readLeases.endAll());
   const isApplied = await step(right, 'freeze', merge);
   if (!isApplied) group.replica.raft.stepDown();
@@ -86,7 +86,7 @@ async function absorbRightRange(left: LedRange, right: LedRange): Promise<string
   if (!canMergeFenceLocks([leader, right.leader], halves)) return SCHEMA_CHANGE;
   const locks = locksForMerge(right.leader, halves);
   leader.isSplitting = true;
-  // TXN-41: the leader has not watched the writes of the right range.
+  // TXN-38: the leader has not watched the writes of the right range.
   leader.readLeases.endAll();
   const isDone = await left.propose({ kind: 'merge', ts: hlc.next(), right: frozen });
   if (isDone && !leader.isClosed)

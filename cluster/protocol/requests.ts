@@ -145,7 +145,7 @@ export interface RowLock {
 }
 
 /**
- * Takes row locks that are free, and never queues for one (TXN-35). With `isAwaited`, the reply is `lockRefused`, or
+ * Takes row locks that are free, and never queues for one (TXN-34). With `isAwaited`, the reply is `lockRefused`, or
  * `locked` without rows. Its `newestTs` then counts pending writes too, and `changedKey` is the key with that
  * timestamp.
  */
@@ -206,7 +206,7 @@ export interface DeferredProgram {
  */
 export interface PrepareRequest extends Routed {
   readonly kind: 'prepare';
-  /** The end of the read leases on which the commit relies (TXN-41). A higher timestamp is refused as `late`. */
+  /** The end of the read leases on which the commit relies (TXN-38). A higher timestamp is refused as `late`. */
   readonly notAfter?: Timestamp | undefined;
   readonly attemptId: AttemptId;
   readonly txnId: TxnId;
@@ -239,7 +239,7 @@ export interface PrepareRequest extends Routed {
    * after a split or merge.
    */
   readonly grants: readonly LockGrant[];
-  /** The locks in this range that have no grant. Each must be held by the transaction, or be free (TXN-35). */
+  /** The locks in this range that have no grant. Each must be held by the transaction, or be free (TXN-34). */
   readonly optimisticLocks?: readonly RowLock[] | undefined;
   /** Number of parts staged for this attempt in this range. */
   readonly stagedParts: number;
@@ -269,9 +269,9 @@ export interface PrepareRequest extends Routed {
 
 /** What a participant must do in place of its gateway. The rows that were presumed to exist are among the `reads`. */
 export interface PresumedPart {
-  /** Written keys that must have no row and no lock of another transaction (TXN-38). */
+  /** Written keys that must have no row and no lock of another transaction (TXN-35). */
   readonly unused: readonly Key[];
-  /** True if the participant must gather before it takes a timestamp, because the transaction has not (TXN-39). */
+  /** True if the participant must gather before it takes a timestamp, because the transaction has not (TXN-36). */
   readonly needsGather: boolean;
   /** Names the relayed gather that the gateway has started for that (CLOCK-7). */
   readonly ticket?: number | undefined;
@@ -355,7 +355,7 @@ export interface ForgetRequest extends Routed {
 /** How far ahead of its leader's wall clock a read lease ends. It is less than the usual lead of the read ceiling. */
 export const READ_LEASE_MS = 800;
 
-/** TXN-41: asks for a read lease on this range's part of a table. */
+/** TXN-38: asks for a read lease on this range's part of a table. */
 export interface ReadLeaseRequest extends Routed {
   readonly kind: 'readLease';
   readonly tableId: number;
@@ -503,7 +503,7 @@ export interface ValuesReply {
   readonly openedAt?: Timestamp | undefined;
   /** How long a read with a reservation has waited for it. */
   readonly waitedMs?: number | undefined;
-  /** Set with `openedAt` if a transaction of another gateway holds row locks here (TXN-35). Version 4 omits this. */
+  /** Set with `openedAt` if a transaction of another gateway holds row locks here (TXN-34). Version 4 omits this. */
   readonly hasWriters?: boolean | undefined;
 }
 export interface RowsReply {

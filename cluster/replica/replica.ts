@@ -116,7 +116,7 @@ export interface ReplicaSettings {
    */
   readonly leaseMs: number;
   readonly shortcuts: Shortcuts;
-  /** Overrides how long a table must be unwritten to get a read lease (TXN-41). */
+  /** Overrides how long a table must be unwritten to get a read lease (TXN-38). */
   readonly readLeaseAfterMs?: number | undefined;
 }
 

@@ -1,5 +1,5 @@
 /**
- * The borrowing side of sequence loans (TXN-40, sequence-lender.ts). A node borrows a sequence while any of its
+ * The borrowing side of sequence loans (TXN-37, sequence-lender.ts). A node borrows a sequence while any of its
  * transaction blocks expects to use it. All its sessions then take their values from the loan, without a message.
  *
  * The node hands out a value only while the loan is open and has not expired. It counts the loan's time from before its
@@ -146,7 +146,7 @@ export class SequenceBorrower {
 
   /** The boot clock counts too, because the monotonic clock stands still while the machine is suspended. */
   #timeLeftMs({ asked }: Loan, { durationMs }: LoanTerms): number {
-    if (isBroken('TXN-40 expiry')) return 60_000;
+    if (isBroken('TXN-37 expiry')) return 60_000;
     const now = this.#now();
     return USABLE_SHARE * durationMs - Math.max(now.ms - asked.ms, now.bootMs - asked.bootMs);
   }

@@ -1,5 +1,5 @@
 /**
- * The lending side of sequence loans (TXN-40). A *loan* gives another node the next values of a reserve, and the
+ * The lending side of sequence loans (TXN-37). A *loan* gives another node the next values of a reserve, and the
  * exclusive right to hand them out for a short time. Until the loan ends, the reserve serves no other request, and a
  * key lease keeps the sequence's row and descriptor unchanged. The values therefore stay in real-time order.
  *

@@ -106,7 +106,7 @@ export class SequenceReserves {
     const reserve = busy?.reserves[0];
     if (busy === undefined || reserve?.sequence.version !== sequence.version) return undefined;
     const afterLoan = (): Promise<TakenNumbers | undefined> | undefined =>
-      isBroken('TXN-40')
+      isBroken('TXN-37')
         ? undefined
         : busy.lender.recall()?.then(() => this.take(key, sequence, count));
     if (!hasLeft(reserve, count)) return afterLoan();
@@ -122,7 +122,7 @@ export class SequenceReserves {
     });
   }
 
-  /** Lends the next values of a reserve to another node (TXN-40). */
+  /** Lends the next values of a reserve to another node (TXN-37). */
   lend(borrower: NodeId, { id, key, version }: BorrowQuestion['wanted'][number]): LoanAnswer {
     const busy = this.#busy.get(key);
     const reserve = busy?.reserves[0];

@@ -1,5 +1,5 @@
 /**
- * A model of sequence loans (TXN-40), which commit-protocol.mjs runs beside its own. Nodes take values of one sequence,
+ * A model of sequence loans (TXN-37), which commit-protocol.mjs runs beside its own. Nodes take values of one sequence,
  * from its leader or from a loan. Messages are delayed or lost, clock rates differ by up to 8%, the sequence is set
  * forward, and its leader changes. A call must return a higher value than every call that had finished when it began.
  */

@@ -1,4 +1,4 @@
-/** Tests the locks that a write to an uncontended table does not wait for (TXN-35). */
+/** Tests the locks that a write to an uncontended table does not wait for (TXN-34). */
 import { describe, expect, it } from 'vitest';
 import { must } from '../../base/assert.ts';
 import type { Rule } from '../../base/sim-hooks/mutant.ts';
@@ -326,7 +326,7 @@ describe('a transaction that relies on waiting', () => {
   });
 });
 
-describe('the mutants of TXN-35', () => {
+describe('the mutants of TXN-34', () => {
   /** Returns how the holder of an explicit lock ends, while a writer of its row tries to commit. */
   const holderOf = (broken: Rule | undefined): Promise<string[]> =>
     withBroken(broken, async () => {
@@ -342,7 +342,7 @@ describe('the mutants of TXN-35', () => {
 
   it('let a commit overwrite a locked row', async () => {
     expect(await holderOf(undefined)).toEqual(['UPDATE 1', 'COMMIT']);
-    expect(await holderOf('TXN-35')).toContain('40001');
+    expect(await holderOf('TXN-34')).toContain('40001');
   });
 
   /** Returns whether the row is free after a transaction whose end has overtaken its lock request. */
@@ -360,6 +360,6 @@ describe('the mutants of TXN-35', () => {
 
   it.each(['COMMIT', 'ROLLBACK'])('leak a lock that %s has overtaken', async (end) => {
     expect(await rowAfter(end, undefined)).toEqual(['SELECT 1']);
-    expect(await rowAfter(end, 'TXN-35 late')).toEqual(['55P03']);
+    expect(await rowAfter(end, 'TXN-34 late')).toEqual(['55P03']);
   });
 });

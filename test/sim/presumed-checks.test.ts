@@ -1,4 +1,4 @@
-/** Autocommit statements whose keys lie in several ranges leave their checks to the commit (TXN-38, TXN-39). */
+/** Autocommit statements whose keys lie in several ranges leave their checks to the commit (TXN-35, TXN-36). */
 import { beforeAll, describe, expect, it } from 'vitest';
 import { must } from '../../base/assert.ts';
 import { nodeId } from '../../base/ids.ts';
@@ -101,11 +101,11 @@ describe('a statement whose keys lie in several ranges', () => {
     await at.all(client, ['RESET lock_timeout']);
   });
 
-  it('overwrites a row if the leader does not verify the presumption (TXN-38)', async () => {
+  it('overwrites a row if the leader does not verify the presumption (TXN-35)', async () => {
     const { at, client } = started;
     const again = (): Promise<string[]> => at.all(client, ['INSERT INTO users VALUES (11, 80, 3)']);
     await at.world.run(100);
-    expect(await withBroken('TXN-38', again)).toEqual(['INSERT 0 1']);
+    expect(await withBroken('TXN-35', again)).toEqual(['INSERT 0 1']);
   });
 });
 
@@ -154,7 +154,7 @@ it('gives the same responses, errors and sequence numbers as the ordinary checks
     expect(JSON.stringify(runs[0])).toContain(state);
 });
 
-it('commits above a timestamp that its gateway and leaders have not heard of (TXN-39)', async () => {
+it('commits above a timestamp that its gateway and leaders have not heard of (TXN-36)', async () => {
   const isAbove = async (rule?: Rule): Promise<boolean> => {
     const { at, client, gateway, leader } = await start();
     await placeLeaders(at, (position) => (position === 0 ? leader : gateway));
@@ -169,5 +169,5 @@ it('commits above a timestamp that its gateway and leaders have not heard of (TX
     const [revision] = await at.all(client, ['SELECT row_revision FROM users WHERE id = 3']);
     return Number(revision?.split(' ')[2]) > published;
   };
-  expect([await isAbove(), await isAbove('TXN-39')]).toEqual([true, false]);
+  expect([await isAbove(), await isAbove('TXN-36')]).toEqual([true, false]);
 });

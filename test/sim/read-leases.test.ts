@@ -1,4 +1,4 @@
-/** Tests commits that leave out the vote of a range whose table is under a read lease (TXN-41). */
+/** Tests commits that leave out the vote of a range whose table is under a read lease (TXN-38). */
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { must } from '../../base/assert.ts';
 import type { Rule } from '../../base/sim-hooks/mutant.ts';
@@ -134,7 +134,7 @@ describe('write skew with a leased read', () => {
     expect(await writeSkew(step)).toBe('40001');
   });
 
-  it.each<Rule>(['TXN-41', 'TXN-41 late commit'])('happens if %s is broken', async (rule) => {
+  it.each<Rule>(['TXN-38', 'TXN-38 late commit'])('happens if %s is broken', async (rule) => {
     expect(await withBroken(rule, () => writeSkew(() => Promise.resolve()))).toBe('COMMIT');
   });
 });

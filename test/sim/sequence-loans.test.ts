@@ -1,4 +1,4 @@
-/** A block borrows its sequences beside its first read, and no client can tell from the values (TXN-40). */
+/** A block borrows its sequences beside its first read, and no client can tell from the values (TXN-37). */
 import { beforeAll, describe, expect, it, vi } from 'vitest';
 import { must } from '../../base/assert.ts';
 import { nodeId, rangeId } from '../../base/ids.ts';
@@ -139,10 +139,10 @@ function loseReserveQuestions({ at, others }: Started): void {
 
 /** Each case lets another client get a value while the borrower has a loan, and returns that value. */
 const RIVALS: readonly (readonly [string, Rule, (started: Started) => Promise<string>])[] = [
-  ['another node asks', 'TXN-40', ({ next, third }) => next(third)],
+  ['another node asks', 'TXN-37', ({ next, third }) => next(third)],
   [
     'the borrower is cut off',
-    'TXN-40 expiry',
+    'TXN-37 expiry',
     async ({ at, others, next, third }) => {
       at.cluster.net.isolate(nodeId(others[0]));
       const value = await next(third);
@@ -152,7 +152,7 @@ const RIVALS: readonly (readonly [string, Rule, (started: Started) => Promise<st
   ],
   [
     'the borrower is suspended',
-    'TXN-40 expiry',
+    'TXN-37 expiry',
     async ({ at, others, next, third }) => {
       const { clock, process } = at.cluster.at(others[0]);
       clock.suspend();
@@ -166,7 +166,7 @@ const RIVALS: readonly (readonly [string, Rule, (started: Started) => Promise<st
   ],
   [
     'another node sets the sequence',
-    'TXN-40 write',
+    'TXN-37 write',
     async (started) => {
       loseReserveQuestions(started);
       await started.at.all(started.third, ["SELECT setval('s', 9000)"]);
@@ -175,7 +175,7 @@ const RIVALS: readonly (readonly [string, Rule, (started: Started) => Promise<st
   ],
   [
     'the leadership is transferred',
-    'TXN-40 write',
+    'TXN-37 write',
     async (started) => {
       const { at, leader, others, next, third } = started;
       const { signal } = new AbortController();

@@ -146,7 +146,7 @@ async function commitSlow(
   return decide(services, input, { attemptId, anchor, spans, votes, regroups, blocked });
 }
 
-/** Starts the gather that a participant must make for a transaction without a snapshot (TXN-39). */
+/** Starts the gather that a participant must make for a transaction without a snapshot (TXN-36). */
 function relayGather({ commits }: TxnServices, participant: Participant): void {
   const { presumed, descriptor } = participant;
   if (presumed?.needsGather === true)

@@ -1,5 +1,5 @@
 /**
- * Commits without the votes of ranges whose reads lie under read leases (TXN-41). The other participants refuse a
+ * Commits without the votes of ranges whose reads lie under read leases (TXN-38). The other participants refuse a
  * timestamp above the leases' end. The commit is then repeated with all votes.
  */
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
@@ -49,7 +49,7 @@ export function commitWithLeases<Result>(
 
 function onlyReads({ grants, optimisticLocks }: CommitInput, participant: Participant): boolean {
   const { writes, deferred, lockedKeys, descriptor } = participant;
-  // Nothing has read the keys of presumed checks, so only a vote verifies them (TXN-38).
+  // Nothing has read the keys of presumed checks, so only a vote verifies them (TXN-35).
   if (participant.presumed !== undefined) return false;
   if (optimisticLocks?.some(({ key }) => spanContains(descriptor, key)) === true) return false;
   return writes.length + deferred.length + lockedKeys.length + grants.of(descriptor).length === 0;

@@ -45,7 +45,7 @@ export interface CommitInput {
   /** The transaction's row locks. A lock that conflicts with FOR SHARE counts as a write in the prepare record. */
   readonly locks: ReadonlyMap<Key, LockStrength>;
   readonly grants: Grants;
-  /** Those of `locks` that have no grant (TXN-35). */
+  /** Those of `locks` that have no grant (TXN-34). */
   readonly optimisticLocks: readonly RowLock[] | undefined;
   /** The new schema versions that the transaction writes. */
   readonly fenceWrites: readonly NewFence[];
@@ -60,18 +60,18 @@ export interface CommitInput {
   /** Whether the commit may be backdated (TXN-24), and the timestamp once an attempt is. */
   readonly mayBackdate: boolean;
   readonly commitAt?: Timestamp;
-  /** The reads that need no vote (TXN-41). */
+  /** The reads that need no vote (TXN-38). */
   readonly leased?: Leased;
   readonly presumed?: PresumedCommit | undefined;
 }
 
 export interface PresumedCommit {
-  /** The checks that the leaders must verify (TXN-38). */
+  /** The checks that the leaders must verify (TXN-35). */
   readonly checks: readonly Presumption[];
   /** The snapshot, or the gateway's clock if the transaction has none. */
   readonly readTs: Timestamp;
   /**
-   * Set if the transaction has not gathered, so that one participant must (TXN-39). Returns the round trips after which
+   * Set if the transaction has not gathered, so that one participant must (TXN-36). Returns the round trips after which
    * this range's leader would have done so.
    */
   readonly gatherCost: ((range: RangeDescriptor) => number) | undefined;

@@ -15,7 +15,7 @@ import type { CommittedReply } from '../../protocol/requests.ts';
 import type { SendResult } from '../routing/range-router.ts';
 import type { TxnServices } from '../txn-services.ts';
 
-/** An attempt was refused, because its timestamp would have been above a read lease on which it relied (TXN-41). */
+/** An attempt was refused, because its timestamp would have been above a read lease on which it relied (TXN-38). */
 export class ReadLeaseEnded extends KvError {
   constructor() {
     super('conflict', 'a read lease ended before the commit');

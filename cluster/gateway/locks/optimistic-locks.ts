@@ -1,5 +1,5 @@
 /**
- * Optimistic locks (TXN-35): row locks that a transaction has requested without waiting for the reply. A statement that
+ * Optimistic locks (TXN-34): row locks that a transaction has requested without waiting for the reply. A statement that
  * writes to an uncontended table reads its rows from the snapshot, casts a `tryLock` request, and continues. The
  * prepare then checks the locks, and validates the rows like any other read.
  *

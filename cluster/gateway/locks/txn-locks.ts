@@ -4,7 +4,7 @@
  * - TXN-1: the first lock request can double as the gather that takes the snapshot.
  * - TXN-6: lock grants are kept so that COMMIT can verify them.
  * - TXN-13: the snapshot advances only if all earlier reads are still valid at the new timestamp.
- * - TXN-35: a write to an uncontended table need not wait for its locks (optimistic-locks.ts).
+ * - TXN-34: a write to an uncontended table need not wait for its locks (optimistic-locks.ts).
  */
 import { must } from '../../../base/assert.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
@@ -118,7 +118,7 @@ export class TxnLocks {
     );
   }
 
-  /* ---------- optimistic locks (TXN-35) ---------- */
+  /* ---------- optimistic locks (TXN-34) ---------- */
 
   /** Returns whether optimistic locks are allowed for the keys, and would save a round trip. */
   #isOptimistic(keys: readonly Key[], table: TableFence, options: LockOptions): boolean {

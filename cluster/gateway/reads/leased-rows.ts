@@ -1,5 +1,5 @@
 /**
- * Caches the rows that a gateway without a replica has read under a read lease (TXN-41). A table has no version within
+ * Caches the rows that a gateway without a replica has read under a read lease (TXN-38). A table has no version within
  * its lease, so a row that was read at one timestamp of the lease is the answer at any other. The cache needs no
  * invalidation: after a write, the next lease begins above the timestamps of the old entries.
  */

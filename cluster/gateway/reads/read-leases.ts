@@ -1,5 +1,5 @@
 /**
- * A gateway's read leases (TXN-41). Many transactions write one range and read a table in another that seldom changes,
+ * A gateway's read leases (TXN-38). Many transactions write one range and read a table in another that seldom changes,
  * such as a list of products. That range would have to vote on each of them, and would turn each commit into a
  * two-phase commit. Its leader therefore promises that the table has no version between two timestamps
  * (`read-lease-table.ts`). A transaction whose snapshot and commit both lie between them leaves the range out.

@@ -1,5 +1,5 @@
 /**
- * The presumed checks of one transaction (TXN-38, TXN-39, base/kv/presumptions.ts). The first commit attempt carries
+ * The presumed checks of one transaction (TXN-35, TXN-36, base/kv/presumptions.ts). The first commit attempt carries
  * them to the leaders of their keys. A leader only accepts or refuses them, and a refusal says nothing to the client.
  * The checks are then confirmed by ordinary locks and reads, so that an error comes from one snapshot, and the commit
  * starts again.

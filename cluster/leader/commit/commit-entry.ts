@@ -35,7 +35,7 @@ export function proposeCommit(
     hlc.forward(leader.readLeases.endFor(writes, stagedSpans, hlc.read()));
   }
   const ts = timestampOf(job);
-  if (ts > (commit.notAfter ?? TS_MAX) && !isBroken('TXN-41 late commit')) {
+  if (ts > (commit.notAfter ?? TS_MAX) && !isBroken('TXN-38 late commit')) {
     return Promise.resolve(refused('late'));
   }
   const { attemptId, txnId, onePhase, stagedParts, lockedKeys } = commit;

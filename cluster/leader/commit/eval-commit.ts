@@ -5,14 +5,14 @@
  *
  * 1. If the range already knows the attempt, reply with what it knows (TXN-11).
  * 2. Check the preconditions. The range is the one that the request names. The attempt is not below the outcome
- *    horizon. Its lock grants are still valid, its optimistic locks are available (TXN-35), and its schema versions are
+ *    horizon. Its lock grants are still valid, its optimistic locks are available (TXN-34), and its schema versions are
  *   current. A pipelined statement's predecessor is in this log (TXN-15).
  * 3. Run the row programs, which must behave as predicted (TXN-17, commit-programs.ts).
  * 4. Check for conflicts. No other transaction has a pending write to a key that the commit reads or writes, and no
  *    prepare record has read a key that it writes (commit-obstacles.ts). Nothing that it read has a newer version. Rows
  *    under an existence check still exist, and have no pending deletion (TXN-18). Writes that a read's filter
  *    excludes do not count (TXN-20, filtered-reads.ts). A backdated attempt is validated at its own timestamp instead
- *    (TXN-24, backdated-commit.ts). The checks that the gateway has presumed must hold (TXN-38, presumed-keys.ts).
+ *    (TXN-24, backdated-commit.ts). The checks that the gateway has presumed must hold (TXN-35, presumed-keys.ts).
  * 5. Wait for other transactions' reservations of the written keys (TXN-22), and check that a gather began after the
  *    last latest read of those keys (TXN-5, latest-read-guard.ts).
  * 6. Assign the timestamp and propose the entry (commit-entry.ts).
@@ -94,9 +94,9 @@ export function prepareTxn(
   return ticket === undefined ? commit(job) : commitAfter(job, waitUntil(gather(job, ticket)));
 }
 
-/** TXN-39: returns whether the request and its clock reading can stand for the gather that the gateway has skipped. */
+/** TXN-36: returns whether the request and its clock reading can stand for the gather that the gateway has skipped. */
 function isGatherByItself({ host: { clock } }: Replica, { txnId }: PrepareRequest): boolean {
-  if (isBroken('TXN-39')) return true;
+  if (isBroken('TXN-36')) return true;
   return clock.isMajorityWith(txnNode(txnId)) || clock.gatherLocally() !== undefined;
 }
 

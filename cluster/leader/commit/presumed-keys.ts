@@ -1,5 +1,5 @@
 /**
- * Verifies the checks that a gateway has presumed without reading (TXN-38). A presumed row arrives as an existence
+ * Verifies the checks that a gateway has presumed without reading (TXN-35). A presumed row arrives as an existence
  * check, and is validated like any other (TXN-18). A refusal makes the gateway run the ordinary checks, so a commit
  * never passes a lock for which those would wait.
  */
@@ -28,7 +28,7 @@ export function checkPresumed(
   const { mvcc } = replica.host;
   const { locks, pending } = leader;
   for (const key of unused) {
-    const isUsed = mvcc.newest(key)?.value !== undefined && !isBroken('TXN-38');
+    const isUsed = mvcc.newest(key)?.value !== undefined && !isBroken('TXN-35');
     if (!isUsed && locks.isFree(key, commit.txnId, 'update')) continue;
     reached('prepare: a key that was presumed unused was used or locked');
     return readConflict(key);

@@ -1,5 +1,5 @@
 /**
- * The leader's side of optimistic locks (TXN-35, gateway/locks/optimistic-locks.ts). A `tryLock` request takes locks
+ * The leader's side of optimistic locks (TXN-34, gateway/locks/optimistic-locks.ts). A `tryLock` request takes locks
  * that are free, and never queues for one. A prepare checks that no other transaction has locked or reserved those
  * rows.
  *
@@ -37,7 +37,7 @@ export function tryLock(
   request: TryLockRequest,
 ): MaybePromise<RangeReply> {
   const { txnId, locks, isAwaited } = request;
-  if (!isAwaited && !isBroken('TXN-35 late') && leader.isClosedToLateLocks(txnId)) {
+  if (!isAwaited && !isBroken('TXN-34 late') && leader.isClosedToLateLocks(txnId)) {
     reached('lock: an optimistic lock arrived too late');
     return DONE;
   }
@@ -88,7 +88,7 @@ export function checkOptimisticLocks(
 ): RangeReply | undefined {
   if (optimisticLocks === undefined) return undefined;
   leader.closeToLateLocks(txnId);
-  if (isBroken('TXN-35')) return undefined;
+  if (isBroken('TXN-34')) return undefined;
   const taken = optimisticLocks.find((lock) => !isAvailable(replica, leader, txnId, lock));
   return taken === undefined ? undefined : readConflict(taken.key);
 }

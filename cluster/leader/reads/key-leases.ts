@@ -1,5 +1,5 @@
 /**
- * The key leases that a leader has granted (TXN-40, base/kv/key-lease.ts). A write to a leased key waits until the
+ * The key leases that a leader has granted (TXN-37, base/kv/key-lease.ts). A write to a leased key waits until the
  * lease is released or has expired. So do a leadership transfer and a split, after which another node could write the
  * key.
  */
@@ -52,7 +52,7 @@ export class KeyLeases {
 
   /** Returns undefined if none of the written keys is leased. Without `writes`, every lease counts. */
   whenFree(writes?: readonly { readonly key: Key }[]): Promise<undefined> | undefined {
-    if (this.#granted.size === 0 || isBroken('TXN-40 write')) return undefined;
+    if (this.#granted.size === 0 || isBroken('TXN-37 write')) return undefined;
     const inTheWay = [...this.#granted].filter(
       ({ keys }) => writes?.some(({ key }) => keys.includes(key)) ?? true,
     );

@@ -1,4 +1,4 @@
-/** Decides whether a leader can grant a key lease (TXN-40), and for how long. */
+/** Decides whether a leader can grant a key lease (TXN-37), and for how long. */
 import type { KeyLease } from '../../../base/kv/key-lease.ts';
 import { KEY_MIN, type Key } from '../../../base/span.ts';
 import { TS_MAX } from '../../../base/timestamp.ts';

@@ -1,5 +1,5 @@
 /**
- * A leader's read leases (TXN-41). A read lease is a promise that this range's part of a table has no version in an
+ * A leader's read leases (TXN-38). A read lease is a promise that this range's part of a table has no version in an
  * interval of timestamps that ends in the near future. A transaction that only reads the table, and commits within that
  * interval, needs no vote from this range (`read-leases.ts`).
  *
@@ -79,7 +79,7 @@ export class ReadLeaseTable {
       table.since = undefined;
       floor = maxTimestamp(floor, table.until);
     }
-    return isBroken('TXN-41') ? TS_ZERO : floor;
+    return isBroken('TXN-38') ? TS_ZERO : floor;
   }
 
   /** Returns whether a write at `ts` would lie in or below a lease. */

@@ -51,7 +51,7 @@ export interface OpeningReply {
   readonly closed: readonly ClosedRange[];
   /** The requested ranges in which the node follows the gateway. */
   readonly followed: readonly RangeTerm[];
-  /** Whether the node is the gateway of an open transaction that has locked rows in order to write them (TXN-35). */
+  /** Whether the node is the gateway of an open transaction that has locked rows in order to write them (TXN-34). */
   readonly hasWriters: boolean;
 }
 

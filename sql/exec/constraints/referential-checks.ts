@@ -70,7 +70,7 @@ export class ReferenceCheck implements EventHandler {
       this.#queue(key, reference);
   }
 
-  /** Returns true if the transaction presumes that the referenced row exists (TXN-38). */
+  /** Returns true if the transaction presumes that the referenced row exists (TXN-35). */
   #presumes(referenced: Key, row: Row): boolean {
     const { txn, ctx, tables } = this.#context.ports;
     const link = this.#link;

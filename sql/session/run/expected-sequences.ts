@@ -1,4 +1,4 @@
-/** Lets a transaction block borrow, at its first data statement, the sequences that it will probably use (TXN-40). */
+/** Lets a transaction block borrow, at its first data statement, the sequences that it will probably use (TXN-37). */
 import { BlockSequences } from '../../sequences/sequence-forecasts.ts';
 import type { BlockStatement } from '../conflicts/block-statement.ts';
 import type { SessionContext } from '../state/session-context.ts';

@@ -78,7 +78,7 @@ function* runChange(
   const { kv, leaderRuns } = ctx.shared;
   const isOwn = ctx.block === undefined;
   // The keys will probably lie in several ranges again. A transaction that is open while the row waits for its sequence
-  // numbers can gather meanwhile (TXN-39).
+  // numbers can gather meanwhile (TXN-36).
   const isSpread = isOwn && program.usesSequences && leaderRuns.spread.has(program);
   if (isSpread) ctx.beginBlock(false, { mayPresume: true });
   let frame = frameOfCall(ctx, call);

@@ -113,7 +113,7 @@ export interface NodeSettings extends MemoryShares, BackupSettings {
   readonly deferAfterWaits: number;
   /** The mechanisms against contention that a benchmark has switched off. */
   readonly contentionOff?: readonly Mechanism[] | undefined;
-  /** For the simulator: how long a table must be unwritten to get a read lease (TXN-41). */
+  /** For the simulator: how long a table must be unwritten to get a read lease (TXN-38). */
   readonly readLeaseAfterMs?: number | undefined;
   /** The shortcuts of the transaction protocol that are switched off. */
   readonly shortcutsOff?: readonly Shortcut[] | undefined;

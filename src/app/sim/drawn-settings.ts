@@ -39,7 +39,7 @@ export function drawShortcuts(random: Random): Partial<NodeSettings> {
   return drawn < 0.5 ? { readLeaseAfterMs: 0 } : {};
 }
 
-/** In every fourth draw, contended tables get optimistic locks too (TXN-35), so that many of those locks fail. */
+/** In every fourth draw, contended tables get optimistic locks too (TXN-34), so that many of those locks fail. */
 export function drawLockHistory(random: Random): Partial<NodeSettings> {
   random.next();
   return random.next() < 0.25 ? { contentionOff: ['lock-history'] } : {};
