@@ -197,7 +197,9 @@ describe('the checks of a statement at a node without replicas', () => {
     await at.all(client, [
       'CREATE TABLE line (id int PRIMARY KEY, item int REFERENCES item, note int REFERENCES note)',
       'INSERT INTO note (id) VALUES (1), (2)',
-      ...['BEGIN', text, 'ROLLBACK'],
+      'BEGIN',
+      text,
+      'ROLLBACK',
       ...OPEN,
     ]);
     expect((await timed(client, [text]))[0]).toMatch(/^INSERT 0 \d in 1$/);

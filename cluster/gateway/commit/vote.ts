@@ -17,6 +17,8 @@ import type { TxnServices } from '../txn-services.ts';
 
 /** An attempt was refused, because its timestamp would have been above a read lease on which it relied (TXN-38). */
 export class ReadLeaseEnded extends KvError {
+  override readonly name = 'ReadLeaseEnded';
+
   constructor() {
     super('conflict', 'a read lease ended before the commit');
   }

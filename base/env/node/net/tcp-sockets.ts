@@ -182,8 +182,8 @@ export function adoptClientSocket(
   return new TcpSocket(socket, certificates, SQL_PROTOCOLS);
 }
 
-/** Takes a paused socket. It may return a replacement, which the listener then tracks instead. */
-type OnAccepted = (socket: net.Socket) => net.Socket | void;
+/** Takes a paused socket. Returns it or its replacement, which the listener then tracks. */
+type OnAccepted = (socket: net.Socket) => net.Socket;
 
 /** Listens like `Sockets.listen`, but delivers plain sockets from which nothing has been read. */
 export async function listenWithoutReading(
@@ -276,7 +276,7 @@ function newServer(onAccepted: OnAccepted): { server: net.Server; close: () => P
         accepted.destroy();
         return;
       }
-      const socket = onAccepted(accepted) ?? accepted;
+      const socket = onAccepted(accepted);
       sockets.add(socket);
       socket.once('close', () => sockets.delete(socket));
     },

@@ -141,7 +141,10 @@ export class SharedPort {
       this.#followNodes();
     };
     try {
-      this.#listeners = await listenAtAll(this.#addresses, (socket) => this.#onAccepted(socket));
+      this.#listeners = await listenAtAll(this.#addresses, (socket) => {
+        this.#onAccepted(socket);
+        return socket;
+      });
       if (this.#lastProblem !== undefined) this.#print('the shared port is open again');
       this.#lastProblem = undefined;
       done();
@@ -157,7 +160,7 @@ export class SharedPort {
 
 async function listenAtAll(
   addresses: readonly ListenAddress[],
-  onAccepted: (socket: net.Socket) => void,
+  onAccepted: (socket: net.Socket) => net.Socket,
 ): Promise<readonly Listener[]> {
   const listeners: Listener[] = [];
   try {
