@@ -122,7 +122,7 @@ it('move once to the node with the most clients when nodes are far apart', async
 });
 
 it('do not move when two nodes use them equally', async () => {
-  expect(await use([100, 0, 100])).toEqual({ leaders: ['1'], roundTrips: 2 });
+  expect(await use([100, 0, 100])).toEqual({ leaders: ['1'], roundTrips: 1 });
 });
 
 it("stay on their table's preferred node, wherever the clients are", async () => {

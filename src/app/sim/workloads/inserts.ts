@@ -40,7 +40,7 @@ export function inserts(): Workload {
       lastId++;
       return `(${near()}, ${near()}, ${random.next() < 0.1 ? TEAMS : random.int(0, TEAMS - 1)})`;
     });
-    return `INSERT INTO members (id, email, team) VALUES ${rows.join(', ')} RETURNING ticket, id`;
+    return `INSERT INTO crew_members (id, email, team) VALUES ${rows.join(', ')} RETURNING ticket, id`;
   };
 
   const noteCommitted = (rows: Rows, { fail }: WorkloadContext): void => {
@@ -57,13 +57,13 @@ export function inserts(): Workload {
     async setUp(client) {
       await client.query(`CREATE SEQUENCE ticket_numbers; CREATE TABLE crews (id int PRIMARY KEY);
         INSERT INTO crews SELECT generate_series(0, ${TEAMS - 1});
-        CREATE TABLE members (id int PRIMARY KEY, email int UNIQUE, team int REFERENCES crews,
+        CREATE TABLE crew_members (id int PRIMARY KEY, email int UNIQUE, team int REFERENCES crews,
           ticket bigint DEFAULT nextval('ticket_numbers'))`);
       await client.query(`ALTER TABLE crews SPLIT AT VALUES (${TEAMS / 2})`);
-      await client.query('ALTER TABLE members SPLIT AT VALUES (0), (1000000)');
+      await client.query('ALTER TABLE crew_members SPLIT AT VALUES (0), (1000000)');
     },
 
-    splits: (random) => [`ALTER TABLE members SPLIT AT VALUES (${random.int(1, 500)})`],
+    splits: (random) => [`ALTER TABLE crew_members SPLIT AT VALUES (${random.int(1, 500)})`],
 
     async step(client, context) {
       const { random, pause } = context;
@@ -86,7 +86,7 @@ export function inserts(): Workload {
     },
 
     async check(client, { fail }) {
-      const rows = await client.query('SELECT id, ticket, email, team FROM members');
+      const rows = await client.query('SELECT id, ticket, email, team FROM crew_members');
       const stored = new Map(rows.map(([id, ticket]) => [id, ticket]));
       for (const [id, ticket] of tickets)
         if (stored.get(id) !== ticket) fail(`inserts: the row with id ${id} was overwritten`);
