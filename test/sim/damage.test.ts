@@ -19,8 +19,8 @@ async function flush(at: Reshaping): Promise<void> {
   }
 }
 
-async function start(founders = 3, joining = 0): Promise<Reshaping> {
-  const at = await Reshaping.start({ founders, joining, rows: 110 });
+async function start(founders = 3, joining = 0, settings = {}): Promise<Reshaping> {
+  const at = await Reshaping.start({ founders, joining, settings, rows: 110 });
   for (const range of [LEFT, RIGHT]) await at.lead(range, 1);
   await flush(at);
   return at;
@@ -71,7 +71,8 @@ it.each([
   ['update t set n = n + 1 where id = 99', 2, 'UPDATE 1'],
   ['insert into t values (99)', 3, '23505'],
 ])('answers %s on node %i although the leader finds corrupt data', async (text, id, answer) => {
-  const at = await start();
+  // After an opening round, the gateway would read its own replica.
+  const at = await start(3, 0, { shortcutsOff: ['opening-round'] });
   await damage(at, 1, LEFT);
   const beganMs = at.world.nowMs;
   expect(await at.sql(id, text)).toBe(answer);

@@ -47,17 +47,17 @@ it('a prompt feed delivers a commit within a few round trips, and wakes no other
 });
 
 it.each([false, true])(
-  'a feed goes on within 3 s of losing a leader (prompt: %s)',
+  'a feed goes on as soon as writes do after losing a leader (prompt: %s)',
   async (isPrompt) => {
     const { at, client, feed, reader } = await start(2, isPrompt);
     const delivered = nextChanges(feed);
     await at.world.run(1000);
     const groups = [...must(at.cluster.at(reader).node).store.groups()];
     at.cluster.crash(must(groups.map(({ raft }) => raft.leader).find((id) => id !== reader)));
-    const crashedMs = at.world.nowMs;
     const updated = client.run('UPDATE t SET n = n + 1');
-    expect(await at.world.settle(delivered)).toBe(ROWS);
-    expect(at.world.nowMs - crashedMs).toBeLessThan(3000);
     expect(await at.world.settle(updated)).toBe(`UPDATE ${ROWS}`);
+    const updatedMs = at.world.nowMs;
+    expect(await at.world.settle(delivered)).toBe(ROWS);
+    expect(at.world.nowMs - updatedMs).toBeLessThan(isPrompt ? 300 : 1000);
   },
 );

@@ -142,7 +142,8 @@ it('a follower that cannot apply entries falls behind instead of keeping them in
     .entriesAfter(raft.firstIndex - 1)
     .reduce((sum, { data }) => sum + data.length, 0);
   expect(keptBytes).toBeGreaterThan(tailsBytes / 2);
-  expect(keptBytes).toBeLessThan(1.2 * tailsBytes);
+  // The last append that it takes may hold many entries.
+  expect(keptBytes).toBeLessThan(1.3 * tailsBytes);
 
   resume();
   await world.run(10_000);

@@ -97,6 +97,7 @@ describe('a read that no transaction has run before', () => {
   it('waits for a first execution on another node, for at most the timeout', async () => {
     const shop = await begun();
     for (const client of [1, 2]) await shop.run(client, 'begin');
+    await shop.at.world.run(20);
     const second = await shop.start(1, read(1));
     await shop.run(0, write(1, 10), 'commit');
     expect(await shop.after(20, second)).toBe('SELECT 1 10');

@@ -54,7 +54,9 @@ export class NodeStage {
    */
   static async start(setUp: readonly string[], ranges: readonly StageRange[]): Promise<NodeStage> {
     const world = new SimWorld(1);
-    const cluster = new EmbeddedCluster(world, { size: 3 });
+    // The stories show votes that reach the coordinator only after they are committed.
+    const settings = { shortcutsOff: ['early-reply'] } as const;
+    const cluster = new EmbeddedCluster(world, { size: 3, settings });
     await cluster.start();
     const client = await world.settle(SimClient.connect(world, cluster, 3));
     for (const text of setUp) await world.settle(client.query(text));

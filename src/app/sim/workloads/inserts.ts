@@ -55,10 +55,10 @@ export function inserts(): Workload {
     clients: 3,
 
     async setUp(client) {
-      await client.query(`CREATE SEQUENCE ticket_numbers; CREATE TABLE crews (id int PRIMARY KEY);
+      await client.query(`CREATE SEQUENCE crew_tickets; CREATE TABLE crews (id int PRIMARY KEY);
         INSERT INTO crews SELECT generate_series(0, ${TEAMS - 1});
         CREATE TABLE crew_members (id int PRIMARY KEY, email int UNIQUE, team int REFERENCES crews,
-          ticket bigint DEFAULT nextval('ticket_numbers'))`);
+          ticket bigint DEFAULT nextval('crew_tickets'))`);
       await client.query(`ALTER TABLE crews SPLIT AT VALUES (${TEAMS / 2})`);
       await client.query('ALTER TABLE crew_members SPLIT AT VALUES (0), (1000000)');
     },
@@ -72,7 +72,7 @@ export function inserts(): Workload {
         const outcome = await client.transaction(async () => {
           await client.query('SELECT id FROM crews WHERE id = 0');
           await pause(random.next() < 0.2 ? random.int(0, 1200) : 0);
-          await draw(client, context, "SELECT nextval('ticket_numbers')");
+          await draw(client, context, "SELECT nextval('crew_tickets')");
           return draw(client, context, insertOf(context, random.int(1, 2)));
         }, VIOLATIONS);
         if (outcome.kind === 'ok') noteCommitted(outcome.value, context);
@@ -81,7 +81,7 @@ export function inserts(): Workload {
         const outcome = await client.single(insertOf(context, random.int(1, 3)), VIOLATIONS);
         if (outcome.kind === 'ok')
           noteCommitted(noteDrawn(outcome.value.rows, floor, context), context);
-      } else await client.single(`ALTER SEQUENCE ticket_numbers CACHE ${random.int(1, 9)}`);
+      } else await client.single(`ALTER SEQUENCE crew_tickets CACHE ${random.int(1, 9)}`);
       await pause(random.int(0, 600));
     },
 
