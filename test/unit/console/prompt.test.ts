@@ -534,10 +534,10 @@ describe('the Data tab', () => {
     const { tables, unused } = await dataFor({ user: 'ann', password: 'x' });
     expect(tables.slice(-5).map(({ name, kind, rows }) => [name, kind, rows?.value])).toEqual([
       ['parts', 'partitioned', 3],
-      ['part1', 'partition', undefined],
-      ['part2', 'partition', undefined],
       ['summary', 'materialized view', 1],
       ['guarded', 'table', undefined],
+      ['part1', 'partition', undefined],
+      ['part2', 'partition', undefined],
     ]);
     expect(unused.map(({ name }) => name)).toEqual(['by_b']);
   });
