@@ -102,7 +102,11 @@ export function testDataTab(shared: () => SharedConsole): void {
     await shop.query('BEGIN');
     await shop.query(`UPDATE orders SET note = '${MARKUP}' WHERE id = 1`);
     await tab.go('Live');
-    await tab.panel('Ranges').getByText('shop.salaries and 998 more').waitFor();
+    // Tables of earlier tests can lie in the same range.
+    await tab
+      .panel('Ranges')
+      .getByText(/shop\.salaries and (99[89]|1000) more/)
+      .waitFor();
     const transaction = tab.panel('Transactions').getByRole('listitem').filter({ hasText: MARKUP });
     expect(await transaction.innerText()).toMatch(/postgres in shop\s+on node 2/);
     expect(await width()).toBe(390);
