@@ -28,7 +28,8 @@ const SCHEMA = `
   ALTER TABLE indexed REPLICA IDENTITY USING INDEX indexed_code_key;
   CREATE TABLE keyless (n int, note text);
   CREATE TABLE parted (id int PRIMARY KEY, note text) PARTITION BY RANGE (id);
-  CREATE TABLE parted_low PARTITION OF parted FOR VALUES FROM (0) TO (10);
+  CREATE TABLE parted_low (LIKE parted);
+  ALTER TABLE parted ATTACH PARTITION parted_low FOR VALUES FROM (0) TO (10);
   CREATE TABLE parted_high (note text, id int NOT NULL);
   ALTER TABLE parted ATTACH PARTITION parted_high DEFAULT;
   CREATE SCHEMA "My Schema";
