@@ -137,8 +137,11 @@ export class Overlay implements MonitorOverlay {
   #onPing(from: NodeId, ping: GossipPing): void {
     this.#monitor.onPing(from, ping);
     const { gossip, accepts } = this.#ports;
-    if (ping.batch !== undefined && accepts(from)) gossip.onBatch(from, ping.batch);
-    if (!ping.wantsReply) return;
+    const batch = accepts(from) ? ping.batch : undefined;
+    if (batch !== undefined) gossip.onBatch(from, batch);
+    // A node that replaces a failed neighbor does not ping back. Its reply must acknowledge the items instead.
+    const mustAcknowledge = batch !== undefined && batch.items.length > 0 && !this.isNeighbor(from);
+    if (!ping.wantsReply && !mustAcknowledge) return;
     const reply = { isHeard: true, wantsReply: false, reach: this.#monitor.reach };
     this.#send(from, reply, ping.batch !== undefined);
   }

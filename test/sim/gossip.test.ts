@@ -14,6 +14,7 @@ import type { SqlError } from '../../sql/errors/sql-error.ts';
 import { withBroken } from '../../src/app/sim/mutants.ts';
 import type { Traffic } from './spread-cluster.ts';
 import { SpreadCluster } from './spread-cluster.ts';
+import type { GossipPing } from '../../cluster/protocol/bodies/gossip.ts';
 
 /** The longest time until a node notices silence, if it pings the peer itself. The last term is the sampling step. */
 const NOTICE_MS = SILENT_MS + PING_MS + 10;
@@ -115,6 +116,26 @@ describe('the failure detector of a sparse overlay', () => {
     await expect(at.world.settle(call)).rejects.toMatchObject({ code: 'peer_down' });
     expect(at.world.nowMs - fromMs).toBeLessThanOrEqual(NOTICE_MS);
     expect(await at.sql(1, 'SELECT n FROM t WHERE id = 3 FOR UPDATE NOWAIT')).toEqual([['0']]);
+  });
+
+  it('acknowledges the items of a node that has replaced its failed neighbor', async () => {
+    const settings = { gossipNeighbors: 4 };
+    const at = await SpreadCluster.start({ size: 9, rangesPerNode: 1, settings });
+    const { transport } = at.node(6);
+    // Node 6 stays audible, so node 2 never has a reason to ask it for a reply.
+    const talk = (): void => {
+      transport.cast(nodeId(2), MESSAGES.rangesMissed, true);
+      at.world.after(PING_MS / 2, talk);
+    };
+    talk();
+    await noticeMs(at, 5);
+    await at.world.run(4 * PING_MS);
+    const sent = vi.spyOn(at.node(2).transport, 'cast');
+    await at.world.run(8 * PING_MS);
+    const starts = sent.mock.calls.flatMap(([to, message, body]) =>
+      to === 6 && message === MESSAGES.gossipPing ? ((body as GossipPing).batch?.after ?? []) : [],
+    );
+    expect(new Set(starts).size).toBeGreaterThan(4);
   });
 
   it('NODE-2: keeps the locks of a gateway that only another node suspects', async () => {
