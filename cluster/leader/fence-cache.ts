@@ -164,7 +164,7 @@ function readableFromOf(value: Uint8Array | undefined): Timestamp | undefined {
   return new DataView(value.buffer, value.byteOffset, value.byteLength).getFloat64(4) as Timestamp;
 }
 
-function decodeFence(value: Uint8Array | undefined): number {
+export function decodeFence(value: Uint8Array | undefined): number {
   if (value === undefined || value.length < 4) return 0;
   return new DataView(value.buffer, value.byteOffset, value.byteLength).getUint32(0);
 }

@@ -6,13 +6,20 @@
 import type { Key, Span } from '../../base/span.ts';
 import { TS_MAX } from '../../base/timestamp.ts';
 import type { Scheduler } from '../../base/env/env.ts';
-import { TABLES_SPAN, groupStartOf, tableIdOf, tableSpan } from '../../base/kv/keyspace.ts';
+import {
+  TABLES_SPAN,
+  groupStartOf,
+  isTablePrefix,
+  tableIdOf,
+  tableSpan,
+} from '../../base/kv/keyspace.ts';
 import { ignoreDamagedEntry } from '../../storage/engine/engine.ts';
 import type { MvccScanResult } from '../../storage/mvcc/mvcc-types.ts';
 import type { Mvcc } from '../../storage/mvcc/mvcc.ts';
 import type { Contents, Cut } from './split-choice.ts';
 import { cutBefore } from './split-choice.ts';
 import { must } from '../../base/assert.ts';
+import { decodeFence } from '../leader/fence-cache.ts';
 
 export interface ContentPorts {
   readonly mvcc: Pick<Mvcc, 'scan'>;
@@ -28,8 +35,16 @@ const PAUSE_MS = 2;
 const CUTS_MAX = 4096;
 
 /**
- * Returns whether the range has rows of several tables that all belong to one partition group. It reads only the first
- * rows of each table.
+ * Returns true for the schema fence of a live table in a partition group. Such a table counts even while it is empty,
+ * because a database is often loaded one table after another.
+ */
+function isGroupMember(key: Key, value: Uint8Array): boolean {
+  return isTablePrefix(key) && groupStartOf(key) !== undefined && decodeFence(value) !== 0;
+}
+
+/**
+ * Returns whether the range has several tables of one partition group, and no rows of other tables. It reads only the
+ * first rows of each table.
  */
 export async function isOneGroup(mvcc: ContentPorts['mvcc'], range: Span): Promise<boolean> {
   const scan = async (start: Key): Promise<MvccScanResult> =>
@@ -39,7 +54,9 @@ export async function isOneGroup(mvcc: ContentPorts['mvcc'], range: Span): Promi
   let start: Key | undefined = range.start > TABLES_SPAN.start ? range.start : TABLES_SPAN.start;
   while (start !== undefined && start < range.end) {
     const batch: MvccScanResult | undefined = await scan(start).catch(ignoreDamagedEntry);
-    const row: Key | undefined = batch?.rows.find(({ key }) => cutBefore(key, range))?.key;
+    const row: Key | undefined = batch?.rows.find(
+      ({ key, value }) => isGroupMember(key, value) || cutBefore(key, range),
+    )?.key;
     start = row === undefined ? batch?.resume : tableSpan(must(tableIdOf(row))).end;
     if (row === undefined) continue;
     group ??= groupStartOf(row);
@@ -58,13 +75,18 @@ export class CutCollector {
   #stepBytes = 1;
   /** The end of the span of the latest row's table. */
   #tableEnd = TABLES_SPAN.start;
-  /** The partition group of the latest row, with the number of its tables that have rows. */
+  /** The partition group of the latest row, with the number of its tables so far. */
   #group: (Cut & { tables: number }) | undefined;
 
   /** A partition group with several tables offers no split key inside itself, unless it exceeds `groupBytesMax`. */
   constructor(range: Span, groupBytesMax: number) {
     this.#range = range;
     this.#groupBytesMax = groupBytesMax;
+  }
+
+  /** Counts a table of a partition group, given its schema fence. */
+  addGroupMember(fence: Key): void {
+    this.#enterTable(fence);
   }
 
   add(key: Key, bytes: number): void {
@@ -134,7 +156,10 @@ export async function contentsOf(
       ignoreDamagedEntry,
     );
     if (batch === undefined) return undefined;
-    for (const { key, value } of batch.rows) collector.add(key, key.length + value.length);
+    for (const { key, value } of batch.rows) {
+      if (isGroupMember(key, value)) collector.addGroupMember(key);
+      collector.add(key, key.length + value.length);
+    }
     start = batch.resume;
     await ports.scheduler.sleep(PAUSE_MS);
   }

@@ -87,6 +87,19 @@ it('splits a growing database at the range size, but not inside a partition grou
   expect(`${a1} ${a2}`).toMatch(/^(\d+) (?!\1$)\d+$/);
 });
 
+it('keeps the groups whole while their tables are loaded one after another', async () => {
+  const setting = await Setting.start(1, { rangeBytes: 100_000 });
+  const client = await connect(setting, 1);
+  await setting.all(client, [
+    schema([1, 2, 3]),
+    `INSERT INTO a SELECT t, i, repeat('x', 1000) FROM generate_series(1, 3) t, generate_series(1, 45) i`,
+  ]);
+  await setting.world.run(20_000);
+  const ranges = await shown(setting, ['a1', 'a2', 'a3'], RANGE);
+  expect(new Set(ranges).size).toBeGreaterThan(1);
+  expect(await shown(setting, ['b1', 'b2', 'b3'], RANGE)).toEqual(ranges);
+});
+
 it('gathers the leaders of ranges that commit together, and then leaves them', async () => {
   const setting = await Setting.start(1, { busyRequests: 50 });
   const clients = [await connect(setting, 1), await connect(setting, 2), await connect(setting, 3)];
