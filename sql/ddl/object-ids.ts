@@ -21,6 +21,12 @@ const DIGEST_BYTES = 16;
 const TXN_BYTES = 1 << 16;
 const LOCK: LockOptions = { strength: 'update', wait: 'block', timeoutMs: 10_000 };
 
+/** The name of a partition group. `alias` becomes another name of it, unless that already names a group. */
+export interface GroupNames {
+  readonly name: string;
+  readonly alias?: string;
+}
+
 export class ObjectIds {
   readonly #kv: KvClient;
   readonly #batchSize: number;
@@ -69,16 +75,14 @@ export class ObjectIds {
   }
 
   /**
-   * Allocates a table id in the block of the partition group with this name. A group that has used up its block gets a
+   * Allocates a table id in the block of a partition group. A group that has used up its block gets a
    * new one. If no block is left, the result is an ordinary id.
    */
-  async nextInGroup(name: string): Promise<number> {
+  async nextInGroup({ name, alias }: GroupNames): Promise<number> {
     const { first, end, perGroup } = GROUP_IDS;
     const id = await this.#inTransaction(async (txn) => {
-      // `quorate recover` may set a group's counter back, so all groups get new blocks after it.
-      const recovery = (await txn.get(RECOVERY_KEY, undefined)) ?? [];
-      const digest = sha256(Buffer.concat([Buffer.from(recovery), Buffer.from(`\0${name}`)]));
-      const key = groupKey(Buffer.from(digest).toString('latin1', 0, DIGEST_BYTES));
+      const key = await counterOf(txn, name);
+      if (alias !== undefined) await addAlias(txn, alias, key);
       let next = ((await lockCounter(txn, key)) ?? -1) + 1;
       if (next % perGroup === 0) {
         const blocks = (await lockCounter(txn, GROUP_COUNTER_KEY)) ?? 0;
@@ -92,11 +96,44 @@ export class ObjectIds {
     return id ?? this.next();
   }
 
+  /** Gives a group a second name, if `member` is one of its tables. */
+  addAlias({ name, alias }: Required<GroupNames>, member: number): Promise<void> {
+    const blockOf = (id: number): number => Math.floor(id / GROUP_IDS.perGroup);
+    return this.#inTransaction(async (txn) => {
+      const key = await counterOf(txn, name);
+      const last = await lockCounter(txn, key);
+      if (last !== undefined && blockOf(last) === blockOf(member)) await addAlias(txn, alias, key);
+    });
+  }
+
   #inTransaction<T>(work: (txn: KvTxn) => Promise<T>): Promise<T> {
     const { signal } = new AbortController();
     // Retrying after an ambiguous commit is safe. At worst, some ids are lost.
     return runTransaction(this.#kv, { txnMaxBytes: TXN_BYTES, signal, retry: 'ambiguous' }, work);
   }
+}
+
+/** Returns the keys that a name has as that of a group, and as an alias. An alias stores the key of its group. */
+async function keysOf(txn: KvTxn, name: string): Promise<readonly [counter: Key, alias: Key]> {
+  // `quorate recover` may set a group's counter back, so all groups get new blocks after it.
+  const recovery = (await txn.get(RECOVERY_KEY, undefined)) ?? [];
+  const keyOf = (text: string): Key => {
+    const digest = sha256(Buffer.concat([Buffer.from(recovery), Buffer.from(text)]));
+    return groupKey(Buffer.from(digest).toString('latin1', 0, DIGEST_BYTES));
+  };
+  return [keyOf(`\0${name}`), keyOf(`\0alias ${name}`)];
+}
+
+async function counterOf(txn: KvTxn, name: string): Promise<Key> {
+  const [counter, alias] = await keysOf(txn, name);
+  const target = await txn.get(alias, undefined);
+  return target === undefined ? counter : (Buffer.from(target).toString('latin1') as Key);
+}
+
+async function addAlias(txn: KvTxn, name: string, counter: Key): Promise<void> {
+  const keys = await keysOf(txn, name);
+  if ((await txn.getMany(keys, undefined)).every((value) => value === undefined))
+    await txn.put(keys[1], Buffer.from(counter, 'latin1'), undefined);
 }
 
 async function lockCounter(txn: KvTxn, key: Key): Promise<number | undefined> {

@@ -24,6 +24,8 @@ import { withNamedRelations } from './names/relation-literals.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import { SchemaNames } from './names/schema-names.ts';
+import { hasParentLock } from '../catalog/partitions/partition-groups.ts';
+import type { GroupNames } from './object-ids.ts';
 
 const RENAMES: ReadonlySet<string> = new Set([
   'rename table',
@@ -125,7 +127,7 @@ export class SchemaEditor extends SchemaNames implements ObjectSource {
    * Allocates an object id. Pass the `schema` of the relation that the id is for, so that a temporary object gets a
    * temporary id. A table with a `group` gets an id next to the other tables of that partition group.
    */
-  *newObjectId(schema?: string, group?: string): Steps<number> {
+  *newObjectId(schema?: string, group?: GroupNames): Steps<number> {
     const { catalog, objectIds } = this.ports;
     if (schema === TEMPORARY_SCHEMA) return catalog.newTemporaryId();
     const id = yield* wait(group === undefined ? objectIds.next() : objectIds.nextInGroup(group));

@@ -26,9 +26,12 @@ export function topmostBound({ family }: TableDescriptor): Bound | undefined {
 }
 
 /** Names the group that a copy of the object joins in `database`. Returns undefined unless it is a partition. */
-export function groupOfCopy(database: number, descriptor: Descriptor): string | undefined {
+export function groupOfCopy(
+  database: number,
+  descriptor: Descriptor,
+): { readonly name: string } | undefined {
   const bound = descriptor.kind === 'table' ? topmostBound(descriptor) : undefined;
-  return bound && groupName(database, bound);
+  return bound && { name: groupName(database, bound) };
 }
 
 /**

@@ -102,6 +102,10 @@ export class CatalogCache {
     this.#generation++;
   }
 
+  all(): Iterable<Descriptor> {
+    return this.#byId.values();
+  }
+
   byId(id: number): Descriptor | undefined {
     return this.#byId.get(id);
   }

@@ -15,7 +15,7 @@
  *   0x02 'x' <database>                 whether such a database exists
  *   0x02 'i'                            the highest object id allocated
  *   0x02 'I'                            the number of id blocks given to partition groups
- *   0x02 'G' <digest>                   the highest table id allocated in a partition group (object-ids.ts)
+ *   0x02 'G' <digest>                   the highest table id of a partition group, or an alias (object-ids.ts)
  *   0x02 'q' <state id>                 the state of a sequence
  *   0x02 'g' <table> <index>            a dropped index whose entries are yet to be deleted (garbage-sweeper.ts)
  *   0x02 'b' <table> <index>            an index that is being backfilled (index-build.ts)

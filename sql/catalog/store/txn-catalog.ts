@@ -331,6 +331,13 @@ export class TxnCatalog {
     return descriptor;
   }
 
+  /**
+   * Returns the descriptors that need no read, as a hint. They may be outdated, and later ones replace earlier ones.
+   */
+  knownDescriptors(): readonly Descriptor[] {
+    return [...this.#cache.all(), ...this.#changes];
+  }
+
   get roleDependencies(): RoleDependencies {
     return (this.#roleDependencies ??= new RoleDependencies());
   }

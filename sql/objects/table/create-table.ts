@@ -50,6 +50,8 @@ import {
 import { tuneColumn } from './table-tuning.ts';
 import { onCommitOf, schemaOfNew } from '../../ddl/temporary-objects.ts';
 import { columnsOfType } from './typed-tables.ts';
+import type { GroupNames } from '../../ddl/object-ids.ts';
+import type { Place } from '../../ddl/object-kind.ts';
 
 /**
  * Creates a table. Returns undefined if IF NOT EXISTS skipped it. `inherit` adds the columns of the parent tables and
@@ -59,7 +61,7 @@ export function* createTable(
   editor: SchemaEditor,
   whole: CreateTable,
   inherit: (builder: TableBuilder) => Steps<CreateTable>,
-  groupOf?: () => Steps<string | undefined>,
+  groupOf?: (table: Place) => Steps<GroupNames | undefined>,
 ): Steps<TableDescriptor | undefined> {
   checkTableParameters(whole.storage);
   const builder = yield* beginTable(editor, whole, groupOf);
@@ -115,7 +117,7 @@ export function* createTable(
 export function* beginTable(
   editor: SchemaEditor,
   statement: CreateTable | CreateTableAs,
-  groupOf?: () => Steps<string | undefined>,
+  groupOf?: (table: Place) => Steps<GroupNames | undefined>,
 ): Steps<TableBuilder | undefined> {
   const { name, ifNotExists, storage, persistence, onCommit, tablespace, accessMethod } = statement;
   if (tablespace !== undefined) checkTablespace(tablespace);
@@ -131,7 +133,10 @@ export function* beginTable(
   }
   yield* editor.requireNoTypeNamed(schema, name.name);
   const owned = yield* ownedByUser(editor, 'r', schema);
-  const id = yield* editor.newObjectId(schema, groupOf && (yield* groupOf()));
+  const id = yield* editor.newObjectId(
+    schema,
+    groupOf && (yield* groupOf({ schema, name: name.name })),
+  );
   const builder = TableBuilder.create(id, schema, name.name, owned);
   builder.parameters = parametersAfter(undefined, storage);
   if (persistence === 'unlogged') builder.setTraits({ isUnlogged: true });

@@ -24,6 +24,7 @@ import type { IndexOf } from './partition-parts.ts';
 import { isSameIndex } from './partition-parts.ts';
 import type { SchemaEditor } from '../../../ddl/schema-editor.ts';
 import { checkTriggersAllowParent } from '../../trigger/trigger-rules.ts';
+import { noteAttached } from './likely-partitions.ts';
 
 export function* applyInheritanceAction(
   editor: SchemaEditor,
@@ -78,6 +79,7 @@ function* attach(
     });
   });
   yield* link(editor, parent.id, child.id, bound);
+  yield* noteAttached(editor, child, parent, bound);
   yield* fenceNewChild(editor, parent, child.id);
 }
 

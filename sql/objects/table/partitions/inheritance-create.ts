@@ -28,7 +28,9 @@ import {
 } from './inheritance-rules.ts';
 import { fenceNewChild } from './inheritance-fencing.ts';
 import type { Bound } from '../../../catalog/partitions/inheritance.ts';
-import { groupName, topmostBound } from '../../../catalog/partitions/partition-groups.ts';
+import type { GroupNames } from '../../../ddl/object-ids.ts';
+import type { Place } from '../../../ddl/object-kind.ts';
+import { groupOfPartition, likelyGroupOf } from './likely-partitions.ts';
 import { boundOf, evaluateBound, partitionKeyOf } from './partition-bounds.ts';
 import type { SchemaEditor } from '../../../ddl/schema-editor.ts';
 
@@ -43,8 +45,9 @@ export function* createTableWithInheritance(
   }
   const parents: TableDescriptor[] = [];
   let evaluated: Bound | undefined;
-  const groupOf = function* (): Steps<string | undefined> {
-    if (partitionOf === undefined) return undefined;
+  const groupOf = function* (place: Place): Steps<GroupNames | undefined> {
+    if (inherits.length > 0) return undefined;
+    if (partitionOf === undefined) return yield* likelyGroupOf(editor, statement, place);
     const parent = yield* parentNamed(editor, partitionOf.parent, [], true);
     try {
       const { name } = statement.name;
@@ -54,7 +57,7 @@ export function* createTableWithInheritance(
       if (error instanceof SqlError && error.retry === 'never') return undefined;
       throw error;
     }
-    return groupName(editor.catalog.database, topmostBound(parent) ?? evaluated);
+    return groupOfPartition(editor.catalog.database, place, parent, evaluated);
   };
   const inherit = function* (builder: TableBuilder): Steps<CreateTable> {
     for (const name of partitionOf === undefined ? inherits : [partitionOf.parent]) {
