@@ -16,11 +16,11 @@ export const SHORTCUTS = [
   'relayed-gather',
   /** A write gathers only for latest reads of its own keys that no other gather has covered (TXN-33). */
   'covered-reads',
-  /** A node of a large cluster pings only a few neighbors, and routes requests by gossiped hints. */
+  /** A node of a large cluster pings only a few neighbors, and routes by gossiped hints (NODE-2, LEASE-7). */
   'gossip',
-  /** The requests that a gateway sends to one node in one step travel as one message. */
+  /** The requests that a gateway sends to one node in one step travel as one message. Each is handled alone. */
   'batched-requests',
-  /** A commit decision waits briefly for its range's next entry, and outcomes are freed in batches. */
+  /** A commit decision waits briefly for its range's next entry, and outcomes are freed in batches (TXN-12). */
   'batched-decisions',
   /** A range does not vote on a commit that only reads tables which it has promised not to write (TXN-38). */
   'read-leases',
@@ -28,7 +28,7 @@ export const SHORTCUTS = [
   'presumed-checks',
   /** A transaction block borrows the sequences that it will probably use (TXN-37). */
   'sequence-loans',
-  /** The partitioned tables that this node creates are confirmed by the schema fences of their partitions. */
+  /** Writers skip the range of a partitioned table that this node has created (RANGE-7, RANGE-8). */
   'partition-fences',
   /** Placement brings together the leaders of ranges that commit together, and moves leaders to their gateways. */
   'gathered-leaders',

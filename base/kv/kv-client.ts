@@ -202,6 +202,8 @@ export interface KvMark {
   readonly writeSeq: number;
   readonly readCount: number;
   readonly lockCount: number;
+  /** The number of locks on partitioned tables, if there have been any. */
+  readonly parentCount?: number | undefined;
 }
 
 /**
@@ -353,6 +355,13 @@ export interface KvTxn {
    */
   noteLockingScan?(): void;
 
+  /**
+   * Takes the `share` table locks of the partitioned tables through which a statement writes or locks rows (RANGE-8).
+   * It changes neither the snapshot nor the read set, and usually sends no request. Of `options`, only the timeout
+   * counts.
+   */
+  shareParents(tableIds: readonly number[], options: LockOptions): MaybePromise<void>;
+
   /** Buffers a write. This transaction's reads see it immediately, and other transactions see it after the commit. */
   put(k: Key, value: Uint8Array, table: TableFence | undefined): MaybePromise<void>;
   delete(k: Key, table: TableFence | undefined): MaybePromise<void>;
@@ -495,6 +504,11 @@ export interface SessionTxn extends KvTxn {
    * this lock in `share` mode.
    */
   lockTable(tableId: number, options: LockOptions): Promise<void>;
+  /**
+   * Like `lockTable`, for a partitioned table and a strength that conflicts with `shareParents`. The returned function
+   * tells whether the lock certainly excludes those writers. It may not, for example while a node is unreachable.
+   */
+  lockParent(tableId: number, options: LockOptions): Promise<() => Promise<boolean>>;
 }
 
 export type SchemaListener = (table: TableFence | undefined) => Promise<void>;
@@ -598,6 +612,11 @@ export interface KvClient {
    * caller must then run it as an ordinary transaction. Throws `lock_timeout`, `cancelled` or `ambiguous`.
    */
   runAtLeader(program: BoundProgram, signal: AbortSignal): MaybePromise<ProgramCommit | undefined>;
+  /**
+   * Returns true if `shareParents` would neither wait nor send a request now. Only then may a program that writes
+   * through these partitioned tables run without a transaction. Never rejects.
+   */
+  admitsWriters(parents: readonly number[]): MaybePromise<boolean>;
   /** Returns false if `runAtLeader` asks no leader, because the program needs keys of several ranges. */
   isInOneRange(program: BoundProgram): boolean;
   /**

@@ -159,6 +159,10 @@ export class ClusterKvClient implements KvClient {
     return runAtLeader(this.#services, program, signal);
   }
 
+  admitsWriters(parents: readonly number[]): MaybePromise<boolean> {
+    return this.#services.parentLocks.tryOpen(parents);
+  }
+
   isInOneRange(program: BoundProgram): boolean {
     return rangeOf(this.#services, program) !== undefined;
   }

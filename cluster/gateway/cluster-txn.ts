@@ -58,6 +58,7 @@ import { TxnLocks, type LockingTxn } from './locks/txn-locks.ts';
 import type { DeferrableProgram } from '../../base/kv/row-programs.ts';
 import { PresumedChecks } from './writes/presumed-checks.ts';
 import { SINCE } from '../../base/version.ts';
+import { TxnParentLocks } from './locks/parent-locks.ts';
 
 /** Locking scans that follow this many reads do not prepare for backdating, which looks at every read. */
 const BACKDATED_READS_MAX = 2000;
@@ -70,6 +71,8 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, LockingTxn {
   readonly sightingsAtBegin: number;
   /** Created on the first lock request, because many transactions lock nothing. */
   #createdLocks: TxnLocks | undefined;
+  /** Created by the first lock on a partitioned table. */
+  #parentLocks: TxnParentLocks | undefined;
   /** Created by the first locking scan of a transaction block. */
   #backdating: Backdating | undefined;
   /** The value of `reads.count` at the last mark. Later reads belong to the current statement. */
@@ -99,7 +102,8 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, LockingTxn {
   }
 
   tableUses(): ReturnType<typeof usesOf> {
-    return usesOf(this.reads, this.writes, this.fences, this.grants.locks);
+    const parents = this.#parentLocks?.sharedTableIds ?? [];
+    return usesOf(this.reads, this.writes, this.fences, this.grants.locks, parents);
   }
 
   /* ---------- locks ---------- */
@@ -265,6 +269,25 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, LockingTxn {
     await this.#locks.lockTable(tableId, options);
   }
 
+  async waitForTable(tableId: number, options: LockOptions): Promise<void> {
+    await this.flush('any');
+    await this.#locks.lockFences(tableId, options, true);
+  }
+
+  shareParents(tableIds: readonly number[], options: LockOptions): MaybePromise<void> {
+    if (this.#options.skipsRowLocks === true) return undefined;
+    return this.#parents().share(tableIds, options);
+  }
+
+  lockParent(tableId: number, options: LockOptions): Promise<() => Promise<boolean>> {
+    return this.#parents().lock(tableId, options);
+  }
+
+  #parents(): TxnParentLocks {
+    this.checkActive();
+    return (this.#parentLocks ??= new TxnParentLocks(this.services.parentLocks, this));
+  }
+
   async bumpFence(fence: NewFence, options: LockOptions): Promise<void> {
     if (fence.isUnused === true || fence.skipsLock === true) {
       await this.readTs();
@@ -307,6 +330,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, LockingTxn {
       writeSeq: this.writes.seq,
       readCount: this.reads.count,
       lockCount: this.grants.count,
+      parentCount: this.#parentLocks?.count,
     };
   }
 
@@ -314,6 +338,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, LockingTxn {
     this.#dropWrites(mark);
     this.reads.dropFiltersSince(mark.readCount);
     this.knownRows = undefined;
+    this.#parentLocks?.rollbackTo(mark.parentCount ?? 0, mark.lockCount);
     if (mark.lockCount >= this.grants.count) return;
     this.grants.releaseSince(mark.lockCount, this.services.router, this.txnId);
     this.#locks.optimistic.dropReleased();
@@ -418,6 +443,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, LockingTxn {
 
   commit(mayReplay = false): MaybePromise<Timestamp> {
     this.checkActive();
+    if (this.#parentLocks !== undefined) this.#parentLocks.isCommitting = true;
     if (!this.hasWrites) return this.#commitReadOnly();
     // TXN-36: a transaction that has presumed everything needs no snapshot.
     const ts = this.presumptions === undefined ? this.readTs() : (this.snapshot.ts ?? TS_ZERO);
@@ -605,6 +631,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, LockingTxn {
     env.counters.txnsEnded++;
     this.reservations?.end(this.hasWrites, this.#outcome === 'aborted');
     this.#backdating?.end();
+    this.#parentLocks?.end();
     this.#createdLocks?.optimistic.noteEnd(this.#outcome);
     this.writes.close();
     if (this.#keySets !== undefined) for (const keys of this.#keySets) keys.close();

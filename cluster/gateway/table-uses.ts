@@ -15,12 +15,13 @@ export function usesOf(
   writes: WriteBuffer,
   fences: TxnFences,
   locks: ReadonlyMap<Key, unknown>,
+  parents: readonly number[],
 ): readonly TableUse[] {
   const changed = new Set(fences.bumps().map(({ tableId }) => tableId));
-  return [...new Set([...reads.tables, ...changed])].map((tableId) => {
+  return [...new Set([...reads.tables, ...changed, ...parents])].map((tableId) => {
     const span = tableSpan(tableId);
     if (changed.has(tableId)) return { tableId, how: 'schema changed' };
-    if (writes.touches(span)) return { tableId, how: 'written' };
+    if (writes.touches(span) || parents.includes(tableId)) return { tableId, how: 'written' };
     // The table's start key is its schema fence, so a lock on that key is not a row lock.
     const isRow = (key: Key): boolean => key !== span.start && spanContains(span, key);
     const hasLocked = [...locks.keys()].some(isRow);

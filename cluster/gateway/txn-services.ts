@@ -30,6 +30,7 @@ import type { LocalReplicas } from './reads/follower-reads.ts';
 import { MESSAGES } from '../protocol/peer-messages.ts';
 import type { Shortcuts } from '../../base/shortcuts.ts';
 import type { ReadLeases } from './reads/read-leases.ts';
+import type { ParentLocks } from './locks/parent-locks.ts';
 
 export interface TxnServices {
   readonly self: NodeId;
@@ -56,6 +57,7 @@ export interface TxnServices {
   readonly recovery: Recovery;
   readonly deadlocks: DeadlockDetector;
   readonly census: LockCensus;
+  readonly parentLocks: ParentLocks;
   readonly ids: IdSource;
   readonly schemaInvalidations: SchemaInvalidations;
   /** The cluster version. */

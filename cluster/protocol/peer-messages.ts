@@ -23,7 +23,13 @@ import type {
   CoalescedHeartbeat,
   CoalescedHeartbeatReply,
 } from './bodies/heartbeats.ts';
-import type { CensusBody, Confirmation, Relayed, SentReport } from './bodies/locks.ts';
+import type {
+  CensusBody,
+  ParentLockNotice,
+  Confirmation,
+  Relayed,
+  SentReport,
+} from './bodies/locks.ts';
 import type { MarkAnswer, MarkRequest, MemberAnnouncement } from './bodies/members.ts';
 import type { OpeningReply, OpeningRequest } from './bodies/opening-rounds.ts';
 import { OPENING_REPLY_CODEC, OPENING_REQUEST_CODEC } from './bodies/opening-rounds.ts';
@@ -210,6 +216,13 @@ export const MESSAGES = {
     name: 'lock.census',
     route: 'leader to gateway',
     purpose: 'Check that lock holders are still running.',
+  }),
+  parentLock: call<ParentLockNotice, boolean>({
+    name: 'lock.parent',
+    since: SINCE.partitionFences,
+    timeoutMs: 1000,
+    route: 'gateway to all',
+    purpose: 'Announce or confirm a lock on a partitioned table.',
   }),
   holdBeat: call<null, number>({
     name: 'hold.beat',

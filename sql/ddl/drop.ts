@@ -1,6 +1,6 @@
 /**
- * Drops objects of any kind together with their dependents. The search visits the dependency graph in the order in which
- * PostgreSQL does, so errors and notices list the same objects in the same order.
+ * Drops objects of any kind together with their dependents. The search visits the dependency graph in the order in
+ * which PostgreSQL does, so errors and notices list the same objects in the same order.
  */
 import { must } from '../../base/assert.ts';
 import type { Steps } from '../../base/steps.ts';
@@ -10,8 +10,9 @@ import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import { edgesAround } from './dependency-graph.ts';
 import type { CatalogObject } from './object-kind.ts';
-import { describeObject, kindAt, DROP_PASSES } from './object-kind.ts';
+import { describeObject, kindAt, DROP_PASSES, kindOfDescriptor } from './object-kind.ts';
 import type { SchemaEditor } from './schema-editor.ts';
+import { isOwnable } from '../catalog/descriptors.ts';
 
 /** Why an object is dropped: the statement names it, it owns a dependent, or an edge of that type leads to it. */
 type Reason = 'named' | 'owner' | DependencyType;
@@ -53,6 +54,7 @@ export function* dropAll(
     throw stillHasDependents(editor, only, dependents);
   }
   noteCascade(editor, dependents);
+  yield* lockHolders(editor, targets);
   const isDropped = (address: Address): boolean => search.includes(address);
   const wholes = new Set(targets.filter(({ isWhole }) => isWhole).map(({ address }) => address.id));
   for (const { address, isWhole } of targets.toSorted((a, b) => passOf(a) - passOf(b))) {
@@ -61,6 +63,16 @@ export function* dropAll(
     // An earlier drop may have changed the descriptor.
     const object = yield* editor.object(address);
     if (object !== undefined) yield* object.kind.drop(editor, object.value, isDropped);
+  }
+}
+
+/** Visits each object before its dependents, which are dropped first. */
+function* lockHolders(editor: SchemaEditor, targets: readonly Target[]): Steps<void> {
+  for (const { address, isWhole } of targets.toReversed()) {
+    const holder = yield* editor.descriptor(address.id);
+    if (holder === undefined || !isOwnable(holder)) continue;
+    const kind = kindOfDescriptor(editor.ports.kinds, holder);
+    if (kind.lockForDrop !== undefined) yield* kind.lockForDrop(editor, holder, isWhole);
   }
 }
 

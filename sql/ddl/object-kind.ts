@@ -93,7 +93,9 @@ export interface DescriptorKind<D extends Ownable> extends ObjectKind<D> {
   roleReferences(descriptor: D): readonly RoleReference[];
   /** For DROP OWNED, removes the references to a role other than ownership and privileges. */
   removeRole(editor: SchemaEditor, descriptor: D, role: number): Steps<void>;
-  /** Returns the descriptor for a copy or a restore. Every OID in it, except those of roles, must pass through `ids`. */
+  /**
+   * Returns the descriptor for a copy or a restore. Every OID in it, except those of roles, must pass through `ids`.
+   */
   remap(descriptor: D, ids: IdMap): D;
   /** Throws if the object's owner may not use this form of ALTER on it. */
   checkAlter(editor: SchemaEditor, descriptor: D, form: AlterForm): Steps<void>;
@@ -103,6 +105,8 @@ export interface DescriptorKind<D extends Ownable> extends ObjectKind<D> {
   checkMove(editor: SchemaEditor, descriptor: D, to: Place): Steps<void>;
   /** Writes the next version of an object, and updates the copies of it that other descriptors embed. */
   replace(editor: SchemaEditor, before: D, after: D): Steps<void>;
+  /** Takes the locks that must precede all others of a DROP, which removes the object or one of its parts. */
+  lockForDrop?(editor: SchemaEditor, descriptor: D, isWhole: boolean): Steps<void>;
   /** Completes or rejects each version that is about to be written. `before` is undefined for a new object. */
   beforeWrite(editor: SchemaEditor, before: D | undefined, given: D): Steps<PreparedWrite<D>>;
   /** Updates whatever must follow each version that has been written. It may still reject the version. */

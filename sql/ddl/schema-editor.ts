@@ -136,9 +136,11 @@ export class SchemaEditor extends SchemaNames implements ObjectSource {
   }
 
   /** Locks the table against other writers until the transaction ends. Readers are not blocked. */
-  *lockOutWriters({ id }: TableDescriptor): Steps<void> {
+  *lockOutWriters(table: TableDescriptor): Steps<void> {
     const { txn, lock } = this.ports;
-    yield* wait(txn.lockTable(id, { ...lock, strength: 'no key update' }));
+    const options = { ...lock, strength: 'no key update' } as const;
+    if (hasParentLock(table)) yield* wait(txn.lockParent(table.id, options));
+    else yield* wait(txn.lockTable(table.id, options));
   }
 
   /**

@@ -89,6 +89,7 @@ import { mentionsCtid } from '../algebra/ctid.ts';
 import { columnUsesOf } from './column-uses.ts';
 import { mayPresumeChecks } from './changes/presuming-changes.ts';
 import { onPartitions, partitionChoiceOf } from './partition-choice.ts';
+import { hasParentLock } from '../catalog/partitions/partition-groups.ts';
 
 export class Planner extends ConstantPlanner implements StatementPlanner {
   constructor() {
@@ -154,7 +155,8 @@ function* planQuery(
   },
   { isCursor = false, values, statisticsOf, partitions }: PlanRequest,
 ): Work<Plan> {
-  const bound = onPartitions(ctx, secure(ctx, query.rel), partitions);
+  const secured = secure(ctx, query.rel);
+  const bound = onPartitions(ctx, secured, partitions);
   const parameterTypes = ctx.parameters.finish();
   const counter = isCursor || query.columns.length !== 1 ? undefined : counterPlanOf(ctx, bound);
   const { rel: whole, behind } = isCursor ? withRowKeys(bound) : { rel: bound, behind: [] };
@@ -200,6 +202,7 @@ function* planQuery(
     past: historicalRelationsOf(ctx, read),
     views,
     isReadOnly: !changes && !locks && !someInRel(rel, writesState),
+    parents: parentsIn(secured),
     hasChangesWithin: changes,
     isBareInsert: false,
     mayPresume: false,
@@ -399,7 +402,8 @@ function* planChange(
   { change: bound, returning }: Bound<Change>,
   { statisticsOf, partitions }: PlanRequest,
 ): Work<Plan> {
-  const secured = onPartitions(ctx, secure(ctx, { kind: 'change', change: bound }), partitions);
+  const whole = secure(ctx, { kind: 'change', change: bound });
+  const secured = onPartitions(ctx, whole, partitions);
   yield STAGE_ROWS;
   const rel = yield* optimize(secured, ctx.evalContext, statisticsOf);
   yield STAGE_ROWS;
@@ -445,6 +449,7 @@ function* planChange(
     past: historicalRelationsOf(ctx, scansIn(rel)),
     views: ctx.views,
     isReadOnly: false,
+    parents: parentsIn(whole),
     hasChangesWithin: changes,
     isLatestRead: false,
     isBareInsert,
@@ -534,6 +539,14 @@ function changesOnlyTemporaryTables(rel: Rel): boolean {
     if (part.kind === 'lock') return part.targets.every(({ table }) => isTemporary(table));
     return part.kind !== 'change' || isTemporary(tableOf(part.change));
   });
+}
+
+function parentsIn(rel: Rel): readonly number[] {
+  const tables = relsIn(rel).flatMap((part) => {
+    if (part.kind === 'lock') return part.targets.map(({ table }) => table);
+    return part.kind === 'change' ? tableOf(part.change) : [];
+  });
+  return [...new Set(tables.filter(hasParentLock).map(({ id }) => id))];
 }
 
 function requireLockable(table: TableDescriptor): void {

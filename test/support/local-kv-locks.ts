@@ -57,6 +57,16 @@ export class LocalLocks {
     return true;
   }
 
+  /** Returns whether a new owner would get a `share` lock without waiting. */
+  isShareable(key: string): boolean {
+    const entry = this.#entries.get(key);
+    if (entry === undefined) return true;
+    return (
+      entry.queue.length === 0 &&
+      ![...entry.holders.values()].some((held) => excludes('share', held))
+    );
+  }
+
   /** Waits in the queue of a key after `tryLock` has failed. */
   wait(key: string, owner: LockOwner, strength: LockStrength, options: WaitOptions): Promise<void> {
     const entry = this.#entries.get(key);

@@ -407,6 +407,18 @@ export class LocalTxn implements SessionTxn, LockOwner {
     if (!isPinned || options.strength !== 'key share') this.#moveSnapshot();
   }
 
+  async shareParents(tableIds: readonly number[], { timeoutMs }: LockOptions): Promise<void> {
+    for (const tableId of tableIds) {
+      const options = { strength: 'share', wait: 'block', timeoutMs } as const;
+      await this.#lockKey(fenceKey(tableId, '' as Key), options);
+    }
+  }
+
+  async lockParent(tableId: number, options: LockOptions): Promise<() => Promise<boolean>> {
+    await this.lockTable(tableId, options);
+    return () => Promise.resolve(true);
+  }
+
   async bumpFence(fence: NewFence, options: LockOptions): Promise<void> {
     const { tableId } = fence;
     if (fence.skipsLock !== true) await this.#lockKey(fenceKey(tableId, '' as Key), options);

@@ -15,7 +15,7 @@ import { nodeId, rangeId } from '../../base/ids.ts';
 import type { NodeId, RangeId } from '../../base/ids.ts';
 import type { MaybePromise } from '../../base/maybe-promise.ts';
 import type { Key, Span } from '../../base/span.ts';
-import { tablePrefix } from '../../base/kv/keyspace.ts';
+import { fenceKey, tablePrefix } from '../../base/kv/keyspace.ts';
 import { KEY_MAX, KEY_MIN, spanContains, spansOverlap } from '../../base/span.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
 import { TS_MAX, addMs, timestampOfUnixMs } from '../../base/timestamp.ts';
@@ -315,6 +315,10 @@ export class LocalKv implements KvClient, LocalStore {
 
   leaseKeys(): undefined {
     return undefined;
+  }
+
+  admitsWriters(parents: readonly number[]): boolean {
+    return parents.every((id) => this.locks.isShareable(fenceKey(id, '' as Key)));
   }
 
   isInOneRange(): boolean {

@@ -218,7 +218,7 @@ export class Grants {
     const last = this.#requests.at(-1);
     if (last === undefined || unwanted.length === 0 || this.#lastRequest?.inSpans === true) return;
     const taken = this.#removeFromRequest(last, new Set(unwanted));
-    this.#noteUnlocking(unlock(router, txnId, { ...taken, fences: [], spans: [] }));
+    this.noteUnlocking(unlock(router, txnId, { ...taken, fences: [], spans: [] }));
   }
 
   /**
@@ -235,6 +235,18 @@ export class Grants {
     for (const key of keys) this.#forget(key);
     for (const { key, strength } of weakened) this.#strengths?.set(key, strength);
     return { keys, weakened };
+  }
+
+  /**
+   * Records that a range may have a lock that is not among the requests, so that it gets a release even after the
+   * commit. Returns true if it is the transaction's first lock.
+   */
+  noteUnrecordedLock(rangeId: number): boolean {
+    const isVeryFirst = this.#ranges === NO_RANGES;
+    if (isVeryFirst) this.#ranges = [];
+    this.noteHeldAt(rangeId);
+    this.noteUnanswered();
+    return isVeryFirst;
   }
 
   noteUnanswered(): void {
@@ -330,7 +342,7 @@ export class Grants {
     for (const kept of fences.length > 0 ? this.#grants : []) {
       kept.fences = kept.fences.filter((tableId) => before.has(tableId));
     }
-    this.#noteUnlocking(unlock(router, txnId, { keys, weakened, fences, spans }));
+    this.noteUnlocking(unlock(router, txnId, { keys, weakened, fences, spans }));
   }
 
   /**
@@ -351,7 +363,7 @@ export class Grants {
   release(router: RangeRouter, txnId: TxnId, isAwaited: boolean): boolean {
     if (this.#ranges === NO_RANGES) return false;
     for (const rangeId of this.#ranges) {
-      if (isAwaited) this.#noteUnlocking(router.endLocks(rangeId, { kind: 'release', txnId }));
+      if (isAwaited) this.noteUnlocking(router.endLocks(rangeId, { kind: 'release', txnId }));
       else router.castRelease(rangeId, txnId);
     }
     this.#ranges = NO_RANGES;
@@ -369,7 +381,7 @@ export class Grants {
     return this.#unlocking;
   }
 
-  #noteUnlocking(unlocked: MaybePromise<void>): void {
+  noteUnlocking(unlocked: MaybePromise<void>): void {
     if (!isPromise(unlocked)) return;
     const all = Promise.all([this.#unlocking, unlocked]).then(() => {
       if (this.#unlocking === all) this.#unlocking = undefined;

@@ -498,18 +498,21 @@ export class TxnLocks {
 
   async lockTable(tableId: number, options: LockOptions): Promise<void> {
     await this.#txn.snapshot.read();
+    const keepsSnapshot = this.#txn.snapshot.isPinned && options.strength === 'key share';
+    await this.lockFences(tableId, options, keepsSnapshot);
+    this.#txn.reads.addTable(tableId);
+  }
+
+  async lockFences(tableId: number, options: LockOptions, keepsSnapshot: boolean): Promise<void> {
     await this.confirmBefore([]);
     const ports: FenceLockPorts = {
       router: this.#services.router,
       pause: () => this.#pause(),
       lock: (range, wanted) => this.#requestLocks(range, wanted),
       onLocked: (range, reply) =>
-        this.#txn.snapshot.isPinned && options.strength === 'key share'
-          ? this.#keepGrant(reply.grant, range)
-          : this.#onLocked(range, reply),
+        keepsSnapshot ? this.#keepGrant(reply.grant, range) : this.#onLocked(range, reply),
     };
     await lockFences(ports, tableId, options);
-    this.#txn.reads.addTable(tableId);
   }
 
   #pause(): Promise<void> {

@@ -39,3 +39,11 @@ export interface CensusBody {
   readonly rangeId: number;
   readonly lockIds: readonly TxnId[];
 }
+
+/** Tells a gateway of a lock on a partitioned table that conflicts with its writers (RANGE-8). */
+export interface ParentLockNotice {
+  readonly tableId: number;
+  readonly txnId: TxnId;
+  /** False before the lock is requested, and true once it is granted. */
+  readonly isGranted: boolean;
+}

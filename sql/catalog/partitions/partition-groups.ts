@@ -9,6 +9,7 @@ import type { Descriptor, TableDescriptor } from '../descriptors.ts';
 import type { Member } from './inheritance-tree.ts';
 import { membersById } from './inheritance-tree.ts';
 import type { Bound } from './inheritance.ts';
+import { isTemporary } from '../temporary/temporary-ids.ts';
 
 /** Returns a text that is equal for equal bounds. The order of a list does not matter. */
 export function boundText(bound: Bound): string {
@@ -42,6 +43,11 @@ export function confirms(partition: TableDescriptor, ancestor: TableDescriptor):
   const version = ancestor.family?.definition?.version;
   const place = partition.family?.places?.find(({ parentId }) => parentId === ancestor.id);
   return version !== undefined && place?.definition?.version === version;
+}
+
+/** Returns true for a partitioned table that is locked with `shareParents` and `lockParent` (RANGE-8). */
+export function hasParentLock(table: TableDescriptor): boolean {
+  return table.family?.definition !== undefined && !isTemporary(table);
 }
 
 /** Returns the object without its definition version, so that statements check the table's own fence. */

@@ -31,6 +31,7 @@ import { RowChanger } from '../triggers/row-changer.ts';
 import type { ChangeScope } from '../triggers/statement-triggers.ts';
 import { rowOfRoot } from '../triggers/statement-triggers.ts';
 import { checkNotRefused } from '../tables/refused-writes.ts';
+import { hasParentLock } from '../../catalog/partitions/partition-groups.ts';
 
 /** The referencing table and the objects built for it, valid for one version of the schema. */
 interface Target {
@@ -145,6 +146,7 @@ export class ReferentialActionHandler implements EventHandler {
   *#act(target: Target, key: Key, event: Row): Steps<void> {
     const { link, tree, referrers } = target;
     const { ports } = this.#context;
+    if (hasParentLock(link.from)) yield* wait(ports.txn.shareParents([link.from.id], ports.lock));
     yield* checkNotRefused(ports.txn, link.from, this.#deletes ? 'delete' : 'update');
     const host = ports.tables.triggers;
     const scope = (target.scope ??= this.#context.scopeOf({

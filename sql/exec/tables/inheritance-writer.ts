@@ -16,7 +16,12 @@ import { run, wait } from '../../../base/steps.ts';
 import type { KvRow } from '../../../base/kv/kv-client.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import type { Member } from '../../catalog/partitions/inheritance-tree.ts';
-import { isPartitioned, membersOf, rowAt } from '../../catalog/partitions/inheritance-tree.ts';
+import {
+  isPartitioned,
+  membersById,
+  membersOf,
+  rowAt,
+} from '../../catalog/partitions/inheritance-tree.ts';
 import { SqlError, notSupported, viewViolation } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Datum, Row } from '../../types/datum.ts';
@@ -40,7 +45,10 @@ import { evaluating, evaluatingEach } from '../evaluation-wait.ts';
 import { requireNotRefused } from '../../catalog/tables/replica-identity.ts';
 import type { RowConflict } from './row-entries.ts';
 import { presumeNewRows } from '../constraints/presumed-constraints.ts';
-import { isConfirmedByPartitions } from '../../catalog/partitions/partition-groups.ts';
+import {
+  hasParentLock,
+  isConfirmedByPartitions,
+} from '../../catalog/partitions/partition-groups.ts';
 
 /** `checks` holds the WITH CHECK OPTION conditions of views, which are evaluated on rows in the parent's layout. */
 export interface InheritanceWriterPorts extends Omit<WriterPorts, 'watcher' | 'written'> {
@@ -404,9 +412,20 @@ export class InheritanceWriter implements RowWriter {
     this.#fenced.add(member);
   }
 
+  /** Locks the partitioned tables on the way to a partition, from the top (RANGE-8). */
+  *#shareAncestors({ table }: Member): Steps<void> {
+    const members = membersById(this.#tree);
+    const ids = (table.family?.places ?? []).flatMap(({ parentId }) => {
+      const ancestor = members.get(parentId)?.table;
+      return ancestor !== undefined && hasParentLock(ancestor) ? parentId : [];
+    });
+    if (ids.length > 0) yield* wait(this.#ports.txn.shareParents(ids.reverse(), this.#ports.lock));
+  }
+
   *#writerOf(member: Member): Steps<TableWriter> {
     let writer = this.#writers.get(member);
     if (writer === undefined) {
+      yield* this.#shareAncestors(member);
       writer = yield* this.#ports.writerOf(member.table);
       this.#writers.set(member, writer);
     }

@@ -32,6 +32,7 @@ import { checkMaterializedViewAction, tune, tuneIndex } from './table-tuning.ts'
 import { switchTriggers } from '../trigger/trigger-changes.ts';
 import { refuseForTypedTable, setTableType } from './typed-tables.ts';
 import { alterView } from '../view/view-changes.ts';
+import { lockIfPartitioned } from './partitions/inheritance-links.ts';
 
 export function* alterTable(editor: SchemaEditor, statement: AlterTable): Steps<void> {
   const [only] = statement.actions;
@@ -91,6 +92,8 @@ export function* requireAlterable(
     for (const action of actions) checkMaterializedViewAction(before, action);
   }
   editor.requireNotInUse(before, 'ALTER TABLE', actions);
+  if (actions.some(({ kind }) => kind !== 'leader preference' && kind !== 'split at'))
+    yield* lockIfPartitioned(editor, before);
   return before;
 }
 

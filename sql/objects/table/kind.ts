@@ -40,7 +40,11 @@ import { referencesToAncestors, updateReferencedTables } from './constraints/for
 import { constraintReferences } from './constraints/kind.ts';
 import { indexReferences } from './indexes/kind.ts';
 import { requireTokenToDrop } from './partitions/inheritance-fencing.ts';
-import { removeChildFromParent } from './partitions/inheritance-links.ts';
+import {
+  lockIfPartitioned,
+  parentsOf,
+  removeChildFromParent,
+} from './partitions/inheritance-links.ts';
 import { confirms } from '../../catalog/partitions/partition-groups.ts';
 import { afterTableWrite, beforeTableWrite } from './table-writes.ts';
 import { sequencesOf } from '../sequence/stored-sequences.ts';
@@ -122,6 +126,11 @@ export const TABLE_KIND: DescriptorKind<TableDescriptor> = {
     const refusals = writeRefusalsOf(table, catalog.ofKind('publication'), catalog.byId);
     if (!hasWriteRefusals(table, refusals))
       yield 'refuses other writes than its publications require';
+  },
+
+  *lockForDrop(editor, table, isWhole) {
+    const parents = isWhole ? yield* parentsOf(editor, table) : [];
+    for (const each of [...parents, table]) yield* lockIfPartitioned(editor, each);
   },
 
   *drop(editor, table, isDropped) {

@@ -23,6 +23,7 @@ import type {
   PartitionPlacement,
 } from '../../catalog/partitions/inheritance.ts';
 import { encodeDescriptor } from '../../catalog/store/descriptor-codec.ts';
+import { lockIfPartitioned } from './partitions/inheritance-links.ts';
 
 export function* beforeTableWrite(
   editor: SchemaEditor,
@@ -39,6 +40,8 @@ export function* beforeTableWrite(
   // wait only for each other, and lock the table at their commit (member-commit.ts).
   const skipsLock = isScriptMember(before) && isSameShape(before, table);
   if (skipsLock) yield* wait(txn.lock([catalog.keys.descriptor(table.id)], undefined, lock));
+  // ANALYZE changes no definition, so it need not wait for the writers of all partitions.
+  if (before.analyses?.count === table.analyses?.count) yield* lockIfPartitioned(editor, before);
   return { descriptor: table, keepsReads: onlyAdds(before, table), skipsLock };
 }
 

@@ -15,7 +15,7 @@ import type { Plan } from '../../plan/statement-planner.ts';
 import type { NestedRows, NestedStatement } from '../../routines/host.ts';
 import type { Row } from '../../types/datum.ts';
 import { executionOf } from '../run/execution.ts';
-import { checkReadOnly, openPlan } from '../run/open-plan.ts';
+import { checkReadOnly, openPlan, shareParents } from '../run/open-plan.ts';
 import type { RowStream } from '../run/row-stream.ts';
 import { restarting } from '../run/statement-restart.ts';
 import type { ResultColumn } from '../../types/result-column.ts';
@@ -87,6 +87,7 @@ function* attempt(
   // A query whose command is a function's name changes data only through that function.
   const isChange = !plan.isReadOnly && !plan.command.endsWith('()');
   if (isChange && !how.isVolatile) throw notVolatile(plan.command);
+  if (plan.parents.length > 0) yield* wait(shareParents(ctx, plan));
   const isOff = ctx.settings.config.rowPrograms === 'off';
   const few = isOff ? undefined : yield* asProgram(ctx, plan, statement, how);
   return few ?? (yield* byOperators(ctx, plan, statement, how));

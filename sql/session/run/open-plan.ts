@@ -1,5 +1,5 @@
 /** One attempt to execute a plan, up to its first batch of rows. */
-import type { Steps } from '../../../base/steps.ts';
+import { wait, type Steps } from '../../../base/steps.ts';
 import type { KvReads } from '../../../base/kv/kv-client.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
@@ -9,13 +9,14 @@ import type { Plan } from '../../plan/statement-planner.ts';
 import type { Datum } from '../../types/datum.ts';
 import type { SessionContext } from '../state/session-context.ts';
 import { SessionEvalContext } from '../evaluation/session-eval-context.ts';
-import { executionOf } from './execution.ts';
+import { executionOf, lockOptions } from './execution.ts';
 import type { HistoricalReads } from './historical-reads.ts';
 import { RowStream } from './row-stream.ts';
 import { isPartOfLoad } from './statement-route.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import { OutdatedDraws } from '../conflicts/draw-order.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
 
 export interface Opening {
   readonly parameters: readonly Datum[];
@@ -51,6 +52,11 @@ export function noteOpening(ctx: SessionContext, plan: Plan): void {
   ctx.block?.drawOrder.noteUses(plan.columnUses);
 }
 
+/** Locks the partitioned tables that the plan writes through. That must precede its row locks (RANGE-8). */
+export function shareParents(ctx: SessionContext, { parents }: Plan): MaybePromise<void> {
+  return ctx.block?.txn.shareParents(parents, lockOptions(ctx));
+}
+
 function* open(ctx: SessionContext, plan: Plan, opening: Opening): Steps<RowStream | undefined> {
   const {
     parameters,
@@ -59,6 +65,7 @@ function* open(ctx: SessionContext, plan: Plan, opening: Opening): Steps<RowStre
     reads,
     isOneOfMany = isPartOfLoad(ctx.block, plan),
   } = opening;
+  if (plan.parents.length > 0) yield* wait(shareParents(ctx, plan));
   for (const routine of plan.inlined) yield* ctx.routines.checkSchemaFence(routine);
   const evalContext = new SessionEvalContext(ctx);
   if (plan.asksForNames) yield* evalContext.findObjects();

@@ -51,7 +51,8 @@ function batchable(
   if (route === 'latest row') return { plan, route, kind: 'read' };
   const isSent =
     route === 'row at its leader' &&
-    !ctx.shared.leaderRuns.spread.has(plan.program as ChangeProgram);
+    !ctx.shared.leaderRuns.spread.has(plan.program as ChangeProgram) &&
+    (plan.parents.length === 0 || ctx.shared.kv.admitsWriters(plan.parents) === true);
   return isSent ? { plan, route, kind: 'change' } : undefined;
 }
 

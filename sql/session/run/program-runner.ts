@@ -22,7 +22,7 @@ import type { SessionContext } from '../state/session-context.ts';
 import type { WithValues } from './bound-parameters.ts';
 import { executionOf } from './execution.ts';
 import type { RunMode } from './job.ts';
-import { noteOpening } from './open-plan.ts';
+import { noteOpening, shareParents } from './open-plan.ts';
 import type { Portal } from './portal.ts';
 import { programTriggers } from './program-triggers.ts';
 import { countRoute, type RowRoute } from './statement-route.ts';
@@ -63,6 +63,7 @@ function* runRead(
   program: ReadProgram,
 ): Steps<ProgramResult> {
   const { plan, route } = call;
+  if (plan.parents.length > 0) yield* wait(shareParents(ctx, plan));
   const reading = program.run(frameOfCall(ctx, call));
   const row = reading instanceof Promise ? yield* wait(reading) : reading;
   countRoute(ctx, route);
@@ -77,6 +78,9 @@ function* runChange(
   const { plan, route } = call;
   const { kv, leaderRuns } = ctx.shared;
   const isOwn = ctx.block === undefined;
+  const hasParents = plan.parents.length > 0;
+  if (hasParents && isOwn && !(yield* wait(kv.admitsWriters(plan.parents)))) return undefined;
+  if (hasParents) yield* wait(shareParents(ctx, plan));
   // The keys will probably lie in several ranges again. A transaction that is open while the row waits for its sequence
   // numbers can gather meanwhile (TXN-36).
   const isSpread = isOwn && program.usesSequences && leaderRuns.spread.has(program);
@@ -112,6 +116,7 @@ function* runChange(
       ctx.beginBlock(false, { mayPresume: !program.isQuery && !isLikelyToFail });
       frame = frameOfCall(ctx, call);
     }
+    if (hasParents && isOwn) yield* wait(shareParents(ctx, plan));
     const row = args && (yield* program.runIn(frame, args));
     if (row === undefined && program.isQuery) return undefined;
     if (row !== undefined) ctx.related.countChanges(program.table.tableId, 1);

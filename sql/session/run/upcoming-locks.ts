@@ -14,6 +14,7 @@ import { readyPlanFor } from './prepared-statement.ts';
 import { rowRouteOf } from './statement-route.ts';
 import { cachedPartitionPlan } from './partition-plans.ts';
 import type { Datum } from '../../types/datum.ts';
+import { shareParents } from './open-plan.ts';
 
 /** The prediction looks at no more statements than this, including those that only read. */
 const STATEMENTS_MAX = 64;
@@ -53,6 +54,10 @@ export function* upcomingLocks(
       return;
     }
     if (lock === undefined || lock.keys.length === 0) return;
+    if (plan.parents.length > 0) {
+      if (ctx.shared.kv.admitsWriters(plan.parents) !== true) return;
+      void shareParents(ctx, plan);
+    }
     yield lock;
   }
 }

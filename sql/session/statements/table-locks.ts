@@ -6,6 +6,8 @@
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
 import type { LockStrength } from '../../../base/kv/lock-strength.ts';
+import { excludes } from '../../../base/kv/lock-strength.ts';
+import type { LockOptions } from '../../../base/kv/kv-client.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import { isSystemRelation } from '../../catalog/system/system-table.ts';
 import { SqlError } from '../../errors/sql-error.ts';
@@ -17,7 +19,8 @@ import type { SessionContext, CatalogContext } from '../state/session-context.ts
 import { findTable } from '../catalog/table-lookup.ts';
 import { requireTransactionBlock } from './block-checks.ts';
 import { childIdsOf, isPartitioned } from '../../catalog/partitions/inheritance-tree.ts';
-import type { TxnCatalog } from '../../catalog/store/txn-catalog.ts';
+import { hasParentLock } from '../../catalog/partitions/partition-groups.ts';
+import type { TransactionBlock } from '../transaction/transaction-block.ts';
 import { isTemporary } from '../../catalog/temporary/temporary-ids.ts';
 
 /** Maps PostgreSQL's lock modes to lock strengths. Statements that change rows hold `share`. */
@@ -37,7 +40,6 @@ export function* lockTables(
   statement: LockTable,
 ): Steps<string> {
   const block = requireTransactionBlock(ctx, 'LOCK TABLE');
-  const { txn } = block;
   const strength = STRENGTHS[statement.mode];
   if (strength === undefined) {
     throw new SqlError(SQLSTATE.SYNTAX_ERROR, `unrecognized lock mode ${statement.mode}`);
@@ -56,10 +58,8 @@ export function* lockTables(
       const ids = new Set([table.id]);
       for (const tableId of ids) {
         yield* wait(ctx.shared.kv.contention.noteLocking(tableId, 'explicit'));
-        yield* wait(txn.lockTable(tableId, how));
+        for (const id of yield* lockOne(block, tableId, how, name.only === true)) ids.add(id);
         block.tableLocks = [...block.tableLocks, { tableId, mode: lockModeName(statement.mode) }];
-        const children = childrenToLock(block.catalog, tableId, strength, name.only === true);
-        for (const id of yield* children) ids.add(id);
       }
     } catch (error) {
       if (!(error instanceof KvError) || error.code !== 'lock_not_available') throw error;
@@ -73,25 +73,27 @@ export function* lockTables(
   return 'LOCK TABLE';
 }
 
-/**
- * Returns the children that must be locked after their parent. A writer locks only its partition, even if it names the
- * parent (RANGE-7). So a lock that blocks writers needs all current partitions, even with ONLY.
- */
-function* childrenToLock(
-  catalog: TxnCatalog,
+/** Locks one table, and returns the children that must be locked after it. */
+function* lockOne(
+  { txn, catalog }: TransactionBlock,
   tableId: number,
-  strength: LockStrength,
+  how: LockOptions,
   isOnly: boolean,
 ): Steps<readonly number[]> {
   const known = yield* catalog.byId(tableId);
-  if (known?.kind !== 'table') return [];
-  const blocksWriters = strength === 'update' || strength === 'no key update';
-  if (!blocksWriters || !isPartitioned(known) || isTemporary(known))
-    return isOnly ? [] : childIdsOf(known);
+  const isParent = known?.kind === 'table' && isPartitioned(known) && !isTemporary(known);
+  if (!isParent || !excludes(how.strength, 'share')) {
+    yield* wait(txn.lockTable(tableId, how));
+    const locked = isOnly ? undefined : yield* catalog.byId(tableId);
+    return locked?.kind === 'table' ? childIdsOf(locked) : [];
+  }
+  const isConfirmed = yield* wait(txn.lockParent(tableId, how));
+  // RANGE-8: if some writers of the parent may have been missed, only the locks of the partitions block them.
+  if (isOnly && (yield* wait(isConfirmed()))) return [];
   // The node's cache may lack a new partition.
   const table = catalog.hasChanged ? known : yield* catalog.committedById(tableId);
-  if (table?.kind !== 'table') return [];
-  return isOnly && table.family?.definition === undefined ? [] : childIdsOf(table);
+  if (table?.kind !== 'table' || (isOnly && !hasParentLock(table))) return [];
+  return childIdsOf(table);
 }
 
 /** Converts a lock mode to its name in `pg_locks`, such as `share update exclusive` to `ShareUpdateExclusiveLock`. */

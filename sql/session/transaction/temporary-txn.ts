@@ -182,6 +182,14 @@ export class TemporaryTxn implements SessionTxn {
     if (!isTemporaryTable(fence)) await this.#txn.bumpFence(fence, options);
   }
 
+  shareParents(tableIds: readonly number[], options: LockOptions): MaybePromise<void> {
+    return this.#txn.shareParents(tableIds, options);
+  }
+
+  lockParent(tableId: number, options: LockOptions): Promise<() => Promise<boolean>> {
+    return this.#txn.lockParent(tableId, options);
+  }
+
   async lockTable(tableId: number, options: LockOptions): Promise<void> {
     if (!isTemporaryId(tableId)) await this.#txn.lockTable(tableId, options);
   }

@@ -1,5 +1,5 @@
 /** Assembles the gateway, the part of a node that coordinates its clients' transactions. */
-import type { NodeId } from '../../../base/ids.ts';
+import type { NodeId, TxnId } from '../../../base/ids.ts';
 import type { Env } from '../../../base/env/env.ts';
 import type { NodeInfo } from '../../../base/kv/kv-client.ts';
 import type { SpaceAdmin } from '../../../base/kv/space-admin.ts';
@@ -46,6 +46,7 @@ import type { Shortcuts } from '../../../base/shortcuts.ts';
 import { shortcutsWithout } from '../../../base/shortcuts.ts';
 import { SINCE } from '../../../base/version.ts';
 import { ReadLeases } from '../../../cluster/gateway/reads/read-leases.ts';
+import { ParentLocks } from '../../../cluster/gateway/locks/parent-locks.ts';
 
 interface GatewayParts {
   readonly self: NodeId;
@@ -104,6 +105,8 @@ export function makeGateway(parts: GatewayParts): Gateway {
   const census = new LockCensus({ self, sender, router, transport });
   const notices = new PrepareNotices({ self, scheduler: env.scheduler, transport, clock });
   const peers = (): readonly NodeId[] => membership.peers;
+  const ids = new IdSource(self, hlc);
+  const newTxnId = (): TxnId => ids.next() as string as TxnId;
   const services = {
     self,
     env,
@@ -141,7 +144,8 @@ export function makeGateway(parts: GatewayParts): Gateway {
       census,
       peers,
     }),
-    ids: new IdSource(self, hlc),
+    parentLocks: new ParentLocks({ env, self, router, transport, census, peers, newTxnId }),
+    ids,
     writeRoom: {
       memoryBytes: txnMemoryOf(settings),
       shared: { freeBytes: settings.txnBytes },

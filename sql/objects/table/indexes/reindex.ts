@@ -10,7 +10,7 @@ import { TableBuilder } from '../../../catalog/tables/table-builder.ts';
 import { SqlError, notSupported, syntaxError } from '../../../errors/sql-error.ts';
 import { SQLSTATE } from '../../../errors/sqlstate.ts';
 import type { Cluster, Reindex } from '../../../parser/ast/ast-maintenance.ts';
-import { descendantsOf, tableWithId } from '../partitions/inheritance-links.ts';
+import { descendantsOf, lockIfPartitioned, tableWithId } from '../partitions/inheritance-links.ts';
 import type { SchemaEditor } from '../../../ddl/schema-editor.ts';
 import { clusterOn } from '../table-tuning.ts';
 import { notOwner } from '../../../catalog/roles/denials.ts';
@@ -52,6 +52,7 @@ function* rebuildWithParts(
 ): Steps<void> {
   const isNamed = (index: IndexDescriptor): boolean => name === undefined || index.name === name;
   if (!isPartitioned(table)) return yield* rebuildIndexes(editor, table, isNamed);
+  yield* lockIfPartitioned(editor, table);
   const oids = new Set(table.indexes.filter(isNamed).map(({ oid }) => oid));
   const isPart = ({ parentOid }: IndexDescriptor): boolean =>
     name === undefined || (parentOid !== undefined && oids.has(parentOid));

@@ -14,6 +14,8 @@ import { SQLSTATE } from '../../../errors/sqlstate.ts';
 import type { SchemaEditor } from '../../../ddl/schema-editor.ts';
 import { isTemporaryId } from '../../../catalog/temporary/temporary-ids.ts';
 import { notSupported } from '../../../errors/sql-error.ts';
+import { wait } from '../../../../base/steps.ts';
+import { hasParentLock } from '../../../catalog/partitions/partition-groups.ts';
 
 export const NO_INHERITANCE: Inheritance = { parentIds: [], children: [] };
 
@@ -38,6 +40,14 @@ export function* descendantsOf(
   table: TableDescriptor,
 ): Steps<TableDescriptor[]> {
   return [...(yield* readDescendants(table, (id) => ports.catalog.descriptorInTxn(id))).values()];
+}
+
+/**
+ * Waits for the transactions that write through a partitioned table (RANGE-8). A schema change must do so before it
+ * locks any partition, because they may still write to that one.
+ */
+export function* lockIfPartitioned({ ports }: SchemaEditor, table: TableDescriptor): Steps<void> {
+  if (hasParentLock(table)) yield* wait(ports.txn.lockParent(table.id, ports.lock));
 }
 
 /** Applies `change` to a table and writes the next version. An open table is written later by its ALTER TABLE. */

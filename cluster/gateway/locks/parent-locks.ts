@@ -1,0 +1,284 @@
+/**
+ * Table locks on partitioned tables, called *parents* here (RANGE-8). A transaction that writes through a parent holds
+ * its lock in `share` mode, like any writer. But the parent's schema fence lies outside the partition groups, and all
+ * tenants would send requests to its range. As with PostgreSQL's fast-path locks, the gateway therefore only records
+ * such a lock in its own memory, while it knows that the table has no conflicting lock.
+ *
+ * - A gateway learns that from a *probe*, which takes the shared lock at the leader and releases it at once.
+ * - A transaction that wants a conflicting lock first *announces* that to all gateways. They close the fast path, and
+ *   move the fast-path locks to the leader. The transaction then waits for those in the ordinary queue.
+ * - Once it has the lock, it *confirms* with all gateways that no fast-path lock was missed.
+ *
+ * The fast path stays closed until the next probe succeeds, so a gateway that restarts needs no state.
+ */
+import { ChurnMap } from '../../../base/collections/churn-map.ts';
+import type { Env } from '../../../base/env/env.ts';
+import type { NodeId, TxnId } from '../../../base/ids.ts';
+import { ROW_END, indexPrefix } from '../../../base/kv/keyspace.ts';
+import type { LockOptions } from '../../../base/kv/kv-client.ts';
+import { ignoreKvError } from '../../../base/kv/kv-errors.ts';
+import type { LockStrength } from '../../../base/kv/lock-strength.ts';
+import { includes } from '../../../base/kv/lock-strength.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import { isBroken } from '../../../base/sim-hooks/mutant.ts';
+import type { Key } from '../../../base/span.ts';
+import type { ParentLockNotice } from '../../protocol/bodies/locks.ts';
+import { MESSAGES } from '../../protocol/peer-messages.ts';
+import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
+import type { Transport } from '../../transport/transport.ts';
+import type { RangeRouter } from '../routing/range-router.ts';
+import type { Grants } from './grants.ts';
+import type { LockCensus } from './lock-census.ts';
+import { unlock } from './unlock.ts';
+
+/** An announcement prevents probes for this long, unless it is confirmed. By then its request is in the queue. */
+const ANNOUNCED_MS = 2000;
+const TRY_OPTIONS = { timeoutMs: MESSAGES.parentLock.timeoutMs };
+/** How many times a request is rerouted after a split or merge. */
+const MOVES_MAX = 3;
+/** With this many parents, a gateway forgets those that need no more than a new probe. */
+const PARENTS_MAX = 10_000;
+
+interface ParentLockPorts {
+  readonly env: Env;
+  readonly self: NodeId;
+  readonly router: RangeRouter;
+  readonly transport: Transport;
+  readonly census: LockCensus;
+  readonly peers: () => readonly NodeId[];
+  readonly newTxnId: () => TxnId;
+}
+
+interface FastPath {
+  isOpen: boolean;
+  /** The number of notices received. A probe counts only if none arrived while it ran. */
+  notices: number;
+  announcedUntilMs: number;
+  probe: Promise<void> | undefined;
+}
+
+/** The fast paths of one gateway. */
+export class ParentLocks {
+  readonly ports: ParentLockPorts;
+  /** The open transactions that have locked a parent. */
+  readonly holders = new ChurnMap<TxnId, TxnParentLocks>();
+  readonly #paths = new Map<number, FastPath>();
+
+  constructor(ports: ParentLockPorts) {
+    this.ports = ports;
+    ports.transport.register(MESSAGES.parentLock, (notice) => this.#onNotice(notice));
+  }
+
+  isOpen(tableId: number): boolean {
+    return this.#paths.get(tableId)?.isOpen === true;
+  }
+
+  /** Returns whether the fast paths of all these tables are open, after probing the closed ones. Never rejects. */
+  tryOpen(tableIds: readonly number[]): MaybePromise<boolean> {
+    const areOpen = (): boolean => tableIds.every((id) => this.isOpen(id));
+    return areOpen() || Promise.all(tableIds.map((id) => this.#probe(id))).then(areOpen);
+  }
+
+  async #probe(tableId: number): Promise<void> {
+    const path = this.#pathOf(tableId);
+    if (path.isOpen || this.ports.env.clock.monotonicMs() < path.announcedUntilMs) return;
+    await (path.probe ??= this.#sendProbe(tableId, path).finally(() => (path.probe = undefined)));
+  }
+
+  async #sendProbe(tableId: number, path: FastPath): Promise<void> {
+    const { router, newTxnId } = this.ports;
+    const [txnId, notices] = [newTxnId(), path.notices];
+    const { isGranted, range } = await tryShare(router, txnId, tableId);
+    await router.endLocks(range.rangeId, { kind: 'release', txnId });
+    path.isOpen = isGranted && path.notices === notices;
+  }
+
+  #pathOf(tableId: number): FastPath {
+    let path = this.#paths.get(tableId);
+    if (path !== undefined) return path;
+    if (this.#paths.size >= PARENTS_MAX) {
+      for (const [id, { probe }] of this.#paths) if (probe === undefined) this.#paths.delete(id);
+    }
+    path = { isOpen: false, notices: 0, announcedUntilMs: -Infinity, probe: undefined };
+    this.#paths.set(tableId, path);
+    return path;
+  }
+
+  /** Sends the notice to all gateways, including this one. Returns true if all of them reply true. */
+  async notify(notice: ParentLockNotice): Promise<boolean> {
+    const { transport, peers, self } = this.ports;
+    const replies = await transport.askAll([self, ...peers()], MESSAGES.parentLock, notice);
+    return replies.every((reply) => reply === true);
+  }
+
+  /** For a confirmation, returns false if another transaction at this gateway still counts on its shared lock. */
+  async #onNotice({ tableId, txnId, isGranted }: ParentLockNotice): Promise<boolean> {
+    const path = this.#pathOf(tableId);
+    if (!isBroken('RANGE-8')) path.isOpen = false;
+    path.notices++;
+    path.announcedUntilMs = isGranted
+      ? -Infinity
+      : this.ports.env.clock.monotonicMs() + ANNOUNCED_MS;
+    const holders = [...this.holders.values()];
+    if (isGranted) return !holders.some((each) => each.txnId !== txnId && each.mayWrite(tableId));
+    // The lock of a probe must not make a NOWAIT request fail.
+    await Promise.all([path.probe, ...holders.map((each) => each.moveToLeader(tableId))]);
+    return true;
+  }
+}
+
+interface ParentLock {
+  readonly tableId: number;
+  readonly strength: LockStrength;
+  /** True for a shared lock that has been requested at the leader after an announcement. */
+  isMoved: boolean;
+  /** For a stronger lock, whether all gateways have confirmed it. */
+  readonly isConfirmed?: Promise<boolean>;
+  /** The number of lock requests before this one. Undefined for a fast-path lock. */
+  readonly lockCount?: number;
+}
+
+interface ParentLockingTxn {
+  readonly txnId: TxnId;
+  readonly grants: Grants;
+  checkActive(): void;
+  lockTable(tableId: number, options: LockOptions): Promise<void>;
+  /** Like `lockTable`, but changes neither the snapshot nor the read set. */
+  waitForTable(tableId: number, options: LockOptions): Promise<void>;
+}
+
+/** The locks of one transaction on parents. */
+export class TxnParentLocks {
+  readonly txnId: TxnId;
+  /** Set while the transaction commits. Its leaders then release its locks before it learns of the commit. */
+  isCommitting = false;
+  readonly #node: ParentLocks;
+  readonly #txn: ParentLockingTxn;
+  #locks: ParentLock[] = [];
+
+  constructor(node: ParentLocks, txn: ParentLockingTxn) {
+    this.txnId = txn.txnId;
+    this.#node = node;
+    this.#txn = txn;
+    node.holders.set(txn.txnId, this);
+  }
+
+  get count(): number {
+    return this.#locks.length;
+  }
+
+  get sharedTableIds(): readonly number[] {
+    return this.#locks.flatMap(({ tableId, strength }) => (strength === 'share' ? tableId : []));
+  }
+
+  #has(tableId: number): boolean {
+    for (const lock of this.#locks) if (lock.tableId === tableId) return true;
+    return false;
+  }
+
+  mayWrite(tableId: number): boolean {
+    return !this.isCommitting && this.#has(tableId);
+  }
+
+  share(tableIds: readonly number[], options: LockOptions): MaybePromise<void> {
+    this.isCommitting = false;
+    for (const tableId of tableIds) {
+      if (this.#has(tableId)) continue;
+      if (!this.#node.isOpen(tableId))
+        return this.#shareSlowly(tableId, options).then(() => this.share(tableIds, options));
+      this.#locks.push({ tableId, strength: 'share', isMoved: false });
+    }
+    return undefined;
+  }
+
+  /** Opens the fast path, or else takes the lock at the leader. */
+  async #shareSlowly(tableId: number, { timeoutMs }: LockOptions): Promise<void> {
+    const isOpen = await this.#node.tryOpen([tableId]);
+    this.#txn.checkActive();
+    if (isOpen) return;
+    const lockCount = this.#txn.grants.count;
+    await this.#txn.waitForTable(tableId, { strength: 'share', wait: 'block', timeoutMs });
+    this.#locks.push({ tableId, strength: 'share', isMoved: false, lockCount });
+  }
+
+  /** Implements `SessionTxn.lockParent`. */
+  async lock(tableId: number, options: LockOptions): Promise<() => Promise<boolean>> {
+    const { txnId } = this;
+    const held = this.#locks.findLast(
+      (each) => each.tableId === tableId && each.strength !== 'share',
+    );
+    let confirmed = held?.isConfirmed;
+    if (!includes(held?.strength, options.strength)) {
+      if (held === undefined) await this.#node.notify({ tableId, txnId, isGranted: false });
+      const lockCount = this.#txn.grants.count;
+      await this.#txn.lockTable(tableId, options);
+      confirmed ??= this.#node.notify({ tableId, txnId, isGranted: true });
+      const { strength } = options;
+      this.#locks.push({ tableId, strength, isMoved: false, isConfirmed: confirmed, lockCount });
+    }
+    return async () => (await confirmed) === true;
+  }
+
+  /**
+   * Takes the transaction's shared lock at the leader, beside whatever else the transaction is doing. It is requested
+   * even if it was taken there before, because that leader may have failed.
+   */
+  async moveToLeader(tableId: number): Promise<void> {
+    const lock = this.#locks.find((each) => each.tableId === tableId);
+    if (lock?.strength !== 'share' || isBroken('RANGE-8 move')) return;
+    const { router, census } = this.#node.ports;
+    const { txnId, grants } = this.#txn;
+    lock.isMoved = true;
+    const { range } = await tryShare(router, txnId, tableId);
+    if (!this.#node.holders.has(txnId)) {
+      await router.endLocks(range.rangeId, { kind: 'release', txnId });
+      return;
+    }
+    if (grants.noteUnrecordedLock(range.rangeId)) census.enter(txnId, grants);
+    if (!this.#has(tableId)) await this.#unlockMoved(tableId);
+  }
+
+  #unlockMoved(tableId: number): MaybePromise<void> {
+    const unlocked = { keys: [keyOf(tableId)], weakened: [], fences: [], spans: [] };
+    return unlock(this.#node.ports.router, this.txnId, unlocked);
+  }
+
+  /** Forgets the locks after the first `count`, and those among the lock requests after the first `lockCount`. */
+  rollbackTo(count: number, lockCount: number): void {
+    const isKept = (lock: ParentLock, i: number): boolean =>
+      lock.lockCount === undefined ? i < count : lock.lockCount < lockCount;
+    for (const [i, lock] of this.#locks.entries()) {
+      if (lock.isMoved && !isKept(lock, i))
+        this.#txn.grants.noteUnlocking(this.#unlockMoved(lock.tableId));
+    }
+    this.#locks = this.#locks.filter(isKept);
+  }
+
+  end(): void {
+    this.#node.holders.delete(this.txnId);
+  }
+}
+
+/** Returns a key of the table that no row has. A row lock on it implies the table's shared lock. */
+function keyOf(tableId: number): Key {
+  return (indexPrefix(tableId, 1) + ROW_END) as Key;
+}
+
+/** Takes the table's shared lock if that needs no wait. Without a reply, `range` may have granted it all the same. */
+async function tryShare(
+  router: RangeRouter,
+  txnId: TxnId,
+  tableId: number,
+): Promise<{ readonly isGranted: boolean; readonly range: RangeDescriptor }> {
+  const key = keyOf(tableId);
+  const locks = [{ key, strength: 'key share' }] as const;
+  const request = { kind: 'tryLock', txnId, locks, isAwaited: true } as const;
+  for (let moves = 0; ; moves++) {
+    const range = router.find(key);
+    const reply = await (async () => router.send(range, request, TRY_OPTIONS))().catch(
+      ignoreKvError,
+    );
+    if (reply?.kind !== 'moved' || moves === MOVES_MAX)
+      return { isGranted: reply?.kind === 'locked', range };
+  }
+}
