@@ -317,7 +317,7 @@ export class QuorumClock {
     if (answer.round < oldest.number || answer.round > this.#lastBegun) return;
     if (this.#hasAnswered(from, answer.round)) return;
     this.#highest = maxTimestamp(this.#highest, answer.ts);
-    this.#answered.set(from, answer.round);
+    this.#answered.set(from, isBroken('CLOCK-6 overlap') ? this.#lastBegun : answer.round);
     if (from !== this.#self) this.#noteAnswer(from);
     const last = this.#inFlight.findLastIndex(({ number }) =>
       isQuorum(this.#acceptors, (node) => this.#hasAnswered(node, number)),

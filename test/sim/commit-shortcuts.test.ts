@@ -64,7 +64,9 @@ async function warm(at: Reshaping, id: number): Promise<Client> {
   return client;
 }
 
-/** Runs the statements from each node in turn, and returns the round trips of the last one, in which `?` is the node. */
+/**
+ * Runs the statements from each node in turn, and returns the round trips of the last one, in which `?` is the node.
+ */
 async function roundTrips(at: Reshaping, texts: readonly string[]): Promise<number[]> {
   const counts: number[] = [];
   for (const { id } of at.cluster.machines) {
@@ -166,6 +168,19 @@ describe('publishing during replication (CLOCK-6)', () => {
       const ts = leap(at, 4);
       const gather = (): Promise<Timestamp> => at.node(1).clock.gather();
       return (await broken(() => at.world.settle(client.run('commit').then(gather)))) > ts;
+    });
+    expect(isSeen).toEqual({ intact: true, broken: false });
+  });
+
+  it('does not count the replies to a round for the one that overlaps it', async () => {
+    const isSeen = await bothWays('CLOCK-6 overlap', sixNodes, async (at, broken) => {
+      const { clock } = at.node(4);
+      void clock.gather();
+      await at.world.run(ONE_WAY_MS + 5);
+      clog(at, [4, 5, 6], [1, 2, 3]);
+      const ts = leap(at, 4);
+      const gather = (): Promise<Timestamp> => at.node(1).clock.gather();
+      return (await broken(() => at.world.settle(clock.publish(ts).then(gather)))) >= ts;
     });
     expect(isSeen).toEqual({ intact: true, broken: false });
   });
