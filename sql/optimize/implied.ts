@@ -5,8 +5,8 @@ import { outputIds } from '../algebra/rel.ts';
 import { isVolatile, mayWait, rewriteScalar, usesAny } from '../algebra/walk.ts';
 import { conditionsOf, isEquality } from './conditions.ts';
 
-/** How many left joins `impliedUnlessNull` follows. It is called for each join of a chain. */
-const LEFT_JOINS_MAX = 8;
+/** How many levels of joins `equalitiesWithin` follows. It is called for each join of a chain. */
+const JOIN_DEPTH_MAX = 12;
 
 /**
  * Returns the new equalities that the given conditions imply. `own` holds the relation's own columns. Any other column
@@ -38,21 +38,25 @@ export function impliedBy(conjuncts: readonly Scalar[], own: ReadonlySet<ColumnI
 }
 
 /**
- * Returns equalities for the null-extended columns of a chain of left joins, given conditions on its result. Each is
- * true unless its column is NULL. For example, `a LEFT JOIN b ON a.x = b.y WHERE a.x = 7` gives `b.y = 7`. A further
- * join on `b.y = c.z` can use it, because that equality rejects NULL.
+ * Returns the equalities that hold in the result of a tree of joins, given conditions on that result. One for a
+ * null-extended column is true unless the column is NULL. For example, `a LEFT JOIN b ON a.x = b.y WHERE a.x = 7` gives
+ * `b.y = 7`. A further join on `b.y = c.z` can use it, because that equality rejects NULL.
  */
-export function impliedUnlessNull(
+export function equalitiesWithin(
   rel: Rel,
   conjuncts: readonly Scalar[],
   own: ReadonlySet<ColumnId>,
   depth = 0,
 ): Scalar[] {
-  if (rel.kind !== 'join' || rel.joinKind !== 'left') return [];
-  if (conjuncts.length === 0 || depth === LEFT_JOINS_MAX) return [];
-  const below = impliedUnlessNull(rel.left, conjuncts, own, depth + 1);
+  if (rel.kind !== 'join' || depth === JOIN_DEPTH_MAX) return [];
+  if (rel.joinKind === 'right' || rel.joinKind === 'full') return [];
+  const below = equalitiesWithin(rel.left, conjuncts, own, depth + 1);
+  const on = conditionsOf(rel.condition).filter(isEquality);
+  if (rel.joinKind === 'inner')
+    return [...below, ...equalitiesWithin(rel.right, conjuncts, own, depth + 1), ...on];
+  if (rel.joinKind !== 'left' || conjuncts.length === 0) return below;
   const right = outputIds(rel.right);
-  const implied = impliedBy([...conditionsOf(rel.condition), ...conjuncts, ...below], own);
+  const implied = impliedBy([...on, ...conjuncts, ...below], own);
   return [...below, ...implied.filter((c) => usesAny(c, right))];
 }
 

@@ -24,7 +24,7 @@ import { and } from '../binder/expressions/predicates.ts';
 import { keyKeepsValue } from '../rowcodec/row-key.ts';
 import { unreachable } from '../../base/assert.ts';
 import { conditionsOf, conjunctsOf } from './conditions.ts';
-import { impliedBy, impliedUnlessNull } from './implied.ts';
+import { equalitiesWithin, impliedBy } from './implied.ts';
 
 /**
  * Maximum size, in terms, to which pushdown may grow a condition. Nested subqueries that each select `a + a` would
@@ -201,7 +201,7 @@ function pushIntoJoin(join: JoinRel, conjuncts: readonly Scalar[]): Rel {
   const own = conditionsOf(rel.condition);
   const given = [...own, ...conjuncts];
   const columns = new Set([...left, ...right]);
-  const fromBelow = rel.joinKind === 'left' ? impliedUnlessNull(rel.left, conjuncts, columns) : [];
+  const fromBelow = equalitiesWithin(rel.left, conjuncts, columns);
   const implied = impliedBy([...given, ...fromBelow], columns);
   // Implied conditions hold only for matched pairs. Those on left columns are left out, because they need not hold for
   // unmatched left rows.
