@@ -243,7 +243,7 @@ function* planQuery(
       const isShown = counter === undefined && ineligibility !== 'notOneRow';
       return explained(node, how, isShown ? ineligibility && INELIGIBLE[ineligibility] : undefined);
     },
-    outline: new PlanOutline(node),
+    outline: new PlanOutline(node, partitions !== undefined),
   };
 }
 
@@ -475,7 +475,7 @@ function* planChange(
         openChange(node, change, execution, changes ? shared.values() : undefined),
       ),
     explain: (how) => explained(root, how, ineligibility && INELIGIBLE[ineligibility]),
-    outline: new PlanOutline(root),
+    outline: new PlanOutline(root, partitions !== undefined),
   };
 }
 

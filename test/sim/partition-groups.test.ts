@@ -101,6 +101,18 @@ it("runs a tenant's statements in the range of its group, and single rows as row
   expect(inBlocks).toMatchObject({ txnsOnePhase: 3, txnsTwoPhase: 0 });
 });
 
+it('uses one partition of each table in a chain of joins, and reports one plan for all tenants', async () => {
+  const { setting, owner } = await start();
+  setting.cluster.net.heal();
+  const join = `SELECT d.n FROM orders a JOIN customer b ON b.t = a.t JOIN customer c ON c.t = b.t
+    JOIN customer d ON d.t = c.t WHERE b.t = `;
+  const [, plan] = await setting.all(owner, [`PREPARE j AS ${join}$1`, 'EXPLAIN EXECUTE j(2)']);
+  expect(plan).toMatch(/^(?!.*Append.*customer_1).*customer_2 d/);
+  const reads = [1, 2, 3, 1].map((t) => `SELECT email FROM customer WHERE t = ${t} AND id > 5`);
+  const changes = `SELECT plan_changed IS NULL FROM pg_stat_get_queries() WHERE query LIKE 'SELECT email%'`;
+  expect((await setting.all(owner, [...reads, changes])).at(-1)).toBe('SELECT 1 t');
+});
+
 /** Lists the tables of each group. Their rows and indexes have keys that start with their OIDs. */
 const GROUPS = `SELECT string_agg(relname, ',' ORDER BY relname) FROM pg_class
   WHERE relkind = 'r' AND oid::bigint >= ${GROUP_IDS.first} GROUP BY oid::bigint / ${GROUP_IDS.perGroup} ORDER BY 1`;

@@ -83,15 +83,18 @@ export function explained(
 /** A plan as the statement statistics keep it. */
 export class PlanOutline {
   readonly #plan: Explained;
+  readonly #hasNames: boolean;
   #signature = 0;
 
-  constructor(plan: Explained) {
+  /** The names of a partition plan's tables and indexes vary with the parameters, and are left out of its signature. */
+  constructor(plan: Explained, isPartitionPlan: boolean) {
     this.#plan = plan;
+    this.#hasNames = !isPartitionPlan;
   }
 
   /** A hash of the plan's nodes, never 0. Plans that differ only in their constants have the same signature. */
   get signature(): number {
-    return (this.#signature ||= (signatureOf(this.#plan, 0) >> 2) | 1);
+    return (this.#signature ||= (signatureOf(this.#plan, 0, this.#hasNames) >> 2) | 1);
   }
 
   /** Renders the plan like EXPLAIN, without estimates and without constants. */
@@ -102,11 +105,13 @@ export class PlanOutline {
   }
 }
 
-function signatureOf({ title, children, subplans = [] }: Explained, seed: number): number {
+function signatureOf(node: Explained, seed: number, hasNames: boolean): number {
+  const { children, subplans = [] } = node;
+  const title = hasNames ? node.title : node.title.replace(/ on .*/s, '');
   let hash = seed;
   for (let i = 0; i < title.length; i++) hash = Math.imul(hash ^ title.charCodeAt(i), 16777619);
-  for (const child of children) hash = signatureOf(child, hash);
-  for (const { plan } of subplans) hash = signatureOf(plan, hash);
+  for (const child of children) hash = signatureOf(child, hash, hasNames);
+  for (const { plan } of subplans) hash = signatureOf(plan, hash, hasNames);
   return hash;
 }
 
