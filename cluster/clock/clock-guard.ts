@@ -51,9 +51,9 @@ export class ClockGuard {
     const monotonic = this.#clock.monotonicMs();
     const ownWallMs = this.#clock.wallMs();
     this.#hlc.noteLead(from, wallMs - ownWallMs);
-    const isInvalidation = this.#recordOffset(from, wallMs - monotonic);
-    const isOwnInvalidation = this.#recordOffset(this.#self, ownWallMs - monotonic);
-    if (isInvalidation || isOwnInvalidation) this.#renewCap();
+    const hasChanged = this.#recordOffset(from, wallMs - monotonic);
+    const hasOwnChanged = this.#recordOffset(this.#self, ownWallMs - monotonic);
+    if (hasChanged || hasOwnChanged) this.#renewCap();
   }
 
   #renewCap(): void {

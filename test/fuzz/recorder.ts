@@ -51,9 +51,9 @@ export class Recorder {
   ): boolean {
     if (answers.some((answer) => answer.length > ANSWER_MAX)) return false;
     const uses = trees.flatMap((tree, i) => coverageKeysOf(tree, answers[i] ?? '', hasParameters));
-    const isInvalidation = uses.some((use) => !this.#covered.has(use));
+    const isNew = uses.some((use) => !this.#covered.has(use));
     for (const use of uses) this.#covered.add(use);
-    return isInvalidation;
+    return isNew;
   }
 }
 
