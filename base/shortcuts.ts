@@ -34,6 +34,10 @@ export const SHORTCUTS = [
   'gathered-leaders',
   /** A write to an uncontended table does not wait for the reply to its lock request (TXN-34). */
   'optimistic-locks',
+  /** A follower that has just acknowledged a message gets no heartbeat, and an idle one gets every second one. */
+  'skipped-heartbeats',
+  /** Entries that no client waits for are batched for longer while replication is slow. */
+  'adaptive-delays',
 ] as const;
 
 export type Shortcut = (typeof SHORTCUTS)[number];

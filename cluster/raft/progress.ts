@@ -13,6 +13,9 @@ import type { NodeId } from '../../base/ids.ts';
 
 export type ProgressState = 'probe' | 'replicate' | 'snapshot';
 
+/** Weight of the newest measurement in `roundTripMs`. */
+const ROUND_TRIP_WEIGHT = 1 / 4;
+
 export class Progress {
   readonly peer: NodeId;
   /** Highest index at which the peer's durable log is known to match the leader's. */
@@ -40,6 +43,10 @@ export class Progress {
   ackedSentAt = Number.NEGATIVE_INFINITY;
   /** Time at which the last append was sent. */
   appendedAt = Number.NEGATIVE_INFINITY;
+  /** Time at which an append was last sent while none was in flight. */
+  busySince = Number.NEGATIVE_INFINITY;
+  /** Moving average of the time that the peer takes to acknowledge an append. */
+  roundTripMs = 0;
   /** Last index of each unacknowledged append, oldest first. */
   readonly inflight: number[] = [];
 
@@ -80,13 +87,23 @@ export class Progress {
     return this.inflight.length === 0 || now - this.ackedSentAt < waitMaxMs;
   }
 
+  /** Returns true if the peer is usually prompt, and its appends in flight are too recent to tell otherwise. */
+  hasJustBegun(now: number, waitMaxMs: number): boolean {
+    if (this.state !== 'replicate') return false;
+    return this.roundTripMs < waitMaxMs && now - this.busySince < waitMaxMs;
+  }
+
+  noteRoundTrip(ms: number): void {
+    this.roundTripMs += (ms - this.roundTripMs) * ROUND_TRIP_WEIGHT;
+  }
+
   /** Records that an append was sent with entries up to index `last`. */
   onSent(last: number, now: number): void {
     this.appendedAt = now;
     if (this.state === 'probe') this.isPaused = true;
     else if (last >= this.next) {
       this.next = last + 1;
-      this.inflight.push(last);
+      if (this.inflight.push(last) === 1) this.busySince = now;
     }
   }
 
@@ -94,16 +111,16 @@ export class Progress {
   onAccepted(index: number, now: number): boolean {
     while (this.inflight.length > 0 && (this.inflight[0] ?? 0) <= index) this.inflight.shift();
     this.isPaused = false;
-    const isInvalidation = index > this.match;
-    if (isInvalidation) {
+    const hasAdvanced = index > this.match;
+    if (hasAdvanced) {
       this.match = index;
       this.matchedAt = now;
     }
     if (this.next <= index) this.next = index + 1;
-    if (this.state === 'probe' || (this.state === 'snapshot' && isInvalidation))
+    if (this.state === 'probe' || (this.state === 'snapshot' && hasAdvanced))
       this.become('replicate');
     assert(this.match < this.next, 'RAFT-3: match < next');
-    return isInvalidation;
+    return hasAdvanced;
   }
 
   /** Handles a rejection of the append that followed `prevIndex`. Returns false if the rejection is stale. */

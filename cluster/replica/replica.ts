@@ -64,6 +64,8 @@ export interface RaftHandle {
    * -Infinity if there is none.
    */
   leaseQuorumSentAt(): number;
+  /** Returns how long an entry may wait for others if no client waits for it. */
+  batchDelayMs(): number;
   hasSentTimeoutNow(): boolean;
   isQuiescent(): boolean;
   transferLeader(to: NodeId): void;
@@ -289,7 +291,8 @@ export class Replica {
    */
   proposeLater(leader: LeaderState, command: Command, done: (isApplied: boolean) => void): void {
     const { env, settings } = this.host;
-    leader.delayed.add({ command, done }, env.scheduler, () => this.#proposeDelayed(leader));
+    const onDue = (): void => this.#proposeDelayed(leader);
+    leader.delayed.add({ command, done }, env.scheduler, this.raft.batchDelayMs(), onDue);
     if (!settings.shortcuts['batched-decisions']) this.#proposeDelayed(leader);
   }
 

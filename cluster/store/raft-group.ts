@@ -531,6 +531,7 @@ export class RaftGroup {
         return this.#raft.propose(data);
       },
       expedite: (peer) => this.#raft.expedite(peer),
+      batchDelayMs: () => this.#raft.batchDelayMs,
       isQuiescent: () => this.quiet !== undefined,
       leaseQuorumSentAt: () => {
         this.#setNow();

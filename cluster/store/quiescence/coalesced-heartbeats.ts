@@ -1,5 +1,5 @@
 /**
- * The shared parts of coalesced heartbeats (LEASE-6). Every tick, a node sends one *beat* to each node that follows its
+ * The shared parts of coalesced heartbeats (LEASE-6). Every second tick, a node sends one *beat* to each node that follows its
  * quiescent ranges, and gets one answer. That pair replaces the Raft heartbeats of all those ranges. Both messages list
  * only changes, so a node that misses one wakes all the ranges.
  *
@@ -19,6 +19,8 @@ export interface HeartbeatPorts {
   readonly gossip: Pick<Gossip, 'isSparse' | 'neighborsMax'>;
   /** Ticks without a message after which a peer counts as silent. Equal to the election timeout. */
   readonly silentTicks: number;
+  /** Whether a tick sends no beat if the previous tick's has been answered. */
+  readonly skipsBeats: boolean;
 }
 
 /** The length of the shortest round. */

@@ -119,7 +119,7 @@ export class QuiescentLeaders {
       const isUnused = link.beatTicks > 1 && link.unusedTicks > UNUSED_TICKS;
       const isSilent = ++link.silentTicks >= this.#ports.silentTicks + link.beatTicks;
       if (isSilent || isUnused) this.#end(link);
-      else if (isDue(link)) this.#beat(link);
+      else if (isDue(link, this.#ports.skipsBeats)) this.#beat(link);
     }
   }
 
@@ -258,9 +258,11 @@ export class QuiescentLeaders {
 }
 
 /** Returns whether this tick must send a beat. An offered range gets no Raft heartbeats, so its offer cannot wait. */
-function isDue({ beatTicks, ticksSinceBeat, offers, woken, answer, next }: Link): boolean {
-  if (beatTicks === 1 || offers.length + woken.length > 0) return true;
+function isDue(link: Link, skipsBeats: boolean): boolean {
+  const { beatTicks, ticksSinceBeat, offers, woken, answer, next } = link;
+  if (offers.length + woken.length > 0) return true;
   const isAnswered = answer?.number === next - 1;
+  if (beatTicks === 1) return !(skipsBeats && isAnswered && ticksSinceBeat <= 1);
   return ticksSinceBeat >= (isAnswered ? beatTicks : 1) + LATE_TICKS;
 }
 

@@ -64,7 +64,7 @@ const COMMIT_SHORTCUTS: readonly Shortcut[] = ['early-reply', 'covered-reads'];
 
 export const TXN_SCRIPTS: ScriptOptions = { namesActors: true, finish: nameTimestamps };
 /** The scripts show every request and entry on its own. */
-const PLAIN = ['batched-requests', 'batched-decisions', 'opening-round', 'presumed-checks', 'optimistic-locks'] as const;
+const PLAIN = ['batched-requests', 'batched-decisions', 'skipped-heartbeats', 'adaptive-delays', 'opening-round', 'presumed-checks', 'optimistic-locks'] as const;
 
 export function txnInterpreter(): Interpreter {
   const made: { script?: TxnScript } = {};
