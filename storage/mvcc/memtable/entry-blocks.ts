@@ -19,7 +19,10 @@ import type { MemVersion } from './version-rows.ts';
 import { RowVersion } from './version-rows.ts';
 
 const BLOCK_MAX = 128;
+/** A section starts with this many blocks, and is divided again when it has more than twice as many. */
 const SECTION_BLOCKS = 64;
+/** Up to this many split blocks are replaced in place. After more splits, the list of blocks is rebuilt. */
+const FEW_SPLITS = 8;
 /** Number of buffered entries that are sorted together as one run. */
 const RUN = 2048;
 /** Up to this many entries are inserted into a block one by one. More are merged with it. */
@@ -33,12 +36,15 @@ const WAITING_SHARE = 1 / 16;
 /** A sorted list of entry numbers, with the highest timestamp of their versions. */
 interface Block {
   entries: number[];
+  /** The key of the first entry. */
+  first: Key;
   tsMax: number;
-  /**
-   * The highest timestamp in this block's section. All `SECTION_BLOCKS` consecutive blocks of a section share this
-   * object.
-   */
-  section: { tsMax: number };
+  section: Section;
+}
+
+/** The highest timestamp in some consecutive blocks, which all share this object. */
+interface Section {
+  tsMax: number;
 }
 
 export class EntryBlocks {
@@ -85,7 +91,7 @@ export class EntryBlocks {
       const block = blocks[b];
       if (block === undefined) break;
       if (block.section.tsMax <= afterTs) {
-        b += (step === 1 ? SECTION_BLOCKS - 1 : 0) - (b % SECTION_BLOCKS);
+        b = this.#edgeOfSection(b, step, step === 1 ? last : first);
       } else if (block.tsMax > afterTs) {
         const from = b === first ? this.#lowerBound(block.entries, span.start) : 0;
         const to = b === last ? this.#lowerBound(block.entries, span.end, from) : Infinity;
@@ -112,7 +118,7 @@ export class EntryBlocks {
       for (const entry of block.entries.slice(from, to))
         if (this.#entries.newestTs(entry) > afterTs) entries.push(entry);
     }
-    const found = { entries, tsMax: TS_MAX, section: { tsMax: TS_MAX } };
+    const found = { entries, first: start, tsMax: TS_MAX, section: { tsMax: TS_MAX } };
     return new BlockCursor(this.#entries, [found], { block: 0, index: 0, step: 1 });
   }
 
@@ -128,7 +134,7 @@ export class EntryBlocks {
     const first = this.#blockFor(span.start);
     for (let b = first; b < blocks.length; b++) {
       const block = blocks[b];
-      if (block === undefined || this.#firstKey(block) >= span.end) break;
+      if (block === undefined || block.first >= span.end) break;
       const from = b === first ? this.#lowerBound(block.entries, span.start) : 0;
       count += this.#lowerBound(block.entries, span.end, from) - from;
     }
@@ -148,7 +154,9 @@ export class EntryBlocks {
         return false;
       });
       block.entries = entries;
-      if (entries.length > 0) kept.push(block);
+      if (entries.length === 0) continue;
+      block.first = this.#firstKey(entries);
+      kept.push(block);
     }
     this.#setBlocks(kept);
   }
@@ -182,7 +190,7 @@ export class EntryBlocks {
     this.#runs = [];
     this.#waiting = [];
     if (this.#blocks.length === 0) {
-      this.#setBlocks(this.#cut(waiting, BLOCK_MAX));
+      this.#setBlocks(this.#cut(waiting, BLOCK_MAX, { tsMax: 0 }));
       return;
     }
     /** The replacements of blocks that had to be split, by block index. */
@@ -198,7 +206,11 @@ export class EntryBlocks {
       if (pieces !== undefined) cuts.set(at, pieces);
       from = to;
     }
-    if (cuts.size === 0) return;
+    if (cuts.size <= FEW_SPLITS) {
+      // A workload that scans between its writes merges a few entries at a time, and must not touch every block.
+      for (const [place, pieces] of [...cuts].reverse()) this.#replace(place, pieces);
+      return;
+    }
     const blocks: Block[] = [];
     let copied = 0;
     for (const [place, pieces] of cuts) {
@@ -211,13 +223,38 @@ export class EntryBlocks {
 
   #setBlocks(blocks: Block[]): void {
     this.#blocks = blocks;
+    this.#divideIntoSections(0, blocks.length);
+  }
+
+  /** Replaces a block with its pieces, which belong to its section. */
+  #replace(place: number, pieces: readonly Block[]): void {
+    this.#blocks.splice(place, 1, ...pieces);
+    const from = this.#edgeOfSection(place, -1, 0);
+    const to = this.#edgeOfSection(place, 1, this.#blocks.length - 1) + 1;
+    if (to - from > 2 * SECTION_BLOCKS) this.#divideIntoSections(from, to);
+  }
+
+  #divideIntoSections(from: number, to: number): void {
     let section = { tsMax: 0 };
-    for (let place = 0; place < blocks.length; place++) {
-      const block = blocks[place] as Block;
-      if (place % SECTION_BLOCKS === 0) section = { tsMax: 0 };
+    for (let place = from; place < to; place++) {
+      const block = this.#blocks[place] as Block;
+      if ((place - from) % SECTION_BLOCKS === 0) section = { tsMax: 0 };
       block.section = section;
       if (block.tsMax > section.tsMax) section.tsMax = block.tsMax;
     }
+  }
+
+  /** Returns the farthest block from `place` in the direction `step`, up to `limit`, that is in the same section. */
+  #edgeOfSection(place: number, step: 1 | -1, limit: number): number {
+    const { section } = must(this.#blocks[place]);
+    let near = 0;
+    let far = Math.abs(limit - place);
+    while (near < far) {
+      const middle = (near + far + 1) >>> 1;
+      if (this.#blocks[place + step * middle]?.section === section) near = middle;
+      else far = middle - 1;
+    }
+    return place + step * near;
   }
 
   /**
@@ -230,13 +267,13 @@ export class EntryBlocks {
     while (first < last) {
       const middle = (first + last + 1) >>> 1;
       const block = this.#blocks[middle];
-      if (block !== undefined && this.#firstKey(block) <= key) first = middle;
+      if (block !== undefined && block.first <= key) first = middle;
       else last = middle - 1;
     }
     return first;
   }
 
-  #firstKey({ entries }: Block): Key {
+  #firstKey(entries: readonly number[]): Key {
     return this.#entries.keyOf(must(entries[0]));
   }
 
@@ -250,9 +287,10 @@ export class EntryBlocks {
     if (all.length > BLOCK_MAX) {
       // When keys are appended in order, fill each block completely. An even split would leave them all half full.
       const pieces = Math.ceil(all.length / BLOCK_MAX);
-      return this.#cut(all, isAppend ? BLOCK_MAX : Math.ceil(all.length / pieces));
+      return this.#cut(all, isAppend ? BLOCK_MAX : Math.ceil(all.length / pieces), block.section);
     }
     block.entries = all;
+    block.first = this.#firstKey(all);
     this.#settle(block, added);
     return undefined;
   }
@@ -278,11 +316,11 @@ export class EntryBlocks {
   }
 
   /** Divides sorted entries into blocks of at most `size` entries. */
-  #cut(entries: readonly number[], size: number): Block[] {
+  #cut(entries: readonly number[], size: number, section: Section): Block[] {
     const blocks: Block[] = [];
-    const section = { tsMax: 0 };
     for (let from = 0; from < entries.length; from += size) {
-      const block: Block = { entries: entries.slice(from, from + size), tsMax: 0, section };
+      const own = entries.slice(from, from + size);
+      const block: Block = { entries: own, first: this.#firstKey(own), tsMax: 0, section };
       this.#settle(block, block.entries);
       blocks.push(block);
     }
@@ -299,7 +337,7 @@ export class EntryBlocks {
 
   /** Returns the index of the first entry after `from` that does not sort before the block. */
   #endBelow(sorted: readonly number[], from: number, block: Block): number {
-    const end = this.#firstKey(block);
+    const end = block.first;
     let to = from + 1;
     for (let entry = sorted[to]; entry !== undefined; entry = sorted[to]) {
       if (this.#entries.keyOf(entry) >= end) break;
