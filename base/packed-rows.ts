@@ -2,6 +2,7 @@
  * Sorted rows packed into a few large buffers, so that a scan of a million rows needs no object for each. Packed rows
  * are immutable. `patched` builds a new copy with changes applied.
  */
+import { ABBREVIATION_BYTES, AbbreviatedKeys, isWorthAbbreviating } from './abbreviated-keys.ts';
 import { must } from './assert.ts';
 import type { Key, Span } from './span.ts';
 
@@ -24,6 +25,8 @@ export class PackedRows {
   /** Start offsets of each row's key and value. One extra element holds the end offset of the last row. */
   readonly keyStarts: Uint32Array;
   readonly valueStarts: Uint32Array;
+  #searches = 0;
+  #abbreviated: AbbreviatedKeys | undefined;
 
   constructor(
     parts: Omit<PackedRows, 'key' | 'value' | 'find' | 'firstFrom' | 'bytes' | 'sizeOf'>,
@@ -37,7 +40,7 @@ export class PackedRows {
 
   /** Approximate memory use. */
   get bytes(): number {
-    return 300 + this.keys.length + this.values.length + 8 * this.count;
+    return 300 + this.keys.length + this.values.length + (8 + ABBREVIATION_BYTES) * this.count;
   }
 
   /** Returns the total size of the keys and values of the rows in `[from, to)`. */
@@ -78,6 +81,12 @@ export class PackedRows {
     let high = this.count;
     let lowShared = 0;
     let highShared = 0;
+    const abbreviated = this.#abbreviated ?? this.#abbreviateIfDue();
+    if (abbreviated !== undefined) {
+      abbreviated.narrow(key);
+      ({ low, high } = abbreviated);
+      lowShared = highShared = abbreviated.sharedBytes;
+    }
     while (low < high) {
       const middle = (low + high) >>> 1;
       const start = keyStarts[middle] ?? 0;
@@ -97,6 +106,11 @@ export class PackedRows {
       }
     }
     return ~low;
+  }
+
+  #abbreviateIfDue(): AbbreviatedKeys | undefined {
+    if (!isWorthAbbreviating(this.count, ++this.#searches)) return undefined;
+    return (this.#abbreviated = new AbbreviatedKeys(this.count, (row) => this.key(row)));
   }
 }
 

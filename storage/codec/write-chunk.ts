@@ -5,6 +5,11 @@
  *   chunk  count, last key, then the writes
  *   write  key, then 0 for a deletion, or the value's length plus one and the value
  */
+import {
+  ABBREVIATION_BYTES,
+  AbbreviatedKeys,
+  isWorthAbbreviating,
+} from '../../base/abbreviated-keys.ts';
 import { must } from '../../base/assert.ts';
 import { ByteDecodeError, ByteReader, ByteWriter } from '../../base/bytes.ts';
 import type { PackedPart } from '../../base/packed-rows.ts';
@@ -100,9 +105,17 @@ function putLength(out: DataView, at: number, length: number): number {
   return next + 1;
 }
 
+/** Returns the length of the key of the write that begins at `offset`. */
+function keyLengthAt(bytes: Buffer, offset: number): number {
+  const first = bytes[offset] ?? 0;
+  return first < 128 ? first : new ByteReader(bytes, offset).varint();
+}
+
 /** Returns the key of the write that begins at `offset`. */
 export function keyAt(bytes: Buffer, offset: number): Key {
-  return new ByteReader(bytes, offset).key();
+  const length = bytes[offset] ?? 0;
+  if (length >= 128) return new ByteReader(bytes, offset).key();
+  return bytes.latin1Slice(offset + 1, offset + 1 + length) as Key;
 }
 
 /** Returns the value of the write that begins at `offset` as a view, or null for a deletion. */
@@ -184,6 +197,8 @@ export class ChunkWrites {
   /** Byte offset of each write. */
   readonly #offsets: Uint32Array;
   readonly hasDeletions: boolean = false;
+  #searches = 0;
+  #abbreviated: AbbreviatedKeys | undefined;
 
   /** The chunk is not copied, so the caller must never modify it. */
   constructor(chunk: Buffer) {
@@ -208,9 +223,9 @@ export class ChunkWrites {
     return this.#offsets.length;
   }
 
-  /** Memory used by the chunk and its offset array. */
+  /** Memory used by the chunk and its indexes. */
   get sizeBytes(): number {
-    return this.#bytes.length + this.#offsets.length * 4;
+    return this.#bytes.length + this.#offsets.length * (4 + ABBREVIATION_BYTES);
   }
 
   keyOf(index: number): Key {
@@ -233,8 +248,8 @@ export class ChunkWrites {
   /** Returns the chunk's writes to the given keys, skipping keys that it does not contain. */
   among(keys: readonly Key[]): MvccWrite[] {
     return keys.flatMap((key) => {
-      const at = this.lowerBound(key);
-      return at < this.count && this.keyOf(at) === key ? [{ key, value: this.valueOf(at) }] : [];
+      const at = this.indexOf(key);
+      return at < 0 ? [] : [{ key, value: this.valueOf(at) }];
     });
   }
 
@@ -256,6 +271,32 @@ export class ChunkWrites {
 
   /** Returns the index of the first write in `[from, to)` whose key is at or above `key`, or `to` if there is none. */
   lowerBound(key: Key, from = 0, to = this.count): number {
-    return firstAtOrAbove(this.#bytes, this.#offsets, key, { from, to });
+    const abbreviated = this.#abbreviated ?? this.#abbreviateIfDue();
+    if (abbreviated === undefined)
+      return firstAtOrAbove(this.#bytes, this.#offsets, key, { from, to });
+    abbreviated.narrow(key);
+    const { low, high } = abbreviated;
+    const first = firstAtOrAbove(this.#bytes, this.#offsets, key, { from: low, to: high });
+    return Math.max(from, Math.min(first, to));
+  }
+
+  /** Returns the index of the write to `key`, or -1 if there is none. */
+  indexOf(key: Key): number {
+    const abbreviated = this.#abbreviated;
+    abbreviated?.narrow(key);
+    // Usually at most one write has the key's abbreviation, so one comparison decides.
+    const isNarrow = abbreviated !== undefined && abbreviated.high - abbreviated.low <= 1;
+    const at = isNarrow ? abbreviated.low : this.lowerBound(key);
+    if (at === this.count) return -1;
+    const offset = must(this.#offsets[at]);
+    const isEqual =
+      compareFrom(this.#bytes, offset, key, 0) === key.length &&
+      keyLengthAt(this.#bytes, offset) === key.length;
+    return isEqual ? at : -1;
+  }
+
+  #abbreviateIfDue(): AbbreviatedKeys | undefined {
+    if (!isWorthAbbreviating(this.count, ++this.#searches)) return undefined;
+    return (this.#abbreviated = new AbbreviatedKeys(this.count, (index) => this.keyOf(index)));
   }
 }

@@ -71,12 +71,10 @@ export class BulkRows {
 
   find(key: Key): MemVersion | undefined {
     const part = this.#parts[this.#partFor(key)];
-    if (part === undefined || key >= part.end) return undefined;
+    if (part === undefined || key >= part.end || key < part.first) return undefined;
     const { writes, id, from, to } = part;
-    const index = writes.lowerBound(key, from, to);
-    return index < to && writes.keyOf(index) === key
-      ? new BulkVersion(writes, index, id)
-      : undefined;
+    const index = writes.indexOf(key);
+    return index >= from && index < to ? new BulkVersion(writes, index, id) : undefined;
   }
 
   /** Returns the first key in the span whose row is newer than `afterTs`, or the last such key if `step` is -1. */

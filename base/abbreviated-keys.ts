@@ -1,0 +1,79 @@
+/**
+ * An index that speeds up the binary search of sorted, immutable keys. It holds each key's *abbreviation*: the first
+ * four bytes after the prefix that all the keys share, as one integer. A search compares these integers, which lie in
+ * one small array, and has to read only the keys whose abbreviation equals that of the wanted key.
+ */
+import type { Key } from './span.ts';
+
+/** The memory of the index, per key. */
+export const ABBREVIATION_BYTES = 4;
+
+/** Building the index costs about as much as one search for every this many keys. */
+const KEYS_PER_SEARCH = 16;
+/** Fewer keys are searched fast enough without an index. */
+const KEYS_MIN = 32;
+
+/** Returns whether `count` keys have been searched often enough to build their index. */
+export function isWorthAbbreviating(count: number, searches: number): boolean {
+  return count >= KEYS_MIN && searches * KEYS_PER_SEARCH >= count;
+}
+
+export class AbbreviatedKeys {
+  /**
+   * The result of `narrow`. The keys before `low` are below the wanted key, and those from `high` on are above it. The
+   * keys in between begin with the same `sharedBytes` bytes as the wanted key.
+   */
+  low = 0;
+  high = 0;
+  readonly sharedBytes: number;
+  readonly #first: Key;
+  readonly #abbreviations: Int32Array;
+
+  /** `count` must be at least 1. */
+  constructor(count: number, keyOf: (index: number) => Key) {
+    const first = keyOf(0);
+    const last = keyOf(count - 1);
+    let shared = 0;
+    while (shared < first.length && first[shared] === last[shared]) shared++;
+    this.#first = first;
+    this.sharedBytes = shared;
+    this.#abbreviations = new Int32Array(count);
+    for (let i = 0; i < count; i++) this.#abbreviations[i] = abbreviationOf(keyOf(i), shared);
+  }
+
+  /** Sets `low` and `high` for a search of `key`. */
+  narrow(key: Key): void {
+    const abbreviations = this.#abbreviations;
+    const count = abbreviations.length;
+    for (let at = 0; at < this.sharedBytes; at++) {
+      const order = at < key.length ? key.charCodeAt(at) - this.#first.charCodeAt(at) : -1;
+      if (order === 0) continue;
+      this.low = this.high = order < 0 ? 0 : count;
+      return;
+    }
+    const wanted = abbreviationOf(key, this.sharedBytes);
+    const low = (this.low = this.#firstFrom(wanted, 0));
+    const hasTies = low + 1 < count && abbreviations[low + 1] === wanted;
+    this.high = hasTies ? this.#firstFrom(wanted + 1, low) : Math.min(low + 1, count);
+  }
+
+  #firstFrom(wanted: number, from: number): number {
+    const abbreviations = this.#abbreviations;
+    let low = from;
+    let high = abbreviations.length;
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if ((abbreviations[middle] ?? 0) < wanted) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+}
+
+/** Pads a short key with zeros, and flips the sign bit so that the signed integers sort like the bytes. */
+function abbreviationOf(key: Key, from: number): number {
+  let word = 0;
+  for (let at = from; at < from + ABBREVIATION_BYTES; at++)
+    word = (word << 8) | (at < key.length ? key.charCodeAt(at) : 0);
+  return word ^ (1 << 31);
+}
