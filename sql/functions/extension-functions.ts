@@ -7,7 +7,7 @@ import { md5, sha1 } from '@noble/hashes/legacy.js';
 import { sha224, sha256, sha384, sha512 } from '@noble/hashes/sha2.js';
 import type { CHash } from '@noble/hashes/utils.js';
 import { SqlError } from '../errors/sql-error.ts';
-import { formatUuid } from '../types/text/characters.ts';
+import { formatUuid } from '../types/text/uuid.ts';
 import { BYTEA, INT4, INT8, OID, TEXT, UUID, VOID } from '../types/sql-type.ts';
 import type { ClockContext, RandomContext } from './eval-context.ts';
 import { entry } from './function-entry.ts';

@@ -69,7 +69,7 @@ export function encodeKeyBigint(value: bigint): string {
   if (value >= -0xffffffffffffn && value <= 0xffffffffffffn) {
     return encodeKeyInteger(Number(value));
   }
-  if (value >= 0x100000000000000n && value <= 0xffffffffffffffffn) return encodeEightBytes(value);
+  if (value > 0n && value <= 0xffffffffffffffffn) return encodeLongInteger(value);
   let limit = 1n << 56n;
   let count = 7;
   for (const size = value < 0n ? -value : value; size >= limit; count++) limit <<= 8n;
@@ -80,14 +80,14 @@ export function encodeKeyBigint(value: bigint): string {
 
 const eightBytes = new DataView(new ArrayBuffer(8));
 
-/** Fast path for positive values that need eight bytes, such as hidden row ids. */
-function encodeEightBytes(value: bigint): string {
+/** Fast path for positive values that need seven or eight bytes, such as timestamps and hidden row ids. */
+function encodeLongInteger(value: bigint): string {
   eightBytes.setBigUint64(0, value);
   const high = eightBytes.getInt32(0);
   const low = eightBytes.getInt32(4);
-  return String.fromCharCode(
-    ZERO + 8,
-    high >>> 24,
+  const head =
+    high >>> 24 === 0 ? String.fromCharCode(ZERO + 7) : String.fromCharCode(ZERO + 8, high >>> 24);
+  const rest = String.fromCharCode(
     (high >>> 16) & 255,
     (high >>> 8) & 255,
     high & 255,
@@ -96,6 +96,7 @@ function encodeEightBytes(value: bigint): string {
     (low >>> 8) & 255,
     low & 255,
   );
+  return head + rest;
 }
 
 /** The read position in a key. Each decoder advances it past the value that it reads. */
@@ -124,6 +125,11 @@ export function decodeKeyInteger(
     let value = 0;
     for (let i = start; i < end; i++) value = value * 256 + (key.charCodeAt(i) ^ mask);
     return isNegative ? value - 256 ** count : value;
+  }
+  if (!isNegative && count <= 8) {
+    eightBytes.setUint8(0, 0);
+    for (let i = start; i < end; i++) eightBytes.setUint8(8 - end + i, key.charCodeAt(i) ^ mask);
+    return eightBytes.getBigUint64(0);
   }
   let value = 0n;
   for (let i = start; i < end; i++) value = (value << 8n) | BigInt(key.charCodeAt(i) ^ mask);

@@ -24,7 +24,8 @@
  * same piece (see `keyKeepsValue`). A malformed piece throws `ByteDecodeError`.
  */
 import { ByteDecodeError } from '../../base/bytes.ts';
-import { formatUuid, lowerCase, padCharacters } from '../types/text/characters.ts';
+import { lowerCase, padCharacters } from '../types/text/characters.ts';
+import { formatUuid, writeUuid } from '../types/text/uuid.ts';
 import { incomparable, intervalSpan, trimBlanks } from '../types/compare.ts';
 import type { ArrayValue, Datum, Value } from '../types/datum.ts';
 import type { Decimal } from '../types/numeric/decimal.ts';
@@ -208,10 +209,7 @@ const CODECS: { readonly [Name in Representation]: PieceCodec<RepresentedAs[Name
     () => '\x80',
     () => '',
   ),
-  uuid: exact(
-    (uuid) => '\x80' + Buffer.from(uuid.replaceAll('-', ''), 'hex').latin1Slice(),
-    decodeUuidPiece,
-  ),
+  uuid: exact(encodeUuidPiece, decodeUuidPiece),
   bytea: exact(encodeKeyBytes, decodeKeyBytes),
   jsonb: lossy((datum) => encodeKeyJson(JsonbNode.of(datum)), decodeKeyJson),
   interval: lossy((interval) => encodeKeyBigint(intervalSpan(interval)), decodeIntervalPiece),
@@ -299,10 +297,17 @@ function arrayReader(read: PieceReader): PieceReader {
   };
 }
 
+const uuidPiece = Buffer.alloc(17, 0x80);
+
+function encodeUuidPiece(uuid: string): string {
+  writeUuid(uuid, uuidPiece, 1);
+  return uuidPiece.latin1Slice();
+}
+
 function decodeUuidPiece(key: string, cursor: KeyCursor, header: number, mask: number): string {
   const start = cursor.offset;
   if (header !== 0x80 || start + 16 > key.length) throw new ByteDecodeError('bad uuid in key');
   cursor.offset = start + 16;
-  const slice = key.slice(start, start + 16);
-  return formatUuid(Buffer.from(mask === 0 ? slice : complementText(slice), 'latin1'));
+  for (let i = 0; i < 16; i++) uuidPiece[1 + i] = key.charCodeAt(start + i) ^ mask;
+  return formatUuid(uuidPiece, 1);
 }

@@ -3,7 +3,8 @@
  * have checked that the payload ends within the row. A kind that is invalid for the type throws `ByteDecodeError`.
  */
 import { ByteDecodeError, utf8Text } from '../../base/bytes.ts';
-import { blanks, formatUuid, padCharacters } from '../types/text/characters.ts';
+import { blanks, padCharacters } from '../types/text/characters.ts';
+import { formatUuid } from '../types/text/uuid.ts';
 import type { ArrayValue, Datum, Interval } from '../types/datum.ts';
 import {
   DECIMAL_INFINITY,
@@ -86,9 +87,9 @@ export function payloadReaderFor(type: SqlType): PayloadReader {
     case 'jsonb':
       return (bytes, start, kind, end) => bytes.subarray(contentStart(start, kind), end);
     case 'uuid':
-      return (bytes, start, kind, end) => {
+      return (bytes, start, kind) => {
         expectKind(kind, 7);
-        return formatUuid(bytes.subarray(start, end));
+        return formatUuid(bytes, start);
       };
     case 'numeric':
       return readDecimal;

@@ -4,6 +4,7 @@
  */
 import { copyBytes } from '../../base/bytes.ts';
 import { blanks } from '../types/text/characters.ts';
+import { writeUuid } from '../types/text/uuid.ts';
 import { trimBlanks } from '../types/compare.ts';
 import type { ArrayValue, Datum, Interval } from '../types/datum.ts';
 import type { Decimal } from '../types/numeric/decimal.ts';
@@ -140,7 +141,7 @@ export class RowScratch {
   uuid(idDelta: number, value: string): void {
     this.tag(idDelta, 7);
     this.#reserve(16);
-    this.#buffer.write(value.replaceAll('-', ''), this.#length, 16, 'hex');
+    writeUuid(value, this.#buffer, this.#length);
     this.#length += 16;
   }
 

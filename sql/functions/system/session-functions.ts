@@ -9,7 +9,7 @@ import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { quoteIdentifier } from '../../parser/print/print.ts';
 import { listArray } from '../../types/arrays/array.ts';
 import { encodeBinary } from '../../types/binary-format.ts';
-import { formatUuid } from '../../types/text/characters.ts';
+import { formatUuid } from '../../types/text/uuid.ts';
 import type { Datum, Value } from '../../types/datum.ts';
 import { formatFloat8 } from '../../types/numeric/float-format.ts';
 import {

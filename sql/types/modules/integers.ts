@@ -8,24 +8,23 @@ const INT8_MAX = 9223372036854775807n;
 const INT8_MIN = -9223372036854775808n;
 const OID_MAX = 4294967295;
 
-function decodeInteger(text: string, type: string, min: number, max: number): number {
-  const length = text.length;
-  if (length > 0 && length < 10) {
-    // Fast path without a regular expression, for an optional minus sign and at most nine digits.
-    const isNegative = text.charCodeAt(0) === 45;
-    let value = 0;
-    let i = isNegative ? 1 : 0;
-    for (; i < length; i++) {
-      const digit = text.charCodeAt(i) - 48;
-      if (digit < 0 || digit > 9) break;
-      value = value * 10 + digit;
-    }
-    if (i === length && !(isNegative && length === 1)) {
-      const signed = isNegative && value !== 0 ? -value : value;
-      if (signed < min || signed > max) throw integerOutOfRange(text, type);
-      return signed;
-    }
+/** Fast path without a regular expression. Returns undefined unless the text is at most 15 digits, or their negative. */
+function plainInteger(text: string): number | undefined {
+  const { length } = text;
+  const start = text.startsWith('-') ? 1 : 0;
+  if (length === start || length > start + 15) return undefined;
+  let value = 0;
+  for (let i = start; i < length; i++) {
+    const digit = text.charCodeAt(i) - 48;
+    if (digit < 0 || digit > 9) return undefined;
+    value = value * 10 + digit;
   }
+  return start === 1 && value !== 0 ? -value : value;
+}
+
+function decodeInteger(text: string, type: string, min: number, max: number): number {
+  const plain = plainInteger(text);
+  if (plain !== undefined && plain >= min && plain <= max) return plain;
   const digits = LEADING_INTEGER.exec(text)?.[0] ?? '';
   const value = Number(digits);
   // Check the range before the syntax, because PostgreSQL reports overflow regardless of what follows the digits.
@@ -41,6 +40,8 @@ const LEADING_INTEGER = /^[ \t-\r]*[+-]?\d+/;
 const BLANKS = /^[ \t-\r]*$/;
 
 function decodeBigint(text: string): bigint {
+  const plain = plainInteger(text);
+  if (plain !== undefined) return BigInt(plain);
   const digits = LEADING_INTEGER.exec(text)?.[0] ?? '';
   const value = BigInt(digits.replace('+', ''));
   if (value > INT8_MAX || value < INT8_MIN) throw integerOutOfRange(text, 'bigint');

@@ -1,7 +1,7 @@
 /** The `uuid` type. A datum is its text form, in lower case with dashes. */
 import { invalidTextRepresentation } from '../../errors/sql-error.ts';
 import { UUID } from '../sql-type.ts';
-import { formatUuid, normalizeUuid } from '../text/characters.ts';
+import { formatUuid, normalizeUuid } from '../text/uuid.ts';
 import type { TypeModule } from './type-module.ts';
 
 export const UUID_TYPE: TypeModule<string> = {

@@ -1,6 +1,6 @@
 /**
  * String helpers shared by input, output, casts and the row codec: lengths in characters (code points), case
- * conversion, padding, code point order, and the text form of UUIDs.
+ * conversion, padding and code point order.
  */
 
 /**
@@ -98,23 +98,6 @@ const BLANKS = Array.from({ length: 256 }, (_, count) => ' '.repeat(count));
 
 export function blanks(count: number): string {
   return BLANKS[count] ?? ' '.repeat(count);
-}
-
-/** Formats 16 bytes as a `uuid` datum: lower case with dashes. */
-export function formatUuid(bytes: Buffer): string {
-  const hex = bytes.toString('hex', 0, 16);
-  return `${hex.slice(0, 8)}-${hex.slice(8, 12)}-${hex.slice(12, 16)}-${hex.slice(16, 20)}-${hex.slice(20)}`;
-}
-
-/**
- * Returns the canonical form of a UUID, or undefined if the text is invalid. Like PostgreSQL, it accepts any case,
- * braces, and a dash after any group of four digits.
- */
-export function normalizeUuid(text: string): string | undefined {
-  if (/^[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}$/.test(text)) return text;
-  const match = /^(\{?)((?:[0-9a-fA-F]{4}-?){7}[0-9a-fA-F]{4})(\}?)$/.exec(text);
-  if (match?.[2] === undefined || (match[1] === '') !== (match[3] === '')) return undefined;
-  return formatUuid(Buffer.from(match[2].replaceAll('-', ''), 'hex'));
 }
 
 /**

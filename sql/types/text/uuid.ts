@@ -1,0 +1,58 @@
+/**
+ * Converts between the 16 bytes of a UUID and its datum, which is the canonical text: lower case with dashes. Every
+ * result is a flat string, because V8 compares and hashes a concatenation several times more slowly.
+ */
+const UUID_BYTES = 16;
+/** The position in the text of each byte's two digits. */
+const DIGITS_AT = Uint8Array.of(0, 2, 4, 6, 9, 11, 14, 16, 19, 21, 24, 26, 28, 30, 32, 34);
+const DIGITS = Buffer.from('0123456789abcdef', 'latin1');
+
+const text = Buffer.alloc(36, '-');
+const bytes = Buffer.alloc(UUID_BYTES);
+
+/** Formats the 16 bytes from `start` on. */
+export function formatUuid(source: Uint8Array, start = 0): string {
+  for (let i = 0; i < UUID_BYTES; i++) {
+    const byte = source[start + i] ?? 0;
+    const at = DIGITS_AT[i] ?? 0;
+    text[at] = DIGITS[byte >>> 4] ?? 0;
+    text[at + 1] = DIGITS[byte & 15] ?? 0;
+  }
+  return text.latin1Slice();
+}
+
+/** Writes the 16 bytes of a UUID in canonical form from `start` on. */
+export function writeUuid(uuid: string, target: Uint8Array, start: number): void {
+  for (let i = 0; i < UUID_BYTES; i++) target[start + i] = byteAt(uuid, DIGITS_AT[i] ?? 0);
+}
+
+/**
+ * Returns the canonical form of a UUID, or undefined if the text is invalid. Like PostgreSQL, it accepts any case,
+ * braces, and a dash after any group of four digits.
+ */
+export function normalizeUuid(given: string): string | undefined {
+  const hasBraces = given.startsWith('{') && given.endsWith('}');
+  let at = hasBraces ? 1 : 0;
+  const end = given.length - at;
+  for (let i = 0; i < UUID_BYTES; i++, at += 2) {
+    if (i > 0 && i % 2 === 0 && at < end && given[at] === '-') at++;
+    const byte = at + 2 <= end ? byteAt(given, at) : -1;
+    if (byte < 0) return undefined;
+    bytes[i] = byte;
+  }
+  return at === end ? formatUuid(bytes) : undefined;
+}
+
+/** Returns the value of two hexadecimal digits, or a negative number if they are invalid. */
+function byteAt(digits: string, at: number): number {
+  return (digitValue(digits.charCodeAt(at)) << 4) | digitValue(digits.charCodeAt(at + 1));
+}
+
+/** The value of each ASCII character as a hexadecimal digit, or -1. */
+const DIGIT_VALUES = Int8Array.from({ length: 128 }, (_, code) =>
+  DIGITS.indexOf(String.fromCharCode(code).toLowerCase()),
+);
+
+function digitValue(code: number): number {
+  return DIGIT_VALUES[code] ?? -1;
+}
