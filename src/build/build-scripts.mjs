@@ -83,6 +83,8 @@ async function buildScript(file, { exports, aliases, externals }) {
     output: {
       format: 'cjs',
       strict: true,
+      // Node's global `Buffer` is a getter, which V8 would call for every use.
+      intro: 'const { Buffer } = globalThis;',
       charset: 'ascii',
       codeSplitting: false,
       dynamicImportInCjs: false,
