@@ -42,6 +42,12 @@ export function pointSpan(k: Key): Span {
   return { start: k, end: keyAfter(k) };
 }
 
+/** Returns whether the span contains only its start key. Unlike a comparison with `keyAfter`, it builds no string. */
+export function isPoint({ start, end }: Span): boolean {
+  const { length } = start;
+  return end.length === length + 1 && end.charCodeAt(length) === 0 && end.startsWith(start);
+}
+
 export function spanContains(span: Span, k: Key): boolean {
   return span.start <= k && k < span.end;
 }

@@ -88,7 +88,8 @@ export abstract class ReadingTxn {
   }
 
   beginStatement(statement: TxnStatement): void {
-    this.reads.statement = this.statement = statement;
+    this.statement = statement;
+    this.reads.beginStatement(statement);
     this.advisor = statement.advisor;
     this.reservations?.reportProgress();
   }

@@ -33,7 +33,7 @@ import { isPromise } from '../../base/maybe-promise.ts';
 import type { DecodedColumns } from '../../base/packed-rows.ts';
 import { isBroken } from '../../base/sim-hooks/mutant.ts';
 import type { Key, Span } from '../../base/span.ts';
-import { KEY_MAX, KEY_MIN, keyAfter } from '../../base/span.ts';
+import { KEY_MAX, KEY_MIN, isPoint, keyAfter } from '../../base/span.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
 import { maxTimestamp, TS_ZERO } from '../../base/timestamp.ts';
 import type { Scheduler } from '../../base/env/env.ts';
@@ -47,7 +47,7 @@ import { DeadSpans } from './cache/dead-spans.ts';
 import { ExtentEngine } from './extents/extent-engine.ts';
 import { GarbageLists } from './maintenance/garbage-list.ts';
 import { HeadCache } from './cache/head-cache.ts';
-import { isPoint, Memtable } from './memtable/memtable.ts';
+import { Memtable } from './memtable/memtable.ts';
 import { flushMemtable } from './maintenance/mvcc-checkpoint.ts';
 import { collectStep } from './maintenance/mvcc-gc.ts';
 import {

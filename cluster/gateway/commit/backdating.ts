@@ -5,7 +5,7 @@
 import type { TxnId } from '../../../base/ids.ts';
 import { TABLES_SPAN } from '../../../base/kv/keyspace.ts';
 import type { Key, Span } from '../../../base/span.ts';
-import { intersectSpans, keyAfter, spanContains } from '../../../base/span.ts';
+import { intersectSpans, isPoint, spanContains } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { RangeRouter } from '../routing/range-router.ts';
@@ -18,6 +18,8 @@ export class Backdating {
   readonly #router: RangeRouter;
   readonly #txnId: TxnId;
   readonly #asked = new Set<number>();
+  /** The number of reads that `noteReads` has handled, and the last of them. */
+  #noted: { readonly count: number; readonly last: Span | undefined } | undefined;
 
   constructor(router: RangeRouter, txnId: TxnId) {
     this.#router = router;
@@ -26,9 +28,12 @@ export class Backdating {
 
   /** Asks the ranges that the transaction has scanned, and those with the rows that it found through an index. */
   noteReads(reads: readonly Span[], readTs: Timestamp): void {
-    const scans = reads.filter(isTableScan);
-    if (scans.length === 0) return;
-    for (const read of reads) {
+    const { count = 0, last } = this.#noted ?? {};
+    // Every locking scan gets here. Unless the read set has dropped or merged reads, only its end is new.
+    const from = reads[count - 1] === last ? count : 0;
+    if (from === 0 && !reads.some(isTableScan)) return;
+    this.#noted = { count: reads.length, last: reads.at(-1) };
+    for (const read of reads.slice(from)) {
       if (!spanContains(TABLES_SPAN, read.start)) continue;
       const ranges = isTableScan(read)
         ? this.#router.covering(read)
@@ -36,7 +41,7 @@ export class Backdating {
       for (const range of ranges) {
         if (this.#asked.size >= RANGES_MAX) return;
         if (this.#asked.has(range.rangeId)) continue;
-        const here = scans.flatMap((scan) => intersectSpans(scan, range) ?? []);
+        const here = reads.filter(isTableScan).flatMap((scan) => intersectSpans(scan, range) ?? []);
         this.#ask(range, here.slice(-SPANS_MAX), readTs);
       }
     }
@@ -49,6 +54,7 @@ export class Backdating {
   /** The transaction has ended in this range, whose leader knows that. */
   noteReleased(rangeId: number): void {
     this.#asked.delete(rangeId);
+    this.#noted = undefined;
   }
 
   end(): void {
@@ -64,6 +70,6 @@ export class Backdating {
 }
 
 /** Returns whether a read is a scan of a table or index, and neither a point read nor an existence check. */
-export function isTableScan({ start, end }: Span): boolean {
-  return start < end && end !== keyAfter(start) && spanContains(TABLES_SPAN, start);
+export function isTableScan(read: Span): boolean {
+  return !isPoint(read) && read.start < read.end && spanContains(TABLES_SPAN, read.start);
 }

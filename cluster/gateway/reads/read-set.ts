@@ -16,6 +16,7 @@ import type { Key, Span } from '../../../base/span.ts';
 import {
   hasPrefix,
   isExistenceCheck,
+  isPoint,
   keyAfter,
   pointSpan,
   existenceCheckOf,
@@ -58,9 +59,14 @@ interface SkippingScan {
 }
 
 export class ReadSet {
-  /** The statement that further reads are attributed to. */
-  statement: object | undefined;
+  #statement: object | undefined;
   #spans: Read[] = [];
+  /**
+   * Batches of point reads that are not in `#spans` yet. A query that is a whole transaction seldom uses its read set,
+   * and then never pays for adding them. Everything that counts or returns reads must call `#addBuffered` first.
+   */
+  #buffered: { readonly keys: readonly Key[]; readonly filter: ReadFilter | undefined }[] = [];
+  #bufferedKeys = 0;
   /** The number of spans that triggers the next merge. It exceeds `SPANS_MAX` if many spans cannot be merged. */
   #mergeAbove = SPANS_MAX;
   /** A point read for each key that has one. Created once there are more than `FEW_SPANS` spans. */
@@ -81,13 +87,21 @@ export class ReadSet {
   /** The number of reads that the scans in `#skipping` have together. */
   #candidateReads = 0;
 
+  /** Attributes further reads to this statement. */
+  beginStatement(statement: object): void {
+    this.#addBuffered();
+    this.#statement = statement;
+  }
+
   /** The number of recorded reads, which serves as a mark for `dropSince`. */
   get count(): number {
+    this.#addBuffered();
     return this.#count;
   }
 
   /** Returns `count`, and keeps later reads apart from the earlier ones. */
   mark(): number {
+    this.#addBuffered();
     this.#marked = this.#spans.at(-1);
     return this.#count;
   }
@@ -121,16 +135,31 @@ export class ReadSet {
         if (read.filter === undefined || read.filter === filter) return;
       }
     }
-    const read = { start: key, end: keyAfter(key), statement: this.statement, filter };
+    const read = { start: key, end: keyAfter(key), statement: this.#statement, filter };
     this.#points?.set(key, read);
     this.#add(read);
   }
 
-  /**
-   * Adds point reads. If the read set is so large that they would be merged anyway, adds one covering span per index
-   * instead.
-   */
   addPoints(keys: readonly Key[], filter?: ReadFilter): void {
+    if (keys.length <= FEW_SPANS || filter?.candidates !== undefined) {
+      this.#addPoints(keys, filter);
+      return;
+    }
+    this.#buffered.push({ keys: keys.slice(), filter });
+    this.#bufferedKeys += keys.length;
+    if (this.#bufferedKeys > SPANS_MAX) this.#addBuffered();
+  }
+
+  #addBuffered(): void {
+    if (this.#bufferedKeys === 0) return;
+    const batches = this.#buffered;
+    this.#buffered = [];
+    this.#bufferedKeys = 0;
+    for (const { keys, filter } of batches) this.#addPoints(keys, filter);
+  }
+
+  /** If the read set is so large that the points would be merged anyway, adds one covering span per index instead. */
+  #addPoints(keys: readonly Key[], filter: ReadFilter | undefined): void {
     const isSmall = this.#count < 2 * SPANS_MAX || this.#mergedAt === 0 || keys.length <= FEW_SPANS;
     if (isSmall || filter?.candidates !== undefined) {
       for (const key of keys) this.addPoint(key, filter);
@@ -178,7 +207,7 @@ export class ReadSet {
     if (filter?.candidates !== undefined && this.#addCandidates(span, filter)) return;
     const last = this.#spans.at(-1);
     // A scan's next batch starts where the previous one ended, so extend that span.
-    const { statement } = this;
+    const statement = this.#statement;
     const isNext =
       last?.end === span.start && last.statement === statement && last !== this.#marked;
     if (isNext && last.filter === filter && isRange(last)) {
@@ -192,10 +221,10 @@ export class ReadSet {
   #addCandidates(span: Span, filter: ReadFilter): boolean {
     const candidates = must(filter.candidates);
     const known = this.#skipping?.get(candidates);
-    if (known !== undefined) known.isResumed ||= known.statement !== this.statement;
+    if (known !== undefined) known.isResumed ||= known.statement !== this.#statement;
     else {
       if (this.#candidateReads >= CANDIDATE_READS_MAX) return false;
-      const scan = { at: this.#count++, isResumed: false, statement: this.statement };
+      const scan = { at: this.#count++, isResumed: false, statement: this.#statement };
       (this.#skipping ??= new Map()).set(candidates, scan);
     }
     const { size } = candidates;
@@ -212,6 +241,7 @@ export class ReadSet {
 
   /** Makes the reads after the mark `count` depend on their whole spans. */
   dropFiltersSince(count: number): void {
+    this.#addBuffered();
     const scans = this.#skippingSince(count);
     for (const [candidates, { at, isResumed }] of this.#skipping ?? []) {
       if (at >= count || isResumed) candidates.dropFilters();
@@ -225,6 +255,7 @@ export class ReadSet {
    * after the mark. That is safe, because extra reads can only cause false conflicts.
    */
   dropSince(count: number, within?: Span): void {
+    this.#addBuffered();
     if (count < this.#mergedAt) return;
     const scans = this.#skippingSince(count);
     const keep = this.#spans.length - (this.#count - count - scans.length);
@@ -268,6 +299,7 @@ export class ReadSet {
   }
 
   #all(): readonly (FilteredRead & Pick<Read, 'statement'>)[] {
+    this.#addBuffered();
     if (this.#skipping === undefined) return this.#spans;
     const more = [...this.#skipping].flatMap(([candidates, { statement }]) =>
       candidates.toValidate().map(({ start, end, filter }) => ({ start, end, statement, filter })),
@@ -289,14 +321,14 @@ export class ReadSet {
   }
 
   #push(start: Key, end: Key): void {
-    this.#add({ start, end, statement: this.statement, filter: undefined });
+    this.#add({ start, end, statement: this.#statement, filter: undefined });
   }
 
   #add(read: Read): void {
     this.#spans.push(read);
     this.#count++;
     if (this.#spans.length > FEW_SPANS && this.#points === undefined) {
-      const points = this.#spans.filter((span) => span.end === keyAfter(span.start));
+      const points = this.#spans.filter(isPoint);
       this.#points = new Map(points.map((span) => [span.start, span]));
     }
     const checks = this.#existenceChecks.size;
@@ -324,7 +356,7 @@ export class ReadSet {
 
 /** Returns whether a read is a scanned span, and neither a point read nor an existence check. */
 function isRange(read: Span): boolean {
-  return !isExistenceCheck(read) && read.end !== keyAfter(read.start);
+  return !isExistenceCheck(read) && !isPoint(read);
 }
 
 /**

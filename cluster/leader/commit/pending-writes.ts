@@ -12,7 +12,13 @@ import { ChurnMap } from '../../../base/collections/churn-map.ts';
 import type { AttemptId, TxnId } from '../../../base/ids.ts';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import type { Key, Span } from '../../../base/span.ts';
-import { isExistenceCheck, keyAfter, readTouches, spansOverlap } from '../../../base/span.ts';
+import {
+  isExistenceCheck,
+  isPoint,
+  keyAfter,
+  readTouches,
+  spansOverlap,
+} from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import { TS_MAX } from '../../../base/timestamp.ts';
 import type { Write } from '../../protocol/requests.ts';
@@ -291,10 +297,6 @@ export function deletesOf(writes: readonly Write[]): readonly Key[] {
 const NO_KEYS: readonly Key[] = [];
 const NO_WRITES: readonly Write[] = [];
 const NO_HOLDERS: readonly PendingCommit[] = [];
-
-function isPoint(span: Span): boolean {
-  return span.end.length === span.start.length + 1 && span.end === keyAfter(span.start);
-}
 
 function writeOf(writes: readonly Write[], key: Key): Write | undefined {
   let low = 0;

@@ -10,6 +10,7 @@
  * All methods are synchronous. A change invalidates every `TableCursor`, so a cursor must not be kept across an await.
  */
 import type { Key, Span } from '../../../base/span.ts';
+import { isPoint } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import { ChunkWrites, chunkSpan } from '../../codec/write-chunk.ts';
 import type { BulkPart } from './bulk-rows.ts';
@@ -286,10 +287,4 @@ export class Memtable {
     if (this.#bulk.count === 0) return entries;
     return new MergedCursor(entries, this.#bulk.cursorBelow(end), true);
   }
-}
-
-/** Returns whether the span contains only its start key. */
-export function isPoint(span: Span): boolean {
-  const { start, end } = span;
-  return end.length === start.length + 1 && end.endsWith('\0') && end.startsWith(start);
 }

@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { ReadSet } from '../../../../cluster/gateway/reads/read-set.ts';
 import type { Key } from '../../../../base/span.ts';
 import { keyAfter, spanContains } from '../../../../base/span.ts';
+import type { ReadFilter } from '../../../../base/kv/read-filter.ts';
 import { CATALOG_SPAN, indexPrefix } from '../../../../base/kv/keyspace.ts';
 
 const keyOf = (n: number, table = 1): Key =>
@@ -54,13 +55,47 @@ describe('the read set', () => {
   it('names the statement that first read a key', () => {
     const reads = new ReadSet();
     const [first, second] = [{}, {}];
-    reads.statement = first;
+    reads.beginStatement(first);
     reads.addSpan({ start: keyOf(1), end: keyOf(5) });
-    reads.statement = second;
+    reads.beginStatement(second);
     reads.addSpan({ start: keyOf(5), end: keyOf(9) });
     reads.addPoint(keyOf(2));
     expect(reads.conflictAt(keyOf(2)).statement).toBe(first);
     expect(reads.conflictAt(keyOf(5)).statement).toBe(second);
+  });
+
+  describe('with a batch of point reads', () => {
+    const batch = Array.from({ length: 40 }, (_, n) => keyOf(2 * n));
+    const withBatch = (filter?: ReadFilter): ReadSet => {
+      const reads = new ReadSet();
+      reads.addPoints(batch, filter);
+      return reads;
+    };
+
+    it('counts and covers its keys at once', () => {
+      expect(withBatch().count).toBe(40);
+      expect([2, 3].map((n) => withBatch().has(keyOf(n)))).toEqual([true, false]);
+    });
+
+    it('drops it only if it follows the mark', () => {
+      const reads = withBatch();
+      const mark = reads.mark();
+      reads.addPoints(batch.map(keyAfter));
+      reads.dropSince(mark);
+      expect(reads.spans().map(({ start }) => start)).toEqual(batch);
+    });
+
+    it('drops its filter', () => {
+      const reads = withBatch({ encode: () => undefined, forReservation: () => undefined });
+      reads.dropFiltersSince(0);
+      expect(reads.spans().filter(({ filter }) => filter !== undefined)).toEqual([]);
+    });
+
+    it('attributes it to its own statement', () => {
+      const reads = withBatch();
+      reads.beginStatement({});
+      expect(reads.conflictAt(keyOf(2)).statement).toBeUndefined();
+    });
   });
 
   it('deduplicates points at any size, and rolls back to a mark', () => {

@@ -2,12 +2,12 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { makeAttemptId, nodeId } from '../../../../base/ids.ts';
 import type { Key } from '../../../../base/span.ts';
-import { KEY_MAX, KEY_MIN, keyAfter, pointSpan } from '../../../../base/span.ts';
+import { KEY_MAX, KEY_MIN, isPoint, keyAfter, pointSpan } from '../../../../base/span.ts';
 import type { Timestamp } from '../../../../base/timestamp.ts';
 import { TS_ZERO } from '../../../../base/timestamp.ts';
 import { encodeChunk } from '../../../../storage/codec/write-chunk.ts';
 import type { TableCursor } from '../../../../storage/mvcc/memtable/entry-blocks.ts';
-import { isPoint, Memtable } from '../../../../storage/mvcc/memtable/memtable.ts';
+import { Memtable } from '../../../../storage/mvcc/memtable/memtable.ts';
 
 const ALL = { start: KEY_MIN, end: KEY_MAX };
 
@@ -146,6 +146,22 @@ describe('Memtable', () => {
     expect(isPoint(pointSpan('a' as Key))).toBe(true);
     expect(isPoint({ start: 'a' as Key, end: 'b\0' as Key })).toBe(false);
     expect(isPoint({ start: 'a' as Key, end: keyAfter(keyAfter('a' as Key)) })).toBe(false);
+  });
+
+  it('finds newer versions while its blocks and sections split between scans', () => {
+    const table = new Memtable(TS_ZERO);
+    const written: Key[] = [];
+    for (let i = 0; i < 24_000; i++) {
+      const key = name((i * 7919) % 24_000);
+      table.put(key, null, id(written.push(key)), false);
+      if (i % 16 > 0) continue;
+      const afterTs = Math.max(0, written.length - 1 - (i % 5));
+      const span = { start: name(i % 9000), end: name(24_000 - (i % 7000)) };
+      const newer = written.slice(afterTs).filter((each) => each >= span.start && each < span.end);
+      expect(table.firstNewer(span, afterTs as Timestamp)).toBe(newer.sort()[0]);
+      expect(table.lastNewer(span, afterTs as Timestamp)).toBe(newer.at(-1));
+    }
+    expect(keysOf(table.cursorFrom(KEY_MIN))).toEqual(written.sort());
   });
 
   it('keeps parts of large transactions packed among its entries until their span is removed', () => {
