@@ -1,5 +1,6 @@
 /** Tests scans of a table with many ranges, whose leaders are spread over three nodes. */
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
+import { TxnCursor } from '../../cluster/gateway/reads/txn-cursor.ts';
 import { CALM_LINKS } from '../../src/app/sim/switch.ts';
 import type { Client } from './setting.ts';
 import { Setting } from './setting.ts';
@@ -54,6 +55,36 @@ describe('a scan of many ranges', () => {
       'COMMIT',
       'SELECT 1 4 1314',
     ]);
+  });
+
+  it('reads many entries of a secondary index packed, with own and later writes', async () => {
+    const at = await Setting.start(3);
+    const client = await at.world.settle(at.connect(at.others[0]));
+    const packed = vi.spyOn(TxnCursor.prototype, 'nextPacked');
+    await at.all(client, [
+      'CREATE TABLE t (k text PRIMARY KEY, a int, b int, v int)',
+      'CREATE INDEX ON t (a)',
+      'CREATE INDEX ON t (b) INCLUDE (a)',
+      `INSERT INTO t SELECT repeat('k', CASE WHEN i < 20 THEN 240 + i ELSE 1 END) || i, i / 100, i / 100, i
+       FROM generate_series(0, 1999) i`,
+    ]);
+    for (const column of ['a', 'b']) {
+      const byIndex = `SELECT count(*), sum(v) FROM t WHERE ${column} = 0`;
+      const changes = [
+        'BEGIN',
+        `DELETE FROM t WHERE k = (SELECT max(k) FROM t WHERE a + 0 = 0)`,
+        `INSERT INTO t VALUES ('${column}', 0, 0, 5000)`,
+        'COMMIT',
+      ];
+      await at.all(client, [byIndex]);
+      for (const change of changes) {
+        const [, expected] = await at.all(client, [change, `${byIndex} * v`]);
+        packed.mockClear();
+        expect(await at.all(client, [byIndex])).toEqual([expected]);
+        expect(packed).toHaveBeenCalled();
+      }
+    }
+    packed.mockRestore();
   });
 
   it('reads columns from row pages that were built before a split', async () => {

@@ -5,7 +5,6 @@ import { KvError } from '../../../base/kv/kv-errors.ts';
 import { LongWork } from '../../../base/long-work.ts';
 import { run, wait, type Steps } from '../../../base/steps.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
-import { IndexCodec } from '../../exec/tables/table-codec.ts';
 import { BatchedGets, type StorePosition } from './batched-gets.ts';
 import { Compacted, KeyError } from './key-errors.ts';
 import { isTooOld, type KeyHistory } from './key-history.ts';
@@ -143,7 +142,7 @@ export class KeyReads {
       const size = new ResponseSize(memory);
       for (let rows; (rows = yield* view.nextBatch(cursor));) {
         for (const entry of rows) {
-          const key = tables.keyOf(tables.keys.keyOfPieces(IndexCodec.primaryPieces(entry)));
+          const key = tables.keyOf(tables.keys.keyOfEntry(entry));
           size.add({ key, value: entry.value });
           keys.push(key);
         }

@@ -7,7 +7,6 @@ import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import { wait, type Steps } from '../../../base/steps.ts';
-import { IndexCodec } from '../../exec/tables/table-codec.ts';
 import type { KeyTables } from './key-tables.ts';
 import type { RowTxn } from '../../../base/kv/row-programs.ts';
 
@@ -60,8 +59,7 @@ export function* deleteKeysWithoutRevision(
   try {
     for (let rows = yield* wait(cursor.next()); rows; rows = yield* wait(cursor.next())) {
       hasKeys = true;
-      for (const entry of rows)
-        yield* tables.delete(txn, tables.keys.keyOfPieces(IndexCodec.primaryPieces(entry)), lease);
+      for (const entry of rows) yield* tables.delete(txn, tables.keys.keyOfEntry(entry), lease);
     }
   } finally {
     cursor.close();

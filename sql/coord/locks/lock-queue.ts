@@ -12,7 +12,7 @@ import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import { wait, type Steps } from '../../../base/steps.ts';
 import type { RolePrivileges } from '../../catalog/roles/role-privileges.ts';
 import type { TableCodec } from '../../exec/tables/table-codec.ts';
-import { IndexCodec, indexSpan, keyColumnsOf } from '../../exec/tables/table-codec.ts';
+import { type IndexCodec, indexSpan, keyColumnsOf } from '../../exec/tables/table-codec.ts';
 import type { Row } from '../../types/datum.ts';
 import { leaseDenied, leaseEnded, liveLease, mayUse } from '../leases/lease-rows.ts';
 import { usableLease } from '../leases/lease-rows.ts';
@@ -247,7 +247,7 @@ function* readIndexed(
   entries: readonly KvRow[],
   claims: Claim[],
 ): Steps<void> {
-  const keys = entries.map((entry) => table.keyOfPieces(IndexCodec.primaryPieces(entry)));
+  const keys = entries.map((entry) => table.keyOfEntry(entry));
   const values = yield* wait(txn.getMany(keys, table.fence));
   for (const [i, key] of keys.entries())
     claims.push(readClaim(table, { key, value: must(values[i]) }));

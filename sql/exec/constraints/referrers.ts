@@ -19,7 +19,7 @@ import { ForeignKeyLink } from './foreign-key-link.ts';
 import { KeyMap } from '../key-map.ts';
 import { MemoryBudget, datumBytes, rowBytes } from '../memory-budget.ts';
 import type { EventContext } from './referential-work.ts';
-import { IndexCodec, codecOf } from '../tables/table-codec.ts';
+import { codecOf } from '../tables/table-codec.ts';
 import { must } from '../../../base/assert.ts';
 import { partitionFor } from '../tables/partition-routes.ts';
 
@@ -277,7 +277,7 @@ export class Referrers {
     { filter }: ScanOptions,
   ): Steps<KvRow[]> {
     const codec = codecOf(from);
-    const keys = entries.map((entry) => codec.keyOfPieces(IndexCodec.primaryPieces(entry)));
+    const keys = entries.map((entry) => codec.keyOfEntry(entry));
     const values = yield* wait(this.#context.ports.txn.getMany(keys, codec.fence, filter));
     return keys.flatMap((key, i) => {
       const value = values[i];

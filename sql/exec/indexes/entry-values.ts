@@ -6,6 +6,9 @@
  * - With INCLUDE: the byte 0xff (no piece starts with it), the length of the pieces in four bytes, the pieces, and the
  *   INCLUDE columns in the row value format.
  */
+import { copyBytes } from '../../../base/bytes.ts';
+import { ROW_END } from '../../../base/kv/keyspace.ts';
+import type { Key } from '../../../base/span.ts';
 import type { ColumnDescriptor } from '../../catalog/descriptors.ts';
 import { compileRowDecoder, compileRowEncoder } from '../../rowcodec/row-value.ts';
 import type { ValueColumn } from '../../rowcodec/row-value.ts';
@@ -35,6 +38,21 @@ export function entryValueEncoder(
 export function piecesIn(bytes: Buffer, start = 0, end = bytes.length): string {
   if (bytes[start] !== WITH_COLUMNS) return bytes.latin1Slice(start, end);
   return bytes.latin1Slice(start + HEAD_BYTES, endOfPieces(bytes, start));
+}
+
+const rowKey = Buffer.alloc(256);
+
+/**
+ * Returns the key of the row that the entry value between `start` and `end` points to. A short key is built as a flat
+ * string, because V8 would have to copy a concatenation before it could compare or hash it.
+ */
+export function rowKeyIn(prefix: Key, bytes: Buffer, start: number, end: number): Key {
+  if (bytes[start] === WITH_COLUMNS || prefix.length + end - start >= rowKey.length)
+    return (prefix + piecesIn(bytes, start, end) + ROW_END) as Key;
+  for (let i = 0; i < prefix.length; i++) rowKey[i] = prefix.charCodeAt(i);
+  const last = copyBytes(bytes, start, end, rowKey, prefix.length);
+  rowKey[last] = ROW_END.charCodeAt(0);
+  return rowKey.latin1Slice(0, last + 1) as Key;
 }
 
 /** Returns a decoder that writes each INCLUDE column to its slot of `out`. Columns with a negative slot are skipped. */

@@ -13,7 +13,7 @@ import type { ExecPorts } from '../operator.ts';
 import { Yielder } from '../operator.ts';
 import { eachPart } from '../tables/packed-parts.ts';
 import type { IndexEntry } from '../tables/table-codec.ts';
-import { IndexCodec, codecOf } from '../tables/table-codec.ts';
+import { type IndexCodec, codecOf } from '../tables/table-codec.ts';
 import { emptyRow } from '../tables/table-writer.ts';
 
 export interface EntryPorts extends ExecPorts {
@@ -111,7 +111,7 @@ function* duplicate(
   format: DetailContext,
 ): Steps<SqlError> {
   const codec = codecOf(table);
-  const key = codec.keyOfPieces(IndexCodec.primaryPieces(entry));
+  const key = codec.keyOfEntry(entry);
   const value = must(yield* wait(reads.get(key, codec.fence)));
   return uniqueIndexBuildFailure(table, index, codec.readRow({ key, value }), format);
 }

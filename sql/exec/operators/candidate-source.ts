@@ -6,7 +6,6 @@ import { attempt } from '../../../base/kv/read-filter.ts';
 import { thenMaybe } from '../../../base/maybe-promise.ts';
 import { pointSpan } from '../../../base/span.ts';
 import type { TableCodec } from '../tables/table-codec.ts';
-import { IndexCodec } from '../tables/table-codec.ts';
 import type { RowSource } from './scan-operators.ts';
 
 export function candidateSource(
@@ -28,7 +27,7 @@ export function candidateSource(
     noteEntries: (entries) => {
       if (entries[0]?.key.startsWith(codec.prefix) !== false) return;
       for (const entry of entries) {
-        const row = attempt(() => codec.keyOfPieces(IndexCodec.primaryPieces(entry)));
+        const row = attempt(() => codec.keyOfEntry(entry));
         if (row !== undefined) candidates.noteEntry(row, entry.key);
       }
     },

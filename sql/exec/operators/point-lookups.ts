@@ -11,7 +11,6 @@ import type { ReadFilter } from '../../../base/kv/read-filter.ts';
 import { internalError } from '../../errors/sql-error.ts';
 import type { Datum } from '../../types/datum.ts';
 import type { Predicate } from '../../compile/row-env.ts';
-import { IndexCodec } from '../tables/table-codec.ts';
 import type { RowSource, ScanSpec } from './scan-operators.ts';
 import { decodeRow } from './scan-operators.ts';
 import { noteFetchedRows } from './key-chunks.ts';
@@ -40,9 +39,7 @@ export function* fetchPoints(
     noteFetchedRows(codec, entries.values());
     return found;
   }
-  const primary = found.map((each) =>
-    each.map((entry) => codec.keyOfPieces(IndexCodec.primaryPieces(entry))),
-  );
+  const primary = found.map((each) => each.map((entry) => codec.keyOfEntry(entry)));
   const rows = yield* fetchDistinct(primary, source, spec, filter);
   noteFetchedRows(codec, rows.values());
   return primary.map((each) =>

@@ -25,7 +25,6 @@ import type { Batch, ExecPorts, Operator, Visit } from '../operator.ts';
 import type { Predicate } from '../../compile/row-env.ts';
 import { Yielder } from '../operator.ts';
 import type { RowReader, TableCodec } from '../tables/table-codec.ts';
-import { IndexCodec } from '../tables/table-codec.ts';
 import type { RowKeySet } from '../spill/row-key-set.ts';
 import type { ScanColumns } from '../vectors/scan-columns.ts';
 import type { Narrow } from '../vectors/selection.ts';
@@ -103,6 +102,8 @@ export interface ScanLength {
 
 /** A span that is expected to have at least this many rows is read in packed form from the start. */
 const PACKED_ROWS_MIN = 256;
+/** A secondary index is read in packed form from fewer entries on, because only their values are needed. */
+const PACKED_ENTRIES_MIN = 64;
 const ENTRIES_AT_ONCE = 500;
 
 export class ScanOperator implements Operator {
@@ -113,13 +114,15 @@ export class ScanOperator implements Operator {
   #access: ScanAccess | undefined;
   #nextSpan = 0;
   #nextEntry = 0;
-  /** Entries of a secondary index whose rows are still to be fetched. */
-  #unfetched: readonly KvRow[] | undefined;
+  /** The keys of the rows that entries of a secondary index point to, and that are still to be fetched. */
+  #unfetched: readonly Key[] | undefined;
   /** The snapshot at which those entries were read. */
   #entriesTs: KvTxn['snapshotTs'];
   #cursor: KvCursor | undefined;
   /** Whether to read the rest of the current span in packed form, because it may have many rows. */
   #isLong = false;
+  /** Whether to read the rest of the current span of a secondary index in packed form. */
+  #hasManyEntries = false;
   /** Packed rows that have been read. Those from `#nextPart` on are still to be processed. */
   #parts: readonly PackedPart[] = [];
   #nextPart = 0;
@@ -220,14 +223,32 @@ export class ScanOperator implements Operator {
   }
 
   *#nextRows(): Steps<readonly KvRow[] | undefined> {
-    const entries = this.#unfetched ?? (this.#isDone ? undefined : yield* this.#entries());
-    if (entries === undefined) return undefined;
-    if (this.#unfetched === undefined) this.#input.source.noteEntries?.(entries);
-    if (this.#spec.isPrimary) return entries;
+    if (this.#spec.isPrimary) {
+      const rows = this.#isDone ? undefined : yield* this.#entries();
+      if (rows !== undefined) this.#input.source.noteEntries?.(rows);
+      return rows;
+    }
+    const keys = this.#unfetched ?? (this.#isDone ? undefined : yield* this.#nextKeys());
+    if (keys === undefined) return undefined;
     if (this.#unfetched === undefined) this.#entriesTs = this.#input.txn?.snapshotTs;
-    const count = keysPerRequest(this.#spec.codec, entries.length);
-    this.#unfetched = entries.length > count ? entries.slice(count) : undefined;
-    return yield* this.#rowsOf(entries.length > count ? entries.slice(0, count) : entries);
+    const count = keysPerRequest(this.#spec.codec, keys.length);
+    this.#unfetched = keys.length > count ? keys.slice(count) : undefined;
+    return yield* this.#rowsOf(keys.length > count ? keys.slice(0, count) : keys);
+  }
+
+  /** Reads the next entries of a secondary index, and returns the keys of their rows. */
+  *#nextKeys(): Steps<readonly Key[] | undefined> {
+    const { codec } = this.#spec;
+    const parts = this.#hasManyEntries ? yield* wait(this.#cursor?.nextPacked?.()) : undefined;
+    if (parts !== undefined) {
+      const keys = codec.keysOfEntries(parts);
+      this.#spanRows += keys.length;
+      return keys;
+    }
+    this.#hasManyEntries = false;
+    const entries = yield* this.#entries();
+    if (entries !== undefined) this.#input.source.noteEntries?.(entries);
+    return entries?.map((entry) => codec.keyOfEntry(entry));
   }
 
   *#entries(): Steps<readonly KvRow[] | undefined> {
@@ -273,6 +294,9 @@ export class ScanOperator implements Operator {
     const { source, limit, predicate, length, filter, expectedRows } = this.#input;
     const isBounded = predicate === undefined && limit < Infinity;
     const mayPack = this.#spec.isPrimary && !isReverse && !isBounded;
+    const readsAll = limit === Infinity && expectedRows === undefined;
+    const mayPackEntries =
+      !this.#spec.isPrimary && !isReverse && readsAll && source.noteEntries === undefined;
     const isShort = expectedRows !== undefined && expectedRows < PACKED_ROWS_MIN;
     for (;;) {
       if (this.#cursor === undefined) {
@@ -289,7 +313,8 @@ export class ScanOperator implements Operator {
         this.#cursor = source.scan(span, codec.fence, options);
         this.#spanRows = 0;
         this.#isLong = mayPack && !isShort && (length?.rows ?? 0) >= PACKED_ROWS_MIN;
-        if (this.#isLong) return [];
+        this.#hasManyEntries = mayPackEntries && (length?.rows ?? 0) >= PACKED_ENTRIES_MIN;
+        if (this.#isLong || this.#hasManyEntries) return [];
       }
       const rows = yield* wait(this.#cursor.next());
       this.#spanRows += rows?.length ?? 0;
@@ -303,10 +328,9 @@ export class ScanOperator implements Operator {
   }
 
   /** Fetches the table rows that secondary index entries point to. */
-  *#rowsOf(entries: readonly KvRow[]): Steps<readonly KvRow[]> {
+  *#rowsOf(keys: readonly Key[]): Steps<readonly KvRow[]> {
     const { codec } = this.#spec;
-    if (entries.length === 0) return entries;
-    const keys = entries.map((entry) => codec.keyOfPieces(IndexCodec.primaryPieces(entry)));
+    if (keys.length === 0) return [];
     const values = yield* wait(this.#input.source.getMany(keys, codec.fence, this.#input.filter));
     const rows = presentRows(keys, values);
     // A queue claim advances the snapshot without validating its scan, so a candidate may be gone by now.

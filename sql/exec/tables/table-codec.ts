@@ -40,7 +40,7 @@ import type { Datum, Row } from '../../types/datum.ts';
 import { invertedKeysOf } from '../indexes/inverted-keys.ts';
 import { generatorOf } from '../../compile/generated-values.ts';
 import { asBuffer } from '../../../base/bytes.ts';
-import { entryValueEncoder, piecesIn } from '../indexes/entry-values.ts';
+import { entryValueEncoder, piecesIn, rowKeyIn } from '../indexes/entry-values.ts';
 import { requireHeap } from '../../errors/out-of-memory.ts';
 
 export interface IndexEntry {
@@ -135,6 +135,22 @@ export class TableCodec {
 
   keyOfPieces(pieces: string): Key {
     return (this.prefix + pieces + ROW_END) as Key;
+  }
+
+  /** Returns the key of the row that a secondary index entry points to. */
+  keyOfEntry({ value }: Pick<KvRow, 'value'>): Key {
+    return rowKeyIn(this.prefix, asBuffer(value), 0, value.length);
+  }
+
+  /** Like `keyOfEntry`, for each of the packed entries. */
+  keysOfEntries(parts: readonly PackedPart[]): Key[] {
+    const keys: Key[] = [];
+    for (const { rows, from, to } of parts) {
+      const { values, valueStarts } = rows;
+      for (let at = from; at < to; at++)
+        keys.push(rowKeyIn(this.prefix, values, valueStarts[at] ?? 0, valueStarts[at + 1] ?? 0));
+    }
+    return keys;
   }
 
   /** Extracts the encoded primary key columns from a key of the primary index. */

@@ -135,7 +135,7 @@ export class RowSearch {
     if (areRows) this.#match(leaf, entries);
     else {
       const { codec } = leaf;
-      const keys = entries.map((entry) => codec.keyOfPieces(IndexCodec.primaryPieces(entry)));
+      const keys = entries.map((entry) => codec.keyOfEntry(entry));
       const values = yield* wait(this.#ports.txn.getMany(keys, codec.fence));
       this.#match(
         leaf,
