@@ -33,7 +33,10 @@ interface Run {
   readonly level: number;
 }
 
-const TOP_ROWS_MIN = 1000;
+/** Up to this limit, a top-N sort copies only the rows that it keeps, and does not yield while it sorts them. */
+const SMALL_LIMIT_MAX = 500;
+/** A top-N sort collects at least this many rows before it drops any. */
+const TOP_ROWS_MIN = 64;
 /**
  * This many runs of one level are merged into one run of the next. Each run needs a file, and a block of memory while
  * it is read.
@@ -84,7 +87,7 @@ export class SortOperator implements Operator {
 
   *#sort(): Steps<Operator> {
     const yielder = this.#yielder;
-    yield* this.#limit * 2 <= TOP_ROWS_MIN ? this.#takeFew() : this.#takeMany();
+    yield* this.#limit <= SMALL_LIMIT_MAX ? this.#takeFew() : this.#takeMany();
     yield* yielder.through(this.#sortEntries());
     const rows = new Array<Row>(this.#entries.length);
     yield* yielder.each(this.#entries, ({ row }, i) => (rows[i] = row));
