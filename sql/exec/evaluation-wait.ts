@@ -13,8 +13,16 @@ import type { CallTarget } from '../functions/eval-context.ts';
 import type { CallOutcome } from '../functions/offloaded-call.ts';
 import type { Datum, Row } from '../types/datum.ts';
 
-export class EvaluationWait extends Error {
+/**
+ * An error that never runs the constructor of `Error`. That would walk the stack even with a `stackTraceLimit` of 0,
+ * which costs more than the rest of a short wait.
+ */
+const StacklessError = function () {} as unknown as new () => Error;
+StacklessError.prototype = Error.prototype;
+
+export class EvaluationWait extends StacklessError {
   override readonly name = 'EvaluationWait';
+  override readonly message = 'expression evaluation is suspended until a result is available';
   /**
    * Does the work that the evaluation waits for. `rows` is a prefetch hint: the number of similar evaluations that are
    * certain to run, including this one, or undefined if unknown.
@@ -22,11 +30,7 @@ export class EvaluationWait extends Error {
   readonly resolve: (rows: number | undefined) => Steps<void>;
 
   constructor(resolve: (rows: number | undefined) => Steps<void>) {
-    // Skip the stack trace. It is never read, and capturing it costs more than the rest of a short wait.
-    const { stackTraceLimit } = Error;
-    Error.stackTraceLimit = 0;
-    super('expression evaluation is suspended until a result is available');
-    Error.stackTraceLimit = stackTraceLimit;
+    super();
     this.resolve = resolve;
   }
 }

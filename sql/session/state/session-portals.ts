@@ -113,8 +113,13 @@ export class SessionPortals {
   /** Adds a portal. An unnamed portal replaces the previous one. */
   add(portal: Portal): void {
     const { name } = portal;
-    if (name === '') this.close('');
-    this.checkNew(name);
+    // Overwriting the entry is much cheaper than deleting it first, which makes the map allocate a new table.
+    const replaced = name === '' ? this.#byName.get('') : undefined;
+    if (replaced === undefined) this.checkNew(name);
+    else {
+      replaced.close();
+      this.#numbers.delete(replaced);
+    }
     if (name !== '') this.#memory.takeOrThrow(bytesOf(portal), 'a cursor');
     this.#byName.set(name, portal);
     if (portal.declared !== undefined) this.#numbers.set(portal, ++this.#last);

@@ -297,7 +297,9 @@ export class FrontendDecoder {
     const at = this.#offset;
     const end = at + bytes.length;
     if (this.#partsWanted > 0 || end > this.#buffer.length) return false;
-    return this.#buffer.compare(bytes, 0, bytes.length, at, end) === 0;
+    // Every Bind gets here, and for so few bytes a loop is much faster than `Buffer.compare`.
+    for (let i = 0; i < bytes.length; i++) if (this.#buffer[at + i] !== bytes[i]) return false;
+    return true;
   }
 
   /**
