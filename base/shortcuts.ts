@@ -4,7 +4,7 @@
  * cluster need not agree.
  */
 export const SHORTCUTS = [
-  /** One round takes the snapshot, and lets the gateway's replicas serve the reads (TXN-29 to TXN-31). */
+  /** One round takes the snapshot, and lets the gateway's replicas serve the reads (TXN-29 to TXN-31, TXN-39). */
   'opening-round',
   /** A gateway with a replica learns of a commit before the leader does (TXN-32). */
   'early-reply',
@@ -26,13 +26,13 @@ export const SHORTCUTS = [
   'read-leases',
   /** An autocommit statement leaves its uniqueness and foreign key checks to its commit (TXN-35, TXN-36). */
   'presumed-checks',
-  /** A transaction block borrows the sequences that it will probably use (TXN-37). */
+  /** A transaction borrows the sequences that it will probably use (TXN-37). */
   'sequence-loans',
   /** Writers skip the range of a partitioned table that this node has created (RANGE-7, RANGE-8). */
   'partition-fences',
   /** Placement brings together the leaders of ranges that commit together, and moves leaders to their gateways. */
   'gathered-leaders',
-  /** A write to an uncontended table does not wait for the reply to its lock request (TXN-34). */
+  /** A write to an uncontended table does not wait for its lock or its reservation (TXN-34, TXN-40). */
   'optimistic-locks',
   /** A follower that has just acknowledged a message gets no heartbeat, and an idle one gets every second one. */
   'skipped-heartbeats',

@@ -109,6 +109,11 @@ export function locksOptimistically(table: TableRecord, nowMs: number): boolean 
   return table.freeOverlaps >= FREE_OVERLAPS_MIN || !has(table, 'overlap', nowMs);
 }
 
+/** Returns whether a read of the table may continue before its reservation is granted (TXN-40). */
+export function reservesOptimistically(table: TableRecord, nowMs: number): boolean {
+  return !has(table, 'overlap', nowMs) && locksOptimistically(table, nowMs);
+}
+
 export function needsLockWaits(table: TableRecord, nowMs: number): boolean {
   return (
     nowMs < table.deferredUntilMs ||

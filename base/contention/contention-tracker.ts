@@ -25,6 +25,7 @@ import {
   locksOptimistically,
   needsLockWaits,
   policyOf,
+  reservesOptimistically,
   withOutcome,
 } from './contention-policy.ts';
 import type { Mechanism } from './mechanisms.ts';
@@ -102,10 +103,12 @@ export class ContentionTracker {
   onEvidence: (sites: readonly ReadSite[]) => unknown = () => undefined;
   /** Called when this node has learned something that is worth storing. */
   onLearned: () => void = () => undefined;
-  /** The number of this node's open transactions that have locked rows in order to write them. */
+  /** The number of this node's open transactions that lock or reserve rows in order to write them. */
   openWriters = 0;
   /** How many replies that took a snapshot have reported such a transaction on another node. */
   remoteWriterSightings = 0;
+  /** The Unix time in milliseconds at which another node last announced such a transaction (TXN-40). */
+  announcedMs = 0;
   readonly #env: TrackerEnv;
   readonly #settings: ContentionSettings;
   readonly #tables = new LruCache<number, Table>(SITES_MAX);
@@ -143,6 +146,22 @@ export class ContentionTracker {
     if (this.isOff('lock-history')) return true;
     const table = this.#tables.get(tableId);
     return table !== undefined && locksOptimistically(table, this.#env.clock.wallMs());
+  }
+
+  reservesOptimistically(tableId: number): boolean {
+    if (this.isOff('lock-history')) return true;
+    const table = this.#tables.get(tableId);
+    return table !== undefined && reservesOptimistically(table, this.#env.clock.wallMs());
+  }
+
+  /** Returns whether there is no sign that the table's transactions wait for each other. */
+  isUncontended(tableId: number): boolean {
+    const table = this.#tables.get(tableId);
+    return table === undefined || !needsLockWaits(table, this.#env.clock.wallMs());
+  }
+
+  noteAnnouncement(): void {
+    this.announcedMs = this.#env.clock.wallMs();
   }
 
   /**

@@ -134,6 +134,8 @@ export interface LockOptions {
    * the snapshot's values before the lock is granted (TXN-34).
    */
   readonly isImplicit?: boolean | undefined;
+  /** Set if the caller has already read the rows at the snapshot. The returned values may then be missing. */
+  readonly ignoresValues?: boolean | undefined;
   /**
    * Extra keys to read along with the locked rows, without locking them. Their values follow the locked rows in the
    * result.
@@ -252,6 +254,8 @@ export interface BeginOptions {
   readonly mayPresume?: boolean | undefined;
   /** Tells whether a conflict would now lead to a retry or a replay. Only then may locks be optimistic (TXN-34). */
   readonly mayRunAgain?: (() => boolean) | undefined;
+  /** Tells whether the client could now handle a statement's error and continue. An INSERT then waits for its keys. */
+  readonly hasSavepoints?: (() => boolean) | undefined;
 }
 
 /** Pushes a transaction's scans down to the leaders of the scanned ranges. See `scan-programs.ts`. */
@@ -479,6 +483,10 @@ export interface SessionTxn extends KvTxn {
    * `lock`. Absent in implementations that have no cluster behind them.
    */
   confirmLocks?(): MaybePromise<void>;
+  /** Whether a statement would have waited, or seen a newer row, if its lock had not been optimistic (TXN-34). */
+  readonly hasMissedLockWait?: boolean | undefined;
+  /** Whether the cluster has several ranges. Requests that only save round trips are then worth their messages. */
+  readonly hasSeveralRanges?: boolean | undefined;
   /**
    * Returns a conflict if a span that the transaction has scanned in one of the tables has changed since `ts`, and the
    * snapshot is later than that (TXN-27). Reads of single keys do not count.

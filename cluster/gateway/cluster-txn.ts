@@ -40,6 +40,7 @@ import { Backdating, isTableScan } from './commit/backdating.ts';
 import { commitDeferred, commitTxn } from './commit/commit.ts';
 import type { TxnEnd } from './contention-gate.ts';
 import { DeferredPrograms } from './programs/deferred-programs.ts';
+import type { OptimisticLocks } from './locks/optimistic-locks.ts';
 import { Grants } from './locks/grants.ts';
 import type { CommitInput } from './commit/participants.ts';
 import { ReadSet } from './reads/read-set.ts';
@@ -129,6 +130,8 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, LockingTxn {
     this.reservations?.tracker.noteLock(this.advisor, table, keys, options);
     const entering = this.snapshot.enter();
     if (isPromise(entering)) return entering.then(() => this.lock(keys, table, options));
+    if (options.prefetch !== undefined && this.snapshot.ts === undefined)
+      return this.prefetchWhile(options.prefetch, () => this.#locks.lock(keys, table, options));
     const fetching = options.prefetch && this.prefetch(options.prefetch);
     if (!isPromise(fetching)) return this.#locks.lock(keys, table, options);
     const locking = (async () => this.#locks.lock(keys, table, options))();
@@ -151,6 +154,10 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, LockingTxn {
     return this.#createdLocks?.confirmBefore([]);
   }
 
+  get hasMissedLockWait(): boolean {
+    return this.#createdLocks?.optimistic.hasFailed === true;
+  }
+
   noteLockingScan(): void {
     const { ts } = this.snapshot;
     if (ts === undefined || this.isEnded) return;
@@ -164,6 +171,10 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, LockingTxn {
     return (this.#createdLocks ??= new TxnLocks(this.services, this));
   }
 
+  protected get optimisticLocks(): OptimisticLocks {
+    return this.#locks.optimistic;
+  }
+
   get upcomingLocks(): TxnStatement['upcomingLocks'] {
     return this.deferred.isEmpty ? this.statement?.upcomingLocks : undefined;
   }
@@ -171,6 +182,10 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, LockingTxn {
   mayRunAgain(): boolean {
     // The locks that confirm refused presumptions must wait, because a retry would only presume again (TXN-35).
     return this.presumptions?.isEmpty !== false && this.#options.mayRunAgain?.() === true;
+  }
+
+  hasSavepoints(): boolean {
+    return this.#options.hasSavepoints?.() === true;
   }
 
   noteAborted(): void {

@@ -2,6 +2,7 @@
  * The reading half of a transaction at its gateway (cluster-txn.ts). All reads use the snapshot (TXN-2), which
  * txn-snapshot.ts takes. They see the transaction's own writes, join its read set, and may take reservations (TXN-22).
  */
+import { must } from '../../base/assert.ts';
 import type { Cancellation } from '../../base/cancellation.ts';
 import { cancellationOf } from '../../base/cancellation.ts';
 import type { TxnId } from '../../base/ids.ts';
@@ -9,7 +10,7 @@ import type { MaybePromise } from '../../base/maybe-promise.ts';
 import { allEnded, thenMaybe } from '../../base/maybe-promise.ts';
 import { isBroken } from '../../base/sim-hooks/mutant.ts';
 import type { Key, Span } from '../../base/span.ts';
-import { spanHasAll } from '../../base/span.ts';
+import { KEY_MAX, KEY_MIN, spanHasAll } from '../../base/span.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
 import { TS_ZERO } from '../../base/timestamp.ts';
 import type {
@@ -32,6 +33,7 @@ import type { RangeReply } from '../protocol/requests.ts';
 import { decodeVersioned } from '../protocol/versioned-values.ts';
 import type { SendOptions } from './routing/range-router.ts';
 import { DeferredPrograms } from './programs/deferred-programs.ts';
+import type { OptimisticLocks } from './locks/optimistic-locks.ts';
 import { KnownRows } from './reads/known-rows.ts';
 import { getKeys } from './reads/range-gets.ts';
 import { ReadSet } from './reads/read-set.ts';
@@ -73,7 +75,7 @@ export abstract class ReadingTxn {
   constructor(services: TxnServices, options: BeginOptions) {
     this.services = services;
     this.writes = new WriteBuffer(services.writeRoom);
-    this.#followerReads = new FollowerReads(services);
+    this.#followerReads = new FollowerReads(services, this);
     this.cancellation = cancellationOf(options.signal);
     this.deferred = new DeferredPrograms(services);
     this.snapshot = new TxnSnapshot(services, {
@@ -96,6 +98,10 @@ export abstract class ReadingTxn {
 
   get hasUsedTables(): boolean {
     return this.reads.tables.length > 0;
+  }
+
+  get hasSeveralRanges(): boolean {
+    return this.services.router.find(KEY_MIN).end !== KEY_MAX;
   }
 
   get snapshotTs(): Timestamp | undefined {
@@ -239,6 +245,45 @@ export abstract class ReadingTxn {
     return allEnded(reads).then(() => undefined, ignoreKvError);
   }
 
+  /**
+   * Like `prefetch`, for a transaction that is about to take its snapshot by calling `open`. The keys in ranges without
+   * a local replica are read in the same round trip (TXN-31).
+   */
+  protected prefetchWhile<T>(
+    keys: () => readonly FencedKey[],
+    open: () => MaybePromise<T>,
+  ): MaybePromise<T> {
+    const { router, openingRounds, self } = this.services;
+    if (!this.hasSeveralRanges || !openingRounds.isEnabled) return open();
+    const remote = keys().filter(({ key }) => !router.find(key).replicas.includes(self));
+    if (remote.length === 0 || remote.length > PREFETCHED_KEYS_MAX) return open();
+    const groups = new Map<string, { range: RangeDescriptor; table: TableFence; keys: Key[] }>();
+    for (const { key, table } of remote) {
+      const range = router.find(key);
+      const name = `${range.rangeId} ${table.tableId}`;
+      const group = groups.get(name);
+      if (group === undefined) groups.set(name, { range, table, keys: [key] });
+      else group.keys.push(key);
+    }
+    const [reads, opening] = router.together(() => {
+      const early = Array.from(groups.values(), async ({ range, table, keys: here }) => {
+        const request = { keys: here, fences: this.fences.fencesToCheck(table) };
+        const found = await this.#followerReads.getEarly(range, request, this.sendOptions());
+        return found && { ...found, table, keys: here };
+      });
+      return [allEnded(early).catch(ignoreKvError), (async () => open())()] as const;
+    });
+    return allEnded([opening, reads]).then(([result, found]) => {
+      const { ts = TS_ZERO } = this.snapshot;
+      for (const each of found ?? []) {
+        if (each === undefined || ts < each.since) continue;
+        if (ts > each.until && !isBroken('TXN-31')) continue;
+        each.keys.forEach((key, i) => this.keepRow(key, each.values[i], each.table, undefined));
+      }
+      return result;
+    });
+  }
+
   wrote(key: Key): boolean {
     return this.writes.get(key) !== undefined;
   }
@@ -340,6 +385,7 @@ export abstract class ReadingTxn {
       reads: this.#followerReads,
       cancellation: () => this.cancellation,
       live: () => this.checkActive(),
+      optimistic: () => this.optimisticLocks,
       hasWritesIn: (span) => !this.writes.isEmpty && this.writes.touches(span),
       findConflict: async (from, to) => {
         const change = await this.revalidate(this.reads.spans(), from, to);
@@ -355,6 +401,13 @@ export abstract class ReadingTxn {
   ): MaybePromise<readonly (Uint8Array | undefined)[]> {
     const known = table && this.knownRows?.find(keys, table, this.snapshot.ts);
     if (known !== undefined) return known;
+    if (
+      table !== undefined &&
+      keys.length > 1 &&
+      keys.length <= PREFETCHED_KEYS_MAX &&
+      this.hasSeveralRanges
+    )
+      return this.#valuesOfSeveral(keys, table);
     const values = this.#readKeys(keys, table, false);
     // Only statements in a block have an advisor. Reads of several keys are seldom repeated.
     const key = keys.length === 1 && this.advisor !== undefined ? keys[0] : undefined;
@@ -362,6 +415,30 @@ export abstract class ReadingTxn {
     return thenMaybe(values, (found) => {
       this.keepRow(key, found[0], table, undefined);
       return found;
+    });
+  }
+
+  /** Reads only the keys that are not known. If they lie in several ranges, they share the snapshot's round trip. */
+  #valuesOfSeveral(
+    keys: readonly Key[],
+    table: TableFence,
+  ): MaybePromise<readonly (Uint8Array | undefined)[]> {
+    const first = this.services.router.find(must(keys[0]));
+    const opening =
+      this.snapshot.ts === undefined && !spanHasAll(first, keys)
+        ? this.prefetchWhile(
+            () => keys.map((key) => ({ key, table })),
+            () => this.readTs(() => this.#followerReads.openWithoutRead(first, this.sendOptions())),
+          )
+        : undefined;
+    return thenMaybe(opening, () => {
+      const known = keys.map((key) => this.knownRows?.find([key], table, this.snapshot.ts));
+      const missing = keys.filter((_, i) => known[i] === undefined);
+      if (missing.length === keys.length) return this.#readKeys(keys, table, false);
+      return thenMaybe(this.#readKeys(missing, table, false), (values) => {
+        let next = 0;
+        return known.map((row) => (row === undefined ? values[next++] : row[0]));
+      });
     });
   }
 
@@ -407,6 +484,10 @@ export abstract class ReadingTxn {
     return this.#followerReads.open(range, request, this.sendOptions());
   }
 
+  openBesideLock(range: RangeDescriptor, isGather: boolean): Promise<Timestamp> | undefined {
+    return this.#followerReads.openBesideLock(range, isGather, this.sendOptions());
+  }
+
   /** A further opening round closes ranges above the snapshot, which could rule out a backdated commit (TXN-24). */
   protected avoidFurtherRounds(): void {
     this.#followerReads.mayJoinFurtherRounds = false;
@@ -447,6 +528,14 @@ export abstract class ReadingTxn {
     if (table !== undefined && this.fences.wroteOtherVersion(table))
       throw new ReadConflict(undefined, undefined, undefined, [table.tableId]);
   }
+
+  countAsWriter(): boolean {
+    if (this.advisor === undefined || this.isEnded) return false;
+    this.optimisticLocks.countAsWriter();
+    return true;
+  }
+
+  protected abstract get optimisticLocks(): OptimisticLocks;
 
   /** Runs the deferred programs of a table as ordinary statements (TXN-17). */
   protected abstract flush(table: TableFence | 'any' | undefined): MaybePromise<void>;

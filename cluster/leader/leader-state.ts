@@ -18,7 +18,7 @@ import { LruCache } from '../../base/lru-cache.ts';
 import type { Key } from '../../base/span.ts';
 import { spanContains } from '../../base/span.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
-import { TS_MAX } from '../../base/timestamp.ts';
+import { TS_MAX, TS_ZERO } from '../../base/timestamp.ts';
 import { LockTable } from './locks/lock-table.ts';
 import { LeaderStats } from '../placement/leader-stats.ts';
 import type { Command } from '../replica/command.ts';
@@ -101,6 +101,8 @@ export class LeaderState {
    * arriving.
    */
   lastSnapshotReadMs = Number.NEGATIVE_INFINITY;
+  /** No transaction that has held locks in the range has committed above this timestamp (TXN-39). */
+  lastCommitTs = TS_ZERO;
   readonly watch = new LeaderStats();
 
   /**
@@ -121,7 +123,8 @@ export class LeaderState {
   }
 
   /** Releases the row locks and the reservations of a transaction that has ended. */
-  release(txnId: TxnId): void {
+  release(txnId: TxnId, commitTs = TS_ZERO): void {
+    if (commitTs > this.lastCommitTs) this.lastCommitTs = commitTs;
     this.locks.release(txnId);
     this.reservations.release(txnId);
     this.recentReads?.release(txnId);

@@ -153,6 +153,7 @@ const GATHER = 2;
 const WAITED = 4;
 const COLLIDED = 8;
 const OVERLAP = 16;
+const NO_LATER_COMMIT = 32;
 
 const ROW_GRANTED = 1;
 const ROW_CHANGED = 2;
@@ -171,7 +172,8 @@ function writeLocked(out: ByteWriter, reply: LockedReply): void {
       (reply.isGather ? GATHER : 0) |
       (reply.hasWaited ? WAITED : 0) |
       (reply.hasCollided === true ? COLLIDED : 0) |
-      (reply.hasOverlap === true ? OVERLAP : 0),
+      (reply.hasOverlap === true ? OVERLAP : 0) |
+      (reply.hasNoLaterCommit === true ? NO_LATER_COMMIT : 0),
   );
   writeChangedKey(out, reply);
 }
@@ -199,6 +201,7 @@ function readLocked(reader: ByteReader): LockedReply {
     hasWaited: (flags & WAITED) !== 0,
     hasCollided: (flags & COLLIDED) !== 0 || undefined,
     hasOverlap: (flags & OVERLAP) !== 0 || undefined,
+    hasNoLaterCommit: (flags & NO_LATER_COMMIT) !== 0 || undefined,
     changedKey: readChangedKey(reader),
   };
 }

@@ -536,7 +536,10 @@ export interface LockedReply {
   readonly kind: 'locked';
   readonly rows: readonly LockedValue[];
   readonly grant: LockGrant;
-  /** Timestamp of the newest version among the returned values and the schema fences that were checked. */
+  /**
+   * Timestamp of the newest version among the returned values and the schema fences that were checked. For an
+   * `isOpening` request, it is also at or above the commits of all previous lock holders (TXN-39).
+   */
   readonly newestTs: Timestamp;
   readonly hlc: Timestamp;
   readonly isRevalidated: boolean;
@@ -548,6 +551,8 @@ export interface LockedReply {
   readonly hasCollided?: boolean | undefined;
   /** True if such a transaction of another gateway holds any row locks in the range. Version 4 omits this. */
   readonly hasOverlap?: boolean | undefined;
+  /** True if no previous lock holder in the range has committed above `readTs`. Version 4 omits this. */
+  readonly hasNoLaterCommit?: boolean | undefined;
   /** A key inside a read that is no longer valid, if the leader found one. */
   readonly changedKey?: Key | undefined;
 }

@@ -234,6 +234,7 @@ export class Replica {
     }
     void this.host.clock.gather().then(() => {
       leader.hasGathered = true;
+      leader.lastCommitTs = this.host.hlc.read();
       this.#maybeServe(leader);
     });
   }
@@ -423,7 +424,7 @@ export class Replica {
       // The client may already know about the commit. Release the row locks now, so that the next transaction does not
       // find them held.
       const isOver = command.commitTs > 0 && holder?.txnId !== undefined;
-      if (isOver) leader.release(holder.txnId);
+      if (isOver) leader.release(holder.txnId, command.commitTs);
     } else if (command.kind === 'prepare' && !this.state.prepared.has(command.attemptId)) {
       // An abort marker was applied before this prepare, so it holds no keys.
       const holder = leader.pending.get(command.attemptId);
@@ -439,7 +440,7 @@ export class Replica {
   #releaseCommitted(leader: LeaderState, holder: PendingCommit): void {
     const release = (): void => {
       leader.pending.remove(holder);
-      if (holder.txnId !== undefined) leader.release(holder.txnId);
+      if (holder.txnId !== undefined) leader.release(holder.txnId, holder.ts);
     };
     leader.pending.noteApplied(holder);
     const publishing = isPublishedByAppends(this)

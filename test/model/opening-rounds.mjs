@@ -8,6 +8,7 @@ export const ROUND_RULES = {
   roundPrepared: 'a follower does not read the keys of a prepare record at or below the snapshot (TXN-30)',
   roundCovers: 'a closed range or an early read is used only up to the clock at which the leader answered (TXN-31)',
   roundUnchanged: 'an early read is used only if its key has no version above the clock of the gateway (TXN-31)',
+  roundLocked: 'a first snapshot is raised to the version that a lock request beside the round has returned (TXN-39)',
 };
 
 export class OpeningRounds {
@@ -32,7 +33,7 @@ export class OpeningRounds {
   /** Sends the gather, the requests to close and an early read at once. Calls `done` with the snapshot. */
   open(t, done) {
     const { sim, world } = this, sent = t.node.read(), [first] = t.reads;
-    const isEarly = first !== undefined && sim.rand.chance(0.4);
+    const isEarly = first !== undefined && sim.rand.chance(0.4), isLock = t.id % 3 === 0;
     let ts = sent, replies = 0, open = isEarly ? 2 : 1;
     const finish = () => { if (!--open) { t.node.forward(ts); sim.at(sim.rand.int(0, world.think), () => done(ts)); } };
     t.closed = [];
@@ -46,7 +47,9 @@ export class OpeningRounds {
       range.leader.forward(sent);
       const until = range.leader.read();
       range.read(first, until, (from) => {
-        const isChanged = this.rules.roundUnchanged && world.versions.get(first)?.some((v) => v.ts > sent);
+        // A locking read returns the newest version with its timestamp, and is valid from there on.
+        if (isLock && this.rules.roundLocked) ts = Math.max(ts, world.versions.get(first)?.find((v) => v.txn === from)?.ts ?? 0);
+        const isChanged = !isLock && this.rules.roundUnchanged && world.versions.get(first)?.some((v) => v.ts > sent);
         if (typeof from !== 'symbol' && !isChanged) t.early = { key: first, from, until };
         reply(null);
       });

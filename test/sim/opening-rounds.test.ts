@@ -241,7 +241,7 @@ it('a node without replicas sends its first read beside the gather', async () =>
   const client = await warmClient(at, 5);
   expect(await roundTrips(at, client, `begin; ${IN_RIGHT}; commit`)).toBe(1);
   expect(await roundTrips(at, client, 'begin; select n from t where id in (20, 160); commit')).toBe(
-    2,
+    1,
   );
 });
 
@@ -281,7 +281,7 @@ describe('TXN-29', () => {
       clock,
       store,
       accepts: () => true,
-      contention: { openWriters: 0 },
+      contention: { openWriters: 0, noteAnnouncement: () => undefined },
     };
     const closer = new RangeCloser(ports, { register: () => undefined });
     const { raft, state } = must(at.replica(1, LEFT));

@@ -38,7 +38,7 @@ const OPTIMISTIC_LOCKS_MAX = 256;
  * An older transaction waits for its locks. Its snapshot is more likely to be outdated, a round trip adds little to its
  * duration, and its client may be a person who expects to see the wait.
  */
-const OPTIMISTIC_AGE_MAX_MS = 1000;
+export const OPTIMISTIC_AGE_MAX_MS = 1000;
 const NO_TABLES: readonly number[] = [];
 
 export interface OptimisticTxn {
@@ -53,6 +53,7 @@ export interface OptimisticTxn {
   readonly sightingsAtBegin: number;
   /** Returns whether a serialization conflict would lead to a retry or a replay, and not to an error at once. */
   mayRunAgain(): boolean;
+  hasSavepoints(): boolean;
   /** Throws `cancelled` if the transaction has ended. */
   checkActive(): void;
 }
@@ -79,6 +80,7 @@ export class OptimisticLocks {
   /** Whether a request has been sent without waiting for its reply. */
   #hasCast = false;
   #isStopped = false;
+  #isCounted = false;
 
   constructor(services: TxnServices, txn: OptimisticTxn) {
     this.#services = services;
@@ -95,6 +97,10 @@ export class OptimisticLocks {
     return [...this.#unconfirmed.values()];
   }
 
+  get hasFailed(): boolean {
+    return this.#failedTable !== undefined;
+  }
+
   has(key: Key): boolean {
     return this.#unconfirmed?.has(key) === true;
   }
@@ -106,20 +112,28 @@ export class OptimisticLocks {
     return keys.every((key) => includes(unconfirmed.get(key)?.strength, strength));
   }
 
+  /** Whether the transaction may continue without waiting for a lock or a reservation, in a table that allows it. */
+  get isAllowed(): boolean {
+    const { shortcuts, version, env } = this.#services;
+    const { snapshot, beganMs } = this.#txn;
+    if (!shortcuts['optimistic-locks'] || version.current < SINCE.optimisticLocks) return false;
+    if (this.#isStopped || snapshot.isPinned) return false;
+    return env.clock.monotonicMs() - beganMs <= OPTIMISTIC_AGE_MAX_MS && this.#txn.mayRunAgain();
+  }
+
   /** Returns whether these keys of the table may get optimistic locks. */
   mayAdd(keys: readonly Key[], tableId: number, options: LockOptions): boolean {
-    const { contention, shortcuts, version, env } = this.#services;
-    const { grants, snapshot, beganMs } = this.#txn;
+    const { grants } = this.#txn;
     // A session with a `lock_timeout` expects the error from the statement that would wait.
-    if (this.#isStopped || options.wait !== 'block' || options.timeoutMs > 0) return false;
-    if (!shortcuts['optimistic-locks'] || version.current < SINCE.optimisticLocks) return false;
-    if (!contention.locksOptimistically(tableId) || snapshot.isPinned) return false;
+    if (options.wait !== 'block' || options.timeoutMs > 0) return false;
+    // Likewise, a client that wraps an INSERT in a savepoint expects a duplicate key to fail that statement.
+    if (options.isClaim === true && this.#txn.hasSavepoints()) return false;
+    if (!this.#services.contention.locksOptimistically(tableId) || !this.isAllowed) return false;
     if ((this.#unconfirmed?.size ?? 0) + keys.length > OPTIMISTIC_LOCKS_MAX) return false;
-    if (env.clock.monotonicMs() - beganMs > OPTIMISTIC_AGE_MAX_MS) return false;
     // Releasing an optimistic lock must not release one that the transaction already had.
     const isUpgrade = (key: Key): boolean =>
       grants.locks.has(key) && !includes(this.#unconfirmed?.get(key)?.strength, options.strength);
-    return !keys.some(isUpgrade) && !grants.needsSpans(keys) && this.#txn.mayRunAgain();
+    return !keys.some(isUpgrade) && !grants.needsSpans(keys);
   }
 
   /**
@@ -313,12 +327,17 @@ export class OptimisticLocks {
   noteRequest(tableId: number, isImplicit: boolean): MaybePromise<void> {
     const { contention } = this.#services;
     if (!isImplicit) return contention.noteLocking(tableId, 'explicit');
-    this.#txn.checkActive();
-    if (!this.#tables.includes(tableId) && this.#tables.push(tableId) === 1)
-      contention.openWriters++;
+    this.countAsWriter();
+    if (!this.#tables.includes(tableId)) this.#tables.push(tableId);
     this.#hasOverlap ||=
       contention.openWriters > 1 || contention.remoteWriterSightings > this.#txn.sightingsAtBegin;
     return this.#hasOverlap ? contention.noteLocking(tableId, 'overlap') : undefined;
+  }
+
+  countAsWriter(): void {
+    this.#txn.checkActive();
+    if (!this.#isCounted) this.#services.contention.openWriters++;
+    this.#isCounted = true;
   }
 
   /** Reports what an ordinary request has found. Returns a promise like `noteRequest`. */
@@ -345,7 +364,7 @@ export class OptimisticLocks {
 
   noteEnd(outcome: TxnEnd): void {
     const { contention } = this.#services;
-    if (this.#tables.length > 0) contention.openWriters--;
+    if (this.#isCounted) contention.openWriters--;
     if (outcome === 'committed') for (const id of this.#tables) contention.noteLocksFree(id);
     else if (outcome === 'aborted' && this.#failedTable !== undefined)
       void contention.noteLocking(this.#failedTable, 'abort');

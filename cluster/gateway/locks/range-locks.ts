@@ -1,15 +1,12 @@
 /** Acquires locks that may span several ranges: row locks on a list of keys, and table locks. */
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import type { Key } from '../../../base/span.ts';
-import { spanHasAll } from '../../../base/span.ts';
-import type { Timestamp } from '../../../base/timestamp.ts';
 import type { LockOptions, LockedRow } from '../../../base/kv/kv-client.ts';
 import { tableSpan } from '../../../base/kv/keyspace.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { RangeRouter } from '../routing/range-router.ts';
 import type { LockedReply } from '../../protocol/requests.ts';
 import type { WantedLocks } from './lock-client.ts';
-import type { TxnServices } from '../txn-services.ts';
 
 export interface FenceLockPorts {
   readonly router: RangeRouter;
@@ -20,22 +17,6 @@ export interface FenceLockPorts {
   ) => MaybePromise<LockedReply | undefined>;
   readonly onLocked: (range: RangeDescriptor, reply: LockedReply) => MaybePromise<void>;
   readonly pause: () => Promise<void>;
-}
-
-/**
- * Returns this node's clock reading if a request for these locks can double as a gather. That requires all keys to be
- * in one range, whose leader forms a majority of the acceptors with this node.
- */
-export function clockReadingForLocks(
-  { clock, router }: Pick<TxnServices, 'clock' | 'router'>,
-  keys: readonly Key[],
-): Timestamp | undefined {
-  const [first] = keys;
-  if (first === undefined) return undefined;
-  const range = router.find(first);
-  const leader = router.leaderOf(range.rangeId);
-  if (leader === undefined || !clock.isMajorityWith(leader)) return undefined;
-  return spanHasAll(range, keys) ? clock.reading() : undefined;
 }
 
 /**

@@ -4,6 +4,7 @@
  * - TXN-1: the first lock request can double as the gather that takes the snapshot.
  * - TXN-6: lock grants are kept so that COMMIT can verify them.
  * - TXN-13: the snapshot advances only if all earlier reads are still valid at the new timestamp.
+ * - TXN-39: the first lock request can also travel beside the opening round.
  * - TXN-34: a write to an uncontended table need not wait for its locks (optimistic-locks.ts).
  */
 import { must } from '../../../base/assert.ts';
@@ -14,6 +15,7 @@ import { reached } from '../../../base/sim-hooks/probe.ts';
 import type { Key, Span } from '../../../base/span.ts';
 import { spanContains, spanCovers, spanHasAll } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
+import { maxTimestamp } from '../../../base/timestamp.ts';
 import type {
   FencedKey,
   SkipLockedOptions,
@@ -30,7 +32,7 @@ import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { LockGrant, LockedReply, RangeReply, RowLock } from '../../protocol/requests.ts';
 import type { KnownRows } from '../reads/known-rows.ts';
 import type { FenceLockPorts } from './range-locks.ts';
-import { lockFences, lockKeys, clockReadingForLocks } from './range-locks.ts';
+import { lockFences, lockKeys } from './range-locks.ts';
 import { keysWithUpcoming } from './lock-ahead.ts';
 import type { OptimisticTxn } from './optimistic-locks.ts';
 import { OptimisticLocks } from './optimistic-locks.ts';
@@ -63,6 +65,8 @@ export interface LockingTxn extends Pick<SessionTxn, 'getMany'>, OptimisticTxn {
   peek(keys: readonly Key[], table: TableFence): MaybePromise<readonly (Uint8Array | undefined)[]>;
   /** Returns whether a read of the range at the snapshot needs no round trip. */
   isLocal(range: RangeDescriptor): boolean;
+  /** Starts an opening round if that is useful. It resolves to a gather, and does not set the snapshot. */
+  openBesideLock(range: RangeDescriptor, isGather: boolean): Promise<Timestamp> | undefined;
   keepRow(
     key: Key,
     value: Uint8Array | undefined,
@@ -78,6 +82,13 @@ export interface LockingTxn extends Pick<SessionTxn, 'getMany'>, OptimisticTxn {
   check(reply: RangeReply): void;
 }
 
+interface Opening {
+  readonly range: RangeDescriptor;
+  /** This node's clock reading. */
+  readonly reading: Timestamp;
+  readonly round: Promise<Timestamp> | undefined;
+}
+
 export class TxnLocks {
   readonly optimistic: OptimisticLocks;
   readonly #services: TxnServices;
@@ -87,6 +98,8 @@ export class TxnLocks {
   #mayLockAhead = true;
   /** Whether the last lock request included the read set for validation. */
   #hasSentReads = false;
+  /** Whether an explicit lock has been requested after the snapshot was taken. */
+  #hasExplicitLock = false;
 
   constructor(services: TxnServices, txn: LockingTxn) {
     this.#services = services;
@@ -134,6 +147,7 @@ export class TxnLocks {
     if (leader === undefined || (leader === self && isOneRange && !mustConfirm)) return false;
     if (!this.optimistic.mayAdd(keys, table.tableId, options)) return false;
     if (snapshot.ts === undefined || mustConfirm || !isOneRange) return true;
+    if (options.ignoresValues === true) return true;
     return this.#txn.isLocal(range) || knownRows?.find(keys, table, snapshot.ts) !== undefined;
   }
 
@@ -144,7 +158,8 @@ export class TxnLocks {
     table: TableFence,
     options: LockOptions,
   ): MaybePromise<Values | undefined> {
-    return thenMaybe(this.#txn.peek(wanted, table), (values) => {
+    const reading = options.ignoresValues === true ? [] : this.#txn.peek(wanted, table);
+    return thenMaybe(reading, (values: Values) => {
       // An INSERT of a key that is in use waits for a transaction that may be deleting it.
       if (options.isClaim === true && keys.some((_, i) => values[i] !== undefined))
         return undefined;
@@ -239,32 +254,39 @@ export class TxnLocks {
     options: LockOptions,
   ): MaybePromise<LockedRow[]> {
     const wanted = options.alsoRead === undefined ? keys : [...keys, ...options.alsoRead];
-    const reading =
-      this.#txn.snapshot.ts === undefined ? this.#clockReadingForFirstLock(wanted) : undefined;
+    const opening = this.#txn.snapshot.ts === undefined ? this.#openWith(wanted) : undefined;
     if (table !== undefined) this.#txn.reads.addTable(table.tableId);
-    if (reading === undefined) {
+    if (opening === undefined) {
       return thenMaybe(this.#txn.snapshot.read(), () => this.#lock(keys, table, options));
     }
-    this.#txn.snapshot.register();
-    const descriptor = this.#services.router.find(keys[0] ?? ('' as Key));
+    const { range: descriptor, reading, round } = opening;
     // Only the first request prefetches. Later, a row that is newer than the snapshot would force it to advance.
     const extra = this.#keysToPrefetch(descriptor, options);
-    const reply = this.#requestLocks(descriptor, {
-      keys,
-      fences: [table, ...extra.map((each) => each.table)].flatMap((each) =>
-        this.#txn.fences.fencesToCheck(each),
-      ),
-      options: extra.length === 0 ? options : { ...options, alsoRead: extra.map(({ key }) => key) },
-      opening: reading,
-    });
-    return thenMaybe(reply, (answer): MaybePromise<LockedRow[]> => {
-      // The reply was not a gather, so take a snapshot and repeat the request. Any locks already granted are kept.
-      if (answer?.isGather !== true) {
+    const request = (): MaybePromise<LockedReply | undefined> =>
+      this.#requestLocks(descriptor, {
+        keys,
+        fences: [table, ...extra.map((each) => each.table)].flatMap((each) =>
+          this.#txn.fences.fencesToCheck(each),
+        ),
+        options:
+          extra.length === 0 ? options : { ...options, alsoRead: extra.map(({ key }) => key) },
+        opening: reading,
+      });
+    const replies: MaybePromise<readonly [LockedReply | undefined, Timestamp?]> =
+      round === undefined
+        ? thenMaybe(request(), (answer) => [answer] as const)
+        : allEnded([(async () => request())(), round]);
+    return thenMaybe(replies, ([answer, gathered]): MaybePromise<LockedRow[]> => {
+      const ts = answer && firstSnapshotOf(answer, gathered);
+      // The reply is not valid at a snapshot, so take one and repeat the request. Any locks already granted are kept.
+      if (answer === undefined || ts === undefined) {
+        if (gathered !== undefined && answer?.hasWaited === false)
+          this.#txn.snapshot.open(gathered);
         return thenMaybe(this.#txn.snapshot.read(), () => this.#lock(keys, table, options));
       }
       reached('lock: the reply served as the gather');
       this.#keepGrant(answer.grant, descriptor);
-      this.#txn.snapshot.open(answer.hlc);
+      this.#txn.snapshot.open(ts);
       extra.forEach((each, i) => {
         this.#txn.keepRow(each.key, answer.rows[keys.length + i]?.value, each.table, undefined);
       });
@@ -284,12 +306,24 @@ export class TxnLocks {
   }
 
   /**
-   * Returns this node's clock reading if the request for these locks can double as the transaction's gather (TXN-1).
-   * Returns undefined if the transaction has already read something, or needs a clock round.
+   * Prepares to take the snapshot in the round trip that requests these locks. The request can double as the gather
+   * (TXN-1), or an opening round goes beside it (TXN-39). Returns undefined if the snapshot must be taken first.
    */
-  #clockReadingForFirstLock(keys: readonly Key[]): Timestamp | undefined {
-    const isFirst = !this.#txn.snapshot.isGathering && this.#txn.reads.count === 0;
-    return isFirst && !isBroken('TXN-1') ? clockReadingForLocks(this.#services, keys) : undefined;
+  #openWith(keys: readonly Key[]): Opening | undefined {
+    const { router, clock, self } = this.#services;
+    const { snapshot, reads } = this.#txn;
+    const [first] = keys;
+    if (first === undefined || snapshot.isGathering || reads.count > 0 || isBroken('TXN-1'))
+      return undefined;
+    const range = router.find(first);
+    const leader = router.leaderOf(range.rangeId);
+    if (leader === undefined || leader === self || !spanHasAll(range, keys)) return undefined;
+    const reading = clock.reading();
+    if (reading === undefined) return undefined;
+    snapshot.register();
+    const isGather = clock.isMajorityWith(leader);
+    const round = this.#txn.openBesideLock(range, isGather);
+    return isGather || round !== undefined ? { range, reading, round } : undefined;
   }
 
   #lock(
@@ -297,9 +331,7 @@ export class TxnLocks {
     table: TableFence | undefined,
     options: LockOptions,
   ): MaybePromise<LockedRow[]> {
-    // An explicit lock often guards other rows. Its previous holder may have changed them after the snapshot, and only
-    // an ordinary request advances the snapshot. A request that doubles as the gather does not come here.
-    if (options.isImplicit !== true) this.optimistic.stop();
+    this.#hasExplicitLock ||= options.isImplicit !== true;
     if (keys.length > 0) {
       const isPlain = table !== undefined && options.alsoRead === undefined;
       const descriptor = this.#services.router.find(keys[0] ?? ('' as Key));
@@ -479,6 +511,9 @@ export class TxnLocks {
    */
   #onLocked(descriptor: RangeDescriptor, reply: LockedReply): MaybePromise<void> {
     this.#keepGrant(reply.grant, descriptor);
+    // An explicit lock often guards other rows. Its previous holder may have changed them after the snapshot, and only
+    // an ordinary request advances the snapshot.
+    if (this.#hasExplicitLock && reply.hasNoLaterCommit !== true) this.optimistic.stop();
     const from = this.#txn.snapshot.ts ?? (0 as Timestamp);
     if (reply.newestTs <= from) return undefined;
     this.#txn.snapshot.requireMovable();
@@ -518,4 +553,19 @@ export class TxnLocks {
   #pause(): Promise<void> {
     return this.#services.env.scheduler.sleep(MOVED_PAUSE_MS);
   }
+}
+
+/**
+ * Returns a snapshot at which the reply to a first lock request is valid, if there is one (TXN-39). `gathered` is the
+ * result of the opening round beside it. The lowest such snapshot is best, because more ranges are closed at it. After
+ * a wait, it would be needlessly old.
+ */
+function firstSnapshotOf(
+  { hlc, newestTs, isGather, hasWaited }: LockedReply,
+  gathered: Timestamp | undefined,
+): Timestamp | undefined {
+  const lowest = gathered && maxTimestamp(gathered, newestTs);
+  if (lowest === undefined || (lowest > hlc && !isBroken('TXN-39')))
+    return isGather ? hlc : undefined;
+  return hasWaited ? maxTimestamp(lowest, hlc) : lowest;
 }

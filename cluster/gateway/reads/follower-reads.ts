@@ -19,7 +19,7 @@ import type { Timestamp } from '../../../base/timestamp.ts';
 import { TS_ZERO } from '../../../base/timestamp.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { SendOptions } from '../routing/range-router.ts';
-import type { LogPosition, RangeReply, ReadReply } from '../../protocol/requests.ts';
+import type { GetRequest, LogPosition, RangeReply, ReadReply } from '../../protocol/requests.ts';
 import { isRead } from '../../protocol/requests.ts';
 import type { ClosedAt, SnapshotRead } from '../../replica/closed-read.ts';
 import type { LockQueue } from '../../../base/kv/lock-queue.ts';
@@ -55,6 +55,17 @@ interface ClosedPosition extends ClosedAt, LogPosition {
   isAwaited: boolean;
 }
 
+interface EarlyValues {
+  readonly values: readonly (Uint8Array | undefined)[];
+  readonly since: Timestamp;
+  readonly until: Timestamp;
+}
+
+interface ReadingOwner {
+  /** Makes the node report the transaction as a writer. Returns false if it cannot take reservations. */
+  countAsWriter(): boolean;
+}
+
 const FIRST_BYTES = 16 << 10;
 
 type Services = Pick<
@@ -72,6 +83,7 @@ type Services = Pick<
 
 export class FollowerReads {
   readonly #services: Services;
+  readonly #owner: ReadingOwner;
   /** For each range, the log position at which its leader closed the snapshot. Created on first use. */
   #closedPositions: Map<RangeId, ClosedPosition> | undefined;
   /** The ranges whose remote leader has already received a scan from this transaction. */
@@ -85,29 +97,32 @@ export class FollowerReads {
   #rounds: TxnRounds | undefined;
   mayJoinFurtherRounds = true;
 
-  constructor(services: Services) {
+  constructor(services: Services, owner: ReadingOwner) {
+    this.#owner = owner;
     this.#services = services;
   }
 
   /**
    * Takes the snapshot for the transaction's first read (TXN-1), and returns its timestamp. The caller then makes the
    * read through `send`, which usually needs no further message. Returns undefined if a clock round is needed instead.
+   * `mayWait` is set if the read's reservation is likely to queue. It must then wait before the snapshot is taken.
    */
   open(
     descriptor: RangeDescriptor,
     request: SnapshotRead,
     options: SendOptions,
+    mayWait = false,
   ): MaybePromise<Timestamp | undefined> {
     const { self, clock, router, replicas, openingRounds } = this.#services;
     const { rangeId } = descriptor;
     const leader = router.leaderOf(rangeId);
     const isGather = leader !== undefined && clock.isMajorityWith(leader);
-    // A reservation must wait at the leader before the snapshot is taken.
-    const isPlain = request.reservation !== undefined || (isGather && isOnlyRange(descriptor));
+    const isReserved = request.reservation !== undefined;
+    const isPlain = mayWait || ((isGather || isReserved) && isOnlyRange(descriptor));
     if (isPlain || !openingRounds.isEnabled)
       return isGather ? this.#openByRead(descriptor, request, options) : undefined;
-    if (replicas.leads(rangeId) || (openingRounds.closerOf(rangeId) ?? self) !== self)
-      return this.openWithoutRead(descriptor, options);
+    const isFollower = !isReserved && (openingRounds.closerOf(rangeId) ?? self) !== self;
+    if (replicas.leads(rangeId) || isFollower) return this.openWithoutRead(descriptor, options);
     if (leader === undefined && isOnlyRange(descriptor)) return undefined;
     const rounds = this.#roundsFrom(rangeId);
     return isGather && !rounds.forecast.isAnyLikely
@@ -137,14 +152,30 @@ export class FollowerReads {
     return meterRound(meterOf(cancellation), rounds.open(needed, cancellation));
   }
 
+  /**
+   * Starts an opening round beside the transaction's first lock request (TXN-39). Returns undefined if that request
+   * `isGather` by itself, and the transaction will probably read nothing from another leader.
+   */
+  openBesideLock(
+    range: RangeDescriptor,
+    isGather: boolean,
+    { cancellation }: SendOptions,
+  ): Promise<Timestamp> | undefined {
+    if (!this.#services.openingRounds.isEnabled || (isGather && isOnlyRange(range)))
+      return undefined;
+    const rounds = this.#roundsFrom(range.rangeId);
+    if (isGather && !rounds.forecast.isAnyLikely) return undefined;
+    return Promise.resolve(meterRound(meterOf(cancellation), rounds.open(undefined, cancellation)));
+  }
+
   /** Sends the first read beside the opening round, and saves its reply if that is valid at the snapshot (TXN-31). */
   async #openBesideRead(
     rounds: TxnRounds,
     descriptor: RangeDescriptor,
     request: SnapshotRead,
     options: SendOptions,
-  ): Promise<Timestamp> {
-    const { hlc, router } = this.#services;
+  ): Promise<Timestamp | undefined> {
+    const { hlc, router, contention } = this.#services;
     const { cancellation } = options;
     // The round is sent later, so the snapshot will not be below this timestamp.
     const early = { ...this.#limitFirstBatch(descriptor, request), ts: hlc.read(), isEarly: true };
@@ -152,6 +183,11 @@ export class FollowerReads {
       meterRound(meterOf(cancellation), rounds.open(undefined, cancellation)),
       Promise.resolve(router.send(descriptor, early, options)),
     ]);
+    if (request.reservation !== undefined && isRead(reply) && mayHaveWaited(reply)) {
+      // The snapshot must include the commit of the previous holder. Later reservations of the table go first.
+      for (const { tableId } of request.fences) void contention.noteLocking(tableId, 'collision');
+      return undefined;
+    }
     if (
       isRead(reply) &&
       reply.openedAt !== undefined &&
@@ -162,6 +198,26 @@ export class FollowerReads {
       this.#opening = { request, reply: { ...reply, openedAt: ts } };
     } else reached('read: an early read had to be repeated');
     return ts;
+  }
+
+  /**
+   * Reads keys before the snapshot is known (TXN-31). Resolves to their values with the snapshots at which they are
+   * valid, or to undefined. The caller takes the snapshot meanwhile.
+   */
+  async getEarly(
+    range: RangeDescriptor,
+    { keys, fences }: Pick<GetRequest, 'keys' | 'fences'>,
+    options: SendOptions,
+  ): Promise<EarlyValues | undefined> {
+    const { hlc, router } = this.#services;
+    const ts = hlc.read();
+    const reply = await router.send(
+      range,
+      { kind: 'get', keys, fences, ts, isEarly: true },
+      options,
+    );
+    if (reply.kind !== 'values' || reply.openedAt === undefined) return undefined;
+    return { values: reply.values, since: ts, until: reply.openedAt };
   }
 
   /** Sends the first read so that it doubles as the gather, and saves its reply. */
@@ -274,7 +330,20 @@ export class FollowerReads {
 
   #roundsFrom(firstRange: RangeId | undefined): TxnRounds {
     const { openingRounds, self } = this.#services;
-    return (this.#rounds ??= new TxnRounds(openingRounds, self, firstRange));
+    if (this.#rounds !== undefined) return this.#rounds;
+    const rounds = (this.#rounds = new TxnRounds(openingRounds, self, firstRange));
+    if (openingRounds.announcesAhead(() => this.#owner.countAsWriter())) void rounds.announce();
+    return rounds;
+  }
+
+  /**
+   * Announces the transaction to all nodes, and resolves to whether all have replied (TXN-40). That costs no round trip
+   * if recent transactions have done so too. It must already count as a writer.
+   */
+  announce(range: RangeDescriptor): Promise<boolean> {
+    const rounds = this.#roundsFrom(range.rangeId);
+    this.#services.openingRounds.noteAnnouncementNeeded();
+    return rounds.announce();
   }
 
   /** Returns the position at which a read's reply or an opening round has closed the range at `ts`. */
@@ -389,6 +458,11 @@ export class FollowerReads {
     });
     this.#services.replicas.learnCommitted(rangeId, closedBehind);
   }
+}
+
+/** The reply to an early read has neither field if its rows have changed since it was sent. */
+function mayHaveWaited({ openedAt, waitedMs = 0 }: ReadReply): boolean {
+  return openedAt === undefined || waitedMs > 0;
 }
 
 function isOnlyRange({ start, end }: RangeDescriptor): boolean {

@@ -20,6 +20,10 @@ const LIKELY_RANGES_MAX = 64;
 /** A range that its leader has refused to close is read at the leader for this long. A round would only add a delay. */
 const REFUSED_MS = 1000;
 const REFUSED_RANGES_MAX = 1024;
+/** After a transaction has needed an announcement (TXN-40), this many blocks make one in advance. */
+const ANNOUNCING_BLOCKS = 16;
+/** A node makes no announcement for this long after one has gone unanswered. Waiting for a reservation is faster. */
+const UNANSWERED_MS = 10_000;
 
 interface Ports extends RoundPorts {
   readonly shortcuts: Shortcuts;
@@ -34,12 +38,18 @@ export class OpeningRounds {
   /** The monotonic time of each range's last refusal. */
   readonly #refusedMs = new Map<RangeId, number>();
   #next: OpeningRound | undefined;
+  #announcingBlocks = 0;
+  #unansweredMs = Number.NEGATIVE_INFINITY;
   readonly #owner: RoundOwner = {
     times: new ReplyTimes(),
     onSend: () => {
       this.#next = undefined;
       const { localRanges } = this.#ports.closer;
       return this.#hasManyRanges ? this.#recent : localRanges.map(({ rangeId }) => rangeId);
+    },
+    onUnanswered: () => {
+      this.#unansweredMs = this.#ports.env.clock.monotonicMs();
+      this.#announcingBlocks = 0;
     },
     onRefused: (range) => {
       if (this.#refusedMs.size >= REFUSED_RANGES_MAX) this.#refusedMs.clear();
@@ -63,6 +73,23 @@ export class OpeningRounds {
     if (refusedMs !== undefined && env.clock.monotonicMs() < refusedMs + REFUSED_MS)
       return undefined;
     return closer.closerOf(range);
+  }
+
+  get mayAnnounce(): boolean {
+    return this.#ports.env.clock.monotonicMs() >= this.#unansweredMs + UNANSWERED_MS;
+  }
+
+  noteAnnouncementNeeded(): void {
+    this.#announcingBlocks = ANNOUNCING_BLOCKS;
+  }
+
+  /**
+   * Returns whether a transaction should announce itself in its first round. `isBlock` is called only if it matters.
+   */
+  announcesAhead(isBlock: () => boolean): boolean {
+    if (this.#announcingBlocks === 0 || !isBlock()) return false;
+    this.#announcingBlocks--;
+    return true;
   }
 
   hasReplica(range: RangeId): boolean {

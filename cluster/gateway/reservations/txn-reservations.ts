@@ -6,7 +6,10 @@
  * there first, provided that the earlier reads are still valid (TXN-13). If they are not, the session may replay the
  * block (TXN-21). Failing that, the ordinary path reads again at the old snapshot. So a reservation never causes an
  * error.
+ *
+ * The only writer in the cluster just sends its reservation, and reads from its own replica (lone-writer.ts).
  */
+import { must } from '../../../base/assert.ts';
 import type { Cancellation } from '../../../base/cancellation.ts';
 import type { TxnId } from '../../../base/ids.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
@@ -37,10 +40,10 @@ import type { RangeReply, ReadReply, Reservation } from '../../protocol/requests
 import { isRead } from '../../protocol/requests.ts';
 import { WAIT_MAX_MS, coveredPart } from '../../protocol/reservations.ts';
 import type { SnapshotRead } from '../../replica/closed-read.ts';
-import type { FollowerReads } from '../reads/follower-reads.ts';
-import type { TxnSnapshot } from '../reads/txn-snapshot.ts';
 import type { TxnServices } from '../txn-services.ts';
 import { REQUEST_TIMEOUT_MS } from '../txn-services.ts';
+import type { AnnouncingTxn } from './lone-writer.ts';
+import { isLoneWriter, mayHaveLoneWriter } from './lone-writer.ts';
 import type { TrackedRead } from './read-tracker.ts';
 import { ReadTracker } from './read-tracker.ts';
 
@@ -57,10 +60,8 @@ const PROGRESS_SHARE = 0.25;
 /** The shortest interval between those reports while the holder waits in another range. */
 const REPORT_MIN_MS = 50;
 
-export interface ReservingTxn {
+export interface ReservingTxn extends AnnouncingTxn {
   readonly txnId: TxnId;
-  readonly snapshot: TxnSnapshot;
-  readonly reads: FollowerReads;
   readonly cancellation: () => Cancellation;
   /** Throws if the transaction has ended. */
   readonly live: () => void;
@@ -231,9 +232,21 @@ export class TxnReservations {
       timeoutMs: WAIT_MAX_MS + REQUEST_TIMEOUT_MS,
       cancellation: this.#txn.cancellation(),
     };
+    const { tableId } = wanted.read;
+    if (mayHaveLoneWriter(this.#services, range, tableId)) {
+      const { mode, isWholeTable, isNoWait } = wanted.advice;
+      const read = {
+        range,
+        tableId,
+        mayGoAhead: mode === 'exclusive' && !isWholeTable && !isNoWait,
+      };
+      const isAlone = await isLoneWriter(this.#services, this.#txn, read, options);
+      if (isAlone && this.#trySendAhead(wanted, next)) return true;
+    }
     const ts = await snapshot.read(() => {
       const reservation = this.#begin(range, wanted, false);
-      return reads.open(range, { ...request, reservation }, options);
+      const mayWait = !this.#services.contention.isUncontended(tableId);
+      return reads.open(range, { ...request, reservation }, options, mayWait);
     });
     live();
     const opened = reads.savedReply(request, ts);
@@ -257,6 +270,23 @@ export class TxnReservations {
     }
     this.tracker.noteConflict(conflict);
     if (wanted.read.advisor.offerReplay(conflict)) throw conflict;
+    return true;
+  }
+
+  /** Sends the reservation without waiting (TXN-40). Returns false if the local replica lacks current rows. */
+  #trySendAhead(wanted: Wanted, { range, request }: NextRead): boolean {
+    const { router, replicas, self } = this.#services;
+    const { rangeId, generation } = range;
+    const ts = must(this.#txn.snapshot.ts);
+    const keys = request.kind === 'get' ? request.keys : [];
+    if (!this.#txn.reads.isLocal(range, ts)) return false;
+    if (keys.some((key) => replicas.hasNewerLocal(rangeId, key, ts))) return false;
+    reached('opening round: a reservation was not awaited');
+    const reservation = { ...this.#begin(range, wanted, true), isNoWait: true };
+    router.cast({ ...request, rangeId, generation, ts, openedBy: self, reservation });
+    // Only the leader knows how far a scan's reservation reaches.
+    const spans = keys.map(pointSpan);
+    this.#held.push({ mode: wanted.advice.mode, spans, filterId: wanted.filter?.id });
     return true;
   }
 

@@ -56,7 +56,7 @@ export function resolveTxn(
   const isAwaited = holder.waiters.length > 0;
   const reply = decide(replica, leader, request.attemptId, request.commitTs, !isAwaited);
   // The client may already know about the commit. The prepare record still blocks the next owner of these rows.
-  if (holder.txnId !== undefined) leader.release(holder.txnId);
+  if (holder.txnId !== undefined) leader.release(holder.txnId, request.commitTs);
   return reply;
 }
 

@@ -22,6 +22,8 @@ export interface OpeningRequest {
   readonly needed: readonly RangeId[];
   /** The ranges that a transaction may read later, including those that the gateway leads. */
   readonly likely: readonly RangeId[];
+  /** Set if a transaction of this round will not wait for its reservations, unless it hears of a writer (TXN-40). */
+  readonly isAnnouncement?: boolean | undefined;
 }
 
 /** The keys of the writes that have a timestamp, but are neither prepare records nor applied and published. */
@@ -51,20 +53,22 @@ export interface OpeningReply {
   readonly closed: readonly ClosedRange[];
   /** The requested ranges in which the node follows the gateway. */
   readonly followed: readonly RangeTerm[];
-  /** Whether the node is the gateway of an open transaction that has locked rows in order to write them (TXN-34). */
+  /** Whether the node is the gateway of an open transaction that locks or reserves rows to write them (TXN-34). */
   readonly hasWriters: boolean;
 }
 
 export const OPENING_REQUEST_CODEC: BodyCodec<OpeningRequest> = {
-  write: (out, { ts, needed, likely }) => {
+  write: (out, { ts, needed, likely, isAnnouncement }) => {
     out.f64(ts);
     writeNumbers(out, needed);
     writeNumbers(out, likely);
+    if (isAnnouncement === true) out.u8(1);
   },
   read: (reader) => ({
     ts: readTs(reader),
     needed: readNumbers(reader) as RangeId[],
     likely: readNumbers(reader) as RangeId[],
+    isAnnouncement: (reader.remaining > 0 && reader.u8() === 1) || undefined,
   }),
 };
 

@@ -585,7 +585,9 @@ export class LockOperator implements Operator {
       if (rows.length === 0) continue;
       for (const { slot, codecAt, lock } of this.#targets) {
         const keys = [...new Set(rows.map((row) => row[slot] as Key))].sort();
-        yield* lockRowsAt(this.#txn, keys, codecAt, lock);
+        const { strength, timeoutMs, isImplicit } = lock;
+        const options = { strength, wait: lock.wait, timeoutMs, isImplicit, ignoresValues: true };
+        yield* lockRowsAt(this.#txn, keys, codecAt, options);
       }
       return rows;
     }

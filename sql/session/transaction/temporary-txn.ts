@@ -210,6 +210,14 @@ export class TemporaryTxn implements SessionTxn {
     return this.#txn.restart(mark);
   }
 
+  get hasSeveralRanges(): boolean | undefined {
+    return this.#txn.hasSeveralRanges;
+  }
+
+  get hasMissedLockWait(): boolean | undefined {
+    return this.#txn.hasMissedLockWait;
+  }
+
   confirmLocks(): MaybePromise<void> {
     return this.#txn.confirmLocks?.();
   }
