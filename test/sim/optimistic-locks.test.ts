@@ -270,7 +270,6 @@ describe('a transaction that relies on waiting', () => {
   const ADVISORY = 'SELECT pg_advisory_xact_lock(1)';
 
   it.each([
-    ['a locking clause', [lock(5), `${add(1)} RETURNING n`]],
     ['SKIP LOCKED', [lock(5, 'UPDATE SKIP LOCKED'), `${add(1)} RETURNING n`]],
     ['an advisory lock', [ADVISORY, 'SELECT sum(n) FROM item', `${add(1)} RETURNING n`]],
   ])('waits for the locks that follow %s', async (_, texts) => {
@@ -278,6 +277,17 @@ describe('a transaction that relies on waiting', () => {
     const before = counters().locksOptimistic;
     expect((await at.all(one, [...OPEN, ...texts])).at(-1)).toBe('UPDATE 1 1');
     expect(counters().locksOptimistic).toBe(before);
+  });
+
+  it.each([
+    ['waits for the locks that follow a locking clause, if its range has', [add(7)], 1],
+    ['does not wait after a locking clause, if its range has not', [], 0],
+  ])('%s had a commit since the snapshot', async (_, meanwhile, trips) => {
+    const { at, one, other, timed } = await start(ALWAYS);
+    await at.all(one, OPEN);
+    await at.all(other, meanwhile);
+    await at.all(one, [lock(5)]);
+    expect(await timed(one, [add(1)])).toEqual([`UPDATE 1 in ${trips}`]);
   });
 
   it('does not deadlock if all lock a row before an advisory lock', async () => {
@@ -299,13 +309,13 @@ describe('a transaction that relies on waiting', () => {
     expect(await waiting()).toBe('DO');
   });
 
-  it('gets 23505 for a concurrent duplicate key, at the latest when it is retried', async () => {
+  it('gets 23505 for a concurrent duplicate key, at the latest from COMMIT', async () => {
     const { at, one, other, blocked } = await start(ALWAYS);
     const insert = (id: number): string => `INSERT INTO note VALUES (${id}, NULL, 1)`;
     await at.all(other, ['BEGIN', insert(1)]);
     await at.all(one, [...OPEN, insert(1)]);
     await at.all(other, ['COMMIT']);
-    expect(await at.all(one, ['COMMIT'])).toEqual(['40001']);
+    expect(await at.all(one, ['COMMIT'])).toEqual(['23505']);
     expect((await at.all(one, [...OPEN, insert(1), 'ROLLBACK']))[2]).toBe('23505');
     await at.all(other, ['BEGIN', insert(2)]);
     const waiting = await blocked(
@@ -314,6 +324,24 @@ describe('a transaction that relies on waiting', () => {
     );
     await at.all(other, ['COMMIT']);
     expect(await waiting()).toBe('23505');
+  });
+
+  it('gets 23505 from the INSERT itself after a savepoint', async () => {
+    const { at, one, other, blocked } = await start(ALWAYS);
+    await at.all(other, ['BEGIN', "INSERT INTO note VALUES (1, 'a')"]);
+    await at.all(one, [...OPEN, 'SAVEPOINT s']);
+    const waiting = await blocked(one, "INSERT INTO note VALUES (2, 'a')");
+    await at.all(other, ['COMMIT']);
+    expect(await waiting()).toBe('23505');
+  });
+
+  it('gets 40001 if it has seen that a concurrent duplicate key was unused', async () => {
+    const { at, one, other } = await start(ALWAYS);
+    await at.all(one, [...OPEN, "SELECT FROM note WHERE tag = 'a'"]);
+    await at.all(other, ['BEGIN', "INSERT INTO note VALUES (1, 'a')"]);
+    await at.all(one, ["INSERT INTO note VALUES (2, 'a')"]);
+    await at.all(other, ['COMMIT']);
+    expect(await at.all(one, ['COMMIT'])).toEqual(['40001']);
   });
 
   it('leaks no lock if its first request arrives after a confirmation and the commit', async () => {

@@ -169,7 +169,7 @@ class SerialRun implements Model<Txn, State> {
   /** Runs the transaction until a response differs, and ends it. */
   async #execute(txn: Txn): Promise<{ difference: string | undefined; mayHaveCommitted: boolean }> {
     if (has(txn, 'schema')) this.#oracle.noteSchemaChange();
-    const steps = checkedSteps(txn);
+    const steps = checkedSteps(txn, this.#recording);
     let difference: string | undefined;
     let status: string | undefined = 'I';
     let mayHaveCommitted = false;
@@ -208,12 +208,18 @@ function has({ steps }: Txn, ...effects: Effect[]): boolean {
  * A transaction that aborted must also have read a state of the serial order, until it was interrupted or did something
  * that only a commit verifies.
  */
-function checkedSteps({ outcome, steps, isBlock }: Txn): readonly Step[] {
+function checkedSteps({ outcome, steps, isBlock }: Txn, { requests }: Recording): readonly Step[] {
   if (outcome !== 'aborted') return steps;
+  // As in PostgreSQL, a REVOKE also applies to the remaining statements of open blocks.
+  const mayLosePrivilege =
+    isBlock && requests.some((each) => each.statements.some(({ sql }) => sql.startsWith('REVOKE')));
   const end = steps.findIndex(
     ({ statement, response }) =>
       response === undefined ||
       isInterrupted(response) ||
+      (mayLosePrivilege && response.error?.message.startsWith('permission denied') === true) ||
+      // A replay has found a duplicate key, in a later state than the one that the statements have read.
+      (statement.sql.startsWith('COMMIT') && response.error?.code === '23505') ||
       statement.storesDraw === true ||
       (isBlock && DEFERRABLE.test(statement.sql) && response.tag?.endsWith(' 1')),
   );

@@ -5,6 +5,10 @@
  * same transaction and under the same locks. The new run replaces the old one only if every response is identical to
  * the one that the client received. It is then validated at COMMIT like any other. Otherwise the old run is restored,
  * and the client gets the original conflict.
+ *
+ * If an optimistic lock has failed and the first difference is a duplicate key, COMMIT reports that error instead. The
+ * statement would have reported it if it had waited for the competing transaction (TXN-34). An earlier statement does
+ * not, because the client could continue the block with facts from two snapshots (TXN-26).
  */
 import { must } from '../../../base/assert.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
@@ -13,6 +17,7 @@ import { wait } from '../../../base/steps.ts';
 import { KvError, SchemaMismatch, isStaleSnapshot } from '../../../base/kv/kv-errors.ts';
 import { fromKv } from '../../errors/from-kv.ts';
 import { SqlError } from '../../errors/sql-error.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { Yielder } from '../../exec/operator.ts';
 import type { ParsedStatement } from '../../parser/ast/ast-statement.ts';
 import { parsedText } from '../run/long-texts.ts';
@@ -112,7 +117,7 @@ export class Replayer implements BlockReplayer {
     return undefined;
   }
 
-  *replay(conflict: KvError): Steps<void> {
+  *replay(conflict: KvError, at: 'statement' | 'commit'): Steps<void> {
     const { shared, signal } = this.#ctx;
     const { clock, counters } = shared.env;
     const block = must(this.#ctx.block);
@@ -145,6 +150,9 @@ export class Replayer implements BlockReplayer {
     }
     log.hasFailedReplay = true;
     if (conflict === this.#offered) return;
+    const duplicate = failure.kind === 'differed' ? failure.duplicate : undefined;
+    if (duplicate !== undefined && at === 'commit' && block.txn.hasMissedLockWait === true)
+      throw duplicate;
     noteReplayFailure(conflict, failure);
     throw conflict;
   }
@@ -217,6 +225,7 @@ export class Replayer implements BlockReplayer {
     const sink = ctx.recorder.beginReplay(log, logged, renews);
     const response = must(ctx.recorder.response);
     let drawn: Drawn;
+    let duplicate: SqlError | undefined;
     try {
       response.tag = yield* this.#run(source, parsed, sink);
       block.isFresh = false;
@@ -224,6 +233,8 @@ export class Replayer implements BlockReplayer {
       if (!(error instanceof SqlError) || ctx.signal.aborted) throw error;
       // If the statement failed before too, the next logged statement rolls back to a savepoint.
       response.addError(error);
+      if (error.sqlState === SQLSTATE.UNIQUE_VIOLATION && logged.response.tag !== undefined)
+        duplicate = error;
     } finally {
       drawn = ctx.recorder.endReplay(log, logged);
     }
@@ -231,7 +242,7 @@ export class Replayer implements BlockReplayer {
       throw new ReplayStopped({ kind: 'refused', reason: log.refusal });
     if (response.isIdenticalTo(logged.response)) return drawn;
     reached('replay: a response differed');
-    throw differed(source);
+    throw differed(source, duplicate);
   }
 
   *#run(
@@ -269,8 +280,8 @@ export class Replayer implements BlockReplayer {
   }
 }
 
-function differed({ statement }: StatementSource): ReplayStopped {
-  return new ReplayStopped({ kind: 'differed', statement });
+function differed({ statement }: StatementSource, duplicate?: SqlError): ReplayStopped {
+  return new ReplayStopped({ kind: 'differed', statement, duplicate });
 }
 
 /** Describes the error that ended a replay. An unexpected error is thrown again. */

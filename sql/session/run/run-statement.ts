@@ -232,7 +232,7 @@ export class StatementLifecycle {
             throw error;
           }
           portal?.restart();
-          yield* this.replayer.replay(error);
+          yield* this.replayer.replay(error, 'statement');
         }
       }
       const { block } = ctx;

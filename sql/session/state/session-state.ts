@@ -141,6 +141,7 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
     this.block?.isExplicit !== false &&
     !this.advisory.isInUse &&
     this.settings.show('backdate_commits') === 'on';
+  readonly #hasSavepoints = (): boolean => this.block?.hasSavepoints === true;
   /** The holder of an advisory lock expects no conflict, even if its snapshot is older than that lock. */
   readonly #mayRunAgain = (): boolean => {
     const { block } = this;
@@ -344,6 +345,7 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
         mayBackdate,
         mayPresume,
         mayRunAgain: this.#mayRunAgain,
+        hasSavepoints: this.#hasSavepoints,
       });
     if (this.statement !== undefined) txn.beginStatement(this.statement);
     const catalog = new TxnCatalog(txn, kv, catalogCache, this, asOf !== undefined);

@@ -287,7 +287,7 @@ function* tryCommit(ctx: SessionContext, block: TransactionBlock): Steps<boolean
     yield* explainNamedConflict(ctx, block, error);
     if (replayer === undefined || !replayer.accepts(error, 'all')) throw error;
     if (beforeNotify !== undefined) block.txn.rollbackTo(beforeNotify);
-    yield* replayer.replay(error);
+    yield* replayer.replay(error, 'commit');
     return false;
   } finally {
     ctx.recorder.stop();
