@@ -95,6 +95,24 @@ const TRANSACTIONS: readonly Transaction[] = [
     }),
   },
   {
+    name: 'create',
+    title: 'block that begins with an insert',
+    run: block(async (sql, draw) => {
+      const key = project(draw.row());
+      await sql(
+        `INSERT INTO events (project, number, note) VALUES (${key}, 2, 'seen') RETURNING id`,
+      );
+      await sql(`UPDATE members SET visits = visits + 1 WHERE id = ${member(draw.row())}`);
+    }),
+  },
+  {
+    name: 'copy',
+    title: 'insert from a query',
+    run: (sql, draw) =>
+      sql(`INSERT INTO events (project, number, note)
+           SELECT project, number, title FROM tickets WHERE project = ${project(draw.row())}`),
+  },
+  {
     name: 'delete',
     title: 'delete with a cascade',
     run: (sql, draw) =>

@@ -85,8 +85,9 @@ export class BlockSequences {
     this.#isInFirstStatement = false;
   }
 
-  noteAllocation(sequence: SequenceDescriptor): void {
-    if (!this.#isInFirstStatement || this.#used.length > 0) this.#savings++;
+  /** `isAfterRound` says that a loan would have arrived by now, even in the first statement. */
+  noteAllocation(sequence: SequenceDescriptor, isAfterRound: boolean): void {
+    if (isAfterRound || !this.#isInFirstStatement || this.#used.length > 0) this.#savings++;
     const known = this.#used.findIndex(({ id }) => id === sequence.id);
     if (known >= 0) this.#used[known] = sequence;
     else if (this.#used.length < SEQUENCES_MAX) this.#used.push(sequence);

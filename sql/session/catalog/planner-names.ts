@@ -215,8 +215,7 @@ export class StatementNames implements CatalogNames, PrivilegesPort {
 
   routines(schema: string | undefined, name: string): readonly RoutineDescriptor[] {
     this.#requireSchemaUsage(schema);
-    const schemas =
-      schema === undefined ? pathOfRoutines(this.#ctx.settings.config.searchPath) : [schema];
+    const schemas = schema === undefined ? this.#schemasOfRoutine(name) : [schema];
     return schemas.flatMap((each) => {
       const overloads = this.#named(each, keyName('routine', name));
       if (overloads?.kind !== 'overloads') return [];
@@ -228,6 +227,18 @@ export class StatementNames implements CatalogNames, PrivilegesPort {
         return found;
       });
     });
+  }
+
+  /**
+   * Returns the search path from the first schema that has routines of this name. The node caches that resolution,
+   * whereas a lookup in an earlier schema, such as "$user", would cost a round trip for every plan.
+   */
+  #schemasOfRoutine(name: string): readonly string[] {
+    const { searchPath } = this.#ctx.settings.config;
+    const path = pathOfRoutines(searchPath);
+    if (path.length < searchPath.length) return path;
+    const first = this.#named(undefined, keyName('routine', name));
+    return first === undefined ? [] : path.slice(Math.max(0, path.indexOf(first.schema)));
   }
 
   /** Returns the current definitions of the parameter types that the client declared. */

@@ -1,10 +1,12 @@
-/** Lets a transaction block borrow, at its first data statement, the sequences that it will probably use (TXN-37). */
+/** Lets a transaction borrow, at its first data statement, the sequences that it will probably use (TXN-37). */
 import { BlockSequences } from '../../sequences/sequence-forecasts.ts';
 import type { BlockStatement } from '../conflicts/block-statement.ts';
 import type { SessionContext } from '../state/session-context.ts';
 
 /** A statement that the block has kept only in part is identified by its first characters. */
 const HEAD_LENGTH = 64;
+/** An autocommit statement of this length may have been cut, and gets no fingerprint either. */
+const LONG_TEXT = 1024;
 
 /** `length` is that of the whole statement. */
 export function expectSequences(
@@ -19,5 +21,17 @@ export function expectSequences(
   }
   block.sequences = new BlockSequences(shared.sequences.forecasts, () =>
     text.length < length ? text.slice(0, HEAD_LENGTH) : shared.fingerprints.of(text).id,
+  );
+}
+
+/** Called when a statement that may write has begun an implicit transaction. Its triggers may need sequences. */
+export function expectImplicitSequences({ block, shared, statement }: SessionContext): void {
+  if (statement === undefined || block?.txn.hasSeveralRanges !== true) return;
+  const { text } = statement;
+  // The prefix separates this forecast from that of a block which begins with this statement.
+  block.sequences = new BlockSequences(
+    shared.sequences.forecasts,
+    () =>
+      `;${text.length < LONG_TEXT ? shared.fingerprints.of(text).id : text.slice(0, HEAD_LENGTH)}`,
   );
 }

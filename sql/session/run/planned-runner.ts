@@ -33,6 +33,7 @@ import type { Job, RunMode } from './job.ts';
 import type { Plan, PlanRequest } from '../../plan/statement-planner.ts';
 import { type PlannedStatement, plannedOf } from '../../parser/planned-statement.ts';
 import type { StatementNames } from '../catalog/planner-names.ts';
+import { expectImplicitSequences } from './expected-sequences.ts';
 import { sequenceNames } from '../catalog/sequence-names.ts';
 import { inStages } from './long-texts.ts';
 import { kindType, liftedValues } from './lifted-literals.ts';
@@ -479,6 +480,7 @@ export class PlannedRunner {
         const { isAlone } = messageContext;
         const mayPresume = isAlone && plan.mayPresume && !ctx.routines.isRunning;
         ctx.beginBlock(false, { isQuery: isAlone && plan.isReadOnly, mayPresume });
+        if (!plan.isReadOnly || plan.calls === 'volatile') expectImplicitSequences(ctx);
       }
       checkReadOnly(ctx, plan);
       const rows = yield* this.#open(plan, parameters, start);
@@ -497,7 +499,8 @@ export class PlannedRunner {
     { messageContext, past, ownsDraws }: Start,
   ): Steps<RowStream | undefined> {
     const ctx = this.#ctx;
-    ctx.sequences.begin(sequenceNames(ctx));
+    const use = plan.isReadOnly ? 'query' : plan.mayPresume ? 'insert' : 'change';
+    ctx.sequences.begin(sequenceNames(ctx), use);
     ctx.advisory.beginStatement();
     return openPlan(ctx, plan, {
       parameters,

@@ -141,7 +141,8 @@ export function* bindChange(
     ? programTriggers(ctx.shared, ctx.settings.config.searchPath, frame.ctx)
     : undefined;
   if (!program.usesSequences) return yield* program.bind(frame, links, triggers);
-  ctx.sequences.begin(sequenceNames(ctx));
+  const use = program.compiled.change.kind === 'insert' ? 'insert' : 'change';
+  ctx.sequences.begin(sequenceNames(ctx), use);
   try {
     return yield* program.bind(frame, links, triggers);
   } finally {

@@ -14,14 +14,14 @@ import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
 import type { SequenceDescriptor, SequenceValue } from '../../catalog/descriptors.ts';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
-import { KvError } from '../../../base/kv/kv-errors.ts';
+import { KvError, ignoreKvError } from '../../../base/kv/kv-errors.ts';
 import type { SequenceHooks } from '../../functions/session-hooks.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { SequenceAllocator } from '../../sequences/sequence-allocator.ts';
 import { SequenceChanged } from '../../sequences/sequence-allocator.ts';
 import type { KnownSequence, TakenNumbers } from '../../sequences/sequence-numbers.ts';
-import type { KvClient, KvTxn } from '../../../base/kv/kv-client.ts';
+import type { KvClient, SessionTxn } from '../../../base/kv/kv-client.ts';
 import type { DrawOrder } from '../conflicts/draw-order.ts';
 import type { BlockSequences } from '../../sequences/sequence-forecasts.ts';
 import { minTimestamp } from '../../../base/timestamp.ts';
@@ -49,6 +49,9 @@ export interface SequenceMark {
   readonly lastId: number | undefined;
 }
 
+/** What a statement does with rows. An `insert` reads nothing if its transaction presumes its checks (TXN-35). */
+type RowUse = 'query' | 'insert' | 'change';
+
 interface Pool {
   sequence: KnownSequence;
   taken: TakenNumbers | undefined;
@@ -67,7 +70,10 @@ interface DrawingSession {
   readonly block:
     | {
         readonly drawOrder: DrawOrder;
-        readonly txn: Pick<KvTxn, 'presumptions'>;
+        readonly txn: Pick<
+          SessionTxn,
+          'presumptions' | 'hasSeveralRanges' | 'snapshotTs' | 'takeSnapshot'
+        >;
         readonly sequences: BlockSequences | undefined;
       }
     | undefined;
@@ -85,6 +91,7 @@ export class SequenceState implements SequenceHooks {
   /** Id of the sequence that `nextval` was last called for. */
   #lastId: number | undefined;
   #names: SequenceNames | undefined;
+  #use: RowUse = 'query';
   readonly #pools = new Map<string, Pool>();
   readonly #rows = new Map<number, SequenceValue>();
   readonly #serials = new Map<string, string | null>();
@@ -112,8 +119,9 @@ export class SequenceState implements SequenceHooks {
   }
 
   /** Starts a statement, discarding the previous statement's name lookups. */
-  begin(names: SequenceNames): void {
+  begin(names: SequenceNames, use: RowUse = 'query'): void {
     this.#names = names;
+    this.#use = use;
     if (this.#pools.size > 0) this.#pools.clear();
     if (this.#rows.size > 0) this.#rows.clear();
     if (this.#serials.size > 0) this.#serials.clear();
@@ -285,15 +293,31 @@ export class SequenceState implements SequenceHooks {
     const isRemote =
       block !== undefined &&
       this.#ctx.allocatorOf(pool.sequence.descriptor).isRemote(pool.sequence);
-    if (isRemote) block.txn.presumptions?.gatherAhead();
+    const hasSnapshot = block?.txn.snapshotTs !== undefined;
+    const opening = isRemote && !hasSnapshot ? this.#openAhead(block.txn) : undefined;
     pool.taken = yield* this.#retryIfChanged(name, pool, () =>
       this.#ctx.allocatorOf(pool.sequence.descriptor).allocate(pool.sequence, count),
     );
+    if (opening !== undefined) yield* wait(opening);
     const drawnAt = minTimestamp(askedAt, pool.taken.askedAt ?? askedAt);
     block?.drawOrder.noteSequence(pool.sequence.descriptor, drawnAt);
-    if (isRemote) block.sequences?.noteAllocation(pool.sequence.descriptor);
+    if (isRemote) {
+      const isAfterRound = hasSnapshot && block.txn.hasSeveralRanges === true;
+      block.sequences?.noteAllocation(pool.sequence.descriptor, isAfterRound);
+    }
     pool.next = 0;
     pool.takenCount += pool.taken.values.length;
+  }
+
+  /**
+   * Starts the gather or the snapshot that a write will need next, beside the request for its numbers. Errors are left
+   * to the request that needs the snapshot.
+   */
+  #openAhead(txn: NonNullable<DrawingSession['block']>['txn']): Promise<unknown> | undefined {
+    if (txn.presumptions !== undefined && this.#use === 'insert') txn.presumptions.gatherAhead();
+    else if (this.#use !== 'query' && txn.hasSeveralRanges === true)
+      return (async () => txn.takeSnapshot())().catch(ignoreKvError);
+    return undefined;
   }
 
   *#set(
