@@ -94,8 +94,8 @@ async function measureCluster(
       isLoading: false,
       isChecking: false,
     };
-    // Each node of a larger cluster runs fewer transactions in a second, and so compiles its code later.
-    const warmUpSeconds = flags.warmup * Math.sqrt(nodes / REPLICAS);
+    // The nodes share the cores. Each gets the same CPU time to compile its code, whatever the size of the cluster.
+    const warmUpSeconds = (flags.warmup * nodes) / REPLICAS;
     if (isSplit) await placeTenants(target, data);
     await measure(target, workloadOf(scenarios), { ...options, warmUpSeconds, seconds: 0 });
     const measured = new Map<Scenario, Measurement>();

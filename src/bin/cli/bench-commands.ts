@@ -388,7 +388,7 @@ const SCALE_FLAGS = {
   clients: integer('Number of sessions.', 24, 1, 1000),
   seconds: integer('Length of each measurement.', 6, 1, 3600),
   warmup: integer(
-    'Seconds of warm-up on three nodes. Twelve nodes get twice as long.',
+    'Seconds of warm-up on three nodes. It grows in proportion to the nodes.',
     25,
     0,
     3600,
