@@ -256,13 +256,19 @@ export class Leadership {
     return true;
   }
 
-  /** An acknowledged append renews the lease and holds off elections just as a heartbeat does. */
+  /**
+   * An acknowledged append renews the lease and holds off elections just as a heartbeat does. The peer then needs one
+   * only to learn a commit index that no further append will bring.
+   */
   heartbeat({ now, messages }: Outbox, skipMs = 0): void {
     this.#heartbeatTicks = 0;
-    const { commitIndex } = this.#log;
-    for (const { peer: to, match, state, ackedSentAt } of this.#peers) {
-      if (state === 'replicate' && skipMs > 0 && now - ackedSentAt < skipMs) continue;
+    const { commitIndex, lastIndex } = this.#log;
+    for (const progress of this.#peers) {
+      const { peer: to, match, state, ackedSentAt, sentCommit } = progress;
       const commit = Math.min(match, commitIndex);
+      const isRecent = state === 'replicate' && skipMs > 0 && now - ackedSentAt < skipMs;
+      if (isRecent && (sentCommit >= commit || progress.next <= lastIndex)) continue;
+      progress.sentCommit = commit;
       const { term } = this;
       messages.push({ kind: 'heartbeat', from: this.#self, to, term, commit, sentAt: now });
       this.#counters.raftHeartbeats++;
@@ -381,6 +387,7 @@ export class Leadership {
       entries,
       sentAt,
     });
+    progress.sentCommit = Math.min(this.#log.commitIndex, prevIndex + entries.length);
     progress.onSent(prevIndex + entries.length, sentAt);
     if (entries.length > 0) this.#countAppend(entries.length, progress);
   }

@@ -43,6 +43,8 @@ export class Progress {
   ackedSentAt = Number.NEGATIVE_INFINITY;
   /** Time at which the last append was sent. */
   appendedAt = Number.NEGATIVE_INFINITY;
+  /** The commit index in the last append or heartbeat. */
+  sentCommit = 0;
   /** Time at which an append was last sent while none was in flight. */
   busySince = Number.NEGATIVE_INFINITY;
   /** Moving average of the time that the peer takes to acknowledge an append. */

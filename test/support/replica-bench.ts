@@ -130,6 +130,7 @@ export class ReplicaBench {
         propose: (data) => this.#propose(data),
         leaseQuorumSentAt: () => (this.hasLease ? this.nowMs : Number.NEGATIVE_INFINITY),
         expedite: () => false,
+        batchDelayMs: () => 0,
         isQuiescent: () => false,
         hasSentTimeoutNow: () => false,
         transferLeader: () => undefined,

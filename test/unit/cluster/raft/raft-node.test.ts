@@ -375,7 +375,8 @@ describe('traffic that no client waits for', () => {
       node.tick();
       return settle(node).messages.map(({ to }) => to);
     };
-    expect(receiversAt(100)).toEqual([]);
+    // The first heartbeats carry the commit index.
+    expect([50, 100].map(receiversAt)).toEqual([[A, B], []]);
     accept(node, A, 1, 100);
     expect([200, 300].map(receiversAt)).toEqual([[B], [A, B]]);
   });
