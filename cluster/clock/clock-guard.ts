@@ -10,6 +10,7 @@
 import type { NodeId } from '../../base/ids.ts';
 import type { Clock } from '../../base/env/env.ts';
 import type { Hlc } from './hlc.ts';
+import { must } from '../../base/assert.ts';
 
 /**
  * Smaller changes of a clock offset are ignored. They are negligible against `maxAheadMs`, which is hundreds of
@@ -94,9 +95,15 @@ export class ClockGuard {
    */
   #cap(): number | undefined {
     const count = this.#acceptors.length;
-    const sorted = this.#acceptors
-      .flatMap((id) => this.#offsets.get(id) ?? [])
-      .sort((a, b) => a - b);
+    const sorted: number[] = [];
+    for (const id of this.#acceptors) {
+      const offset = this.#offsets.get(id);
+      if (offset === undefined) continue;
+      // Under load, most frames change an offset. An insertion sort of a few values is cheaper than `sort`.
+      let at = sorted.length;
+      for (; at > 0 && must(sorted[at - 1]) > offset; at--) sorted[at] = must(sorted[at - 1]);
+      sorted[at] = offset;
+    }
     const median = sorted[Math.floor((count - 1) / 2) - (count - sorted.length)];
     return median === undefined ? undefined : median + this.#maxAheadMs;
   }
