@@ -14,6 +14,7 @@ import type { NodeSettings } from '../../src/app/node/config.ts';
 import { withBroken } from '../../src/app/sim/mutants.ts';
 import { LEFT, RIGHT, Reshaping, SYSTEM } from './reshaping.ts';
 import type { Client } from './setting.ts';
+import { Setting } from './setting.ts';
 
 const ONE_WAY_MS = 5;
 const IN_LEFT = 'select sum(n) from t where id between 10 and 11';
@@ -234,6 +235,33 @@ describe('on three nodes', () => {
     const runAll = () => Promise.all(clients.map((client) => client.run(BOTH)));
     expect(await askedBy(at, 3, runAll)).toEqual([1, 2]);
   });
+});
+
+it('on one range, a block reads from its own replica while other rows are being written', async () => {
+  const setting = await Setting.start(1);
+  const { world, cluster, leader, others } = setting;
+  const [writer, reader] = await world.settle(
+    Promise.all([setting.connect(leader), setting.connect(others[0])]),
+  );
+  const block = `begin; ${[1, 2, 3].map((id) => `select n from t where id = ${id};`).join('')} commit`;
+  await setting.all(writer, [
+    'create table t (id int primary key, n int); insert into t select i, i from generate_series(1, 9) i',
+  ]);
+  await setting.all(reader, [block]);
+  cluster.net.faults = { ...cluster.net.faults, delayMinMs: ONE_WAY_MS, delayMaxMs: ONE_WAY_MS };
+  let isWriting = true;
+  const write = async (): Promise<void> => {
+    if (!isWriting) return;
+    await writer.run('update t set n = n + 1 where id = 9');
+    await write();
+  };
+  const writing = write();
+  await world.run(100);
+  const remoteReads = async () =>
+    (await setting.counted(others[0], () => reader.run(block)))['rangeReadsRemote'];
+  expect([await remoteReads(), await remoteReads()]).toEqual([2, 0]);
+  isWriting = false;
+  await world.settle(writing);
 });
 
 it('a node without replicas sends its first read beside the gather', async () => {

@@ -118,7 +118,9 @@ export class FollowerReads {
     const leader = router.leaderOf(rangeId);
     const isGather = leader !== undefined && clock.isMajorityWith(leader);
     const isReserved = request.reservation !== undefined;
-    const isPlain = mayWait || ((isGather || isReserved) && isOnlyRange(descriptor));
+    // With one range, a round gains nothing, unless writes in flight keep a read's reply from closing it.
+    const closesItself = isGather && !openingRounds.areRangesLeftOpen;
+    const isPlain = mayWait || ((closesItself || isReserved) && isOnlyRange(descriptor));
     if (isPlain || !openingRounds.isEnabled)
       return isGather ? this.#openByRead(descriptor, request, options) : undefined;
     const isFollower = !isReserved && (openingRounds.closerOf(rangeId) ?? self) !== self;
@@ -442,7 +444,10 @@ export class FollowerReads {
     ts: Timestamp,
     { closedBehind }: ReadReply,
   ): void {
-    if (closedBehind === undefined) return;
+    if (closedBehind === undefined) {
+      if (ts !== TS_ZERO) this.#services.openingRounds.noteLeftOpen();
+      return;
+    }
     const { index, term } = closedBehind;
     this.#closedPositions ??= new Map();
     // A replica that was too far behind for this snapshot once is not awaited again.

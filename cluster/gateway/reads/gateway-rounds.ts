@@ -20,6 +20,8 @@ const LIKELY_RANGES_MAX = 64;
 /** A range that its leader has refused to close is read at the leader for this long. A round would only add a delay. */
 const REFUSED_MS = 1000;
 const REFUSED_RANGES_MAX = 1024;
+/** How long a cluster with one range uses rounds after a read has left that range open. */
+const LEFT_OPEN_MS = 2000;
 /** After a transaction has needed an announcement (TXN-40), this many blocks make one in advance. */
 const ANNOUNCING_BLOCKS = 16;
 /** A node makes no announcement for this long after one has gone unanswered. Waiting for a reservation is faster. */
@@ -38,6 +40,7 @@ export class OpeningRounds {
   /** The monotonic time of each range's last refusal. */
   readonly #refusedMs = new Map<RangeId, number>();
   #next: OpeningRound | undefined;
+  #leftOpenMs = Number.NEGATIVE_INFINITY;
   #announcingBlocks = 0;
   #unansweredMs = Number.NEGATIVE_INFINITY;
   readonly #owner: RoundOwner = {
@@ -90,6 +93,15 @@ export class OpeningRounds {
     if (this.#announcingBlocks === 0 || !isBlock()) return false;
     this.#announcingBlocks--;
     return true;
+  }
+
+  /** Records that a leader has answered a snapshot read without closing its range, as it does under write load. */
+  noteLeftOpen(): void {
+    this.#leftOpenMs = this.#ports.env.clock.monotonicMs();
+  }
+
+  get areRangesLeftOpen(): boolean {
+    return this.isEnabled && this.#ports.env.clock.monotonicMs() < this.#leftOpenMs + LEFT_OPEN_MS;
   }
 
   hasReplica(range: RangeId): boolean {
