@@ -42,8 +42,10 @@ interface Block {
   section: Section;
 }
 
-/** The highest timestamp in some consecutive blocks, which all share this object. */
+/** The blocks with an index in `[from, to)`, which all share this object, and their highest timestamp. */
 interface Section {
+  from: number;
+  to: number;
   tsMax: number;
 }
 
@@ -91,7 +93,7 @@ export class EntryBlocks {
       const block = blocks[b];
       if (block === undefined) break;
       if (block.section.tsMax <= afterTs) {
-        b = this.#edgeOfSection(b, step, step === 1 ? last : first);
+        b = step === 1 ? block.section.to - 1 : block.section.from;
       } else if (block.tsMax > afterTs) {
         const from = b === first ? this.#lowerBound(block.entries, span.start) : 0;
         const to = b === last ? this.#lowerBound(block.entries, span.end, from) : Infinity;
@@ -118,7 +120,12 @@ export class EntryBlocks {
       for (const entry of block.entries.slice(from, to))
         if (this.#entries.newestTs(entry) > afterTs) entries.push(entry);
     }
-    const found = { entries, first: start, tsMax: TS_MAX, section: { tsMax: TS_MAX } };
+    const found = {
+      entries,
+      first: start,
+      tsMax: TS_MAX,
+      section: { from: 0, to: 1, tsMax: TS_MAX },
+    };
     return new BlockCursor(this.#entries, [found], { block: 0, index: 0, step: 1 });
   }
 
@@ -190,7 +197,7 @@ export class EntryBlocks {
     this.#runs = [];
     this.#waiting = [];
     if (this.#blocks.length === 0) {
-      this.#setBlocks(this.#cut(waiting, BLOCK_MAX, { tsMax: 0 }));
+      this.#setBlocks(this.#cut(waiting, BLOCK_MAX, { from: 0, to: 0, tsMax: 0 }));
       return;
     }
     /** The replacements of blocks that had to be split, by block index. */
@@ -228,33 +235,31 @@ export class EntryBlocks {
 
   /** Replaces a block with its pieces, which belong to its section. */
   #replace(place: number, pieces: readonly Block[]): void {
-    this.#blocks.splice(place, 1, ...pieces);
-    const from = this.#edgeOfSection(place, -1, 0);
-    const to = this.#edgeOfSection(place, 1, this.#blocks.length - 1) + 1;
-    if (to - from > 2 * SECTION_BLOCKS) this.#divideIntoSections(from, to);
+    const blocks = this.#blocks;
+    const { section } = must(blocks[place]);
+    const added = pieces.length - 1;
+    blocks.splice(place, 1, ...pieces);
+    section.to += added;
+    for (
+      let next = blocks[section.to]?.section;
+      next !== undefined;
+      next = blocks[next.to]?.section
+    ) {
+      next.from += added;
+      next.to += added;
+    }
+    if (section.to - section.from > 2 * SECTION_BLOCKS)
+      this.#divideIntoSections(section.from, section.to);
   }
 
-  #divideIntoSections(from: number, to: number): void {
-    let section = { tsMax: 0 };
-    for (let place = from; place < to; place++) {
-      const block = this.#blocks[place] as Block;
-      if ((place - from) % SECTION_BLOCKS === 0) section = { tsMax: 0 };
-      block.section = section;
-      if (block.tsMax > section.tsMax) section.tsMax = block.tsMax;
+  #divideIntoSections(start: number, end: number): void {
+    for (let from = start; from < end; from += SECTION_BLOCKS) {
+      const section = { from, to: Math.min(from + SECTION_BLOCKS, end), tsMax: 0 };
+      for (const block of this.#blocks.slice(from, section.to)) {
+        block.section = section;
+        if (block.tsMax > section.tsMax) section.tsMax = block.tsMax;
+      }
     }
-  }
-
-  /** Returns the farthest block from `place` in the direction `step`, up to `limit`, that is in the same section. */
-  #edgeOfSection(place: number, step: 1 | -1, limit: number): number {
-    const { section } = must(this.#blocks[place]);
-    let near = 0;
-    let far = Math.abs(limit - place);
-    while (near < far) {
-      const middle = (near + far + 1) >>> 1;
-      if (this.#blocks[place + step * middle]?.section === section) near = middle;
-      else far = middle - 1;
-    }
-    return place + step * near;
   }
 
   /**
