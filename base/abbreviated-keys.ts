@@ -8,6 +8,8 @@ import type { Key } from './span.ts';
 /** The memory of the index, per key. */
 export const ABBREVIATION_BYTES = 4;
 
+/** Abbreviations have this bit flipped, so that the signed integers sort like their bytes. */
+const SIGN_BIT = 1 << 31;
 /** Building the index costs about as much as one search for every this many keys. */
 const KEYS_PER_SEARCH = 16;
 /** Fewer keys are searched fast enough without an index. */
@@ -29,8 +31,12 @@ export class AbbreviatedKeys {
   readonly #first: Key;
   readonly #abbreviations: Int32Array;
 
-  /** `count` must be at least 1. */
-  constructor(count: number, keyOf: (index: number) => Key) {
+  /** `count` must be at least 1. `byteAt` returns a byte of a key without building a string, or 0 beyond its end. */
+  constructor(
+    count: number,
+    keyOf: (index: number) => Key,
+    byteAt: (index: number, at: number) => number,
+  ) {
     const first = keyOf(0);
     const last = keyOf(count - 1);
     let shared = 0;
@@ -38,7 +44,12 @@ export class AbbreviatedKeys {
     this.#first = first;
     this.sharedBytes = shared;
     this.#abbreviations = new Int32Array(count);
-    for (let i = 0; i < count; i++) this.#abbreviations[i] = abbreviationOf(keyOf(i), shared);
+    for (let i = 0; i < count; i++) {
+      let word = 0;
+      for (let at = shared; at < shared + ABBREVIATION_BYTES; at++)
+        word = (word << 8) | byteAt(i, at);
+      this.#abbreviations[i] = word ^ SIGN_BIT;
+    }
   }
 
   /** Sets `low` and `high` for a search of `key`. */
@@ -70,10 +81,10 @@ export class AbbreviatedKeys {
   }
 }
 
-/** Pads a short key with zeros, and flips the sign bit so that the signed integers sort like the bytes. */
+/** A short key is padded with zeros. */
 function abbreviationOf(key: Key, from: number): number {
   let word = 0;
   for (let at = from; at < from + ABBREVIATION_BYTES; at++)
     word = (word << 8) | (at < key.length ? key.charCodeAt(at) : 0);
-  return word ^ (1 << 31);
+  return word ^ SIGN_BIT;
 }

@@ -110,7 +110,12 @@ export class PackedRows {
 
   #abbreviateIfDue(): AbbreviatedKeys | undefined {
     if (!isWorthAbbreviating(this.count, ++this.#searches)) return undefined;
-    return (this.#abbreviated = new AbbreviatedKeys(this.count, (row) => this.key(row)));
+    const { keys, keyStarts } = this;
+    const byteAt = (row: number, at: number): number => {
+      const offset = (keyStarts[row] ?? 0) + at;
+      return offset < (keyStarts[row + 1] ?? 0) ? keys.charCodeAt(offset) : 0;
+    };
+    return (this.#abbreviated = new AbbreviatedKeys(this.count, (row) => this.key(row), byteAt));
   }
 }
 

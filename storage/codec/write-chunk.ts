@@ -111,6 +111,14 @@ function keyLengthAt(bytes: Buffer, offset: number): number {
   return first < 128 ? first : new ByteReader(bytes, offset).varint();
 }
 
+/** Returns a byte of the key of the write that begins at `offset`, or 0 beyond the key's end. */
+function keyByteAt(bytes: Buffer, offset: number, at: number): number {
+  if (at >= keyLengthAt(bytes, offset)) return 0;
+  let lengthEnd = offset;
+  while ((bytes[lengthEnd] ?? 0) >= 128) lengthEnd++;
+  return bytes[lengthEnd + 1 + at] ?? 0;
+}
+
 /** Returns the key of the write that begins at `offset`. */
 export function keyAt(bytes: Buffer, offset: number): Key {
   const length = bytes[offset] ?? 0;
@@ -297,6 +305,8 @@ export class ChunkWrites {
 
   #abbreviateIfDue(): AbbreviatedKeys | undefined {
     if (!isWorthAbbreviating(this.count, ++this.#searches)) return undefined;
-    return (this.#abbreviated = new AbbreviatedKeys(this.count, (index) => this.keyOf(index)));
+    const byteAt = (index: number, at: number): number =>
+      keyByteAt(this.#bytes, must(this.#offsets[index]), at);
+    return (this.#abbreviated = new AbbreviatedKeys(this.count, (i) => this.keyOf(i), byteAt));
   }
 }
