@@ -27,10 +27,10 @@
  */
 import { assert } from '../../../base/assert.ts';
 import type { Key, Span } from '../../../base/span.ts';
-import { KEY_MIN } from '../../../base/span.ts';
+import { KEY_MAX, KEY_MIN } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import type { EngineEntry, EngineWrite } from '../../engine/engine.ts';
-import { headTimestamp, headValue, isHeadKey, keyOfHead } from '../mvcc-key.ts';
+import { headKey, headTimestamp, headValue, isHeadKey, keyOfHead } from '../mvcc-key.ts';
 import { SpanList } from '../span-list.ts';
 
 /** The newest version of a key in the engine. `value` is undefined for a tombstone. */
@@ -155,16 +155,15 @@ export class HeadCache {
   /** Invalidates the runs that a completed batch wrote into. */
   invalidate(writes: readonly EngineWrite[]): void {
     this.#generation++;
-    let gone: Run | undefined;
+    /** Engine keys that are known to have no run. Batches are mostly in key order, so most writes fall into it. */
+    let gap = { start: '', end: '' };
     for (const { key: engineKey } of writes) {
-      if (!isHeadKey(engineKey)) continue;
+      if (!isHeadKey(engineKey) || (engineKey >= gap.start && engineKey < gap.end)) continue;
       const key = keyOfHead(engineKey);
-      // Batches are mostly in key order, so most writes fall into the run that was just removed.
-      if (gone !== undefined && key >= gone.start && key < gone.end) continue;
       const run = this.#runs.endingAbove(key);
-      if (run === undefined || run.start > key) continue;
-      gone = run;
-      this.#remove(run);
+      const isInRun = run !== undefined && run.start <= key;
+      if (isInRun) this.#remove(run);
+      gap = { start: engineKey, end: headKey(isInRun ? run.end : (run?.start ?? KEY_MAX)) };
     }
   }
 

@@ -18,7 +18,7 @@
 import { must } from '../../../base/assert.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
 import type { Key, Span } from '../../../base/span.ts';
-import { keyAfter, pointSpan, spanCovers } from '../../../base/span.ts';
+import { KEY_MAX, keyAfter, pointSpan, spanCovers } from '../../../base/span.ts';
 import { decodeBlock, encodeBlock, findInBlock } from '../../codec/row-block.ts';
 import { ChunkWrites } from '../../codec/write-chunk.ts';
 import type {
@@ -43,6 +43,7 @@ import {
   blockKey,
   decodeBlockKey,
   encodeHead,
+  headKey,
   headSpan,
   isHeadKey,
   keyOfHead,
@@ -63,6 +64,12 @@ const BETWEEN_SHARE = 1 / 8;
 const HIDDEN_AT_ONCE = 2000;
 
 type ExtentSizes = Pick<MvccOptions, 'blockBytes' | 'extentBytesMin'>;
+
+/** The block that a synchronous series of lookups has read last. Adjacent keys often lie in the same block. */
+interface LastBlock {
+  key: string | undefined;
+  bytes: Buffer | undefined;
+}
 
 export class ExtentEngine implements Engine {
   /**
@@ -110,13 +117,22 @@ export class ExtentEngine implements Engine {
 
   async getMany(keys: readonly string[]): Promise<readonly (Buffer | undefined)[]> {
     const values = await this.loose.getMany(keys);
-    return keys.map((key, i) => values[i] ?? this.#headInExtent(key));
+    const last: LastBlock = { key: undefined, bytes: undefined };
+    return keys.map((key, i) => values[i] ?? this.#headInExtent(key, last));
   }
 
   async batch(writes: readonly EngineWrite[], options: BatchOptions): Promise<void> {
     const deleted = new Map<Extent, Set<Key>>();
+    // Batches are mostly in key order, so most heads lie in the same extent as the previous one, or in the same gap.
+    let near: { start: string; end: string; extent?: Extent | undefined } = { start: '', end: '' };
     for (const { key, value } of writes) {
-      const extent = this.#extentOf(key);
+      if (!isHeadKey(key)) continue;
+      if (key < near.start || key >= near.end) {
+        const next = this.#extents[firstEndingAbove(this.#extents, keyOfHead(key))];
+        const extent = next !== undefined && next.start <= keyOfHead(key) ? next : undefined;
+        near = { start: key, end: headKey(extent?.end ?? next?.start ?? KEY_MAX), extent };
+      }
+      const { extent } = near;
       if (extent === undefined) continue;
       if (value === undefined) {
         deleted.set(extent, (deleted.get(extent) ?? new Set<Key>()).add(keyOfHead(key)));
@@ -365,15 +381,21 @@ export class ExtentEngine implements Engine {
     return extent !== undefined && extent.start <= key ? extent : undefined;
   }
 
-  #headInExtent(engineKey: string): Buffer | undefined {
+  #headInExtent(engineKey: string, last?: LastBlock): Buffer | undefined {
     const extent = this.#extentOf(engineKey);
     const index = extent && this.indexOf(extent);
     if (extent === undefined || index === undefined) return undefined;
     const key = keyOfHead(engineKey);
-    this.blockReads++;
-    const block = this.loose.getSync(blockKey(extent.number, index.lowerBound(key)));
+    const wanted = blockKey(extent.number, index.lowerBound(key));
+    const block = wanted === last?.key ? last.bytes : this.#readBlock(wanted);
+    if (last !== undefined) [last.key, last.bytes] = [wanted, block];
     const value = block && findInBlock(block, key);
     return value && encodeHead({ ts: extent.ts, attemptId: extent.attemptId, value });
+  }
+
+  #readBlock(key: string): Buffer | undefined {
+    this.blockReads++;
+    return this.loose.getSync(key);
   }
 
   /**
