@@ -36,6 +36,14 @@ export class EvaluationWait extends StacklessError {
 }
 
 /**
+ * Throws an `EvaluationWait`, for callers that wait in most executions. V8 looks up the source position of every throw,
+ * which is slow in optimized code, and it does not optimize a function that never returns.
+ */
+export function suspend(resolve: EvaluationWait['resolve']): never {
+  throw new EvaluationWait(resolve);
+}
+
+/**
  * Thrown to wait for a call in a worker process, or to yield to the event loop before a costly call. Only expressions
  * compiled by `RowEnv.compileOffloading` throw it. A caller that evaluates outside of `evaluating` must not resolve it,
  * but repeat the evaluation within `evaluating`.
@@ -103,13 +111,20 @@ const WAITS_MAX = 10000;
 export function* evaluating<T>(evaluate: () => T, rows?: number): Steps<T> {
   const record = new EvaluationRecord();
   for (let waits = 0; ; waits++) {
+    let waiting: EvaluationWait;
+    // This does the work of `recorded`, whose `finally` would throw the wait a second time.
+    const around = running;
+    running = record;
     try {
-      return recorded(record, evaluate);
+      return evaluate();
     } catch (error) {
       if (!(error instanceof EvaluationWait) || waits >= WAITS_MAX) throw error;
-      yield* error.resolve(rows);
-      record.rewind();
+      waiting = error;
+    } finally {
+      running = around;
     }
+    yield* waiting.resolve(rows);
+    record.rewind();
   }
 }
 
@@ -236,7 +251,7 @@ export function waitFor<T>(steps: Steps<T>, keep?: (result: T) => void): T {
     keep?.(first.value);
     return first.value;
   }
-  throw new EvaluationWait(() => keepResult(resumed(steps, first.value), keep));
+  return suspend(() => keepResult(resumed(steps, first.value), keep));
 }
 
 function recorded<T>(record: EvaluationRecord | undefined, evaluate: () => T): T {

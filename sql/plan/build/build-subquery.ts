@@ -9,12 +9,7 @@ import type { Steps } from '../../../base/steps.ts';
 import { resumed } from '../../../base/steps.ts';
 import type { ColumnId, Scalar, SubqueryScalar } from '../../algebra/scalar.ts';
 import type { EvaluationRecord } from '../../exec/evaluation-wait.ts';
-import {
-  EvaluationWait,
-  emptyWait,
-  evaluationRecord,
-  keepResult,
-} from '../../exec/evaluation-wait.ts';
+import { emptyWait, evaluationRecord, keepResult, suspend } from '../../exec/evaluation-wait.ts';
 import { MemoryBudget } from '../../exec/memory-budget.ts';
 import type { Operator } from '../../exec/operator.ts';
 import { Yielder, visitRows } from '../../exec/operator.ts';
@@ -235,9 +230,7 @@ function memoized<T>(
     const hasDrawn = evaluationRecord()?.hasDrawn === true;
     const steps = run(subplan.node.open(inner), inner);
     const first = steps.next();
-    if (first.done !== true) {
-      throw new EvaluationWait(() => keepResult(resumed(steps, first.value), keep));
-    }
+    if (first.done !== true) return suspend(() => keepResult(resumed(steps, first.value), keep));
     keep(first.value);
     if (hasDrawn) throw emptyWait();
     return first.value;
@@ -262,7 +255,7 @@ function eachTime<T>(
     const known = frame.memo.get(subplan) as Result<T> | undefined;
     if (known !== undefined && known.record === record) return known.value;
     const inner = frameFor(row, frame);
-    throw new EvaluationWait(() =>
+    return suspend(() =>
       keepResult(run(subplan.node.open(inner), inner), (value) => {
         frame.memo.set(subplan, { record, value });
       }),

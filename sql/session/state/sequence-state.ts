@@ -7,6 +7,7 @@ import {
   EvaluationWait,
   evaluationRecord,
   firstResult,
+  suspend,
   waitFor,
 } from '../../exec/evaluation-wait.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
@@ -178,7 +179,7 @@ export class SequenceState implements SequenceHooks {
 
   #next(name: string, pool: Pool): bigint {
     const value = pool.taken?.values[pool.next];
-    if (value === undefined) throw new EvaluationWait((rows) => this.#take(name, pool, rows));
+    if (value === undefined) return suspend((rows) => this.#take(name, pool, rows));
     pool.next++;
     return value;
   }

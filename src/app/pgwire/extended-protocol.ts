@@ -97,7 +97,9 @@ export class ExtendedProtocol {
 
   /** Outside a transaction block, Sync closes all portals. */
   onSynced(): void {
-    if (this.#session.status === 'I') this.#formats.clear();
+    // Clearing allocates a new table, and the unnamed portal's entry is overwritten before it is used again.
+    const hasNamed = this.#formats.size > (this.#formats.has('') ? 1 : 0);
+    if (hasNamed && this.#session.status === 'I') this.#formats.clear();
   }
 
   #onBind(message: BindMessage): MaybePromise<void> {
