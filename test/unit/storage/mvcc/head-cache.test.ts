@@ -129,6 +129,16 @@ describe('a batch', () => {
     expect(await scan(span('a', 'g'))).toBe('at once: b1 d1 f2');
   });
 
+  it('invalidates every cached span that it writes to, also after a write between them', async () => {
+    await scan(span('b', 'c'));
+    await scan(span('w', KEY_MAX));
+    put('b', 'k', 'x');
+    await flush();
+    await flush();
+    expect(await scan(span('b', 'c'))).toBe('later: b2');
+    expect(await scan(span('w', KEY_MAX))).toBe('later: x2');
+  });
+
   it('does not affect a concurrent scan, whose result is not cached', async () => {
     put('d', 'e');
     const answer = store.scan(span('a', 'z'), now as Timestamp);
