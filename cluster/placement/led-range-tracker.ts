@@ -15,7 +15,7 @@ import { newRangeId, clearAutoSplitMarker } from '../gateway/routing/range-ids.t
 import type { LeaderState } from '../leader/leader-state.ts';
 import type { RaftGroup } from '../store/raft-group.ts';
 import type { Store } from '../store/store.ts';
-import { contentsOf, isOneGroup } from './range-contents.ts';
+import { contentsOf, hasSeveralTables } from './range-contents.ts';
 import type { RangeFacts } from './range-facts.ts';
 import { isSame, unusedEnds } from './range-facts.ts';
 import type { Contents } from './split-choice.ts';
@@ -28,7 +28,11 @@ export interface LedRangeTrackerPorts {
   readonly store: Store;
   readonly kv: Pick<KvClient, 'begin' | 'transferLeader'>;
   readonly signal: AbortSignal;
-  readonly settings: SplitLimits & { readonly autoSplit: boolean; readonly mergeAfterMs: number };
+  readonly settings: SplitLimits & {
+    readonly autoSplit: boolean;
+    readonly keepsTablesTogether: boolean;
+    readonly mergeAfterMs: number;
+  };
   /** Returns the spans that no automatic split may cut. */
   readonly wholeSpans: () => readonly Span[];
   /** Returns the nodes that could lead the range equally well, or undefined if the range has little traffic. */
@@ -223,7 +227,7 @@ export class LedRangeTracker {
   }
 
   async #splitIfDue(led: TrackedRange): Promise<void> {
-    const { store, kv, self, signal } = this.#ports;
+    const { store, kv, self, signal, settings } = this.#ports;
     const { group, known } = led;
     const { facts, splits } = known;
     // A range cannot split while parts of a large transaction are staged, and a size scan would miss those parts.
@@ -240,13 +244,16 @@ export class LedRangeTracker {
       return;
     }
     if (splits.wantsContents(known.size?.bytes ?? 0, led.leader.watch.writtenBytes)) {
-      const { descriptor } = group.state;
-      if (!splits.mayBeOversized && (await isOneGroup(group.replica.host.mvcc, descriptor))) {
-        splits.noteOneGroup();
+      // Tables that share a range commit in one phase. Without spare nodes, a split would add work and no capacity.
+      const isAnyKept = settings.keepsTablesTogether && !this.#ports.hasSpareNodes(group);
+      const { mvcc } = group.replica.host;
+      const isShared = await hasSeveralTables(mvcc, group.state.descriptor, !isAnyKept);
+      if (isShared && !splits.mayBeOversized) {
+        splits.noteShared();
       } else {
         const contents = await this.#contentsOf(led, Infinity);
         if (contents === undefined || !this.#isStillLed(led)) return;
-        splits.noteContents(contents);
+        splits.noteContents(contents, isShared);
       }
     }
     const cuts = splits.cutsBySize();

@@ -47,7 +47,10 @@ export interface PlacementPorts extends Omit<KnowledgePorts, 'clock' | 'deadAfte
   readonly admin: MembershipAdmin;
   readonly changes: RangeChanges;
   readonly distances: Distances;
-  readonly settings: ControllerPorts['settings'] & { readonly deadAfterMs: number };
+  readonly settings: ControllerPorts['settings'] & {
+    readonly deadAfterMs: number;
+    readonly keepsTablesTogether: boolean;
+  };
   /**
    * Returns true if the peer reaches at least as many nodes as this node does, and its wall clock is trusted (CLOCK-4).
    */

@@ -43,10 +43,14 @@ function isGroupMember(key: Key, value: Uint8Array): boolean {
 }
 
 /**
- * Returns whether the range has several tables of one partition group, and no rows of other tables. It reads only the
- * first rows of each table.
+ * Returns whether the range has several tables. With `isOneGroup`, they must all belong to one partition group. It
+ * reads only the first rows of each table.
  */
-export async function isOneGroup(mvcc: ContentPorts['mvcc'], range: Span): Promise<boolean> {
+export async function hasSeveralTables(
+  mvcc: ContentPorts['mvcc'],
+  range: Span,
+  isOneGroup: boolean,
+): Promise<boolean> {
   const scan = async (start: Key): Promise<MvccScanResult> =>
     mvcc.scan({ start, end: range.end }, TS_MAX, FEW_ROWS);
   let group: Key | undefined;
@@ -60,8 +64,8 @@ export async function isOneGroup(mvcc: ContentPorts['mvcc'], range: Span): Promi
     start = row === undefined ? batch?.resume : tableSpan(must(tableIdOf(row))).end;
     if (row === undefined) continue;
     group ??= groupStartOf(row);
-    if (group === undefined || group !== groupStartOf(row)) return false;
-    tables++;
+    if (isOneGroup && (group === undefined || group !== groupStartOf(row))) return false;
+    if (++tables > 1 && !isOneGroup) break;
   }
   return tables > 1;
 }

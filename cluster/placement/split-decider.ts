@@ -2,8 +2,8 @@
  * Decides when to split a range, from the traffic and size that its leader observes over successive periods. It does no
  * I/O.
  *
- * A range is split when it exceeds the split size. A partition group with several tables is the exception: its
- * transactions commit in one phase, so it stays whole up to `OVERSIZE` times that size. A load-based split must not
+ * A range is split when it exceeds the split size. A *shared* range is the exception, and stays whole up to `OVERSIZE`
+ * times that size. Its tables probably commit together, as those of a partition group do. A load-based split must not
  * make many recent transactions span the cut, and its reason must have lasted for several periods. It cuts between
  * partition groups if it can, and otherwise at the key that halves the load.
  */
@@ -139,15 +139,15 @@ export class SplitDecider {
   }
 
   /**
-   * Whether the range has to be scanned even if it is one partition group. A scan takes seconds of CPU time, and would
+   * Whether the range has to be scanned even if it is shared. A scan takes seconds of CPU time, and would
    * be repeated by every new leader.
    */
   get mayBeOversized(): boolean {
     return this.#grownBytes > OVERSIZE * this.#limits.rangeBytes;
   }
 
-  /** Records that the range is one partition group, and keeps it whole until it may be oversized. */
-  noteOneGroup(): void {
+  /** Records that the range is shared, and keeps it whole until it may be oversized. */
+  noteShared(): void {
     const { rangeBytes } = this.#limits;
     this.#cuts = [];
     this.#isLarge = this.#estimatedBytes > rangeBytes;
@@ -155,20 +155,22 @@ export class SplitDecider {
     this.#unmeasuredBytes = -Infinity;
   }
 
-  noteContents(contents: Contents): void {
+  noteContents(contents: Contents, isShared = false): void {
     const { rangeBytes } = this.#limits;
     const { bytes } = contents;
-    this.#cuts = evenCuts(contents, rangeBytes);
+    const bytesMax = isShared ? OVERSIZE * rangeBytes : rangeBytes;
+    this.#cuts = bytes > bytesMax ? evenCuts(contents, rangeBytes) : [];
     this.#isLarge = bytes > rangeBytes;
     // A scan's cost is proportional to the range's size, so wait until the range has grown by at least a quarter.
-    this.#growthBytes = Math.max(rangeBytes - bytes, Math.max(bytes, rangeBytes) / 4);
+    this.#growthBytes = Math.max(bytesMax - bytes, Math.max(bytes, rangeBytes) / 4);
     this.#unmeasuredBytes = -Infinity;
   }
 
   /** Returns the sorted keys for a size-based split, or none if the range should not be split now. */
   cutsBySize(): readonly Key[] {
     if (this.#isLarge && this.#cuts.length === 0)
-      this.whyNotSplit = 'the range is large, but a split would divide a partition group or a row';
+      this.whyNotSplit =
+        'the range is large, but a split would divide a row, or tables that commit together';
     return this.#cuts;
   }
 }

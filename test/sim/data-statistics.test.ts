@@ -9,7 +9,7 @@ import { assert, must } from '../../base/assert.ts';
 
 async function start() {
   const world = new SimWorld(1);
-  const settings = { mergeAfterMs: 10_000, rangeBytes: 400_000 };
+  const settings = { mergeAfterMs: 10_000, rangeBytes: 400_000, keepsTablesTogether: false };
   const cluster = new EmbeddedCluster(world, { size: 3, settings });
   await cluster.start();
   const connect = (node: number) => world.settle(SimClient.connect(world, cluster, node));

@@ -109,7 +109,12 @@ describe('the disk space of removed rows', () => {
   it.each(['DELETE FROM t', 'TRUNCATE t'])(
     'is reclaimed and the empty ranges are merged: %s',
     async (removal) => {
-      const [at, client] = await start({ historyMs: 1000, rangeBytes: MIB, mergeAfterMs: 10_000 });
+      const [at, client] = await start({
+        historyMs: 1000,
+        rangeBytes: MIB,
+        keepsTablesTogether: false,
+        mergeAfterMs: 10_000,
+      });
       const rangeCount = (): number => [...must(at.cluster.at(1).node).store.groups()].length;
       await at.all(client, LOAD.slice(0, 2));
       await at.world.run(30_000, () => rangeCount() >= 4);

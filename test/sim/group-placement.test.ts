@@ -70,7 +70,7 @@ it('spreads busy partition groups over the nodes, and keeps each whole', async (
 });
 
 it('splits a growing database at the range size, but not inside a partition group', async () => {
-  const setting = await Setting.start(1, { rangeBytes: 100_000 });
+  const setting = await Setting.start(1, { rangeBytes: 100_000, keepsTablesTogether: false });
   const client = await connect(setting, 1);
   const fill = (table: string, t: number, rows: number): string =>
     `INSERT INTO ${table} SELECT ${t}, i, repeat('x', 1000) FROM generate_series(1, ${rows}) i;`;
@@ -87,8 +87,32 @@ it('splits a growing database at the range size, but not inside a partition grou
   expect(`${a1} ${a2}`).toMatch(/^(\d+) (?!\1$)\d+$/);
 });
 
+it('keeps several tables together for longer by default, but splits a single one', async () => {
+  const rangesAfter = async (loads: readonly (readonly [string, number])[]): Promise<number[]> => {
+    const setting = await Setting.start(1, { rangeBytes: 50_000 });
+    const client = await connect(setting, 1);
+    await setting.all(client, ['CREATE TABLE p (filler text); CREATE TABLE q (filler text)']);
+    const counts = [];
+    for (const [table, rows] of loads) {
+      const values = `SELECT repeat('x', 1000) FROM generate_series(1, ${rows})`;
+      await setting.all(client, [`INSERT INTO ${table} ${values}`]);
+      await setting.world.run(20_000);
+      counts.push(String((await shown(setting, ['p'], RANGE))[0]).split(',').length);
+    }
+    return counts;
+  };
+  const [, together, oversized] = await rangesAfter([
+    ['q', 1],
+    ['p', 300],
+    ['p', 200],
+  ]);
+  expect(together).toBe(1);
+  expect(oversized).toBeGreaterThan(8);
+  expect(await rangesAfter([['p', 100]])).toEqual([3]);
+});
+
 it('keeps the groups whole while their tables are loaded one after another', async () => {
-  const setting = await Setting.start(1, { rangeBytes: 100_000 });
+  const setting = await Setting.start(1, { rangeBytes: 100_000, keepsTablesTogether: false });
   const client = await connect(setting, 1);
   await setting.all(client, [
     schema([1, 2, 3]),

@@ -39,7 +39,13 @@ async function start(settings: Partial<NodeSettings>): Promise<Setting> {
 }
 
 it('a large table is split into even ranges, which are merged when it shrinks', async () => {
-  const settings = { rangeBytes: 220_000, mergeAfterMs: 20_000, historyMs: 0, retentionMs: 5000 };
+  const settings = {
+    rangeBytes: 220_000,
+    keepsTablesTogether: false,
+    mergeAfterMs: 20_000,
+    historyMs: 0,
+    retentionMs: 5000,
+  };
   const { cluster, query, shown } = await start(settings);
   const starts = (await shown(RANGES, [START], 11_000)).slice(1);
   const ends = [...starts.map((text) => Number(text.slice(1, -1))), 301];

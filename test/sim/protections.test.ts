@@ -93,7 +93,7 @@ describe('a protection', () => {
 
   it('with a span keeps only the history of that span, and keeps its range from splitting', async () => {
     const { world, node, sql, states } = await start(
-      { rangeBytes: 20_000, feedRetentionMs: 40_000 },
+      { rangeBytes: 20_000, keepsTablesTogether: false, feedRetentionMs: 40_000 },
       1,
     );
     await sql('CREATE TABLE kept (id int PRIMARY KEY, pad text)');

@@ -140,6 +140,8 @@ export interface NodeSettings extends MemoryShares, BackupSettings {
   readonly autoSplit: boolean;
   /** A range whose rows exceed this size is split. */
   readonly rangeBytes: number;
+  /** If true, a range with several tables may grow to eight times that size while every node has a replica of it. */
+  readonly keepsTablesTogether: boolean;
   /** Requests per second at which a range or node counts as busy, for load-based splitting and leader balancing. */
   readonly busyRequests: number;
   /** Small adjacent ranges are merged after being nearly idle for this long. */
@@ -175,6 +177,7 @@ export const DEFAULT_SETTINGS: NodeSettings = {
   maxClockAheadMs: 500,
   autoSplit: true,
   rangeBytes: 64 << 20,
+  keepsTablesTogether: true,
   busyRequests: 1000,
   mergeAfterMs: 300_000,
   deadAfterMs: 300_000,

@@ -28,6 +28,7 @@ export type Reshape = (typeof RESHAPES)[number];
  */
 export const AGGRESSIVE_PLACEMENT: Partial<NodeSettings> = {
   rangeBytes: 400,
+  keepsTablesTogether: false,
   busyRequests: 5,
   mergeAfterMs: 2000,
   deadAfterMs: 2000,

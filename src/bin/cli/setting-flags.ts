@@ -104,7 +104,8 @@ export const SETTING_FLAGS = {
   },
   'range-size': {
     value: 'size',
-    description: 'Size above which a range is split. The minimum is 1MiB.',
+    description:
+      'Size above which a range is split, at least 1MiB. Without this flag, several tables stay in one range up to 512MiB, unless there are more nodes than replicas.',
     shownDefault: formatSize(DEFAULT_SETTINGS.rangeBytes),
   },
   'merge-after': {
@@ -209,7 +210,7 @@ function placementOf(values: SettingValues): Partial<NodeSettings> {
   }
   return {
     ...(autoSplit === undefined ? {} : { autoSplit }),
-    ...(rangeBytes === undefined ? {} : { rangeBytes }),
+    ...(rangeBytes === undefined ? {} : { rangeBytes, keepsTablesTogether: false }),
     ...(mergeAfterMs === undefined ? {} : { mergeAfterMs }),
     ...(deadAfterMs === undefined ? {} : { deadAfterMs }),
   };

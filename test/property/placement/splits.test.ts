@@ -87,12 +87,12 @@ describe('a large range', () => {
     expect([700, 900].map((written) => hidden.wantsContents(50, written))).toEqual([false, true]);
   });
 
-  it('is not scanned while it is one partition group and cannot be oversized', () => {
+  it('is not scanned while it is shared and cannot be oversized', () => {
     const watch = new SplitDecider(ALL, LIMITS);
     expect([watch.wantsContents(7500, 0), watch.mayBeOversized]).toEqual([true, false]);
-    watch.noteOneGroup();
+    watch.noteShared();
     expect(watch.cutsBySize()).toEqual([]);
-    expect(watch.whyNotSplit).toContain('partition group');
+    expect(watch.whyNotSplit).toContain('tables that commit together');
     // Compression halves the estimate, and further writes raise it again.
     expect([watch.wantsContents(3750, 0), watch.wantsContents(4300, 0)]).toEqual([false, true]);
     expect(watch.mayBeOversized).toBe(true);

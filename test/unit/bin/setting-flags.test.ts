@@ -50,7 +50,7 @@ describe('settings flags', () => {
   it('configure range splitting and the dead-node timeout', () => {
     const given = { 'auto-split': 'off', 'range-size': '1GiB', 'dead-after': '60' };
     const settings = { autoSplit: false, rangeBytes: 1 << 30, deadAfterMs: 60_000 };
-    expect(settingsOf(given)).toEqual(settings);
+    expect(settingsOf(given)).toEqual({ ...settings, keepsTablesTogether: false });
     expect(() => settingsOf({ 'range-size': '64' })).toThrow('a size of 1MiB or more');
     expect(() => settingsOf({ 'dead-after': '0' })).toThrow('a number of seconds');
   });
