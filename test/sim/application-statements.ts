@@ -147,7 +147,8 @@ function line(name: string, cells: readonly unknown[]): string {
 
 /** Runs every statement on a node that leads no range, before and after ANALYZE. Returns a table of the counts. */
 export async function countWork(): Promise<string> {
-  const setting = await Setting.start(3);
+  // An opening round would let the local replica serve some reads, and hide the bytes that they move.
+  const setting = await Setting.start(3, { shortcutsOff: ['opening-round'] });
   const [gateway] = setting.others;
   const client = await setting.world.settle(setting.connect(gateway));
   await setting.all(client, SCHEMA);

@@ -229,7 +229,7 @@ describe('counters', () => {
   it('of writes to two ranges: syncs are shared with group commit, and not without', async () => {
     const shared = await crowd({ raftBatch: 1 }, OTHER);
     const apart = await crowd({ raftBatch: 1, groupCommit: false }, OTHER);
-    expect(shared.total.logSyncs).toBeLessThan(0.9 * shared.total.logEntries);
+    expect(shared.total.logSyncs).toBeLessThan(shared.total.logEntries - BEING_SYNCED);
     expect(apart.total.logSyncs).toBeGreaterThanOrEqual(apart.total.logEntries - BEING_SYNCED);
   });
 
