@@ -495,8 +495,11 @@ export interface SessionTxn extends KvTxn {
   /** False if the transaction has read and written only the catalog. */
   readonly hasUsedTables: boolean;
   tableUses(): readonly TableUse[];
-  /** Returns a stable view for reading, which does not see the writes that the transaction makes after this call. */
-  view(): KvReads;
+  /**
+   * Returns a stable view for reading, which does not see the writes that the transaction makes after this call. It
+   * must see those of deferred statements, so they run first (TXN-17).
+   */
+  view(): MaybePromise<KvReads>;
   /** With `isBulk`, the rows stay packed and are stored as an extent even if the transaction is still small. */
   putPacked(part: PackedPart, table: TableFence, isBulk?: boolean): MaybePromise<void>;
   /**

@@ -309,7 +309,7 @@ export abstract class ReadingTxn {
     };
   }
 
-  view(): KvReads {
+  view(): MaybePromise<KvReads> {
     const ports: ViewedTxn = {
       fetch: (keys, table, filter) =>
         thenMaybe(this.flush(table), () => this.#fetch(keys, table, filter)),
@@ -317,7 +317,7 @@ export abstract class ReadingTxn {
         thenMaybe(this.flush(table), () => this.#versionsOf(keys, table, writes())),
       scan: (...asked) => this.#scan(...asked),
     };
-    return new TxnView(ports, this.writes);
+    return thenMaybe(this.flush('any'), () => new TxnView(ports, this.writes));
   }
 
   #scan(

@@ -102,7 +102,7 @@ export function kvSuite(name: string, make: () => Promise<KvClient> | KvClient):
       await put(kv, ['a', '1'], ['b', '1']);
       const txn = begin(kv);
       await txn.put(k('c'), bytes('1'), NONE);
-      const view = txn.view();
+      const view = await txn.view();
       await txn.put(k('d'), bytes('1'), NONE);
       await txn.delete(k('c'), NONE);
       await put(kv, ['a', '2'], ['b', '2']);

@@ -84,6 +84,34 @@ describe('a deferred update of a contended row', () => {
     expect(await at.all(here, ['SELECT v FROM t ORDER BY k'])).toEqual(['SELECT 3 30 0 6']);
   });
 
+  it.each([
+    ['a change of a setting', ["SELECT set_config('app.v', v::text, true) FROM t WHERE k = 1"]],
+    ['a WITH query that writes', [`WITH w AS (INSERT INTO u VALUES (1)) ${read(1)}`]],
+    ['a volatile function', ['SELECT v + f() FROM t WHERE k = 1']],
+    [
+      'MERGE',
+      [
+        'MERGE INTO u USING t ON k = n WHEN NOT MATCHED AND k = 1 THEN INSERT VALUES (v)',
+        'TABLE u',
+      ],
+    ],
+    ['a cursor', [`DECLARE c CURSOR FOR ${read(1)}`, add(1, 1), 'FETCH c']],
+    ['a locking cursor', [`DECLARE c CURSOR FOR ${read(1)} FOR UPDATE`, 'FETCH c']],
+  ])('is visible to %s', async (_, texts) => {
+    const { at, clients } = await start(2);
+    const [, one] = clients;
+    await at.all(one, [
+      'CREATE TABLE u (n int)',
+      "CREATE FUNCTION f() RETURNS int LANGUAGE plpgsql AS 'BEGIN RETURN 0; END'",
+    ]);
+    let output: string[] = [];
+    const counted = await at.counted(at.others[0], async () => {
+      output = await at.all(one, ['BEGIN', add(1, 5), ...texts]);
+    });
+    expect(counted).toMatchObject({ changesDeferred: 1 });
+    expect(output.at(-1)).toMatch(/ 1 5$/);
+  });
+
   it('returns the same result or error as an immediate update', async () => {
     const { at, clients } = await start(3);
     for (const client of clients) {

@@ -1,7 +1,7 @@
 /** Runs the functions, procedures and triggers of one session, in its transaction. Calls are strictly nested. */
 import type { Steps } from '../../../base/steps.ts';
 import { run, wait } from '../../../base/steps.ts';
-import type { KvReads } from '../../../base/kv/kv-client.ts';
+import type { KvReads, SessionTxn } from '../../../base/kv/kv-client.ts';
 import { KvError, SchemaMismatch } from '../../../base/kv/kv-errors.ts';
 import type { BindContext } from '../../binder/bind-context.ts';
 import type { Variables } from '../../binder/variables.ts';
@@ -144,8 +144,12 @@ export class RoutineRunner implements SessionRoutines {
       const present = call.isInPolicy === true ? this.#ctx.presentBlock() : undefined;
       return present === undefined
         ? this.#call(call, args, reads, false, pastTs)
-        : this.#ctx.inBlock(present, this.#call(call, args, present.txn.view(), false));
+        : this.#ctx.inBlock(present, this.#callOnView(call, args, present.txn));
     });
+  }
+
+  *#callOnView(call: RoutineCall, args: readonly Datum[], txn: SessionTxn): Steps<Datum> {
+    return yield* this.#call(call, args, yield* wait(txn.view()), false);
   }
 
   withQueries<T>(work: () => QueryingWork<T>, reads: KvReads | undefined): T {

@@ -14,10 +14,13 @@ import type { RowTest } from './cursor-rows.ts';
  * Returns a test for rows that the transaction has changed since this call, which must be made when the cursor is
  * declared. Returns undefined if the cursor locks no rows.
  */
-export function changedRowTest(txn: SessionTxn | undefined, plan: Plan): RowTest | undefined {
+export function* changedRowTest(
+  txn: SessionTxn | undefined,
+  plan: Plan,
+): Steps<RowTest | undefined> {
   const locked = plan.cursorKeys.filter(({ isLocked }) => isLocked);
   if (txn === undefined || locked.length === 0) return undefined;
-  const declared = txn.view();
+  const declared = yield* wait(txn.view());
   const tables = new Map(plan.tables.map((table) => [table.id, table]));
   const codecAt = (key: Key): TableCodec => codecOf(must(tables.get(must(tableIdOf(key)))));
   const keysOf = (row: Row): Key[] =>

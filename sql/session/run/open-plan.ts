@@ -78,7 +78,8 @@ function* open(ctx: SessionContext, plan: Plan, opening: Opening): Steps<RowStre
     (plan.isReadOnly ? isSuspending : plan.calls === 'stable');
   // The read filter of a scan through a view does not depend on settings (TXN-20).
   const needsView = isWrittenBeside || plan.changesSettings;
-  execution.reads = evalContext.reads = reads ?? (needsView ? ctx.block?.txn.view() : undefined);
+  execution.reads = evalContext.reads =
+    reads ?? (needsView ? yield* wait(ctx.block?.txn.view()) : undefined);
   const memory = ctx.keptMemory.forStatement();
   execution.memory = memory;
   let rows: RowStream | undefined;

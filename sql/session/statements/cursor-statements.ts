@@ -44,7 +44,14 @@ export function* declareCursor(
     createdMicros: microsOf(ctx.time.statementMs),
   });
   const keeping = keepingOf(statement, opened.plan.isReversible);
-  portal.open(opened, cursorOf(ctx, opened, keeping, changedRowTest(ctx.block?.txn, opened.plan)));
+  let isChanged: RowTest | undefined;
+  try {
+    isChanged = yield* changedRowTest(ctx.block?.txn, opened.plan);
+  } catch (error) {
+    opened.rows.close();
+    throw error;
+  }
+  portal.open(opened, cursorOf(ctx, opened, keeping, isChanged));
   portal.keys = opened.plan.cursorKeys.filter(({ isInTree }) => !isInTree);
   try {
     ctx.portals.add(portal);

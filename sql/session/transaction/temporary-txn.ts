@@ -111,8 +111,11 @@ export class TemporaryTxn implements SessionTxn {
     return scanIn(this.#store.rows.state(), span, options);
   }
 
-  view(): KvReads {
-    const reads = this.#txn.view();
+  view(): MaybePromise<KvReads> {
+    return thenMaybe(this.#txn.view(), (reads) => this.#viewOver(reads));
+  }
+
+  #viewOver(reads: KvReads): KvReads {
     const state = this.#store.rows.state();
     return {
       get: (key, table, filter) =>
