@@ -32,6 +32,7 @@ import { ReservationTable } from './reservations/reservation-table.ts';
 import { DelayedProposals } from './delayed-proposals.ts';
 import { ReadLeaseTable } from './reads/read-lease-table.ts';
 import { KeyLeases } from './reads/key-leases.ts';
+import { SparseReads } from './reads/sparse-reads.ts';
 
 /** How many transactions a leader remembers in order to ignore their late lock requests. The census finds the rest. */
 const LATE_LOCKERS_MAX = 256;
@@ -101,6 +102,7 @@ export class LeaderState {
    * arriving.
    */
   lastSnapshotReadMs = Number.NEGATIVE_INFINITY;
+  readonly sparseReads = new SparseReads();
   /** No transaction that has held locks in the range has committed above this timestamp (TXN-39). */
   lastCommitTs = TS_ZERO;
   readonly watch = new LeaderStats();

@@ -46,6 +46,7 @@ import { isMerging } from './merge-marks.ts';
 import type { RangeState } from './range-state.ts';
 import type { FilterDecoder } from '../../base/kv/read-filter.ts';
 import type { Shortcuts } from '../../base/shortcuts.ts';
+import { KEY_MIN } from '../../base/span.ts';
 
 /** The part of the Raft node's interface that a replica uses. */
 export interface RaftHandle {
@@ -217,6 +218,18 @@ export class Replica {
    */
   handle(request: RangeRequest, cancellation: Cancellation | undefined): MaybePromise<RangeReply> {
     return evaluate(this, request, cancellation);
+  }
+
+  /** On the leader, records a request's gateway for placement and for the read ceiling. */
+  noteRequest(from: NodeId, request: RangeRequest): void {
+    const leader = this.#leaderState;
+    leader?.watch.note(from, request);
+    if ((request.kind !== 'get' && request.kind !== 'scan') || request.ts === TS_ZERO) return;
+    const { start, replicas } = this.state.descriptor;
+    // Background jobs poll the first range, even in an idle cluster.
+    if (start === KEY_MIN || replicas.includes(from)) return;
+    if (this.host.settings.shortcuts['opening-round'])
+      leader?.sparseReads.note(this.host.env.clock.monotonicMs());
   }
 
   /* ---------- roles ---------- */
@@ -649,7 +662,8 @@ export class Replica {
     const leader = this.#leaderState;
     if (leader === undefined || !leader.isServing || leader.isTransferring) return;
     const now = this.host.env.clock.monotonicMs();
-    if (now - leader.lastSnapshotReadMs < SNAPSHOT_READS_RECENT_MS) {
+    const isRead = now - leader.lastSnapshotReadMs < SNAPSHOT_READS_RECENT_MS;
+    if (isRead || leader.sparseReads.areExpected(now)) {
       const soon = addMs(this.host.hlc.read(), CEILING_REFILL_MS);
       if (soon > this.#pendingCeiling(leader)) this.#extendCeiling(leader, soon);
     }

@@ -316,7 +316,7 @@ export class Store {
       return mvcc.whenNotFull().then(() => this.handle(request, cancellation, from));
     }
     if (group.quiet?.renew !== undefined && wakes) group.wake();
-    group.replica.leaderState?.watch.note(from, request);
+    group.replica.noteRequest(from, request);
     const guard = group.replica.leaderState?.guard;
     const readCount = guard?.readCount;
     try {

@@ -264,6 +264,18 @@ it('on one range, a block reads from its own replica while other rows are being 
   await world.settle(writing);
 });
 
+it('reads without a replica that are seconds apart wait for the read ceiling only twice', async () => {
+  const at = await start(5);
+  const client = await warmClient(at, 5);
+  const tripsAfter = async (pauseMs: number): Promise<number> => {
+    await at.world.run(pauseMs);
+    return roundTrips(at, client, `begin; ${IN_RIGHT}; commit`);
+  };
+  const trips = [];
+  for (const pauseMs of [20_000, 8000, 8000, 8000, 20_000]) trips.push(await tripsAfter(pauseMs));
+  expect(trips).toEqual([2, 2, 1, 1, 2]);
+});
+
 it('a node without replicas sends its first read beside the gather', async () => {
   const at = await start(5);
   const client = await warmClient(at, 5);
