@@ -34,6 +34,8 @@ const PAUSE_TRIPS = 1.37;
 const ROW_STRIDE = 37;
 
 export class TransactionRunner {
+  /** The fraction of a one-way delay by which a duration is rounded up. */
+  rounding = 0.5;
   readonly #database: Database;
   readonly #schema: Schema;
   readonly #rttMs: number;
@@ -102,7 +104,8 @@ export class TransactionRunner {
       },
       this.#draw(must(MEASURED_RUNS[run])),
     );
-    return Math.round((2 * (this.#database.nowMs() - startMs)) / this.#rttMs) / 2;
+    const halves = (2 * (this.#database.nowMs() - startMs)) / this.#rttMs;
+    return Math.floor(halves + this.rounding) / 2;
   }
 
   close(): void {

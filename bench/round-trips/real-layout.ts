@@ -36,6 +36,8 @@ export async function measureOnProcesses(
       (await rangesOf(admin.sql)).map(({ id, leader, replicas }) => [id, leader, replicas].join());
     const before = await places();
     const runner = await TransactionRunner.connect(database, { schema, nodes, rttMs });
+    // CPU and disk times only add to a duration, and reach a quarter of a round trip over many steps.
+    runner.rounding = 0.1;
     await database.sleep(SETTLE_MS);
     const counts = new Map<Transaction, Counts>();
     for (const transaction of transactions) {
