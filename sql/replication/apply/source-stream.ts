@@ -84,7 +84,8 @@ export class SourceStream {
   async next(): Promise<SourceBatch | undefined> {
     for (;;) {
       const hasMoved = this.#position > this.#applied;
-      const waitMs = this.#appliedMs + IDLE_COMMIT_MS - this.#env.clock.monotonicMs();
+      // Rounded, because a wait for the remainder of a floating-point subtraction may not advance the clock.
+      const waitMs = Math.round(this.#appliedMs + IDLE_COMMIT_MS - this.#env.clock.monotonicMs());
       if (this.#complete.length > 0 || (hasMoved && (waitMs <= 0 || this.#isAtStop))) {
         return {
           kind: 'complete',
