@@ -361,7 +361,7 @@ const ROUND_TRIPS_FLAGS = {
     value: 'ms',
     range: [1, 200],
     description:
-      'Round-trip time between nodes. A count is exact if other delays stay below a quarter of it.',
+      'Round-trip time between nodes. A count is exact if other delays stay below 45% of it.',
     shownDefault: '50, or 100 with --processes',
   },
   processes: {
