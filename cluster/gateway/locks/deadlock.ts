@@ -44,7 +44,8 @@ const REPORT_KEPT_MS = 5000;
 const CONFIRM_MS = 400;
 const CONFIRM_MEMBER_MS = 20;
 
-interface DetectorPorts {
+/** What a gateway needs to coordinate locks with the other gateways. */
+export interface GatewayLockPorts {
   readonly env: Env;
   readonly self: NodeId;
   readonly router: RangeRouter;
@@ -54,7 +55,7 @@ interface DetectorPorts {
 }
 
 export class DeadlockDetector {
-  readonly #ports: DetectorPorts;
+  readonly #ports: GatewayLockPorts;
   readonly #casts: GatewayCasts;
   readonly #waiters: LockWaiters;
   /** The newest report of each gateway that has waiters, including this gateway. */
@@ -64,7 +65,7 @@ export class DeadlockDetector {
   #hasNewReplies = false;
   #alertUntilMs = -Infinity;
 
-  constructor(ports: DetectorPorts) {
+  constructor(ports: GatewayLockPorts) {
     this.#ports = ports;
     this.#casts = new GatewayCasts(ports.self, ports.transport);
     this.#waiters = new LockWaiters(ports.env.clock, ports.router, ports.census);

@@ -12,8 +12,7 @@
  * The fast path stays closed until the next probe succeeds, so a gateway that restarts needs no state.
  */
 import { ChurnMap } from '../../../base/collections/churn-map.ts';
-import type { Env } from '../../../base/env/env.ts';
-import type { NodeId, TxnId } from '../../../base/ids.ts';
+import type { TxnId } from '../../../base/ids.ts';
 import { ROW_END, indexPrefix } from '../../../base/kv/keyspace.ts';
 import type { LockOptions } from '../../../base/kv/kv-client.ts';
 import { ignoreKvError } from '../../../base/kv/kv-errors.ts';
@@ -25,10 +24,9 @@ import type { Key } from '../../../base/span.ts';
 import type { ParentLockNotice } from '../../protocol/bodies/locks.ts';
 import { MESSAGES } from '../../protocol/peer-messages.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
-import type { Transport } from '../../transport/transport.ts';
 import type { RangeRouter } from '../routing/range-router.ts';
+import type { GatewayLockPorts } from './deadlock.ts';
 import type { Grants } from './grants.ts';
-import type { LockCensus } from './lock-census.ts';
 import { unlock } from './unlock.ts';
 
 /** An announcement prevents probes for this long, unless it is confirmed. By then its request is in the queue. */
@@ -39,13 +37,7 @@ const MOVES_MAX = 3;
 /** With this many parents, a gateway forgets those that need no more than a new probe. */
 const PARENTS_MAX = 10_000;
 
-interface ParentLockPorts {
-  readonly env: Env;
-  readonly self: NodeId;
-  readonly router: RangeRouter;
-  readonly transport: Transport;
-  readonly census: LockCensus;
-  readonly peers: () => readonly NodeId[];
+interface ParentLockPorts extends GatewayLockPorts {
   readonly newTxnId: () => TxnId;
 }
 

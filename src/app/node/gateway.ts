@@ -107,6 +107,7 @@ export function makeGateway(parts: GatewayParts): Gateway {
   const peers = (): readonly NodeId[] => membership.peers;
   const ids = new IdSource(self, hlc);
   const newTxnId = (): TxnId => ids.next() as string as TxnId;
+  const lockPorts = { env, self, router, transport, census, peers };
   const services = {
     self,
     env,
@@ -136,15 +137,8 @@ export function makeGateway(parts: GatewayParts): Gateway {
     notices,
     recovery,
     census,
-    deadlocks: new DeadlockDetector({
-      env,
-      self,
-      router,
-      transport,
-      census,
-      peers,
-    }),
-    parentLocks: new ParentLocks({ env, self, router, transport, census, peers, newTxnId }),
+    deadlocks: new DeadlockDetector(lockPorts),
+    parentLocks: new ParentLocks({ ...lockPorts, newTxnId }),
     ids,
     writeRoom: {
       memoryBytes: txnMemoryOf(settings),
