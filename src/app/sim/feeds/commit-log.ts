@@ -21,13 +21,13 @@ function insert(list: Version[], version: Version): void {
   list.splice(at + 1, 0, version);
 }
 
-/** Returns the number of versions at or below `ts` in a list that is ordered by timestamp. */
-function countUpTo(list: readonly Version[], ts: Timestamp): number {
+/** Returns the number of items that pass a test, which must be the first items of the list. */
+function countLeading<T>(list: readonly T[], passes: (item: T) => boolean): number {
   let low = 0;
   let high = list.length;
   while (low < high) {
     const middle = (low + high) >>> 1;
-    if (must(list[middle]).ts <= ts) low = middle + 1;
+    if (passes(must(list[middle]))) low = middle + 1;
     else high = middle;
   }
   return low;
@@ -35,6 +35,7 @@ function countUpTo(list: readonly Version[], ts: Timestamp): number {
 
 export class CommitLog {
   readonly #byKey = new Map<Key, Version[]>();
+  readonly #sortedKeys: Key[] = [];
   /** The range starts inside a table at which a fence was written. */
   readonly #fences = new Set<Key>();
   readonly #inOrder: Version[] = [];
@@ -87,13 +88,14 @@ export class CommitLog {
   }
 
   valueAt(key: Key, ts: number): Uint8Array | undefined {
-    return this.#byKey.get(key)?.findLast((version) => version.ts <= ts)?.value;
+    const versions = this.#byKey.get(key) ?? [];
+    return versions[countLeading(versions, (version) => version.ts <= ts) - 1]?.value;
   }
 
   /** Returns the rows of a span at a snapshot, in key order. */
   rowsAt(span: Span, ts: Timestamp): KvRow[] {
-    const keys = this.keys().filter((key) => spanContains(span, key));
-    return keys.sort().flatMap((key) => {
+    const keys = this.#sortedKeys.slice(this.#placeOf(span.start), this.#placeOf(span.end));
+    return keys.flatMap((key) => {
       const value = this.valueAt(key, ts);
       return value === undefined ? [] : { key, value };
     });
@@ -101,7 +103,7 @@ export class CommitLog {
 
   /** Returns the changes of the spans in `(after, upTo]`, ordered by timestamp and key. */
   changesIn(spans: readonly Span[], after: Timestamp, upTo: Timestamp): FeedChange[] {
-    const from = countUpTo(this.#inOrder, after);
+    const from = countLeading(this.#inOrder, ({ ts }) => ts <= after);
     const changes: FeedChange[] = [];
     for (let i = from; (this.#inOrder[i]?.ts ?? Infinity) <= upTo; i++) {
       const { key, ts, value } = must(this.#inOrder[i]);
@@ -111,10 +113,15 @@ export class CommitLog {
     return changes;
   }
 
+  #placeOf(key: Key): number {
+    return countLeading(this.#sortedKeys, (each) => each < key);
+  }
+
   #note(key: Key, value: Uint8Array | null, ts: Timestamp, attemptId: string): void {
     const versions = this.#byKey.get(key) ?? [];
     if (versions.findLast((each) => each.ts <= ts)?.ts === ts) return;
     const version = { key, ts, value: value === null ? undefined : Buffer.from(value) };
+    if (versions.length === 0) this.#sortedKeys.splice(this.#placeOf(key), 0, key);
     this.#byKey.set(key, versions);
     insert(versions, version);
     insert(this.#inOrder, version);
