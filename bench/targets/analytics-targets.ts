@@ -119,6 +119,20 @@ const FACT_QUERIES: readonly TimedQuery[] = [
   overFacts('tail', 'count of the last 1,000 rows', 'select count(*) from facts where id > 999000'),
 ];
 
+const QUOTIENT_AVERAGES: TimedQuery = {
+  name: 'analytics-avg-quotients',
+  title: 'averages of 1 M numerics with 20 digits',
+  sql: 'select category, avg(share) from quotients group by category order by category',
+  limits: STRICT,
+  data: {
+    name: 'quotients',
+    load: async (session) => {
+      await session.query(`create table quotients as select i as id, i % 1000 as category,
+        i::bigint * 7919 % 1000003 / 7.0 as share from generate_series(1, 1000000) i`);
+    },
+  },
+};
+
 const SHAPE_QUERIES: readonly TimedQuery[] = Object.entries(SHAPES).map(([name, [title, sql]]) => ({
   name: `analytics-shape-${name}`,
   title,
@@ -185,6 +199,7 @@ function spreadGroup(): Group {
 /** Each group gets its own servers, so that one group's tables do not evict another's from memory. */
 export const ANALYTICS_GROUPS: readonly Group[] = [
   groupOf(FACT_QUERIES, { targets: [] }),
+  groupOf([QUOTIENT_AVERAGES], { targets: [] }),
   spreadGroup(),
   ...LARGE_SCAN_GROUPS,
   groupOf([GIN_LOOK_UP], { targets: [] }),

@@ -7,7 +7,7 @@ import type { Work } from '../../base/work.ts';
 import type { Cast } from '../types/casts/casts.ts';
 import type { Datum } from '../types/datum.ts';
 import type { SqlType } from '../types/sql-type.ts';
-import type { StepFloats, StepNumbers } from './aggregates/aggregate-steps.ts';
+import type { StepDecimals, StepFloats, StepNumbers } from './aggregates/aggregate-steps.ts';
 import type { EvalContext } from './eval-context.ts';
 import type { OrderedSetImpl } from './aggregates/ordered-sets.ts';
 import type { DeclaredType } from './polymorphic-types.ts';
@@ -134,6 +134,8 @@ export interface ResolvedAggregate {
   /** Batch form of `step` for aggregates that round. If it is set, window frames are not merged from partial states. */
   readonly stepFloats: StepFloats<unknown> | undefined;
   readonly stepNumbers?: StepNumbers<unknown> | undefined;
+  readonly stepDecimals?: StepDecimals<unknown> | undefined;
+  readonly partial?: ((state: unknown) => readonly Datum[]) | undefined;
   readonly finish?: ((state: unknown, ctx: EvalContext) => Work<Datum>) | undefined;
   init(): unknown;
   step(state: unknown, args: readonly Datum[]): unknown;

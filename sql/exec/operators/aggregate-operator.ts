@@ -45,6 +45,8 @@ export interface AggregateCall {
    * undefined if the argument is not available as a vector of numbers.
    */
   readonly numbers?: ((selection: Selection) => Numbers | undefined) | undefined;
+  /** For an aggregate with `stepDecimals` whose argument is a column: the slot of that column. */
+  readonly decimalSlot?: number | undefined;
   readonly filter: Predicate | undefined;
   /** For a DISTINCT aggregate: computes the key by which duplicate arguments are recognized. */
   readonly distinct: RowKeyOf | undefined;
@@ -86,8 +88,10 @@ export interface GroupBy {
   readonly always?: readonly Row[];
 }
 
-/** Estimated memory per aggregate call in each group. */
-const CALL_BYTES = 64;
+/** Returns the estimated memory of an aggregate call in each group. A sum of wide decimals needs more. */
+function bytesOfCall({ decimalSlot }: AggregateCall): number {
+  return decimalSlot === undefined ? 64 : 192;
+}
 
 /**
  * Returns one row per group: the key values followed by the aggregate results. Without GROUP BY it returns exactly one
@@ -201,7 +205,8 @@ export class AggregateOperator implements Operator {
     for (const values of this.#groupBy.always ?? []) {
       groups.set(this.#groupBy.keyOf(values), this.#newGroup(values));
     }
-    const groupBytes = (row: Row): number => rowBytes(row) + this.#calls.length * CALL_BYTES;
+    const callBytes = this.#calls.reduce((sum, call) => sum + bytesOfCall(call), 0);
+    const groupBytes = (row: Row): number => rowBytes(row) + callBytes;
     const values = new Array<Datum>(groupBy.length).fill(null);
     const ofRow = (row: Row): Group | undefined => {
       for (let i = 0; i < groupBy.length; i++) values[i] = must(groupBy[i])(row);
@@ -297,18 +302,16 @@ export class AggregateOperator implements Operator {
   #addAll(groups: readonly Group[], selection: Selection): void {
     const { places, count } = selection;
     const rowWise: number[] = [];
-    for (const [call, { aggregate, numbers: numbersOf }] of this.#calls.entries()) {
+    for (const [call, { aggregate, numbers: numbersOf, decimalSlot }] of this.#calls.entries()) {
       const numbers = numbersOf?.(selection);
-      if (numbers === undefined || numbers.bound > STEPPED_NUMBER_MAX) rowWise.push(call);
-      else {
-        const states = (this.#states[call] ??= []);
-        for (let i = 0; i < count; i++) {
-          const state = groups[i]?.calls[call]?.state;
-          // A store costs a write barrier, and with few groups the entry is often right already.
-          if (states[i] !== state) states[i] = state;
-        }
-        aggregate.stepNumbers?.(states, numbers, count);
+      if (numbers !== undefined && numbers.bound <= STEPPED_NUMBER_MAX) {
+        aggregate.stepNumbers?.(this.#statesOf(call, groups, count), numbers, count);
+        continue;
       }
+      const decimals =
+        decimalSlot === undefined ? undefined : selection.vector(decimalSlot)?.decimals;
+      if (decimals === undefined) rowWise.push(call);
+      else aggregate.stepDecimals?.(this.#statesOf(call, groups, count), decimals, selection);
     }
     if (rowWise.length > 0) {
       const load = selection.loader();
@@ -319,6 +322,17 @@ export class AggregateOperator implements Operator {
       }
     }
     selection.count = 0;
+  }
+
+  /** Returns the state of a call in each of the first `count` groups. The array is reused. */
+  #statesOf(call: number, groups: readonly Group[], count: number): readonly unknown[] {
+    const states = (this.#states[call] ??= []);
+    for (let i = 0; i < count; i++) {
+      const state = groups[i]?.calls[call]?.state;
+      // A store costs a write barrier, and with few groups the entry is often right already.
+      if (states[i] !== state) states[i] = state;
+    }
+    return states;
   }
 
   *#sortBuffered(group: Group): Steps<void> {

@@ -1,6 +1,7 @@
 /**
- * Decodes one column of packed rows from their stored bytes (row-value.ts) into numbers or texts, without creating a
- * datum for each row. This is cheaper than reading the column row by row, so it pays even for rows that are read once.
+ * Decodes one column of packed rows from their stored bytes (row-value.ts) into numbers, wide decimals or texts, without
+ * creating a datum for each row. This is cheaper than reading the column row by row, so it pays even for rows that are
+ * read once.
  *
  * Each function returns undefined if a value does not suit the vector or is malformed. The rows are then read by the
  * general decoder, which reports any error.
@@ -12,6 +13,8 @@ import type { ValueColumn } from '../../rowcodec/row-value.ts';
 import { ColumnFinder } from '../../rowcodec/row-value.ts';
 import { DECIMAL_FLAG } from '../../rowcodec/row-value-write.ts';
 import type { NumberForm } from '../../functions/math/exact-floats.ts';
+import type { WideDecimals } from '../../functions/math/wide-decimals.ts';
+import { LIMBS_MAX, LIMB_BYTES, NULL_SCALE } from '../../functions/math/wide-decimals.ts';
 import type { ColumnNumbers } from './numbers.ts';
 import { packNumbers } from './numbers.ts';
 import type { ColumnTexts } from './texts.ts';
@@ -85,6 +88,46 @@ function unscaledAt(view: DataView, from: number, to: number): number {
   const flag = view.getUint8(from);
   if (flag === DECIMAL_FLAG.positive) return magnitude;
   return flag === DECIMAL_FLAG.negative ? 0 - magnitude : NaN;
+}
+
+export function storedDecimals(rows: PackedRows, column: ValueColumn): WideDecimals | undefined {
+  const { count, values } = rows;
+  const { from, to } = reserve(count);
+  const finder = new ColumnFinder(rows, column);
+  const scales = new Uint8Array(count);
+  let longest = 0;
+  for (let row = 0; row < count; row++) {
+    const kind = finder.find(row);
+    if (kind === NULL) {
+      scales[row] = NULL_SCALE;
+      from[row] = to[row] = 0;
+      continue;
+    }
+    // The magnitude follows the length, the flag and the scale.
+    const start = finder.start + 4;
+    if (kind !== SHORT || finder.end <= start) return undefined;
+    const flag = values[start - 3];
+    const scale = values.readUInt16BE(start - 2);
+    if (scale >= NULL_SCALE || (flag !== DECIMAL_FLAG.positive && flag !== DECIMAL_FLAG.negative))
+      return undefined;
+    scales[row] = scale;
+    from[row] = start;
+    to[row] = finder.end;
+    longest = Math.max(longest, finder.end - start);
+  }
+  const width = Math.ceil(longest / LIMB_BYTES);
+  if (width > LIMBS_MAX) return undefined;
+  const limbs = new Int32Array(count * width);
+  for (let row = 0; row < count; row++) {
+    const start = from[row] ?? 0;
+    for (let end = to[row] ?? 0, i = row * width; end > start; end -= LIMB_BYTES, i++) {
+      let limb = 0;
+      for (let at = Math.max(start, end - LIMB_BYTES); at < end; at++)
+        limb = (limb << 8) | (values[at] ?? 0);
+      limbs[i] = values[start - 3] === DECIMAL_FLAG.negative ? 0 - limb : limb;
+    }
+  }
+  return { limbs, width, scales };
 }
 
 export function storedTexts(rows: PackedRows, column: ValueColumn): ColumnTexts | undefined {

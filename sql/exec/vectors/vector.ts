@@ -1,6 +1,7 @@
 /**
  * A decoded, immutable column of a row page. It is stored as numbers (numbers.ts) if they represent all its values
- * exactly, and dictionary-encoded if it has few distinct values. Other strings are stored as texts (texts.ts).
+ * exactly, and dictionary-encoded if it has few distinct values. Other strings are stored as texts (texts.ts), and
+ * other decimals as limbs (wide-decimals.ts).
  */
 import type { PackedRows } from '../../../base/packed-rows.ts';
 import type { ValueColumn } from '../../rowcodec/row-value.ts';
@@ -10,8 +11,10 @@ import { datumBytes } from '../memory-budget.ts';
 import type { NumberForm } from '../../functions/math/exact-floats.ts';
 import type { ColumnNumbers } from './numbers.ts';
 import { formOf, numberOf, scaleOf } from '../../functions/math/exact-floats.ts';
+import type { WideDecimals } from '../../functions/math/wide-decimals.ts';
+import { wideDecimalAt } from '../../functions/math/wide-decimals.ts';
 import { numberAt, packNumbers } from './numbers.ts';
-import { storedNumbers, storedTexts } from './stored-columns.ts';
+import { storedDecimals, storedNumbers, storedTexts } from './stored-columns.ts';
 import type { ColumnTexts } from './texts.ts';
 import { compareTextRows, hashBytes, isPlainText, textAt, textsOf } from './texts.ts';
 
@@ -28,16 +31,20 @@ const CODED_TEXT_MAX = 100;
 /** Memory overhead of a typed array and the objects that wrap it. */
 const ARRAY_BYTES = 250;
 
+type Encodings = Partial<Pick<Vector, 'numbers' | 'coded' | 'texts' | 'decimals'>>;
+
 export class Vector {
   readonly numbers: ColumnNumbers | undefined;
   readonly coded: ColumnCodes | undefined;
   readonly texts: ColumnTexts | undefined;
+  readonly decimals: WideDecimals | undefined;
   readonly bytes: number;
 
-  private constructor(numbers?: ColumnNumbers, coded?: ColumnCodes, texts?: ColumnTexts) {
+  private constructor({ numbers, coded, texts, decimals }: Encodings) {
     this.numbers = numbers;
     this.coded = coded;
     this.texts = texts;
+    this.decimals = decimals;
     this.bytes = this.#measure();
   }
 
@@ -49,7 +56,7 @@ export class Vector {
     const texts = isPlainText(type) ? textsOf(datums) : undefined;
     if (texts !== undefined) return Vector.#ofTexts(texts);
     const coded = form === 'float' ? undefined : codesOfDatums(datums);
-    return coded && new Vector(undefined, coded);
+    return coded && new Vector({ coded });
   }
 
   /**
@@ -60,6 +67,8 @@ export class Vector {
     const form = formOf(column.type);
     const numbers = form && storedNumbers(rows, column, form);
     if (numbers !== undefined) return Vector.#ofNumbers(numbers);
+    const decimals = form === 'decimal' ? storedDecimals(rows, column) : undefined;
+    if (decimals !== undefined) return new Vector({ decimals });
     const texts = isPlainText(column.type) ? storedTexts(rows, column) : undefined;
     return texts && Vector.#ofTexts(texts);
   }
@@ -67,20 +76,26 @@ export class Vector {
   static #ofNumbers(numbers: ColumnNumbers): Vector {
     const { values, form, scales } = numbers;
     // Different datums must have different keys. That is not so for 0 and -0 in a `Map`, nor for 1.5 and 1.50.
-    if (form === 'float' || scales !== undefined) return new Vector(numbers);
+    if (form === 'float' || scales !== undefined) return new Vector({ numbers });
     const coding = codesOf(values.length, (row) => values[row] ?? NaN);
     const dictionary = coding?.firsts.map((row) => numberAt(numbers, row)) ?? [];
-    return new Vector(numbers, coding && { codes: coding.codes, dictionary });
+    return new Vector({ numbers, coded: coding && { codes: coding.codes, dictionary } });
   }
 
   static #ofTexts(texts: ColumnTexts): Vector {
     const coded = codesOfTexts(texts);
-    return new Vector(undefined, coded, coded === undefined ? texts : undefined);
+    return new Vector(coded === undefined ? { texts } : { coded });
   }
 
   #measure(): number {
-    const { numbers, coded, texts } = this;
-    const arrays = [numbers?.values, numbers?.scales, coded?.codes];
+    const { numbers, coded, texts, decimals } = this;
+    const arrays = [
+      numbers?.values,
+      numbers?.scales,
+      coded?.codes,
+      decimals?.limbs,
+      decimals?.scales,
+    ];
     let bytes = 0;
     for (const array of [...arrays, texts?.bytes, texts?.starts, texts?.nulls]) {
       if (array !== undefined) bytes += ARRAY_BYTES + array.byteLength;
@@ -90,9 +105,10 @@ export class Vector {
   }
 
   at(row: number): Datum {
-    const { numbers, coded, texts } = this;
+    const { numbers, coded, texts, decimals } = this;
     if (coded !== undefined) return coded.dictionary[coded.codes[row] ?? 0] ?? null;
     if (numbers !== undefined) return numberAt(numbers, row);
+    if (decimals !== undefined) return wideDecimalAt(decimals, row);
     return texts === undefined ? null : textAt(texts, row);
   }
 }

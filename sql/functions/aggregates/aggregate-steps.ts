@@ -8,6 +8,7 @@ import type { ResolvedAggregate, Signature } from '../function-types.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import type { NullOf, ResultOf, ValueOf } from '../signature.ts';
 import type { EntryOptions } from '../function-entry.ts';
+import type { WideDecimals } from '../math/wide-decimals.ts';
 import type { DeclaredType } from '../polymorphic-types.ts';
 
 export type StepFloats<S> = (
@@ -42,11 +43,21 @@ export const STEPPED_NUMBER_MAX = 2 ** 52;
  */
 export type StepNumbers<S> = (states: readonly S[], numbers: Numbers, count: number) => void;
 
+/** Like `StepNumbers` for a column of wide decimals. It adds the value of the row `places[i]` to `states[i]`. */
+export type StepDecimals<S> = (
+  states: readonly S[],
+  column: WideDecimals,
+  rows: { readonly places: Int32Array; readonly count: number },
+) => void;
+
 /** Accumulates rows into a state `S`. `V` is the type of the arguments. */
 export interface Transitions<S, V> {
   readonly init: () => S;
   readonly step: (state: S, value: V, second: V) => S;
   readonly stepNumbers?: StepNumbers<S>;
+  readonly stepDecimals?: StepDecimals<S>;
+  /** Returns the first fields of an equivalent state whose others are null. Needed if some fields are not datums. */
+  readonly partial?: (state: S) => readonly Datum[];
   readonly merge: (state: S, other: S) => S;
   /**
    * Runs `step` over many rows, given as one array per argument. Floating-point aggregates define it. Window frames

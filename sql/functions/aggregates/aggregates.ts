@@ -133,7 +133,8 @@ export function resolveAggregate(name: string, argTypes: readonly SqlType[]): Re
     const collation = argTypes[i]?.collation;
     return collation === undefined ? type : { ...type, collation };
   });
-  const { init, step, merge, final, finish, stepFloats, stepNumbers } = overload.stepsFor(ordered);
+  const { init, step, merge, final, finish, stepFloats, stepNumbers, stepDecimals, partial } =
+    overload.stepsFor(ordered);
   return {
     name,
     init,
@@ -142,6 +143,8 @@ export function resolveAggregate(name: string, argTypes: readonly SqlType[]): Re
     finish,
     stepFloats,
     stepNumbers,
+    stepDecimals,
+    partial,
     argTypes: choice.argTypes,
     resultType: resolveResultType(overload.resultType, choice.declared, choice.argTypes),
     isStrict: overload.isStrict,

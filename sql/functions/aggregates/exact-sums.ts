@@ -7,6 +7,7 @@ import type { Decimal } from '../../types/numeric/decimal.ts';
 import { DECIMAL_ZERO, addDecimals, makeDecimal } from '../../types/numeric/decimal.ts';
 import type { AggregateSteps, Transitions } from './aggregate-steps.ts';
 import { POWERS_OF_TEN, STEPPED_NUMBER_MAX } from './aggregate-steps.ts';
+import { NULL_SCALE, WideSum } from '../math/wide-decimals.ts';
 import type { Datum } from '../../types/datum.ts';
 
 interface Count {
@@ -83,17 +84,18 @@ export function intSumOf({ high, low }: IntSum): bigint {
 
 /**
  * State of a `numeric` sum. Values that arrive as vectors of unscaled integers accumulate in the float `low`, which is
- * carried into `high` when it gets large or the scale changes.
+ * carried into `high` when it gets large or the scale changes. Vectors of wide decimals accumulate in `wide`.
  */
 interface DecimalSum {
   high: Decimal;
   low: number;
   lowScale: number;
   count: number;
+  wide: WideSum | null;
 }
 
 export const DECIMAL_SUM: Transitions<DecimalSum, Decimal> = {
-  init: () => ({ high: DECIMAL_ZERO, low: 0, lowScale: 0, count: 0 }),
+  init: () => ({ high: DECIMAL_ZERO, low: 0, lowScale: 0, count: 0, wide: null }),
   step: (state, value) => {
     state.high = addDecimals(state.high, value);
     state.count++;
@@ -108,7 +110,7 @@ export const DECIMAL_SUM: Transitions<DecimalSum, Decimal> = {
       const own =
         scales === undefined ? scale : Math.max(scales[i] ?? 0, Math.min(state.lowScale, scale));
       if (state.lowScale !== own || Math.abs(state.low) > CARRY) {
-        state.high = decimalSumOf(state);
+        state.high = narrowSumOf(state);
         state.low = 0;
         state.lowScale = own;
       }
@@ -116,6 +118,16 @@ export const DECIMAL_SUM: Transitions<DecimalSum, Decimal> = {
       state.count++;
     }
   },
+  stepDecimals: (states, column, { places, count }) => {
+    for (let i = 0; i < count; i++) {
+      const row = places[i] ?? 0;
+      if (column.scales[row] === NULL_SCALE) continue;
+      const state = must(states[i]);
+      (state.wide ??= new WideSum()).add(column, row);
+      state.count++;
+    }
+  },
+  partial: (state) => [decimalSumOf(state), 0, 0, state.count],
   merge: (state, other) => {
     state.high = addDecimals(state.high, decimalSumOf(other));
     state.count += other.count;
@@ -123,6 +135,11 @@ export const DECIMAL_SUM: Transitions<DecimalSum, Decimal> = {
   },
 };
 
-export function decimalSumOf({ high, low, lowScale }: DecimalSum): Decimal {
+export function decimalSumOf(state: DecimalSum): Decimal {
+  const sum = narrowSumOf(state);
+  return state.wide === null ? sum : addDecimals(sum, state.wide.total());
+}
+
+function narrowSumOf({ high, low, lowScale }: DecimalSum): Decimal {
   return low === 0 && lowScale === 0 ? high : addDecimals(high, makeDecimal(BigInt(low), lowScale));
 }

@@ -17,7 +17,7 @@ export function supportsPartialAggregation({ name, stepFloats }: ResolvedAggrega
 /** Returns the partial phase of an aggregate. Its result is an array of the state's fields. */
 export function partialOf(aggregate: ResolvedAggregate): ResolvedAggregate {
   const final = (state: unknown): ArrayValue => {
-    const elements = Object.values(state as State);
+    const elements = aggregate.partial?.(state) ?? Object.values(state as State);
     return { lengths: [elements.length], lowerBounds: [1], elements };
   };
   return { ...aggregate, final };
@@ -31,5 +31,5 @@ export function mergingOf(aggregate: ResolvedAggregate): ResolvedAggregate {
     Object.keys(other).forEach((field, i) => (other[field] = elements[i] ?? null));
     return aggregate.merge(state, other);
   };
-  return { ...aggregate, step, stepNumbers: undefined };
+  return { ...aggregate, step, stepNumbers: undefined, stepDecimals: undefined };
 }

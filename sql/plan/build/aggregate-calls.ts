@@ -34,6 +34,7 @@ export function compileCall(
   const direct = compileDirect(call, ofGroup);
   const args = call.args.map((arg) => env.compile(arg));
   const numbers = numbersOf(call, env);
+  const decimalSlot = numbers && decimalSlotOf(call, env);
   const filter = call.filter && env.compile(call.filter);
   const distinct = call.isDistinct ? rowKeyFor(call.args.map((arg) => arg.type)) : undefined;
   const keys = compileSortKeys(aggregateOrder(call), env);
@@ -49,6 +50,7 @@ export function compileCall(
       finish: finish && ((state) => finish(state, frame.ctx)),
       args: args.map((arg) => evaluateIn(arg, frame)),
       numbers: numbers && ((selection) => numbers(selection, frame)),
+      decimalSlot,
       filter: filter && predicateIn(filter, frame),
       distinct,
       orderBy,
@@ -91,6 +93,11 @@ function numbersOf(call: Call, env: RowEnv): CompiledNumbers | undefined {
   const isPlain = filter === undefined && !isDistinct && orderBy.length === 0 && args.length <= 1;
   if (!isPlain || aggregate.stepNumbers === undefined) return undefined;
   return compileNumbers(args[0] ?? constant(INT4, 0), env);
+}
+
+function decimalSlotOf({ aggregate, args: [arg] }: Call, env: RowEnv): number | undefined {
+  const isColumn = aggregate.stepDecimals !== undefined && arg?.kind === 'column';
+  return isColumn ? env.slotOf(arg.id) : undefined;
 }
 
 /**

@@ -20,7 +20,7 @@ const RUNS = Number(process.env['MANY_ROWS_RUNS'] ?? 100);
 const TABLE = `CREATE TYPE mood AS ENUM ('sad', 'fine');
   CREATE TABLE t (id int PRIMARY KEY, h smallint, i int, wide int, b bigint, huge bigint, p numeric(12, 2), n numeric,
     f float8, r real, d date, at timestamp, s text, c char(3), ok bool, m mood, note text,
-    word varchar(3000), mixed numeric);
+    word varchar(3000), mixed numeric, q numeric);
   INSERT INTO t SELECT g, g % 200 - 100, nullif(g % 11, 3), (g % 2000 - 1000) * 2147483,
     nullif(g * 7919 % 1009, 5) - 500,
     CASE WHEN g < 1000 THEN 4503599627370000 + g WHEN g < 2000 THEN 9007199254740000 + g % 1000 ELSE g END,
@@ -32,7 +32,10 @@ const TABLE = `CREATE TYPE mood AS ENUM ('sad', 'fine');
     's' || nullif(g % 6, 2), chr(97 + g % 3), nullif(g % 3, 0) = 1, (ARRAY['sad', 'fine']::mood[])[g % 3], 'note ' || g,
     CASE WHEN g % 17 = 0 THEN NULL WHEN g = 1300 THEN '' WHEN g = 2900 THEN repeat('z', 2500)
       ELSE (ARRAY['a', 'B', 'ab', 'É', '😀', 'ｚ', 'é_'])[1 + g % (2 + g / 1000 * 5 / 2)] || g * 37 % 401 END,
-    round(nullif(g * 13 % 101, 9) / 8.0 - 3, g % 4)
+    round(nullif(g * 13 % 101, 9) / 8.0 - 3, g % 4),
+    CASE WHEN g % 19 = 0 THEN NULL WHEN g < 1000 THEN (g - 300) * (1 + g % 3 * 999) / 7.0
+      WHEN g < 2000 THEN round((g % 5 - 1) * 11111111111111111111.0 / 3, (ARRAY[0, 2, 9, 10, 18])[1 + g / 3 % 5])
+      ELSE g * 0.5 END
   FROM generate_series(1, 3000) g`;
 const CHANGES = [
   `UPDATE t SET i = NULL, p = 77.77, s = 'new' WHERE id % 97 = 0 AND id > 1100`,
@@ -40,7 +43,7 @@ const CHANGES = [
   'ALTER TABLE t ALTER p TYPE numeric(14, 2), DROP r, ADD r real DEFAULT 0.5',
 ];
 
-const exact = any('id', 'h', 'i', 'wide', 'b', 'huge', 'p', 'n', 'mixed');
+const exact = any('id', 'h', 'i', 'wide', 'b', 'huge', 'p', 'n', 'mixed', 'q');
 const constant = any(
   '0',
   '1',
@@ -128,6 +131,8 @@ const sorted = sql`${fc.oneof(number, other, word)} ${any('', 'DESC')} ${any('',
 /** Queries whose values just exceed the range of a type, or the exact range of doubles. */
 const EDGES = [
   'SELECT sum(wide * 2) FROM t',
+  'SELECT sum(q), avg(q), min(q), max(q), count(q) FROM t',
+  'SELECT id % 15, id / 1300, sum(q), avg(q) FROM t WHERE i > 0 GROUP BY 1, 2 ORDER BY 1, 2',
   'SELECT sum(wide + wide) FROM t',
   'SELECT sum(h * h * h) FROM t',
   'SELECT sum(huge), sum(huge * 3), sum(huge + huge + 1), sum(p * 100000000000001) FROM t',
