@@ -1,15 +1,17 @@
 /**
  * Cooperative time slicing for long-running work. The work calls `yieldNow` wherever it can be interrupted, which yields
- * to the event loop every few milliseconds.
+ * to the run queue every few milliseconds.
  */
 import type { Steps } from './steps.ts';
 import { wait } from './steps.ts';
+import type { YieldingScheduler } from './run-queue.ts';
+import { yieldToForeground } from './run-queue.ts';
 
 const TIME_SLICE_MS = 5;
 
 export interface LongWorkPorts {
   readonly clock: { monotonicMs(): number };
-  readonly scheduler: { defer(fn: () => void): void };
+  readonly scheduler: YieldingScheduler;
 }
 
 export class LongWork {
@@ -24,7 +26,7 @@ export class LongWork {
   *yieldNow(): Steps<void> {
     const { clock, scheduler } = this.#ports;
     if (clock.monotonicMs() - this.#begunMs < TIME_SLICE_MS) return;
-    yield* wait(new Promise<void>((resolve) => scheduler.defer(resolve)));
+    yield* wait(yieldToForeground(scheduler));
     this.#begunMs = clock.monotonicMs();
   }
 }

@@ -5,6 +5,7 @@
  */
 import type { Counters } from '../counters.ts';
 import type { NodeId } from '../ids.ts';
+import type { RunQueue } from '../run-queue.ts';
 
 export interface Clock {
   /** Returns fractional Unix milliseconds. The wall clock may jump forward or backward. */
@@ -46,6 +47,8 @@ export interface Scheduler {
    * batch.
    */
   deferLast(fn: () => void): void;
+  /** The queue that all long work on this event loop shares. A simulated loop has none, because its tasks take no time. */
+  readonly runQueue?: RunQueue;
   /** Resolves after `delayMs`, or rejects with the signal's reason if it is aborted. */
   sleep(delayMs: number, signal?: AbortSignal): Promise<void>;
 }

@@ -27,7 +27,7 @@ import {
   TS_ZERO,
   type Timestamp,
 } from '../../base/timestamp.ts';
-import { yieldToEventLoop } from '../../storage/mvcc/maintenance/batch-writer.ts';
+import { yieldToForeground } from '../../base/run-queue.ts';
 import { readTimestamp, timestampBytes } from '../../storage/mvcc/mvcc-key.ts';
 import type { FeedAnswer, FeedSection, PulledSpan } from '../protocol/bodies/feeds.ts';
 import { MESSAGES } from '../protocol/peer-messages.ts';
@@ -303,7 +303,7 @@ export class FeedReader implements KvFeed {
         // The leader reads its next page while this one is sorted.
         this.#checkOpen();
         this.#pull();
-        await yieldToEventLoop(this.#ports.env.scheduler);
+        await yieldToForeground(this.#ports.env.scheduler);
       }
       await this.#spool.add(this.#runsOf(overlaps));
     }

@@ -15,7 +15,7 @@ import { wait } from '../../base/steps.ts';
 import type { Work } from '../../base/work.ts';
 import type { MemoryPorts } from './memory-budget.ts';
 import type { TimeSlice } from './time-slice.ts';
-import { SLICE_MS } from './time-slice.ts';
+import { SLICE_MS } from '../../base/run-queue.ts';
 import type { Narrow } from './vectors/selection.ts';
 import { largeCallCount } from '../compile/large-call-count.ts';
 import type { ScanTally } from './scan-tally.ts';

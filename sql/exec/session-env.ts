@@ -5,6 +5,7 @@
 import type { Timestamp } from '../../base/timestamp.ts';
 import { EPOCH_UNIX_MS, POSTGRES_EPOCH_UNIX_MS, TICKS_PER_MS } from '../../base/timestamp.ts';
 import type { Counters } from '../../base/counters.ts';
+import type { RunQueue } from '../../base/run-queue.ts';
 
 export interface SessionTimer {
   cancel(): void;
@@ -30,6 +31,7 @@ export interface SessionEnv {
     defer(fn: () => void): void;
     /** Runs `fn` at the end of the current event-loop iteration. If it is absent, `defer` is used. */
     deferLast?(fn: () => void): void;
+    readonly runQueue?: RunQueue;
   };
   readonly counters: Counters;
 }

@@ -2,13 +2,12 @@
  * Measures how long a session has occupied the event loop. The slice starts at the first `spentMs` call in an
  * event-loop iteration. Short statements therefore never read the clock, and time spent waiting is not counted.
  */
-
-/** A session yields after running this long, and then waits in the node's run queue (run-queue.ts). */
-export const SLICE_MS = 1;
+import type { YieldingScheduler } from '../../base/run-queue.ts';
+import { SLICE_MS } from '../../base/run-queue.ts';
 
 interface SlicePorts {
   readonly clock: { monotonicMs(): number };
-  readonly scheduler: { defer(fn: () => void): void };
+  readonly scheduler: YieldingScheduler;
 }
 
 export class TimeSlice {
@@ -22,8 +21,11 @@ export class TimeSlice {
   spentMs(): number {
     const nowMs = this.#ports.clock.monotonicMs();
     if (this.#startMs === undefined) {
-      this.#startMs = nowMs;
-      this.#ports.scheduler.defer(this.#end);
+      const { scheduler } = this.#ports;
+      // A slice that is not granted counts as spent.
+      this.#startMs =
+        scheduler.runQueue?.grantsSlice(nowMs) === false ? nowMs - 2 * SLICE_MS : nowMs;
+      scheduler.defer(this.#end);
     }
     return nowMs - this.#startMs;
   }

@@ -21,7 +21,7 @@ import { initialSettings } from '../objects/role/role-settings.ts';
 import type { RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';
 import { ROLES_ID } from '../catalog/roles/roles-descriptor.ts';
 import { NodeMemory } from '../exec/node-memory.ts';
-import { RunQueue } from '../exec/run-queue.ts';
+import { RunQueue } from '../../base/run-queue.ts';
 import { WatchFeeds } from '../coord/watch/feed-registry.ts';
 import { ObjectIds } from '../ddl/object-ids.ts';
 import { SqlError } from '../errors/sql-error.ts';
@@ -156,7 +156,7 @@ export class SqlSessionFactory implements SessionFactory {
       callRunner: options.callRunner,
       memory,
       cacheMemory,
-      runQueue: new RunQueue(env),
+      runQueue: env.scheduler.runQueue ?? new RunQueue(env),
       startedMs: env.clock.wallMs(),
       statements: new StatementCache(cacheMemory),
       statementCounts: new StatementStats(env.clock),

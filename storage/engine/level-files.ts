@@ -12,6 +12,7 @@ import type { Scheduler } from '../../base/env/env.ts';
 import { EngineError } from './engine.ts';
 import { manifestName, tablesIn } from './manifest.ts';
 import { findDamage } from './table-file.ts';
+import { yieldToForeground } from '../../base/run-queue.ts';
 
 const CURRENT = 'CURRENT';
 /** Pause between two files during background verification. */
@@ -33,7 +34,7 @@ export class LevelFiles {
       const name = `${String(number).padStart(6, '0')}.ldb`;
       const file = await this.#disk.readAll(name);
       const offset =
-        file === undefined ? 0 : await findDamage(file, () => this.#yieldToEventLoop());
+        file === undefined ? 0 : await findDamage(file, () => yieldToForeground(this.#scheduler));
       // A compaction may have removed the file in the meantime, so check that it is still live.
       if (offset !== undefined && (await this.#tables()).has(number)) {
         const how = file === undefined ? 'is missing' : `has an invalid block at offset ${offset}`;
@@ -49,10 +50,6 @@ export class LevelFiles {
       this.check(PAUSE_MS).then(() => this.#scheduler.after(PAUSE_MS, next), onDamage);
     };
     this.#scheduler.after(PAUSE_MS, next);
-  }
-
-  #yieldToEventLoop(): Promise<void> {
-    return new Promise((resolve) => this.#scheduler.defer(resolve));
   }
 
   async #tables(): Promise<ReadonlySet<number>> {

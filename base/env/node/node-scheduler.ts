@@ -4,6 +4,8 @@
  * queue is drained between them.
  */
 import type { Scheduler } from '../env.ts';
+import { RunQueue } from '../../run-queue.ts';
+import { nodeClock } from './node-clock.ts';
 
 type Task = () => void;
 
@@ -16,6 +18,16 @@ function arm(): void {
   isArmed = true;
   setImmediate(runTasks);
   setImmediate(runLastTasks);
+}
+
+function defer(fn: Task): void {
+  tasks.push(fn);
+  arm();
+}
+
+function deferLast(fn: Task): void {
+  lastTasks.push(fn);
+  arm();
 }
 
 function runTasks(): void {
@@ -60,14 +72,9 @@ export const nodeScheduler: Scheduler = {
     timer.unref();
     return { cancel: () => clearTimeout(timer) };
   },
-  defer(fn) {
-    tasks.push(fn);
-    arm();
-  },
-  deferLast(fn) {
-    lastTasks.push(fn);
-    arm();
-  },
+  defer,
+  deferLast,
+  runQueue: new RunQueue({ clock: nodeClock, scheduler: { defer, deferLast } }),
   sleep(delayMs, signal) {
     return new Promise((resolve, reject) => {
       if (signal?.aborted === true) {

@@ -19,6 +19,7 @@ import type { CoordDatabase } from '../coord-tables.ts';
 import { newestCoordTable } from '../coord-tables.ts';
 import { RETENTION_MS } from './outcome-rows.ts';
 import type { SessionEnv } from '../../exec/session-env.ts';
+import { yieldToForeground } from '../../../base/run-queue.ts';
 
 /** Rows are kept this much longer than promised, in case a client's clock is ahead when it states `started_at`. */
 const MARGIN_MS = 3_600_000;
@@ -87,7 +88,7 @@ export class OutcomeSweeper {
         );
         if (batch.keptCount > 0) this.#schedule(SWEEP_MS);
         from = batch.next;
-        await new Promise<void>((resolve) => this.#env.scheduler.defer(resolve));
+        await yieldToForeground(this.#env.scheduler);
       } while (from !== undefined && !options.signal.aborted);
     } catch (error) {
       // An SQL error means that the extension is gone, and the sweeper is about to be stopped.

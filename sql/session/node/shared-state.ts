@@ -9,7 +9,7 @@ import type { WatchFeeds } from '../../coord/watch/feed-registry.ts';
 import type { ObjectIds } from '../../ddl/object-ids.ts';
 import type { LeaderRunBackoff } from '../run/leader-backoff.ts';
 import type { NodeMemory } from '../../exec/node-memory.ts';
-import type { RunQueue } from '../../exec/run-queue.ts';
+import type { RunQueue } from '../../../base/run-queue.ts';
 import type { FirstRuns } from '../conflicts/first-runs.ts';
 import type { Fingerprints } from '../conflicts/fingerprints.ts';
 import type { NotificationQueue } from '../../notifications/notification-queue.ts';

@@ -5,7 +5,7 @@
 import type { Steps } from '../../../base/steps.ts';
 import { type Work, runToCompletion } from '../../../base/work.ts';
 import { Yielder } from '../../exec/operator.ts';
-import { SLICE_MS } from '../../exec/time-slice.ts';
+import { SLICE_MS } from '../../../base/run-queue.ts';
 import type { ParsedStatement } from '../../parser/ast/ast-statement.ts';
 import { parseInParts } from '../../parser/parse.ts';
 import { CACHED_LENGTH_MAX } from './statement-cache.ts';

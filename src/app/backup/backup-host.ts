@@ -9,11 +9,12 @@ import type { KvClient } from '../../../base/kv/kv-client.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { ScratchFiles } from '../../../base/scratch.ts';
 import type { JobMemory } from './job-memory.ts';
+import { yieldToForeground } from '../../../base/run-queue.ts';
 
 export interface BackupEnv {
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly random: Pick<Random, 'bytes'>;
-  readonly scheduler: Pick<Scheduler, 'after' | 'defer'>;
+  readonly scheduler: Pick<Scheduler, 'after' | 'defer' | 'runQueue'>;
   readonly log: Pick<Logger, 'info' | 'warn'>;
 }
 
@@ -49,7 +50,7 @@ export function archiveAt(
     sizes,
     signal,
     randomBytes: (count) => env.random.bytes(count),
-    pause: () => new Promise((resolve) => env.scheduler.defer(resolve)),
+    pause: () => yieldToForeground(env.scheduler),
   };
 }
 

@@ -13,7 +13,7 @@ import { pointSpan } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import type { Scheduler } from '../../../base/env/env.ts';
 import { EngineError } from '../../engine/engine.ts';
-import { yieldToEventLoop } from '../maintenance/batch-writer.ts';
+import { yieldToForeground } from '../../../base/run-queue.ts';
 import type { PageSources } from '../scan/packed-scan.ts';
 import { readPages } from '../scan/packed-scan.ts';
 
@@ -65,7 +65,7 @@ export class PageLoader {
     this.#isLoading = true;
     this.#credit = -START_PAGES * this.#ports.pageRows;
     try {
-      await yieldToEventLoop(this.#ports.scheduler);
+      await yieldToForeground(this.#ports.scheduler);
       this.#credit = Math.min(this.#credit, -(await this.#load(key)));
     } catch (error) {
       // The engine has already reported any damage, and no reader waits for these rows.

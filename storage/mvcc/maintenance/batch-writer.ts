@@ -1,7 +1,7 @@
 /**
  * Collects engine writes into batches of bounded size. Each batch is synced (ENGINE-3) and followed by a yield to the
- * event loop. The caller calls `flush` when `isFull` is true. One flush is atomic, but a sequence of flushes is not.
- * While the active memtable is full, batches are larger, because most of the time goes to syncs.
+ * run queue. The caller calls `flush` when `isFull` is true. One flush is atomic, but a sequence of flushes is not.
+ * While bulk writes wait for a checkpoint, batches are larger, because most of the time goes to syncs.
  *
  * All versions reach the engine through this class, which gives two guarantees:
  * - The head cache is invalidated as soon as a batch completes, before the caller continues.
@@ -20,13 +20,14 @@ import { PendingGarbage } from './garbage-list.ts';
 import type { HeadCache } from '../cache/head-cache.ts';
 import { encodeHead, encodeHistoryValue, headKey, historyKey } from '../mvcc-key.ts';
 import type { VersionInfo } from '../mvcc-types.ts';
+import { yieldToForeground } from '../../../base/run-queue.ts';
 
 export interface BatchLimits {
   readonly batchBytesMax: number;
   readonly batchWritesMax: number;
 }
 
-/** Factor by which batches grow while the memtable is full. Such a batch takes about 10 ms of event-loop time. */
+/** Factor by which batches grow during a checkpoint backlog. Such a batch takes about 10 ms of event-loop time. */
 const URGENT_FACTOR = 4;
 
 export interface BatchTarget {
@@ -92,7 +93,7 @@ export class BatchWriter {
     await this.flush();
     if (!(await this.#target.engine.tryAdd(part))) return false;
     this.#target.heads.invalidateSpan(spanOfPart(part));
-    await yieldToEventLoop(this.#scheduler);
+    await yieldToForeground(this.#scheduler);
     return true;
   }
 
@@ -123,7 +124,7 @@ export class BatchWriter {
   async dropExtent(extent: Extent): Promise<void> {
     await this.#target.engine.drop(extent);
     this.#target.heads.invalidateSpan(extent);
-    await yieldToEventLoop(this.#scheduler);
+    await yieldToForeground(this.#scheduler);
   }
 
   /** Writes the collected batch, which is durable when the promise resolves. */
@@ -142,11 +143,11 @@ export class BatchWriter {
     } finally {
       heads.invalidate(writes);
     }
-    await yieldToEventLoop(this.#scheduler);
+    await yieldToForeground(this.#scheduler);
   }
 }
 
-/** Resolves in a later event-loop iteration. */
+/** Resolves in a later event-loop iteration, ahead of the run queue. Use it for work that commits wait for. */
 export function yieldToEventLoop(scheduler: Scheduler): Promise<void> {
   return new Promise((resolve) => scheduler.defer(resolve));
 }
