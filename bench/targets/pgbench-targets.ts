@@ -7,7 +7,8 @@
 import type { DriverSession, Endpoint, Target } from '../driver/target.ts';
 import { PGBENCH_INVARIANTS, loadPgbench, runPgbench, whyNoPgbench } from '../peers/pgbench.ts';
 import { NO_SEQSCAN, SERIALIZABLE, whyNoPostgres } from '../peers/postgres.ts';
-import type { BenchmarkTarget, Cell, Group } from './benchmark-target.ts';
+import type { BenchmarkTarget, Cell, Group, Part } from './benchmark-target.ts';
+import { joined } from './benchmark-target.ts';
 import type { Resources } from './resources.ts';
 
 const SCALE = 10;
@@ -166,6 +167,51 @@ const SCALING: BenchmarkTarget = {
   missing: whyNoPgbench,
 };
 
+/** This many clients saturate three nodes on a small machine. */
+const SATURATING_CLIENTS = 32;
+const OVERLOAD_FACTOR = 10;
+
+/** Like a plain cell, but an election during the measurement is a violation. */
+function overloadCell(script: Script, clients: number): Cell {
+  const { name, measure } = cellOf({ script, clients, side: 'quorate' });
+  const electionsOf = async (resources: Resources): Promise<number> => {
+    const nodes = await (await resources.quorate()).observe();
+    return nodes.reduce((sum, { counters }) => sum + (counters['raftElections'] ?? 0), 0);
+  };
+  return {
+    name,
+    // The other cells must not run on the history that these leave behind.
+    phase: 1,
+    measure: async (resources, run) => {
+      await loaded(resources, 'quorate');
+      const before = await electionsOf(resources);
+      const sample = await measure(resources, run);
+      const elections = (await electionsOf(resources)) - before;
+      const violations = elections === 0 ? [] : [`${name}: the load caused ${elections} elections`];
+      return { ...sample, violations, details: { elections } };
+    },
+  };
+}
+
+function overloadPart(script: Script): Part {
+  const saturated = overloadCell(script, SATURATING_CLIENTS);
+  const overloaded = overloadCell(script, OVERLOAD_FACTOR * SATURATING_CLIENTS);
+  const what = script === 'tpcb' ? 'TPC-B' : `-${script}`;
+  const target: BenchmarkTarget = {
+    name: `overload-${script}`,
+    title: `pgbench ${what} prepared, c${OVERLOAD_FACTOR * SATURATING_CLIENTS} over c${SATURATING_CLIENTS}`,
+    peer: 'itself',
+    ours: overloaded.name,
+    theirs: saturated.name,
+    limits: { bar: 0.8, aim: 1 },
+    unit: 'per second',
+    missing: whyNoPgbench,
+  };
+  return { cells: [saturated, overloaded], targets: [target] };
+}
+
+const OVERLOAD = joined(overloadPart('S'), overloadPart('N'), overloadPart('tpcb'));
+
 function benchmarkTargetOf({ script, clients, against, ...target }: PeerTarget): BenchmarkTarget {
   return {
     ...target,
@@ -190,8 +236,8 @@ function distinctCells(): Cell[] {
 }
 
 export const PGBENCH_GROUP: Group = {
-  cells: distinctCells(),
-  targets: [...PEER_TARGETS.map(benchmarkTargetOf), SCALING],
+  cells: [...distinctCells(), ...OVERLOAD.cells],
+  targets: [...PEER_TARGETS.map(benchmarkTargetOf), SCALING, ...OVERLOAD.targets],
   check: async (resources) => {
     const violations: string[] = [];
     for (const side of ['quorate', 'read committed', 'alone'] as const) {
