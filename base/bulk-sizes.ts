@@ -74,3 +74,8 @@ export const bulkSizes: BulkSizes = {
   copyBatchRows: 200_000,
   sourceSegmentBytes: 4 << 20,
 };
+
+/** A commit of this size is a bulk write, which is subject to flow control. So is every staged part. */
+export const BULK_WRITE_BYTES = 32 << 10;
+/** The bytes of bulk writes that a node has in flight, as a gateway and as a leader. */
+export const BULK_WINDOW_BYTES = 4 << 20;

@@ -38,6 +38,19 @@ export const COUNTER_DESCRIPTIONS = {
     clockRounds:
       'Rounds of the quorum clock that this node started. Concurrent requests share a round.',
   },
+  'Admission control': {
+    sqlRequestsQueued: 'Requests of SQL clients that waited because this node was overloaded.',
+    sqlRequestsQueuedNow: 'Requests of SQL clients that are waiting for their turn.',
+    sqlQueueMs: 'Total time that requests of SQL clients waited for their turn.',
+    bulkWritesQueued: 'Bulk writes that waited at this gateway behind other bulk writes.',
+    bulkWritesRejected: 'Bulk writes that failed with `53000`, because they had waited too long.',
+    bulkWritesPaced:
+      'Bulk writes that this node delayed as leader, so that replicas could keep up.',
+    bulkPaceMs: 'Total time for which this node delayed bulk writes as leader.',
+    memtableWaits: 'Commits that waited at this node because its memtable was full.',
+    raftAppendsIgnored: 'Append messages that this node ignored because it had no room for them.',
+    netFramesDropped: 'Frames that were dropped because the queue for another node was full.',
+  },
   'Emulated latency': {
     delayedFrames: 'Received frames that `--rtt` or the slow motion of a demo delayed.',
     delayedFrameMs: 'Total time by which frames were really delayed.',

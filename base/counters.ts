@@ -56,6 +56,17 @@ export class Counters implements AllDescribed<Counters> {
   deferralsUndone = 0;
   txnsHeldBack = 0;
 
+  sqlRequestsQueued = 0;
+  sqlRequestsQueuedNow = 0;
+  sqlQueueMs = 0;
+  bulkWritesQueued = 0;
+  bulkWritesRejected = 0;
+  bulkWritesPaced = 0;
+  bulkPaceMs = 0;
+  memtableWaits = 0;
+  raftAppendsIgnored = 0;
+  netFramesDropped = 0;
+
   lockWaits = 0;
   reservationWaits = 0;
   reservationTimeouts = 0;

@@ -25,6 +25,8 @@ export type KvErrorCode =
   | 'schema_mismatch'
   /** The range has no quorum or no leader. The request certainly had no effect (58000). */
   | 'unavailable'
+  /** The cluster cannot keep up with the writes. Nothing was committed (53000). */
+  | 'overloaded'
   /** The transaction's writes exceed `txn_max_bytes` (54000). */
   | 'too_large'
   /** The transaction has reached a leader's limit on row locks (54000). */
@@ -111,6 +113,7 @@ const DEFAULT_FLAGS: Readonly<Record<KvErrorCode, Partial<ErrorFlags>>> = {
   lock_not_available: {},
   schema_mismatch: { retry: 'statement' },
   unavailable: {},
+  overloaded: {},
   too_large: {},
   too_many_locks: {},
   disk_full: {},

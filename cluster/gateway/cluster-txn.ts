@@ -583,6 +583,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, LockingTxn {
       locks: this.grants.locks,
       grants: this.grants,
       optimisticLocks: this.#createdLocks?.optimistic.unconfirmed,
+      checkActive: () => this.checkActive(),
       fenceWrites: this.fences.bumps(),
       planned: this.fences.planned(),
       mayBackdate: this.#backdating !== undefined && this.#mayBackdate(),

@@ -11,6 +11,7 @@ import type { QuorumClock } from '../clock/quorum-clock.ts';
 import type { DiskMonitor } from '../space/disk-monitor.ts';
 import type { RangeRouter } from './routing/range-router.ts';
 import type { RangeSender } from './routing/range-sender.ts';
+import type { BulkWindow } from './commit/bulk-window.ts';
 import type { ContentionGate } from './contention-gate.ts';
 import type { DeadlockDetector } from './locks/deadlock.ts';
 import type { LockCensus } from './locks/lock-census.ts';
@@ -67,6 +68,7 @@ export interface TxnServices {
   readonly feeds: FeedReaderPorts;
   readonly contention: ContentionTracker;
   readonly gate: ContentionGate;
+  readonly bulkWindow: BulkWindow;
   readonly snapshots: OpenSnapshots;
   readonly wakeUps: WakeUps;
   readonly writeRoom: SpillOptions;

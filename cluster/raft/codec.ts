@@ -5,7 +5,7 @@
  */
 import { ByteDecodeError, ByteReader, ByteWriter, copyOf } from '../../base/bytes.ts';
 import type { NodeId } from '../../base/ids.ts';
-import type { Append, Entry, Message } from './messages.ts';
+import type { Append, AppendReply, Entry, HeartbeatReply, Message } from './messages.ts';
 
 const KINDS = [
   'append',
@@ -22,6 +22,8 @@ const KINDS = [
 /** Bit flags in append and heartbeat replies. */
 const IS_OK = 1;
 const IS_NON_VOTING = 2;
+/** An optional last byte of those replies, which release 4 ignores. */
+const IS_CONGESTED = 1;
 
 const writer = new ByteWriter(64 * 1024);
 
@@ -51,6 +53,7 @@ export function encodeMessage(message: Message): Buffer {
       out.varint(message.hintIndex);
       out.varint(message.hintTerm);
       out.f64(message.sentAt);
+      if (message.isCongested === true) out.u8(IS_CONGESTED);
       break;
     case 'heartbeat':
       out.varint(message.commit);
@@ -59,6 +62,7 @@ export function encodeMessage(message: Message): Buffer {
     case 'heartbeatReply':
       out.f64(message.sentAt);
       out.u8(message.abstains === true ? IS_NON_VOTING : 0);
+      if (message.isCongested === true) out.u8(IS_CONGESTED);
       break;
     case 'vote':
     case 'prevote':
@@ -94,7 +98,7 @@ export function decodeMessage(bytes: Uint8Array): Message {
       const hintTerm = reader.varint();
       const sentAt = reader.f64();
       const reply = { kind, from, to, term, isOk, index, hintIndex, hintTerm, sentAt };
-      return (flags & IS_NON_VOTING) === 0 ? reply : { ...reply, abstains: true };
+      return withStatus(reply, (flags & IS_NON_VOTING) !== 0, reader);
     }
     case 'heartbeat': {
       const commit = reader.varint();
@@ -102,7 +106,7 @@ export function decodeMessage(bytes: Uint8Array): Message {
     }
     case 'heartbeatReply': {
       const reply = { kind, from, to, term, sentAt: reader.f64() };
-      return reader.u8() === 0 ? reply : { ...reply, abstains: true };
+      return withStatus(reply, reader.u8() !== 0, reader);
     }
     case 'vote':
     case 'prevote': {
@@ -116,6 +120,15 @@ export function decodeMessage(bytes: Uint8Array): Message {
     case 'timeoutNow':
       return { kind, from, to, term };
   }
+}
+
+function withStatus(
+  reply: AppendReply | HeartbeatReply,
+  abstains: boolean,
+  rest: ByteReader,
+): Message {
+  if (abstains) return { ...reply, abstains };
+  return rest.remaining > 0 && rest.u8() === IS_CONGESTED ? { ...reply, isCongested: true } : reply;
 }
 
 function decodeAppend(reader: ByteReader, from: NodeId, to: NodeId, term: number): Append {

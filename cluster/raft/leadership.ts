@@ -52,6 +52,8 @@ export interface LeadershipOptions {
 const PROMPT_DELAYS = 5;
 /** `batchDelayMs` is this many round trips to the fastest follower, within its bounds. */
 const DELAY_ROUND_TRIPS = 2;
+/** A peer is stuck if it replies, but acknowledges no new entry for this many election timeouts. */
+const STUCK_TIMEOUTS = 3;
 
 /** The current monotonic time, and the list that collects outgoing messages. */
 export interface Outbox {
@@ -181,8 +183,30 @@ export class Leadership {
   /** Returns the lowest match index among recently active peers, or the leader's last index if no peer is active. */
   lowestMatch(): number {
     let lowest = this.#log.lastIndex;
-    for (const { isActive, match } of this.#peers) if (isActive) lowest = Math.min(lowest, match);
+    for (const progress of this.#peers) {
+      // Each quorum check clears `isActive` until the peer's next reply.
+      const isRecent = progress.isActive || (progress.match > 0 && this.#isLive(progress));
+      if (isRecent) lowest = Math.min(lowest, progress.match);
+    }
     return lowest;
+  }
+
+  /** Returns the lowest match index among the live peers, or Infinity if there is none. */
+  slowestMatch(): number {
+    let lowest = Number.POSITIVE_INFINITY;
+    for (const each of this.#peers) if (this.#isLive(each)) lowest = Math.min(lowest, each.match);
+    return lowest;
+  }
+
+  hasCongestedFollower(): boolean {
+    return this.#peers.some((progress) => progress.isCongested && this.#isLive(progress));
+  }
+
+  /** Returns whether it is worth waiting for a peer: it follows the log, and is neither silent nor stuck. */
+  #isLive({ state, quietTicks, stalledTicks }: Progress): boolean {
+    const { electionTicks } = this.#options;
+    if (state === 'snapshot' || quietTicks > electionTicks) return false;
+    return stalledTicks <= STUCK_TIMEOUTS * electionTicks;
   }
 
   /**
@@ -238,6 +262,7 @@ export class Leadership {
   tick(outbox: Outbox): boolean {
     for (const progress of this.#peers) {
       progress.quietTicks++;
+      progress.stalledTicks = progress.match < this.#log.lastIndex ? progress.stalledTicks + 1 : 0;
       // Entries that were held back for a follower outside the quorum must be sent even if no new proposal arrives.
       if (progress.next <= this.#log.lastIndex) this.wantsAppends = true;
     }
@@ -388,7 +413,9 @@ export class Leadership {
       sentAt,
     });
     progress.sentCommit = Math.min(this.#log.commitIndex, prevIndex + entries.length);
-    progress.onSent(prevIndex + entries.length, sentAt);
+    let bytes = 0;
+    for (const { data } of entries) bytes += data.length;
+    progress.onSent(prevIndex + entries.length, sentAt, bytes);
     if (entries.length > 0) this.#countAppend(entries.length, progress);
   }
 
@@ -486,7 +513,7 @@ export class Leadership {
     this.wantsAppends = true;
     if (progress.state !== 'replicate') return;
     // Detect lost appends by sending another one, which the peer rejects if it has a gap. An empty append is enough.
-    if (progress.inflight.length >= this.#options.inflightMax) progress.inflight.shift();
+    if (progress.isWindowFull(this.#options.inflightMax)) progress.freeOldest();
     if (progress.next > this.#log.lastIndex) {
       const { lastIndex, lastTerm } = this.#log;
       const part = { prevIndex: lastIndex, prevTerm: lastTerm, entries: [] };
@@ -495,6 +522,7 @@ export class Leadership {
   }
 
   #noteHeard(progress: Progress, message: AppendReply | HeartbeatReply): boolean {
+    progress.isCongested = message.isCongested === true;
     return progress.onHeard(message.sentAt, message.abstains === true, this.#log.lastIndex);
   }
 

@@ -3,7 +3,8 @@
  *
  * `sentAt` is the leader's monotonic clock, which followers echo without interpreting it. The echo tells the leader
  * when an acknowledged message was sent, and the lease is measured from that time. A member that may have lost data
- * sets `abstains`. Its replies report how far its log reaches, but do not count toward any quorum (ADR 0018).
+ * sets `abstains`. Its replies report how far its log reaches, but do not count toward any quorum (ADR 0018). A
+ * follower that is short of room sets `isCongested`, and the leader then delays bulk writes.
  */
 import type { NodeId } from '../../base/ids.ts';
 
@@ -56,6 +57,7 @@ export interface AppendReply extends Addressed {
   readonly hintTerm: number;
   readonly sentAt: number;
   readonly abstains?: boolean;
+  readonly isCongested?: boolean;
 }
 export interface Heartbeat extends Addressed {
   readonly kind: 'heartbeat';
@@ -66,6 +68,7 @@ export interface HeartbeatReply extends Addressed {
   readonly kind: 'heartbeatReply';
   readonly sentAt: number;
   readonly abstains?: boolean;
+  readonly isCongested?: boolean;
 }
 export interface TimeoutNow extends Addressed {
   readonly kind: 'timeoutNow';

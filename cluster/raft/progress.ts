@@ -15,6 +15,8 @@ export type ProgressState = 'probe' | 'replicate' | 'snapshot';
 
 /** Weight of the newest measurement in `roundTripMs`. */
 const ROUND_TRIP_WEIGHT = 1 / 4;
+/** Bounds the appends that a peer which is catching up has ahead of its heartbeats and of other ranges' messages. */
+const INFLIGHT_BYTES_MAX = 4 << 20;
 
 export class Progress {
   readonly peer: NodeId;
@@ -31,6 +33,10 @@ export class Progress {
   abstains = false;
   /** Ticks since the peer's last reply in this term. */
   quietTicks = 0;
+  /** Ticks for which the peer has lacked entries and acknowledged none. */
+  stalledTicks = 0;
+  /** True if the peer's last reply asked for a pause of bulk writes. */
+  isCongested = false;
   /** In the `probe` state, true while an append is outstanding or the peer is unreachable. The next reply clears it. */
   isPaused = false;
   /** In the `snapshot` state, true once a `Ready` batch has requested the snapshot. */
@@ -51,6 +57,9 @@ export class Progress {
   roundTripMs = 0;
   /** Last index of each unacknowledged append, oldest first. */
   readonly inflight: number[] = [];
+  /** The sizes of those appends, and their sum. */
+  readonly #inflightSizes: number[] = [];
+  #inflightBytes = 0;
 
   constructor(peer: NodeId, next: number) {
     this.peer = peer;
@@ -80,7 +89,17 @@ export class Progress {
 
   canSend(inflightMax: number): boolean {
     if (this.state === 'snapshot' || this.isReading) return false;
-    return this.state === 'probe' ? !this.isPaused : this.inflight.length < inflightMax;
+    return this.state === 'probe' ? !this.isPaused : !this.isWindowFull(inflightMax);
+  }
+
+  isWindowFull(inflightMax: number): boolean {
+    return this.inflight.length >= inflightMax || this.#inflightBytes >= INFLIGHT_BYTES_MAX;
+  }
+
+  /** Stops counting the oldest append as being in flight. */
+  freeOldest(): void {
+    this.inflight.shift();
+    this.#inflightBytes -= this.#inflightSizes.shift() ?? 0;
   }
 
   /** Returns true if the peer is in the `replicate` state and is not slow to acknowledge appends. */
@@ -100,23 +119,26 @@ export class Progress {
   }
 
   /** Records that an append was sent with entries up to index `last`. */
-  onSent(last: number, now: number): void {
+  onSent(last: number, now: number, bytes: number): void {
     this.appendedAt = now;
     if (this.state === 'probe') this.isPaused = true;
     else if (last >= this.next) {
       this.next = last + 1;
+      this.#inflightSizes.push(bytes);
+      this.#inflightBytes += bytes;
       if (this.inflight.push(last) === 1) this.busySince = now;
     }
   }
 
   /** Records a successful append. Returns true if the match index advanced. */
   onAccepted(index: number, now: number): boolean {
-    while (this.inflight.length > 0 && (this.inflight[0] ?? 0) <= index) this.inflight.shift();
+    while (this.inflight.length > 0 && (this.inflight[0] ?? 0) <= index) this.freeOldest();
     this.isPaused = false;
     const hasAdvanced = index > this.match;
     if (hasAdvanced) {
       this.match = index;
       this.matchedAt = now;
+      this.stalledTicks = 0;
     }
     if (this.next <= index) this.next = index + 1;
     if (this.state === 'probe' || (this.state === 'snapshot' && hasAdvanced))
@@ -154,6 +176,8 @@ export class Progress {
     this.isSnapshotAsked = false;
     this.isReading = false;
     this.inflight.length = 0;
+    this.#inflightSizes.length = 0;
+    this.#inflightBytes = 0;
     if (state === 'probe') this.next = this.match + 1;
   }
 }

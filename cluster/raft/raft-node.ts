@@ -138,6 +138,10 @@ export class RaftNode {
       this.#log.bytesBetween(Math.max(commitIndex, persistedIndex), lastIndex)
     );
   }
+  /** On the leader, the size of this term's uncommitted entries. */
+  get uncommittedBytes(): number {
+    return this.#leadership?.uncommittedBytes ?? 0;
+  }
   get lastIndex(): number {
     return this.#log.lastIndex;
   }
@@ -175,6 +179,15 @@ export class RaftNode {
    */
   lowestMatch(): number {
     return this.#leadership?.lowestMatch() ?? this.#log.lastIndex;
+  }
+
+  /** On the leader, returns the index up to which all live followers have synced the log. Otherwise Infinity. */
+  slowestMatch(): number {
+    return this.#leadership?.slowestMatch() ?? Number.POSITIVE_INFINITY;
+  }
+
+  hasCongestedFollower(): boolean {
+    return this.#leadership?.hasCongestedFollower() ?? false;
   }
 
   termAt(index: number): number | undefined {

@@ -67,6 +67,8 @@ export interface RaftHandle {
   leaseQuorumSentAt(): number;
   /** Returns how long an entry may wait for others if no client waits for it. */
   batchDelayMs(): number;
+  /** Returns whether a whole window of writes is uncommitted, or a replica has asked for a pause of bulk writes. */
+  isCongested(): boolean;
   hasSentTimeoutNow(): boolean;
   isQuiescent(): boolean;
   transferLeader(to: NodeId): void;

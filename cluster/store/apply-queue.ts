@@ -1,8 +1,10 @@
-/** A queue of one range's committed entries that are waiting to be applied. */
+/**
+ * A queue of one range's committed entries that are waiting to be applied. It needs no limit of its own: the entries
+ * are also in Raft's log, whose backlog is bounded in bytes (`RaftNode.backlogBytes`).
+ */
 import type { Entry } from '../raft/messages.ts';
 
-/** Backpressure limit. No further `Ready` batch is taken from Raft while more entries than this are waiting. */
-const ENTRIES_MAX = 10_000;
+const TAKEN_MAX = 10_000;
 
 export class ApplyQueue {
   /**
@@ -11,10 +13,6 @@ export class ApplyQueue {
    */
   readonly #entries: Entry[] = [];
   #next = 0;
-
-  get isFull(): boolean {
-    return this.#entries.length - this.#next > ENTRIES_MAX;
-  }
 
   add(entries: readonly Entry[]): void {
     this.#entries.push(...entries);
@@ -28,7 +26,7 @@ export class ApplyQueue {
     }
     this.#next++;
     // Drop the taken entries periodically, in case the queue never becomes empty.
-    if (this.#next > ENTRIES_MAX) {
+    if (this.#next > TAKEN_MAX) {
       this.#entries.splice(0, this.#next);
       this.#next = 0;
     }

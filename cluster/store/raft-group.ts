@@ -8,6 +8,7 @@
  * snapshot's position.
  */
 import { assert } from '../../base/assert.ts';
+import { BULK_WINDOW_BYTES } from '../../base/bulk-sizes.ts';
 import type { MaybePromise } from '../../base/maybe-promise.ts';
 import { isPromise } from '../../base/maybe-promise.ts';
 import type { NodeId, RangeId } from '../../base/ids.ts';
@@ -76,6 +77,8 @@ export interface GroupPorts {
   readonly isOverfull: () => boolean;
   /** Returns whether the backlogs of all ranges together exceed the memory for Raft entries. */
   readonly isBacklogged: () => boolean;
+  /** Returns whether the replica is about to run out of room, so that its leader should delay bulk writes. */
+  readonly isCongested: (group: RaftGroup) => boolean;
 }
 
 export interface GroupOptions extends RaftOptions {
@@ -109,6 +112,8 @@ interface Quiescence {
 
 /** Maximum number of already checkpointed entries that are kept in the log for lagging peers. */
 const RETAINED_ENTRIES_MAX = 50_000;
+/** Maximum number of one range's entries that are applied without yielding to the event loop. */
+const APPLIED_ENTRIES_MAX = 2000;
 
 export class RaftGroup {
   readonly state: RangeState;
@@ -242,6 +247,7 @@ export class RaftGroup {
     // lost message, and the leader sends the entries again after a heartbeat.
     if (message.kind === 'append' && message.entries.length > 0 && this.#lacksRoom()) {
       reached('raft: a follower without room ignored entries');
+      this.#ports.env.counters.raftAppendsIgnored++;
       return;
     }
     // Replies to the last ordinary heartbeats can arrive after the range has quiesced, and must not wake it.
@@ -360,7 +366,7 @@ export class RaftGroup {
   }
 
   hasWork(): boolean {
-    return !this.data.isInstalling && !this.#toApply.isFull && this.#raft.hasReady();
+    return !this.data.isInstalling && this.#raft.hasReady();
   }
 
   /* ---------- Ready ---------- */
@@ -370,7 +376,6 @@ export class RaftGroup {
    */
   takeReady(): Persisting | undefined {
     if (this.data.isInstalling || !this.#raft.hasReady()) return undefined;
-    if (this.#toApply.isFull) return undefined;
     if (this.#wasLeader) this.wake();
     const nowMs = this.#setNow();
     const ready = this.#raft.ready();
@@ -415,9 +420,14 @@ export class RaftGroup {
       this.#syncWatchers = this.#syncWatchers.filter((isDone) => !isDone());
   }
 
-  /** Applies committed entries until the queue is empty or an entry has to wait. */
+  /** Applies committed entries until the queue is empty, an entry has to wait, or it is time to yield. */
   applyCommitted(): void {
+    let left = APPLIED_ENTRIES_MAX;
     while (!this.#isApplying && !this.data.isInstalling && !this.data.needsSnapshot) {
+      if (left-- === 0) {
+        this.#ports.schedule(this);
+        return;
+      }
       const entry = this.#toApply.take();
       if (entry === undefined) return;
       const merged = stateMergedBy(entry.data);
@@ -532,6 +542,10 @@ export class RaftGroup {
       },
       expedite: (peer) => this.#raft.expedite(peer),
       batchDelayMs: () => this.#raft.batchDelayMs,
+      isCongested: () =>
+        this.#raft.uncommittedBytes >= BULK_WINDOW_BYTES ||
+        this.#raft.hasCongestedFollower() ||
+        this.#ports.isCongested(this),
       isQuiescent: () => this.quiet !== undefined,
       leaseQuorumSentAt: () => {
         this.#setNow();
@@ -720,10 +734,17 @@ export class RaftGroup {
   #send(messages: readonly Message[]): void {
     const abstains = !this.#ports.isVotingMember();
     for (const message of messages) {
-      const bytes = encodeMessage(abstains ? markedNonVoting(message) : message);
+      const bytes = encodeMessage(this.#withStatus(message, abstains));
       if (message.kind === 'append') this.#ports.env.counters.raftAppendBytes += bytes.length;
       this.#ports.sendRaft(message.to, this.rangeId, bytes);
     }
+  }
+
+  /** Adds to a reply what the leader must know about this node. */
+  #withStatus(message: Message, abstains: boolean): Message {
+    if (message.kind !== 'appendReply' && message.kind !== 'heartbeatReply') return message;
+    if (abstains) return { ...message, abstains };
+    return this.#ports.isCongested(this) ? { ...message, isCongested: true } : message;
   }
 }
 
@@ -742,11 +763,6 @@ function isCandidacy({ kind }: Message): boolean {
 
 function makesLeader({ kind }: Message): boolean {
   return kind === 'voteReply' || kind === 'prevoteReply' || kind === 'timeoutNow';
-}
-
-function markedNonVoting(message: Message): Message {
-  const isAnswer = message.kind === 'appendReply' || message.kind === 'heartbeatReply';
-  return isAnswer ? { ...message, abstains: true } : message;
 }
 
 /**

@@ -55,6 +55,7 @@ import type { FrameSender } from '../transport/frame-senders.ts';
 import { REQUEST_TRAITS } from '../protocol/request-traits.ts';
 import type { KeyLease } from '../../base/kv/key-lease.ts';
 import { leaseKeys } from '../leader/reads/lease-keys.ts';
+import { FlowControl, bulkBytesOf } from './flow-control.ts';
 
 export interface StorePorts {
   readonly env: Env;
@@ -121,6 +122,7 @@ export class Store {
   readonly #ports: StorePorts;
   readonly #host: ReplicaHost;
   readonly #options: StoreOptions;
+  readonly #flow: FlowControl;
   readonly #groups = new Map<RangeId, RaftGroup>();
   readonly #finder = new RangeFinder<RaftGroup>();
   /** Groups to visit in the next round of the Ready loop, without duplicates. */
@@ -169,6 +171,11 @@ export class Store {
       groupAt: (key) => this.#finder.at(key),
       tryTransferLeadership: (group) => this.#tryTransferLeadership(group, () => true),
       checkpoint: () => this.checkpoints.takeNext(),
+    });
+    this.#flow = new FlowControl({
+      env: ports.env,
+      readHlc: () => host.hlc.read(),
+      hasCheckpointBacklog: () => ports.mvcc.hasCheckpointBacklog(),
     });
     this.unappliedSplits = new UnappliedSplits(ports.locate);
     ports.mvcc.setDamageHandler((span) => this.damaged.tryRepair(span));
@@ -252,6 +259,7 @@ export class Store {
     this.#isStopped = true;
     this.#ports.mvcc.disableCheckpointPacing();
     for (const group of this.#groups.values()) group.replica.onFollower();
+    this.#flow.stop();
     await this.#ports.log.whenIdle();
     this.checkpoints.stopCollecting();
     while (!this.checkpoints.isIdle || this.#discardCount > 0) {
@@ -305,6 +313,19 @@ export class Store {
     cancellation?: Cancellation,
     from = this.#host.self,
   ): MaybePromise<RangeReply> {
+    const bytes = bulkBytesOf(request);
+    const group = bytes === 0 ? undefined : this.#groups.get(rangeId(request.rangeId));
+    if (group === undefined) return this.#evaluate(request, cancellation, from);
+    // The followers of a quiescent range do not report the end of their congestion.
+    if (group.quiet?.renew !== undefined) group.wake();
+    return this.#flow.run(group, request, bytes, () => this.#evaluate(request, cancellation, from));
+  }
+
+  #evaluate(
+    request: RangeRequest,
+    cancellation: Cancellation | undefined,
+    from: NodeId,
+  ): MaybePromise<RangeReply> {
     const group = this.#groups.get(rangeId(request.rangeId));
     if (group === undefined) {
       return { kind: 'moved', descriptors: this.descriptorsIn(ALL_KEYS, DESCRIPTORS_MAX) };
@@ -313,7 +334,8 @@ export class Store {
     const { mvcc } = this.#ports;
     // Backpressure: while the active memtable is over its limit, writes wait for a checkpoint to replace it.
     if (role === 'commit' && mvcc.isFull()) {
-      return mvcc.whenNotFull().then(() => this.handle(request, cancellation, from));
+      this.#ports.env.counters.memtableWaits++;
+      return mvcc.whenNotFull().then(() => this.#evaluate(request, cancellation, from));
     }
     if (group.quiet?.renew !== undefined && wakes) group.wake();
     group.replica.noteRequest(from, request);
@@ -586,6 +608,9 @@ export class Store {
       onFatal,
       isVotingMember,
       isOverfull: () => this.#ports.mvcc.isOverfull(),
+      isCongested: ({ raft }) =>
+        this.#ports.mvcc.hasCheckpointBacklog() ||
+        raft.backlogBytes > this.#options.tailsBytesMax / 2,
       isBacklogged: () => this.#backlogBytes() > this.#options.tailsBytesMax,
       schedule: (group) => this.#schedule(group),
       onSplit: (right) => this.#addGroup(right, false),
@@ -643,6 +668,7 @@ export class Store {
       group.replica.leaderState?.earlyReplies.sendDue(group.raft, group.state.appliedIndex);
       if (group.hasWork()) this.#schedule(group);
     }
+    this.#flow.update();
     this.#onProgress?.();
   }
 
@@ -678,6 +704,7 @@ export class Store {
     this.#host.suspendWatch.sample();
     this.#host.ages.note(now, this.#host.hlc.read());
     this.quiet.tick();
+    this.#flow.update();
     const covered = this.#ports.ceiling.ensure(this.#host.hlc.read());
     if (isPromise(covered)) covered.catch((error: unknown) => this.#ports.onFatal(error));
     if (now - this.#lastLeaderTickMs >= LEADER_TICK_MS) {

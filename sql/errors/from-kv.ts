@@ -112,6 +112,16 @@ function sqlErrorOf(error: KvError): SqlError {
         detail: detailOf(error),
         hint: 'The statement was not applied. Retry the transaction, preferably on another node.',
       });
+    case 'overloaded':
+      return new SqlError(
+        SQLSTATE.INSUFFICIENT_RESOURCES,
+        'the cluster is overloaded with writes',
+        {
+          ...cause,
+          detail: detailOf(error),
+          hint: 'Nothing was committed. Retry the transaction later, or use fewer concurrent writers.',
+        },
+      );
     case 'too_large':
       return new SqlError(SQLSTATE.PROGRAM_LIMIT_EXCEEDED, 'the transaction is too large', {
         ...cause,

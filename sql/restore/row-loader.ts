@@ -257,7 +257,8 @@ class Batches {
       } catch (error) {
         if (error instanceof SchemaMismatch) throw loadWasDiscarded();
         if (!(error instanceof KvError)) throw error;
-        const mayPass = error.retry !== 'never' || error.ambiguous || error.code === 'unavailable';
+        const isTemporary = error.code === 'unavailable' || error.code === 'overloaded';
+        const mayPass = error.retry !== 'never' || error.ambiguous || isTemporary;
         if (mayPass && tries < TRIES_MAX && !signal.aborted) continue;
         // The outcome of the restore is certain, whatever became of this batch.
         throw error.ambiguous ? new KvError('unavailable', error.message, {}, error) : error;

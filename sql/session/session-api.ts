@@ -209,6 +209,8 @@ export interface Session {
    * Execute, without consuming them.
    */
   upcoming: (() => Iterable<UpcomingStatement>) | undefined;
+  /** Set by the connection while a request waits for admission. The session then does not count as idle. */
+  isQueued: boolean;
   closeStatement(name: string): void;
   closePortal(name: string): void;
   /** Handles a Sync message: commits the implicit transaction, or rolls it back after an error. */

@@ -53,6 +53,7 @@ const NO_NOTIFICATIONS: readonly Notification[] = [];
 
 export class QuorateSession implements Session {
   upcoming: (() => Iterable<UpcomingStatement>) | undefined;
+  isQueued = false;
   readonly #ctx: SessionState;
   readonly #runner: StatementRunner;
   readonly #statements: StatementLifecycle;
@@ -359,9 +360,14 @@ export class QuorateSession implements Session {
     const isInBlock = this.status !== 'I';
     const timeoutMs = isInBlock ? idleInTransactionTimeoutMs : idleSessionTimeoutMs;
     if (timeoutMs === 0) return;
-    this.#idleTimer = this.#ctx.shared.env.scheduler.after(timeoutMs, () =>
-      this.#terminate(isInBlock ? idleInTransaction() : idleSession()),
-    );
+    this.#idleTimer = this.#ctx.shared.env.scheduler.after(timeoutMs, () => {
+      if (!this.isQueued) {
+        this.#terminate(isInBlock ? idleInTransaction() : idleSession());
+        return;
+      }
+      this.#idleTimer = undefined;
+      this.#armIdleTimer();
+    });
   }
 
   #terminate(error: SqlError): void {

@@ -395,6 +395,10 @@ export class MvccStore implements Mvcc {
     return this.#active.bytes >= this.#options.tableBytesMax * FULL_FACTOR;
   }
 
+  hasCheckpointBacklog(): boolean {
+    return this.#active.bytes >= this.#options.tableBytesMax;
+  }
+
   isOverfull(): boolean {
     return this.#active.bytes >= this.#options.tableBytesMax * OVERFULL_FACTOR;
   }
@@ -677,7 +681,9 @@ export class MvccStore implements Mvcc {
 
   #newWriter(): BatchWriter {
     const target = { engine: this.#engine, heads: this.#heads, lists: this.#lists };
-    return new BatchWriter(target, this.#scheduler, this.#options, () => this.isFull());
+    return new BatchWriter(target, this.#scheduler, this.#options, () =>
+      this.hasCheckpointBacklog(),
+    );
   }
 
   async #exclusive<T>(step: () => Promise<T>): Promise<T> {

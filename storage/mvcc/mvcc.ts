@@ -117,7 +117,9 @@ export interface Mvcc {
    */
   isFull(): boolean;
   whenNotFull(): Promise<void>;
-  /** Returns whether the active memtable is well above that limit, because writes that cannot wait keep coming. */
+  /** Returns whether the active memtable has reached its nominal size, at which bulk writers should wait. */
+  hasCheckpointBacklog(): boolean;
+  /** Returns whether the active memtable is well above its hard limit, because writes that cannot wait keep coming. */
   isOverfull(): boolean;
   /** Returns the estimated heap size of the memtables. */
   memoryBytes(): number;

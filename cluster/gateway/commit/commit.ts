@@ -13,7 +13,7 @@
  * TXN-24: if every refusal names an earlier timestamp that its range would accept, a second attempt uses the lowest.
  */
 import { assert, must } from '../../../base/assert.ts';
-import { bulkSizes } from '../../../base/bulk-sizes.ts';
+import { BULK_WRITE_BYTES, bulkSizes } from '../../../base/bulk-sizes.ts';
 import type { AttemptId } from '../../../base/ids.ts';
 import { isPromise, thenMaybe } from '../../../base/maybe-promise.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
@@ -61,8 +61,21 @@ const RETRY_MS = 20;
 /** The time allowed for applying one staged part on a busy disk. */
 const APPLY_PART_MS = 1000;
 
-/** Commits the transaction and returns its commit timestamp. Throws `conflict`, `ambiguous` or `unavailable`. */
+/**
+ * Commits the transaction and returns its commit timestamp. Throws `conflict`, `ambiguous`, `unavailable` or
+ * `overloaded`.
+ */
 export function commitTxn(services: TxnServices, input: CommitInput): MaybePromise<Timestamp> {
+  const bytes = input.writes.sizeBytes;
+  // The parts of a large transaction pass the window one by one.
+  if (bytes < BULK_WRITE_BYTES || input.writes.isLarge) return commitAdmitted(services, input);
+  return services.bulkWindow.run(bytes, () => {
+    input.checkActive();
+    return commitAdmitted(services, input);
+  });
+}
+
+function commitAdmitted(services: TxnServices, input: CommitInput): MaybePromise<Timestamp> {
   assert(input.deferred.length === 0, 'deferred programs have not been run');
   if (!input.writes.isLarge) {
     const participants = participantsOf(services.router, input);
@@ -70,7 +83,7 @@ export function commitTxn(services: TxnServices, input: CommitInput): MaybePromi
     if (only !== undefined) {
       return thenMaybe(commitOnePhase(services, input, only), (ts) => must(ts));
     }
-    const leased = commitWithLeases(services, input, participants, commitTxn);
+    const leased = commitWithLeases(services, input, participants, commitAdmitted);
     if (leased !== undefined) return leased;
   }
   if (input.locks.size <= LOCKS_PER_YIELD) return commitSlow(services, input, 0);
@@ -285,7 +298,7 @@ async function commitBackdated(
   changedKey: Key | undefined,
 ): Promise<Timestamp> {
   try {
-    const ts = await commitTxn(services, input);
+    const ts = await commitAdmitted(services, input);
     reached('commit: was backdated');
     services.env.counters.txnsBackdated++;
     return ts;
@@ -420,15 +433,15 @@ function isStaged(input: CommitInput, participant: Participant): boolean {
  * merged. A range accepts parts only in order, so a part that arrives too early is resent.
  */
 async function stage(
-  { router, env }: TxnServices,
+  { router, env, bulkWindow }: TxnServices,
   input: CommitInput,
   participant: Participant,
   attemptId: AttemptId,
 ): Promise<boolean> {
   const { descriptor } = participant;
   const options = { timeoutMs: 4 * REQUEST_TIMEOUT_MS, meter: input.meter };
-  const send = async (request: Unrouted<StageRequest>): Promise<RangeReply> =>
-    router.send(descriptor, request, options);
+  const send = (request: Unrouted<StageRequest>): Promise<RangeReply> =>
+    bulkWindow.run(request.chunk.length, () => router.send(descriptor, request, options));
   const sent: { readonly request: Unrouted<StageRequest>; readonly answer: Promise<RangeReply> }[] =
     [];
   const settle = async (left: number): Promise<boolean> => {

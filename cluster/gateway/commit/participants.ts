@@ -47,6 +47,8 @@ export interface CommitInput {
   readonly grants: Grants;
   /** Those of `locks` that have no grant (TXN-34). */
   readonly optimisticLocks: readonly RowLock[] | undefined;
+  /** Throws if the transaction has ended, because its client has disconnected. */
+  readonly checkActive: () => void;
   /** The new schema versions that the transaction writes. */
   readonly fenceWrites: readonly NewFence[];
   /**

@@ -19,6 +19,7 @@ import type { CommittedReply, RunRequest, Unrouted } from '../../protocol/reques
 import type { TxnServices } from '../txn-services.ts';
 import { REQUEST_TIMEOUT_MS } from '../txn-services.ts';
 import { learnOutcome, voteOf } from '../commit/vote.ts';
+import { BULK_WRITE_BYTES } from '../../../base/bulk-sizes.ts';
 
 /** A statement whose `lock_timeout` is set higher than this runs as an ordinary transaction. */
 const LOCK_TIMEOUT_MAX_MS = 2000;
@@ -33,7 +34,13 @@ export function runAtLeader(
   signal: AbortSignal,
 ): MaybePromise<ProgramCommit | undefined> {
   const attempt = attemptOf(services, program, signal, undefined, true);
-  return attempt && send(attempt);
+  if (attempt === undefined) return undefined;
+  const sent = attempt.request.program;
+  const bytes = 'bytes' in sent ? sent.bytes.length : 0;
+  if (bytes < BULK_WRITE_BYTES) return send(attempt);
+  // The request would be outdated after a wait. An ordinary transaction waits before it builds its request.
+  const { bulkWindow } = services;
+  return bulkWindow.hasRoom ? bulkWindow.run(bytes, () => send(attempt)) : undefined;
 }
 
 /**

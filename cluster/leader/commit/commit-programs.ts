@@ -23,6 +23,7 @@ import { waitInQueue } from '../locks/eval-lock.ts';
 import type { Obstacle } from './leader-txn.ts';
 import { LeaderTxn } from './leader-txn.ts';
 import { refused } from '../replies.ts';
+import { BULK_WRITE_BYTES } from '../../../base/bulk-sizes.ts';
 
 const NO_WRITES: readonly Write[] = [];
 
@@ -49,9 +50,16 @@ export function runPrograms(job: CommitJob): readonly Write[] | CommitWait | Ran
   }
   job.programReads = txn.readKeys;
   const writes = txn.takeWrites();
+  // Flow control cannot know beforehand how much a program writes. An ordinary transaction waits for its turn.
+  if (job.isAutocommit && isBulkWrite(writes) && replica.raft.isCongested())
+    return refused('elsewhere');
   const isAnnounced = (write: Write): boolean =>
     programs.some(({ key }) => key === undefined || key === write.key);
   return writes.every(isAnnounced) ? writes : refused('elsewhere');
+}
+
+function isBulkWrite(writes: readonly Write[]): boolean {
+  return writes.reduce((sum, { value }) => sum + (value?.length ?? 0), 0) >= BULK_WRITE_BYTES;
 }
 
 function runOne(

@@ -179,9 +179,6 @@ export function stagePart(
       reason: 'too many writes of large transactions are waiting to commit',
     };
   }
-  if (host.mvcc.isFull()) {
-    return host.mvcc.whenNotFull().then(() => replica.handle(request, undefined));
-  }
   const command = { kind: 'stage', ts: host.hlc.read(), attemptId, part, chunk } as const;
   return replica.proposeAndWait(leader, command).then((isApplied): RangeReply => {
     if (!isApplied)

@@ -47,6 +47,7 @@ import { shortcutsWithout } from '../../../base/shortcuts.ts';
 import { SINCE } from '../../../base/version.ts';
 import { ReadLeases } from '../../../cluster/gateway/reads/read-leases.ts';
 import { ParentLocks } from '../../../cluster/gateway/locks/parent-locks.ts';
+import { BulkWindow } from '../../../cluster/gateway/commit/bulk-window.ts';
 
 interface GatewayParts {
   readonly self: NodeId;
@@ -148,6 +149,7 @@ export function makeGateway(parts: GatewayParts): Gateway {
     disks: parts.disks,
     contention,
     gate: new ContentionGate(env),
+    bulkWindow: new BulkWindow(env),
     snapshots: parts.snapshots,
     replicas: store,
     openingRounds: makeOpeningRounds(parts, router, shortcuts, contention),

@@ -1,7 +1,8 @@
 /**
  * One client connection. After login (`login/client-login.ts`), messages are handled in order, each to completion
  * before the next. Handling is synchronous unless something has to wait, so a statement served from memory is answered
- * in the event-loop iteration in which it arrived.
+ * in the event-loop iteration in which it arrived. On an overloaded node, a request first waits for its turn
+ * (request-queue.ts).
  *
  * Output is flushed when no complete message is left, on a Flush message, or when much has accumulated. In the first
  * case the flush waits for the end of the iteration. A write wakes the client process, which on a machine with few
@@ -33,14 +34,16 @@ import type { Admitted, LoginHost } from './login/client-login.ts';
 import { ClientLogin } from './login/client-login.ts';
 import { parseStartupOptions } from './startup-options.ts';
 import { WireSink } from './wire-sink.ts';
+import type { RequestQueue } from './request-queue.ts';
 
 /** The socket is paused when more than this much received input is waiting to be handled. */
 const INPUT_BYTES_HIGH = 1024 * 1024;
-/** The lower limit on unhandled input for a client that has not logged in yet. */
-const LOGIN_BYTES_HIGH = 16 * 1024;
+/** The lower limit on unhandled input for a client that has not logged in yet, or whose request is queued. */
+const WAITING_BYTES_HIGH = 16 * 1024;
 /** Message types that are always answered with ReadyForQuery, even after an error: Query, FunctionCall and Sync. */
 const ENDING_IN_READY: readonly number[] = [0x51, 0x46, 0x53];
 const SYNC_TYPE = 0x53;
+const EXECUTE_TYPE = 0x45;
 /**
  * Time allowed for a client to read each MiB of pending output, unless `tcp_user_timeout` is set. It equals the default
  * retention of a snapshot, after which the query could not continue anyway.
@@ -62,6 +65,7 @@ export interface ConnectionHost {
   readonly log: Logger;
   readonly counters: Counters;
   readonly statistics: ClientStatistics;
+  readonly requests: RequestQueue;
   readonly processId: number;
   readonly secret: Uint8Array;
   /** Schedules a call of the connection's `flush` for the end of the event-loop iteration. */
@@ -148,6 +152,8 @@ export class Connection {
   }
 
   cancel(): void {
+    // Only a running statement can be canceled.
+    if (this.#host.requests.remove(this.#onTurn)) this.#onTurn();
     this.#session?.cancel();
   }
 
@@ -252,7 +258,9 @@ export class Connection {
   }
 
   #inputBytesHigh(): number {
-    return this.#session === undefined ? LOGIN_BYTES_HIGH : INPUT_BYTES_HIGH;
+    return this.#session === undefined || this.#session.isQueued
+      ? WAITING_BYTES_HIGH
+      : INPUT_BYTES_HIGH;
   }
 
   #nextMessage(mergesCopyData?: boolean): FrontendMessage | undefined {
@@ -280,13 +288,13 @@ export class Connection {
   }
 
   /** Handles messages until no complete one is left or one has to wait. */
-  #pump(): void {
-    while (!this.#isClosed) {
+  #pump(hasTurn = false): void {
+    for (; !this.#isClosed; hasTurn = false) {
       if (this.#pendingTermination !== undefined && this.#isBetweenTransactions()) {
         this.terminate(this.#pendingTermination);
         return;
       }
-      if (this.#writeTimer !== undefined) return;
+      if (this.#writeTimer !== undefined || (!hasTurn && this.#tryQueue())) return;
       try {
         const handled = this.#handleNext();
         if (handled === false) break;
@@ -307,6 +315,25 @@ export class Connection {
     if (this.#encoder.length > 0) this.#flushLater();
   }
 
+  /** Queues the connection if its next message begins a request for which this event-loop iteration has no time. */
+  #tryQueue(): boolean {
+    const session = this.#session;
+    const decoder = this.#decoder;
+    if (session === undefined || !decoder.hasMessage()) return false;
+    const { lastType } = decoder;
+    const isNewRequest =
+      lastType === EXECUTE_TYPE ? !decoder.isSyncNext() : BEFORE_READY.includes(lastType);
+    if (!isNewRequest || this.#host.requests.admits()) return false;
+    this.#isHandling = session.isQueued = true;
+    this.#host.requests.add(this.#onTurn, session.status !== 'I' || lastType === EXECUTE_TYPE);
+    return true;
+  }
+
+  readonly #onTurn = (): void => {
+    if (this.#session !== undefined) this.#session.isQueued = false;
+    this.#resume(true);
+  };
+
   #flushLater(): void {
     if (this.#isFlushDue) return;
     this.#isFlushDue = true;
@@ -324,11 +351,11 @@ export class Connection {
     this.#resume();
   };
 
-  #resume(): void {
+  #resume(hasTurn = false): void {
     this.#isHandling = false;
     this.#isInputWanted = false;
     if (this.#isClosed) return;
-    this.#pump();
+    this.#pump(hasTurn);
     this.#checkInput();
   }
 
@@ -542,6 +569,7 @@ export class Connection {
     this.#isClosed = true;
     this.#writeTimer?.cancel();
     this.#lostTimer?.cancel();
+    this.#host.requests.remove(this.#onTurn);
     this.#sink.onClose();
     if (this.#session === undefined) this.#login.onDisconnected();
     this.#session?.close();

@@ -140,6 +140,13 @@ export class FrontendDecoder {
     return this.#buffer.length - this.#offset + this.#partsBytes;
   }
 
+  /** Checks whether a complete message has arrived, without consuming it. */
+  hasMessage(): boolean {
+    const available = this.#buffer.length - this.#offset;
+    if (this.#partsWanted > 0 || available < 5) return false;
+    return available > this.#buffer.readUInt32BE(this.#offset + 1);
+  }
+
   /** Removes and returns all buffered bytes, for input that belongs to another protocol such as TLS. */
   takeRest(): Buffer {
     const rest = this.#buffer.subarray(this.#offset);

@@ -19,6 +19,7 @@ import type { LoginHost } from './login/client-login.ts';
 import { BUILT_IN_RULES } from './login/built-in-rules.ts';
 import { LoginThrottle } from './login/login-throttle.ts';
 import { nodeOfProcess, processIdOf } from './process-ids.ts';
+import { RequestQueue } from './request-queue.ts';
 
 export interface SqlServerOptions {
   /** Must contain at least one address. */
@@ -65,6 +66,7 @@ export class SqlServer {
   /** The login state, shared with clients that authenticate over HTTP. */
   readonly login: LoginHost;
   readonly statistics: ClientStatistics;
+  readonly #requests: RequestQueue;
   readonly #listeners: Listener[] = [];
   #isClosing = false;
   #sockets: Sockets | undefined;
@@ -76,6 +78,7 @@ export class SqlServer {
     this.#options = options;
     this.#rules = options.rules ?? BUILT_IN_RULES;
     this.statistics = new ClientStatistics(env);
+    this.#requests = new RequestQueue(env);
     this.login = {
       env,
       sessions,
@@ -179,6 +182,7 @@ export class SqlServer {
       log: this.#env.log,
       counters: this.#env.counters,
       statistics: this.statistics,
+      requests: this.#requests,
       processId,
       secret,
       flushLater: (answering) => this.#flushLater(answering),

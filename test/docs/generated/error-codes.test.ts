@@ -40,6 +40,10 @@ const ADVICE: Partial<Record<SqlState | '08001', Advice>> = {
     'The transaction was aborted to break a deadlock. It changed nothing.',
     'Retry from `BEGIN`. Lock rows in a consistent order.',
   ],
+  '53000': [
+    'A large commit waited too long behind other large writes. Nothing was committed.',
+    'Retry later, or [use fewer writers](../operate/overload.md#bulk-writes).',
+  ],
   '53100': [
     "A write would use the disk reserve of a replica's node, or the gateway has no space for scratch files.",
     '[Free disk space](../operate/memory-and-disk.md#a-full-disk), or enlarge the disk.',

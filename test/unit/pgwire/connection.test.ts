@@ -5,6 +5,7 @@
 import { serialize } from 'pg-protocol';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { Counters } from '../../../base/counters.ts';
+import type { Scheduler } from '../../../base/env/env.ts';
 import { nodeClock } from '../../../base/env/node/node-clock.ts';
 import { nodeRandom } from '../../../base/env/node/node-random.ts';
 import { nodeScheduler } from '../../../base/env/node/node-scheduler.ts';
@@ -33,6 +34,7 @@ class MemSocket implements StreamSocket {
   readonly canEncrypt = false;
   readonly #name: string;
   #handlers: SocketHandlers | undefined;
+  output = Buffer.alloc(0);
 
   constructor(name: string) {
     this.#name = name;
@@ -43,6 +45,7 @@ class MemSocket implements StreamSocket {
   }
 
   write(bytes: Uint8Array): boolean {
+    this.output = Buffer.concat([this.output, bytes]);
     const text = Buffer.from(bytes).toString('latin1');
     const values = [...text.matchAll(/value(\d)/g)].map(([, value]) => value);
     if (text.includes(READY_FOR_QUERY)) events.push(`${this.#name}: ${values.join(' ')}`);
@@ -69,12 +72,24 @@ class MemSocket implements StreamSocket {
   }
 }
 
+let nowMs = 0;
+/** The callbacks of the timers that were set for one hour. */
+let hourTimers: (() => void)[];
+
 beforeEach(async () => {
   events = [];
   turn = [];
-  const scheduler = { ...nodeScheduler, deferLast: (fn: () => void) => void turn.push(fn) };
+  hourTimers = [];
+  const scheduler: Scheduler = {
+    ...nodeScheduler,
+    deferLast: (fn) => void turn.push(fn),
+    after: (delayMs, fn) => {
+      if (delayMs === 3_600_000) hourTimers.push(fn);
+      return nodeScheduler.after(delayMs, fn);
+    },
+  };
   const env = {
-    clock: nodeClock,
+    clock: { ...nodeClock, monotonicMs: () => nowMs },
     random: nodeRandom,
     log: silentLogger,
     scheduler,
@@ -156,6 +171,60 @@ describe('responses', () => {
     await settle();
     endTurn();
     expect(events).toEqual(['a: 1', 'a: end']);
+  });
+});
+
+describe('an overloaded server', () => {
+  /** Starts the queued requests, and ends that event-loop iteration. */
+  async function nextIteration(): Promise<void> {
+    await settle();
+    await settle();
+    endTurn();
+  }
+
+  /** Spends the budget of this event-loop iteration. */
+  async function overload(): Promise<void> {
+    (await connect('first')).send(select(0));
+    nowMs += 5;
+  }
+
+  it('postpones requests, and starts those of open transactions first', async () => {
+    const [fresh, open] = [await connect('fresh'), await connect('open')];
+    open.send(serialize.query('BEGIN'));
+    await nextIteration();
+    await overload();
+    fresh.send(Buffer.concat([select(1), select(2)]));
+    open.send(select(3));
+    await nextIteration();
+    expect(events).toEqual(['first: 0']);
+    await nextIteration();
+    expect(events).toEqual(['first: 0', 'open: 3', 'fresh: 1 2']);
+  });
+
+  it('cancels a statement that is still queued', async () => {
+    const a = await connect('a');
+    await overload();
+    a.send(serialize.query('SELECT pg_sleep(1000)'));
+    const canceling = new MemSocket('canceling');
+    accept(canceling);
+    const key = a.output.indexOf(Buffer.from('K\0\0\0\x0c')) + 5;
+    canceling.send(serialize.cancel(a.output.readInt32BE(key), a.output.readInt32BE(key + 4)));
+    await nextIteration();
+    expect(a.output.toString('latin1')).toContain('57014');
+  });
+
+  it('does not count a queued session as idle', async () => {
+    const a = await connect('a');
+    a.send(serialize.query("SET idle_session_timeout = '1h'"));
+    await nextIteration();
+    await overload();
+    a.send(select(1));
+    for (const fire of hourTimers.splice(0)) fire();
+    await nextIteration();
+    await nextIteration();
+    expect(events).toEqual(['first: 0', 'a: 1']);
+    hourTimers.at(-1)?.();
+    expect(events.at(-1)).toBe('a: end');
   });
 });
 

@@ -31,6 +31,8 @@ export interface LinkOptions {
  * writing two.
  */
 const COPY_BYTES_MAX = 64 * 1024;
+/** Such small frames may exceed the limit of the queue by this much, so that bulk data cannot displace heartbeats. */
+const RESERVE_BYTES = 4 << 20;
 const RECONNECT_MIN_MS = 50;
 const RECONNECT_MAX_MS = 500;
 /** A connection that lasted this long counts as healthy, and resets the reconnect backoff. */
@@ -141,14 +143,18 @@ export class PeerLink {
     this.#host.refusals.report(`to node ${this.#peer.id}`, text);
   }
 
-  /** Sends a frame, or drops it if the link is down or more than `queueBytesMax` bytes are already queued. */
-  send(frame: Uint8Array, queueBytesMax: number): void {
+  /**
+   * Sends a frame, or drops it if the link is down. Returns false if it drops the frame because more than
+   * `queueBytesMax` bytes are already queued.
+   */
+  send(frame: Uint8Array, queueBytesMax: number): boolean {
     const socket = this.#socket;
-    if (!this.#isUp || socket === undefined) return;
-    if (socket.writableLength > queueBytesMax) return;
-    if (frame.length <= COPY_BYTES_MAX) {
+    if (!this.#isUp || socket === undefined) return true;
+    const isSmall = frame.length <= COPY_BYTES_MAX;
+    if (socket.writableLength > queueBytesMax + (isSmall ? RESERVE_BYTES : 0)) return false;
+    if (isSmall) {
       writeDirectly(socket, withLength(frame));
-      return;
+      return true;
     }
     const header = Buffer.allocUnsafe(4);
     header.writeUInt32BE(frame.length);
@@ -156,6 +162,7 @@ export class PeerLink {
     socket.write(header);
     socket.write(frame);
     socket.uncork();
+    return true;
   }
 
   close(): void {

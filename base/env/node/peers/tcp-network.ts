@@ -47,6 +47,7 @@ export interface TcpNetworkOptions extends LinkOptions {
   readonly peers: readonly PeerAddress[];
   /** Limit on the bytes queued for all peers, divided equally among them. Frames beyond a peer's share are dropped. */
   readonly queuesBytesMax: number;
+  readonly onDropped?: () => void;
   /** Handles requests from nodes that are not peers yet. If omitted, they are rejected. */
   readonly reception?: JoinHandler;
   /** Called when a member reports that this node was removed from the cluster. */
@@ -119,7 +120,9 @@ export class TcpNetwork implements Network {
   }
 
   send(to: NodeId, frame: Uint8Array): void {
-    this.#links.get(to)?.send(frame, this.#options.queuesBytesMax / this.#links.size);
+    const { queuesBytesMax, onDropped } = this.#options;
+    if (this.#links.get(to)?.send(frame, queuesBytesMax / this.#links.size) === false)
+      onDropped?.();
   }
 
   /** Closes all connections, and resolves when the port is free again. */

@@ -334,6 +334,7 @@ async function openNode(
     reception,
     onRemoved,
     queuesBytesMax: peerQueuesBytes,
+    onDropped: () => env.counters.netFramesDropped++,
   };
   const stateDir = path.join(dir, 'state');
   const scratch = new NodeScratchFiles(path.join(dir, 'scratch'));

@@ -17,11 +17,3 @@ test('a queue that is never empty returns each entry once, in order', () => {
   }
   expect(taken).toEqual(entries(1, 25_000).map(({ index }) => index));
 });
-
-test('counts only pending entries toward its limit', () => {
-  const queue = new ApplyQueue();
-  queue.add(entries(1, 10_001));
-  expect(queue.isFull).toBe(true);
-  queue.take();
-  expect(queue.isFull).toBe(false);
-});

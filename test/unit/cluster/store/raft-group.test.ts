@@ -16,6 +16,8 @@ import type { OpenedLog } from '../../../../storage/raftlog/raft-log-store.ts';
 import { RaftLogStore } from '../../../../storage/raftlog/raft-log-store.ts';
 import { ReplicaBench } from '../../../support/replica-bench.ts';
 import { ManualScheduler } from '../../../support/manual-scheduler.ts';
+import { TS_ZERO } from '../../../../base/timestamp.ts';
+import { encodeCommand } from '../../../../cluster/replica/command.ts';
 
 const A = nodeId(1);
 const B = nodeId(2);
@@ -87,6 +89,7 @@ async function restart(
       isVotingMember,
       isOverfull,
       isBacklogged: () => false,
+      isCongested: isOverfull,
     },
     host,
     { state, log: ranges.get(state.rangeId), ticks: 0 },
@@ -192,6 +195,17 @@ it('takes no entries while its memtable is overfull, but shows the leader that t
   isOverfull = false;
   ask(group, append);
   expect(group.raft.lastIndex).toBe(101);
+});
+
+it('answers heartbeats while many entries wait to be applied, and applies them in steps', async () => {
+  const { group, sent } = await restart(new SimDisk(), span(90, 100, 5));
+  const data = encodeCommand({ kind: 'noop', ts: TS_ZERO });
+  const entries = span(101, 20_100, 9).map(([index, term]) => ({ index, term, data }));
+  ask(group, { kind: 'append', prevIndex: 100, prevTerm: 5, entries, commit: 20_100, sentAt: 0 });
+  ask(group, { kind: 'heartbeat', commit: 20_100, sentAt: 0 });
+  expect(sent.at(-1)?.kind).toBe('heartbeatReply');
+  group.applyCommitted();
+  expect(group.state.appliedIndex).toBe(2100);
 });
 
 describe('a replica without data', () => {

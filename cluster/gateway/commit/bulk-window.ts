@@ -1,0 +1,47 @@
+/**
+ * Bounds the bytes of bulk writes that a gateway has sent and that are not answered yet. A bulk write is a commit of at
+ * least `BULK_WRITE_BYTES`, or a staged part. Further ones wait here in FIFO order, before any request timeout runs.
+ * Small commits and heartbeats therefore never queue behind more than one window in a connection, and a leader that
+ * delays bulk writes (cluster/store/flow-control.ts) has at most one window from each gateway.
+ */
+import { BULK_WINDOW_BYTES } from '../../../base/bulk-sizes.ts';
+import type { Env } from '../../../base/env/env.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import { Slots } from '../../../base/slots.ts';
+
+/** Half of the outcome horizon, which limits the life of an attempt that is staging its parts (TXN-12). */
+const WAIT_MAX_MS = 30_000;
+
+type WindowEnv = Pick<Env, 'scheduler' | 'counters'>;
+
+export class BulkWindow {
+  readonly #env: WindowEnv;
+  readonly #bytes = new Slots(BULK_WINDOW_BYTES);
+
+  constructor(env: WindowEnv) {
+    this.#env = env;
+  }
+
+  get hasRoom(): boolean {
+    return this.#bytes.hasFree;
+  }
+
+  /** Calls `send` once the window has room. Throws `overloaded`, without calling it, after `WAIT_MAX_MS`. */
+  run<T>(bytes: number, send: () => MaybePromise<T>): Promise<T> {
+    if (this.hasRoom) return this.#bytes.run(send, undefined, bytes);
+    const { scheduler, counters } = this.#env;
+    counters.bulkWritesQueued++;
+    const abort = new AbortController();
+    const timer = scheduler.after(WAIT_MAX_MS, () => {
+      counters.bulkWritesRejected++;
+      const why = `the commit waited ${WAIT_MAX_MS / 1000} s behind other large writes`;
+      abort.abort(new KvError('overloaded', why));
+    });
+    const start = (): MaybePromise<T> => {
+      timer.cancel();
+      return send();
+    };
+    return this.#bytes.run(start, abort.signal, bytes);
+  }
+}

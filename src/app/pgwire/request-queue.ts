@@ -1,0 +1,85 @@
+/**
+ * Admission control for the requests of SQL clients. An event-loop iteration starts requests for `BUDGET_MS`, and
+ * further requests wait here for a later iteration. Raft's ticks and messages are handled in every iteration, so their
+ * delay does not grow with the number of clients. A node that keeps up with its clients never queues a request.
+ *
+ * Requests of open transactions go first, because those hold locks and snapshots. Other requests get every ninth turn at
+ * least, and each class is served in FIFO order. A request keeps no place once it has started, so the queue cannot
+ * cause a deadlock. It has at most one entry for each connection.
+ */
+import type { Env } from '../../../base/env/env.ts';
+
+const BUDGET_MS = 5;
+/** This many requests of open transactions may start in a row while another request waits. */
+const OVERTAKES_MAX = 8;
+
+type QueueEnv = Pick<Env, 'counters'> & {
+  readonly clock: Pick<Env['clock'], 'monotonicMs'>;
+  readonly scheduler: Pick<Env['scheduler'], 'defer' | 'deferLast'>;
+};
+
+export class RequestQueue {
+  readonly #env: QueueEnv;
+  /** The functions that start the waiting requests, each with its time of arrival. */
+  readonly #inTransaction = new Map<() => void, number>();
+  readonly #others = new Map<() => void, number>();
+  #overtakes = 0;
+  /** The monotonic time at which this iteration's budget is spent. Undefined before its first request. */
+  #budgetEndMs: number | undefined;
+
+  constructor(env: QueueEnv) {
+    this.#env = env;
+  }
+
+  /** Returns whether a request may start now. If not, the caller must `add` it. */
+  admits(): boolean {
+    return this.#size === 0 && this.#hasBudget();
+  }
+
+  add(start: () => void, isInTransaction: boolean): void {
+    const { clock, counters } = this.#env;
+    (isInTransaction ? this.#inTransaction : this.#others).set(start, clock.monotonicMs());
+    counters.sqlRequestsQueued++;
+    counters.sqlRequestsQueuedNow++;
+  }
+
+  /** Removes a request without starting it. Returns false if it was not waiting. */
+  remove(start: () => void): boolean {
+    const addedMs = this.#inTransaction.get(start) ?? this.#others.get(start);
+    if (addedMs === undefined) return false;
+    const { clock, counters } = this.#env;
+    if (!this.#inTransaction.delete(start)) this.#others.delete(start);
+    counters.sqlRequestsQueuedNow--;
+    counters.sqlQueueMs += clock.monotonicMs() - addedMs;
+    return true;
+  }
+
+  get #size(): number {
+    return this.#inTransaction.size + this.#others.size;
+  }
+
+  #hasBudget(): boolean {
+    const nowMs = this.#env.clock.monotonicMs();
+    if (this.#budgetEndMs === undefined) {
+      this.#budgetEndMs = nowMs + BUDGET_MS;
+      this.#env.scheduler.deferLast(this.#endIteration);
+    }
+    return nowMs < this.#budgetEndMs;
+  }
+
+  readonly #endIteration = (): void => {
+    this.#budgetEndMs = undefined;
+    // A deferred task runs after the next iteration's timers and input, and before its output is sent.
+    if (this.#size > 0) this.#env.scheduler.defer(this.#startWaiting);
+  };
+
+  readonly #startWaiting = (): void => {
+    while (this.#size > 0 && this.#hasBudget()) {
+      const mayOvertake = this.#inTransaction.size > 0 && this.#overtakes < OVERTAKES_MAX;
+      const isOtherNext = this.#others.size > 0 && !mayOvertake;
+      this.#overtakes = isOtherNext || this.#others.size === 0 ? 0 : this.#overtakes + 1;
+      const [start] = (isOtherNext ? this.#others : this.#inTransaction).keys();
+      if (start !== undefined && this.remove(start)) start();
+    }
+  };
+}
