@@ -116,12 +116,22 @@ groups:
             {{ $labels.instance }} uses {{ $value | humanize1024 }}B of memory, which is near its budget.
       - alert: QuorateCpu
         expr: |
-          quorate:loop_delay_seconds:mean > 0.05
+          quorate:loop_delay_seconds:mean > 0.05 unless (rate(quorate_cpu_user_seconds_total[2m]) + rate(quorate_cpu_system_seconds_total[2m]) < 0.6 * rate(quorate_loop_busy_seconds_total[2m])
+          or rate(quorate_cpu_user_seconds_total[2m]) + rate(quorate_cpu_system_seconds_total[2m]) < 0.6 * rate(quorate_loop_late_seconds_total[2m]))
         for: 2m
         labels: { condition: cpu, severity: warning }
         annotations:
           summary: |-
-            The event loop of {{ $labels.instance }} lags by {{ $value | humanizeDuration }}, so its CPU is overloaded.
+            The event loop of {{ $labels.instance }} lags by {{ $value | humanizeDuration }}, because its own work overloads its CPU.
+      - alert: QuorateCpu
+        expr: |
+          quorate:loop_delay_seconds:mean > 0.05 and (rate(quorate_cpu_user_seconds_total[2m]) + rate(quorate_cpu_system_seconds_total[2m]) < 0.6 * rate(quorate_loop_busy_seconds_total[2m])
+          or rate(quorate_cpu_user_seconds_total[2m]) + rate(quorate_cpu_system_seconds_total[2m]) < 0.6 * rate(quorate_loop_late_seconds_total[2m]))
+        for: 2m
+        labels: { condition: cpu, severity: warning }
+        annotations:
+          summary: |-
+            The event loop of {{ $labels.instance }} lags by {{ $value | humanizeDuration }}, because it is starved of CPU time. Check the load of its host.
       - alert: QuorateStalls
         expr: |
           count_over_time(((increase(quorate_loop_stall_seconds_total[1m])) > 0)[15m:1m]) >= 3

@@ -113,6 +113,25 @@ tests:
           - labels: '{condition="cpu",severity="warning",instance="a"}'
             value: 1
 
+  - name: a node is starved of CPU time
+    interval: 30s
+    input_series:
+      - series: quorate_loop_late_seconds_total{job="q",instance="a"}
+        values: 0+15x40
+      - series: quorate_loop_samples_total{job="q",instance="a"}
+        values: 0+150x40
+      - series: quorate_cpu_user_seconds_total{job="q",instance="a"}
+        values: 0+2x40
+      - series: quorate_cpu_system_seconds_total{job="q",instance="a"}
+        values: 0+1x40
+    alert_rule_test:
+      - alertname: QuorateCpu
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: { job: q, instance: a, condition: cpu, severity: warning }
+            exp_annotations:
+              summary: The event loop of a lags by 100ms, because it is starved of CPU time. Check the load of its host.
+
   - name: a node is down
     interval: 30s
     input_series:

@@ -10,6 +10,17 @@ import type { Incidents, NodeStatus } from './status.ts';
 /** A value for each minute, newest first. */
 type ByMinute = readonly number[];
 
+const STARVED =
+  'it was starved of CPU time, paused or swapped out: run fewer other programs on its host, or raise its CPU limit';
+const OVERLOADED = 'its own work overloaded its CPU: look for slow statements, or add nodes';
+
+/** Returns the cause and the remedy of the event loop's delay in the last minute. */
+export function causeOfDelay({ recent }: NodeStatus): string {
+  const [starvedMs = 0] = recent?.incidents?.starvedMs ?? [];
+  const [overloadedMs = 0] = recent?.incidents?.overloadedMs ?? [];
+  return starvedMs > overloadedMs ? STARVED : OVERLOADED;
+}
+
 export function incidentFindings(nodes: readonly NodeStatus[]): readonly Finding[] {
   return [...nodes.flatMap(stallFindings), ...electionFindings(nodes), ...outageFindings(nodes)];
 }
@@ -18,10 +29,7 @@ function stallFindings(node: NodeStatus): readonly Finding[] {
   const delays = sumOf([node], 'starvedMs', 'overloadedMs');
   const ms = totalOf(delays);
   if (ms < THRESHOLDS.stallMs) return [];
-  const cause =
-    totalOf(sumOf([node], 'starvedMs')) * 2 >= ms
-      ? 'it was starved of CPU time, paused or swapped out: run fewer other programs on its host, or raise its CPU limit'
-      : 'its own work overloaded its CPU: look for slow statements, or add nodes';
+  const cause = totalOf(sumOf([node], 'starvedMs')) * 2 >= ms ? STARVED : OVERLOADED;
   const text = `its event loop stalled for a total of ${formatDuration(ms)} ${when(delays)}, because ${cause}`;
   return [aboutNode(node.nodeId, 'stalls', text, severityOf(delays))];
 }

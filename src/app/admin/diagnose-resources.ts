@@ -4,6 +4,7 @@ import { medianOf } from '../../../base/median.ts';
 import type { Finding } from './findings.ts';
 import { THRESHOLDS, aboutNode, formatDuration } from './findings.ts';
 import type { NodeStatus } from './status.ts';
+import { causeOfDelay } from './diagnose-incidents.ts';
 
 export function resourceFindings(nodes: readonly NodeStatus[]): readonly Finding[] {
   return [
@@ -60,7 +61,7 @@ function processFindings(node: NodeStatus): readonly Finding[] {
   }
   const delayMs = node.recent?.loopDelayMs ?? 0;
   if (delayMs > THRESHOLDS.loopDelayMs) {
-    const text = `the event loop lags by ${formatDuration(delayMs)} on average, so its CPU is overloaded: look for slow statements, add nodes, or run fewer other programs on the host`;
+    const text = `the event loop lags by ${formatDuration(delayMs)} on average, because ${causeOfDelay(node)}`;
     findings.push(aboutNode(nodeId, 'cpu', text));
   }
   if (clientCount > clientsMax * THRESHOLDS.connectionShare) {

@@ -72,6 +72,8 @@ export const THRESHOLDS = {
   /** The end of a sync waits for the event loop, so a busy CPU explains a sync of this many event loop delays. */
   syncLoopDelays: 2,
   loopDelayMs: 50,
+  /** A delayed process was starved if it ran for less than this share of the time in which it had work. */
+  starvedShare: 0.6,
   /** The total delay of the event loop, and the total time without a quorum, within `errorWindowMs`. */
   stallMs: 1000,
   noQuorumMs: 8000,

@@ -22,8 +22,6 @@ const SYNCS_MIN = 5;
 const SYNC_WINDOW_MAX_MS = 2 * MINUTE_MS;
 /** Fewer samples are dominated by the start of the process. */
 const SAMPLES_MIN = 3;
-/** A delayed process was starved if it ran for less than this share of the time in which it had work. */
-const STARVED_SHARE = 0.6;
 const DISK_TREND_MS = 60 * MINUTE_MS;
 const DISK_TREND_MIN_MS = 10 * MINUTE_MS;
 
@@ -90,7 +88,9 @@ function delayMsOf(sample: Sample): number {
 
 function wasStarved(sample: Sample): boolean {
   const { cpuUserMs = 0, cpuSystemMs = 0, loopBusyMs = 0 } = sample.sums;
-  return cpuUserMs + cpuSystemMs < STARVED_SHARE * Math.max(loopBusyMs, delayMsOf(sample));
+  return (
+    cpuUserMs + cpuSystemMs < THRESHOLDS.starvedShare * Math.max(loopBusyMs, delayMsOf(sample))
+  );
 }
 
 function typical(

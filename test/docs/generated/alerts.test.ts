@@ -54,6 +54,10 @@ const RECORDS: Readonly<Record<string, string>> = {
     and sum by (job) (rate(quorate_sql_answers_total[2m])) * 60 >= ${T.latencyResponses}`,
 };
 
+const CPU_TIME =
+  'rate(quorate_cpu_user_seconds_total[2m]) + rate(quorate_cpu_system_seconds_total[2m])';
+const IS_STARVED = `(${CPU_TIME} < ${T.starvedShare} * rate(quorate_loop_busy_seconds_total[2m])
+  or ${CPU_TIME} < ${T.starvedShare} * rate(quorate_loop_late_seconds_total[2m]))`;
 const IS_SLOW_DISK = `${SYNC} >= ${T.syncMs / 1000} and ${SYNC} > ${T.syncLoopDelays} * ${LOOP_DELAY}`;
 const IS_VERY_SLOW_DISK = `${SYNC} >= ${T.syncAloneMs / 1000}
   or ${SYNC} >= on (job) group_left () ${T.syncRatio} * quantile by (job) (0.25, ${SYNC})
@@ -77,7 +81,8 @@ const RULES: readonly Rule[] = [
     and quorate_disk_free_bytes < ${T.diskFillingShare} * quorate_disk_size_bytes`, '10m', `The disk of ${NODE} will be full within ${T.diskFullInMs / 3_600_000} hours.`],
   ['log-lines-dropped', 'warning', 'quorate_log_lines_dropped_total > 0', '0m', `${NODE} could not write to its log file.`],
   ['memory', 'warning', `quorate_memory_resident_bytes > ${T.memoryShare} * quorate_memory_budget_bytes`, '2m', `${NODE} uses ${BYTES} of memory, which is near its budget.`],
-  ['cpu', 'warning', `${LOOP_DELAY} > ${T.loopDelayMs / 1000}`, '2m', `The event loop of ${NODE} lags by ${DURATION}, so its CPU is overloaded.`],
+  ['cpu', 'warning', `${LOOP_DELAY} > ${T.loopDelayMs / 1000} unless ${IS_STARVED}`, '2m', `The event loop of ${NODE} lags by ${DURATION}, because its own work overloads its CPU.`],
+  ['cpu', 'warning', `${LOOP_DELAY} > ${T.loopDelayMs / 1000} and ${IS_STARVED}`, '2m', `The event loop of ${NODE} lags by ${DURATION}, because it is starved of CPU time. Check the load of its host.`],
   ...repeatedRules('stalls', 'quorate_loop_stall_seconds_total', T.stallMs / 1000, `The event loop of ${NODE} has stalled. Check the CPU load of its host.`),
   ...repeatedRules('elections', 'quorate_raft_elections_total', 1, 'Ranges have lost their leaders. Run "quorate doctor".', 'sum by (job) '),
   ['outage', 'warning', `sum by (job) (increase(quorate_sql_unavailable_total[${ERROR_WINDOW}])) > 0`, '0m', 'Requests have failed because a range had no reachable leader. Run "quorate doctor".'],

@@ -261,6 +261,13 @@ it('explains an outage that is over by its cause', () => {
   expect(unrelated).toContain('check the logs');
 });
 
+it('tells a node that is kept from running from one that is busy with its own work', () => {
+  const lagging = (incidents: Partial<Incidents>) =>
+    findings(recently({ ...after(incidents).recent, loopDelayMs: 80 }));
+  expect(lagging({ starvedMs: [900] })).toEqual([expect.stringMatching(/lags .* starved of CPU/)]);
+  expect(lagging({ overloadedMs: [900] })).toEqual([expect.stringMatching(/lags .* its own work/)]);
+});
+
 it('gives the console the same findings as the command line', () => {
   const status = node(1, { peers: [], ...recently({ errors: { '40001': 1 } }) });
   const shown = clusterMetricsOf({ atMs: 0, members: [1], readings: [{ status, metrics: {} }] });
