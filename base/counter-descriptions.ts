@@ -207,6 +207,8 @@ export const COUNTER_DESCRIPTIONS = {
     loopLateMs: 'Total delay of a timer that samples the event loop ten times per second.',
     loopLateMsMax: 'Longest delay of the timer that samples the event loop.',
     loopStallMs: 'Total time of the stalls in which a timer was at least half a second late.',
+    timeoutStretchNow:
+      'Factor by which this node has lengthened its timeouts for peers, after repeated stalls. It is 1 on a healthy node.',
     loopSamples: 'Samples of the event loop delay.',
     logLinesDropped:
       'Lines that could not be written to the diagnostic log, for example because the disk was full.',

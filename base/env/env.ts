@@ -6,6 +6,7 @@
 import type { Counters } from '../counters.ts';
 import type { NodeId } from '../ids.ts';
 import type { RunQueue } from '../run-queue.ts';
+import type { ResponsiveClock } from '../responsive-clock.ts';
 
 export interface Clock {
   /** Returns fractional Unix milliseconds. The wall clock may jump forward or backward. */
@@ -120,6 +121,8 @@ export interface Logger {
 
 export interface Env {
   readonly clock: Clock;
+  /** The clock for timeouts that judge a peer. It leaves out this node's own stalls. */
+  readonly responsive: ResponsiveClock;
   readonly random: Random;
   readonly scheduler: Scheduler;
   readonly log: Logger;

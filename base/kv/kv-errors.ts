@@ -67,6 +67,26 @@ export class ReadConflict extends KvError {
 }
 
 /**
+ * Why a commit was refused although no concurrent write was found:
+ *
+ * - `earlierCommit`: the keys are still held by a commit that was prepared before the snapshot, or has been aborted.
+ * - `timeout`: the leader has waited too long for the clock or for another commit.
+ * - `tableLock`: a table is locked, for example by a schema change.
+ * - `tooOld`: the versions that validation needs have been garbage collected.
+ */
+export type CommitObstacle = 'earlierCommit' | 'timeout' | 'tableLock' | 'tooOld';
+
+/** It is a `ReadConflict`, because the same work may succeed at a newer snapshot. */
+export class BlockedCommit extends ReadConflict {
+  readonly obstacle: CommitObstacle;
+
+  constructor(obstacle: CommitObstacle, { key, statement, read, tableIds }: ReadConflict) {
+    super(key, statement, read, tableIds);
+    this.obstacle = obstacle;
+  }
+}
+
+/**
  * An abort that no other transaction has caused: a range's leader changed or did not answer in time, or the range was
  * split, merged or moved.
  */
@@ -74,6 +94,12 @@ export class LeaderChange extends KvError {
   constructor(message: string) {
     super('conflict', message);
   }
+}
+
+/** Returns whether the error is an abort by a failover or a delay, which a retry overcomes once the cluster recovers. */
+export function isFaultAbort(error: unknown): boolean {
+  if (!(error instanceof BlockedCommit)) return error instanceof LeaderChange;
+  return error.obstacle === 'earlierCommit' || error.obstacle === 'timeout';
 }
 
 /** The schema fence of table `tableId` has a different version than the request expected. */

@@ -41,6 +41,7 @@ export const RULES = [
   'LEASE-7',
   'NODE-1',
   'NODE-2',
+  'NODE-3',
   'RAFT-6',
   'RAFT-7',
   'RANGE-1',

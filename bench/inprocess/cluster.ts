@@ -24,6 +24,7 @@ import { QuorateNode } from '../../src/app/node/quorate-node.ts';
 import { Planner } from '../../sql/plan/planner.ts';
 import { SqlSessionFactory } from '../../sql/node/session-factory.ts';
 import { MemEngine } from '../../storage/engine/mem-engine.ts';
+import { ResponsiveClock } from '../../base/responsive-clock.ts';
 
 /** An in-memory network. Like a real one, it delivers frames only after the event-loop iteration that sent them. */
 class MemNetwork implements Network {
@@ -179,7 +180,8 @@ export class MemCluster {
     for (const id of ids) {
       const sockets = new MemSockets();
       cluster.#sockets.push(sockets);
-      const env = { ...ports, counters: new Counters() };
+      const responsive = new ResponsiveClock(ports.clock, ports.scheduler);
+      const env = { ...ports, responsive, counters: new Counters() };
       const node = await QuorateNode.open(configOf(id, ids, memoryTableBytes), {
         env,
         network: new MemNetwork(nodeId(id), networks),

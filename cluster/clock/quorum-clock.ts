@@ -337,7 +337,7 @@ export class QuorumClock {
   }
 
   #waitFor(round: Round, mayFail: boolean): Promise<Timestamp> {
-    const sinceMs = mayFail ? this.#env.clock.monotonicMs() : 0;
+    const sinceMs = mayFail ? this.#env.responsive.nowMs() : 0;
     return new Promise((resolve, reject) =>
       round.waiters.push({ resolve, reject: mayFail ? reject : undefined, sinceMs }),
     );
@@ -434,7 +434,7 @@ export class QuorumClock {
    * partitioned. The round itself continues.
    */
   #rejectOverdue(): void {
-    const before = this.#env.clock.monotonicMs() - MAJORITY_MAX_MS;
+    const before = this.#env.responsive.nowMs() - MAJORITY_MAX_MS;
     const isPartitioned = this.#peers.isPartitioned();
     const isLate = ({ reject, sinceMs }: Waiter): boolean =>
       reject !== undefined && (isPartitioned || sinceMs < before);

@@ -35,7 +35,7 @@ import type {
 } from '../../base/kv/kv-client.ts';
 import { CandidateReads } from '../../base/kv/candidate-reads.ts';
 import { TABLES_SPAN } from '../../base/kv/keyspace.ts';
-import { KvError, isStaleSnapshot, ReadConflict } from '../../base/kv/kv-errors.ts';
+import { BlockedCommit, KvError, isStaleSnapshot, ReadConflict } from '../../base/kv/kv-errors.ts';
 import { Backdating, isTableScan } from './commit/backdating.ts';
 import { commitDeferred, commitTxn } from './commit/commit.ts';
 import type { TxnEnd } from './contention-gate.ts';
@@ -420,7 +420,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, LockingTxn {
     } catch (error) {
       // Only the snapshot is protected from garbage collection, and `ts` is older.
       if (error instanceof KvError && error.code === 'too_old')
-        return this.reads.conflictAt(undefined);
+        return new BlockedCommit('tooOld', this.reads.conflictAt(undefined));
       throw error;
     }
   }

@@ -26,7 +26,7 @@ import type { Gossip } from './gossip.ts';
 import { chooseNeighbors } from './neighbors.ts';
 
 export interface OverlayPorts {
-  readonly env: Pick<Env, 'clock' | 'counters'>;
+  readonly env: Pick<Env, 'responsive' | 'counters'>;
   readonly self: NodeId;
   readonly transport: Pick<Transport, 'register' | 'cast' | 'monitor' | 'onPeerChange'>;
   readonly gossip: Gossip;
@@ -51,7 +51,7 @@ export class Overlay implements MonitorOverlay {
   /** The members from which the neighbors were chosen. Undefined if they must be chosen again. */
   #chosenFrom: readonly NodeId[] | undefined;
   readonly #reach = new Map<NodeId, number>();
-  /** The monotonic time of the last suspicion of each node, for `SILENT_MS`. */
+  /** The responsive time of the last suspicion of each node, for `SILENT_MS`. */
   readonly #suspects = new Map<NodeId, number>();
   #checkedAllMs = -Infinity;
   #reported = '';
@@ -154,7 +154,7 @@ export class Overlay implements MonitorOverlay {
   }
 
   #noteSuspect(node: NodeId): void {
-    const now = this.#ports.env.clock.monotonicMs();
+    const now = this.#ports.env.responsive.nowMs();
     this.#suspects.set(node, now);
     for (const [each, atMs] of this.#suspects) {
       if (now - atMs > SILENT_MS) this.#suspects.delete(each);

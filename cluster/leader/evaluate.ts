@@ -121,11 +121,13 @@ async function waitForLeader(
   request: RangeRequest,
   cancellation: Cancellation | undefined,
 ): Promise<RangeReply> {
-  const { clock, scheduler } = replica.host.env;
-  const deadline = clock.monotonicMs() + WAIT_MAX_MS;
-  const timer = scheduler.after(WAIT_MAX_MS, () => leader.noteChange());
+  const wait = { isOver: false };
+  const timer = replica.host.env.responsive.after(WAIT_MAX_MS, () => {
+    wait.isOver = true;
+    leader.noteChange();
+  });
   const isWaiting = (): boolean => !leader.isClosed && (!leader.isServing || leader.isSplitting);
-  while (isWaiting() && clock.monotonicMs() < deadline) await leader.whenChanged();
+  while (isWaiting() && !wait.isOver) await leader.whenChanged();
   timer.cancel();
   if (isWaiting()) return { kind: 'unavailable', reason: 'its leader is not serving requests yet' };
   return replica.handle(request, cancellation);

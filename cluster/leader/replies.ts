@@ -5,6 +5,7 @@ import type { Key } from '../../base/span.ts';
 import type { RangeReply, RefusedReply } from '../protocol/requests.ts';
 import type { LeaderState } from './leader-state.ts';
 import type { Replica } from '../replica/replica.ts';
+import type { CommitObstacle } from '../../base/kv/kv-errors.ts';
 
 /** How long a request may wait at the leader, for example for a prepare record or for the leader to start serving. */
 export const WAIT_MAX_MS = 5000;
@@ -29,6 +30,11 @@ export function refused(
 /** Refuses a commit because one of its reads is no longer valid. `changedKey` lies in that read. */
 export function readConflict(changedKey: Key | undefined): RefusedReply {
   return { kind: 'refused', reason: 'conflict', descriptors: [], changedKey };
+}
+
+/** Refuses a commit that has met no concurrent write. */
+export function blocked(obstacle: CommitObstacle): RefusedReply {
+  return { kind: 'refused', reason: 'conflict', descriptors: [], obstacle };
 }
 
 /**

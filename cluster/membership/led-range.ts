@@ -71,11 +71,11 @@ export class LedRange {
    * false again by the time the caller resumes.
    */
   async until(holds: () => boolean, maxMs: number): Promise<boolean> {
-    const { clock, scheduler } = this.#env;
-    const deadlineMs = clock.monotonicMs() + maxMs;
+    const { responsive, scheduler } = this.#env;
+    const deadlineMs = responsive.nowMs() + maxMs;
     for (let pauseMs = POLL_MS; !this.isOver; pauseMs = Math.min(POLL_MAX_MS, pauseMs * 2)) {
       if (holds()) return true;
-      if (clock.monotonicMs() > deadlineMs) break;
+      if (responsive.nowMs() > deadlineMs) break;
       await scheduler.sleep(pauseMs);
     }
     return false;

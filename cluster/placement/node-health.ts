@@ -4,7 +4,7 @@
  * failure. A flapping node therefore keeps its replicas, but receives no new ones for balancing.
  */
 import type { NodeId } from '../../base/ids.ts';
-import type { Clock } from '../../base/env/env.ts';
+import type { ResponsiveClock } from '../../base/responsive-clock.ts';
 import type { NodeView } from './planner/cluster-view.ts';
 
 interface Liveness {
@@ -19,11 +19,11 @@ const STEADY_MS = 5000;
 const STEADY_MAX_MS = 600_000;
 
 export class NodeHealth {
-  readonly #clock: Clock;
+  readonly #clock: ResponsiveClock;
   readonly #deadAfterMs: number;
   readonly #liveness = new Map<NodeId, Liveness>();
 
-  constructor(clock: Clock, self: NodeId, deadAfterMs: number) {
+  constructor(clock: ResponsiveClock, self: NodeId, deadAfterMs: number) {
     this.#clock = clock;
     this.#deadAfterMs = deadAfterMs;
     this.onPeerChange(self, true);
@@ -32,7 +32,7 @@ export class NodeHealth {
   onPeerChange(peer: NodeId, isUp: boolean): void {
     const heard = this.#of(peer);
     if (heard.isUp === isUp) return;
-    const now = this.#clock.monotonicMs();
+    const now = this.#clock.nowMs();
     if (!isUp) heard.falls = now - heard.sinceMs > STEADY_MAX_MS ? 1 : heard.falls + 1;
     heard.isUp = isUp;
     heard.sinceMs = now;
@@ -42,7 +42,7 @@ export class NodeHealth {
   noteReachable(peers: readonly NodeId[]): void {
     for (const peer of peers) {
       const heard = this.#of(peer);
-      if (!heard.isUp) heard.sinceMs = this.#clock.monotonicMs();
+      if (!heard.isUp) heard.sinceMs = this.#clock.nowMs();
     }
   }
 
@@ -56,7 +56,7 @@ export class NodeHealth {
 
   of(id: NodeId): Pick<NodeView, 'health' | 'isSteady'> {
     const { isUp, sinceMs, falls } = this.#of(id);
-    const forMs = this.#clock.monotonicMs() - sinceMs;
+    const forMs = this.#clock.nowMs() - sinceMs;
     if (!isUp) return { health: forMs >= this.#deadAfterMs ? 'dead' : 'down', isSteady: false };
     return { health: 'up', isSteady: forMs >= Math.min(STEADY_MAX_MS, STEADY_MS * 2 ** falls) };
   }
@@ -64,7 +64,7 @@ export class NodeHealth {
   #of(id: NodeId): Liveness {
     let heard = this.#liveness.get(id);
     if (heard === undefined) {
-      heard = { isUp: false, sinceMs: this.#clock.monotonicMs(), falls: 0 };
+      heard = { isUp: false, sinceMs: this.#clock.nowMs(), falls: 0 };
       this.#liveness.set(id, heard);
     }
     return heard;

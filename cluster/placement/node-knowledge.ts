@@ -4,7 +4,7 @@
  * controller's last bulletin fills in the rest.
  */
 import type { NodeId, RangeId } from '../../base/ids.ts';
-import type { Clock } from '../../base/env/env.ts';
+import type { ResponsiveClock } from '../../base/responsive-clock.ts';
 import { LEADER_PREFERENCES_KEY, decodePreferences } from '../../base/kv/leader-preference.ts';
 import { TABLE_COPIES_KEY, decodeCopies } from '../../base/kv/table-copies.ts';
 import type { Gossip } from '../gossip/gossip.ts';
@@ -19,7 +19,7 @@ import type { RangeRules } from './range-rules.ts';
 import type { Bulletin, SurveyResponse } from './survey.ts';
 
 export interface KnowledgePorts {
-  readonly clock: Clock;
+  readonly clock: ResponsiveClock;
   readonly self: NodeId;
   readonly store: Store;
   readonly transport: Transport;
@@ -84,7 +84,7 @@ export class NodeKnowledge {
   }
 
   noteBulletin(bulletin: Bulletin): void {
-    const atMs = this.#ports.clock.monotonicMs();
+    const atMs = this.#ports.clock.nowMs();
     this.#lastBulletin = { bulletin, notes: new Map(bulletin.notes), atMs };
   }
 
@@ -155,7 +155,7 @@ export class NodeKnowledge {
   }
 
   #isFresh(): boolean {
-    return this.#ports.clock.monotonicMs() - (this.#lastBulletin?.atMs ?? -Infinity) < BULLETIN_MS;
+    return this.#ports.clock.nowMs() - (this.#lastBulletin?.atMs ?? -Infinity) < BULLETIN_MS;
   }
 }
 

@@ -80,7 +80,7 @@ export class Placement implements ClusterAdmin {
     const { signal } = this.#stopping;
     this.#ports = ports;
     const { deadAfterMs } = settings;
-    const knowledge = new NodeKnowledge({ ...ports, clock: env.clock, deadAfterMs });
+    const knowledge = new NodeKnowledge({ ...ports, clock: env.responsive, deadAfterMs });
     this.#knowledge = knowledge;
     const reportsPartners = (): boolean =>
       kv.shortcuts['gathered-leaders'] && kv.clusterVersion() >= SINCE.commitPartners;

@@ -15,6 +15,7 @@ import type { FilteredRead } from '../../base/kv/read-filter.ts';
 import type { ReservationMode } from '../../base/kv/read-advisor.ts';
 import type { RangeDescriptor } from './range-descriptor.ts';
 import type { BoundProgram } from '../../base/kv/row-programs.ts';
+import type { CommitObstacle } from '../../base/kv/kv-errors.ts';
 
 interface Routed {
   readonly rangeId: number;
@@ -628,6 +629,10 @@ export interface RefusedReply {
    * True if an older prepare record has read a key that the commit writes (TXN-14). A later attempt may succeed.
    */
   readonly isBlocked?: boolean;
+  /** Set if a `conflict` is not due to a concurrent write. It and `blockedBy` only choose the client's error. */
+  readonly obstacle?: CommitObstacle | undefined;
+  /** The undecided attempt that has caused a `conflict`. Its gateway may know that it is aborted. */
+  readonly blockedBy?: AttemptId;
   /** The highest timestamp at which the range would accept the commit (TXN-24). Version 4 may omit it. */
   readonly backdateTo?: Timestamp;
 }

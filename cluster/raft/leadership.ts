@@ -259,20 +259,21 @@ export class Leadership {
    * Advances the timers and sends heartbeats. Returns false if the leader must step down, because a transfer timed out
    * or it lost contact with a quorum.
    */
-  tick(outbox: Outbox): boolean {
+  tick(outbox: Outbox, isCounted: boolean): boolean {
     for (const progress of this.#peers) {
-      progress.quietTicks++;
+      if (isCounted) progress.quietTicks++;
       progress.stalledTicks = progress.match < this.#log.lastIndex ? progress.stalledTicks + 1 : 0;
       // Entries that were held back for a follower outside the quorum must be sent even if no new proposal arrives.
       if (progress.next <= this.#log.lastIndex) this.wantsAppends = true;
     }
     if (
+      isCounted &&
       this.#transferTarget !== undefined &&
       ++this.#transferTicks >= this.#options.electionTicks
     ) {
       return false;
     }
-    if (++this.#checkTicks >= this.#options.electionTicks) {
+    if (isCounted && ++this.#checkTicks >= this.#options.electionTicks) {
       this.#checkTicks = 0;
       if (!this.#takeActiveQuorum()) return false;
     }

@@ -235,14 +235,16 @@ export class RaftNode {
 
   /**
    * Advances time by one tick. If `mayCampaign` is false, the node starts no election, but still votes once the
-   * previous leader's lease has expired.
+   * previous leader's lease has expired. If `isCounted` is false, a leader sends its heartbeats, but no timeout
+   * advances. That only prolongs the promise not to vote (NODE-3).
    */
-  tick(mayCampaign = true): void {
+  tick(mayCampaign = true, isCounted = true): void {
     if (this.#leadership !== undefined) {
       // Step down after losing contact with a quorum, or after a failed leadership transfer (RANGE-1).
-      if (!this.#leadership.tick(this.#outbox())) this.stepDown();
+      if (!this.#leadership.tick(this.#outbox(), isCounted)) this.stepDown();
       return;
     }
+    if (!isCounted) return;
     const isDue = this.#clock.tick();
     if (!mayCampaign) return;
     if (isDue && this.#isVoter()) this.#campaign(false);

@@ -485,7 +485,7 @@ export class Replica {
       preparedWrites: record.writes,
       spans: this.state.staged.get(record.attemptId)?.spans ?? [],
       reads: record.reads,
-      sinceMs: this.host.env.clock.monotonicMs(),
+      sinceMs: this.host.env.responsive.nowMs(),
       waiters: [],
     };
   }
@@ -504,7 +504,9 @@ export class Replica {
     const sentAt = this.raft.leaseQuorumSentAt();
     // The LEASE-5 mutant behaves as if the lease had been checked long before the read.
     const leaseMs = isBroken('LEASE-5') ? 6 * settings.leaseMs : settings.leaseMs;
-    if (env.clock.monotonicMs() >= sentAt + leaseMs) return false;
+    // NODE-3: a lease also runs out while this node is stalled.
+    const nowMs = isBroken('NODE-3') ? env.responsive.nowMs() : env.clock.monotonicMs();
+    if (nowMs >= sentAt + leaseMs) return false;
     return !this.host.suspendWatch.hasJumpedSince(sentAt) || isBroken('LEASE-4');
   }
 
@@ -624,7 +626,7 @@ export class Replica {
     const { env } = this.host;
     const leader = this.#leaderState;
     if (leader?.deciding.has(holder.attemptId) === true) this.#proposeDelayed(leader);
-    const timer = env.scheduler.after(SUSPECT_WAIT_MS, () => this.#startRecovery(holder));
+    const timer = env.responsive.after(SUSPECT_WAIT_MS, () => this.#startRecovery(holder));
     await whenReleased(holder);
     timer.cancel();
   }
@@ -634,7 +636,7 @@ export class Replica {
    * whether it did.
    */
   recoverIfSuspect(holder: PendingCommit, isGatewayUp: boolean): boolean {
-    const ageMs = this.host.env.clock.monotonicMs() - holder.sinceMs;
+    const ageMs = this.host.env.responsive.nowMs() - holder.sinceMs;
     const isSuspect = holder.isPrepare && (!isGatewayUp || ageMs > SUSPECT_WAIT_MS);
     if (isSuspect) this.#startRecovery(holder);
     return isSuspect;
@@ -672,8 +674,9 @@ export class Replica {
     if (now >= (leader.recentReads?.untilMs ?? Infinity)) leader.recentReads = undefined;
     leader.guard.dropCovered(this.host.clock);
     this.#raiseThreshold(leader);
+    const undecidedBeforeMs = this.host.env.responsive.nowMs() - UNDECIDED_MS;
     for (const holder of leader.pending.values()) {
-      if (holder.isPrepare && now - holder.sinceMs > UNDECIDED_MS) this.#startRecovery(holder);
+      if (holder.isPrepare && holder.sinceMs < undecidedBeforeMs) this.#startRecovery(holder);
     }
     leader.reservations.dropAbandoned();
     if (++leader.censusTicks < CENSUS_TICKS) return;

@@ -31,7 +31,7 @@ import type { Announcement, Position } from '../protocol/bodies/heartbeats.ts';
 import { ClosedTimestampRegistry } from './closed-timestamp-registry.ts';
 import type { RaftGroup } from './raft-group.ts';
 import type { Store } from './store.ts';
-import { TICK_MS } from './store.ts';
+import { TICK_MS } from '../../base/responsive-clock.ts';
 import { MESSAGES } from '../protocol/peer-messages.ts';
 
 export interface ClosedTimestampsPorts {

@@ -267,14 +267,14 @@ export class RaftGroup {
 
   /**
    * Ticks the Raft node and the snapshot timers. `mayCampaign` is false if other ranges on this node get to hold their
-   * elections first.
+   * elections first. For `isCounted`, see `RaftNode.tick`.
    */
-  tick(mayCampaign: boolean): void {
+  tick(mayCampaign: boolean, isCounted = true): void {
     if (this.#isRetired) return;
     if (this.data.isInstalling) this.data.tickInstall(this.isBlank);
     if (this.data.isInstalling) return;
     this.#setNow();
-    this.#raft.tick(mayCampaign && this.#mayLead());
+    this.#raft.tick(mayCampaign && this.#mayLead(), isCounted);
     if (this.data.needsSnapshot) this.#requestSnapshot();
   }
 

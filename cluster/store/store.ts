@@ -56,6 +56,7 @@ import { REQUEST_TRAITS } from '../protocol/request-traits.ts';
 import type { KeyLease } from '../../base/kv/key-lease.ts';
 import { leaseKeys } from '../leader/reads/lease-keys.ts';
 import { FlowControl, bulkBytesOf } from './flow-control.ts';
+import { TICK_MS } from '../../base/responsive-clock.ts';
 
 export interface StorePorts {
   readonly env: Env;
@@ -92,7 +93,6 @@ export interface StorePorts {
   readonly onFatal: (error: unknown) => void;
 }
 
-export const TICK_MS = 100;
 /**
  * How long a stopping node waits for its leadership transfers. The wait is bounded because the targets may be stopping
  * too.
@@ -257,6 +257,7 @@ export class Store {
   async stop(): Promise<void> {
     await this.#transferLeadershipsForShutdown();
     this.#isStopped = true;
+    this.#ports.env.responsive.stop();
     this.#ports.mvcc.disableCheckpointPacing();
     for (const group of this.#groups.values()) group.replica.onFollower();
     this.#flow.stop();
@@ -696,14 +697,22 @@ export class Store {
 
   /* ---------- time ---------- */
 
+  /** Timers run before input. After a stall, the tick therefore waits until the peers' messages have been read. */
+  #onTimer(): void {
+    const { responsive, scheduler } = this.#ports.env;
+    if (responsive.isStalled) scheduler.defer(() => this.#tick());
+    else this.#tick();
+  }
+
   #tick(): void {
     if (this.#isStopped) return;
-    this.#ports.env.scheduler.after(TICK_MS, () => this.#tick());
+    this.#ports.env.scheduler.after(TICK_MS, () => this.#onTimer());
+    const isCounted = this.#ports.env.responsive.tick();
     this.#ticks++;
     const now = this.#ports.env.clock.monotonicMs();
     this.#host.suspendWatch.sample();
     this.#host.ages.note(now, this.#host.hlc.read());
-    this.quiet.tick();
+    this.quiet.tick(isCounted);
     this.#flow.update();
     const covered = this.#ports.ceiling.ensure(this.#host.hlc.read());
     if (isPromise(covered)) covered.catch((error: unknown) => this.#ports.onFatal(error));

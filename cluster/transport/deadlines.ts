@@ -1,9 +1,10 @@
 /**
  * Cheap timeouts for operations that rarely time out. A timer for each request would cost more than the request itself,
- * so one timer periodically sweeps all deadlines. A timeout fires up to `SWEEP_MS` late, and never early.
+ * so one timer periodically sweeps all deadlines. Timeouts are in responsive time, and fire up to `SWEEP_MS` late.
  */
 import { assert } from '../../base/assert.ts';
-import type { Clock, Scheduler } from '../../base/env/env.ts';
+import type { Env, Scheduler } from '../../base/env/env.ts';
+import type { ResponsiveClock } from '../../base/responsive-clock.ts';
 
 /** Interval between sweeps, and thus the longest delay of a timeout. */
 const SWEEP_MS = 100;
@@ -17,20 +18,20 @@ export interface Deadline {
 }
 
 export class Deadlines {
-  readonly #clock: Clock;
+  readonly #clock: ResponsiveClock;
   readonly #scheduler: Scheduler;
   readonly #waiting: Deadline[] = [];
   #isSweeping = false;
 
-  constructor(env: { readonly clock: Clock; readonly scheduler: Scheduler }) {
-    this.#clock = env.clock;
+  constructor(env: Pick<Env, 'responsive' | 'scheduler'>) {
+    this.#clock = env.responsive;
     this.#scheduler = env.scheduler;
   }
 
   /** Calls `deadline.onExpired` once, after at least `timeoutMs`, unless the deadline is removed first. */
   add(deadline: Deadline, timeoutMs: number): void {
     assert(deadline.slot < 0, 'the deadline is already scheduled');
-    deadline.deadlineMs = this.#clock.monotonicMs() + timeoutMs;
+    deadline.deadlineMs = this.#clock.nowMs() + timeoutMs;
     deadline.slot = this.#waiting.push(deadline) - 1;
     this.#sweepLater();
   }
@@ -53,7 +54,7 @@ export class Deadlines {
 
   #sweep(): void {
     this.#isSweeping = false;
-    const now = this.#clock.monotonicMs();
+    const now = this.#clock.nowMs();
     const due = this.#waiting.filter(({ deadlineMs }) => deadlineMs <= now);
     for (const deadline of due) {
       // The callback of an earlier deadline may have removed this one.

@@ -4,18 +4,18 @@
  *
  * This is only a hint for when to give up. Safety does not depend on it.
  */
-import type { Clock } from '../../base/env/env.ts';
+import type { ResponsiveClock } from '../../base/responsive-clock.ts';
 
 /** Time allowed for a lost connection to come back, or for a starting cluster to connect. */
 const GRACE_MS = 1000;
 
 export class MajorityMonitor {
-  readonly #clock: Clock;
+  readonly #clock: ResponsiveClock;
   readonly #hasMajority: () => boolean;
-  /** Monotonic time at which the majority was lost, or undefined while a majority is reachable. */
+  /** Responsive time at which the majority was lost, or undefined while a majority is reachable. */
   #majorityLostAtMs: number | undefined;
 
-  constructor(clock: Clock, hasMajority: () => boolean) {
+  constructor(clock: ResponsiveClock, hasMajority: () => boolean) {
     this.#clock = clock;
     this.#hasMajority = hasMajority;
     this.onChange();
@@ -24,11 +24,11 @@ export class MajorityMonitor {
   /** Must be called when a peer goes up or down, or when the set of acceptors changes. */
   onChange(): void {
     if (this.#hasMajority()) this.#majorityLostAtMs = undefined;
-    else this.#majorityLostAtMs ??= this.#clock.monotonicMs();
+    else this.#majorityLostAtMs ??= this.#clock.nowMs();
   }
 
   get isPartitioned(): boolean {
     const sinceMs = this.#majorityLostAtMs;
-    return sinceMs !== undefined && this.#clock.monotonicMs() - sinceMs > GRACE_MS;
+    return sinceMs !== undefined && this.#clock.nowMs() - sinceMs > GRACE_MS;
   }
 }

@@ -66,7 +66,7 @@ export interface MonitorOverlay {
   onSuspect(peer: NodeId, silentMs: number): void;
 }
 
-/** The state of a connected peer. All times are monotonic. */
+/** The state of a connected peer. All times are responsive, so a stall of this node is not a peer's silence. */
 interface PeerState {
   heardMs: number;
   /** Since when this node has been waiting for a frame from the peer. Undefined if it waits for none. */
@@ -96,7 +96,7 @@ export class PeerMonitor {
   }
 
   start(): void {
-    this.#lastTickMs = this.#env.clock.monotonicMs();
+    this.#lastTickMs = this.#env.responsive.nowMs();
     this.#env.scheduler.after(PING_MS, () => this.#tick());
   }
 
@@ -125,7 +125,7 @@ export class PeerMonitor {
   /** Returns the peers that have reached more nodes than this node for at least `BETTER_MS`. */
   betterConnected(): NodeId[] {
     const forMs = this.overlay?.isSparse === true ? BETTER_SPARSE_MS : BETTER_MS;
-    const before = this.#env.clock.monotonicMs() - forMs;
+    const before = this.#env.responsive.nowMs() - forMs;
     return [...this.#peers].flatMap(([peer, { betterSinceMs = Infinity }]) =>
       betterSinceMs <= before ? [peer] : [],
     );
@@ -138,7 +138,7 @@ export class PeerMonitor {
 
   onConnected(peer: NodeId): void {
     this.#peers.set(peer, {
-      heardMs: this.#env.clock.monotonicMs(),
+      heardMs: this.#env.responsive.nowMs(),
       awaitedMs: undefined,
       pingedMs: -Infinity,
       isSuspected: false,
@@ -168,7 +168,7 @@ export class PeerMonitor {
   onHeard(peer: NodeId): void {
     const state = this.#peers.get(peer);
     if (state === undefined) return;
-    state.heardMs = this.#env.clock.monotonicMs();
+    state.heardMs = this.#env.responsive.nowMs();
     state.awaitedMs = undefined;
     state.isSuspected = false;
     if (state.isReceiving) this.#setUp(peer, true);
@@ -178,14 +178,14 @@ export class PeerMonitor {
   expect(peer: NodeId): void {
     if (this.overlay?.isSparse !== true) return;
     const state = this.#peers.get(peer);
-    if (state !== undefined) state.awaitedMs ??= this.#env.clock.monotonicMs();
+    if (state !== undefined) state.awaitedMs ??= this.#env.responsive.nowMs();
   }
 
   /** Pings the peer now. Another node has not heard from it for `silentMs`, which counts toward the timeout. */
   check(peer: NodeId, silentMs: number): void {
     const state = this.#peers.get(peer);
     if (state === undefined || !this.#up.has(peer)) return;
-    const now = this.#env.clock.monotonicMs();
+    const now = this.#env.responsive.nowMs();
     const sinceMs = Math.max(state.heardMs, now - Math.min(silentMs, REPORTED_MAX_MS));
     const isAsked = state.awaitedMs !== undefined && now - state.pingedMs < PING_MS;
     state.awaitedMs = Math.min(state.awaitedMs ?? now, sinceMs);
@@ -195,18 +195,14 @@ export class PeerMonitor {
   #tick(): void {
     if (this.#isStopped) return;
     this.#env.scheduler.after(PING_MS, () => this.#tick());
-    const now = this.#env.clock.monotonicMs();
+    const now = this.#env.responsive.nowMs();
     const previousMs = this.#lastTickMs;
     this.#lastTickMs = now;
-    // A late tick means that this node was paused. The peers' messages are still unread, so their silence proves
-    // nothing.
-    const wasAsleep = now - previousMs > SILENT_MS / 2;
     this.overlay?.onTick();
     for (const [peer, state] of this.#peers) {
       const isWatched = this.#isNeighbor(peer) || !this.#up.has(peer);
       if (isWatched) state.awaitedMs ??= Math.max(state.heardMs, previousMs);
       if (state.awaitedMs === undefined) continue;
-      if (wasAsleep) state.awaitedMs = now;
       const silentMs = now - state.awaitedMs;
       if (isWatched || silentMs >= SUSPECT_MS) this.#watch(peer, state, silentMs);
     }
@@ -229,7 +225,7 @@ export class PeerMonitor {
 
   #ping(peer: NodeId, state: PeerState, { isHeard, wantsReply }: Omit<Ping, 'reach'>): void {
     const ping = { isHeard, reach: this.#up.size, wantsReply };
-    state.pingedMs = this.#env.clock.monotonicMs();
+    state.pingedMs = this.#env.responsive.nowMs();
     if (this.overlay?.ping(peer, ping) !== true) this.#ports.ping(peer, ping);
   }
 

@@ -23,6 +23,7 @@ import type { ClusterNetwork } from './cluster-network.ts';
 import type { ClientSocket, ClientSocketHandlers } from './memory-socket.ts';
 import { MemorySocket } from './memory-socket.ts';
 import type { Timeline } from './timeline.ts';
+import { ResponsiveClock } from '../../base/responsive-clock.ts';
 
 /** The complete durable state of a node. */
 export interface Storage {
@@ -133,10 +134,12 @@ export class NodeRun {
 
   async #start(aloneSinceMs: number): Promise<void> {
     const { timeline, random } = this.#environment;
+    const scheduler = this.#scheduler();
     const env: Env = {
       clock: timeline.clock,
+      responsive: new ResponsiveClock(timeline.clock, scheduler),
       random,
-      scheduler: this.#scheduler(),
+      scheduler,
       log: silentLogger,
       counters: new Counters(),
     };

@@ -18,6 +18,7 @@ import type { SocketHandlers } from '../../base/env/sockets.ts';
 import type { Work } from '../../base/work.ts';
 import { LocalKv } from '../support/local-kv.ts';
 import type { Endpoint } from './connection.ts';
+import { ResponsiveClock } from '../../base/responsive-clock.ts';
 
 class PlainPlanner extends Planner {
   override *plan(request: PlanRequest): Work<Plan> {
@@ -36,6 +37,7 @@ export function referenceEndpoint(counters = new Counters()): Endpoint {
   let wallMs = nodeClock.wallMs();
   const env: Env = {
     clock: { ...nodeClock, wallMs: () => ++wallMs },
+    responsive: new ResponsiveClock(nodeClock, nodeScheduler),
     random: seededRandom(1),
     scheduler: nodeScheduler,
     log: silentLogger,

@@ -21,6 +21,7 @@ import type { ClientRules } from '../../sql/session/session-api.ts';
 import { SqlSessionFactory } from '../../sql/node/session-factory.ts';
 import { LocalKv } from './local-kv.ts';
 import { memoryBackups } from './memory-backups.ts';
+import { ResponsiveClock } from '../../base/responsive-clock.ts';
 
 export interface LocalServer {
   readonly port: number;
@@ -52,6 +53,7 @@ export async function startLocalServer(options: LocalServerOptions = {}): Promis
   const warnings: LogFields[] = [];
   const env = {
     clock: nodeClock,
+    responsive: new ResponsiveClock(nodeClock, nodeScheduler),
     random: nodeRandom,
     scheduler: nodeScheduler,
     log: { ...silentLogger, warn: (fields: LogFields) => void warnings.push(fields) },

@@ -26,6 +26,7 @@ import { MvccStore } from '../../storage/mvcc/mvcc-store.ts';
 import { firstReplicas } from '../../cluster/protocol/range-descriptor.ts';
 import { firstAcceptors } from '../../cluster/clock/acceptors.ts';
 import { shortcutsWithout } from '../../base/shortcuts.ts';
+import { ResponsiveClock } from '../../base/responsive-clock.ts';
 
 const silent: Logger = {
   debug: () => undefined,
@@ -202,7 +203,7 @@ export class ReplicaBench {
 
 function makeEnv(bench: () => ReplicaBench | undefined): Env {
   const now = (): number => bench()?.nowMs ?? 0;
-  return {
+  const ports: Omit<Env, 'responsive'> = {
     clock: { wallMs: () => EPOCH_UNIX_MS + now(), monotonicMs: now, bootMs: now },
     random: { next: () => 0.5, int: (min) => min, bytes: (n) => new Uint8Array(n) },
     scheduler: {
@@ -217,4 +218,5 @@ function makeEnv(bench: () => ReplicaBench | undefined): Env {
     log: silent,
     counters: new Counters(),
   };
+  return { ...ports, responsive: new ResponsiveClock(ports.clock, ports.scheduler) };
 }

@@ -22,7 +22,7 @@ import type { Key, Span } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import { TS_ZERO } from '../../../base/timestamp.ts';
 import { SINCE } from '../../../base/version.ts';
-import { KvError, LeaderChange, ReadConflict } from '../../../base/kv/kv-errors.ts';
+import { BlockedCommit, KvError, LeaderChange, ReadConflict } from '../../../base/kv/kv-errors.ts';
 import type { LockStrength } from '../../../base/kv/lock-strength.ts';
 import { yieldToEventLoop } from '../../../storage/mvcc/maintenance/batch-writer.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
@@ -39,7 +39,7 @@ import { firstKeyWritten, participantsOf, prepareOf } from './participants.ts';
 import type { TxnServices } from '../txn-services.ts';
 import { MOVED_PAUSE_MS, MOVES_MAX, REQUEST_TIMEOUT_MS } from '../txn-services.ts';
 import type { Vote } from './vote.ts';
-import { learnOutcome, voteOf } from './vote.ts';
+import { ABORTED_BY_RECOVERY, learnOutcome, voteOf } from './vote.ts';
 import type { Meter } from '../../../base/kv/meter.ts';
 import { meterRound } from '../routing/metering.ts';
 import { commitWithLeases } from './leased-commit.ts';
@@ -236,7 +236,7 @@ async function decide(
   const unavailable = votes.some((vote) => vote.kind === 'unavailable');
   if (refused === undefined && !moved && !unavailable) {
     const ts = await learnOutcome(services, attemptId, anchor);
-    if (ts === undefined) throw new LeaderChange('the transaction was aborted');
+    if (ts === undefined) throw new LeaderChange(ABORTED_BY_RECOVERY);
     return ts;
   }
   if (votes.length === 1 && moved && regroups < REGROUPS_MAX && input.commitAt === undefined) {
@@ -263,7 +263,12 @@ async function decide(
   if (refused !== undefined || regroups >= REGROUPS_MAX) {
     const aborting = recovery.resolveAndForget(attemptId, anchor, spans, TS_ZERO);
     if (votes.length > 1) input.onAborting(aborting);
-    if (refused?.isReadConflict === true) throw input.reads.conflictAt(refused.changedKey);
+    if (refused?.isReadConflict === true) {
+      const conflict = input.reads.conflictAt(refused.changedKey);
+      throw refused.obstacle === undefined
+        ? conflict
+        : new BlockedCommit(refused.obstacle, conflict);
+    }
     throw (
       refused?.cause ??
       new LeaderChange(
@@ -402,7 +407,7 @@ async function requestVoteSlow(
   { first, options }: { readonly first: MaybePromise<SendResult>; readonly options: SendOptions },
 ): Promise<Vote> {
   const { env, router } = services;
-  const deadline = env.clock.monotonicMs() + FIND_LEADER_MS;
+  const deadline = env.responsive.nowMs() + FIND_LEADER_MS;
   let attempted = await first;
   for (let tries = 1; ; tries++) {
     const vote = voteOf(services, attempted);

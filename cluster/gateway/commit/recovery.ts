@@ -21,6 +21,7 @@ import type { QuorumClock } from '../../clock/quorum-clock.ts';
 import type { RangeRouter } from '../routing/range-router.ts';
 import type { RangeReply, Unrouted, VoteReply } from '../../protocol/requests.ts';
 import { ForgetQueue, type Forgettable } from './forget-queue.ts';
+import { LruCache } from '../../../base/lru-cache.ts';
 
 export type RecoveryResult =
   | { readonly kind: 'committed'; readonly ts: Timestamp }
@@ -34,12 +35,14 @@ export type RecoveryResult =
 
 const TIMEOUT_MS = 8000;
 const RUNNING_MAX = 1000;
+const ABORTED_MAX = 1000;
 
 export class Recovery {
   readonly #env: Env;
   readonly #router: RangeRouter;
   readonly #clock: QuorumClock;
   readonly #running = new Map<AttemptId, Promise<RecoveryResult>>();
+  readonly #aborted = new LruCache<AttemptId, true>(ABORTED_MAX);
   readonly #mayBatch: () => boolean;
   readonly #forgets: ForgetQueue;
   /** Decisions that wait for the other commits of this step, to share their messages. */
@@ -51,6 +54,11 @@ export class Recovery {
     this.#env = env;
     this.#router = router;
     this.#clock = clock;
+  }
+
+  /** Returns whether this node has recently aborted the attempt. Its prepare records may still exist. */
+  hasAborted(attemptId: AttemptId): boolean {
+    return this.#aborted.get(attemptId) === true;
   }
 
   /** Determines the outcome of an attempt. Concurrent calls for the same attempt share one recovery. */
@@ -197,6 +205,7 @@ export class Recovery {
     spans: readonly Span[],
     commitTs: Timestamp,
   ): Promise<void> {
+    if (commitTs === 0) this.#aborted.set(attemptId, true);
     try {
       await this.#resolve(attemptId, anchor, spans, commitTs);
     } catch (error) {

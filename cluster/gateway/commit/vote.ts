@@ -14,6 +14,8 @@ import { KvError, SchemaMismatch } from '../../../base/kv/kv-errors.ts';
 import type { CommittedReply } from '../../protocol/requests.ts';
 import type { SendResult } from '../routing/range-router.ts';
 import type { TxnServices } from '../txn-services.ts';
+import type { CommitObstacle } from '../../../base/kv/kv-errors.ts';
+import { LOCKS_LOST } from '../locks/grants.ts';
 
 /** An attempt was refused, because its timestamp would have been above a read lease on which it relied (TXN-38). */
 export class ReadLeaseEnded extends KvError {
@@ -33,6 +35,7 @@ export type Vote =
       readonly cause?: SchemaMismatch | ReadLeaseEnded | undefined;
       readonly isReadConflict?: boolean;
       readonly changedKey?: Key | undefined;
+      readonly obstacle?: CommitObstacle | undefined;
       readonly isBlocked?: boolean | undefined;
       readonly backdateTo?: Timestamp | undefined;
     }
@@ -65,7 +68,7 @@ export function voteOf(services: TxnServices, attempted: SendResult): Vote | und
       return { kind: 'refused', why: cause.message, cause };
     }
     case 'aborted':
-      return { kind: 'refused', why: 'the transaction was aborted by recovery' };
+      return { kind: 'refused', why: ABORTED_BY_RECOVERY };
     case 'refused':
       if (reply.reason === 'elsewhere' || reply.reason === 'needsBody')
         return { kind: 'elsewhere', needsBody: reply.reason === 'needsBody' };
@@ -74,13 +77,15 @@ export function voteOf(services: TxnServices, attempted: SendResult): Vote | und
         return { kind: 'refused', why: cause.message, cause };
       }
       if (reply.reason !== 'moved') {
-        const { reason, changedKey, isBlocked, backdateTo } = reply;
+        const { reason, changedKey, isBlocked, backdateTo, blockedBy } = reply;
+        const isLeftover = blockedBy !== undefined && services.recovery.hasAborted(blockedBy);
         const isReadConflict = reason === 'conflict';
         return {
           kind: 'refused',
           why: REASONS[reason],
           isReadConflict,
           changedKey,
+          obstacle: isLeftover ? 'earlierCommit' : reply.obstacle,
           isBlocked,
           backdateTo,
         };
@@ -95,10 +100,13 @@ export function voteOf(services: TxnServices, attempted: SendResult): Vote | und
   }
 }
 
+export const ABORTED_BY_RECOVERY =
+  'the commit was aborted because the leader of a range failed or did not answer in time';
+
 const REASONS = {
   conflict: 'another transaction changed data that this transaction read',
-  lockLost: 'a row lock was lost because the leader of its range changed',
-  unknown: 'the transaction is too old',
+  lockLost: LOCKS_LOST,
+  unknown: 'the commit took too long to reach the leader of a range',
   stagedLost: 'a range lost part of the staged writes of this large transaction',
 } as const;
 

@@ -425,6 +425,9 @@ function holdsAny({ keyCount, fences, spanned }: HeldGrant): boolean {
   return keyCount + fences.length > 0 || spanned !== undefined;
 }
 
+export const LOCKS_LOST =
+  'row locks were lost because the leader of their range changed, or lost contact with this node';
+
 function lostLocks(): KvError {
-  return new LeaderChange('row locks were lost because the leader of their range changed');
+  return new LeaderChange(LOCKS_LOST);
 }

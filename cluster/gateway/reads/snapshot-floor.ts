@@ -28,7 +28,7 @@ const REPORT_MS = 500;
 const FORGET_MS = 60_000;
 
 export interface SnapshotFloorPorts {
-  readonly env: Pick<Env, 'clock' | 'scheduler'>;
+  readonly env: Pick<Env, 'clock' | 'responsive' | 'scheduler'>;
   readonly transport: Pick<Transport, 'register' | 'cast'>;
   readonly gossip: Pick<Gossip, 'isEnabled' | 'isSparse' | 'reportMs' | 'report' | 'onReport'>;
   readonly clock: Pick<QuorumClock, 'publishInBackground'>;
@@ -89,7 +89,7 @@ export class SnapshotFloor {
 
   /** Returns the low watermark, or undefined while a peer that may have open transactions has not reported yet. */
   lowest(): Timestamp | undefined {
-    const before = this.#ports.env.clock.monotonicMs() - FORGET_MS;
+    const before = this.#ports.env.responsive.nowMs() - FORGET_MS;
     let lowest = this.#ports.snapshots.oldest();
     for (const { oldest, atMs } of this.#reports.values()) {
       if (atMs < before) continue;
@@ -101,7 +101,7 @@ export class SnapshotFloor {
 
   /** Starts tracking new peers. Each gets `FORGET_MS` to send its first report. */
   #expectPeers(): void {
-    const atMs = this.#ports.env.clock.monotonicMs();
+    const atMs = this.#ports.env.responsive.nowMs();
     for (const peer of this.#ports.peers()) {
       if (!this.#reports.has(peer)) this.#reports.set(peer, { oldest: undefined, atMs });
     }
@@ -123,6 +123,6 @@ export class SnapshotFloor {
   }
 
   #note(peer: NodeId, oldest: Timestamp): void {
-    this.#reports.set(peer, { oldest, atMs: this.#ports.env.clock.monotonicMs() });
+    this.#reports.set(peer, { oldest, atMs: this.#ports.env.responsive.nowMs() });
   }
 }

@@ -6,8 +6,8 @@
  * - If the replicas are gone or know less than the cache, all nodes are asked where the range is.
  *
  * `send` retries until the leader replies. It throws `unavailable` when the deadline passes or this node is partitioned
- * from the cluster. Requests that are unsafe to repeat, such as prepares, use `sendOnce`. Only the deadlines depend on
- * a clock.
+ * from the cluster. Requests that are unsafe to repeat, such as prepares, use `sendOnce`. The deadlines are in
+ * responsive time.
  */
 import { assert, must } from '../../../base/assert.ts';
 import type { Cancellation } from '../../../base/cancellation.ts';
@@ -196,12 +196,14 @@ export class RangeRouter {
     request: Unrouted,
     options: SendOptions,
   ): MaybePromise<RangeReply> {
-    const askedMs = this.#env.clock.monotonicMs();
+    const askedMs = this.#env.responsive.nowMs();
+    // `lock_timeout` is the client's limit, so stalls count toward it.
+    const beganMs = request.kind === 'lock' ? this.#env.clock.monotonicMs() : 0;
     const node = this.#chooseNode(descriptor, 0);
     return thenMaybe(this.#tryAt(node, descriptor, request, options), (attempted) => {
       const noted = this.#noteSuccess(node, descriptor, attempted);
       if (noted.kind === 'reply' && isAnswer(noted.reply)) return noted.reply;
-      return this.#sendSlow(descriptor, request, options, { askedMs, attempted: noted });
+      return this.#sendSlow(descriptor, request, options, { askedMs, beganMs, attempted: noted });
     });
   }
 
@@ -209,13 +211,13 @@ export class RangeRouter {
     descriptor: RangeDescriptor,
     request: Unrouted,
     options: SendOptions,
-    first: { readonly askedMs: number; readonly attempted: SendResult },
+    first: { readonly askedMs: number; readonly beganMs: number; readonly attempted: SendResult },
   ): Promise<RangeReply> {
-    const { clock } = this.#env;
+    const { clock, responsive } = this.#env;
     let { askedMs, attempted } = first;
     let deadline = askedMs + FIND_LEADER_MS;
     for (let tries = 1; ; tries++) {
-      const tookMs = clock.monotonicMs() - askedMs;
+      const tookMs = responsive.nowMs() - askedMs;
       // Time spent in the queue for a lock or a reservation does not count against the deadline for finding a leader.
       if (waitsForLocks(request)) deadline += Math.max(0, tookMs - LEADER_ANSWERS_MS);
       if (attempted.kind === 'reply' && isAnswer(attempted.reply)) {
@@ -224,15 +226,17 @@ export class RangeRouter {
       if (options.cancellation?.isCancelled === true) throw new KvError('cancelled', 'cancelled');
       const isLate = attempted.kind === 'unknown' && tookMs >= options.timeoutMs - RETRY_MAX_MS;
       const isApplying = isLate && (await this.#isApplying(descriptor, tries - 1));
-      if (isApplying || isBusyReply(attempted)) deadline = clock.monotonicMs() + FIND_LEADER_MS;
+      if (isApplying || isBusyReply(attempted)) deadline = responsive.nowMs() + FIND_LEADER_MS;
       const isHinted = isApplying || this.#noteFailure(descriptor, attempted);
       if (this.hasGivenUp(deadline)) throw this.#unavailable(descriptor, attempted);
       if (!isHinted) {
         await this.#env.scheduler.sleep(Math.min(RETRY_MAX_MS, RETRY_MS * tries));
       }
-      askedMs = clock.monotonicMs();
+      askedMs = responsive.nowMs();
       const again =
-        request.kind === 'lock' ? withRemainingTimeout(request, askedMs - first.askedMs) : request;
+        request.kind === 'lock'
+          ? withRemainingTimeout(request, clock.monotonicMs() - first.beganMs)
+          : request;
       attempted = await this.sendOnce(descriptor, again, options, tries);
     }
   }
@@ -260,7 +264,7 @@ export class RangeRouter {
 
   /** Returns whether to stop looking for a leader, because the deadline has passed or this node is partitioned. */
   hasGivenUp(deadlineMs: number): boolean {
-    return this.#env.clock.monotonicMs() > deadlineMs || this.#ports.isPartitioned();
+    return this.#env.responsive.nowMs() > deadlineMs || this.#ports.isPartitioned();
   }
 
   /**

@@ -52,12 +52,12 @@ export function proposeCommit(
     preparedWrites: onePhase ? undefined : writes,
     spans: stagedSpans,
     reads: onePhase ? [] : reads,
-    sinceMs: env.clock.monotonicMs(),
+    sinceMs: env.responsive.nowMs(),
     waiters: [],
   };
   const { recentReads } = leader;
   if (recentReads !== undefined) {
-    recentReads.noteWrites(txnId, holder.keys, ts, holder.sinceMs);
+    recentReads.noteWrites(txnId, holder.keys, ts, env.clock.monotonicMs());
     // The reads of a prepare record are recorded with its decision, which has the commit timestamp.
     if (onePhase) recentReads.noteSpans([...commit.reads, ...reads], ts);
     recentReads.noteKeys(job.programReads ?? [], ts);

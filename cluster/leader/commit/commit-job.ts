@@ -57,7 +57,7 @@ export interface CommitJob {
   readonly queueMaxMs: number;
   readonly queueTimeout: RangeReply;
 
-  /** The monotonic time, in milliseconds, at which the commit stops waiting for other transactions. */
+  /** The responsive time, in milliseconds, at which the commit stops waiting for other transactions. */
   deadlineMs: number;
   /** Whether a gather that began after the transaction began has completed (TXN-1). */
   isGathered: boolean;

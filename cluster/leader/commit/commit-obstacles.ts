@@ -12,7 +12,7 @@ import type { CommitJob, CommitWait, Footprint } from './commit-job.ts';
 import { waitUntil } from './commit-job.ts';
 import { waitInQueue } from '../locks/eval-lock.ts';
 import type { PendingCommit } from './pending-writes.ts';
-import { readConflict, refused } from '../replies.ts';
+import { blocked, readConflict, refused } from '../replies.ts';
 import { isPromise, type MaybePromise } from '../../../base/maybe-promise.ts';
 
 /**
@@ -41,7 +41,7 @@ export function findObstacle(
     const holder = pending.invalidatorOf(span, TS_MAX, attemptId);
     if (holder === undefined) continue;
     const mayWait = isBroken('TXN-14') || mayBeInSnapshot(job, holder);
-    return mayWait ? waitForHolder(job, holder) : readConflict(span.start);
+    return mayWait ? waitForHolder(job, holder) : dueTo(job, holder, readConflict(span.start));
   }
   for (const { key, value } of writes) {
     const writer = pending.writerOfKey(key, TS_MAX, attemptId);
@@ -92,7 +92,8 @@ export function waitForPlannedFence(
  */
 async function waitForSchema(job: CommitJob, fence: Key): Promise<RangeReply | undefined> {
   reached('prepare: waited for a schema change');
-  const { replica, leader, deadlineMs } = job;
+  const { replica, leader } = job;
+  const deadlineMs = replica.host.env.responsive.toMonotonicMs(job.deadlineMs);
   const { txnId, onePhase } = job.commit;
   const { locks } = leader;
   const holdsLocks = !onePhase || locks.heldCount(txnId) > 0;
@@ -100,7 +101,7 @@ async function waitForSchema(job: CommitJob, fence: Key): Promise<RangeReply | u
   const untilMs = holdsLocks ? Math.min(deadlineMs, now + SCHEMA_WAIT_MS) : deadlineMs;
   const wanted = { key: fence, txnId, strength: 'share' } as const;
   const outcome = await waitInQueue(replica, leader, wanted, untilMs, job.cancellation);
-  if (outcome !== 'granted') return refused('conflict');
+  if (outcome !== 'granted') return blocked('tableLock');
   locks.releaseKeys(txnId, [fence]);
   return undefined;
 }
@@ -119,7 +120,19 @@ export function waitOrRefuse(
   const mayBeWaiting = holder.isPrepare && !job.leader.deciding.has(holder.attemptId);
   const mayWait = onePhase || !mayBeWaiting || holder.attemptId > attemptId;
   if (mayWait || isBroken('TXN-14')) return waitForHolder(job, holder);
-  return isReader ? { ...refused('conflict'), isBlocked: true } : refused('conflict');
+  const refusal = dueTo(job, holder, refused('conflict'));
+  return isReader ? { ...refusal, isBlocked: true } : refusal;
+}
+
+/** Names the prepare record behind a refusal. It may be left from the same client's previous transaction. */
+function dueTo(
+  { snapshot = TS_ZERO }: CommitJob,
+  holder: PendingCommit,
+  refusal: RefusedReply,
+): RefusedReply {
+  if (!holder.isPrepare) return refusal;
+  const obstacle = holder.ts <= snapshot ? 'earlierCommit' : undefined;
+  return { ...refusal, obstacle, blockedBy: holder.attemptId };
 }
 
 function waitForHolder({ replica }: CommitJob, holder: PendingCommit): CommitWait {

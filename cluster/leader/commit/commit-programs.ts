@@ -86,7 +86,7 @@ async function waitForTurn(
   job: CommitJob,
   { key, holder }: Obstacle,
 ): Promise<RangeReply | undefined> {
-  const { replica, leader, commit, cancellation, deadlineMs } = job;
+  const { replica, leader, commit, cancellation } = job;
   if (holder !== undefined) {
     reached('row program: waited for a pending write');
     await replica.waitForHolder(holder);
@@ -94,6 +94,7 @@ async function waitForTurn(
   }
   leaveQueue(job);
   const wanted = { key, txnId: commit.txnId, strength: 'update' } as const;
+  const deadlineMs = replica.host.env.responsive.toMonotonicMs(job.deadlineMs);
   const untilMs = Math.min(deadlineMs, replica.host.env.clock.monotonicMs() + job.queueMaxMs);
   // Register before waiting, because other programs can run between the grant and the moment when this function
   // resumes.

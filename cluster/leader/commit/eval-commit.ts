@@ -51,7 +51,7 @@ import {
 } from '../reads/eval-read.ts';
 import { unsettledReads } from './filtered-reads.ts';
 import type { LeaderState } from '../leader-state.ts';
-import { WAIT_MAX_MS, moved, readConflict, refused } from '../replies.ts';
+import { WAIT_MAX_MS, blocked, moved, readConflict, refused } from '../replies.ts';
 import { leaveReservations, waitForReservations } from '../reservations/reservation-waits.ts';
 import { checkPresumed, isBehindTableLock } from './presumed-keys.ts';
 
@@ -81,7 +81,7 @@ export function prepareTxn(
     isAutocommit: false,
     queueMaxMs: DEFERRED_QUEUE_MAX_MS,
     queueTimeout: ELSEWHERE,
-    deadlineMs: replica.host.env.clock.monotonicMs() + WAIT_MAX_MS,
+    deadlineMs: replica.host.env.responsive.nowMs() + WAIT_MAX_MS,
     isGathered: request.presumed?.needsGather !== true || isGatherByItself(replica, request),
     guarded: undefined,
     turn: undefined,
@@ -109,22 +109,22 @@ export function commit(job: CommitJob): MaybePromise<RangeReply> {
 export async function commitAfter(job: CommitJob, first: CommitWait): Promise<RangeReply> {
   const { replica, leader, cancellation } = job;
   const { txnId, attemptId } = job.commit;
-  const { clock } = replica.host.env;
+  const { responsive } = replica.host.env;
   if (job.isAutocommit) leader.passing.set(txnId, true);
   let diskFreezes: number | undefined;
   try {
     for (let wait = first; ;) {
-      const startMs = clock.monotonicMs();
+      const startMs = responsive.nowMs();
       if (wait.diskFreezes !== undefined) leader.validating.add(attemptId);
       const end = await wait.until;
       if (end !== undefined) return end;
       if (wait.diskFreezes !== undefined) {
         diskFreezes = wait.diskFreezes;
         // The deadline limits waits for other transactions, and not the time that a large read set takes to validate.
-        job.deadlineMs += clock.monotonicMs() - startMs;
+        job.deadlineMs += responsive.nowMs() - startMs;
       }
-      if (clock.monotonicMs() > job.deadlineMs || cancellation?.isCancelled === true) {
-        return refused(job.programs.length > 0 ? 'elsewhere' : 'conflict');
+      if (responsive.nowMs() > job.deadlineMs || cancellation?.isCancelled === true) {
+        return job.programs.length > 0 ? ELSEWHERE : blocked('timeout');
       }
       if (!leader.isOpen) break;
       const step = tryCommit(job, diskFreezes);
@@ -255,7 +255,7 @@ function checkPreconditions({
     reached('prepare: the attempt was below the outcome horizon');
     return refused('unknown');
   }
-  if (snapshot !== undefined && snapshot < state.threshold) return refused('conflict');
+  if (snapshot !== undefined && snapshot < state.threshold) return blocked('tooOld');
   if (commit.grants.some((grant) => !isGrantValid(leader, grant, commit.txnId))) {
     reached('lock: a grant was lost');
     return refused('lockLost');

@@ -64,7 +64,7 @@ export function runAndCommit(
     isAutocommit: true,
     queueMaxMs: timeoutMs > 0 ? timeoutMs : Number.POSITIVE_INFINITY,
     queueTimeout: { kind: 'lockRefused', reason: 'timeout' },
-    deadlineMs: env.clock.monotonicMs() + WAIT_MAX_MS,
+    deadlineMs: env.responsive.nowMs() + WAIT_MAX_MS,
     isGathered:
       clock.isMajorityWith(txnNode(txnId)) ||
       clock.gatherLocally() !== undefined ||

@@ -45,7 +45,7 @@ export interface PendingCommit {
   readonly spans: readonly Span[];
   /** The read set of a prepare record, which blocks writers to prevent write skew. Empty for a one-phase commit. */
   readonly reads: readonly Span[];
-  /** The monotonic time, in milliseconds, at which the commit began to block its keys. */
+  /** The responsive time, in milliseconds, at which the commit began to block its keys. */
   readonly sinceMs: number;
   waiters: (() => void)[];
 }

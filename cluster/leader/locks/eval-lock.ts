@@ -246,8 +246,8 @@ function retryWhenDecided(
   if (holder?.isPrepare !== true) return undefined;
   if (leader.deciding.has(holder.attemptId))
     return replica.waitForHolder(holder).then(() => replica.handle(request, cancellation));
-  const { clock, scheduler } = replica.host.env;
-  const leftMs = holder.sinceMs + DECIDED_WITHIN_MS - clock.monotonicMs();
+  const { responsive, scheduler } = replica.host.env;
+  const leftMs = holder.sinceMs + DECIDED_WITHIN_MS - responsive.nowMs();
   if (leftMs <= 0) return undefined;
   const decided = new Promise<void>((resolve) => {
     const timer = scheduler.after(leftMs, resolve);

@@ -78,11 +78,11 @@ export function waitForReservations(
   // Latest reads must not wait for the holder. The commit guards its keys and gathers again after the wait.
   if (job.guarded !== undefined) leader.guard.leave(job.guarded);
   job.guarded = undefined;
-  const { clock } = replica.host.env;
-  const sinceMs = clock.monotonicMs();
+  const { responsive } = replica.host.env;
+  const sinceMs = responsive.nowMs();
   return waitUntil(
     queued.then(() => {
-      job.deadlineMs += clock.monotonicMs() - sinceMs;
+      job.deadlineMs += responsive.nowMs() - sinceMs;
       return undefined;
     }),
   );

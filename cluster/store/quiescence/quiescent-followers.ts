@@ -50,8 +50,9 @@ export class QuiescentFollowers {
    * Wakes the ranges of leaders that have gone silent. Must be called after the awake ranges are ticked, because ranges
    * that wake here are given this tick too.
    */
-  tick(): void {
+  tick(isCounted: boolean): void {
     for (const [leader, session] of this.#sessions) {
+      if (!isCounted && this.#ports.transport.isUp(leader)) continue;
       if (++session.silentTicks < this.#ports.silentTicks) continue;
       if (session.held.size > 0) reached('quiescence: the heartbeats of the leader stopped');
       this.#end(leader);

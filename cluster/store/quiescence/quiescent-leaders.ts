@@ -112,12 +112,13 @@ export class QuiescentLeaders {
   }
 
   /** Sends the coalesced heartbeats that are due, and wakes the ranges of silent followers. Called every tick. */
-  tick(): void {
+  tick(isCounted: boolean): void {
     for (const link of this.#links.values()) {
       link.ticksSinceBeat++;
       link.unusedTicks = link.ranges.size > 0 ? 0 : link.unusedTicks + 1;
       const isUnused = link.beatTicks > 1 && link.unusedTicks > UNUSED_TICKS;
-      const isSilent = ++link.silentTicks >= this.#ports.silentTicks + link.beatTicks;
+      if (isCounted) link.silentTicks++;
+      const isSilent = link.silentTicks >= this.#ports.silentTicks + link.beatTicks;
       if (isSilent || isUnused) this.#end(link);
       else if (isDue(link, this.#ports.skipsBeats)) this.#beat(link);
     }

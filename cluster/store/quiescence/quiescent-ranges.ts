@@ -142,7 +142,8 @@ export class QuiescentRanges {
     this.#followers.wakeAll();
   }
 
-  tick(): void {
+  /** A tick that is not counted sends heartbeats, but does not add to the silence of a peer that is up (NODE-3). */
+  tick(isCounted: boolean): void {
     const isCrowded = this.#awake.size > MANY_AWAKE_RANGES;
     const idleTicks = Math.min(this.#ports.idleTicks, isCrowded ? CROWDED_IDLE_TICKS : Infinity);
     const campaigners = isCrowded ? nextCampaigners(this.#awake.keys()) : undefined;
@@ -151,11 +152,16 @@ export class QuiescentRanges {
       const overdue = countIdle(idleness, group) - idleTicks;
       const isDue = overdue >= 0 && overdue % RETRY_TICKS === 0 && offers < OFFERS_MAX;
       if (isDue && this.#leaders.offer(group)) offers++;
-      else group.tick(campaigners?.has(group) ?? true);
+      else group.tick(campaigners?.has(group) ?? true, isCounted || this.#lacksLeader(group));
       if (group.hasWork()) this.#ports.schedule(group);
     }
-    this.#followers.tick();
-    this.#leaders.tick();
+    this.#followers.tick(isCounted);
+    this.#leaders.tick(isCounted);
+  }
+
+  /** A range whose leader is unknown or disconnected has nothing to wait for, so its election is never stretched. */
+  #lacksLeader({ raft: { isLeader, leader } }: RaftGroup): boolean {
+    return !isLeader && (leader === undefined || !this.#ports.transport.isUp(leader));
   }
 
   /** Sends heartbeats for the ranges now, without waking those that are quiescent. */

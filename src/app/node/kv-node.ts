@@ -175,7 +175,7 @@ export abstract class KvNode {
         locality: config.settings.locality,
       },
     );
-    this.#majority = new MajorityMonitor(env.clock, () =>
+    this.#majority = new MajorityMonitor(env.responsive, () =>
       isQuorum(this.membership.current.acceptors, (node) => this.#isUp(node)),
     );
     this.transport.onPeerChange(() => this.#majority.onChange());

@@ -159,6 +159,7 @@ function countersOf(node: NodeParts): Readonly<Record<string, number>> {
     memoryTableBytes: node.mvcc.memoryBytes(),
     raftInflightNow: inflightOf(node.store),
     lockWaitersNow: lockWaitersOf(node.store),
+    timeoutStretchNow: node.env.responsive.stretch,
     rangesAwakeNow: node.store.quiet.awakeCount,
     rangesShortNow: node.explained.filter(({ isShort }) => isShort).length,
     rangesStuckNow: node.explained.filter(({ hasMajority }) => !hasMajority).length,

@@ -1,6 +1,6 @@
 /** Derives the Raft options and the lease duration from a node's settings. */
 import type { RaftOptions } from '../../../cluster/raft/raft-node.ts';
-import { TICK_MS } from '../../../cluster/store/store.ts';
+import { TICK_MS } from '../../../base/responsive-clock.ts';
 import type { NodeSettings } from './config.ts';
 import { shortcutsWithout } from '../../../base/shortcuts.ts';
 

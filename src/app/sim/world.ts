@@ -9,6 +9,7 @@ import { must } from '../../../base/assert.ts';
 import { Counters } from '../../../base/counters.ts';
 import { EPOCH_UNIX_MS } from '../../../base/timestamp.ts';
 import type { Clock, Env, Logger, Random, Scheduler, Timer } from '../../../base/env/env.ts';
+import { ResponsiveClock } from '../../../base/responsive-clock.ts';
 
 export function seededRandom(seed: number): Random {
   let state = seed >>> 0 || 1;
@@ -259,7 +260,8 @@ export class SimProcess {
       sleep: sleepWith(after, () => this.isAlive),
     };
     const counters = new Counters();
-    this.env = { clock, random: world.random, scheduler, log: silentLogger, counters };
+    const responsive = new ResponsiveClock(clock, scheduler);
+    this.env = { clock, responsive, random: world.random, scheduler, log: silentLogger, counters };
   }
 
   /** Runs `fn` now, or on resume if the process is paused. Does nothing if the process is dead. */

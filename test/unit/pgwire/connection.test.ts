@@ -15,6 +15,7 @@ import { silentLogger } from '../../../src/app/sim/world.ts';
 import { Planner } from '../../../sql/plan/planner.ts';
 import { SqlSessionFactory } from '../../../sql/node/session-factory.ts';
 import { LocalKv } from '../../support/local-kv.ts';
+import { ResponsiveClock } from '../../../base/responsive-clock.ts';
 
 const READY_FOR_QUERY = 'Z';
 const TERMINATE = Buffer.from([0x58, 0, 0, 0, 4]);
@@ -90,6 +91,7 @@ beforeEach(async () => {
   };
   const env = {
     clock: { ...nodeClock, monotonicMs: () => nowMs },
+    responsive: new ResponsiveClock(nodeClock, nodeScheduler),
     random: nodeRandom,
     log: silentLogger,
     scheduler,

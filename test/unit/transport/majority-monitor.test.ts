@@ -1,10 +1,12 @@
 /** Tests when a node considers itself partitioned from the cluster. */
 import { expect, it } from 'vitest';
 import { MajorityMonitor } from '../../../cluster/transport/majority-monitor.ts';
+import { ResponsiveClock } from '../../../base/responsive-clock.ts';
+import { nodeScheduler } from '../../../base/env/node/node-scheduler.ts';
 
 function make(hasMajority: boolean) {
   const world = { nowMs: 0, hasMajority };
-  const clock = { monotonicMs: () => world.nowMs, wallMs: () => 0, bootMs: () => 0 };
+  const clock = new ResponsiveClock({ monotonicMs: () => world.nowMs }, nodeScheduler);
   const watch = new MajorityMonitor(clock, () => world.hasMajority);
   const pass = (ms: number, has: boolean): boolean => {
     world.hasMajority = has;

@@ -3,12 +3,14 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { PING_MS, PeerMonitor, SILENT_MS } from '../../../cluster/transport/peer-monitor.ts';
 import { nodeId } from '../../../base/ids.ts';
 import type { Env } from '../../../base/env/env.ts';
+import { ResponsiveClock } from '../../../base/responsive-clock.ts';
 
 const B = nodeId(2);
 let now = 0;
 let tick: () => void;
 let events: string[] = [];
 let watch: PeerMonitor;
+let responsive: ResponsiveClock;
 
 function pass(ms: number): void {
   for (let left = ms; left > 0; left -= PING_MS) {
@@ -29,7 +31,8 @@ beforeEach(() => {
       },
     },
   };
-  watch = new PeerMonitor(env as unknown as Env, {
+  responsive = new ResponsiveClock(env.clock, env.scheduler);
+  watch = new PeerMonitor({ ...env, responsive } as unknown as Env, {
     ping: (peer, { isHeard }) => void events.push(`ping ${peer}${isHeard ? '' : ', not heard'}`),
     onChange: (peer, isUp) => void events.push(`${peer} ${isUp ? 'up' : 'down'}`),
   });
@@ -98,8 +101,11 @@ describe('peer watch', () => {
 
   it('does not mark peers as down after this node itself was paused', () => {
     watch.onConnected(B);
+    pass(PING_MS);
+    responsive.tick();
     now += 10 * SILENT_MS;
     tick();
+    responsive.stop();
     expect(watch.isUp(B)).toBe(true);
     pass(SILENT_MS + 2 * PING_MS);
     expect(watch.isUp(B)).toBe(false);

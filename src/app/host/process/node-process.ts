@@ -97,6 +97,7 @@ import { openEtcdPort } from './etcd-port.ts';
 import { FATAL_ERROR, RESTART_TO_REPAIR, STOPPED } from './exit-codes.ts';
 import { makeReplay } from './replay-process.ts';
 import { SavedMembership } from './saved-membership.ts';
+import { ResponsiveClock } from '../../../../base/responsive-clock.ts';
 
 /** Shorter than the 10 s that `docker stop` waits before it kills, with time left for the rest of the shutdown. */
 const DRAIN_MAX_MS = 7000;
@@ -310,7 +311,8 @@ async function openNode(
   const { log } = watched;
   const opened: Partial<OpenedNode> = {};
   const clock = faulty?.clock(nodeClock) ?? nodeClock;
-  const env = { clock, random: nodeRandom, scheduler: nodeScheduler, ...watched };
+  const responsive = new ResponsiveClock(clock, nodeScheduler);
+  const env = { clock, responsive, random: nodeRandom, scheduler: nodeScheduler, ...watched };
   const peers = config.members.map(({ id, host, peerPort }) => ({
     id: nodeId(id),
     host,

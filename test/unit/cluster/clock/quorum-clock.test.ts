@@ -18,6 +18,7 @@ import type { Timestamp } from '../../../../base/timestamp.ts';
 import { EPOCH_UNIX_MS, TS_MAX, TS_ZERO } from '../../../../base/timestamp.ts';
 import type { Env, Logger } from '../../../../base/env/env.ts';
 import { firstAcceptors } from '../../../../cluster/clock/acceptors.ts';
+import { ResponsiveClock } from '../../../../base/responsive-clock.ts';
 
 const silent: Logger = {
   debug: () => undefined,
@@ -47,7 +48,7 @@ class Bench {
         monotonicMs: () => this.nowMs,
         bootMs: () => 0,
       };
-      const env: Env = {
+      const ports: Omit<Env, 'responsive'> = {
         clock,
         random: { next: () => 0, int: (min) => min, bytes: (n) => new Uint8Array(n) },
         scheduler: {
@@ -62,6 +63,7 @@ class Bench {
         log: silent,
         counters: new Counters(),
       };
+      const env = { ...ports, responsive: new ResponsiveClock(clock, ports.scheduler) };
       const hlc = new Hlc(clock, TS_ZERO);
       const ceiling = new ClockCeiling(
         { appendCeiling: () => new Promise((resolve) => this.syncs.push(resolve)) },

@@ -1,22 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import type { Deadline } from '../../../../cluster/transport/deadlines.ts';
 import { Deadlines } from '../../../../cluster/transport/deadlines.ts';
-import { SimWorld } from '../../../../src/app/sim/world.ts';
+import { SimClock, SimProcess, SimWorld } from '../../../../src/app/sim/world.ts';
 
 function deadlinesOf(world: SimWorld): Deadlines {
-  const now = (): number => world.nowMs;
-  return new Deadlines({
-    clock: { wallMs: now, monotonicMs: now, bootMs: now },
-    scheduler: {
-      after: (delayMs, fn) => {
-        const event = world.after(delayMs, fn);
-        return { cancel: () => (event.fn = undefined) };
-      },
-      defer: (fn) => void world.after(0, fn),
-      deferLast: (fn) => void world.after(0, fn),
-      sleep: () => Promise.resolve(),
-    },
-  });
+  return new Deadlines(new SimProcess(world, new SimClock(world, { skewMs: 0, rate: 1 })).env);
 }
 
 describe('deadlines', () => {
