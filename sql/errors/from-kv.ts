@@ -6,9 +6,10 @@
 import { ScratchError } from '../../base/scratch.ts';
 import type { BackupErrorCode } from '../../base/kv/backups.ts';
 import { BackupError } from '../../base/kv/backups.ts';
-import { KvError } from '../../base/kv/kv-errors.ts';
+import type { CommitObstacle } from '../../base/kv/kv-errors.ts';
+import { BlockedCommit, KvError, LeaderChange } from '../../base/kv/kv-errors.ts';
 import { MembershipError } from '../../base/kv/membership-error.ts';
-import { SqlError, serializationFailure } from './sql-error.ts';
+import { RETRY_HINT, SqlError, serializationFailure } from './sql-error.ts';
 import type { SqlState } from './sqlstate.ts';
 import { SQLSTATE } from './sqlstate.ts';
 
@@ -76,13 +77,63 @@ function detailOf({ message }: KvError): string {
   return `${message.charAt(0).toUpperCase()}${message.slice(1)}.`;
 }
 
+interface AbortText {
+  /** Completes the message "could not serialize access due to ...". */
+  readonly reason: string;
+  readonly detail: string;
+  readonly advice: string;
+}
+
+const SEE_DOCTOR = 'If this happens often, run "quorate doctor".';
+
+const OBSTACLES: Readonly<Record<CommitObstacle, AbortText>> = {
+  earlierCommit: {
+    reason: 'an unfinished earlier commit',
+    detail:
+      'A range has not yet learned the outcome of an earlier transaction that used the same data.',
+    advice: SEE_DOCTOR,
+  },
+  timeout: {
+    reason: 'a commit timeout',
+    detail: 'The leader of a range waited too long for other nodes or for an earlier commit.',
+    advice: SEE_DOCTOR,
+  },
+  tableLock: {
+    reason: 'a table lock',
+    detail: 'A table of this transaction is locked by a schema change or by LOCK TABLE.',
+    advice: 'pg_locks shows the holder.',
+  },
+  tooOld: {
+    reason: 'an expired snapshot',
+    detail: 'The row versions that are needed to validate this transaction have been removed.',
+    advice: 'If this happens often, shorten the transaction or increase --retention.',
+  },
+};
+
+/** Every abort has SQLSTATE 40001, so that retry loops work. Only a concurrent write gets PostgreSQL's message. */
+function abortOf(error: KvError): SqlError {
+  const text = abortTextOf(error);
+  if (text === undefined) return serializationFailure(detailOf(error), error);
+  return new SqlError(
+    SQLSTATE.SERIALIZATION_FAILURE,
+    `could not serialize access due to ${text.reason}`,
+    { detail: text.detail, hint: `${RETRY_HINT} ${text.advice}`, cause: error },
+  );
+}
+
+function abortTextOf(error: KvError): AbortText | undefined {
+  if (error instanceof BlockedCommit) return OBSTACLES[error.obstacle];
+  if (!(error instanceof LeaderChange)) return undefined;
+  return { reason: 'a leader change or timeout', detail: detailOf(error), advice: SEE_DOCTOR };
+}
+
 function sqlErrorOf(error: KvError): SqlError {
   const cause = { cause: error };
   switch (error.code) {
     case 'conflict':
     case 'snapshot_moved':
     case 'schema_mismatch':
-      return serializationFailure(detailOf(error), error);
+      return abortOf(error);
     case 'deadlock':
       return new SqlError(SQLSTATE.DEADLOCK_DETECTED, 'deadlock detected', {
         ...cause,

@@ -1,6 +1,7 @@
 /**
  * Adds the detail and the hint to a 40001: what changed, which statement had read it, and what would avoid the
- * conflict. The primary message stays PostgreSQL's, because drivers and users search for it.
+ * conflict. The primary message stays PostgreSQL's, because drivers and users search for it. An abort that no
+ * concurrent write has caused already has its own texts (from-kv.ts).
  */
 import { ByteDecodeError } from '../../../base/bytes.ts';
 import type { Key, Span } from '../../../base/span.ts';
@@ -12,7 +13,13 @@ import {
   spanCovers,
 } from '../../../base/span.ts';
 import { CATALOG_SPAN, ROW_END, indexPrefix, tableIdOf } from '../../../base/kv/keyspace.ts';
-import { ReadConflict, SchemaMismatch, KvError } from '../../../base/kv/kv-errors.ts';
+import {
+  BlockedCommit,
+  LeaderChange,
+  ReadConflict,
+  SchemaMismatch,
+  KvError,
+} from '../../../base/kv/kv-errors.ts';
 import type { IndexDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
 import { privilegesOfRole } from '../../catalog/roles/role-privileges.ts';
 import type { SqlError } from '../../errors/sql-error.ts';
@@ -56,6 +63,7 @@ export function explainConflict(
   failure: SqlError,
 ): SqlError {
   const { cause } = failure;
+  if (cause instanceof LeaderChange || cause instanceof BlockedCommit) return failure;
   const table = cachedTable(ctx.shared, conflictTableId(failure));
   const reader = readerOf(failure);
   let explanation: Explanation;

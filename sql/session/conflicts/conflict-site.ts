@@ -3,7 +3,13 @@
  * (conflict-message.ts) and `pg_stat_conflicts` both report this.
  */
 import { CATALOG_SPAN, tableIdOf } from '../../../base/kv/keyspace.ts';
-import { KvError, LeaderChange, ReadConflict, SchemaMismatch } from '../../../base/kv/kv-errors.ts';
+import {
+  BlockedCommit,
+  KvError,
+  LeaderChange,
+  ReadConflict,
+  SchemaMismatch,
+} from '../../../base/kv/kv-errors.ts';
 import { spanContains } from '../../../base/span.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { isSerializationFailure } from '../../errors/sql-error.ts';
@@ -37,6 +43,7 @@ export type ConflictCause = 'data' | 'catalog' | 'leader change' | 'other';
 export function conflictCauseOf(error: unknown): ConflictCause {
   const cause = causeOf(error);
   if (cause instanceof LeaderChange) return 'leader change';
+  if (cause instanceof BlockedCommit) return 'other';
   if (cause instanceof SchemaMismatch) return 'catalog';
   if (cause instanceof ReadConflict)
     return cause.key !== undefined && spanContains(CATALOG_SPAN, cause.key) ? 'catalog' : 'data';

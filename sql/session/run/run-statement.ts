@@ -173,7 +173,7 @@ export class StatementLifecycle {
         unit.restart(failure, sink);
         job.portal?.restart();
         i = unit.index;
-        yield* wait(new Promise<void>((resolve) => ctx.shared.env.scheduler.defer(resolve)));
+        yield* wait(unit.countRetry(failure));
       }
     }
   }

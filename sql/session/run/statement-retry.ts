@@ -5,6 +5,9 @@
  * far run only statements that read no data, such as BEGIN, SET and SAVEPOINT. A unit that aborts with a serialization
  * conflict runs again from its first statement, provided that none of its results has left the node, and that the
  * session can be rewound (TXN-25). It is retried at most 10 times, and for at most 5 seconds.
+ *
+ * Those limits are for contention. An abort by a failover or a delay gets 10 more retries, however long the unit has
+ * run. Each follows a pause, which gives the cluster time to recover.
  */
 import { SqlError, isSerializationFailure } from '../../errors/sql-error.ts';
 import { recordConflict, type ConflictRecords } from '../stats/record-conflict.ts';
@@ -15,6 +18,8 @@ import { canRewindSession, markSession, rewindSession } from '../state/session-m
 import type { BlockStart } from '../transaction/block-marks.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
 import { noDraws } from '../conflicts/draw-order.ts';
+import { isFaultAbort } from '../../../base/kv/kv-errors.ts';
+import { untilAborted } from '../../../base/cancellation.ts';
 
 type RetryContext = RewindableSession &
   Pick<
@@ -31,6 +36,9 @@ type RetryContext = RewindableSession &
 
 const RETRIES_MAX = 10;
 const RETRY_MS = 5000;
+const FAULT_RETRIES_MAX = 10;
+/** The pause grows by this much with each retry. Their sum exceeds the time after which a leader starts recovery. */
+const FAULT_PAUSE_MS = 100;
 
 export class RetryUnit {
   /** Index of the unit's first statement in the message. */
@@ -41,8 +49,9 @@ export class RetryUnit {
   readonly #block: TransactionBlock | undefined;
   /** The modes and savepoints that `#block` had when the unit began. A failed attempt does not keep them. */
   readonly #start: BlockStart | undefined;
-  readonly #startMs: number;
+  #startMs: number;
   #retries = 0;
+  #faultRetries = 0;
 
   constructor(ctx: RetryContext, index: number) {
     this.index = index;
@@ -55,16 +64,38 @@ export class RetryUnit {
 
   canRetry(error: unknown, sink: ResultSink): boolean {
     if (!(error instanceof SqlError) || error.retry !== 'transaction') return false;
-    if (this.#retries >= RETRIES_MAX || sink.hasSentResults()) return false;
+    if (sink.hasSentResults()) return false;
     if (this.#ctx.signal.aborted || !canRewindSession(this.#ctx, this.#mark, 'retry')) return false;
-    return this.#ctx.shared.env.clock.monotonicMs() - this.#startMs < RETRY_MS;
+    if (this.#isWithinLimits()) return true;
+    return isFaultAbort(error.cause) && this.#faultRetries < FAULT_RETRIES_MAX;
+  }
+
+  #isWithinLimits(): boolean {
+    const elapsedMs = this.#ctx.shared.env.clock.monotonicMs() - this.#startMs;
+    return this.#retries < RETRIES_MAX && elapsedMs < RETRY_MS;
+  }
+
+  /** Counts a retry, and returns a promise for the moment at which it may begin. */
+  countRetry(error: unknown): Promise<void> {
+    const { clock, scheduler } = this.#ctx.shared.env;
+    const isFault = error instanceof SqlError && isFaultAbort(error.cause);
+    if (!isFault || this.#isWithinLimits()) {
+      this.#retries++;
+      return new Promise((resolve) => scheduler.defer(resolve));
+    }
+    const pauseMs = ++this.#faultRetries * FAULT_PAUSE_MS;
+    // The time that the fault has cost must not prevent a retry after a later conflict.
+    this.#startMs = clock.monotonicMs() + pauseMs;
+    return untilAborted(
+      new Promise((resolve) => scheduler.after(pauseMs, resolve)),
+      this.#ctx.signal,
+    );
   }
 
   /** Rolls the session back to the start of the unit, so that the unit runs again in a new transaction. */
   restart(error: unknown, sink: ResultSink): void {
     const ctx = this.#ctx;
     if (isSerializationFailure(error)) recordConflict(ctx, 'retries', error);
-    this.#retries++;
     ctx.shared.env.counters.txnRetries++;
     sink.discardResults();
     const failed = ctx.block;
