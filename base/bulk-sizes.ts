@@ -33,6 +33,8 @@ export interface BulkSizes {
   readonly deadKeysMax: number;
   /** An index on a table with more rows than this is built online, without blocking writers. */
   readonly indexRowsMin: number;
+  /** A schema change that rewrites, indexes or copies more rows than this runs online, in many transactions. */
+  readonly onlineRowsMin: number;
   /**
    * The external sort of index entries: maximum size of a run, size of a block, and number of entries in an output
    * batch.
@@ -63,6 +65,7 @@ export const bulkSizes: BulkSizes = {
   deadRunKeys: 16,
   deadKeysMax: 8192,
   indexRowsMin: 5000,
+  onlineRowsMin: 5000,
   // Offsets within a run must fit in 32 bits.
   sortRunBytesMax: 1 << 30,
   sortBlockBytes: 16 << 10,

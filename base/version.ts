@@ -32,4 +32,6 @@ export const SINCE = {
   optimisticLocks: 5,
   /** An older node expects pings, reports and closed timestamps directly from every peer. */
   gossip: 5,
+  /** An older node would stream a copied table as truncated, and would take its load record for that of a restore. */
+  onlineCopies: 5,
 } as const;

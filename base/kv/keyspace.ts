@@ -39,6 +39,13 @@ export function encodeId(id: number): string {
   return String.fromCharCode(text.length) + text;
 }
 
+export const AUTO_SPLIT_MARK = Uint8Array.of(1);
+
+/** Returns the key of the marker row that exists if the range may be merged into its left neighbor. */
+export function autoSplitMarkerKey(range: number): Key {
+  return `${SYSTEM_SPAN.start}automatic/${encodeId(range)}` as Key;
+}
+
 export function tablePrefix(tableId: number): Key {
   return tableSpan(tableId).start;
 }

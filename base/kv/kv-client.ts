@@ -501,7 +501,9 @@ export interface SessionTxn extends KvTxn {
    */
   view(): MaybePromise<KvReads>;
   /** With `isBulk`, the rows stay packed and are stored as an extent even if the transaction is still small. */
-  putPacked(part: PackedPart, table: TableFence, isBulk?: boolean): MaybePromise<void>;
+  putPacked(part: PackedPart, table: TableFence | undefined, isBulk?: boolean): MaybePromise<void>;
+  /** Adds a span to the read set without reading it. The transaction must have its snapshot. */
+  dependOn(span: Span): void;
   /**
    * Buffers packed rows like `putPacked`, in a transaction begun with `asOf`. The parts must be non-empty and in key
    * order.

@@ -53,6 +53,7 @@ export const RULES = [
   'RANGE-7',
   'RANGE-8',
   'RANGE-8 move',
+  'SCHEMA-1',
   'SUB-1',
   'TXN-1',
   'TXN-2',

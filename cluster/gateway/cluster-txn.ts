@@ -230,7 +230,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, LockingTxn {
     this.#checkSize(k, value === null ? 'delete' : 'put');
   }
 
-  putPacked(part: PackedPart, table: TableFence, isBulk = false): MaybePromise<void> {
+  putPacked(part: PackedPart, table: TableFence | undefined, isBulk = false): MaybePromise<void> {
     return thenMaybe(this.flush(table), () => {
       this.#beforeWrite(table);
       this.writes.setAll(part, isBulk || this.writes.isLarge);
@@ -365,6 +365,10 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, LockingTxn {
 
   get readCount(): number {
     return this.reads.count;
+  }
+
+  dependOn(span: Span): void {
+    this.reads.addSpan(span);
   }
 
   forgetReads({ readCount }: Pick<KvMark, 'readCount'>, within?: Span): void {

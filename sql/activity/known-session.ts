@@ -1,6 +1,7 @@
 /** What a session shows of itself to other sessions, on this node and on others. */
 import type { Timestamp } from '../../base/timestamp.ts';
 import type { TableUse } from '../../base/kv/lock-queue.ts';
+import type { CopyProgress } from '../exec/online/copy-ports.ts';
 
 /** The TLS details that `pg_stat_ssl` shows. */
 export interface SessionEncryption {
@@ -39,18 +40,20 @@ export interface SessionActivity {
   readonly queryMs: number;
   readonly transactionMs: number | undefined;
   readonly transaction: ReportedTransaction | undefined;
-  readonly indexBuild: IndexProgress | undefined;
+  /** The progress of any online schema change. Release 4 sends it under this name. */
+  readonly indexBuild: SchemaProgress | undefined;
   readonly isReplication?: boolean | undefined;
   /** The snapshot that CREATE_REPLICATION_SLOT has exported. */
   readonly slotSnapshot?: ExportedSnapshot | undefined;
 }
 
-/** Progress of a CREATE INDEX that runs concurrently with writers. */
-export interface IndexProgress {
+/** Progress of a schema change that runs concurrently with writers. */
+export interface SchemaProgress extends Partial<CopyProgress> {
   readonly tableId: number;
   readonly indexOid: number;
-  /** Number of table rows scanned so far. */
   readonly rowCount: number;
+  /** The command tag. The backfill of one index has neither this nor the other optional fields. */
+  readonly command?: string;
 }
 
 export interface ReportedTransaction {

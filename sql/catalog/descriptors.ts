@@ -290,7 +290,13 @@ export interface TableDescriptor extends Owned, NamesRelations, ExtensionMember 
   /** Partitioning and inheritance. Absent if the table is not partitioned and has no parents or children. */
   readonly family?: Inheritance | undefined;
   readonly nextColumnId: number;
+  /** An online schema change raises this without a new version, so a cached descriptor may have a lower value. */
   readonly nextIndexId: number;
+  /**
+   * Set by the commit that publishes an online rewrite: the rows of `primary` were written before that commit. A
+   * `TableBuilder` drops it, so the version that next replaces `primary` does not have it.
+   */
+  readonly hasCopiedRows?: true | undefined;
   readonly traits?: TableTraits | undefined;
   /** Absent if row security is off and the table has no policies. */
   readonly rowSecurity?: RowSecurity | undefined;
@@ -547,4 +553,14 @@ export type Ownable = Exclude<Descriptor, RolesDescriptor | OverloadsDescriptor>
 
 export function isOwnable(descriptor: Descriptor): descriptor is Ownable {
   return descriptor.kind !== 'roles' && descriptor.kind !== 'overloads';
+}
+
+/** Whether the commit that replaced `before` with `after` has published an online rewrite. */
+export function isRewrittenOnline(before: TableDescriptor, after: TableDescriptor): boolean {
+  return after.hasCopiedRows === true && after.primary.id !== before.primary.id;
+}
+
+/** Whether the commit that replaced `before` with `after` has left the table only with the rows that it wrote. */
+export function isTruncated(before: TableDescriptor | undefined, after: TableDescriptor): boolean {
+  return after.hasCopiedRows !== true && after.primary.id !== before?.primary.id;
 }

@@ -128,9 +128,11 @@ export class SchemaEditor extends SchemaNames implements ObjectSource {
    * temporary id. A table with a `group` gets an id next to the other tables of that partition group.
    */
   *newObjectId(schema?: string, group?: GroupNames): Steps<number> {
-    const { catalog, objectIds } = this.ports;
+    const { catalog, objectIds, repeatedIds } = this.ports;
     if (schema === TEMPORARY_SCHEMA) return catalog.newTemporaryId();
-    const id = yield* wait(group === undefined ? objectIds.next() : objectIds.nextInGroup(group));
+    const allocate = (): Promise<number> =>
+      group === undefined ? objectIds.next() : objectIds.nextInGroup(group);
+    const id = yield* wait(repeatedIds?.objectId(group?.name, allocate) ?? allocate());
     catalog.noteNewId(id);
     return id;
   }
@@ -222,7 +224,8 @@ export class SchemaEditor extends SchemaNames implements ObjectSource {
   }
 
   newStateId(): string {
-    return this.ports.uniqueInt().toString(16);
+    const allocate = (): string => this.ports.uniqueInt().toString(16);
+    return this.ports.repeatedIds?.stateId(allocate) ?? allocate();
   }
 }
 

@@ -17,6 +17,7 @@ import type { ResetVariable, SetVariable } from '../parser/ast/ast-statement.ts'
 import type { SchemaExpressions } from '../plan/schema-expressions.ts';
 import type { ObjectIds } from './object-ids.ts';
 import type { IndexBuild } from '../exec/indexes/index-filler.ts';
+import type { RepeatedIds } from './repeated-ids.ts';
 import type { SchemaEditor } from './schema-editor.ts';
 
 /** The role whose privileges apply to a statement. */
@@ -53,6 +54,8 @@ export interface SchemaPorts {
   readonly runCoordScript?: (editor: SchemaEditor) => Steps<void>;
   readonly expressions: SchemaExpressions;
   readonly objectIds: ObjectIds;
+  /** Set if the statement runs several times, and must give its new objects the same ids each time. */
+  readonly repeatedIds?: RepeatedIds | undefined;
   /** Returns whether a partitioned table may start to version its definition. An older node would not maintain that. */
   readonly versionsDefinitions?: () => boolean;
   /** Set while an extension's script runs. The objects that the script creates become members of the extension. */

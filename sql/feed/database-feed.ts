@@ -23,7 +23,7 @@ import {
   TS_ZERO,
   type Timestamp,
 } from '../../base/timestamp.ts';
-import type { TableDescriptor } from '../catalog/descriptors.ts';
+import { isTruncated, type TableDescriptor } from '../catalog/descriptors.ts';
 import { DatabaseKeys, idOfDescriptorKey } from '../catalog/store/catalog-keys.ts';
 import { readNoLaterThan } from './feed-snapshots.ts';
 import {
@@ -221,8 +221,8 @@ export class DatabaseFeed<Route> {
     this.#replaced = new Map(olds.flatMap((old) => (old?.kind === 'table' ? [[old.id, old]] : [])));
     const needed = tables.spansOf(tables.apply(writes));
     this.#catalogTs = ts;
-    const truncated = [...this.#replaced.values()].filter(
-      ({ id, primary }) => (tables.get(id)?.table.primary.id ?? primary.id) !== primary.id,
+    const truncated = [...this.#replaced.values()].filter((old) =>
+      isTruncated(old, tables.get(old.id)?.table ?? old),
     );
     if (ts > this.#resolved) for (const { id } of truncated) this.#order.push(truncateOf(id, ts));
     if (needed.every(({ start }) => this.#spans.some((span) => spanContains(span, start)))) return;

@@ -6,6 +6,7 @@
  * - Only the primary index of the descriptor counts. A new primary index, as after TRUNCATE or a new primary key, is a
  *   truncate followed by inserts of its rows. A rewrite in place is an update of each row.
  * - A schema change that writes no rows is not a change. Neither is DROP TABLE, after which the table is silent.
+ * - An online rewrite is not a change either, because no descriptor has the new primary index while it is filled.
  *
  * The feed checks no privileges, and does not expand a partitioned table into its partitions.
  */
@@ -17,7 +18,7 @@ import type { FeedBatch, FeedChange, FeedOptions, KvFeed } from '../../base/kv/k
 import type { ScratchFiles } from '../../base/scratch.ts';
 import { pointSpan, type Key } from '../../base/span.ts';
 import { maxTimestamp, minTimestamp, TS_MAX, type Timestamp } from '../../base/timestamp.ts';
-import type { TableDescriptor } from '../catalog/descriptors.ts';
+import { isTruncated, type TableDescriptor } from '../catalog/descriptors.ts';
 import { DatabaseKeys, idOfDescriptorKey } from '../catalog/store/catalog-keys.ts';
 import { decodeDescriptor } from '../catalog/store/descriptor-codec.ts';
 import { SqlError } from '../errors/sql-error.ts';
@@ -161,7 +162,7 @@ export class RowFeed {
     const before = history.before(ts);
     const after = value && requireTable(id, value);
     history.add(ts, after);
-    if (after !== undefined && after.primary.id !== before?.primary.id && ts > this.#resolved) {
+    if (after !== undefined && isTruncated(before, after) && ts > this.#resolved) {
       this.#order.push(truncateOf(id, ts));
     }
   }

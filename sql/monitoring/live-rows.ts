@@ -50,6 +50,7 @@ import { INT8, OID } from '../types/sql-type.ts';
 import { requireExecutePrivilege } from '../session/statements/privilege-checks.ts';
 import { catalogProblemRows } from './catalog-check.ts';
 import { indexSuggestionRows } from './index-suggestion-rows.ts';
+import { progressRows } from './progress-rows.ts';
 import { isSlotLock } from '../catalog/replication/slot-lock.ts';
 import type { SessionEncryption } from '../activity/known-session.ts';
 import type { ServerRows } from '../session/node/features.ts';
@@ -138,38 +139,6 @@ async function activityRows(
         state_change: micros(queryMs),
       };
     });
-}
-
-/**
- * Returns the progress of index builds, in the numbered columns that PostgreSQL's view reads: `param7` is the index and
- * `param10` is the phase.
- */
-async function progressRows(
-  ctx: PrivilegeContext & SessionWith<'shared.kv' | 'shared.sessions'>,
-): Promise<Iterable<SystemRow>> {
-  const isSeen = canSeeSessionsOf(ctx);
-  const nodes = await allNodes(ctx.shared);
-  return nodes
-    .flatMap((node) => node.sessions)
-    .flatMap(
-      ({ pid, role, indexBuild, database: datid = FIRST_DATABASE }): readonly SystemRow[] => {
-        if (indexBuild === undefined) return [];
-        if (!isSeen(role)) return [{ pid, datid }];
-        const { tableId, indexOid, rowCount } = indexBuild;
-        const [command, phase] = [1n, 2n];
-        return [
-          {
-            pid,
-            datid,
-            relid: tableId,
-            param1: command,
-            param7: BigInt(indexOid),
-            param10: phase,
-            param13: BigInt(rowCount),
-          },
-        ];
-      },
-    );
 }
 
 /**
@@ -308,7 +277,7 @@ export const LIVE_ROWS: Readonly<Record<string, ServerRows>> = {
   pg_stat_get_conflicts: (ctx) => conflictStatsRows(ctx, canSeeSessionsOf(ctx)),
   pg_stat_get_database_sizes: databaseSizeRows,
   pg_stat_get_index_suggestions: (ctx) => indexSuggestionRows(ctx, canSeeSessionsOf(ctx)),
-  pg_stat_get_progress_info: progressRows,
+  pg_stat_get_progress_info: (ctx, [view]) => progressRows(ctx, view, canSeeSessionsOf(ctx)),
   pg_stat_get_queries: (ctx) => queryRows(ctx, canSeeSessionsOf(ctx)),
   pg_stat_get_query_nodes: queryNodeRows,
   pg_stat_get_scans: scanRows,

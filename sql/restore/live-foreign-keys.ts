@@ -9,7 +9,7 @@ import type { SchemaEditor } from '../ddl/schema-editor.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import { checkTypes, updateReferencedTables } from '../objects/table/constraints/foreign-keys.ts';
-import { LOADING_VERSION } from '../objects/table/indexes/unpublished-tables.ts';
+import { LOADING_VERSION } from '../objects/table/indexes/load-records.ts';
 import { tableWithId } from '../objects/table/partitions/inheritance-links.ts';
 import { fullName } from '../parser/names/relation-names.ts';
 import type { BackupDatabase } from './backup-catalog.ts';
@@ -74,7 +74,7 @@ export class LiveForeignKeys {
         ? yield* readTree(referenced, (id) => editor.descriptor(id))
         : undefined;
       try {
-        yield* editor.ports.rows.verifyForeignKey(loaded, key, referenced, tree);
+        yield* editor.ports.rows.verifyForeignKey({ table: loaded, key, referenced, tree });
       } catch (error) {
         if (!(error instanceof SqlError) || error.sqlState !== SQLSTATE.FOREIGN_KEY_VIOLATION)
           throw error;

@@ -1,13 +1,12 @@
 /**
  * Runs a restore in three steps: it checks the statement against the live catalog, loads the rows under ids that no
  * descriptor has yet, and publishes all descriptors in one transaction. If any step fails, the loaded rows are
- * discarded (unpublished-tables.ts).
+ * discarded (load-records.ts).
  */
 import { must } from '../../base/assert.ts';
 import { CLOCK_AHEAD_MAX_MS } from '../../base/kv/backups.ts';
 import type { KvClient } from '../../base/kv/kv-client.ts';
 import { ignoreKvError } from '../../base/kv/kv-errors.ts';
-import type { Key } from '../../base/span.ts';
 import { type Steps, wait } from '../../base/steps.ts';
 import { type Timestamp, TICKS_PER_MS, addMs } from '../../base/timestamp.ts';
 import { databasesOf } from '../catalog/roles/databases.ts';
@@ -23,8 +22,8 @@ import {
   beginLoad,
   discardLoad,
   endLoad,
-  loadLock,
-} from '../objects/table/indexes/unpublished-tables.ts';
+  keepLoadLocked,
+} from '../objects/table/indexes/load-records.ts';
 import type { RestoreTarget } from '../parser/ast/ast-restore.ts';
 import { type BackupSource, publishedBytes, readCluster, readDatabases } from './backup-catalog.ts';
 import { storedFormOf } from './converted-values.ts';
@@ -38,8 +37,6 @@ import { type Loaded, loadRows, loadWasDiscarded } from './row-loader.ts';
 
 /** Hidden row ids can run ahead of the clock from which they are derived. */
 const CLOCK_MARGIN_MS = 1000;
-/** The interval at which the load's lock is renewed, in case it was lost in a leader failure. */
-const RENEW_MS = 2000;
 
 export interface RestorePorts extends BackupSource, SweeperEnv {
   readonly kv: KvClient;
@@ -88,7 +85,7 @@ export function* restoreFrom(ports: RestorePorts, request: RestoreRequest): Step
     indexesOf(after).map(({ id }) => ({ tableId: after.id, indexId: id })),
   );
   const key = loadKey(indexes[0]?.tableId ?? (yield* wait(ports.objectIds.next())));
-  const release = keepLocked(ports, key);
+  const release = keepLoadLocked(kv, ports.scheduler, key);
   try {
     yield* wait(beginLoad(kv, ports.signal, key, indexes));
     const loaded = yield* loadRows({ ...ports, ids }, tables);
@@ -160,23 +157,4 @@ function clockTargetOf(now: Timestamp, endTs: Timestamp): Timestamp | undefined 
       hint: 'A backup may be at most one hour ahead. Correct the clocks of the nodes, or choose an earlier backup with AS OF SYSTEM TIME.',
     },
   );
-}
-
-/** Holds the lock that keeps the garbage sweeper from discarding the load. Returns a function that releases it. */
-function keepLocked({ kv, scheduler }: RestorePorts, key: Key): () => void {
-  const abort = new AbortController();
-  const lock = loadLock(kv, abort.signal, key);
-  let timer: { cancel(): void } | undefined;
-  const renew = async (): Promise<void> => {
-    // A failed renewal is repeated. At worst the sweeper discards the load, and the restore fails.
-    await lock.renew().catch(() => undefined);
-    if (abort.signal.aborted) lock.release();
-    else timer = scheduler.after(RENEW_MS, () => void renew());
-  };
-  void renew();
-  return () => {
-    timer?.cancel();
-    abort.abort();
-    lock.release();
-  };
 }

@@ -11,6 +11,7 @@ import { namedIndexes } from '../catalog/descriptors.ts';
 import { isPartitioned } from '../catalog/partitions/inheritance-tree.ts';
 import type { IdMap } from '../ddl/object-kind.ts';
 import { notSupported } from '../errors/sql-error.ts';
+import type { TableEntry } from '../exec/tables/load-batches.ts';
 import { satisfiesPartitionConstraint } from '../exec/tables/partition-routes.ts';
 import { codecOf } from '../exec/tables/table-codec.ts';
 import type { Row } from '../types/datum.ts';
@@ -20,10 +21,6 @@ import { mapOids, storesOids } from './oid-values.ts';
 import type { TableLoad } from './restore-plan.ts';
 
 /** A row or an index entry, with the table that it belongs to. */
-export interface TableEntry extends KvRow {
-  readonly tableId: number;
-}
-
 export function needsTranslation({ before, after }: TableLoad): boolean {
   return storesOids(before) || needsConversion(before, after);
 }

@@ -114,6 +114,9 @@ export class QuorateSession implements Session {
     const { block, time, query, startedMs, settings, indexBuild } = this.#ctx;
     const inBlock =
       block?.isFailed === true ? 'idle in transaction (aborted)' : 'idle in transaction';
+    const transaction = block?.seen();
+    // The transaction of an online schema change holds no locks until it publishes the change.
+    const isCopying = indexBuild !== undefined && indexBuild.phase !== 'publishing';
     return {
       query: hidePasswords(query),
       startedMs,
@@ -121,7 +124,7 @@ export class QuorateSession implements Session {
       transactionMs: block?.startMs,
       state: this.#isRunning ? 'active' : block === undefined ? 'idle' : inBlock,
       applicationName: settings.show('application_name'),
-      transaction: block?.seen(),
+      transaction: transaction && isCopying ? { ...transaction, uses: [] } : transaction,
       indexBuild,
       isReplication: this.#ctx.options.isReplication,
       slotSnapshot: this.#ctx.replication.exported(),

@@ -384,7 +384,7 @@ export class LocalTxn implements SessionTxn, LockOwner {
     return this.#kv.answer(() => this.#write(k, null, table));
   }
 
-  putPacked(part: PackedPart, table: TableFence): MaybePromise<void> {
+  putPacked(part: PackedPart, table: TableFence | undefined): MaybePromise<void> {
     return eachMaybe(unpacked(part), ({ key, value }) => this.put(key, value, table));
   }
 
@@ -459,6 +459,10 @@ export class LocalTxn implements SessionTxn, LockOwner {
 
   get readCount(): number {
     return this.#reads.length;
+  }
+
+  dependOn(span: Span): void {
+    this.#reads.push(span);
   }
 
   forgetReads({ readCount }: Pick<KvMark, 'readCount'>, within?: Span): void {

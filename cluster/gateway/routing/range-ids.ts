@@ -4,7 +4,7 @@
  * marker can be keyed by range id because a range's start key never changes.
  */
 import type { Key } from '../../../base/span.ts';
-import { SYSTEM_SPAN, encodeId } from '../../../base/kv/keyspace.ts';
+import { AUTO_SPLIT_MARK, SYSTEM_SPAN, autoSplitMarkerKey } from '../../../base/kv/keyspace.ts';
 import type { KvClient, SessionTxn } from '../../../base/kv/kv-client.ts';
 import { runTransaction } from '../../../base/kv/run-transaction.ts';
 
@@ -14,12 +14,6 @@ type Transactions = Pick<KvClient, 'begin'>;
 export const RANGE_ID_KEY = `${SYSTEM_SPAN.start}next-range` as Key;
 const TXN_BYTES = 1 << 20;
 const LOCK = { strength: 'update', wait: 'block', timeoutMs: 5000 } as const;
-const MARK = Uint8Array.of(1);
-
-/** Returns the key of the marker row that exists if the range was created by an automatic split. */
-export function autoSplitMarkerKey(range: number): Key {
-  return `${SYSTEM_SPAN.start}automatic/${encodeId(range)}` as Key;
-}
 
 export function newRangeId(
   kv: Transactions,
@@ -29,7 +23,7 @@ export function newRangeId(
     const [row] = await txn.lock([RANGE_ID_KEY], undefined, LOCK);
     const next = row?.value === undefined ? 2 : Number(Buffer.from(row.value).toString());
     await txn.put(RANGE_ID_KEY, Buffer.from(String(next + 1)), undefined);
-    if (isAutomatic) await txn.put(autoSplitMarkerKey(next), MARK, undefined);
+    if (isAutomatic) await txn.put(autoSplitMarkerKey(next), AUTO_SPLIT_MARK, undefined);
     return next;
   });
 }

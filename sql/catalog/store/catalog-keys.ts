@@ -19,7 +19,8 @@
  *   0x02 'q' <state id>                 the state of a sequence
  *   0x02 'g' <table> <index>            a dropped index whose entries are yet to be deleted (garbage-sweeper.ts)
  *   0x02 'b' <table> <index>            an index that is being backfilled (index-build.ts)
- *   0x02 'l' <table>                    tables that a restore is loading (unpublished-tables.ts)
+ *   0x02 'l' <id>                       indexes that a restore or an online schema change is loading (load-records.ts)
+ *   0x02 'L' <id>                       the last step of such a schema change
  *   0x02 'a' <table>                    the number of changed rows in the table (sql/statistics)
  *   0x02 't' <table>                    the table's automatically collected statistics
  *   0x02 'S' <subscription> ...         the state of a subscription (subscription-rows.ts)
@@ -187,8 +188,13 @@ export function buildKey(tableId: number, indexId: number): Key {
   return (ROOT + 'b' + encodeId(tableId) + encodeId(indexId)) as Key;
 }
 
-export function loadKey(firstTableId: number): Key {
-  return (ROOT + 'l' + encodeId(firstTableId)) as Key;
+/** `id` is any object id that no other load uses. */
+export function loadKey(id: number): Key {
+  return (ROOT + 'l' + encodeId(id)) as Key;
+}
+
+export function stepKeyOf(load: Key): Key {
+  return (ROOT + 'L' + load.slice(LOAD_SPAN.start.length)) as Key;
 }
 
 export function maintenanceKey(tableId: number): Key {

@@ -135,6 +135,24 @@ export const CATALOG_QUERIES: Readonly<Record<string, ViewQuery>> = {
     from: `FROM pg_catalog.pg_stat_get_activity(NULL) s
       LEFT JOIN pg_catalog.pg_database d ON s.datid = d.oid`,
   },
+  pg_stat_progress_cluster: {
+    columns: {
+      pid: 's.pid',
+      datid: 's.datid',
+      datname: 'd.datname',
+      relid: 's.relid',
+      command: `CASE s.param1 WHEN 3 THEN 'ALTER TABLE' WHEN 4 THEN 'CREATE DATABASE' END`,
+      phase: `CASE s.param2 WHEN 1 THEN 'seq scanning heap' WHEN 4 THEN 'writing new heap'
+        WHEN 5 THEN 'swapping relation files' WHEN 6 THEN 'rebuilding index' WHEN 8 THEN 'catching up' END`,
+      cluster_index_relid: 's.param3::oid',
+      heap_tuples_scanned: 's.param4',
+      heap_tuples_written: 's.param5',
+      ...counters('heap_blks_total heap_blks_scanned'),
+      index_rebuild_count: 's.param8',
+    },
+    from: `FROM pg_catalog.pg_stat_get_progress_info('CLUSTER') s
+      LEFT JOIN pg_catalog.pg_database d ON s.datid = d.oid`,
+  },
   pg_stat_progress_create_index: {
     columns: {
       pid: 's.pid',
@@ -142,13 +160,15 @@ export const CATALOG_QUERIES: Readonly<Record<string, ViewQuery>> = {
       datname: 'd.datname',
       relid: 's.relid',
       index_relid: 's.param7::oid',
-      command: `CASE s.param1 WHEN 1 THEN 'CREATE INDEX' END`,
-      phase: `CASE s.param10 WHEN 2 THEN 'building index' END`,
+      command: `CASE s.param1 WHEN 1 THEN 'CREATE INDEX' WHEN 3 THEN 'REINDEX' END`,
+      phase: `CASE s.param10 WHEN 2 THEN 'building index' WHEN 3 THEN 'waiting for writers before validation'
+        WHEN 6 THEN 'index validation: scanning table' END`,
       ...counters('lockers_total lockers_done current_locker_pid blocks_total blocks_done'),
       tuples_total: `coalesce((SELECT greatest(c.reltuples, 0)::bigint FROM pg_catalog.pg_class c
         WHERE c.oid = s.relid), 0)`,
       tuples_done: 's.param13',
-      ...counters('partitions_total partitions_done'),
+      partitions_total: 's.param14',
+      partitions_done: 's.param15',
     },
     from: `FROM pg_catalog.pg_stat_get_progress_info('CREATE INDEX') s
       LEFT JOIN pg_catalog.pg_database d ON s.datid = d.oid`,

@@ -3,7 +3,7 @@
  * changes the table's contents without writing its rows, so those rows are read and reported as inserts or deletes.
  */
 import type { Timestamp } from '../../../base/timestamp.ts';
-import type { TableDescriptor } from '../../catalog/descriptors.ts';
+import { isRewrittenOnline, type TableDescriptor } from '../../catalog/descriptors.ts';
 import { isPartitioned } from '../../catalog/partitions/inheritance-tree.ts';
 import { codecOf } from '../../exec/tables/table-codec.ts';
 import type { Row } from '../../types/datum.ts';
@@ -32,6 +32,10 @@ export async function schemaEventsOf(
   if (keyShapeOf(before.root) !== keyShapeOf(after.root))
     leading.push(tableEvent(versions, 'new key'));
   const stores = storesOf(before);
+  const isRewritten = ({ table }: TreeMember): boolean =>
+    isRewrittenOnline(table, after.members.get(table.id)?.table ?? table);
+  if (stores.some(isRewritten))
+    return { leading: [...leading, tableEvent(versions, 'overflow')], trailing };
   const emptied = stores.filter(
     ({ table }) => after.members.get(table.id)?.table.primary.id !== table.primary.id,
   );

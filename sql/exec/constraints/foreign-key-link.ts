@@ -118,7 +118,7 @@ export class ForeignKeyLink implements ScanSite {
   }
 
   /** Returns, for each key, whether the referenced table has a row with it. */
-  *haveRows(txn: KvTxn, keys: readonly Key[]): Steps<readonly boolean[]> {
+  *haveRows(txn: Pick<KvTxn, 'haveRows'>, keys: readonly Key[]): Steps<readonly boolean[]> {
     const { to: table, tree } = this;
     if (tree === undefined) return yield* wait(txn.haveRows(keys, codecOf(table).fence));
     const codecAt = codecsOf({ table, tree });

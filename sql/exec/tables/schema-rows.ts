@@ -11,6 +11,16 @@ import type {
 import type { TableStatistics } from '../../catalog/tables/statistics.ts';
 import type { Member } from '../../catalog/partitions/inheritance-tree.ts';
 
+export interface ForeignKeyCheck {
+  readonly table: TableDescriptor;
+  readonly key: ForeignKeyDescriptor;
+  readonly referenced: TableDescriptor;
+  /** The partitions of `referenced`, if it has any. */
+  readonly tree: Member | undefined;
+  /** True if the key was enforced before the statement, and the statement keeps the values of its columns. */
+  readonly isImplied?: boolean | undefined;
+}
+
 /**
  * Operations on a table's rows that a schema change needs, such as index backfills, table rewrites and constraint
  * validation.
@@ -29,6 +39,8 @@ export interface SchemaRows {
     /** False if `change` leaves every column value unchanged. */
     isConverting: boolean,
   ): Steps<void>;
+  /** Copies the rows and index entries of a table unchanged into the new table `tableId`. */
+  copyRows(table: TableDescriptor, tableId: number): Steps<void>;
   /** Fails with 23502 if the column is NULL in any row. */
   verifyNotNull(table: TableDescriptor, column: ColumnDescriptor): Steps<void>;
   verifyCheck(table: TableDescriptor, check: CheckDescriptor): Steps<void>;
@@ -39,12 +51,7 @@ export interface SchemaRows {
     verify: (value: Datum) => void,
   ): Steps<void>;
   /** Fails with 23503 if a row has no matching row in `referenced`. */
-  verifyForeignKey(
-    table: TableDescriptor,
-    key: ForeignKeyDescriptor,
-    referenced: TableDescriptor,
-    tree?: Member,
-  ): Steps<void>;
+  verifyForeignKey(check: ForeignKeyCheck): Steps<void>;
   allRowsSatisfy(table: TableDescriptor, holds: (row: readonly Datum[]) => boolean): Steps<boolean>;
   isEmpty(table: TableDescriptor): Steps<boolean>;
   /** Returns whether the table has so many rows that writers should not be blocked while it is scanned. */

@@ -1,36 +1,35 @@
 /**
  * The row-level work of a schema change, done within its transaction: filling indexes, rewriting rows and validating
  * constraints. Rows are processed one batch at a time. The total size is limited by `txn_max_bytes`, which the
- * transaction's write buffer enforces.
+ * transaction's write buffer enforces. Outside a transaction block, large tables are copied online instead
+ * (sql/exec/online).
  */
 import { must } from '../../../base/assert.ts';
 import { bulkSizes } from '../../../base/bulk-sizes.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { eachMaybe } from '../../../base/maybe-promise.ts';
 import type { PackedPart } from '../../../base/packed-rows.ts';
-import { allOf, unpacked, valuesOfPart } from '../../../base/packed-rows.ts';
+import { allOf, rowsOfPart, unpacked, valuesOfPart } from '../../../base/packed-rows.ts';
 import type { Key } from '../../../base/span.ts';
 import { prefixSpan } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
-import { ROW_END, indexPrefix, tableSpan } from '../../../base/kv/keyspace.ts';
+import { ROW_END, indexPrefix, tablePrefix } from '../../../base/kv/keyspace.ts';
 import type { KvClient, KvRow, SessionTxn, TableFence } from '../../../base/kv/kv-client.ts';
 import type {
   CheckDescriptor,
   ColumnDescriptor,
-  ForeignKeyDescriptor,
   IndexDescriptor,
   TableDescriptor,
 } from '../../catalog/descriptors.ts';
 import type { TableStatistics } from '../../catalog/tables/statistics.ts';
-import type { SchemaRows } from './schema-rows.ts';
+import type { ForeignKeyCheck, SchemaRows } from './schema-rows.ts';
 import { SqlError, uniqueViolation } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import type { ExecPorts } from '../operator.ts';
 import { EntrySorter } from '../indexes/entry-sorter.ts';
 import { evaluatingEach } from '../evaluation-wait.ts';
-import { linkOf } from '../constraints/foreign-key-link.ts';
 import { eachSortedEntries } from '../indexes/index-entries.ts';
 import { eachPart } from './packed-parts.ts';
 import { Yielder, ROWS_PER_WRITE } from '../operator.ts';
@@ -40,10 +39,8 @@ import type { ReadContext } from '../../types/format-context.ts';
 import { codecOf, IndexCodec } from './table-codec.ts';
 import { emptyRow } from './table-writer.ts';
 import { statisticsOf } from './table-sample.ts';
-import type { Member } from '../../catalog/partitions/inheritance-tree.ts';
-import { isExclusion } from '../../catalog/tables/exclusion.ts';
-import { exclusionViolation } from '../constraints/exclusion-errors.ts';
-import { exclusionOf } from '../constraints/exclusion.ts';
+import { withPrefix } from './load-batches.ts';
+import { verifyForeignKey, verifyIndex } from './table-checks.ts';
 import { isTemporary } from '../../catalog/temporary/temporary-ids.ts';
 
 export interface RewritePorts extends ExecPorts {
@@ -55,15 +52,15 @@ export interface RewritePorts extends ExecPorts {
 }
 
 export class TableRewrite implements SchemaRows {
-  readonly #ports: RewritePorts;
+  protected readonly ports: RewritePorts;
 
   constructor(ports: RewritePorts) {
-    this.#ports = ports;
+    this.ports = ports;
   }
 
   *isEmpty(table: TableDescriptor): Steps<boolean> {
     const codec = codecOf(table);
-    const cursor = this.#ports.txn.scan(codec.span, codec.fence, { limit: 1 });
+    const cursor = this.ports.txn.scan(codec.span, codec.fence, { limit: 1 });
     const rows = yield* wait(cursor.next());
     cursor.close();
     return rows === undefined;
@@ -75,7 +72,7 @@ export class TableRewrite implements SchemaRows {
    */
   *isLarge(table: TableDescriptor): Steps<boolean> {
     if (isTemporary(table)) return false;
-    const { kv, signal } = this.#ports;
+    const { kv, signal } = this.ports;
     const txn = kv.begin({ txnMaxBytes: 1, signal });
     const limit = bulkSizes.indexRowsMin + 1;
     const cursor = txn.scan(codecOf(table).span, undefined, { limit });
@@ -93,25 +90,31 @@ export class TableRewrite implements SchemaRows {
   }
 
   statistics(table: TableDescriptor): Steps<TableStatistics | undefined> {
-    return statisticsOf(this.#ports, table, isTemporary(table) ? this.#ports.txn : undefined);
+    return statisticsOf(this.ports, table, isTemporary(table) ? this.ports.txn : undefined);
   }
 
   *fillIndex(table: TableDescriptor, index: IndexDescriptor): Steps<void> {
-    const { txn } = this.#ports;
+    const { txn } = this.ports;
     const codec = codecOf(table);
     const indexCodec = new IndexCodec(table, index);
-    yield* eachSortedEntries(txn, indexCodec, this.#ports, (entries) =>
+    yield* eachSortedEntries(txn, indexCodec, this.ports, (entries) =>
       wait(txn.putPacked(allOf(entries), codec.fence)),
     );
-    if (isExclusion(index)) yield* this.#verifyExclusion(indexCodec);
-    else if (index.timing !== undefined) yield* this.#verifyDeferrable(table, indexCodec);
+    yield* verifyIndex(this.ports, txn, indexCodec);
   }
 
-  *#verifyExclusion(index: IndexCodec): Steps<void> {
-    const { txn, format } = this.#ports;
-    const found = yield* exclusionOf(index).anyConflict(txn, new Yielder(this.#ports));
-    if (found === undefined) return;
-    throw yield* exclusionViolation(txn, index, found, { format, isNew: true });
+  *copyRows(table: TableDescriptor, tableId: number): Steps<void> {
+    const { txn } = this.ports;
+    const fence = { tableId, version: table.version };
+    const [from, to] = [tablePrefix(table.id), tablePrefix(tableId)];
+    const yielder = new Yielder(this.ports);
+    for (const { id } of [table.primary, ...table.indexes]) {
+      const cursor = txn.scan(prefixSpan(indexPrefix(table.id, id)), codecOf(table).fence);
+      yield* eachPart(cursor, function* (part): Steps<void> {
+        yield* wait(txn.putPacked(allOf(withPrefix(rowsOfPart(part), from.length, to)), fence));
+        yield* yielder.after(part.to - part.from);
+      });
+    }
   }
 
   *rewrite(
@@ -120,7 +123,7 @@ export class TableRewrite implements SchemaRows {
     change: (row: readonly Datum[]) => Datum[],
     isConverting: boolean,
   ): Steps<void> {
-    const { txn } = this.#ports;
+    const { txn } = this.ports;
     const reader = codecOf(from);
     const writer = codecOf(to);
     const notNull = to.columns.flatMap((column, i) => (column.isNotNull ? [{ column, i }] : []));
@@ -192,18 +195,23 @@ export class TableRewrite implements SchemaRows {
 
   *verifyCheck(table: TableDescriptor, check: CheckDescriptor): Steps<void> {
     const codec = codecOf(table);
-    const holds = this.#ports.checkPredicate(table, check);
-
+    const verify = this.rowCheckOf(table, check);
     yield* this.#eachBatch(table, codec.fence, (rows) =>
-      evaluatingEach(rows, (row) => {
-        if (holds(codec.readRow(row))) return;
-        throw new SqlError(
-          SQLSTATE.CHECK_VIOLATION,
-          `check constraint "${check.name}" of relation "${table.name}" is violated by some row`,
-          { schema: table.schema, table: table.name, constraint: check.name },
-        );
-      }),
+      evaluatingEach(rows, (row) => verify(codec.readRow(row))),
     );
+  }
+
+  /** Returns a function that throws 23514 for a row that violates the constraint. */
+  protected rowCheckOf(table: TableDescriptor, check: CheckDescriptor): (row: Row) => void {
+    const holds = this.ports.checkPredicate(table, check);
+    return (row) => {
+      if (holds(row)) return;
+      throw new SqlError(
+        SQLSTATE.CHECK_VIOLATION,
+        `check constraint "${check.name}" of relation "${table.name}" is violated by some row`,
+        { schema: table.schema, table: table.name, constraint: check.name },
+      );
+    };
   }
 
   *allRowsSatisfy(table: TableDescriptor, holds: (row: Row) => boolean): Steps<boolean> {
@@ -215,68 +223,15 @@ export class TableRewrite implements SchemaRows {
     return found.holds;
   }
 
-  /**
-   * Checks a new foreign key against all existing rows. No other transaction can write to either table until this one
-   * ends, so the referenced rows are dropped from the read set. Rows of referenced partitions and leases stay in it,
-   * because this transaction may not have locked their tables yet.
-   */
-  *verifyForeignKey(
-    table: TableDescriptor,
-    key: ForeignKeyDescriptor,
-    referenced: TableDescriptor,
-    tree?: Member,
-  ): Steps<void> {
-    const { txn, format } = this.#ports;
-    const codec = codecOf(table);
-    const link = linkOf(table, key, referenced, tree);
-    const read = codec.readerOf(link.fromOrdinals);
-    yield* this.#eachBatch(table, codec.fence, function* (rows): Steps<void> {
-      const wanted = new Map<Key, Row>();
-      for (const kvRow of rows) {
-        const row = read(kvRow);
-        const to = link.referenceOf(row, format);
-        if (to === 'nothing') continue;
-        if (typeof to !== 'object') throw link.notPresent(row, format);
-        wanted.set(to.key, row);
-      }
-      const { readCount } = txn;
-      const found = yield* link.haveRows(txn, [...wanted.keys()]);
-      const missing = [...wanted.values()].find((_, i) => found[i] !== true);
-      if (missing !== undefined) throw link.notPresent(missing, format);
-      if (tree === undefined && referenced.extensionOid === undefined)
-        txn.forgetReads({ readCount }, tableSpan(referenced.id));
-    });
-  }
-
-  /** Checks the new index of a deferrable unique constraint for duplicates, which are adjacent in key order. */
-  *#verifyDeferrable(table: TableDescriptor, index: IndexCodec): Steps<void> {
-    const codec = codecOf(table);
-    const { txn, format } = this.#ports;
-    const cursor = txn.scan(prefixSpan(index.prefix), codec.fence);
-    const yielder = new Yielder(this.#ports);
-    let last: string | undefined;
-    for (let entries = yield* wait(cursor.next()); entries; entries = yield* wait(cursor.next())) {
-      for (const entry of entries) {
-        const pieces = IndexCodec.primaryPieces(entry);
-        const key = entry.key.slice(0, -(pieces.length + ROW_END.length));
-        const isSame = key === last;
-        last = key;
-        if (!isSame) continue;
-        const rowKey = codec.keyOfPieces(pieces);
-        const value = yield* wait(txn.get(rowKey, codec.fence));
-        const row = value === undefined ? [] : codec.readRow({ key: rowKey, value });
-        if (index.mayRepeat(row)) continue;
-        throw uniqueIndexBuildFailure(table, index.index, row, format);
-      }
-      yield* yielder.after(entries.length);
-    }
+  verifyForeignKey(check: ForeignKeyCheck): Steps<void> {
+    return verifyForeignKey(this.ports, this.ports.txn, check);
   }
 
   *#count(table: TableDescriptor, prefix: Key): Steps<number> {
     let count = 0;
     const codec = codecOf(table);
-    const cursor = this.#ports.txn.scan(prefixSpan(prefix), codec.fence);
-    const yielder = new Yielder(this.#ports);
+    const cursor = this.ports.txn.scan(prefixSpan(prefix), codec.fence);
+    const yielder = new Yielder(this.ports);
     for (let rows = yield* wait(cursor.next()); rows; rows = yield* wait(cursor.next())) {
       count += rows.length;
       yield* yielder.after(rows.length);
@@ -295,9 +250,9 @@ export class TableRewrite implements SchemaRows {
   ): Steps<SqlError> {
     const reader = codecOf(from);
     const writer = codecOf(to);
-    const { txn, format } = this.#ports;
-    const sorter = new EntrySorter(writer.prefix, this.#ports);
-    const yielder = new Yielder(this.#ports);
+    const { txn, format } = this.ports;
+    const sorter = new EntrySorter(writer.prefix, this.ports);
+    const yielder = new Yielder(this.ports);
     try {
       yield* this.#eachBatch(from, writer.fence, function* (rows): Steps<void> {
         yield* evaluatingEach(rows, (row) =>
@@ -335,8 +290,8 @@ export class TableRewrite implements SchemaRows {
     visit: (part: PackedPart) => Steps<void>,
   ): Steps<void> {
     const span = prefixSpan(indexPrefix(table.id, table.primary.id));
-    const cursor = this.#ports.txn.scan(span, fence);
-    const yielder = new Yielder(this.#ports, ROWS_PER_WRITE);
+    const cursor = this.ports.txn.scan(span, fence);
+    const yielder = new Yielder(this.ports, ROWS_PER_WRITE);
     yield* eachPart(cursor, function* (part): Steps<void> {
       yield* visit(part);
       yield* yielder.after(part.to - part.from);
@@ -344,7 +299,7 @@ export class TableRewrite implements SchemaRows {
   }
 }
 
-function containsNull(table: TableDescriptor, column: ColumnDescriptor): SqlError {
+export function containsNull(table: TableDescriptor, column: ColumnDescriptor): SqlError {
   return new SqlError(
     SQLSTATE.NOT_NULL_VIOLATION,
     `column "${column.name}" of relation "${table.name}" contains null values`,

@@ -156,10 +156,8 @@ function serverSet(name: string, columns: readonly string[]): SetEntry {
     resultType,
     (given, ctx) => {
       const argument = given ?? null;
-      const rows = ctx.serverRows(name, name === 'pg_stat_statements' ? [argument] : []);
-      // Progress is reported only for CREATE INDEX.
-      const isOther = name === 'pg_stat_get_progress_info' && argument !== 'CREATE INDEX';
-      if (isOther) return [];
+      const isPassed = name === 'pg_stat_statements' || name === 'pg_stat_get_progress_info';
+      const rows = ctx.serverRows(name, isPassed ? [argument] : []);
       // The argument selects one process id. NULL or -1 selects all.
       const isOfOne = name === 'pg_stat_get_activity' && argument !== null && argument !== -1;
       return isOfOne ? rows.filter((row) => row.elements[1] === argument) : rows;

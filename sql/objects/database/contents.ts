@@ -3,10 +3,7 @@
  * rows and index entries under new ids. The index entries of a dropped database are removed later
  * (see garbage-sweeper.ts).
  */
-import { indexPrefix } from '../../../base/kv/keyspace.ts';
 import type { KvTxn, NewFence } from '../../../base/kv/kv-client.ts';
-import type { Key } from '../../../base/span.ts';
-import { prefixSpan } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
 import type { CatalogPart } from '../../catalog/store/catalog-keys.ts';
@@ -41,8 +38,6 @@ import { nameEntriesOf } from '../../catalog/namespaces.ts';
 import { idMapOf } from '../remap.ts';
 import { groupOfCopy } from '../../catalog/partitions/partition-groups.ts';
 
-/** Number of rows copied between yields. */
-const ROWS_AT_ONCE = 1000;
 /**
  * The OIDs of the types whose values are object ids. Such values would be wrong in a copy, where objects have new ids.
  */
@@ -79,8 +74,7 @@ export function* copyContents(
   yield* writeDatabaseExists(txn, database, true);
   for (const descriptor of all) {
     yield* writeCopy(editor, database, remapDescriptor(kinds, descriptor, ids));
-    if (descriptor.kind !== 'table') continue;
-    for (const index of indexesOf(descriptor)) yield* copyIndex(copy, descriptor, index);
+    if (descriptor.kind === 'table') yield* copyTable(copy, descriptor);
   }
   yield* copyCatalog(copy);
   return ids;
@@ -170,33 +164,16 @@ function* storedIn({ ports }: SchemaEditor, keys: DatabaseKeys): Steps<readonly 
   return all.filter((descriptor) => descriptor.kind !== 'roles');
 }
 
-function* copyIndex(
-  { editor, ids }: Copy,
-  table: TableDescriptor,
-  index: IndexDescriptor,
-): Steps<void> {
-  const { txn, pause } = editor.ports;
-  const { id, version } = table;
-  const fence = { tableId: ids(id), version };
-  if (index.isBuilding === true) {
+function* copyTable({ editor, ids }: Copy, table: TableDescriptor): Steps<void> {
+  const { txn, rows } = editor.ports;
+  const tableId = ids(table.id);
+  for (const { id: indexId } of table.indexes.filter(({ isBuilding }) => isBuilding)) {
     // The copy of an unfinished index is never filled. The build record makes the garbage sweeper drop it as abandoned.
-    const build = encodeGarbage({ tableId: fence.tableId, indexId: index.id });
-    yield* wait(txn.put(buildKey(fence.tableId, index.id), build, undefined));
+    const build = encodeGarbage({ tableId, indexId });
+    yield* wait(txn.put(buildKey(tableId, indexId), build, undefined));
   }
-  const [before, after] = [indexPrefix(id, index.id), indexPrefix(fence.tableId, index.id)];
-  const cursor = txn.scan(prefixSpan(before), { tableId: id, version });
-  try {
-    let count = 0;
-    for (let rows = yield* wait(cursor.next()); rows; rows = yield* wait(cursor.next())) {
-      if (count === 0) rejectObjectIdColumns(table);
-      for (const { key, value } of rows) {
-        yield* wait(txn.put((after + key.slice(before.length)) as Key, value, fence));
-        if (++count % ROWS_AT_ONCE === 0) yield* wait(pause());
-      }
-    }
-  } finally {
-    cursor.close();
-  }
+  yield* rejectObjectIdColumns(editor, table);
+  yield* rows.copyRows(table, tableId);
 }
 
 function containsObjectIds({ oid, element, fields = [] }: SqlType): boolean {
@@ -204,9 +181,10 @@ function containsObjectIds({ oid, element, fields = [] }: SqlType): boolean {
   return OBJECT_ID_TYPES.has(oid) || parts.some(containsObjectIds);
 }
 
-function rejectObjectIdColumns({ schema, name, columns }: TableDescriptor): void {
+function* rejectObjectIdColumns({ ports }: SchemaEditor, table: TableDescriptor): Steps<void> {
+  const { schema, name, columns } = table;
   const column = columns.find(({ type }) => containsObjectIds(type));
-  if (column === undefined) return;
+  if (column === undefined || (yield* ports.rows.isEmpty(table))) return;
   throw notSupported(
     `cannot copy the rows of table "${schema}.${name}" because column "${column.name}" contains OIDs`,
     'Objects get different OIDs in the new database. Store their names as text, or empty the table.',

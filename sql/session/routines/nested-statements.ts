@@ -83,6 +83,7 @@ function* attempt(
 ): Steps<NestedRows> {
   const plan = known ?? (yield* statement.plan(true));
   checkReadOnly(ctx, plan);
+  if (ctx.block !== undefined && plan.tables.length > 0) ctx.block.routineAccessCount++;
   ctx.block?.drawOrder.noteUses(plan.columnUses);
   // A query whose command is a function's name changes data only through that function.
   const isChange = !plan.isReadOnly && !plan.command.endsWith('()');
@@ -212,12 +213,13 @@ class StreamedRows implements NestedRows {
 
 /** Runs a utility statement, that is, one without a query plan. */
 export function* runUtility(
-  ctx: Pick<SessionContext, 'sequences' | 'settings' | 'sink'>,
+  ctx: Pick<SessionContext, 'block' | 'sequences' | 'settings' | 'sink'>,
   runner: Pick<Runner, 'run'>,
   statement: NestedStatement<Plan>,
   { isVolatile, inserts }: Caller,
 ): Steps<NestedRows> {
   yield* inserts.write();
+  if (ctx.block !== undefined) ctx.block.routineAccessCount++;
   const { text, parsed, parameters } = statement;
   const { kind } = parsed.statement;
   const { inRoutine, isReadOnly } = statementKind(kind);

@@ -36,7 +36,7 @@ import type { SessionMemory } from './session-memory.ts';
 import type { SessionStatements } from './session-statements.ts';
 import type { CtidNumbers } from '../evaluation/ctid-numbers.ts';
 import type { BlockReplayer } from '../conflicts/block-replayer.ts';
-import type { IndexProgress } from '../../activity/known-session.ts';
+import type { SchemaProgress } from '../../activity/known-session.ts';
 import type { Meter } from '../../../base/kv/meter.ts';
 import type { Offloader } from '../../functions/eval-context.ts';
 import type { SessionRoutines, SessionTriggers } from '../routines/session-routines.ts';
@@ -61,7 +61,7 @@ export interface NewBlock {
   readonly isQuery?: boolean;
   /** The timestamp of a historical transaction (AS OF SYSTEM TIME). */
   readonly asOf?: Timestamp | undefined;
-  /** The transaction block that the new one replaces. No query may have run in it yet. */
+  /** The transaction block that the new one replaces. The client may have seen no query's result from it. */
   readonly insteadOf?: TransactionBlock;
   readonly skipsRowLocks?: boolean;
   /** See `BeginOptions.mayPresume`. */
@@ -156,8 +156,8 @@ export interface SessionContext {
     sink: Pick<ResultSink, 'notice'>,
     statements: readonly ParsedStatement[],
   ): void;
-  /** Shows an index build to other sessions. Undefined means that it has ended. */
-  reportIndexBuild(progress: IndexProgress | undefined): void;
+  /** Shows an online schema change to other sessions. Undefined means that it has ended. */
+  reportProgress(progress: SchemaProgress | undefined): void;
 
   // -- execution ----------------------------------------------------------------------------------------------
 
@@ -219,7 +219,7 @@ type Unobservable =
   | 'slice'
   | 'scratch'
   | 'measure'
-  | 'reportIndexBuild'
+  | 'reportProgress'
   | 'ctids';
 /** Services and operations that keep no state of their own that a statement could change. */
 type Stateless =

@@ -52,7 +52,7 @@ import { SessionStatements } from './session-statements.ts';
 import { SessionOffloader } from '../evaluation/session-offloader.ts';
 import { CtidNumbers } from '../evaluation/ctid-numbers.ts';
 import type { BlockReplayer } from '../conflicts/block-replayer.ts';
-import type { IndexProgress } from '../../activity/known-session.ts';
+import type { SchemaProgress } from '../../activity/known-session.ts';
 import type { Meter } from '../../../base/kv/meter.ts';
 import type {
   NestedSession,
@@ -105,7 +105,7 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
     latestScan: (...request) => this.shared.kv.latestScan(...request),
     uniqueInt: () => this.recorder.draw('row id', () => this.shared.kv.uniqueInt()),
   };
-  indexBuild: IndexProgress | undefined;
+  indexBuild: SchemaProgress | undefined;
   lastCommitTs: Timestamp | undefined;
   readonly startedMs: number;
   readonly random = new SessionRandom();
@@ -382,7 +382,7 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
     return (block.present ??= this.#newBlock(false, { isReadOnly: true }));
   }
 
-  reportIndexBuild(progress: IndexProgress | undefined): void {
+  reportProgress(progress: SchemaProgress | undefined): void {
     this.indexBuild = progress;
   }
 

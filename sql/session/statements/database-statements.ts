@@ -40,18 +40,26 @@ export function* runDatabaseStatement(
   const isOwnTransaction = statement.kind !== 'alter database';
   // In the extended protocol, the Sync that would show the statement to be alone may not have arrived yet.
   const isFirst = ctx.block === undefined && (mode.isAlone || job.portal !== undefined);
+  const isCreate = statement.kind === 'create database';
+  let unusedTemplate: number | undefined;
+  const otherSessions = function* (database: number, isForced: boolean): Steps<number> {
+    // An online copy runs the statement again. It includes the writes of sessions that have connected since.
+    if (database === unusedTemplate) return 0;
+    const count = yield* waitForOtherSessions(ctx, database, isForced);
+    if (isCreate && count === 0) unusedTemplate = database;
+    return count;
+  };
   const apply = (editor: SchemaEditor): Steps<void> => {
     if (isOwnTransaction && !isFirst) throw insideTransactionBlock(tag);
     const { txn } = must(ctx.block);
     const ports = {
-      waitForOtherSessions: (database: number, isForced: boolean) =>
-        waitForOtherSessions(ctx, database, isForced),
+      waitForOtherSessions: otherSessions,
       dropReplicationSlots: (database: number) =>
         wait(deleteSlotsOf(ctx.shared.kv, txn, { database, signal: ctx.signal })),
     };
     return changeDatabase(editor, ports, statement);
   };
-  yield* runSchemaChange(ctx, job, mode, { tag, apply });
+  yield* runSchemaChange(ctx, job, mode, { tag, apply, mayRunOnline: isCreate });
   if (isOwnTransaction) {
     // Commit immediately, regardless of what the client sends before the next Sync.
     yield* commitBlock(ctx);

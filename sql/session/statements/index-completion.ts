@@ -51,7 +51,7 @@ export function* completeIndex(ctx: SessionContext, build: NamedBuild): Steps<vo
       return hold.renew().then(ctx.pause);
     };
     const onProgress = ({ index: { oid } }: IndexCodec, rowCount: number): void => {
-      ctx.reportIndexBuild({ tableId: build.tableId, indexOid: oid ?? 0, rowCount });
+      ctx.reportProgress({ tableId: build.tableId, indexOid: oid ?? 0, rowCount });
     };
     const isFilled = yield* fillIndex({ ...execPorts(ctx), kv, format, pause, onProgress }, build);
     if (isFilled && (yield* wait(publishIndex(kv, build)))) return;
@@ -66,7 +66,7 @@ export function* completeIndex(ctx: SessionContext, build: NamedBuild): Steps<vo
     yield* wait(abandonIndex(kv, build).catch(() => false));
     throw error;
   } finally {
-    ctx.reportIndexBuild(undefined);
+    ctx.reportProgress(undefined);
     hold.release();
     // The other nodes have already been notified, so only this node's cache is stale.
     ctx.shared.catalogCache.forget(build.tableId);

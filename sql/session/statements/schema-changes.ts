@@ -1,5 +1,6 @@
 /** Runs a catalog change in a session: sets up its transaction, and restarts it when the snapshot moves. */
 import type { Steps } from '../../../base/steps.ts';
+import { SINCE } from '../../../base/version.ts';
 import { migrateCatalog } from '../../migrations/catalog-migration.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import type { NamedBuild } from '../../ddl/schema-ports.ts';
@@ -14,7 +15,8 @@ import { restarting } from '../run/statement-restart.ts';
 import type { SessionContext } from '../state/session-context.ts';
 import { requireNoTransactionBlock } from './block-checks.ts';
 import { completeIndex } from './index-completion.ts';
-import { makeEditor } from './session-editor.ts';
+import { applyAtAnySize, type Applied, type RunHooks } from './online-change.ts';
+import { makeEditor, type EditorHooks } from './session-editor.ts';
 import { updateWriteRefusals } from '../../objects/publication/write-refusals.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import { commitBlock, rollBackAndWait } from './transaction-statements.ts';
@@ -29,6 +31,11 @@ interface SchemaChange {
   readonly allowsParameters?: boolean;
   /** True if it changes no user data, so that a read-only transaction may run it. A historical one still may not. */
   readonly isAllowedReadOnly?: boolean;
+  /**
+   * True if the statement is a whole transaction, which may be committed before it returns. It then runs online if it
+   * has many rows to write.
+   */
+  readonly mayRunOnline?: boolean;
 }
 
 /** Returns the command tag. */
@@ -42,6 +49,7 @@ export function* runSchemaChange(
     isConcurrent = false,
     allowsParameters = false,
     isAllowedReadOnly = false,
+    mayRunOnline = false,
   }: SchemaChange,
 ): Steps<string> {
   if (job.parsed.parameterCount > 0 && !allowsParameters) throw noParameter(job.text, job.parsed);
@@ -54,7 +62,30 @@ export function* runSchemaChange(
       `cannot execute ${tag} in a read-only transaction`,
     );
   }
+  const run = (hooks: RunHooks): Steps<Applied> => applyChange(ctx, job, apply, hooks);
   const builds: NamedBuild[] = [];
+  const inTransaction = (rowsOf?: EditorHooks['rowsOf']): Steps<Applied> =>
+    run(() => {
+      builds.length = 0;
+      return { rowsOf, buildLater: isAlone ? (build) => builds.push(build) : undefined };
+    });
+  const { notices } = yield* mayRunOnline && ctx.shared.kv.clusterVersion() >= SINCE.onlineCopies
+    ? applyAtAnySize(ctx, { tag, run, inTransaction })
+    : inTransaction();
+  for (const notice of notices) ctx.notice(mode.sink, notice);
+  if (ctx.block?.catalog.uncommittedRoles !== undefined) ctx.settings.renewUser();
+  for (const build of builds) yield* completeIndex(ctx, build);
+  return tag;
+}
+
+/** Makes the change in the session's transaction, and restarts it when the snapshot moves. */
+function applyChange(
+  ctx: SessionContext,
+  job: Job,
+  apply: SchemaChange['apply'],
+  hooks: RunHooks,
+): Steps<Applied> {
+  const block = ctx.ensureBlock();
   let mayAdvance = block.txn.snapshotTs !== undefined;
   /** A name that does not resolve may be newer than the snapshot, so the statement restarts once at a new one. */
   const applyOrRestart = function* (editor: SchemaEditor): Steps<void> {
@@ -66,14 +97,13 @@ export function* runSchemaChange(
       throw new KvError('snapshot_moved', 'another transaction changed the schema');
     }
   };
-  const attempt = function* (): Steps<void> {
+  return restarting(ctx, function* (): Steps<Applied> {
     // Buffer notices until the attempt succeeds, so that a restart does not send them twice.
     const notices: Notice[] = [];
-    builds.length = 0;
     ctx.sequences.begin(sequenceNames(ctx));
     const editor = makeEditor(ctx, block, job, {
+      ...hooks(),
       note: (notice) => notices.push(notice),
-      buildLater: isAlone ? (build) => builds.push(build) : undefined,
     });
     if (!block.isReadOnly) yield* migrateCatalog(editor);
     yield* ctx.routines.around([], applyOrRestart(editor));
@@ -81,12 +111,8 @@ export function* runSchemaChange(
     yield* updateWriteRefusals(editor);
     // New refusals of a partitioned table are a new definition, which its partitions record.
     yield* propagateToChildren(editor);
-    for (const notice of notices) ctx.notice(mode.sink, notice);
-  };
-  yield* restarting(ctx, attempt);
-  if (block.catalog.uncommittedRoles !== undefined) ctx.settings.renewUser();
-  for (const build of builds) yield* completeIndex(ctx, build);
-  return tag;
+    return { editor, notices };
+  });
 }
 
 /** How often `runInOwnTransaction` tries a change. Failing it wastes the statement's work outside the catalog. */

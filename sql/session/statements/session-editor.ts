@@ -2,13 +2,15 @@
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
+import type { RepeatedIds } from '../../ddl/repeated-ids.ts';
 import { SchemaEditor } from '../../ddl/schema-editor.ts';
 import type { NamedBuild } from '../../ddl/schema-ports.ts';
 import type { Notice } from '../../errors/notice.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import type { ReferentialWork } from '../../exec/constraints/referential-work.ts';
 import { Yielder } from '../../exec/operator.ts';
-import { TableRewrite } from '../../exec/tables/table-rewrite.ts';
+import type { SchemaRows } from '../../exec/tables/schema-rows.ts';
+import { TableRewrite, type RewritePorts } from '../../exec/tables/table-rewrite.ts';
 import { KINDS } from '../../objects/all-kinds.ts';
 import { parseTimestamptz } from '../../types/datetime/temporal-parse.ts';
 import { SessionEvalContext } from '../evaluation/session-eval-context.ts';
@@ -24,16 +26,19 @@ import { SINCE } from '../../../base/version.ts';
 /** Work on one object of the catalog counts as this many rows, so that the clock is read after every few objects. */
 export const ROWS_PER_OBJECT = 64;
 
-interface EditorHooks {
+export interface EditorHooks {
   readonly note: (notice: Notice) => void;
   readonly buildLater: ((build: NamedBuild) => void) | undefined;
+  /** Replaces the `TableRewrite` that does all work on rows within the transaction. */
+  readonly rowsOf?: ((ports: RewritePorts) => SchemaRows) | undefined;
+  readonly repeatedIds?: RepeatedIds | undefined;
 }
 
 export function makeEditor(
   ctx: SessionContext,
   block: TransactionBlock,
   job: Pick<Job, 'text'>,
-  { note, buildLater }: EditorHooks,
+  { note, buildLater, repeatedIds, rowsOf = (ports) => new TableRewrite(ports) }: EditorHooks,
 ): SchemaEditor {
   const { planner, kv } = ctx.shared;
   block.useTemporary(ctx.temporary);
@@ -74,7 +79,7 @@ export function makeEditor(
       wait(ctx.allocatorOf(descriptor).setValue({ descriptor, isOwn: true }, last, isCalled)),
     copySequenceState: (row) => wait(ctx.shared.sequences.copyOf(row)),
     lock: schemaLockOptions(ctx),
-    rows: new TableRewrite({
+    rows: rowsOf({
       ...execPorts(ctx),
       kv,
       txn,
@@ -83,6 +88,7 @@ export function makeEditor(
     }),
     expressions: planner.schemaExpressions(job.text, evalContext),
     objectIds: ctx.shared.objectIds,
+    repeatedIds,
     versionsDefinitions: () =>
       kv.clusterVersion() >= SINCE.partitionFences && kv.shortcuts['partition-fences'],
     unsettled: new Map(),

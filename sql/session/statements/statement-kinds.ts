@@ -114,6 +114,9 @@ function define<S>(declared: Behavior<S> & Partial<StatementTraits>): StatementK
   return { ...DEFAULT_TRAITS, ...declared };
 }
 
+/** The DDL statements that may rewrite or index existing rows. A DROP does so if it cascades to a primary key. */
+const WRITING_ROWS: ReadonlySet<Kind> = new Set(['alter table', 'create index', 'reindex', 'drop']);
+
 /** Defines a DDL statement. Its command tag defaults to its kind in upper case. */
 function ddl<S extends Statement>(
   apply: (editor: SchemaEditor, statement: S) => Steps<void>,
@@ -126,6 +129,7 @@ function ddl<S extends Statement>(
         tag: tagOf(statement).toUpperCase(),
         isConcurrent: 'concurrently' in statement && statement.concurrently,
         apply: (editor) => apply(editor, statement),
+        mayRunOnline: WRITING_ROWS.has(statement.kind) && ctx.block === undefined && mode.isAlone,
       }),
   });
 }

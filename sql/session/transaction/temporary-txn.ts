@@ -170,7 +170,7 @@ export class TemporaryTxn implements SessionTxn {
     return undefined;
   }
 
-  putPacked(part: PackedPart, table: TableFence): MaybePromise<void> {
+  putPacked(part: PackedPart, table: Fence): MaybePromise<void> {
     if (!isTemporaryTable(table)) return this.#txn.putPacked(part, table);
     for (const { key, value } of unpacked(part)) this.#write(key, value);
     return undefined;
@@ -319,6 +319,10 @@ export class TemporaryTxn implements SessionTxn {
 
   whenUnlocked(): MaybePromise<void> {
     return this.#txn.whenUnlocked();
+  }
+
+  dependOn(span: Span): void {
+    this.#txn.dependOn(span);
   }
 
   forgetReads(mark: Pick<KvMark, 'readCount'>, within?: Span): void {

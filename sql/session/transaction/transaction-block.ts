@@ -60,6 +60,8 @@ export class TransactionBlock {
   readonly drawOrder: DrawOrder;
   /** True if the block has acquired an advisory lock since it last tried to advance its snapshot. */
   hasNewAdvisoryLock = false;
+  /** The number of statements of routines that have used a table, or were neither queries nor row changes. */
+  routineAccessCount = 0;
   /** The timestamp of a historical read (AS OF SYSTEM TIME). Undefined if the block reads current data. */
   readonly asOf: Timestamp | undefined;
   /** Do not keep this reference beyond one statement, because `useTemporary` replaces it. */

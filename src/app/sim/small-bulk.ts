@@ -27,6 +27,7 @@ export function drawSmallBulk(random: Random, seed: number): SmallBulk {
     deadRunKeys: 2,
     deadKeysMax: 50,
     indexRowsMin: 20,
+    onlineRowsMin: bulkSizes.onlineRowsMin,
     sortRunBytesMax: around(4000),
     sortBlockBytes: around(100),
     sortedRows: around(10),

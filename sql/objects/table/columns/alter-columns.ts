@@ -18,7 +18,7 @@ import { SQLSTATE } from '../../../errors/sqlstate.ts';
 import { evaluating } from '../../../exec/evaluation-wait.ts';
 import { parseExpression } from '../../../parser/parse.ts';
 import type { SqlType } from '../../../types/sql-type.ts';
-import { sameType } from '../../../types/sql-type.ts';
+import { isIntegerType, sameType } from '../../../types/sql-type.ts';
 import { displayName } from '../../../types/type-registry.ts';
 import { hasDomains } from '../../../types/user-types.ts';
 import type { Action, Alteration } from '../alteration.ts';
@@ -193,8 +193,10 @@ export function* setType(alteration: Alteration, action: Action<'set type'>): St
   builder.replaceInIndexes(column, id);
   builder.replaceInGroups(column.id, id);
   const references = yield* replaceInForeignKeys(editor, builder, column.id, id);
+  // A cast between integer types keeps the value, or fails.
+  const isImplied = action.using === undefined && [column.type, type].every(isIntegerType);
   for (const reference of references) {
-    if (reference.key.isNotValidated !== true) verifyLater(alteration, reference);
+    if (reference.key.isNotValidated !== true) verifyLater(alteration, { ...reference, isImplied });
   }
   for (const sequence of yield* sequencesOf(editor, [column])) {
     yield* changeSequence(editor, sequence, { ownedBy: { tableId: before.id, columnId: id } });

@@ -252,13 +252,18 @@ function noteReferrer(builder: TableBuilder, referrer: Referrer, isOne: boolean)
 export interface Reference {
   readonly from: TableDescriptor;
   readonly key: ForeignKeyDescriptor;
+  /** See `ForeignKeyCheck`. */
+  readonly isImplied?: boolean | undefined;
 }
 
 /**
  * Validates a foreign key against the current versions of both tables. Throws 23503 for a row without a referenced row.
  * A partitioned table is skipped, because each partition validates its own copy of the key.
  */
-export function* verifyReference(editor: SchemaEditor, { from, key }: Reference): Steps<void> {
+export function* verifyReference(
+  editor: SchemaEditor,
+  { from, key, isImplied }: Reference,
+): Steps<void> {
   const { catalog, rows } = editor.ports;
   const table = yield* catalog.descriptorInTxn(from.id);
   const referenced = yield* catalog.descriptorInTxn(key.referencedTableId);
@@ -266,7 +271,7 @@ export function* verifyReference(editor: SchemaEditor, { from, key }: Reference)
   const tree = isPartitioned(referenced)
     ? yield* readTree(referenced, (id) => catalog.descriptorInTxn(id))
     : undefined;
-  yield* rows.verifyForeignKey(table, key, referenced, tree);
+  yield* rows.verifyForeignKey({ table, key, referenced, tree, isImplied });
 }
 
 export function* referencesToAncestors(

@@ -9,7 +9,8 @@
  *
  * The sweeper also drops indexes whose gateway failed during the backfill (see index-build.ts). An index counts as
  * abandoned if it is unfinished in two consecutive sweeps and its build key is not locked. The same
- * rule applies to the tables of a failed restore (unpublished-tables.ts). Its timer also drives `sweepSlots`.
+ * rule applies to what a restore or an online schema change has loaded (load-records.ts). Its timer also drives
+ * `sweepSlots`.
  */
 import { must } from '../../../../base/assert.ts';
 import type { NodeId } from '../../../../base/ids.ts';
@@ -25,7 +26,7 @@ import { GARBAGE_SPAN, buildKey } from '../../../catalog/store/catalog-keys.ts';
 import { decodeGarbage } from '../../../catalog/store/descriptor-codec.ts';
 import type { IndexBuild } from '../../../exec/indexes/index-filler.ts';
 import { dropIfAbandoned, buildsIn } from './index-build.ts';
-import { discardIfAbandoned, loadsIn } from './unpublished-tables.ts';
+import { discardIfAbandoned, loadsIn } from './load-records.ts';
 import { sweepSlots } from '../../../catalog/replication/slot-cleanup.ts';
 
 export interface SweeperEnv {

@@ -224,6 +224,7 @@ function editorOf(
     rows: {
       fillIndex: none,
       rewrite: none,
+      copyRows: none,
       verifyNotNull: none,
       verifyCheck: none,
       verifyColumn: none,

@@ -1,0 +1,48 @@
+/**
+ * Gives each run of one statement the same new ids, in the same order. An online schema change copies rows under the
+ * ids of its first run, and commits a later run.
+ */
+
+export class RepeatedIds {
+  /** The object ids by partition group. */
+  readonly #objects = new Map<string | undefined, Repeated<number>>();
+  readonly #states = new Repeated<string>();
+
+  /** The ids of the sequence states that have been allocated. */
+  get stateIds(): readonly string[] {
+    return this.#states.values;
+  }
+
+  /** Must be called before each run. */
+  rewind(): void {
+    for (const each of [this.#states, ...this.#objects.values()]) each.rewind();
+  }
+
+  async objectId(group: string | undefined, allocate: () => Promise<number>): Promise<number> {
+    const ids = this.#objects.get(group) ?? new Repeated();
+    this.#objects.set(group, ids);
+    return ids.next() ?? ids.add(await allocate());
+  }
+
+  stateId(allocate: () => string): string {
+    return this.#states.next() ?? this.#states.add(allocate());
+  }
+}
+
+class Repeated<T> {
+  readonly values: T[] = [];
+  #at = 0;
+
+  rewind(): void {
+    this.#at = 0;
+  }
+
+  next(): T | undefined {
+    return this.#at < this.values.length ? this.values[this.#at++] : undefined;
+  }
+
+  add(value: T): T {
+    this.#at = this.values.push(value);
+    return value;
+  }
+}

@@ -1,0 +1,60 @@
+/** The interfaces between an online schema change and the copies of its tables. */
+import type { KvClient, KvTxn } from '../../../base/kv/kv-client.ts';
+import type { PackedRows } from '../../../base/packed-rows.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import type { Steps } from '../../../base/steps.ts';
+import type { SessionEnv } from '../session-env.ts';
+import type { CheckPorts, CheckReads } from '../tables/table-checks.ts';
+
+export interface CopyPorts extends CheckPorts {
+  readonly kv: KvClient;
+  readonly scheduler: SessionEnv['scheduler'];
+  /** Returns a function that throws `NeedsOneTransaction` if an expression has used a table or had an effect since. */
+  readonly watchSideEffects: () => () => void;
+}
+
+export interface CopyProgress {
+  readonly tableId: number;
+  /** The index that is being filled, or 0. */
+  readonly indexOid: number;
+  readonly phase: 'scanning' | 'writing' | 'indexing' | 'catching up' | 'publishing';
+  /** The rows of the table that have been read and written. An index build reads them again. */
+  readonly rowCount: number;
+  readonly writtenCount: number;
+  /** The finished indexes of the table. */
+  readonly indexCount: number;
+  /** False if the statement only builds indexes. */
+  readonly writesRows: boolean;
+  readonly tableCount: number;
+  readonly finishedTableCount: number;
+}
+
+/** The first pass over a table, at one snapshot. */
+export interface Fill {
+  /** Reads the live tables at the snapshot. */
+  readonly source: CheckReads;
+  /** Writes rows of one index, which are not empty. */
+  write(rows: PackedRows): Steps<void>;
+  /** Waits for the writes so far. The result reads them, and everything else at the snapshot. */
+  written(): Steps<CheckReads>;
+  report(progress: Partial<CopyProgress>): void;
+}
+
+/**
+ * The indexes that are derived from the live keys of one table. A round of catching up calls `remove` for all changed
+ * keys, and then `add` for all of them (SCHEMA-1).
+ */
+export interface Copy {
+  /** The live keys, in key order. */
+  readonly sources: readonly Span[];
+  fill(fill: Fill): Steps<void>;
+  /** Deletes what was derived from the keys. `before` reads the snapshot that the copy reflects. */
+  remove(txn: KvTxn, keys: readonly Key[], before: CheckReads): Steps<void>;
+  /** Writes what is derived from the keys at the snapshot of `after`. */
+  add(txn: KvTxn, keys: readonly Key[], after: CheckReads): Steps<void>;
+}
+
+/** Thrown if the statement cannot run online. It then runs as it would in a transaction block. */
+export class NeedsOneTransaction extends Error {
+  override readonly name = 'NeedsOneTransaction';
+}

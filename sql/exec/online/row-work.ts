@@ -1,0 +1,167 @@
+/**
+ * Two variants of `TableRewrite` for a statement that may run online. `SmallRewrite` does the work in the transaction,
+ * but stops if there is too much. `RowWork` only records the work, for table-copy.ts to do.
+ */
+import { must } from '../../../base/assert.ts';
+import { bulkSizes } from '../../../base/bulk-sizes.ts';
+import type { Steps } from '../../../base/steps.ts';
+import type {
+  CheckDescriptor,
+  IndexDescriptor,
+  TableDescriptor,
+} from '../../catalog/descriptors.ts';
+import { isPartitioned } from '../../catalog/partitions/inheritance-tree.ts';
+import { isTemporary } from '../../catalog/temporary/temporary-ids.ts';
+import type { Datum, Row } from '../../types/datum.ts';
+import { eachPart } from '../tables/packed-parts.ts';
+import type { ForeignKeyCheck } from '../tables/schema-rows.ts';
+import { codecOf } from '../tables/table-codec.ts';
+import { TableRewrite } from '../tables/table-rewrite.ts';
+import { NeedsOneTransaction } from './copy-ports.ts';
+
+export class TooManyRows extends Error {
+  override readonly name = 'TooManyRows';
+}
+
+type RowChange = (row: Row) => Datum[];
+
+/** One step of the work on each row. `table` describes the rows that it takes. */
+export type RowStep =
+  | {
+      readonly kind: 'rewrite';
+      readonly table: TableDescriptor;
+      readonly to: TableDescriptor;
+      readonly change: RowChange;
+    }
+  | {
+      readonly kind: 'check';
+      readonly table: TableDescriptor;
+      readonly name: string;
+      readonly verify: (row: Row) => void;
+    };
+
+export interface TableWork {
+  /** A version of the table that can read the committed rows. */
+  readonly source: TableDescriptor;
+  readonly steps: RowStep[];
+  /** The ids of the new indexes. */
+  readonly filled: Set<number>;
+}
+
+function hasStoredRows(table: TableDescriptor): boolean {
+  return !isPartitioned(table) && !isTemporary(table);
+}
+
+/** Throws `TooManyRows` before it starts on a table that brings the statement above `onlineRowsMin` rows. */
+export class SmallRewrite extends TableRewrite {
+  readonly #counted = new Set<number>();
+  #rowCount = 0;
+
+  get hasRows(): boolean {
+    return this.#rowCount > 0;
+  }
+
+  override *fillIndex(table: TableDescriptor, index: IndexDescriptor): Steps<void> {
+    yield* this.#admit(table);
+    yield* super.fillIndex(table, index);
+  }
+
+  override *rewrite(
+    from: TableDescriptor,
+    to: TableDescriptor,
+    change: RowChange,
+    isConverting: boolean,
+  ): Steps<void> {
+    yield* this.#admit(from);
+    yield* super.rewrite(from, to, change, isConverting);
+  }
+
+  override *copyRows(table: TableDescriptor, tableId: number): Steps<void> {
+    yield* this.#admit(table);
+    yield* super.copyRows(table, tableId);
+  }
+
+  *#admit(table: TableDescriptor): Steps<void> {
+    if (!hasStoredRows(table) || this.#counted.has(table.id)) return;
+    this.#counted.add(table.id);
+    const { span, fence } = codecOf(table);
+    const limit = bulkSizes.onlineRowsMin + 1 - this.#rowCount;
+    let count = 0;
+    const { txn } = this.ports;
+    yield* eachPart(txn.scan(span, fence, { limit }), function* ({ from, to }): Steps<void> {
+      count += to - from;
+    });
+    this.#rowCount += count;
+    if (this.#rowCount > bulkSizes.onlineRowsMin) throw new TooManyRows();
+  }
+}
+
+export class RowWork extends TableRewrite {
+  /** By table id, in the order of the statement. */
+  readonly tables = new Map<number, TableWork>();
+  readonly clones: { readonly table: TableDescriptor; readonly tableId: number }[] = [];
+  readonly foreignKeys: ForeignKeyCheck[] = [];
+
+  override *fillIndex(table: TableDescriptor, index: IndexDescriptor): Steps<void> {
+    if (hasStoredRows(table)) this.#workOn(table).filled.add(index.id);
+    else yield* super.fillIndex(table, index);
+  }
+
+  override *rewrite(
+    table: TableDescriptor,
+    to: TableDescriptor,
+    change: RowChange,
+    isConverting: boolean,
+  ): Steps<void> {
+    if (hasStoredRows(table))
+      this.#workOn(table).steps.push({ kind: 'rewrite', table, to, change });
+    else yield* super.rewrite(table, to, change, isConverting);
+  }
+
+  override *copyRows(table: TableDescriptor, tableId: number): Steps<void> {
+    if (hasStoredRows(table)) this.clones.push({ table, tableId });
+  }
+
+  override *verifyColumn(
+    table: TableDescriptor,
+    ordinal: number,
+    verify: (value: Datum) => void,
+  ): Steps<void> {
+    if (!hasStoredRows(table)) return yield* super.verifyColumn(table, ordinal, verify);
+    const { name } = must(table.columns[ordinal]);
+    this.#workOn(table).steps.push({
+      kind: 'check',
+      table,
+      name,
+      verify: (row) => verify(row[ordinal] ?? null),
+    });
+  }
+
+  override *verifyCheck(table: TableDescriptor, check: CheckDescriptor): Steps<void> {
+    if (!hasStoredRows(table)) return yield* super.verifyCheck(table, check);
+    const verify = this.rowCheckOf(table, check);
+    this.#workOn(table).steps.push({ kind: 'check', table, name: check.sql, verify });
+  }
+
+  override *verifyForeignKey(check: ForeignKeyCheck): Steps<void> {
+    if (hasStoredRows(check.table)) this.foreignKeys.push(check);
+    else yield* super.verifyForeignKey(check);
+  }
+
+  override *allRowsSatisfy(table: TableDescriptor, holds: (row: Row) => boolean): Steps<boolean> {
+    // The caller needs the answer now, but the rewritten rows do not exist yet.
+    if (this.tables.get(table.id)?.steps.some(({ kind }) => kind === 'rewrite') === true)
+      throw new NeedsOneTransaction();
+    return yield* super.allRowsSatisfy(table, holds);
+  }
+
+  override isEmpty(table: TableDescriptor): Steps<boolean> {
+    return super.isEmpty(this.tables.get(table.id)?.source ?? table);
+  }
+
+  #workOn(table: TableDescriptor): TableWork {
+    const work = this.tables.get(table.id) ?? { source: table, steps: [], filled: new Set() };
+    this.tables.set(table.id, work);
+    return work;
+  }
+}

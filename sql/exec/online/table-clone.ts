@@ -1,0 +1,62 @@
+/** Copies the rows and index entries of a table unchanged into a table of a new database. */
+import { indexPrefix, tablePrefix } from '../../../base/kv/keyspace.ts';
+import type { KvTxn } from '../../../base/kv/kv-client.ts';
+import { rowsOfPart } from '../../../base/packed-rows.ts';
+import { prefixSpan, type Key, type Span } from '../../../base/span.ts';
+import { wait, type Steps } from '../../../base/steps.ts';
+import type { TableDescriptor } from '../../catalog/descriptors.ts';
+import { Yielder } from '../operator.ts';
+import { withPrefix } from '../tables/load-batches.ts';
+import { eachPart } from '../tables/packed-parts.ts';
+import type { CheckReads } from '../tables/table-checks.ts';
+import type { Copy, CopyPorts, Fill } from './copy-ports.ts';
+
+export class TableClone implements Copy {
+  readonly sources: readonly Span[];
+  readonly #ports: CopyPorts;
+  readonly #rows: Key;
+  readonly #from: Key;
+  readonly #to: Key;
+
+  constructor(ports: CopyPorts, table: TableDescriptor, tableId: number) {
+    const ids = [table.primary, ...table.indexes].map(({ id }) => id).sort((a, b) => a - b);
+    this.sources = ids.map((id) => prefixSpan(indexPrefix(table.id, id)));
+    this.#ports = ports;
+    this.#rows = indexPrefix(table.id, table.primary.id);
+    this.#from = tablePrefix(table.id);
+    this.#to = tablePrefix(tableId);
+  }
+
+  *fill(fill: Fill): Steps<void> {
+    const [from, to] = [this.#from, this.#to];
+    const yielder = new Yielder(this.#ports);
+    let [rowCount, indexCount] = [0, 0];
+    for (const span of this.sources) {
+      const hasRows = span.start === this.#rows;
+      fill.report({ phase: hasRows ? 'scanning' : 'indexing' });
+      yield* eachPart(fill.source.scan(span, undefined), function* (part): Steps<void> {
+        yield* fill.write(withPrefix(rowsOfPart(part), from.length, to));
+        if (hasRows) rowCount += part.to - part.from;
+        fill.report({ rowCount, writtenCount: rowCount });
+        yield* yielder.after(part.to - part.from);
+      });
+      if (!hasRows) fill.report({ indexCount: ++indexCount });
+    }
+  }
+
+  *remove(txn: KvTxn, keys: readonly Key[]): Steps<void> {
+    for (const key of keys) yield* wait(txn.delete(this.#copyOf(key), undefined));
+  }
+
+  *add(txn: KvTxn, keys: readonly Key[], after: CheckReads): Steps<void> {
+    const values = yield* wait(after.getMany(keys, undefined));
+    for (const [i, key] of keys.entries()) {
+      const value = values[i];
+      if (value !== undefined) yield* wait(txn.put(this.#copyOf(key), value, undefined));
+    }
+  }
+
+  #copyOf(key: Key): Key {
+    return (this.#to + key.slice(this.#from.length)) as Key;
+  }
+}

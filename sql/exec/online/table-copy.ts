@@ -1,0 +1,294 @@
+/**
+ * Derives the new indexes of one table from its committed rows: the primary index if the rows are rewritten, and the
+ * secondary indexes that are new or changed.
+ *
+ * A new primary key may be volatile, so a changed row cannot compute where its earlier copy is. A temporary *key map*
+ * therefore leads from each old key to the new one, unless the two are equal.
+ */
+import { must } from '../../../base/assert.ts';
+import { asBuffer } from '../../../base/bytes.ts';
+import { ROW_END, indexPrefix } from '../../../base/kv/keyspace.ts';
+import type { KvRow, KvTxn } from '../../../base/kv/kv-client.ts';
+import { allOf, packRows, type PackedPart } from '../../../base/packed-rows.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import { wait, type Steps } from '../../../base/steps.ts';
+import type { IndexDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
+import type { SqlError } from '../../errors/sql-error.ts';
+import type { Row } from '../../types/datum.ts';
+import { uniqueIndexBuildFailure } from '../constraints/constraint-details.ts';
+import { evaluatingEach } from '../evaluation-wait.ts';
+import { EntrySorter } from '../indexes/entry-sorter.ts';
+import { eachSortedEntries } from '../indexes/index-entries.ts';
+import { ROWS_PER_WRITE, Yielder } from '../operator.ts';
+import { eachPart, nextParts } from '../tables/packed-parts.ts';
+import { needsVerification, verifyIndex, type CheckReads } from '../tables/table-checks.ts';
+import { codecOf, type IndexCodec, type TableCodec } from '../tables/table-codec.ts';
+import { emptyRow } from '../tables/table-writer.ts';
+import type { Copy, CopyPorts, Fill } from './copy-ports.ts';
+import { RowPipeline } from './row-pipeline.ts';
+import type { TableWork } from './row-work.ts';
+
+export interface CopyTarget {
+  /** The table as it will be published. Its primary index is that of the source, unless the rows are rewritten. */
+  readonly table: TableDescriptor;
+  /** The secondary indexes to fill. */
+  readonly indexIds: readonly number[];
+  /** The index id of the key map. Undefined if the rows keep their keys. */
+  readonly keyMapId: number | undefined;
+}
+
+/** A row of the target, with its encoded primary key columns. */
+interface KeyedRow {
+  readonly row: Row;
+  readonly pieces: string;
+}
+
+export class TableCopy implements Copy {
+  readonly sources: readonly Span[];
+  readonly indexes: readonly IndexCodec[];
+  readonly #ports: CopyPorts;
+  readonly #reader: TableCodec;
+  readonly #writer: TableCodec;
+  readonly #pipeline: RowPipeline;
+  readonly #hasSteps: boolean;
+  readonly #isRewritten: boolean;
+  readonly #keyMap: Key | undefined;
+
+  constructor(ports: CopyPorts, work: TableWork, { table, indexIds, keyMapId }: CopyTarget) {
+    this.#ports = ports;
+    this.#reader = codecOf(work.source);
+    this.#writer = codecOf(table);
+    this.#pipeline = new RowPipeline(work, table);
+    this.#hasSteps = work.steps.length > 0;
+    this.#isRewritten = table.primary.id !== work.source.primary.id;
+    this.#keyMap = keyMapId === undefined ? undefined : indexPrefix(table.id, keyMapId);
+    this.sources = [this.#reader.span];
+    this.indexes = this.#writer.indexes.filter(({ index }) => indexIds.includes(index.id));
+  }
+
+  /* ---------- the first pass ---------- */
+
+  *fill(fill: Fill): Steps<void> {
+    if (this.#hasSteps) yield* this.#fillRows(fill);
+    const rows = this.#isRewritten && this.indexes.length > 0 ? yield* fill.written() : fill.source;
+    for (const [i, index] of this.indexes.entries()) {
+      fill.report({ phase: 'indexing', indexOid: index.index.oid ?? 0 });
+      const onProgress = (_: IndexCodec, rowCount: number): void => {
+        if (!this.#isRewritten) fill.report({ rowCount });
+      };
+      yield* eachSortedEntries(rows, index, { ...this.#ports, onProgress }, (entries) =>
+        fill.write(entries),
+      );
+      if (needsVerification(index.index))
+        yield* verifyIndex(this.#ports, yield* fill.written(), index);
+      fill.report({ indexCount: i + 1 });
+    }
+    this.#pipeline.throwViolation();
+  }
+
+  /** Writes the rows as they are read, for as long as their new keys are in order. The others must be sorted. */
+  *#fillRows(fill: Fill): Steps<void> {
+    const writer = this.#writer;
+    const cursor = fill.source.scan(this.#reader.span, undefined);
+    const sorter = new EntrySorter(writer.prefix, this.#ports);
+    const yielder = new Yielder(this.#ports, ROWS_PER_WRITE);
+    let [rowCount, writtenCount] = [0, 0];
+    let last: string | undefined;
+    try {
+      for (let parts = yield* nextParts(cursor); parts; parts = yield* nextParts(cursor)) {
+        for (const part of parts) {
+          const { rows, pieces } = yield* this.#convertPart(part);
+          const isNext =
+            writtenCount === rowCount && (last === undefined || last < must(pieces[0]));
+          const packed = this.#isRewritten && isNext ? writer.tryPack(rows, pieces) : undefined;
+          if (packed !== undefined) {
+            yield* fill.write(packed.rows);
+            writtenCount += rows.length;
+            last = pieces.at(-1);
+          } else if (this.#isRewritten) {
+            for (const [i, row] of rows.entries())
+              sorter.add(
+                must(pieces[i]) + ROW_END,
+                asBuffer(writer.encodeValue(row)).toString('latin1'),
+              );
+            yield* sorter.spillIfFull();
+          }
+          yield* this.#fillKeyMap(fill, part, pieces);
+          rowCount += rows.length;
+          fill.report({ rowCount, writtenCount });
+          yield* yielder.after(rows.length);
+        }
+      }
+      if (!this.#isRewritten || writtenCount === rowCount) return;
+      if (writtenCount > 0) yield* this.#sortWritten(fill, sorter);
+      yield* this.#writeSorted(fill, sorter);
+    } finally {
+      cursor.close();
+      sorter.close();
+    }
+  }
+
+  *#convertPart(part: PackedPart): Steps<{ readonly rows: Row[]; readonly pieces: string[] }> {
+    const reader = this.#reader;
+    const blank = emptyRow(reader.table);
+    const rows: Row[] = [];
+    const pieces: string[] = [];
+    const places = Array.from({ length: part.to - part.from }, (_, i) => part.from + i);
+    const convert = (place: number): void => {
+      const before = blank.slice();
+      reader.readRow.readPacked(part.rows, place, before);
+      const row = this.#pipeline.apply(before);
+      pieces.push(
+        this.#keyMap === undefined
+          ? reader.piecesOfPacked(part.rows, place)
+          : this.#writer.primaryPieces(row),
+      );
+      rows.push(row);
+    };
+    const requireNoSideEffects = this.#ports.watchSideEffects();
+    try {
+      yield* evaluatingEach(places, convert);
+    } finally {
+      // An error may have come from reading a table at an old snapshot, so this takes precedence.
+      requireNoSideEffects();
+    }
+    return { rows, pieces };
+  }
+
+  *#fillKeyMap(fill: Fill, { rows, from }: PackedPart, pieces: readonly string[]): Steps<void> {
+    if (this.#keyMap === undefined) return;
+    const entries = pieces.flatMap((now, i) => {
+      const before = this.#reader.piecesOfPacked(rows, from + i);
+      return before === now
+        ? []
+        : { key: this.#keyInMap(before), value: Buffer.from(now, 'latin1') };
+    });
+    if (entries.length > 0) yield* fill.write(packRows(entries));
+  }
+
+  /** Adds the rows that were written before the first key out of order, because a later row may have the same key. */
+  *#sortWritten(fill: Fill, sorter: EntrySorter): Steps<void> {
+    const writer = this.#writer;
+    const yielder = new Yielder(this.#ports);
+    const written = yield* fill.written();
+    yield* eachPart(
+      written.scan(writer.span, undefined),
+      function* ({ rows, from, to }): Steps<void> {
+        for (let i = from; i < to; i++)
+          sorter.add(writer.piecesOfPacked(rows, i) + ROW_END, rows.value(i).toString('latin1'));
+        yield* sorter.spillIfFull();
+        yield* yielder.after(to - from);
+      },
+    );
+  }
+
+  *#writeSorted(fill: Fill, sorter: EntrySorter): Steps<void> {
+    const { table, readRow } = this.#writer;
+    const yielder = new Yielder(this.#ports);
+    let writtenCount = 0;
+    let last: Key | undefined;
+    for (let rows = yield* sorter.next(); rows; rows = yield* sorter.next()) {
+      for (let i = 0; i < rows.count; i++) {
+        const key = rows.key(i);
+        if (key === last)
+          throw this.#duplicate(table.primary, readRow({ key, value: rows.value(i) }));
+        last = key;
+      }
+      yield* fill.write(rows);
+      writtenCount += rows.count;
+      fill.report({ phase: 'writing', writtenCount });
+      yield* yielder.after(rows.count);
+    }
+  }
+
+  /* ---------- catching up ---------- */
+
+  *remove(txn: KvTxn, keys: readonly Key[], before: CheckReads): Steps<void> {
+    const writer = this.#writer;
+    const old = withValues(keys, yield* wait(before.getMany(keys, undefined)));
+    const stored = this.#isRewritten ? yield* this.#removeRows(txn, old) : old;
+    for (const each of stored) {
+      const [row, pieces] = [writer.readRow(each), writer.piecesOfKey(each.key)];
+      for (const { key } of this.indexes.flatMap((index) => index.entries(row, pieces)))
+        yield* wait(txn.delete(key, undefined));
+    }
+  }
+
+  /** Deletes the copies of the rows and their entries in the key map. Returns the copies. */
+  *#removeRows(txn: KvTxn, old: readonly KvRow[]): Steps<readonly KvRow[]> {
+    const oldPieces = old.map(({ key }) => this.#reader.piecesOfKey(key));
+    const inMap = this.#keyMap === undefined ? [] : oldPieces.map((each) => this.#keyInMap(each));
+    const moved = yield* wait(txn.getMany(inMap, undefined));
+    const keys = oldPieces.map((pieces, i) => {
+      const now = moved[i];
+      return this.#writer.keyOfPieces(
+        now === undefined ? pieces : asBuffer(now).toString('latin1'),
+      );
+    });
+    const values = yield* wait(txn.getMany(keys, undefined));
+    for (const key of [...keys, ...inMap.filter((_, i) => moved[i] !== undefined)])
+      yield* wait(txn.delete(key, undefined));
+    return withValues(keys, values);
+  }
+
+  *add(txn: KvTxn, keys: readonly Key[], after: CheckReads): Steps<void> {
+    const [reader, writer] = [this.#reader, this.#writer];
+    const stored = withValues(keys, yield* wait(after.getMany(keys, undefined)));
+    const { rows, pieces } = yield* this.#convertPart(allOf(packRows(stored)));
+    const added = rows.map((row, i) => ({ row, pieces: must(pieces[i]) }));
+    if (this.#keyMap !== undefined)
+      yield* this.#requireUnused(txn, writer.table.primary, added, (each) =>
+        writer.keyOfPieces(each.pieces),
+      );
+    for (const [i, { row, pieces: now }] of this.#isRewritten ? added.entries() : []) {
+      yield* wait(txn.put(writer.keyOfPieces(now), writer.encodeValue(row), undefined));
+      const before = reader.piecesOfKey(must(stored[i]).key);
+      if (before !== now)
+        yield* wait(txn.put(this.#keyInMap(before), Buffer.from(now, 'latin1'), undefined));
+    }
+    for (const index of this.indexes) {
+      const exclusive = added.filter(({ row }) => index.isExclusive(row));
+      yield* this.#requireUnused(
+        txn,
+        index.index,
+        exclusive,
+        (each) => must(index.entry(each.row, each.pieces)).key,
+      );
+      for (const { key, value } of added.flatMap((each) => index.entries(each.row, each.pieces)))
+        yield* wait(txn.put(key, value, undefined));
+    }
+    this.#pipeline.throwViolation();
+  }
+
+  /** All outdated entries have been removed, so a key that is in use belongs to another row of the same snapshot. */
+  *#requireUnused(
+    txn: KvTxn,
+    index: IndexDescriptor,
+    rows: readonly KeyedRow[],
+    keyOf: (row: KeyedRow) => Key,
+  ): Steps<void> {
+    const keys = rows.map(keyOf);
+    const values = yield* wait(txn.getMany(keys, undefined));
+    const seen = new Set<Key>();
+    for (const [i, key] of keys.entries()) {
+      if (values[i] !== undefined || seen.has(key)) throw this.#duplicate(index, must(rows[i]).row);
+      seen.add(key);
+    }
+  }
+
+  #keyInMap(oldPieces: string): Key {
+    return (must(this.#keyMap) + oldPieces + ROW_END) as Key;
+  }
+
+  #duplicate(index: IndexDescriptor, row: Row): SqlError {
+    return uniqueIndexBuildFailure(this.#writer.table, index, row, this.#ports.format);
+  }
+}
+
+/** Pairs the keys with their values, and leaves out those that have none. */
+function withValues(keys: readonly Key[], values: readonly (Uint8Array | undefined)[]): KvRow[] {
+  return keys.flatMap((key, i) => {
+    const value = values[i];
+    return value === undefined ? [] : { key, value };
+  });
+}

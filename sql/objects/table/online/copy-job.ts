@@ -1,0 +1,243 @@
+/**
+ * Keeps the copies of an online schema change equal to what the live rows give at one timestamp, its *position*
+ * (SCHEMA-1). It fills them from a snapshot, and then moves the position forward in rounds. The job outlives the runs
+ * of its statement (online-change.ts). Each run brings its own plan, whose expressions belong to its transaction.
+ */
+import { must } from '../../../../base/assert.ts';
+import { indexPrefix, indexPrefixOf, tableIdOf, tableSpan } from '../../../../base/kv/keyspace.ts';
+import type { KvTxn } from '../../../../base/kv/kv-client.ts';
+import { publishedTimestamp } from '../../../../base/kv/run-transaction.ts';
+import { isBroken } from '../../../../base/sim-hooks/mutant.ts';
+import { reached } from '../../../../base/sim-hooks/probe.ts';
+import type { Key, Span } from '../../../../base/span.ts';
+import { wait, type Steps } from '../../../../base/steps.ts';
+import { TS_ZERO, maxTimestamp, type Timestamp } from '../../../../base/timestamp.ts';
+import type { DatabaseKeys } from '../../../catalog/store/catalog-keys.ts';
+import { decodeDescriptor } from '../../../catalog/store/descriptor-codec.ts';
+import type { SchemaEditor } from '../../../ddl/schema-editor.ts';
+import { ChangedKeys } from '../../../exec/online/changed-keys.ts';
+import type { Copy, CopyPorts, CopyProgress, Fill } from '../../../exec/online/copy-ports.ts';
+import { retrying } from '../../../exec/online/retrying.ts';
+import { SnapshotReads } from '../../../exec/online/snapshot-reads.ts';
+import { TableCopy } from '../../../exec/online/table-copy.ts';
+import { LoadBatches } from '../../../exec/tables/load-batches.ts';
+import { verifyForeignKey, verifyIndex } from '../../../exec/tables/table-checks.ts';
+import { layoutOf, type CopyPlan, type FirstIds } from './copy-plan.ts';
+import { CopyOutdated, type CopySteps } from './copy-steps.ts';
+
+/** Writers are blocked for the last round once a round has had at most this many changes. */
+const FEW_CHANGES = 100;
+/** Writers are also blocked once the rounds stop shrinking, or after this many. */
+const ROUNDS_MAX = 20;
+
+/** One run of the statement. */
+export interface CopyRun {
+  readonly editor: SchemaEditor;
+  readonly plan: CopyPlan;
+  readonly ports: CopyPorts;
+}
+
+type Copies = ReadonlyMap<number, Copy>;
+
+export class CopyJob {
+  readonly steps: CopySteps;
+  readonly signature: string;
+  firstIds: FirstIds = new Map();
+  readonly #onProgress: (progress: CopyProgress) => void;
+  #progress: CopyProgress;
+  /** The prefixes of the indexes that this job writes. */
+  #targets: ReadonlySet<Key | undefined> = new Set();
+  /** The layouts of the decoded tables, as the first run has seen them. */
+  #layouts = '';
+  #position: Timestamp | undefined;
+  /** Whether any row has changed since the first pass. */
+  #hasChanges = false;
+
+  constructor(steps: CopySteps, plan: CopyPlan, onProgress: (progress: CopyProgress) => void) {
+    this.steps = steps;
+    this.signature = plan.signature;
+    this.#onProgress = onProgress;
+    this.#progress = {
+      ...startOf(0),
+      writesRows: plan.writesRows,
+      tableCount: 0,
+      finishedTableCount: 0,
+    };
+  }
+
+  /** False before the first pass has ended, and after a round has failed midway. */
+  get isConsistent(): boolean {
+    return this.#position !== undefined;
+  }
+
+  /** Records the job durably. The run should still hold its locks, so that no other schema change loses its reads. */
+  *begin(run: CopyRun, sequenceKeys: readonly Key[]): Steps<void> {
+    const { catalog, txn } = run.editor.ports;
+    const indexes = yield* this.steps.begin(run.plan, catalog.keys, sequenceKeys);
+    this.firstIds = new Map(indexes.toReversed().map(({ tableId, indexId }) => [tableId, indexId]));
+    this.#targets = new Set(indexes.map(({ tableId, indexId }) => indexPrefix(tableId, indexId)));
+    this.#layouts = yield* layoutsAt(run, catalog.keys, must(txn.snapshotTs));
+  }
+
+  /** Makes the first pass, and then rounds until few changes are left. The run must hold no locks. */
+  *copy(run: CopyRun): Steps<void> {
+    const { ports, plan } = run;
+    const copies = plan.copies(ports, this.firstIds);
+    yield* this.#fill(run, copies, yield* this.#nextSnapshot(run));
+    this.report({ phase: 'catching up' });
+    for (let round = 1, previous = Infinity; ; round++) {
+      const ts = yield* this.#nextSnapshot(run);
+      const count = yield* this.#catchUp(ports, copies, ts);
+      if (count <= FEW_CHANGES || count >= previous || round >= ROUNDS_MAX) return;
+      previous = count;
+      const { kv, signal } = ports;
+      yield* retrying(ports, () =>
+        wait(kv.protections.advance(this.steps.protectionOwner, ts, signal)),
+      );
+    }
+  }
+
+  /** Makes the last round, and prepares the run's transaction to publish the copies with its commit. */
+  *finish({ editor, plan, ports }: CopyRun): Steps<void> {
+    const { txn } = editor.ports;
+    const copies = plan.copies(ports, this.firstIds);
+    yield* plan.publish(this.firstIds);
+    // SCHEMA-1: the locks may be lost, so the commit validates that no source has changed since the snapshot.
+    for (const span of sourcesOf(copies)) txn.dependOn(span);
+    const ts = yield* published(ports, must(txn.snapshotTs));
+    if (!isBroken('SCHEMA-1')) yield* this.#catchUp(ports, copies, ts);
+    // From here on, the transaction sees the copies, and commits after them.
+    const conflict = yield* wait(txn.tryAdvance());
+    if (conflict !== undefined) throw conflict;
+    for (const copy of this.#hasChanges ? copies.values() : []) {
+      for (const index of copy instanceof TableCopy ? copy.indexes : [])
+        yield* verifyIndex(ports, txn, index);
+    }
+    for (const check of yield* plan.foreignKeys(this.firstIds))
+      if (check.isImplied !== true) yield* verifyForeignKey(ports, txn, check);
+    yield* this.steps.publishIn(txn);
+  }
+
+  report(changes: Partial<CopyProgress>): void {
+    this.#progress = { ...this.#progress, ...changes };
+    this.#onProgress(this.#progress);
+  }
+
+  /** Rows are decoded with the run's descriptors, so an error would mean nothing if those were outdated. */
+  *#nextSnapshot(run: CopyRun): Steps<Timestamp> {
+    const ts = yield* published(run.ports);
+    if ((yield* layoutsAt(run, run.editor.catalog.keys, ts)) !== this.#layouts)
+      throw new CopyOutdated();
+    return ts;
+  }
+
+  *#fill({ ports, plan }: CopyRun, copies: Copies, ts: Timestamp): Steps<void> {
+    const targets = this.#targets;
+    const batches = new LoadBatches({
+      kv: ports.kv,
+      signal: ports.signal,
+      commit: (batch) => this.steps.load(batch),
+      boundsOf: ({ firstTableId, packed }) => [
+        tableSpan(firstTableId).end,
+        must(indexPrefixOf(must(packed[0])[1].key(0))),
+      ],
+    });
+    const fill: Fill = {
+      source: new SnapshotReads(ports, () => ts),
+      write: (rows) => batches.addPacked(must(tableIdOf(rows.key(0))), rows),
+      *written() {
+        yield* batches.flush();
+        const now = yield* published(ports);
+        return new SnapshotReads(ports, (key) => (targets.has(indexPrefixOf(key)) ? now : ts));
+      },
+      report: (changes) => this.report(changes),
+    };
+    try {
+      for (const [i, [tableId, copy]] of [...copies].entries()) {
+        this.report({ ...startOf(tableId), tableCount: copies.size, finishedTableCount: i });
+        yield* copy.fill(fill);
+      }
+      const reads = yield* fill.written();
+      for (const check of yield* plan.foreignKeys(this.firstIds))
+        if (check.isImplied === true) yield* verifyForeignKey(ports, reads, check);
+    } finally {
+      yield* batches.close();
+    }
+    yield* this.steps.step();
+    this.#position = ts;
+    this.report({ finishedTableCount: copies.size });
+  }
+
+  /** Moves the position to `ts`, and returns the number of changes on the way. */
+  *#catchUp(ports: CopyPorts, copies: Copies, ts: Timestamp): Steps<number> {
+    const from = must(this.#position);
+    if (ts <= from) return 0;
+    const before = new SnapshotReads(ports, () => from);
+    const after = new SnapshotReads(ports, () => ts);
+    const remove = (txn: KvTxn, keys: readonly Key[]): Steps<void> =>
+      eachCopy(copies, keys, (copy, own) => copy.remove(txn, own, before));
+    const add = (txn: KvTxn, keys: readonly Key[]): Steps<void> =>
+      eachCopy(copies, keys, (copy, own) => copy.add(txn, own, after));
+    const changed = new ChangedKeys(ports);
+    try {
+      yield* changed.collect(sourcesOf(copies), from, ts);
+      this.#position = undefined;
+      const { isSmall } = changed;
+      if (!isSmall)
+        yield* changed.eachBatch('remove', (keys) => this.#step((txn) => remove(txn, keys)));
+      yield* changed.eachBatch('add', (keys) =>
+        this.#step(function* (txn): Steps<void> {
+          if (isSmall) yield* remove(txn, keys);
+          yield* add(txn, keys);
+        }),
+      );
+      this.#position = ts;
+      return changed.count;
+    } finally {
+      changed.close();
+    }
+  }
+
+  *#step(work: (txn: KvTxn) => Steps<void>): Steps<void> {
+    reached('online: changed rows were copied again');
+    this.#hasChanges = true;
+    yield* this.steps.step(work);
+  }
+}
+
+function startOf(
+  tableId: number,
+): Omit<CopyProgress, 'writesRows' | 'tableCount' | 'finishedTableCount'> {
+  return { tableId, indexOid: 0, phase: 'scanning', rowCount: 0, writtenCount: 0, indexCount: 0 };
+}
+
+/** Returns a published timestamp that includes every earlier commit, and is at least `least`. */
+function published(ports: CopyPorts, least = TS_ZERO): Steps<Timestamp> {
+  const { kv, signal } = ports;
+  return retrying(ports, () =>
+    wait(publishedTimestamp(kv, signal, (ts) => maxTimestamp(ts, least))),
+  );
+}
+
+function* layoutsAt({ plan, ports }: CopyRun, catalog: DatabaseKeys, ts: Timestamp): Steps<string> {
+  const keys = plan.decodedTableIds.map((id) => catalog.descriptor(id));
+  const values = yield* wait(new SnapshotReads(ports, () => ts).getMany(keys));
+  return values.map((value) => layoutOf(value && decodeDescriptor(value))).join();
+}
+
+function sourcesOf(copies: Copies): Span[] {
+  return [...copies].sort(([a], [b]) => a - b).flatMap(([, { sources }]) => sources);
+}
+
+/** Calls `visit` for each table's share of the keys, which are in order. */
+function* eachCopy(
+  copies: Copies,
+  keys: readonly Key[],
+  visit: (copy: Copy, own: readonly Key[]) => Steps<void>,
+): Steps<void> {
+  for (let start = 0, end = 0; start < keys.length; start = end) {
+    const tableId = must(tableIdOf(must(keys[start])));
+    while (end < keys.length && tableIdOf(must(keys[end])) === tableId) end++;
+    yield* visit(must(copies.get(tableId)), keys.slice(start, end));
+  }
+}

@@ -1,0 +1,226 @@
+/**
+ * Runs a schema change of any size outside a transaction block. A change with few rows is one transaction. Any other
+ * runs its statement twice, and each run only records the work on rows:
+ *
+ * 1. The first run releases its locks, and fills invisible indexes while writers go on (copy-job.ts). It is then rolled
+ *    back. Until then, its transaction shows the new objects, such as a sequence, to the expressions that it evaluates.
+ * 2. The second run keeps its locks, copies the last changes, and commits descriptors that name those indexes.
+ *
+ * The second run is repeated after an abort. It checks names and privileges again, like any statement. If the tables
+ * have changed so that the copies do not fit, the change starts over.
+ */
+import { must } from '../../../base/assert.ts';
+import { KvError, ignoreKvError } from '../../../base/kv/kv-errors.ts';
+import { reached } from '../../../base/sim-hooks/probe.ts';
+import { wait, type Steps } from '../../../base/steps.ts';
+import { loadKey } from '../../catalog/store/catalog-keys.ts';
+import { readAnywhere } from '../../catalog/store/catalog-reads.ts';
+import { RepeatedIds } from '../../ddl/repeated-ids.ts';
+import type { SchemaEditor } from '../../ddl/schema-editor.ts';
+import type { Notice } from '../../errors/notice.ts';
+import { SqlError } from '../../errors/sql-error.ts';
+import { NeedsOneTransaction, type CopyPorts } from '../../exec/online/copy-ports.ts';
+import { backOff, isTransient } from '../../exec/online/retrying.ts';
+import { RowWork, SmallRewrite, TooManyRows } from '../../exec/online/row-work.ts';
+import { CopyJob, type CopyRun } from '../../objects/table/online/copy-job.ts';
+import { CopyPlan } from '../../objects/table/online/copy-plan.ts';
+import { CopyOutdated, CopySteps } from '../../objects/table/online/copy-steps.ts';
+import { moveManualSplits } from '../../objects/table/online/manual-splits.ts';
+import { SessionEvalContext } from '../evaluation/session-eval-context.ts';
+import { execPorts } from '../run/execution.ts';
+import type { SessionContext } from '../state/session-context.ts';
+import type { EditorHooks } from './session-editor.ts';
+import { commitBlock, rollBackAndWait } from './transaction-statements.ts';
+
+/** After this many copies have become outdated, the change runs as one transaction, which locks out other changes. */
+const COPIES_MAX = 3;
+/** The most runs of the statement that may fail for one copy. */
+const RUNS_MAX = 40;
+/** Without `lock_timeout`, the wait for writers is tried this many times before a finished copy is given up. */
+const LOCK_WAITS_MAX = 5;
+
+/** One run of a statement in the session's transaction. The notices have not been sent. */
+export interface Applied {
+  readonly editor: SchemaEditor;
+  readonly notices: readonly Notice[];
+}
+
+/** Called whenever the statement starts or restarts. */
+export type RunHooks = () => Omit<EditorHooks, 'note'>;
+
+interface Statement {
+  readonly tag: string;
+  run(hooks: RunHooks): Steps<Applied>;
+  /** Runs the statement with its work on rows. */
+  inTransaction(rowsOf?: EditorHooks['rowsOf']): Steps<Applied>;
+}
+
+/** Applies the statement. If it ran online, it has been committed, and the session has no transaction. */
+export function* applyAtAnySize(ctx: SessionContext, statement: Statement): Steps<Applied> {
+  let small: SmallRewrite | undefined;
+  try {
+    return yield* statement.inTransaction((ports) => (small = new SmallRewrite(ports)));
+  } catch (error) {
+    const isTooLarge = error instanceof KvError && error.code === 'too_large';
+    if (!(error instanceof TooManyRows) && !(isTooLarge && small?.hasRows === true)) throw error;
+  }
+  for (let copies = 0; copies < COPIES_MAX; copies++) {
+    try {
+      return yield* new OnlineChange(ctx, statement).run();
+    } catch (error) {
+      if (error instanceof NeedsOneTransaction) break;
+      if (!(error instanceof CopyOutdated)) throw error;
+      reached('online: the copy started over');
+    }
+  }
+  reached('online: the statement fell back to one transaction');
+  yield* renewBlock(ctx);
+  return yield* statement.inTransaction();
+}
+
+/** Rolls back and begins another transaction. `now()` and the transaction's timeout stay the same. */
+function* renewBlock(ctx: SessionContext): Steps<void> {
+  const old = ctx.block;
+  ctx.beginBlock(false, old && { insteadOf: old });
+  if (old === undefined) return;
+  old.rollback();
+  old.releaseMemory();
+  ctx.settings.rollbackTo(old.settingsAtBegin);
+  yield* old.whenUnlocked();
+}
+
+/** One attempt at an online change, with one set of copies. */
+class OnlineChange {
+  readonly #ctx: SessionContext;
+  readonly #statement: Statement;
+  readonly #ids = new RepeatedIds();
+  #job: CopyJob | undefined;
+  #lockWaits = 0;
+  /** Set while it is unknown whether the change has committed. */
+  #ambiguity: KvError | undefined;
+
+  constructor(ctx: SessionContext, statement: Statement) {
+    this.#ctx = ctx;
+    this.#statement = statement;
+  }
+
+  *run(): Steps<Applied> {
+    const ctx = this.#ctx;
+    const { scheduler } = ctx.shared.env;
+    try {
+      for (let failures = 0; ;) {
+        yield* renewBlock(ctx);
+        try {
+          const applied = yield* this.#runOnce();
+          if (applied !== undefined) return applied;
+        } catch (error) {
+          if (this.#ambiguity !== undefined) throw this.#ambiguity;
+          if (!this.#mayRunAgain(error) || ++failures >= RUNS_MAX) throw error;
+          if (this.#job?.isConsistent === false) throw new CopyOutdated();
+          yield* renewBlock(ctx);
+          yield* backOff({ signal: ctx.signal, scheduler }, failures);
+        }
+      }
+    } finally {
+      ctx.reportProgress(undefined);
+      // Writers need not wait for the cleanup.
+      yield* rollBackAndWait(ctx);
+      if (this.#job !== undefined) yield* this.#job.steps.end();
+    }
+  }
+
+  #mayRunAgain(error: unknown): boolean {
+    if (error instanceof SqlError) return error.retry !== 'never';
+    if (!(error instanceof KvError) || error.code !== 'lock_timeout') return isTransient(error);
+    const hasTimeout = this.#ctx.settings.config.lockTimeoutMs !== 0;
+    return this.#job !== undefined && !hasTimeout && ++this.#lockWaits < LOCK_WAITS_MAX;
+  }
+
+  /** Returns undefined after the run that has made the copies. */
+  *#runOnce(): Steps<Applied | undefined> {
+    let work: RowWork | undefined;
+    const applied = yield* this.#statement.run(() => {
+      this.#ids.rewind();
+      return {
+        buildLater: undefined,
+        repeatedIds: this.#ids,
+        rowsOf: (ports) => (work = new RowWork(ports)),
+      };
+    });
+    const { editor } = applied;
+    const run = { editor, plan: yield* CopyPlan.of(editor, must(work)), ports: this.#portsOfRun() };
+    if (this.#job === undefined) {
+      yield* this.#copy(run);
+      return undefined;
+    }
+    if (run.plan.signature !== this.#job.signature) throw new CopyOutdated();
+    yield* this.#job.finish(run);
+    yield* this.#commit(this.#job, editor);
+    reached('online: the copy was published');
+    const { kv, signal } = run.ports;
+    // The change has committed, and the rest only affects placement.
+    const moving = moveManualSplits(kv, signal, run.plan.rewrittenInPlace(this.#job.firstIds));
+    yield* wait(moving.catch(ignoreKvError));
+    return applied;
+  }
+
+  *#copy(run: CopyRun): Steps<void> {
+    const ctx = this.#ctx;
+    const { txn, catalog, objectIds } = run.editor.ports;
+    const command = this.#statement.tag;
+    // An index build shows the table that it names, which is the first one that it changes.
+    const named = command === 'CREATE INDEX' ? catalog.mark().changes[0]?.id : undefined;
+    const steps = new CopySteps(run.ports, loadKey(yield* wait(objectIds.next())));
+    const job = new CopyJob(steps, run.plan, (progress) =>
+      ctx.reportProgress({ ...progress, command, tableId: named ?? progress.tableId }),
+    );
+    this.#job = job;
+    yield* job.begin(
+      run,
+      this.#ids.stateIds.map((id) => catalog.keys.sequence(id)),
+    );
+    txn.rollbackTo({ ...txn.mark(), lockCount: 0, parentCount: 0 });
+    yield* job.copy(run);
+    job.report({ phase: 'publishing' });
+  }
+
+  *#commit({ steps }: CopyJob, { catalog, ports }: SchemaEditor): Steps<void> {
+    try {
+      return yield* commitBlock(this.#ctx);
+    } catch (error) {
+      if (!(error instanceof KvError) || !error.ambiguous) throw error;
+      this.#ambiguity = error;
+    }
+    if (!(yield* steps.step()).isPublished) {
+      this.#ambiguity = undefined;
+      throw new KvError('conflict', 'the commit of the schema change did not take effect');
+    }
+    this.#ctx.effects.noteLasting('it committed');
+    catalog.onCommitted();
+    // An ambiguous commit sends no cache invalidations. Writing the same fences again does.
+    const { changes, dropped } = catalog.mark();
+    yield* steps.inTransaction(function* (txn): Steps<void> {
+      for (const tableId of new Set([...changes.map(({ id }) => id), ...dropped])) {
+        const version = (yield* readAnywhere(txn, tableId))?.descriptor.version ?? 0;
+        const fence = { tableId, version, keepsReads: version > 0, skipsLock: true };
+        yield* wait(txn.bumpFence(fence, ports.lock));
+      }
+    });
+  }
+
+  #portsOfRun(): CopyPorts {
+    const ctx = this.#ctx;
+    const block = must(ctx.block);
+    const { kv, env } = ctx.shared;
+    const effectCount = (): number =>
+      block.routineAccessCount + block.txn.mark().writeSeq + ctx.notifications.count;
+    const watchSideEffects = (): (() => void) => {
+      const before = effectCount();
+      return () => {
+        if (effectCount() !== before) throw new NeedsOneTransaction();
+      };
+    };
+    const format = new SessionEvalContext(ctx);
+    return { ...execPorts(ctx), kv, scheduler: env.scheduler, format, watchSideEffects };
+  }
+}

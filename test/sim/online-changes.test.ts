@@ -1,0 +1,359 @@
+/** Tests schema changes that run online: beside writers and other schema changes, and through failures. */
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
+import { assert, must } from '../../base/assert.ts';
+import { bulkSizes } from '../../base/bulk-sizes.ts';
+import type { SessionTxn } from '../../base/kv/kv-client.ts';
+import { KvError } from '../../base/kv/kv-errors.ts';
+import type { Probe } from '../../base/sim-hooks/probe.ts';
+import type { Steps } from '../../base/steps.ts';
+import { GarbageSweeper } from '../../sql/objects/table/indexes/garbage-sweeper.ts';
+import { loadsIn } from '../../sql/objects/table/indexes/load-records.ts';
+import { CopyJob } from '../../sql/objects/table/online/copy-job.ts';
+import { CopySteps } from '../../sql/objects/table/online/copy-steps.ts';
+import { QuorateSession } from '../../sql/session/session.ts';
+import { withProbes } from '../../src/app/sim/probes.ts';
+import { Setting, type Client } from './setting.ts';
+
+const ROWS = 300;
+const SUM = (ROWS * (ROWS + 1)) / 2;
+const INCREMENT = 'ALTER TABLE t ALTER n TYPE bigint USING n + 1';
+const PUBLISHED = 'online: the copy was published';
+const defaults = { ...bulkSizes };
+
+let setting: Setting;
+let client: Client;
+let other: Client;
+
+beforeAll(async () => {
+  Object.assign(bulkSizes, { onlineRowsMin: 50, sortedRows: 40 });
+  await start(5);
+});
+afterAll(() => void Object.assign(bulkSizes, defaults));
+
+async function start(seed: number): Promise<void> {
+  setting = await Setting.start(seed);
+  client = await setting.world.settle(setting.connect(setting.others[0]));
+  other = await setting.world.settle(setting.connect(setting.others[1]));
+}
+
+const run = (text: string): Promise<string> => setting.world.settle(client.run(text));
+
+function createTable(): Promise<string> {
+  return run(`DROP TABLE IF EXISTS t; CREATE TABLE t (id int PRIMARY KEY, n int, u text UNIQUE);
+    INSERT INTO t SELECT g, g, g FROM generate_series(1, ${ROWS}) g`);
+}
+
+async function probed(text: string): Promise<{ output: string; probes: Probe[] }> {
+  const probes = new Set<Probe>();
+  const output = await withProbes(probes, () => run(text));
+  return { output, probes: [...probes] };
+}
+
+/** Runs the statement, and calls `action` once when it is about to enter the phase. */
+async function interrupted(
+  text: string,
+  phase: 'copy' | 'publish',
+  action: () => Promise<unknown>,
+): ReturnType<typeof probed> {
+  const spy = vi.spyOn(CopyJob.prototype, 'copy').mockImplementationOnce(function* (
+    this: CopyJob,
+    own,
+  ): Steps<void> {
+    if (phase === 'copy') yield action();
+    yield* this.copy(own);
+    if (phase === 'publish') yield action();
+  });
+  const result = await probed(text);
+  expect(spy).toHaveBeenCalled();
+  spy.mockRestore();
+  return result;
+}
+
+/** Returns the load records and protections that exist. */
+async function leftovers(): Promise<unknown[]> {
+  const kv = must(setting.cluster.kv(setting.others[1]));
+  const { signal } = new AbortController();
+  const { world } = setting;
+  return [
+    ...(await world.settle(loadsIn(kv, signal))),
+    ...(await world.settle(kv.protections.list(signal))),
+  ];
+}
+
+describe('an online rewrite', () => {
+  it('is not limited by txn_max_bytes, unlike one in a transaction block', async () => {
+    await createTable();
+    await run("SET txn_max_bytes = '64kB'");
+    const widen = "ALTER TABLE t ALTER u TYPE text USING u || repeat('x', 500)";
+    expect(await run(`BEGIN; ${widen}`)).toBe('54000');
+    await run('ROLLBACK');
+    expect(await run(widen)).toBe('ALTER TABLE');
+    // A few rows that exceed the limit are rewritten online too.
+    await run('RESET txn_max_bytes');
+    await run("DELETE FROM t WHERE id > 40; SET txn_max_bytes = '64kB'");
+    expect(await run('ALTER TABLE t ADD wide text DEFAULT repeat(random()::text, 200)')).toBe(
+      'ALTER TABLE',
+    );
+    await run('RESET txn_max_bytes');
+    expect(await leftovers()).toEqual([]);
+  });
+
+  it('includes concurrent writes, also when unique values and keys move between rows', async () => {
+    await createTable();
+    const alter = 'ALTER TABLE t ALTER id TYPE int USING -id, ALTER u TYPE int USING u::int';
+    const { output } = await interrupted(alter, 'publish', async () => {
+      const writes = `UPDATE t SET u = '-' || u; UPDATE t SET u = ${ROWS + 1} + u::int;
+        UPDATE t SET id = 0 WHERE id = 1; DELETE FROM t WHERE id = 2; INSERT INTO t VALUES (1, 7, 1000)`;
+      expect(await other.run(writes)).toContain('INSERT 0 1');
+    });
+    expect(output).toBe('ALTER TABLE');
+    expect(await run('SELECT * FROM t WHERE id > -4 ORDER BY id')).toBe(
+      'SELECT 3 -3 3 298 -1 7 1000 0 1 300',
+    );
+    expect(await run('SELECT id FROM t WHERE u = 300')).toBe('SELECT 1 0');
+    expect(await run('SELECT count(*) FROM t WHERE u BETWEEN 0 AND 1000')).toBe(`SELECT 1 ${ROWS}`);
+  });
+
+  it.each([
+    ['22P02', 'ALTER u TYPE int USING u::int', "INSERT INTO t VALUES (0, 0, 'x')"],
+    ['23505', 'ALTER u TYPE int USING u::int', "INSERT INTO t VALUES (0, 0, '01')"],
+    ['23505', 'ALTER id TYPE int USING abs(id)', "INSERT INTO t VALUES (-1, 0, 'x')"],
+    ['23502', 'ALTER n TYPE bigint, ALTER n SET NOT NULL', 'INSERT INTO t VALUES (0)'],
+    ['23514', 'ALTER n TYPE bigint, ADD CHECK (n > 0)', 'UPDATE t SET n = 0 WHERE id = 9'],
+    ['23505', 'ADD UNIQUE (n) DEFERRABLE', 'UPDATE t SET n = 1 WHERE id = 9'],
+    [
+      '23503',
+      'ALTER n TYPE bigint, ADD FOREIGN KEY (n) REFERENCES t',
+      'UPDATE t SET n = 0 WHERE id = 9',
+    ],
+  ])('fails with %s if a concurrent write violates %s', async (state, action, write) => {
+    await createTable();
+    const { output } = await interrupted(`ALTER TABLE t ${action}`, 'publish', () =>
+      other.run(write),
+    );
+    expect(output).toBe(state);
+    expect(await leftovers()).toEqual([]);
+  });
+
+  it('continues a new sequence after the rows that it has numbered', async () => {
+    await createTable();
+    await interrupted('ALTER TABLE t ADD s serial UNIQUE', 'publish', () =>
+      other.run('INSERT INTO t VALUES (0)'),
+    );
+    expect(await run('INSERT INTO t VALUES (-1) RETURNING s')).toBe(`INSERT 0 1 ${ROWS + 2}`);
+  });
+
+  it.each([
+    ['ANALYZE t; GRANT SELECT ON t TO PUBLIC', 'publish', `SELECT 1 ${SUM + ROWS}`, false],
+    ['ALTER TABLE t ALTER n TYPE int USING n * 2', 'copy', `SELECT 1 ${2 * SUM + ROWS}`, true],
+    [
+      'ALTER TABLE t ADD x int DEFAULT 1; CREATE INDEX ON t (n)',
+      'publish',
+      `SELECT 1 ${SUM + ROWS}`,
+      true,
+    ],
+    ['TRUNCATE t; INSERT INTO t VALUES (1, 1)', 'publish', 'SELECT 1 2', true],
+    ['DROP TABLE t', 'publish', '42P01', false],
+  ] as const)('takes effect after a concurrent %s', async (change, phase, sum, startsOver) => {
+    await createTable();
+    const { probes } = await interrupted(INCREMENT, phase, () => other.run(change));
+    expect(await run('SELECT sum(n) FROM t WHERE n BETWEEN 0 AND 1000')).toBe(sum);
+    expect(probes.includes('online: the copy started over')).toBe(startsOver);
+    expect(await leftovers()).toEqual([]);
+  });
+
+  it('checks the privileges again before it takes effect', async () => {
+    await createTable();
+    await run('CREATE ROLE alice; ALTER TABLE t OWNER TO alice; SET ROLE alice');
+    const { output } = await interrupted(INCREMENT, 'publish', () =>
+      other.run('ALTER TABLE t OWNER TO CURRENT_USER'),
+    );
+    await run('RESET ROLE');
+    expect(output).toBe('42501');
+  });
+
+  it('runs as one transaction if its expression uses a table', async () => {
+    await createTable();
+    await run(`CREATE TABLE calls (n int);
+      CREATE FUNCTION pure(n int) RETURNS int LANGUAGE plpgsql AS 'BEGIN RETURN n; END';
+      CREATE FUNCTION logged(n int) RETURNS int LANGUAGE sql AS 'INSERT INTO calls VALUES (n) RETURNING n'`);
+    expect((await probed('ALTER TABLE t ALTER n TYPE int USING pure(n)')).probes).toContain(
+      PUBLISHED,
+    );
+    expect((await probed('ALTER TABLE t ALTER n TYPE int USING logged(n)')).probes).not.toContain(
+      PUBLISHED,
+    );
+    expect(await run('SELECT sum(n) FROM calls')).toBe(`SELECT 1 ${SUM}`);
+  });
+
+  it('runs as one transaction while a node has the previous release', async () => {
+    await createTable();
+    const spy = vi
+      .spyOn(must(setting.cluster.kv(setting.others[0])), 'clusterVersion')
+      .mockReturnValue(4);
+    const { output, probes } = await probed(INCREMENT);
+    spy.mockRestore();
+    expect(output).toBe('ALTER TABLE');
+    expect(probes).not.toContain(PUBLISHED);
+  });
+
+  it('keeps the history, and is not sent to a replication slot', async () => {
+    await createTable();
+    await run("SELECT pg_create_logical_replication_slot('s', 'wal2json')");
+    await setting.world.run(100);
+    const before = (await run('SELECT now()')).replace('SELECT 1 ', '');
+    await setting.world.run(100);
+    await interrupted(INCREMENT, 'publish', () => other.run('DELETE FROM t WHERE id = 1'));
+    await run('UPDATE t SET n = 0 WHERE id = 2');
+    expect(await run(`SELECT sum(n) FROM t AS OF SYSTEM TIME '${before}'`)).toBe(`SELECT 1 ${SUM}`);
+    const actions = `SELECT string_agg(data::json->>'action', '')
+      FROM pg_logical_slot_peek_changes('s', NULL, NULL, 'format-version', '2', 'include-transaction', 'false')`;
+    expect(await run(actions)).toBe('SELECT 1 DU');
+    await run("SELECT pg_drop_replication_slot('s')");
+  });
+
+  it('interrupts a watch', async () => {
+    await createTable();
+    await run('CREATE EXTENSION coord');
+    const revision = (await run('SELECT coord.revision()')).replace('SELECT 1 ', '');
+    await run(INCREMENT);
+    expect(await run(`SELECT * FROM coord.watch('t', ${revision})`)).toBe('54000');
+  });
+
+  it('keeps manual splits', async () => {
+    await createTable();
+    await run('ALTER TABLE t SPLIT AT VALUES (123)');
+    await run(INCREMENT);
+    expect(await run('SHOW RANGES FROM TABLE t')).toMatch(/ \(123\) /);
+  });
+
+  it('shows its progress, and holds no lock meanwhile', async () => {
+    await createTable();
+    const seen: string[] = [];
+    await interrupted('ALTER TABLE t ALTER u TYPE int USING u::int', 'publish', async () => {
+      seen.push(
+        await other.run(`SELECT relid::regclass, command, phase, heap_tuples_scanned, heap_tuples_written,
+          index_rebuild_count FROM pg_stat_progress_cluster`),
+        await other.run("SELECT mode FROM pg_locks WHERE relation = 't'::regclass"),
+      );
+    });
+    expect(seen).toEqual([`SELECT 1 t ALTER TABLE catching up ${ROWS} ${ROWS} 1`, 'SELECT 0']);
+    expect(await run('SELECT * FROM pg_stat_progress_cluster')).toBe('SELECT 0');
+  });
+
+  it('can be canceled, and leaves nothing behind', async () => {
+    await createTable();
+    const { output } = await interrupted(INCREMENT, 'publish', async () => {
+      expect(await other.run('SELECT pg_cancel_backend(pid) FROM pg_stat_progress_cluster')).toBe(
+        'SELECT 1 t',
+      );
+    });
+    expect(output).toBe('57014');
+    expect(await run('SELECT sum(n) FROM t')).toBe(`SELECT 1 ${SUM}`);
+    expect(await leftovers()).toEqual([]);
+  });
+
+  it.each([true, false])(
+    'takes effect once after an ambiguous commit (committed: %s)',
+    async (commits) => {
+      await createTable();
+      const spy = vi.spyOn(CopySteps.prototype, 'publishIn').mockImplementationOnce(function (
+        this: CopySteps,
+        txn: SessionTxn,
+      ) {
+        const commit = txn.commit.bind(txn);
+        txn.commit = async () => {
+          if (commits) await commit();
+          throw new KvError('ambiguous', 'the reply was lost');
+        };
+        return this.publishIn(txn);
+      });
+      expect(await run(INCREMENT)).toBe('ALTER TABLE');
+      expect(spy).toHaveBeenCalledTimes(commits ? 2 : 3);
+      spy.mockRestore();
+      expect(await run('SELECT sum(n) FROM t')).toBe(`SELECT 1 ${SUM + ROWS}`);
+    },
+  );
+});
+
+it('an index of a partitioned table is built online, and appears in all partitions at once', async () => {
+  await run(`CREATE TABLE p (id int, n int) PARTITION BY RANGE (id);
+    CREATE TABLE p1 PARTITION OF p FOR VALUES FROM (0) TO (40); CREATE TABLE p2 PARTITION OF p DEFAULT;
+    INSERT INTO p SELECT g, g FROM generate_series(1, 80) g`);
+  const indexes = "SELECT count(*) FROM pg_indexes WHERE tablename IN ('p', 'p1', 'p2')";
+  const seen: string[] = [];
+  await interrupted('CREATE INDEX ON p (n)', 'publish', async () => {
+    const progress =
+      'SELECT relid::regclass, command, partitions_total, partitions_done FROM pg_stat_progress_create_index';
+    seen.push(
+      await other.run(`${indexes}; ${progress}; UPDATE p SET id = 81 - id, n = -n WHERE id = 1`),
+    );
+  });
+  expect(seen).toEqual(['SELECT 1 0; SELECT 1 p CREATE INDEX 2 2; UPDATE 1']);
+  expect(await run(`${indexes}; SELECT id FROM p WHERE n BETWEEN -1 AND 1`)).toBe(
+    'SELECT 1 3; SELECT 1 80',
+  );
+});
+
+it('a database is copied online, with the writes of a session that connects meanwhile', async () => {
+  await run('CREATE DATABASE original');
+  const inDatabase = async (name: string, text: string): Promise<string> => {
+    const visitor = await setting.connect(setting.leader, name, 'u', 9);
+    return visitor.run(text).finally(() => visitor.session.close());
+  };
+  await setting.world.settle(
+    inDatabase(
+      'original',
+      `CREATE TABLE t (id serial PRIMARY KEY, u text UNIQUE);
+      INSERT INTO t (u) SELECT g || repeat('x', 500) FROM generate_series(1, ${ROWS}) g`,
+    ),
+  );
+  await run("SET txn_max_bytes = '64kB'");
+  const { output } = await interrupted('CREATE DATABASE twin TEMPLATE original', 'publish', () =>
+    inDatabase('original', "DELETE FROM t WHERE id = 1; INSERT INTO t (u) VALUES ('new')"),
+  );
+  await run('RESET txn_max_bytes');
+  expect(output).toBe('CREATE DATABASE');
+  const check = `SELECT count(*) FROM t; SELECT id FROM t WHERE u = 'new'; INSERT INTO t DEFAULT VALUES RETURNING id`;
+  expect(await setting.world.settle(inDatabase('twin', check))).toBe(
+    `SELECT 1 ${ROWS}; SELECT 1 ${ROWS + 1}; INSERT 0 1 ${ROWS + 2}`,
+  );
+  expect(await leftovers()).toEqual([]);
+});
+
+describe('when a node is killed', () => {
+  it.each([0, 8, 16])('the rewrite goes on if it was the leader (after %i ms)', async (delayMs) => {
+    await start(7);
+    await createTable();
+    const { world, cluster, leader } = setting;
+    const { output, probes } = await interrupted(INCREMENT, 'copy', () => {
+      world.after(delayMs, () => cluster.crash(leader));
+      return Promise.resolve();
+    });
+    expect(output).toBe('ALTER TABLE');
+    expect(probes).not.toContain('online: the copy started over');
+    expect(await run('SELECT sum(n) FROM t')).toBe(`SELECT 1 ${SUM + ROWS}`);
+  });
+
+  it('another node discards the copy if it was the gateway', async () => {
+    await start(8);
+    await createTable();
+    const { world, cluster, leader, others } = setting;
+    const { session } = client;
+    assert(session instanceof QuorateSession, 'a session of another kind');
+    void client.run(INCREMENT).catch(() => undefined);
+    await world.run(1000, () => session.activity().indexBuild?.phase === 'catching up');
+    cluster.crash(others[0]);
+    await world.run(15_000);
+    expect(await leftovers()).toHaveLength(2);
+    const sweeper = new GarbageSweeper(must(cluster.kv(leader)), {
+      scheduler: { after: () => ({ cancel: () => undefined }) },
+    });
+    await world.settle(sweeper.sweep());
+    await world.settle(sweeper.sweep());
+    expect(await leftovers()).toEqual([]);
+    client = other;
+    expect(await run(INCREMENT)).toBe('ALTER TABLE');
+    expect(await run('SELECT sum(n) FROM t')).toBe(`SELECT 1 ${SUM + ROWS}`);
+  });
+});
