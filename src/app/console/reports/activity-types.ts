@@ -69,9 +69,18 @@ export interface SessionActivity {
   readonly ms: number;
   readonly transactionMs?: number | undefined;
   readonly application: string;
+  /** Set while the statement rewrites, indexes or copies tables online. */
+  readonly progress?: StatementProgress | undefined;
   /** The start times of the statement and of the session, as `Signal.startedMs` expects them. */
   readonly queryStartedMs: number;
   readonly sessionStartedMs: number;
+}
+
+export interface StatementProgress {
+  /** The phase in `pg_stat_progress_cluster` or `pg_stat_progress_create_index`. */
+  readonly phase: string;
+  /** The rows of the current table that have been scanned. */
+  readonly rows: number;
 }
 
 /** A lock that a session is waiting for. */

@@ -8,7 +8,7 @@ import { nodeOfProcess } from '../../pgwire/process-ids.ts';
 import type { Done } from '../api.ts';
 import { LISTED_MAX, QUERY_READ_MAX, SESSIONS_LISTED_MAX } from '../bounds.ts';
 import { Refusal } from '../calls.ts';
-import type { ActivityReport, BusySession, Signal } from './activity-types.ts';
+import type { ActivityReport, BusySession, Signal, StatementProgress } from './activity-types.ts';
 import type { ReportPorts } from './report.ts';
 import type { Row, Viewer } from './viewer.ts';
 
@@ -30,6 +30,22 @@ function sessionsQuery(involved: readonly number[]): string {
     ORDER BY ${isInvolved} DESC, least(xact_start, query_start) LIMIT ${SESSIONS_LISTED_MAX}`;
 }
 
+const PROGRESS_QUERY = `
+  SELECT pid, phase, heap_tuples_scanned FROM pg_stat_progress_cluster
+  UNION ALL SELECT pid, phase, tuples_done FROM pg_stat_progress_create_index`;
+
+/** Each view asks all nodes, so they are read only while a statement is running. */
+async function progressByPid(
+  viewer: Viewer,
+  sessions: readonly Row[],
+): Promise<ReadonlyMap<number, StatementProgress>> {
+  const isRunning = sessions.some(([, , , , , state]) => state === 'active');
+  const rows = (isRunning ? await viewer.rows('Progress', PROGRESS_QUERY) : undefined) ?? [];
+  return new Map(
+    rows.map(([pid, phase, count]) => [Number(pid), { phase: phase ?? '', rows: Number(count) }]),
+  );
+}
+
 export async function busySessions(
   viewer: Viewer,
   { inspector, yieldIfDue }: ReportPorts,
@@ -40,6 +56,7 @@ export async function busySessions(
   const involved = [...new Set([...holders, ...most.flatMap(({ waiters }) => waiters)])];
   const sql = sessionsQuery(involved.slice(0, SESSIONS_LISTED_MAX));
   const rows = (await viewer.rows('Sessions', sql)) ?? [];
+  const progress = await progressByPid(viewer, rows);
   const keys = most.map(({ key }) => key);
   const names = await inspector.describeKeys(keys, viewer.signal);
   const holdersByWaiter = new Map(
@@ -47,7 +64,7 @@ export async function busySessions(
   );
   const sessions: BusySession[] = [];
   for (const row of rows) {
-    sessions.push(sessionOf(row, holdersByWaiter));
+    sessions.push(sessionOf(row, holdersByWaiter, progress));
     await yieldIfDue();
   }
   return {
@@ -63,6 +80,7 @@ export async function busySessions(
 function sessionOf(
   [, id, user, role, database, state, query, application, now, queryStart, txnStart, start]: Row,
   holdersByWaiter: ReadonlyMap<number, readonly number[]>,
+  progress: ReadonlyMap<number, StatementProgress>,
 ): BusySession {
   const pid = Number(id);
   const since = (ms: string | null | undefined): number => Math.max(0, Number(now) - Number(ms));
@@ -81,6 +99,7 @@ function sessionOf(
             ms: since(queryStart),
             transactionMs: txnStart === null ? undefined : since(txnStart),
             application: application ?? '',
+            progress: progress.get(pid),
             queryStartedMs: Number(queryStart),
             sessionStartedMs: Number(start),
           }

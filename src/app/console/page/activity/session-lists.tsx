@@ -138,8 +138,9 @@ function textOf({ pid, role, activity }: BusySession): string {
 }
 
 function stateOf({ activity, blockedBy }: BusySession): string {
-  if (blockedBy.length === 0) return activity?.state ?? '';
-  return `blocked by ${blockedBy.slice(0, HOLDERS_SHOWN_MAX).join(', ')}`;
+  if (blockedBy.length > 0) return `blocked by ${blockedBy.slice(0, HOLDERS_SHOWN_MAX).join(', ')}`;
+  const { state = '', progress } = activity ?? {};
+  return progress === undefined ? state : `${progress.phase}, ${formatNumber(progress.rows)} rows`;
 }
 
 interface SessionProps extends Pick<Props, 'onSignal'> {
