@@ -28,7 +28,7 @@ interface Flags {
 }
 
 const SIMULATOR_MINUTES = 0.5;
-const SERVICE_WORKLOADS = ['coord', 'etcd', 'slots', 'subscription'];
+const SERVICE_WORKLOADS = ['coord', 'etcd', 'slots', 'subscription', 'rewrites'];
 const PROCESS_ROUNDS = 500;
 
 function positive(max: number): (text: string) => number {
@@ -44,8 +44,8 @@ const flags = new Command('npm run soak --')
   .addOption(
     new Option(
       '--only <part>',
-      'run one part; "services" is the simulator with backups, coordination and replication in every seed, and ' +
-        '"postgres" is the SQL checker with real processes',
+      'run one part; "services" is the simulator with backups, coordination, replication and ' +
+        'online rewrites in every seed, and "postgres" is the SQL checker with real processes',
     ).choices(['sql', 'simulator', 'services', 'postgres']),
   )
   .option('--seed <n>', 'run only this seed', (text) => Math.ceil(positive(SEED_MAX)(text)))

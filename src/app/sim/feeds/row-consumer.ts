@@ -3,7 +3,7 @@
  * copy, and the copy must equal the tables at each resolved timestamp.
  */
 import { inspect, isDeepStrictEqual } from 'node:util';
-import type { TableDescriptor } from '../../../../sql/catalog/descriptors.ts';
+import { isRewrittenOnline, type TableDescriptor } from '../../../../sql/catalog/descriptors.ts';
 import { FIRST_KEYS, idOfDescriptorKey } from '../../../../sql/catalog/store/catalog-keys.ts';
 import { decodeDescriptor } from '../../../../sql/catalog/store/descriptor-codec.ts';
 import { codecOf } from '../../../../sql/exec/tables/table-codec.ts';
@@ -79,10 +79,18 @@ export class RowConsumer implements Consumer {
       const all = [...unfinished, ...changes];
       const whole = all.filter(({ ts }) => ts <= resolved);
       unfinished = all.slice(whole.length);
+      const rewrites = this.#onlineRewritesIn(applied, resolved);
+      // An online rewrite is not a change, so its rows are read from the table.
+      const reloadUpTo = (ts: Timestamp): void => {
+        for (; rewrites[0] !== undefined && rewrites[0].ts <= ts; rewrites.shift())
+          copies.set(rewrites[0].id, this.#rowsAt(rewrites[0].id, rewrites[0].ts));
+      };
       for (const [i, change] of whole.entries()) {
         checkOrder(whole[i - 1], change, applied);
+        reloadUpTo(change.ts);
         this.#apply(must(copies.get(change.table.id)), change);
       }
+      reloadUpTo(resolved);
       for (const [id, copy] of copies) {
         const wasWritten = this.#log.changesIn([tableSpan(id)], applied, resolved).length > 0;
         if (wasWritten || whole.some(({ table }) => table.id === id))
@@ -91,6 +99,17 @@ export class RowConsumer implements Consumer {
       applied = resolved;
       return { resolved, newest: changes.at(-1)?.ts };
     };
+  }
+
+  #onlineRewritesIn(after: Timestamp, upTo: Timestamp): { id: number; ts: Timestamp }[] {
+    return this.#log
+      .changesIn([FIRST_KEYS.span('descriptors')], after, upTo)
+      .flatMap(({ key, ts }) => {
+        const id = idOfDescriptorKey(key);
+        if (!this.#tableIds.includes(id)) return [];
+        const [before, now] = [this.#tableAt(id, ts - 1), this.#tableAt(id, ts)];
+        return before && now && isRewrittenOnline(before, now) ? { id, ts } : [];
+      });
   }
 
   #tableAt(id: number, ts: number): TableDescriptor | undefined {

@@ -16,6 +16,7 @@ import { predicates } from './predicates/predicates.ts';
 import { queues } from './queues.ts';
 import { registers } from './registers.ts';
 import { reversals } from './reversals.ts';
+import { rewrites } from './rewrites.ts';
 import { routines } from './routines.ts';
 import { schema } from './schema.ts';
 import { skew } from './skew.ts';
@@ -54,4 +55,5 @@ export const WORKLOADS: Readonly<Record<string, () => Workload>> = {
   subscription,
   tallies,
   inserts,
+  rewrites,
 };
