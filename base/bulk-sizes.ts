@@ -6,6 +6,10 @@
 export interface BulkSizes {
   /** A transaction whose writes exceed this size stages them before the prepare, in parts of this size. */
   readonly partBytes: number;
+  /** A commit of this size is a bulk write, which is subject to flow control. So is every staged part. */
+  readonly writeBytesMin: number;
+  /** The bytes of bulk writes that a node has in flight, as a gateway and as a leader. */
+  readonly windowBytes: number;
   /**
    * A transaction's write buffer is packed into a sorted run when it reaches `runBytes`. A run consists of pages of
    * `writePageBytes`.
@@ -56,6 +60,8 @@ export interface BulkSizes {
 
 export const bulkSizes: BulkSizes = {
   partBytes: 1 << 20,
+  writeBytesMin: 32 << 10,
+  windowBytes: 4 << 20,
   runBytes: 2 << 20,
   writePageBytes: 32 << 10,
   turnWrites: 500,
@@ -77,8 +83,3 @@ export const bulkSizes: BulkSizes = {
   copyBatchRows: 200_000,
   sourceSegmentBytes: 4 << 20,
 };
-
-/** A commit of this size is a bulk write, which is subject to flow control. So is every staged part. */
-export const BULK_WRITE_BYTES = 32 << 10;
-/** The bytes of bulk writes that a node has in flight, as a gateway and as a leader. */
-export const BULK_WINDOW_BYTES = 4 << 20;

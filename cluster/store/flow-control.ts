@@ -10,7 +10,7 @@
  * (`Leadership.slowestMatch`). A wait also ends after a time limit, so a very slow follower slows bulk writes down but
  * does not fail them. Only timing depends on this class: to the protocol, a wait is a delay in the network.
  */
-import { BULK_WINDOW_BYTES, BULK_WRITE_BYTES } from '../../base/bulk-sizes.ts';
+import { bulkSizes } from '../../base/bulk-sizes.ts';
 import type { Env } from '../../base/env/env.ts';
 import { attemptTime } from '../../base/ids.ts';
 import type { MaybePromise } from '../../base/maybe-promise.ts';
@@ -49,7 +49,7 @@ export function bulkBytesOf(request: RangeRequest): number {
   if (request.kind === 'run' && 'bytes' in request.program) bytes = request.program.bytes.length;
   else if (request.kind === 'prepare')
     for (const { key, value } of request.writes) bytes += key.length + (value?.length ?? 0);
-  return bytes < BULK_WRITE_BYTES ? 0 : bytes;
+  return bytes < bulkSizes.writeBytesMin ? 0 : bytes;
 }
 
 export class FlowControl {
@@ -114,7 +114,7 @@ export class FlowControl {
   #hasRoomFor({ raft, replica }: RaftGroup): boolean {
     // The request is only redirected.
     if (replica.leaderState === undefined) return true;
-    if (this.#usedBytes >= BULK_WINDOW_BYTES) return false;
+    if (this.#usedBytes >= bulkSizes.windowBytes) return false;
     return !this.#ports.hasCheckpointBacklog() && !raft.hasCongestedFollower();
   }
 

@@ -8,7 +8,7 @@
  * snapshot's position.
  */
 import { assert } from '../../base/assert.ts';
-import { BULK_WINDOW_BYTES } from '../../base/bulk-sizes.ts';
+import { bulkSizes } from '../../base/bulk-sizes.ts';
 import type { MaybePromise } from '../../base/maybe-promise.ts';
 import { isPromise } from '../../base/maybe-promise.ts';
 import type { NodeId, RangeId } from '../../base/ids.ts';
@@ -543,7 +543,7 @@ export class RaftGroup {
       expedite: (peer) => this.#raft.expedite(peer),
       batchDelayMs: () => this.#raft.batchDelayMs,
       isCongested: () =>
-        this.#raft.uncommittedBytes >= BULK_WINDOW_BYTES ||
+        this.#raft.uncommittedBytes >= bulkSizes.windowBytes ||
         this.#raft.hasCongestedFollower() ||
         this.#ports.isCongested(this),
       isQuiescent: () => this.quiet !== undefined,

@@ -1,10 +1,10 @@
 /**
- * Bounds the bytes of bulk writes that a gateway has sent and that are not answered yet. A bulk write is a commit of at
- * least `BULK_WRITE_BYTES`, or a staged part. Further ones wait here in FIFO order, before any request timeout runs.
+ * Bounds the bytes of bulk writes that a gateway has sent and that are not answered yet. A bulk write is a large
+ * commit (`bulkSizes`), or a staged part. Further ones wait here in FIFO order, before any request timeout runs.
  * Small commits and heartbeats therefore never queue behind more than one window in a connection, and a leader that
  * delays bulk writes (cluster/store/flow-control.ts) has at most one window from each gateway.
  */
-import { BULK_WINDOW_BYTES } from '../../../base/bulk-sizes.ts';
+import { bulkSizes } from '../../../base/bulk-sizes.ts';
 import type { Env } from '../../../base/env/env.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
@@ -17,7 +17,7 @@ type WindowEnv = Pick<Env, 'scheduler' | 'counters'>;
 
 export class BulkWindow {
   readonly #env: WindowEnv;
-  readonly #bytes = new Slots(BULK_WINDOW_BYTES);
+  readonly #bytes = new Slots(bulkSizes.windowBytes);
 
   constructor(env: WindowEnv) {
     this.#env = env;

@@ -13,7 +13,7 @@
  * TXN-24: if every refusal names an earlier timestamp that its range would accept, a second attempt uses the lowest.
  */
 import { assert, must } from '../../../base/assert.ts';
-import { BULK_WRITE_BYTES, bulkSizes } from '../../../base/bulk-sizes.ts';
+import { bulkSizes } from '../../../base/bulk-sizes.ts';
 import type { AttemptId } from '../../../base/ids.ts';
 import { isPromise, thenMaybe } from '../../../base/maybe-promise.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
@@ -68,7 +68,8 @@ const APPLY_PART_MS = 1000;
 export function commitTxn(services: TxnServices, input: CommitInput): MaybePromise<Timestamp> {
   const bytes = input.writes.sizeBytes;
   // The parts of a large transaction pass the window one by one.
-  if (bytes < BULK_WRITE_BYTES || input.writes.isLarge) return commitAdmitted(services, input);
+  if (bytes < bulkSizes.writeBytesMin || input.writes.isLarge)
+    return commitAdmitted(services, input);
   return services.bulkWindow.run(bytes, () => {
     input.checkActive();
     return commitAdmitted(services, input);

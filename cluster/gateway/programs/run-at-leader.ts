@@ -19,7 +19,7 @@ import type { CommittedReply, RunRequest, Unrouted } from '../../protocol/reques
 import type { TxnServices } from '../txn-services.ts';
 import { REQUEST_TIMEOUT_MS } from '../txn-services.ts';
 import { learnOutcome, voteOf } from '../commit/vote.ts';
-import { BULK_WRITE_BYTES } from '../../../base/bulk-sizes.ts';
+import { bulkSizes } from '../../../base/bulk-sizes.ts';
 
 /** A statement whose `lock_timeout` is set higher than this runs as an ordinary transaction. */
 const LOCK_TIMEOUT_MAX_MS = 2000;
@@ -37,7 +37,7 @@ export function runAtLeader(
   if (attempt === undefined) return undefined;
   const sent = attempt.request.program;
   const bytes = 'bytes' in sent ? sent.bytes.length : 0;
-  if (bytes < BULK_WRITE_BYTES) return send(attempt);
+  if (bytes < bulkSizes.writeBytesMin) return send(attempt);
   // The request would be outdated after a wait. An ordinary transaction waits before it builds its request.
   const { bulkWindow } = services;
   return bulkWindow.hasRoom ? bulkWindow.run(bytes, () => send(attempt)) : undefined;

@@ -23,7 +23,7 @@ import { waitInQueue } from '../locks/eval-lock.ts';
 import type { Obstacle } from './leader-txn.ts';
 import { LeaderTxn } from './leader-txn.ts';
 import { refused } from '../replies.ts';
-import { BULK_WRITE_BYTES } from '../../../base/bulk-sizes.ts';
+import { bulkSizes } from '../../../base/bulk-sizes.ts';
 
 const NO_WRITES: readonly Write[] = [];
 
@@ -59,7 +59,9 @@ export function runPrograms(job: CommitJob): readonly Write[] | CommitWait | Ran
 }
 
 function isBulkWrite(writes: readonly Write[]): boolean {
-  return writes.reduce((sum, { value }) => sum + (value?.length ?? 0), 0) >= BULK_WRITE_BYTES;
+  return (
+    writes.reduce((sum, { value }) => sum + (value?.length ?? 0), 0) >= bulkSizes.writeBytesMin
+  );
 }
 
 function runOne(

@@ -18,6 +18,9 @@ export function drawSmallBulk(random: Random, seed: number): SmallBulk {
   const around = (least: number): number => least * 2 ** random.int(0, 2);
   const sizes = {
     partBytes: around(500),
+    // In every fourth run, flow control delays most writes.
+    writeBytesMin: seed % 4 === 0 ? 200 : bulkSizes.writeBytesMin,
+    windowBytes: seed % 4 === 0 ? 4000 : bulkSizes.windowBytes,
     runBytes: around(2000),
     writePageBytes: around(100),
     turnWrites: around(2),
