@@ -59,7 +59,7 @@ export interface BenchmarkTarget {
   readonly theirs: string;
   /** Limits for the ratio of the medians. Undefined if the ratio is only reported. */
   readonly limits: Limits | undefined;
-  readonly unit: 'per second' | 'microseconds' | 'milliseconds' | 'MiB';
+  readonly unit: 'per second' | 'microseconds' | 'milliseconds' | 'MiB' | 'events';
   /** Returns the reason why the target cannot be measured on this machine, or undefined if it can. */
   readonly missing: () => string | undefined;
 }

@@ -1,11 +1,10 @@
 /**
  * Measures how an analytical report affects point reads on the same node, by comparing their p99 latency with and
- * without the report. Reads are scheduled at fixed times, and a delayed read is timed from when it was due. This avoids
- * coordinated omission: a long stall counts as many slow reads.
+ * without the report.
  *
  * Caveat: a read on an idle node is so fast that the ratio is always large. Look at the absolute latency instead.
  */
-import { setTimeout as pause } from 'node:timers/promises';
+import { percentileOf, scheduledLatencies } from '../driver/scheduled-latency.ts';
 import type { Session } from '../workload.ts';
 import type { Cell, Group } from './benchmark-target.ts';
 import { loadFacts } from './facts.ts';
@@ -19,19 +18,10 @@ const REPORT = `select name, rank() over (order by sum(amount)) from facts join 
 
 /** Returns the p99 latency of scheduled point reads, in microseconds. */
 async function p99OfReads(session: Session, seconds: number): Promise<number> {
-  const times: number[] = [];
-  const start = performance.now();
-  for (let i = 0; i * EVERY_MS < seconds * 1000; i++) {
-    let due = start + i * EVERY_MS;
-    if (due > performance.now()) {
-      await pause(due - performance.now());
-      // Do not charge the node for a late timer in the client.
-      due = performance.now();
-    }
-    await session.query(`select name from items where id = ${((i * 7919) % KEYS) + 1}`);
-    times.push((performance.now() - due) * 1000);
-  }
-  return times.sort((a, b) => a - b)[Math.floor(times.length * 0.99)] ?? 0;
+  const endMs = performance.now() + seconds * 1000;
+  const read = (i: number): Promise<unknown> =>
+    session.query(`select name from items where id = ${((i * 7919) % KEYS) + 1}`);
+  return percentileOf(await scheduledLatencies(EVERY_MS, (dueMs) => dueMs >= endMs, read), 99);
 }
 
 function cellOf(name: string, hasReport: boolean): Cell {

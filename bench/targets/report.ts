@@ -15,6 +15,7 @@ const UNIT_SUFFIXES: Readonly<Record<BenchmarkTargetResult['unit'], string>> = {
   microseconds: ' µs',
   milliseconds: ' ms',
   MiB: ' MiB',
+  events: '',
 };
 
 /** Returns the table, ending with a newline. Each side shows its median, its spread and any failed operations. */

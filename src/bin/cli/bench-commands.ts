@@ -113,6 +113,25 @@ const REPLICATION_FLAGS = {
 
 export type ReplicationBenchFlags = FlagValues<typeof REPLICATION_FLAGS>;
 
+const LARGE_FLAGS = {
+  only: {
+    ...PEERS_FLAGS.only,
+    description:
+      'Parts to measure: `load`, `reads`, `writes`, `update`, `delete`, `create`, `retype`, `p99` or `elections`, ' +
+      'or a single target.',
+  },
+  rows: integer("Number of pgbench's accounts at the large size.", 6_000_000, 1_000_000, 1e9),
+  memory: integer("Memory budget of each node, and PostgreSQL's shared buffers, in MiB.", 512, 512),
+  clients: integer("Number of pgbench's clients.", 15, 1, 256),
+  seconds: integer('Length of each rate measurement, and of the quiet p99.', 10, 1, 3600),
+  warmup: integer('Seconds of warm-up before each of those.', 10, 0, 3600),
+  out: RESULT_FILE,
+  ...portFlags(65_000),
+  'postgres-port': PEERS_FLAGS['postgres-port'],
+} as const satisfies Flags;
+
+export type LargeBenchFlags = FlagValues<typeof LARGE_FLAGS>;
+
 const COORD_FLAGS = {
   only: {
     ...PEERS_FLAGS.only,
@@ -543,6 +562,15 @@ export const BENCH: CommandDefinition = {
           flags,
           args,
         ),
+    }),
+    command({
+      name: 'large',
+      summary: 'Measure bulk changes on data that exceeds memory, beside PostgreSQL',
+      details: 'The exit code is 1 if a data check fails. A missed target is not an error.',
+      examples: ['bench large --only update,delete --rows 1000000'],
+      flags: LARGE_FLAGS,
+      run: async ({ flags, args }) =>
+        (await import('../../../bench/large/large-command.ts')).runLargeCommand(flags, args),
     }),
     command({
       name: 'coord',
