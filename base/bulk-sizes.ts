@@ -48,6 +48,12 @@ export interface BulkSizes {
   readonly sortedRows: number;
   /** Maximum number of row locks in a transaction. Further rows get span locks (lock escalation). */
   readonly rowLocks: number;
+  /** Outside a transaction block, an UPDATE or DELETE of all rows of a span takes span locks after this many rows. */
+  readonly denseRowLocks: number;
+  /** A request that locks this many rows that were already read does not fetch their values again. */
+  readonly valuelessLocks: number;
+  /** An UPDATE or DELETE of this many rows writes them in batches, if nothing can observe the difference. */
+  readonly batchedRows: number;
   /** The size of a change feed's pages and batches, and how much it sorts in memory before it spills. */
   readonly feedBatchBytes: number;
   readonly feedSpoolBytes: number;
@@ -77,6 +83,9 @@ export const bulkSizes: BulkSizes = {
   sortBlockBytes: 16 << 10,
   sortedRows: 1000,
   rowLocks: 100_000,
+  denseRowLocks: 10_000,
+  valuelessLocks: 200,
+  batchedRows: 200,
   feedBatchBytes: 1 << 20,
   feedSpoolBytes: 8 << 20,
   copyBatchBytes: 8 << 20,

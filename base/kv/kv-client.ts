@@ -136,6 +136,8 @@ export interface LockOptions {
   readonly isImplicit?: boolean | undefined;
   /** Set if the caller has already read the rows at the snapshot. The returned values may then be missing. */
   readonly ignoresValues?: boolean | undefined;
+  /** Switches the transaction to span locks now, without waiting until it has too many row locks. */
+  readonly inSpans?: boolean | undefined;
   /**
    * Extra keys to read along with the locked rows, without locking them. Their values follow the locked rows in the
    * result.

@@ -23,6 +23,8 @@ export const PROBES = [
   'bulk: blocks were scanned',
   'bulk: pages were loaded for short reads',
   'bulk: row locks were escalated to span locks',
+  'bulk: rows were changed in batches',
+  'bulk: rows were locked without reading them',
   'bulk: writes were spilled to a scratch file',
   'clock: the acceptors changed during a round',
   'clock: a gather needed no round',

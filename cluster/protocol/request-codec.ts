@@ -364,6 +364,7 @@ function readResolve(reader: ByteReader, rangeId: number, generation: number): R
 
 const IN_SPANS = 1;
 const AHEAD = 2;
+const SKIPS_VALUES = 4;
 
 function writeLock(out: ByteWriter, request: LockRequest): void {
   out.key(request.txnId);
@@ -380,7 +381,10 @@ function writeLock(out: ByteWriter, request: LockRequest): void {
   writeKeys(out, request.alsoRead);
   // These optional fields come last.
   const isFiltered = hasFilters(request.revalidate);
-  const flags = (request.inSpans === true ? IN_SPANS : 0) | (request.isAhead === true ? AHEAD : 0);
+  const flags =
+    (request.inSpans === true ? IN_SPANS : 0) |
+    (request.isAhead === true ? AHEAD : 0) |
+    (request.skipsValues === true ? SKIPS_VALUES : 0);
   if (flags !== 0 || isFiltered) out.u8(flags);
   if (isFiltered) writeFilters(out, request.revalidate);
 }
@@ -404,6 +408,7 @@ function readLock(reader: ByteReader, rangeId: number, generation: number): Lock
     alsoRead: readKeys(reader),
     inSpans: undefined,
     isAhead: undefined,
+    skipsValues: undefined,
   };
   if (reader.remaining === 0) return request;
   const flags = reader.u8();
@@ -411,6 +416,7 @@ function readLock(reader: ByteReader, rangeId: number, generation: number): Lock
     ...request,
     inSpans: (flags & IN_SPANS) !== 0,
     isAhead: (flags & AHEAD) !== 0 || undefined,
+    skipsValues: (flags & SKIPS_VALUES) !== 0 || undefined,
     revalidate:
       reader.remaining === 0 ? request.revalidate : readFilters(reader, request.revalidate),
   };

@@ -138,6 +138,11 @@ export interface LockRequest extends Routed {
    * for schema changes.
    */
   readonly isAhead?: boolean | undefined;
+  /**
+   * True if the gateway has read the rows at `readTs`. The reply may then leave out the rows that are not newer, also
+   * from its `newestTs`.
+   */
+  readonly skipsValues?: boolean | undefined;
 }
 
 export interface RowLock {

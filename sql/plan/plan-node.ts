@@ -22,6 +22,11 @@ export interface PlanNode extends Explained {
   open(frame: Frame, sieve?: RuntimeFilter): Operator;
   /** Set for scans. An alternative to `open` that runs a plan fragment at the leaders of the table's ranges. */
   readonly spread?: OpenDistributedScan | undefined;
+  /**
+   * Set if the node returns the rows of one scan of a primary index, each once. It is `unfiltered` if those are all the
+   * rows of one span.
+   */
+  readonly primaryScan?: 'filtered' | 'unfiltered' | undefined;
   /** Batched alternative to `open`, for a node that finds its rows by key. It serves several frames at once. */
   readonly lookUps?: LookUps | undefined;
 }

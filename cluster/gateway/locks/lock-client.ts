@@ -50,10 +50,11 @@ export interface WantedLocks {
   readonly fences: readonly TableFence[];
   /** Ids of tables whose schema fences are also to be locked. */
   readonly fenceLocks?: readonly number[];
-  readonly options: Pick<LockOptions, 'strength' | 'timeoutMs' | 'alsoRead'> &
+  readonly options: Pick<LockOptions, 'strength' | 'timeoutMs' | 'alsoRead' | 'inSpans'> &
     Pick<LockRequest, 'wait'>;
   readonly limitRows?: number;
   readonly isAhead?: boolean;
+  readonly skipsValues?: boolean;
   /**
    * The gateway's clock reading, set if this request should double as the transaction's gather
    * (`LockRequest.isOpening`).
@@ -96,8 +97,9 @@ export class LockClient {
       readTs: opening ?? snapshot(),
       isOpening: opening !== undefined,
       revalidate: readsIn(descriptor),
-      inSpans: grants.needsSpans(keys),
+      inSpans: options.inSpans === true || grants.needsSpans(keys),
       isAhead: wanted.isAhead,
+      skipsValues: wanted.skipsValues,
     };
     const { clock } = this.#services.env;
     const waitedMs = this.#waitedMs;

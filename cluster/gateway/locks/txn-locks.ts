@@ -8,6 +8,7 @@
  * - TXN-34: a write to an uncontended table need not wait for its locks (optimistic-locks.ts).
  */
 import { must } from '../../../base/assert.ts';
+import { bulkSizes } from '../../../base/bulk-sizes.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { allEnded, isPromise, thenMaybe } from '../../../base/maybe-promise.ts';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
@@ -116,7 +117,7 @@ export class TxnLocks {
     const isImplicit = options.isImplicit === true;
     const sharing = this.optimistic.noteRequest(table.tableId, isImplicit);
     if (isPromise(sharing)) return sharing.then(() => this.lock(keys, table, options));
-    if (!isImplicit || !this.#isOptimistic(keys, table, options))
+    if (!isImplicit || options.inSpans === true || !this.#isOptimistic(keys, table, options))
       return this.#confirmAndLock(keys, table, options);
     this.#txn.reads.addTable(table.tableId);
     const wanted = options.alsoRead === undefined ? keys : [...keys, ...options.alsoRead];
@@ -351,7 +352,7 @@ export class TxnLocks {
     options: LockOptions,
   ): Promise<LockedRow[]> | undefined {
     const upcoming = this.#txn.upcomingLocks;
-    if (upcoming === undefined || !this.#mayLockAhead) return undefined;
+    if (upcoming === undefined || !this.#mayLockAhead || options.inSpans === true) return undefined;
     const { router, self } = this.#services;
     if (options.wait !== 'block' || router.leaderOf(range.rangeId) === self) return undefined;
     // The lock is being upgraded, or the snapshot has moved since it was taken ahead.
@@ -417,10 +418,15 @@ export class TxnLocks {
     table: TableFence | undefined,
     options: LockOptions,
   ): MaybePromise<LockedRow[]> {
+    const skipsValues =
+      options.ignoresValues === true &&
+      options.alsoRead === undefined &&
+      keys.length >= bulkSizes.valuelessLocks;
     const reply = this.#requestLocks(descriptor, {
       keys,
       fences: this.#txn.fences.fencesToCheck(table),
       options,
+      skipsValues,
     });
     return thenMaybe(reply, (answer): MaybePromise<LockedRow[]> => {
       if (answer === undefined) {
@@ -428,6 +434,10 @@ export class TxnLocks {
       }
       const wanted = options.alsoRead === undefined ? keys : [...keys, ...options.alsoRead];
       return thenMaybe(this.#onLocked(descriptor, answer), () => {
+        if (skipsValues) {
+          if (!isBroken('TXN-6')) this.#txn.reads.addPoints(keys);
+          return keys.map((key) => ({ key, value: undefined }));
+        }
         this.#keepRows(keys, answer, table, options.strength);
         return wanted.map((key, i) => this.#lockedRow(key, answer.rows[i]?.value));
       });

@@ -420,6 +420,7 @@ function routed(request: Unrouted, { rangeId, generation }: RangeDescriptor): Ra
         alsoRead: request.alsoRead,
         inSpans: request.inSpans,
         isAhead: request.isAhead,
+        skipsValues: request.skipsValues,
       } satisfies Required<LockRequest>;
     case 'prepare':
       return {

@@ -24,7 +24,7 @@ import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import type { TxnId } from '../../../base/ids.ts';
 import { txnNode } from '../../../base/ids.ts';
 import type { Key, Span } from '../../../base/span.ts';
-import { spanCovers } from '../../../base/span.ts';
+import { KEY_MAX, keyAfter, pointSpan, spanCovers } from '../../../base/span.ts';
 import type { LockStrength } from '../../../base/kv/lock-strength.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import { TS_MAX, TS_ZERO } from '../../../base/timestamp.ts';
@@ -349,7 +349,7 @@ function readLocked(job: LockJob): MaybePromise<RangeReply> {
   const { mvcc, hlc } = replica.host;
   const rows: LockedValue[] = [];
   let bytes = 0;
-  for (const key of job.keys) {
+  for (const key of keysToRead(job)) {
     if (job.skipped.has(key)) {
       rows.push({ value: undefined, isGranted: false });
       continue;
@@ -408,6 +408,24 @@ function readLocked(job: LockJob): MaybePromise<RangeReply> {
     return locked(job, { rows, newestTs, hlc: now, isRevalidated: same, changedKey });
   }
   return locked(job, { rows, newestTs, hlc: now, isRevalidated: true });
+}
+
+/**
+ * Returns the keys whose newest versions the reply needs. If the gateway has the values, it needs only those that are
+ * newer than its snapshot. The memtables usually have all of them, which saves a disk read for each key.
+ */
+function keysToRead({ replica, request, keys }: LockJob): readonly Key[] {
+  const { mvcc } = replica.host;
+  const { skipsValues, readTs } = request;
+  if (skipsValues !== true || readTs < mvcc.windowFloor()) return keys;
+  reached('bulk: rows were locked without reading them');
+  if (!mvcc.newerInMemory(coveringSpan(keys), readTs)) return [];
+  return keys.filter((key) => mvcc.newerInMemory(pointSpan(key), readTs));
+}
+
+function coveringSpan(keys: readonly Key[]): Span {
+  const start = keys.reduce((least, key) => (key < least ? key : least), KEY_MAX);
+  return { start, end: keyAfter(keys.reduce((most, key) => (key > most ? key : most), start)) };
 }
 
 /** Waits for a pending commit, and then reads again. NOWAIT waits only briefly for a prepare record. */

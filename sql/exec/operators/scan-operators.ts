@@ -557,6 +557,7 @@ export class LockOperator implements Operator {
   readonly #written: RowKeySet | undefined;
   #chunk = 0;
   #batch: Batch = [];
+  #inSpans = false;
 
   constructor(
     input: Operator,
@@ -568,6 +569,12 @@ export class LockOperator implements Operator {
     this.#txn = options.txn;
     this.#written = options.written;
     this.#limit = options.limit;
+  }
+
+  /** Takes span locks from now on, in larger requests. The caller knows that the input skips no row of its span. */
+  useSpanLocks(): void {
+    this.#inSpans = true;
+    this.#chunk = LOCKS_AT_ONCE;
   }
 
   *next(): Steps<Batch | undefined> {
@@ -584,9 +591,16 @@ export class LockOperator implements Operator {
       const rows = this.#unwritten(this.#batch.splice(0, this.#chunk));
       if (rows.length === 0) continue;
       for (const { slot, codecAt, lock } of this.#targets) {
-        const keys = [...new Set(rows.map((row) => row[slot] as Key))].sort();
+        const keys = sortedKeys(rows.map((row) => row[slot] as Key));
         const { strength, timeoutMs, isImplicit } = lock;
-        const options = { strength, wait: lock.wait, timeoutMs, isImplicit, ignoresValues: true };
+        const options = {
+          strength,
+          wait: lock.wait,
+          timeoutMs,
+          isImplicit,
+          ignoresValues: true,
+          inSpans: this.#inSpans,
+        };
         yield* lockRowsAt(this.#txn, keys, codecAt, options);
       }
       return rows;
@@ -606,6 +620,12 @@ export class LockOperator implements Operator {
 }
 
 const CHUNK_MAX = 500;
+
+/** Returns the distinct keys in ascending order, in which a scan of the primary index already has them. */
+function sortedKeys(keys: Key[]): Key[] {
+  const areRising = keys.every((key, i) => i === 0 || must(keys[i - 1]) < key);
+  return areRising ? keys : [...new Set(keys)].sort();
+}
 
 export function* lockRows(
   txn: KvTxn,

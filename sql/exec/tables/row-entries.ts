@@ -21,7 +21,7 @@ import type { DetailContext, RowShape } from '../constraints/constraint-details.
 import { keyDetail, rowDetail } from '../constraints/constraint-details.ts';
 import { piecesIn } from '../indexes/entry-values.ts';
 import { checkDirectRow } from './partition-routes.ts';
-import type { TableCodec } from './table-codec.ts';
+import type { IndexCodec, TableCodec } from './table-codec.ts';
 import type { KvTxn, TableFence } from '../../../base/kv/kv-client.ts';
 import { eachMaybe, type MaybePromise } from '../../../base/maybe-promise.ts';
 
@@ -36,6 +36,12 @@ export interface CompiledCheck {
 export interface KeyWrite {
   readonly key: Key;
   readonly value: Uint8Array | null;
+}
+
+/** The writes of an update, and the keys that must be unused before them. */
+export interface UpdateWrites {
+  readonly unused: Key[];
+  readonly writes: KeyWrite[];
 }
 
 /** An existing row that conflicts with a new one, for ON CONFLICT. */
@@ -155,8 +161,8 @@ export function insertWrites(codec: TableCodec, row: Row): KeyWrite[] {
 export function deleteWrites(codec: TableCodec, key: Key, row: Row): KeyWrite[] {
   const writes: KeyWrite[] = [{ key, value: null }];
   for (const index of codec.indexes) {
-    for (const entry of index.entries(row, codec.piecesOfKey(key)))
-      writes.push({ key: entry.key, value: null });
+    for (const suffix of index.keySuffixes(row, codec.piecesOfKey(key)))
+      writes.push({ key: (index.prefix + suffix) as Key, value: null });
   }
   return writes;
 }
@@ -171,7 +177,7 @@ export function updateWrites(
   before: Row,
   after: Row,
   indexes = codec.indexes,
-): { readonly unused: Key[]; readonly writes: KeyWrite[] } {
+): UpdateWrites {
   const oldPieces = codec.piecesOfKey(key);
   const newPieces = codec.primaryPieces(after);
   const isMoved = oldPieces !== newPieces;
@@ -179,31 +185,42 @@ export function updateWrites(
   const unused = isMoved ? [newKey] : [];
   const writes: KeyWrite[] = [{ key: newKey, value: codec.encodeValue(after) }];
   if (isMoved) writes.push({ key, value: null });
-  for (const index of indexes) {
-    if (index.index.isInverted) {
-      const isSame = (i: number): boolean => isIdentical(before[i] ?? null, after[i] ?? null);
-      if (!isMoved && index.ordinals.every(isSame)) continue;
-      const gone = new Set(index.entries(before, oldPieces).map((entry) => entry.key));
-      for (const entry of index.entries(after, newPieces)) {
-        if (!gone.delete(entry.key)) writes.push(entry);
-      }
-      for (const each of gone) writes.push({ key: each, value: null });
-      continue;
+  const all = { unused, writes };
+  for (const index of indexes) addIndexWrites(all, index, before, after, oldPieces, newPieces);
+  return all;
+}
+
+/** Adds what an update changes in one index. The pieces are the encoded primary key before and after it. */
+export function addIndexWrites(
+  { unused, writes }: UpdateWrites,
+  index: IndexCodec,
+  before: Row,
+  after: Row,
+  oldPieces: string,
+  newPieces: string,
+): void {
+  const isMoved = oldPieces !== newPieces;
+  if (index.index.isInverted) {
+    const isSame = (i: number): boolean => isIdentical(before[i] ?? null, after[i] ?? null);
+    if (!isMoved && index.ordinals.every(isSame)) return;
+    const gone = new Set(index.entries(before, oldPieces).map((entry) => entry.key));
+    for (const entry of index.entries(after, newPieces)) {
+      if (!gone.delete(entry.key)) writes.push(entry);
     }
-    const old = index.entry(before, oldPieces);
-    const next = index.entry(after, newPieces);
-    if (old?.key === next?.key) {
-      if (old === undefined) continue;
-      const hasOtherColumns =
-        index.holdsColumns && Buffer.compare(old.value, must(next).value) !== 0;
-      if (isMoved || hasOtherColumns) writes.push(must(next));
-      continue;
-    }
-    if (next !== undefined && index.isExclusive(after)) unused.push(next.key);
-    if (old !== undefined) writes.push({ key: old.key, value: null });
-    if (next !== undefined) writes.push(next);
+    for (const each of gone) writes.push({ key: each, value: null });
+    return;
   }
-  return { unused, writes };
+  const old = index.entry(before, oldPieces);
+  const next = index.entry(after, newPieces);
+  if (old?.key === next?.key) {
+    if (old === undefined) return;
+    const hasOtherColumns = index.holdsColumns && Buffer.compare(old.value, must(next).value) !== 0;
+    if (isMoved || hasOtherColumns) writes.push(must(next));
+    return;
+  }
+  if (next !== undefined && index.isExclusive(after)) unused.push(next.key);
+  if (old !== undefined) writes.push({ key: old.key, value: null });
+  if (next !== undefined) writes.push(next);
 }
 
 export function applyWrites(

@@ -23,6 +23,9 @@ import type { DetailContext, RowShapes } from '../constraints/constraint-details
 import type { RowKeySet } from '../spill/row-key-set.ts';
 import type { GuardedWrites, LockGuard, RowWrites } from './lock-guard.ts';
 import { guardedWrites } from './lock-guard.ts';
+import type { Yielder } from '../operator.ts';
+import type { RowUpdate } from './batch-update.ts';
+import { updateBatch } from './batch-update.ts';
 import { tryPutPacked } from './packed-insert.ts';
 import type { TableCodec } from './table-codec.ts';
 import { codecOf } from './table-codec.ts';
@@ -375,6 +378,15 @@ export class TableWriter {
     if (watcher === undefined) return;
     watcher.updated(before, after, { after: newKey, wasWritten });
     yield* wait(watcher.afterWrite());
+  }
+
+  /** Like `update` for each row, for a writer without a watcher. The caller has run `checkRow`. */
+  updateAll(updates: readonly RowUpdate[], yielder: Yielder): Steps<void> {
+    requireNotRefused(this.table, 'update');
+    const { txn, reads = txn } = this.#ports;
+    const duplicate = (key: Key, row: Row): SqlError => this.#duplicate(key, row);
+    const ports = { codec: this.codec, reads, writes: this.#writes, yielder, duplicate };
+    return updateBatch(ports, updates);
   }
 
   /** Deletes the row with this key. The caller must have locked it. */

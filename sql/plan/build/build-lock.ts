@@ -114,6 +114,7 @@ export function buildLock(
     columns: input.columns,
     rows: input.rows,
     isOrdered: input.isOrdered,
+    primaryScan: isSkipping(rel) ? undefined : input.primaryScan,
     title: 'Lock Rows',
     details: [],
     children: [input],

@@ -178,6 +178,7 @@ export function buildScan(
     const most = goal?.isExact === true ? goal.at(frame) : limit;
     return { kind: 'rows', limit: most < Infinity ? most : undefined };
   };
+  const filtering = isOne && rest.length === 0 ? 'unfiltered' : 'filtered';
   const node: ScanNode = {
     columns,
     path,
@@ -189,6 +190,7 @@ export function buildScan(
       : undefined,
     rows,
     spread,
+    primaryScan: isPlainScan ? filtering : undefined,
     isSingleRequest: path.isPrimary && isOne && lock === undefined && !isSystem && isNow && mayFit,
     readsMany,
     stopsEarly,

@@ -1,6 +1,6 @@
 /**
  * Builds the plans for INSERT, UPDATE and DELETE. Sources, values and constraints are compiled once here and executed
- * by change-rows.ts.
+ * by change-rows.ts and change-batches.ts.
  */
 import { must } from '../../../base/assert.ts';
 import type { Steps } from '../../../base/steps.ts';
@@ -28,7 +28,8 @@ import {
 import { codecOf } from '../../exec/tables/table-codec.ts';
 import type { RowWriter } from '../../exec/tables/table-writer.ts';
 import type { Changed, ConflictWork, DeleteWork, InsertWork, UpdateWork } from './change-rows.ts';
-import { deleteRows, insertRows, updateRows } from './change-rows.ts';
+import { insertRows } from './change-rows.ts';
+import { batchingOf, runDelete, runUpdate } from './change-batches.ts';
 import type { Frame } from '../frame.ts';
 import type { WriterIn } from './change-writing.ts';
 import {
@@ -273,12 +274,14 @@ function buildUpdate(builder: PlanBuilder, change: UpdateChange): ChangeParts {
   // Referenced columns always have a unique index, so an update that changes them also sets `isMoving`.
   const isMoving = assignsIndexedColumn(table, change.set);
   const isLinked = assignsForeignKey(table, change.set) || (isMoving && checksKeys(table));
+  const batching = batchingOf(change, source);
   return {
     source,
     details: [],
     title: `Update on ${table.name}`,
     isLinked,
-    write: (frame, writer) => updateRows(source.open(frame), work, writer, frame),
+    write: (frame, writer) =>
+      runUpdate({ source: source.open(frame), batching, writer, frame }, work),
   };
 }
 
@@ -299,12 +302,14 @@ function buildDelete(builder: PlanBuilder, change: DeleteChange): ChangeParts {
     isReading: returning?.some(({ expr }) => hasSubquery(expr)) === true,
     returning: returning && env.compileAllOffloading(returning.map(({ expr }) => expr)),
   };
+  const batching = batchingOf(change, source);
   return {
     source,
     details: [],
     title: `Delete on ${table.name}`,
     isLinked,
-    write: (frame, writer) => deleteRows(source.open(frame), work, writer, frame),
+    write: (frame, writer) =>
+      runDelete({ source: source.open(frame), batching, writer, frame }, work),
   };
 }
 

@@ -2,7 +2,7 @@
  * Executes INSERT, UPDATE and DELETE. Wherever the source could see the statement's own writes, it is read to the end
  * before anything is written, so no row is visited twice (the Halloween problem). RETURNING rows are buffered until the
  * change is complete. If a statement has several changes, all of them read the state from before the statement. A row
- * that one change has written is skipped by the others.
+ * that one change has written is skipped by the others. change-batches.ts has a faster way for large changes.
  */
 import type { Key } from '../../../base/span.ts';
 import { must } from '../../../base/assert.ts';
@@ -41,7 +41,7 @@ function createRowBuffer(what: string, { execution }: Frame): RowStore {
 }
 
 /** Evaluates the RETURNING clause and buffers its rows. */
-class Returned {
+export class Returned {
   rows: RowStore | undefined;
   readonly #items: readonly Compiled[] | undefined;
   readonly #frame: Frame;
@@ -49,6 +49,10 @@ class Returned {
   constructor(items: readonly Compiled[] | undefined, frame: Frame) {
     this.#items = items;
     this.#frame = frame;
+  }
+
+  get isWanted(): boolean {
+    return this.#items !== undefined;
   }
 
   *addAll(rows: RowStore, yielder: Yielder): Steps<void> {
@@ -371,14 +375,13 @@ export interface UpdateWork {
 }
 
 export function* updateRows(
-  source: Operator,
+  rows: RowStore,
   work: UpdateWork,
   writer: RowWriter,
   frame: Frame,
 ): Steps<Changed> {
   const { target } = work;
   const changer = changerOf(writer, frame);
-  const rows = yield* targetRows(source, target, frame);
   const returned = new Returned(work.returning, frame);
   const yielder = new Yielder(frame.execution, ROWS_PER_WRITE);
   /** Postponed writes. Each entry holds the old row, the new row and the key. */
@@ -440,14 +443,13 @@ export interface DeleteWork {
 }
 
 export function* deleteRows(
-  source: Operator,
+  rows: RowStore,
   work: DeleteWork,
   writer: RowWriter,
   frame: Frame,
 ): Steps<Changed> {
   const { target } = work;
   const changer = changerOf(writer, frame);
-  const rows = yield* targetRows(source, target, frame);
   const returned = new Returned(work.returning, frame);
   const yielder = new Yielder(frame.execution, ROWS_PER_WRITE);
   const { together } = frame.execution;
@@ -470,12 +472,21 @@ export function* deleteRows(
   return { count, rows: returned.rows };
 }
 
-/** Reads all rows to change. If a join returns a target row several times, only the first occurrence is kept. */
-function* targetRows(source: Operator, target: TargetSlots, frame: Frame): Steps<RowStore> {
+/**
+ * Reads the rows to change. If a join returns a target row several times, only the first occurrence is kept. Once it has
+ * `enough` rows, it returns and leaves the source open.
+ */
+export function* targetRows(
+  source: Operator,
+  target: TargetSlots,
+  frame: Frame,
+  enough = Infinity,
+): Steps<RowStore> {
   const { execution } = frame;
   const yielder = new Yielder(execution);
   const rows = createRowBuffer('UPDATE or DELETE', frame);
   const keys = new RowKeySet(transactionOf(frame));
+  let isLeftOpen = false;
   try {
     for (let batch = yield* source.next(); batch !== undefined; batch = yield* source.next()) {
       for (const row of batch) {
@@ -485,9 +496,11 @@ function* targetRows(source: Operator, target: TargetSlots, frame: Frame): Steps
         rows.add(row);
       }
       yield* yielder.after(batch.length);
+      isLeftOpen = rows.count >= enough;
+      if (isLeftOpen) break;
     }
   } finally {
-    source.close();
+    if (!isLeftOpen) source.close();
     keys.close();
   }
   return rows;
