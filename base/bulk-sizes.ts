@@ -27,6 +27,8 @@ export interface BulkSizes {
    */
   readonly extentBytesMin: number;
   readonly blockBytes: number;
+  /** A staged part that changes at least this many rows of existing extents replaces them block by block. */
+  readonly replacedRowsMin: number;
   /** Number of rows in a row page, the unit that large scans read. */
   readonly pageRows: number;
   /**
@@ -73,6 +75,7 @@ export const bulkSizes: BulkSizes = {
   turnWrites: 500,
   extentBytesMin: 64 << 10,
   blockBytes: 4 << 10,
+  replacedRowsMin: 500,
   pageRows: 1000,
   deadRunKeys: 16,
   deadKeysMax: 8192,

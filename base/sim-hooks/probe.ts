@@ -23,6 +23,7 @@ export const PROBES = [
   'bulk: blocks were scanned',
   'bulk: pages were loaded for short reads',
   'bulk: row locks were escalated to span locks',
+  'bulk: rows of an extent were replaced in blocks',
   'bulk: rows were changed in batches',
   'bulk: rows were locked without reading them',
   'bulk: writes were spilled to a scratch file',

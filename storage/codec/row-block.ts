@@ -1,7 +1,7 @@
 /**
  * A row block is a sequence of rows in ascending key order. Rows are encoded like the writes of a chunk
- * (write-chunk.ts), but a block has no header and no deletions. A slice of a chunk without deletions is therefore a
- * valid block. Corrupt input throws `ByteDecodeError`.
+ * (write-chunk.ts), but a block has no header. A slice of a chunk is therefore a valid block.
+ * Corrupt input throws `ByteDecodeError`.
  */
 import { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import { PackedRows } from '../../base/packed-rows.ts';
@@ -11,24 +11,29 @@ import { encodeWrite, isBelow } from './write-chunk.ts';
 
 interface BlockRow {
   readonly key: Key;
-  readonly value: Buffer;
+  /** Null for a tombstone. */
+  readonly value: Buffer | null;
 }
 
-/** Returns the value of `key` as a view into the block, or undefined if the block does not contain the key. */
-export function findInBlock(block: Buffer, key: Key): Buffer | undefined {
+/** Returns the value of `key` as a view into the block, null for a tombstone, or undefined if the key is absent. */
+export function findInBlock(block: Buffer, key: Key): Buffer | null | undefined {
   const reader = new ByteReader(block);
   while (reader.remaining > 0 && isBelow(block, reader.offset, key)) {
     reader.skip(reader.varint());
-    reader.skip(reader.varint() - 1);
+    reader.skip(Math.max(0, reader.varint() - 1));
   }
-  return reader.remaining > 0 && reader.key() === key ? reader.raw(reader.varint() - 1) : undefined;
+  return reader.remaining > 0 && reader.key() === key ? readValue(reader) : undefined;
+}
+
+function readValue(reader: ByteReader): Buffer | null {
+  const size = reader.varint();
+  return size === 0 ? null : reader.raw(size - 1);
 }
 
 export function decodeBlock(block: Buffer): BlockRow[] {
   const reader = new ByteReader(block);
   const rows: BlockRow[] = [];
-  while (reader.remaining > 0)
-    rows.push({ key: reader.key(), value: reader.raw(reader.varint() - 1) });
+  while (reader.remaining > 0) rows.push({ key: reader.key(), value: readValue(reader) });
   return rows;
 }
 
@@ -38,7 +43,7 @@ export function encodeBlock(rows: readonly BlockRow[]): Buffer {
   return out.view();
 }
 
-/** Converts consecutive blocks to `PackedRows` without allocating an object for each row. */
+/** Converts consecutive blocks without tombstones to `PackedRows` without allocating an object for each row. */
 export function packBlocks(blocks: readonly Buffer[]): PackedRows {
   const { count, keyBytes, valueBytes } = measure(blocks);
   const keys = Buffer.allocUnsafe(keyBytes);

@@ -295,12 +295,20 @@ export class ChunkWrites {
     // Usually at most one write has the key's abbreviation, so one comparison decides.
     const isNarrow = abbreviated !== undefined && abbreviated.high - abbreviated.low <= 1;
     const at = isNarrow ? abbreviated.low : this.lowerBound(key);
-    if (at === this.count) return -1;
-    const offset = must(this.#offsets[at]);
-    const isEqual =
+    return at < this.count && this.hasKeyAt(at, key) ? at : -1;
+  }
+
+  hasKeyAt(index: number, key: Key): boolean {
+    const offset = must(this.#offsets[index]);
+    return (
       compareFrom(this.#bytes, offset, key, 0) === key.length &&
-      keyLengthAt(this.#bytes, offset) === key.length;
-    return isEqual ? at : -1;
+      keyLengthAt(this.#bytes, offset) === key.length
+    );
+  }
+
+  /** Returns whether the key of the write at this index sorts before `key`. */
+  isBelow(index: number, key: Key): boolean {
+    return isBelow(this.#bytes, must(this.#offsets[index]), key);
   }
 
   #abbreviateIfDue(): AbbreviatedKeys | undefined {

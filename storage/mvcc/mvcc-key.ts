@@ -13,7 +13,7 @@
  *   0x03 name                            a staged part of a large transaction
  *   0x04                                 the highest timestamp ever applied (7 bytes)
  *   0x05 number (7 bytes)                a garbage list (garbage-list.ts)
- *   0x06 number (7 bytes)                the metadata of an extent of bulk-loaded heads (extent.ts)
+ *   0x06 number (7 bytes)                the metadata of an extent of heads or older versions (extent.ts)
  *   0x07 number (7 bytes)                the extent's block index: the last key of each block
  *   0x07 number, position (7 bytes each) one block of the extent
  *
@@ -97,6 +97,10 @@ export function isHeadKey(engineKey: string): boolean {
   return engineKey.startsWith(HEAD);
 }
 
+export function isHistoryKey(engineKey: string): boolean {
+  return engineKey.startsWith(HISTORY);
+}
+
 /** Returns whether the engine key belongs to a head or to an older version. */
 export function isVersionKey(engineKey: string): boolean {
   return isHeadKey(engineKey) || engineKey.startsWith(HISTORY);
@@ -127,6 +131,16 @@ export function historySpan(span: Span): { start: string; end: string } {
 
 export function historyPrefix(key: Key): string {
   return HISTORY + escape(key) + TERMINATOR;
+}
+
+/**
+ * Returns the user key at a bound of a span in the history. The versions of all lower keys sort before the bound, and
+ * those of all higher keys after it.
+ */
+export function keyOfHistoryBound(bound: string): Key {
+  let end = bound.indexOf('\0');
+  while (end >= 0 && bound[end + 1] === '\xff') end = bound.indexOf('\0', end + 2);
+  return bound.slice(1, end < 0 ? undefined : end).replaceAll('\0\xff', '\0') as Key;
 }
 
 export interface HistoryKeyParts {

@@ -311,7 +311,8 @@ export class MvccStore implements Mvcc {
   hasNewer(span: Span, afterTs: Timestamp): MaybePromise<boolean> {
     if (this.newerInMemory(span, afterTs)) return true;
     if (afterTs >= this.windowFloor() || this.#isEngineEmpty) return false;
-    if (!isPoint(span)) return hasNewerHead(this.#engine.withNewer(span, afterTs), span, afterTs);
+    if (!isPoint(span))
+      return hasNewerHead(this.#engine.withNewerHeads(span, afterTs), span, afterTs);
     const head = this.#engine.getSync(headKey(span.start));
     return head !== undefined && headTimestamp(head) > afterTs;
   }
@@ -573,6 +574,7 @@ export class MvccStore implements Mvcc {
     isStopped: () => boolean,
     thoroughIn: readonly Span[] = [],
   ): Promise<void> {
+    await this.#exclusive(() => this.#engine.finishDrops());
     for (const number of this.#engine.mostlyHidden()) {
       if (isStopped()) return;
       await this.#exclusive(() => this.#engine.dropHiddenRows(number).catch(ignoreDamagedEntry));

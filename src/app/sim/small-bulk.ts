@@ -26,6 +26,7 @@ export function drawSmallBulk(random: Random, seed: number): SmallBulk {
     turnWrites: around(2),
     extentBytesMin: around(50),
     blockBytes: around(60),
+    replacedRowsMin: 1 + (seed % 3),
     pageRows: around(8),
     deadRunKeys: 2,
     deadKeysMax: 50,

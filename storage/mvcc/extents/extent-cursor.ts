@@ -1,9 +1,9 @@
 /**
- * A cursor over heads (newest versions) in a span that contains extents (extent-engine.ts). It merges the individually
- * stored heads with the rows of the extents' blocks. Both are read from one snapshot.
+ * Cursors over heads or older versions in a span that contains extents (extent-engine.ts). They merge the individually
+ * stored versions with the rows of the extents' blocks. Both are read from one snapshot.
  */
 import { must } from '../../../base/assert.ts';
-import type { Span } from '../../../base/span.ts';
+import type { Key, Span } from '../../../base/span.ts';
 import { spanContains, spansOverlap } from '../../../base/span.ts';
 import { decodeBlock } from '../../codec/row-block.ts';
 import type {
@@ -15,18 +15,31 @@ import type {
 import type { ExtentEngine } from './extent-engine.ts';
 import type { Extent } from './extent.ts';
 import { firstEndingAbove } from './extent.ts';
-import { blockIndexKey, blockKey, encodeHead, headKey, headSpan } from '../mvcc-key.ts';
+import type { HistoryExtents } from './history-extents.ts';
+import {
+  blockIndexKey,
+  blockKey,
+  encodeHead,
+  encodeHistoryValue,
+  headKey,
+  historyKey,
+} from '../mvcc-key.ts';
 
 /** Estimated number of rows in a block, used to decide how many blocks to read. */
 const BLOCK_ROWS = 64;
 /** A batch ends at this size even if more entries were requested, because one row can be megabytes wide. */
 const BATCH_BYTES = 1 << 20;
 
+/** Stands for a tombstone until its entry is encoded. */
+const TOMBSTONE = Buffer.alloc(0);
+
 export class ExtentSnapshot implements EngineSnapshot {
   readonly loose: EngineSnapshot;
   readonly extents: readonly Extent[];
+  readonly history: HistoryExtents;
 
-  constructor(loose: EngineSnapshot, extents: readonly Extent[]) {
+  constructor(loose: EngineSnapshot, extents: readonly Extent[], history: HistoryExtents) {
+    this.history = history;
     this.loose = loose;
     this.extents = extents;
   }
@@ -36,25 +49,23 @@ export class ExtentSnapshot implements EngineSnapshot {
   }
 }
 
+/** A cursor whose entries may need a last step, which is skipped for those that another source hides. */
+interface Source extends EngineCursor {
+  finish?(entry: EngineEntry): EngineEntry;
+}
+
+/** Merges sorted sources. If several have the same key, the first one wins. */
 export class ExtentCursor implements EngineCursor {
-  readonly #loose: Lookahead;
-  readonly #packed: Lookahead;
-  readonly #blocks: BlockRows;
+  readonly #sources: readonly Lookahead[];
   /** The snapshot that this cursor must close, or undefined if the caller owns the snapshot. */
   readonly #ownSnapshot: EngineSnapshot | undefined;
   readonly #isReverse: boolean;
   #left: number;
 
-  constructor(engine: ExtentEngine, snapshot: ExtentSnapshot, span: Span, options: IterateOptions) {
-    const { start, end } = headSpan(span);
+  constructor(sources: readonly Source[], options: IterateOptions, ownSnapshot?: EngineSnapshot) {
+    this.#sources = sources.map((source) => new Lookahead(source));
     this.#isReverse = options.reverse === true;
-    // A property that is added after a spread would give each object a hidden class of its own.
-    this.#loose = new Lookahead(
-      engine.loose.iterate(start, end, Object.assign({}, options, { snapshot: snapshot.loose })),
-    );
-    this.#blocks = new BlockRows(engine, snapshot, span, this.#isReverse);
-    this.#packed = new Lookahead(this.#blocks);
-    this.#ownSnapshot = options.snapshot === undefined ? snapshot : undefined;
+    this.#ownSnapshot = ownSnapshot;
     this.#left = options.limit ?? Infinity;
   }
 
@@ -62,22 +73,32 @@ export class ExtentCursor implements EngineCursor {
     const wanted = Math.min(count, this.#left);
     const entries: EngineEntry[] = [];
     for (let bytes = 0; entries.length < wanted && bytes < BATCH_BYTES;) {
-      const loose = this.#loose.isSpent ? await this.#loose.fill(wanted) : this.#loose.entry;
-      const packed = this.#packed.isSpent ? await this.#packed.fill(wanted) : this.#packed.entry;
-      const next = loose && packed && this.#isBefore(packed, loose) ? packed : (loose ?? packed);
+      for (const source of this.#sources) if (source.isSpent) await source.fill(wanted);
+      const next = this.#take();
       if (next === undefined) break;
-      if (next === loose) this.#loose.advance();
-      if (next[0] === packed?.[0]) this.#packed.advance();
-      entries.push(next === loose ? next : this.#blocks.asHead(next));
+      entries.push(next);
       bytes += next[1].length;
     }
     this.#left -= entries.length;
     return entries;
   }
 
+  #take(): EngineEntry | undefined {
+    let next: EngineEntry | undefined;
+    let from: Source | undefined;
+    for (const { entry, cursor } of this.#sources) {
+      if (entry === undefined || (next !== undefined && !this.#isBefore(entry, next))) continue;
+      next = entry;
+      from = cursor;
+    }
+    if (next === undefined) return undefined;
+    for (const source of this.#sources) if (source.entry?.[0] === next[0]) source.advance();
+    return from?.finish?.(next) ?? next;
+  }
+
   async close(): Promise<void> {
     try {
-      await Promise.all([this.#loose.cursor.close(), this.#packed.cursor.close()]);
+      await Promise.all(this.#sources.map(({ cursor }) => cursor.close()));
     } finally {
       await this.#ownSnapshot?.close();
     }
@@ -88,14 +109,20 @@ export class ExtentCursor implements EngineCursor {
   }
 }
 
+/** Returns a source that has just one entry. */
+export function sourceOf(entry: EngineEntry): Source {
+  const left = [entry];
+  return { nextBatch: () => Promise.resolve(left.splice(0)), close: () => Promise.resolve() };
+}
+
 class Lookahead {
-  readonly cursor: EngineCursor;
+  readonly cursor: Source;
   #entries: readonly EngineEntry[] = [];
   #at = 0;
   /** True if the buffer is used up, so that `fill` must be called before `entry` is valid. */
   isSpent = true;
 
-  constructor(cursor: EngineCursor) {
+  constructor(cursor: Source) {
     this.cursor = cursor;
   }
 
@@ -104,11 +131,10 @@ class Lookahead {
     return this.#entries[this.#at];
   }
 
-  async fill(count: number): Promise<EngineEntry | undefined> {
+  async fill(count: number): Promise<void> {
     this.#entries = await this.cursor.nextBatch(count);
     this.#at = 0;
     this.isSpent = false;
-    return this.entry;
   }
 
   advance(): void {
@@ -116,24 +142,37 @@ class Lookahead {
   }
 }
 
+/** What a cursor reads: the engine keys from `start` up to `end`, whose user keys all lie in `span`. */
+export interface BlockQuery {
+  readonly start: string;
+  readonly end: string;
+  readonly span: Span;
+  readonly isReverse: boolean;
+  readonly snapshot: EngineSnapshot;
+}
+
 /**
- * Returns the rows of successive extents under the keys of their heads. A batch consists of whole blocks of one extent,
- * so it may be larger than requested.
+ * Returns the rows of successive extents under their engine keys. A batch consists of whole blocks of one extent, so it
+ * may be larger than requested.
  */
-class BlockRows implements EngineCursor {
-  readonly #engine: ExtentEngine;
-  readonly #snapshot: ExtentSnapshot;
+export class BlockRows implements Source {
+  readonly #engine: Pick<ExtentEngine, 'indexOf' | 'loose'>;
+  readonly #extents: readonly Extent[];
+  readonly #query: BlockQuery;
   readonly #span: Span;
   readonly #isReverse: boolean;
   #at: number;
   #blocks: EngineCursor | undefined;
 
-  constructor(engine: ExtentEngine, snapshot: ExtentSnapshot, span: Span, isReverse: boolean) {
+  /** The extents must be in key order. */
+  constructor(engine: ExtentEngine, extents: readonly Extent[], query: BlockQuery) {
+    const { span, isReverse } = query;
     this.#engine = engine;
-    this.#snapshot = snapshot;
+    this.#extents = extents;
+    this.#query = query;
     this.#span = span;
     this.#isReverse = isReverse;
-    this.#at = firstEndingAbove(snapshot.extents, isReverse ? span.end : span.start);
+    this.#at = firstEndingAbove(extents, isReverse ? span.end : span.start);
     if (isReverse && this.#extent() === undefined) this.#at--;
   }
 
@@ -141,7 +180,7 @@ class BlockRows implements EngineCursor {
     for (let extent = this.#extent(); extent !== undefined; extent = this.#extent()) {
       this.#blocks ??= this.#open(extent, count);
       const blocks = await this.#blocks.nextBatch(Math.ceil(count / BLOCK_ROWS));
-      const rows = blocks.flatMap(([, block]) => this.#rowsOf(block));
+      const rows = blocks.flatMap(([, block]) => this.#rowsOf(extent, block));
       if (rows.length > 0) return rows;
       if (blocks.length > 0) continue;
       await this.close();
@@ -157,13 +196,13 @@ class BlockRows implements EngineCursor {
   }
 
   /** Encodes a row of the last batch. This is left to the caller, because a newer head may hide the row. */
-  asHead([key, value]: EngineEntry): EngineEntry {
-    const { ts, attemptId } = must(this.#snapshot.extents[this.#at]);
-    return [key, encodeHead({ ts, attemptId, value })];
+  finish([key, stored]: EngineEntry): EngineEntry {
+    const value = stored === TOMBSTONE ? null : stored;
+    return [key, engineValueOf(must(this.#extents[this.#at]), value)];
   }
 
   #extent(): Extent | undefined {
-    const extent = this.#snapshot.extents[this.#at];
+    const extent = this.#extents[this.#at];
     return extent !== undefined && spansOverlap(extent, this.#span) ? extent : undefined;
   }
 
@@ -182,14 +221,29 @@ class BlockRows implements EngineCursor {
     return this.#engine.loose.iterate(start, end, {
       reverse: this.#isReverse,
       expected,
-      snapshot: this.#snapshot.loose,
+      snapshot: this.#query.snapshot,
     });
   }
 
-  #rowsOf(block: Buffer): EngineEntry[] {
-    const rows = decodeBlock(block)
-      .filter(({ key }) => spanContains(this.#span, key))
-      .map(({ key, value }): EngineEntry => [headKey(key), value]);
+  #rowsOf(extent: Extent, block: Buffer): EngineEntry[] {
+    const { start, end } = this.#query;
+    const rows: EngineEntry[] = [];
+    for (const { key, value } of decodeBlock(block)) {
+      if (!spanContains(this.#span, key)) continue;
+      const engineKey = engineKeyOf(extent, key);
+      const isOutside = extent.kind === 'history' && (engineKey < start || engineKey >= end);
+      if (!isOutside) rows.push([engineKey, value ?? TOMBSTONE]);
+    }
     return this.#isReverse ? rows.reverse() : rows;
   }
+}
+
+/** Returns the key under which a row of the extent would be stored individually. */
+export function engineKeyOf({ kind, ts, attemptId }: Extent, key: Key): string {
+  return kind === 'history' ? historyKey(key, ts, attemptId) : headKey(key);
+}
+
+export function engineValueOf({ kind, ts, attemptId }: Extent, stored: Buffer | null): Buffer {
+  const value = stored ?? undefined;
+  return kind === 'history' ? encodeHistoryValue(value) : encodeHead({ ts, attemptId, value });
 }

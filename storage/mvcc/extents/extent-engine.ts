@@ -7,25 +7,27 @@
  * - A head that is written later is a separate entry, called a *loose* head. It hides the row in the extent.
  * - A batch that deletes a head also rewrites the extent's block without that row, and removes the extent if it becomes
  *   empty.
+ * - A large change swaps extents for new ones, and moves the replaced rows to *history extents* (replace-rows.ts). Their
+ *   rows look like any other older version, and are deleted like the rows of other extents.
  * - Hidden rows are never read again. They are removed when an extent has many of them (`dropHiddenRows`).
  *
  * A point read looks for the loose head first. If a concurrent batch has just deleted that head, it has also removed
  * the row from the block.
  *
  * The list of extents is kept in memory, at about 200 bytes per megabyte of rows, and is updated after each batch
- * completes. A cursor over heads must have both bounds within the key space of heads.
+ * completes. A cursor over versions must have both bounds among the heads, or both in the history.
  */
 import { must } from '../../../base/assert.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
 import type { Key, Span } from '../../../base/span.ts';
-import { KEY_MAX, keyAfter, pointSpan, spanCovers } from '../../../base/span.ts';
+import { KEY_MAX, isPoint, keyAfter, pointSpan, spanCovers } from '../../../base/span.ts';
 import { decodeBlock, encodeBlock, findInBlock } from '../../codec/row-block.ts';
 import { ChunkWrites } from '../../codec/write-chunk.ts';
 import type {
   BatchOptions,
   Engine,
   EngineCursor,
-  EngineSnapshot,
+  EngineEntry,
   EngineWrite,
   IterateOptions,
 } from '../../engine/engine.ts';
@@ -34,19 +36,37 @@ import { readEntries } from '../../engine/read-entries.ts';
 import type { BulkPart } from '../memtable/bulk-rows.ts';
 import { spanOfPart } from '../memtable/bulk-rows.ts';
 import { CompactionDebt } from '../maintenance/compaction-debt.ts';
-import { ExtentCursor, ExtentSnapshot } from './extent-cursor.ts';
+import {
+  BlockRows,
+  ExtentCursor,
+  ExtentSnapshot,
+  engineKeyOf,
+  engineValueOf,
+  sourceOf,
+} from './extent-cursor.ts';
 import type { Extent } from './extent.ts';
-import { decodeExtent, firstEndingAbove, makeExtent, metadataWrites } from './extent.ts';
+import {
+  decodeExtent,
+  extentAt,
+  extentsIn,
+  firstEndingAbove,
+  makeExtent,
+  metadataWrites,
+  withExtent,
+} from './extent.ts';
+import { HistoryExtents } from './history-extents.ts';
 import {
   EXTENTS_SPAN,
   blockIndexKey,
   blockKey,
   decodeBlockKey,
-  encodeHead,
+  decodeHistoryKey,
   headKey,
   headSpan,
   isHeadKey,
+  isHistoryKey,
   keyOfHead,
+  keyOfHistoryBound,
   keyOfVersion,
 } from '../mvcc-key.ts';
 import type { MvccOptions } from '../mvcc-types.ts';
@@ -65,6 +85,13 @@ const HIDDEN_AT_ONCE = 2000;
 
 type ExtentSizes = Pick<MvccOptions, 'blockBytes' | 'extentBytesMin'>;
 
+/** The extents that one batch removes, and the rows of those that it adds. */
+export interface ExtentSwap {
+  readonly dropped: readonly Extent[];
+  readonly heads: readonly BulkPart[];
+  readonly history: readonly BulkPart[];
+}
+
 /** The block that a synchronous series of lookups has read last. Adjacent keys often lie in the same block. */
 interface LastBlock {
   key: string | undefined;
@@ -81,8 +108,11 @@ export class ExtentEngine implements Engine {
   /** Counts the point reads that had to search a block. */
   blockReads = 0;
   readonly #sizes: ExtentSizes;
-  /** All extents, in key order. The array is replaced and never mutated, because snapshots keep a reference to it. */
+  /** The extents of heads, in key order. The array is replaced and never mutated, because snapshots keep a reference to it. */
   #extents: readonly Extent[] = [];
+  #history = new HistoryExtents();
+  /** The extents that were swapped out, and whose blocks are still to be deleted. */
+  readonly #dropped: Extent[] = [];
   #nextNumber = 0;
   /** Cache of block indexes by extent number, evicted in FIFO order. An index never changes once it is written. */
   readonly #indexes = new Map<number, ChunkWrites>();
@@ -104,7 +134,12 @@ export class ExtentEngine implements Engine {
     const records = await readEntries(this.loose.iterate(EXTENTS_SPAN.start, EXTENTS_SPAN.end));
     const extents = records.map(([, record]) => decodeExtent(record));
     this.#nextNumber = (extents.at(-1)?.number ?? -1) + 1;
-    this.#extents = extents.sort((a, b) => (a.start < b.start ? -1 : 1));
+    extents.sort((a, b) => (a.start < b.start ? -1 : 1));
+    this.#extents = extents.filter(({ kind }) => kind === 'rows' || kind === 'heads');
+    for (const extent of extents) {
+      if (extent.kind === 'history') this.#history = this.#history.with(extent);
+      else if (extent.kind === 'dropped') this.#dropped.push(extent);
+    }
   }
 
   close(): Promise<void> {
@@ -112,21 +147,28 @@ export class ExtentEngine implements Engine {
   }
 
   getSync(key: string): Buffer | undefined {
-    return this.loose.getSync(key) ?? this.#headInExtent(key);
+    return this.loose.getSync(key) ?? this.#inExtent(key);
   }
 
+  /** Must not run during `swap`, which may move a row out of an extent between the two lookups. */
   async getMany(keys: readonly string[]): Promise<readonly (Buffer | undefined)[]> {
     const values = await this.loose.getMany(keys);
     const last: LastBlock = { key: undefined, bytes: undefined };
-    return keys.map((key, i) => values[i] ?? this.#headInExtent(key, last));
+    return keys.map((key, i) => values[i] ?? this.#inExtent(key, last));
   }
 
   async batch(writes: readonly EngineWrite[], options: BatchOptions): Promise<void> {
     const deleted = new Map<Extent, Set<Key>>();
     // Batches are mostly in key order, so most heads lie in the same extent as the previous one, or in the same gap.
     let near: { start: string; end: string; extent?: Extent | undefined } = { start: '', end: '' };
+    const noteDeleted = (extent: Extent, key: Key): void =>
+      void deleted.set(extent, (deleted.get(extent) ?? new Set<Key>()).add(key));
     for (const { key, value } of writes) {
-      if (!isHeadKey(key)) continue;
+      if (!isHeadKey(key)) {
+        for (const [extent, row] of value === undefined ? this.#historyFor(key) : [])
+          noteDeleted(extent, row);
+        continue;
+      }
       if (key < near.start || key >= near.end) {
         const next = this.#extents[firstEndingAbove(this.#extents, keyOfHead(key))];
         const extent = next !== undefined && next.start <= keyOfHead(key) ? next : undefined;
@@ -134,11 +176,8 @@ export class ExtentEngine implements Engine {
       }
       const { extent } = near;
       if (extent === undefined) continue;
-      if (value === undefined) {
-        deleted.set(extent, (deleted.get(extent) ?? new Set<Key>()).add(keyOfHead(key)));
-      } else {
-        this.#hiddenCounts.set(extent.number, (this.#hiddenCounts.get(extent.number) ?? 0) + 1);
-      }
+      if (value === undefined) noteDeleted(extent, keyOfHead(key));
+      else this.#hiddenCounts.set(extent.number, (this.#hiddenCounts.get(extent.number) ?? 0) + 1);
     }
     if (deleted.size === 0) return this.#write(writes, options);
     const all = [...writes];
@@ -158,6 +197,43 @@ export class ExtentEngine implements Engine {
     }));
     await this.#write([...blocks, ...metadataWrites(rest)], { sync: true });
     this.#replace(new Map([[extent, rest]]));
+  }
+
+  /**
+   * Durably swaps extents, in one batch with `writes`, which must delete nothing. The old blocks stay until
+   * `finishDrops`, because reads use the old list of extents until this batch has completed.
+   */
+  async swap(
+    { dropped, heads, history }: ExtentSwap,
+    writes: readonly EngineWrite[],
+  ): Promise<void> {
+    const { blockBytes } = this.#sizes;
+    const made = [
+      ...heads.map((part) => makeExtent(part, this.#nextNumber++, blockBytes)),
+      ...history.map((part) => makeExtent(part, this.#nextNumber++, blockBytes, 'history')),
+    ];
+    const gone = dropped.map((extent): Extent => ({ ...extent, kind: 'dropped' }));
+    const all = [
+      ...writes,
+      ...made.flatMap((each) => each.writes),
+      ...gone.flatMap(metadataWrites),
+    ];
+    await this.loose.batch(all, { sync: true });
+    this.#replace(new Map(dropped.map((extent) => [extent, { ...extent, rowCount: 0 }])));
+    for (const { extent } of made) {
+      if (extent.kind === 'history') this.#history = this.#history.with(extent);
+      else this.#extents = withExtent(this.#extents, extent);
+    }
+    this.#dropped.push(...gone);
+  }
+
+  /** Deletes the blocks of the extents that were swapped out, also before a crash. */
+  async finishDrops(): Promise<void> {
+    for (const extent of this.#dropped.splice(0)) await this.drop(extent);
+  }
+
+  hasRoomInHistory(span: Span): boolean {
+    return this.#history.hasRoomFor(span);
   }
 
   async #write(writes: readonly EngineWrite[], options: BatchOptions): Promise<void> {
@@ -246,33 +322,64 @@ export class ExtentEngine implements Engine {
     reached('bulk: an extent was written');
     const { extent, writes } = makeExtent(part, this.#nextNumber++, this.#sizes.blockBytes);
     await this.loose.batch(writes, { sync: true });
-    this.#extents = this.#extents.toSpliced(firstEndingAbove(this.#extents, span.start), 0, extent);
+    this.#extents = withExtent(this.#extents, extent);
     return true;
   }
 
-  snapshot(): EngineSnapshot {
-    return new ExtentSnapshot(this.loose.snapshot(), this.#extents);
+  snapshot(): ExtentSnapshot {
+    return new ExtentSnapshot(this.loose.snapshot(), this.#extents, this.#history);
   }
 
   iterate(start: string, end: string, options: IterateOptions = {}): EngineCursor {
     const given = options.snapshot instanceof ExtentSnapshot ? options.snapshot : undefined;
-    const extents = given?.extents ?? this.#extents;
-    const span = { start: keyOfHead(start), end: keyOfHead(end) };
-    if (!isHeadKey(start) || firstIn(extents, span) === undefined) {
-      return this.loose.iterate(
+    const { span, layers } = this.#layersOf(start, end, given);
+    // A property that is added after a spread would give each object a hidden class of its own.
+    const looseIn = (snapshot: ExtentSnapshot | undefined): EngineCursor =>
+      this.loose.iterate(
         start,
         end,
-        given === undefined ? options : { ...options, snapshot: given.loose },
+        snapshot ? Object.assign({}, options, { snapshot: snapshot.loose }) : options,
       );
+    if (layers.length === 0) return looseIn(given);
+    // A read at an old snapshot looks up the history of every changed row, and must not open a cursor for each layer.
+    if (given === undefined && isHistoryKey(start) && isPoint(span)) {
+      const found = this.#historyOf(span.start).filter(([key]) => start <= key && key < end);
+      return new ExtentCursor([looseIn(undefined), ...found.map(sourceOf)], options);
     }
-    const snapshot = given ?? new ExtentSnapshot(this.loose.snapshot(), extents);
-    return new ExtentCursor(this, snapshot, span, options);
+    const snapshot = given ?? this.snapshot();
+    const query = {
+      start,
+      end,
+      span,
+      isReverse: options.reverse === true,
+      snapshot: snapshot.loose,
+    };
+    const sources = [
+      looseIn(snapshot),
+      ...layers.map((layer) => new BlockRows(this, layer, query)),
+    ];
+    return new ExtentCursor(sources, options, given === undefined ? snapshot : undefined);
+  }
+
+  /** Returns the user keys between two engine keys, and the lists of extents that have rows among them. */
+  #layersOf(
+    start: string,
+    end: string,
+    snapshot?: ExtentSnapshot,
+  ): { span: Span; layers: readonly (readonly Extent[])[] } {
+    const { layers } = snapshot?.history ?? this.#history;
+    const isHistory = layers.length > 0 && isHistoryKey(start);
+    const span = isHistory
+      ? { start: keyOfHistoryBound(start), end: keyAfter(keyOfHistoryBound(end)) }
+      : { start: keyOfHead(start), end: keyOfHead(end) };
+    const all = isHistory ? layers : isHeadKey(start) ? [snapshot?.extents ?? this.#extents] : [];
+    return { span, layers: all.filter((layer) => firstIn(layer, span) !== undefined) };
   }
 
   async approximateSize(start: string, end: string): Promise<number> {
-    const span = { start: keyOfHead(start), end: keyOfHead(end) };
     let bytes = await this.loose.approximateSize(start, end);
-    for (const extent of isHeadKey(start) ? this.allIn(span) : []) {
+    const { span, layers } = this.#layersOf(start, end);
+    for (const extent of layers.flatMap((layer) => extentsIn(layer, span))) {
       const index = spanCovers(span, extent) ? undefined : this.indexOf(extent);
       const share =
         index === undefined
@@ -283,23 +390,23 @@ export class ExtentEngine implements Engine {
     return bytes;
   }
 
-  /** Returns an engine with the span's versions above `afterTs`. It leaves out the extents if they are all older. */
-  withNewer(span: Span, afterTs: number): Engine {
+  /** Returns an engine with the span's heads above `afterTs`. It leaves out the extents if they are all older. */
+  withNewerHeads(span: Span, afterTs: number): Engine {
     const extents = this.allIn(span);
     return extents.length > 0 && extents.every(({ ts }) => ts <= afterTs) ? this.loose : this;
+  }
+
+  /** Like `withNewerHeads`, and the engine also has the span's whole history. */
+  withNewer(span: Span, afterTs: number): Engine {
+    return this.#history.allIn(span).length > 0 ? this : this.withNewerHeads(span, afterTs);
   }
 
   firstIn(span: Span): Extent | undefined {
     return firstIn(this.#extents, span);
   }
 
-  allIn({ start, end }: Span): readonly Extent[] {
-    const extents = this.#extents;
-    const near = extents.slice(
-      firstEndingAbove(extents, start),
-      firstEndingAbove(extents, end) + 1,
-    );
-    return near.filter((extent) => extent.start < end);
+  allIn(span: Span): readonly Extent[] {
+    return extentsIn(this.#extents, span);
   }
 
   /** Returns the extent's block index, or undefined if the extent has been dropped. */
@@ -339,9 +446,10 @@ export class ExtentEngine implements Engine {
   }
 
   #replace(rests: ReadonlyMap<Extent, Extent>): void {
-    this.#extents = this.#extents
-      .map((extent) => rests.get(extent) ?? extent)
-      .filter(({ rowCount }) => rowCount > 0);
+    const replaced = (extents: readonly Extent[]): readonly Extent[] =>
+      extents.map((extent) => rests.get(extent) ?? extent).filter(({ rowCount }) => rowCount > 0);
+    this.#extents = replaced(this.#extents);
+    this.#history = this.#history.map(replaced);
     for (const { number, rowCount } of rests.values()) {
       if (rowCount === 0) this.#hiddenCounts.delete(number);
     }
@@ -349,7 +457,8 @@ export class ExtentEngine implements Engine {
 
   #blockAt(engineKey: string): { extent: Extent; place: number } | undefined {
     const block = decodeBlockKey(engineKey);
-    const extent = block && this.#extents.find(({ number }) => number === block.extent);
+    const all = [this.#extents, ...this.#history.layers].flat();
+    const extent = block && all.find(({ number }) => number === block.extent);
     return block && extent && { extent, place: block.place };
   }
 
@@ -374,23 +483,45 @@ export class ExtentEngine implements Engine {
     return { ...extent, rowCount, sizeBytes };
   }
 
-  #extentOf(engineKey: string): Extent | undefined {
-    if (this.#extents.length === 0 || !isHeadKey(engineKey)) return undefined;
-    const key = keyOfHead(engineKey);
-    const extent = this.#extents[firstEndingAbove(this.#extents, key)];
-    return extent !== undefined && extent.start <= key ? extent : undefined;
+  /** Returns the history extents that may have the older version with this engine key, each with its user key. */
+  #historyFor(engineKey: string): (readonly [Extent, Key])[] {
+    if (this.#history.layers.length === 0 || !isHistoryKey(engineKey)) return [];
+    const { key, ts, attemptId } = decodeHistoryKey(engineKey);
+    const own = this.#history
+      .at(key)
+      .filter((each) => each.ts === ts && each.attemptId === attemptId);
+    return own.map((extent) => [extent, key]);
   }
 
-  #headInExtent(engineKey: string, last?: LastBlock): Buffer | undefined {
-    const extent = this.#extentOf(engineKey);
-    const index = extent && this.indexOf(extent);
-    if (extent === undefined || index === undefined) return undefined;
+  /** Returns the key's versions in history extents, in no order. */
+  #historyOf(key: Key): EngineEntry[] {
+    return this.#history.at(key).flatMap((extent): EngineEntry[] => {
+      const value = this.#valueIn(extent, key);
+      return value === undefined ? [] : [[engineKeyOf(extent, key), value]];
+    });
+  }
+
+  #inExtent(engineKey: string, last?: LastBlock): Buffer | undefined {
+    if (!isHeadKey(engineKey)) {
+      const values = this.#historyFor(engineKey).map(([each, key]) =>
+        this.#valueIn(each, key, last),
+      );
+      return values.find((value) => value !== undefined);
+    }
+    if (this.#extents.length === 0) return undefined;
     const key = keyOfHead(engineKey);
+    const extent = extentAt(this.#extents, key);
+    return extent && this.#valueIn(extent, key, last);
+  }
+
+  #valueIn(extent: Extent, key: Key, last?: LastBlock): Buffer | undefined {
+    const index = this.indexOf(extent);
+    if (index === undefined) return undefined;
     const wanted = blockKey(extent.number, index.lowerBound(key));
     const block = wanted === last?.key ? last.bytes : this.#readBlock(wanted);
     if (last !== undefined) [last.key, last.bytes] = [wanted, block];
     const value = block && findInBlock(block, key);
-    return value && encodeHead({ ts: extent.ts, attemptId: extent.attemptId, value });
+    return value === undefined ? undefined : engineValueOf(extent, value);
   }
 
   #readBlock(key: string): Buffer | undefined {

@@ -15,7 +15,14 @@ import { spanOfPart } from '../memtable/bulk-rows.ts';
 import { blockIndexKey, blockKey, extentKey } from '../mvcc-key.ts';
 import type { VersionId } from '../memtable/version-rows.ts';
 
+/**
+ * What the blocks hold: heads that are all rows, heads that may be tombstones, older versions, or nothing that is still
+ * needed. The position in this list is stored.
+ */
+const KINDS = ['rows', 'heads', 'history', 'dropped'] as const;
+
 export interface Extent extends Span, VersionId {
+  readonly kind: (typeof KINDS)[number];
   readonly number: number;
   /** Number and total size of the rows that remain in the extent's blocks. */
   readonly rowCount: number;
@@ -27,6 +34,7 @@ export function makeExtent(
   part: BulkPart,
   number: number,
   blockBytes: number,
+  kind: Extent['kind'] = part.writes.hasDeletions ? 'heads' : 'rows',
 ): { extent: Extent; writes: EngineWrite[] } {
   const writes: EngineWrite[] = [];
   const index = new ChunkBuilder();
@@ -39,7 +47,16 @@ export function makeExtent(
   const { start, end } = spanOfPart(part);
   const { ts, attemptId } = part.id;
   const sizeBytes = part.writes.packed(part.from, part.to).length;
-  const extent = { number, start, end, ts, attemptId, rowCount: part.to - part.from, sizeBytes };
+  const extent = {
+    kind,
+    number,
+    start,
+    end,
+    ts,
+    attemptId,
+    rowCount: part.to - part.from,
+    sizeBytes,
+  };
   writes.push({ key: blockIndexKey(number), value: index.finish() }, ...metadataWrites(extent));
   return { extent, writes };
 }
@@ -60,6 +77,7 @@ export function metadataWrites(extent: Extent): EngineWrite[] {
   out.key(extent.attemptId);
   out.varint(extent.rowCount);
   out.varint(extent.sizeBytes);
+  if (extent.kind !== 'rows') out.u8(KINDS.indexOf(extent.kind));
   return [{ key: extentKey(number), value: out.view() }];
 }
 
@@ -73,6 +91,7 @@ export function decodeExtent(record: Buffer): Extent {
     attemptId: reader.key() as string as AttemptId,
     rowCount: reader.varint(),
     sizeBytes: reader.varint(),
+    kind: must(KINDS[reader.remaining === 0 ? 0 : reader.u8()], 'unknown kind of extent'),
   };
 }
 
@@ -86,4 +105,19 @@ export function firstEndingAbove(extents: readonly Extent[], key: Key): number {
     else high = middle;
   }
   return low;
+}
+
+export function extentAt(extents: readonly Extent[], key: Key): Extent | undefined {
+  const extent = extents[firstEndingAbove(extents, key)];
+  return extent !== undefined && extent.start <= key ? extent : undefined;
+}
+
+export function extentsIn(extents: readonly Extent[], { start, end }: Span): readonly Extent[] {
+  const near = extents.slice(firstEndingAbove(extents, start), firstEndingAbove(extents, end) + 1);
+  return near.filter((extent) => extent.start < end);
+}
+
+/** Returns a copy of the list with an extent that overlaps none of the others. */
+export function withExtent(extents: readonly Extent[], extent: Extent): readonly Extent[] {
+  return extents.toSpliced(firstEndingAbove(extents, extent.start), 0, extent);
 }

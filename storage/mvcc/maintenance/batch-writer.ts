@@ -7,14 +7,18 @@
  * - The head cache is invalidated as soon as a batch completes, before the caller continues.
  * - An older version or a tombstone is added to a garbage list in the same batch that writes it.
  */
+import { bulkSizes } from '../../../base/bulk-sizes.ts';
+import { reached } from '../../../base/sim-hooks/probe.ts';
 import type { Key, Span } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import type { Scheduler } from '../../../base/env/env.ts';
 import type { EngineWrite } from '../../engine/engine.ts';
+import { ignoreDamagedEntry } from '../../engine/engine.ts';
 import type { BulkPart } from '../memtable/bulk-rows.ts';
 import { spanOfPart } from '../memtable/bulk-rows.ts';
 import type { ExtentEngine } from '../extents/extent-engine.ts';
 import type { Extent } from '../extents/extent.ts';
+import { planReplacement, slicesOf } from '../extents/replace-rows.ts';
 import type { GarbageLists } from './garbage-list.ts';
 import { PendingGarbage } from './garbage-list.ts';
 import type { HeadCache } from '../cache/head-cache.ts';
@@ -85,16 +89,65 @@ export class BatchWriter {
     this.#target.engine.debt.note(headKey(key));
   }
 
-  /**
-   * Writes all rows of a part as one extent, in a separate batch. Returns false if the caller must write them one by
-   * one instead.
-   */
-  async tryPutPart(part: BulkPart): Promise<boolean> {
+  /** Writes the rows of a part as extents, in separate batches. Returns the slices that the caller must write itself. */
+  async putPart(part: BulkPart): Promise<BulkPart[]> {
+    const { engine, heads } = this.#target;
     await this.flush();
-    if (!(await this.#target.engine.tryAdd(part))) return false;
-    this.#target.heads.invalidateSpan(spanOfPart(part));
-    await yieldToForeground(this.#scheduler);
+    if (await engine.tryAdd(part)) {
+      heads.invalidateSpan(spanOfPart(part));
+      await this.#yield();
+      return [];
+    }
+    const left: BulkPart[] = [];
+    for (const slice of slicesOf(engine, part))
+      if (!(await this.#tryReplace(slice))) left.push(slice);
+    return left;
+  }
+
+  /** Replaces rows of existing extents with those of the part, in one batch (replace-rows.ts). */
+  async #tryReplace(part: BulkPart): Promise<boolean> {
+    const { engine, heads } = this.#target;
+    const plan = await planReplacement(engine, part, () => this.#yield()).catch(ignoreDamagedEntry);
+    if (plan === undefined) return false;
+    reached('bulk: rows of an extent were replaced in blocks');
+    const { writes, id } = part;
+    for (const [key, version] of plan.between) this.putHead(key, version);
+    for (const [key, version] of plan.replacedLoose) {
+      const value = writes.valueOf(writes.indexOf(key)) ?? undefined;
+      this.putHistory(key, version, id.ts);
+      this.putHead(key, { ts: id.ts, attemptId: id.attemptId, value });
+    }
+    for (const old of plan.history) {
+      const { ts, attemptId } = old.id;
+      await this.#listRows(old, id.ts, (at) => historyKey(old.writes.keyOf(at), ts, attemptId));
+    }
+    const tombstoneAt = (at: number): string | undefined =>
+      writes.valueOf(at) === null ? headKey(writes.keyOf(at)) : undefined;
+    if (writes.hasDeletions) await this.#listRows(part, id.ts, tombstoneAt);
+    try {
+      await engine.swap(plan, this.#takeWrites());
+    } finally {
+      heads.invalidateSpan(spanOfPart(part));
+    }
+    await engine.finishDrops();
+    await this.#yield();
     return true;
+  }
+
+  /** Adds rows to garbage lists of the usual length, all in the current batch. */
+  async #listRows(
+    { from, to }: BulkPart,
+    due: Timestamp,
+    engineKeyAt: (index: number) => string | undefined,
+  ): Promise<void> {
+    for (let at = from; at < to; at++) {
+      const engineKey = engineKeyAt(at);
+      if (engineKey !== undefined) this.listGarbage(engineKey, due);
+      if ((at - from + 1) % (bulkSizes.turnWrites * URGENT_FACTOR) !== 0) continue;
+      this.#endList();
+      await this.#yield();
+    }
+    this.#endList();
   }
 
   /** Writes an older version of a key. It becomes garbage once the GC threshold reaches `due`. */
@@ -124,26 +177,38 @@ export class BatchWriter {
   async dropExtent(extent: Extent): Promise<void> {
     await this.#target.engine.drop(extent);
     this.#target.heads.invalidateSpan(extent);
-    await yieldToForeground(this.#scheduler);
+    await this.#yield();
   }
 
   /** Writes the collected batch, which is durable when the promise resolves. */
   async flush(): Promise<void> {
     if (this.#writes.length === 0) return;
-    const { engine, heads, lists } = this.#target;
-    const writes = this.#writes;
-    if (!this.#garbage.isEmpty) {
-      writes.push(lists.add(this.#garbage));
-      this.#garbage = new PendingGarbage();
-    }
-    this.#writes = [];
-    this.#bytes = 0;
+    const { engine, heads } = this.#target;
+    const writes = this.#takeWrites();
     try {
       await engine.batch(writes, { sync: true });
     } finally {
       heads.invalidate(writes);
     }
-    await yieldToForeground(this.#scheduler);
+    await this.#yield();
+  }
+
+  #takeWrites(): EngineWrite[] {
+    this.#endList();
+    const writes = this.#writes;
+    this.#writes = [];
+    this.#bytes = 0;
+    return writes;
+  }
+
+  #endList(): void {
+    if (this.#garbage.isEmpty) return;
+    this.#writes.push(this.#target.lists.add(this.#garbage));
+    this.#garbage = new PendingGarbage();
+  }
+
+  #yield(): Promise<void> {
+    return yieldToForeground(this.#scheduler);
   }
 }
 

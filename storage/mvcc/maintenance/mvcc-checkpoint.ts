@@ -1,7 +1,7 @@
 /**
  * Flushes a frozen memtable to the engine. The newest version of each key becomes its *head*. The previous head and all
- * other versions go to the *history*. Parts of large transactions that overwrite nothing are written first, as extents
- * (extent-engine.ts).
+ * other versions go to the *history*. Parts of large transactions are written first, as extents where possible
+ * (extent-engine.ts, replace-rows.ts).
  *
  * If the memtable has a version at or below the key's GC threshold, no older version is kept and the previous head is
  * not even read. That threshold has been applied, so it is committed, and any future leader of the range applies it
@@ -74,17 +74,17 @@ export async function flushMemtable(
   out: BatchWriter,
   options: FlushOptions,
 ): Promise<void> {
-  const whole = new Set<BulkPart>();
+  const left: BulkPart[] = [];
   let done = 0;
   for (const part of table.bulk.parts) {
-    if (!(await out.tryPutPart(part))) continue;
-    whole.add(part);
-    done += part.to - part.from;
+    const slices = await out.putPart(part);
+    left.push(...slices);
+    done += slices.reduce((count, { from, to }) => count - (to - from), part.to - part.from);
     await options.pace.pause(done / table.size);
   }
-  // Skip the parts that became extents. Any of their rows that was written again is also an ordinary entry, with all
-  // its versions.
-  const cursor = table.cursorOver(KEY_MIN, (part) => !whole.has(part));
+  // Skip the rows that are in extents now. Any of them that was written again is also an ordinary entry, with all its
+  // versions.
+  const cursor = table.cursorWith(KEY_MIN, left);
   const heads = new HeadReader(engine, options.isEngineEmpty);
   for (;;) {
     const group: MemEntry[] = [];

@@ -26,11 +26,25 @@ export function spanOfPart({ first, end }: BulkPart): Span {
   return { start: first, end };
 }
 
+/** Returns the part's rows with an index in `[from, to)`. There must be at least one. */
+export function sliceOfPart({ writes, id }: BulkPart, from: number, to: number): BulkPart {
+  return { writes, id, from, to, first: writes.keyOf(from), end: keyAfter(writes.keyOf(to - 1)) };
+}
+
+/** Returns a forward cursor from `start` over parts that are in key order. */
+export function cursorOverParts(parts: BulkPart[], start: Key): TableCursor {
+  return new BulkRows(parts).cursorFrom(start);
+}
+
 export class BulkRows {
   /** The parts, in key order. */
-  #parts: BulkPart[] = [];
+  #parts: BulkPart[];
   #count = 0;
   #bytes = 0;
+
+  constructor(parts: BulkPart[] = []) {
+    this.#parts = parts;
+  }
 
   /** Number of rows, including those hidden by ordinary entries. */
   get count(): number {
@@ -52,9 +66,7 @@ export class BulkRows {
 
   /** Returns a forward cursor from `start` over only the parts that `isWanted` accepts. */
   cursorOver(start: Key, isWanted: (part: BulkPart) => boolean): TableCursor {
-    const some = new BulkRows();
-    some.#parts = this.#parts.filter(isWanted);
-    return some.cursorFrom(start);
+    return cursorOverParts(this.#parts.filter(isWanted), start);
   }
 
   /** Adds a part. Returns false if it would overlap an existing part. */

@@ -14,7 +14,7 @@ import { isPoint } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import { ChunkWrites, chunkSpan } from '../../codec/write-chunk.ts';
 import type { BulkPart } from './bulk-rows.ts';
-import { BulkRows } from './bulk-rows.ts';
+import { BulkRows, cursorOverParts } from './bulk-rows.ts';
 import type { TableCursor } from './entry-blocks.ts';
 import { EntryBlocks } from './entry-blocks.ts';
 import { MemEntries } from './mem-entries.ts';
@@ -272,13 +272,9 @@ export class Memtable {
     return new MergedCursor(entries, this.#bulk.cursorFrom(start), false);
   }
 
-  /** Returns a forward cursor from `start` over all ordinary entries and the bulk parts that `isWanted` accepts. */
-  cursorOver(start: Key, isWanted: (part: BulkPart) => boolean): TableCursor {
-    return new MergedCursor(
-      this.#blocks.cursorFrom(start),
-      this.#bulk.cursorOver(start, isWanted),
-      false,
-    );
+  /** Returns a forward cursor from `start` over all ordinary entries, and over the given slices of the bulk parts. */
+  cursorWith(start: Key, parts: BulkPart[]): TableCursor {
+    return new MergedCursor(this.#blocks.cursorFrom(start), cursorOverParts(parts, start), false);
   }
 
   /** Returns a reverse cursor at the last key below `end`. */

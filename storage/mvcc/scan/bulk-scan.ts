@@ -32,6 +32,7 @@ export interface BulkStretch extends Span {
   /** Reads the rows as pages. The result may include rows outside the span. */
   read(snapshot: EngineSnapshot): Promise<PackedRows[]>;
   readonly id: VersionId;
+  readonly hasDeletions: boolean;
 }
 
 export interface BulkRead {
@@ -58,21 +59,21 @@ export function firstStretch(
 
 /**
  * Reads a stretch. This must be called synchronously after `firstStretch`. Returns undefined if the stretch is newer
- * than `ts` or too many of its keys have other versions.
+ * than `ts`, has tombstones, or too many of its keys have other versions.
  */
 export async function readStretch(
   { tables, engine, pageRows }: BulkLayers,
   stretch: BulkStretch,
   ts: Timestamp,
 ): Promise<BulkRead | undefined> {
-  if (stretch.id.ts > ts) return undefined;
+  if (stretch.id.ts > ts || stretch.hasDeletions) return undefined;
   // Each key with other versions costs a point lookup. Above this limit a normal merging scan is faster.
   const limit = pageRows;
   const isOther = ({ id }: BulkPart): boolean =>
     id.ts !== stretch.id.ts || id.attemptId !== stretch.id.attemptId;
   const others = new Set<Key>();
   for (const table of tables) {
-    const cursor = table.cursorOver(stretch.start, isOther);
+    const cursor = table.cursorWith(stretch.start, table.bulk.parts.filter(isOther));
     while (cursor.key !== undefined && cursor.key < stretch.end) {
       if (others.add(cursor.key).size > limit) return undefined;
       cursor.move();
@@ -109,7 +110,7 @@ function stretchOfPart(
     }
     return Promise.resolve(pages);
   };
-  return { start, end, id, read };
+  return { start, end, id, hasDeletions: writes.hasDeletions, read };
 }
 
 function stretchOfExtent(
@@ -133,5 +134,5 @@ function stretchOfExtent(
       pages.push(packBlocks(blocks.slice(at, at + pageBlocks)));
     return pages;
   };
-  return { start, end, id: extent, read };
+  return { start, end, id: extent, hasDeletions: extent.kind !== 'rows', read };
 }

@@ -4,7 +4,7 @@
  * the log.
  */
 import fc from 'fast-check';
-import { describe, expect, it } from 'vitest';
+import { aroundEach, describe, expect, it } from 'vitest';
 import { makeAttemptId, nodeId, rangeId } from '../../../base/ids.ts';
 import { unpacked } from '../../../base/packed-rows.ts';
 import type { Key, Span } from '../../../base/span.ts';
@@ -15,6 +15,7 @@ import { stagedKey } from '../../../storage/mvcc/mvcc-key.ts';
 import { MvccStore } from '../../../storage/mvcc/mvcc-store.ts';
 import type { ScanRow, Thresholds } from '../../../storage/mvcc/mvcc-types.ts';
 import { CrashEngine } from '../../../src/app/sim/crash-engine.ts';
+import { withBulkSizes } from '../../../src/app/sim/small-bulk.ts';
 import { settle, ManualScheduler } from '../../support/manual-scheduler.ts';
 import type { ModelVersion } from './mvcc-model.ts';
 import { MvccModel } from './mvcc-model.ts';
@@ -394,6 +395,8 @@ async function packedRows(
 }
 
 describe('MvccStore against the model', () => {
+  aroundEach((test) => withBulkSizes({ replacedRowsMin: 1, partBytes: 12 }, test));
+
   it('agrees on reads, scans and validation across checkpoints, crashes and replay', async () => {
     await fc.assert(
       fc.asyncProperty(fc.array(command, { minLength: 10, maxLength: 60 }), async (commands) => {
