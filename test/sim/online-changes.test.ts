@@ -197,27 +197,57 @@ describe('an online rewrite', () => {
     expect(probes).not.toContain(PUBLISHED);
   });
 
-  it('keeps the history, and is not sent to a replication slot', async () => {
+  it('keeps the history, and bypasses a replication slot only if it exceeds txn_max_bytes', async () => {
     await createTable();
     await run("SELECT pg_create_logical_replication_slot('s', 'wal2json')");
     await setting.world.run(100);
     const before = (await run('SELECT now()')).replace('SELECT 1 ', '');
     await setting.world.run(100);
-    await interrupted(INCREMENT, 'publish', () => other.run('DELETE FROM t WHERE id = 1'));
+    await run("SET txn_max_bytes = '64kB'");
+    const widen = "ALTER TABLE t ALTER u TYPE text USING u || repeat('x', 500)";
+    await interrupted(widen, 'publish', () => other.run('DELETE FROM t WHERE id = 1'));
+    await run('RESET txn_max_bytes');
     await run('UPDATE t SET n = 0 WHERE id = 2');
     expect(await run(`SELECT sum(n) FROM t AS OF SYSTEM TIME '${before}'`)).toBe(`SELECT 1 ${SUM}`);
     const actions = `SELECT string_agg(data::json->>'action', '')
       FROM pg_logical_slot_peek_changes('s', NULL, NULL, 'format-version', '2', 'include-transaction', 'false')`;
     expect(await run(actions)).toBe('SELECT 1 DU');
+    await run(INCREMENT);
+    expect(await run(actions)).toBe(`SELECT 1 D${'U'.repeat(ROWS)}`);
     await run("SELECT pg_drop_replication_slot('s')");
   });
 
-  it('interrupts a watch', async () => {
+  it.each([INCREMENT, 'ALTER TABLE t DROP CONSTRAINT t_pkey, ADD PRIMARY KEY (id, n)'])(
+    'reaches a watch as it would in a transaction block: %s',
+    async (alter) => {
+      await run('CREATE EXTENSION IF NOT EXISTS coord');
+      const watched = async (text: string): Promise<string> => {
+        await createTable();
+        const revision = (await run('SELECT coord.revision()')).replace('SELECT 1 ', '');
+        expect((await probed(text)).probes.includes(PUBLISHED)).toBe(text === alter);
+        return run(`SELECT to_jsonb(w) - 'revision' FROM coord.watch('t', ${revision}) w`);
+      };
+      const online = await watched(alter);
+      expect(online).toBe(await watched(`BEGIN; ${alter}; COMMIT`));
+      if (alter === INCREMENT) expect(online.match(/"update"/g)).toHaveLength(ROWS);
+    },
+  );
+
+  it('is restored from a full backup taken during the copy, and a later incremental one', async () => {
     await createTable();
-    await run('CREATE EXTENSION coord');
-    const revision = (await run('SELECT coord.revision()')).replace('SELECT 1 ', '');
-    await run(INCREMENT);
-    expect(await run(`SELECT * FROM coord.watch('t', ${revision})`)).toBe('54000');
+    await interrupted(INCREMENT, 'publish', async () => {
+      expect(await other.run("BACKUP TO 'file:b'")).toMatch(/^BACKUP/);
+      await other.run('DELETE FROM t WHERE id = 1');
+    });
+    expect(await run("BACKUP TO 'file:b' WITH (incremental)")).toMatch(/^BACKUP.* incremental /);
+    expect(await run("RESTORE TABLE t AS restored FROM 'file:b'")).toMatch(/^RESTORE/);
+    expect(await run("SELECT sum(n), (SELECT n FROM restored WHERE u = '7') FROM restored")).toBe(
+      `SELECT 1 ${SUM + ROWS - 2} 8`,
+    );
+    const kv = must(setting.cluster.kv(setting.leader));
+    const { signal } = new AbortController();
+    for (const { owner } of await setting.world.settle(kv.protections.list(signal)))
+      await setting.world.settle(kv.protections.release(owner, signal));
   });
 
   it('keeps manual splits', async () => {

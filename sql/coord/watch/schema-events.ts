@@ -3,10 +3,11 @@
  * changes the table's contents without writing its rows, so those rows are read and reported as inserts or deletes.
  */
 import type { Timestamp } from '../../../base/timestamp.ts';
-import { isRewrittenOnline, type TableDescriptor } from '../../catalog/descriptors.ts';
+import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { isPartitioned } from '../../catalog/partitions/inheritance-tree.ts';
 import { codecOf } from '../../exec/tables/table-codec.ts';
 import type { Row } from '../../types/datum.ts';
+import { isRewrittenInPlace } from './rewritten-rows.ts';
 import { primaryKeyOf, rowEvent, tableEvent, type WatchEvent } from './watch-event.ts';
 import { readingAt, type PastReads, type TreeMember, type WatchedTree } from './watched-trees.ts';
 
@@ -32,13 +33,12 @@ export async function schemaEventsOf(
   if (keyShapeOf(before.root) !== keyShapeOf(after.root))
     leading.push(tableEvent(versions, 'new key'));
   const stores = storesOf(before);
-  const isRewritten = ({ table }: TreeMember): boolean =>
-    isRewrittenOnline(table, after.members.get(table.id)?.table ?? table);
-  if (stores.some(isRewritten))
-    return { leading: [...leading, tableEvent(versions, 'overflow')], trailing };
-  const emptied = stores.filter(
-    ({ table }) => after.members.get(table.id)?.table.primary.id !== table.primary.id,
-  );
+  const emptied = stores.filter(({ table }) => {
+    const now = after.members.get(table.id)?.table;
+    return (
+      now === undefined || (now.primary.id !== table.primary.id && !isRewrittenInPlace(table, now))
+    );
+  });
   const isTruncated =
     emptied.length === stores.length && emptied.some(({ table }) => after.members.has(table.id));
   if (isTruncated) leading.push(tableEvent(versions, 'truncate'));

@@ -38,7 +38,7 @@ export function errorOfEvent({ kind, ts, table }: WatchEvent): SqlError | undefi
     case 'overflow':
       return revisionTooLarge(
         ts,
-        `It attached, detached, dropped or truncated a large partition or child of table "${table.name}", or rewrote the table online.`,
+        `It attached, detached, dropped or truncated a large partition or child of table "${table.name}".`,
       );
     default:
       return undefined;

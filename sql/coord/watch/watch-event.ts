@@ -19,7 +19,7 @@ export type Interruption =
   | 'drop'
   /** The primary key has other columns or types, so a prefix no longer means the same. */
   | 'new key'
-  /** Partitions with too many rows were attached, detached, dropped or truncated, or rows were rewritten online. */
+  /** Partitions with too many rows were attached, detached, dropped or truncated. */
   | 'overflow';
 
 /** A change of a watched table. The rows of its partitions and children are converted to the table's own columns. */

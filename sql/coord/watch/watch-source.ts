@@ -11,6 +11,7 @@ import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import type { NodeMemory } from '../../exec/node-memory.ts';
 import type { RowChange } from '../../feed/row-change.ts';
 import { RowFeed, type RowBatch } from '../../feed/row-feed.ts';
+import { rewrittenRows } from './rewritten-rows.ts';
 import { schemaEventsOf, type SchemaEvents } from './schema-events.ts';
 import { tableDropped } from './watch-errors.ts';
 import { bytesOfEvents, keyOfRow, rowEvent, type WatchEvent } from './watch-event.ts';
@@ -125,6 +126,8 @@ export class WatchSource implements ChangeSource<WatchEvent> {
       yield { changes: eventsOf(batch.changes, before, after), resolved: unfinished };
       if (batch.resolved >= ts) break;
     }
+    for await (const changes of rewrittenRows(this.#past, ts, before, after))
+      yield { changes: eventsOf(changes, before, after), resolved: unfinished };
     yield { changes: trailing.flat(), resolved: ts };
     return after;
   }

@@ -13,12 +13,14 @@ import { must } from '../../../base/assert.ts';
 import { KvError, ignoreKvError } from '../../../base/kv/kv-errors.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
 import { wait, type Steps } from '../../../base/steps.ts';
+import { SlotStore } from '../../catalog/replication/slot-store.ts';
 import { loadKey } from '../../catalog/store/catalog-keys.ts';
 import { readAnywhere } from '../../catalog/store/catalog-reads.ts';
 import { RepeatedIds } from '../../ddl/repeated-ids.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import type { Notice } from '../../errors/notice.ts';
 import { SqlError } from '../../errors/sql-error.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { NeedsOneTransaction, type CopyPorts } from '../../exec/online/copy-ports.ts';
 import { backOff, isTransient } from '../../exec/online/retrying.ts';
 import { RowWork, SmallRewrite, TooManyRows } from '../../exec/online/row-work.ts';
@@ -61,12 +63,42 @@ export function* applyAtAnySize(ctx: SessionContext, statement: Statement): Step
   try {
     return yield* statement.inTransaction((ports) => (small = new SmallRewrite(ports)));
   } catch (error) {
-    const isTooLarge = error instanceof KvError && error.code === 'too_large';
-    if (!(error instanceof TooManyRows) && !(isTooLarge && small?.hasRows === true)) throw error;
+    if (isTooLarge(error) && small?.hasRows === true)
+      return yield* copyOrRunWhole(ctx, statement, true);
+    if (!(error instanceof TooManyRows)) throw error;
   }
+  try {
+    return yield* copyOrRunWhole(ctx, statement, false);
+  } catch (error) {
+    if (!(error instanceof SlotsNeedRows)) throw error;
+  }
+  try {
+    yield* renewBlock(ctx);
+    return yield* statement.inTransaction();
+  } catch (error) {
+    if (!isTooLarge(error)) throw error;
+  }
+  return yield* copyOrRunWhole(ctx, statement, true);
+}
+
+/** Replication slots get the rows of a rewrite only if it is one transaction. */
+class SlotsNeedRows extends Error {
+  override readonly name = 'SlotsNeedRows';
+}
+
+function isTooLarge(error: unknown): boolean {
+  return error instanceof KvError && error.code === 'too_large';
+}
+
+/** `mayBypassSlots` is true once the statement is known not to fit into one transaction. */
+function* copyOrRunWhole(
+  ctx: SessionContext,
+  statement: Statement,
+  mayBypassSlots: boolean,
+): Steps<Applied> {
   for (let copies = 0; copies < COPIES_MAX; copies++) {
     try {
-      return yield* new OnlineChange(ctx, statement).run();
+      return yield* new OnlineChange(ctx, statement, mayBypassSlots).run();
     } catch (error) {
       if (error instanceof NeedsOneTransaction) break;
       if (!(error instanceof CopyOutdated)) throw error;
@@ -93,13 +125,15 @@ function* renewBlock(ctx: SessionContext): Steps<void> {
 class OnlineChange {
   readonly #ctx: SessionContext;
   readonly #statement: Statement;
+  readonly #mayBypassSlots: boolean;
   readonly #ids = new RepeatedIds();
   #job: CopyJob | undefined;
   #lockWaits = 0;
   /** Set while it is unknown whether the change has committed. */
   #ambiguity: KvError | undefined;
 
-  constructor(ctx: SessionContext, statement: Statement) {
+  constructor(ctx: SessionContext, statement: Statement, mayBypassSlots: boolean) {
+    this.#mayBypassSlots = mayBypassSlots;
     this.#ctx = ctx;
     this.#statement = statement;
   }
@@ -150,11 +184,14 @@ class OnlineChange {
     const { editor } = applied;
     const run = { editor, plan: yield* CopyPlan.of(editor, must(work)), ports: this.#portsOfRun() };
     if (this.#job === undefined) {
+      yield* this.#checkSlots(run);
       yield* this.#copy(run);
       return undefined;
     }
     if (run.plan.signature !== this.#job.signature) throw new CopyOutdated();
     yield* this.#job.finish(run);
+    // A slot may have been created during the copy.
+    yield* this.#checkSlots(run);
     yield* this.#commit(this.#job, editor);
     reached('online: the copy was published');
     const { kv, signal } = run.ports;
@@ -162,6 +199,18 @@ class OnlineChange {
     const moving = moveManualSplits(kv, signal, run.plan.rewrittenInPlace(this.#job.firstIds));
     yield* wait(moving.catch(ignoreKvError));
     return applied;
+  }
+
+  *#checkSlots({ editor, plan, ports }: CopyRun): Steps<void> {
+    if (!plan.rewritesTables) return;
+    const slots = yield* wait(new SlotStore(ports.kv, ports.signal).definitions());
+    if (slots.every(({ database }) => database !== editor.catalog.database)) return;
+    if (!this.#mayBypassSlots) throw new SlotsNeedRows();
+    editor.ports.warn(
+      SQLSTATE.WARNING,
+      'the rewritten rows are not sent to replication slots, because they exceed txn_max_bytes',
+      'Make the same change at each subscriber.',
+    );
   }
 
   *#copy(run: CopyRun): Steps<void> {

@@ -139,7 +139,7 @@ const OPTIONAL_WORKLOADS = new Map([
   ['subscription', 0.1],
   ['tallies', 0.15],
   ['inserts', 0.15],
-  ['rewrites', 0.1],
+  ['rewrites', 0.08],
 ]);
 /** Fraction of runs in which single-row changes are deferred to the commit even without contention. */
 const DEFERRING_SHARE = 0.5;

@@ -71,8 +71,12 @@ export class CopyPlan {
     return JSON.stringify([tables, clones]);
   }
 
+  get rewritesTables(): boolean {
+    return this.#tables.some(isRewritten);
+  }
+
   get writesRows(): boolean {
-    return this.#work.clones.length > 0 || this.#tables.some(isRewritten);
+    return this.#work.clones.length > 0 || this.rewritesTables;
   }
 
   get wantedIds(): readonly WantedIds[] {
