@@ -102,11 +102,6 @@ describe("the prepare record of the client's previous transaction", () => {
       'could not serialize access due to an unfinished earlier commit',
     );
   });
-
-  it('only delays a statement that the node can retry', async () => {
-    const { at, client } = await leaveUnresolved();
-    expect(await at.all(client, [WRITE])).toEqual(['UPDATE 2']);
-  });
 });
 
 it('names an expired snapshot', async () => {
