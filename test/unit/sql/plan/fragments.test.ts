@@ -8,8 +8,13 @@ import {
   aggregateSignatures,
   resolveAggregate,
 } from '../../../../sql/functions/aggregates/aggregates.ts';
-import { supportsPartialAggregation } from '../../../../sql/functions/aggregates/partial-aggregates.ts';
+import {
+  partialOf,
+  supportsPartialAggregation,
+} from '../../../../sql/functions/aggregates/partial-aggregates.ts';
 import { decodeProgram } from '../../../../sql/plan/fragments/fragment-codec.ts';
+import type { ArrayValue } from '../../../../sql/types/datum.ts';
+import { FOLD_CONTEXT } from '../../../../sql/compile/fold-context.ts';
 import { ByteReader } from '../../../../base/bytes.ts';
 import { Setting } from '../../../sim/setting.ts';
 
@@ -20,7 +25,9 @@ it('the serialized fields of aggregate states are stable', () => {
     if (name.startsWith('percentile') || types.length !== 1 || argTypes.length !== 1) continue;
     const aggregate = resolveAggregate(name, types);
     if (!supportsPartialAggregation(aggregate)) continue;
-    const shape = Object.keys(aggregate.init() as object).join();
+    const state = aggregate.init() as object;
+    const sent = partialOf(aggregate).final(state, FOLD_CONTEXT) as ArrayValue;
+    const shape = Object.keys(state).slice(0, sent.elements.length).join();
     fields.set(shape, (fields.get(shape) ?? new Set()).add(types[0]!.name));
   }
   expect([...fields].map(([shape, types]) => `${shape}: ${[...types].slice(0, 4).join()}`))
