@@ -151,6 +151,8 @@ it('takes span locks early for a whole span, and loses no concurrent update', ()
     await at.all(holder, ['commit']);
     const tags = await at.world.settle(Promise.all([update, waiting]));
     expect(tags).toEqual(['UPDATE 3000', 'UPDATE 1']);
+    // The lock reports the newer row, so the statement restarts and never fails validation.
+    expect(must(at.cluster.at(at.others[0]).node).env.counters.txnRetries).toBe(0);
     expect(await at.all(other, ['select sum(n) from t'])).toEqual(['SELECT 1 3110']);
   }));
 
