@@ -1,7 +1,8 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { must } from '../../../base/assert.ts';
-import type { PackedRows } from '../../../base/packed-rows.ts';
+import { packRows } from '../../../base/packed-rows.ts';
+import type { Key } from '../../../base/span.ts';
 import { storedDecimals } from '../../../sql/exec/vectors/stored-columns.ts';
 import { WideSum, wideDecimalAt } from '../../../sql/functions/math/wide-decimals.ts';
 import { compileRowEncoder } from '../../../sql/rowcodec/row-value.ts';
@@ -17,8 +18,12 @@ import { NUMERIC } from '../../../sql/types/sql-type.ts';
 const COLUMN = { id: 1, type: NUMERIC };
 
 function vectorOf(values: readonly (Decimal | null)[]) {
-  const packed = compileRowEncoder([COLUMN], [0]).all(values.map((value) => [value]));
-  return storedDecimals({ ...packed, count: values.length } as PackedRows, COLUMN);
+  const encode = compileRowEncoder([COLUMN], [0]);
+  const rows = values.map((value, i) => ({
+    key: String.fromCharCode(i) as Key,
+    value: encode([value]),
+  }));
+  return storedDecimals(packRows(rows), COLUMN);
 }
 
 it('decodes and adds stored decimals exactly', () => {
