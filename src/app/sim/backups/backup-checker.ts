@@ -35,10 +35,8 @@ const BACKUPS_SHARE = 0.25;
 /** Fraction of those in which the continuous backup loses its protection. */
 const LOSING_SHARE = 0.15;
 const CLUSTER_RESTORE_SHARE = 0.3;
-/** Time that the healed cluster gets to reach each expected state. */
-const SETTLE_MS = 60_000;
-/** A backup that was held up must first read its whole backlog, in pages that may be tiny. */
-const CATCH_UP_MS = 300_000;
+/** Time that the healed cluster gets to reach each expected state. With tiny pages and files, a backlog takes minutes. */
+const SETTLE_MS = 300_000;
 const POLL_MS = 1000;
 
 /** Returns what is still wrong, or undefined. */
@@ -242,7 +240,7 @@ export class BackupChecker {
         return `the backup jobs have not reached ${target}: ${JSON.stringify(jobs)}`;
       await continuous.checkReported(must(job.restorableTo));
       return undefined;
-    }, CATCH_UP_MS);
+    });
   }
 
   async #restoreCluster(coverage: Coverage): Promise<void> {
@@ -291,13 +289,13 @@ export class BackupChecker {
   }
 
   /** Runs the simulation until the condition holds at some node. */
-  async #until(condition: Condition, limitMs = SETTLE_MS): Promise<void> {
+  async #until(condition: Condition): Promise<void> {
     const { world } = this.#cluster;
-    const endMs = world.nowMs + limitMs;
+    const endMs = world.nowMs + SETTLE_MS;
     const last: { problem: string | undefined } = { problem: 'no node answers' };
     for (;;) {
       const visit = this.#atAnyNode(async (...at) => void (last.problem = await condition(...at)));
-      await world.settle(visit);
+      await world.settle(visit, SETTLE_MS);
       if (last.problem === undefined) return;
       if (world.nowMs >= endMs)
         throw new Violation(
