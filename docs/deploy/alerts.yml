@@ -128,7 +128,7 @@ groups:
           quorate:loop_delay_seconds:mean > 0.05 and (rate(quorate_cpu_user_seconds_total[2m]) + rate(quorate_cpu_system_seconds_total[2m]) < 0.6 * rate(quorate_loop_busy_seconds_total[2m])
           or rate(quorate_cpu_user_seconds_total[2m]) + rate(quorate_cpu_system_seconds_total[2m]) < 0.6 * rate(quorate_loop_late_seconds_total[2m]))
         for: 2m
-        labels: { condition: cpu, severity: warning }
+        labels: { condition: cpu, severity: warning, cause: starved }
         annotations:
           summary: |-
             The event loop of {{ $labels.instance }} lags by {{ $value | humanizeDuration }}, because it is starved of CPU time. Check the load of its host.

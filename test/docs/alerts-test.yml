@@ -128,7 +128,7 @@ tests:
       - alertname: QuorateCpu
         eval_time: 20m
         exp_alerts:
-          - exp_labels: { job: q, instance: a, condition: cpu, severity: warning }
+          - exp_labels: { job: q, instance: a, condition: cpu, severity: warning, cause: starved }
             exp_annotations:
               summary: The event loop of a lags by 100ms, because it is starved of CPU time. Check the load of its host.
 

@@ -26,6 +26,8 @@ type Rule = readonly [
   expr: string,
   lasting: string,
   summary: string,
+  /** A label that tells apart two rules with the same condition and severity. */
+  cause?: string,
 ];
 
 /** The conditions that need more than the metrics contain. */
@@ -82,7 +84,7 @@ const RULES: readonly Rule[] = [
   ['log-lines-dropped', 'warning', 'quorate_log_lines_dropped_total > 0', '0m', `${NODE} could not write to its log file.`],
   ['memory', 'warning', `quorate_memory_resident_bytes > ${T.memoryShare} * quorate_memory_budget_bytes`, '2m', `${NODE} uses ${BYTES} of memory, which is near its budget.`],
   ['cpu', 'warning', `${LOOP_DELAY} > ${T.loopDelayMs / 1000} unless ${IS_STARVED}`, '2m', `The event loop of ${NODE} lags by ${DURATION}, because its own work overloads its CPU.`],
-  ['cpu', 'warning', `${LOOP_DELAY} > ${T.loopDelayMs / 1000} and ${IS_STARVED}`, '2m', `The event loop of ${NODE} lags by ${DURATION}, because it is starved of CPU time. Check the load of its host.`],
+  ['cpu', 'warning', `${LOOP_DELAY} > ${T.loopDelayMs / 1000} and ${IS_STARVED}`, '2m', `The event loop of ${NODE} lags by ${DURATION}, because it is starved of CPU time. Check the load of its host.`, 'starved'],
   ...repeatedRules('stalls', 'quorate_loop_stall_seconds_total', T.stallMs / 1000, `The event loop of ${NODE} has stalled. Check the CPU load of its host.`),
   ...repeatedRules('elections', 'quorate_raft_elections_total', 1, 'Ranges have lost their leaders. Run "quorate doctor".', 'sum by (job) '),
   ['outage', 'warning', `sum by (job) (increase(quorate_sql_unavailable_total[${ERROR_WINDOW}])) > 0`, '0m', 'Requests have failed because a range had no reachable leader. Run "quorate doctor".'],
@@ -150,7 +152,7 @@ function exprLines(expr: string): string[] {
   return ['  expr: |', ...expr.split('\n').map((line) => `    ${line.trim()}`)];
 }
 
-function alertLines([condition, severity, expr, lasting, summary]: Rule): string[] {
+function alertLines([condition, severity, expr, lasting, summary, cause]: Rule): string[] {
   const name = `quorate-${condition}`.replaceAll(/(?:^|-)(\w)/g, (_, letter: string) =>
     letter.toUpperCase(),
   );
@@ -158,7 +160,7 @@ function alertLines([condition, severity, expr, lasting, summary]: Rule): string
     `- alert: ${name}`,
     ...exprLines(expr),
     ...(lasting === '0m' ? [] : [`  for: ${lasting}`]),
-    `  labels: { condition: ${condition}, severity: ${severity} }`,
+    `  labels: { condition: ${condition}, severity: ${severity}${cause === undefined ? '' : `, cause: ${cause}`} }`,
     '  annotations:',
     '    summary: |-',
     `      ${summary}`,
