@@ -7,7 +7,8 @@
  * - AS OF SYSTEM TIME sees the current views and functions, and no columns that have been dropped since. Only the owner
  *   sees the old definitions.
  * - An ordinary transaction whose snapshot predates a schema change keeps the old definition, as serializability
- *   requires. It may read a changed object only if it has the privilege both at the snapshot and now.
+ *   requires. It may read a changed object only if it has the privilege both at the snapshot and now. It aborts if
+ *   the table's row security has changed: the old policies could expose rows, and the new ones are not in its snapshot.
  */
 import type {
   ColumnDescriptor,
@@ -27,6 +28,8 @@ import { common } from './acl.ts';
 import { permissionDenied } from './denials.ts';
 import type { Owned, RolePrivileges } from './role-privileges.ts';
 import { aclOf } from './role-privileges.ts';
+import { tablePrefix } from '../../../base/kv/keyspace.ts';
+import { ReadConflict } from '../../../base/kv/kv-errors.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 
 export interface SnapshotReader {
@@ -138,6 +141,7 @@ function tableOf(
   now: TableDescriptor,
   { owned, isLimited, isPast }: Reading,
 ): TableDescriptor {
+  if (!isPast) requireSameRowSecurity(then, now);
   const columnNow = (id: number): ColumnDescriptor | undefined =>
     now.columns.find((column) => column.id === id);
   const columns = then.columns.map((column) => ({ ...column, acl: columnNow(column.id)?.acl }));
@@ -149,6 +153,13 @@ function tableOf(
   if (removed.length === 0) return table;
   if (isLimited) return withoutColumns(table, removed);
   return isPast ? table : { ...table, acl: grantedAtBothTimes(then, now) };
+}
+
+function requireSameRowSecurity(then: TableDescriptor, now: TableDescriptor): void {
+  const [before, after] = [then, now].map(({ rowSecurity }) =>
+    rowSecurity?.isEnabled === true ? JSON.stringify(rowSecurity) : undefined,
+  );
+  if (before !== after) throw new ReadConflict(tablePrefix(now.id));
 }
 
 /** Checks whether a composite type nested in `then` had a field that has since been dropped. */
