@@ -39,7 +39,7 @@ export function wideDecimalAt({ limbs, width, scales }: WideDecimals, row: numbe
   return makeDecimal(unscaled, scale);
 }
 
-/** An exact sum of wide decimals. As in SQL, its scale is the largest scale of its values. */
+/** An exact sum of wide decimals. The scale of the sum is the largest scale of its values. */
 export class WideSum {
   /** The sum of each limb at `#scale`. Carries between them are left to `total`. */
   readonly #sums: number[] = new Array<number>(LIMBS_MAX).fill(0);
