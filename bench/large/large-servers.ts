@@ -1,26 +1,21 @@
 /** The servers of `quorate bench large`, with pgbench's tables at one size. Asking for another size replaces them. */
-import path from 'node:path';
-import process from 'node:process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { must } from '../../base/assert.ts';
-import { programPath } from '../../src/app/host/package.ts';
 import type { LargeBenchFlags } from '../../src/bin/cli/bench-commands.ts';
 import { run } from '../backup/backup-jobs.ts';
 import type { LocalCluster } from '../driver/cluster.ts';
 import { clusterIn } from '../driver/cluster.ts';
+import { RESTART_FLAGS, loseDisk, untilHealthy } from '../driver/node-faults.ts';
 import { cpuSecondsOf, totalCounters, usageBetween } from '../driver/observe.ts';
 import type { Target } from '../driver/target.ts';
-import { waitFor } from '../driver/wait.ts';
 import { loadPgbench } from '../peers/pgbench.ts';
 import type { Postgres } from '../peers/postgres.ts';
 import { startPostgres } from '../peers/postgres.ts';
-import { runProgram, temporaryDirectory } from '../peers/programs.ts';
+import { temporaryDirectory } from '../peers/programs.ts';
 import type { Side } from '../targets/postgres-comparison.ts';
 import type { Resources } from '../targets/resources.ts';
 import { BULK_CHANGES, ROWS_PER_SCALE, sliceOf } from './bulk-changes.ts';
 
-/** The time between the kill of a node and its restart, in which its data is moved away. */
-const RESTART_AFTER_SECONDS = 5;
 /** The servers count as idle if together they use less than this share of a core for a second. */
 const IDLE_CORES = 0.15;
 const SETTLE_SECONDS_MAX = 60;
@@ -76,8 +71,7 @@ export class LargeServers {
       this.#cluster = await this.#resources.startQuorate([
         `--memory=${memory}MiB`,
         `--backup-dir=${this.#backups.dir}`,
-        '--restart-after',
-        String(RESTART_AFTER_SECONDS),
+        ...RESTART_FLAGS,
       ]);
       if (warmup > 0) await warmUp(this.#target(side));
     }
@@ -123,23 +117,8 @@ export class LargeServers {
   /** Kills a node and moves its data away. Returns a function that waits until the node has been rebuilt. */
   async loseDisk(nodeId: number): Promise<() => Promise<void>> {
     const { dir } = must(this.#cluster);
-    const { pid, host, httpPort } = must(clusterIn(dir).nodes[nodeId - 1]);
-    process.kill(must(pid), 'SIGKILL');
-    await waitFor('the node to end', () => Promise.resolve(cpuSecondsOf(must(pid)) === undefined));
-    const data = path.join(dir, `node${nodeId}`);
-    await runProgram(process.execPath, [programPath(), 'rebuild', '--data', data]);
-    const answers = (page: string) => (): Promise<boolean> =>
-      fetch(`http://${host}:${httpPort}/${page}`).then(
-        async (response) => response.ok && !(await response.text()).includes(';'),
-        () => false,
-      );
-    await waitFor('the node to start', () =>
-      Promise.resolve(clusterIn(dir).nodes[nodeId - 1]?.pid !== pid),
-    );
-    // After a semicolon, `/health` says what the node still waits for.
-    return async () => {
-      for (const page of ['ready', 'health']) await waitFor('the rebuild', answers(page));
-    };
+    await loseDisk(dir, nodeId);
+    return () => untilHealthy(dir, nodeId);
   }
 
   async #stopServers(): Promise<void> {

@@ -132,6 +132,20 @@ const LARGE_FLAGS = {
 
 export type LargeBenchFlags = FlagValues<typeof LARGE_FLAGS>;
 
+const CAPACITY_FLAGS = {
+  only: {
+    value: 'name,...',
+    description:
+      'Steps after the load: `quiet`, `restart`, `kill`, `index`, `backup`, `rebuild` or `add`.',
+    shownDefault: 'all steps',
+  },
+  megabytes: integer('Size of the rows before compression.', 10_000, 10, 1e6),
+  memory: integer('Memory budget of each node, in MiB.', 1024, 512),
+  ...portFlags(65_000),
+} as const satisfies Flags;
+
+export type CapacityBenchFlags = FlagValues<typeof CAPACITY_FLAGS>;
+
 const COORD_FLAGS = {
   only: {
     ...PEERS_FLAGS.only,
@@ -571,6 +585,15 @@ export const BENCH: CommandDefinition = {
       flags: LARGE_FLAGS,
       run: async ({ flags, args }) =>
         (await import('../../../bench/large/large-command.ts')).runLargeCommand(flags, args),
+    }),
+    command({
+      name: 'capacity',
+      summary: 'Measure restarts, rebuilds and backups of a large database',
+      details: 'The exit code is 1 if a step or a data check fails.',
+      examples: ['bench capacity --megabytes 1000 --only restart,rebuild'],
+      flags: CAPACITY_FLAGS,
+      run: async ({ flags }) =>
+        (await import('../../../bench/capacity/capacity-command.ts')).runCapacityCommand(flags),
     }),
     command({
       name: 'coord',

@@ -1,0 +1,80 @@
+/** The table of `quorate bench capacity`: wide rows with one secondary index, and checksums that are known in advance. */
+import { createHash, randomBytes } from 'node:crypto';
+import { must } from '../../base/assert.ts';
+import type { Target } from '../driver/target.ts';
+import type { Session } from '../workload.ts';
+
+const BODY_BYTES = 4000;
+/** Rows repeat these bodies, but too far apart for compression to notice. */
+const BODIES = 1009;
+const ROWS_PER_COPY = 8000;
+const LOADERS = 2;
+const ROWS_PER_OWNER = 4;
+
+const SCHEMA = `
+  CREATE TABLE documents (id bigint PRIMARY KEY, owner int NOT NULL, revision int NOT NULL, title text, body text);
+  CREATE INDEX ON documents (owner)`;
+const SUMS = `SELECT count(*), sum(owner), sum(('x' || left(md5(body), 4))::bit(16)::int * (id % 97)), sum(revision)
+  FROM documents`;
+
+export class Documents {
+  readonly rows: number;
+  /** Half of each body is random, so that it compresses to half its size. */
+  readonly #bodies = Array.from({ length: BODIES }, () =>
+    randomBytes((BODY_BYTES * 3) / 8)
+      .toString('base64')
+      .padEnd(BODY_BYTES, '.'),
+  );
+
+  constructor(bytes: number) {
+    this.rows = Math.ceil(bytes / BODY_BYTES);
+  }
+
+  /** Owners are scattered, so that the index is not written in key order. */
+  ownerOf(id: number): number {
+    return (id * 7919) % Math.ceil(this.rows / ROWS_PER_OWNER);
+  }
+
+  async load(target: Target, onProgress: (rows: number) => void): Promise<void> {
+    const sessions = await Promise.all(
+      Array.from({ length: LOADERS }, (_, i) => target.connect(i, LOADERS)),
+    );
+    let [next, loaded] = [0, 0];
+    const copyAll = async (session: Session): Promise<void> => {
+      while (next < this.rows) {
+        const [from, to] = [next, Math.min(this.rows, next + ROWS_PER_COPY)];
+        next = to;
+        await session.copyIn('COPY documents FROM STDIN', this.#lines(from, to));
+        onProgress((loaded += to - from));
+      }
+    };
+    try {
+      await must(sessions[0]).query(SCHEMA);
+      await Promise.all(sessions.map(copyAll));
+    } finally {
+      for (const session of sessions) session.close();
+    }
+  }
+
+  /** Reads every row, and throws if a checksum is wrong. Returns the sum of the revisions. */
+  async check(session: Session): Promise<number> {
+    const found = must((await session.query(SUMS))[0]?.rows[0]).map(Number);
+    const hashes = this.#bodies.map((body) =>
+      createHash('md5').update(body).digest().readUInt16BE(),
+    );
+    let [owners, bodies] = [0, 0];
+    for (let id = 0; id < this.rows; id++) {
+      owners += this.ownerOf(id);
+      bodies += must(hashes[id % BODIES]) * (id % 97);
+    }
+    const expected = [this.rows, owners, bodies];
+    if (expected.some((sum, i) => sum !== found[i]))
+      throw new Error(`the sums are ${found.join(', ')}; expected ${expected.join(', ')}`);
+    return must(found[3]);
+  }
+
+  *#lines(from: number, to: number): Iterable<string> {
+    for (let id = from; id < to; id++)
+      yield `${id}\t${this.ownerOf(id)}\t0\tDocument ${id}\t${this.#bodies[id % BODIES]}\n`;
+  }
+}
