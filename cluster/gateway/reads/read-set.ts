@@ -361,7 +361,7 @@ function isRange(read: Span): boolean {
 
 /**
  * Reduces the reads to about `target` spans. Overlapping spans are joined first, which loses no precision. Then the
- * index with the most spans has its neighbors joined in pairs, until the target is reached or no index has two spans.
+ * index with the most spans has its closest neighbors joined, until the target is reached or no index has two spans.
  */
 function coarsened(reads: Read[], target: number): Read[] {
   const exact: Read[] = [];
@@ -383,16 +383,39 @@ function coarsened(reads: Read[], target: number): Read[] {
     if (most < 2) break;
     for (const [i, list] of indexes.entries()) {
       if (2 * list.length <= most || count <= target) continue;
-      const pairs = list.flatMap((read, at) => (at % 2 === 1 ? [] : joined(read, list[at + 1])));
-      count -= list.length - pairs.length;
-      indexes[i] = pairs;
+      const fewer = closestJoined(list);
+      count -= list.length - fewer.length;
+      indexes[i] = fewer;
     }
   }
   return [...exact, ...indexes.flat()];
 }
 
+/**
+ * Closes at least a quarter of the gaps between sorted reads. Keys with a longer common prefix count as closer. A load
+ * that has also read one distant key thus does not conflict with the rows in between.
+ */
+function closestJoined(reads: readonly Read[]): Read[] {
+  const closeness = reads.slice(1).map(({ start }, i) => commonLength(must(reads[i]).end, start));
+  const median = must(Uint32Array.from(closeness).sort()[closeness.length >>> 1]);
+  const fewer = reads.slice(0, 1);
+  let ties = 0;
+  for (const [i, length] of closeness.entries()) {
+    const read = must(reads[i + 1]);
+    const isJoined = length > median || (length === median && ties++ % 2 === 0);
+    fewer.push(isJoined ? joined(must(fewer.pop()), read) : read);
+  }
+  return fewer;
+}
+
+function commonLength(a: Key, b: Key): number {
+  let length = 0;
+  while (length < a.length && a.charCodeAt(length) === b.charCodeAt(length)) length++;
+  return length;
+}
+
 /** Returns a span that covers both reads. `second` must not start before `first`. */
-function joined(first: Read, second: Read | undefined): Read {
-  if (second === undefined || second.end <= first.end) return first;
+function joined(first: Read, second: Read): Read {
+  if (second.end <= first.end) return first;
   return { start: first.start, end: second.end, statement: first.statement, filter: undefined };
 }

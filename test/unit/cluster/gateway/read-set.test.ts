@@ -30,6 +30,15 @@ describe('the read set', () => {
     }
   });
 
+  it('does not cover the gap between a distant key and a load', () => {
+    const reads = new ReadSet();
+    reads.addPoint(indexPrefix(1, 1));
+    reads.addPoint(keyOf(100_000));
+    for (let n = 500_000; n < 530_000; n++) reads.addPoint(keyOf(n));
+    const probes = [0, 100_000, 300_000, 500_000, 529_999];
+    expect(probes.filter((n) => covers(reads, keyOf(n)))).toEqual([100_000, 500_000, 529_999]);
+  });
+
   it.each([5001, 5002, 20_001])(
     'covers nothing outside the indexes that %i reads touched',
     (count) => {
