@@ -25,6 +25,7 @@ const SHORT_TEXT = 16;
 
 /** Up to this many bytes, a loop is faster than the native copy, which first has to create a view. */
 const SHORT_COPY = 64;
+const LARGE_BYTES = 64 << 10;
 
 /** Views the bytes as a `Buffer`, without copying them. */
 export function asBuffer(bytes: Uint8Array): Buffer {
@@ -38,6 +39,15 @@ export function copyOf(bytes: Uint8Array): Buffer {
   const copy = Buffer.allocUnsafe(bytes.length);
   copy.set(bytes);
   return copy;
+}
+
+/**
+ * Returns bytes that can be kept without keeping a much larger buffer alive. They are not copied if they are large and
+ * nearly fill their buffer, so nothing may write to that buffer again.
+ */
+export function retained(bytes: Uint8Array): Buffer {
+  const isWhole = bytes.length >= LARGE_BYTES && bytes.length >= bytes.buffer.byteLength * 0.9;
+  return isWhole ? asBuffer(bytes) : copyOf(bytes);
 }
 
 const FLOAT_BYTES = new Uint8Array(8);
@@ -80,7 +90,7 @@ export function utf8Text(bytes: Buffer, from: number, to: number): string {
   return String.fromCharCode.apply(undefined, codes);
 }
 
-/** A growable output buffer, which doubles its capacity when it is full. */
+/** A growable output buffer, which at least doubles its capacity when it is full. */
 export class ByteWriter {
   /** Never from the shared pool, so it starts at offset 0 of its `ArrayBuffer`. */
   #buffer: Buffer;
@@ -227,8 +237,8 @@ export class ByteWriter {
 
   #grow(count: number): void {
     const needed = this.#length + count;
-    let size = this.#buffer.length * 2;
-    while (size < needed) size *= 2;
+    // One large value is usually followed by only a few more bytes.
+    const size = Math.max(this.#buffer.length * 2, needed + (needed >>> 5));
     const grown = Buffer.allocUnsafeSlow(size);
     this.#buffer.copy(grown, 0, 0, this.#length);
     this.#buffer = grown;

@@ -14,7 +14,7 @@ import {
   tableSpan,
 } from '../../base/kv/keyspace.ts';
 import { ignoreDamagedEntry } from '../../storage/engine/engine.ts';
-import type { MvccScanResult } from '../../storage/mvcc/mvcc-types.ts';
+import type { MvccScanResult, PageBatch } from '../../storage/mvcc/mvcc-types.ts';
 import type { Mvcc } from '../../storage/mvcc/mvcc.ts';
 import type { Contents, Cut } from './split-choice.ts';
 import { cutBefore } from './split-choice.ts';
@@ -22,13 +22,12 @@ import { must } from '../../base/assert.ts';
 import { decodeFence } from '../leader/fence-cache.ts';
 
 export interface ContentPorts {
-  readonly mvcc: Pick<Mvcc, 'scan'>;
+  readonly mvcc: Pick<Mvcc, 'scan' | 'readPages'>;
   readonly scheduler: Scheduler;
   /** Returns false once the replica has changed, which aborts the scan. */
   readonly isReplicaUnchanged: () => boolean;
 }
 
-const BATCH = { limitRows: 2000, limitBytes: 256 << 10 };
 const FEW_ROWS = { limitRows: 16, limitBytes: 16 << 10 };
 const PAUSE_MS = 2;
 /** Maximum number of candidate split keys. Above it, every second candidate is dropped. */
@@ -47,7 +46,7 @@ function isGroupMember(key: Key, value: Uint8Array): boolean {
  * reads only the first rows of each table.
  */
 export async function hasSeveralTables(
-  mvcc: ContentPorts['mvcc'],
+  mvcc: Pick<Mvcc, 'scan'>,
   range: Span,
   isOneGroup: boolean,
 ): Promise<boolean> {
@@ -151,20 +150,22 @@ export async function contentsOf(
   range: Span,
   { bytesMax, groupBytesMax }: { readonly bytesMax: number; readonly groupBytesMax: number },
 ): Promise<Contents | undefined> {
-  const scan = async (span: Span): Promise<MvccScanResult> => ports.mvcc.scan(span, TS_MAX, BATCH);
+  const read = async (span: Span): Promise<PageBatch> => ports.mvcc.readPages(span, TS_MAX);
   const collector = new CutCollector(range, groupBytesMax);
-  let start: Key | undefined = range.start;
-  while (start !== undefined && collector.bytes <= bytesMax) {
+  let { start } = range;
+  while (start < range.end && collector.bytes <= bytesMax) {
     if (!ports.isReplicaUnchanged()) return undefined;
-    const batch: MvccScanResult | undefined = await scan({ start, end: range.end }).catch(
-      ignoreDamagedEntry,
-    );
+    const batch = await read({ start, end: range.end }).catch(ignoreDamagedEntry);
     if (batch === undefined) return undefined;
-    for (const { key, value } of batch.rows) {
-      if (isGroupMember(key, value)) collector.addGroupMember(key);
-      collector.add(key, key.length + value.length);
+    for (const rows of batch.packed) {
+      for (let row = 0; row < rows.count; row++) {
+        const key = rows.key(row);
+        if (isTablePrefix(key) && isGroupMember(key, rows.value(row)))
+          collector.addGroupMember(key);
+        collector.add(key, rows.sizeOf(row, row + 1));
+      }
     }
-    start = batch.resume;
+    start = batch.until;
     await ports.scheduler.sleep(PAUSE_MS);
   }
   return collector.finish();

@@ -3,7 +3,7 @@
  * entries are copies, so that one entry does not keep a whole network frame in memory. Malformed input throws
  * `ByteDecodeError`.
  */
-import { ByteDecodeError, ByteReader, ByteWriter, copyOf } from '../../base/bytes.ts';
+import { ByteDecodeError, ByteReader, ByteWriter, retained } from '../../base/bytes.ts';
 import type { NodeId } from '../../base/ids.ts';
 import type { Append, AppendReply, Entry, HeartbeatReply, Message } from './messages.ts';
 
@@ -27,7 +27,7 @@ const IS_CONGESTED = 1;
 
 const writer = new ByteWriter(64 * 1024);
 
-/** Encodes a message into a new buffer that the caller owns. */
+/** Returns a view of the encoded message, which the next call overwrites. */
 export function encodeMessage(message: Message): Buffer {
   const out = writer;
   out.reset();
@@ -77,7 +77,7 @@ export function encodeMessage(message: Message): Buffer {
     case 'timeoutNow':
       break;
   }
-  return out.copy();
+  return out.view();
 }
 
 export function decodeMessage(bytes: Uint8Array): Message {
@@ -140,7 +140,7 @@ function decodeAppend(reader: ByteReader, from: NodeId, to: NodeId, term: number
   const count = reader.varint();
   for (let i = 1; i <= count; i++) {
     const entryTerm = reader.varint();
-    const data = copyOf(reader.bytes());
+    const data = retained(reader.bytes());
     entries.push({ index: prevIndex + i, term: entryTerm, data });
   }
   return { kind: 'append', from, to, term, prevIndex, prevTerm, commit, sentAt, entries };

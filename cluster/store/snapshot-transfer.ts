@@ -19,6 +19,7 @@
  */
 import type { NodeId, RangeId } from '../../base/ids.ts';
 import { rangeId } from '../../base/ids.ts';
+import { allEnded } from '../../base/maybe-promise.ts';
 import { isBroken } from '../../base/sim-hooks/mutant.ts';
 import { reached } from '../../base/sim-hooks/probe.ts';
 import type { Key } from '../../base/span.ts';
@@ -192,11 +193,16 @@ export class SnapshotTransfer {
           return brokenOff(FORGOTTEN);
       }
       let number = 0;
-      for (let batch = await stream.next(); batch !== undefined; batch = await stream.next()) {
+      for (let batch = await stream.next(); batch !== undefined;) {
         const versions = encodeVersions(batch);
         const chunk = { ...address, number: number++, versions };
-        if ((await this.#resumed(() => call(MESSAGES.snapshotChunk, chunk))) !== CONTINUE)
-          return brokenOff(FORGOTTEN);
+        // The next chunk is read while the receiver stores this one.
+        const [answer, next] = await allEnded([
+          this.#resumed(() => call(MESSAGES.snapshotChunk, chunk)),
+          stream.next(),
+        ]);
+        if (answer !== CONTINUE) return brokenOff(FORGOTTEN);
+        batch = next;
         await this.#throttle(versions.length);
       }
       // The stream may have missed rows if this replica was replaced or removed, or if a half was split off and

@@ -242,6 +242,7 @@ export class Transport {
 
   /* ---------- sending ---------- */
 
+  /** The bytes are valid only during this call. */
   sendRaft(to: NodeId, range: RangeId, bytes: Uint8Array): void {
     this.#peerMonitor.expect(to);
     const frame = this.#frameFor(to);
@@ -428,11 +429,13 @@ export class Transport {
     this.#sentTo.set(to, seq);
     frame.setF64(16, this.#epoch);
     frame.setF64(24, seq);
-    const bytes = frame.copy();
+    // The buffer of a large frame is not used again, so it needs no copy.
+    const isLarge = frame.length > FRAME_BYTES_HIGH;
+    const bytes = isLarge ? frame.view() : frame.copy();
     this.#env.counters.netFramesSent++;
     this.#env.counters.netBytesSent += bytes.length;
     this.#network.send(to, bytes);
-    if (frame.length > FRAME_BYTES_HIGH) this.#frames.delete(to);
+    if (isLarge) this.#frames.delete(to);
     else frame.reset();
   }
 

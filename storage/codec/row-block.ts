@@ -7,7 +7,9 @@ import { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import { PackedRows } from '../../base/packed-rows.ts';
 import type { Key } from '../../base/span.ts';
 import { copyWords, viewOf } from '../../base/words.ts';
-import { encodeWrite, isBelow } from './write-chunk.ts';
+import { ChunkBuilder, encodeWrite, isBelow, keyAt } from './write-chunk.ts';
+
+const STRIDE_ROWS = 8;
 
 interface BlockRow {
   readonly key: Key;
@@ -18,10 +20,13 @@ interface BlockRow {
 /** Returns the value of `key` as a view into the block, null for a tombstone, or undefined if the key is absent. */
 export function findInBlock(block: Buffer, key: Key): Buffer | null | undefined {
   const reader = new ByteReader(block);
-  while (reader.remaining > 0 && isBelow(block, reader.offset, key)) {
-    reader.skip(reader.varint());
-    reader.skip(Math.max(0, reader.varint() - 1));
+  // Skipping a row is much cheaper than comparing its key, so the search first takes long strides.
+  for (const ahead = new ByteReader(block); ;) {
+    for (let i = 0; i < STRIDE_ROWS && ahead.remaining > 0; i++) skipRow(ahead);
+    if (ahead.remaining === 0 || !isBelow(block, ahead.offset, key)) break;
+    reader.skip(ahead.offset - reader.offset);
   }
+  while (reader.remaining > 0 && isBelow(block, reader.offset, key)) skipRow(reader);
   return reader.remaining > 0 && reader.key() === key ? readValue(reader) : undefined;
 }
 
@@ -35,6 +40,26 @@ export function decodeBlock(block: Buffer): BlockRow[] {
   const rows: BlockRow[] = [];
   while (reader.remaining > 0) rows.push({ key: reader.key(), value: readValue(reader) });
   return rows;
+}
+
+/** Joins one or more consecutive blocks into a chunk. */
+export function chunkOfBlocks(blocks: readonly Buffer[]): Buffer {
+  const chunk = new ChunkBuilder();
+  for (const block of blocks) {
+    let count = 0;
+    let last = 0;
+    for (const reader = new ByteReader(block); reader.remaining > 0; count++) {
+      last = reader.offset;
+      skipRow(reader);
+    }
+    chunk.addPacked(block, count, keyAt(block, last));
+  }
+  return chunk.finish();
+}
+
+function skipRow(reader: ByteReader): void {
+  reader.skip(reader.varint());
+  reader.skip(Math.max(0, reader.varint() - 1));
 }
 
 export function encodeBlock(rows: readonly BlockRow[]): Buffer {
@@ -56,8 +81,8 @@ export function packBlocks(blocks: readonly Buffer[]): PackedRows {
   for (const block of blocks) {
     const view = viewOf(block);
     for (const reader = new ByteReader(block); reader.remaining > 0; row++) {
-      const keyAt = skipBytes(reader, reader.varint());
-      keyStarts[row + 1] = copyWords(view, keyAt, reader.offset, keysView, keyStarts[row] ?? 0);
+      const keyStart = skipBytes(reader, reader.varint());
+      keyStarts[row + 1] = copyWords(view, keyStart, reader.offset, keysView, keyStarts[row] ?? 0);
       const at = skipBytes(reader, reader.varint() - 1);
       valueStarts[row + 1] = copyWords(view, at, reader.offset, valuesView, valueStarts[row] ?? 0);
     }

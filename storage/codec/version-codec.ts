@@ -6,7 +6,7 @@
  *   version  flags (bit 0: has a value, bit 1: same key as the previous version), [key], timestamp,
  *            attempt id, [value]
  */
-import { ByteDecodeError, ByteReader, ByteWriter } from '../../base/bytes.ts';
+import { ByteDecodeError, ByteReader, ByteWriter, asBuffer } from '../../base/bytes.ts';
 import type { AttemptId } from '../../base/ids.ts';
 import { ATTEMPT_ID_LENGTH } from '../../base/ids.ts';
 import type { Key } from '../../base/span.ts';
@@ -15,25 +15,31 @@ import type { VersionRecord } from '../mvcc/mvcc-types.ts';
 
 const HAS_VALUE = 1;
 const SAME_KEY = 2;
+/** The bytes of a version besides its key and value. */
+const VERSION_OVERHEAD_MAX = 32;
 
 export function encodeVersions(versions: readonly VersionRecord[]): Buffer {
-  const writer = new ByteWriter(4096);
+  let bytesMax = VERSION_OVERHEAD_MAX;
+  for (const { key, value } of versions)
+    bytesMax += VERSION_OVERHEAD_MAX + key.length + (value?.length ?? 0);
+  const writer = new ByteWriter(bytesMax);
   writer.varint(versions.length);
   let last: Key | undefined;
   for (const { key, ts, attemptId, value } of versions) {
     writer.u8((value === undefined ? 0 : HAS_VALUE) | (key === last ? SAME_KEY : 0));
     if (key !== last) writer.key(key);
     writer.varint(ts);
-    writer.raw(Buffer.from(attemptId, 'latin1'));
+    writer.latin1(attemptId);
     if (value !== undefined) writer.bytes(value);
     last = key;
   }
-  return writer.copy();
+  return writer.view();
 }
 
 /** Decodes the output of `encodeVersions`. The returned values are views into `bytes`. */
 export function decodeVersions(bytes: Uint8Array): VersionRecord[] {
-  const reader = new ByteReader(bytes);
+  const buffer = asBuffer(bytes);
+  const reader = new ByteReader(buffer);
   const count = reader.varint();
   const versions: VersionRecord[] = [];
   let key: Key | undefined;
@@ -44,7 +50,9 @@ export function decodeVersions(bytes: Uint8Array): VersionRecord[] {
       throw new ByteDecodeError('bad version flags');
     }
     const ts = reader.varint() as Timestamp;
-    const attemptId = reader.raw(ATTEMPT_ID_LENGTH).toString('latin1') as AttemptId;
+    const start = reader.offset;
+    reader.skip(ATTEMPT_ID_LENGTH);
+    const attemptId = buffer.latin1Slice(start, reader.offset) as AttemptId;
     const value = (flags & HAS_VALUE) === 0 ? undefined : reader.bytes();
     versions.push({ key, ts, attemptId, value });
   }

@@ -19,16 +19,21 @@ import { keyAfter } from '../../base/span.ts';
 import { copyWords, viewOf } from '../../base/words.ts';
 import type { MvccWrite } from '../mvcc/mvcc-types.ts';
 
-const INITIAL_BYTES = 64 << 10;
+const INITIAL_BYTES = 4 << 10;
+/** Encoded writes of at least this size are copied only once, when their chunk is finished. */
+const PIECE_BYTES_MIN = 2 << 10;
 const LENGTH_BYTES_MAX = 5;
 
 export class ChunkBuilder {
+  /** The writes before those in `#writes`. */
+  readonly #pieces: Uint8Array[] = [];
+  #pieceBytes = 0;
   readonly #writes = new ByteWriter(INITIAL_BYTES);
   #last: Key | undefined;
   count = 0;
 
   get sizeBytes(): number {
-    return this.#writes.length;
+    return this.#pieceBytes + this.#writes.length;
   }
 
   add(key: Key, value: Uint8Array | null): void {
@@ -37,9 +42,17 @@ export class ChunkBuilder {
     this.count++;
   }
 
-  /** Appends `count` writes that are already encoded by `encodeWrite`. `last` is the key of the last one. */
+  /**
+   * Appends `count` writes that are already encoded by `encodeWrite`. `last` is the key of the last one. The bytes must
+   * not change before `finish`.
+   */
   addPacked(writes: Uint8Array, count: number, last: Key): void {
-    this.#writes.raw(writes);
+    if (writes.length < PIECE_BYTES_MIN) this.#writes.raw(writes);
+    else {
+      this.#pieces.push(this.#writes.copy(), writes);
+      this.#pieceBytes += this.#writes.length + writes.length;
+      this.#writes.reset();
+    }
     this.#last = last;
     this.count += count;
   }
@@ -48,7 +61,7 @@ export class ChunkBuilder {
     const head = new ByteWriter();
     head.varint(this.count);
     head.key(must(this.#last, 'a staged part has no writes'));
-    return Buffer.concat([head.view(), this.#writes.view()]);
+    return Buffer.concat([head.view(), ...this.#pieces, this.#writes.view()]);
   }
 }
 
@@ -113,10 +126,13 @@ function keyLengthAt(bytes: Buffer, offset: number): number {
 
 /** Returns a byte of the key of the write that begins at `offset`, or 0 beyond the key's end. */
 function keyByteAt(bytes: Buffer, offset: number, at: number): number {
-  if (at >= keyLengthAt(bytes, offset)) return 0;
+  return at < keyLengthAt(bytes, offset) ? (bytes[keyStartAt(bytes, offset) + at] ?? 0) : 0;
+}
+
+function keyStartAt(bytes: Buffer, offset: number): number {
   let lengthEnd = offset;
   while ((bytes[lengthEnd] ?? 0) >= 128) lengthEnd++;
-  return bytes[lengthEnd + 1 + at] ?? 0;
+  return lengthEnd + 1;
 }
 
 /** Returns the key of the write that begins at `offset`. */
@@ -306,9 +322,36 @@ export class ChunkWrites {
     );
   }
 
-  /** Returns whether the key of the write at this index sorts before `key`. */
-  isBelow(index: number, key: Key): boolean {
-    return isBelow(this.#bytes, must(this.#offsets[index]), key);
+  /** Compares the key of a write with that of a write in another chunk, without decoding them. */
+  compareKeys(index: number, other: ChunkWrites, otherIndex: number): number {
+    const a = this.#bytes;
+    const b = other.#bytes;
+    const aOffset = must(this.#offsets[index]);
+    const bOffset = must(other.#offsets[otherIndex]);
+    const aLength = keyLengthAt(a, aOffset);
+    const bLength = keyLengthAt(b, bOffset);
+    const aStart = keyStartAt(a, aOffset);
+    const bStart = keyStartAt(b, bOffset);
+    for (let i = 0; i < aLength && i < bLength; i++) {
+      const difference = (a[aStart + i] ?? 0) - (b[bStart + i] ?? 0);
+      if (difference !== 0) return difference;
+    }
+    return aLength - bLength;
+  }
+
+  /** Passes the key of each write in `[from, to)` to `visit`, as a range of bytes. */
+  eachKey(
+    from: number,
+    to: number,
+    visit: (bytes: Buffer, start: number, end: number, isDeletion: boolean) => void,
+  ): void {
+    const bytes = this.#bytes;
+    for (let index = from; index < to; index++) {
+      const offset = must(this.#offsets[index]);
+      const start = keyStartAt(bytes, offset);
+      const end = start + keyLengthAt(bytes, offset);
+      visit(bytes, start, end, bytes[end] === 0);
+    }
   }
 
   #abbreviateIfDue(): AbbreviatedKeys | undefined {

@@ -32,6 +32,7 @@ import {
   mayHaveCorruptKey,
   openValue,
   sealValue,
+  sealedLength,
   poisonedValue,
   withoutHeader,
 } from './sealed-value.ts';
@@ -120,10 +121,7 @@ export class CheckedEngine implements Engine {
     assert(!this.#isWriting, 'another write batch is in progress');
     this.#isWriting = true;
     const number = this.#batches + 1;
-    const sealed = writes.map(({ key, value }) => ({
-      key,
-      value: value === undefined ? undefined : storedAs(key, value),
-    }));
+    const sealed = sealAll(writes);
     sealed.push({ key: markKey(number), value: NO_VALUE });
     sealed.push({ key: markKey(number - 1), value: undefined });
     try {
@@ -203,8 +201,16 @@ export class CheckedEngine implements Engine {
   }
 }
 
-function storedAs(key: string, value: Uint8Array): Buffer {
-  return value === UNREADABLE ? poisonedValue(key) : sealValue(key, value);
+/** The values share one buffer, because allocating one for each block costs more than its checksum. */
+function sealAll(writes: readonly EngineWrite[]): EngineWrite[] {
+  const bytes = writes.reduce((sum, { value }) => sum + (value ? sealedLength(value) : 0), 0);
+  const buffer = Buffer.allocUnsafe(bytes);
+  let at = 0;
+  return writes.map(({ key, value }) => {
+    if (value === undefined) return { key, value };
+    if (value === UNREADABLE) return { key, value: poisonedValue(key) };
+    return { key, value: sealValue(key, value, buffer.subarray(at, (at += sealedLength(value)))) };
+  });
 }
 
 function markKey(number: number): string {

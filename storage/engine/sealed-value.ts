@@ -16,8 +16,16 @@ const HEADER_BYTES = 6;
  */
 const SEARCH_BYTES_MAX = 128 << 20;
 
-export function sealValue(key: string, value: Uint8Array): Buffer {
-  const out = Buffer.allocUnsafe(HEADER_BYTES + value.length);
+export function sealedLength(value: Uint8Array): number {
+  return HEADER_BYTES + value.length;
+}
+
+/** `out` must have the value's `sealedLength`. */
+export function sealValue(
+  key: string,
+  value: Uint8Array,
+  out: Buffer = Buffer.allocUnsafe(sealedLength(value)),
+): Buffer {
   out.writeUInt16BE(MARK, 0);
   out.writeUInt32BE(crc32(value, 0, value.length, crc32Text(key)), 2);
   out.set(value, HEADER_BYTES);

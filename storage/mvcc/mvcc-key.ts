@@ -10,7 +10,7 @@
  *        inverted timestamp (7 bytes),
  *        attempt id (13 bytes)
  *        value: flag, data
- *   0x03 name                            a staged part of a large transaction
+ *   0x03 name                            a staged part of a large transaction (staged-parts.ts)
  *   0x04                                 the highest timestamp ever applied (7 bytes)
  *   0x05 number (7 bytes)                a garbage list (garbage-list.ts)
  *   0x06 number (7 bytes)                the metadata of an extent of heads or older versions (extent.ts)
@@ -25,6 +25,7 @@
  * preserves key order.
  */
 import { assert } from '../../base/assert.ts';
+import type { ByteWriter } from '../../base/bytes.ts';
 import { ATTEMPT_ID_LENGTH } from '../../base/ids.ts';
 import type { AttemptId, RangeId } from '../../base/ids.ts';
 import type { Key, Span } from '../../base/span.ts';
@@ -116,6 +117,29 @@ export function headSpan(span: Span): { start: string; end: string } {
 
 export function historyKey(key: Key, ts: Timestamp, attemptId: AttemptId): string {
   return historyPrefix(key) + timestampBytes(TS_MAX - ts) + attemptId;
+}
+
+/** Writes the engine key for a user key that is given as `bytes[start, end)`. */
+export type EngineKeyWriter = (out: ByteWriter, bytes: Buffer, start: number, end: number) => void;
+
+/** Like `headKey`, without creating a string. */
+export const writeHeadKey: EngineKeyWriter = (out, bytes, start, end) => {
+  out.latin1(HEAD);
+  for (let at = start; at < end; at++) out.u8(bytes[at] ?? 0);
+};
+
+/** Like `historyKey` for many keys of one commit, without creating strings. */
+export function historyKeyWriter(ts: Timestamp, attemptId: AttemptId): EngineKeyWriter {
+  const suffix = Buffer.from(TERMINATOR + timestampBytes(TS_MAX - ts) + attemptId, 'latin1');
+  return (out, bytes, start, end) => {
+    out.latin1(HISTORY);
+    for (let at = start; at < end; at++) {
+      const byte = bytes[at] ?? 0;
+      out.u8(byte);
+      if (byte === 0) out.u8(0xff);
+    }
+    out.raw(suffix);
+  };
 }
 
 /** Returns the engine span of the history of `key` at or below `ts`. It sorts newest first. */

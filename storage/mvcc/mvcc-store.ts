@@ -33,7 +33,7 @@ import { isPromise } from '../../base/maybe-promise.ts';
 import type { DecodedColumns } from '../../base/packed-rows.ts';
 import { isBroken } from '../../base/sim-hooks/mutant.ts';
 import type { Key, Span } from '../../base/span.ts';
-import { KEY_MAX, KEY_MIN, isPoint, keyAfter } from '../../base/span.ts';
+import { KEY_MAX, KEY_MIN, keyAfter } from '../../base/span.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
 import { maxTimestamp, TS_ZERO } from '../../base/timestamp.ts';
 import type { Scheduler } from '../../base/env/env.ts';
@@ -69,11 +69,12 @@ import {
   localFromEngine,
   stagedPrefix,
   stagedSpan,
-  stagedToEngine,
 } from './mvcc-key.ts';
 import { purgeStep } from './maintenance/mvcc-purge.ts';
 import type { ScanLayers } from './scan/mvcc-scan.ts';
-import { hasNewerHead, newerMem, newerOf, readHistory, scanLayers } from './scan/mvcc-scan.ts';
+import { hasNewerHead, hasNewerHeadInAny } from './scan/newer-heads.ts';
+import { readStaged, stagedDeletions } from './staged-parts.ts';
+import { newerMem, newerOf, readHistory, scanLayers } from './scan/mvcc-scan.ts';
 import type {
   ApplyOptions,
   ChangePage,
@@ -88,6 +89,7 @@ import type {
   MvccScanResult,
   MvccWrite,
   PackedScanResult,
+  PageBatch,
   Thresholds,
   Unflushed,
   VersionInfo,
@@ -95,7 +97,7 @@ import type {
 } from './mvcc-types.ts';
 import type { Mvcc } from './mvcc.ts';
 import type { PageSources } from './scan/packed-scan.ts';
-import { scanPacked } from './scan/packed-scan.ts';
+import { readPages, scanPacked } from './scan/packed-scan.ts';
 import { PageLoader } from './cache/page-loader.ts';
 import { RowPages } from './cache/row-pages.ts';
 import type { MemVersion, VersionId } from './memtable/version-rows.ts';
@@ -298,6 +300,10 @@ export class MvccStore implements Mvcc {
     return scanPacked(this.#pageSources(decodedOf), span, ts, limitBytes);
   }
 
+  readPages(span: Span, ts: Timestamp): MaybePromise<PageBatch> {
+    return readPages(this.#pageSources(), span, ts);
+  }
+
   #pageSources(decodedOf?: DecodedColumns): PageSources {
     const { pageRows } = this.#options;
     const layers = { tables: this.#tables(), engine: this.#engine, pageRows };
@@ -311,10 +317,12 @@ export class MvccStore implements Mvcc {
   hasNewer(span: Span, afterTs: Timestamp): MaybePromise<boolean> {
     if (this.newerInMemory(span, afterTs)) return true;
     if (afterTs >= this.windowFloor() || this.#isEngineEmpty) return false;
-    if (!isPoint(span))
-      return hasNewerHead(this.#engine.withNewerHeads(span, afterTs), span, afterTs);
-    const head = this.#engine.getSync(headKey(span.start));
-    return head !== undefined && headTimestamp(head) > afterTs;
+    return hasNewerHead(this.#engine, span, afterTs);
+  }
+
+  hasNewerInAny(spans: readonly Span[], afterTs: Timestamp): MaybePromise<boolean> {
+    if (spans.some((span) => this.newerInMemory(span, afterTs))) return true;
+    return hasNewerHeadInAny(this.#engine, spans, afterTs);
   }
 
   newerInMemory(span: Span, afterTs: Timestamp): boolean {
@@ -377,6 +385,7 @@ export class MvccStore implements Mvcc {
       store: this,
       scheduler: this.#scheduler,
       active: () => this.#active,
+      whenNoBacklog: () => this.#whenSpaceIsFreed(),
       tryAddPart: (part, id, from) => this.#tryAddPart(part, id, from),
     };
     return applyStagedParts(target, names, { ts, attemptId });
@@ -405,7 +414,10 @@ export class MvccStore implements Mvcc {
   }
 
   whenNotFull(): Promise<void> {
-    if (!this.isFull()) return Promise.resolve();
+    return this.isFull() ? this.#whenSpaceIsFreed() : Promise.resolve();
+  }
+
+  #whenSpaceIsFreed(): Promise<void> {
     return new Promise((resolve, reject) => {
       this.#waiters.push({ resolve, reject });
     });
@@ -426,7 +438,7 @@ export class MvccStore implements Mvcc {
       if (bytes !== undefined) return bytes;
       if (table.unstaged.has(name)) return undefined;
     }
-    return this.#engine.getSync(stagedToEngine(name));
+    return readStaged(this.#engine, name);
   }
 
   unstage(name: Key): void {
@@ -457,10 +469,8 @@ export class MvccStore implements Mvcc {
         };
         await flushMemtable(this.#engine, table, out, options);
         if (table.size > 0) this.#isEngineEmpty = false;
-        const unstaged = [...table.unstaged].map((name) => stagedToEngine(name));
-        const last = this.#localBatch(local, highestTs);
-        for (const key of unstaged) last.push({ key, value: undefined });
-        await this.#engine.batch(last, RELIED_ON);
+        const unstaged = [...table.unstaged].flatMap((name) => stagedDeletions(this.#engine, name));
+        await this.#engine.batch([...this.#localBatch(local, highestTs), ...unstaged], RELIED_ON);
         this.#isFrozenFlushed = true;
         this.#hasBufferedHeads ||= table.size > 0;
       });

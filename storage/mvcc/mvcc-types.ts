@@ -1,6 +1,6 @@
 /** The argument, result and option types of `MvccStore`. */
 import type { AttemptId } from '../../base/ids.ts';
-import type { PackedPart } from '../../base/packed-rows.ts';
+import type { PackedPart, PackedRows } from '../../base/packed-rows.ts';
 import type { Key, Span } from '../../base/span.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
 
@@ -101,7 +101,7 @@ export interface MvccOptions {
 /** The versions of a span in key order, and newest first within a key. The stream must be closed. */
 export interface VersionStream {
   /** Returns the next non-empty batch of versions, or undefined at the end. */
-  next(): Promise<readonly VersionRecord[] | undefined>;
+  next(countMax?: number): Promise<readonly VersionRecord[] | undefined>;
   close(): Promise<void>;
 }
 
@@ -178,4 +178,10 @@ export interface Installation {
    * "installing" marker. `onDone` runs once that batch is durable, before another checkpoint can begin.
    */
   finish(local: readonly LocalWrite[], onDone?: () => void): Promise<void>;
+}
+
+/** All rows from the start of a span up to `until`, in non-empty pages. */
+export interface PageBatch {
+  readonly packed: readonly PackedRows[];
+  readonly until: Key;
 }

@@ -26,6 +26,7 @@ import type {
   MvccScanResult,
   MvccWrite,
   PackedScanResult,
+  PageBatch,
   Thresholds,
   Unflushed,
   VersionInfo,
@@ -59,12 +60,16 @@ export interface Mvcc {
     limitBytes: number,
     decodedOf?: DecodedColumns,
   ): MaybePromise<PackedScanResult>;
+  /** Like `scanPacked`, but neither reads nor fills the caches. For background work. */
+  readPages(span: Span, ts: Timestamp): MaybePromise<PageBatch>;
 
   // Validation (TXN-7).
   /**
    * Returns whether the span has a version above `afterTs`. It completes synchronously if `afterTs >= windowFloor()`.
    */
   hasNewer(span: Span, afterTs: Timestamp): MaybePromise<boolean>;
+  /** Like `hasNewer` for many spans, if the disk must be read. It may miss versions that are applied after the call. */
+  hasNewerInAny(spans: readonly Span[], afterTs: Timestamp): MaybePromise<boolean>;
   /**
    * Returns whether the memtables have a version above `afterTs` in the span. Callers use it to recheck after an
    * asynchronous `hasNewer`.

@@ -232,6 +232,9 @@ function isUnchanged(
   return true;
 }
 
+/** A validation on disk fails if checkpoints overtake it this often. */
+const DISK_PASSES_MAX = 3;
+
 /**
  * Continues a validation that has to read the disk, and then rechecks the memtables for writes applied meanwhile.
  * `first` resolves to whether the first span has a newer version.
@@ -243,15 +246,15 @@ async function isUnchangedSlow(
   first: Promise<boolean>,
 ): Promise<boolean> {
   const { mvcc } = replica.host;
-  const freezes = mvcc.freezeCount();
-  if (await first) return false;
-  for (const span of spans.slice(1)) {
-    if (!isExistenceCheck(span) && (await mvcc.hasNewer(span, fromTs))) return false;
+  const ranges = spans.filter((span) => !isExistenceCheck(span));
+  let freezes = mvcc.freezeCount();
+  if ((await first) || (await mvcc.hasNewerInAny(ranges.slice(1), fromTs))) return false;
+  // Heavy writes to other keys can replace both memtables meanwhile, which is no reason to report a conflict.
+  for (let passes = 1; !memtablesHaveAllSince(mvcc, freezes); passes++) {
+    freezes = mvcc.freezeCount();
+    if (passes === DISK_PASSES_MAX || (await mvcc.hasNewerInAny(ranges, fromTs))) return false;
   }
-  return (
-    memtablesHaveAllSince(mvcc, freezes) &&
-    spans.every((span) => isUnchangedInMemory(mvcc, span, fromTs))
-  );
+  return spans.every((span) => isUnchangedInMemory(mvcc, span, fromTs));
 }
 
 /**

@@ -13,24 +13,20 @@
  */
 import { bulkSizes } from '../../../base/bulk-sizes.ts';
 import type { Key, Span } from '../../../base/span.ts';
-import { keyAfter } from '../../../base/span.ts';
-import { decodeBlock } from '../../codec/row-block.ts';
-import { ChunkBuilder, ChunkWrites } from '../../codec/write-chunk.ts';
+import { chunkOfBlocks } from '../../codec/row-block.ts';
+import { ChunkBuilder } from '../../codec/write-chunk.ts';
 import type { Engine } from '../../engine/engine.ts';
+import { readEntries } from '../../engine/read-entries.ts';
 import type { BulkPart } from '../memtable/bulk-rows.ts';
-import { sliceOfPart, spanOfPart } from '../memtable/bulk-rows.ts';
-import type { VersionId } from '../memtable/version-rows.ts';
+import { partOfChunk, sliceOfPart, spanOfPart } from '../memtable/bulk-rows.ts';
 import { blockIndexKey, blockKey, decodeHead, headSpan, keyOfHead } from '../mvcc-key.ts';
 import type { VersionInfo } from '../mvcc-types.ts';
 import type { ExtentEngine, ExtentSwap } from './extent-engine.ts';
-import type { Extent } from './extent.ts';
 
 /** Limits on the loose heads that one replacement reads or creates: as a share of its rows, and in total. */
 const LOOSE_SHARE = 1 / 4;
 const LOOSE_MAX = 4000;
 const LOOSE_BYTES_MAX = 4 << 20;
-/** The number of blocks that are read at a time, and processed without yielding. */
-const BLOCKS_AT_ONCE = 32;
 
 export interface Replacement extends ExtentSwap {
   /** Rows between the part's keys, which become loose heads. */
@@ -75,19 +71,12 @@ export async function planReplacement(
   const replacedLoose = new Map([...loose].filter(([key]) => part.writes.indexOf(key) >= 0));
   if ([...replacedLoose.values()].some(({ ts }) => ts >= part.id.ts)) return undefined;
   const sorter = new RowSorter(part, loose);
-  for (const extent of dropped) {
-    const [start, end] = [blockKey(extent.number, 0), blockIndexKey(extent.number + 1)];
-    const cursor = engine.loose.iterate(start, end);
-    try {
-      for (let blocks; (blocks = await cursor.nextBatch(BLOCKS_AT_ONCE)).length > 0;) {
-        for (const [, block] of blocks) sorter.addBlock(extent, block);
-        if (sorter.between.size + loose.size > looseMax) return undefined;
-        await pause();
-      }
-    } finally {
-      await cursor.close();
-    }
-    sorter.endExtent(extent);
+  for (const { number, ts, attemptId } of dropped) {
+    const cursor = engine.loose.iterate(blockKey(number, 0), blockIndexKey(number + 1));
+    const blocks = (await readEntries(cursor)).map(([, block]) => block);
+    const old = partOfChunk(chunkOfBlocks(blocks), { ts, attemptId });
+    if (!sorter.tryAdd(old, looseMax - loose.size)) return undefined;
+    await pause();
   }
   const { between, history, remainders } = sorter;
   return { dropped, heads: [...remainders, part], history, between, replacedLoose };
@@ -125,9 +114,6 @@ class RowSorter {
   readonly between = new Map<Key, VersionInfo>();
   readonly #part: BulkPart;
   readonly #loose: ReadonlyMap<Key, VersionInfo>;
-  #before: ChunkBuilder | undefined;
-  #replaced: ChunkBuilder | undefined;
-  #after: ChunkBuilder | undefined;
   /** The index of the part's first row that no old row has passed. */
   #at: number;
 
@@ -137,37 +123,35 @@ class RowSorter {
     this.#at = part.from;
   }
 
-  addBlock({ ts, attemptId }: Extent, block: Buffer): void {
-    const { first, end } = this.#part;
-    for (const { key, value } of decodeBlock(block)) {
-      if (key < first) (this.#before ??= new ChunkBuilder()).add(key, value);
-      else if (key >= end) (this.#after ??= new ChunkBuilder()).add(key, value);
-      // A row that a loose head hides was moved to the history when that head was written.
-      else if (this.#loose.size > 0 && this.#loose.has(key)) continue;
-      else if (this.#isInPart(key)) (this.#replaced ??= new ChunkBuilder()).add(key, value);
-      else this.between.set(key, { ts, attemptId, value: value ?? undefined });
+  /** Adds the rows of one extent. Returns false if more than `betweenMax` rows would become loose heads in total. */
+  tryAdd(old: BulkPart, betweenMax: number): boolean {
+    const { writes, id } = old;
+    const from = writes.lowerBound(this.#part.first);
+    const to = writes.lowerBound(this.#part.end);
+    if (from > 0) this.remainders.push(sliceOfPart(old, 0, from));
+    if (to < old.to) this.remainders.push(sliceOfPart(old, to, old.to));
+    // A row that a loose head hides was moved to the history when that head was written.
+    const hidden = new Set(Array.from(this.#loose.keys(), (key) => writes.indexOf(key)));
+    const replaced = new ChunkBuilder();
+    for (let at = from; at < to; at++) {
+      const start = at;
+      while (at < to && !hidden.has(at) && this.#isInPart(old, at)) at++;
+      if (at > start)
+        replaced.addPacked(writes.packed(start, at), at - start, writes.keyOf(at - 1));
+      if (at === to || hidden.has(at)) continue;
+      const value = writes.valueOf(at) ?? undefined;
+      this.between.set(writes.keyOf(at), { ts: id.ts, attemptId: id.attemptId, value });
+      if (this.between.size > betweenMax) return false;
+    }
+    if (replaced.count > 0) this.history.push(partOfChunk(replaced.finish(), id));
+    return true;
+  }
+
+  /** The old row's key must lie in the part's span. */
+  #isInPart(old: BulkPart, index: number): boolean {
+    for (; ; this.#at++) {
+      const order = this.#part.writes.compareKeys(this.#at, old.writes, index);
+      if (order >= 0) return order === 0;
     }
   }
-
-  /** The key must lie in the part's span. */
-  #isInPart(key: Key): boolean {
-    const { writes } = this.#part;
-    while (writes.isBelow(this.#at, key)) this.#at++;
-    return writes.hasKeyAt(this.#at, key);
-  }
-
-  endExtent({ ts, attemptId }: Extent): void {
-    const id = { ts, attemptId };
-    for (const rows of [this.#before, this.#after])
-      if (rows !== undefined) this.remainders.push(partOf(rows, id));
-    if (this.#replaced !== undefined) this.history.push(partOf(this.#replaced, id));
-    this.#before = this.#replaced = this.#after = undefined;
-  }
-}
-
-function partOf(rows: ChunkBuilder, id: VersionId): BulkPart {
-  const writes = new ChunkWrites(rows.finish());
-  const { count } = writes;
-  const end = keyAfter(writes.keyOf(count - 1));
-  return { writes, id, from: 0, to: count, first: writes.keyOf(0), end };
 }

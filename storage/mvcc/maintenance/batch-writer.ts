@@ -15,7 +15,7 @@ import type { Scheduler } from '../../../base/env/env.ts';
 import type { EngineWrite } from '../../engine/engine.ts';
 import { ignoreDamagedEntry } from '../../engine/engine.ts';
 import type { BulkPart } from '../memtable/bulk-rows.ts';
-import { spanOfPart } from '../memtable/bulk-rows.ts';
+import { sliceOfPart, spanOfPart } from '../memtable/bulk-rows.ts';
 import type { ExtentEngine } from '../extents/extent-engine.ts';
 import type { Extent } from '../extents/extent.ts';
 import { planReplacement, slicesOf } from '../extents/replace-rows.ts';
@@ -91,17 +91,21 @@ export class BatchWriter {
 
   /** Writes the rows of a part as extents, in separate batches. Returns the slices that the caller must write itself. */
   async putPart(part: BulkPart): Promise<BulkPart[]> {
-    const { engine, heads } = this.#target;
-    await this.flush();
-    if (await engine.tryAdd(part)) {
-      heads.invalidateSpan(spanOfPart(part));
-      await this.#yield();
-      return [];
-    }
+    if (await this.tryAddExtent(part)) return [];
     const left: BulkPart[] = [];
-    for (const slice of slicesOf(engine, part))
+    for (const slice of slicesOf(this.#target.engine, part))
       if (!(await this.#tryReplace(slice))) left.push(slice);
     return left;
+  }
+
+  /** Writes rows whose keys have no heads yet as one extent, in a separate batch (see `ExtentEngine.tryAdd`). */
+  async tryAddExtent(part: BulkPart): Promise<boolean> {
+    const { engine, heads } = this.#target;
+    await this.flush();
+    if (!(await engine.tryAdd(part))) return false;
+    heads.invalidateSpan(spanOfPart(part));
+    await this.#yield();
+    return true;
   }
 
   /** Replaces rows of existing extents with those of the part, in one batch (replace-rows.ts). */
@@ -117,13 +121,8 @@ export class BatchWriter {
       this.putHistory(key, version, id.ts);
       this.putHead(key, { ts: id.ts, attemptId: id.attemptId, value });
     }
-    for (const old of plan.history) {
-      const { ts, attemptId } = old.id;
-      await this.#listRows(old, id.ts, (at) => historyKey(old.writes.keyOf(at), ts, attemptId));
-    }
-    const tombstoneAt = (at: number): string | undefined =>
-      writes.valueOf(at) === null ? headKey(writes.keyOf(at)) : undefined;
-    if (writes.hasDeletions) await this.#listRows(part, id.ts, tombstoneAt);
+    for (const old of plan.history) await this.#listRows(old, 'history', id.ts);
+    if (writes.hasDeletions) await this.#listRows(part, 'heads', id.ts);
     try {
       await engine.swap(plan, this.#takeWrites());
     } finally {
@@ -135,19 +134,13 @@ export class BatchWriter {
   }
 
   /** Adds rows to garbage lists of the usual length, all in the current batch. */
-  async #listRows(
-    { from, to }: BulkPart,
-    due: Timestamp,
-    engineKeyAt: (index: number) => string | undefined,
-  ): Promise<void> {
-    for (let at = from; at < to; at++) {
-      const engineKey = engineKeyAt(at);
-      if (engineKey !== undefined) this.listGarbage(engineKey, due);
-      if ((at - from + 1) % (bulkSizes.turnWrites * URGENT_FACTOR) !== 0) continue;
+  async #listRows(part: BulkPart, kind: 'history' | 'heads', due: Timestamp): Promise<void> {
+    const count = bulkSizes.turnWrites * URGENT_FACTOR;
+    for (let at = part.from; at < part.to; at += count) {
+      this.#garbage.addPart(sliceOfPart(part, at, Math.min(part.to, at + count)), kind, due);
       this.#endList();
       await this.#yield();
     }
-    this.#endList();
   }
 
   /** Writes an older version of a key. It becomes garbage once the GC threshold reaches `due`. */

@@ -15,11 +15,21 @@
  * does not offer.
  */
 import { assert } from '../../../base/assert.ts';
+import { ByteWriter } from '../../../base/bytes.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import { maxTimestamp, TS_ZERO } from '../../../base/timestamp.ts';
 import type { Engine, EngineWrite } from '../../engine/engine.ts';
 import { readEntries } from '../../engine/read-entries.ts';
-import { decodeTimestamp, encodeTimestamp, listKey, listNumber, LISTS_SPAN } from '../mvcc-key.ts';
+import type { BulkPart } from '../memtable/bulk-rows.ts';
+import {
+  decodeTimestamp,
+  encodeTimestamp,
+  historyKeyWriter,
+  listKey,
+  listNumber,
+  LISTS_SPAN,
+  writeHeadKey,
+} from '../mvcc-key.ts';
 
 const LENGTH_BYTES = 4;
 const DUE_BYTES = 7;
@@ -125,12 +135,11 @@ export class GarbageLists {
 
 /** The garbage list of the batch that is being built. */
 export class PendingGarbage {
-  readonly #engineKeys: string[] = [];
+  readonly #entries = new ByteWriter();
   #due = TS_ZERO;
-  #bytes = DUE_BYTES;
 
   get bytes(): number {
-    return this.#bytes;
+    return DUE_BYTES + this.#entries.length;
   }
 
   get due(): Timestamp {
@@ -138,7 +147,7 @@ export class PendingGarbage {
   }
 
   get isEmpty(): boolean {
-    return this.#engineKeys.length === 0;
+    return this.#entries.length === 0;
   }
 
   /**
@@ -146,21 +155,26 @@ export class PendingGarbage {
    * head.
    */
   add(engineKey: string, due: Timestamp): void {
-    this.#engineKeys.push(engineKey);
+    this.#entries.u32(engineKey.length);
+    this.#entries.latin1(engineKey);
     this.#due = maxTimestamp(this.#due, due);
-    this.#bytes += LENGTH_BYTES + engineKey.length;
+  }
+
+  /** Adds the older versions in a history extent, or the tombstones in an extent of heads. */
+  addPart({ writes, id, from, to }: BulkPart, kind: 'history' | 'heads', due: Timestamp): void {
+    const out = this.#entries;
+    const writeKey = kind === 'heads' ? writeHeadKey : historyKeyWriter(id.ts, id.attemptId);
+    writes.eachKey(from, to, (bytes, start, end, isDeletion) => {
+      if (kind === 'heads' && !isDeletion) return;
+      const mark = out.beginSized();
+      writeKey(out, bytes, start, end);
+      out.endSized(mark);
+    });
+    this.#due = maxTimestamp(this.#due, due);
   }
 
   encode(): Buffer {
-    const out = Buffer.allocUnsafe(this.#bytes);
-    encodeTimestamp(this.#due).copy(out);
-    let at = DUE_BYTES;
-    for (const engineKey of this.#engineKeys) {
-      at = out.writeUInt32BE(engineKey.length, at);
-      at += out.write(engineKey, at, 'latin1');
-    }
-    assert(at === out.length, 'encoded garbage list has the wrong length');
-    return out;
+    return Buffer.concat([encodeTimestamp(this.#due), this.#entries.view()]);
   }
 }
 

@@ -37,7 +37,8 @@ import type { Key } from '../../../base/span.ts';
 import { KEY_MIN, keyAfter } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import { maxTimestamp } from '../../../base/timestamp.ts';
-import { decodeHead, headKey, headSpan, isNewer, keyOfHead, stagedToEngine } from '../mvcc-key.ts';
+import { decodeHead, headKey, headSpan, isNewer, keyOfHead } from '../mvcc-key.ts';
+import { stagedWrites } from '../staged-parts.ts';
 import type { VersionInfo } from '../mvcc-types.ts';
 import type { MemVersion, VersionId } from '../memtable/version-rows.ts';
 
@@ -109,7 +110,7 @@ export async function flushMemtable(
     }
   }
   for (const [name, bytes] of table.staged) {
-    out.put(stagedToEngine(name), bytes);
+    for (const { key, value } of stagedWrites(name, bytes)) out.put(key, value);
     if (out.isFull) await out.flush();
   }
   await out.flush();

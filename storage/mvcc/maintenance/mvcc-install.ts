@@ -24,14 +24,17 @@
  * because nothing is applied to it during the installation.
  */
 import type { Key, Span } from '../../../base/span.ts';
-import { spanContains } from '../../../base/span.ts';
+import { spanContains, spanCovers } from '../../../base/span.ts';
 import { assert } from '../../../base/assert.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import { maxTimestamp, TS_ZERO } from '../../../base/timestamp.ts';
 import type { Engine, EngineWrite } from '../../engine/engine.ts';
 import { DamagedEntry } from '../../engine/engine.ts';
+import type { ExtentEngine } from '../extents/extent-engine.ts';
+import { extentsAmong } from '../extents/snapshot-extents.ts';
 import type { BatchWriter } from './batch-writer.ts';
-import { headSpan, historySpan, isNewer, localToEngine, stagedToEngine } from '../mvcc-key.ts';
+import { headSpan, historySpan, isNewer, localToEngine } from '../mvcc-key.ts';
+import { stagedWrites } from '../staged-parts.ts';
 import type { Installation, LocalWrite, VersionRecord } from '../mvcc-types.ts';
 
 const DELETE_ENTRIES = 1_000;
@@ -64,8 +67,18 @@ export class SpanInstallation implements Installation {
   write(versions: readonly VersionRecord[]): Promise<void> {
     return this.#host.exclusive(async () => {
       const out = this.#host.newWriter();
+      const heads: VersionRecord[] = [];
       for (const version of versions) {
-        this.#put(out, version);
+        const newer = this.#advanceTo(version);
+        if (newer === undefined) heads.push(version);
+        else out.putHistory(version.key, version, newer.ts);
+        if (out.isFull) await out.flush();
+      }
+      const isInExtent = new Uint8Array(heads.length);
+      for (const { part, places } of extentsAmong(heads))
+        if (await out.tryAddExtent(part)) for (const place of places) isInExtent[place] = 1;
+      for (const head of heads.filter((_, place) => isInExtent[place] === 0)) {
+        out.putHead(head.key, head);
         if (out.isFull) await out.flush();
       }
       await out.flush();
@@ -73,7 +86,7 @@ export class SpanInstallation implements Installation {
   }
 
   stage(name: Key, value: Uint8Array): Promise<void> {
-    const writes = [{ key: stagedToEngine(name), value }];
+    const writes = stagedWrites(name, value);
     return this.#host.exclusive(() => this.#host.engine.batch(writes, { sync: true }));
   }
 
@@ -87,11 +100,8 @@ export class SpanInstallation implements Installation {
     });
   }
 
-  /**
-   * Writes one received version. The first version of a key becomes its head, and the others follow from newest to
-   * oldest.
-   */
-  #put(out: BatchWriter, version: VersionRecord): void {
+  /** Returns the next newer version of the same key, or undefined for a head. Versions arrive from newest to oldest. */
+  #advanceTo(version: VersionRecord): VersionRecord | undefined {
     const { key, ts, attemptId } = version;
     const last = this.#last;
     assert(spanContains(this.span, key), 'a version lies outside the snapshot');
@@ -101,10 +111,9 @@ export class SpanInstallation implements Installation {
         (last.key === key && isNewer(last.ts, last.attemptId, ts, attemptId)),
       'versions of a snapshot are out of order',
     );
-    if (last?.key === key) out.putHistory(key, version, last.ts);
-    else out.putHead(key, version);
     this.#last = version;
     this.#highestTs = maxTimestamp(this.#highestTs, ts);
+    return last?.key === key ? last : undefined;
   }
 }
 
@@ -113,7 +122,7 @@ export class SpanInstallation implements Installation {
  * that entry without reading it and starts again.
  */
 export async function clearEngineSpan(
-  engine: Engine,
+  engine: ExtentEngine,
   newWriter: () => BatchWriter,
   span: Span,
 ): Promise<void> {
@@ -121,7 +130,10 @@ export async function clearEngineSpan(
     const out = newWriter();
     try {
       if (damaged !== undefined) await out.dropDamaged(damaged.key, span);
-      await deleteEntries(engine, out, [historySpan(span), headSpan(span)]);
+      await deleteEntries(engine, out, [historySpan(span)]);
+      for (const extent of engine.allIn(span))
+        if (spanCovers(span, extent)) await out.dropExtent(extent);
+      await deleteEntries(engine, out, [headSpan(span)]);
       return;
     } catch (error) {
       if (!(error instanceof DamagedEntry)) throw error;

@@ -7,7 +7,7 @@
 import type { Key, Span } from '../../../base/span.ts';
 import { keyAfter } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
-import type { ChunkWrites } from '../../codec/write-chunk.ts';
+import { ChunkWrites } from '../../codec/write-chunk.ts';
 import type { TableCursor } from './entry-blocks.ts';
 import type { VersionInfo } from '../mvcc-types.ts';
 import type { MemVersion, VersionId } from './version-rows.ts';
@@ -26,8 +26,17 @@ export function spanOfPart({ first, end }: BulkPart): Span {
   return { start: first, end };
 }
 
+export function partOfChunk(chunk: Buffer, id: VersionId): BulkPart {
+  const writes = new ChunkWrites(chunk);
+  return sliceOfPart({ writes, id }, 0, writes.count);
+}
+
 /** Returns the part's rows with an index in `[from, to)`. There must be at least one. */
-export function sliceOfPart({ writes, id }: BulkPart, from: number, to: number): BulkPart {
+export function sliceOfPart(
+  { writes, id }: Pick<BulkPart, 'writes' | 'id'>,
+  from: number,
+  to: number,
+): BulkPart {
   return { writes, id, from, to, first: writes.keyOf(from), end: keyAfter(writes.keyOf(to - 1)) };
 }
 

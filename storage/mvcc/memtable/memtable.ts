@@ -9,6 +9,7 @@
  *
  * All methods are synchronous. A change invalidates every `TableCursor`, so a cursor must not be kept across an await.
  */
+import { retained } from '../../../base/bytes.ts';
 import type { Key, Span } from '../../../base/span.ts';
 import { isPoint } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
@@ -187,7 +188,7 @@ export class Memtable {
 
   stage(name: Key, bytes: Uint8Array): void {
     this.unstaged.delete(name);
-    this.staged.set(name, Buffer.from(bytes));
+    this.staged.set(name, retained(bytes));
     this.#keyBytes += ENTRY_BYTES + name.length + bytes.length;
   }
 

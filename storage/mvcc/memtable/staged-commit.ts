@@ -21,9 +21,11 @@ import type { VersionId } from './version-rows.ts';
 const ENTRIES_PER_ROW = 2;
 
 export interface CommitTarget {
-  readonly store: Pick<Mvcc, 'apply' | 'staged' | 'isFull' | 'whenNotFull'>;
+  readonly store: Pick<Mvcc, 'apply' | 'staged' | 'hasCheckpointBacklog'>;
   readonly scheduler: Scheduler;
   active(): Memtable;
+  /** A large commit waits before the memtable is full, so that small commits of other ranges can continue. */
+  whenNoBacklog(): Promise<void>;
   /** Adds a part to the active memtable in encoded form. Returns false if the memtable cannot keep it so. */
   tryAddPart(part: Buffer, id: VersionId, from?: Key): boolean;
 }
@@ -34,7 +36,7 @@ export async function applyStagedParts(
   id: VersionId,
 ): Promise<void> {
   for (const name of names) {
-    if (target.store.isFull()) await target.store.whenNotFull();
+    if (target.store.hasCheckpointBacklog()) await target.whenNoBacklog();
     const part = must(target.store.staged(name), 'a staged part is missing');
     if (target.tryAddPart(part, id)) await yieldToEventLoop(target.scheduler);
     else if (fitsAmongEntries(target, part)) await addPartAmongEntries(target, part, id);
@@ -74,7 +76,7 @@ async function addPartAmongEntries(
     target.store.apply(rows.among(keys), id.ts, id.attemptId);
     start = keyAfter(last);
     if (keys.length < bulkSizes.turnWrites) break;
-    if (target.store.isFull()) await target.store.whenNotFull();
+    if (target.store.hasCheckpointBacklog()) await target.whenNoBacklog();
     await yieldToEventLoop(target.scheduler);
   }
   const from = table === target.active() ? start : undefined;
@@ -89,7 +91,7 @@ async function applyRows(
 ): Promise<void> {
   reached('bulk: a staged part was applied row by row');
   for (let from = 0; from < rows.count; from += bulkSizes.turnWrites) {
-    if (target.store.isFull()) await target.store.whenNotFull();
+    if (target.store.hasCheckpointBacklog()) await target.whenNoBacklog();
     target.store.apply(rows.slice(from, from + bulkSizes.turnWrites), ts, attemptId);
     await yieldToEventLoop(target.scheduler);
   }

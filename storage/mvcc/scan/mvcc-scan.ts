@@ -429,28 +429,6 @@ function hasValue(head: Head): head is Head & ScanRow {
   return head.value !== undefined;
 }
 
-/**
- * Returns whether a head in the span is above `afterTs`. The history need not be read, because any version that is
- * newer than its head is also in a memtable.
- */
-export async function hasNewerHead(
-  engine: Engine,
-  span: Span,
-  afterTs: Timestamp,
-): Promise<boolean> {
-  const { start, end } = headSpan(span);
-  const cursor = engine.iterate(start, end);
-  try {
-    for (;;) {
-      const heads = await cursor.nextBatch(HEADS_MAX);
-      if (heads.length === 0) return false;
-      if (heads.some(([, value]) => headTimestamp(value) > afterTs)) return true;
-    }
-  } finally {
-    await cursor.close();
-  }
-}
-
 /** Returns the newest version of `key` at or below `ts` in the engine. */
 async function readEngine(
   engine: Engine,

@@ -27,7 +27,7 @@ import type { Timestamp } from '../../../base/timestamp.ts';
 import type { BulkLayers, BulkStretch } from './bulk-scan.ts';
 import { firstStretch, readStretch } from './bulk-scan.ts';
 import type { Mvcc } from '../mvcc.ts';
-import type { PackedScanResult } from '../mvcc-types.ts';
+import type { PackedScanResult, PageBatch } from '../mvcc-types.ts';
 import { RowOutline } from '../cache/row-outline.ts';
 import type { Page, RowPages } from '../cache/row-pages.ts';
 
@@ -167,12 +167,6 @@ async function changesOf(
   return found;
 }
 
-/** All rows from the start of a span up to `until`, in non-empty pages. */
-interface Batch {
-  readonly packed: readonly PackedRows[];
-  readonly until: Key;
-}
-
 /** Reads one batch from the start of the span, and caches its pages if they are still current. */
 function readAndCache(
   sources: PageSources,
@@ -198,14 +192,22 @@ function readAndCache(
 }
 
 /** Reads one batch from the start of the span, without the cache. */
-export function readPages(sources: PageSources, span: Span, ts: Timestamp): MaybePromise<Batch> {
+export function readPages(
+  sources: PageSources,
+  span: Span,
+  ts: Timestamp,
+): MaybePromise<PageBatch> {
   const stretch = firstStretch(sources.layers, span);
   return stretch?.start === span.start
     ? readBulk(sources, stretch, ts)
     : readVersions(sources, { start: span.start, end: stretch?.start ?? span.end }, ts);
 }
 
-async function readBulk(sources: PageSources, stretch: BulkStretch, ts: Timestamp): Promise<Batch> {
+async function readBulk(
+  sources: PageSources,
+  stretch: BulkStretch,
+  ts: Timestamp,
+): Promise<PageBatch> {
   const read = await readStretch(sources.layers, stretch, ts);
   if (read === undefined) return readVersions(sources, stretch, ts);
   const changes = await changesOf(sources.versions, read.otherKeys, ts);
@@ -220,7 +222,7 @@ function readVersions(
   { versions, pages: { rowsMax } }: PageSources,
   span: Span,
   ts: Timestamp,
-): MaybePromise<Batch> {
+): MaybePromise<PageBatch> {
   return thenMaybe(
     versions.scan(span, ts, { limitRows: READ_PAGES * rowsMax }),
     ({ rows, resume }) => {

@@ -22,8 +22,9 @@ import {
 import type { VersionRecord, VersionStream } from '../mvcc-types.ts';
 
 const ENTRIES_MAX = 256;
-const BATCH_RECORDS = 1_000;
-const BATCH_BYTES = 256 << 10;
+/** The receiver of a Raft snapshot stores a batch of bulk-loaded rows as one extent, which should not be small. */
+const BATCH_RECORDS = 3_000;
+const BATCH_BYTES = 1 << 20;
 
 /** A sorted source of versions, read in batches. An empty batch marks the end. */
 interface Source {

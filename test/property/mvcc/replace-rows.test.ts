@@ -1,6 +1,7 @@
 /**
  * Compares a store that replaces the rows of extents block by block with one that writes them one by one. Both get the
- * same random large and small changes, checkpoints, crashes and garbage collections.
+ * same random large and small changes, checkpoints, crashes and garbage collections. Each is then copied as a Raft
+ * snapshot, one into extents and one into single rows.
  */
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
@@ -118,6 +119,12 @@ class Node {
     for (let at = this.#threshold; at <= upTo; at++) {
       const ts = at as Timestamp;
       seen.push(`at ${ts}: ${await store.hasNewer(ALL, ts)}`);
+      const spans = KEYS.filter((_, i) => (i + at) % 3 === 0).map((start) => ({
+        start,
+        end: `${start}\0\0` as Key,
+      }));
+      const each = await Promise.all(spans.map(async (span) => store.hasNewer(span, ts)));
+      expect(await store.hasNewerInAny(spans, ts)).toBe(each.includes(true));
       (await this.#finish(store.scan(ALL, ts, { reverse: at % 2 === 0 }))).rows.forEach(show);
       for (const key of KEYS.filter((_, i) => i % 5 === at % 5))
         show({ key, value: await store.get(key, ts) });
@@ -135,9 +142,24 @@ class Node {
     return seen;
   }
 
-  async historyExtents(): Promise<number> {
+  /** Returns a node that has received all versions as a Raft snapshot, in chunks of `count`. */
+  async copy(count: number): Promise<Node> {
+    const copy = new Node();
+    await copy.start();
+    copy.#log.push(...this.#log);
+    copy.#threshold = this.#threshold;
+    const installation = await copy.#finish(copy.#store.install(rangeId(1), ALL, []));
+    const stream = this.#store.versions(ALL);
+    for (let chunk; (chunk = await stream.next(count));)
+      await copy.#finish(installation.write(chunk));
+    await stream.close();
+    await installation.finish([]);
+    return copy;
+  }
+
+  async extents(kind: string): Promise<number> {
     const records = await readEntries(this.#engine.iterate(EXTENTS_SPAN.start, EXTENTS_SPAN.end));
-    return records.filter(([, record]) => decodeExtent(record).kind === 'history').length;
+    return records.filter(([, record]) => decodeExtent(record).kind === kind).length;
   }
 
   /** Deletes everything, in one of two ways, and returns the versions, lists and blocks that remain in the engine. */
@@ -153,25 +175,30 @@ class Node {
 }
 
 it('gives the same reads as a checkpoint of single rows, and leaks nothing', async () => {
-  let replacedCount = 0;
+  let [replacedCount, receivedCount] = [0, 0];
   const play = async (changes: readonly Change[]): Promise<string[]> => {
     const node = new Node();
     await node.start();
     const load = { from: 4, count: 40, skips: 99, deletes: 99, isBulk: true, batches: 0 };
     for (const each of [{ ...load, next: 'checkpoint' } as const, ...changes])
       await node.play(each);
-    replacedCount += await node.historyExtents();
+    replacedCount += await node.extents('history');
     const reads = await node.reads();
-    expect(await node.leftovers(changes.length % 2 === 0)).toEqual([]);
+    const copy = await node.copy(5 * changes.length);
+    receivedCount += await copy.extents('rows');
+    expect(await copy.reads()).toEqual(reads);
+    for (const each of [node, copy])
+      expect(await each.leftovers(changes.length % 2 === 0)).toEqual([]);
     return reads;
   };
   await fc.assert(
     fc.asyncProperty(fc.array(change, { minLength: 3, maxLength: 9 }), async (changes) => {
       const expected = await withBulkSizes({ replacedRowsMin: Infinity }, () => play(changes));
-      const sizes = { replacedRowsMin: 2, partBytes: 150, turnWrites: 2 };
+      const sizes = { replacedRowsMin: 2, partBytes: 150, turnWrites: 2, extentBytesMin: 0 };
       expect(await withBulkSizes(sizes, () => play(changes))).toEqual(expected);
     }),
     { numRuns: 100, seed: 1 },
   );
   expect(replacedCount).toBeGreaterThan(100);
+  expect(receivedCount).toBeGreaterThan(100);
 });
