@@ -18,11 +18,23 @@ const TXNS = ['a', 'b', 'c', 'd'] as TxnId[];
 /** The transactions that request span locks. */
 const LARGE = new Set(['a', 'b', 'c']);
 
+const KEYS = [0, 1, 2, 3, 4, 5].map((n) => `${indexPrefix(7, 1)}${n}${ROW_END}` as Key);
+
 const steps = fc.array(
   fc.record({
-    kind: fc.constantFrom('lock', 'lock', 'lock', 'lock', 'lock', 'cancel', 'end', 'hand over'),
+    kind: fc.constantFrom(
+      'lock',
+      'lock',
+      'lock',
+      'lock',
+      'lock',
+      'span',
+      'cancel',
+      'end',
+      'hand over',
+    ),
     txnId: fc.constantFrom(...TXNS),
-    key: fc.nat(5).map((n) => `${indexPrefix(7, 1)}${n}${ROW_END}` as Key),
+    key: fc.constantFrom(...KEYS),
     strength: fc.constantFrom<LockStrength>('key share', 'share', 'no key update', 'update'),
   }),
   { minLength: 20, maxLength: 60 },
@@ -52,16 +64,23 @@ it('never grants conflicting locks, and every waiter has a holder to wait for', 
       locks.release(txnId);
     };
     for (const { kind, txnId, key, strength } of all) {
-      const grant = (): void => {
-        const others = granted.filter((each) => each.key === key && each.txnId !== txnId);
+      const grant = (locked = key): void => {
+        const others = granted.filter((each) => each.key === locked && each.txnId !== txnId);
         expect(others.filter((each) => excludes(each.strength, strength))).toEqual([]);
-        granted.push({ txnId, key, strength });
+        granted.push({ txnId, key: locked, strength });
         waits.delete(txnId);
       };
       if (kind === 'cancel') cancel(txnId);
       else if (kind === 'end') end(txnId);
       else if (kind === 'hand over') locks = waits.size === 0 ? handOver(locks) : locks;
-      else if (!waits.has(txnId)) {
+      else if (kind === 'span') {
+        const keys = KEYS.filter((each) => each >= key).slice(0, 3);
+        const span = { start: key, end: `${keys.at(-1)}\0` as Key };
+        const areFree = keys.every((each) => locks.isFree(each, txnId, strength));
+        if (!locks.tryAcquireSpan(span, 100, txnId, strength)) continue;
+        expect(areFree).toBe(true);
+        for (const each of keys) grant(each);
+      } else if (!waits.has(txnId)) {
         const isTaken = LARGE.has(txnId)
           ? locks.tryAcquireInSpan(key, txnId, strength)
           : locks.tryAcquire(key, txnId, strength);

@@ -24,7 +24,7 @@ import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import type { TxnId } from '../../../base/ids.ts';
 import { txnNode } from '../../../base/ids.ts';
 import type { Key, Span } from '../../../base/span.ts';
-import { KEY_MAX, keyAfter, pointSpan, spanCovers } from '../../../base/span.ts';
+import { KEY_MAX, KEY_MIN, keyAfter, pointSpan, spanCovers } from '../../../base/span.ts';
 import type { LockStrength } from '../../../base/kv/lock-strength.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import { TS_MAX, TS_ZERO } from '../../../base/timestamp.ts';
@@ -130,6 +130,7 @@ function lockOrWait(
     hasCollided: false,
   };
   if (request.wait === 'skip') return lockSkippingLocked(job);
+  if (takeAsOneSpan(job)) return readLocked(job);
   for (let i = 0; i < keys.length; i++) {
     const key = keys[i];
     if (key === undefined || takeNow(job, key)) continue;
@@ -189,6 +190,12 @@ interface LockJob {
   hasCollided: boolean;
   /** The result of validating the earlier reads on disk, and the memtable freeze count when that validation began. */
   readonly disk?: { readonly isSame: boolean; readonly freezes: number };
+}
+
+function takeAsOneSpan({ leader, request, keys }: LockJob): boolean {
+  const { txnId, strength, inSpans, skipsValues } = request;
+  if (inSpans !== true || skipsValues !== true) return false;
+  return leader.locks.tryAcquireSpan(coveringSpan(keys), keys.length, txnId, strength);
 }
 
 function takeNow(job: LockJob, key: Key): boolean {
@@ -424,8 +431,15 @@ function keysToRead({ replica, request, keys }: LockJob): readonly Key[] {
 }
 
 function coveringSpan(keys: readonly Key[]): Span {
-  const start = keys.reduce((least, key) => (key < least ? key : least), KEY_MAX);
-  return { start, end: keyAfter(keys.reduce((most, key) => (key > most ? key : most), start)) };
+  let least = KEY_MAX;
+  let most = KEY_MIN;
+  for (const key of keys) {
+    // The keys are usually in ascending order, and then each needs one comparison.
+    const isHighest = key > most;
+    if (isHighest) most = key;
+    if ((!isHighest || least === KEY_MAX) && key < least) least = key;
+  }
+  return { start: least, end: keyAfter(most) };
 }
 
 /** Waits for a pending commit, and then reads again. NOWAIT waits only briefly for a prepare record. */

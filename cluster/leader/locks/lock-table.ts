@@ -27,7 +27,7 @@ import { assert, must } from '../../../base/assert.ts';
 import type { NodeId, TxnId } from '../../../base/ids.ts';
 import { txnNode } from '../../../base/ids.ts';
 import type { Key, Span } from '../../../base/span.ts';
-import { spanContains, spansOverlap } from '../../../base/span.ts';
+import { pointSpan, spanContains, spansOverlap } from '../../../base/span.ts';
 import { isFenceKey } from '../../../base/kv/keyspace.ts';
 import type { LockQueue } from '../../../base/kv/lock-queue.ts';
 import type { LockStrength } from '../../../base/kv/lock-strength.ts';
@@ -226,12 +226,29 @@ export class LockTable {
     const held = lock?.holders.get(txnId);
     if (includes(held, strength)) return true;
     const hasQueue = lock !== undefined && lock.queue.length > 0;
-    if (!hasQueue && this.#spans.tryCover(key, txnId, strength)) {
+    if (!hasQueue && this.#spans.tryCover(pointSpan(key), txnId, strength)) {
       this.#epochOf(txnId);
       return true;
     }
     this.tryAcquire(key, txnId, strength);
     if (held === undefined) this.noteSpanKey(txnId, key);
+    return true;
+  }
+
+  /**
+   * Does in one step what `tryAcquireInSpan` does for `count` keys that the span covers. Returns false, having done
+   * nothing, if another transaction may hold or await a key of the span, or if finding that out would cost more.
+   */
+  tryAcquireSpan(span: Span, count: number, txnId: TxnId, strength: LockStrength): boolean {
+    let work = this.#txns.size;
+    if (work > count || this.#waitingAt.size + this.#heldPlaces.size > 0) return false;
+    for (const [other, { keys }] of this.#txns) {
+      if (other === txnId) continue;
+      if ((work += keys.size) > count) return false;
+      for (const key of keys) if (spanContains(span, key)) return false;
+    }
+    if (!this.#spans.tryCover(span, txnId, strength)) return false;
+    this.#epochOf(txnId);
     return true;
   }
 

@@ -9,7 +9,7 @@
  */
 import type { TxnId } from '../../../base/ids.ts';
 import type { Key, Span } from '../../../base/span.ts';
-import { keyAfter, spanContains, spansOverlap } from '../../../base/span.ts';
+import { hasPrefix, keyAfter, spanContains, spanCovers, spansOverlap } from '../../../base/span.ts';
 import { indexPrefixOf } from '../../../base/kv/keyspace.ts';
 import type { LockStrength } from '../../../base/kv/lock-strength.ts';
 import { excludes } from '../../../base/kv/lock-strength.ts';
@@ -59,29 +59,32 @@ export class SpanLocks {
     return spans?.filter((span) => spanContains(span, key)) ?? NONE;
   }
 
-  /** Extends or adds a span of the transaction so that it covers the key. Returns false if the key needs a row lock. */
-  tryCover(key: Key, txnId: TxnId, strength: LockStrength): boolean {
-    const prefix = indexPrefixOf(key);
-    if (prefix === undefined) return false;
+  /** Extends or adds a span of the transaction so that it covers `keys`. Returns false if that is not possible. */
+  tryCover(keys: Span, txnId: TxnId, strength: LockStrength): boolean {
+    const { start, end } = keys;
+    const prefix = indexPrefixOf(start);
+    if (prefix === undefined || !hasPrefix(end, prefix)) return false;
     const spans = this.#byIndex.get(prefix) ?? NONE;
     const own = spans.filter((span) => span.txnId === txnId);
     // A stronger span is not enough: it may have grown over a conflicting row lock, and then does not cover this key.
-    if (own.some((span) => span.strength === strength && spanContains(span, key))) return true;
+    if (own.some((span) => span.strength === strength && spanCovers(span, keys))) return true;
     const isClear = (wanted: Span): boolean =>
       !spans.some(
         (span) =>
           span.txnId !== txnId && excludes(span.strength, strength) && spansOverlap(span, wanted),
       );
-    const end = keyAfter(key);
     for (const span of own) {
-      const wider = key < span.start ? { start: key, end: span.end } : { start: span.start, end };
+      const wider = {
+        start: start < span.start ? start : span.start,
+        end: end > span.end ? end : span.end,
+      };
       if (span.strength !== strength || !isClear(wider)) continue;
       span.start = wider.start;
       span.end = wider.end;
       return true;
     }
-    if (own.length >= SPANS_MAX || !isClear({ start: key, end })) return false;
-    this.add(txnId, { start: key, end, strength });
+    if (own.length >= SPANS_MAX || !isClear(keys)) return false;
+    this.add(txnId, { start, end, strength });
     return true;
   }
 
