@@ -46,6 +46,7 @@ import { FeedReader } from '../feed/feed-reader.ts';
 import { ClusterTxn } from './cluster-txn.ts';
 import { newRangeId, clearAutoSplitMarker } from './routing/range-ids.ts';
 import { rangeOf, runAllAtLeader, runAtLeader } from './programs/run-at-leader.ts';
+import { UniqueInts } from './unique-ints.ts';
 import type { TxnServices } from './txn-services.ts';
 import { REQUEST_TIMEOUT_MS } from './txn-services.ts';
 import type { FilterBudget, FilterDecoder, RowMatcher } from '../../base/kv/read-filter.ts';
@@ -87,8 +88,7 @@ export class ClusterKvClient implements KvClient {
   readonly #feeds = new Map<FeedReader, string>();
   #runner: ProgramRunner | undefined;
   #filterDecoder: FilterDecoder | undefined;
-  #lastUniqueMs = 0;
-  #uniqueCounter = 0;
+  readonly #uniqueInts: UniqueInts;
 
   constructor(services: TxnServices, holdWatch: AdvisoryLockMonitor, whole: () => WholeCluster) {
     this.#whole = whole;
@@ -97,6 +97,7 @@ export class ClusterKvClient implements KvClient {
     this.shortcuts = services.shortcuts;
     this.peers = services.questions;
     this.#services = services;
+    this.#uniqueInts = new UniqueInts(services.self, services.hlc, services.env.scheduler);
     this.#records = new AdvisoryLockRecords(services);
     this.#advisoryLockMonitor = holdWatch;
   }
@@ -344,19 +345,8 @@ export class ClusterKvClient implements KvClient {
     return known > 0 ? known : addMs(hlc.read(), -ASSUMED_CLOSED_LAG_MS);
   }
 
-  /** Returns a positive 63-bit id made of 41 bits of milliseconds, a 10-bit counter and a 12-bit node id. */
   uniqueInt(): bigint {
-    const ms = Math.max(Math.floor(this.#services.hlc.read() / 4096), this.#lastUniqueMs);
-    if (ms > this.#lastUniqueMs) {
-      this.#lastUniqueMs = ms;
-      this.#uniqueCounter = 0;
-    } else if (++this.#uniqueCounter === 1024) {
-      this.#lastUniqueMs++;
-      this.#uniqueCounter = 0;
-    }
-    const low = (this.#uniqueCounter << 12) | (this.nodeId & 0xfff);
-    // `asUintN(64, ...)` lets V8 use machine integers here and allocate only the resulting BigInt.
-    return BigInt.asUintN(64, BigInt(this.#lastUniqueMs) * 0x400000n + BigInt(low));
+    return this.#uniqueInts.next();
   }
 
   /* ---------- administration ---------- */

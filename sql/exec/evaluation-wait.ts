@@ -185,6 +185,7 @@ export function* evaluatingEach<T>(items: readonly T[], evaluate: (item: T) => v
 export function* evaluatingWhile(
   step: () => boolean,
   pace: { isDue(): boolean; yieldNow(): Steps<void> },
+  rowsLeft?: () => number,
 ): Steps<void> {
   let waits = 0;
   const record = new EvaluationRecord();
@@ -202,7 +203,7 @@ export function* evaluatingWhile(
       yield* pace.yieldNow();
     } catch (error) {
       if (!(error instanceof EvaluationWait) || waits++ >= WAITS_MAX) throw error;
-      yield* error.resolve(undefined);
+      yield* error.resolve(rowsLeft?.());
       record.rewind();
     }
   }

@@ -1,4 +1,4 @@
-/** Compares UPDATE and DELETE in batches with the same statements row by row, and tests the locks of dense changes. */
+/** Compares changes in batches with the same statements row by row, and tests the locks of dense changes. */
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { must } from '../../base/assert.ts';
@@ -60,13 +60,22 @@ const assignments = fc.uniqueArray(assignment, {
   maxLength: 2,
   selector: (text) => text.split(' ')[0],
 });
-const statement = fc
+const insert = fc.tuple(number, returning).map(
+  ([
+    k,
+    returned,
+  ]) => `insert into t (id, u, n) select 1300 + g, ${k} * 100 + 2 * g + 1, 1000 / (g - ${k * 40})
+      from generate_series(1, 520) g ${returned}`,
+);
+const change = fc
   .tuple(fc.nat(4), assignments, condition, returning)
   .map(([kind, set, where, returned]) =>
     kind === 0
       ? `delete from t where ${where} ${returned}`
       : `update t set ${set.join(', ')} where ${where} ${returned}`,
   );
+
+const statement = fc.oneof({ arbitrary: change, weight: 9 }, { arbitrary: insert, weight: 1 });
 
 /** Returns the results, or the error with its detail, which names the row that failed. */
 async function outcomeOf({ world }: Setting, { session }: Client, text: string): Promise<string> {

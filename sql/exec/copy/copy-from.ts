@@ -143,8 +143,10 @@ class Inserter {
     };
     const { approver } = writer;
     if (approver === undefined) {
-      return yield* evaluatingEach([...read.entries()], ([at, row]) => {
+      let at = 0;
+      return yield* evaluatingEach(read, (row) => {
         if (isWanted(row)) keep(row, at);
+        at++;
       });
     }
     for (const [at, row] of read.entries()) {

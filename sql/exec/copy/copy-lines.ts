@@ -24,6 +24,9 @@ const CR = 0x0d;
 const DOT = 0x2e;
 const BACKSLASH = 0x5c;
 const NONE = -1;
+/** After this many ordinary bytes in a row, the next `SEARCH_BYTES` are searched natively. */
+const LONG_TEXT_BYTES = 200;
+const SEARCH_BYTES = 4096;
 
 export class CopyLines {
   readonly #isCsv: boolean;
@@ -134,9 +137,13 @@ export class CopyLines {
    */
   #findTextEnd(): number | undefined {
     const buffer = this.#buffer;
-    for (let at = this.#at; at < this.#end; at++) {
+    for (let at = this.#at, plain = 0; at < this.#end; at++) {
       const c = buffer[at];
-      if (c !== LF && c !== CR && c !== BACKSLASH) continue;
+      if (c !== LF && c !== CR && c !== BACKSLASH) {
+        if (++plain > LONG_TEXT_BYTES) at = this.#endOfPlainText(at) - 1;
+        continue;
+      }
+      plain = 0;
       this.#at = at;
       if (c !== LF && !this.#has(at + 1)) return undefined;
       if (c !== BACKSLASH) return this.#passLineEnd(at);
@@ -149,6 +156,16 @@ export class CopyLines {
       at++;
     }
     return this.#atInputEnd();
+  }
+
+  /** Skips bytes other than line endings and backslashes, with the native search. */
+  #endOfPlainText(from: number): number {
+    let plain = this.#buffer.subarray(from, Math.min(this.#end, from + SEARCH_BYTES));
+    for (const byte of [LF, BACKSLASH, CR]) {
+      const at = plain.indexOf(byte);
+      if (at >= 0) plain = plain.subarray(0, at);
+    }
+    return from + plain.length;
   }
 
   #findCsvEnd(): number | undefined {

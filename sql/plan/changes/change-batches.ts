@@ -28,11 +28,18 @@ import type { RowUpdate } from '../../exec/tables/batch-update.ts';
 import { codecOf } from '../../exec/tables/table-codec.ts';
 import type { RowWriter } from '../../exec/tables/table-writer.ts';
 import { TableWriter } from '../../exec/tables/table-writer.ts';
-import type { Row } from '../../types/datum.ts';
 import type { Frame } from '../frame.ts';
 import type { PlanNode } from '../plan-node.ts';
 import type { Changed, DeleteWork, TargetSlots, UpdateWork } from './change-rows.ts';
-import { Returned, assigned, deleteRows, replaced, targetRows, updateRows } from './change-rows.ts';
+import {
+  Returned,
+  assigned,
+  columnsOf,
+  deleteRows,
+  replaced,
+  targetRows,
+  updateRows,
+} from './change-rows.ts';
 
 /** A `dense` change is streamed, and changes every row of one span. */
 export type Batching = 'none' | 'batched' | 'streamed' | 'dense';
@@ -131,10 +138,6 @@ function* eachBatch(run: Run, read: RowStore, write: (batch: Batch) => Steps<voi
     source.close();
   }
   return count;
-}
-
-function columnsOf(row: Row, { columns }: TargetSlots): Row {
-  return columns.map((slot) => row[slot] ?? null);
 }
 
 class BatchUpdater {

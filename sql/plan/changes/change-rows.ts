@@ -4,6 +4,7 @@
  * change is complete. If a statement has several changes, all of them read the state from before the statement. A row
  * that one change has written is skipped by the others. change-batches.ts has a faster way for large changes.
  */
+import { bulkSizes } from '../../../base/bulk-sizes.ts';
 import type { Key } from '../../../base/span.ts';
 import { must } from '../../../base/assert.ts';
 import type { Steps } from '../../../base/steps.ts';
@@ -11,7 +12,7 @@ import { wait } from '../../../base/steps.ts';
 import type { KvTxn } from '../../../base/kv/kv-client.ts';
 import { SqlError, internalError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import { evaluating } from '../../exec/evaluation-wait.ts';
+import { evaluating, evaluatingWhile } from '../../exec/evaluation-wait.ts';
 import { MemoryBudget } from '../../exec/memory-budget.ts';
 import type { Operator } from '../../exec/operator.ts';
 import { Yielder, ROWS_PER_WRITE } from '../../exec/operator.ts';
@@ -149,6 +150,10 @@ function* insertAll(
   try {
     for (let batch = yield* source.next(); batch !== undefined; batch = yield* source.next()) {
       const isTrickling = batches++ > 0 && batch.length === 1;
+      if (!isHeld && batch.length >= bulkSizes.batchedRows && !isTrickling && inserter.isPlain) {
+        yield* inserter.addAll(batch, yielder);
+        continue;
+      }
       for (const [i, given] of batch.entries()) {
         const row = yield* inserter.rowOf(given, isTrickling ? undefined : batch.length - i);
         if (row === undefined) continue;
@@ -213,6 +218,29 @@ class Inserter {
     const row = this.#writer.completed(approved);
     yield* enforcePolicies(this.#work.policies, row, this.#frame);
     return row;
+  }
+
+  /** True if nothing happens between the evaluation of a row and its entry into the batch. */
+  get isPlain(): boolean {
+    const { conflict, policies } = this.#work;
+    const hasHooks = (conflict ?? this.#writer.approver) !== undefined || policies.length > 0;
+    return !hasHooks && !this.returned.suspendsPerRow && !this.#frame.execution.isOneOfMany;
+  }
+
+  /** Like `rowOf` and `add` for each row, without their generators. The insert must be plain. */
+  *addAll(given: readonly Row[], yielder: Yielder): Steps<void> {
+    let at = 0;
+    const addNext = (): boolean => {
+      const row = rowOfValues(this.#work.values, must(given[at]), this.#frame);
+      const completed = this.#meter.add(this.#writer.completed(row));
+      this.#batch.push(completed);
+      return ++at < given.length && !this.#meter.isFull;
+    };
+    while (at < given.length) {
+      yield* evaluatingWhile(addNext, yielder, () => given.length - at);
+      if (this.#meter.isFull) yield* this.flush();
+      yield* yielder.after(1);
+    }
   }
 
   *add(row: Row): Steps<void> {
@@ -391,7 +419,7 @@ export function* updateRows(
   let count = 0;
   for (let i = 0; i < rows.count; i++) {
     const row = yield* rows.get(i);
-    const before = target.columns.map((slot) => row[slot] ?? null);
+    const before = columnsOf(row, target);
     const given = yield* evaluating(() => assigned(before, work.set, row, frame), rows.count - i);
     // Evaluating the expressions may have run a data-modifying WITH query that wrote this row.
     const key = row[target.key] as Key;
@@ -460,7 +488,7 @@ export function* deleteRows(
     const row = yield* rows.get(i);
     const key = row[target.key] as Key;
     if (together?.written.has(key) === true) continue;
-    const before = target.columns.map((slot) => row[slot] ?? null);
+    const before = columnsOf(row, target);
     if (!(yield* changer.mayRemove({ key, row: before, slots: target.columns }))) continue;
     count++;
     yield* wait(writer.remove(key, before));
@@ -518,4 +546,10 @@ export function changerOf(writer: RowWriter, frame: Frame): RowChanger {
 
 function transactionOf({ execution }: Frame): KvTxn {
   return must(execution.txn, 'cannot modify rows without a transaction');
+}
+
+/** Returns the target's row within a row of the source. A column that the source does not read has a negative slot. */
+export function columnsOf(row: Row, { columns }: TargetSlots): Datum[] {
+  // V8 treats a negative index as a slow property lookup.
+  return columns.map((slot) => (slot < 0 ? null : (row[slot] ?? null)));
 }

@@ -132,6 +132,16 @@ describe('copy text', () => {
     expect(pushAll).toThrow('a record of COPY data is too long');
   });
 
+  it.each([200, 201, 4296, 4297, 9000])('finds special bytes after %i plain ones', (length) => {
+    const plain = 'x'.repeat(length);
+    const text = `${plain}\\\n${plain}\t${plain}\r\n${plain}\tb\r\n`;
+    const rows = [
+      [`${plain}\n${plain}`, plain],
+      [plain, 'b'],
+    ];
+    expect([read(text, {}, 100_000), read(text, {}, 300)]).toEqual([rows, rows]);
+  });
+
   it('round-trips a row', () => {
     const write = copyLineWriter(textFormat(NONE, 'to'), ['a', 'b']);
     const row = ['a\tb\\c\nd\r\b\v\f', null];
