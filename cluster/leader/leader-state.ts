@@ -84,6 +84,8 @@ export class LeaderState {
   isTransferring = false;
   /** True while a split or merge entry is in flight. All requests wait until it is applied. */
   isSplitting = false;
+  /** True while an automatic split waits for the staged parts to go. No other attempt may start to stage meanwhile. */
+  isSplitDue = false;
   /** The replica move or merge that this leader is carrying out, if any. */
   change: 'move' | 'merge' | undefined;
   isClosed = false;

@@ -51,6 +51,8 @@ interface RangeMeasurements {
   readonly generation: number;
   readonly splits: SplitDecider;
   periodSinceMs: number;
+  /** Until this time, no split waits for staged parts. */
+  nextDrainMs: number;
   size: { readonly bytes: number; readonly index: number; readonly atMs: number } | undefined;
   /** A lower bound on the size of the range's rows, from a scan made before a merge. */
   counted: { readonly bytes: number; readonly proposed: number; readonly atMs: number } | undefined;
@@ -78,6 +80,10 @@ const SHRINKING_SHARE = 1 / 8;
 const TARGET_LOAD_RATIO = 0.8;
 /** A split between partition groups makes at most this many ranges per node. */
 const PARTS_PER_NODE = 4;
+/** How long a split waits for large commits to end, and how long it lets new ones in after it has waited in vain. */
+const DRAIN_MAX_MS = 15_000;
+const DRAIN_PAUSE_MS = 30_000;
+const DRAIN_POLL_MS = 20;
 
 export class LedRangeTracker {
   readonly #ports: LedRangeTrackerPorts;
@@ -161,6 +167,7 @@ export class LedRangeTracker {
       generation: descriptor.generation,
       splits: new SplitDecider(descriptor, this.#ports.settings),
       periodSinceMs: this.#ports.env.clock.monotonicMs(),
+      nextDrainMs: -Infinity,
       size: undefined,
       counted: undefined,
       facts: undefined,
@@ -230,20 +237,20 @@ export class LedRangeTracker {
     const { store, kv, self, signal, settings } = this.#ports;
     const { group, known } = led;
     const { facts, splits } = known;
-    // A range cannot split while parts of a large transaction are staged, and a size scan would miss those parts.
-    if (facts === undefined || group.state.staged.size > 0) return;
-    if (this.#isKeptWhole(group)) return;
+    if (facts === undefined || this.#isKeptWhole(group)) return;
     const between = this.#cutsByGroups(led, facts);
     if (between.length > 0) {
-      await this.#split(group, between, 'load');
+      await this.#split(led, between, 'load');
       return;
     }
     const halving = splits.cutByLoad(() => this.#isAnyLessLoaded(facts.heirs, facts));
     if (halving !== undefined) {
-      await this.#split(group, [halving], 'load');
+      await this.#split(led, [halving], 'load');
       return;
     }
-    if (splits.wantsContents(known.size?.bytes ?? 0, led.leader.watch.writtenBytes)) {
+    // A scan does not see staged parts, so they count only once they are applied.
+    const writtenBytes = led.leader.watch.writtenBytes - group.state.stagedBytes;
+    if (splits.wantsContents(known.size?.bytes ?? 0, writtenBytes)) {
       // Tables that share a range commit in one phase. Without spare nodes, a split would add work and no capacity.
       const isAnyKept = settings.keepsTablesTogether && !this.#ports.hasSpareNodes(group);
       const { mvcc } = group.replica.host;
@@ -261,7 +268,7 @@ export class LedRangeTracker {
     // A node that leads every range can take snapshots without a clock round (CLOCK-5). A split by size preserves that
     // advantage by keeping the new ranges here. Only a split by load, or spare nodes, give it up.
     const isSole = store.leadsEverything() && !this.#ports.hasSpareNodes(group);
-    const parts = await this.#split(group, cuts, 'size');
+    const parts = await this.#split(led, cuts, 'size');
     if (isSole) for (const part of parts) await kv.transferLeader(rangeId(part), self, signal);
   }
 
@@ -298,11 +305,30 @@ export class LedRangeTracker {
     );
   }
 
+  /** A range with staged parts cannot split, and concurrent loads leave no moment without any. So new ones must wait. */
+  async #split(led: TrackedRange, cuts: readonly Key[], by: string): Promise<readonly number[]> {
+    const { clock, scheduler } = this.#ports.env;
+    const { group, leader, known } = led;
+    const deadlineMs = clock.monotonicMs() + DRAIN_MAX_MS;
+    leader.isSplitDue = true;
+    try {
+      while (group.state.staged.size > 0 || leader.hasProposed('stage')) {
+        const now = clock.monotonicMs();
+        if (now > deadlineMs) known.nextDrainMs = now + DRAIN_PAUSE_MS;
+        if (now < known.nextDrainMs || !this.#isStillLed(led)) return [];
+        await scheduler.sleep(DRAIN_POLL_MS);
+      }
+      return await this.#splitAt(group, cuts, by);
+    } finally {
+      leader.isSplitDue = false;
+    }
+  }
+
   /**
    * Splits the range at `cuts` and returns the ids of the new ranges. The last key goes first, so that the remainder is
    * always led by this node.
    */
-  async #split(group: RaftGroup, cuts: readonly Key[], by: string): Promise<readonly number[]> {
+  async #splitAt(group: RaftGroup, cuts: readonly Key[], by: string): Promise<readonly number[]> {
     const { env, store, kv, signal } = this.#ports;
     const made: number[] = [];
     for (const at of cuts.toReversed()) {

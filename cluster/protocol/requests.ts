@@ -316,6 +316,8 @@ export interface RunRequest extends Routed {
  */
 export interface StageRequest extends Routed {
   readonly kind: 'stage';
+  /** True if the sender handles the refusal `splitDue`. Version 4 does not. */
+  readonly waitsForSplit?: boolean;
   readonly attemptId: AttemptId;
   /** Sequence number of the part within this range, starting at 0. */
   readonly part: number;
@@ -624,6 +626,7 @@ export interface RefusedReply {
     | 'moved'
     | 'unknown'
     | 'stagedLost'
+    | 'splitDue'
     | 'late'
     | 'elsewhere'
     | 'needsBody';
@@ -631,7 +634,8 @@ export interface RefusedReply {
   /** A key inside a read that is no longer valid, if the leader found one. */
   readonly changedKey?: Key | undefined;
   /**
-   * True if an older prepare record has read a key that the commit writes (TXN-14). A later attempt may succeed.
+   * True if an older prepare record has read a key that the commit writes, or has a key between its staged writes
+   * (TXN-14). A later attempt may succeed.
    */
   readonly isBlocked?: boolean;
   /** Set if a `conflict` is not due to a concurrent write. It and `blockedBy` only choose the client's error. */

@@ -231,6 +231,7 @@ const REASONS = {
   late: 'a read lease has ended',
   moved: 'the keys have moved to another range',
   unknown: 'the attempt is too old',
+  splitDue: 'the range is about to split',
   stagedLost: 'a staged part was lost',
   elsewhere: 'run the statement at the gateway',
   needsBody: "send the program's body",

@@ -8,7 +8,8 @@
  * TXN-11: a participant's refusal is final, because a prepare is resent only if the previous one was certainly not
  * handled. If a vote is unknown, recovery determines the outcome before the client gets a reply. If recovery fails too,
  * the client gets 40003. A range that has split refuses the prepare. The attempt is then aborted durably, and retried
- * under a new id. The same happens if the only obstacle is an older prepare record that has read a written key.
+ * under a new id. The same happens if the only obstacle is an older prepare record that has read a written key. A large
+ * commit is also retried if it was aborted without a conflict, because its statement often cannot run again, as with COPY.
  *
  * TXN-24: if every refusal names an earlier timestamp that its range would accept, a second attempt uses the lowest.
  */
@@ -28,12 +29,7 @@ import { yieldToEventLoop } from '../../../storage/mvcc/maintenance/batch-writer
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { SendResult, SendOptions } from '../routing/range-router.ts';
 import { FIND_LEADER_MS } from '../routing/range-router.ts';
-import type {
-  PrepareRequest,
-  RangeReply,
-  StageRequest,
-  Unrouted,
-} from '../../protocol/requests.ts';
+import type { PrepareRequest, Unrouted } from '../../protocol/requests.ts';
 import type { CommitInput, Participant } from './participants.ts';
 import { firstKeyWritten, participantsOf, prepareOf } from './participants.ts';
 import type { TxnServices } from '../txn-services.ts';
@@ -43,7 +39,9 @@ import { ABORTED_BY_RECOVERY, learnOutcome, voteOf } from './vote.ts';
 import type { Meter } from '../../../base/kv/meter.ts';
 import { meterRound } from '../routing/metering.ts';
 import { commitWithLeases } from './leased-commit.ts';
+import { isStaged, stageParts } from './staging.ts';
 
+/** How often a commit starts again after a split, or a large one after an abort that is not a conflict. */
 const REGROUPS_MAX = 10;
 /** How many attempts a commit makes while older prepare records have read what it writes. */
 const BLOCKED_ATTEMPTS_MAX = 40;
@@ -53,8 +51,6 @@ const BLOCKED_ATTEMPTS_MAX = 40;
  */
 const STAGING_PART_MS = 250;
 const PARTS_WITHIN_HORIZON = 120;
-/** The maximum number of stage requests in flight. */
-const STAGING_MAX = 3;
 /** How many locks are looked up in the write buffer before yielding to the event loop. */
 const LOCKS_PER_YIELD = 1000;
 const RETRY_MS = 20;
@@ -120,7 +116,6 @@ async function commitSlow(
   regroups: number,
   blocked?: Blocked,
 ): Promise<Timestamp> {
-  if (regroups > 0) reached('commit: regrouped after a split');
   const found = participantsOf(services.router, input);
   const participants = areDistinct(found) ? found : await findParticipants(services, input);
   const partCount = Math.floor(input.writes.sizeBytes / bulkSizes.partBytes);
@@ -131,31 +126,37 @@ async function commitSlow(
   const writers = participants.filter((each) => each.writes.length > 0 || isStaged(input, each));
   const anchor = firstKeyWritten(input, writers[0] ?? must(participants[0]));
   const spans = participants.map(({ descriptor: { start, end } }) => ({ start, end }));
-  let isMoved = false;
-  for (const participant of participants) {
+  for (const [i, participant] of participants.entries()) {
     if (!isStaged(input, participant)) continue;
-    if (!(await stage(services, input, participant, attemptId))) isMoved = true;
+    const refusal = await stageParts(services, input, participant, attemptId);
+    if (refusal === undefined) continue;
+    const staged = spans.slice(0, i + 1);
+    return decide(services, input, {
+      attemptId,
+      anchor,
+      spans: staged,
+      votes: [refusal],
+      regroups,
+    });
   }
   if (participants.length > 1 && services.shortcuts['early-publish'])
     services.notices.expect(attemptId, participants);
-  const votes: Vote[] = isMoved
-    ? [{ kind: 'moved' }]
-    : await Promise.all(
-        services.router.together(() =>
-          participants.map(async (participant, i) => {
-            relayGather(services, participant);
-            const request = prepareOf(input, participant, {
-              attemptId,
-              anchor,
-              onePhase: participants.length === 1,
-              participants: participant === (writers[0] ?? participants[0]) ? spans : undefined,
-              span: must(spans[i]),
-              acceptsEarlyReply: services.commits.acceptsEarlyReply(participant.descriptor),
-            });
-            return await requestVote(services, participant.descriptor, request, input.meter);
-          }),
-        ),
-      );
+  const votes: Vote[] = await Promise.all(
+    services.router.together(() =>
+      participants.map(async (participant, i) => {
+        relayGather(services, participant);
+        const request = prepareOf(input, participant, {
+          attemptId,
+          anchor,
+          onePhase: participants.length === 1,
+          participants: participant === (writers[0] ?? participants[0]) ? spans : undefined,
+          span: must(spans[i]),
+          acceptsEarlyReply: services.commits.acceptsEarlyReply(participant.descriptor),
+        });
+        return await requestVote(services, participant.descriptor, request, input.meter);
+      }),
+    ),
+  );
   services.notices.forget(attemptId);
   return decide(services, input, { attemptId, anchor, spans, votes, regroups, blocked });
 }
@@ -235,17 +236,29 @@ async function decide(
   const refused = refusals.find((vote) => vote.isBlocked !== true) ?? refusals[0];
   const moved = votes.some((vote) => vote.kind === 'moved');
   const unavailable = votes.some((vote) => vote.kind === 'unavailable');
+  const { isLarge } = input.writes;
+  const mayRegroup = regroups < REGROUPS_MAX && input.commitAt === undefined;
+  const startAgain = async (): Promise<Timestamp> => {
+    if (moved) reached('commit: regrouped after a split');
+    // Wait for the abort. Prepare records would block the next attempt, and staged parts would block splits.
+    if (votes.length > 1 || isLarge)
+      await recovery.resolveAndForget(attemptId, anchor, spans, TS_ZERO);
+    // The writes of a large transaction are in a scratch file, which is closed when its client disconnects.
+    if (isLarge) input.checkActive();
+    return commitSlow(services, input, regroups + 1);
+  };
   if (refused === undefined && !moved && !unavailable) {
     const ts = await learnOutcome(services, attemptId, anchor);
-    if (ts === undefined) throw new LeaderChange(ABORTED_BY_RECOVERY);
-    return ts;
+    if (ts !== undefined) return ts;
+    if (isLarge && mayRegroup) return startAgain();
+    throw new LeaderChange(ABORTED_BY_RECOVERY);
   }
-  if (votes.length === 1 && moved && regroups < REGROUPS_MAX && input.commitAt === undefined) {
-    return commitSlow(services, input, regroups + 1);
-  }
+  const isTransient = (vote: (typeof refusals)[number]): boolean =>
+    isLarge && (vote.isTransient === true || vote.isBlocked === true);
+  if (mayRegroup && (moved || !unavailable) && refusals.every(isTransient)) return startAgain();
   const count = (blocked?.count ?? 0) + 1;
   const isAnswered = !unavailable && votes.every((vote) => vote.kind !== 'unknown');
-  const mayRepeat = isAnswered && count < BLOCKED_ATTEMPTS_MAX && !input.writes.isLarge;
+  const mayRepeat = isAnswered && count < BLOCKED_ATTEMPTS_MAX && !isLarge;
   if (refused?.isBlocked === true && mayRepeat) {
     await recovery.resolveAndForget(attemptId, anchor, spans, TS_ZERO);
     await services.env.scheduler.sleep(count - 1);
@@ -276,11 +289,6 @@ async function decide(
         refused?.why ?? 'ranges were split, merged or moved too often during the request',
       )
     );
-  }
-  if (moved) {
-    // Wait for the abort, because this attempt's prepare records would block the next attempt.
-    await recovery.resolveAndForget(attemptId, anchor, spans, TS_ZERO);
-    return commitSlow(services, input, regroups + 1);
   }
   recovery.resolveInBackground(attemptId, anchor, spans, TS_ZERO);
   throw new KvError(
@@ -429,50 +437,6 @@ function voteTimeoutMs(request: Unrouted<PrepareRequest>): number {
 }
 
 /* ---------- large transactions ---------- */
-
-function isStaged(input: CommitInput, participant: Participant): boolean {
-  return input.writes.isLarge && input.writes.touches(participant.descriptor);
-}
-
-/**
- * Sends a participant's writes ahead of the prepare, in pipelined parts. Returns false if the range has split or
- * merged. A range accepts parts only in order, so a part that arrives too early is resent.
- */
-async function stage(
-  { router, env, bulkWindow }: TxnServices,
-  input: CommitInput,
-  participant: Participant,
-  attemptId: AttemptId,
-): Promise<boolean> {
-  const { descriptor } = participant;
-  const options = { timeoutMs: 4 * REQUEST_TIMEOUT_MS, meter: input.meter };
-  const send = (request: Unrouted<StageRequest>): Promise<RangeReply> =>
-    bulkWindow.run(request.chunk.length, () => router.send(descriptor, request, options));
-  const sent: { readonly request: Unrouted<StageRequest>; readonly answer: Promise<RangeReply> }[] =
-    [];
-  const settle = async (left: number): Promise<boolean> => {
-    for (const { request, answer } of sent.splice(0, Math.max(0, sent.length - left))) {
-      const first = await answer;
-      const isEarly = first.kind === 'refused' && first.reason === 'stagedLost';
-      if (isEarly) reached('commit: a staged part arrived out of order');
-      const reply = isEarly ? await send(request) : first;
-      if (reply.kind === 'moved') return false;
-      if (reply.kind !== 'done')
-        throw new LeaderChange('a range rejected part of the writes of this large transaction');
-    }
-    return true;
-  };
-  for (const chunk of input.writes.chunks(descriptor, bulkSizes.partBytes)) {
-    const request = { kind: 'stage', attemptId, part: participant.stagedParts++, chunk } as const;
-    const answer = send(request);
-    // If an earlier part fails, this promise is never awaited. Avoid an unhandled rejection.
-    answer.catch(() => undefined);
-    sent.push({ request, answer });
-    if (!(await settle(STAGING_MAX - 1))) return false;
-    await yieldToEventLoop(env.scheduler);
-  }
-  return settle(0);
-}
 
 /**
  * Returns the locks on keys that the transaction has not written. Yields regularly, because there may be 100,000 locks.

@@ -33,6 +33,8 @@ export type Vote =
       readonly kind: 'refused';
       readonly why: string;
       readonly cause?: SchemaMismatch | ReadLeaseEnded | undefined;
+      /** True if only this attempt has failed, and the transaction may still be valid. */
+      readonly isTransient?: boolean;
       readonly isReadConflict?: boolean;
       readonly changedKey?: Key | undefined;
       readonly obstacle?: CommitObstacle | undefined;
@@ -68,7 +70,7 @@ export function voteOf(services: TxnServices, attempted: SendResult): Vote | und
       return { kind: 'refused', why: cause.message, cause };
     }
     case 'aborted':
-      return { kind: 'refused', why: ABORTED_BY_RECOVERY };
+      return { kind: 'refused', why: ABORTED_BY_RECOVERY, isTransient: true };
     case 'refused':
       if (reply.reason === 'elsewhere' || reply.reason === 'needsBody')
         return { kind: 'elsewhere', needsBody: reply.reason === 'needsBody' };
@@ -83,6 +85,7 @@ export function voteOf(services: TxnServices, attempted: SendResult): Vote | und
         return {
           kind: 'refused',
           why: REASONS[reason],
+          isTransient: reason === 'stagedLost' || reason === 'unknown',
           isReadConflict,
           changedKey,
           obstacle: isLeftover ? 'earlierCommit' : reply.obstacle,
@@ -108,6 +111,7 @@ const REASONS = {
   lockLost: LOCKS_LOST,
   unknown: 'the commit took too long to reach the leader of a range',
   stagedLost: 'a range lost part of the staged writes of this large transaction',
+  splitDue: 'a range was about to split',
 } as const;
 
 /**

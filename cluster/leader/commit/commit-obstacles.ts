@@ -56,7 +56,8 @@ export function findObstacle(
   for (const span of stagedSpans) {
     const holder =
       pending.writerOfSpan(span, TS_MAX, attemptId) ?? pending.readerOfSpan(span, attemptId);
-    if (holder !== undefined) return waitOrRefuse(job, holder);
+    // Only the span of a staged part is known, so the two transactions may have no key in common.
+    if (holder !== undefined) return waitOrRefuse(job, holder, true);
   }
   return undefined;
 }
@@ -114,14 +115,14 @@ async function waitForSchema(job: CommitJob, fence: Key): Promise<RangeReply | u
 export function waitOrRefuse(
   job: CommitJob,
   holder: PendingCommit,
-  isReader = false,
+  mayRepeat = false,
 ): RefusedReply | CommitWait {
   const { onePhase, attemptId } = job.commit;
   const mayBeWaiting = holder.isPrepare && !job.leader.deciding.has(holder.attemptId);
   const mayWait = onePhase || !mayBeWaiting || holder.attemptId > attemptId;
   if (mayWait || isBroken('TXN-14')) return waitForHolder(job, holder);
   const refusal = dueTo(job, holder, refused('conflict'));
-  return isReader ? { ...refusal, isBlocked: true } : refusal;
+  return mayRepeat ? { ...refusal, isBlocked: true } : refusal;
 }
 
 /** Names the prepare record behind a refusal. It may be left from the same client's previous transaction. */
