@@ -1,27 +1,28 @@
 /** The table of `quorate bench capacity`: wide rows with one secondary index, and checksums that are known in advance. */
-import { createHash, randomBytes } from 'node:crypto';
+import { randomBytes } from 'node:crypto';
 import { must } from '../../base/assert.ts';
 import type { Target } from '../driver/target.ts';
 import type { Session } from '../workload.ts';
 
-const BODY_BYTES = 4000;
+const BODY_BYTES = 16_000;
 /** Rows repeat these bodies, but too far apart for compression to notice. */
-const BODIES = 1009;
-const ROWS_PER_COPY = 8000;
+const BODIES = 101;
+const ROWS_PER_COPY = 500;
 const LOADERS = 2;
 const ROWS_PER_OWNER = 4;
 
 const SCHEMA = `
   CREATE TABLE documents (id bigint PRIMARY KEY, owner int NOT NULL, revision int NOT NULL, title text, body text);
-  CREATE INDEX ON documents (owner)`;
-const SUMS = `SELECT count(*), sum(owner), sum(('x' || left(md5(body), 4))::bit(16)::int * (id % 97)), sum(revision)
-  FROM documents`;
+  CREATE INDEX ON documents (owner);
+  CREATE TABLE bodies (n int PRIMARY KEY, body text)`;
+const SUMS = `SELECT count(*), sum(owner), count(*) FILTER (WHERE d.body = b.body), sum(revision)
+  FROM documents d LEFT JOIN bodies b ON b.n = d.id % ${BODIES}`;
 
 export class Documents {
   readonly rows: number;
-  /** Half of each body is random, so that it compresses to half its size. */
+  /** A quarter of each body is random, so that it compresses to about a third of its size. */
   readonly #bodies = Array.from({ length: BODIES }, () =>
-    randomBytes((BODY_BYTES * 3) / 8)
+    randomBytes((BODY_BYTES * 3) / 16)
       .toString('base64')
       .padEnd(BODY_BYTES, '.'),
   );
@@ -50,6 +51,8 @@ export class Documents {
     };
     try {
       await must(sessions[0]).query(SCHEMA);
+      const bodies = this.#bodies.map((body, n) => `${n}\t${body}\n`);
+      await must(sessions[0]).copyIn('COPY bodies FROM STDIN', bodies);
       await Promise.all(sessions.map(copyAll));
     } finally {
       for (const session of sessions) session.close();
@@ -59,15 +62,9 @@ export class Documents {
   /** Reads every row, and throws if a checksum is wrong. Returns the sum of the revisions. */
   async check(session: Session): Promise<number> {
     const found = must((await session.query(SUMS))[0]?.rows[0]).map(Number);
-    const hashes = this.#bodies.map((body) =>
-      createHash('md5').update(body).digest().readUInt16BE(),
-    );
-    let [owners, bodies] = [0, 0];
-    for (let id = 0; id < this.rows; id++) {
-      owners += this.ownerOf(id);
-      bodies += must(hashes[id % BODIES]) * (id % 97);
-    }
-    const expected = [this.rows, owners, bodies];
+    let owners = 0;
+    for (let id = 0; id < this.rows; id++) owners += this.ownerOf(id);
+    const expected = [this.rows, owners, this.rows];
     if (expected.some((sum, i) => sum !== found[i]))
       throw new Error(`the sums are ${found.join(', ')}; expected ${expected.join(', ')}`);
     return must(found[3]);
