@@ -217,6 +217,28 @@ describe('an online rewrite', () => {
     await run("SELECT pg_drop_replication_slot('s')");
   });
 
+  it('reaches a replication slot that is created just before its commit', async () => {
+    await createTable();
+    const spy = vi.spyOn(CopySteps.prototype, 'publishIn').mockImplementationOnce(function (
+      this: CopySteps,
+      txn: SessionTxn,
+    ) {
+      const commit = txn.commit.bind(txn);
+      txn.commit = async () => {
+        await other.run("SELECT pg_create_logical_replication_slot('late', 'test_decoding')");
+        return commit();
+      };
+      return this.publishIn(txn);
+    });
+    expect(await run(INCREMENT)).toBe('ALTER TABLE');
+    spy.mockRestore();
+    const count = await run(
+      "SELECT count(*) FROM pg_logical_slot_peek_changes('late', NULL, NULL) WHERE data ~ 'UPDATE'",
+    );
+    await run("SELECT pg_drop_replication_slot('late')");
+    expect(count).toBe(`SELECT 1 ${ROWS}`);
+  });
+
   it.each([INCREMENT, 'ALTER TABLE t DROP CONSTRAINT t_pkey, ADD PRIMARY KEY (id, n)'])(
     'reaches a watch as it would in a transaction block: %s',
     async (alter) => {

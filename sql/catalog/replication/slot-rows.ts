@@ -17,6 +17,11 @@ export const PLUGIN_NAMES = ['pgoutput', 'wal2json', 'test_decoding'] as const;
 export type PluginName = (typeof PLUGIN_NAMES)[number];
 
 const SLOTS_SPAN = prefixSpan(`${SYSTEM_SPAN.start}replication-slots/` as Key);
+/**
+ * Every creation of a slot writes this key, so a transaction that reads it conflicts with a new slot. A scan of the
+ * slots would also conflict with the progress of every consumer.
+ */
+export const NEWEST_SLOT_KEY = `${SYSTEM_SPAN.start}newest-replication-slot${ROW_END}` as Key;
 
 /** The properties of a slot that never change. */
 export interface SlotDefinition {

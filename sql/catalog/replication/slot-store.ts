@@ -12,6 +12,7 @@ import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { slotInUse, slotLost, undefinedSlot } from './slot-errors.ts';
 import type { Slot, SlotDefinition, SlotLoss, SlotProgress } from './slot-rows.ts';
 import {
+  NEWEST_SLOT_KEY,
   currentRecovery,
   deleteSlot,
   lossOf,
@@ -76,6 +77,7 @@ export class SlotStore {
         recovery: await currentRecovery(txn),
         snapshotUntilTs: hasSnapshot ? await snapshotLease(txn) : undefined,
       });
+      await txn.put(NEWEST_SLOT_KEY, Buffer.from(id), undefined);
       await protectIn(txn, slotProtectionOwner(name), from?.after);
     });
     return this.#run((txn) => requireUsable(txn, definition));

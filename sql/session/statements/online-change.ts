@@ -13,6 +13,7 @@ import { must } from '../../../base/assert.ts';
 import { KvError, ignoreKvError } from '../../../base/kv/kv-errors.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
 import { wait, type Steps } from '../../../base/steps.ts';
+import { NEWEST_SLOT_KEY } from '../../catalog/replication/slot-rows.ts';
 import { SlotStore } from '../../catalog/replication/slot-store.ts';
 import { loadKey } from '../../catalog/store/catalog-keys.ts';
 import { readAnywhere } from '../../catalog/store/catalog-reads.ts';
@@ -203,6 +204,8 @@ class OnlineChange {
 
   *#checkSlots({ editor, plan, ports }: CopyRun): Steps<void> {
     if (!plan.rewritesTables) return;
+    // The list below has the slots up to the snapshot, and a later one aborts the commit.
+    yield* wait(editor.ports.txn.get(NEWEST_SLOT_KEY, undefined));
     const slots = yield* wait(new SlotStore(ports.kv, ports.signal).definitions());
     if (slots.every(({ database }) => database !== editor.catalog.database)) return;
     if (!this.#mayBypassSlots) throw new SlotsNeedRows();
