@@ -1,7 +1,9 @@
 /** Tests the errors and retries of the only client of a cluster. Its aborts never come from a concurrent update. */
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { must } from '../../base/assert.ts';
 import type { Random } from '../../base/env/env.ts';
+import { LeaderChange } from '../../base/kv/kv-errors.ts';
+import { ClusterTxn } from '../../cluster/gateway/cluster-txn.ts';
 import { SqlError } from '../../sql/errors/sql-error.ts';
 import type { NodeSettings } from '../../src/app/node/config.ts';
 import { CollectingSink } from '../../src/app/sim/collecting-sink.ts';
@@ -102,6 +104,44 @@ describe("the prepare record of the client's previous transaction", () => {
       'could not serialize access due to an unfinished earlier commit',
     );
   });
+});
+
+describe('a statement whose commits keep failing with a leader change', () => {
+  /** The pauses between its retries include the time from 2.3 to 2.8 s. */
+  async function retried(setUp: string, text: string, cancelsAtMs?: number) {
+    const { at, client } = await start();
+    await at.all(client, [setUp]);
+    const spy = vi.spyOn(ClusterTxn.prototype, 'commit').mockImplementation(function (
+      this: ClusterTxn,
+    ) {
+      this.rollback();
+      return Promise.reject(new LeaderChange('the test has failed the commit'));
+    });
+    const startMs = at.world.nowMs;
+    if (cancelsAtMs !== undefined) at.world.after(cancelsAtMs, () => client.session.cancel());
+    const error = await errorOf(at, client, text);
+    const tenths = Math.round((at.world.nowMs - startMs) / 100);
+    spy.mockRestore();
+    // No timer of the failed statement or of its transaction is left.
+    await at.world.run(10_000);
+    expect(await at.all(client, ['SELECT sum(n) FROM a'])).toEqual(['SELECT 1 0']);
+    return `${error?.message} after ${tenths / 10} s`;
+  }
+
+  it('can be canceled between two retries', async () => {
+    expect(await retried("SET transaction_timeout = '5s'", 'UPDATE a SET n = 1', 2500)).toBe(
+      'canceling statement due to user request after 2.5 s',
+    );
+  });
+
+  it.each(['UPDATE a SET n = 1', 'UPDATE a SET n = 1 FROM pg_sleep(1)'])(
+    'has one statement_timeout for all retries and pauses: %s',
+    async (text) => {
+      expect(await retried('SET statement_timeout = 2500', text)).toBe(
+        'canceling statement due to statement timeout after 2.5 s',
+      );
+    },
+  );
 });
 
 it('names an expired snapshot', async () => {

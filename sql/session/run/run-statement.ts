@@ -33,7 +33,7 @@
 import { must } from '../../../base/assert.ts';
 import type { UpcomingLock } from '../../../base/kv/kv-client.ts';
 import { wait, type Steps } from '../../../base/steps.ts';
-import { SqlError, inFailedTransaction, queryCanceled } from '../../errors/sql-error.ts';
+import { SqlError, inFailedTransaction } from '../../errors/sql-error.ts';
 import { Yielder } from '../../exec/operator.ts';
 import { liftLiterals, type LiftedStatement } from '../../parser/literals.ts';
 import type { FormatContext } from '../../types/format-context.ts';
@@ -43,7 +43,6 @@ import { Replayer } from '../conflicts/replay.ts';
 import { attachAdvisor } from '../conflicts/statement-advisor.ts';
 import { SessionEvalContext } from '../evaluation/session-eval-context.ts';
 import type { ResultSink } from '../session-api.ts';
-import type { SessionTimer } from '../../exec/session-env.ts';
 import type { SessionState } from '../state/session-state.ts';
 import { statementKind } from '../statements/statement-kinds.ts';
 import type { StatementRunner } from '../statements/statement-runner.ts';
@@ -61,6 +60,7 @@ import { respond, runProgram, type ProgramCall, type ProgramResult } from './pro
 import { translateError } from './statement-failure.ts';
 import { restarting } from './statement-restart.ts';
 import { unitAt } from './statement-retry.ts';
+import { StatementTimeout } from './statement-timeout.ts';
 import { rowRouteOf } from './statement-route.ts';
 import { finishPresuming, openPresumptions, throwEarlierViolation } from './presuming-statement.ts';
 import { expectSequences } from './expected-sequences.ts';
@@ -93,6 +93,7 @@ export class StatementLifecycle {
   readonly #ctx: SessionState;
   readonly #runner: StatementRunner;
   readonly #hooks: LifecycleHooks;
+  readonly #timeout: StatementTimeout;
   /** Reused for all row programs that run directly, because each ends before the next begins. */
   #evalContext: SessionEvalContext | undefined;
   #format: FormatContext | undefined;
@@ -101,6 +102,7 @@ export class StatementLifecycle {
     this.#ctx = ctx;
     this.#runner = runner;
     this.#hooks = hooks;
+    this.#timeout = new StatementTimeout(ctx);
     this.replayer = new Replayer(ctx, {
       run: (job, mode) => this.#runHandler(job, mode),
       describe: (prepared) => runner.describe(prepared),
@@ -173,7 +175,7 @@ export class StatementLifecycle {
         unit.restart(failure, sink);
         job.portal?.restart();
         i = unit.index;
-        yield* wait(unit.countRetry(failure));
+        yield* wait(this.#timeout.during(job, unit.countRetry(failure)));
       }
     }
   }
@@ -188,7 +190,7 @@ export class StatementLifecycle {
     const statement = new BlockStatement(clientUser, ctx.block, text, parsed?.start, parsed?.end);
     ctx.statement = statement;
     this.#hooks.onStatement();
-    const timer = this.#startTimer();
+    const timer = this.#timeout.start(job);
     if (traits.isTracked) beginTracking(ctx, job);
     try {
       if (!traits.keepsBlockFresh && !traits.isAllowedInFailedBlock && wantsNewerSnapshot(ctx))
@@ -342,15 +344,6 @@ export class StatementLifecycle {
     }
     this.#evalContext.beginStatement();
     return this.#evalContext;
-  }
-
-  #startTimer(): SessionTimer | undefined {
-    const ctx = this.#ctx;
-    const { statementTimeoutMs } = ctx.settings.config;
-    if (statementTimeoutMs === 0) return undefined;
-    return ctx.shared.env.scheduler.after(statementTimeoutMs, () => {
-      ctx.abort(queryCanceled('canceling statement due to statement timeout'));
-    });
   }
 }
 
