@@ -16,6 +16,7 @@ import type { NestedRows, NestedStatement } from '../../routines/host.ts';
 import type { Row } from '../../types/datum.ts';
 import { executionOf } from '../run/execution.ts';
 import { checkReadOnly, openPlan, shareParents } from '../run/open-plan.ts';
+import { checkOutdatedDefaults } from '../run/outdated-defaults.ts';
 import type { RowStream } from '../run/row-stream.ts';
 import { restarting } from '../run/statement-restart.ts';
 import type { ResultColumn } from '../../types/result-column.ts';
@@ -90,8 +91,14 @@ function* attempt(
   if (isChange && !how.isVolatile) throw notVolatile(plan.command);
   if (plan.parents.length > 0) yield* wait(shareParents(ctx, plan));
   const isOff = ctx.settings.config.rowPrograms === 'off';
-  const few = isOff ? undefined : yield* asProgram(ctx, plan, statement, how);
-  return few ?? (yield* byOperators(ctx, plan, statement, how));
+  try {
+    const few = isOff ? undefined : yield* asProgram(ctx, plan, statement, how);
+    if (few !== undefined) return few;
+  } catch (error) {
+    if (isChange) yield* checkOutdatedDefaults(ctx, error, plan.tables);
+    throw error;
+  }
+  return yield* byOperators(ctx, plan, statement, how);
 }
 
 function notVolatile(command: string): SqlError {

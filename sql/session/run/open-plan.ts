@@ -11,6 +11,7 @@ import type { SessionContext } from '../state/session-context.ts';
 import { SessionEvalContext } from '../evaluation/session-eval-context.ts';
 import { executionOf, lockOptions } from './execution.ts';
 import type { HistoricalReads } from './historical-reads.ts';
+import { checkOutdatedDefaults } from './outdated-defaults.ts';
 import { RowStream } from './row-stream.ts';
 import { isPartOfLoad } from './statement-route.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
@@ -94,6 +95,9 @@ function* open(ctx: SessionContext, plan: Plan, opening: Opening): Steps<RowStre
       yield* restartIfOutdated(block, opened);
     rows = opened;
     return rows;
+  } catch (error) {
+    if (!plan.isReadOnly) yield* checkOutdatedDefaults(ctx, error, plan.tables);
+    throw error;
   } finally {
     if (rows === undefined) memory.end();
   }

@@ -8,6 +8,7 @@ import { thenMaybe, type MaybePromise } from '../../../base/maybe-promise.ts';
 import { wait, type Steps } from '../../../base/steps.ts';
 import { NO_ROW } from '../../compile/frame.ts';
 import type { EvalContext } from '../../functions/eval-context.ts';
+import { checkOutdatedDefaults } from './outdated-defaults.ts';
 import { checkSchemaOfRejection } from '../../plan/changes/rejected-rows.ts';
 import { programFrame, type Frame } from '../../plan/frame.ts';
 import type { ChangeProgram } from '../../plan/programs/change-program.ts';
@@ -123,6 +124,7 @@ function* runChange(
     countRoute(ctx, isOwn ? 'row in its own transaction' : 'row in the block');
     return { plan, row };
   } catch (error) {
+    yield* checkOutdatedDefaults(ctx, error, plan.tables);
     if (plan.command === 'INSERT')
       yield* checkSchemaOfRejection(error, program.table, frame.execution);
     throw error;

@@ -52,6 +52,7 @@ import type { RolePrivileges } from '../../catalog/roles/role-privileges.ts';
 import { expressionsOfWrite } from '../../plan/changes/write-calls.ts';
 import { requireExecutePrivilege, routineIdsOf } from '../../routines/execute-checks.ts';
 import type { ExecutionContext } from '../run/execution.ts';
+import { checkOutdatedDefaults } from '../run/outdated-defaults.ts';
 import { insertUsesOf } from '../../plan/column-uses.ts';
 
 interface CopyCall {
@@ -103,7 +104,12 @@ function* copyToTable(
     () => true,
   );
   ctx.block?.drawOrder.noteUses(insertUsesOf({ table, tree }));
-  return yield* copyIn(ctx, call, { table, tree, references }, format);
+  try {
+    return yield* copyIn(ctx, call, { table, tree, references }, format);
+  } catch (error) {
+    yield* checkOutdatedDefaults(ctx, error, [table]);
+    throw error;
+  }
 }
 
 interface CopyInto {

@@ -150,10 +150,9 @@ async function changeRows(client: SimClient, random: Random): Promise<void> {
     (table: string) => `UPDATE ${table} SET u = -u WHERE id BETWEEN ${id} AND ${other};
       UPDATE ${table} SET u = (SELECT min(-u) + max(-u) FROM ${table} WHERE u < 0) + u WHERE u < 0`,
   ]);
-  // An INSERT fails with 42P01 if the sequence of a default is dropped while it runs.
   await client.transaction(async () => {
     for (const table of TABLES) await client.query(change(table));
-  }, ['23505', '42P01']);
+  }, ['23505']);
 }
 
 async function changeSchema(
