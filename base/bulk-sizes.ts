@@ -41,6 +41,8 @@ export interface BulkSizes {
   readonly indexRowsMin: number;
   /** A schema change that rewrites, indexes or copies more rows than this runs online, in many transactions. */
   readonly onlineRowsMin: number;
+  /** The interval between the checkpoints of its first pass. Each one waits for the batches in flight. */
+  readonly copyCheckpointMs: number;
   /**
    * The external sort of index entries: maximum size of a run, size of a block, and number of entries in an output
    * batch.
@@ -81,6 +83,7 @@ export const bulkSizes: BulkSizes = {
   deadKeysMax: 8192,
   indexRowsMin: 5000,
   onlineRowsMin: 5000,
+  copyCheckpointMs: 5000,
   // Offsets within a run must fit in 32 bits.
   sortRunBytesMax: 1 << 30,
   sortBlockBytes: 16 << 10,

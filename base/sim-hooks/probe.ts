@@ -74,6 +74,7 @@ export const PROBES = [
   'online: changed rows were copied again',
   'online: the copy started over',
   'online: the copy was published',
+  'online: the copy was resumed',
   'online: the statement fell back to one transaction',
   'latest reads: a write needed no gather, although the range had some',
   'latest reads: blocked while a write gathered the clock',

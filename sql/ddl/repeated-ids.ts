@@ -3,6 +3,12 @@
  * ids of its first run, and commits a later run.
  */
 
+/** Object ids by partition group, in a form that can be stored as JSON. */
+export type StoredIds = readonly {
+  readonly group?: string | undefined;
+  readonly ids: readonly number[];
+}[];
+
 export class RepeatedIds {
   /** The object ids by partition group. */
   readonly #objects = new Map<string | undefined, Repeated<number>>();
@@ -11,6 +17,19 @@ export class RepeatedIds {
   /** The ids of the sequence states that have been allocated. */
   get stateIds(): readonly string[] {
     return this.#states.values;
+  }
+
+  get objectIds(): StoredIds {
+    return [...this.#objects].map(([group, { values }]) => ({ group, ids: values }));
+  }
+
+  /** Repeats the object ids of an interrupted statement. Must be called before the first run. */
+  adopt(stored: StoredIds): void {
+    for (const { group, ids } of stored) this.#objects.set(group, new Repeated(ids));
+  }
+
+  isNew(objectId: number): boolean {
+    return this.objectIds.some(({ ids }) => ids.includes(objectId));
   }
 
   /** Must be called before each run. */
@@ -30,8 +49,12 @@ export class RepeatedIds {
 }
 
 class Repeated<T> {
-  readonly values: T[] = [];
+  readonly values: T[];
   #at = 0;
+
+  constructor(values: readonly T[] = []) {
+    this.values = [...values];
+  }
 
   rewind(): void {
     this.#at = 0;

@@ -62,14 +62,19 @@ export class ChangedKeys {
     }
   }
 
-  /** Passes each key once to `visit`, in key order and in batches of a bounded size. */
-  *eachBatch(pass: 'remove' | 'add', visit: (keys: readonly Key[]) => Steps<void>): Steps<void> {
+  /** Passes each key once to `visit`, in key order and in batches of a bounded size. Skips keys up to `after`. */
+  *eachBatch(
+    pass: 'remove' | 'add',
+    after: Key | undefined,
+    visit: (keys: readonly Key[]) => Steps<void>,
+  ): Steps<void> {
     const sorter = this.#passes[pass];
     let keys: Key[] = [];
     let bytes = 0;
     for (let entries = yield* sorter.next(); entries; entries = yield* sorter.next()) {
       for (let i = 0; i < entries.count; i++) {
         const key = entries.key(i);
+        if (after !== undefined && key <= after) continue;
         const isNew = key !== keys.at(-1);
         if (isNew && (keys.length >= bulkSizes.sortedRows || bytes > bulkSizes.partBytes)) {
           yield* visit(keys);

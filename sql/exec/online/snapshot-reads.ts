@@ -10,11 +10,12 @@ import type {
   ScanOptions,
   SessionTxn,
 } from '../../../base/kv/kv-client.ts';
+import { publishedTimestamp } from '../../../base/kv/run-transaction.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import type { PackedPart } from '../../../base/packed-rows.ts';
 import { keyAfter, type Key, type Span } from '../../../base/span.ts';
 import { run, wait, type Steps } from '../../../base/steps.ts';
-import type { Timestamp } from '../../../base/timestamp.ts';
+import { TS_ZERO, maxTimestamp, type Timestamp } from '../../../base/timestamp.ts';
 import { nextParts } from '../tables/packed-parts.ts';
 import type { CheckReads } from '../tables/table-checks.ts';
 import type { CopyPorts } from './copy-ports.ts';
@@ -60,6 +61,14 @@ export class SnapshotReads implements CheckReads {
     const ports = this.#ports;
     return run(retrying(ports, () => readOnce(beginAt(ports, this.#tsOf(first)), read)));
   }
+}
+
+/** Returns a published timestamp that includes every earlier commit, and is at least `least`. */
+export function published(ports: ReadPorts, least = TS_ZERO): Steps<Timestamp> {
+  const { kv, signal } = ports;
+  return retrying(ports, () =>
+    wait(publishedTimestamp(kv, signal, (ts) => maxTimestamp(ts, least))),
+  );
 }
 
 function beginAt({ kv, signal }: ReadPorts, asOf: Timestamp): SessionTxn {

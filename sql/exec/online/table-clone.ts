@@ -2,14 +2,14 @@
 import { indexPrefix, tablePrefix } from '../../../base/kv/keyspace.ts';
 import type { KvTxn } from '../../../base/kv/kv-client.ts';
 import { rowsOfPart } from '../../../base/packed-rows.ts';
-import { prefixSpan, type Key, type Span } from '../../../base/span.ts';
+import { keyAfter, prefixSpan, type Key, type Span } from '../../../base/span.ts';
 import { wait, type Steps } from '../../../base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { Yielder } from '../operator.ts';
 import { withPrefix } from '../tables/load-batches.ts';
 import { eachPart } from '../tables/packed-parts.ts';
 import type { CheckReads } from '../tables/table-checks.ts';
-import type { Copy, CopyPorts, Fill } from './copy-ports.ts';
+import type { Copy, CopyPorts, Fill, FillPlace } from './copy-ports.ts';
 
 export class TableClone implements Copy {
   readonly sources: readonly Span[];
@@ -27,20 +27,24 @@ export class TableClone implements Copy {
     this.#to = tablePrefix(tableId);
   }
 
-  *fill(fill: Fill): Steps<void> {
+  *fill(fill: Fill, place: FillPlace): Steps<void> {
     const [from, to] = [this.#from, this.#to];
     const yielder = new Yielder(this.#ports);
-    let [rowCount, indexCount] = [0, 0];
-    for (const span of this.sources) {
-      const hasRows = span.start === this.#rows;
+    let [rowCount, indexCount] = [place.rowCount, 0];
+    for (const [stage, { start, end }] of this.sources.entries()) {
+      const hasRows = start === this.#rows;
+      if (!hasRows) indexCount++;
+      if (stage < place.stage) continue;
+      const span = { start: stage === place.stage ? (place.next ?? start) : start, end };
       fill.report({ phase: hasRows ? 'scanning' : 'indexing' });
       yield* eachPart(fill.source.scan(span, undefined), function* (part): Steps<void> {
         yield* fill.write(withPrefix(rowsOfPart(part), from.length, to));
         if (hasRows) rowCount += part.to - part.from;
         fill.report({ rowCount, writtenCount: rowCount });
+        yield* fill.checkpoint({ stage, next: keyAfter(part.rows.key(part.to - 1)), rowCount });
         yield* yielder.after(part.to - part.from);
       });
-      if (!hasRows) fill.report({ indexCount: ++indexCount });
+      fill.report({ indexCount });
     }
   }
 

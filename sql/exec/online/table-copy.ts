@@ -10,7 +10,7 @@ import { asBuffer } from '../../../base/bytes.ts';
 import { ROW_END, indexPrefix } from '../../../base/kv/keyspace.ts';
 import type { KvRow, KvTxn } from '../../../base/kv/kv-client.ts';
 import { allOf, packRows, type PackedPart } from '../../../base/packed-rows.ts';
-import type { Key, Span } from '../../../base/span.ts';
+import { keyAfter, prefixSpan, type Key, type Span } from '../../../base/span.ts';
 import { wait, type Steps } from '../../../base/steps.ts';
 import type { IndexDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
 import type { SqlError } from '../../errors/sql-error.ts';
@@ -24,7 +24,7 @@ import { eachPart, nextParts } from '../tables/packed-parts.ts';
 import { needsVerification, verifyIndex, type CheckReads } from '../tables/table-checks.ts';
 import { codecOf, type IndexCodec, type TableCodec } from '../tables/table-codec.ts';
 import { emptyRow } from '../tables/table-writer.ts';
-import type { Copy, CopyPorts, Fill } from './copy-ports.ts';
+import type { Copy, CopyPorts, Fill, FillPlace } from './copy-ports.ts';
 import { RowPipeline } from './row-pipeline.ts';
 import type { TableWork } from './row-work.ts';
 
@@ -68,10 +68,17 @@ export class TableCopy implements Copy {
 
   /* ---------- the first pass ---------- */
 
-  *fill(fill: Fill): Steps<void> {
-    if (this.#hasSteps) yield* this.#fillRows(fill);
+  *fill(fill: Fill, from: FillPlace): Steps<void> {
+    let { rowCount: count } = from;
+    if (this.#hasSteps && from.stage === 0) {
+      count = yield* this.#fillRows(fill, from);
+      // SCHEMA-1: a row may get other values when it is converted again, which its index entries would not match.
+      const place = this.#unlessViolated({ stage: 1, rowCount: count });
+      yield* fill.checkpoint(place, this.indexes.length > 0);
+    }
     const rows = this.#isRewritten && this.indexes.length > 0 ? yield* fill.written() : fill.source;
     for (const [i, index] of this.indexes.entries()) {
+      if (i + 1 < from.stage) continue;
       fill.report({ phase: 'indexing', indexOid: index.index.oid ?? 0 });
       const onProgress = (_: IndexCodec, rowCount: number): void => {
         if (!this.#isRewritten) fill.report({ rowCount });
@@ -82,18 +89,44 @@ export class TableCopy implements Copy {
       if (needsVerification(index.index))
         yield* verifyIndex(this.#ports, yield* fill.written(), index);
       fill.report({ indexCount: i + 1 });
+      yield* fill.checkpoint(this.#unlessViolated({ stage: i + 2, rowCount: count }));
     }
     this.#pipeline.throwViolation();
   }
 
-  /** Writes the rows as they are read, for as long as their new keys are in order. The others must be sorted. */
-  *#fillRows(fill: Fill): Steps<void> {
+  /** A failed check is only kept in memory, so no checkpoint may lie beyond its row. */
+  #unlessViolated(place: FillPlace): FillPlace | undefined {
+    try {
+      this.#pipeline.throwViolation();
+      return place;
+    } catch {
+      return undefined;
+    }
+  }
+
+  /** Rows that keep their keys overwrite their leftovers. New keys may differ when they are computed again. */
+  *#deleteLeftovers(fill: Fill, { next, last }: FillPlace): Steps<void> {
+    if (this.#keyMap === undefined) return;
+    const { prefix, span } = this.#writer;
+    const start = last === undefined ? prefix : keyAfter(this.#writer.keyOfPieces(last));
+    yield* fill.deleteLeftovers({ start, end: span.end });
+    const inMap = (this.#keyMap + (next?.slice(this.#reader.prefix.length) ?? '')) as Key;
+    yield* fill.deleteLeftovers({ start: inMap, end: prefixSpan(this.#keyMap).end });
+  }
+
+  /**
+   * Writes the rows as they are read, for as long as their new keys are in order. The others must be sorted. Returns the
+   * number of rows.
+   */
+  *#fillRows(fill: Fill, from: FillPlace): Steps<number> {
     const writer = this.#writer;
-    const cursor = fill.source.scan(this.#reader.span, undefined);
+    const { start, end } = this.#reader.span;
+    yield* this.#deleteLeftovers(fill, from);
+    const cursor = fill.source.scan({ start: from.next ?? start, end }, undefined);
     const sorter = new EntrySorter(writer.prefix, this.#ports);
     const yielder = new Yielder(this.#ports, ROWS_PER_WRITE);
-    let [rowCount, writtenCount] = [0, 0];
-    let last: string | undefined;
+    let { rowCount, last } = from;
+    let writtenCount = this.#isRewritten ? rowCount : 0;
     try {
       for (let parts = yield* nextParts(cursor); parts; parts = yield* nextParts(cursor)) {
         for (const part of parts) {
@@ -116,12 +149,17 @@ export class TableCopy implements Copy {
           yield* this.#fillKeyMap(fill, part, pieces);
           rowCount += rows.length;
           fill.report({ rowCount, writtenCount });
+          const next = keyAfter(part.rows.key(part.to - 1));
+          // Only this node has the sorter's rows, and they will be written between the earlier ones.
+          if (this.#isRewritten && packed === undefined) yield* fill.checkpoint(undefined, true);
+          else yield* fill.checkpoint(this.#unlessViolated({ stage: 0, next, last, rowCount }));
           yield* yielder.after(rows.length);
         }
       }
-      if (!this.#isRewritten || writtenCount === rowCount) return;
-      if (writtenCount > 0) yield* this.#sortWritten(fill, sorter);
+      if (!this.#isRewritten || writtenCount === rowCount) return rowCount;
+      if (last !== undefined) yield* this.#sortWritten(fill, sorter, last);
       yield* this.#writeSorted(fill, sorter);
+      return rowCount;
     } finally {
       cursor.close();
       sorter.close();
@@ -167,12 +205,15 @@ export class TableCopy implements Copy {
   }
 
   /** Adds the rows that were written before the first key out of order, because a later row may have the same key. */
-  *#sortWritten(fill: Fill, sorter: EntrySorter): Steps<void> {
+  *#sortWritten(fill: Fill, sorter: EntrySorter, last: string): Steps<void> {
     const writer = this.#writer;
     const yielder = new Yielder(this.#ports);
     const written = yield* fill.written();
     yield* eachPart(
-      written.scan(writer.span, undefined),
+      written.scan(
+        { start: writer.span.start, end: keyAfter(writer.keyOfPieces(last)) },
+        undefined,
+      ),
       function* ({ rows, from, to }): Steps<void> {
         for (let i = from; i < to; i++)
           sorter.add(writer.piecesOfPacked(rows, i) + ROW_END, rows.value(i).toString('latin1'));

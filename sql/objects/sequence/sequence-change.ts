@@ -108,7 +108,9 @@ export function* changeOptions(
       type,
       first: state.last,
     });
-    if (state.isCalled) yield* editor.ports.setLastNumber(changed, state);
+    // An earlier run of an online schema change may have stored another value in the same copy.
+    const isRepeated = editor.ports.repeatedIds?.isNew(sequence.id) === false;
+    if (state.isCalled || isRepeated) yield* editor.ports.setLastNumber(changed, state);
   }
   const owner = options.get('owned by');
   if (owner === undefined) return;

@@ -141,6 +141,7 @@ export class SessionEvalContext implements EvalContext {
   }
 
   get serverStartMicros(): bigint {
+    this.#noteSessionRead();
     return microsOf(this.#ctx.shared.startedMs);
   }
 
@@ -340,16 +341,23 @@ export class SessionEvalContext implements EvalContext {
   }
 
   get backendPid(): number {
+    this.#noteSessionRead();
     return this.#ctx.options.processId;
   }
 
   get addresses(): Addresses {
+    this.#noteSessionRead();
     const { remote, local } = this.#ctx.options;
     return { client: remote, server: local };
   }
 
   setting(name: string): string | undefined {
+    this.#noteSessionRead();
     return this.#ctx.settings.examine(name);
+  }
+
+  #noteSessionRead(): void {
+    if (this.#ctx.block !== undefined) this.#ctx.block.hasReadSession = true;
   }
 
   settingFlags(name: string): readonly string[] | undefined {
@@ -385,6 +393,7 @@ export class SessionEvalContext implements EvalContext {
   }
 
   changeSetting(name: string, value: string | null, isLocal: boolean): string {
+    this.#noteSessionRead();
     // Open a transaction, so that a later failure in the statement undoes the change and a local setting ends with it.
     this.#ctx.ensureBlock().isFresh = false;
     changeSetting(this.#ctx, name, value ?? undefined, isLocal);

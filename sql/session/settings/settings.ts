@@ -233,6 +233,11 @@ export class Settings {
     ]);
   }
 
+  /** Returns the values that the client, its role or its database has chosen. */
+  chosenValues(): ReadonlyMap<string, string> {
+    return new Map([...this.#defaults, ...this.#current]);
+  }
+
   reported(): readonly (readonly [string, string])[] {
     return REPORTED_SETTINGS.map(({ name }) => [name, this.show(name)]);
   }

@@ -70,6 +70,7 @@ interface DrawingSession {
   readonly shared: { readonly kv: Pick<KvClient, 'now'> };
   readonly block:
     | {
+        hasReadSession: boolean;
         readonly drawOrder: DrawOrder;
         readonly txn: Pick<
           SessionTxn,
@@ -185,6 +186,7 @@ export class SequenceState implements SequenceHooks {
   }
 
   currval(name: string): bigint {
+    if (this.#ctx.block !== undefined) this.#ctx.block.hasReadSession = true;
     const { descriptor } = this.#pool(name, 'Ur').sequence;
     const value = this.#current.get(descriptor.id);
     this.#ctx.recorder.noteOrdered();
@@ -198,6 +200,7 @@ export class SequenceState implements SequenceHooks {
   }
 
   lastval(): bigint {
+    if (this.#ctx.block !== undefined) this.#ctx.block.hasReadSession = true;
     const id = this.#lastId;
     const value = id === undefined ? undefined : this.#current.get(id);
     if (id !== undefined && value !== undefined) {

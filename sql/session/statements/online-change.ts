@@ -8,6 +8,8 @@
  *
  * The second run is repeated after an abort. It checks names and privileges again, like any statement. If the tables
  * have changed so that the copies do not fit, the change starts over.
+ *
+ * If the same statement has left a checkpoint on a failed gateway, the first run continues from it (load-takeover.ts).
  */
 import { must } from '../../../base/assert.ts';
 import { KvError, ignoreKvError } from '../../../base/kv/kv-errors.ts';
@@ -23,15 +25,14 @@ import type { Notice } from '../../errors/notice.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { NeedsOneTransaction, type CopyPorts } from '../../exec/online/copy-ports.ts';
-import { backOff, isTransient } from '../../exec/online/retrying.ts';
+import { backOff, isTransient, retrying } from '../../exec/online/retrying.ts';
 import { RowWork, SmallRewrite, TooManyRows } from '../../exec/online/row-work.ts';
 import { CopyJob, type CopyRun } from '../../objects/table/online/copy-job.ts';
 import { CopyPlan } from '../../objects/table/online/copy-plan.ts';
 import { CopyOutdated, CopySteps } from '../../objects/table/online/copy-steps.ts';
 import { moveManualSplits } from '../../objects/table/online/manual-splits.ts';
-import { SessionEvalContext } from '../evaluation/session-eval-context.ts';
-import { execPorts } from '../run/execution.ts';
 import type { SessionContext } from '../state/session-context.ts';
+import { copyInputsOf, copyPortsOf } from './copy-session.ts';
 import type { EditorHooks } from './session-editor.ts';
 import { commitBlock, rollBackAndWait } from './transaction-statements.ts';
 
@@ -53,6 +54,7 @@ export type RunHooks = () => Omit<EditorHooks, 'note'>;
 
 interface Statement {
   readonly tag: string;
+  readonly text: string;
   run(hooks: RunHooks): Steps<Applied>;
   /** Runs the statement with its work on rows. */
   inTransaction(rowsOf?: EditorHooks['rowsOf']): Steps<Applied>;
@@ -99,7 +101,7 @@ function* copyOrRunWhole(
 ): Steps<Applied> {
   for (let copies = 0; copies < COPIES_MAX; copies++) {
     try {
-      return yield* new OnlineChange(ctx, statement, mayBypassSlots).run();
+      return yield* new OnlineChange(ctx, statement, mayBypassSlots).run(copies === 0);
     } catch (error) {
       if (error instanceof NeedsOneTransaction) break;
       if (!(error instanceof CopyOutdated)) throw error;
@@ -129,6 +131,9 @@ class OnlineChange {
   readonly #mayBypassSlots: boolean;
   readonly #ids = new RepeatedIds();
   #job: CopyJob | undefined;
+  /** The ports of each run so far. */
+  readonly #runs: CopyPorts[] = [];
+  #isResumed = false;
   #lockWaits = 0;
   /** Set while it is unknown whether the change has committed. */
   #ambiguity: KvError | undefined;
@@ -139,28 +144,39 @@ class OnlineChange {
     this.#statement = statement;
   }
 
-  *run(): Steps<Applied> {
+  *run(mayResume: boolean): Steps<Applied> {
     const ctx = this.#ctx;
-    const { scheduler } = ctx.shared.env;
+    const { kv, env, objectIds } = ctx.shared;
+    const dependsOnSession = (): boolean => this.#runs.some((each) => each.dependsOnSession());
+    const ports = { kv, scheduler: env.scheduler, signal: ctx.signal, dependsOnSession };
+    yield* renewBlock(ctx);
+    const id = yield* retrying(ports, () => wait(objectIds.next()));
+    const steps = new CopySteps(ports, loadKey(id), [
+      this.#statement.text,
+      this.#mayBypassSlots,
+      copyInputsOf(ctx),
+    ]);
     try {
+      if (mayResume) yield* steps.takeOver(this.#ids);
+      this.#isResumed = steps.checkpoint !== undefined;
       for (let failures = 0; ;) {
         yield* renewBlock(ctx);
         try {
-          const applied = yield* this.#runOnce();
+          const applied = yield* this.#runOnce(steps);
           if (applied !== undefined) return applied;
         } catch (error) {
           if (this.#ambiguity !== undefined) throw this.#ambiguity;
           if (!this.#mayRunAgain(error) || ++failures >= RUNS_MAX) throw error;
           if (this.#job?.isConsistent === false) throw new CopyOutdated();
           yield* renewBlock(ctx);
-          yield* backOff({ signal: ctx.signal, scheduler }, failures);
+          yield* backOff(ports, failures);
         }
       }
     } finally {
       ctx.reportProgress(undefined);
       // Writers need not wait for the cleanup.
       yield* rollBackAndWait(ctx);
-      if (this.#job !== undefined) yield* this.#job.steps.end();
+      yield* steps.end();
     }
   }
 
@@ -172,7 +188,7 @@ class OnlineChange {
   }
 
   /** Returns undefined after the run that has made the copies. */
-  *#runOnce(): Steps<Applied | undefined> {
+  *#runOnce(steps: CopySteps): Steps<Applied | undefined> {
     let work: RowWork | undefined;
     const applied = yield* this.#statement.run(() => {
       this.#ids.rewind();
@@ -183,10 +199,15 @@ class OnlineChange {
       };
     });
     const { editor } = applied;
-    const run = { editor, plan: yield* CopyPlan.of(editor, must(work)), ports: this.#portsOfRun() };
+    const run = {
+      editor,
+      plan: yield* CopyPlan.of(editor, must(work)),
+      ports: copyPortsOf(this.#ctx, this.#ids),
+    };
+    this.#runs.push(run.ports);
     if (this.#job === undefined) {
       yield* this.#checkSlots(run);
-      yield* this.#copy(run);
+      yield* this.#copy(run, steps);
       return undefined;
     }
     if (run.plan.signature !== this.#job.signature) throw new CopyOutdated();
@@ -195,6 +216,8 @@ class OnlineChange {
     yield* this.#checkSlots(run);
     yield* this.#commit(this.#job, editor);
     reached('online: the copy was published');
+    if (this.#isResumed)
+      editor.ports.notice(SQLSTATE.SUCCESSFUL_COMPLETION, 'resumed an interrupted schema change');
     const { kv, signal } = run.ports;
     // The change has committed, and the rest only affects placement.
     const moving = moveManualSplits(kv, signal, run.plan.rewrittenInPlace(this.#job.firstIds));
@@ -216,21 +239,18 @@ class OnlineChange {
     );
   }
 
-  *#copy(run: CopyRun): Steps<void> {
+  *#copy(run: CopyRun, steps: CopySteps): Steps<void> {
     const ctx = this.#ctx;
-    const { txn, catalog, objectIds } = run.editor.ports;
+    const { txn, catalog } = run.editor.ports;
     const command = this.#statement.tag;
     // An index build shows the table that it names, which is the first one that it changes.
     const named = command === 'CREATE INDEX' ? catalog.mark().changes[0]?.id : undefined;
-    const steps = new CopySteps(run.ports, loadKey(yield* wait(objectIds.next())));
     const job = new CopyJob(steps, run.plan, (progress) =>
       ctx.reportProgress({ ...progress, command, tableId: named ?? progress.tableId }),
     );
     this.#job = job;
-    yield* job.begin(
-      run,
-      this.#ids.stateIds.map((id) => catalog.keys.sequence(id)),
-    );
+    yield* job.begin(run, this.#ids);
+    if (this.#isResumed) reached('online: the copy was resumed');
     txn.rollbackTo({ ...txn.mark(), lockCount: 0, parentCount: 0 });
     yield* job.copy(run);
     job.report({ phase: 'publishing' });
@@ -243,7 +263,7 @@ class OnlineChange {
       if (!(error instanceof KvError) || !error.ambiguous) throw error;
       this.#ambiguity = error;
     }
-    if (!(yield* steps.step()).isPublished) {
+    if (!(yield* steps.step(steps.checkpoint)).isPublished) {
       this.#ambiguity = undefined;
       throw new KvError('conflict', 'the commit of the schema change did not take effect');
     }
@@ -258,21 +278,5 @@ class OnlineChange {
         yield* wait(txn.bumpFence(fence, ports.lock));
       }
     });
-  }
-
-  #portsOfRun(): CopyPorts {
-    const ctx = this.#ctx;
-    const block = must(ctx.block);
-    const { kv, env } = ctx.shared;
-    const effectCount = (): number =>
-      block.routineAccessCount + block.txn.mark().writeSeq + ctx.notifications.count;
-    const watchSideEffects = (): (() => void) => {
-      const before = effectCount();
-      return () => {
-        if (effectCount() !== before) throw new NeedsOneTransaction();
-      };
-    };
-    const format = new SessionEvalContext(ctx);
-    return { ...execPorts(ctx), kv, scheduler: env.scheduler, format, watchSideEffects };
   }
 }

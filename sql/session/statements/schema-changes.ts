@@ -70,7 +70,7 @@ export function* runSchemaChange(
       return { rowsOf, buildLater: isAlone ? (build) => builds.push(build) : undefined };
     });
   const { notices } = yield* mayRunOnline && ctx.shared.kv.clusterVersion() >= SINCE.onlineCopies
-    ? applyAtAnySize(ctx, { tag, run, inTransaction })
+    ? applyAtAnySize(ctx, { tag, text: job.text, run, inTransaction })
     : inTransaction();
   for (const notice of notices) ctx.notice(mode.sink, notice);
   if (ctx.block?.catalog.uncommittedRoles !== undefined) ctx.settings.renewUser();

@@ -62,6 +62,8 @@ export class TransactionBlock {
   hasNewAdvisoryLock = false;
   /** The number of statements of routines that have used a table, or were neither queries nor row changes. */
   routineAccessCount = 0;
+  /** True once an expression has read a value of this session or node, such as `currval` or a setting. */
+  hasReadSession = false;
   /** The timestamp of a historical read (AS OF SYSTEM TIME). Undefined if the block reads current data. */
   readonly asOf: Timestamp | undefined;
   /** Do not keep this reference beyond one statement, because `useTemporary` replaces it. */

@@ -32,6 +32,7 @@ export function drawSmallBulk(random: Random, seed: number): SmallBulk {
     deadKeysMax: 50,
     indexRowsMin: 20,
     onlineRowsMin: bulkSizes.onlineRowsMin,
+    copyCheckpointMs: bulkSizes.copyCheckpointMs,
     sortRunBytesMax: around(4000),
     sortBlockBytes: around(100),
     sortedRows: around(10),

@@ -9,8 +9,8 @@
  *
  * The sweeper also drops indexes whose gateway failed during the backfill (see index-build.ts). An index counts as
  * abandoned if it is unfinished in two consecutive sweeps and its build key is not locked. The same
- * rule applies to what a restore or an online schema change has loaded (load-records.ts). Its timer also drives
- * `sweepSlots`.
+ * rule applies to what a restore or an online schema change has loaded (load-records.ts). A load with a checkpoint is
+ * kept for `RESUME_MS`. The sweeper's timer also drives `sweepSlots`.
  */
 import { must } from '../../../../base/assert.ts';
 import type { NodeId } from '../../../../base/ids.ts';
@@ -46,6 +46,8 @@ interface DropRecord {
  */
 const POLL_MS = 2000;
 const POLLS_PER_SWEEP = 30;
+/** The least time for which an interrupted online schema change can be resumed. */
+const RESUME_MS = 600_000;
 const POLLS_PER_SLOT_SWEEP = 5;
 /**
  * Maximum number of new spans in one purge request, oldest first. A request may contain the same number of deferred
@@ -67,6 +69,8 @@ export class GarbageSweeper {
   #unresponsive: readonly NodeId[] = [];
   /** The keys of the index builds and table loads that were unfinished at the last sweep. */
   #builds = new Set<Key>();
+  /** For each abandoned load, the number of consecutive sweeps that have found it so. */
+  #abandoned = new Map<Key, number>();
   #timer: { cancel(): void } | undefined;
   #pollCount = 0;
 
@@ -130,7 +134,13 @@ export class GarbageSweeper {
     const keyOf = ({ tableId, indexId }: IndexBuild): Key => buildKey(tableId, indexId);
     const loads = await loadsIn(this.#kv, this.#abort.signal);
     this.#builds = new Set([...builds.map(keyOf), ...loads]);
-    for (const key of loads) if (before.has(key)) await discardIfAbandoned(this.#kv, key);
+    const abandoned = new Map<Key, number>();
+    for (const key of loads.filter((each) => before.has(each))) {
+      const sweeps = this.#abandoned.get(key) ?? 0;
+      const keepsResumable = sweeps * POLLS_PER_SWEEP * POLL_MS < RESUME_MS;
+      if (await discardIfAbandoned(this.#kv, key, keepsResumable)) abandoned.set(key, sweeps + 1);
+    }
+    this.#abandoned = abandoned;
     for (const build of builds) {
       if (before.has(keyOf(build))) await dropIfAbandoned(this.#kv, build);
     }

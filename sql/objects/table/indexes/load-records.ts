@@ -20,6 +20,8 @@ import { LOAD_SPAN, garbageKey, stepKeyOf } from '../../../catalog/store/catalog
 import type { Garbage } from '../../../catalog/store/descriptor-codec.ts';
 import { encodeGarbage } from '../../../catalog/store/descriptor-codec.ts';
 import { rowsIn } from '../../../catalog/store/catalog-reads.ts';
+import type { StoredIds } from '../../../ddl/repeated-ids.ts';
+import type { Checkpoint } from '../../../exec/online/copy-ports.ts';
 import { unusedFence } from '../../database/contents.ts';
 import { BuildLock, ifUnlocked } from './index-build.ts';
 
@@ -41,6 +43,14 @@ export interface StepRecord {
   readonly isPublished: boolean;
   /** The states of the sequences that the change creates. They are written outside its transaction. */
   readonly sequenceKeys: readonly Key[];
+  /** The digests that a statement must match to resume the load, and the ids of the objects that it creates. */
+  readonly origin: {
+    readonly statement: string;
+    readonly schema: string;
+    readonly objectIds: StoredIds;
+  };
+  /** Undefined if the load cannot be resumed. */
+  readonly checkpoint: Checkpoint | undefined;
 }
 
 interface Scheduler {
@@ -138,8 +148,16 @@ export function discardLoad(kv: KvClient, key: Key): Promise<void> {
   });
 }
 
-export function discardIfAbandoned(kv: KvClient, key: Key): Promise<boolean> {
-  return ifUnlocked(kv, keyAfter(key), () => discardLoad(kv, key));
+/** Returns whether the load is abandoned. With `keepsResumable`, a load that has a checkpoint is not discarded. */
+export function discardIfAbandoned(
+  kv: KvClient,
+  key: Key,
+  keepsResumable: boolean,
+): Promise<boolean> {
+  return ifUnlocked(kv, keyAfter(key), async () => {
+    const steps = await retrying(kv, new AbortController().signal, (txn) => readSteps(txn, key));
+    if (!keepsResumable || steps?.checkpoint === undefined) await discardLoad(kv, key);
+  });
 }
 
 /** Returns the keys of the loads that have not ended. */

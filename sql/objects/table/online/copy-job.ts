@@ -4,26 +4,32 @@
  * of its statement (online-change.ts). Each run brings its own plan, whose expressions belong to its transaction.
  */
 import { must } from '../../../../base/assert.ts';
-import { indexPrefix, indexPrefixOf, tableIdOf, tableSpan } from '../../../../base/kv/keyspace.ts';
+import { RECOVERY_KEY, indexPrefix, tableIdOf } from '../../../../base/kv/keyspace.ts';
 import type { KvTxn } from '../../../../base/kv/kv-client.ts';
-import { publishedTimestamp } from '../../../../base/kv/run-transaction.ts';
+import { advanceIn } from '../../../../base/kv/protection-rows.ts';
 import { isBroken } from '../../../../base/sim-hooks/mutant.ts';
 import { reached } from '../../../../base/sim-hooks/probe.ts';
 import type { Key, Span } from '../../../../base/span.ts';
 import { wait, type Steps } from '../../../../base/steps.ts';
-import { TS_ZERO, maxTimestamp, type Timestamp } from '../../../../base/timestamp.ts';
+import type { Timestamp } from '../../../../base/timestamp.ts';
 import type { DatabaseKeys } from '../../../catalog/store/catalog-keys.ts';
 import { decodeDescriptor } from '../../../catalog/store/descriptor-codec.ts';
+import type { RepeatedIds } from '../../../ddl/repeated-ids.ts';
 import type { SchemaEditor } from '../../../ddl/schema-editor.ts';
 import { ChangedKeys } from '../../../exec/online/changed-keys.ts';
-import type { Copy, CopyPorts, CopyProgress, Fill } from '../../../exec/online/copy-ports.ts';
-import { retrying } from '../../../exec/online/retrying.ts';
-import { SnapshotReads } from '../../../exec/online/snapshot-reads.ts';
+import type {
+  Checkpoint,
+  Copy,
+  CopyPorts,
+  CopyProgress,
+  RoundPlace,
+} from '../../../exec/online/copy-ports.ts';
+import { SnapshotReads, published } from '../../../exec/online/snapshot-reads.ts';
 import { TableCopy } from '../../../exec/online/table-copy.ts';
-import { LoadBatches } from '../../../exec/tables/load-batches.ts';
 import { verifyForeignKey, verifyIndex } from '../../../exec/tables/table-checks.ts';
 import { layoutOf, type CopyPlan, type FirstIds } from './copy-plan.ts';
 import { CopyOutdated, type CopySteps } from './copy-steps.ts';
+import { FirstPass } from './first-pass.ts';
 
 /** Writers are blocked for the last round once a round has had at most this many changes. */
 const FEW_CHANGES = 100;
@@ -71,9 +77,13 @@ export class CopyJob {
   }
 
   /** Records the job durably. The run should still hold its locks, so that no other schema change loses its reads. */
-  *begin(run: CopyRun, sequenceKeys: readonly Key[]): Steps<void> {
+  *begin(run: CopyRun, ids: RepeatedIds): Steps<void> {
     const { catalog, txn } = run.editor.ports;
-    const indexes = yield* this.steps.begin(run.plan, catalog.keys, sequenceKeys);
+    // A checkpoint is void after any schema change, which may replace a function, and after a recovery.
+    const reads = new SnapshotReads(run.ports, () => must(txn.snapshotTs));
+    const versions = yield* wait(reads.getMany([catalog.keys.key('version'), RECOVERY_KEY]));
+    const schema = [this.signature, ids.stateIds.length, versions.map((each) => each?.join())];
+    const indexes = yield* this.steps.begin(run.plan, catalog.keys, ids, schema);
     this.firstIds = new Map(indexes.toReversed().map(({ tableId, indexId }) => [tableId, indexId]));
     this.#targets = new Set(indexes.map(({ tableId, indexId }) => indexPrefix(tableId, indexId)));
     this.#layouts = yield* layoutsAt(run, catalog.keys, must(txn.snapshotTs));
@@ -83,17 +93,19 @@ export class CopyJob {
   *copy(run: CopyRun): Steps<void> {
     const { ports, plan } = run;
     const copies = plan.copies(ports, this.firstIds);
-    yield* this.#fill(run, copies, yield* this.#nextSnapshot(run));
-    this.report({ phase: 'catching up' });
+    const from = this.steps.checkpoint;
+    if (from === undefined || from.fill !== undefined)
+      yield* this.#fill(run, copies, from?.position ?? (yield* this.#nextSnapshot(run)));
+    else [this.#position, this.#hasChanges] = [from.position, true];
+    this.report({ phase: 'catching up', tableCount: copies.size, finishedTableCount: copies.size });
+    if (from?.round !== undefined) yield* this.#catchUp(ports, copies, from.round.to, from.round);
     for (let round = 1, previous = Infinity; ; round++) {
       const ts = yield* this.#nextSnapshot(run);
       const count = yield* this.#catchUp(ports, copies, ts);
       if (count <= FEW_CHANGES || count >= previous || round >= ROUNDS_MAX) return;
       previous = count;
-      const { kv, signal } = ports;
-      yield* retrying(ports, () =>
-        wait(kv.protections.advance(this.steps.protectionOwner, ts, signal)),
-      );
+      const owner = this.steps.protectionOwner;
+      yield* this.steps.step({ position: ts }, (txn) => wait(advanceIn(txn, owner, ts)));
     }
   }
 
@@ -109,13 +121,14 @@ export class CopyJob {
     // From here on, the transaction sees the copies, and commits after them.
     const conflict = yield* wait(txn.tryAdvance());
     if (conflict !== undefined) throw conflict;
+    // This fails after a takeover, whose writes the checks below must not see.
+    yield* this.steps.publishIn(txn);
     for (const copy of this.#hasChanges ? copies.values() : []) {
       for (const index of copy instanceof TableCopy ? copy.indexes : [])
         yield* verifyIndex(ports, txn, index);
     }
     for (const check of yield* plan.foreignKeys(this.firstIds))
       if (check.isImplied !== true) yield* verifyForeignKey(ports, txn, check);
-    yield* this.steps.publishIn(txn);
   }
 
   report(changes: Partial<CopyProgress>): void {
@@ -132,44 +145,28 @@ export class CopyJob {
   }
 
   *#fill({ ports, plan }: CopyRun, copies: Copies, ts: Timestamp): Steps<void> {
-    const targets = this.#targets;
-    const batches = new LoadBatches({
-      kv: ports.kv,
-      signal: ports.signal,
-      commit: (batch) => this.steps.load(batch),
-      boundsOf: ({ firstTableId, packed }) => [
-        tableSpan(firstTableId).end,
-        must(indexPrefixOf(must(packed[0])[1].key(0))),
-      ],
-    });
-    const fill: Fill = {
-      source: new SnapshotReads(ports, () => ts),
-      write: (rows) => batches.addPacked(must(tableIdOf(rows.key(0))), rows),
-      *written() {
-        yield* batches.flush();
-        const now = yield* published(ports);
-        return new SnapshotReads(ports, (key) => (targets.has(indexPrefixOf(key)) ? now : ts));
-      },
+    const pass = new FirstPass(ports, this.steps, {
+      ts,
+      targets: this.#targets,
       report: (changes) => this.report(changes),
-    };
+    });
     try {
       for (const [i, [tableId, copy]] of [...copies].entries()) {
         this.report({ ...startOf(tableId), tableCount: copies.size, finishedTableCount: i });
-        yield* copy.fill(fill);
+        yield* pass.fill(i, copy);
       }
-      const reads = yield* fill.written();
+      const reads = yield* pass.written();
       for (const check of yield* plan.foreignKeys(this.firstIds))
         if (check.isImplied === true) yield* verifyForeignKey(ports, reads, check);
     } finally {
-      yield* batches.close();
+      yield* pass.close();
     }
-    yield* this.steps.step();
+    yield* this.steps.step({ position: ts });
     this.#position = ts;
-    this.report({ finishedTableCount: copies.size });
   }
 
-  /** Moves the position to `ts`, and returns the number of changes on the way. */
-  *#catchUp(ports: CopyPorts, copies: Copies, ts: Timestamp): Steps<number> {
+  /** Moves the position to `ts`, and returns the number of changes on the way. `done` continues a round. */
+  *#catchUp(ports: CopyPorts, copies: Copies, ts: Timestamp, done?: RoundPlace): Steps<number> {
     const from = must(this.#position);
     if (ts <= from) return 0;
     const before = new SnapshotReads(ports, () => from);
@@ -182,11 +179,17 @@ export class CopyJob {
     try {
       yield* changed.collect(sourcesOf(copies), from, ts);
       this.#position = undefined;
-      const { isSmall } = changed;
-      if (!isSmall)
-        yield* changed.eachBatch('remove', (keys) => this.#step((txn) => remove(txn, keys)));
-      yield* changed.eachBatch('add', (keys) =>
-        this.#step(function* (txn): Steps<void> {
+      const isSmall = changed.isSmall && done === undefined;
+      const at = (pass: RoundPlace['pass'], keys: readonly Key[]): Checkpoint => ({
+        position: from,
+        round: { to: ts, pass, last: must(keys.at(-1)) },
+      });
+      if (!isSmall && done?.pass !== 'add')
+        yield* changed.eachBatch('remove', done?.last, (keys) =>
+          this.#step(at('remove', keys), (txn) => remove(txn, keys)),
+        );
+      yield* changed.eachBatch('add', done?.pass === 'add' ? done.last : undefined, (keys) =>
+        this.#step(at('add', keys), function* (txn): Steps<void> {
           if (isSmall) yield* remove(txn, keys);
           yield* add(txn, keys);
         }),
@@ -198,10 +201,10 @@ export class CopyJob {
     }
   }
 
-  *#step(work: (txn: KvTxn) => Steps<void>): Steps<void> {
+  *#step(checkpoint: Checkpoint, work: (txn: KvTxn) => Steps<void>): Steps<void> {
     reached('online: changed rows were copied again');
     this.#hasChanges = true;
-    yield* this.steps.step(work);
+    yield* this.steps.step(checkpoint, work);
   }
 }
 
@@ -209,14 +212,6 @@ function startOf(
   tableId: number,
 ): Omit<CopyProgress, 'writesRows' | 'tableCount' | 'finishedTableCount'> {
   return { tableId, indexOid: 0, phase: 'scanning', rowCount: 0, writtenCount: 0, indexCount: 0 };
-}
-
-/** Returns a published timestamp that includes every earlier commit, and is at least `least`. */
-function published(ports: CopyPorts, least = TS_ZERO): Steps<Timestamp> {
-  const { kv, signal } = ports;
-  return retrying(ports, () =>
-    wait(publishedTimestamp(kv, signal, (ts) => maxTimestamp(ts, least))),
-  );
 }
 
 function* layoutsAt({ plan, ports }: CopyRun, catalog: DatabaseKeys, ts: Timestamp): Steps<string> {

@@ -3,6 +3,7 @@
  * step record (load-records.ts), and each step changes it. So a step commits at most once, and a commit whose outcome
  * was unknown cannot take effect after a later step, or after the load has been discarded.
  */
+import { sha256 } from '@noble/hashes/sha2.js';
 import { must } from '../../../../base/assert.ts';
 import type { SessionTxn } from '../../../../base/kv/kv-client.ts';
 import { ignoreKvError } from '../../../../base/kv/kv-errors.ts';
@@ -11,7 +12,8 @@ import type { Key } from '../../../../base/span.ts';
 import { run, wait, type Steps } from '../../../../base/steps.ts';
 import type { DatabaseKeys } from '../../../catalog/store/catalog-keys.ts';
 import { decodeDescriptor, encodeDescriptor } from '../../../catalog/store/descriptor-codec.ts';
-import type { CopyPorts } from '../../../exec/online/copy-ports.ts';
+import type { RepeatedIds } from '../../../ddl/repeated-ids.ts';
+import type { Checkpoint, CopyPorts } from '../../../exec/online/copy-ports.ts';
 import { retrying } from '../../../exec/online/retrying.ts';
 import type { LoadBatch } from '../../../exec/tables/load-batches.ts';
 import {
@@ -26,23 +28,30 @@ import {
   type StepRecord,
 } from '../indexes/load-records.ts';
 import type { CopyPlan } from './copy-plan.ts';
+import { findAbandonedLoad, moveLoad, moveSequenceStates } from './load-takeover.ts';
 
 /** Thrown if the copies cannot be used any more, for example after another schema change. */
 export class CopyOutdated extends Error {
   override readonly name = 'CopyOutdated';
 }
 
-type StepPorts = Pick<CopyPorts, 'kv' | 'scheduler' | 'signal'>;
+type StepPorts = Pick<CopyPorts, 'kv' | 'scheduler' | 'signal' | 'dependsOnSession'>;
 
 export class CopySteps {
   readonly #ports: StepPorts;
   readonly #key: Key;
   readonly #unlock: () => void;
-  #count = 0;
+  readonly #statement: string;
+  /** The step record as of the last step. Undefined until the load has begun or has been taken over. */
+  #record: StepRecord | undefined;
 
-  /** `key` is that of the load record. The caller must call `end`. */
-  constructor(ports: StepPorts, key: Key) {
+  /**
+   * `key` is that of the load record. `statement` is JSON data that is equal for statements that may continue each
+   * other's work. The caller must call `end`.
+   */
+  constructor(ports: StepPorts, key: Key, statement: unknown) {
     this.#ports = ports;
+    this.#statement = digestOf(statement);
     this.#key = key;
     this.#unlock = keepLoadLocked(ports.kv, ports.scheduler, key);
   }
@@ -51,23 +60,56 @@ export class CopySteps {
     return protectionOwnerOfLoad(this.#key);
   }
 
-  /** Reserves the index ids, records the load, and protects the history from now on. Returns the load's indexes. */
-  begin(
+  get checkpoint(): Checkpoint | undefined {
+    return this.#record?.checkpoint;
+  }
+
+  /** Takes over an abandoned load of the same statement, if there is one, and passes its object ids to `ids`. */
+  *takeOver(ids: RepeatedIds): Steps<void> {
+    const from = yield* this.inTransaction((txn) => findAbandonedLoad(txn, this.#statement));
+    if (from === undefined) return;
+    this.#record = yield* this.inTransaction((txn) => wait(moveLoad(txn, from, this.#key)));
+    if (this.#record !== undefined) ids.adopt(this.#record.origin.objectIds);
+  }
+
+  /**
+   * Reserves the index ids, records the load, and protects the history from now on. Returns the load's indexes. A load
+   * that was taken over must have begun with an equal `schema`, which is JSON data.
+   */
+  *begin(
     plan: CopyPlan,
     catalog: DatabaseKeys,
-    sequenceKeys: readonly Key[],
+    ids: RepeatedIds,
+    schema: unknown,
   ): Steps<readonly LoadedIndex[]> {
-    const key = this.#key;
-    const owner = this.protectionOwner;
-    return this.inTransaction(function* (txn): Steps<readonly LoadedIndex[]> {
-      const recorded = yield* wait(readLoad(txn, key));
-      if (recorded !== undefined) return recorded;
-      const indexes = [...(yield* reserveIds(txn, plan, catalog)), ...plan.clonedIndexes];
-      yield* wait(writeLoad(txn, key, indexes));
-      yield* wait(writeSteps(txn, key, { count: 0, isPublished: false, sequenceKeys }));
-      yield* wait(protectIn(txn, owner));
+    const [key, owner, taken] = [this.#key, this.protectionOwner, this.#record];
+    const origin = {
+      statement: this.#statement,
+      schema: digestOf(schema),
+      objectIds: ids.objectIds,
+    };
+    if (taken !== undefined && taken.origin.schema !== origin.schema) throw new CopyOutdated();
+    const sequenceKeys = ids.stateIds.map((id) => catalog.sequence(id));
+    const count = (taken?.count ?? 0) + 1;
+    const record = { count, isPublished: false, sequenceKeys, origin, checkpoint: this.checkpoint };
+    this.#record = record;
+    return yield* this.inTransaction(function* (txn): Steps<readonly LoadedIndex[]> {
+      let indexes = yield* wait(readLoad(txn, key));
+      if ((yield* wait(readSteps(txn, key)))?.count === count) return must(indexes);
+      if (taken === undefined) {
+        indexes = [...(yield* reserveIds(txn, plan, catalog)), ...plan.clonedIndexes];
+        yield* wait(writeLoad(txn, key, indexes));
+        yield* wait(protectIn(txn, owner));
+      } else yield* wait(moveSequenceStates(txn, taken.sequenceKeys, sequenceKeys));
+      if (indexes === undefined) throw new CopyOutdated();
+      yield* wait(writeSteps(txn, key, record));
       return indexes;
     });
+  }
+
+  /** Throws `CopyOutdated` if the load has been discarded or taken over. */
+  *requireLoad(): Steps<void> {
+    yield* this.inTransaction((txn) => this.#read(txn));
   }
 
   /** Commits a batch of the first pass. Such batches may overlap and repeat, so a step must follow the last one. */
@@ -81,22 +123,30 @@ export class CopySteps {
     yield* wait(batch.writeTo(txn));
   }
 
-  /** Commits `work` exactly once. Returns the record that this step has written. */
-  *step(work?: (txn: SessionTxn) => Steps<void>): Steps<StepRecord> {
-    const record = yield* this.inTransaction((txn) => this.#tryStep(txn, work));
-    this.#count = record.count;
+  /** Commits `work` exactly once, with the checkpoint that is valid after it. Returns the record that this step has written. */
+  *step(
+    checkpoint: Checkpoint | undefined,
+    work?: (txn: SessionTxn) => Steps<void>,
+  ): Steps<StepRecord> {
+    const record = yield* this.inTransaction((txn) => this.#tryStep(txn, checkpoint, work));
+    this.#record = record;
     return record;
   }
 
   *#tryStep(
     txn: SessionTxn,
+    checkpoint: Checkpoint | undefined,
     work: ((txn: SessionTxn) => Steps<void>) | undefined,
   ): Steps<StepRecord> {
     const record = yield* this.#read(txn);
     // An earlier try has committed.
-    if (record.count > this.#count) return record;
+    if (record.count > must(this.#record).count) return record;
     if (work !== undefined) yield* work(txn);
-    const next = { ...record, count: record.count + 1 };
+    const next = {
+      ...record,
+      count: record.count + 1,
+      checkpoint: record.isPublished || this.#ports.dependsOnSession() ? undefined : checkpoint,
+    };
     yield* wait(writeSteps(txn, this.#key, next));
     return next;
   }
@@ -105,7 +155,12 @@ export class CopySteps {
   *publishIn(txn: SessionTxn): Steps<void> {
     const record = yield* this.#read(txn);
     yield* wait(
-      writeSteps(txn, this.#key, { ...record, count: record.count + 1, isPublished: true }),
+      writeSteps(txn, this.#key, {
+        ...record,
+        count: record.count + 1,
+        isPublished: true,
+        checkpoint: undefined,
+      }),
     );
   }
 
@@ -128,10 +183,14 @@ export class CopySteps {
 
   *#read(txn: SessionTxn): Steps<StepRecord> {
     const record = yield* wait(readSteps(txn, this.#key));
-    // The sweeper has taken this node for dead.
+    // The sweeper or another statement has taken this node for dead.
     if (record === undefined) throw new CopyOutdated();
     return record;
   }
+}
+
+function digestOf(data: unknown): string {
+  return Buffer.from(sha256(Buffer.from(JSON.stringify(data)))).toString('base64');
 }
 
 function* committing<T>(txn: SessionTxn, work: (txn: SessionTxn) => Steps<T>): Steps<T> {
