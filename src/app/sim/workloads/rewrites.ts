@@ -1,6 +1,7 @@
 /**
  * A workload that tests online schema changes. It rewrites and indexes a plain table and a partitioned one while their
- * rows change, cancels some of these statements, and copies a database.
+ * rows change, cancels some of these statements, and copies a database. Another client repeats a statement
+ * whose node has failed, so that it resumes the copy.
  *
  * Each transaction makes the same change in a third table, which is never altered. In every snapshot, the tables and
  * their indexes must have the rows of that witness. One kind of rewrite adds 1 to a column, so that column counts the
@@ -31,6 +32,7 @@ const COLUMNS =
   'id integer PRIMARY KEY, n integer NOT NULL CHECK (n >= 0), rewrites integer NOT NULL';
 /** Each condition is true for all rows, and selects another index. */
 const INDEX_CONDITIONS = ['true', 'n BETWEEN 0 AND 1000000', 'u BETWEEN -1000000 AND 1000000'];
+const COUNTED = 'ALTER rewrites TYPE integer USING rewrites + 1';
 const TEMPLATE = 'rewrite_template';
 const DATABASE_COPIES_MAX = 2;
 /** An object is missing or already exists, the database is in use, or the statement has timed out. */
@@ -62,15 +64,27 @@ class Tally {
 /** Row 0 of each altered table counts its rewrites, and the updates of that row outside a transaction block. */
 type Tallies = ReadonlyMap<string, { readonly rewrites: Tally; readonly updates: Tally }>;
 
+interface SchemaChange {
+  readonly client: SimClient;
+  readonly table: string;
+  readonly text: string;
+}
+
 export function rewrites(): Workload {
   const tallies: Tallies = new Map(
     ALTERED.map((name) => [name, { rewrites: new Tally(), updates: new Tally() }]),
   );
-  const altering = new Set<string>();
+  const altering = new Set<SchemaChange>();
+  const alter = async (change: SchemaChange, random: Random): Promise<void> => {
+    altering.add(change);
+    await changeSchema(change, random, tallies).finally(() => {
+      if (!change.client.isLost) altering.delete(change);
+    });
+  };
   return {
     name: 'rewrites',
     clients: 5,
-    sizes: { onlineRowsMin: 10, sortedRows: 12 },
+    sizes: { onlineRowsMin: 10, sortedRows: 12, pageRows: 16, copyCheckpointMs: 0 },
     usesCommits: true,
 
     async setUp(client, context) {
@@ -96,16 +110,19 @@ export function rewrites(): Workload {
       const { random } = context;
       const table = pick(random, ALTERED);
       const kind = random.next();
-      if (kind < 0.45) await changeRows(client, random);
+      const lost = [...altering].find((each) => each.client.isLost);
+      if (lost !== undefined) {
+        altering.delete(lost);
+        await alter({ ...lost, client }, random);
+      } else if (kind < 0.45) await changeRows(client, random);
       else if (kind < 0.7) {
         const text = `UPDATE ${table} SET n = n + 1 WHERE id = 0`;
         await must(tallies.get(table)).updates.count(() => client.single(text));
       } else if (kind < 0.8)
         await client.transaction(() => checkSnapshot(client, context, tallies));
-      else if (!altering.has(table) || random.next() < 0.1) {
-        // Concurrent changes of one table make each other start over, so they are rare.
-        altering.add(table);
-        await changeSchema(client, random, table, tallies).finally(() => altering.delete(table));
+      else if (altering.size === 0 || random.next() < 0.05) {
+        // A concurrent change voids the checkpoints of the others, and may make them start over, so it is rare.
+        await alter({ client, table, text: drawChange(random, table) }, random);
       }
     },
 
@@ -155,16 +172,11 @@ async function changeRows(client: SimClient, random: Random): Promise<void> {
   }, ['23505']);
 }
 
-async function changeSchema(
-  client: SimClient,
-  random: Random,
-  table: string,
-  tallies: Tallies,
-): Promise<void> {
+function drawChange(random: Random, table: string): string {
   const alter = `ALTER TABLE ${table}`;
   const type = pick(random, ['integer', 'bigint', 'numeric']);
-  const counted = `${alter} ALTER rewrites TYPE integer USING rewrites + 1`;
-  const text = pick(random, [
+  const counted = `${alter} ${COUNTED}`;
+  return pick(random, [
     counted,
     counted,
     `${counted}, ALTER u TYPE ${type}`,
@@ -180,11 +192,18 @@ async function changeSchema(
     `REINDEX TABLE ${table}`,
     `CREATE DATABASE rewrite_copy_${random.int(1, DATABASE_COPIES_MAX)} TEMPLATE ${TEMPLATE}`,
   ]);
+}
+
+async function changeSchema(
+  { client, table, text }: SchemaChange,
+  random: Random,
+  tallies: Tallies,
+): Promise<void> {
   const isCanceled = random.next() < 0.15;
   if (isCanceled) await client.query(`SET statement_timeout = ${random.int(1, 100)}`);
   const run = (): Promise<ClientOutcome<unknown>> =>
     client.single(text, [...SCHEMA_ERRORS, '72000']);
-  await (text.startsWith(counted) ? must(tallies.get(table)).rewrites.count(run) : run());
+  await (text.includes(COUNTED) ? must(tallies.get(table)).rewrites.count(run) : run());
   if (isCanceled) await client.query('RESET statement_timeout');
 }
 
