@@ -130,8 +130,8 @@ describe('the same statement continues', () => {
       ['while it adds changed rows', amid('add'), 0],
     ])('%s', async (_name, when, writtenMax) => {
       const alter = `${INCREMENT}, ALTER u TYPE bigint, ADD s serial UNIQUE${keys}`;
-      await crashBefore(alter, when, SWAP);
-      await run(`DELETE FROM t WHERE id IN (1, 170); INSERT INTO t VALUES (0, 0, ${ROWS + 1})`);
+      await crashBefore(alter, when, `${SWAP}; INSERT INTO t VALUES (0, 0, ${ROWS + 1})`);
+      await run('DELETE FROM t WHERE id IN (1, 170)');
       const { written, ...result } = await resend(alter);
       expect(result).toEqual({ output: 'ALTER TABLE', isResumed: true });
       expect(written).toBeLessThanOrEqual(writtenMax);
