@@ -541,7 +541,9 @@ export class Leadership {
    */
   reportSnapshot(peer: NodeId, index: number | undefined): void {
     const progress = this.progressOf(peer);
-    if (progress?.state !== 'snapshot') return;
+    // A new learner gets its snapshot while it is probed. Probing below that snapshot would cause a second one.
+    const isProbed = progress?.state === 'probe' && index !== undefined && progress.next <= index;
+    if (progress?.state !== 'snapshot' && !isProbed) return;
     progress.become('probe');
     if (index === undefined) progress.isPaused = true;
     else progress.next = Math.min(this.#log.lastIndex, Math.max(progress.match, index)) + 1;
