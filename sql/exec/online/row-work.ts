@@ -32,6 +32,7 @@ export type RowStep =
       readonly table: TableDescriptor;
       readonly to: TableDescriptor;
       readonly change: RowChange;
+      readonly isConverting: boolean;
     }
   | {
       readonly kind: 'check';
@@ -114,7 +115,7 @@ export class RowWork extends TableRewrite {
     isConverting: boolean,
   ): Steps<void> {
     if (hasStoredRows(table))
-      this.#workOn(table).steps.push({ kind: 'rewrite', table, to, change });
+      this.#workOn(table).steps.push({ kind: 'rewrite', table, to, change, isConverting });
     else yield* super.rewrite(table, to, change, isConverting);
   }
 

@@ -3,13 +3,14 @@
  * secondary indexes that are new or changed.
  *
  * A new primary key may be volatile, so a changed row cannot compute where its earlier copy is. A temporary *key map*
- * therefore leads from each old key to the new one, unless the two are equal.
+ * therefore leads from each old key to the new one, unless the two are equal. A statement that only chooses other
+ * columns as the key needs no map, and reuses the stored values.
  */
 import { must } from '../../../base/assert.ts';
 import { asBuffer } from '../../../base/bytes.ts';
 import { ROW_END, indexPrefix } from '../../../base/kv/keyspace.ts';
 import type { KvRow, KvTxn } from '../../../base/kv/kv-client.ts';
-import { allOf, packRows, type PackedPart } from '../../../base/packed-rows.ts';
+import { allOf, packRows, valuesOfPart, type PackedPart } from '../../../base/packed-rows.ts';
 import { keyAfter, prefixSpan, type Key, type Span } from '../../../base/span.ts';
 import { wait, type Steps } from '../../../base/steps.ts';
 import type { IndexDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
@@ -52,6 +53,8 @@ export class TableCopy implements Copy {
   readonly #pipeline: RowPipeline;
   readonly #hasSteps: boolean;
   readonly #isRewritten: boolean;
+  readonly #hasNewKeys: boolean;
+  readonly #keepsValues: boolean;
   readonly #keyMap: Key | undefined;
 
   constructor(ports: CopyPorts, work: TableWork, { table, indexIds, keyMapId }: CopyTarget) {
@@ -61,7 +64,10 @@ export class TableCopy implements Copy {
     this.#pipeline = new RowPipeline(work, table);
     this.#hasSteps = work.steps.length > 0;
     this.#isRewritten = table.primary.id !== work.source.primary.id;
-    this.#keyMap = keyMapId === undefined ? undefined : indexPrefix(table.id, keyMapId);
+    this.#hasNewKeys = keyMapId !== undefined;
+    this.#keepsValues = keepsValues(work, table);
+    this.#keyMap =
+      keyMapId === undefined || this.#keepsValues ? undefined : indexPrefix(table.id, keyMapId);
     this.sources = [this.#reader.span];
     this.indexes = this.#writer.indexes.filter(({ index }) => indexIds.includes(index.id));
   }
@@ -104,7 +110,7 @@ export class TableCopy implements Copy {
     }
   }
 
-  /** Rows that keep their keys overwrite their leftovers. New keys may differ when they are computed again. */
+  /** Without a key map, rows overwrite their leftovers. With one, their keys may differ when they are computed again. */
   *#deleteLeftovers(fill: Fill, { next, last }: FillPlace): Steps<void> {
     if (this.#keyMap === undefined) return;
     const { prefix, span } = this.#writer;
@@ -133,7 +139,9 @@ export class TableCopy implements Copy {
           const { rows, pieces } = yield* this.#convertPart(part);
           const isNext =
             writtenCount === rowCount && (last === undefined || last < must(pieces[0]));
-          const packed = this.#isRewritten && isNext ? writer.tryPack(rows, pieces) : undefined;
+          const stored = this.#keepsValues ? valuesOfPart(part) : undefined;
+          const packed =
+            this.#isRewritten && isNext ? writer.tryPack(rows, pieces, stored) : undefined;
           if (packed !== undefined) {
             yield* fill.write(packed.rows);
             writtenCount += rows.length;
@@ -171,15 +179,16 @@ export class TableCopy implements Copy {
     const blank = emptyRow(reader.table);
     const rows: Row[] = [];
     const pieces: string[] = [];
-    const places = Array.from({ length: part.to - part.from }, (_, i) => part.from + i);
+    const places: number[] = [];
+    for (let place = part.from; place < part.to; place++) places.push(place);
     const convert = (place: number): void => {
       const before = blank.slice();
       reader.readRow.readPacked(part.rows, place, before);
       const row = this.#pipeline.apply(before);
       pieces.push(
-        this.#keyMap === undefined
-          ? reader.piecesOfPacked(part.rows, place)
-          : this.#writer.primaryPieces(row),
+        this.#hasNewKeys
+          ? this.#writer.primaryPieces(row)
+          : reader.piecesOfPacked(part.rows, place),
       );
       rows.push(row);
     };
@@ -257,7 +266,9 @@ export class TableCopy implements Copy {
 
   /** Deletes the copies of the rows and their entries in the key map. Returns the copies. */
   *#removeRows(txn: KvTxn, old: readonly KvRow[]): Steps<readonly KvRow[]> {
-    const oldPieces = old.map(({ key }) => this.#reader.piecesOfKey(key));
+    const oldPieces = this.#keepsValues
+      ? (yield* this.#convertPart(allOf(packRows(old)))).pieces
+      : old.map(({ key }) => this.#reader.piecesOfKey(key));
     const inMap = this.#keyMap === undefined ? [] : oldPieces.map((each) => this.#keyInMap(each));
     const moved = yield* wait(txn.getMany(inMap, undefined));
     const keys = oldPieces.map((pieces, i) => {
@@ -277,14 +288,14 @@ export class TableCopy implements Copy {
     const stored = withValues(keys, yield* wait(after.getMany(keys, undefined)));
     const { rows, pieces } = yield* this.#convertPart(allOf(packRows(stored)));
     const added = rows.map((row, i) => ({ row, pieces: must(pieces[i]) }));
-    if (this.#keyMap !== undefined)
+    if (this.#hasNewKeys)
       yield* this.#requireUnused(txn, writer.table.primary, added, (each) =>
         writer.keyOfPieces(each.pieces),
       );
     for (const [i, { row, pieces: now }] of this.#isRewritten ? added.entries() : []) {
       yield* wait(txn.put(writer.keyOfPieces(now), writer.encodeValue(row), undefined));
       const before = reader.piecesOfKey(must(stored[i]).key);
-      if (before !== now)
+      if (before !== now && this.#keyMap !== undefined)
         yield* wait(txn.put(this.#keyInMap(before), Buffer.from(now, 'latin1'), undefined));
     }
     for (const index of this.indexes) {
@@ -324,6 +335,16 @@ export class TableCopy implements Copy {
   #duplicate(index: IndexDescriptor, row: Row): SqlError {
     return uniqueIndexBuildFailure(this.#writer.table, index, row, this.#ports.format);
   }
+}
+
+/** Returns whether each new row has only stored values of the old one, and can be read from the old row's bytes. */
+function keepsValues({ source, steps }: TableWork, target: TableDescriptor): boolean {
+  if (!target.hasPrimaryKey || steps.some((step) => step.kind === 'rewrite' && step.isConverting))
+    return false;
+  const hasNewColumn = target.columns.some(
+    ({ id }) => !source.columns.some((old) => old.id === id),
+  );
+  return !hasNewColumn && codecOf(target).readsValuesOf(codecOf(source));
 }
 
 /** Pairs the keys with their values, and leaves out those that have none. */

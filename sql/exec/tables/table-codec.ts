@@ -184,11 +184,18 @@ export class TableCodec {
     return value;
   }
 
-  /** Encodes rows in packed form. Returns undefined unless their primary keys `pieces` are strictly increasing. */
-  tryPack(rows: readonly Row[], pieces: readonly string[]): PackedPart | undefined {
+  /**
+   * Encodes rows in packed form. Returns undefined unless their primary keys `pieces` are strictly increasing. `stored`
+   * may have their values in encoded form.
+   */
+  tryPack(
+    rows: readonly Row[],
+    pieces: readonly string[],
+    stored?: PackedValues,
+  ): PackedPart | undefined {
     const areRising = pieces.every((each, i) => i === 0 || (pieces[i - 1] ?? '') < each);
     if (!areRising) return undefined;
-    const all = this.#encodeValue.all(rows);
+    const all = stored ?? this.#encodeValue.all(rows);
     requireHeapToWrite(all.values);
     return this.packed(pieces, all);
   }
