@@ -260,9 +260,13 @@ function patchedPart(part: PackedPart, changes: readonly KeyChange[]): PackedRow
   const packer = new Packer(rows.count + changes.length, rows.values.length + bytesOf(changes));
   let { from } = part;
   for (const { key, value } of changes) {
-    const at = Math.max(from, rows.firstFrom(key));
-    packer.addRange(rows, from, at);
-    from = at < to && rows.key(at) === key ? at + 1 : at;
+    // A large change replaces one row after another, which needs no search.
+    if (from < to && rows.key(from) === key) from++;
+    else {
+      const at = Math.max(from, rows.firstFrom(key));
+      packer.addRange(rows, from, at);
+      from = at < to && rows.key(at) === key ? at + 1 : at;
+    }
     if (value !== undefined && value !== null) packer.add(key, value);
   }
   packer.addRange(rows, from, to);

@@ -68,7 +68,7 @@ export function encodeBlock(rows: readonly BlockRow[]): Buffer {
   return out.view();
 }
 
-/** Converts consecutive blocks without tombstones to `PackedRows` without allocating an object for each row. */
+/** Converts the rows of consecutive blocks to `PackedRows`, without an object for each. Leaves out tombstones. */
 export function packBlocks(blocks: readonly Buffer[]): PackedRows {
   const { count, keyBytes, valueBytes } = measure(blocks);
   const keys = Buffer.allocUnsafe(keyBytes);
@@ -80,11 +80,15 @@ export function packBlocks(blocks: readonly Buffer[]): PackedRows {
   let row = 0;
   for (const block of blocks) {
     const view = viewOf(block);
-    for (const reader = new ByteReader(block); reader.remaining > 0; row++) {
+    for (const reader = new ByteReader(block); reader.remaining > 0;) {
       const keyStart = skipBytes(reader, reader.varint());
-      keyStarts[row + 1] = copyWords(view, keyStart, reader.offset, keysView, keyStarts[row] ?? 0);
-      const at = skipBytes(reader, reader.varint() - 1);
+      const keyEnd = reader.offset;
+      const size = reader.varint() - 1;
+      if (size < 0) continue;
+      const at = skipBytes(reader, size);
+      keyStarts[row + 1] = copyWords(view, keyStart, keyEnd, keysView, keyStarts[row] ?? 0);
       valueStarts[row + 1] = copyWords(view, at, reader.offset, valuesView, valueStarts[row] ?? 0);
+      row++;
     }
   }
   return new PackedRows({ count, keys: keys.latin1Slice(), values, keyStarts, valueStarts });
@@ -103,11 +107,13 @@ function measure(blocks: readonly Buffer[]): {
 } {
   const sum = { count: 0, keyBytes: 0, valueBytes: 0 };
   for (const block of blocks) {
-    for (const reader = new ByteReader(block); reader.remaining > 0; sum.count++) {
+    for (const reader = new ByteReader(block); reader.remaining > 0;) {
       const keySize = reader.varint();
       reader.skip(keySize);
       const size = reader.varint() - 1;
+      if (size < 0) continue;
       reader.skip(size);
+      sum.count++;
       sum.keyBytes += keySize;
       sum.valueBytes += size;
     }

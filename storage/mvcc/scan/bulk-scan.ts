@@ -5,21 +5,24 @@
  * As in every scan (mvcc-scan.ts), the memtables are inspected and the engine snapshot is taken synchronously in the
  * call.
  */
-import type { PackedRows } from '../../../base/packed-rows.ts';
+import type { KeyChange, PackedRows } from '../../../base/packed-rows.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
 import type { Key, Span } from '../../../base/span.ts';
-import { keyAfter } from '../../../base/span.ts';
+import { keyAfter, spansOverlap } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import { packBlocks } from '../../codec/row-block.ts';
 import type { EngineSnapshot } from '../../engine/engine.ts';
 import { readEntries } from '../../engine/read-entries.ts';
 import type { BulkPart } from '../memtable/bulk-rows.ts';
-import { spanOfPart } from '../memtable/bulk-rows.ts';
+import { sliceOfPart, spanOfPart } from '../memtable/bulk-rows.ts';
 import type { ExtentEngine } from '../extents/extent-engine.ts';
 import type { Extent } from '../extents/extent.ts';
 import type { Memtable } from '../memtable/memtable.ts';
 import { blockKey, headSpan, keyOfHead } from '../mvcc-key.ts';
 import type { VersionId } from '../memtable/version-rows.ts';
+
+/** Limit on the overlaid writes of one stretch, in pages. They are merged without yielding. */
+const OVERLAY_PAGES_MAX = 16;
 
 export interface BulkLayers {
   readonly tables: readonly Memtable[];
@@ -32,11 +35,12 @@ export interface BulkStretch extends Span {
   /** Reads the rows as pages. The result may include rows outside the span. */
   read(snapshot: EngineSnapshot): Promise<PackedRows[]>;
   readonly id: VersionId;
-  readonly hasDeletions: boolean;
 }
 
 export interface BulkRead {
   readonly pages: readonly PackedRows[];
+  /** The visible writes of later large transactions that are still in the memtables, oldest transaction first. */
+  readonly overlays: readonly (readonly KeyChange[])[];
   /** Sorted keys in the stretch that have other versions, which the caller must look up individually. */
   readonly otherKeys: readonly Key[];
 }
@@ -59,18 +63,21 @@ export function firstStretch(
 
 /**
  * Reads a stretch. This must be called synchronously after `firstStretch`. Returns undefined if the stretch is newer
- * than `ts`, has tombstones, or too many of its keys have other versions.
+ * than `ts`, or too many of its keys have other versions.
  */
 export async function readStretch(
   { tables, engine, pageRows }: BulkLayers,
   stretch: BulkStretch,
   ts: Timestamp,
 ): Promise<BulkRead | undefined> {
-  if (stretch.id.ts > ts || stretch.hasDeletions) return undefined;
+  if (stretch.id.ts > ts) return undefined;
   // Each key with other versions costs a point lookup. Above this limit a normal merging scan is faster.
   const limit = pageRows;
   const isOther = ({ id }: BulkPart): boolean =>
-    id.ts !== stretch.id.ts || id.attemptId !== stretch.id.attemptId;
+    id.ts < stretch.id.ts || (id.ts === stretch.id.ts && id.attemptId !== stretch.id.attemptId);
+  const later = laterSlices(tables, stretch, ts);
+  const overlaid = later.reduce((count, { from, to }) => count + to - from, 0);
+  if (overlaid > OVERLAY_PAGES_MAX * pageRows) return undefined;
   const others = new Set<Key>();
   for (const table of tables) {
     const cursor = table.cursorWith(stretch.start, table.bulk.parts.filter(isOther));
@@ -87,10 +94,25 @@ export async function readStretch(
     );
     for (const [key] of loose) others.add(keyOfHead(key));
     if (others.size > limit) return undefined;
-    return { pages: await stretch.read(snapshot), otherKeys: [...others].sort() };
+    const pages = await stretch.read(snapshot);
+    const overlays = later.map(({ writes, from, to }) => writes.slice(from, to));
+    return { pages, overlays, otherKeys: [...others].sort() };
   } finally {
     await snapshot.close();
   }
+}
+
+/** Returns the memtables' bulk rows in the stretch that are newer than it and visible at `ts`, oldest first. */
+function laterSlices(tables: readonly Memtable[], stretch: BulkStretch, ts: Timestamp): BulkPart[] {
+  const slices: BulkPart[] = [];
+  for (const part of tables.flatMap(({ bulk }) => bulk.parts)) {
+    const { writes, id } = part;
+    if (id.ts <= stretch.id.ts || id.ts > ts || !spansOverlap(spanOfPart(part), stretch)) continue;
+    const from = writes.lowerBound(stretch.start, part.from, part.to);
+    const to = writes.lowerBound(stretch.end, from, part.to);
+    if (from < to) slices.push(sliceOfPart(part, from, to));
+  }
+  return slices.sort((a, b) => a.id.ts - b.id.ts);
 }
 
 function within(a: Span, b: Span): Span {
@@ -110,7 +132,7 @@ function stretchOfPart(
     }
     return Promise.resolve(pages);
   };
-  return { start, end, id, hasDeletions: writes.hasDeletions, read };
+  return { start, end, id, read };
 }
 
 function stretchOfExtent(
@@ -134,5 +156,5 @@ function stretchOfExtent(
       pages.push(packBlocks(blocks.slice(at, at + pageBlocks)));
     return pages;
   };
-  return { start, end, id: extent, hasDeletions: extent.kind !== 'rows', read };
+  return { start, end, id: extent, read };
 }

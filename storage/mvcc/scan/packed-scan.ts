@@ -211,10 +211,8 @@ async function readBulk(
   const read = await readStretch(sources.layers, stretch, ts);
   if (read === undefined) return readVersions(sources, stretch, ts);
   const changes = await changesOf(sources.versions, read.otherKeys, ts);
-  const parts = patchedParts(
-    read.pages.map((rows) => partOf(rows, stretch)),
-    changes,
-  );
+  let parts: readonly PackedPart[] = read.pages.map((rows) => partOf(rows, stretch));
+  for (const each of [...read.overlays, changes]) parts = patchedParts(parts, each);
   return { packed: parts.map(rowsOfPart).filter(({ count }) => count > 0), until: stretch.end };
 }
 

@@ -6,7 +6,7 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { makeAttemptId, nodeId, rangeId } from '../../../base/ids.ts';
-import { unpacked } from '../../../base/packed-rows.ts';
+import { allOf, unpacked } from '../../../base/packed-rows.ts';
 import type { Key, Span } from '../../../base/span.ts';
 import { KEY_MAX, KEY_MIN } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
@@ -125,7 +125,17 @@ class Node {
       }));
       const each = await Promise.all(spans.map(async (span) => store.hasNewer(span, ts)));
       expect(await store.hasNewerInAny(spans, ts)).toBe(each.includes(true));
-      (await this.#finish(store.scan(ALL, ts, { reverse: at % 2 === 0 }))).rows.forEach(show);
+      const { rows } = await this.#finish(store.scan(ALL, ts, { reverse: at % 2 === 0 }));
+      rows.forEach(show);
+      const paged = [];
+      for (let start = KEY_MIN; start < KEY_MAX;) {
+        const { packed, until } = await this.#finish(store.readPages({ start, end: KEY_MAX }, ts));
+        paged.push(...packed.flatMap((page) => unpacked(allOf(page))));
+        start = until;
+      }
+      const texts = (some: typeof rows) =>
+        some.map(({ key, value }) => key + Buffer.from(value).toString()).sort();
+      expect(texts(paged)).toEqual(texts(rows));
       for (const key of KEYS.filter((_, i) => i % 5 === at % 5))
         show({ key, value: await store.get(key, ts) });
     }
