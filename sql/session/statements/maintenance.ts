@@ -38,9 +38,10 @@ export function* maintain(
     }
   }
   if (kind === 'vacuum') {
-    const spans = isSuperuser
-      ? undefined
-      : (yield* storedTableIds(ctx, relations, tables.length > 0)).map(tableSpan);
+    const spans =
+      isSuperuser && tables.length === 0
+        ? undefined
+        : (yield* storedTableIds(ctx, relations, tables.length > 0)).map(tableSpan);
     if (spans?.length !== 0) yield* wait(ctx.shared.kv.space.vacuum(spans, ctx.signal));
   }
   if (!isAnalyzing) return tag;

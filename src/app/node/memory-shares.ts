@@ -84,6 +84,12 @@ const SHARES: Readonly<Record<Bounded, Share>> = {
   statementsBytes: { parts: 27, maxBytes: 2048 * MIB, times: 0 },
 };
 const BLOCK_CACHE_PARTS = 4;
+/**
+ * LevelDB rewrites its whole first level after every four write buffers. With a small budget, the buffer therefore
+ * grows toward this size, at the expense of the block cache.
+ */
+const WRITE_BUFFER_WANTED = 16 * MIB;
+const WRITE_BUFFER_PARTS_MAX = 2.5;
 /** The engine takes the size as a 32-bit number. */
 const BLOCK_CACHE_MAX_BYTES = 4095 * MIB;
 
@@ -105,20 +111,24 @@ export function sharesOf(budgetBytes: number): MemoryShares {
   }
   const partBytes = (budgetBytes - PROCESS_BYTES) / PARTS;
   let leftBytes = 0;
-  const share = (name: Bounded): number => {
+  const share = (name: Bounded, adjust = (bytes: number): number => bytes): number => {
     const { parts, maxBytes, times } = SHARES[name];
     const due = wholeMib(parts * partBytes);
-    const bytes = Math.min(due, maxBytes);
+    const bytes = adjust(Math.min(due, maxBytes));
     leftBytes += (due - bytes) * times;
     return bytes;
   };
+  const smallWriteBuffer = Math.min(
+    WRITE_BUFFER_WANTED,
+    wholeMib(WRITE_BUFFER_PARTS_MAX * partBytes),
+  );
   const shares = {
     oldSpaceBytes: share('oldSpaceBytes'),
-    semiSpaceBytes: powerOfTwo(share('semiSpaceBytes')),
+    semiSpaceBytes: share('semiSpaceBytes', powerOfTwo),
     memoryTableBytes: share('memoryTableBytes'),
     headCacheBytes: share('headCacheBytes'),
     pageBytes: share('pageBytes'),
-    writeBufferBytes: share('writeBufferBytes'),
+    writeBufferBytes: share('writeBufferBytes', (bytes) => Math.max(bytes, smallWriteBuffer)),
     raftTailBytes: share('raftTailBytes'),
     raftTailsBytes: share('raftTailsBytes'),
     raftUncommittedBytes: share('raftUncommittedBytes'),

@@ -6,11 +6,12 @@
  * are tracked only in memory, so after a restart their space is left to LevelDB's own compactions.
  */
 import type { Span } from '../../../base/span.ts';
+import { KEY_MIN } from '../../../base/span.ts';
 import type { Engine } from '../../engine/engine.ts';
 import { ignoreDamagedEntry } from '../../engine/engine.ts';
 import { compactInPieces } from '../../engine/compact-in-pieces.ts';
 import { readEntries } from '../../engine/read-entries.ts';
-import { headSpan, historySpan, isVersionKey } from '../mvcc-key.ts';
+import { headSpan, historySpan, isVersionKey, stagedToEngine } from '../mvcc-key.ts';
 import type { CompactionEffort } from '../mvcc-types.ts';
 
 const PREFIX_BYTES = 7;
@@ -69,6 +70,8 @@ export class CompactionDebt {
     const spans = thoroughIn.flatMap((span) => [headSpan(span), historySpan(span)]);
     for (const [prefix, region] of [...this.#regions]) {
       if (isStopped()) return;
+      // The VACUUM after a load should not wait for the load's staged parts, which belong to no table.
+      if (spans.length > 0 && prefix === stagedToEngine(KEY_MIN)) continue;
       const isThorough =
         effort === 'thorough' ||
         spans.some(({ start, end }) => start <= region.first && region.last < end);
