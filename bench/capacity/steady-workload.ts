@@ -1,12 +1,13 @@
 /** Updates by key and reads by the secondary index, at a fixed rate and over all rows. */
 import { randomInt } from 'node:crypto';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { scheduledLatencies } from '../driver/scheduled-latency.ts';
 import type { DriverSession, Target } from '../driver/target.ts';
 import { SqlFailure } from '../workload.ts';
 import type { Documents } from './documents.ts';
 
 const CLIENTS = 6;
-const EVERY_MS = 120;
+const EVERY_MS = 200;
 const UPDATE = { name: 'edit', text: 'UPDATE documents SET revision = revision + 1 WHERE id = $1' };
 const READ = { name: 'list', text: 'SELECT id, title FROM documents WHERE owner = $1' };
 
@@ -40,6 +41,7 @@ export class SteadyWorkload {
     isOver: (dueMs: number) => boolean,
     failures: string[],
   ): Promise<number[]> {
+    await sleep((firstNode * EVERY_MS) / CLIENTS);
     let node = firstNode;
     let session: DriverSession | undefined;
     const operation = async (i: number): Promise<void> => {

@@ -1,14 +1,14 @@
 /**
- * Measures the p99 latency of small transactions beside heavy work, at the large size. One client on each of the first
- * two nodes updates a row every 20 ms, among rows that the heavy work does not change. That work goes through the first
- * node, and the third node is the one that is rebuilt.
+ * Measures the p99 latency of small transactions beside heavy work, at the large size. Ten clients on the first two
+ * nodes update 100 rows a second, which the heavy work does not change. That work goes through the first node,
+ * and the third node is the one that is rebuilt.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { must } from '../../base/assert.ts';
 import type { LargeBenchFlags } from '../../src/bin/cli/bench-commands.ts';
 import { run } from '../backup/backup-jobs.ts';
 import { percentileOf, scheduledLatencies } from '../driver/scheduled-latency.ts';
-import type { Target } from '../driver/target.ts';
+import type { DriverSession, Target } from '../driver/target.ts';
 import { loadPgbench, whyNoPgbench } from '../peers/pgbench.ts';
 import type { BenchmarkTarget, Cell, Part, Sample } from '../targets/benchmark-target.ts';
 import { joined, limitedTo } from '../targets/benchmark-target.ts';
@@ -23,8 +23,9 @@ import {
 } from './bulk-changes.ts';
 import { LargeServers, scalesOf } from './large-servers.ts';
 
-const EVERY_MS = 20;
-const CLIENTS = [0, 1];
+const EVERY_MS = 100;
+const CLIENTS = Array.from({ length: 10 }, (_, i) => i);
+const CLIENT_NODES = 2;
 const REBUILT_NODE = 3;
 const SMALL_UPDATE = {
   name: 'small_update',
@@ -145,10 +146,13 @@ async function besideSmallTransactions(
   const { first, last, rows } = sliceOf(scale, SMALL_TRANSACTIONS_SLICE);
   const sum = `SELECT sum(abalance) FROM pgbench_accounts WHERE aid BETWEEN ${first} AND ${last}`;
   const before = Number((await run(target, sum))[0]?.[0]);
+  const sessions = await Promise.all(
+    CLIENTS.map((index) => target.connect(index % CLIENT_NODES, CLIENT_NODES)),
+  );
   let endMs = Infinity;
   let failed = 0;
-  const client = async (index: number): Promise<number[]> => {
-    const session = await target.connect(index, CLIENTS.length);
+  const client = async (session: DriverSession, index: number): Promise<number[]> => {
+    await sleep((index * EVERY_MS) / CLIENTS.length);
     const update = (i: number): Promise<unknown> => {
       const account = first + (((i * CLIENTS.length + index) * 7919) % rows);
       return session.execute(SMALL_UPDATE, [String(account)]).catch((error: unknown) => {
@@ -161,7 +165,7 @@ async function besideSmallTransactions(
   };
   const [{ seconds, elections }, ...each] = await Promise.all([
     servers.costOf('quorate', work).finally(() => (endMs = performance.now())),
-    ...CLIENTS.map(client),
+    ...sessions.map(client),
   ]);
   const times = each.flat();
   const after = before + times.length;
