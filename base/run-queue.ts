@@ -32,9 +32,15 @@ export class RunQueue {
   #resumedMs = 0;
   /** When the first time slice of this event-loop iteration began. */
   #firstSliceMs: number | undefined;
+  /** Counts the requests of clients and the small commits that this node has applied, for `BulkPacer`. */
+  shortRequests = 0;
 
   constructor(ports: RunQueuePorts) {
     this.#ports = ports;
+  }
+
+  noteShortRequest(): void {
+    this.shortRequests++;
   }
 
   /** Resolves when the caller may run for another time slice. */

@@ -274,10 +274,9 @@ export class LedRangeTracker {
 
   #contentsOf(led: TrackedRange, bytesMax: number): Promise<Contents | undefined> {
     const { replica, state } = led.group;
-    const { scheduler } = this.#ports.env;
     const ports = {
       mvcc: replica.host.mvcc,
-      scheduler,
+      env: this.#ports.env,
       isReplicaUnchanged: () => this.#isStillLed(led),
     };
     const groupBytesMax = OVERSIZE * this.#ports.settings.rangeBytes;

@@ -3,9 +3,10 @@
  * estimate is cheaper, but it includes old versions, reflects compression, and provides no keys. The scan reads small
  * batches with pauses between them.
  */
+import { BulkPacer } from '../../base/bulk-pacer.ts';
 import type { Key, Span } from '../../base/span.ts';
 import { TS_MAX } from '../../base/timestamp.ts';
-import type { Scheduler } from '../../base/env/env.ts';
+import type { Env } from '../../base/env/env.ts';
 import {
   TABLES_SPAN,
   groupStartOf,
@@ -23,7 +24,7 @@ import { decodeFence } from '../leader/fence-cache.ts';
 
 export interface ContentPorts {
   readonly mvcc: Pick<Mvcc, 'scan' | 'readPages'>;
-  readonly scheduler: Scheduler;
+  readonly env: Pick<Env, 'clock' | 'scheduler'>;
   /** Returns false once the replica has changed, which aborts the scan. */
   readonly isReplicaUnchanged: () => boolean;
 }
@@ -152,6 +153,7 @@ export async function contentsOf(
 ): Promise<Contents | undefined> {
   const read = async (span: Span): Promise<PageBatch> => ports.mvcc.readPages(span, TS_MAX);
   const collector = new CutCollector(range, groupBytesMax);
+  const pacer = new BulkPacer(ports.env);
   let { start } = range;
   while (start < range.end && collector.bytes <= bytesMax) {
     if (!ports.isReplicaUnchanged()) return undefined;
@@ -166,7 +168,7 @@ export async function contentsOf(
       }
     }
     start = batch.until;
-    await ports.scheduler.sleep(PAUSE_MS);
+    await (pacer.pause() ?? ports.env.scheduler.sleep(PAUSE_MS));
   }
   return collector.finish();
 }

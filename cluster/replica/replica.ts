@@ -376,6 +376,7 @@ export class Replica {
     this.state.appliedIndex = entry.index;
     this.state.appliedTerm = entry.term;
     this.fences.onApplied(command, writes);
+    if ((writes?.length ?? 0) > 0) this.host.env.scheduler.runQueue?.noteShortRequest();
     const leader = this.#leaderState;
     if (command.kind === 'noop') this.#beginTerm(leader?.term === entry.term ? leader : undefined);
     if (leader === undefined) return;

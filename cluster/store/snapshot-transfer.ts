@@ -17,6 +17,7 @@
  * When a transfer is abandoned, the receiver immediately deletes the staged writes and the rows outside its own
  * replicas. The next snapshot, or the removal of the replica, clears the rest.
  */
+import { BulkPacer } from '../../base/bulk-pacer.ts';
 import type { NodeId, RangeId } from '../../base/ids.ts';
 import { rangeId } from '../../base/ids.ts';
 import { allEnded } from '../../base/maybe-promise.ts';
@@ -192,6 +193,7 @@ export class SnapshotTransfer {
         if ((await call(MESSAGES.snapshotStaged, { ...address, name, chunk })) !== CONTINUE)
           return brokenOff(FORGOTTEN);
       }
+      const pacer = new BulkPacer(this.#env);
       let number = 0;
       for (let batch = await stream.next(); batch !== undefined;) {
         const versions = encodeVersions(batch);
@@ -203,7 +205,7 @@ export class SnapshotTransfer {
         ]);
         if (answer !== CONTINUE) return brokenOff(FORGOTTEN);
         batch = next;
-        await this.#throttle(versions.length);
+        await Promise.all([pacer.pause(), this.#throttle(versions.length)]);
       }
       // The stream may have missed rows if this replica was replaced or removed, or if a half was split off and
       // removed.

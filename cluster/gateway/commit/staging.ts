@@ -1,4 +1,5 @@
 /** Sends the writes of a large transaction to a participant ahead of the prepare, in pipelined parts. */
+import { BulkPacer } from '../../../base/bulk-pacer.ts';
 import { bulkSizes } from '../../../base/bulk-sizes.ts';
 import type { AttemptId } from '../../../base/ids.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
@@ -56,6 +57,7 @@ export async function stageParts(
     }
     return undefined;
   };
+  const pacer = new BulkPacer(env);
   for (const chunk of input.writes.chunks(descriptor, bulkSizes.partBytes)) {
     const part = participant.stagedParts++;
     const request = { kind: 'stage', attemptId, part, chunk, waitsForSplit: true } as const;
@@ -65,7 +67,7 @@ export async function stageParts(
     sent.push({ request, answer });
     const refusal = await settle(STAGING_MAX - 1);
     if (refusal !== undefined) return refusal;
-    await yieldToEventLoop(env.scheduler);
+    await (pacer.pause() ?? yieldToEventLoop(env.scheduler));
   }
   return settle(0);
 }

@@ -2,6 +2,7 @@
  * Builds the parts of a session, and implements `SessionContext` with them. Only the owner of a session has this class.
  * All other code has the interface, through which no field can be assigned.
  */
+import { BulkPacer } from '../../../base/bulk-pacer.ts';
 import { Cancellation } from '../../../base/cancellation.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import type { ScratchFiles } from '../../../base/scratch.ts';
@@ -81,6 +82,9 @@ export interface SessionOrigin {
   readonly effects?: Effects;
 }
 
+/** A statement counts as bulk work after this many time slices. */
+const BULK_YIELDS = 100;
+
 export class SessionState implements SessionContext, Record<WithoutRerunRule, never> {
   readonly shared: SharedState;
   readonly options: SessionOptions;
@@ -115,7 +119,7 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
   readonly related: RelatedTables;
   readonly pause = (): Promise<void> => {
     if (isHeapExhausted()) this.abort(heapExhausted());
-    return this.shared.runQueue.nextTurn();
+    return this.#bulkPacer()?.pause() ?? this.shared.runQueue.nextTurn();
   };
   readonly slice: TimeSlice;
   readonly offloader: SessionOffloader | undefined;
@@ -130,6 +134,8 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
   clientQuery = '';
   statement: BlockStatement | undefined;
 
+  /** How often the statement that began at `statementMs` has yielded. */
+  #yields: { readonly statementMs: number; count: number; pacer?: BulkPacer } | undefined;
   #ctids: CtidNumbers | undefined;
   #ownSequences: SequenceAllocator | undefined;
   #abort = new AbortController();
@@ -430,5 +436,14 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
     if (MESSAGE_LEVELS.indexOf(level) < MESSAGE_LEVELS.indexOf(min)) return;
     this.effects.noteMessage();
     sink.notice(notice);
+  }
+
+  /** Returns a pacer once a statement that changes data or the schema has turned out to be long. */
+  #bulkPacer(): BulkPacer | undefined {
+    if (this.block?.txn.hasWrites !== true && this.indexBuild === undefined) return undefined;
+    const { statementMs } = this.time;
+    if (this.#yields?.statementMs !== statementMs) this.#yields = { statementMs, count: 0 };
+    if (++this.#yields.count < BULK_YIELDS) return undefined;
+    return (this.#yields.pacer ??= new BulkPacer(this.shared.env));
   }
 }

@@ -9,6 +9,7 @@ import type { KvClient } from '../../../base/kv/kv-client.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { ScratchFiles } from '../../../base/scratch.ts';
 import type { JobMemory } from './job-memory.ts';
+import { BulkPacer } from '../../../base/bulk-pacer.ts';
 import { yieldToForeground } from '../../../base/run-queue.ts';
 
 export interface BackupEnv {
@@ -43,6 +44,7 @@ export function archiveAt(
 ): Archive {
   const { env, ports, scratch, sizes = BACKUP_SIZES } = host;
   setMaxListeners(SIGNAL_LISTENERS_MAX, signal);
+  const pacer = new BulkPacer(env);
   return {
     store: ports.open(location, () => !signal.aborted && mayRetryLong()),
     ports,
@@ -50,7 +52,7 @@ export function archiveAt(
     sizes,
     signal,
     randomBytes: (count) => env.random.bytes(count),
-    pause: () => yieldToForeground(env.scheduler),
+    pause: () => pacer.pause() ?? yieldToForeground(env.scheduler),
   };
 }
 

@@ -15,7 +15,7 @@ const OVERTAKES_MAX = 8;
 
 type QueueEnv = Pick<Env, 'counters'> & {
   readonly clock: Pick<Env['clock'], 'monotonicMs'>;
-  readonly scheduler: Pick<Env['scheduler'], 'defer' | 'deferLast'>;
+  readonly scheduler: Pick<Env['scheduler'], 'defer' | 'deferLast' | 'runQueue'>;
 };
 
 export class RequestQueue {
@@ -33,6 +33,7 @@ export class RequestQueue {
 
   /** Returns whether a request may start now. If not, the caller must `add` it. */
   admits(): boolean {
+    this.#env.scheduler.runQueue?.noteShortRequest();
     return this.#size === 0 && this.#hasBudget();
   }
 
