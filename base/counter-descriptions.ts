@@ -39,9 +39,10 @@ export const COUNTER_DESCRIPTIONS = {
       'Rounds of the quorum clock that this node started. Concurrent requests share a round.',
   },
   'Admission control': {
-    sqlRequestsQueued: 'Requests of SQL clients that waited because this node was overloaded.',
-    sqlRequestsQueuedNow: 'Requests of SQL clients that are waiting for their turn.',
-    sqlQueueMs: 'Total time that requests of SQL clients waited for their turn.',
+    sqlRequestsQueued:
+      'Requests of SQL and etcd clients that waited because this node was overloaded.',
+    sqlRequestsQueuedNow: 'Requests of SQL and etcd clients that are waiting for their turn.',
+    sqlQueueMs: 'Total time that requests of SQL and etcd clients waited for their turn.',
     bulkWritesQueued: 'Bulk writes that waited at this gateway behind other bulk writes.',
     bulkWritesRejected: 'Bulk writes that failed with `53000`, because they had waited too long.',
     bulkWritesPaced:

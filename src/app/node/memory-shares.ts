@@ -84,12 +84,6 @@ const SHARES: Readonly<Record<Bounded, Share>> = {
   statementsBytes: { parts: 27, maxBytes: 2048 * MIB, times: 0 },
 };
 const BLOCK_CACHE_PARTS = 4;
-/**
- * LevelDB rewrites its whole first level after every four write buffers. With a small budget, the buffer therefore
- * grows toward this size, at the expense of the block cache.
- */
-const WRITE_BUFFER_WANTED = 16 * MIB;
-const WRITE_BUFFER_PARTS_MAX = 2.5;
 /** The engine takes the size as a 32-bit number. */
 const BLOCK_CACHE_MAX_BYTES = 4095 * MIB;
 
@@ -111,24 +105,20 @@ export function sharesOf(budgetBytes: number): MemoryShares {
   }
   const partBytes = (budgetBytes - PROCESS_BYTES) / PARTS;
   let leftBytes = 0;
-  const share = (name: Bounded, adjust = (bytes: number): number => bytes): number => {
+  const share = (name: Bounded): number => {
     const { parts, maxBytes, times } = SHARES[name];
     const due = wholeMib(parts * partBytes);
-    const bytes = adjust(Math.min(due, maxBytes));
+    const bytes = Math.min(due, maxBytes);
     leftBytes += (due - bytes) * times;
     return bytes;
   };
-  const smallWriteBuffer = Math.min(
-    WRITE_BUFFER_WANTED,
-    wholeMib(WRITE_BUFFER_PARTS_MAX * partBytes),
-  );
   const shares = {
     oldSpaceBytes: share('oldSpaceBytes'),
-    semiSpaceBytes: share('semiSpaceBytes', powerOfTwo),
+    semiSpaceBytes: powerOfTwo(share('semiSpaceBytes')),
     memoryTableBytes: share('memoryTableBytes'),
     headCacheBytes: share('headCacheBytes'),
     pageBytes: share('pageBytes'),
-    writeBufferBytes: share('writeBufferBytes', (bytes) => Math.max(bytes, smallWriteBuffer)),
+    writeBufferBytes: share('writeBufferBytes'),
     raftTailBytes: share('raftTailBytes'),
     raftTailsBytes: share('raftTailsBytes'),
     raftUncommittedBytes: share('raftUncommittedBytes'),

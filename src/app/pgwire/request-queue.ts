@@ -1,13 +1,14 @@
 /**
- * Admission control for the requests of SQL clients. An event-loop iteration starts requests for `BUDGET_MS`, and
+ * Admission control for the requests on one port. An event-loop iteration starts requests for `BUDGET_MS`, and
  * further requests wait here for a later iteration. Raft's ticks and messages are handled in every iteration, so their
  * delay does not grow with the number of clients. A node that keeps up with its clients never queues a request.
  *
  * Requests of open transactions go first, because those hold locks and snapshots. Other requests get every ninth turn at
  * least, and each class is served in FIFO order. A request keeps no place once it has started, so the queue cannot
- * cause a deadlock. It has at most one entry for each connection.
+ * cause a deadlock. It has at most one entry for each SQL connection or call of etcd's API.
  */
 import type { Env } from '../../../base/env/env.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
 
 const BUDGET_MS = 5;
 /** This many requests of open transactions may start in a row while another request waits. */
@@ -42,6 +43,13 @@ export class RequestQueue {
     (isInTransaction ? this.#inTransaction : this.#others).set(start, clock.monotonicMs());
     counters.sqlRequestsQueued++;
     counters.sqlRequestsQueuedNow++;
+  }
+
+  /** Starts a request that belongs to no transaction, now or when its turn comes. */
+  run<T>(start: () => MaybePromise<T>): MaybePromise<T> {
+    if (this.admits()) return start();
+    // The request must start within the queue's loop, so that its time counts against the budget.
+    return new Promise((resolve) => this.add(() => resolve((async () => start())()), false));
   }
 
   /** Removes a request without starting it. Returns false if it was not waiting. */

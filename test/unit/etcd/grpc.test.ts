@@ -49,6 +49,20 @@ async function openWatch(headers = {}) {
   return stream;
 }
 
+it('spreads a burst of slow calls over several event-loop iterations', async () => {
+  wire.handlers = {
+    leaseGrant: ({ id }) => {
+      wire.skewMs += 10;
+      return { header, id, ttl: 1 };
+    },
+  };
+  await client.call('Lease/LeaseGrant');
+  const ids = Array.from({ length: 20 }, (_, i) => String(i + 1));
+  const results = await Promise.all(ids.map((ID) => client.call('Lease/LeaseGrant', { ID })));
+  expect(results.map(({ responses }) => responses[0]?.ID)).toEqual(ids);
+  expect(wire.local.counters.sqlRequestsQueued).toBeGreaterThan(0);
+});
+
 it('adds the ids to the header, and keeps all 64 bits of a lease id', async () => {
   wire.handlers = { leaseGrant: ({ id }) => ({ header, id, ttl: -1 }) };
   const { responses } = await client.call('Lease/LeaseGrant', { ID: '-9223372036854775807' });

@@ -15,6 +15,7 @@ import type { MaybePromise } from '../../../../base/maybe-promise.ts';
 import { isPromise, thenMaybe } from '../../../../base/maybe-promise.ts';
 import type { Headed, RequestStream, ResponseStream, WatchResponse } from '../etcd-api.ts';
 import type { EtcdError } from '../etcd-error.ts';
+import type { RequestQueue } from '../../pgwire/request-queue.ts';
 import { PartCount, malformed } from '../messages/message-type.ts';
 import { etcdError, translateError } from './errors.ts';
 import type { Client, EtcdLogin, Grant } from './etcd-login.ts';
@@ -42,6 +43,7 @@ export interface CallHost {
   readonly login: EtcdLogin;
   readonly methods: Methods;
   readonly calls: OpenCalls;
+  readonly queue: RequestQueue;
   /** Returns the header of a response. Consecutive calls with the same revision return the same object. */
   headerAt(revision: number): object;
   /** False while the node is cut off from the majority. */
@@ -290,13 +292,18 @@ export abstract class Call
     }
     const request = this.#request ?? implied;
     if (request === undefined) throw malformed('the call has no request');
-    // The request may arrive long after the headers, with which the call logged in.
-    const grant =
-      this.#grant && this.#host.login.confirm(this.client, this.#options.token, this.#grant);
-    const result = thenMaybe(grant, () => {
-      this.#requireTimeLeft();
-      return unary(request as never, this);
-    });
+    const start = (): MaybePromise<Headed> => {
+      if (this.#isEnded) throw etcdError('cancelled');
+      // The request may arrive long after the headers, with which the call logged in.
+      const grant =
+        this.#grant && this.#host.login.confirm(this.client, this.#options.token, this.#grant);
+      return thenMaybe(grant, () => {
+        this.#requireTimeLeft();
+        return unary(request as never, this);
+      });
+    };
+    // Health checks are not queued. Neither are streams, which carry the renewals of leases.
+    const result = this.method.login === 'none' ? start() : this.#host.queue.run(start);
     this.#then(result, (response) => {
       // From here on, the response is charged as output.
       this.memory.clear();

@@ -24,6 +24,7 @@ import { EtcdLogin } from './etcd-login.ts';
 import { Health } from './health.ts';
 import type { Services } from './methods.ts';
 import { Methods, RAFT_TERM } from './methods.ts';
+import { RequestQueue } from '../../pgwire/request-queue.ts';
 import { OpenCalls } from './open-calls.ts';
 
 const CONNECTIONS_MAX = 8192;
@@ -86,6 +87,7 @@ export class EtcdServer {
       login,
       methods: new Methods({ api, login, members, health }),
       calls: this.#calls,
+      queue: new RequestQueue(env),
       headerAt: (revision) =>
         header.revision === revision ? header : (header = { ...header, revision }),
       serveHttp1,
