@@ -121,3 +121,16 @@ export function hasPrefix(key: Key, prefix: Key): boolean {
   }
   return true;
 }
+
+/** Returns the smallest span that contains all the keys, of which there must be at least one. */
+export function coveringSpan(keys: readonly Key[]): Span {
+  let least = KEY_MAX;
+  let most = KEY_MIN;
+  for (const key of keys) {
+    // The keys are usually in ascending order, and then each needs one comparison.
+    const isHighest = key > most;
+    if (isHighest) most = key;
+    if ((!isHighest || least === KEY_MAX) && key < least) least = key;
+  }
+  return { start: least, end: keyAfter(most) };
+}

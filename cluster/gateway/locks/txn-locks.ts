@@ -14,7 +14,7 @@ import { allEnded, isPromise, thenMaybe } from '../../../base/maybe-promise.ts';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
 import type { Key, Span } from '../../../base/span.ts';
-import { spanContains, spanCovers, spanHasAll } from '../../../base/span.ts';
+import { coveringSpan, spanContains, spanCovers, spanHasAll } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import { maxTimestamp } from '../../../base/timestamp.ts';
 import type {
@@ -435,13 +435,20 @@ export class TxnLocks {
       const wanted = options.alsoRead === undefined ? keys : [...keys, ...options.alsoRead];
       return thenMaybe(this.#onLocked(descriptor, answer), () => {
         if (skipsValues) {
-          if (!isBroken('TXN-6')) this.#txn.reads.addPoints(keys);
+          if (!isBroken('TXN-6')) this.#addLockedReads(keys, options);
           return keys.map((key) => ({ key, value: undefined }));
         }
         this.#keepRows(keys, answer, table, options.strength);
         return wanted.map((key, i) => this.#lockedRow(key, answer.rows[i]?.value));
       });
     });
+  }
+
+  /** A caller that asks for span locks has scanned all rows from the first key to the last. */
+  #addLockedReads(keys: readonly Key[], { inSpans }: LockOptions): void {
+    const { reads } = this.#txn;
+    if (inSpans === true) reads.addSpan(coveringSpan(keys));
+    else reads.addPoints(keys);
   }
 
   #keepRows(

@@ -24,7 +24,7 @@ import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import type { TxnId } from '../../../base/ids.ts';
 import { txnNode } from '../../../base/ids.ts';
 import type { Key, Span } from '../../../base/span.ts';
-import { KEY_MAX, KEY_MIN, keyAfter, pointSpan, spanCovers } from '../../../base/span.ts';
+import { coveringSpan, pointSpan, spanCovers } from '../../../base/span.ts';
 import type { LockStrength } from '../../../base/kv/lock-strength.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import { TS_MAX, TS_ZERO } from '../../../base/timestamp.ts';
@@ -428,18 +428,6 @@ function keysToRead({ replica, request, keys }: LockJob): readonly Key[] {
   reached('bulk: rows were locked without reading them');
   if (!mvcc.newerInMemory(coveringSpan(keys), readTs)) return [];
   return keys.filter((key) => mvcc.newerInMemory(pointSpan(key), readTs));
-}
-
-function coveringSpan(keys: readonly Key[]): Span {
-  let least = KEY_MAX;
-  let most = KEY_MIN;
-  for (const key of keys) {
-    // The keys are usually in ascending order, and then each needs one comparison.
-    const isHighest = key > most;
-    if (isHighest) most = key;
-    if ((!isHighest || least === KEY_MAX) && key < least) least = key;
-  }
-  return { start: least, end: keyAfter(most) };
 }
 
 /** Waits for a pending commit, and then reads again. NOWAIT waits only briefly for a prepare record. */

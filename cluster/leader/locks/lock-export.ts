@@ -12,7 +12,8 @@ import type {
 import { areSharedBySplit, namesAfterSplit } from './epoch-names.ts';
 import { spansRightOf } from './span-locks.ts';
 import type { SpanLocks } from './span-locks.ts';
-import type { Lock, LockEpoch } from './lock-table.ts';
+import type { LockEpoch } from './lock-table.ts';
+import type { Lock } from './row-lock.ts';
 
 /** The limit on key bytes passed to the next leader. A transaction that does not fit loses its locks and cannot commit. */
 const TRANSFERRED_BYTES_MAX = 4 << 20;

@@ -39,6 +39,8 @@ import type {
   QueuePosition,
 } from '../../replica/transferred-locks.ts';
 import { areSharedBySplit, isSameName, namesAfterMerge, newName } from './epoch-names.ts';
+import type { Lock, Waiting } from './row-lock.ts';
+import { compatible, isPlaceOf } from './row-lock.ts';
 import { SpanLocks } from './span-locks.ts';
 import { exportAll, exportRightHalf } from './lock-export.ts';
 import type { LockContents, MovedFence } from './lock-export.ts';
@@ -49,13 +51,6 @@ import type { LockContents, MovedFence } from './lock-export.ts';
  */
 const MANY_LOCKS = 1000;
 const SAMPLED_HOLDERS = 8;
-
-interface Waiting {
-  readonly txnId: TxnId;
-  readonly strength: LockStrength;
-  /** Called when the lock is granted. Undefined for a reserved queue position whose request has not been resent yet. */
-  readonly grant: (() => void) | undefined;
-}
 
 /**
  * The locks that a transaction has held in this range without a break, from its first lock until it releases them all.
@@ -75,11 +70,6 @@ export interface LockEpoch {
    * next leader gets them as plain row locks, and keeps them until the transaction ends.
    */
   spanKeys?: Set<Key>;
-}
-
-export interface Lock {
-  readonly holders: Map<TxnId, LockStrength>;
-  queue: Waiting[];
 }
 
 /** Returns the span of the table whose schema fence is at this key, or undefined if the key is not a fence. */
@@ -689,16 +679,4 @@ export class LockTable {
     }
     return epoch;
   }
-}
-
-function isPlaceOf(waiting: Waiting, txnId: TxnId): boolean {
-  return waiting.grant === undefined && waiting.txnId === txnId;
-}
-
-function compatible(lock: Lock, txnId: TxnId, strength: LockStrength): boolean {
-  for (const [holder, held] of lock.holders) {
-    if (holder === txnId) continue;
-    if (excludes(strength, held)) return false;
-  }
-  return true;
 }
