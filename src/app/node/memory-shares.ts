@@ -84,6 +84,12 @@ const SHARES: Readonly<Record<Bounded, Share>> = {
   statementsBytes: { parts: 27, maxBytes: 2048 * MIB, times: 0 },
 };
 const BLOCK_CACHE_PARTS = 4;
+/**
+ * LevelDB rewrites its whole first level after every four write buffers. With a small budget, its two buffers therefore
+ * grow toward this size, one at the expense of the block cache and one at that of the row pages.
+ */
+const WRITE_BUFFER_WANTED = 16 * MIB;
+const WRITE_BUFFER_PARTS_MAX = 2.5;
 /** The engine takes the size as a 32-bit number. */
 const BLOCK_CACHE_MAX_BYTES = 4095 * MIB;
 
@@ -128,7 +134,14 @@ export function sharesOf(budgetBytes: number): MemoryShares {
     statementsBytes: share('statementsBytes'),
   };
   const cacheBytes = wholeMib(BLOCK_CACHE_PARTS * partBytes + leftBytes);
-  return { ...shares, blockCacheBytes: Math.min(cacheBytes, BLOCK_CACHE_MAX_BYTES) };
+  const wantedBytes = Math.min(WRITE_BUFFER_WANTED, wholeMib(WRITE_BUFFER_PARTS_MAX * partBytes));
+  const extraBytes = Math.max(0, wantedBytes - shares.writeBufferBytes);
+  return {
+    ...shares,
+    writeBufferBytes: shares.writeBufferBytes + extraBytes,
+    pageBytes: shares.pageBytes - extraBytes,
+    blockCacheBytes: Math.min(cacheBytes - extraBytes, BLOCK_CACHE_MAX_BYTES),
+  };
 }
 
 /** Returns how many bytes of writes one transaction buffers in memory before it spills to a scratch file. */

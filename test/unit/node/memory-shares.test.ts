@@ -54,8 +54,8 @@ describe('the shares of a memory budget', () => {
       oldSpaceBytes: 195,
       semiSpaceBytes: 4,
       memoryTableBytes: 28,
-      blockCacheBytes: 14,
-      writeBufferBytes: 3,
+      blockCacheBytes: 8,
+      writeBufferBytes: 9,
       raftTailBytes: 7,
       raftTailsBytes: 14,
       raftUncommittedBytes: 14,
@@ -64,7 +64,7 @@ describe('the shares of a memory budget', () => {
       workMemBytes: 14,
       statementsBytes: 97,
       headCacheBytes: 7,
-      pageBytes: 43,
+      pageBytes: 37,
     });
   });
 
