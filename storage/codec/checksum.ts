@@ -9,7 +9,6 @@ const LONG_BYTES = 256;
 
 /** The entries are signed, so that V8 computes with small integers. */
 type Tables4 = [Int32Array, Int32Array, Int32Array, Int32Array];
-type Tables8 = [...Tables4, ...Tables4];
 
 /**
  * Builds the lookup tables for slicing-by-N. Table `t` gives the contribution of a byte that is followed by `t` more
@@ -31,7 +30,12 @@ function makeTables(polynomial: number, count: number): Int32Array[] {
 }
 
 const [T0, T1, T2, T3] = makeTables(POLYNOMIAL, 4) as Tables4;
-const tablesC = lazy(() => makeTables(POLYNOMIAL_C, 8) as Tables8);
+/** The eight tables of CRC-32C. V8 needs no bounds checks for one constant array, which nearly doubles the speed. */
+const C = new Int32Array(8 * 256);
+const fillTablesC = lazy(() => {
+  for (const [t, table] of makeTables(POLYNOMIAL_C, 8).entries()) C.set(table, t * 256);
+  return true;
+});
 
 /**
  * Returns the CRC-32 of `bytes[start, end)`. `seed` continues an earlier checksum, or binds this one to other data such
@@ -70,7 +74,7 @@ export function crc32Text(text: string, seed = 0): number {
 
 /** Returns the CRC-32C of `bytes[start, end)`. It processes eight bytes at a time because it runs over whole files. */
 export function crc32c(bytes: Uint8Array, start: number, end: number): number {
-  const [C0, C1, C2, C3, C4, C5, C6, C7] = tablesC();
+  fillTablesC();
   const words = new DataView(bytes.buffer, bytes.byteOffset, end);
   let crc = -1;
   let i = start;
@@ -78,16 +82,16 @@ export function crc32c(bytes: Uint8Array, start: number, end: number): number {
     const low = crc ^ words.getInt32(i, true);
     const high = words.getInt32(i + 4, true);
     crc =
-      (C7[low & 255] ?? 0) ^
-      (C6[(low >>> 8) & 255] ?? 0) ^
-      (C5[(low >>> 16) & 255] ?? 0) ^
-      (C4[low >>> 24] ?? 0) ^
-      (C3[high & 255] ?? 0) ^
-      (C2[(high >>> 8) & 255] ?? 0) ^
-      (C1[(high >>> 16) & 255] ?? 0) ^
-      (C0[high >>> 24] ?? 0);
+      (C[0x700 + (low & 255)] ?? 0) ^
+      (C[0x600 + ((low >>> 8) & 255)] ?? 0) ^
+      (C[0x500 + ((low >>> 16) & 255)] ?? 0) ^
+      (C[0x400 + (low >>> 24)] ?? 0) ^
+      (C[0x300 + (high & 255)] ?? 0) ^
+      (C[0x200 + ((high >>> 8) & 255)] ?? 0) ^
+      (C[0x100 + ((high >>> 16) & 255)] ?? 0) ^
+      (C[high >>> 24] ?? 0);
   }
-  for (; i < end; i++) crc = (crc >>> 8) ^ (C0[(crc ^ (bytes[i] ?? 0)) & 255] ?? 0);
+  for (; i < end; i++) crc = (crc >>> 8) ^ (C[(crc ^ (bytes[i] ?? 0)) & 255] ?? 0);
   return ~crc >>> 0;
 }
 

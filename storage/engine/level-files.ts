@@ -9,6 +9,7 @@
  */
 import type { Disk } from '../../base/env/disk.ts';
 import type { Scheduler } from '../../base/env/env.ts';
+import { allEnded } from '../../base/maybe-promise.ts';
 import { EngineError } from './engine.ts';
 import { manifestName, tablesIn } from './manifest.ts';
 import { findDamage } from './table-file.ts';
@@ -17,6 +18,8 @@ import { yieldToForeground } from '../../base/run-queue.ts';
 const CURRENT = 'CURRENT';
 /** Pause between two files during background verification. */
 const PAUSE_MS = 1_000;
+/** At startup, this many files are read at a time, so that the disk works while the checksums are computed. */
+const READERS = 4;
 
 export class LevelFiles {
   readonly #disk: Disk;
@@ -30,7 +33,16 @@ export class LevelFiles {
 
   /** Verifies every live table file. Rejects with `engine_corrupt` at the first one that is damaged or missing. */
   async check(pauseMs = 0): Promise<void> {
-    for (const number of await this.#tables()) {
+    const numbers = [...(await this.#tables())].reverse();
+    const readers = Array.from({ length: pauseMs > 0 ? 1 : READERS }, () =>
+      this.#checkEach(numbers, pauseMs),
+    );
+    await allEnded(readers);
+  }
+
+  /** Takes files from the end of the list, and empties it if one is damaged. */
+  async #checkEach(numbers: number[], pauseMs: number): Promise<void> {
+    for (let number = numbers.pop(); number !== undefined; number = numbers.pop()) {
       const name = `${String(number).padStart(6, '0')}.ldb`;
       const file = await this.#disk.readAll(name);
       const offset =
@@ -38,6 +50,7 @@ export class LevelFiles {
       // A compaction may have removed the file in the meantime, so check that it is still live.
       if (offset !== undefined && (await this.#tables()).has(number)) {
         const how = file === undefined ? 'is missing' : `has an invalid block at offset ${offset}`;
+        numbers.length = 0;
         throw damaged(name, how);
       }
       if (pauseMs > 0) await this.#scheduler.sleep(pauseMs);
