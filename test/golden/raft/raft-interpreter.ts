@@ -135,6 +135,8 @@ class RaftScript {
         return;
       case 'snapshot':
         for (const snapshot of cluster.snapshots.splice(0)) {
+          // The first transfer fails, and the store makes a second one that Raft has not asked for.
+          if (command.tag('repeated')) cluster.install(snapshot, true);
           cluster.install(snapshot, command.tag('lost'));
         }
         return;
