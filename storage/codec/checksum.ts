@@ -34,7 +34,7 @@ const [T0, T1, T2, T3] = makeTables(POLYNOMIAL, 4) as Tables4;
 const C = new Int32Array(8 * 256);
 const fillTablesC = lazy(() => {
   for (const [t, table] of makeTables(POLYNOMIAL_C, 8).entries()) C.set(table, t * 256);
-  return true;
+  return C;
 });
 
 /**
