@@ -24,6 +24,7 @@ const TIE_MAX_MS = 600;
 const CATCH_UP_MS = 120_000;
 /** How long the idle cluster is observed for ranges that wake. */
 const IDLE_MS = 3000;
+const IN_FLIGHT_MS = 10;
 
 /** Fraction of the runs with random workloads that have feeds. */
 const FEEDS_SHARE = 0.4;
@@ -122,6 +123,10 @@ export class FeedChecker {
 
   /** A range may wake for a new log entry, such as a GC threshold, or for a range request. A pull is neither. */
   async #checkQuiescence(): Promise<void> {
+    // A coalesced heartbeat that overtakes another one wakes its ranges (LEASE-6), so frames must stay in order.
+    const { net, world } = this.#cluster;
+    net.faults = { ...net.faults, delayMinMs: net.faults.delayMaxMs };
+    await world.run(IN_FLIGHT_MS);
     const quiescent = this.#groups().filter(
       ({ raft, quiet }) => raft.isLeader && quiet !== undefined,
     );
@@ -138,7 +143,7 @@ export class FeedChecker {
         return handle(request, ...rest);
       };
     }
-    await this.#cluster.world.run(IDLE_MS);
+    await world.run(IDLE_MS);
     for (const { group, quiet, index } of before) {
       if (group.quiet === quiet || group.raft.lastIndex !== index || group.isRetired) continue;
       if (requested.has(group.rangeId)) continue;
