@@ -51,7 +51,7 @@ it('splits a range that always has staged parts', () =>
     // Each load then stages for seconds, and the loads overlap.
     store.handle = (request, ...rest) =>
       request.kind === 'stage'
-        ? env.scheduler.sleep(400).then(() => handle(request, ...rest))
+        ? Promise.all([handle(request, ...rest), env.scheduler.sleep(400)]).then(([reply]) => reply)
         : handle(request, ...rest);
     let loaded = 0;
     const keepLoading = async (client: Client, i: number): Promise<void> => {

@@ -283,6 +283,20 @@ describe('an online rewrite', () => {
     },
   );
 
+  it('follows changes of the columns that become the primary key', async () => {
+    await createTable();
+    await run('ALTER TABLE t DROP CONSTRAINT t_pkey');
+    const { output } = await interrupted(
+      'ALTER TABLE t ADD PRIMARY KEY (id)',
+      'publish',
+      async () => {
+        await other.run('UPDATE t SET id = -id WHERE id = 2; DELETE FROM t WHERE id = 1');
+      },
+    );
+    expect(output).toBe('ALTER TABLE');
+    expect(await run('SELECT id FROM t WHERE id <= 3')).toBe('SELECT 2 -2 3');
+  });
+
   it('is restored from a full backup taken during the copy, and a later incremental one', async () => {
     await createTable();
     await interrupted(INCREMENT, 'publish', async () => {
