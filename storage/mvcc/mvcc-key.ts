@@ -86,8 +86,10 @@ export function stagedToEngine(name: Key): string {
   return STAGED + name;
 }
 
+/** Returns the name of the part that an entry or one of its pieces belongs to (staged-parts.ts). */
 export function stagedFromEngine(engineKey: string): Key {
-  return engineKey.slice(STAGED.length) as Key;
+  const pieceAt = engineKey.indexOf('/', engineKey.indexOf('/') + 1 + ATTEMPT_ID_LENGTH);
+  return engineKey.slice(STAGED.length, pieceAt < 0 ? undefined : pieceAt) as Key;
 }
 
 export function headKey(key: Key): string {

@@ -6,7 +6,14 @@
 import { createHash } from 'node:crypto';
 import type { RangeId } from '../../../base/ids.ts';
 import type { Key, Span } from '../../../base/span.ts';
-import { KEY_MAX, KEY_MIN, formatKey, spanOutside, spansOverlap } from '../../../base/span.ts';
+import {
+  KEY_MAX,
+  KEY_MIN,
+  keyAfter,
+  formatKey,
+  spanOutside,
+  spansOverlap,
+} from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import { isNewer, isSettled } from '../../../cluster/protocol/range-descriptor.ts';
 import { isMerging } from '../../../cluster/replica/merge-marks.ts';
@@ -14,7 +21,7 @@ import { stagedNames } from '../../../cluster/replica/range-state.ts';
 import type { RaftGroup } from '../../../cluster/store/raft-group.ts';
 import { DamagedEntry } from '../../../storage/engine/engine.ts';
 import { readEntries } from '../../../storage/engine/read-entries.ts';
-import { STAGED_SPAN, stagedFromEngine } from '../../../storage/mvcc/mvcc-key.ts';
+import { STAGED_SPAN, stagedFromEngine, stagedToEngine } from '../../../storage/mvcc/mvcc-key.ts';
 import type { VersionRecord } from '../../../storage/mvcc/mvcc-types.ts';
 import type { EmbeddedCluster, Machine } from './cluster.ts';
 import { Violation } from './workload.ts';
@@ -182,14 +189,16 @@ export class ReplicaChecker {
   async checkNoOrphanedParts(world: SimWorld): Promise<void> {
     for (const { id, engine, node, isDamaged } of this.#cluster.alive()) {
       if (isDamaged) continue;
-      const cursor = engine.iterate(STAGED_SPAN.start, STAGED_SPAN.end);
+      const cursor = engine.iterate(keyAfter(STAGED_SPAN.start), STAGED_SPAN.end);
       const stored = (await world.settle(readEntries(cursor))).map(([key]) => key);
       const groups = [...(node?.store.groups() ?? [])];
       const mvcc = groups[0]?.replica.host.mvcc;
       if (mvcc === undefined || groups.some(({ data }) => data.isInstalling)) continue;
       const known = new Set(groups.flatMap(({ state }) => stagedNames(state)));
-      for (const name of stored.map(stagedFromEngine)) {
-        if (known.has(name) || mvcc.staged(name) === undefined) continue;
+      for (const name of new Set(stored.map(stagedFromEngine))) {
+        // Pieces without their header would never be deleted.
+        const hasHeader = stored.includes(stagedToEngine(name));
+        if (hasHeader && (known.has(name) || mvcc.staged(name) === undefined)) continue;
         throw new Violation(
           `node ${id} stores the staged part ${formatKey(name)}, which belongs to no transaction`,
         );
