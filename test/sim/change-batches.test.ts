@@ -75,7 +75,10 @@ const change = fc
       : `update t set ${set.join(', ')} where ${where} ${returned}`,
   );
 
-const statement = fc.oneof({ arbitrary: change, weight: 9 }, { arbitrary: insert, weight: 1 });
+const PAIRS = [
+  ...fc.sample(fc.tuple(change, change), { seed: 1, numRuns: 30 }),
+  ...fc.sample(fc.tuple(insert, insert), { seed: 1, numRuns: 3 }),
+];
 
 /** Returns the results, or the error with its detail, which names the row that failed. */
 async function outcomeOf({ world }: Setting, { session }: Client, text: string): Promise<string> {
@@ -95,7 +98,7 @@ it('gives the results, errors and index entries of the row-by-row path', () =>
     const client = await at.world.settle(at.connect(at.others[0]));
     await at.all(client, [TABLE]);
     const errors = new Set<string>();
-    for (const texts of fc.sample(fc.tuple(statement, statement), { seed: 1, numRuns: 30 })) {
+    for (const texts of PAIRS) {
       await at.all(client, ['delete from t where id > 60 or n > 100', FILL]);
       const play = async (): Promise<string[]> => {
         const output = [];

@@ -203,11 +203,15 @@ it('drops corrupt blocks of bulk-loaded rows, and all their remaining entries', 
   await at.sql(1, "insert into t select g, 1, repeat('x', 3000) from generate_series(201, 1200) g");
   await flush(at);
   const blocks = (await entriesAt(at, 1)).filter(([key]) => decodeBlockKey(key) !== undefined);
+  const old = new Set((await entriesAt(at, 1, '\x06', '\x08')).map(([key]) => key));
   for (const place of [3, 9]) await flipStored(at.cluster.at(1), must(blocks[place]), 70);
   expect(await at.sql(1, SUM)).toBe('SELECT 1 1110 1110');
   await expectWhole(at);
   expect(found(at)).toEqual([1, 0, 0]);
-  expect(await entriesAt(at, 1, '\x06', '\x08')).toEqual([]);
+  // The snapshot that repairs the replica has brought new extents.
+  const keys = (await entriesAt(at, 1, '\x06', '\x08')).map(([key]) => key);
+  expect(keys).not.toEqual([]);
+  expect(keys.filter((key) => old.has(key))).toEqual([]);
 });
 
 it('a replica that dropped its data stays empty across a restart, but keeps its log and vote', async () => {
