@@ -1,7 +1,7 @@
 /**
  * `npm run fuzz:pg` is a differential fuzzer. It sends random schemas and statements to Quorate and to PostgreSQL 15,
  * and prints a minimal example of each difference. A feature that Quorate rejects with 0A000 does not count as a
- * difference.
+ * difference. With PostgreSQL 18, it runs only the stories about newer SQL and extensions.
  *
  *   --postgres URL        default postgres://postgres@127.0.0.1:5432/postgres
  *                         Its tables t, c, r and s and its schemas f, f2 and f3 are dropped.
@@ -212,7 +212,9 @@ async function compareCopies(count: number): Promise<void> {
   }
 }
 
-const schemas = values.story === undefined ? Number(values.schemas) : 0;
+const [version] = await theirs.query('show server_version_num');
+const isPostgres18 = Number(version?.rows[0]?.[0]) >= 180_000;
+const schemas = values.story === undefined && !isPostgres18 ? Number(values.schemas) : 0;
 for (let schema = 0; schema < schemas; schema++) {
   const queries = Number(values.queries);
   await makeSchema();
@@ -235,6 +237,7 @@ counts.different += await runStories(
   { ours, theirs },
   {
     seed: Number(values.seed),
+    isPostgres18,
     only: values.story,
     count: Number(values.stories),
     minutes: Number(values.minutes),

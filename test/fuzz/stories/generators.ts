@@ -3,7 +3,16 @@ import { referentialStory } from './referential-changes.ts';
 import { schemaChangeStory } from './schema-changes.ts';
 import type { StoryGenerator } from './story.ts';
 
-export const STORY_GENERATORS: Readonly<Record<string, StoryGenerator>> = {
+type Generators = Readonly<Record<string, StoryGenerator>>;
+
+export const STORIES_OF_15: Generators = {
   'referential-changes': referentialStory,
   'schema-changes': schemaChangeStory,
 };
+
+/** These need PostgreSQL 18 with pgvector. */
+// prettier-ignore
+export const STORIES_OF_18: Generators = {
+};
+
+export const STORY_GENERATORS: Generators = { ...STORIES_OF_15, ...STORIES_OF_18 };

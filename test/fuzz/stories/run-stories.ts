@@ -3,7 +3,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import process from 'node:process';
 import { seededRandom } from '../../../src/app/sim/world.ts';
-import { STORY_GENERATORS } from './generators.ts';
+import { STORIES_OF_15, STORIES_OF_18, STORY_GENERATORS } from './generators.ts';
 import type { Servers } from './play.ts';
 import { startStory } from './play.ts';
 import { StoryFuzzer } from './story-fuzzer.ts';
@@ -11,7 +11,8 @@ import { Dice } from './story.ts';
 
 export interface StoryOptions {
   readonly seed: number;
-  /** The name of the only generator to run, or undefined to run all of them. */
+  readonly isPostgres18: boolean;
+  /** The name of the only generator to run, or undefined to run all that suit the version of PostgreSQL. */
   readonly only: string | undefined;
   /** Number of stories per generator. */
   readonly count: number;
@@ -26,7 +27,8 @@ export interface StoryOptions {
 export async function runStories(servers: Servers, options: StoryOptions): Promise<number> {
   const { seed, only, count, minutes, recordDirectory } = options;
   const print = (line: string): void => void process.stdout.write(`${line}\n`);
-  const generators = Object.entries(STORY_GENERATORS)
+  const suited = options.isPostgres18 ? STORIES_OF_18 : STORIES_OF_15;
+  const generators = Object.entries(only === undefined ? suited : STORY_GENERATORS)
     .filter(([name]) => name === (only ?? name))
     .map(([name, generate]) => ({
       name,

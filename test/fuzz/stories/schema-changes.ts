@@ -6,12 +6,10 @@
 import { CONTENTS, SCHEMA_GRAMMAR, SETUPS } from './schema-grammar.ts';
 import type { Dice, Story } from './story.ts';
 
-const HOLE = /#(\w+)/g;
 const STATEMENTS_MAX = 30;
 
 export function schemaChangeStory(dice: Dice): Story {
-  const expand = (template: string): string =>
-    template.replace(HOLE, (_, name: string) => expand(dice.pick(SCHEMA_GRAMMAR[name] ?? [])));
+  const expand = (template: string): string => dice.expand(SCHEMA_GRAMMAR, template);
   // A story that keeps to a few topics reaches deeper states than one that does a little of everything.
   const topics = ['#write', ...dice.several(2, 4, () => dice.pick(SCHEMA_GRAMMAR['topic'] ?? []))];
   const statements = dice.several(5, STATEMENTS_MAX, () => expand(dice.pick(topics)));

@@ -1,5 +1,5 @@
 /**
- * Replays recorded stories (generated scenarios) and compares the results with the answers of PostgreSQL 15. To record
+ * Replays recorded stories (generated scenarios) and compares the results with the answers of PostgreSQL. To record
  * them, run `npm run fuzz:pg` with `--record-stories`.
  */
 import fs from 'node:fs';

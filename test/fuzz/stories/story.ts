@@ -3,6 +3,7 @@
  * state.
  */
 import type { Random } from '../../../base/env/env.ts';
+import type { Grammar } from '../grammar/grammar.ts';
 
 /** All statements of a story run in one session, with the empty schema `f` as the search path. Any of them may fail. */
 export interface Story {
@@ -36,6 +37,14 @@ export class Dice {
     const item = items[this.int(0, items.length - 1)];
     if (item === undefined) throw new Error('nothing to choose from');
     return item;
+  }
+
+  /** Replaces each `#name` in a template by a random expansion of that rule. Any other `#` stays. */
+  expand(grammar: Grammar, template: string): string {
+    return template.replace(/#(\w+)/g, (hole, name: string) => {
+      const rule = grammar[name];
+      return rule === undefined ? hole : this.expand(grammar, this.pick(rule));
+    });
   }
 
   /** Calls `make` between `min` and `max` times. */
