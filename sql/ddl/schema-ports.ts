@@ -58,6 +58,7 @@ export interface SchemaPorts {
   readonly repeatedIds?: RepeatedIds | undefined;
   /** Returns whether a partitioned table may start to version its definition. An older node would not maintain that. */
   readonly versionsDefinitions?: () => boolean;
+  readonly clusterVersion: () => number;
   /** Set while an extension's script runs. The objects that the script creates become members of the extension. */
   readonly extensionOid?: number | undefined;
   /**

@@ -91,6 +91,7 @@ export function makeEditor(
     repeatedIds,
     versionsDefinitions: () =>
       kv.clusterVersion() >= SINCE.partitionFences && kv.shortcuts['partition-fences'],
+    clusterVersion: () => kv.clusterVersion(),
     unsettled: new Map(),
     republished: new Map(),
     buildLater,
