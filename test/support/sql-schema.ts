@@ -73,6 +73,7 @@ export function schemaBench(kv: LocalKv, cache = new CatalogCache()): SchemaBenc
       conversion: () => () => null,
       valueCheck: () => () => undefined,
     },
+    clusterVersion: () => kv.clusterVersion(),
     unsettled: new Map(),
     republished: new Map(),
     objectIds: new ObjectIds(kv),

@@ -218,6 +218,7 @@ function editorOf(
     truncating: none,
     isChanging: () => false,
     currentSetting: none,
+    clusterVersion: () => kv.clusterVersion(),
     unsettled: new Map(),
     republished: new Map(),
     objectIds: new ObjectIds(kv),
