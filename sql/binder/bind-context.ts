@@ -22,9 +22,10 @@ import { functionOf } from '../catalog/system/function-rows.ts';
 import { isSystemRelation } from '../catalog/system/system-table.ts';
 import { materializedOf } from '../catalog/tables/table-kinds.ts';
 import { hasOption } from '../catalog/tables/view-options.ts';
-import { SqlError, undefinedTable } from '../errors/sql-error.ts';
+import { SqlError, undefinedTable, undefinedFunction } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { EvalContext } from '../functions/eval-context.ts';
+import { isNewerFunctionName } from '../functions/newer-functions.ts';
 import type { Volatility } from '../functions/function-types.ts';
 import { takesSqlQuery } from '../functions/search/query-functions.ts';
 import { runsQueries } from '../functions/tablefunc/table-functions.ts';
@@ -139,6 +140,10 @@ const NO_NAMES: CatalogNames = {
   // Throwing abandons the attempt to inline, because the caller's search path must not resolve the name.
   relationInString(_schema, name) {
     throw undefinedTable(name);
+  },
+  routines(_schema, name) {
+    if (isNewerFunctionName(name)) throw undefinedFunction(name);
+    return [];
   },
   byId: () => undefined,
   type: () => undefined,

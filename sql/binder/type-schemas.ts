@@ -4,6 +4,7 @@ import type { RoutineDescriptor } from '../catalog/routines/routines.ts';
 import { inputTypes } from '../catalog/routines/routines.ts';
 import { isBuiltInType, typesOf } from '../catalog/types/type-names.ts';
 import type { Expr, FunctionCall, TypeName } from '../parser/ast/ast.ts';
+import { hasNewerOverloads, isNewerFunctionName } from '../functions/newer-functions.ts';
 import { isType, isUserRange, userTypeName } from '../types/user-types.ts';
 import type { Embedded, SqlType } from '../types/sql-type.ts';
 import { isSystemFunctionName } from './calls/routine-calls.ts';
@@ -32,14 +33,24 @@ export function withTypeSchemas(expr: Expr, types: readonly Embedded[]): Expr {
   return change(expr) as Expr;
 }
 
+/** Qualifies the calls that would otherwise bind to a newer built-in function while the expression is validated. */
+export function withUserCalls(expr: Expr, types: readonly Embedded[]): Expr {
+  const routines = routinesAmong(types).filter(({ name }) => hasNewerOverloads(name));
+  return routines.length === 0 ? expr : withTypeSchemas(expr, routines);
+}
+
 /**
- * Checks whether `node` is an unqualified call of `routine`. If a built-in function has the same name, the number of
- * arguments decides.
+ * Checks whether `node` is an unqualified call of `routine`. If PostgreSQL 15 has a function of that name, the number
+ * of arguments decides.
  */
 function calls(node: object, routine: RoutineDescriptor): boolean {
   const { kind, schema, name, args } = node as Partial<FunctionCall>;
   if (kind !== 'function call' || schema !== undefined || name !== routine.name) return false;
-  return !isSystemFunctionName(name) || args?.length === inputTypes(routine).length;
+  return (
+    !isSystemFunctionName(name) ||
+    isNewerFunctionName(name) ||
+    args?.length === inputTypes(routine).length
+  );
 }
 
 /** Checks whether `node` calls the constructor of the user-defined range type `type`. */

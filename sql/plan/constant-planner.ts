@@ -56,7 +56,7 @@ import { displayName, formatType } from '../types/type-registry.ts';
 import type { Embedded, SqlType } from '../types/sql-type.ts';
 import { checkOf } from '../compile/table-checks.ts';
 import type { Computed, TimeInputs } from './statement-planner.ts';
-import { withTypeSchemas } from '../binder/type-schemas.ts';
+import { withTypeSchemas, withUserCalls } from '../binder/type-schemas.ts';
 import { mapChildren, withTypeRenamed } from './renamed-types.ts';
 import { typesEmbeddedIn } from '../catalog/types/embedded-types.ts';
 import { mapEmbedded, migrateValue } from '../types/user-types.ts';
@@ -141,7 +141,12 @@ export class ConstantPlanner {
   }
 
   schemaExpressions(text: string, evalContext: EvalContext): SchemaExpressions {
-    const bindFixed = (written: Expr, bind: (expr: Expr) => BoundOverRow): BoundExpression => {
+    const bindFixed = (
+      given: Expr,
+      table: TableDescriptor,
+      bind: (expr: Expr) => BoundOverRow,
+    ): BoundExpression => {
+      const written = withUserCalls(given, typesEmbeddedIn(table));
       const { ctx, scalar } = bind(written);
       if (isImmutable(scalar)) return { expr: written, scalar };
       const expr = withBuiltInOids(written, ctx, evalContext);
@@ -151,11 +156,11 @@ export class ConstantPlanner {
       defaultSql: (expr, column, type, named = [], use = 'DEFAULT expressions') =>
         defaultSql(expr, { name: column, type }, text, [type, ...named], use),
       checkSql: (expr, table) => {
-        bindRow(table, expr, text, 'check constraints');
+        bindRow(table, withUserCalls(expr, typesEmbeddedIn(table)), text, 'check constraints');
         return withOwnReferences(printExpression(toStore(expr, table)), table);
       },
       generatedSql: (written, table, column) => {
-        const { expr, scalar } = bindFixed(written, (each) =>
+        const { expr, scalar } = bindFixed(written, table, (each) =>
           bindGenerated(table, column, each, text),
         );
         if (!checkImmutable(scalar, table)) {
@@ -167,7 +172,7 @@ export class ConstantPlanner {
         return textInIndex(toStore(expr, table));
       },
       indexExpression: (written, table, use = 'index') => {
-        const { expr, scalar } = bindFixed(written, (each) =>
+        const { expr, scalar } = bindFixed(written, table, (each) =>
           bindValue(table, each, text, 'index expressions'),
         );
         requireImmutable(checkImmutable(scalar, table), `${use} expression`);
@@ -177,7 +182,7 @@ export class ConstantPlanner {
         };
       },
       indexCondition: (written, table) => {
-        const { expr, scalar } = bindFixed(written, (each) =>
+        const { expr, scalar } = bindFixed(written, table, (each) =>
           bindRow(table, each, text, 'index predicates'),
         );
         requireImmutable(checkImmutable(scalar, table), 'index predicate');
@@ -399,7 +404,7 @@ function defaultSql(
     const place = use === 'partition bound' ? use : 'DEFAULT';
     throw ctx.refused(`cannot use column reference in ${place} expression`, expr.position);
   }
-  bindDefaultIn(contextOf(text, [column.type, ...types]), expr, column, use);
+  bindDefaultIn(contextOf(text, [column.type, ...types]), withUserCalls(expr, types), column, use);
   return printExpression(withTypeSchemas(expr, types));
 }
 

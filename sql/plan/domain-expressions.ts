@@ -10,7 +10,7 @@ import { printExpression } from '../parser/print/print.ts';
 import type { Domain, DomainCheck, Embedded, SqlType } from '../types/sql-type.ts';
 import type { TypeMap } from '../types/user-types.ts';
 import { typeReplacer } from '../types/user-types.ts';
-import { withTypeSchemas } from '../binder/type-schemas.ts';
+import { withTypeSchemas, withUserCalls } from '../binder/type-schemas.ts';
 import { withTypeRenamed } from './renamed-types.ts';
 
 /**
@@ -19,7 +19,7 @@ import { withTypeRenamed } from './renamed-types.ts';
  */
 export function domainCheckSql(expr: Expr, base: SqlType, types: readonly Embedded[] = []): string {
   try {
-    bindDomainCondition(base, expr, '', types);
+    bindDomainCondition(base, withUserCalls(expr, types), '', types);
   } catch (error) {
     throw error instanceof SqlError ? error.withoutPosition() : error;
   }

@@ -2,7 +2,7 @@
 import type { Client } from 'pg';
 import { allFunctions } from '../../sql/catalog/system/function-rows.ts';
 import { defaultAttributes, signatureOf } from '../../sql/pg-catalog/deparse/function-texts.ts';
-import { POSTGRESQL_LICENSE, rowsOf, wordLists } from './data-file.ts';
+import { POSTGRESQL_LICENSE, rowsOf, wordLists, grouped } from './data-file.ts';
 import type { DataFile } from './data-file.ts';
 
 /** Domains become their base types. `pg_statistic[]` becomes `anyarray`, because system tables have no row types. */
@@ -58,13 +58,37 @@ const OWN_ATTRIBUTES = [
   `pg_stat_get_${name}()`,
 ]);
 
-async function functionSources(client: Client): Promise<object> {
-  const rows = await rowsOf<{ name: string; types: string; source: string; definition: string }>(
-    client,
-    `SELECT proname AS name, proargtypes::text AS types,
+/** Omits the functions that SQL cannot call, and those that only PostgreSQL's own views and tools use. */
+const SIGNATURES = `
+  SELECT proname AS name, array_to_string(ARRAY(
+    SELECT typname FROM unnest(proargtypes) WITH ORDINALITY a (oid, n) JOIN pg_type USING (oid) ORDER BY n), ',') AS types
+  FROM pg_proc WHERE pronamespace = 'pg_catalog'::regnamespace AND 'internal'::regtype <> ALL (proargtypes)
+    AND proname !~ '^(binary_upgrade|pg_stat)_' ORDER BY 1, 2`;
+
+async function newerFunctions(client: Client, newer: Client): Promise<object> {
+  const read = (from: Client) => rowsOf<{ name: string; types: string }>(from, SIGNATURES);
+  const old = grouped((await read(client)).map(({ name, types }) => [name, types]));
+  const added = (await read(newer)).filter(
+    ({ name, types }) => old[name]?.includes(types) !== true,
+  );
+  return {
+    names: [...new Set(added.map(({ name }) => name))].filter((name) => !(name in old)).join(' '),
+    overloads: grouped(
+      added.filter(({ name }) => name in old).map(({ name, types }) => [name, types]),
+    ),
+  };
+}
+
+async function functionSources(older: Client, newer: Client): Promise<object> {
+  const read = (client: Client) =>
+    rowsOf<{ name: string; types: string; source: string; definition: string }>(
+      client,
+      `SELECT proname AS name, proargtypes::text AS types,
        coalesce(pg_get_function_sqlbody(oid), prosrc) AS source, pg_get_functiondef(oid) AS definition
      FROM pg_proc WHERE pronamespace = 'pg_catalog'::regnamespace AND prokind = 'f'`,
-  );
+    );
+  // If both versions have a function, the definition of PostgreSQL 15 is used.
+  const rows = [...(await read(newer)), ...(await read(older))];
   const known = new Map(rows.map((row) => [`${row.name} ${row.types}`, row]));
   const sources: [string, string][] = [];
   const attributes = [...OWN_ATTRIBUTES];
@@ -108,9 +132,17 @@ export const CATALOG_FILES: readonly DataFile[] = [
     about:
       'How PostgreSQL defines the built-in functions that Quorate has. `sources` has the SQL bodies, and the C names ' +
       "that differ from the SQL name. `attributes` has the clauses that do not follow from Quorate's own entries.",
-    source: "pg_proc of PostgreSQL 15, and the generator's list of Quorate's own functions",
+    source: "pg_proc of PostgreSQL 15 and 18, and the generator's list of Quorate's own functions",
     license: POSTGRESQL_LICENSE,
-    generate: ({ client }) => functionSources(client),
+    generate: ({ client, newer }) => functionSources(client, newer()),
+  },
+  {
+    name: 'newer-functions.json',
+    about:
+      'The functions that PostgreSQL 18 has and 15 lacks: new names, and new argument lists of older names.',
+    source: 'pg_proc of PostgreSQL 15 and 18',
+    license: POSTGRESQL_LICENSE,
+    generate: ({ client, newer }) => newerFunctions(client, newer()),
   },
   {
     name: 'condition-names.json',

@@ -4,7 +4,9 @@ import type { Client } from 'pg';
 export interface Sources {
   /** A connection to an empty database of PostgreSQL 15. */
   readonly client: Client;
-  /** Reads a file from that installation's `share` directory. */
+  /** A connection to PostgreSQL 18. Throws if the command line names none. */
+  readonly newer: () => Client;
+  /** Reads a file from PostgreSQL 15's `share` directory. */
   readonly sharedFile: (name: string) => string;
 }
 

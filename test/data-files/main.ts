@@ -1,6 +1,7 @@
 /**
  * Regenerates the JSON files in the `data` folders: `npm run data -- URL [FILE...]`. The URL names an empty database of
  * a PostgreSQL 15 on this machine, because some tables come from the files of its installation. Review the diff.
+ * The files about functions also need the URL of a PostgreSQL 18, after the first.
  */
 import { readFileSync, readdirSync } from 'node:fs';
 import path from 'node:path';
@@ -15,8 +16,13 @@ import { ZONE_FILES } from './zone-files.ts';
 const FILES = [...CATALOG_FILES, ...TEXT_FILES, ...ZONE_FILES];
 
 const [url, ...names] = process.argv.slice(2);
+const newerClient = names[0]?.includes('://') === true ? new pg.Client(names.shift()) : undefined;
+const newer = (): pg.Client =>
+  must(newerClient, 'add the URL of a PostgreSQL 18 after the first URL');
 if (url === undefined || names.some((name) => !FILES.some((file) => file.name === name))) {
-  console.error(`usage: npm run data -- URL [${FILES.map(({ name }) => name).join(' | ')}]...`);
+  console.error(
+    `usage: npm run data -- URL [URL_OF_18] [${FILES.map(({ name }) => name).join(' | ')}]...`,
+  );
   process.exit(2);
 }
 
@@ -27,6 +33,7 @@ const paths = ['sql', 'src'].flatMap((dir) =>
 const client = new pg.Client(url);
 await client.connect();
 try {
+  await newerClient?.connect();
   const [share] = await rowsOf<{ setting: string }>(
     client,
     `SELECT setting FROM pg_config WHERE name = 'SHAREDIR' AND version() LIKE 'PostgreSQL 15.%'`,
@@ -40,11 +47,12 @@ try {
       `create an empty ${name} in a data folder first`,
     );
     const regenerate = `npm run data -- URL ${name}`;
-    const data = await file.generate({ client, sharedFile });
+    const data = await file.generate({ client, newer, sharedFile });
     const json = JSON.stringify({ about, source, license, regenerate, data }, null, 2);
     writeFormatted(filepath, json);
     console.log(filepath);
   }
 } finally {
   await client.end();
+  await newerClient?.end();
 }

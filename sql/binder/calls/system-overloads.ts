@@ -1,6 +1,7 @@
 /**
  * The choice between built-in functions or operators and user-defined ones of the same name. All of them are candidates
  * in one overload resolution (PostgreSQL chapters 10.2 and 10.3). For equal argument types the search path decides.
+ * The functions that PostgreSQL 15 lacks do not compete (newer-functions.ts).
  */
 import type { RoutineDescriptor } from '../../catalog/routines/routines.ts';
 import { aggregateSignatures } from '../../functions/aggregates/aggregates.ts';
@@ -10,6 +11,11 @@ import type { Overload } from '../../functions/resolve-overload.ts';
 import { chooseOverload } from '../../functions/resolve-overload.ts';
 import { functionSignatures } from '../../functions/scalar-functions.ts';
 import { windowSignatures } from '../../functions/windows/window-functions.ts';
+import {
+  hasNewerOverloads,
+  isNewerFunction,
+  isNewerFunctionName,
+} from '../../functions/newer-functions.ts';
 import type { FunctionCall } from '../../parser/ast/ast.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { isUnknown } from '../../types/sql-type.ts';
@@ -46,8 +52,15 @@ export function prefersUserRoutine(
   call: () => FunctionCall,
   name: string,
 ): boolean {
-  if (binder.ctx.catalog.overloadsSystem?.(name) !== true) return false;
-  return decideOnce(binder, node, call, 'pg_catalog');
+  return mayBeOverloaded(binder.ctx, name) && decideOnce(binder, node, call, 'pg_catalog');
+}
+
+function mayBeOverloaded({ catalog, variables }: BindContext, name: string): boolean {
+  // A stored expression qualifies its calls of user-defined routines, but the bodies of those routines may not.
+  if (catalog.overloadsSystem === undefined)
+    return variables !== undefined && hasNewerOverloads(name);
+  // A release without the built-in function did not record the name as overloaded.
+  return catalog.overloadsSystem(name) || isNewerFunctionName(name);
 }
 
 /**
@@ -97,9 +110,11 @@ function decide(binder: ExprBinder, call: FunctionCall, home: string): boolean {
   const own = candidatesOf(ctx, routines, call, call.args.length);
   if (own.length === 0) return false;
   const path = ctx.catalog.searchPath ?? [];
-  const system = systemOverloads(call.name);
+  const system = systemOverloads(call.name).filter(
+    ({ argTypes }) => !isNewerFunction(call.name, argTypes),
+  );
   const isAhead = ({ schema }: RoutineDescriptor): boolean =>
-    call.schema !== undefined || path.indexOf(schema) <= path.indexOf(home);
+    call.schema !== undefined || (path.length > 0 && path.indexOf(schema) <= path.indexOf(home));
   const visible = own.filter(
     (each) => isAhead(each.routine) || !system.some((other) => haveSameArguments(each, other)),
   );

@@ -184,6 +184,11 @@ export class CatalogCache {
       this.#resolutionCount -= this.#resolutions.get(name)?.size ?? 0;
       this.#resolutions.delete(name);
       for (const other of this.#idsByUnqualifiedName.get(name) ?? []) this.forget(other);
+      if (descriptor.kind === 'overloads' && this.#overloadedNames.includes(descriptor.name)) {
+        // A plan that calls the built-in function depends only on the identity of this list.
+        this.#overloadedNames = [...this.#overloadedNames];
+        this.#generation++;
+      }
     }
     this.put(descriptor);
   }

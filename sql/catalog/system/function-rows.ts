@@ -7,6 +7,7 @@ import { functionSignatures } from '../../functions/scalar-functions.ts';
 import { windowSignatures } from '../../functions/windows/window-functions.ts';
 import type { RecordField, SqlType } from '../../types/sql-type.ts';
 import { BYTEA, CITEXT } from '../../types/sql-type.ts';
+import { isNewerFunction } from '../../functions/newer-functions.ts';
 import {
   allTypes,
   catalogNameOf,
@@ -36,6 +37,8 @@ export interface NamedFunction {
   readonly argTypes: readonly number[];
   /** The output columns, if the function returns records. */
   readonly outputs?: readonly RecordField[] | undefined;
+  /** True if PostgreSQL 15 lacks the function. */
+  readonly isNewer?: boolean;
   readonly row: SystemRow;
 }
 
@@ -116,6 +119,7 @@ function named(signature: Signature, kind: 'f' | 's' | 'a' | 'w'): NamedFunction
     oid,
     name,
     argTypes: oids,
+    isNewer: isNewerFunction(name, types),
     outputs: typeof resultType === 'string' ? undefined : resultType.fields,
     row: {
       ...common(oid, name, oids),

@@ -14,6 +14,7 @@ import { QueryNotes } from '../../binder/queries/query-notes.ts';
 import { Scope } from '../../binder/scope.ts';
 import { embeddedCopyOf, routinesCalled } from '../../catalog/routines/called-routines.ts';
 import type { RoutineDescriptor } from '../../catalog/routines/routines.ts';
+import { isNewerFunctionName } from '../../functions/newer-functions.ts';
 import { contextIn } from '../../compile/row-expressions.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { withNamesInTxn } from './names-in-txn.ts';
@@ -110,7 +111,8 @@ function* resolveCallInBody(
   { schema, name }: FunctionCall,
 ): Steps<readonly RoutineDescriptor[]> {
   const found = yield* routinesNamed(editor, schema, name);
-  if (found.length > 0 || schema !== undefined || isSystemFunctionName(name)) return found;
+  const isBuiltIn = isSystemFunctionName(name) && !isNewerFunctionName(name);
+  if (found.length > 0 || schema !== undefined || isBuiltIn) return found;
   return yield* routinesNamed(editor, routine.schema, name);
 }
 

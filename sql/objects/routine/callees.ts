@@ -11,6 +11,7 @@ import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { DeclaredType } from '../../functions/polymorphic-types.ts';
 import { resolveResultType, resolveArgTypes } from '../../functions/polymorphic-types.ts';
+import { isNewerFunction } from '../../functions/newer-functions.ts';
 import type { QualifiedName } from '../../parser/ast/ast.ts';
 import { findCast } from '../../types/casts/casts.ts';
 import type { SqlType } from '../../types/sql-type.ts';
@@ -34,10 +35,12 @@ export function* requireCallee(
   name: Name,
   given: readonly SqlType[],
 ): Steps<FoundCallee> {
-  const all = [...builtInCallees(name), ...(yield* userDefinedCallees(editor, name))];
-  const found =
+  const builtIn = builtInCallees(name);
+  const older = builtIn.filter(({ types }) => !isNewerFunction(name.name, types));
+  const choose = (all: readonly FoundCallee[]): FoundCallee | undefined =>
     all.find(({ types }) => areSameTypes(types, given)) ??
     all.find(({ types }) => takes(types, given));
+  const found = choose([...older, ...(yield* userDefinedCallees(editor, name))]) ?? choose(builtIn);
   if (found === undefined) {
     const shown = name.schema === undefined ? name.name : `${name.schema}.${name.name}`;
     const message = `function ${shown}(${given.map(displayName).join(', ')}) does not exist`;

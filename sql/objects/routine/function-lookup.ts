@@ -15,10 +15,11 @@ type Routine = 'aggregate' | 'function' | 'procedure' | 'routine';
 export function* findFunction(
   editor: SchemaEditor,
   { objectType, name, args }: CommentTarget & { readonly objectType: Routine },
+  among = allFunctions(),
 ): Steps<number> {
   const shown = name.join('.');
   const [bare = '', schema = 'pg_catalog'] = name.toReversed();
-  const named = schema === 'pg_catalog' ? allFunctions().filter((each) => each.name === bare) : [];
+  const named = schema === 'pg_catalog' ? among.filter((each) => each.name === bare) : [];
   if (args === undefined) {
     const fitting = named.filter((each) => objectType !== 'aggregate' || isAggregate(each));
     const [found, other] = fitting;

@@ -7,6 +7,7 @@ import { dropAll } from '../../ddl/drop.ts';
 import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { FunctionName } from '../../parser/ast/ast-roles.ts';
+import { allFunctions } from '../../catalog/system/function-rows.ts';
 import type { AlterRoutine, DropRoutine, RoutineWord } from '../../parser/ast/ast-routine.ts';
 import { findFunction } from './function-lookup.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
@@ -37,7 +38,11 @@ export function* requireRoutine(
         );
   }
   const parts = name.schema === undefined ? [name.name] : [name.schema, name.name];
-  yield* findFunction(editor, { objectType: word, name: parts, on: undefined, args });
+  // `DROP FUNCTION IF EXISTS uuidv7()` must succeed before the application has created its own function.
+  const among = allFunctions().filter(
+    ({ isNewer }) => isNewer !== true || name.schema !== undefined,
+  );
+  yield* findFunction(editor, { objectType: word, name: parts, on: undefined, args }, among);
   throw notSupported(`changing built-in ${word} ${name.name} is not supported`);
 }
 

@@ -101,7 +101,7 @@ function addressesOf(
     }
     case 'function':
       // If a built-in function has the same name, leave the call unqualified so that overload resolution decides.
-      if (functionsCalled(name).length > 0) return [];
+      if (functionsCalled(name).some(({ isNewer }) => isNewer !== true)) return [];
       return schema.routinesNamed(home, name).map(({ id }) => [CLASS.function, id]);
     case 'common table':
       return [];

@@ -198,12 +198,17 @@ export class RoutineLookups implements RoutineHooks {
 
   /**
    * Returns the functions that a name can refer to. A function hides those with the same argument types later in the
-   * search path.
+   * search path. A user-defined function also hides the built-in ones that PostgreSQL 15 lacks.
    */
   #candidates({ schema, name }: { schema: string | undefined; name: string }): FunctionName[] {
     const found = new Map<string, FunctionName>();
-    for (const home of schema === undefined ? this.#path : [schema]) {
-      const system = home === 'pg_catalog' ? functionsCalled(name).map(nameOfSystem) : [];
+    const path = schema === undefined ? this.#path : [schema];
+    const isUserDefined = path.some((home) => this.#schema.routinesNamed(home, name).length > 0);
+    const builtIn = functionsCalled(name).filter(
+      ({ isNewer }) => isNewer !== true || !isUserDefined,
+    );
+    for (const home of path) {
+      const system = home === 'pg_catalog' ? builtIn.map(nameOfSystem) : [];
       for (const each of [
         ...system,
         ...this.#schema.routinesNamed(home, name).map(nameOfUserFunction),
