@@ -6,6 +6,7 @@ import type {
   MergeRule,
   MergeStep,
   PolicyCheck,
+  RowOutcome,
 } from './change.ts';
 import type { RelColumn } from './rel.ts';
 import type { Scalar } from './scalar.ts';
@@ -15,8 +16,8 @@ import type { Scalar } from './scalar.ts';
  * contain no subqueries.
  */
 export function scalarsOfChange(change: Change): readonly Scalar[] {
-  if (change.kind === 'merge') return change.cases.flatMap(scalarsOfCase);
   const scalars = (change.returning ?? []).map((item) => item.expr);
+  if (change.kind === 'merge') return [...change.cases.flatMap(scalarsOfCase), ...scalars];
   if (change.kind !== 'delete') scalars.push(...change.policyChecks.map((each) => each.condition));
   if (change.kind === 'update') scalars.push(...change.set.map((item) => item.expr));
   if (change.kind === 'insert') {
@@ -43,9 +44,6 @@ type Rewrite = (scalar: Scalar) => Scalar;
 
 /** Rewrites the expressions that `scalarsOfChange` returns. */
 export function mapChange(change: Change, rewrite: Rewrite): Change {
-  if (change.kind === 'merge') {
-    return { ...change, cases: change.cases.map((rule) => mapCase(rule, rewrite)) };
-  }
   const returning = change.returning?.map((item) => ({ ...item, expr: rewrite(item.expr) }));
   switch (change.kind) {
     case 'insert': {
@@ -60,6 +58,8 @@ export function mapChange(change: Change, rewrite: Rewrite): Change {
     }
     case 'delete':
       return { ...change, returning };
+    case 'merge':
+      return { ...change, returning, cases: change.cases.map((rule) => mapCase(rule, rewrite)) };
   }
 }
 
@@ -120,4 +120,8 @@ export function columnsOfChange(change: Change): readonly RelColumn[] {
   if (change.kind !== 'insert') return change.scan.columns;
   const { excluded = [], revision } = change.onConflict?.update ?? {};
   return [...change.columns, change.keyColumn, ...excluded, ...(revision ? [revision] : [])];
+}
+
+export function columnsOfOutcome(outcome: RowOutcome | undefined): readonly RelColumn[] {
+  return outcome === undefined ? [] : [outcome.action, ...outcome.old.map(({ column }) => column)];
 }

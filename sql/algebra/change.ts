@@ -3,6 +3,7 @@ import type { TableDescriptor } from '../catalog/descriptors.ts';
 import type { ProjectItem, Rel, RelColumn, ScanRel } from './rel.ts';
 import type { Scalar } from './scalar.ts';
 import type { Member } from '../catalog/partitions/inheritance-tree.ts';
+import type { MergeMatch } from '../parser/ast/ast-change.ts';
 
 export type Change = InsertChange | UpdateChange | DeleteChange | MergeChange;
 
@@ -15,6 +16,14 @@ export interface Assignment {
    * or a field. `'generated'` for a generated column that depends on an assigned column.
    */
   readonly origin?: 'part' | 'generated' | undefined;
+}
+
+/** The columns that tell RETURNING what happened to a row. A change has them only if its RETURNING uses them. */
+export interface RowOutcome {
+  /** `INSERT`, `UPDATE` or `DELETE`. */
+  readonly action: RelColumn;
+  /** For each column of the table, for its key and for its revision, a column with the value from before the change. */
+  readonly old: readonly { readonly column: RelColumn; readonly of: RelColumn }[];
 }
 
 export interface InsertChange {
@@ -40,6 +49,7 @@ export interface InsertChange {
   readonly viewChecks: readonly ViewCheck[];
   readonly policyChecks: readonly PolicyCheck[];
   readonly returning: readonly ProjectItem[] | undefined;
+  readonly outcome?: RowOutcome | undefined;
 }
 
 /** WITH CHECK OPTION of a view that the change goes through. */
@@ -99,6 +109,7 @@ export interface UpdateChange {
   readonly viewChecks: readonly ViewCheck[];
   readonly policyChecks: readonly PolicyCheck[];
   readonly returning: readonly ProjectItem[] | undefined;
+  readonly outcome?: RowOutcome | undefined;
 }
 
 export interface DeleteChange {
@@ -106,6 +117,7 @@ export interface DeleteChange {
   readonly scan: ScanRel;
   readonly source: Rel;
   readonly returning: readonly ProjectItem[] | undefined;
+  readonly outcome?: RowOutcome | undefined;
 }
 
 /**
@@ -118,11 +130,16 @@ export interface MergeChange {
   readonly source: Rel;
   /** The WHEN clauses. Only the first clause that applies to a row is executed. */
   readonly cases: readonly MergeRule[];
-  readonly returning: undefined;
+  /** A column that is NULL for a target row without a source row. Set if there is a NOT MATCHED BY SOURCE clause. */
+  readonly sourceMarker: RelColumn | undefined;
+  readonly viewChecks: readonly ViewCheck[];
+  /** Sees the source's columns and the written row, or the old row after a DELETE. */
+  readonly returning: readonly ProjectItem[] | undefined;
+  readonly outcome?: RowOutcome | undefined;
 }
-/** One WHEN clause of MERGE. Its expressions see the source's columns and, for WHEN MATCHED, also the target's. */
+/** One WHEN clause of MERGE. Its expressions see the columns of the sides that have a row. */
 export interface MergeRule {
-  readonly isMatched: boolean;
+  readonly match: MergeMatch;
   readonly condition: Scalar | undefined;
   readonly action: MergeStep;
   readonly policyChecks: readonly PolicyCheck[];

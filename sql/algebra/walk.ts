@@ -6,7 +6,7 @@ import { unreachable } from '../../base/assert.ts';
 import { ADVISORY_FUNCTIONS } from '../functions/system/advisory-functions.ts';
 import { TRACKED_STATISTICS_FUNCTIONS } from '../functions/system/statistics-functions.ts';
 import { STORED_SIZE_FUNCTIONS } from '../functions/system/stored-size-functions.ts';
-import { columnsOfChange, mapChange, scalarsOfChange } from './change-parts.ts';
+import { columnsOfChange, columnsOfOutcome, mapChange, scalarsOfChange } from './change-parts.ts';
 import type { ColumnId, Scalar } from './scalar.ts';
 import type { AggregateCallRel, FrameBoundRel, Rel, SortKeyRel, WindowCallRel } from './rel.ts';
 import { outputColumns } from './rel.ts';
@@ -597,7 +597,10 @@ export function freeColumns(rel: Rel): ReadonlySet<ColumnId> {
     for (const input of inputsOf(rel)) for (const id of freeColumns(input)) used.add(id);
     for (const scalar of scalarsOf(rel)) columnsIn(scalar, used);
     if (rel.kind === 'lock') for (const target of rel.targets) used.add(target.keyColumn.id);
-    if (rel.kind === 'change') for (const { id } of columnsOfChange(rel.change)) used.delete(id);
+    if (rel.kind === 'change') {
+      const own = [...columnsOfChange(rel.change), ...columnsOfOutcome(rel.change.outcome)];
+      for (const { id } of own) used.delete(id);
+    }
     for (const input of [rel, ...inputsOf(rel)]) {
       for (const column of outputColumns(input)) used.delete(column.id);
     }

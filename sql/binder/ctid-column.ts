@@ -1,5 +1,5 @@
 /** Binds the `ctid` system column of tables. */
-import { ctidOf, keyUnderCtid, mentionsCtid } from '../algebra/ctid.ts';
+import { ctidOf, keyUnderCtid, keyUnderRowKey, mentionsCtid } from '../algebra/ctid.ts';
 import type { ScanRel } from '../algebra/rel.ts';
 import type { Scalar } from '../algebra/scalar.ts';
 import { columnsIn, someInRel, someScalar } from '../algebra/walk.ts';
@@ -25,7 +25,7 @@ export function usesCtid(scalar: Scalar, { keyColumn }: Pick<ScanRel, 'keyColumn
   const isCtid = (part: Scalar): boolean =>
     part.kind === 'subquery'
       ? someInRel(part.query, (each) => someScalar(each, isCtid))
-      : keyUnderCtid(part) !== undefined && columnsIn(part).has(keyColumn.id);
+      : (keyUnderCtid(part) ?? keyUnderRowKey(part)) !== undefined && columnsIn(part).has(keyColumn.id);
   return someScalar(scalar, isCtid);
 }
 

@@ -88,6 +88,7 @@ function nearHint(
   for (const table of tables) {
     const elsewhere = wanted === undefined ? 0 : editDistance(wanted.alias, table.alias);
     for (const column of table.columns) {
+      if (column.version !== undefined && table !== wanted) continue;
       const own = editDistance(name, column.name);
       if (own > Array.from(name).length / 2) continue;
       const distance = own + elsewhere;

@@ -36,6 +36,8 @@ export interface ScopeColumn {
   readonly value?: Scalar | undefined;
   /** True for a hidden column that a name refers to only if the name has no other meaning. */
   readonly isFallback?: boolean;
+  /** For a column of the old or new row in RETURNING, that row's name. `column` is then the target's own column. */
+  readonly version?: string;
 }
 
 export function valueOf({ column, value }: ScopeColumn): Scalar {
@@ -62,6 +64,8 @@ export interface ScopeTable {
   readonly unlocked?: 'a function' | 'a join' | 'a WITH query' | 'VALUES' | undefined;
   /** On the nullable side of an outer join, a column that is NULL exactly when no row matched. See outer-join-markers.ts. */
   readonly presence?: RelColumn;
+  /** For the old or new row in RETURNING, an expression that is NULL if the row does not exist. */
+  readonly exists?: Scalar | undefined;
   /**
    * True if the table is on the left side of the enclosing RIGHT or FULL join, so a LATERAL reference to it is an
    * error.
@@ -156,6 +160,7 @@ interface ScopeParts {
   /** Tables of the statement that cannot be referenced here. Used only for error messages. */
   readonly hidden?: readonly ScopeTable[] | undefined;
   readonly ctes?: ReadonlyMap<string, Cte>;
+  readonly mergeAction?: Scalar | undefined;
   /** The name of the clause in error messages, such as `WHERE` or `JOIN conditions`. */
   readonly clause?: string;
   readonly aggregates?: AggregateCollector | undefined;
@@ -169,6 +174,8 @@ export class Scope {
   readonly columns: readonly ScopeColumn[];
   readonly hidden: readonly ScopeTable[];
   readonly ctes: ReadonlyMap<string, Cte>;
+  /** The value of `merge_action()`. Defined only within the RETURNING list of a MERGE. */
+  readonly mergeAction: Scalar | undefined;
   readonly clause: string;
   /** Undefined if aggregates are not allowed in this clause. */
   readonly aggregates: AggregateCollector | undefined;
@@ -183,6 +190,7 @@ export class Scope {
     this.columns = parts.columns ?? [];
     this.hidden = parts.hidden ?? [];
     this.ctes = parts.ctes ?? parts.parent?.ctes ?? new Map<string, Cte>();
+    this.mergeAction = parts.mergeAction ?? parts.parent?.mergeAction;
     this.clause = parts.clause ?? 'this clause';
     this.aggregates = parts.aggregates;
     this.setCalls = parts.setCalls;
@@ -286,7 +294,8 @@ export class Scope {
    * Returns `[alias, name]` for a column, or undefined if that qualified name would be ambiguous or resolve to
    * something else.
    */
-  qualified({ column }: ScopeColumn): readonly string[] | undefined {
+  qualified({ column, version, name: own }: ScopeColumn): readonly string[] | undefined {
+    if (version !== undefined) return [version, own];
     const isSame = (other: ScopeColumn): boolean => other.column.id === column.id;
     const levels = this.#levels();
     const owner = levels.flatMap(({ tables }) => tables).find((t) => t.columns.some(isSame));
@@ -306,6 +315,13 @@ export class Scope {
   hasTable(alias: string): boolean {
     if (this.tables.some((table) => table.alias === alias)) return true;
     return this.parent?.hasTable(alias) ?? false;
+  }
+
+  /** Like `hasTable`, but ignores `old` and `new` in RETURNING, which do not hide a routine's variables. */
+  hidesVariable(alias: string): boolean {
+    return this.#levels().some(({ tables }) =>
+      tables.some((table) => table.alias === alias && table.columns[0]?.version === undefined),
+    );
   }
 
   /** Resolves the table in `qualifier.*` or `qualifier.column`. Fails with 42P01 if there is none. */

@@ -51,12 +51,14 @@ export function variableColumn(
   ctx: BindContext,
   variables: Variables,
   { parts, position }: ColumnRef,
-  column: () => unknown,
+  column: () => ScopeColumn | undefined,
 ): ScopeColumn | undefined {
   const { conflict } = variables;
-  const isColumn = conflict !== 'use_variable' && isFound(column);
+  const found = conflict === 'use_variable' ? undefined : orNone(column);
+  // A trigger's OLD and NEW had their meaning in RETURNING before SQL used these names, and they keep it.
+  const isColumn = found !== undefined && found.version === undefined;
   if (isColumn && conflict === 'use_column') return undefined;
-  const value = isColumn ? orNone(() => variables.named(parts)) : variables.named(parts);
+  const value = found === undefined ? variables.named(parts) : orNone(() => variables.named(parts));
   if (value === undefined) return undefined;
   if (isColumn) {
     const message = `column reference "${parts.join('.')}" is ambiguous`;
@@ -76,13 +78,9 @@ export function rowVariable(
   scope: Scope,
   qualifier: readonly string[],
 ): Scalar | undefined {
-  if (ctx.variables === undefined || scope.hasTable(qualifier.at(-1) ?? '')) return undefined;
+  if (ctx.variables === undefined || scope.hidesVariable(qualifier.at(-1) ?? '')) return undefined;
   const value = ctx.variables.named(qualifier);
   return value?.type.fields === undefined ? undefined : value;
-}
-
-function isFound(find: () => unknown): boolean {
-  return orNone(find) !== undefined;
 }
 
 function orNone<T>(find: () => T): T | undefined {

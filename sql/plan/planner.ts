@@ -22,7 +22,8 @@ import {
 import { withAccessControl } from '../binder/access/access-control.ts';
 import { bindChange } from '../binder/changes/any-change.ts';
 import { BindContext } from '../binder/bind-context.ts';
-import type { Bound, BoundReturning } from '../binder/changes/changes.ts';
+import type { Bound } from '../binder/changes/changes.ts';
+import type { BoundReturning } from '../binder/changes/returning.ts';
 import type { UnderlyingRow } from '../binder/changes/current-rows.ts';
 import { withRowKeys } from '../binder/changes/current-rows.ts';
 import { ParameterTypes } from '../binder/parameters.ts';

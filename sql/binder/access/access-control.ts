@@ -98,6 +98,8 @@ class AccessControl {
   #noteChange(change: Change): void {
     const access = this.#targetOf(change);
     const { columns } = must(access.scan);
+    for (const { column, of } of change.outcome?.old ?? [])
+      if (this.#reads.has(column.id)) this.#reads.add(of.id);
     for (const step of stepsOfChange(change)) this.#require(access, privilegeFor(step, columns));
     if (change.kind === 'update' || change.kind === 'delete')
       this.#commands.set(access, change.kind);
@@ -215,7 +217,9 @@ class AccessControl {
       }
       case 'merge': {
         const cases = change.cases.map((rule) => {
-          const own = checksOfStep(policies, rule.action, isRead);
+          // An inserted row must be visible only if it is returned.
+          const isShown = rule.action.kind !== 'insert' || change.returning !== undefined;
+          const own = checksOfStep(policies, rule.action, isRead && isShown);
           return { ...rule, policyChecks: before(own, rule.policyChecks) };
         });
         return { ...change, cases };
@@ -251,8 +255,7 @@ function checksOfStep(
     case 'delete':
       return policies.checksOfTarget(kind);
     case 'insert':
-      // MERGE returns no rows, so the rows that it inserts need not be visible.
-      return policies.checksOf(kind, false);
+      return policies.checksOf(kind, isRead);
     case 'update':
       return [...policies.checksOfTarget(kind), ...policies.checksOf(kind, isRead)];
   }

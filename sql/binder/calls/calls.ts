@@ -89,6 +89,7 @@ function bindSystemCall(binder: ExprBinder, call: FunctionCall): Scalar {
   const { ctx } = binder;
   const { name, position } = call;
   checkSchema(binder, call);
+  if (name === 'merge_action' && call.args.length === 0) return bindMergeAction(binder, call);
   const isSet = isSetFunctionName(name);
   const { over } = call;
   if (call.withinGroup.length > 0) return bindOrderedAggregate(binder, call);
@@ -113,6 +114,13 @@ function bindSystemCall(binder: ExprBinder, call: FunctionCall): Scalar {
   const bound = fieldAsCall(binder, call, args) ?? bindFunction(binder, call, args);
   refuseAggregateSyntax(binder, call);
   return withConfiguration(ctx, bound, written[0]);
+}
+
+function bindMergeAction(binder: ExprBinder, call: FunctionCall): Scalar {
+  refuseAggregateSyntax(binder, call);
+  if (binder.scope.mergeAction !== undefined) return binder.scope.mergeAction;
+  const message = 'MERGE_ACTION() can only be used in the RETURNING list of a MERGE command';
+  throw binder.ctx.error(SQLSTATE.SYNTAX_ERROR, message, call.position);
 }
 
 /** Checks the schema qualifier of a call that matches no user-defined routine. */

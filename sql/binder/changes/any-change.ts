@@ -26,6 +26,6 @@ export function bindChange(
     case 'delete':
       return bindDelete(ctx, statement, around);
     case 'merge':
-      return bindMerge(ctx, statement);
+      return bindMerge(ctx, statement, around);
   }
 }

@@ -1,5 +1,5 @@
 /**
- * Binds the target of an INSERT, UPDATE or DELETE: a table or an automatically updatable view. As in PostgreSQL, a
+ * Binds the target of an INSERT, UPDATE, DELETE or MERGE: a table or an updatable view. As in PostgreSQL, a
  * change to such a view is rewritten as a change to its base table. The view's columns become expressions over the
  * table, and rows that the view filters out cannot be changed.
  */
@@ -29,23 +29,25 @@ import { outputName } from '../queries/output-name.ts';
 import type { ScopeColumn } from '../scope.ts';
 import { Scope, valueOf } from '../scope.ts';
 import type { ChangeKind } from './view-writes.ts';
-import { requireUpdatableQuery } from './view-writes.ts';
+import { queryToChange } from './view-writes.ts';
 import { inView } from '../queries/views.ts';
 import { isPartitioned, tablesOf } from '../../catalog/partitions/inheritance-tree.ts';
 import { hiddenTargetColumns } from '../queries/inheritance.ts';
 import { must } from '../../../base/assert.ts';
 import type { ColumnDescriptor } from '../../catalog/descriptors.ts';
-import { hasInsteadOf } from '../../catalog/tables/triggered-views.ts';
 import { insteadTarget } from './instead-targets.ts';
 import { routinesAmong } from '../../catalog/routines/called-routines.ts';
 import { TRANSITION_TABLE_PREFIX } from '../variables.ts';
 import { ctidColumns, rejectCtid } from '../ctid-column.ts';
 import { rejectRevision, revisionColumns } from '../revision-column.ts';
 
+/** The kind of statement or, for MERGE, the kinds of its actions. */
+type TargetUse = ChangeKind | readonly ChangeKind[];
+
 export interface ChangeTarget extends Target {
   /** Name of the table or view that the statement targets. */
   readonly name: string;
-  readonly kind: ChangeKind;
+  readonly kind: TargetUse;
   readonly isView: boolean;
   /** The WHERE conditions of all views, innermost first. `rel` produces only the rows that meet them. */
   readonly conditions: readonly ViewCheck[];
@@ -63,7 +65,7 @@ interface Level {
 export function bindChangeTarget(
   ctx: BindContext,
   name: QualifiedName,
-  kind: ChangeKind,
+  kind: TargetUse,
   { alias, only = false }: { readonly alias: string | undefined; readonly only?: boolean },
 ): ChangeTarget {
   if (
@@ -124,7 +126,7 @@ function tableTarget(
 }
 
 interface TargetOptions {
-  readonly kind: ChangeKind;
+  readonly kind: TargetUse;
   readonly alias: string | undefined;
   readonly only: boolean;
 }
@@ -136,14 +138,15 @@ function viewTarget(
   how: TargetOptions & { readonly isCascaded: boolean },
 ): ChangeTarget {
   const { kind, alias } = how;
-  if (hasInsteadOf(view, kind)) {
+  const query = queryToChange(view, kind);
+  if (query === undefined) {
     ctx.noteRoutineCall('volatile');
     const target = insteadTarget(ctx, view, alias);
     const levels = [{ relation: view, columns: target.columns }];
     return { ...target, kind, name: view.name, isView: true, conditions: [], checks: [], levels };
   }
   const access = ctx.noteAccess(view, true);
-  const { select, from } = requireUpdatableQuery(view, kind);
+  const { select, from } = query;
   const own = inView(ctx, view, access);
   const isCascaded = how.isCascaded || view.checkOption === 'cascaded';
   const relation = own.relation(from.name);
@@ -174,7 +177,8 @@ function viewTarget(
   }
   // In an inheritance tree `tableoid` comes from the stored key, which the check of a new row cannot read.
   if (
-    kind === 'update' &&
+    kind !== 'insert' &&
+    kind !== 'delete' &&
     checks.some(({ condition }) => columnsIn(condition).has(base.scan.keyColumn.id))
   ) {
     throw notSupported(
@@ -264,7 +268,7 @@ export function writtenOrdinal(
   }
   const ordinal = scan.columns.findIndex(({ id }) => id === column.id);
   if (ordinal >= 0 || !isView) return ordinal;
-  const what = kind === 'insert' ? 'insert into' : 'update';
+  const what = kind === 'insert' ? 'insert into' : kind === 'update' ? kind : 'merge into';
   throw new SqlError(
     SQLSTATE.FEATURE_NOT_SUPPORTED,
     `cannot ${what} column "${name}" of view "${relation}"`,

@@ -1,13 +1,12 @@
-/** Binds UPDATE and DELETE, and the parts that they share with INSERT (insert.ts): SET, RETURNING and view checks. */
+/** Binds UPDATE and DELETE, and the parts that they share with INSERT (insert.ts): SET and view checks. */
 import { must } from '../../../base/assert.ts';
 import type { Assignment, DeleteChange, PolicyCheck, UpdateChange } from '../../algebra/change.ts';
-import type { LockRel, ProjectItem, Rel } from '../../algebra/rel.ts';
+import type { LockRel, Rel } from '../../algebra/rel.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { isPlainIndex } from '../../catalog/descriptors.ts';
 import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Delete, SetItem, TargetColumn, Update } from '../../parser/ast/ast-change.ts';
-import type { SelectItem } from '../../parser/ast/ast.ts';
 import { withPartWritten } from './written-parts.ts';
 import { withDomainChecks } from '../expressions/domain-values.ts';
 import { implicit } from '../access/column-reads.ts';
@@ -16,15 +15,12 @@ import { columnScalar } from '../bind-context.ts';
 import type { ChangeTarget } from './change-targets.ts';
 import { bindChangeTarget } from './change-targets.ts';
 import type { Placed } from '../expressions/coerce.ts';
-import { resolveUnknownAsText } from '../expressions/coerce.ts';
 import { isCurrentRow } from './current-rows.ts';
 import { ExpressionBinder } from '../expressions/expression-binder.ts';
 import type { BoundFrom } from '../queries/from.ts';
 import { bindFrom } from '../queries/from.ts';
-import { outputName } from '../queries/output-name.ts';
 import { expandedFields } from '../expressions/rows.ts';
-import type { ScopeColumn } from '../scope.ts';
-import { Scope, valueOf } from '../scope.ts';
+import { Scope } from '../scope.ts';
 import { bindWith, withQueries } from '../queries/with-queries.ts';
 import { bindRowSubquery } from '../expressions/predicates.ts';
 import { bindWriteTarget, placedValue, targetValue } from './write-targets.ts';
@@ -35,12 +31,7 @@ import { withSyntheticKeys } from './instead-targets.ts';
 import type { ViewCheck } from '../../algebra/change.ts';
 import { hasSubquery } from '../../algebra/walk.ts';
 import { returningWritten } from '../revision-column.ts';
-
-/** A bound RETURNING list. For each item that is a plain column reference, `sources` has that column. */
-export interface BoundReturning {
-  readonly items: readonly ProjectItem[];
-  readonly sources: readonly (ScopeColumn | undefined)[];
-}
+import { bindReturning, type BoundReturning } from './returning.ts';
 
 export interface Bound<T> {
   readonly change: T;
@@ -60,7 +51,7 @@ export function bindUpdate(
   const binder = new ExpressionBinder(ctx, scope.in('UPDATE'));
   // Bind in PostgreSQL's order, so that a statement with several errors reports the same one.
   const source = lockMatchingRows(ctx, { from, scope, target }, statement);
-  const returning = bindReturning(ctx, scope, statement.returning);
+  const returning = bindReturning(ctx, scope, target, statement);
   const set = bindSet(ctx, binder, target, statement.set);
   const { table, tree } = target.scan;
   // Use the stronger lock for a table with children: they have their own keys, and a row may move to another partition.
@@ -74,6 +65,7 @@ export function bindUpdate(
     policyChecks: planChecks(target),
     source: withQueries(statement.with, outer, lockedRows(target, { ...source, targets })),
     returning: returningWritten(returning?.items, target.scan),
+    outcome: returning?.outcome,
   };
   return { change, returning };
 }
@@ -101,7 +93,7 @@ export function bindDelete(
   const from = bindFrom(ctx, statement.using, outer, statement, target);
   const scope = scopeOf(from, outer);
   const source = lockMatchingRows(ctx, { from, scope, target }, statement);
-  const returning = bindReturning(ctx, scope, statement.returning);
+  const returning = bindReturning(ctx, scope, target, statement);
   const change: DeleteChange = {
     kind: 'delete',
     scan: target.scan,
@@ -270,35 +262,4 @@ function valuesOf(
     written,
     value: fields[i],
   }));
-}
-
-export function bindReturning(
-  ctx: BindContext,
-  scope: Scope,
-  list: readonly SelectItem[],
-): BoundReturning | undefined {
-  if (list.length === 0) return undefined;
-  const items: ProjectItem[] = [];
-  const sources: (ScopeColumn | undefined)[] = [];
-  const binder = new ExpressionBinder(ctx, scope.in('RETURNING'));
-  for (const item of list) {
-    if (item.kind === 'select star') {
-      const { qualifier, position } = item;
-      const columns =
-        qualifier.length === 0 ? scope.columns : scope.table(ctx, qualifier, position).columns;
-      ctx.notes?.star(item, columns, scope);
-      for (const source of columns) {
-        ctx.uses(source.column);
-        const column = { ...source.column, name: source.name };
-        items.push({ column, expr: valueOf(source) });
-        sources.push(source);
-      }
-      continue;
-    }
-    const expr = resolveUnknownAsText(ctx, binder.placed(item.expr));
-    const name = item.alias ?? outputName(item.expr);
-    items.push({ column: ctx.newColumn(name, expr.type), expr });
-    sources.push(item.expr.kind === 'column ref' ? scope.find(ctx, item.expr) : undefined);
-  }
-  return { items, sources };
 }

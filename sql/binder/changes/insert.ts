@@ -21,8 +21,9 @@ import { columnScalar } from '../bind-context.ts';
 import type { ChangeTarget } from './change-targets.ts';
 import { bindChangeTarget, writtenColumn, writtenOrdinal } from './change-targets.ts';
 import type { Bound } from './changes.ts';
-import { bindReturning, bindSet, checksOfViews, planChecks, writersChecks } from './changes.ts';
+import { bindSet, checksOfViews, planChecks, writersChecks } from './changes.ts';
 import { constant, wrongValueType } from '../expressions/coerce.ts';
+import { bindReturning } from './returning.ts';
 import { bindDefault } from './defaults.ts';
 import { ExpressionBinder } from '../expressions/expression-binder.ts';
 import { bindQuery, withTypes } from '../queries/query.ts';
@@ -81,7 +82,7 @@ export function* bindInsert(
   const source = { changed: target, statement, targets };
   const values = wholeRow(binder, source, columns.map(columnScalar));
   const scope = new Scope({ parent: outer, tables: target.tables, columns: target.columns });
-  const returning = bindReturning(ctx, scope, statement.returning);
+  const returning = bindReturning(ctx, scope, target, statement);
   const onConflict =
     statement.onConflict === undefined ? undefined : bindConflict(ctx, target, outer, statement);
   const change: InsertChange = {
@@ -93,6 +94,7 @@ export function* bindInsert(
     columns: target.scan.columns,
     keyColumn: target.scan.keyColumn,
     onConflict,
+    outcome: returning?.outcome,
     viewChecks: writersChecks(target),
     policyChecks: planChecks(target),
     source: withQueries(statement.with, outer, rel),

@@ -1,11 +1,12 @@
 /** Decides whether a view is automatically updatable. If it is not, the reason is reported in PostgreSQL's words. */
 import type { ViewDescriptor } from '../../catalog/descriptors.ts';
-import { SqlError } from '../../errors/sql-error.ts';
+import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { isAggregateName } from '../../functions/aggregates/aggregates.ts';
 import { isSetFunctionName } from '../../functions/scalar-functions.ts';
 import type { Expr, FunctionCall, Query, Select, TableRef } from '../../parser/ast/ast.ts';
 import { queryOf } from '../queries/views.ts';
+import { hasInsteadOf } from '../../catalog/tables/triggered-views.ts';
 
 export type ChangeKind = 'insert' | 'update' | 'delete';
 
@@ -21,13 +22,31 @@ export interface UpdatableQuery {
   readonly from: TableRef;
 }
 
-export function requireUpdatableQuery(view: ViewDescriptor, kind: ChangeKind): UpdatableQuery {
-  const query = queryOf(view);
-  const found = analyzeUpdatability(query);
-  if (typeof found === 'string') throw viewNotUpdatable(view, kind, found);
-  const hasColumns = found.select.items.some(isPlainColumn);
-  if (kind !== 'delete' && !hasColumns) throw viewNotUpdatable(view, kind, NO_COLUMNS);
-  return found;
+/**
+ * Returns the query through which a statement changes the view, or undefined if INSTEAD OF triggers do that. A MERGE
+ * passes the list of its actions.
+ */
+export function queryToChange(
+  view: ViewDescriptor,
+  change: ChangeKind | readonly ChangeKind[],
+): UpdatableQuery | undefined {
+  const isMerge = typeof change !== 'string';
+  const kinds = isMerge ? change : [change];
+  const kind = kinds.find((each) => !hasInsteadOf(view, each));
+  if (kind === undefined) return undefined;
+  const found = analyzeUpdatability(queryOf(view));
+  if (typeof found === 'string') throw viewNotUpdatable(view, kind, found, isMerge);
+  if (kinds.some((each) => each !== 'delete') && !found.select.items.some(isPlainColumn))
+    throw viewNotUpdatable(view, kind, NO_COLUMNS, isMerge);
+  if (!kinds.some((each) => hasInsteadOf(view, each))) return found;
+  throw notSupported(
+    `cannot merge into view "${view.name}"`,
+    'To enable merging into the view, either provide a full set of INSTEAD OF triggers or drop the existing ' +
+      'INSTEAD OF triggers.',
+  ).with({
+    detail:
+      'MERGE is not supported for views with INSTEAD OF triggers for some actions but not all.',
+  });
 }
 
 const NO_COLUMNS = 'that have no updatable columns';
@@ -43,7 +62,12 @@ function isPlainColumn(item: Select['items'][number]): boolean {
   return item.kind === 'select star' || item.expr.kind === 'column ref';
 }
 
-function viewNotUpdatable(view: ViewDescriptor, kind: ChangeKind, reason: string): SqlError {
+function viewNotUpdatable(
+  view: ViewDescriptor,
+  kind: ChangeKind,
+  reason: string,
+  isMerge: boolean,
+): SqlError {
   const { on, gerund } = CHANGES[kind];
   const rule = kind.toUpperCase();
   return new SqlError(
@@ -51,9 +75,10 @@ function viewNotUpdatable(view: ViewDescriptor, kind: ChangeKind, reason: string
     `cannot ${on} view "${view.name}"`,
     {
       detail: `Views ${reason} are not automatically updatable.`,
-      hint:
-        `To enable ${gerund} the view, provide an INSTEAD OF ${rule} trigger` +
-        ` or an unconditional ON ${rule} DO INSTEAD rule.`,
+      hint: isMerge
+        ? `To enable ${gerund} the view using MERGE, provide an INSTEAD OF ${rule} trigger.`
+        : `To enable ${gerund} the view, provide an INSTEAD OF ${rule} trigger` +
+          ` or an unconditional ON ${rule} DO INSTEAD rule.`,
     },
   );
 }

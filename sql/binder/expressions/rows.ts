@@ -43,9 +43,9 @@ export function bindWholeRow(table: ScopeTable, position: number): Scalar {
   const type =
     typeOfDescriptor(table.relation) ??
     recordOf(columns.map(({ name, column }) => ({ name, type: column.type })));
-  if (table.presence === undefined) return rowOfType(type, values);
+  const presence = table.presence ? { ...columnScalar(table.presence), position } : table.exists;
+  if (presence === undefined) return rowOfType(type, values);
   const impl: ScalarImpl = (all) => (all.at(-1) === null ? null : listArray(all.slice(0, -1)));
-  const presence = { ...columnScalar(table.presence), position };
   return callOf(ROW_IF_PRESENT, type, [...values, presence], impl, false);
 }
 

@@ -410,7 +410,7 @@ function renamed(
 
 function bindDerived(ctx: BindContext, item: DerivedTable, outer: Scope): BoundFrom {
   const bound = ctx.bindQuery(item.query, outer);
-  const alias = item.alias?.name ?? '';
+  const alias = item.alias?.name ?? ctx.notes?.nameSubquery(item, ctx.text) ?? '';
   const columns = renamed(ctx, queryColumns(bound.columns, bound.sources), item.alias, alias);
   const hasRows = relsIn(bound.rel).some(({ kind }) => kind === 'scan' || kind === 'shared');
   const unlocked = hasRows ? undefined : 'VALUES';

@@ -63,12 +63,20 @@ export function withMatchMarker<T extends Side>(ctx: BindContext, side: T, menti
     table.presence === undefined && mentions.mayWantRowOf(table);
   if (!side.tables.some(isAsking)) return side;
   const known = side.tables.length === 1 ? keyColumnOf(side.rel) : undefined;
-  const presence = known ?? ctx.newColumn('(present)', BOOL);
+  const { rel, presence } = known ? { rel: side.rel, presence: known } : markRows(ctx, side.rel);
   const tables = side.tables.map((table) => (isAsking(table) ? { ...table, presence } : table));
-  if (known !== undefined) return { ...side, tables };
-  const kept = outputColumns(side.rel).map((column) => ({ column, expr: columnScalar(column) }));
+  return { ...side, tables, rel };
+}
+
+/** Adds a column that is never NULL. */
+export function markRows(
+  ctx: BindContext,
+  rel: Rel,
+): { readonly rel: Rel; readonly presence: RelColumn } {
+  const presence = ctx.newColumn('(present)', BOOL);
+  const kept = outputColumns(rel).map((column) => ({ column, expr: columnScalar(column) }));
   const items = [...kept, { column: presence, expr: TRUE }];
-  return { ...side, tables, rel: { kind: 'project', input: side.rel, items } };
+  return { rel: { kind: 'project', input: rel, items }, presence };
 }
 
 /**

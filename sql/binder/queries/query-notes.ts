@@ -12,6 +12,7 @@ import { columnsByName } from '../../catalog/descriptors.ts';
 import { isSystemRelation } from '../../catalog/system/system-table.ts';
 import type {
   ColumnRef,
+  DerivedTable,
   Expr,
   FunctionCall,
   Join,
@@ -78,6 +79,7 @@ export class QueryNotes {
   readonly #changes = new Map<unknown, object>();
   readonly #calls = new Map<unknown, FunctionCall>();
   readonly #stars = new Map<unknown, readonly SelectExpr[]>();
+  #subqueryNames: Set<string> | undefined;
 
   /** The name that qualifies parameters, if the text is a routine's body. */
   readonly #label: string | undefined;
@@ -208,6 +210,21 @@ export class QueryNotes {
       return { kind: 'select expr', expr, alias, position };
     });
     this.#stars.set(star, exprs);
+  }
+
+  /** Gives a subquery without an alias one that `text` does not contain, so that its columns can be qualified. */
+  nameSubquery(item: DerivedTable, text: string): string {
+    // A NOT MATERIALIZED query in WITH is bound more than once.
+    const known = (this.#changes.get(item) as DerivedTable | undefined)?.alias;
+    if (known !== undefined) return known.name;
+    const taken = (this.#subqueryNames ??= new Set(
+      text.toLowerCase().match(/unnamed_subquery\w*/g),
+    ));
+    let name = 'unnamed_subquery';
+    for (let i = taken.size; taken.has(name); i++) name = `unnamed_subquery_${i}`;
+    taken.add(name);
+    this.#changes.set(item, { alias: { name, columns: [], position: item.position } });
+    return name;
   }
 
   naturalJoin(join: Join, names: readonly string[]): void {

@@ -265,7 +265,7 @@ class SelectBinder {
       name: source.name,
       position,
       source,
-      expr: { ...columnScalar(source.column), position },
+      expr: source.value ?? { ...columnScalar(source.column), position },
     }));
   }
 

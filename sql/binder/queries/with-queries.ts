@@ -76,7 +76,6 @@ function bindChangeIn(
 ): BoundQuery {
   const { definition, statement, scope, isRecursive } = parts;
   const { name, position } = definition;
-  if (statement.kind === 'merge') throw ctx.refused('MERGE not supported in WITH query', position);
   if (isRecursive) {
     const message = `recursive query "${name}" must not contain data-modifying statements`;
     throw ctx.error(SQLSTATE.INVALID_RECURSION, message, position);

@@ -12,7 +12,17 @@ import type {
 } from './ast.ts';
 import type { StorageParameter } from './ast-schema.ts';
 
-export interface Insert {
+export interface ReturningClause {
+  /** Empty if the statement has no RETURNING. */
+  readonly returning: readonly SelectItem[];
+  /** The options of `RETURNING WITH (OLD AS o, NEW AS n)`. */
+  readonly returningAliases?: readonly ReturningAlias[] | undefined;
+}
+export interface ReturningAlias extends Identifier {
+  readonly version: 'old' | 'new';
+}
+
+export interface Insert extends ReturningClause {
   readonly kind: 'insert';
   readonly with: WithClause | undefined;
   readonly table: QualifiedName;
@@ -23,7 +33,6 @@ export interface Insert {
   /** Undefined for DEFAULT VALUES. The rows of a `Values` body may contain `DefaultMarker` as a direct item. */
   readonly source: Query | undefined;
   readonly onConflict: OnConflict | undefined;
-  readonly returning: readonly SelectItem[];
   readonly position: number;
 }
 /** A column to write, or a part of it: `a[1]`, `a[2:3]`, `a.b`. */
@@ -64,7 +73,7 @@ export interface SetColumns {
   readonly value: Expr;
 }
 
-export interface Update {
+export interface Update extends ReturningClause {
   readonly kind: 'update';
   readonly with: WithClause | undefined;
   readonly table: TableRef;
@@ -72,20 +81,18 @@ export interface Update {
   readonly from: readonly FromItem[];
   readonly where: Expr | undefined;
   readonly whereCurrentOf: string | undefined;
-  readonly returning: readonly SelectItem[];
   readonly position: number;
 }
-export interface Delete {
+export interface Delete extends ReturningClause {
   readonly kind: 'delete';
   readonly with: WithClause | undefined;
   readonly table: TableRef;
   readonly using: readonly FromItem[];
   readonly where: Expr | undefined;
   readonly whereCurrentOf: string | undefined;
-  readonly returning: readonly SelectItem[];
   readonly position: number;
 }
-export interface Merge {
+export interface Merge extends ReturningClause {
   readonly kind: 'merge';
   readonly with: WithClause | undefined;
   readonly table: TableRef;
@@ -95,9 +102,11 @@ export interface Merge {
   readonly cases: readonly MergeCase[];
   readonly position: number;
 }
-/** `WHEN [NOT] MATCHED [AND condition] THEN action` */
+/** `not matched` is short for NOT MATCHED BY TARGET. */
+export type MergeMatch = 'matched' | 'not matched' | 'not matched by source';
+/** `WHEN [NOT] MATCHED [BY SOURCE] [AND condition] THEN action` */
 export interface MergeCase {
-  readonly isMatched: boolean;
+  readonly match: MergeMatch;
   readonly condition: Expr | undefined;
   readonly action: MergeAction;
 }

@@ -34,7 +34,7 @@ const UNRESERVED = `
   routines rows rule savepoint schema schemas scroll search second security sequence
   sequences serializable server session set sets share show simple skip snapshot sql stable
   standalone start statement statistics stdin stdout storage stored strict strip subscription
-  support sysid system tables tablespace temp template temporary text ties transaction
+  source support sysid system tables tablespace target temp template temporary text ties transaction
   transform trigger truncate trusted type types uescape unbounded uncommitted unencrypted
   unknown unlisten unlogged until update vacuum valid validate validator value varying
   version view views volatile whitespace within without work wrapper write xml year yes zone

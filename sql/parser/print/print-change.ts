@@ -4,11 +4,12 @@ import type {
   Insert,
   MergeCase,
   OnConflict,
+  ReturningClause,
   RowStatement,
   SetItem,
   TargetColumn,
 } from '../ast/ast-change.ts';
-import type { Expr, FromItem, Query, SelectItem } from '../ast/ast.ts';
+import type { Expr, FromItem, Query } from '../ast/ast.ts';
 import {
   printExpression,
   printFrom,
@@ -39,7 +40,7 @@ function clausesOf(statement: RowStatement): readonly string[] {
         alias === undefined ? '' : `AS ${quoteIdentifier(alias)}`,
         printInserted(statement),
         onConflict === undefined ? '' : printConflict(onConflict),
-        printReturning(statement.returning),
+        printReturning(statement),
       ];
     }
     case 'update':
@@ -48,20 +49,21 @@ function clausesOf(statement: RowStatement): readonly string[] {
         printSet(statement.set),
         printOthers('FROM', statement.from),
         printWhere(statement.where, statement.whereCurrentOf),
-        printReturning(statement.returning),
+        printReturning(statement),
       ];
     case 'delete':
       return [
         `DELETE FROM ${printFrom(statement.table)}`,
         printOthers('USING', statement.using),
         printWhere(statement.where, statement.whereCurrentOf),
-        printReturning(statement.returning),
+        printReturning(statement),
       ];
     case 'merge':
       return [
         `MERGE INTO ${printFrom(statement.table)} USING ${printFrom(statement.source)}`,
         `ON ${printExpression(statement.on)}`,
         ...statement.cases.map(printMergeCase),
+        printReturning(statement),
       ];
   }
 }
@@ -107,8 +109,13 @@ function printWhere(where: Expr | undefined, cursor?: string): string {
   return where === undefined ? '' : `WHERE ${printExpression(where)}`;
 }
 
-function printReturning(items: readonly SelectItem[]): string {
-  return items.length === 0 ? '' : `RETURNING ${items.map(printItem).join(', ')}`;
+function printReturning({ returning, returningAliases }: ReturningClause): string {
+  if (returning.length === 0) return '';
+  const aliases = returningAliases?.map(
+    ({ version, name }) => `${version.toUpperCase()} AS ${quoteIdentifier(name)}`,
+  );
+  const options = aliases === undefined ? '' : `WITH (${aliases.join(', ')})`;
+  return words(['RETURNING', options, returning.map(printItem).join(', ')]);
 }
 
 function printConflict({ target, action, set, where }: OnConflict): string {
@@ -129,8 +136,8 @@ function printElement({ column = '', expr, collation, operatorClass }: IndexElem
   ]);
 }
 
-function printMergeCase({ isMatched, condition, action }: MergeCase): string {
-  const when = isMatched ? 'WHEN MATCHED' : 'WHEN NOT MATCHED';
+function printMergeCase({ match, condition, action }: MergeCase): string {
+  const when = `WHEN ${match.toUpperCase()}`;
   const head = words([when, condition === undefined ? '' : `AND ${printExpression(condition)}`]);
   switch (action.kind) {
     case 'nothing':

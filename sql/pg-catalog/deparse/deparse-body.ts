@@ -62,12 +62,11 @@ function withCurrentTargetNames(
   const given = statement.kind === 'insert' ? statement.alias : statement.table.alias?.name;
   const alias = given ?? (now.name === name.name ? undefined : name.name);
   const column = ([table = '', part = '']: readonly string[]): string[] => [table, rename(part)];
+  let named = withOutputNames(statement);
+  for (const version of rowVersionNames(statement, given ?? name.name))
+    named = { ...named, returning: mapColumns(named.returning, version, column) };
   const renamed = withWrittenRenamed(
-    mapColumns(
-      mapColumns(withOutputNames(statement), given ?? name.name, column),
-      'excluded',
-      column,
-    ),
+    mapColumns(mapColumns(named, given ?? name.name, column), 'excluded', column),
     rename,
   );
   const table = { ...name, schema: now.schema, name: now.name };
@@ -76,11 +75,26 @@ function withCurrentTargetNames(
   return { ...renamed, table: { ...renamed.table, name: table, alias: as } };
 }
 
+/** Returns the names by which RETURNING refers to the old and the new row. A table of the same name hides them. */
+function rowVersionNames(statement: RowStatement, target: string): readonly string[] {
+  const others = [
+    ...(statement.kind === 'update' ? statement.from : []),
+    ...(statement.kind === 'delete' ? statement.using : []),
+    ...(statement.kind === 'merge' ? [statement.source] : []),
+  ];
+  const names = ['old', 'new'].map(
+    (version) =>
+      statement.returningAliases?.find((each) => each.version === version)?.name ?? version,
+  );
+  return [...new Set(names)].filter(
+    (name) => name !== target && !others.some((item) => hasTable(item, name)),
+  );
+}
+
 /**
  * Gives each RETURNING item an explicit alias, because an enclosing query refers to those columns by their old names.
  */
 function withOutputNames(statement: RowStatement): RowStatement {
-  if (statement.kind === 'merge') return statement;
   const returning = statement.returning.map((item) =>
     item.kind === 'select expr' ? { ...item, alias: item.alias ?? outputName(item.expr) } : item,
   );

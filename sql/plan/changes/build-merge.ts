@@ -1,4 +1,5 @@
 /** Builds the plan for MERGE. Its WHEN clauses are compiled once here and executed by merge-rows.ts. */
+import { must } from '../../../base/assert.ts';
 import type { MergeChange, MergeRule } from '../../algebra/change.ts';
 import type { ColumnId } from '../../algebra/scalar.ts';
 import { scalarsOfChange } from '../../algebra/change-parts.ts';
@@ -7,20 +8,30 @@ import type { RowEnv } from '../../compile/row-env.ts';
 import { checksKeys, isReferredTo } from '../../exec/constraints/referential-work.ts';
 import type { ChangeParts } from './change-plan.ts';
 import { compileSet, locatedSource, assignsIndexedColumn } from './change-writing.ts';
-import type { CaseStep, CaseWork } from './merge-rows.ts';
+import type { CaseStep, CaseWork, MergeWork } from './merge-rows.ts';
 import { mergeRows } from './merge-rows.ts';
 import type { PlanBuilder } from '../plan-builder.ts';
 import { compilePolicies } from './policy-checks.ts';
 import { rowShapesOf } from './row-shapes.ts';
+import { compileReturning, oldSlotsIn } from './row-outcome.ts';
 
 export function buildMerge(builder: PlanBuilder, change: MergeChange): ChangeParts {
-  const { scan, cases } = change;
+  const { scan, cases, sourceMarker, returning = [] } = change;
   const { table } = scan;
   const needed = new Set<ColumnId>(scan.columns.map((column) => column.id));
   for (const scalar of scalarsOfChange(change)) columnsIn(scalar, needed);
+  if (sourceMarker !== undefined) needed.add(sourceMarker.id);
   const { source, env, target } = locatedSource(builder, change, needed);
   const rowEnv = builder.env(scan.columns.map((column) => column.id));
-  const work = { target, cases: cases.map((rule) => compileCase(change, rule, env, rowEnv)) };
+  const work: MergeWork = {
+    target,
+    cases: cases.map((rule) => compileCase(change, rule, env, rowEnv)),
+    sourceSlot: sourceMarker && must(env.slotOf(sourceMarker.id)),
+    revisionSlot: scan.revisionColumn && env.slotOf(scan.revisionColumn.id),
+    returning: compileReturning(builder, change, source.columns),
+    oldSlots: oldSlotsIn(change, source.columns),
+    returnsKey: returning.some(({ expr }) => columnsIn(expr).has(scan.keyColumn.id)),
+  };
   const isLinked = checksKeys(table) || isReferredTo(table);
   return {
     source,
@@ -33,7 +44,7 @@ export function buildMerge(builder: PlanBuilder, change: MergeChange): ChangePar
 
 function compileCase(
   change: MergeChange,
-  { isMatched, condition, action, policyChecks }: MergeRule,
+  { match, condition, action, policyChecks }: MergeRule,
   env: RowEnv,
   rowEnv: RowEnv,
 ): CaseWork {
@@ -54,7 +65,7 @@ function compileCase(
     }
   })();
   return {
-    isMatched,
+    match,
     condition: condition && env.compileOffloading(condition),
     step,
     ofTarget: compilePolicies(ofTarget, rowEnv, shape),

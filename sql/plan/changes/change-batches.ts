@@ -40,6 +40,7 @@ import {
   targetRows,
   updateRows,
 } from './change-rows.ts';
+import { withOutcome } from './row-outcome.ts';
 
 /** A `dense` change is streamed, and changes every row of one span. */
 export type Batching = 'none' | 'batched' | 'streamed' | 'dense';
@@ -187,13 +188,14 @@ class BatchUpdater {
 
   /** Evaluates RETURNING. If that fails for a row, the updates after that row are dropped. */
   *#return(batch: Batch, from: number, updates: RowUpdate[]): Steps<void> {
-    const { target, returnsCtid } = this.#work;
+    const { target, returnsCtid, oldSlots } = this.#work;
     let at = 0;
     try {
       for (const { after } of updates) {
-        const seen = replaced(must(batch[from + at++]), target, after);
+        const row = must(batch[from + at++]);
+        const seen = replaced(row, target, after);
         if (returnsCtid) seen[target.key] = this.#writer.keyOf(after);
-        yield* this.returned.add(seen);
+        yield* this.returned.add(withOutcome(oldSlots, 'UPDATE', row, seen));
         if (this.#yielder.isDue()) yield* this.#yielder.yieldNow();
       }
     } finally {

@@ -58,6 +58,7 @@ import type { Member } from '../../catalog/partitions/inheritance-tree.ts';
 import { notSupported } from '../../errors/sql-error.ts';
 import type { TableChange } from '../../exec/triggers/statement-triggers.ts';
 import { withRefusals } from './refused-changes.ts';
+import { compileReturning, oldSlotsIn } from './row-outcome.ts';
 
 export interface ChangeNode {
   readonly source: PlanNode;
@@ -180,16 +181,19 @@ function buildInsert(builder: PlanBuilder, change: InsertChange): ChangeParts {
   const env = builder.env(source.columns);
   const rowEnv = builder.env(change.columns.map((column) => column.id));
   const returnsCtid = returning?.some(({ expr }) => usesCtid(expr, change)) === true;
-  const returnedEnv = returnsCtid
-    ? builder.env([...change.columns, change.keyColumn].map((column) => column.id))
-    : rowEnv;
+  const returned = [...change.columns, ...(returnsCtid ? [change.keyColumn] : [])];
   const work: InsertWork = {
     values: change.values.map((value) => (value === undefined ? undefined : env.compile(value))),
     conflict:
       change.onConflict === undefined
         ? undefined
         : compileConflict(builder, change, change.onConflict),
-    returning: returning && returnedEnv.compileAllOffloading(returning.map(({ expr }) => expr)),
+    returning: compileReturning(
+      builder,
+      change,
+      returned.map(({ id }) => id),
+    ),
+    oldSlots: change.outcome?.old.map((_, slot) => slot),
     returnsCtid,
     policies: compilePolicies(change.policyChecks, rowEnv, rowShapesOf(change).insert),
     isSelfReading:
@@ -266,7 +270,8 @@ function buildUpdate(builder: PlanBuilder, change: UpdateChange): ChangeParts {
       ...[...change.set, ...(returning ?? [])].map(({ expr }) => expr),
       ...change.policyChecks.map(({ condition }) => condition),
     ].some(hasSubquery),
-    returning: returning && env.compileAllOffloading(returning.map(({ expr }) => expr)),
+    returning: compileReturning(builder, change, source.columns),
+    oldSlots: oldSlotsIn(change, source.columns),
     returnsCtid: returning?.some(({ expr }) => usesCtid(expr, scan)) === true,
   };
   requireKeyKnown(scan.tree, work);

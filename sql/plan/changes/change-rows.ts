@@ -29,6 +29,7 @@ import { RowKeySet } from '../../exec/spill/row-key-set.ts';
 import { RowChanger } from '../../exec/triggers/row-changer.ts';
 import { withBufferedInserts } from '../../exec/triggers/trigger-host.ts';
 import { BatchMeter, WRITE_BATCH } from '../../exec/batch-meter.ts';
+import { withOutcome, type OldSlots } from './row-outcome.ts';
 
 export interface Changed {
   readonly count: number;
@@ -90,6 +91,8 @@ export interface InsertWork {
   readonly policies: readonly CompiledPolicy[];
   readonly conflict: ConflictWork | undefined;
   readonly returning: readonly Compiled[] | undefined;
+  /** Positions in the conflicting row, which is followed by its key and its revision. */
+  readonly oldSlots: OldSlots;
   /** True if RETURNING uses `ctid`. It then sees the row followed by its key. */
   readonly returnsCtid: boolean;
   /** True if the source or a policy may read the target table. All rows are then computed before any is written. */
@@ -269,9 +272,10 @@ class Inserter {
     for (const [i, row] of rows.entries()) yield* this.#return(row, i);
   }
 
-  #return(row: Row, index = 0): Steps<void> {
-    const { returnsCtid } = this.#work;
-    return this.returned.add(returnsCtid ? [...row, this.#writer.writtenKey(row, index)] : row);
+  #return(row: Row, index = 0, old?: Row): Steps<void> {
+    const { returnsCtid, oldSlots } = this.#work;
+    const seen = returnsCtid ? [...row, this.#writer.writtenKey(row, index)] : row;
+    return this.returned.add(withOutcome(oldSlots, old ? 'UPDATE' : 'INSERT', old, seen));
   }
 
   /** Evaluates RETURNING for rows that have not been written yet. */
@@ -332,7 +336,8 @@ class Inserter {
     const before = this.#writer.rowOf({ key, value });
     const changer = new RowChanger(this.#writer, this.#txn, frame.execution.related.triggers);
     const both = [...before, ...row];
-    if (update.readsRevision)
+    const { oldSlots } = this.#work;
+    if (update.readsRevision || oldSlots?.includes(before.length + 1) === true)
       both.push(yield* wait(readRevision(frame, key, this.#writer.codecAt(key).fence)));
     const { where } = update;
     // Check the policies first, so that no expression is evaluated on a row that the user may not see.
@@ -348,7 +353,7 @@ class Inserter {
     yield* this.#writer.update(key, before, after);
     this.#touched.add(this.#writer.keyOf(after));
     this.#count++;
-    yield* this.#return(after);
+    yield* this.#return(after, 0, oldSlots && [...before, key, both[2 * row.length] ?? null]);
   }
 
   /**
@@ -398,6 +403,7 @@ export interface UpdateWork {
   readonly set: readonly SetWork[];
   /** RETURNING expressions. They see the source row with the new values in place of the old ones. */
   readonly returning: readonly Compiled[] | undefined;
+  readonly oldSlots: OldSlots;
   /** True if RETURNING uses `ctid`. It then also sees the new key. */
   readonly returnsCtid: boolean;
 }
@@ -437,7 +443,7 @@ export function* updateRows(
     if (work.returning !== undefined) {
       const seen = replaced(row, target, after);
       if (work.returnsCtid) seen[target.key] = writer.writtenKey(after, 0);
-      yield* returned.add(seen);
+      yield* returned.add(withOutcome(work.oldSlots, 'UPDATE', row, seen));
     }
     if (returned.suspendsPerRow) yield* returned.suspendForReader();
     yield* yielder.after(1);

@@ -131,6 +131,8 @@ export function locatedSource(
   needed.add(change.scan.keyColumn.id);
   const given = outputIds(change.source);
   for (const { expr } of change.returning ?? []) columnsIn(expr, needed);
+  for (const { column, of } of change.outcome?.old ?? [])
+    if (needed.has(column.id)) needed.add(of.id);
   const wanted = new Set([...needed].filter((id) => given.has(id)));
   const source = builder.build(change.source, wanted);
   const env = builder.env(source.columns);

@@ -17,22 +17,32 @@ import { lockRowsAt } from '../../exec/operators/scan-operators.ts';
 import type { RowWriter } from '../../exec/tables/table-writer.ts';
 import type { Row } from '../../types/datum.ts';
 import type { Changed, InsertWork, SetWork, TargetSlots } from './change-rows.ts';
-import { assigned, changerOf, rowOfValues } from './change-rows.ts';
+import { Returned, assigned, changerOf, replaced, rowOfValues } from './change-rows.ts';
 import type { CompiledPolicy } from './policy-checks.ts';
 import { enforcePolicies } from './policy-checks.ts';
 import type { CodecAt } from '../../exec/operators/scan-operators.ts';
 import type { RowChanger } from '../../exec/triggers/row-changer.ts';
 import { withBufferedInserts } from '../../exec/triggers/trigger-host.ts';
 import { BatchMeter, WRITE_BATCH } from '../../exec/batch-meter.ts';
+import { isTableOfView } from '../../catalog/tables/triggered-views.ts';
+import type { MergeMatch } from '../../parser/ast/ast-change.ts';
+import { withOutcome, type OldSlots, type RowAction } from './row-outcome.ts';
 
 export interface MergeWork {
   /** The slots of the target row. The key is NULL in source rows that have no match. */
   readonly target: TargetSlots;
   readonly cases: readonly CaseWork[];
+  /** The slot that is NULL in target rows that have no match, if the source returns such rows. */
+  readonly sourceSlot: number | undefined;
+  readonly revisionSlot: number | undefined;
+  readonly returning: readonly Compiled[] | undefined;
+  readonly oldSlots: OldSlots;
+  /** True if RETURNING uses the key of the written row, for `ctid` or `tableoid`. */
+  readonly returnsKey: boolean;
 }
 
 export interface CaseWork {
-  readonly isMatched: boolean;
+  readonly match: MergeMatch;
   readonly condition: Compiled | undefined;
   readonly step: CaseStep;
   /** Row security policies for the existing row and for the row that is written. */
@@ -77,7 +87,7 @@ function* mergeAll(source: Operator, merger: Merger, frame: Frame): Steps<Change
   } finally {
     source.close();
   }
-  return { count: merger.count, rows: undefined };
+  return { count: merger.count, rows: merger.returned.rows };
 }
 
 interface Chosen {
@@ -91,6 +101,7 @@ class Merger {
   readonly #frame: Frame;
   readonly #changer: RowChanger;
   readonly #meter: BatchMeter;
+  readonly returned: Returned;
   #inserted: Row[] = [];
   count = 0;
 
@@ -99,6 +110,7 @@ class Merger {
     this.#writer = writer;
     this.#frame = frame;
     this.#meter = new BatchMeter(frame.execution, WRITE_BATCH);
+    this.returned = new Returned(work.returning, frame);
     this.#changer = changerOf(writer, frame);
   }
 
@@ -109,7 +121,27 @@ class Merger {
       if (rule !== undefined && rule.step.kind !== 'nothing') chosen.push({ row, rule });
     }
     yield* this.#lock(chosen);
-    for (const each of chosen) if (yield* this.#do(each)) this.count++;
+    for (const each of chosen) {
+      const changed = yield* this.#do(each);
+      if (changed === undefined) continue;
+      this.count++;
+      if (this.returned.isWanted) yield* this.#return(each, changed);
+    }
+  }
+
+  *#return({ row, rule }: Chosen, changed: Row): Steps<void> {
+    const { target, returnsKey, revisionSlot, oldSlots } = this.#work;
+    const { returned } = this;
+    const action = rule.step.kind.toUpperCase() as RowAction;
+    const seen = replaced(row, target, changed);
+    if (returnsKey || returned.suspendsPerRow) yield* this.flush();
+    if (action !== 'DELETE') {
+      if (returnsKey) seen[target.key] = this.#writer.writtenKey(changed, 0);
+      // A written row has no revision until it is committed.
+      if (revisionSlot !== undefined) seen[revisionSlot] = null;
+    }
+    yield* returned.add(withOutcome(oldSlots, action, row, seen));
+    if (returned.suspendsPerRow) yield* returned.suspendForReader();
   }
 
   *flush(): Steps<void> {
@@ -121,14 +153,22 @@ class Merger {
   }
 
   *#ruleFor(row: Row): Steps<CaseWork | undefined> {
-    const isMatched = this.#keyOf(row) !== null;
+    const match = this.#matchOf(row);
     for (const rule of this.#work.cases) {
-      if (rule.isMatched !== isMatched) continue;
+      if (rule.match !== match) continue;
       const { condition } = rule;
       if (condition === undefined) return rule;
       if (yield* evaluating(() => condition(row, this.#frame) === true)) return rule;
     }
     return undefined;
+  }
+
+  #matchOf(row: Row): MergeMatch {
+    const { sourceSlot } = this.#work;
+    if (this.#keyOf(row) === null) return 'not matched';
+    return sourceSlot !== undefined && (row[sourceSlot] ?? null) === null
+      ? 'not matched by source'
+      : 'matched';
   }
 
   #keyOf(row: Row): Key | null {
@@ -138,29 +178,28 @@ class Merger {
   /** Locks the matched rows. If one of them has changed since it was read, this throws and the statement restarts. */
   *#lock(chosen: readonly Chosen[]): Steps<void> {
     const keys = new Set(chosen.map(({ row }) => this.#keyOf(row)).filter((key) => key !== null));
-    if (keys.size === 0) return;
+    if (keys.size === 0 || isTableOfView(this.#writer.table)) return;
     const { lock } = this.#frame.execution;
     const codecAt: CodecAt = (key) => this.#writer.codecAt(key);
     yield* lockRowsAt(txnOf(this.#frame), [...keys].sort(), codecAt, lock);
   }
 
-  /** Executes the chosen action for one row. Returns false if a BEFORE trigger skips the row. */
-  *#do({ row, rule }: Chosen): Steps<boolean> {
+  /** Executes the chosen action and returns the written or deleted row, or undefined if a trigger skips it. */
+  *#do({ row, rule }: Chosen): Steps<Row | undefined> {
     const { step, ofTarget, ofNew } = rule;
     const frame = this.#frame;
     if (step.kind === 'insert') {
       const given = yield* evaluating(() => rowOfValues(step.values, row, frame));
       const { approver } = this.#writer;
       const approved = approver === undefined ? given : yield* approver.insert(given);
-      if (approved === undefined) return false;
+      if (approved === undefined) return undefined;
       const made = this.#writer.completed(approved);
       yield* enforcePolicies(ofNew, made, frame);
       this.#inserted.push(this.#meter.add(made));
       if (this.#meter.isFull) yield* this.flush();
-      return true;
+      return made;
     }
-    const key = this.#keyOf(row);
-    if (key === null) return true;
+    const key = row[this.#work.target.key] as Key;
     if (frame.execution.together?.written.has(key) === true) throw secondTime();
     const before = this.#work.target.columns.map((slot) => row[slot] ?? null);
     yield* enforcePolicies(ofTarget, before, frame);
@@ -170,17 +209,17 @@ class Merger {
       // that row.
       if (step.isMoving && this.#writer.approver !== undefined) yield* this.flush();
       const after = yield* this.#changer.updated({ key, row: before }, given);
-      if (after === undefined) return false;
+      if (after === undefined) return undefined;
       yield* enforcePolicies(ofNew, after, frame);
       yield* this.#changer.confirm({ key, row: before }, 'updated');
       if (step.isMoving || this.#writer.table.triggers !== undefined) yield* this.flush();
       yield* this.#writer.update(key, before, after);
-    } else {
-      yield* this.flush();
-      if (!(yield* this.#changer.mayRemove({ key, row: before }))) return false;
-      yield* wait(this.#writer.remove(key, before));
+      return after;
     }
-    return true;
+    yield* this.flush();
+    if (!(yield* this.#changer.mayRemove({ key, row: before }))) return undefined;
+    yield* wait(this.#writer.remove(key, before));
+    return before;
   }
 }
 

@@ -72,6 +72,7 @@ export const INELIGIBLE = {
   deferrable: 'it must check a deferrable key or an exclusion constraint',
   specialParent:
     'it must check a foreign key to coord.leases, or to a table with another partition key',
+  oldRow: 'RETURNING uses the old row',
 } as const;
 
 export type Ineligibility = keyof typeof INELIGIBLE;
@@ -125,6 +126,7 @@ export function rowProgramOf({ ctx, rel, columns, scans }: PlannedRel): RowProgr
     named.events.some((event) => isCausedBy(each, written, event, named)),
   );
   const conflict = change.kind === 'insert' ? change.onConflict : undefined;
+  if (change.outcome !== undefined) return 'oldRow';
   if (ctx.hasPolicies) return 'policy';
   // A program locks its keys before it reads them, and would keep the lock of a row that it skips.
   if (conflict?.looksFirst === true) return 'hiddenConflict';

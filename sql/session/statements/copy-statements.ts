@@ -357,7 +357,6 @@ function* copySource(
   }
   const { query } = statement;
   if (query === undefined) throw notSupported('COPY TO requires a table or a query');
-  if (query.kind === 'merge') throw notSupported('MERGE not supported in COPY');
   const plan = yield* planForHistoricalSchema(past, () => planned.plan(sourceOf(job), query, past));
   if (plan.columns === undefined) {
     throw notSupported('COPY query must have a RETURNING clause');

@@ -10,7 +10,10 @@ import type {
   Merge,
   MergeAction,
   MergeCase,
+  MergeMatch,
   OnConflict,
+  ReturningAlias,
+  ReturningClause,
   SetItem,
   TargetColumn,
   Truncate,
@@ -57,7 +60,7 @@ export function changeGrammar($: Parser) {
       });
       const { columns, overriding, source } = $.SUBRULE(rules.insertSource);
       const onConflict = $.OPTION1(() => $.SUBRULE(rules.onConflict));
-      const returning = $.OPTION2(() => $.SUBRULE(queryRules.returning)) ?? [];
+      const returning = $.OPTION2(() => $.SUBRULE(rules.returning));
       return {
         kind: 'insert',
         with: withClause,
@@ -67,7 +70,8 @@ export function changeGrammar($: Parser) {
         overriding,
         source,
         onConflict,
-        returning,
+        returning: returning?.returning ?? [],
+        returningAliases: returning?.returningAliases,
         position,
       };
     },
@@ -290,7 +294,7 @@ export function changeGrammar($: Parser) {
         return $.SUBRULE(fromRules.fromList);
       });
       const filter = $.OPTION1(() => $.SUBRULE(fromRules.rowFilter));
-      const returning = $.OPTION2(() => $.SUBRULE(queryRules.returning)) ?? [];
+      const returning = $.OPTION2(() => $.SUBRULE(rules.returning));
       return {
         kind: 'update',
         with: withClause,
@@ -299,7 +303,8 @@ export function changeGrammar($: Parser) {
         from: from ?? [],
         where: filter?.where,
         whereCurrentOf: filter?.cursor,
-        returning,
+        returning: returning?.returning ?? [],
+        returningAliases: returning?.returningAliases,
         position,
       };
     },
@@ -313,7 +318,7 @@ export function changeGrammar($: Parser) {
         return $.SUBRULE(fromRules.fromList);
       });
       const filter = $.OPTION1(() => $.SUBRULE(fromRules.rowFilter));
-      const returning = $.OPTION2(() => $.SUBRULE(queryRules.returning)) ?? [];
+      const returning = $.OPTION2(() => $.SUBRULE(rules.returning));
       return {
         kind: 'delete',
         with: withClause,
@@ -321,7 +326,8 @@ export function changeGrammar($: Parser) {
         using: using ?? [],
         where: filter?.where,
         whereCurrentOf: filter?.cursor,
-        returning,
+        returning: returning?.returning ?? [],
+        returningAliases: returning?.returningAliases,
         position,
       };
     },
@@ -338,13 +344,48 @@ export function changeGrammar($: Parser) {
       $.AT_LEAST_ONE(() => {
         cases.push($.SUBRULE(rules.mergeCase));
       });
-      return { kind: 'merge', with: withClause, table, source, on, cases, position };
+      const returning = $.OPTION(() => $.SUBRULE(rules.returning)) ?? { returning: [] };
+      return { kind: 'merge', with: withClause, table, source, on, cases, ...returning, position };
+    },
+
+    returning: (): ReturningClause => {
+      $.CONSUME(K.returning);
+      const returningAliases = $.OPTION(() => {
+        $.CONSUME(K.with);
+        $.CONSUME(T.LeftParen);
+        const aliases = $.commaSeparated(rules.returningAlias);
+        $.CONSUME(T.RightParen);
+        return aliases;
+      });
+      return { returning: $.SUBRULE(queryRules.selectList), returningAliases };
+    },
+
+    returningAlias: (): ReturningAlias => {
+      const position = $.here();
+      const version = $.OR<ReturningAlias['version']>([
+        { ALT: () => ($.CONSUME(K.old), 'old') },
+        { ALT: () => ($.CONSUME(K.new), 'new') },
+      ]);
+      $.CONSUME(K.as);
+      return { version, name: valueOf($.CONSUME(T.ColumnName)), position };
     },
 
     mergeCase: (): MergeCase => {
       $.CONSUME(K.when);
       const isMatched = $.OPTION(() => $.CONSUME(K.not)) === undefined;
       $.CONSUME(K.matched);
+      const side = $.OPTION2({
+        GATE: () => !isMatched,
+        DEF: () => {
+          $.CONSUME(K.by);
+          return $.OR1<MergeMatch>([
+            { ALT: () => ($.CONSUME(K.source), 'not matched by source') },
+            { ALT: () => ($.CONSUME(K.target), 'not matched') },
+          ]);
+        },
+      });
+      const match = isMatched ? 'matched' : (side ?? 'not matched');
+      const hasTarget = match !== 'not matched';
       const condition = $.OPTION1(() => {
         $.CONSUME(K.and);
         return $.SUBRULE(expressionRules.expr);
@@ -358,17 +399,17 @@ export function changeGrammar($: Parser) {
             return { kind: 'nothing' };
           },
         },
-        { GATE: () => isMatched, ALT: () => ($.CONSUME(K.delete), { kind: 'delete' }) },
+        { GATE: () => hasTarget, ALT: () => ($.CONSUME(K.delete), { kind: 'delete' }) },
         {
-          GATE: () => isMatched,
+          GATE: () => hasTarget,
           ALT: () => {
             $.CONSUME(K.update);
             return { kind: 'update', set: $.SUBRULE(rules.setClause) };
           },
         },
-        { GATE: () => !isMatched, ALT: () => $.SUBRULE(rules.mergeInsert) },
+        { GATE: () => !hasTarget, ALT: () => $.SUBRULE(rules.mergeInsert) },
       ]);
-      return { isMatched, condition, action };
+      return { match, condition, action };
     },
 
     /** Parses the INSERT action of MERGE, which takes a single row of values and not a query. */

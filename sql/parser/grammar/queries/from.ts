@@ -495,12 +495,6 @@ function toSource(
   if (content.kind !== 'query') {
     return alias !== undefined && content.kind === 'join' ? { ...content, alias } : content;
   }
-  if (alias === undefined) {
-    const what = content.body.kind === 'values' ? 'VALUES' : 'subquery';
-    const example = content.body.kind === 'values' ? 'VALUES ...' : 'SELECT ...';
-    const hint = `For example, FROM (${example}) [AS] foo.`;
-    throw $.errorAt(position, `${what} in FROM must have an alias`, hint);
-  }
   return { kind: 'derived table', query: content, lateral, alias, position };
 }
 

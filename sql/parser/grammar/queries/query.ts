@@ -447,11 +447,6 @@ export function queryGrammar($: Parser) {
         },
       ]),
 
-    returning: (): SelectItem[] => {
-      $.CONSUME(K.returning);
-      return $.SUBRULE(rules.selectList);
-    },
-
     // -- LIMIT and locks ------------------------------------------------------------------------------------------
 
     limits: (): Limits => {
