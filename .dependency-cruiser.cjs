@@ -18,6 +18,7 @@ const SQL_LAYERS = [
   'types',
   'rowcodec',
   'functions',
+  'extensions',
   'catalog',
   'algebra',
   'binder',

@@ -337,7 +337,7 @@ export interface SequenceDescriptor extends Owned {
  * A user-defined type: an enum, domain, composite or range type, or the type of an extension such as citext. A table
  * embeds the definitions of its columns' types, so its descriptor alone is enough to decode a row.
  */
-export interface TypeDescriptor extends Enumeration, Owned, NamesRelations {
+export interface TypeDescriptor extends Enumeration, Owned, NamesRelations, ExtensionMember {
   readonly kind: 'type';
   readonly id: number;
   readonly version: number;

@@ -1,4 +1,4 @@
-/** The fields that mark a table or routine as created by an extension's script. */
+/** The fields that mark a table, type or routine as created by an extension. */
 import type { Acl } from './roles/acl.ts';
 
 export interface ExtensionMember {

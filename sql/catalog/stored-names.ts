@@ -141,9 +141,11 @@ export class StoredNames implements CatalogNames {
   routines(schema: string | undefined, name: string): readonly RoutineDescriptor[] {
     const key = keyName('routine', name);
     return this.#uses.flatMap((use) => {
-      const found =
-        use.schema === schema && use.name === key ? this.byId(use.relationId) : undefined;
-      if (found?.kind !== 'routine') return [];
+      const isNamed = use.name === key && use.schema === (schema ?? use.schema);
+      const found = isNamed ? this.byId(use.relationId) : undefined;
+      // The text qualifies every name, except for operators in constructs such as ANY.
+      if (found?.kind !== 'routine' || (schema === undefined && found.word !== 'operator'))
+        return [];
       this.#now.dependOn?.(found);
       return found;
     });

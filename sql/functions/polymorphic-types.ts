@@ -90,7 +90,7 @@ function withFields(given: readonly SqlType[]): (type: SqlType, i: number) => Sq
     const own = given[i];
     if (own === undefined || !hasTypeDefinition(own) || type.domain !== undefined) return type;
     const isSameType = type.oid === RECORD.oid ? own.name === 'record' : own.oid === type.oid;
-    return isSameType && hasTypeDefinition(type) ? withoutDomain(own) : type;
+    return isSameType && hasTypeDefinition(type) ? withModifier(withoutDomain(own), -1) : type;
   };
 }
 

@@ -9,7 +9,7 @@ import { isTemporary } from '../catalog/temporary/temporary-ids.ts';
 import { scanRows } from './cluster-scans.ts';
 import { must } from '../../base/assert.ts';
 import { COORD } from '../coord/coord-schema.ts';
-import { EXTENSIONS } from '../objects/extension/extensions.ts';
+import { EXTENSIONS } from '../extensions/all-extensions.ts';
 import { socketAddress } from '../functions/system/socket-address.ts';
 import type { TimeZone } from '../types/zones/time-zone.ts';
 import type { SystemRow } from '../catalog/system/system-row.ts';
@@ -45,7 +45,6 @@ import {
   resetStatementStats,
 } from './statement-stats-rows.ts';
 import { conflictStatsRows, resetConflictStats } from './conflict-stats-rows.ts';
-import { PG_STAT_STATEMENTS } from '../objects/extension/stat-statements-extension.ts';
 import { INT8, OID } from '../types/sql-type.ts';
 import { requireExecutePrivilege } from '../session/statements/privilege-checks.ts';
 import { catalogProblemRows } from './catalog-check.ts';
@@ -243,13 +242,14 @@ function* extensionRows(): Iterable<SystemRow> {
 }
 
 function* extensionVersionRows(): Iterable<SystemRow> {
-  for (const [name, { version, comment }] of EXTENSIONS) {
+  for (const [name, { version, comment, isTrusted, requires }] of EXTENSIONS) {
     yield {
       name,
       version,
       comment,
       superuser: true,
-      trusted: name !== PG_STAT_STATEMENTS && name !== COORD,
+      trusted: isTrusted,
+      requires,
       relocatable: name !== COORD,
       schema: name === COORD ? COORD : undefined,
     };

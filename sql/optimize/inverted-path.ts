@@ -10,7 +10,7 @@ import type { ColumnId, Scalar } from '../algebra/scalar.ts';
 import { isVolatile, usesAny } from '../algebra/walk.ts';
 import type { IndexDescriptor } from '../catalog/descriptors.ts';
 import { classOfColumn, indexedType } from '../catalog/tables/index-classes.ts';
-import { KEY_RULES } from '../functions/inverted/key-kinds.ts';
+import { keyRulesOf } from '../functions/inverted/key-kinds.ts';
 import type { KeyRules, QueryMaker } from '../functions/inverted/key-query.ts';
 import { anyOf } from '../functions/inverted/key-query.ts';
 import type { ArrayValue } from '../types/datum.ts';
@@ -130,7 +130,7 @@ function columnsOf(
       return [{ termOf: pathTerm }];
     }
     const type = indexedType(scan.table, column);
-    const keyed = { id: idOf(standIn.scan, virtualColumn), type, own, rules: KEY_RULES[keys] };
+    const keyed = { id: idOf(standIn.scan, virtualColumn), type, own, rules: keyRulesOf(keys) };
     const keysTerm: SearchedColumn['termOf'] = ([condition]) => {
       const found = condition && keysFor(standIn.replace(condition), keyed);
       return found && { kind: 'keys', index, place, ...found };

@@ -29,11 +29,12 @@ import { extensionOfFunction } from '../functions/extension-functions.ts';
 import { unusedFence } from '../objects/database/contents.ts';
 import { createExtension } from '../objects/extension/extensions.ts';
 import { extensionOfMember } from '../objects/extension/kind.ts';
+import { typeOidsOf } from '../extensions/all-extensions.ts';
 import { withObject } from '../objects/role/owners.ts';
 import { addRoutine } from '../objects/routine/stored-routines.ts';
 import type { RestoredTable } from '../parser/ast/ast-restore.ts';
 import { fullName } from '../parser/names/relation-names.ts';
-import { TYPES_OF_EXTENSIONS, isFixedOid } from '../types/enumeration.ts';
+import { isFixedOid } from '../types/enumeration.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { typeReplacer } from '../types/user-types.ts';
 import type { BackupDatabase } from './backup-catalog.ts';
@@ -211,7 +212,7 @@ function* missingExtensions(
   const used = new Set<string | undefined>();
   for (const object of missing.length === 0 ? [] : objects) {
     yield* ports.yieldIfDue();
-    for (const [name, id] of TYPES_OF_EXTENSIONS) if (id === object.id) used.add(name);
+    for (const { name } of missing) if (typeOidsOf(name).includes(object.id)) used.add(name);
     for (const { to } of referencesOf(ports.kinds, object))
       if (to.kind === 'extension member') used.add(extensionOfMember(to.id));
     // Calls of built-in functions have no edges. A false match only installs an extension that the backup had.

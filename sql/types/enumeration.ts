@@ -35,12 +35,6 @@ export const CITEXT_OID = ENUM_ARRAY_OID_OFFSET - 1;
 
 export const HSTORE_OID = ENUM_ARRAY_OID_OFFSET - 2;
 
-/** Maps the name of each extension type to its OID. The type has the same name as its extension. */
-export const TYPES_OF_EXTENSIONS: ReadonlyMap<string, number> = new Map([
-  ['citext', CITEXT_OID],
-  ['hstore', HSTORE_OID],
-]);
-
 /**
  * Returns whether the OID belongs to an extension type. Unlike other objects, such a type has the same OID in every
  * database.

@@ -11,11 +11,12 @@ const RECENT_BYTES_MAX = 64 << 10;
 /** Strings are compared by value and byte arrays by identity. Callers must not modify a result. */
 export function withRecentResults<Value extends string | Uint8Array, Result>(
   derive: (value: Value) => Result,
+  lengthMin = LENGTH_MIN,
 ): (value: Value) => Result {
   /** The most recently used entry comes first. */
   const entries: { readonly value: Value; readonly result: Result }[] = [];
   return (value) => {
-    if (value.length < LENGTH_MIN || value.length > RECENT_BYTES_MAX) return derive(value);
+    if (value.length < lengthMin || value.length > RECENT_BYTES_MAX) return derive(value);
     const at = entries.findIndex((each) => each.value === value);
     const [entry = { value, result: derive(value) }] = at < 0 ? [] : entries.splice(at, 1);
     if (entries.unshift(entry) > RECENT_VALUES_MAX) entries.pop();

@@ -7,9 +7,9 @@ import { SqlError } from '../errors/sql-error.ts';
 import { quoteIdentifier } from '../parser/print/print.ts';
 import type { ArrayValue, Value } from './datum.ts';
 import { ENUM_ARRAY_OID_OFFSET } from './enumeration.ts';
-import { MODULES } from './modules/all-modules.ts';
+import { MODULES, registerModule } from './modules/all-modules.ts';
 import { floatOf } from './modules/floats.ts';
-import type { TypeCategory, TypeFacts } from './modules/type-module.ts';
+import type { TypeCategory, TypeFacts, TypeModule } from './modules/type-module.ts';
 import {
   BOOL,
   BPCHAR,
@@ -62,6 +62,12 @@ const DEFINED: readonly (readonly [SqlType, TypeFacts])[] = [
 ];
 const FACTS_BY_OID = new Map(DEFINED.map(([type, facts]) => [type.oid, facts]));
 const ARRAY_FACTS: TypeFacts = { name: 'array', category: 'A' };
+
+/** Adds the type of an extension. It can be found by its OID, but only the catalog resolves its name. */
+export function registerType(module: TypeModule): void {
+  registerModule(module);
+  FACTS_BY_OID.set(module.type.oid, module);
+}
 
 /** Returns the catalog facts of a type. For a domain, they are those of its base type. */
 export function factsOf(type: SqlType): TypeFacts {
@@ -136,8 +142,15 @@ export function arrayOf<T extends Value>(
   if (element.domain !== undefined || element.name === 'record') {
     return { name: 'array', oid: arrayOidOf(element), modifier: -1, element };
   }
-  if (isCatalogType(element))
-    return { name: 'array', oid: ENUM_ARRAY_OID_OFFSET + element.oid, modifier: -1, element };
+  if (isCatalogType(element)) {
+    const { oid, modifier } = element;
+    return {
+      name: 'array',
+      oid: ENUM_ARRAY_OID_OFFSET + oid,
+      modifier,
+      element: withModifier(element, -1),
+    };
+  }
   const array = ARRAYS.get(element.oid);
   return array === undefined ? undefined : withModifier(array, element.modifier);
 }
@@ -194,6 +207,12 @@ export function formatType(type: SqlType): string {
   const { modifier } = factsOf(type);
   if (modifier !== undefined && type.modifier >= 0) return modifier.format(type.modifier);
   return modifier?.unmodifiedName ?? displayName(type);
+}
+
+/** Formats the modifier of an extension's type, such as `(3)`. Returns an empty string if there is none. */
+export function modifierText(oid: number, modifier: number): string {
+  const whole = modifier < 0 ? undefined : FACTS_BY_OID.get(oid)?.modifier?.format(modifier);
+  return whole?.slice(whole.indexOf('(')) ?? '';
 }
 
 /** Returns the type's name without its modifier, as PostgreSQL's error messages show it: `character`, `integer`. */

@@ -6,7 +6,7 @@
  * values as values of the base type.
  */
 import type { Datum } from './datum.ts';
-import { rankOfLabel } from './enumeration.ts';
+import { rankOfLabel, isFixedOid } from './enumeration.ts';
 import type {
   Domain,
   Embedded,
@@ -15,8 +15,8 @@ import type {
   SqlType,
   UserTypeName,
 } from './sql-type.ts';
-import { arrayOf, multirangeTypeOf } from './type-registry.ts';
-import { withoutDomain } from './sql-type.ts';
+import { arrayOf, multirangeTypeOf, catalogNameOf } from './type-registry.ts';
+import { withoutDomain, elementOf, withModifier } from './sql-type.ts';
 import { must } from '../../base/assert.ts';
 
 /**
@@ -42,6 +42,16 @@ export function userRangeType(ranges: RangeDefinition, schema: string, oid: numb
     enumeration,
   };
   return oid === range.oid ? type : must(multirangeTypeOf(type));
+}
+
+/** Sets the schema of an extension's type, or of an array of one. Any other type is returned unchanged. */
+export function withExtensionSchema(type: SqlType, schema: string): SqlType {
+  const { oid, element } = type;
+  if (element && isFixedOid(element.oid))
+    return { ...type, element: withExtensionSchema(element, schema) };
+  return isFixedOid(oid)
+    ? { ...type, enumeration: { schema, name: catalogNameOf(type), labels: [] } }
+    : type;
 }
 
 export function domainType(domain: Domain): SqlType {
@@ -147,9 +157,9 @@ export function typeReplacer(
     const { domain, element, fields = [], collation } = type;
     const collated = (made: SqlType): SqlType =>
       collation === undefined ? made : { ...made, collation };
-    if (userTypeName(type)?.oid === oid) return collated(now);
+    if (userTypeName(type)?.oid === oid) return collated(withModifier(now, type.modifier));
     if (domain !== undefined) return collated(domainType(mapDomain(updateDomain(domain), map)));
-    if (element !== undefined) return collated(arrayOf(map(element)) ?? type);
+    if (element !== undefined) return collated(arrayOf(map(elementOf(type))) ?? type);
     return { ...type, fields: mapFields(fields, map) };
   };
   return map;

@@ -2,6 +2,8 @@
 import fs from 'node:fs';
 import process from 'node:process';
 import { Worker } from 'node:worker_threads';
+// Registers the types and operators of extensions.
+import '../../sql/extensions/all-extensions.ts';
 import { evaluateOffloaded } from '../../sql/functions/offloaded-call.ts';
 import type { OffloadedCall } from '../../sql/functions/offloaded-call.ts';
 import type { Datum } from '../../sql/types/datum.ts';

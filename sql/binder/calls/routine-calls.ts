@@ -22,6 +22,7 @@ import type { Expr, FunctionCall, FunctionTable } from '../../parser/ast/ast.ts'
 import { parseExpression } from '../../parser/parse.ts';
 import { listArray } from '../../types/arrays/array.ts';
 import type { ArrayValue } from '../../types/datum.ts';
+import { nativeRoutine } from '../../extensions/all-extensions.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { RECORD } from '../../types/sql-type.ts';
 import { typeByName } from '../../types/type-registry.ts';
@@ -204,12 +205,13 @@ function setFunctionOf(
   args: readonly Scalar[],
 ): ResolvedSetFunction {
   const { isStrict, returnsSet, volatility } = call.routine;
+  const native = nativeRoutine(call.routine)?.scalar?.implFor(call.types);
   ctx.noteRoutineCall(volatility);
   return {
     ...signatureOf(call, args),
     rows(values, evalContext) {
-      const result =
-        isStrict && values.includes(null) ? null : evalContext.callRoutine(call, values);
+      if (isStrict && values.includes(null)) return returnsSet ? [] : [null];
+      const result = native ? native(values, evalContext) : evalContext.callRoutine(call, values);
       return returnsSet ? ((result as ArrayValue | null)?.elements ?? []) : [result];
     },
   };

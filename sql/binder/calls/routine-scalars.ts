@@ -2,6 +2,7 @@
 import type { Scalar } from '../../algebra/scalar.ts';
 import type { RoutineCall } from '../../algebra/routine-call.ts';
 import type { ResolvedSetFunction, ScalarImpl } from '../../functions/function-types.ts';
+import { nativeRoutine } from '../../extensions/all-extensions.ts';
 import type { BindContext } from '../bind-context.ts';
 import { isVolatile, someScalar } from '../../algebra/walk.ts';
 
@@ -11,6 +12,11 @@ export function routineScalar(
   args: readonly Scalar[],
 ): Scalar {
   const { isStrict, volatility } = call.routine;
+  const native = nativeRoutine(call.routine)?.scalar?.implFor(call.types);
+  if (native !== undefined) {
+    const fn = { ...signatureOf(call, args), routine: undefined, isStrict, impl: native };
+    return { kind: 'call', type: call.result, fn, args };
+  }
   ctx.noteRoutineCall(volatility);
   // Inside a routine, statement parameters are the routine's variables, so their values can change.
   const varies = ({ kind }: Scalar): boolean =>

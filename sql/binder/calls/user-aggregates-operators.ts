@@ -15,13 +15,16 @@ import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { resolveAggregate } from '../../functions/aggregates/aggregates.ts';
 import type { ResolvedAggregate } from '../../functions/function-types.ts';
 import type { BinaryOperation, Expr, FunctionCall, UnaryOperation } from '../../parser/ast/ast.ts';
+import { nativeOperation } from './native-operators.ts';
+import { inputTypes } from '../../catalog/routines/routines.ts';
+import { nativeRoutine } from '../../extensions/all-extensions.ts';
 import { listArray } from '../../types/arrays/array.ts';
 import type { SqlType } from '../../types/sql-type.ts';
-import { UNKNOWN, recordOf } from '../../types/sql-type.ts';
+import { UNKNOWN, recordOf, isUnknown } from '../../types/sql-type.ts';
 import { coerceArgument, coerceExplicit, constant } from '../expressions/coerce.ts';
 import type { ExprBinder } from '../expressions/expr-binder.ts';
 import { bindRoutineCall } from './routine-calls.ts';
-import { chooseRoutine } from './routine-choice.ts';
+import { chooseRoutine, haveSameArguments } from './routine-choice.ts';
 import { routineScalar } from './routine-scalars.ts';
 import { Scope } from '../scope.ts';
 import { prefersUserRoutine } from './system-overloads.ts';
@@ -90,7 +93,9 @@ export function bindUserAggregate(
   const gathered = gather((given) => {
     const { call, argTypes } = chooseRoutine(ctx, routines, written, { given, word: 'aggregate' });
     chosen = call;
-    return collectingAggregate(call.routine, argTypes);
+    const native = nativeRoutine(call.routine)?.aggregate;
+    if (native === undefined) return collectingAggregate(call.routine, argTypes);
+    return resolveAggregate(`${call.routine.schema}.${native.name}`, argTypes, [native]);
   });
   const call = must(chosen);
   const { routine } = call;
@@ -98,6 +103,7 @@ export function bindUserAggregate(
     throw permissionDenied('aggregate', routine.name);
   }
   ctx.notes?.routine(written, routine);
+  if (nativeRoutine(routine)) return gathered;
   const folding = foldingOf(binder, written, call);
   const volatility = [folding.step, folding.final].some(isVolatile) ? 'volatile' : 'stable';
   return routineScalar(ctx, { ...call, routine: { ...routine, volatility }, folding }, [gathered]);
@@ -204,10 +210,18 @@ function bindUserOperator(
   const operands = operandsOf(expr);
   const placed = operands.map((operand) => binder.placed(operand));
   const given = placed.map(({ scalar }) => scalar.type);
+  // An untyped operand is first assumed to have the type of the other one.
+  const alike = given.map((type, i) => (isUnknown(type) ? (given[1 - i] ?? type) : type));
+  const isExact = routines.some((each) =>
+    haveSameArguments({ argTypes: inputTypes(each) }, { argTypes: alike }),
+  );
   const written = plainCall(schema, operator, operands, position);
   let chosen: ReturnType<typeof chooseRoutine>;
   try {
-    chosen = chooseRoutine(ctx, routines, written, { given, word: 'operator' });
+    chosen = chooseRoutine(ctx, routines, written, {
+      given: isExact ? alike : given,
+      word: 'operator',
+    });
   } catch (error) {
     if (!(error instanceof SqlError)) throw error;
     if (error.sqlState === SQLSTATE.UNDEFINED_FUNCTION) return undefined;
@@ -216,5 +230,6 @@ function bindUserOperator(
   const { routine } = chosen.call;
   ctx.notes?.routine(expr, routine);
   const values = placed.map((value, i) => coerceArgument(ctx, value, must(chosen.argTypes[i])));
+  if (nativeRoutine(routine)) return nativeOperation(chosen.call, values);
   return bindCallee(binder, must(routine.operator), values, position);
 }

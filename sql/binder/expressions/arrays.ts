@@ -8,7 +8,6 @@ import { resolveAggregate } from '../../functions/aggregates/aggregates.ts';
 import { arrayOfArrays } from '../../functions/arrays/array-concatenation.ts';
 import type { ScalarImpl } from '../../functions/function-types.ts';
 import { noArrayType } from '../../functions/polymorphic-types.ts';
-import { resolveBinary } from '../../functions/operators/operators.ts';
 import type { Range } from '../../functions/arrays/subscripts.ts';
 import { elementAt, sliceOf, withElementAt, withSlice } from '../../functions/arrays/subscripts.ts';
 import type { TargetColumn } from '../../parser/ast/ast-change.ts';
@@ -20,6 +19,7 @@ import {
   tooManyDimensions,
 } from '../../types/arrays/array.ts';
 import type { ArrayValue, Datum } from '../../types/datum.ts';
+import { resolveOperator } from '../calls/native-operators.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { CHAR, BOOL, INT4, elementOf, isArrayType, isUnknown } from '../../types/sql-type.ts';
 import { arrayOf, displayName } from '../../types/type-registry.ts';
@@ -270,7 +270,7 @@ export function bindArrayComparison({ ctx }: ExprBinder, elements: Elements): Sc
     throw ctx.error(SQLSTATE.WRONG_OBJECT_TYPE, message, position);
   }
   const element = isUnknown(type) ? type : elementOf(type);
-  const operator = ctx.at(position, () => resolveBinary(symbol, left.scalar.type, element));
+  const operator = resolveOperator(ctx, symbol, [left.scalar.type, element], position);
   if (operator.resultType.oid !== BOOL.oid) {
     const message = 'op ANY/ALL (array) requires operator to yield boolean';
     throw ctx.error(SQLSTATE.WRONG_OBJECT_TYPE, message, position);

@@ -10,6 +10,7 @@ import type { Expr, SortItem } from '../../parser/ast/ast.ts';
 import { incomparable, isComparable } from '../../types/compare.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import type { BindContext } from '../bind-context.ts';
+import { resolveOperator } from '../calls/native-operators.ts';
 import type { Placed } from './coerce.ts';
 import { collatedOperator, withoutCollation, sortedBy } from './collations.ts';
 import { coerceArgument, resolveUnknownAsText } from './coerce.ts';
@@ -39,7 +40,7 @@ export function bindOperator(
   position: number,
 ): BinaryScalar {
   const { left, right } = operands;
-  const found = ctx.at(position, () => resolveBinary(symbol, left.scalar.type, right.scalar.type));
+  const found = resolveOperator(ctx, symbol, [left.scalar.type, right.scalar.type], position);
   const coerced = [
     coerceArgument(ctx, left, found.leftType),
     coerceArgument(ctx, right, found.rightType),

@@ -72,6 +72,7 @@ export class QueryNotes {
   readonly #routines = new Map<number, RoutineDescriptor>();
   readonly #configurations = new Map<number, ConfigurationDescriptor>();
   readonly #called = new Map<object, RoutineDescriptor>();
+  readonly #operators = new Map<number, RoutineDescriptor>();
   readonly #collations = new Map<number, Collation>();
   /** The relations that string literals name, by the literal's position in the text. */
   readonly #literals = new Map<number, RelationDescriptor>();
@@ -152,6 +153,17 @@ export class QueryNotes {
     this.#routines.set(routine.id, routine);
     this.#changes.set(call, { schema: routine.schema });
     this.#called.set(call, routine);
+  }
+
+  /** Records that the operator at `position` belongs to an extension. */
+  operator(position: number, routine: RoutineDescriptor): void {
+    this.#routines.set(routine.id, routine);
+    this.#operators.set(position, routine);
+  }
+
+  /** The user-defined and native routines that the text calls. */
+  get routines(): readonly RoutineDescriptor[] {
+    return [...this.#routines.values()];
   }
 
   calledBy(call: object): RoutineDescriptor | undefined {
@@ -308,6 +320,9 @@ export class QueryNotes {
     const named = this.#namedBy(regclassLiteral(node) ?? (node as Expr));
     if (named !== undefined) return parseExpression(`${quoteLiteral(fullName(named))}::regclass`);
     const entries = Object.entries(node).map(([key, value]) => [key, this.#rewritten(value)]);
+    const { kind, position } = node as Expr;
+    const operator = kind === 'binary' ? this.#operators.get(position) : undefined;
+    if (operator !== undefined) entries.push(['schema', operator.schema]);
     const item = node as SelectItem;
     // The `::regclass` cast that is added to the literal would change the output column's name, so set an explicit
     // alias.

@@ -7,6 +7,7 @@ import { functionSignatures } from '../../functions/scalar-functions.ts';
 import { windowSignatures } from '../../functions/windows/window-functions.ts';
 import type { RecordField, SqlType } from '../../types/sql-type.ts';
 import { BYTEA, CITEXT } from '../../types/sql-type.ts';
+import { EXTENSIONS } from '../../extensions/all-extensions.ts';
 import { isNewerFunction } from '../../functions/newer-functions.ts';
 import {
   allTypes,
@@ -167,7 +168,8 @@ function* typeInputAndOutput(): Iterable<NamedFunction> {
   const internal = pseudoType('internal');
   yield plain('domain_in', [cstring, 26, 23], pseudoType('any'));
   yield plain('domain_recv', [internal, 26, 23], pseudoType('any'));
-  for (const type of [...allTypes(), CITEXT, HSTORE]) {
+  const ofExtensions = [...EXTENSIONS.values()].flatMap(({ types = [] }) => types);
+  for (const type of [...allTypes(), ...ofExtensions.map((each) => each.type)]) {
     for (const [i, name] of typeFunctions(type).entries()) {
       const isIn = i % 2 === 0;
       // The input functions of arrays and of types with a modifier also take a type OID and the modifier.

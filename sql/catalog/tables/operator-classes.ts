@@ -7,6 +7,9 @@ import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { KeyKind } from '../../functions/inverted/key-kinds.ts';
 import type { SqlType } from '../../types/sql-type.ts';
+import type { ExtensionClass } from '../../extensions/extension.ts';
+import type { KeyRules } from '../../functions/inverted/key-query.ts';
+import { EXTENSIONS } from '../../extensions/all-extensions.ts';
 import { displayName } from '../../types/type-registry.ts';
 import { HSTORE_OID } from '../../types/enumeration.ts';
 
@@ -21,17 +24,18 @@ export const METHOD_OIDS = {
 
 export type IndexMethod = keyof typeof METHOD_OIDS;
 
-export interface OperatorClass {
+export interface OperatorClass extends Pick<ExtensionClass, 'exclusionOperators' | 'parameters'> {
   readonly oid: number;
   readonly method: IndexMethod;
   readonly name: string;
-  readonly type: ClassType;
+  /** The indexed type. A class from sql/extensions has its OID here. */
+  readonly type: ClassType | number;
   readonly isDefault: boolean;
   /**
    * The kind of keys that the class extracts. `value` indexes the value itself in its sort order, and `none` produces
    * no entries.
    */
-  readonly keys: KeyKind | 'value' | 'none';
+  readonly keys: KeyKind | KeyRules | 'value' | 'none';
   /** The extension that provides the class, or undefined if it is built in. */
   readonly extension: string | undefined;
 }
@@ -86,7 +90,7 @@ const BRIN_TYPES: readonly ClassType[] = [...SCALARS, 'char', 'name'];
 const FIRST_OID = 10_200;
 
 /** Add new classes at the end, because OIDs are assigned by position. */
-export const OPERATOR_CLASS_LIST: readonly OperatorClass[] = [
+const CORE_CLASSES: readonly OperatorClass[] = [
   ...(['btree', 'hash'] as const).flatMap((method) => [
     ...classes(method, ORDERED, plain),
     ...classes(method, ['text', 'bpchar'], (type) => `${type}_pattern_ops`, OTHER),
@@ -125,6 +129,18 @@ export const OPERATOR_CLASS_LIST: readonly OperatorClass[] = [
   ]),
 ].map((each, i) => ({ ...each, oid: FIRST_OID + i }));
 
+export const OPERATOR_CLASS_LIST: readonly OperatorClass[] = [
+  ...CORE_CLASSES,
+  ...[...EXTENSIONS.values()].flatMap(({ name: extension, operatorClasses = [] }) =>
+    operatorClasses.map((each) => ({
+      ...each,
+      method: each.method as IndexMethod,
+      type: each.type.oid,
+      extension,
+    })),
+  ),
+];
+
 const TYPES_BY_OID: ReadonlyMap<number, ClassType> = new Map([
   ...Object.entries(CLASS_TYPES).map(([name, oid]) => [oid, name as ClassType] as const),
   [650, 'inet'],
@@ -139,7 +155,8 @@ function classTypeOf({ name, oid }: SqlType): string {
 export function defaultClassOf(method: IndexMethod, type: SqlType): OperatorClass | undefined {
   const own = classTypeOf(type);
   return OPERATOR_CLASS_LIST.find(
-    (each) => each.method === method && each.isDefault && each.type === own,
+    (each) =>
+      each.method === method && each.isDefault && (each.type === own || each.type === type.oid),
   );
 }
 
@@ -160,7 +177,7 @@ export function operatorClassFor(
   if (found === undefined) throw noOperatorClass(method, type, name);
   const isAlike =
     found.type === 'text' ? own === 'citext' : found.type === 'bpchar' && own === 'text';
-  if (found.type === own || isAlike) return found;
+  if (found.type === own || found.type === type.oid || isAlike) return found;
   throw new SqlError(
     SQLSTATE.DATATYPE_MISMATCH,
     `operator class "${found.name}" does not accept data type ${displayName(type)}`,

@@ -6,7 +6,13 @@ import { quoteIdentifier } from '../../parser/print/print.ts';
 import type { FindType } from '../catalog-names.ts';
 import type { Embedded, SqlType } from '../../types/sql-type.ts';
 import { INT2, INT4, INT8, intervalOf, typeOid, withModifier } from '../../types/sql-type.ts';
-import { arrayOf, formatType, opaqueTypeByName, typeByName } from '../../types/type-registry.ts';
+import {
+  arrayOf,
+  formatType,
+  opaqueTypeByName,
+  typeByName,
+  factsOf,
+} from '../../types/type-registry.ts';
 import { domainType, userTypeName, userTypesIn, namedPart } from '../../types/user-types.ts';
 
 const SERIALS: ReadonlyMap<string, SqlType> = new Map<string, SqlType>([
@@ -78,7 +84,7 @@ export function typesOf(types: readonly Embedded[]): FindType {
     const [found] = named;
     if (found === undefined) return undefined;
     // Rebuild a domain from its definition, because a column may override the domain's collation.
-    const own = found.domain === undefined ? found : domainType(found.domain);
+    const own = found.domain === undefined ? withModifier(found, -1) : domainType(found.domain);
     if (named.every((type) => typeOid(type) === typeOid(found))) return own;
     throw new SqlError(SQLSTATE.AMBIGUOUS_ALIAS, `type name "${name}" is ambiguous`, {
       hint: 'Qualify the type name with its schema.',
@@ -94,6 +100,8 @@ function resolveElement(type: TypeName, shown: string, find: FindType): SqlType 
   const own = find(type.schema, type.name);
   if (own !== undefined && type.modifiers.length === 0) return own;
   if (own !== undefined) {
+    const modifier = own.domain === undefined ? factsOf(own).modifier : undefined;
+    if (modifier) return withModifier(own, modifier.parse(type.modifiers.map(modifierOf)));
     const message = `type modifier is not allowed for type "${type.name}"`;
     throw new SqlError(SQLSTATE.SYNTAX_ERROR, message);
   }

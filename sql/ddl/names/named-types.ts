@@ -14,13 +14,14 @@ import { QueryNotes } from '../../binder/queries/query-notes.ts';
 import { Scope } from '../../binder/scope.ts';
 import { embeddedCopyOf, routinesCalled } from '../../catalog/routines/called-routines.ts';
 import type { RoutineDescriptor } from '../../catalog/routines/routines.ts';
+import { nativeRoutine } from '../../extensions/all-extensions.ts';
 import { isNewerFunctionName } from '../../functions/newer-functions.ts';
 import { contextIn } from '../../compile/row-expressions.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { withNamesInTxn } from './names-in-txn.ts';
 import { routinesNamed } from './overloads.ts';
 import { isTypeName } from '../../binder/type-schemas.ts';
-import { isCall, nodesOf } from '../../routines/body-nodes.ts';
+import { isCall, nodesOf, nodesIn } from '../../routines/body-nodes.ts';
 import { isBuiltInType } from '../../catalog/types/type-names.ts';
 import { resolvedBodyOf } from '../../catalog/routines/routines.ts';
 import { typeOfDescriptor } from '../../catalog/types/row-types.ts';
@@ -168,8 +169,9 @@ function* routinesCalledIn(
   for (const { schema, name } of callsIn(expr)) {
     if (schema !== 'pg_catalog') named.push(...(yield* routinesNamed(editor, schema, name)));
   }
-  if (named.length === 0) return named;
-  const uses = yield* withNamesInTxn(editor, (names) => {
+  const operators = nodesIn(expr).filter(isOperation);
+  if (named.length + operators.length === 0) return named;
+  const used = yield* withNamesInTxn(editor, (names) => {
     const notes = new QueryNotes();
     const ctx = contextIn('', names, notes);
     const columns = over.map(({ name, type }) => {
@@ -177,13 +179,21 @@ function* routinesCalledIn(
     });
     try {
       new ExpressionBinder(ctx, new Scope({ columns })).bind(expr);
-      return notes.uses();
+      return notes.routines;
     } catch (error) {
       if (error instanceof SqlError) return undefined;
       throw error;
     }
   });
-  return named.filter(({ id }) => uses?.some(({ relationId }) => relationId === id) !== false);
+  if (used !== undefined)
+    return used.filter((each) => nativeRoutine(each) ?? named.some(({ id }) => id === each.id));
+  for (const { schema, operator } of operators)
+    named.push(...(yield* routinesNamed(editor, schema, operator)).filter(nativeRoutine));
+  return named;
+}
+
+function isOperation(node: object): node is { operator: string; schema?: string | undefined } {
+  return 'operator' in node && typeof node.operator === 'string';
 }
 
 export function callsIn(node: unknown): readonly FunctionCall[] {

@@ -9,7 +9,7 @@
  */
 import type { IndexDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
 import { classOfColumn, indexedType } from '../../catalog/tables/index-classes.ts';
-import { KEY_RULES } from '../../functions/inverted/key-kinds.ts';
+import { keyRulesOf } from '../../functions/inverted/key-kinds.ts';
 import { pieceEncoderFor } from '../../rowcodec/row-key.ts';
 import type { Datum } from '../../types/datum.ts';
 
@@ -36,7 +36,7 @@ export function invertedKeysOf(
       const encode = pieceEncoderFor({ type, isDescending: false, isNullsFirst: false });
       return (value) => [encode(value)];
     }
-    const keysOf = KEY_RULES[keys].keysFor(type);
+    const keysOf = keyRulesOf(keys).keysFor(type);
     return (value) => (value === null ? [] : keysOf(value));
   });
   return (values) => {

@@ -122,8 +122,12 @@ export function resolveHypothetical(
  * Resolves an aggregate call to an overload. `count(*)` has no argument types. Throws 42883 if no overload fits, and
  * 42725 if the choice is ambiguous.
  */
-export function resolveAggregate(name: string, argTypes: readonly SqlType[]): ResolvedAggregate {
-  const choice = chooseOverload(aggregatesByName().get(name) ?? [], argTypes);
+export function resolveAggregate(
+  name: string,
+  argTypes: readonly SqlType[],
+  overloads: readonly AggregateEntry[] = aggregatesByName().get(name) ?? [],
+): ResolvedAggregate {
+  const choice = chooseOverload(overloads, argTypes);
   if (choice.kind !== 'found') {
     const signature = `${name}(${argTypes.map(displayName).join(', ')})`;
     throw choice.kind === 'none' ? undefinedFunction(signature) : ambiguousFunction(signature);

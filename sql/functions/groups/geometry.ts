@@ -324,7 +324,7 @@ export const GEOMETRY_GROUP: FunctionGroup = {
  * supported" instead of "does not exist".
  */
 export function isUnsupportedGeometryOperator(symbol: string, types: readonly SqlType[]): boolean {
-  if (!types.every((type) => categoryOf(type) === 'G')) return false;
+  if (symbol === '<@>' || !types.every((type) => categoryOf(type) === 'G')) return false;
   if (!/^[<>]?=?$/.test(symbol)) return true;
   return types.every(({ oid }) => [LSEG, LINE, PATH].some((type) => type.oid === oid));
 }

@@ -7,7 +7,7 @@ import { LEXEME_KEYS, TRIGRAM_KEYS } from './text-keys.ts';
 
 export type KeyKind = keyof typeof KEY_RULES;
 
-export const KEY_RULES = {
+const KEY_RULES = {
   elements: ELEMENT_KEYS,
   hstore: HSTORE_KEYS,
   jsonb: JSONB_KEYS,
@@ -15,3 +15,7 @@ export const KEY_RULES = {
   lexemes: LEXEME_KEYS,
   trigrams: TRIGRAM_KEYS,
 } satisfies Record<string, KeyRules>;
+
+export function keyRulesOf(keys: KeyKind | KeyRules): KeyRules {
+  return typeof keys === 'string' ? KEY_RULES[keys] : keys;
+}

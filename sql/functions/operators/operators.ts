@@ -11,6 +11,7 @@ import { displayName } from '../../types/type-registry.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import type { BinaryOperator, UnaryOperator } from '../function-types.ts';
 import { resolveResultType } from '../polymorphic-types.ts';
+import { typeOperators } from './type-operators.ts';
 import { operatorTable } from './operator-table.ts';
 import { compareRows } from './row-operators.ts';
 import { chooseOverload } from '../resolve-overload.ts';
@@ -136,6 +137,7 @@ function findBinary(symbol: string, left: SqlType, right: SqlType): BinaryOperat
       hasHstore || !argTypes.some((type) => typeof type !== 'string' && type.oid === HSTORE_OID)
     );
   });
+  entries.push(...typeOperators(symbol, left, right));
   const signature = `${displayName(left)} ${symbol} ${displayName(right)}`;
   const entry = exactEntry(entries, left, right);
   if (entry !== undefined) return operatorOf(entry, entry.argTypes, [left, right]);
@@ -167,7 +169,7 @@ function exactEntry(
   });
 }
 
-function operatorOf(
+export function operatorOf(
   entry: InfixOperator,
   argTypes: readonly SqlType[],
   given: readonly [SqlType, SqlType],

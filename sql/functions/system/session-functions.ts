@@ -29,6 +29,7 @@ import {
   XID8,
   typeOid,
 } from '../../types/sql-type.ts';
+import { enumOidOf } from '../../types/enumeration.ts';
 import {
   arrayOf,
   categoryOf,
@@ -36,6 +37,7 @@ import {
   formatType,
   typeLength,
   typeOfOid,
+  modifierText,
 } from '../../types/type-registry.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import type { ClockContext, EvalContext, RandomContext, SettingsContext } from '../eval-context.ts';
@@ -346,7 +348,8 @@ const OTHERS: readonly FunctionEntry[] = [
       const type = typeOfOid(oid, modifier ?? -1);
       if (type === undefined) {
         const name = ctx.objectNames.nameOf(REGTYPE.oid, oid);
-        return name === String(oid) ? '???' : name;
+        if (name === String(oid)) return '???';
+        return name.replace(/(?=(\[\])?$)/, modifierText(enumOidOf(oid), modifier ?? -1));
       }
       return modifier === null ? displayName(type) : formatType(type);
     },

@@ -1,7 +1,6 @@
 /** Installs the `coord` extension, by running a script that creates its schema, tables and functions. */
 import type { Steps } from '../../../base/steps.ts';
 import { databaseWithOid, withDatabase } from '../../catalog/roles/databases.ts';
-import { denied } from '../../catalog/roles/denials.ts';
 import type { ExtensionEntry } from '../../catalog/store/catalog-entries.ts';
 import { COORD } from '../../coord/coord-schema.ts';
 import { SchemaEditor } from '../../ddl/schema-editor.ts';
@@ -15,10 +14,6 @@ const SCRIPT_IDS = 512;
 
 /** Checks that the extension can be created in `schema`, which is undefined if the statement names none. */
 export function* checkCoordInstall(editor: SchemaEditor, schema: string | undefined): Steps<void> {
-  if (!(yield* editor.userPrivileges()).isSuperuser) {
-    const hint = 'Must be superuser to create this extension.';
-    throw denied(`permission denied to create extension "${COORD}"`).with({ hint });
-  }
   if ((schema ?? COORD) !== COORD) {
     throw notSupported(
       `extension "${COORD}" must be installed in schema "${COORD}"`,

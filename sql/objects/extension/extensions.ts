@@ -1,12 +1,8 @@
-/**
- * CREATE and DROP EXTENSION. All supported extensions are built in. The catalog records which ones are installed,
- * because dumps and clients expect that. Only an extension's types and views are actually created and dropped with it,
- * except for `coord`, which has a schema of its own (coord-extension.ts).
- */
+/** CREATE and DROP EXTENSION, for the extensions in sql/extensions. */
 import type { Steps } from '../../../base/steps.ts';
 import type { Address } from '../../catalog/dependencies.ts';
 import { addressAt } from '../../catalog/dependencies.ts';
-import { notOwner } from '../../catalog/roles/denials.ts';
+import { notOwner, denied } from '../../catalog/roles/denials.ts';
 import { ownedObject } from '../../catalog/roles/role-privileges.ts';
 import { BOOTSTRAP } from '../../catalog/roles/roles-descriptor.ts';
 import { CLASS } from '../../catalog/system/oids.ts';
@@ -15,6 +11,10 @@ import { COORD } from '../../coord/coord-schema.ts';
 import { dropAll } from '../../ddl/drop.ts';
 import { requireNoFencedTables } from '../table/fenced-tables.ts';
 import { SqlError } from '../../errors/sql-error.ts';
+import type { Extension } from '../../extensions/extension.ts';
+import { installMembers } from './install-members.ts';
+import { requireUpgraded } from '../../errors/upgraded.ts';
+import { EXTENSIONS } from '../../extensions/all-extensions.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { extensionOfFunction } from '../../functions/extension-functions.ts';
 import type { CreateExtension, DropExtension } from '../../parser/ast/ast-schema.ts';
@@ -26,49 +26,11 @@ import { checkCoordInstall, installCoord, setHasCoord } from './coord-extension.
 import { createTypeOfExtension } from '../type/user-types.ts';
 import { schemasIn } from '../schema/kind.ts';
 
-interface Extension {
-  /** The version of PostgreSQL's extension that this one corresponds to. */
-  readonly version: string;
-  readonly comment: string;
-}
-
-export const EXTENSIONS: ReadonlyMap<string, Extension> = new Map([
-  ['btree_gin', { version: '1.3', comment: 'support for indexing common datatypes in GIN' }],
-  ['btree_gist', { version: '1.7', comment: 'support for indexing common datatypes in GiST' }],
-  ['citext', { version: '1.6', comment: 'data type for case-insensitive character strings' }],
-  [COORD, { version: '1.0', comment: 'watches, leases, locks with fencing, and the keys of etcd' }],
-  ['hstore', { version: '1.8', comment: 'data type for sets of key-value pairs' }],
-  [
-    PG_STAT_STATEMENTS,
-    { version: '1.10', comment: 'execution counts and timings of SQL statements' },
-  ],
-  [
-    'pg_trgm',
-    {
-      version: '1.6',
-      comment: 'text similarity measurement and index searching based on trigrams',
-    },
-  ],
-  ['pgcrypto', { version: '1.3', comment: 'cryptographic functions' }],
-  ['plpgsql', { version: '1.0', comment: 'PL/pgSQL procedural language' }],
-  [
-    'tablefunc',
-    {
-      version: '1.0',
-      comment:
-        'pivot tables (crosstab), tree traversal (connectby) and normally distributed random numbers',
-    },
-  ],
-  ['unaccent', { version: '1.1', comment: 'text search dictionary that removes accents' }],
-  ['uuid-ossp', { version: '1.1', comment: 'generate universally unique identifiers (UUIDs)' }],
-]);
 /** The extension that always counts as installed, as in PostgreSQL. */
 const ALWAYS_INSTALLED = 'plpgsql';
 
-export function* createExtension(
-  editor: SchemaEditor,
-  { name, version, schema, ifNotExists }: CreateExtension,
-): Steps<void> {
+export function* createExtension(editor: SchemaEditor, statement: CreateExtension): Steps<void> {
+  const { name, version, schema, ifNotExists } = statement;
   const { catalog, user } = editor.ports;
   const known = EXTENSIONS.get(name);
   if (known === undefined) {
@@ -91,22 +53,17 @@ export function* createExtension(
       { hint: `The built-in version is ${known.version}.` },
     );
   }
+  if (!known.isBuiltIn) requireUpgraded(editor.ports.clusterVersion(), `extension "${name}"`);
+  for (const required of known.requires ?? []) yield* requireExtension(editor, required, statement);
+  yield* checkInstallPrivilege(editor, known);
   if (name === COORD) yield* checkCoordInstall(editor, schema);
-  try {
-    yield* editor.requireCreateSchemaPrivilege();
-  } catch (error) {
-    if (!(error instanceof SqlError)) throw error;
-    throw error.with({
-      message: `permission denied to create extension "${name}"`,
-      hint: 'Must have CREATE privilege on current database to create this extension.',
-    });
-  }
   const wanted = { name, schema, catalog: undefined, position: 0 };
   const home = name === COORD ? COORD : yield* editor.schemaFor(wanted);
-  yield* createTypeOfExtension(editor, home, name);
+  for (const type of known.types ?? []) yield* createTypeOfExtension(editor, home, type);
   const oid = yield* editor.newObjectId();
   yield* catalog.writeExtension({ name, schema: home, oid });
   yield* invalidateOverloads(editor, name);
+  yield* installMembers(editor, known, { name, schema: home, oid });
   if (name === PG_STAT_STATEMENTS)
     yield* installStatStatements(editor, { name, schema: home, oid });
   if (name === COORD) yield* installCoord(editor, { name, schema: home, oid });
@@ -114,6 +71,34 @@ export function* createExtension(
   if (user.oid === BOOTSTRAP) return;
   dependOnRole(editor, yield* editor.roles(), user.oid);
   yield* editor.editRoles((roles) => withObject(roles, { kind: 'e', of: oid, owner: user.oid }));
+}
+
+function* requireExtension(
+  editor: SchemaEditor,
+  name: string,
+  statement: CreateExtension,
+): Steps<void> {
+  if ((yield* editor.catalog.extensions()).some((each) => each.name === name)) return;
+  if (statement.cascade !== true) {
+    throw new SqlError(SQLSTATE.UNDEFINED_OBJECT, `required extension "${name}" is not installed`, {
+      hint: 'Use CREATE EXTENSION ... CASCADE to install required extensions too.',
+    });
+  }
+  editor.ports.notice('00000', `installing required extension "${name}"`);
+  yield* createExtension(editor, { ...statement, name, version: undefined });
+}
+
+function* checkInstallPrivilege(editor: SchemaEditor, { name, isTrusted }: Extension): Steps<void> {
+  const message = `permission denied to create extension "${name}"`;
+  if (!isTrusted && !(yield* editor.userPrivileges()).isSuperuser)
+    throw denied(message).with({ hint: 'Must be superuser to create this extension.' });
+  try {
+    yield* editor.requireCreateSchemaPrivilege();
+  } catch (error) {
+    if (!(error instanceof SqlError)) throw error;
+    const hint = 'Must have CREATE privilege on current database to create this extension.';
+    throw error.with({ message, hint });
+  }
 }
 
 /**
@@ -138,7 +123,7 @@ function* invalidateOverloads(editor: SchemaEditor, extension: string): Steps<vo
  */
 function covers(builtIn: string, wanted: string): boolean {
   const [major, minor] = builtIn.split('.');
-  const parts = /^(\d+)\.(\d+)$/.exec(wanted);
+  const parts = /^(\d+)\.(\d+)(\.\d+)?$/.exec(wanted);
   return parts?.[1] === major && Number(parts?.[2]) <= Number(minor);
 }
 

@@ -8,15 +8,14 @@ import type { SystemRow } from '../../catalog/system/system-row.ts';
 import { OPERATOR_CLASS_LIST } from '../../catalog/tables/operator-classes.ts';
 import { COORD, DUMPED_TABLES } from '../../coord/coord-schema.ts';
 import { isScriptMember } from './members.ts';
+import { EXTENSIONS, typeOidsOf } from '../../extensions/all-extensions.ts';
 import type { Introspection } from '../../pg-catalog/introspection.ts';
 import { globalNaming } from '../../pg-catalog/object-naming.ts';
 import { ofNonRelations, ofSchema } from '../../pg-catalog/row-sources.ts';
 import { depends } from '../../pg-catalog/rows/dependency-rows.ts';
 import type { SchemaSnapshot } from '../../pg-catalog/schema-snapshot.ts';
-import { TYPES_OF_EXTENSIONS } from '../../types/enumeration.ts';
 import { SHIPPED_DICTIONARIES } from '../../types/search/shipped.ts';
 import { TEMPLATE_OIDS } from '../text-search/introspection.ts';
-import { EXTENSIONS } from './extensions.ts';
 
 export const EXTENSION_INTROSPECTION: Introspection = {
   rows: {
@@ -58,6 +57,10 @@ function* extensionMemberRows(schema: SchemaSnapshot): Iterable<SystemRow> {
   for (const { name, oid } of schema.extensions) {
     if (name === COORD)
       yield depends([CLASS.schema, schema.schemaOid(COORD)], [CLASS.extension, oid], 'extension');
+    for (const other of schema.extensions) {
+      if (EXTENSIONS.get(name)?.requires?.includes(other.name) === true)
+        yield depends([CLASS.extension, oid], [CLASS.extension, other.oid]);
+    }
     for (const member of membersOf(name))
       yield depends(member, [CLASS.extension, oid], 'extension');
   }
@@ -68,8 +71,7 @@ function* membersOf(extension: string): Iterable<CatalogAddress> {
     yield [CLASS.operatorClass, oid];
     yield [CLASS.operatorFamily, oid];
   }
-  const type = TYPES_OF_EXTENSIONS.get(extension);
-  if (type !== undefined) yield [CLASS.type, type];
+  for (const type of typeOidsOf(extension)) yield [CLASS.type, type];
   if (extension !== 'unaccent') return;
   yield [CLASS.dictionary, must(SHIPPED_DICTIONARIES.get(extension))];
   yield [CLASS.template, TEMPLATE_OIDS[extension]];

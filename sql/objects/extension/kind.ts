@@ -6,10 +6,10 @@ import { OPERATOR_CLASS_LIST } from '../../catalog/tables/operator-classes.ts';
 import { CLASS } from '../../catalog/system/oids.ts';
 import type { ExtensionEntry } from '../../catalog/store/catalog-entries.ts';
 import type { ObjectKind } from '../../ddl/object-kind.ts';
+import { EXTENSIONS, typeOidsOf } from '../../extensions/all-extensions.ts';
 import { COORD } from '../../coord/coord-schema.ts';
 import { schemaAddress } from '../schema/kind.ts';
 import { removeExtension } from './extensions.ts';
-import { TYPES_OF_EXTENSIONS } from '../../types/enumeration.ts';
 import { SHIPPED_DICTIONARIES } from '../../types/search/shipped.ts';
 import { noComment, noDependencies, nothing } from '../common-operations.ts';
 
@@ -60,13 +60,19 @@ export const EXTENSION_KIND: ObjectKind<ExtensionEntry> = {
     catalog.writeComment({ catalog: CLASS.extension, object: oid, text }),
 
   *impliedDependencies(editor, { name, oid, schema }) {
-    const typeId = TYPES_OF_EXTENSIONS.get(name);
     const members = allMembers()
       .filter(({ extension }) => extension === name)
       .map((member) => addressAt('extension member', member.oid));
-    if (typeId !== undefined) members.push(addressAt('type', typeId));
+    for (const typeId of typeOidsOf(name)) members.push(addressAt('type', typeId));
     if (name === COORD) members.push(yield* schemaAddress(editor, schema));
-    return members.map((member) => dependency(member, addressAt('extension', oid), 'extension'));
+    const edges = members.map((member) =>
+      dependency(member, addressAt('extension', oid), 'extension'),
+    );
+    for (const other of yield* editor.catalog.extensions()) {
+      if (EXTENSIONS.get(other.name)?.requires?.includes(name) === true)
+        edges.push(dependency(addressAt('extension', other.oid), addressAt('extension', oid)));
+    }
+    return edges;
   },
 };
 

@@ -1,5 +1,5 @@
 /**
- * Protects the objects that an extension's script has created. The server reads and writes such a table directly, by
+ * Protects the objects that the script of `coord` has created. The server reads and writes such a table directly, by
  * column position, and knows nothing of indexes, constraints or triggers that a user would add.
  *
  * Every new version of a descriptor is compared with the old one, so no statement needs a check of its own. Only the
@@ -43,7 +43,7 @@ export function isScriptMember(
   object: Descriptor | undefined,
 ): object is Member & { readonly extensionOid: number } {
   const mayBelong = object?.kind === 'table' || object?.kind === 'routine';
-  return mayBelong && object.extensionOid !== undefined;
+  return mayBelong && object.schema === COORD && object.extensionOid !== undefined;
 }
 
 /**

@@ -2,7 +2,6 @@
 import { assert } from '../../../base/assert.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { PUBLIC, defaultAcl } from '../../catalog/roles/acl.ts';
-import { denied } from '../../catalog/roles/denials.ts';
 import { BOOTSTRAP } from '../../catalog/roles/roles-descriptor.ts';
 import type { ExtensionEntry } from '../../catalog/store/catalog-entries.ts';
 import { parseStatements } from '../../parser/parse.ts';
@@ -18,10 +17,6 @@ export function* installStatStatements(
   asked: SchemaEditor,
   { oid, schema }: ExtensionEntry,
 ): Steps<void> {
-  if (!(yield* asked.userPrivileges()).isSuperuser) {
-    const hint = 'Must be superuser to create this extension.';
-    throw denied(`permission denied to create extension "${PG_STAT_STATEMENTS}"`).with({ hint });
-  }
   const editor = asked.asSuperuser();
   for (const [view, args] of Object.entries(VIEWS)) {
     const [parsed] = parseStatements(`CREATE VIEW ${view} AS SELECT * FROM ${view}(${args})`);

@@ -60,7 +60,8 @@ export function* createDerived(editor: SchemaEditor, statement: CreateDerived): 
     yield* addRoutine(editor, { ...routine, ...owned, id: yield* editor.newObjectId(schema) });
     return;
   }
-  if (statement.kind !== 'create aggregate' || !statement.orReplace) throw duplicate(routine);
+  if (statement.kind !== 'create aggregate' || !statement.orReplace)
+    throw duplicateRoutine(routine);
   yield* editor.requireOwner(before, { kind: 'function', name });
   if (before.word !== 'aggregate') {
     const detail = `"${name}" is a ${before.word}.`;
@@ -83,7 +84,7 @@ function defined(editor: SchemaEditor, statement: CreateDerived): Steps<DerivedF
   }
 }
 
-function duplicate({ word, name, parameters }: RoutineDescriptor): SqlError {
+export function duplicateRoutine({ word, name, parameters }: RoutineDescriptor): SqlError {
   if (word === 'cast') return duplicateCast(parameters.map(({ type }) => type));
   const message =
     word === 'operator'

@@ -68,7 +68,7 @@ export function* removeRoutine(editor: SchemaEditor, routine: RoutineDescriptor)
 
 function* changeOverloads(
   editor: SchemaEditor,
-  { schema, name }: RoutineDescriptor,
+  { schema, name, language }: RoutineDescriptor,
   change: (ids: readonly number[]) => readonly number[],
 ): Steps<void> {
   const before = yield* findOverloads(editor, schema, name);
@@ -79,7 +79,9 @@ function* changeOverloads(
   if (before === undefined) yield* editor.takeName(schema, key, { kind: 'overloads', id });
   const version = (before?.version ?? 0) + 1;
   yield* editor.write({ kind: 'overloads', id, schema, name, version, routineIds });
-  if (systemOverloads(name).length > 0) yield* noteOverloaded(editor, name);
+  // The routines of extensions never take precedence over built-in ones.
+  if (language !== 'internal' && systemOverloads(name).length > 0)
+    yield* noteOverloaded(editor, name);
 }
 
 function* noteOverloaded(editor: SchemaEditor, name: string): Steps<void> {

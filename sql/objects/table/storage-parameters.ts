@@ -8,7 +8,7 @@ import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { StorageParameter } from '../../parser/ast/ast-schema.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { FENCED_BY, LOCK_NAME_BYTES_MAX } from '../../catalog/tables/fenced-by.ts';
-import type { IndexMethod } from '../../catalog/tables/operator-classes.ts';
+import type { IndexMethod, OperatorClass } from '../../catalog/tables/operator-classes.ts';
 import { booleanOf } from '../../catalog/tables/view-options.ts';
 
 interface Kind {
@@ -154,11 +154,13 @@ export function checkIndexParameters(
 
 export function checkClassParameters(
   parameters: readonly StorageParameter[],
-  method: IndexMethod,
-  name: string,
+  { method, name, parameters: ranges }: OperatorClass,
 ): void {
   if (parameters.length === 0) return;
-  const [, known] =
+  const own =
+    ranges &&
+    Object.fromEntries(Object.entries(ranges).map(([key, range]) => [key, within(...range)]));
+  const [, known = own] =
     OPERATOR_CLASS_PARAMETERS.find(([names]) => names.test(`${method} ${name}`)) ?? [];
   if (known === undefined) throw invalidParameterValue(`operator class ${name} has no options`);
   check(parameters, (each) => (Object.hasOwn(known, each) ? known[each] : undefined));

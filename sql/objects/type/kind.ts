@@ -8,7 +8,8 @@ import { typeOrArray } from '../../catalog/types/row-types.ts';
 import type { DescriptorKind, ObjectKind } from '../../ddl/object-kind.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import { notSupported } from '../../errors/sql-error.ts';
-import { ENUM_ARRAY_OID_OFFSET, isFixedOid, TYPES_OF_EXTENSIONS } from '../../types/enumeration.ts';
+import { typeOidsOf } from '../../extensions/all-extensions.ts';
+import { ENUM_ARRAY_OID_OFFSET, isFixedOid } from '../../types/enumeration.ts';
 import type { RangeTypeName, SqlType } from '../../types/sql-type.ts';
 import {
   descriptorOperations,
@@ -24,6 +25,7 @@ import {
   onFieldsOfDomainCheck,
   onNamedRelations,
   onTypes,
+  onExtension,
 } from '../references.ts';
 import { remapDomain, remapFields, remapUses, remapLabels } from '../remap.ts';
 import { requireFreeTypeName } from './user-types.ts';
@@ -45,6 +47,7 @@ export const TYPE_KIND: DescriptorKind<TypeDescriptor> = {
     const own = addressOf(type);
     const edges = [
       ...ofTypeDefinition(type),
+      ...onExtension(type),
       ...attributes.flatMap((each) => onDeclaredType(addressAt('column', id, each.id), each.type)),
     ];
     if (ranges?.multirange.oid === id)
@@ -73,7 +76,7 @@ export const TYPE_KIND: DescriptorKind<TypeDescriptor> = {
   /** The type of an extension has a fixed id, and does not record the OID of the extension. */
   *impliedDependencies({ catalog }, type) {
     return (isFixedOid(type.id) ? yield* catalog.extensions() : [])
-      .filter(({ name }) => TYPES_OF_EXTENSIONS.get(name) === type.id)
+      .filter(({ name }) => typeOidsOf(name).includes(type.id))
       .map(({ oid }) => dependency(addressOf(type), addressAt('extension', oid), 'extension'));
   },
 
@@ -106,6 +109,7 @@ export const TYPE_KIND: DescriptorKind<TypeDescriptor> = {
     return {
       ...remapLabels(type, ids),
       id: ids(type.id),
+      extensionOid: type.extensionOid && ids(type.extensionOid),
       domain: domain && remapDomain(domain, ids),
       attributes: attributes && remapFields(attributes, ids),
       ranges: ranges && {

@@ -14,8 +14,9 @@ import { alterObject } from '../../ddl/alter-object.ts';
 import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { AlterType, CreateType, Drop } from '../../parser/ast/ast-schema.ts';
+import type { TypeModule } from '../../types/modules/type-module.ts';
 import type { QualifiedName } from '../../parser/ast/ast.ts';
-import { TYPES_OF_EXTENSIONS, isFixedOid } from '../../types/enumeration.ts';
+import { isFixedOid } from '../../types/enumeration.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { displayName, typeByName } from '../../types/type-registry.ts';
 import { alterAttributes, defineAttributes } from './composite-types.ts';
@@ -34,12 +35,13 @@ export function* createType(editor: SchemaEditor, statement: CreateType): Steps<
   const own = yield* defined(editor, { id, schema }, statement);
   if (own.attributes !== undefined) yield* editor.requireFreeName(schema, name);
   const owned = yield* ownedByUser(editor, 'T', schema);
+  const { extensionOid } = editor.ports;
   const multirange = own.ranges?.multirange;
   for (const made of [{ oid: id, name }, ...(multirange === undefined ? [] : [multirange])]) {
     if (made === multirange) yield* requireFreeTypeName(editor, schema, made.name);
     yield* editor.takeName(schema, keyName('type', made.name), { kind: 'type', id: made.oid });
     const base = { kind: 'type', id: made.oid, schema, name: made.name, version: 1 } as const;
-    yield* editor.write({ ...base, labels: [], ...own, ...owned });
+    yield* editor.write({ ...base, labels: [], ...own, ...owned, extensionOid });
   }
 }
 
@@ -63,16 +65,14 @@ function* defined(
 }
 
 /**
- * Creates the type of an extension, if it has one. The type has a fixed id, so only the version distinguishes it from
+ * Creates a type of an extension. The type has a fixed id, so only the version distinguishes it from
  * an earlier, dropped installation. The version therefore starts at a fresh object id instead of 1.
  */
 export function* createTypeOfExtension(
   editor: SchemaEditor,
   schema: string,
-  name: string,
+  { name, type: { oid: id } }: TypeModule,
 ): Steps<void> {
-  const id = TYPES_OF_EXTENSIONS.get(name);
-  if (id === undefined) return;
   yield* requireFreeTypeName(editor, schema, name);
   const version = yield* editor.newObjectId();
   yield* editor.takeName(schema, keyName('type', name), { kind: 'type', id });

@@ -242,6 +242,7 @@ export interface CreateIndex {
 }
 export interface CreateExtension {
   readonly kind: 'create extension';
+  readonly cascade?: boolean;
   readonly name: string;
   readonly version: string | undefined;
   readonly schema: string | undefined;

@@ -12,6 +12,7 @@ import {
   CLASS_TYPES,
   METHOD_OIDS,
   OPERATOR_CLASS_LIST,
+  defaultClassOf,
 } from '../../catalog/tables/operator-classes.ts';
 import { BOOTSTRAP } from '../../catalog/roles/roles-descriptor.ts';
 import type { SystemRow } from '../../catalog/system/system-row.ts';
@@ -46,7 +47,7 @@ export function* otherClassRows(schema: SchemaSnapshot): Iterable<SystemRow> {
     yield {
       oid,
       opcname: name,
-      opcintype: CLASS_TYPES[type],
+      opcintype: typeof type === 'number' ? type : CLASS_TYPES[type],
       opcmethod: METHOD_OIDS[method],
       opcdefault: isDefault,
       opcfamily: oid,
@@ -68,6 +69,8 @@ export function classOidOf(
   index: IndexDescriptor,
   column: IndexColumn,
 ): number {
-  if (usesDefaultBtreeClass(index, column)) return operatorClassOf(indexedType(table, column));
-  return classOfColumn(table, index, column).oid;
+  if (!usesDefaultBtreeClass(index, column)) return classOfColumn(table, index, column).oid;
+  const type = indexedType(table, column);
+  const own = defaultClassOf('btree', type);
+  return own?.type === type.oid ? own.oid : operatorClassOf(type);
 }

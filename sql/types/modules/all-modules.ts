@@ -1,5 +1,5 @@
 /** The list of all scalar types, each defined by a type module (see type-module.ts). */
-import { must } from '../../../base/assert.ts';
+import { assert, must } from '../../../base/assert.ts';
 import type { SqlType } from '../sql-type.ts';
 import { NETWORK_TYPES } from './inet.ts';
 import { MAC_ADDRESS_TYPES } from './mac-address.ts';
@@ -59,6 +59,13 @@ const BY_OID = new Map(MODULES.map((module) => [module.type.oid, module]));
 const CASTS = new Map(
   MODULES.flatMap(({ casts = [] }) => casts.map((cast) => [`${cast.from} ${cast.to}`, cast])),
 );
+
+/** Makes the formats and casts of an extension's type known. */
+export function registerModule(module: TypeModule): void {
+  assert(!BY_OID.has(module.type.oid), 'two types have the same OID');
+  BY_OID.set(module.type.oid, module);
+  for (const cast of module.casts ?? []) CASTS.set(`${cast.from} ${cast.to}`, cast);
+}
 
 /** Returns the module of a scalar type. Code that handles many values of one type should call it only once. */
 export function moduleOf(type: SqlType): TypeModule {

@@ -78,7 +78,14 @@ function checkedOperator(
 }
 
 /** Returns the commutative operators of an operator class. Only those can be used in an exclusion constraint. */
-function operatorsOf({ method, type, keys, extension }: OperatorClass): readonly string[] {
+function operatorsOf({
+  method,
+  type,
+  keys,
+  extension,
+  exclusionOperators,
+}: OperatorClass): readonly string[] {
+  if (exclusionOperators !== undefined) return exclusionOperators;
   if (method === 'btree' || method === 'hash') return ['='];
   if (extension === 'btree_gist') return ['=', '<>'];
   if (type === 'range' || type === 'multirange') return ['=', '&&', '-|-'];

@@ -61,13 +61,14 @@ export function* operatorClassOf(
   type: SqlType,
 ): Steps<IndexColumn['operatorClass']> {
   if (method === 'btree' && written === undefined) return undefined;
-  const { name, isDefault, extension } = operatorClassFor(method, type, written?.name);
+  const found = operatorClassFor(method, type, written?.name);
+  const { name, isDefault, extension } = found;
   const extensions = extension === undefined ? [] : yield* editor.ports.catalog.extensions();
   const schema = extensions.find((each) => each.name === extension)?.schema;
   if (extension !== undefined && schema === undefined) {
     throw noOperatorClass(method, type, written?.name);
   }
-  checkClassParameters(classParameters, method, name);
+  checkClassParameters(classParameters, found);
   const parameters = written === undefined ? undefined : parameterTexts(classParameters);
   if (!isDefault || parameters !== undefined) return { name, schema, parameters };
   return schema === undefined ? undefined : { name: undefined, schema, parameters };

@@ -23,6 +23,7 @@ export function extensionGrammar($: Parser): void {
       $.OPTION(() => $.CONSUME(K.with));
       let schema: string | undefined;
       let version: string | undefined;
+      let cascade = false;
       $.MANY(() => {
         $.OR<unknown>([
           {
@@ -40,10 +41,15 @@ export function extensionGrammar($: Parser): void {
               ]);
             },
           },
-          { ALT: () => $.CONSUME(K.cascade) },
+          {
+            ALT: () => {
+              $.CONSUME(K.cascade);
+              cascade = true;
+            },
+          },
         ]);
       });
-      return { kind: 'create extension', name, version, schema, ifNotExists, position };
+      return { kind: 'create extension', name, version, schema, ifNotExists, cascade, position };
     },
 
     alterExtension: (position: number): Statement => {
