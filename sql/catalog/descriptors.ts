@@ -38,10 +38,13 @@ export interface ColumnDescriptor {
   readonly name: string;
   readonly type: SqlType;
   readonly isNotNull: boolean;
+  readonly notNull?: NotNullDetails | undefined;
   /** The default expression as SQL text. If undefined, the column has no default of its own. */
   readonly defaultSql: string | undefined;
   /** The GENERATED ALWAYS AS expression, as SQL text over the other columns of the row. */
   readonly generatedSql?: string | undefined;
+  /** Set for a virtual generated column. Rows hold NULL in its place, and readers evaluate `generatedSql`. */
+  readonly isVirtual?: true | undefined;
   /** The user-defined text search configurations that the generation expression names. */
   readonly configurations?: readonly ConfigurationDescriptor[] | undefined;
   /** OID of the default or generation expression. */
@@ -66,6 +69,15 @@ export interface ColumnDescriptor {
   readonly ownedSequenceId: number | undefined;
   /** Further sequences that the column owns, if any. */
   readonly otherSequenceIds?: readonly number[] | undefined;
+}
+
+/** The properties that a column's NOT NULL has as a constraint (not-null.ts). */
+export interface NotNullDetails {
+  /** Absent if the name is derived from the table and the column. */
+  readonly name?: string | undefined;
+  readonly comment?: string | undefined;
+  /** NOT VALID: new rows are checked, but older ones may hold NULL. The column's `isNotNull` is false. */
+  readonly isNotValidated?: true | undefined;
 }
 
 export interface IndexColumn {
@@ -136,7 +148,9 @@ export interface IndexDescriptor {
    * exist until then, so the index is stored like a non-unique one.
    */
   readonly timing?: ConstraintTiming | undefined;
-  /** True for the index of a DEFERRABLE primary key. The table's rows are then keyed by a hidden row id. */
+  /** Set for a key with WITHOUT OVERLAPS. It is an exclusion constraint with `&&` on its last column. */
+  readonly isTemporal?: true | undefined;
+  /** True for the index of a DEFERRABLE or temporal primary key. The table's rows are then keyed by a hidden row id. */
   readonly isPrimaryKey?: boolean | undefined;
   /** True while the index is being backfilled (index-build.ts). Writes maintain it, but reads do not use it yet. */
   readonly isBuilding?: boolean | undefined;
@@ -160,6 +174,8 @@ export interface CheckDescriptor {
   readonly noInherit?: boolean | undefined;
   /** True if the constraint was added as NOT VALID, so older rows may violate it. */
   readonly isNotValidated?: boolean | undefined;
+  /** NOT ENFORCED: no row is checked. It implies `isNotValidated`. */
+  readonly isNotEnforced?: true | undefined;
   readonly oid?: number | undefined;
   readonly comment?: string | undefined;
   readonly name: string;
@@ -174,6 +190,8 @@ export interface ForeignKeyDescriptor {
   readonly referencedTableId: number;
   /** The referenced columns, in the order of `columnIds`. A unique index exists on exactly these columns. */
   readonly referencedColumnIds: readonly number[];
+  /** Set if the last column is a PERIOD. The referenced index is then a temporal key. */
+  readonly hasPeriod?: true | undefined;
   readonly match: 'simple' | 'full';
   readonly onDelete: ReferentialAction;
   readonly onUpdate: ReferentialAction;
@@ -183,6 +201,8 @@ export interface ForeignKeyDescriptor {
   readonly parentOid?: number | undefined;
   /** True if the foreign key was added as NOT VALID, so older rows may violate it. */
   readonly isNotValidated?: boolean | undefined;
+  /** NOT ENFORCED: no row is checked. It implies `isNotValidated`. */
+  readonly isNotEnforced?: true | undefined;
   readonly timing?: ConstraintTiming | undefined;
 }
 
@@ -486,16 +506,23 @@ export function isPlainIndex({ where, columns, isInverted }: IndexDescriptor): b
 
 /**
  * Returns the unique index that a foreign key on these columns is checked against: the first usable one on exactly
- * these columns.
+ * these columns. A foreign key with a period needs a temporal key that ends with that period.
  */
 export function referencedIndex(
   table: TableDescriptor,
   columnIds: readonly number[],
+  hasPeriod: boolean | undefined,
 ): IndexDescriptor | undefined {
   return namedIndexes(table).find((index) => {
-    const { isUnique, isBuilding, columns } = index;
+    const { isUnique, isTemporal, timing, isBuilding, columns } = index;
     const isSame = columns.length === columnIds.length;
-    const isReady = isUnique && isBuilding !== true && !index.lacksParts && isPlainIndex(index);
+    const isKey =
+      hasPeriod === true
+        ? isTemporal === true &&
+          timing === undefined &&
+          columns.at(-1)?.columnId === columnIds.at(-1)
+        : isUnique;
+    const isReady = isKey && isBuilding !== true && !index.lacksParts && isPlainIndex(index);
     return isReady && isSame && columns.every(({ columnId }) => columnIds.includes(columnId));
   });
 }

@@ -32,6 +32,8 @@ export interface PublicationDescriptor extends Owned {
   readonly isForAllTables: boolean;
   /** The option `publish_via_partition_root`. */
   readonly isViaRoot: boolean;
+  /** Set by `publish_generated_columns = stored`. A column list takes precedence. */
+  readonly sendsGenerated?: boolean | undefined;
   /** Inheritance children are listed when their parent is added. Partitions are included without being listed. */
   readonly tables: readonly PublishedTable[];
   readonly schemas: readonly PublishedSchema[];
@@ -70,7 +72,7 @@ export interface Publishing {
    */
   readonly as: TableDescriptor;
   readonly operations: ReadonlySet<PublishedOperation>;
-  /** The ids of the columns of `as` to send, in table order. Hidden and generated columns are never sent. */
+  /** The ids of the columns of `as` to send, in table order. Hidden and virtual columns are never sent. */
   readonly columnIds: readonly number[];
   /**
    * The row filters of each operation. A row is sent if any is true, or if there are none. The text refers to the
@@ -185,19 +187,26 @@ function effectiveFilter(
 }
 
 /** Returns the ids of the columns that one publication sends, in table order. */
-export function publishedColumnIds(table: TableDescriptor, listing?: PublishedTable): number[] {
-  const listed = listing?.columnIds && new Set(listing.columnIds);
+export function publishedColumnIds(
+  table: TableDescriptor,
+  publication?: PublicationDescriptor,
+): number[] {
+  const ids = publication && listingOf(publication, table.id)?.columnIds;
+  const listed = ids && new Set(ids);
   return table.columns
-    .filter(({ isHidden, generatedSql }) => !isHidden && generatedSql === undefined)
-    .map(({ id }) => id)
-    .filter((id) => listed?.has(id) ?? true);
+    .filter(({ isHidden, isVirtual }) => !isHidden && !isVirtual)
+    .filter(
+      ({ id, generatedSql }) =>
+        listed?.has(id) ?? (generatedSql === undefined || publication?.sendsGenerated === true),
+    )
+    .map(({ id }) => id);
 }
 
 function commonColumnIds(
   table: TableDescriptor,
   publications: readonly PublicationDescriptor[],
 ): number[] {
-  const lists = publications.map((each) => publishedColumnIds(table, listingOf(each, table.id)));
+  const lists = publications.map((each) => publishedColumnIds(table, each));
   const [first = publishedColumnIds(table)] = lists;
   if (lists.every((list) => list.join() === first.join())) return first;
   throw notSupported(

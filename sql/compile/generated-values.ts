@@ -1,4 +1,5 @@
 /** Generated columns: binds their expressions over a table's row and computes their values. */
+import { must } from '../../base/assert.ts';
 import type { Scalar } from '../algebra/scalar.ts';
 import { coerceToColumn } from '../binder/expressions/coerce.ts';
 import type { ColumnDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
@@ -6,7 +7,7 @@ import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { Expr } from '../parser/ast/ast.ts';
 import { parseExpression } from '../parser/parse.ts';
-import type { Row } from '../types/datum.ts';
+import type { Row, Datum } from '../types/datum.ts';
 import { displayName } from '../types/type-registry.ts';
 import type { BoundOverRow } from './row-expressions.ts';
 import { bindOverRow, storedValue } from './row-expressions.ts';
@@ -35,17 +36,14 @@ export function bindGenerated(
   });
 }
 
-/** Returns a function that copies a row and computes its generated columns. Returns undefined if the table has none. */
+/**
+ * Returns a function that copies a row, computes its stored generated columns, and clears the virtual ones, which a
+ * trigger may have set. Returns undefined if the table has no generated columns.
+ */
 export function generatorOf(table: TableDescriptor): ((row: Row) => Row) | undefined {
   const generated = table.columns.flatMap((column, ordinal) => {
-    const { generatedSql: sql } = column;
-    if (sql === undefined) return [];
-    return [
-      {
-        ordinal,
-        value: storedValue(table, bindGenerated(table, column, parseExpression(sql), sql)),
-      },
-    ];
+    if (column.generatedSql === undefined) return [];
+    return { ordinal, value: column.isVirtual ? () => null : generatedValue(table, column) };
   });
   if (generated.length === 0) return undefined;
   return (row) => {
@@ -53,4 +51,13 @@ export function generatorOf(table: TableDescriptor): ((row: Row) => Row) | undef
     for (const { ordinal, value } of generated) completed[ordinal] = value(row);
     return completed;
   };
+}
+
+/** Returns a function that computes a generated column from the rest of the row. */
+export function generatedValue(
+  table: TableDescriptor,
+  column: ColumnDescriptor,
+): (row: Row) => Datum {
+  const sql = must(column.generatedSql);
+  return storedValue(table, bindGenerated(table, column, parseExpression(sql), sql));
 }

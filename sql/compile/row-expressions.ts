@@ -2,6 +2,7 @@
  * Binds and compiles expressions over a table's row that need no session: CHECK constraints, the WHERE clause of COPY,
  * and index expressions and predicates.
  */
+import { must } from '../../base/assert.ts';
 import {
   looksUpObjectNames,
   routinesCalledBy,
@@ -10,19 +11,20 @@ import {
   isSettingChange,
   mayWait,
   someScalar,
+  rewriteScalar,
 } from '../algebra/walk.ts';
-import type { Scalar } from '../algebra/scalar.ts';
+import type { Scalar, ColumnId } from '../algebra/scalar.ts';
 import { BindContext } from '../binder/bind-context.ts';
 import type { Target } from '../binder/queries/from.ts';
 import { bindTarget } from '../binder/queries/from.ts';
-import { resolveUnknownAsText } from '../binder/expressions/coerce.ts';
+import { resolveUnknownAsText, coerceToColumn } from '../binder/expressions/coerce.ts';
 import { ExpressionBinder } from '../binder/expressions/expression-binder.ts';
 import { ParameterTypes } from '../binder/parameters.ts';
 import { bindQuery } from '../binder/queries/query.ts';
 import type { QueryNotes } from '../binder/queries/query-notes.ts';
 import { Scope } from '../binder/scope.ts';
 import type { CatalogNames } from '../catalog/catalog-names.ts';
-import type { TableDescriptor } from '../catalog/descriptors.ts';
+import type { TableDescriptor, ColumnDescriptor } from '../catalog/descriptors.ts';
 import { typesOf } from '../catalog/types/type-names.ts';
 import { notSupported } from '../errors/sql-error.ts';
 import { foldScalar, foldCheapParts } from './fold.ts';
@@ -185,9 +187,50 @@ function envFor(scalar: Scalar, columns: readonly number[]): RowEnv {
 }
 
 export function compileRow({ scalar, target }: Omit<BoundOverRow, 'ctx'>): Compiled {
-  return compileIn(
-    scalar,
-    target.scan.columns.map((column) => column.id),
+  const { table, columns } = target.scan;
+  const ids = columns.map(({ id }) => id);
+  return compileIn(withColumnValues(scalar, virtualValues(table, ids)), ids);
+}
+
+/** Returns the expression of each virtual column, by column id. `ids` identify the table's columns, by ordinal. */
+export function virtualValues(
+  table: TableDescriptor,
+  ids: readonly ColumnId[],
+): ReadonlyMap<ColumnId, Scalar> {
+  const values = new Map<ColumnId, Scalar>();
+  for (const [ordinal, column] of table.columns.entries()) {
+    if (!column.isVirtual) continue;
+    const { scalar, target } = boundVirtual(table, column);
+    const operand = rewriteScalar(scalar, (part) => {
+      if (part.kind !== 'column') return undefined;
+      const id = must(ids[target.scan.columns.findIndex((each) => each.id === part.id)]);
+      return { ...part, id, position: -1 };
+    });
+    const { type } = column;
+    const isSame = operand.type.collation?.oid === type.collation?.oid;
+    values.set(must(ids[ordinal]), isSame ? operand : { kind: 'collate', type, operand });
+  }
+  return values;
+}
+
+const boundVirtuals = new WeakMap<ColumnDescriptor, BoundOverRow>();
+
+function boundVirtual(table: TableDescriptor, column: ColumnDescriptor): BoundOverRow {
+  const known = boundVirtuals.get(column);
+  if (known?.target.scan.table === table) return known;
+  const sql = must(column.generatedSql);
+  const expr = parseExpression(sql);
+  const bound = bindOverRow(table, expr, sql, 'column generation expressions', (binder) =>
+    coerceToColumn(binder.ctx, binder.placed(expr), column),
+  );
+  boundVirtuals.set(column, bound);
+  return bound;
+}
+
+export function withColumnValues(scalar: Scalar, values: ReadonlyMap<ColumnId, Scalar>): Scalar {
+  if (values.size === 0) return scalar;
+  return rewriteScalar(scalar, (part) =>
+    part.kind === 'column' ? values.get(part.id) : undefined,
   );
 }
 

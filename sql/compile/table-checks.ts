@@ -18,7 +18,9 @@ const compiled = new WeakMap<TableDescriptor, Map<string, TableCheck>>();
 
 /** The constraints are sorted by name, because PostgreSQL reports the first violation in that order. */
 export function checksOf(table: TableDescriptor): readonly TableCheck[] {
-  const checks = table.checks.toSorted((a, b) => (a.name < b.name ? -1 : 1));
+  const checks = table.checks
+    .filter(({ isNotEnforced }) => !isNotEnforced)
+    .sort((a, b) => (a.name < b.name ? -1 : 1));
   return checks.map((check) => checkOf(table, check));
 }
 

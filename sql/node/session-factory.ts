@@ -194,7 +194,10 @@ export class SqlSessionFactory implements SessionFactory {
         reserves,
         borrower,
       }),
-      systemCatalogs: new SystemCatalogs(work, systemTables, catalogCache, env.counters),
+      systemCatalogs: {
+        15: new SystemCatalogs(work, systemTables, catalogCache, env.counters, 15),
+        18: new SystemCatalogs(work, systemTables, catalogCache, env.counters, 18),
+      },
       ...ofNode,
     }));
     this.#shared = this.#databases.first;

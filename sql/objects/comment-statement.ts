@@ -32,6 +32,7 @@ import { requireRoutine } from './routine/routine-changes.ts';
 import type { SchemaEditor } from '../ddl/schema-editor.ts';
 import type { Found } from '../ddl/names/schema-names.ts';
 import { addressOfFound } from '../ddl/names/schema-names.ts';
+import { commentOnNotNull } from './table/constraints/not-null-constraints.ts';
 import { findSearchObject } from './text-search/search-objects.ts';
 import { triggerAddress } from './trigger/trigger-changes.ts';
 import { typeToComment } from './type/user-types.ts';
@@ -86,6 +87,7 @@ function* targetOf(editor: SchemaEditor, statement: Comment): Steps<Target | und
       const { descriptor } = yield* requireRelation(editor, on);
       yield* editor.requireOwner(descriptor, { kind: 'relation', name: on.name });
       if (objectType === 'rule') throw missing(`rule "${named.name}" for relation "${on.name}"`);
+      if (yield* commentOnNotNull(editor, descriptor, named.name, statement.text)) return undefined;
       return constraintTarget(descriptor, named.name, `table "${on.name}"`);
     }
     case 'domain constraint':

@@ -5,6 +5,7 @@
 import { must } from '../../base/assert.ts';
 import type { Descriptor, ForeignKeyDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
 import { isPlainIndex, referencedIndex } from '../catalog/descriptors.ts';
+import { isShownAsUnique } from '../catalog/tables/exclusion.ts';
 import { columnNumbers } from './table-parts.ts';
 
 export interface ReferencedKey {
@@ -18,7 +19,7 @@ export function referencedKey(table: TableDescriptor, key: ForeignKeyDescriptor)
   const numbers = columnNumbers(table);
   return {
     tableId: table.id,
-    indexOid: referencedIndex(table, key.referencedColumnIds)?.oid,
+    indexOid: referencedIndex(table, key.referencedColumnIds, key.hasPeriod)?.oid,
     numbers: key.referencedColumnIds.map((id) => must(numbers.get(id))),
   };
 }
@@ -30,7 +31,7 @@ export function haveSameKeys(one: Descriptor | undefined, other: Descriptor | un
 
 function keysText(table: TableDescriptor): string {
   const numbers = columnNumbers(table);
-  const keys = [table.primary, ...table.indexes].filter(({ isUnique }) => isUnique);
+  const keys = [table.primary, ...table.indexes].filter(isShownAsUnique);
   const facts = keys.map((key) => {
     const columns = key.columns.map(({ columnId }) => [columnId, numbers.get(columnId)]);
     return [key.oid, key.isBuilding, key.lacksParts, isPlainIndex(key), columns];

@@ -20,6 +20,8 @@ import { asRelation } from '../catalog/descriptors.ts';
 import type { RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';
 import { INITIAL_ROLES, ROLES_ID } from '../catalog/roles/roles-descriptor.ts';
 import type { RoutineDescriptor, TriggerDescriptor } from '../catalog/routines/routines.ts';
+import type { ServerVersion } from '../catalog/system/server-version.ts';
+import { notNullConstraints } from '../catalog/tables/not-null.ts';
 import { typeOfDescriptor, typeOrArray } from '../catalog/types/row-types.ts';
 import type { SearchDescriptor } from '../catalog/types/search-objects.ts';
 import { isSearchObject } from '../catalog/types/search-objects.ts';
@@ -61,12 +63,13 @@ export interface TableIndex {
   readonly index: IndexDescriptor;
 }
 
-/** A constraint and its table. Exactly one of `check`, `key` and `foreignKey` is set. */
+/** A constraint and its table. Exactly one of `check`, `key`, `foreignKey` and `notNull` is set. */
 export interface TableConstraint {
   readonly table: TableDescriptor;
   readonly check?: CheckDescriptor;
   readonly key?: IndexDescriptor;
   readonly foreignKey?: ForeignKeyDescriptor;
+  readonly notNull?: ColumnDescriptor;
 }
 
 export interface TableColumn {
@@ -111,7 +114,7 @@ interface Indexes {
   readonly mentioning: DescriptorIndex<number, number>;
 }
 
-function emptyIndexes(kinds: IntrospectedKinds): Indexes {
+function emptyIndexes(kinds: IntrospectedKinds, version: ServerVersion): Indexes {
   return {
     relations: new DescriptorIndex((of) => relationsIn(of).map((each) => [each.id, each])),
     relationsByName: new DescriptorIndex((of) => relationsIn(of).map(byName)),
@@ -120,7 +123,9 @@ function emptyIndexes(kinds: IntrospectedKinds): Indexes {
       of.kind === 'routine' && classOf(of) === CLASS.function ? [byName(of)] : [],
     ),
     triggers: new DescriptorIndex(triggersOf),
-    constraints: new DescriptorIndex((of) => (of.kind === 'table' ? constraintsOf(of) : [])),
+    constraints: new DescriptorIndex((of) =>
+      of.kind === 'table' ? constraintsOf(of, version) : [],
+    ),
     comments: new DescriptorIndex((of) => commentsIn(kinds, of).map((each) => [each.object, each])),
     referencing: new DescriptorIndex((of) => referencedIds(of).map((id) => [id, of.id])),
     mentioning: new DescriptorIndex((of) => mentionedIds(of).map((id) => [id, of.id])),
@@ -131,6 +136,7 @@ export class SchemaSnapshot {
   /** Identifies this snapshot in caches, without keeping it in memory. */
   readonly identity = {};
   readonly kinds: IntrospectedKinds;
+  readonly version: ServerVersion;
   readonly nonRelations: NonRelations;
   readonly roles: RolesDescriptor;
   /** Includes the system relations. */
@@ -139,12 +145,13 @@ export class SchemaSnapshot {
   #sorted: readonly Descriptor[] | undefined;
 
   private constructor(
-    kinds: IntrospectedKinds,
+    { kinds, version }: Pick<SchemaSnapshot, 'kinds' | 'version'>,
     byId: LayeredMap<number, Descriptor>,
     indexes: Indexes,
     rest: NonRelations,
   ) {
     this.kinds = kinds;
+    this.version = version;
     this.#byId = byId;
     this.#indexes = indexes;
     this.nonRelations = rest;
@@ -152,13 +159,13 @@ export class SchemaSnapshot {
   }
 
   /** Returns the snapshot of a database that has only the built-in objects. */
-  static initial(kinds: IntrospectedKinds): SchemaSnapshot {
+  static initial(kinds: IntrospectedKinds, version: ServerVersion = 15): SchemaSnapshot {
     return new SchemaSnapshot(
-      kinds,
+      { kinds, version },
       new LayeredMap(),
-      emptyIndexes(kinds),
+      emptyIndexes(kinds, version),
       nonRelationsOf({ schemas: [], extensions: [], comments: [] }),
-    ).with(new Map(systemRelations().map((each) => [each.id, each])));
+    ).with(new Map(systemRelations(version).map((each) => [each.id, each])));
   }
 
   /** Returns a snapshot with these descriptors replaced, by id. An undefined descriptor drops the object. */
@@ -177,7 +184,7 @@ export class SchemaSnapshot {
     const rest = changedNonRelations(this.nonRelations, changes, lists);
     const roles = descriptors.get(ROLES_ID);
     const withRoles = roles?.kind === 'roles' ? { ...rest, roles } : rest;
-    return new SchemaSnapshot(this.kinds, this.#byId.with(objects), indexes, withRoles);
+    return new SchemaSnapshot(this, this.#byId.with(objects), indexes, withRoles);
   }
 
   /** Returns the ids of the objects whose system catalog rows may differ between the two snapshots. */
@@ -251,7 +258,10 @@ export class SchemaSnapshot {
   }
 
   get withoutIndexes(): readonly RelationDescriptor[] {
-    return [...systemRelations(), ...this.descriptors.flatMap((each) => asRelation(each) ?? [])];
+    return [
+      ...systemRelations(this.version),
+      ...this.descriptors.flatMap((each) => asRelation(each) ?? []),
+    ];
   }
 
   get tables(): readonly TableDescriptor[] {
@@ -400,9 +410,14 @@ function referencedIds(descriptor: Descriptor): number[] {
     : [];
 }
 
-function constraintsOf(table: TableDescriptor): (readonly [number, TableConstraint])[] {
+function constraintsOf(
+  table: TableDescriptor,
+  version: ServerVersion,
+): (readonly [number, TableConstraint])[] {
   const keys = indexesOf(table).filter((index) => index.isConstraint);
+  const notNulls = version === 15 ? [] : notNullConstraints(table);
   return [
+    ...notNulls.map(({ oid, column }) => [oid, { table, notNull: column }] as const),
     ...table.checks.map((check) => [check.oid ?? 0, { table, check }] as const),
     ...keys.map((key) => [key.constraintOid ?? 0, { table, key }] as const),
     ...table.foreignKeys.map((foreignKey) => [foreignKey.oid ?? 0, { table, foreignKey }] as const),

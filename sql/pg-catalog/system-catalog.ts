@@ -8,6 +8,7 @@ import type { MaybePromise } from '../../base/maybe-promise.ts';
 import type { Steps } from '../../base/steps.ts';
 import { run } from '../../base/steps.ts';
 import type { LongWork } from '../../base/long-work.ts';
+import type { TableDescriptor } from '../catalog/descriptors.ts';
 import type { SchemaSnapshot } from './schema-snapshot.ts';
 import type { SortedRows } from './sorted-rows.ts';
 import { isSystemRelation } from '../catalog/system/system-table.ts';
@@ -79,7 +80,7 @@ export class LatestTables {
 export class SystemTables {
   readonly #work: LongWork;
   readonly #counters: Counters;
-  readonly #tables = new Map<number, SystemTableRows>();
+  readonly #tables = new Map<TableDescriptor, SystemTableRows>();
 
   constructor(work: LongWork, counters: Counters) {
     this.#work = work;
@@ -87,12 +88,12 @@ export class SystemTables {
   }
 
   of(id: number, schema: SchemaSnapshot): SystemTableRows {
-    let table = this.#tables.get(id);
+    const found = schema.relation(id);
+    assert(found?.kind === 'table' && isSystemRelation(found), 'the table is not a system table');
+    let table = this.#tables.get(found);
     if (table === undefined) {
-      const found = schema.relation(id);
-      assert(found?.kind === 'table' && isSystemRelation(found), 'the table is not a system table');
       table = new SystemTableRows(found, this.#work, this.#counters);
-      this.#tables.set(id, table);
+      this.#tables.set(found, table);
     }
     return table;
   }

@@ -16,9 +16,9 @@ import { LayeredMap } from './layered-map.ts';
 import type { ChangedRow } from './sorted-rows.ts';
 import { ChangeRuns, SortedRows } from './sorted-rows.ts';
 import type { RowMaker, SystemRow } from '../catalog/system/system-row.ts';
-import { rowMaker } from '../catalog/system/system-row.ts';
 import type { TablePart } from './row-sources.ts';
 import { changedParts } from './table-contents.ts';
+import { versionedRowMaker } from './versioned-rows.ts';
 
 /** Number of changes to sort in one step, without yielding. */
 const RUN_ROWS = 1000;
@@ -54,7 +54,7 @@ export class SystemTableRows {
     this.#table = table;
     this.#work = work;
     this.#codec = codecOf(table);
-    this.#make = rowMaker(table);
+    this.#make = versionedRowMaker(table);
     this.#rowIdAt = table.columns.findIndex((column) => column.isHidden);
   }
 

@@ -91,6 +91,7 @@ import { columnUsesOf } from './column-uses.ts';
 import { mayPresumeChecks } from './changes/presuming-changes.ts';
 import { onPartitions, partitionChoiceOf } from './partition-choice.ts';
 import { hasParentLock } from '../catalog/partitions/partition-groups.ts';
+import { withVirtualColumns } from './virtual-columns.ts';
 
 export class Planner extends ConstantPlanner implements StatementPlanner {
   constructor() {
@@ -141,7 +142,7 @@ export class Planner extends ConstantPlanner implements StatementPlanner {
 function secure(ctx: BindContext, rel: Rel): Rel {
   const secured = withAccessControl(ctx, rel);
   checkStoredCalls(ctx, rel);
-  return secured;
+  return withVirtualColumns(ctx, secured);
 }
 
 // -- queries ----------------------------------------------------------------------------------------------------------

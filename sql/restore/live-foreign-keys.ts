@@ -128,7 +128,7 @@ function keyTo(
     const { name } = must(stored.columns.find((column) => column.id === id));
     return live.columns.find((column) => column.name === name && !column.isHidden)?.id ?? 0;
   });
-  if (referencedIndex(live, referencedColumnIds) === undefined) {
+  if (referencedIndex(live, referencedColumnIds, key.hasPeriod) === undefined) {
     throw new SqlError(
       SQLSTATE.INVALID_FOREIGN_KEY,
       `${references}, which no longer has a unique constraint on the referenced columns`,

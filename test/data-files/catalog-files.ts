@@ -110,6 +110,27 @@ export const CATALOG_FILES: readonly DataFile[] = [
   relationsFile('catalog-views.json', 'pg_catalog', 'v'),
   relationsFile('information-schema.json', 'information_schema', 'r,v'),
   {
+    name: 'catalog-18.json',
+    about:
+      'The relations of pg_catalog that are new in PostgreSQL 18, or have other columns than in 15.',
+    source: 'pg_class and pg_attribute of PostgreSQL 15 and 18',
+    license: POSTGRESQL_LICENSE,
+    async generate({ client, newer }) {
+      const relationsIn = (server: Client): Promise<{ name: string; columns: string }[]> =>
+        rowsOf(
+          server,
+          `SELECT relname AS name, (${COLUMNS}) AS columns FROM pg_class c
+           WHERE relnamespace = 'pg_catalog'::regnamespace AND relkind IN ('r', 'v') ORDER BY relname`,
+        );
+      const older = new Map(
+        (await relationsIn(client)).map(({ name, columns }) => [name, columns]),
+      );
+      return (await relationsIn(newer())).filter(
+        ({ name, columns }) => older.get(name) !== columns,
+      );
+    },
+  },
+  {
     name: 'catalog-references.json',
     about:
       'Each referenced key of pg_catalog, with the columns that reference it. Table names omit `pg_`. `[]` means ' +

@@ -1,7 +1,7 @@
 /**
  * Regenerates the JSON files in the `data` folders: `npm run data -- URL [FILE...]`. The URL names an empty database of
  * a PostgreSQL 15 on this machine, because some tables come from the files of its installation. Review the diff.
- * The files about functions also need the URL of a PostgreSQL 18, after the first.
+ * Some files also need the URL of a PostgreSQL 18, after the first.
  */
 import { readFileSync, readdirSync } from 'node:fs';
 import path from 'node:path';

@@ -5,7 +5,13 @@
 import type { Acl, AclKind } from './acl.ts';
 import { PUBLIC, allPrivileges, common, defaultAcl, union, withNewOwner } from './acl.ts';
 import { describedDatabase } from './databases.ts';
-import type { OwnedObjectKind, OwnedObject, Role, RolesDescriptor } from './roles-descriptor.ts';
+import type {
+  OwnedObjectKind,
+  OwnedObject,
+  Role,
+  RolesDescriptor,
+  Membership,
+} from './roles-descriptor.ts';
 import {
   BOOTSTRAP,
   DATABASE_OWNER,
@@ -79,7 +85,7 @@ export class RolePrivileges {
   readonly #roles: RolesDescriptor;
   /** The roles whose privileges this role has, including itself. */
   readonly #inherited: ReadonlySet<number>;
-  /** The roles that this role can switch to with SET ROLE. */
+  /** The roles that this role is a direct or indirect member of. */
   readonly #reachable: ReadonlySet<number>;
   /** False for a role that does not exist, such as that of a session after DROP ROLE. */
   readonly #isInPublic: boolean;
@@ -92,8 +98,8 @@ export class RolePrivileges {
     this.#isInPublic = role !== undefined || oid === PUBLIC;
     this.isSuperuser = role?.isSuperuser === true;
     this.bypassesRowSecurity = role?.bypassesRowSecurity === true;
-    this.#inherited = membershipClosure(roles, oid, true);
-    this.#reachable = membershipClosure(roles, oid, false);
+    this.#inherited = membershipClosure(roles, oid, (each) => passesPrivileges(roles, each));
+    this.#reachable = membershipClosure(roles, oid, () => true);
   }
 
   /** Returns the privileges of another role under the same roles descriptor. */
@@ -107,6 +113,11 @@ export class RolePrivileges {
   }
 
   /** Checks whether this role may SET ROLE to `role`. A superuser always may. */
+  canSetRole(role: number): boolean {
+    if (this.isSuperuser) return true;
+    return membershipClosure(this.#roles, this.oid, ({ canSet = true }) => canSet).has(role);
+  }
+
   isMemberOf(role: number): boolean {
     return this.isSuperuser || this.reaches(role);
   }
@@ -188,18 +199,25 @@ export class RolePrivileges {
   }
 }
 
+export function passesPrivileges(
+  roles: RolesDescriptor,
+  { member, inherits }: Membership,
+): boolean {
+  return inherits ?? roleWithOid(roles, member)?.inherits === true;
+}
+
 function membershipClosure(
   roles: RolesDescriptor,
   oid: number,
-  inherits: boolean,
+  follows: (membership: Membership) => boolean,
 ): ReadonlySet<number> {
   const found = new Set([oid]);
   const databaseOwner = ownerOf(ownedObject(roles, 'd', describedDatabase(roles)));
   // The set grows while the loop iterates over it.
   for (const member of found) {
     if (member === databaseOwner) found.add(DATABASE_OWNER);
-    if (inherits && roleWithOid(roles, member)?.inherits !== true) continue;
-    for (const each of roles.members) if (each.member === member) found.add(each.role);
+    for (const each of roles.members)
+      if (each.member === member && follows(each)) found.add(each.role);
   }
   return found;
 }

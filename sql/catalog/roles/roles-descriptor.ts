@@ -50,6 +50,10 @@ export interface Membership {
   readonly member: number;
   readonly grantor: number;
   readonly isAdmin: boolean;
+  /** The INHERIT option. If it is absent, the member's INHERIT attribute decides. */
+  readonly inherits?: boolean | undefined;
+  /** The SET option, which is true if it is absent. */
+  readonly canSet?: boolean | undefined;
 }
 
 /** The result of ALTER DEFAULT PRIVILEGES, which applies to objects that `role` creates. */

@@ -38,8 +38,8 @@ class TrackedPrivileges extends RolePrivileges {
     return this.#check(`inherits ${role}`, (now) => now.hasPrivilegesOf(role));
   }
 
-  override isMemberOf(role: number): boolean {
-    return this.#check(`member ${role}`, (now) => now.isMemberOf(role));
+  override canSetRole(role: number): boolean {
+    return this.#check(`member ${role}`, (now) => now.canSetRole(role));
   }
 
   override owns(owned: Owned): boolean {

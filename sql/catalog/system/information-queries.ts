@@ -42,8 +42,8 @@ const ACTION = (column: string): string =>
     WHEN 'r' THEN 'RESTRICT' ELSE 'NO ACTION' END`;
 
 /**
- * A NOT NULL constraint has no row in pg_constraint. It is shown as a check constraint whose name is derived from the
- * column.
+ * A NOT NULL constraint is shown as in PostgreSQL 15, whichever version is reported: as a check constraint whose name is
+ * derived from the column.
  */
 const NOT_NULL_NAME: ViewQuery['columns'] = {
   constraint_catalog: 'current_database()',
@@ -119,7 +119,7 @@ export const INFORMATION_QUERIES: Readonly<Record<string, ViewQuery>> = {
       identity_minimum: 's.seqmin',
       identity_cycle: yesNo('s.seqcycle'),
       is_generated: `CASE a.attgenerated WHEN '' THEN 'NEVER' ELSE 'ALWAYS' END`,
-      generation_expression: `CASE a.attgenerated WHEN 's' THEN pg_get_expr(d.adbin, d.adrelid) END`,
+      generation_expression: `CASE WHEN a.attgenerated <> '' THEN pg_get_expr(d.adbin, d.adrelid) END`,
       is_updatable: yesNo(
         `c.relkind IN ('r', 'p') OR (c.relkind = 'v' AND pg_column_is_updatable(c.oid, a.attnum, false))`,
       ),
@@ -182,10 +182,10 @@ export const INFORMATION_QUERIES: Readonly<Record<string, ViewQuery>> = {
         WHEN 'p' THEN 'PRIMARY KEY' WHEN 'u' THEN 'UNIQUE' END`,
       is_deferrable: yesNo('o.condeferrable'),
       initially_deferred: yesNo('o.condeferred'),
-      enforced: `'YES'`,
+      enforced: yesNo(`o.convalidated OR pg_get_constraintdef(o.oid) NOT LIKE '% NOT ENFORCED'`),
       nulls_distinct: `CASE WHEN o.contype = 'u' THEN 'YES' END`,
     },
-    from: `${CONSTRAINTS} WHERE o.contype NOT IN ('x', 't') AND ${CONSTRAINT_IS_VISIBLE}`,
+    from: `${CONSTRAINTS} WHERE o.contype NOT IN ('x', 't', 'n') AND ${CONSTRAINT_IS_VISIBLE}`,
     and: {
       columns: {
         ...NOT_NULL_NAME,
@@ -231,7 +231,7 @@ export const INFORMATION_QUERIES: Readonly<Record<string, ViewQuery>> = {
       JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
       JOIN pg_catalog.pg_attribute a ON a.attrelid = c.oid
         AND a.attnum = ANY (CASE o.contype WHEN 'f' THEN o.confkey ELSE o.conkey END)
-      WHERE ${OWNS_RELATION}`,
+      WHERE o.contype <> 'n' AND ${OWNS_RELATION}`,
   },
   constraint_table_usage: {
     columns: { ...TABLE_NAME, ...CONSTRAINT_NAME },

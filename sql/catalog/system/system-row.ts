@@ -21,10 +21,13 @@ interface Column {
   readonly isHidden?: boolean;
 }
 
-export function rowMaker(table: {
-  readonly name: string;
-  readonly columns: readonly Column[];
-}): RowMaker {
+export function rowMaker(
+  table: {
+    readonly name: string;
+    readonly columns: readonly Column[];
+  },
+  ignored: readonly string[] = [],
+): RowMaker {
   const blank = table.columns.map((column) => (column.isNotNull ? zeroValueOf(column) : null));
   const places = new Map(table.columns.map((column, i) => [column.name, { i, type: column.type }]));
   return (row) => {
@@ -32,7 +35,9 @@ export function rowMaker(table: {
     for (const name in row) {
       const value = row[name];
       if (value === undefined) continue;
-      const { i, type } = must(places.get(name), `no column ${name} in ${table.name}`);
+      const place = places.get(name);
+      if (place === undefined && ignored.includes(name)) continue;
+      const { i, type } = must(place, `no column ${name} in ${table.name}`);
       out[i] = datumOf(type, value);
     }
     return out;

@@ -2,7 +2,10 @@
  * Builds descriptors for the system relations from their definitions. The binder, planner and executor can then treat
  * system tables like any other table, including index access, and expand system views like any other view. A view
  * without a query is represented as an empty table.
+ *
+ * Each relation has a descriptor for each server version, with that number as its `version`.
  */
+import { lazy } from '../../../base/lazy.ts';
 import { SUBSCRIPTION_COLUMNS, serverSetColumns } from '../../functions/system/server-sets.ts';
 import { columnOfText } from '../../types/column-text.ts';
 import { FIRST_OBJECT_ID } from '../store/catalog-keys.ts';
@@ -10,9 +13,11 @@ import type { TableDescriptor, ViewDescriptor } from '../descriptors.ts';
 import { TableBuilder, ascending } from '../tables/table-builder.ts';
 import { CATALOG_QUERIES } from './catalog-queries.ts';
 import CATALOG_TABLES from './data/catalog-tables.json' with { type: 'json' };
+import CATALOG_18 from './data/catalog-18.json' with { type: 'json' };
 import CATALOG_VIEWS from './data/catalog-views.json' with { type: 'json' };
 import INFORMATION_SCHEMA from './data/information-schema.json' with { type: 'json' };
 import { INFORMATION_QUERIES } from './information-queries.ts';
+import type { ServerVersion } from './server-version.ts';
 import type { ViewQuery } from './view-query.ts';
 import { viewSql } from './view-query.ts';
 import { TEMPORARY_SCHEMA } from '../temporary/temporary-ids.ts';
@@ -55,6 +60,7 @@ const OWN_VIEWS: readonly Listed[] = [
 
 interface Definition {
   readonly schema: string;
+  readonly version: ServerVersion;
   readonly isView: boolean;
   readonly listed: Listed;
   readonly query: ViewQuery | undefined;
@@ -68,6 +74,38 @@ const DEFINITIONS: ReadonlyMap<string, Definition> = new Map([
   ...definitions('information_schema', INFORMATION_SCHEMA.data, true, INFORMATION_QUERIES),
 ]);
 
+/** The views that are new in PostgreSQL 18 have OIDs there that other views have in 15. */
+const FIRST_NEWER_VIEW = 12_960;
+
+const definitionsOf18 = lazy(() => {
+  const all = new Map<string, Definition>();
+  for (const [key, each] of DEFINITIONS)
+    all.set(key, { ...each, version: 18, relation: undefined });
+  let oid = FIRST_NEWER_VIEW;
+  for (const { name, columns } of CATALOG_18.data) {
+    const older = all.get(`pg_catalog.${name}`);
+    // Two NOT NULL constraints can have the same OID (part-oids.ts). A dump must still see both.
+    const indexes = (older?.listed.indexes ?? []).map((index) =>
+      index.name === 'pg_constraint_oid_index' ? { ...index, columns: 'oid conrelid' } : index,
+    );
+    const listed = { name, oid: older?.listed.oid ?? oid++, columns, indexes };
+    const { isView = true, query } = older ?? {};
+    all.set(`pg_catalog.${name}`, {
+      schema: 'pg_catalog',
+      version: 18,
+      isView,
+      listed,
+      query,
+      relation: undefined,
+    });
+  }
+  return all;
+});
+
+function definitionsOf(version: number): ReadonlyMap<string, Definition> {
+  return version === 18 ? definitionsOf18() : DEFINITIONS;
+}
+
 function definitions(
   schema: string,
   relations: readonly Listed[],
@@ -76,7 +114,7 @@ function definitions(
 ): (readonly [string, Definition])[] {
   return relations.map((listed) => [
     `${schema}.${listed.name}`,
-    { schema, isView, listed, query: queries[listed.name], relation: undefined },
+    { schema, version: 15, isView, listed, query: queries[listed.name], relation: undefined },
   ]);
 }
 
@@ -84,8 +122,12 @@ export function isSystemRelation({ id }: { readonly id: number }): boolean {
   return id < FIRST_OBJECT_ID;
 }
 
-export function systemRelation(schema: string, name: string): SystemRelation | undefined {
-  const definition = DEFINITIONS.get(`${schema}.${name}`);
+export function systemRelation(
+  schema: string,
+  name: string,
+  version: ServerVersion = 15,
+): SystemRelation | undefined {
+  const definition = definitionsOf(version).get(`${schema}.${name}`);
   return definition === undefined ? undefined : relationOf(definition);
 }
 
@@ -97,27 +139,31 @@ export function systemRelationInPath(
   path: readonly string[],
   schema: string | undefined,
   name: string,
+  version?: ServerVersion,
 ): SystemRelation | undefined {
-  if (schema !== undefined) return systemRelation(schema, name);
+  if (schema !== undefined) return systemRelation(schema, name, version);
   const first = path[0] === TEMPORARY_SCHEMA ? 1 : 0;
-  return path.indexOf('pg_catalog') > first ? undefined : systemRelation('pg_catalog', name);
+  return path.indexOf('pg_catalog') > first
+    ? undefined
+    : systemRelation('pg_catalog', name, version);
 }
 
 /** Resolves an unqualified name in pg_catalog after no other schema of the search path had it. */
 export function systemRelationAfterPath(
   schema: string | undefined,
   name: string,
+  version?: ServerVersion,
 ): SystemRelation | undefined {
-  return schema === undefined ? systemRelation('pg_catalog', name) : undefined;
+  return schema === undefined ? systemRelation('pg_catalog', name, version) : undefined;
 }
 
-export function systemRelations(): readonly SystemRelation[] {
-  return [...DEFINITIONS.values()].map(relationOf);
+export function systemRelations(version: ServerVersion = 15): readonly SystemRelation[] {
+  return [...definitionsOf(version).values()].map(relationOf);
 }
 
 /** Checks whether a system relation is a view in PostgreSQL, even if it is represented as an empty table here. */
-export function isSystemView({ schema, name }: SystemRelation): boolean {
-  return DEFINITIONS.get(`${schema}.${name}`)?.isView === true;
+export function isSystemView({ schema, name, version }: SystemRelation): boolean {
+  return definitionsOf(version).get(`${schema}.${name}`)?.isView === true;
 }
 
 function relationOf(definition: Definition): SystemRelation {
@@ -126,20 +172,20 @@ function relationOf(definition: Definition): SystemRelation {
   return definition.relation;
 }
 
-function viewOf({ schema, listed }: Definition, query: ViewQuery): ViewDescriptor {
+function viewOf({ schema, version, listed }: Definition, query: ViewQuery): ViewDescriptor {
   return {
     kind: 'view',
     id: listed.oid,
     schema,
     name: listed.name,
-    version: 1,
+    version,
     sql: viewSql(query),
     options: query.isBarrier === true ? ['security_barrier=true'] : undefined,
     columns: listed.columns.split(' ').map(columnOfText),
   };
 }
 
-function tableOf({ schema, listed }: Definition): TableDescriptor {
+function tableOf({ schema, version, listed }: Definition): TableDescriptor {
   const builder = TableBuilder.create(listed.oid, schema, listed.name);
   for (const column of listed.columns.split(' ')) builder.addColumn(columnOfText(column));
   for (const { name, oid, kind, columns: names } of listed.indexes ?? []) {
@@ -156,5 +202,5 @@ function tableOf({ schema, listed }: Definition): TableDescriptor {
     const acl = systemColumnAcl(table.name, column.name);
     return acl === undefined ? column : { ...column, acl };
   });
-  return { ...table, columns };
+  return { ...table, version, columns };
 }

@@ -13,6 +13,16 @@ export function isCheckedAfterwards(index: IndexDescriptor): boolean {
   return index.timing !== undefined || isExclusion(index);
 }
 
+/** Checks whether the index belongs to an EXCLUDE constraint, and not to a temporal key. */
+export function isWrittenAsExclude(index: IndexDescriptor): boolean {
+  return isExclusion(index) && !index.isTemporal;
+}
+
+/** Checks whether the system catalogs show the index as unique, even if it is not stored like a unique index. */
+export function isShownAsUnique(index: IndexDescriptor): boolean {
+  return index.isUnique || (isCheckedAfterwards(index) && !isWrittenAsExclude(index));
+}
+
 export function inSearchOrder(columns: readonly IndexColumn[]): IndexColumn[] {
   const rank = ({ exclusion }: IndexColumn): number =>
     ['&&', '='].indexOf(exclusion?.operator ?? '');

@@ -1,5 +1,5 @@
 /** Finds the dependencies of generated columns on the other columns of their table. */
-import type { ColumnDescriptor } from '../descriptors.ts';
+import type { ColumnDescriptor, TableDescriptor } from '../descriptors.ts';
 import { namesIn } from './index-parts.ts';
 
 /** Returns the generated columns among `columns` that are computed from the given column. */
@@ -16,4 +16,8 @@ export function generatedFrom(
 /** Returns the DETAIL for an error that rejects a value for a generated column. */
 export function generatedDetail({ name }: ColumnDescriptor): { readonly detail: string } {
   return { detail: `Column "${name}" is a generated column.` };
+}
+
+export function hasVirtualColumns({ columns }: Pick<TableDescriptor, 'columns'>): boolean {
+  return columns.some(({ isVirtual }) => isVirtual);
 }

@@ -31,9 +31,18 @@ export function* withOids(
 
 export function withDerivedOids(table: TableDescriptor): TableDescriptor {
   if (missingOids(table) === 0) return table;
-  const tables = (DERIVED_SCHEMA_OIDS - DERIVED_OIDS) / PARTS_MAX;
-  let oid = DERIVED_OIDS + ((table.id - FIRST_OBJECT_ID) % tables) * PARTS_MAX;
+  let oid = firstDerivedOid(table);
   return fillOids(table, () => oid++);
+}
+
+/** Counts down from the end of the table's derived OIDs. Two tables whose ids are far apart can get the same OID. */
+export function notNullOid(table: TableDescriptor, ordinal: number): number {
+  return firstDerivedOid(table) + PARTS_MAX - 1 - ordinal;
+}
+
+function firstDerivedOid({ id }: TableDescriptor): number {
+  const tables = (DERIVED_SCHEMA_OIDS - DERIVED_OIDS) / PARTS_MAX;
+  return DERIVED_OIDS + ((id - FIRST_OBJECT_ID) % tables) * PARTS_MAX;
 }
 
 export function derivedSchemaOid(name: string): number {

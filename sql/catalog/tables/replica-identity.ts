@@ -26,7 +26,12 @@ export type WriteRefusals = Readonly<Partial<Record<RefusableOperation, RefusalR
 /** Returns undefined for REPLICA IDENTITY FULL and NOTHING. A deferrable primary key is not a replica identity. */
 export function replicaIdentityIndex(table: TableDescriptor): IndexDescriptor | undefined {
   const setting = table.traits?.replicaIdentity;
-  if (setting === undefined) return table.hasPrimaryKey ? table.primary : undefined;
+  if (setting === undefined) {
+    if (table.hasPrimaryKey) return table.primary;
+    return table.indexes.find(
+      ({ isPrimaryKey, timing }) => isPrimaryKey === true && timing === undefined,
+    );
+  }
   return namedIndexes(table).find(({ isReplicaIdentity }) => isReplicaIdentity === true);
 }
 

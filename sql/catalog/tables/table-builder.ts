@@ -14,7 +14,6 @@ import { chooseName } from './constraint-names.ts';
 import type {
   CheckDescriptor,
   ColumnDescriptor,
-  ConstraintTiming,
   ForeignKeyDescriptor,
   IndexColumn,
   IndexDescriptor,
@@ -22,7 +21,7 @@ import type {
   RowSecurity,
   TableDescriptor,
 } from '../descriptors.ts';
-import { usesColumn } from './index-parts.ts';
+import { usesColumn, needsColumn } from './index-parts.ts';
 import type { Owned } from '../roles/role-privileges.ts';
 import { ownerOf } from '../roles/role-privileges.ts';
 import type { TableStatistics } from './statistics.ts';
@@ -243,25 +242,13 @@ export class TableBuilder {
   }
 
   /**
-   * Adds a DEFERRABLE primary key as a secondary index. Rows stay keyed by the hidden row id, because duplicate keys
-   * may exist until the check.
+   * Adds a DEFERRABLE or temporal primary key as a secondary index. Rows stay keyed by the hidden row id, because
+   * duplicate keys may exist until the check.
    */
-  addDeferrablePrimaryKey(
-    name: string,
-    columns: readonly IndexColumn[],
-    timing: ConstraintTiming,
-  ): IndexDescriptor {
+  addSecondaryPrimaryKey(index: Omit<IndexDescriptor, 'id'>): IndexDescriptor {
     this.#refuseSecondPrimaryKey();
-    this.columns = this.columns.map((column) => withoutNull(column, columns));
-    const isPrimaryKey = true;
-    return this.addIndex({
-      name,
-      isUnique: false,
-      columns,
-      isConstraint: true,
-      timing,
-      isPrimaryKey,
-    });
+    this.columns = this.columns.map((column) => withoutNull(column, index.columns));
+    return this.addIndex({ ...index, isPrimaryKey: true });
   }
 
   #refuseSecondPrimaryKey(): void {
@@ -373,6 +360,7 @@ export class TableBuilder {
   }
 
   finish(): TableDescriptor {
+    for (const column of this.columns) if (column.isVirtual) this.#refuseIndexOn(column);
     for (const index of [this.primary, ...this.indexes]) this.#checkKeyTypes(index);
     return {
       kind: 'table',
@@ -399,6 +387,14 @@ export class TableBuilder {
     };
   }
 
+  #refuseIndexOn(virtual: ColumnDescriptor): void {
+    const index = [this.primary, ...this.indexes].find((each) => needsColumn(each, virtual));
+    if (index === undefined) return;
+    const isPrimary = index === this.primary || index.isPrimaryKey === true;
+    const what = isPrimary ? 'primary keys' : index.isConstraint ? 'unique constraints' : 'indexes';
+    throw notSupported(`${what} on virtual generated columns are not supported`);
+  }
+
   #checkKeyTypes(index: IndexDescriptor): void {
     for (const key of index.columns) {
       const { columnId, expression, collationId } = key;
@@ -418,6 +414,11 @@ export class TableBuilder {
 
 function withoutNull(column: ColumnDescriptor, key: readonly IndexColumn[]): ColumnDescriptor {
   const isKey = key.some(({ columnId }) => columnId === column.id);
+  if (isKey && column.notNull?.isNotValidated) {
+    const message = `cannot create primary key on column "${column.name}"`;
+    const hint = 'Validate its NOT NULL constraint with ALTER TABLE ... VALIDATE CONSTRAINT.';
+    throw new SqlError(SQLSTATE.OBJECT_NOT_IN_PREREQUISITE_STATE, message, { hint });
+  }
   return isKey ? { ...column, isNotNull: true } : column;
 }
 

@@ -65,8 +65,8 @@ function jsonOf(
 function jsonColumnsOf(table: TableDescriptor): JsonColumns {
   let known = columnsByTable.get(table);
   if (known === undefined) {
-    const all = table.columns.flatMap(({ id, name, type, isHidden }, ordinal) =>
-      isHidden ? [] : { id, name, ordinal, convert: toJsonbFor(type) },
+    const all = table.columns.flatMap(({ id, name, type, isHidden, isVirtual }, ordinal) =>
+      isHidden || isVirtual ? [] : { id, name, ordinal, convert: toJsonbFor(type) },
     );
     const key = all.filter(({ ordinal }) => keyOrdinalsOf(table).includes(ordinal));
     columnsByTable.set(table, (known = { all, key }));

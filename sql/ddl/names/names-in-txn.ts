@@ -11,6 +11,7 @@ import { keyName, parseKeyName } from '../../catalog/namespaces.ts';
 import { databaseNamed } from '../../catalog/roles/databases.ts';
 import type { RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
 import type { RoutineDescriptor } from '../../catalog/routines/routines.ts';
+import { VERSION_SETTING, serverVersionOf } from '../../catalog/system/server-version.ts';
 import { typeOfDescriptor } from '../../catalog/types/row-types.ts';
 import type { FindConfiguration } from '../../catalog/types/search-objects.ts';
 import { asConfiguration } from '../../catalog/types/search-objects.ts';
@@ -77,8 +78,14 @@ class NamesInTxn implements CatalogNames {
   }
 
   relation(schema: string | undefined, name: string): RelationDescriptor | undefined {
-    const system = systemRelationInPath(this.#editor.ports.searchPath, schema, name);
-    return system ?? asRelation(this.#named(schema, name)) ?? systemRelationAfterPath(schema, name);
+    const { ports } = this.#editor;
+    const version = serverVersionOf(ports.currentSetting(VERSION_SETTING));
+    const system = systemRelationInPath(ports.searchPath, schema, name, version);
+    return (
+      system ??
+      asRelation(this.#named(schema, name)) ??
+      systemRelationAfterPath(schema, name, version)
+    );
   }
 
   readonly type: FindType = (schema, name) => {

@@ -83,7 +83,7 @@ export function* newOwner(editor: SchemaEditor, spec: RoleSpec): Steps<Role> {
     return bootstrap;
   }
   const role = requireRecipient(editor, roles, spec);
-  if (privileges.isMemberOf(role.oid)) return role;
+  if (privileges.canSetRole(role.oid)) return role;
   const message = `must be member of role "${role.name}"`;
   throw new SqlError(SQLSTATE.INSUFFICIENT_PRIVILEGE, message);
 }

@@ -56,7 +56,8 @@ export function rowDetail(
   const columns = named.columns.filter(({ name, isHidden }) => {
     return !isHidden && (supplied.includes(name) || mayReadColumns(named, [name], ctx));
   });
-  const values = columns.map(({ name, type }) => {
+  const values = columns.map(({ name, type, isVirtual }) => {
+    if (isVirtual) return 'virtual';
     const value = row[table.columns.findIndex((column) => column.name === name)];
     const text = valueText(type, value, ctx);
     return text.length > VALUE_LENGTH_MAX ? `${text.slice(0, VALUE_LENGTH_MAX)}...` : text;

@@ -20,6 +20,7 @@ import type { ReadContext } from '../../types/format-context.ts';
 import { mustFindCast } from '../../types/casts/casts.ts';
 import type { KeyConversion } from '../../types/casts/key-conversion.ts';
 import { keyConversion } from '../../types/casts/key-conversion.ts';
+import type { Yielder } from '../operator.ts';
 import type { DetailContext } from './constraint-details.ts';
 import { keyText } from './constraint-details.ts';
 import type { TableCodec } from '../tables/table-codec.ts';
@@ -34,6 +35,7 @@ import { ascendingKey, suggestIndex } from '../../catalog/tables/suggested-index
 import { isTemporary } from '../../catalog/temporary/temporary-ids.ts';
 import type { IndexAdvice, ScanCounts, ScanSite } from '../scan-tally.ts';
 import { SAVED_SHARE_MIN, SCAN_ROWS_MIN } from '../scan-tally.ts';
+import { PeriodIndex } from './periods.ts';
 
 /**
  * The target of a referencing row: the key of a unique index entry, or one of these cases.
@@ -51,8 +53,14 @@ interface Access {
   readonly places: readonly number[];
 }
 
+/** `periodId` is the referenced period, which `withoutPeriod` has removed from the columns of the key. */
+type LinkedKey = ForeignKeyDescriptor & { readonly periodId?: number | undefined };
+
+/** One search of a temporal key counts as the work on this many rows. */
+const ROWS_PER_SEARCH = 50;
+
 export class ForeignKeyLink implements ScanSite {
-  readonly key: ForeignKeyDescriptor;
+  readonly key: LinkedKey;
   readonly from: TableDescriptor;
   readonly to: TableDescriptor;
   /** The name of the referenced table. `to` may be only one of its partitions. */
@@ -68,10 +76,12 @@ export class ForeignKeyLink implements ScanSite {
   readonly referencedOid: number;
   readonly #keyOf: (row: Row) => Key | undefined;
   readonly #access: Access | undefined;
+  readonly #periods = new Map<IndexCodec, PeriodIndex>();
+  #withoutPeriod: ForeignKeyLink | undefined;
 
   constructor(
     from: TableDescriptor,
-    key: ForeignKeyDescriptor,
+    key: LinkedKey,
     to: TableDescriptor,
     tree?: Member,
     toName = to.name,
@@ -90,8 +100,31 @@ export class ForeignKeyLink implements ScanSite {
     this.#toReferenced = types.map((type) => must(keyConversion(type.from, type.to)));
     this.#toReferencing = types.map((type) => keyConversion(type.to, type.from));
     this.#keyOf = tree === undefined ? keyOfIndex(to, key) : keyInPartition(tree, key);
-    this.referencedOid = referencedIndex(to, key.referencedColumnIds)?.oid ?? to.id;
+    this.referencedOid = indexOfLink(to, key)?.oid ?? to.id;
     this.#access = this.#chooseAccess(codecOf(from));
+  }
+
+  /** The link that matches rows by all columns but the period. The keys that it returns have a NULL period. */
+  get withoutPeriod(): ForeignKeyLink {
+    const { from, key, to, tree } = this;
+    if (!key.hasPeriod) return this;
+    const shorter = {
+      ...key,
+      columnIds: key.columnIds.slice(0, -1),
+      referencedColumnIds: key.referencedColumnIds.slice(0, -1),
+      hasPeriod: undefined,
+      periodId: key.referencedColumnIds.at(-1),
+    };
+    return (this.#withoutPeriod ??= new ForeignKeyLink(from, shorter, to, tree));
+  }
+
+  /** Returns the temporal key of the referenced table, or of its partition, that a referenced key belongs to. */
+  periodsAt(key: Key): PeriodIndex {
+    const table = this.tree === undefined ? this.to : memberAt(this.tree, key).table;
+    const index = must(codecOf(table).indexes.find(({ prefix }) => key.startsWith(prefix)));
+    const periods = this.#periods.get(index) ?? new PeriodIndex(index);
+    this.#periods.set(index, periods);
+    return periods;
   }
 
   /** Returns the key that a row of the referencing table references. */
@@ -117,8 +150,20 @@ export class ForeignKeyLink implements ScanSite {
     return { key, table: codecOf(table).fence };
   }
 
-  /** Returns, for each key, whether the referenced table has a row with it. */
-  *haveRows(txn: Pick<KvTxn, 'haveRows'>, keys: readonly Key[]): Steps<readonly boolean[]> {
+  /** Returns, for each key, whether the referenced table has a row with it, or rows that cover its period. */
+  *haveRows(
+    txn: Pick<KvTxn, 'haveRows' | 'scan'>,
+    keys: readonly Key[],
+    yielder?: Yielder,
+  ): Steps<readonly boolean[]> {
+    if (this.key.hasPeriod) {
+      const covered: boolean[] = [];
+      for (const key of keys) {
+        covered.push(yield* this.periodsAt(key).covers(txn, key));
+        if (yielder !== undefined) yield* yielder.after(ROWS_PER_SEARCH);
+      }
+      return covered;
+    }
     const { to: table, tree } = this;
     if (tree === undefined) return yield* wait(txn.haveRows(keys, codecOf(table).fence));
     const codecAt = codecsOf({ table, tree });
@@ -132,8 +177,8 @@ export class ForeignKeyLink implements ScanSite {
   }
 
   /** Like `haveRows`, for new references. A lease that is marked as ended counts as absent. */
-  *mayReference(txn: KvTxn, keys: readonly Key[]): Steps<readonly boolean[]> {
-    if (!isLeaseTable(this.to)) return yield* this.haveRows(txn, keys);
+  *mayReference(txn: KvTxn, keys: readonly Key[], yielder?: Yielder): Steps<readonly boolean[]> {
+    if (!isLeaseTable(this.to)) return yield* this.haveRows(txn, keys, yielder);
     const codec = codecOf(this.to);
     const values = yield* wait(txn.getMany(keys, codec.fence));
     return keys.map((key, i) => {
@@ -284,9 +329,16 @@ export class ForeignKeyLink implements ScanSite {
   }
 }
 
+function indexOfLink(table: TableDescriptor, key: LinkedKey): IndexDescriptor | undefined {
+  const { referencedColumnIds: ids, hasPeriod, periodId } = key;
+  return periodId === undefined
+    ? referencedIndex(table, ids, hasPeriod)
+    : referencedIndex(table, [...ids, periodId], true);
+}
+
 /** Returns a function that computes a row's key in the unique index that the foreign key references. */
-function keyOfIndex(table: TableDescriptor, key: ForeignKeyDescriptor): (row: Row) => Key {
-  const index = referencedIndex(table, key.referencedColumnIds);
+function keyOfIndex(table: TableDescriptor, key: LinkedKey): (row: Row) => Key {
+  const index = indexOfLink(table, key);
   if (index === undefined) throw internalError(`no unique index for foreign key ${key.name}`);
   const codec = codecOf(table);
   if (index === table.primary) return (row) => codec.primaryKey(row);
@@ -298,7 +350,7 @@ function keyOfIndex(table: TableDescriptor, key: ForeignKeyDescriptor): (row: Ro
  * Returns a function that computes a row's key in the referenced unique index of its partition. That function returns
  * undefined if no partition accepts the row.
  */
-function keyInPartition(tree: Member, key: ForeignKeyDescriptor): (row: Row) => Key | undefined {
+function keyInPartition(tree: Member, key: LinkedKey): (row: Row) => Key | undefined {
   const known = new Map<Member, (row: Row) => Key>();
   return (row) => {
     const leaf = leafFor(tree, row);
@@ -306,7 +358,9 @@ function keyInPartition(tree: Member, key: ForeignKeyDescriptor): (row: Row) => 
     let keyOf = known.get(leaf);
     if (keyOf === undefined) {
       const ids = key.referencedColumnIds.map((id) => columnIdIn(leaf.table, tree.table, id));
-      known.set(leaf, (keyOf = keyOfIndex(leaf.table, { ...key, referencedColumnIds: ids })));
+      const periodId = key.periodId && columnIdIn(leaf.table, tree.table, key.periodId);
+      keyOf = keyOfIndex(leaf.table, { ...key, referencedColumnIds: ids, periodId });
+      known.set(leaf, keyOf);
     }
     return keyOf(rowAt(row, leaf.ordinals));
   };

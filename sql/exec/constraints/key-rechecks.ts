@@ -16,6 +16,7 @@ import { keyDetail } from './constraint-details.ts';
 import type { Deferral } from './deferred-constraints.ts';
 import { exclusionViolation } from './exclusion-errors.ts';
 import { exclusionOf } from './exclusion.ts';
+import { requireNonEmptyPeriod } from './periods.ts';
 import type { EventContext } from './referential-work.ts';
 import type { RelatedTables } from './referential-ports.ts';
 import type { IndexCodec } from '../tables/table-codec.ts';
@@ -57,6 +58,7 @@ export class KeyRecheck implements EventHandler {
   }
 
   inserted(row: Row): void {
+    if (this.#index.index.isTemporal) requireNonEmptyPeriod(this.#index, row);
     this.#forgetUnique();
     if (this.#index.has(row) && !this.#index.mayRepeat(row))
       this.#context.queue.add(this, [...row]);

@@ -99,6 +99,7 @@ export class ReferentialActionHandler implements EventHandler {
     const before = referencedRow(target.link, event, 0);
     const key = target.link.keyOf(before);
     if (key === undefined) return;
+    if (target.link.key.hasPeriod) return yield* this.#restrictPeriod(target, key, event);
     const action = this.#action;
     if (action !== 'no action' && action !== 'restrict') yield* this.#act(target, key, event);
     // SET DEFAULT needs this check too, because the default may be the very key that was removed.
@@ -116,8 +117,8 @@ export class ReferentialActionHandler implements EventHandler {
     const link = isCurrent ? this.link : yield* links.current(from.id, key.oid);
     if (link === undefined) return (this.#target = null);
     const tree = yield* links.treeOf(link.from);
-    const referrers = new Referrers(this.#context, link, tree, (visit) =>
-      queue.readAhead(this, (event) => visit(referencedRow(link, event, 0))),
+    const referrers = new Referrers(this.#context, link.withoutPeriod, tree, (visit) =>
+      queue.readAhead(this, (event) => visit(referencedRow(link.withoutPeriod, event, 0))),
     );
     return (this.#target = { link, tree, referrers });
   }
@@ -137,6 +138,23 @@ export class ReferentialActionHandler implements EventHandler {
     yield* tables.triggers.settle();
     if (acceptsReplacement && (yield* link.haveRows(txn, [key]))[0] === true) return;
     throw link.stillReferenced(before, ctx);
+  }
+
+  /** Throws 23503 if a row references a part of the removed period that no other row covers now. */
+  *#restrictPeriod({ link, referrers }: Target, key: Key, event: Row): Steps<void> {
+    const { txn, ctx, tables } = this.#context.ports;
+    // A trigger may have inserted rows that are still buffered.
+    yield* tables.triggers.settle();
+    const periods = link.periodsAt(key);
+    const gaps = yield* periods.gaps(txn, key);
+    if (gaps.length === 0) return;
+    const others = referencedRow(link.withoutPeriod, event, 0);
+    const ordinal = must(link.fromOrdinals.at(-1));
+    yield* referrers.each(must(link.withoutPeriod.keyOf(others)), others, ({ holder, row }) => {
+      const period = (holder.member ? rowOfRoot(link.from, holder.member, row) : row)[ordinal];
+      if (!periods.overlaps(period ?? null, gaps)) return true;
+      throw link.stillReferenced(referencedRow(link, event, 0), ctx);
+    });
   }
 
   /**

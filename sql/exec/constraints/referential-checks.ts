@@ -74,7 +74,7 @@ export class ReferenceCheck implements EventHandler {
   #presumes(referenced: Key, row: Row): boolean {
     const { txn, ctx, tables } = this.#context.ports;
     const link = this.#link;
-    if (txn.presumptions === undefined || isLeaseTable(link.to)) return false;
+    if (txn.presumptions === undefined || isLeaseTable(link.to) || link.key.hasPeriod) return false;
     const known = this.#exists.get(referenced);
     if (known !== undefined) return known;
     if (!txn.presumptions.tryAdd([referencedRow(link, referenced, row, ctx)])) return false;
@@ -87,7 +87,7 @@ export class ReferenceCheck implements EventHandler {
   keysFor(row: Row): FencedKey[] {
     const link = this.#link;
     const key = keyIn(link.referenceOf(row, this.#context.ports.ctx));
-    return key === null ? [] : [link.fenced(key)];
+    return key === null || link.key.hasPeriod ? [] : [link.fenced(key)];
   }
 
   /**
@@ -110,11 +110,11 @@ export class ReferenceCheck implements EventHandler {
 
   #queue(rowKey: Key, reference: Reference, isRewrite = false): void {
     if (reference === 'nothing') return;
-    const { queue, ports, mayRemoveRows } = this.#context;
+    const { queue, mayRemoveRows } = this.#context;
     const key = keyIn(reference);
     // Skip the queue if the cache already shows that the referenced row exists, because `select` would drop the event.
     const isKnown = !mayRemoveRows && key !== null && this.#exists.get(key) === true;
-    if (isKnown && !ports.txn.wrote(key)) return;
+    if (isKnown && !this.#mayHaveChanged(key)) return;
     queue.add(this, [rowKey, key, ++this.#serial, isRewrite]);
     if (!isRewrite) return;
     this.#hasRewrites = true;
@@ -199,7 +199,7 @@ export class ReferenceCheck implements EventHandler {
   *#passes([, referenced]: CheckEvent): Steps<boolean> {
     if (referenced === null || !this.#isCurrent) return false;
     const keys = new Set<Key | null>([referenced]);
-    if (!this.#exists.has(referenced)) {
+    if (!this.#exists.has(referenced) && !this.#link.key.hasPeriod) {
       let count = 0;
       yield* this.#context.queue.readAhead(this, (event) => {
         keys.add((event as CheckEvent)[1]);
@@ -208,6 +208,11 @@ export class ReferenceCheck implements EventHandler {
     }
     yield* this.#lookUp(keys);
     return this.#exists.get(referenced) === true;
+  }
+
+  /** The rows that cover a period have keys of their own, so a cached answer for a period is never reused. */
+  #mayHaveChanged(key: Key): boolean {
+    return this.#link.key.hasPeriod ?? this.#context.ports.txn.wrote(key);
   }
 
   /** Brings the `#exists` cache up to date for `keys`, in one batched read. */
@@ -221,12 +226,12 @@ export class ReferenceCheck implements EventHandler {
     for (const key of keys) {
       if (key === null) continue;
       if (!this.#exists.has(key)) this.#cachedBytes += datumBytes(key);
-      else if (!txn.wrote(key)) continue;
+      else if (!this.#mayHaveChanged(key)) continue;
       unknown.push(key);
     }
     if (unknown.length === 0) return;
     this.#context.ports.tables.countScans(this.#link.referencedOid, unknown.length);
-    const found = yield* this.#link.mayReference(txn, unknown);
+    const found = yield* this.#link.mayReference(txn, unknown, this.#context.queue.yielder);
     for (const [i, key] of unknown.entries()) this.#exists.set(key, found[i] === true);
   }
 

@@ -29,7 +29,8 @@ export class ReferentialLinks {
   /** Returns the foreign keys that the table's own rows must satisfy, in creation order. */
   *outgoing(table: TableDescriptor): Steps<ForeignKeyLink[]> {
     const links: ForeignKeyLink[] = [];
-    for (const key of table.foreignKeys) links.push(yield* this.#linkFrom(table, key));
+    for (const key of table.foreignKeys)
+      if (!key.isNotEnforced) links.push(yield* this.#linkFrom(table, key));
     return links.sort(byCreation);
   }
 
@@ -55,6 +56,7 @@ export class ReferentialLinks {
     for (const from of referring) {
       for (const key of from.foreignKeys) {
         if (key.referencedTableId !== table.id || key.parentOid !== undefined) continue;
+        if (key.isNotEnforced) continue;
         const tree = yield* this.treeOf(table);
         if (tree && membersById(tree).get(written.id)?.table !== written) yield* this.confirm(tree);
         links.push(linkOf(from, key, table, tree));
@@ -69,7 +71,7 @@ export class ReferentialLinks {
     this.#trees = undefined;
     const from = yield* this.#ports.tables.byId(tableId);
     const key = from?.foreignKeys.find((each) => each.oid === oid);
-    if (from === undefined || key === undefined) return undefined;
+    if (from === undefined || key === undefined || key.isNotEnforced) return undefined;
     const link = yield* this.#linkFrom(from, key);
     yield* this.confirm(link.tree);
     return link;

@@ -63,7 +63,9 @@ export class RowPipeline {
 }
 
 function conversionOf({ to, change }: Extract<RowStep, { kind: 'rewrite' }>): Stage {
-  const notNull = to.columns.flatMap((column, i) => (column.isNotNull ? [{ column, i }] : []));
+  const notNull = to.columns.flatMap((column, i) =>
+    column.isNotNull && !column.isVirtual ? [{ column, i }] : [],
+  );
   return (before) => {
     const row = change(before);
     for (const { column, i } of notNull) {

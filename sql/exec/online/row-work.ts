@@ -5,11 +5,7 @@
 import { must } from '../../../base/assert.ts';
 import { bulkSizes } from '../../../base/bulk-sizes.ts';
 import type { Steps } from '../../../base/steps.ts';
-import type {
-  CheckDescriptor,
-  IndexDescriptor,
-  TableDescriptor,
-} from '../../catalog/descriptors.ts';
+import type { IndexDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
 import { isPartitioned } from '../../catalog/partitions/inheritance-tree.ts';
 import { isTemporary } from '../../catalog/temporary/temporary-ids.ts';
 import type { Datum, Row } from '../../types/datum.ts';
@@ -138,10 +134,13 @@ export class RowWork extends TableRewrite {
     });
   }
 
-  override *verifyCheck(table: TableDescriptor, check: CheckDescriptor): Steps<void> {
-    if (!hasStoredRows(table)) return yield* super.verifyCheck(table, check);
-    const verify = this.rowCheckOf(table, check);
-    this.#workOn(table).steps.push({ kind: 'check', table, name: check.sql, verify });
+  protected override *verifyRows(
+    table: TableDescriptor,
+    name: string,
+    verify: (row: Row) => void,
+  ): Steps<void> {
+    if (!hasStoredRows(table)) return yield* super.verifyRows(table, name, verify);
+    this.#workOn(table).steps.push({ kind: 'check', table, name, verify });
   }
 
   override *verifyForeignKey(check: ForeignKeyCheck): Steps<void> {

@@ -6,6 +6,7 @@ import { must } from '../../../base/assert.ts';
 import { asBuffer } from '../../../base/bytes.ts';
 import type { Key } from '../../../base/span.ts';
 import type { IndexDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
+import { rejectsNull } from '../../catalog/tables/not-null.ts';
 import type { ScalarFrame } from '../../compile/frame.ts';
 import type { TableCheck } from '../../compile/table-checks.ts';
 import type { SqlError } from '../../errors/sql-error.ts';
@@ -24,6 +25,7 @@ import { checkDirectRow } from './partition-routes.ts';
 import type { IndexCodec, TableCodec } from './table-codec.ts';
 import type { KvTxn, TableFence } from '../../../base/kv/kv-client.ts';
 import { eachMaybe, type MaybePromise } from '../../../base/maybe-promise.ts';
+import { codecOf } from './table-codec.ts';
 
 export interface CompiledCheck {
   readonly name: string;
@@ -79,7 +81,8 @@ export function checkRow(
   const { columns } = table;
   for (let i = 0; i < columns.length; i++) {
     const column = columns[i];
-    if (column?.isNotNull !== true || (row[i] ?? null) !== null) continue;
+    if ((row[i] ?? null) !== null || column === undefined || !rejectsNull(column)) continue;
+    if (column.isVirtual && codecOf(table).virtualValue(row, i) !== null) continue;
     throw notNullViolation(table, column.name, rowDetail(table, row, format, shape));
   }
   for (const check of checks) {

@@ -12,6 +12,7 @@ import { uniqueIndexBuildFailure, type DetailContext } from '../constraints/cons
 import { exclusionViolation } from '../constraints/exclusion-errors.ts';
 import { exclusionOf } from '../constraints/exclusion.ts';
 import { linkOf } from '../constraints/foreign-key-link.ts';
+import { requireNonEmptyPeriod } from '../constraints/periods.ts';
 import { ROWS_PER_WRITE, Yielder, type ExecPorts } from '../operator.ts';
 import { eachPart } from './packed-parts.ts';
 import type { ForeignKeyCheck } from './schema-rows.ts';
@@ -35,9 +36,20 @@ export function needsVerification(index: IndexDescriptor): boolean {
 export function* verifyIndex(ports: CheckPorts, reads: KvReads, index: IndexCodec): Steps<void> {
   if (!needsVerification(index.index)) return;
   if (!isExclusion(index.index)) return yield* verifyDeferrable(ports, reads, index);
+  if (index.index.isTemporal) yield* verifyPeriods(ports, reads, index);
   const found = yield* exclusionOf(index).anyConflict(reads, new Yielder(ports));
   if (found === undefined) return;
   throw yield* exclusionViolation(reads, index, found, { format: ports.format, isNew: true });
+}
+
+function* verifyPeriods(ports: CheckPorts, reads: KvReads, index: IndexCodec): Steps<void> {
+  const codec = codecOf(index.table);
+  const read = codec.readerOf(index.ordinals);
+  const yielder = new Yielder(ports);
+  yield* eachPart(reads.scan(codec.span, codec.fence), function* (part): Steps<void> {
+    for (const row of unpacked(part)) requireNonEmptyPeriod(index, read(row));
+    yield* yielder.after(part.to - part.from);
+  });
 }
 
 /** Duplicates are adjacent in key order. */
@@ -87,7 +99,7 @@ export function* verifyForeignKey(
       wanted.set(to.key, row);
     }
     const { readCount = 0 } = reads;
-    const found = yield* link.haveRows(reads, [...wanted.keys()]);
+    const found = yield* link.haveRows(reads, [...wanted.keys()], yielder);
     const missing = [...wanted.values()].find((_, i) => found[i] !== true);
     if (missing !== undefined) throw link.notPresent(missing, format);
     if (tree === undefined && referenced.extensionOid === undefined)

@@ -38,7 +38,7 @@ import type { RowEncoder, ValueColumn } from '../../rowcodec/row-value.ts';
 import { compileRowDecoder, compileRowEncoder } from '../../rowcodec/row-value.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import { invertedKeysOf } from '../indexes/inverted-keys.ts';
-import { generatorOf } from '../../compile/generated-values.ts';
+import { generatorOf, generatedValue } from '../../compile/generated-values.ts';
 import { asBuffer } from '../../../base/bytes.ts';
 import { entryValueEncoder, piecesIn, rowKeyIn } from '../indexes/entry-values.ts';
 import { requireHeap } from '../../errors/out-of-memory.ts';
@@ -96,6 +96,7 @@ export class TableCodec {
   readonly #valueOrdinals: readonly number[];
   readonly #readers = new Map<string, RowReader>();
   readonly #readAll: RowReader;
+  readonly #virtualValues: (((row: Row) => Datum) | undefined)[] = [];
   #generator: { readonly generate: ((row: Row) => Row) | undefined } | undefined;
 
   constructor(table: TableDescriptor) {
@@ -122,6 +123,12 @@ export class TableCodec {
   withGenerated(row: Row): Row {
     const { generate } = (this.#generator ??= { generate: generatorOf(this.table) });
     return generate === undefined ? row : generate(row);
+  }
+
+  /** Computes a virtual generated column, for which the row itself holds NULL. */
+  virtualValue(row: Row, ordinal: number): Datum {
+    const { table } = this;
+    return (this.#virtualValues[ordinal] ??= generatedValue(table, columnAt(table, ordinal)))(row);
   }
 
   /** Encodes the primary key columns of a row, without the index prefix and the end marker. */

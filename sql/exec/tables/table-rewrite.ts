@@ -126,7 +126,9 @@ export class TableRewrite implements SchemaRows {
     const { txn } = this.ports;
     const reader = codecOf(from);
     const writer = codecOf(to);
-    const notNull = to.columns.flatMap((column, i) => (column.isNotNull ? [{ column, i }] : []));
+    const notNull = to.columns.flatMap((column, i) =>
+      column.isNotNull && !column.isVirtual ? [{ column, i }] : [],
+    );
     // If only the key changes, the stored value bytes can be reused. Then only the NOT NULL columns are decoded, and
     // these include the primary key.
     const keepsValues = !isConverting && writer.readsValuesOf(reader);
@@ -176,9 +178,12 @@ export class TableRewrite implements SchemaRows {
 
   verifyNotNull(table: TableDescriptor, column: ColumnDescriptor): Steps<void> {
     const ordinal = table.columns.findIndex((other) => other.id === column.id);
-    return this.verifyColumn(table, ordinal, (value) => {
+    const verify = (value: Datum): void => {
       if (value === null) throw containsNull(table, column);
-    });
+    };
+    if (!column.isVirtual) return this.verifyColumn(table, ordinal, verify);
+    const codec = codecOf(table);
+    return this.verifyRows(table, column.name, (row) => verify(codec.virtualValue(row, ordinal)));
   }
 
   *verifyColumn(
@@ -193,16 +198,24 @@ export class TableRewrite implements SchemaRows {
     );
   }
 
-  *verifyCheck(table: TableDescriptor, check: CheckDescriptor): Steps<void> {
+  verifyCheck(table: TableDescriptor, check: CheckDescriptor): Steps<void> {
+    return this.verifyRows(table, check.sql, this.#rowCheckOf(table, check));
+  }
+
+  /** The name identifies the check among those of the table. */
+  protected *verifyRows(
+    table: TableDescriptor,
+    _name: string,
+    verify: (row: Row) => void,
+  ): Steps<void> {
     const codec = codecOf(table);
-    const verify = this.rowCheckOf(table, check);
     yield* this.#eachBatch(table, codec.fence, (rows) =>
       evaluatingEach(rows, (row) => verify(codec.readRow(row))),
     );
   }
 
   /** Returns a function that throws 23514 for a row that violates the constraint. */
-  protected rowCheckOf(table: TableDescriptor, check: CheckDescriptor): (row: Row) => void {
+  #rowCheckOf(table: TableDescriptor, check: CheckDescriptor): (row: Row) => void {
     const holds = this.ports.checkPredicate(table, check);
     return (row) => {
       if (holds(row)) return;

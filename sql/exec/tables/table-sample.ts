@@ -58,6 +58,7 @@ export function* statisticsOf(
   const columns: Record<number, ColumnStatistics> = {};
   let sincePause = 0;
   for (const [ordinal, column] of table.columns.entries()) {
+    if (column.isVirtual) continue;
     const read = codec.narrowReaderOf([ordinal]);
     const values = rows.map((row) => read(row)[0] ?? null);
     yield* yieldIfDue(ports, rows.length);

@@ -1,6 +1,6 @@
 /** Set-returning functions that clients use to read the system catalogs, such as `pg_get_keywords` and `aclexplode`. */
 import { listArray } from '../../types/arrays/array.ts';
-import type { ArrayValue, Value } from '../../types/datum.ts';
+import type { ArrayValue, Value, Datum } from '../../types/datum.ts';
 import { KEYWORD_CLASSES, NEEDS_AS_WORDS } from '../../parser/lexer/keywords.ts';
 import {
   ACLITEM,
@@ -12,10 +12,12 @@ import {
   OID,
   TEXT,
   recordOf,
+  INT8,
+  REGCLASS,
 } from '../../types/sql-type.ts';
 import { arrayOf } from '../../types/type-registry.ts';
 import type { SqlType } from '../../types/sql-type.ts';
-import type { CatalogContext } from '../eval-context.ts';
+import type { CatalogContext, EvalContext } from '../eval-context.ts';
 import { CATALOG_REFERENCES } from './catalog-references.ts';
 import { aclItemsOf } from '../../types/modules/acl-item.ts';
 import { PARTITION_SETS } from './partition-functions.ts';
@@ -74,6 +76,16 @@ export const CATALOG_SETS: readonly SetEntry[] = [
   ...PARTITION_SETS,
   ...PUBLICATION_SETS,
   setEntry(
+    'pg_get_sequence_data',
+    [REGCLASS],
+    recordOf([
+      { name: 'last_value', type: INT8 },
+      { name: 'is_called', type: BOOL },
+    ]),
+    (oid, ctx) => [listArray(sequenceData(ctx, oid))],
+    { volatility: 'volatile' },
+  ),
+  setEntry(
     'pg_get_keywords',
     [],
     recordOf([
@@ -114,3 +126,11 @@ export const CATALOG_SETS: readonly SetEntry[] = [
     ),
   ),
 ];
+
+/** pg_dump calls this for every sequence, so one that the user may not read gives NULLs instead of an error. */
+function sequenceData({ objectNames, sequences }: EvalContext, oid: number): Datum[] {
+  if (objectNames.privileges.has('sequence', undefined, oid, 'SELECT') !== true)
+    return [null, null];
+  const { last, isCalled } = sequences.row(objectNames.nameOf(REGCLASS.oid, oid), 'r');
+  return [last, isCalled];
+}

@@ -17,6 +17,7 @@ import { bindInTxn } from '../../ddl/names/names-in-txn.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import { SqlError, syntaxError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
+import { requireUpgraded } from '../../errors/upgraded.ts';
 import type { ObjectsChange, PublicationTableSpec } from '../../parser/ast/ast-publication.ts';
 import type { Identifier, QualifiedName } from '../../parser/ast/ast.ts';
 import { schemaAddress } from '../schema/kind.ts';
@@ -68,7 +69,7 @@ export function* withEntries(
     yield* editor.requireOwner(relation);
     if (listingOf(kept, relation.id) !== undefined) throw isMember('relation', relation, before);
     const table = requirePublishable(relation);
-    const columnIds = columns && columnIdsOf(table, columns);
+    const columnIds = columns && columnIdsOf(editor, table, columns);
     const entry = { tableId: table.id, columnIds, filter: filters[i] };
     const old = listingOf(before, table.id);
     const isSame = old !== undefined && definitionOf(old) === definitionOf(entry);
@@ -174,7 +175,11 @@ function checkColumnLists(
   }
 }
 
-function columnIdsOf(table: TableDescriptor, names: readonly Identifier[]): number[] {
+function columnIdsOf(
+  { ports }: SchemaEditor,
+  table: TableDescriptor,
+  names: readonly Identifier[],
+): number[] {
   const columns = new Map(table.columns.filter((c) => !c.isHidden).map((c) => [c.name, c]));
   const ids = new Set<number>();
   for (const { name } of names) {
@@ -184,10 +189,12 @@ function columnIdsOf(table: TableDescriptor, names: readonly Identifier[]): numb
       const message = `column "${name}" of relation "${table.name}" does not exist`;
       throw new SqlError(SQLSTATE.UNDEFINED_COLUMN, message);
     }
-    if (column === undefined || column.generatedSql !== undefined) {
-      const message = `cannot use ${column === undefined ? 'system' : 'generated'} ${inList}`;
+    if (column === undefined || column.isVirtual) {
+      const message = `cannot use ${column === undefined ? 'system' : 'virtual generated'} ${inList}`;
       throw new SqlError(SQLSTATE.INVALID_COLUMN_REFERENCE, message);
     }
+    if (column.generatedSql !== undefined)
+      requireUpgraded(ports.clusterVersion(), `generated ${inList}`);
     if (ids.has(column.id)) throw new SqlError(SQLSTATE.DUPLICATE_OBJECT, `duplicate ${inList}`);
     ids.add(column.id);
   }

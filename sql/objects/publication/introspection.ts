@@ -53,6 +53,7 @@ function publicationRow(publication: PublicationDescriptor): SystemRow {
     puballtables: isForAllTables,
     ...Object.fromEntries(operations.map((operation) => [`pub${operation}`, true])),
     pubviaroot: isViaRoot,
+    pubgencols: publication.sendsGenerated === true ? 's' : 'n',
   };
 }
 

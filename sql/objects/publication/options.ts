@@ -3,12 +3,13 @@ import type { PublicationDescriptor, PublishedOperation } from '../../catalog/pu
 import { PUBLISHED_OPERATIONS } from '../../catalog/publications.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import { syntaxError } from '../../errors/sql-error.ts';
+import { requireUpgraded } from '../../errors/upgraded.ts';
 import type { StorageParameter } from '../../parser/ast/ast-schema.ts';
 import { splitNames } from '../../parser/names/name-lists.ts';
 
 export const VIA_ROOT = 'publish_via_partition_root';
 
-type Options = Partial<Pick<PublicationDescriptor, 'operations' | 'isViaRoot'>>;
+type Options = Partial<Pick<PublicationDescriptor, 'operations' | 'isViaRoot' | 'sendsGenerated'>>;
 
 const BOOLEANS: ReadonlyMap<string, boolean> = new Map([
   ...['true', 'on', '1'].map((word) => [word, true] as const),
@@ -29,6 +30,14 @@ export function optionsOf({ ports }: SchemaEditor, given: readonly StorageParame
       const isViaRoot = BOOLEANS.get(value?.toLowerCase() ?? 'true');
       if (isViaRoot === undefined) throw syntaxError(`${name} requires a Boolean value`);
       options = { ...options, isViaRoot };
+    } else if (name === 'publish_generated_columns') {
+      const sendsGenerated = value?.toLowerCase() === 'stored';
+      if (sendsGenerated) requireUpgraded(ports.clusterVersion(), name);
+      else if (value?.toLowerCase() !== 'none') {
+        const message = `invalid value for publication parameter "${name}": "${value ?? ''}"`;
+        throw syntaxError(message).with({ detail: 'Valid values are "none" and "stored".' });
+      }
+      options = { ...options, sendsGenerated };
     } else throw syntaxError(`unrecognized publication parameter: "${name}"`);
   }
   return options;

@@ -1,5 +1,6 @@
 /** Roles in the system catalogs: their attributes, memberships, settings, dependent objects and default privileges. */
 import { databasesOf, describedDatabase } from '../../catalog/roles/databases.ts';
+import { passesPrivileges } from '../../catalog/roles/role-privileges.ts';
 import type { RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
 import {
   INITIAL_ROLES,
@@ -9,6 +10,7 @@ import {
 import { CLASS } from '../../catalog/system/oids.ts';
 import { aclTexts } from '../../catalog/system/owned-columns.ts';
 import type { SystemRow } from '../../catalog/system/system-row.ts';
+import { DERIVED_OIDS } from '../../catalog/tables/part-oids.ts';
 import type { Introspection } from '../../pg-catalog/introspection.ts';
 import { globalNaming } from '../../pg-catalog/object-naming.ts';
 import { ofNonRelations, ofRoles, ofSchema } from '../../pg-catalog/row-sources.ts';
@@ -44,12 +46,15 @@ function roleRows({ roles }: RolesDescriptor): Iterable<SystemRow> {
   }));
 }
 
-function memberRows({ members }: RolesDescriptor): Iterable<SystemRow> {
-  return members.map(({ role, member, grantor, isAdmin }) => ({
-    roleid: role,
-    member,
-    grantor,
-    admin_option: isAdmin,
+function memberRows(roles: RolesDescriptor): Iterable<SystemRow> {
+  return roles.members.map((each, i) => ({
+    oid: DERIVED_OIDS + i,
+    roleid: each.role,
+    member: each.member,
+    grantor: each.grantor,
+    admin_option: each.isAdmin,
+    inherit_option: passesPrivileges(roles, each),
+    set_option: each.canSet ?? true,
   }));
 }
 

@@ -9,6 +9,7 @@ import { BOOTSTRAP, DATABASE_OWNER, PREDEFINED } from '../../catalog/roles/roles
 import { dropAll } from '../../ddl/drop.ts';
 import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
+import { requireUpgraded } from '../../errors/upgraded.ts';
 import type {
   AlterRole,
   CreateRole,
@@ -16,6 +17,7 @@ import type {
   GrantRole,
   RoleOption,
   RoleSpec,
+  MembershipOptions,
 } from '../../parser/ast/ast-roles.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import { passwordToStore } from './passwords.ts';
@@ -58,7 +60,8 @@ export function* createRole(editor: SchemaEditor, statement: CreateRole): Steps<
   const oid = yield* editor.newObjectId();
   let after: RolesDescriptor = { ...roles, roles: [...roles.roles, { ...role, oid }] };
   const add = (of: readonly RoleSpec[], members: readonly RoleSpec[], isAdmin: boolean): void => {
-    const change = { isGrant: true, isAlterGroup: false, isAdmin, grantor: editor.ports.user.oid };
+    const options = isAdmin ? { admin: true } : {};
+    const change = { isGrant: true, isAlterGroup: false, options, grantor: editor.ports.user.oid };
     after = changedMembers(editor, after, { ...change, roles: of, members });
   };
   const self = { name, position: 0 };
@@ -201,7 +204,7 @@ function* withOptions(
   return changedMembers(editor, after, {
     isGrant: members.isOn,
     isAlterGroup: false,
-    isAdmin: false,
+    options: {},
     roles: [{ name: role.name, position: 0 }],
     members: members.roles,
     grantor: editor.ports.user.oid,
@@ -363,7 +366,7 @@ export function* grantRole(editor: SchemaEditor, statement: GrantRole): Steps<vo
 
 type MemberChange = Pick<
   GrantRole,
-  'isGrant' | 'isAlterGroup' | 'isAdmin' | 'roles' | 'members'
+  'isGrant' | 'isAlterGroup' | 'options' | 'roles' | 'members'
 > & { readonly grantor: number };
 
 function changedMembers(
@@ -420,13 +423,21 @@ function withMember(
   }
   const isSame = (each: Membership): boolean => each.role === outer && each.member === inner;
   const known = roles.members.find(isSame);
-  if (known !== undefined && (known.isAdmin || !change.isAdmin)) {
+  const { grantor, options } = change;
+  const made = withMembershipOptions(
+    editor,
+    { role: outer, member: inner, isAdmin: false, ...known, grantor },
+    options,
+  );
+  if (
+    known?.isAdmin === made.isAdmin &&
+    known.inherits === made.inherits &&
+    known.canSet === made.canSet
+  ) {
     const message = `role "${member.name}" is already a member of role "${role.name}"`;
     editor.ports.notice('00000', message);
     return roles;
   }
-  const { isAdmin, grantor } = change;
-  const made: Membership = { role: outer, member: inner, grantor, isAdmin };
   return { ...roles, members: [...roles.members.filter((each) => !isSame(each)), made] };
 }
 
@@ -443,8 +454,20 @@ function withoutMember(
     editor.ports.warn(SQLSTATE.WARNING, message);
     return roles;
   }
-  const left = change.isAdmin
-    ? members.with(at, { ...known, isAdmin: false })
-    : members.toSpliced(at, 1);
+  const left =
+    Object.keys(change.options).length > 0
+      ? members.with(at, withMembershipOptions(editor, known, change.options))
+      : members.toSpliced(at, 1);
   return { ...roles, members: left };
+}
+
+function withMembershipOptions(
+  { ports }: SchemaEditor,
+  before: Membership,
+  options: MembershipOptions,
+): Membership {
+  if ((options.inherit ?? options.set) !== undefined)
+    requireUpgraded(ports.clusterVersion(), 'the options INHERIT and SET of a membership');
+  const { admin = before.isAdmin, inherit = before.inherits, set = before.canSet } = options;
+  return { ...before, isAdmin: admin, inherits: inherit, canSet: set };
 }

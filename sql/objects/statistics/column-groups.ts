@@ -17,6 +17,7 @@ import type { Expr, QualifiedName } from '../../parser/ast/ast.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import { refuse } from '../../ddl/schema-editor.ts';
 import { writtenName } from '../../ddl/names/schema-names.ts';
+import { columnNames } from '../../parser/ast/column-names.ts';
 import { statisticsTarget } from '../table/table-tuning.ts';
 
 const COLUMNS_MAX = 8;
@@ -34,9 +35,12 @@ interface TableColumnGroup {
 export function* createStatistics(editor: SchemaEditor, statement: CreateStatistics): Steps<void> {
   const table = yield* editor.requireTableOrMaterializedView(statement.table);
   yield* editor.requireOwner(table);
-  const { name } = statement.name;
-  requireSameSchema(table, statement.name.schema);
-  if ((yield* namesIn(editor, table.schema)).includes(name)) {
+  const taken = new Set(yield* namesIn(editor, table.schema));
+  const columns = statement.expressions.flatMap((expr) => columnNames(expr));
+  const name =
+    statement.name?.name ?? chooseName({ table: table.name, columns, label: 'stat' }, taken);
+  requireSameSchema(table, statement.name?.schema);
+  if (taken.has(name)) {
     const message = `statistics object "${name}" already exists`;
     if (!statement.ifNotExists) throw new SqlError(SQLSTATE.DUPLICATE_OBJECT, message);
     editor.ports.notice(SQLSTATE.DUPLICATE_OBJECT, `${message}, skipping`);
@@ -69,7 +73,10 @@ function columnIdsOf(
         'Specify only column names.',
       );
     const name = expr.parts.at(-1) ?? '';
-    if (columns.some((column) => column.name === name && !column.isHidden)) return name;
+    const column = columns.find((each) => each.name === name && !each.isHidden);
+    if (column?.isVirtual)
+      throw notSupported('statistics creation on virtual generated columns is not supported');
+    if (column !== undefined) return name;
     throw undefinedColumn(name);
   });
   if (names.length > COLUMNS_MAX) {

@@ -29,6 +29,8 @@ function subscriptionRows(roles: RolesDescriptor): Iterable<SystemRow> {
     subbinary: each.isBinary,
     substream: each.isStreaming,
     subtwophasestate: 'd',
+    subpasswordrequired: true,
+    suborigin: each.origin,
     subdisableonerr: each.disablesOnError,
     subconninfo: each.connection,
     subslotname: each.slotName,

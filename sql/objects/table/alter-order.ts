@@ -6,6 +6,7 @@ const PASSES = [
   'drops',
   'types',
   'new columns',
+  'expressions',
   'not null',
   'keys',
   'defaults',
@@ -33,6 +34,8 @@ function passOf(action: AlterTableAction): (typeof PASSES)[number] {
       return action.notNull ? 'not null' : 'drops';
     case 'set default':
       return action.expr === undefined ? 'drops' : 'defaults';
+    case 'set expression':
+      return 'expressions';
     case 'set type':
       return 'types';
     case 'add column':

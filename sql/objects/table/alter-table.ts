@@ -10,6 +10,7 @@ import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { AlterTable, AlterTableAction } from '../../parser/ast/ast-schema.ts';
 import { addColumnAction, dropColumn, setNotNull, setType } from './columns/alter-columns.ts';
+import { setExpression } from './columns/set-expression.ts';
 import {
   addConstraintAction,
   dropConstraint,
@@ -23,6 +24,7 @@ import type { Action, Alteration } from './alteration.ts';
 import { alterWith } from './alteration.ts';
 import { setDefault } from './columns/column-defaults.ts';
 import { dropExpression } from './columns/generated-columns.ts';
+import { renameNotNull, withNotNullResolved } from './constraints/not-null-constraints.ts';
 import { preferLeaders } from './leader-preference.ts';
 import { changeRowSecurity } from '../policy/policies.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
@@ -103,9 +105,10 @@ export function* requireAlterable(
  */
 export function* applyInOrder(
   alteration: Alteration,
-  actions: readonly AlterTableAction[],
+  written: readonly AlterTableAction[],
   apply: (action: AlterTableAction) => Steps<boolean>,
 ): Steps<boolean> {
+  const actions = written.map((action) => withNotNullResolved(alteration, action));
   let isChanged = false;
   for (const action of inOrder(actions.filter(isEarly))) {
     if (yield* apply(action)) isChanged = true;
@@ -171,6 +174,7 @@ export function* applyAction(alteration: Alteration, action: AlterTableAction): 
 
       return true;
     case 'rename constraint':
+      if (renameNotNull(alteration, action)) return true;
       yield* renameConstraint(alteration, action.from.name, action.to.name);
       return true;
     case 'set storage':
@@ -200,6 +204,9 @@ export function* applyAction(alteration: Alteration, action: AlterTableAction): 
       throw new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, `"${builder.name}" is not a table`);
     case 'tuning':
       yield* tune(alteration.editor, builder, action.tuning);
+      return true;
+    case 'set expression':
+      yield* setExpression(alteration, action);
       return true;
     case 'drop expression':
       return dropExpression(alteration.editor, builder, action);

@@ -11,6 +11,7 @@ import type {
   ViewColumn,
 } from '../../catalog/descriptors.ts';
 import { columnsByName, typeOf } from '../../catalog/descriptors.ts';
+import { rejectsNull } from '../../catalog/tables/not-null.ts';
 import type { TableBuilder } from '../../catalog/tables/table-builder.ts';
 import { outputName } from '../../binder/queries/output-name.ts';
 import { rejectWholeRow } from '../../catalog/tables/own-references.ts';
@@ -96,14 +97,16 @@ export function* copyColumn(
   source: ColumnDescriptor,
   copied: Copied,
 ): Steps<void> {
-  const { isNotNull, identity, defaultSql, generatedSql, defaultTypes, tuning } = source;
+  const { notNull, identity, defaultSql, generatedSql, defaultTypes, tuning } = source;
   const column = {
     ...(yield* addPlainColumn(editor, builder, source, copied)),
-    isNotNull,
+    isNotNull: rejectsNull(source),
+    notNull: notNull && { name: notNull.name, comment: commentIf(copied, notNull.comment) },
     ...(generatedSql !== undefined &&
       copied.includes('generated') && {
         generatedSql,
         defaultTypes,
+        isVirtual: source.isVirtual,
         configurations: source.configurations,
       }),
     tuning: tuning && {
@@ -154,7 +157,7 @@ export function* copyLikeParts(
       ...check,
       oid: undefined,
       isInherited: undefined,
-      isNotValidated: undefined,
+      isNotValidated: check.isNotEnforced,
       comment: commentIf(copied, check.comment),
     });
   }
@@ -209,8 +212,8 @@ export function* copyIndex(
     isReplicaIdentity: undefined,
   };
   if (!isPrimaryKey) return builder.addIndex(copy);
-  if (index.timing === undefined) builder.setPrimaryKey(name, copy.columns, true);
-  else builder.addDeferrablePrimaryKey(name, copy.columns, index.timing);
+  if (index.isPrimaryKey === true) return builder.addSecondaryPrimaryKey(copy);
+  builder.setPrimaryKey(name, copy.columns, true);
   return builder.changeIndex(name, ({ id }) => ({ ...copy, id }));
 }
 

@@ -1,5 +1,6 @@
 /** CREATE TABLE. ALTER TABLE uses the same functions to add columns and constraints. */
 import type { Steps } from '../../../base/steps.ts';
+import { withNotNull } from '../../catalog/tables/not-null.ts';
 import { collationFor } from '../../catalog/types/collations.ts';
 import type { NameParts } from '../../catalog/tables/constraint-names.ts';
 import type {
@@ -25,6 +26,7 @@ import type {
   LikeClause,
   TableConstraint,
   UniqueConstraint,
+  GeneratedConstraint,
 } from '../../parser/ast/ast-schema.ts';
 import type { Expr, QualifiedName } from '../../parser/ast/ast.ts';
 import { printExpression } from '../../parser/print/print.ts';
@@ -32,7 +34,7 @@ import type { SqlType } from '../../types/sql-type.ts';
 import { isIntegerType } from '../../types/sql-type.ts';
 import { addOwnedSequence, setDefault } from './columns/column-defaults.ts';
 import { copyLikeColumns, copyLikeParts } from './copy-table.ts';
-import { exclusionIndexOf } from './constraints/exclusion.ts';
+import { exclusionIndexOf, temporalIndexOf } from './constraints/exclusion.ts';
 import { addForeignKey, updateReferencedTables, timingOf } from './constraints/foreign-keys.ts';
 import { checkGenerated } from './columns/generated-columns.ts';
 import { namesOfElements } from './indexes/index-columns.ts';
@@ -91,7 +93,9 @@ export function* createTable(
   for (const constraint of statement.constraints) {
     if (constraint.kind !== 'not null') constraints.push(constraint);
     else
-      builder.replaceColumn({ ...builder.requireColumn(constraint.column.name), isNotNull: true });
+      builder.replaceColumn(
+        withNotNull(builder.requireColumn(constraint.column.name), constraint.name),
+      );
   }
   for (const constraint of constraints.filter(({ kind }) => kind !== 'foreign key')) {
     yield* addConstraint(editor, builder, { schema, constraint, isEmpty: true });
@@ -206,6 +210,13 @@ export function* addColumn(
     type,
     isNotNull: facts.isNotNull || serial !== undefined || identity !== undefined,
   });
+  const notNull = definition.constraints.find(({ kind }) => kind === 'not null');
+  if (notNull?.name !== undefined) {
+    added = withNotNull(added, notNull.name);
+    builder.replaceColumn(added);
+  }
+  if (definition.storage !== undefined)
+    added = tuneColumn(editor, builder, added, { kind: 'set storage', name: definition.storage });
   if (definition.compression !== undefined) {
     const change = { kind: 'set compression', name: definition.compression } as const;
     added = tuneColumn(editor, builder, added, change);
@@ -213,7 +224,8 @@ export function* addColumn(
   constraints.push(...facts.constraints);
   if (facts.generated !== undefined) {
     // `checkGenerated` validates the expression once all columns exist.
-    added = { ...added, generatedSql: printExpression(facts.generated) };
+    const { expr, isVirtual } = facts.generated;
+    added = { ...added, generatedSql: printExpression(expr), isVirtual: isVirtual || undefined };
     builder.replaceColumn(added);
   }
   if (serial === undefined && identity === undefined) {
@@ -248,7 +260,7 @@ export function* collatedType(
 interface ColumnFacts {
   readonly isNotNull: boolean;
   readonly default: Expr | undefined;
-  readonly generated: Expr | undefined;
+  readonly generated: GeneratedConstraint | undefined;
   readonly identity: IdentityConstraint | undefined;
   readonly constraints: readonly TableConstraint[];
 }
@@ -294,7 +306,7 @@ function columnFacts(
   return {
     isNotNull,
     default: first?.expr,
-    generated: generated?.expr,
+    generated,
     identity,
     constraints: [...of('unique'), ...of('check'), ...of('foreign key')],
   };
@@ -391,9 +403,13 @@ function* addKey(
     : { table: builder.name, columns: [...names, ...included], label: 'key' };
   const name = yield* constraintName(editor, builder, constraint.name, parts);
   const timing = timingOf(constraint);
-  if (constraint.isPrimaryKey && timing !== undefined) {
-    at(constraint.position, () => builder.addDeferrablePrimaryKey(name, columns, timing));
-    return builder.changeIndex(name, (index) => ({ ...index, ...options }));
+  if (timing !== undefined || constraint.withoutOverlaps === true) {
+    const index =
+      constraint.withoutOverlaps === true
+        ? { name, ...options, ...(yield* temporalIndexOf(editor, builder.finish(), constraint)) }
+        : { name, isUnique: false, columns, isConstraint: true, timing, ...options };
+    if (!constraint.isPrimaryKey) return builder.addIndex(index);
+    return at(constraint.position, () => builder.addSecondaryPrimaryKey(index));
   }
   if (constraint.isPrimaryKey) {
     at(constraint.position, () => {
@@ -402,8 +418,7 @@ function* addKey(
     });
     return undefined;
   }
-  const isUnique = timing === undefined;
-  return builder.addIndex({ name, isUnique, columns, isConstraint: true, timing, ...options });
+  return builder.addIndex({ name, isUnique: true, columns, isConstraint: true, ...options });
 }
 
 function* addCheck(
@@ -425,9 +440,13 @@ function* addCheck(
   }
   const named = columns.length === 1 ? columns : [];
   const name = check.name ?? builder.chooseConstraintName(named, 'check');
-  const isNotValidated = (check.notValid && !isEmpty) || undefined;
+  const isNotEnforced = check.enforced === false || undefined;
+  const isNotValidated = (check.notValid && !isEmpty) || isNotEnforced;
   const noInherit = check.noInherit || undefined;
-  builder.checks = [...builder.checks, { name, ...bound, noInherit, isNotValidated }];
+  builder.checks = [
+    ...builder.checks,
+    { name, ...bound, noInherit, isNotValidated, isNotEnforced },
+  ];
 }
 
 /** Binds a CHECK condition and returns it in the form that the catalog stores. */

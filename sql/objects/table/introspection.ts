@@ -2,6 +2,7 @@
 import type { RelationDescriptor } from '../../catalog/descriptors.ts';
 import { columnsByName } from '../../catalog/descriptors.ts';
 import { CLASS } from '../../catalog/system/oids.ts';
+import { notNullConstraints } from '../../catalog/tables/not-null.ts';
 import { kindOf } from '../../catalog/tables/table-kinds.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
@@ -129,6 +130,10 @@ export const CONSTRAINT_INTROSPECTION: PartIntrospection = {
   ...partNaming('table constraint', CLASS.constraint, tableConstraints, 'constraint'),
   comments(holder, add) {
     const ofTable = holder.kind === 'table' ? [...holder.checks, ...holder.foreignKeys] : [];
+    if (holder.kind === 'table' && holder.columns.some(({ notNull }) => notNull !== undefined)) {
+      for (const { oid, column } of notNullConstraints(holder))
+        add(CLASS.constraint, oid, column.notNull?.comment);
+    }
     const ofDomain = holder.kind === 'type' ? (holder.domain?.checks ?? []) : [];
     for (const { oid, comment } of [...ofTable, ...ofDomain]) add(CLASS.constraint, oid, comment);
   },

@@ -12,6 +12,7 @@ import type {
   TableDescriptor,
   ViewDescriptor,
 } from '../../catalog/descriptors.ts';
+import { notNullConstraints, rejectsNull } from '../../catalog/tables/not-null.ts';
 import { listArray } from '../../types/arrays/array.ts';
 import { encodeArray } from '../../types/arrays/array-text.ts';
 import type { SqlType } from '../../types/sql-type.ts';
@@ -23,7 +24,7 @@ import { columnsOfSql, deparseDefault } from '../../pg-catalog/deparse/deparse-e
 import { allColumnsOf, columnNumbers, indexesOf, isPrimary } from '../../pg-catalog/table-parts.ts';
 import type { ReferencedKey } from '../../pg-catalog/referenced-keys.ts';
 import type { RelationFacts } from '../../pg-catalog/relation-facts.ts';
-import type { Relation } from '../../pg-catalog/schema-snapshot.ts';
+import type { Relation, SchemaSnapshot } from '../../pg-catalog/schema-snapshot.ts';
 import { withIndexes } from '../../pg-catalog/schema-snapshot.ts';
 import type { SystemRow } from '../../catalog/system/system-row.ts';
 import { isSystemRelation, isSystemView } from '../../catalog/system/system-table.ts';
@@ -32,12 +33,17 @@ import { METHOD_OIDS } from '../../catalog/tables/operator-classes.ts';
 import { classOidOf } from '../../pg-catalog/rows/operator-class-rows.ts';
 import { materializedOf, persistenceOf } from '../../catalog/tables/table-kinds.ts';
 import { namedPart } from '../../types/user-types.ts';
-import { isExclusion } from '../../catalog/tables/exclusion.ts';
+import {
+  isExclusion,
+  isShownAsUnique,
+  isWrittenAsExclude,
+} from '../../catalog/tables/exclusion.ts';
 import {
   inheritanceColumns,
   inheritedCheck,
   inheritedColumn,
   inheritedKey,
+  inheritedNotNull,
 } from './partitions/inheritance-rows.ts';
 
 const HEAP = 2;
@@ -175,10 +181,10 @@ function columnsOf(
         .filter((column) => !column.isHidden)
         .map((column, i) => ({
           ...attribute(relation.id, { name: column.name, type: column.type, number: i + 1 }),
-          attnotnull: column.isNotNull,
+          attnotnull: rejectsNull(column),
           atthasdef: hasDefault(column),
           attidentity: identityOf(column),
-          attgenerated: column.generatedSql === undefined ? '' : 's',
+          attgenerated: column.generatedSql === undefined ? '' : column.isVirtual ? 'v' : 's',
           ...tuningColumns(column),
           ...inheritedColumn(relation, column, others),
           ...aclOf(column),
@@ -274,7 +280,7 @@ export function* indexRows({ relation: table }: RelationFacts): Iterable<SystemR
       indrelid: table.id,
       indnatts: allColumnsOf(index).length,
       indnkeyatts: index.columns.length,
-      indisunique: index.isUnique || (index.timing !== undefined && !isExclusion(index)),
+      indisunique: isShownAsUnique(index),
       indisexclusion: isExclusion(index),
       indisprimary: isPrimary(table, index),
       indimmediate: index.timing === undefined,
@@ -303,7 +309,10 @@ function typeOf(table: TableDescriptor, columnId: number): SqlType {
 
 // -- constraints ------------------------------------------------------------------------------------------------------
 
-export function* constraintRows(facts: RelationFacts): Iterable<SystemRow> {
+export function* constraintRows(
+  facts: RelationFacts,
+  { version }: SchemaSnapshot,
+): Iterable<SystemRow> {
   const { relation: table, namespace } = facts;
   if (table.kind !== 'table') return;
   const all = [
@@ -318,12 +327,14 @@ export function* constraintRows(facts: RelationFacts): Iterable<SystemRow> {
       ...foreignKeyRow(table, key, must(facts.referencedKeys[i])),
       ...inheritedKey(table, key, facts.others),
     })),
+    ...(version === 15 ? [] : notNullRows(table, facts)),
   ];
   for (const row of all) {
     yield {
       connamespace: namespace,
       conrelid: table.id,
       convalidated: true,
+      conenforced: true,
       conislocal: true,
       confupdtype: ' ',
       confdeltype: ' ',
@@ -331,6 +342,17 @@ export function* constraintRows(facts: RelationFacts): Iterable<SystemRow> {
       ...row,
     };
   }
+}
+
+function notNullRows(table: TableDescriptor, { others }: RelationFacts): SystemRow[] {
+  return notNullConstraints(table).map(({ oid, name, column }) => ({
+    oid,
+    conname: name,
+    contype: 'n',
+    convalidated: column.isNotNull,
+    conkey: [must(columnNumbers(table).get(column.id))],
+    ...inheritedNotNull(table, column, others),
+  }));
 }
 
 function checkRow(table: TableDescriptor, check: CheckDescriptor): SystemRow {
@@ -344,6 +366,7 @@ function checkRow(table: TableDescriptor, check: CheckDescriptor): SystemRow {
     convalidated: check.isNotValidated !== true,
     conkey: used.map((column) => must(numbers.get(column.id))),
     conbin: check.sql,
+    conenforced: !check.isNotEnforced,
   };
 }
 
@@ -352,7 +375,8 @@ function keyRow(table: TableDescriptor, index: IndexDescriptor): SystemRow {
   return {
     oid: must(index.constraintOid),
     conname: index.name,
-    contype: isPrimary(table, index) ? 'p' : isExclusion(index) ? 'x' : 'u',
+    contype: isPrimary(table, index) ? 'p' : isWrittenAsExclude(index) ? 'x' : 'u',
+    conperiod: index.isTemporal,
     ...timingRow(index.timing),
     connoinherit: true,
     conindid: must(index.oid),
@@ -391,6 +415,8 @@ function foreignKeyRow(
     confmatchtype: key.match === 'full' ? 'f' : 's',
     convalidated: key.isNotValidated !== true,
     conkey: key.columnIds.map((id) => must(numbers.get(id))),
+    conenforced: !key.isNotEnforced,
+    conperiod: key.hasPeriod,
     confkey: referenced.numbers,
     confdelsetcols: key.setColumnIds?.map((id) => must(numbers.get(id))),
   };

@@ -114,13 +114,13 @@ function setReplicaIdentity(builder: TableBuilder, identity: ReplicaIdentity): v
     mark(builder, 'isReplicaIdentity', undefined);
     return;
   }
-  const { name, isUnique, timing, columns, where, isBuilding } = indexNamed(
+  const { name, isUnique, isTemporal, timing, columns, where, isBuilding } = indexNamed(
     builder,
     identity.index,
   );
   const unfit = (what: string): string => `cannot use ${what} index "${name}" as replica identity`;
   if (timing !== undefined) throw notSupported(unfit('non-immediate'));
-  if (!isUnique) throw new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, unfit('non-unique'));
+  if (!isUnique && !isTemporal) throw new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, unfit('non-unique'));
   if (columns.some((key) => key.expression)) throw notSupported(unfit('expression'));
   if (where !== undefined) throw notSupported(unfit('partial'));
   if (isBuilding === true) throw notSupported(unfit('invalid'));
@@ -184,6 +184,7 @@ function tuningOf(
     case 'set statistics':
       return { statisticsTarget: statisticsTarget(editor, change.target) };
     case 'set storage': {
+      if (change.name === 'default') return { storage: undefined };
       const storage = STORAGES.get(change.name);
       if (storage === undefined)
         throw invalidParameterValue(`invalid storage type "${change.name}"`);
@@ -338,6 +339,7 @@ function nameOf(action: AlterTableAction): string {
     case 'set not null':
       return `ALTER COLUMN ... ${action.notNull ? 'SET' : 'DROP'} NOT NULL`;
     case 'set default':
+    case 'set expression':
     case 'drop expression':
       return `ALTER COLUMN ... ${action.kind.toUpperCase()}`;
     default:

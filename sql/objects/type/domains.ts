@@ -51,6 +51,10 @@ function refuseImpossible(constraints: readonly ColumnConstraint[]): void {
     throw syntaxError('conflicting NULL/NOT NULL constraints');
   }
   for (const each of constraints) {
+    if (each.kind === 'check' && each.enforced !== undefined) {
+      const message = 'specifying constraint enforceability not supported for domains';
+      throw new SqlError(SQLSTATE.INVALID_OBJECT_DEFINITION, message);
+    }
     if (['column default', 'not null', 'null constraint', 'check'].includes(each.kind)) continue;
     const what = each.kind === 'unique' && each.isPrimaryKey ? 'primary key' : each.kind;
     throw syntaxError(`${what} constraints not possible for domains`);

@@ -35,7 +35,7 @@ export interface Cluster {
 
 export interface CreateStatistics {
   readonly kind: 'create statistics';
-  readonly name: QualifiedName;
+  readonly name: QualifiedName | undefined;
   readonly ifNotExists: boolean;
   /** Statistics kinds such as `ndistinct`. An empty list means all kinds. */
   readonly kinds: readonly string[];

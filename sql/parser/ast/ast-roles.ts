@@ -45,6 +45,7 @@ export interface DropRole {
   readonly ifExists: boolean;
   readonly position: number;
 }
+export type MembershipOptions = Readonly<Partial<Record<'admin' | 'inherit' | 'set', boolean>>>;
 /** GRANT or REVOKE of role membership. ALTER GROUP ... ADD USER also produces this node. */
 export interface GrantRole {
   readonly kind: 'grant role';
@@ -52,8 +53,8 @@ export interface GrantRole {
   readonly isAlterGroup: boolean;
   readonly roles: readonly RoleSpec[];
   readonly members: readonly RoleSpec[];
-  /** True for WITH ADMIN OPTION in GRANT, and for ADMIN OPTION FOR in REVOKE. */
-  readonly isAdmin: boolean;
+  /** The options of GRANT ... WITH. REVOKE ... OPTION FOR has its option as false. */
+  readonly options: MembershipOptions;
   readonly grantedBy: RoleSpec | undefined;
   readonly cascade: boolean;
   readonly position: number;

@@ -92,6 +92,7 @@ export interface ColumnDefinition {
   readonly name: string;
   readonly type: TypeName;
   readonly collation: QualifiedName | undefined;
+  readonly storage?: string | undefined;
   readonly compression?: string | undefined;
   /** The column constraints, in the order written. */
   readonly constraints: readonly ColumnConstraint[];
@@ -115,10 +116,12 @@ export type TableConstraint =
   | ForeignKeyConstraint
   | ExcludeConstraint;
 
-/** The table constraint `NOT NULL column` of PostgreSQL 18. Its name is discarded, like that of a column's NOT NULL. */
+/** The table constraint `NOT NULL column` of PostgreSQL 18. */
 export interface TableNotNull {
   readonly kind: 'not null';
+  readonly name: string | undefined;
   readonly column: Identifier;
+  readonly notValid: boolean;
 }
 export type WrittenConstraint = TableConstraint | TableNotNull;
 
@@ -144,6 +147,7 @@ export interface CheckConstraint {
   readonly name: string | undefined;
   readonly expr: Expr;
   readonly noInherit: boolean;
+  readonly enforced?: boolean | undefined;
   readonly notValid: boolean;
   readonly position: number;
 }
@@ -152,6 +156,8 @@ export interface UniqueConstraint {
   readonly kind: 'unique';
   readonly name: string | undefined;
   readonly isPrimaryKey: boolean;
+  /** True if the last column has WITHOUT OVERLAPS. */
+  readonly withoutOverlaps?: boolean;
   readonly columns: readonly Identifier[];
   readonly include: readonly Identifier[];
   readonly nullsNotDistinct: boolean;
@@ -171,6 +177,10 @@ export interface ForeignKeyConstraint {
   readonly table: QualifiedName;
   /** The referenced columns. An empty list means the primary key of `table`. */
   readonly referenced: readonly Identifier[];
+  /** True if the last of `columns` has PERIOD. `referencesPeriod` says that of the last of `referenced`. */
+  readonly hasPeriod?: boolean;
+  readonly referencesPeriod: boolean;
+  readonly enforced?: boolean | undefined;
   readonly match: 'simple' | 'full';
   readonly onDelete: ReferentialAction;
   readonly onUpdate: ReferentialAction;
@@ -204,9 +214,10 @@ export interface IdentityConstraint {
   readonly options: readonly SequenceOption[];
   readonly position: number;
 }
-/** GENERATED ALWAYS AS (expr) STORED */
+/** GENERATED ALWAYS AS (expr) [STORED | VIRTUAL] */
 export interface GeneratedConstraint {
   readonly kind: 'generated';
+  readonly isVirtual: boolean;
   readonly name: string | undefined;
   readonly expr: Expr;
   readonly position: number;
@@ -439,6 +450,9 @@ export type AlterTableAction =
     }
   | {
       readonly kind: 'alter constraint';
+      /** False if the action only changes whether the constraint is enforced. */
+      readonly setsTiming: boolean;
+      readonly enforced: boolean | undefined;
       readonly name: Identifier;
       readonly deferrable: boolean;
       readonly initiallyDeferred: boolean;
@@ -466,6 +480,8 @@ export type AlterTableAction =
       readonly column: Identifier;
       /** False for DROP NOT NULL. */
       readonly notNull: boolean;
+      /** Set if the action was written as ADD CONSTRAINT. */
+      readonly constraint?: TableNotNull;
       readonly position: number;
     }
   | {
@@ -489,6 +505,12 @@ export type AlterTableAction =
       /** True for SET GENERATED ALWAYS, false for BY DEFAULT, and undefined if neither was written. */
       readonly always: boolean | undefined;
       readonly options: readonly SequenceOption[];
+      readonly position: number;
+    }
+  | {
+      readonly kind: 'set expression';
+      readonly column: Identifier;
+      readonly expr: Expr;
       readonly position: number;
     }
   | {

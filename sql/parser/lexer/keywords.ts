@@ -38,6 +38,7 @@ const UNRESERVED = `
   transform trigger truncate trusted type types uescape unbounded uncommitted unencrypted
   unknown unlisten unlogged until update vacuum valid validate validator value varying
   version view views volatile whitespace within without work wrapper write xml year yes zone
+  enforced period virtual
 ` as const;
 
 const COLUMN_NAME = `

@@ -9,11 +9,12 @@ import type {
   IndexColumn,
   IndexDescriptor,
   TableDescriptor,
+  CheckDescriptor,
 } from '../../catalog/descriptors.ts';
 import { allColumnsOf, isPrimary } from '../table-parts.ts';
 import { deparseIndexColumn } from '../../catalog/tables/index-parts.ts';
 import type { SchemaSnapshot, TableConstraint, TableIndex } from '../schema-snapshot.ts';
-import { isExclusion } from '../../catalog/tables/exclusion.ts';
+import { isShownAsUnique, isWrittenAsExclude } from '../../catalog/tables/exclusion.ts';
 import { isPartitioned } from '../../catalog/partitions/inheritance-tree.ts';
 
 export function indexText(
@@ -32,7 +33,7 @@ export function indexText(
     const key = allColumnsOf(index)[column - 1];
     return key === undefined ? '' : indexColumnText(table, key);
   }
-  const isUnique = index.isUnique || (index.timing !== undefined && !isExclusion(index));
+  const isUnique = isShownAsUnique(index);
   const name = quoteIdentifier(index.name);
   const where = index.where === undefined ? '' : ` WHERE ${conditionText(index.where, isPretty)}`;
   const using = usingText(table, index, how, () => '');
@@ -130,17 +131,22 @@ export function columnProperty(
 
 export function constraintText(
   schema: SchemaSnapshot,
-  { table, check, key, foreignKey }: TableConstraint,
+  { table, check, key, foreignKey, notNull }: TableConstraint,
   how: Naming & { readonly isPretty: boolean; readonly shown: (relation: number) => string },
 ): string {
-  const list = (owner: TableDescriptor, ids: readonly number[]): string =>
-    `(${ids.map((id) => columnName(owner, id)).join(', ')})`;
+  const list = (owner: TableDescriptor, ids: readonly number[]): string => {
+    const names = ids.map((id) => columnName(owner, id));
+    if (foreignKey?.hasPeriod) names.push(`PERIOD ${names.pop()}`);
+    return `(${names.join(', ')}${key?.isTemporal ? ' WITHOUT OVERLAPS' : ''})`;
+  };
+  if (notNull !== undefined)
+    return `NOT NULL ${quoteIdentifier(notNull.name)}${validityText(notNull.notNull ?? {})}`;
   if (check !== undefined) {
     const inheritance = check.noInherit === true ? ' NO INHERIT' : '';
-    const validity = check.isNotValidated === true ? ' NOT VALID' : '';
+    const validity = validityText(check);
     return `CHECK (${conditionText(check.sql, how.isPretty)})${inheritance}${validity}`;
   }
-  if (key !== undefined && isExclusion(key)) {
+  if (key !== undefined && isWrittenAsExclude(key)) {
     const using = usingText(
       table,
       key,
@@ -171,13 +177,19 @@ export function constraintText(
  * SET DEFAULT.
  */
 function rulesOf(key: ForeignKeyDescriptor, set: string): string {
-  const { match, onUpdate, onDelete, isNotValidated, timing } = key;
+  const { match, onUpdate, onDelete, timing } = key;
   const shown = (when: string, action: string): string =>
     action === 'no action' ? '' : ` ON ${when} ${action.toUpperCase()}`;
   const matching = match === 'full' ? ' MATCH FULL' : '';
   const actions = shown('UPDATE', onUpdate) + shown('DELETE', onDelete) + set;
-  const validity = isNotValidated === true ? ' NOT VALID' : '';
-  return `${matching}${actions}${deparseTiming(timing)}${validity}`;
+  return `${matching}${actions}${deparseTiming(timing)}${validityText(key)}`;
+}
+
+function validityText(
+  constraint: Pick<CheckDescriptor, 'isNotValidated' | 'isNotEnforced'>,
+): string {
+  if (constraint.isNotEnforced) return ' NOT ENFORCED';
+  return constraint.isNotValidated === true ? ' NOT VALID' : '';
 }
 
 function deparseTiming(timing: ConstraintTiming | undefined): string {

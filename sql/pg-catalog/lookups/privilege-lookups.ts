@@ -137,9 +137,10 @@ export class PrivilegeLookups implements PrivilegeHooks {
     const privileges = privilegesOfRole(this.#schema.roles, oid);
     return list.split(',').some((each) => {
       const [, name = '', option] =
-        /^\s*(member|usage)( with (?:grant|admin) option)?\s*$/i.exec(each) ?? [];
+        /^\s*(member|usage|set)( with (?:grant|admin) option)?\s*$/i.exec(each) ?? [];
       if (name === '') throw unrecognized(each);
       if (option !== undefined) return privileges.isAdminOf(wanted);
+      if (name.toLowerCase() === 'set') return privileges.canSetRole(wanted);
       return name.toLowerCase() === 'usage'
         ? privileges.hasPrivilegesOf(wanted)
         : privileges.isMemberOf(wanted);

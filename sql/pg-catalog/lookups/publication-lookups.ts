@@ -1,5 +1,5 @@
 /** Answers the functions that describe publications and replica identities from one catalog snapshot. */
-import { must } from '../../../base/assert.ts';
+import { must, assert } from '../../../base/assert.ts';
 import type { PublicationDescriptor, PublishedTable } from '../../catalog/publications.ts';
 import {
   coversSchema,
@@ -46,7 +46,8 @@ export class PublicationLookups implements PublicationHooks {
       if (publishedAs(publication, this.#lineageOf(table)) !== table) continue;
       const isListed = !coversSchema(publication, table.schema);
       const listing = isListed ? listingOf(publication, table.id) : undefined;
-      yield { pubid: publication.id, relid: table.id, ...listingFacts(schema, listing) };
+      const found = { pubid: publication.id, relid: table.id, ...listingFacts(schema, listing) };
+      yield schema.version === 15 ? found : this.#withAllColumns(found);
     }
   }
 
@@ -56,8 +57,16 @@ export class PublicationLookups implements PublicationHooks {
     return all.flatMap((each) => {
       const table = must(this.#table(each.relid));
       if (table.family?.places?.some(({ parentId }) => ids.has(parentId)) === true) return [];
-      return { ...each, attrs: each.attrs ?? numbersOf(table, publishedColumnIds(table)) };
+      return this.#withAllColumns(each);
     });
+  }
+
+  /** Since PostgreSQL 16, a table without a column list shows the columns that are sent. */
+  #withAllColumns(published: PublicationTable): PublicationTable {
+    const table = must(this.#table(published.relid));
+    const publication = this.#schema.descriptor(published.pubid);
+    assert(publication?.kind === 'publication', 'the publication does not exist');
+    return { ...published, attrs: numbersOf(table, publishedColumnIds(table, publication)) };
   }
 
   isPublishable(oid: number): boolean | null {

@@ -70,6 +70,7 @@ export const INELIGIBLE = {
   primaryKey: 'it updates the primary key',
   referenced: 'it deletes or updates a key that a foreign key references',
   deferrable: 'it must check a deferrable key or an exclusion constraint',
+  specialKey: 'its table has a foreign key with PERIOD or NOT ENFORCED',
   specialParent:
     'it must check a foreign key to coord.leases, or to a table with another partition key',
   oldRow: 'RETURNING uses the old row',
@@ -146,6 +147,7 @@ export function rowProgramOf({ ctx, rel, columns, scans }: PlannedRel): RowProgr
       ({ columnIds }) => isInserting || columnIds.some((id) => assigned.has(id)),
     )
   ) {
+    if (written.foreignKeys.some((key) => key.hasPeriod ?? key.isNotEnforced)) return 'specialKey';
     const isSpecial = (key: ForeignKeyDescriptor): boolean => {
       const to = tableWithId(ctx, key.referencedTableId);
       if (to === undefined || isLeaseTable(to)) return true;

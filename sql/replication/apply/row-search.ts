@@ -11,7 +11,7 @@ import { spanContains } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
 import { rowAt } from '../../catalog/partitions/inheritance-tree.ts';
-import { isExclusion } from '../../catalog/tables/exclusion.ts';
+import { isWrittenAsExclude } from '../../catalog/tables/exclusion.ts';
 import type { Yielder } from '../../exec/operator.ts';
 import { IndexCodec, indexSpan, keyColumnsOf, ordinalsOf } from '../../exec/tables/table-codec.ts';
 import type { Row } from '../../types/datum.ts';
@@ -189,7 +189,7 @@ function bestIndex({ codec, identity, readableIndexes }: Leaf): PrefixIndex | un
   let best: PrefixIndex | undefined;
   for (const each of [codec, ...readableIndexes]) {
     const index = each instanceof IndexCodec ? each.index : table.primary;
-    const all = isExclusion(index) ? [] : ordinalsOf(table, index);
+    const all = isWrittenAsExclude(index) ? [] : ordinalsOf(table, index);
     const end = all.findIndex((ordinal) => !identity.includes(ordinal));
     const ordinals = end < 0 ? all : all.slice(0, end);
     if (ordinals.length <= (best?.ordinals.length ?? 0)) continue;

@@ -1,6 +1,6 @@
 /**
  * The `pgoutput` plugin, which PostgreSQL's subscribers use. The formats are in the section "Logical Replication
- * Message Formats" of PostgreSQL's manual. Transactions are sent after their commit, so protocol versions 1 to 3 are
+ * Message Formats" of PostgreSQL's manual. Transactions are sent after their commit, so protocol versions 1 to 4 are
  * the same.
  */
 import { ByteWriter } from '../../../base/bytes.ts';
@@ -37,7 +37,7 @@ const OPTIONS = [
   'two_phase',
   'origin',
 ] as const;
-const VERSION_MAX = 3;
+const VERSION_MAX = 4;
 /** Types with lower OIDs are the same in every PostgreSQL, and need no Type message. */
 const FIRST_UNKNOWN_OID = 10_000;
 
@@ -248,7 +248,7 @@ function checkProtocol(options: OptionReader<(typeof OPTIONS)[number]>): void {
     throw notSupported('two-phase decoding is not supported', 'Leave out the option two_phase.');
   // These options change nothing. There are no logical messages, and transactions are sent after their commit.
   options.flag('messages');
-  options.flag('streaming');
+  if (options.text('streaming')?.toLowerCase() !== 'parallel') options.flag('streaming');
   if ((options.text('origin') ?? 'any').toLowerCase() !== 'any') {
     throw notSupported(
       'changes cannot be filtered by their origin',

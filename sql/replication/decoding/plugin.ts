@@ -78,7 +78,9 @@ export function publishWhole(
   operations: ReadonlySet<PublishedOperation>,
 ): Publishing | undefined {
   if (!isPublishable(table)) return undefined;
-  const columnIds = table.columns.filter(({ isHidden }) => !isHidden).map(({ id }) => id);
+  const columnIds = table.columns
+    .filter(({ isHidden, isVirtual }) => !isHidden && !isVirtual)
+    .map(({ id }) => id);
   return { as: table, operations, columnIds, filters: { insert: [], update: [], delete: [] } };
 }
 

@@ -48,7 +48,7 @@ export function* subscriptionStateRows(
   const all = subscriptionsOf(ctx.roles);
   if (all.length === 0) return [];
   const { schema } = yield* withCatalog(ctx, (catalog) =>
-    ctx.shared.systemCatalogs.seenBy(catalog),
+    ctx.shared.systemCatalogs[ctx.settings.config.serverVersion].seenBy(catalog),
   );
   return yield* inNewTxn(ctx, function* (txn) {
     const claims = yield* SubscriptionRows.claims(

@@ -14,6 +14,7 @@ import type { DecodedDescriptor } from '../../catalog/store/decoded-descriptors.
 import { encodeDescriptor } from '../../catalog/store/descriptor-codec.ts';
 import type { Descriptor } from '../../catalog/descriptors.ts';
 import { INITIAL_ROLES, ROLES_ID } from '../../catalog/roles/roles-descriptor.ts';
+import type { ServerVersion } from '../../catalog/system/server-version.ts';
 import {
   TEMPORARY_IDS,
   TEMPORARY_SCHEMA_DISPLAY_NAME,
@@ -26,6 +27,7 @@ import { SchemaSnapshot } from '../../pg-catalog/schema-snapshot.ts';
 import { lazy } from '../../../base/lazy.ts';
 
 export const initialSnapshot = lazy(() => SchemaSnapshot.initial(KINDS));
+const initialSnapshotOf18 = lazy(() => SchemaSnapshot.initial(KINDS, 18));
 
 /** Number of descriptors that are applied to a snapshot in one step, without yielding. */
 const APPLIED_AT_ONCE = 500;
@@ -42,6 +44,7 @@ export interface CatalogState {
 }
 
 export interface StatePorts {
+  readonly serverVersion: ServerVersion;
   readonly work: LongWork;
   readonly cache: CatalogCache;
   readonly counters: Counters;
@@ -67,7 +70,8 @@ export function* readState(
   const stored = before.with(decoded);
 
   const { statisticsVersion } = cache;
-  let schema = from?.schema ?? initialSnapshot();
+  let schema =
+    from?.schema ?? (ports.serverVersion === 18 ? initialSnapshotOf18() : initialSnapshot());
   const changes = new Map<number, Descriptor | undefined>();
   for (const id of statisticsVersion === from?.statisticsVersion ? [] : before.keys()) {
     const shown = schema.descriptor(id);

@@ -112,12 +112,12 @@ export class StatementNames implements CatalogNames, PrivilegesPort {
   }
 
   relation(schema: string | undefined, name: string): RelationDescriptor | undefined {
-    const { searchPath } = this.#ctx.settings.config;
+    const { searchPath, serverVersion } = this.#ctx.settings.config;
     this.#requireSchemaUsage(schema);
     return (
-      systemRelationInPath(searchPath, schema, name) ??
+      systemRelationInPath(searchPath, schema, name, serverVersion) ??
       asRelation(this.#named(schema, name)) ??
-      systemRelationAfterPath(schema, name)
+      systemRelationAfterPath(schema, name, serverVersion)
     );
   }
 

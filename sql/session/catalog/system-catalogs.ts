@@ -5,6 +5,7 @@
 import type { Steps } from '../../../base/steps.ts';
 import type { Counters } from '../../../base/counters.ts';
 import type { LongWork } from '../../../base/long-work.ts';
+import type { ServerVersion } from '../../catalog/system/server-version.ts';
 import type { SystemTables } from '../../pg-catalog/system-catalog.ts';
 import { LatestTables, SystemCatalog } from '../../pg-catalog/system-catalog.ts';
 import type { TxnCatalog } from '../../catalog/store/txn-catalog.ts';
@@ -33,9 +34,16 @@ export class SystemCatalogs {
   #latest: CatalogState | undefined;
 
   /** `tables` is shared by the whole node, and has the rows that are the same in all databases. */
-  constructor(work: LongWork, tables: SystemTables, cache: CatalogCache, counters: Counters) {
+  constructor(
+    work: LongWork,
+    tables: SystemTables,
+    cache: CatalogCache,
+    counters: Counters,
+    serverVersion: ServerVersion,
+  ) {
     this.#tables = new LatestTables(tables);
     this.#ports = {
+      serverVersion,
       work,
       cache,
       counters,

@@ -5,6 +5,7 @@ import type { Steps } from '../../../base/steps.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { thenMaybe } from '../../../base/maybe-promise.ts';
 import type { KvCursor, TableFence } from '../../../base/kv/kv-client.ts';
+import type { ServerVersion } from '../../catalog/system/server-version.ts';
 import { SortedRows } from '../../pg-catalog/sorted-rows.ts';
 import type { SystemCatalog } from '../../pg-catalog/system-catalog.ts';
 import type { TxnCatalog } from '../../catalog/store/txn-catalog.ts';
@@ -18,15 +19,18 @@ const NO_ROWS = new SortedRows([]);
 
 export function* systemCatalog(
   ctx: CatalogContext & SessionWith<'shared.systemCatalogs'>,
+  version = ctx.settings.config.serverVersion,
 ): Steps<SystemCatalog> {
-  return yield* withCatalog(ctx, (catalog) => ctx.shared.systemCatalogs.seenBy(catalog));
+  return yield* withCatalog(ctx, (catalog) => ctx.shared.systemCatalogs[version].seenBy(catalog));
 }
 
 /** Returns the current system catalog, even in a historical transaction. */
 export function newestSystemCatalog(
   ctx: CatalogContext & SessionWith<'shared.systemCatalogs'>,
 ): Steps<SystemCatalog> {
-  return withNewestCatalog(ctx, (catalog) => ctx.shared.systemCatalogs.seenBy(catalog));
+  return withNewestCatalog(ctx, (catalog) =>
+    ctx.shared.systemCatalogs[ctx.settings.config.serverVersion].seenBy(catalog),
+  );
 }
 
 /**
@@ -37,8 +41,12 @@ export function openSystemRows(
   ctx: CatalogContext & SessionWith<'shared.features' | 'shared.systemCatalogs'>,
   then?: TxnCatalog,
 ): RowSource {
-  const find = (): MaybePromise<SystemCatalog> =>
-    run(then === undefined ? systemCatalog(ctx) : ctx.shared.systemCatalogs.seenBy(then));
+  const find = (version: ServerVersion): MaybePromise<SystemCatalog> =>
+    run(
+      then === undefined
+        ? systemCatalog(ctx, version)
+        : ctx.shared.systemCatalogs[version].seenBy(then),
+    );
   let catalog: MaybePromise<SystemCatalog> | undefined;
   let subscribed: MaybePromise<SortedRows> | undefined;
   const rowsOf = (found: SystemCatalog, tableId: number): MaybePromise<SortedRows> =>
@@ -49,12 +57,14 @@ export function openSystemRows(
     table: TableFence | undefined,
     read: (rows: SortedRows) => MaybePromise<T>,
   ): MaybePromise<T> => {
-    const { tableId } = must(table, 'the system table does not exist');
+    const { tableId, version } = must(table, 'the system table does not exist');
     // Historical statistics contain column values that current privileges cannot protect, so only superusers see them.
     const isPast = then !== undefined || ctx.block?.asOf !== undefined;
     if (isPast && tableId === PG_STATISTIC && ctx.clientPrivileges !== undefined)
       return read(NO_ROWS);
-    const rows = thenMaybe((catalog ??= find()), (found) => rowsOf(found, tableId));
+    // The rows must have the layout that the plan expects, even if the session has changed its version since.
+    catalog ??= find(version === 18 ? 18 : 15);
+    const rows = thenMaybe(catalog, (found) => rowsOf(found, tableId));
     return thenMaybe(rows, read);
   };
   return {

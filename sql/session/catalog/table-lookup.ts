@@ -54,9 +54,13 @@ export function* findRelation(
 ): Steps<RelationDescriptor | undefined> {
   yield* requireSchemaUsage(ctx, schema);
   const schemas = schema === undefined ? ctx.settings.config.searchPath : [schema];
-  const system = systemRelationInPath(schemas, schema, name);
+  const { serverVersion } = ctx.settings.config;
+  const system = systemRelationInPath(schemas, schema, name, serverVersion);
   if (system !== undefined) return system;
-  return asRelation(yield* findNamed(ctx, schema, name)) ?? systemRelationAfterPath(schema, name);
+  return (
+    asRelation(yield* findNamed(ctx, schema, name)) ??
+    systemRelationAfterPath(schema, name, serverVersion)
+  );
 }
 
 export function* requireSchemaUsage(ctx: CatalogContext, schema: string | undefined): Steps<void> {

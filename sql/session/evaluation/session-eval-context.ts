@@ -36,7 +36,6 @@ import { LockView } from '../../activity/lock-view.ts';
 import { allNodes } from '../../activity/peer-sessions.ts';
 import type { SessionEnv } from '../../exec/session-env.ts';
 import { microsAtOrAfter, microsOf, timestampOfMicros } from '../../exec/session-env.ts';
-import { SERVER_VERSION } from '../settings/setting-definitions.ts';
 import { changeSetting } from '../statements/setting-statements.ts';
 import { newestSystemCatalog, systemCatalog } from '../catalog/system-rows.ts';
 import { isCurrentDatabase, withCatalog } from '../catalog/table-lookup.ts';
@@ -66,10 +65,6 @@ const COMPUTED_MAX = 1000;
 /** The longest delay that a timer accepts. Longer sleeps are cut to this, which is about 25 days. */
 const SLEEP_MAX_MS = 2 ** 31 - 1;
 
-export const VERSION_TEXT =
-  `PostgreSQL ${SERVER_VERSION.split(' ')[0] ?? ''} (Quorate 0.1) on node, ` +
-  'strictly serializable, 64-bit';
-
 export class SessionEvalContext implements EvalContext {
   readonly timeZone: TimeZone;
   readonly dateStyle: DateStyle;
@@ -77,7 +72,6 @@ export class SessionEvalContext implements EvalContext {
   readonly intervalStyle: IntervalStyle;
   readonly extraFloatDigits: number;
   readonly byteaOutput: 'hex' | 'escape';
-  readonly versionText = VERSION_TEXT;
   readonly offloader: Offloader | undefined;
   /** The view of the data that the statement reads, if it is not the transaction's current state. */
   reads: KvReads | undefined;
@@ -116,6 +110,10 @@ export class SessionEvalContext implements EvalContext {
     this.#ctx = ctx;
     this.#env = ctx.shared.env;
     this.beginStatement();
+  }
+
+  get versionText(): string {
+    return `PostgreSQL ${this.#ctx.settings.show('server_version')} on node, strictly serializable, 64-bit`;
   }
 
   /** Resets the per-statement state, so that the context can be reused for the next statement. */

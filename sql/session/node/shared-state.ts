@@ -4,6 +4,7 @@ import type { ScratchFiles } from '../../../base/scratch.ts';
 import type { Backups } from '../../../base/kv/backups.ts';
 import type { KvClient } from '../../../base/kv/kv-client.ts';
 import type { CatalogCache } from '../../catalog/store/catalog-cache.ts';
+import type { ServerVersion } from '../../catalog/system/server-version.ts';
 import type { CoordServices } from '../../coord/coord-services.ts';
 import type { WatchFeeds } from '../../coord/watch/feed-registry.ts';
 import type { ObjectIds } from '../../ddl/object-ids.ts';
@@ -75,7 +76,7 @@ export interface SharedState {
   readonly watchFeeds: WatchFeeds;
   readonly features: Features;
   readonly planner: StatementPlanner;
-  readonly systemCatalogs: SystemCatalogs;
+  readonly systemCatalogs: Readonly<Record<ServerVersion, SystemCatalogs>>;
   readonly clientRules: ClientRules | undefined;
   readonly nodeStatus: (() => NodeStatusReport | undefined) | undefined;
   readonly scratch: ScratchFiles | undefined;

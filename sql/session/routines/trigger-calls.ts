@@ -6,7 +6,7 @@ import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import type { RoutineDescriptor, TriggerDescriptor } from '../../catalog/routines/routines.ts';
 import { recordOf, rowTypeOf } from '../../catalog/types/row-types.ts';
 import type { Compiled } from '../../compile/frame.ts';
-import { compileIn } from '../../compile/row-expressions.ts';
+import { compileIn, virtualValues, withColumnValues } from '../../compile/row-expressions.ts';
 import { frameOf } from '../../compile/frame.ts';
 import { evaluating } from '../../exec/evaluation-wait.ts';
 import { emptyRow } from '../../exec/tables/table-writer.ts';
@@ -60,7 +60,9 @@ export class TriggerConditions {
     const held = yield* bindCacheable(ctx, within, (outer) => {
       const inner = outer.inStoredText(sql, uses);
       const { scalar, columns } = bindTriggerCondition(inner, table, trigger, parseExpression(sql));
-      return compileIn(scalar, columns);
+      const ofOld = virtualValues(table, columns);
+      const ofNew = virtualValues(table, columns.slice(table.columns.length));
+      return compileIn(withColumnValues(scalar, new Map([...ofOld, ...ofNew])), columns);
     });
     this.#byTable.set(table, ofTable.set(trigger, held));
     return held;

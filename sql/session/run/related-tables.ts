@@ -43,10 +43,12 @@ export function relatedTables(
     referrerFilter,
     checksOf: (table, evalContext): CompiledCheck[] => [
       ...domainChecksOf(table, evalContext),
-      ...table.checks.map((check) => ({
-        name: check.name,
-        holds: planner.check(table, check, evalContext),
-      })),
+      ...table.checks
+        .filter(({ isNotEnforced }) => !isNotEnforced)
+        .map((check) => ({
+          name: check.name,
+          holds: planner.check(table, check, evalContext),
+        })),
     ],
     defaultOf(column: ColumnDescriptor, evalContext: EvalContext): Datum {
       const sql = defaultSqlOf(column);

@@ -2,6 +2,7 @@
  * The list of all settings, with their defaults and accepted values. A value that would change query results but is not
  * implemented is rejected with 0A000.
  */
+import { VERSION_SETTING, serverVersionText } from '../../catalog/system/server-version.ts';
 import { splitNames } from '../../parser/names/name-lists.ts';
 import { notSupported } from '../../errors/sql-error.ts';
 import { encodingName, textEncoding } from '../../types/text/encoding.ts';
@@ -24,9 +25,6 @@ import { parseDateStyle, parseTimeZone } from './time-settings.ts';
 import { LANGUAGE_SETTINGS } from './language-settings.ts';
 import { SEARCH_SETTINGS } from './search-settings.ts';
 
-export const SERVER_VERSION = '15.0 (Quorate 0.1)';
-export const SERVER_VERSION_NUM = '150000';
-
 /** Message levels, from least to most severe. */
 export const MESSAGE_LEVELS: readonly string[] = [
   'debug5',
@@ -48,8 +46,9 @@ export const ISOLATION_LEVELS = [
 ];
 
 const DEFINITIONS: readonly SettingDefinition[] = [
-  readOnly('server_version', SERVER_VERSION, true),
-  readOnly('server_version_num', SERVER_VERSION_NUM),
+  readOnly('server_version', serverVersionText(15), true),
+  readOnly('server_version_num', '150000'),
+  enumerated(VERSION_SETTING, '15', ['15', '18']),
   readOnly('server_encoding', 'UTF8', true),
   readOnly('integer_datetimes', 'on', true),
   readOnly('is_superuser', 'on', true),

@@ -54,6 +54,8 @@ export const SETTING_DESCRIPTIONS: Readonly<Record<string, string>> = {
   search_path: 'Schemas in which unqualified names are looked up, in order.',
   server_encoding: 'Character encoding of stored text. It is always UTF8.',
   server_version: 'PostgreSQL version that the server is compatible with, and the Quorate version.',
+  'quorate.server_version':
+    'Major version of PostgreSQL to report, 15 or 18. The system catalogs follow it.',
   server_version_num: 'PostgreSQL version that the server is compatible with, as a number.',
   session_authorization: 'Session user, as set by SET SESSION AUTHORIZATION.',
   session_replication_role:

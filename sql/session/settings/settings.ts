@@ -3,6 +3,12 @@
  * that the session keeps after COMMIT. SET LOCAL changes only the first. Both maps are immutable, so a transaction or
  * savepoint can keep a reference to them for ROLLBACK to restore.
  */
+import type { ServerVersion } from '../../catalog/system/server-version.ts';
+import {
+  VERSION_SETTING,
+  serverVersionOf,
+  serverVersionText,
+} from '../../catalog/system/server-version.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { TextEncoding } from '../../types/text/encoding.ts';
@@ -46,6 +52,7 @@ export interface SettingsContext {
 
 /** Settings that the session itself reads, resolved once per change. */
 export interface SessionConfig {
+  readonly serverVersion: ServerVersion;
   readonly statementTimeoutMs: number;
   readonly transactionTimeoutMs: number;
   readonly lockTimeoutMs: number;
@@ -173,6 +180,9 @@ export class Settings {
   get(name: string): string | undefined {
     const key = name.toLowerCase();
     if (key === 'is_superuser') return this.config.user.isSuperuser ? 'on' : 'off';
+    if (key === 'server_version')
+      return serverVersionText(serverVersionOf(this.show(VERSION_SETTING)));
+    if (key === 'server_version_num') return `${this.show(VERSION_SETTING)}0000`;
     if (key === 'role_oid') return String(this.config.user.oid);
     const own = this.#current.get(key) ?? this.#defaults.get(key) ?? this.#serverValues.get(key);
     if (own !== undefined) return own;
@@ -498,9 +508,11 @@ export class Settings {
     const isImplied = this.#hasTemporary && !path.includes(TEMPORARY_SCHEMA);
     const searchPath = isImplied ? [TEMPORARY_SCHEMA, ...namedPath] : namedPath;
     const isRowSecurityOn = this.show('row_security') === 'on';
+    const serverVersion = serverVersionOf(this.show(VERSION_SETTING));
     return {
       user,
       clientUser,
+      serverVersion,
       sessionUser: login.oid === NO_ROLE ? clientUser : login,
       statementTimeoutMs: durationMs(this.show('statement_timeout')),
       transactionTimeoutMs: durationMs(this.show('transaction_timeout')),
@@ -523,7 +535,11 @@ export class Settings {
         byteaOutput: this.show('bytea_output') === 'escape' ? 'escape' : 'hex',
       }),
       encoding: textEncoding(this.show('client_encoding')) ?? UTF8,
-      searchPath: sharedPath(searchPath, { user, isRowSecurityOn }, this.#hasTemporary),
+      searchPath: sharedPath(
+        searchPath,
+        { user, isRowSecurityOn, serverVersion },
+        this.#hasTemporary,
+      ),
       namedPath,
       minMessageLevel: this.show('client_min_messages'),
       isDefaultReadOnly: this.show('default_transaction_read_only') === 'on',
@@ -553,11 +569,11 @@ function sharedFormat(format: FormatContext): FormatContext {
   return lastFormat;
 }
 
-type Reader = Pick<SessionConfig, 'user' | 'isRowSecurityOn'>;
+type Reader = Pick<SessionConfig, 'user' | 'isRowSecurityOn' | 'serverVersion'>;
 
-/** Returns a key that is equal for users who have the same privileges and see the same rows. */
-export function privilegesKey({ user, isRowSecurityOn }: Reader): string {
-  return `${user.isSuperuser ? '' : user.oid}${isRowSecurityOn ? '' : ' all rows'}`;
+/** Returns a key that is equal for users who have the same privileges and see the same rows and system catalogs. */
+export function privilegesKey({ user, isRowSecurityOn, serverVersion }: Reader): string {
+  return `${user.isSuperuser ? '' : user.oid}${isRowSecurityOn ? '' : ' all rows'} ${serverVersion}`;
 }
 
 const SHARED_PATHS_MAX = 1000;

@@ -95,7 +95,7 @@ export class SessionUser {
     }
     const { oid } = this.session(isRole ? authorization : this.#login);
     const privileges = privilegesOfRole(roles, oid);
-    if (isRole ? privileges.isMemberOf(role.oid) : privileges.isSuperuser || oid === role.oid) {
+    if (isRole ? privileges.canSetRole(role.oid) : privileges.isSuperuser || oid === role.oid) {
       this.#oids.set(`${setting} ${name}`, role.oid);
       return;
     }

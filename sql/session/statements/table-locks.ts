@@ -9,8 +9,11 @@ import type { LockStrength } from '../../../base/kv/lock-strength.ts';
 import { excludes } from '../../../base/kv/lock-strength.ts';
 import type { LockOptions } from '../../../base/kv/kv-client.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
+import type { TableDescriptor } from '../../catalog/descriptors.ts';
+import { VERSION_SETTING } from '../../catalog/system/server-version.ts';
 import { isSystemRelation } from '../../catalog/system/system-table.ts';
-import { SqlError } from '../../errors/sql-error.ts';
+import { featureLostInDumps } from '../../catalog/tables/newer-features.ts';
+import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { LockTable } from '../../parser/ast/ast-statement.ts';
 import { lockOptions } from '../run/execution.ts';
@@ -53,6 +56,7 @@ export function* lockTables(
     const table = yield* findTable(ctx, name);
     requireLockPrivilege(ctx, table, statement.mode);
     if (isSystemRelation(table)) continue;
+    refuseIncorrectDump(ctx, table);
     try {
       // The set grows during the loop, as child tables are found.
       const ids = new Set([table.id]);
@@ -71,6 +75,22 @@ export function* lockTables(
     }
   }
   return 'LOCK TABLE';
+}
+
+/**
+ * pg_dump locks each table that it dumps. For version 15, it would write a temporal key as an ordinary key, and a virtual
+ * column as a default. It is recognized by its settings, because the user can replace its `application_name`.
+ */
+function refuseIncorrectDump({ settings }: CatalogContext, table: TableDescriptor): void {
+  const isDump =
+    settings.show('synchronize_seqscans') === 'off' && settings.show('search_path') === '';
+  const feature =
+    isDump && settings.config.serverVersion === 15 ? featureLostInDumps(table) : undefined;
+  if (feature === undefined) return;
+  throw notSupported(
+    `cannot dump table "${table.name}" as version 15, because it has ${feature}`,
+    `Use pg_dump 18 with PGOPTIONS='-c ${VERSION_SETTING}=18'.`,
+  );
 }
 
 /** Locks one table, and returns the children that must be locked after it. */

@@ -4,6 +4,7 @@ import type { Address } from '../../../catalog/dependencies.ts';
 import { addressAt } from '../../../catalog/dependencies.ts';
 import type { ColumnDescriptor, TableDescriptor } from '../../../catalog/descriptors.ts';
 import { isPartition } from '../../../catalog/partitions/inheritance-tree.ts';
+import { rejectsNull } from '../../../catalog/tables/not-null.ts';
 import { withEmbeddedTypes, defaultSqlOf } from '../../../catalog/types/embedded-types.ts';
 import { resolveTypeName, writtenType } from '../../../catalog/types/type-names.ts';
 import { directDependents } from '../../../ddl/dependency-graph.ts';
@@ -24,10 +25,12 @@ import { hasDomains } from '../../../types/user-types.ts';
 import type { Action, Alteration } from '../alteration.ts';
 import { verifyLater } from '../alteration.ts';
 import { replaceInForeignKeys } from '../constraints/foreign-keys.ts';
+import { addNotNull } from '../constraints/not-null-constraints.ts';
 import { addColumn, collatedType } from '../create-table.ts';
 import { descendantsOf } from '../partitions/inheritance-links.ts';
 import { refuseDefault, setIdentityType } from './alter-identity.ts';
 import { checkGenerated, checkGeneratedTypeChange } from './generated-columns.ts';
+import { setVirtualType, verifyVirtual } from './set-expression.ts';
 import { isOnlyWidened } from './stored-form.ts';
 import { changeSequence, sequencesOf } from '../../sequence/stored-sequences.ts';
 
@@ -51,7 +54,8 @@ export function* addColumnAction(
   yield* checkGenerated(editor, builder, action.column);
   const { generatedSql: sql, defaultTypes: types } = builder.requireColumn(name);
   yield* requireExecuteOnExpression(editor, { sql, types });
-  yield* fillNewColumn(alteration, column);
+  if (column.isVirtual) verifyVirtual(alteration, column);
+  else yield* fillNewColumn(alteration, column);
   return true;
 }
 
@@ -127,27 +131,25 @@ function* inheritedCopies(
 }
 
 export function setNotNull(alteration: Alteration, action: Action<'set not null'>): boolean {
-  const { builder, before, editor } = alteration;
+  const { builder, before } = alteration;
   const column = builder.requireColumn(action.column.name);
-  if (column.isNotNull === action.notNull) return false;
-  if (column.identity !== undefined && !action.notNull) refuseDefault(before, column, false);
+  if (action.notNull) return addNotNull(alteration, column, action.constraint);
+  if (!rejectsNull(column)) return false;
+  if (column.identity !== undefined) refuseDefault(before, column, false);
   const primary = builder.indexes.find((index) => index.isPrimaryKey) ?? builder.primary;
   const isKey = primary.columns.some((key) => key.columnId === column.id);
-  if (isKey && !action.notNull) {
+  if (isKey) {
     throw new SqlError(
       SQLSTATE.INVALID_TABLE_DEFINITION,
       `column "${column.name}" is in a primary key`,
     );
   }
   const identity = builder.indexes.find((index) => index.isReplicaIdentity);
-  if (!action.notNull && identity?.columns.some((key) => key.columnId === column.id) === true) {
+  if (identity?.columns.some((key) => key.columnId === column.id) === true) {
     const message = `column "${column.name}" is in index used as replica identity`;
     throw new SqlError(SQLSTATE.INVALID_TABLE_DEFINITION, message);
   }
-  builder.replaceColumn({ ...column, isNotNull: action.notNull });
-  if (action.notNull) {
-    alteration.verify.push(() => editor.ports.rows.verifyNotNull(builder.finish(), column));
-  }
+  builder.replaceColumn({ ...column, isNotNull: false, notNull: undefined });
   return true;
 }
 
@@ -171,6 +173,7 @@ export function* setType(alteration: Alteration, action: Action<'set type'>): St
   yield* checkColumnType(editor, type);
   yield* rejectTypeChangeIfUsed(editor, addressAt('column', before.id, column.id), column.name);
   checkGeneratedTypeChange(builder, column, action.using !== undefined);
+  if (column.isVirtual) return yield* setVirtualType(alteration, { ...column, type });
   const inUsing = action.using && (yield* typesNamedIn(editor, action.using, before.columns));
   yield* requireExecuteOnExpression(editor, { types: inUsing });
   const convert = editor.ports.expressions.conversion(

@@ -1,7 +1,12 @@
-/** The rules for stored generated columns (GENERATED ALWAYS AS (...) STORED) in CREATE TABLE and ALTER TABLE. */
+/** The rules for stored and virtual generated columns in CREATE TABLE and ALTER TABLE. */
 import type { Steps } from '../../../../base/steps.ts';
 import type { ColumnDescriptor, ForeignKeyDescriptor } from '../../../catalog/descriptors.ts';
-import { generatedDetail, generatedFrom } from '../../../catalog/tables/generated.ts';
+import { routinesAmong } from '../../../catalog/routines/called-routines.ts';
+import {
+  generatedDetail,
+  generatedFrom,
+  hasVirtualColumns,
+} from '../../../catalog/tables/generated.ts';
 import type { TableBuilder } from '../../../catalog/tables/table-builder.ts';
 import { SqlError, notSupported, syntaxError } from '../../../errors/sql-error.ts';
 import { SQLSTATE } from '../../../errors/sqlstate.ts';
@@ -11,6 +16,9 @@ import type { ColumnRef, Expr } from '../../../parser/ast/ast.ts';
 import { typesNamedTransitively } from '../../../ddl/names/named-types.ts';
 import type { SchemaEditor } from '../../../ddl/schema-editor.ts';
 import { withConfigurations } from '../../../ddl/names/search-lookup.ts';
+import { columnNames } from '../../../parser/ast/column-names.ts';
+import type { SqlType } from '../../../types/sql-type.ts';
+import { namedPart, userTypeName } from '../../../types/user-types.ts';
 
 /**
  * Validates and binds a column's generation expression. Call it once the table has all its columns, because the
@@ -22,7 +30,15 @@ export function* checkGenerated(
   { name, constraints }: ColumnDefinition,
 ): Steps<void> {
   const written = constraints.find((each) => each.kind === 'generated')?.expr;
-  if (written === undefined) return;
+  if (written !== undefined) yield* bindGeneration(editor, builder, name, written);
+}
+
+export function* bindGeneration(
+  editor: SchemaEditor,
+  builder: TableBuilder,
+  name: string,
+  written: Expr,
+): Steps<void> {
   const { expr, configurations } = yield* withConfigurations(editor, written);
   const column = {
     ...builder.requireColumn(name),
@@ -30,13 +46,45 @@ export function* checkGenerated(
     defaultTypes: yield* typesNamedTransitively(editor, expr, builder.columns),
   };
   builder.replaceColumn(column);
+  if (column.isVirtual) checkVirtualType(column);
   const generatedSql = yield* evaluating(() =>
     editor.ports.expressions.generatedSql(expr, builder.finish(), column),
   );
   for (const reference of referencesIn(expr)) {
     editor.ports.at(reference.position, () => checkGenerationInput(builder, reference));
   }
+  if (column.isVirtual) checkVirtualInputs(builder, column, expr);
   builder.replaceColumn({ ...column, generatedSql });
+}
+
+function checkVirtualType({ name, type }: ColumnDescriptor): void {
+  const subject = `virtual generated column "${name}" cannot have a`;
+  if (type.domain !== undefined) throw notSupported(`${subject} domain type`);
+  if (isUserDefined(type)) throw userDefinedError(subject, 'type');
+}
+
+/** Readers evaluate the expression with their own privileges, so it must not run the code of another user. */
+function checkVirtualInputs(
+  { columns }: TableBuilder,
+  { defaultTypes = [] }: ColumnDescriptor,
+  expr: Expr,
+): void {
+  const subject = 'generation expression uses';
+  if (routinesAmong(defaultTypes).length > 0) throw userDefinedError(subject, 'function');
+  const names = columnNames(expr);
+  const inputs = columns.filter(({ name }) => names.includes(name));
+  if (defaultTypes.length > 0 || inputs.some(({ type }) => isUserDefined(type)))
+    throw userDefinedError(subject, 'type');
+}
+
+function isUserDefined(type: SqlType): boolean {
+  return userTypeName(namedPart(type)) !== undefined;
+}
+
+function userDefinedError(subject: string, kind: 'function' | 'type'): SqlError {
+  return notSupported(`${subject} user-defined ${kind}`).with({
+    detail: `Virtual generated columns that make use of user-defined ${kind}s are not yet supported.`,
+  });
 }
 
 function referencesIn(node: unknown): readonly ColumnRef[] {
@@ -73,6 +121,7 @@ export function dropExpression(
   { column: { name }, ifExists }: Extract<AlterTableAction, { kind: 'drop expression' }>,
 ): boolean {
   const column = builder.requireColumn(name);
+  if (column.isVirtual) throw virtualRefusal(builder, column, 'DROP');
   if (column.generatedSql !== undefined) {
     builder.replaceColumn({
       ...column,
@@ -122,4 +171,17 @@ export function checkGeneratedForeignKey(
     );
   if (key.onUpdate.startsWith('set') || key.onUpdate === 'cascade') throw invalid('UPDATE');
   if (key.onDelete.startsWith('set')) throw invalid('DELETE');
+  if (hasVirtualColumns({ columns: own }))
+    throw notSupported('foreign key constraints on virtual generated columns are not supported');
+}
+
+export function virtualRefusal(
+  table: TableBuilder,
+  { name }: ColumnDescriptor,
+  verb: 'SET' | 'DROP',
+  where = '',
+): SqlError {
+  const message = `ALTER TABLE / ${verb} EXPRESSION is not supported for virtual generated columns${where}`;
+  const detail = `Column "${name}" of relation "${table.name}" is a virtual generated column.`;
+  return notSupported(message).with({ detail });
 }

@@ -10,7 +10,7 @@ import type { TableConstraint } from '../../../parser/ast/ast-schema.ts';
 import type { Action, Alteration } from '../alteration.ts';
 import { verifyLater } from '../alteration.ts';
 import { addConstraint } from '../create-table.ts';
-import { timingOf } from './foreign-keys.ts';
+import { timingOf, withEnforcement } from './foreign-keys.ts';
 import { takeOverIndex } from '../indexes/index-options.ts';
 import { requireExecuteOnExpression } from '../../../ddl/execute-privileges.ts';
 
@@ -80,22 +80,29 @@ export function* dropConstraint(
 }
 
 export function alterConstraint(
-  { before, builder }: Alteration,
+  alteration: Alteration,
   action: Action<'alter constraint'>,
 ): boolean {
+  const { before, builder } = alteration;
   const { name } = action.name;
   const of = `constraint "${name}" of relation "${before.name}"`;
-  const timing = timingOf(action);
+  const { enforced } = action;
   const key = builder.foreignKeys.find((each) => each.name === name);
   if (key !== undefined) {
-    const changed = { ...key, timing };
+    const timing = action.setsTiming ? timingOf(action) : key.timing;
+    const changed = withEnforcement({ ...key, timing }, enforced ?? !key.isNotEnforced);
+    if (key.isNotEnforced && enforced === true)
+      verifyLater(alteration, { from: before, key: changed });
     builder.foreignKeys = builder.foreignKeys.map((each) => (each === key ? changed : each));
-    return key.timing !== timing;
+    return key.timing !== timing || key.isNotEnforced !== changed.isNotEnforced;
   }
   if (!builder.hasConstraint(name)) {
     throw new SqlError(SQLSTATE.UNDEFINED_OBJECT, `${of} does not exist`);
   }
-  throw new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, `${of} is not a foreign key constraint`);
+  const message = action.setsTiming
+    ? `${of} is not a foreign key constraint`
+    : `cannot alter enforceability of ${of}`;
+  throw new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, message);
 }
 
 /** Schedules the validation of a NOT VALID constraint. Returns false if the constraint is already valid. */
@@ -104,6 +111,14 @@ export function validateConstraint(alteration: Alteration, name: string): boolea
   const of = `constraint "${name}" of relation "${before.name}"`;
   if (!builder.hasConstraint(name)) {
     throw new SqlError(SQLSTATE.UNDEFINED_OBJECT, `${of} does not exist`);
+  }
+  if (
+    [...builder.checks, ...builder.foreignKeys].some(
+      (each) => each.name === name && each.isNotEnforced,
+    )
+  ) {
+    const message = 'cannot validate NOT ENFORCED constraint';
+    throw new SqlError(SQLSTATE.OBJECT_NOT_IN_PREREQUISITE_STATE, message);
   }
   const key = builder.foreignKeys.find((each) => each.name === name);
   if (key !== undefined) {

@@ -1,4 +1,4 @@
-/** Builds the index that implements an EXCLUDE constraint, for CREATE TABLE and ALTER TABLE ADD. */
+/** Builds the index that implements an EXCLUDE constraint or a temporal key, for CREATE TABLE and ALTER TABLE ADD. */
 import { must } from '../../../../base/assert.ts';
 import type { Steps } from '../../../../base/steps.ts';
 import type {
@@ -6,13 +6,14 @@ import type {
   IndexDescriptor,
   TableDescriptor,
 } from '../../../catalog/descriptors.ts';
+import { columnsByName } from '../../../catalog/descriptors.ts';
 import { inSearchOrder } from '../../../catalog/tables/exclusion.ts';
 import { classOfColumn, indexedType } from '../../../catalog/tables/index-classes.ts';
 import type { IndexMethod, OperatorClass } from '../../../catalog/tables/operator-classes.ts';
-import { SqlError, notSupported } from '../../../errors/sql-error.ts';
+import { SqlError, notSupported, syntaxError } from '../../../errors/sql-error.ts';
 import { SQLSTATE } from '../../../errors/sqlstate.ts';
 import { resolveBinary } from '../../../functions/operators/operators.ts';
-import type { ExcludeConstraint } from '../../../parser/ast/ast-schema.ts';
+import type { ExcludeConstraint, UniqueConstraint } from '../../../parser/ast/ast-schema.ts';
 import { displayName } from '../../../types/type-registry.ts';
 import { timingOf } from './foreign-keys.ts';
 import { indexConditionOf, indexColumnsOf } from '../indexes/index-columns.ts';
@@ -26,11 +27,7 @@ export function* exclusionIndexOf(
   constraint: ExcludeConstraint,
 ): Steps<Omit<IndexDescriptor, 'id' | 'name'>> {
   const { elements, operators, where, storage } = constraint;
-  if (table.family?.key !== undefined) {
-    editor.ports.at(constraint.position, () => {
-      throw notSupported('exclusion constraints are not supported on partitioned tables');
-    });
-  }
+
   const method = methodOf({ ...constraint, isUnique: false });
   if (method === 'gin' || method === 'brin') {
     throw notSupported(`access method "${method}" does not support exclusion constraints`);
@@ -49,6 +46,39 @@ export function* exclusionIndexOf(
     ...indexOptionsOf(table, constraint),
     ...methodParts(table, columns, method, storage),
   };
+}
+
+/** `(a, b WITHOUT OVERLAPS)` has the index of `EXCLUDE USING gist (a WITH =, b WITH &&)`. */
+export function* temporalIndexOf(
+  editor: SchemaEditor,
+  table: TableDescriptor,
+  key: UniqueConstraint,
+): Steps<Omit<IndexDescriptor, 'id' | 'name'>> {
+  const period = must(key.columns.at(-1));
+  const { type } = must(columnsByName(table).find(({ name }) => name === period.name));
+  editor.ports.at(key.position, () => {
+    if (type.name === 'range' || type.name === 'multirange') return;
+    const message = `column "${period.name}" in WITHOUT OVERLAPS is not a range or multirange type`;
+    throw new SqlError(SQLSTATE.DATATYPE_MISMATCH, message);
+  });
+  if (key.columns.length < 2)
+    throw syntaxError('constraint using WITHOUT OVERLAPS needs at least two columns');
+  const plain = { expr: undefined, collation: undefined, operatorClass: undefined };
+  const order = { descending: false, nullsFirst: undefined };
+  const index = yield* exclusionIndexOf(editor, table, {
+    ...key,
+    kind: 'exclude',
+    method: 'gist',
+    elements: key.columns.map(({ name, position }) => ({
+      column: name,
+      ...plain,
+      ...order,
+      position,
+    })),
+    operators: key.columns.map((column) => (column === period ? '&&' : '=')),
+    where: undefined,
+  });
+  return { ...index, areNullsEqual: key.nullsNotDistinct || undefined, isTemporal: true };
 }
 
 const COMMUTATIVE = new Set(['=', '<>', '&&', '-|-', '~=', '+', '*', '&', '|', '<->']);

@@ -19,7 +19,7 @@ import { persistenceOf } from '../../../catalog/tables/table-kinds.ts';
 import { isTemporary } from '../../../catalog/temporary/temporary-ids.ts';
 import { isLeaseTable } from '../../../catalog/tables/lease-table.ts';
 import { descriptorsReferring } from '../../../ddl/dependency-graph.ts';
-import { SqlError, undefinedTable } from '../../../errors/sql-error.ts';
+import { SqlError, undefinedTable, notSupported } from '../../../errors/sql-error.ts';
 import { SQLSTATE } from '../../../errors/sqlstate.ts';
 import type { ForeignKeyConstraint } from '../../../parser/ast/ast-schema.ts';
 import type { Identifier, QualifiedName } from '../../../parser/ast/ast.ts';
@@ -41,7 +41,7 @@ export function* addForeignKey(
   const referenced = yield* referencedTable(editor, builder, constraint.table);
   checkReferencedPersistence(builder.finish(), referenced);
   const columnIds = columnsOf(builder.finish(), constraint.columns);
-  const referencedColumnIds = referencedColumns(referenced, constraint.referenced);
+  const referencedColumnIds = referencedColumns(referenced, constraint);
   if (referenced.id !== builder.id) {
     const columns = referenced.columns.filter(({ id }) => referencedColumnIds.includes(id));
     const names = columns.map(({ name }) => name);
@@ -67,12 +67,18 @@ export function* addForeignKey(
     onDelete: constraint.onDelete,
     onUpdate: constraint.onUpdate,
     setColumnIds: setColumns(builder.finish(), constraint, columnIds),
-    isNotValidated: constraint.notValid ? true : undefined,
+    hasPeriod: constraint.hasPeriod === true || undefined,
+    isNotValidated: constraint.notValid || constraint.enforced === false || undefined,
+    isNotEnforced: constraint.enforced === false || undefined,
     timing: timingOf(constraint),
   };
   checkTypes(builder.finish(), key, referenced);
   checkGeneratedForeignKey(builder, key);
   checkLeaseReference(key, referenced);
+  for (const [event, action] of Object.entries({ UPDATE: key.onUpdate, DELETE: key.onDelete })) {
+    if (key.hasPeriod && action !== 'no action')
+      throw notSupported(`unsupported ON ${event} action for foreign key constraint using PERIOD`);
+  }
   builder.foreignKeys = [...builder.foreignKeys, key];
   return key;
 }
@@ -95,6 +101,16 @@ function checkLeaseReference({ onDelete }: ForeignKeyDescriptor, to: TableDescri
   throw invalidKey('a foreign key must not prevent the deletion of a lease').with({
     hint: 'Add ON DELETE CASCADE or ON DELETE SET NULL.',
   });
+}
+
+/** The caller must validate a key that becomes enforced. */
+export function withEnforcement(
+  key: ForeignKeyDescriptor,
+  isEnforced: boolean,
+): ForeignKeyDescriptor {
+  const isNotEnforced = isEnforced ? undefined : true;
+  if (isNotEnforced === key.isNotEnforced) return key;
+  return { ...key, isNotEnforced, isNotValidated: isNotEnforced };
 }
 
 export function timingOf(constraint: {
@@ -146,10 +162,24 @@ function columnsOf(table: TableDescriptor, names: readonly Identifier[]): number
   });
 }
 
-function referencedColumns(table: TableDescriptor, names: readonly Identifier[]): number[] {
+function referencedColumns(
+  table: TableDescriptor,
+  { referenced: names, hasPeriod = false, referencesPeriod }: ForeignKeyConstraint,
+): number[] {
+  const requirePeriod = (isReferenced: boolean): void => {
+    if (isReferenced === hasPeriod) return;
+    const [one, other] = hasPeriod ? ['referencing', 'referenced'] : ['referenced', 'referencing'];
+    throw invalidKey(`foreign key uses PERIOD on the ${one} table but not the ${other} table`);
+  };
   if (names.length === 0) {
-    if (table.hasPrimaryKey) return table.primary.columns.map(({ columnId }) => columnId);
-    if (table.indexes.some((index) => index.isPrimaryKey)) {
+    const primary = table.hasPrimaryKey
+      ? table.primary
+      : table.indexes.find((index) => index.isPrimaryKey);
+    if (primary !== undefined && primary.timing === undefined) {
+      requirePeriod(primary.isTemporal === true);
+      return primary.columns.map(({ columnId }) => columnId);
+    }
+    if (primary !== undefined) {
       throw notDeferrable(`a deferrable primary key for referenced table "${table.name}"`);
     }
     throw new SqlError(
@@ -161,7 +191,12 @@ function referencedColumns(table: TableDescriptor, names: readonly Identifier[])
   if (new Set(ids).size < ids.length) {
     throw invalidKey('foreign key referenced-columns list must not contain duplicates');
   }
-  if (referencedIndex(table, ids) !== undefined) return ids;
+  requirePeriod(referencesPeriod);
+  if (referencedIndex(table, ids, hasPeriod) !== undefined) return ids;
+  if (referencedIndex(table, ids, true) !== undefined)
+    throw invalidKey(
+      'foreign key must use PERIOD when referencing a primary key using WITHOUT OVERLAPS',
+    );
   const isDeferrable = table.indexes.some(({ timing, columns }) => {
     const isSame = columns.length === ids.length;
     return timing && isSame && columns.every(({ columnId }) => ids.includes(columnId));
@@ -264,6 +299,7 @@ export function* verifyReference(
   editor: SchemaEditor,
   { from, key, isImplied }: Reference,
 ): Steps<void> {
+  if (key.isNotEnforced) return;
   const { catalog, rows } = editor.ports;
   const table = yield* catalog.descriptorInTxn(from.id);
   const referenced = yield* catalog.descriptorInTxn(key.referencedTableId);

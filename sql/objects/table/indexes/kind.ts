@@ -28,10 +28,12 @@ export const INDEX_KIND: ObjectKind<Part<IndexDescriptor>> = {
     `index ${editor.displayName({ schema: holder.schema, name: part.name })}`,
 
   /** A foreign key depends on the unique index that it is checked against. */
-  *impliedDependencies(editor, { holder, part: { oid, isUnique } }) {
-    if (holder.kind !== 'table' || !isUnique) return [];
+  *impliedDependencies(editor, { holder, part: { oid, isUnique, isTemporal } }) {
+    if (holder.kind !== 'table' || !(isUnique || isTemporal)) return [];
     return (yield* referencesTo(editor, holder))
-      .filter(({ key }) => referencedIndex(holder, key.referencedColumnIds)?.oid === oid)
+      .filter(
+        ({ key }) => referencedIndex(holder, key.referencedColumnIds, key.hasPeriod)?.oid === oid,
+      )
       .map(({ from, key }) =>
         dependency(addressAt('constraint', from.id, key.oid), addressAt('index', holder.id, oid)),
       );

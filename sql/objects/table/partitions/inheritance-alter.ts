@@ -91,6 +91,7 @@ function actionsForDescendants(
     case 'set type':
     case 'set default':
     case 'set not null':
+    case 'set expression':
     case 'drop expression':
       return [action];
     case 'tuning': {

@@ -17,10 +17,11 @@ import { checkConflict, conditionOf } from './inheritance-rules.ts';
 
 /** Adds a parent's CHECK constraint to a child. Returns false if the child already has it. */
 export function inheritCheck(alteration: Alteration, check: CheckDescriptor): boolean {
-  const { name, isNotValidated = false } = check;
+  const { name, isNotEnforced } = check;
+  const isNotValidated = isNotEnforced ?? check.isNotValidated ?? false;
   const own = alteration.builder.checks.find((each) => each.name === name);
   if (own !== undefined && conditionOf(own) === conditionOf(check)) {
-    requireMergeable(alteration, own, { isNotValidated });
+    requireMergeable(alteration, own, { isNotValidated, isNotEnforced });
     return false;
   }
   const { editor, builder } = alteration;
@@ -39,6 +40,7 @@ export function inheritCheck(alteration: Alteration, check: CheckDescriptor): bo
     sql,
     types,
     isInherited: true,
+    isNotEnforced,
     isNotValidated: isNotValidated || undefined,
   };
   builder.checks = [...builder.checks, added];
@@ -56,7 +58,8 @@ export function* makeCheckLocal(alteration: Alteration, given: CheckConstraint):
   if (own?.isInherited !== true || isPartition(before)) return false;
   if (conditionOf(own) !== conditionOf(yield* bindCheck(editor, builder, given.expr))) return false;
   if (given.noInherit) throw checkConflict(own, 'inherited', `relation "${before.name}"`);
-  requireMergeable(alteration, own, { isNotValidated: given.notValid });
+  const isNotEnforced = given.enforced === false || undefined;
+  requireMergeable(alteration, own, { isNotValidated: given.notValid, isNotEnforced });
   noteMerged(alteration, own.name);
   builder.checks = builder.checks.map((each) =>
     each === own ? { ...each, isInherited: undefined } : each,
@@ -75,10 +78,15 @@ export function noteMerged({ editor }: Alteration, name: string): void {
 function requireMergeable(
   { before }: Alteration,
   own: CheckDescriptor,
-  { isNotValidated }: { readonly isNotValidated: boolean },
+  {
+    isNotValidated = false,
+    isNotEnforced,
+  }: Pick<CheckDescriptor, 'isNotValidated' | 'isNotEnforced'>,
 ): void {
   const relation = `relation "${before.name}"`;
   if (own.noInherit === true) throw checkConflict(own, 'non-inherited', relation);
+  if (isNotEnforced) return;
+  if (own.isNotEnforced) throw checkConflict(own, 'NOT ENFORCED', relation);
   if (own.isNotValidated === true && !isNotValidated)
     throw checkConflict(own, 'NOT VALID', relation);
 }

@@ -2,6 +2,7 @@
 import type { Steps } from '../../../../base/steps.ts';
 import type { ColumnDescriptor, TableDescriptor } from '../../../catalog/descriptors.ts';
 import { isPartition, isPartitioned } from '../../../catalog/partitions/inheritance-tree.ts';
+import { rejectsNull, withNotNull } from '../../../catalog/tables/not-null.ts';
 import type { TableBuilder } from '../../../catalog/tables/table-builder.ts';
 import { resolveTypeName, serialType } from '../../../catalog/types/type-names.ts';
 import { SqlError, notSupported, syntaxError } from '../../../errors/sql-error.ts';
@@ -181,7 +182,10 @@ function* inheritColumn(
   }
   editor.ports.notice('00000', `merging multiple inherited definitions of column "${name}"`);
   checkMergedType(`inherited column "${name}"`, known.type, column.type);
-  if ((known.generatedSql === undefined) !== (column.generatedSql === undefined)) {
+  if (
+    (known.generatedSql === undefined) !== (column.generatedSql === undefined) ||
+    known.isVirtual !== column.isVirtual
+  ) {
     throw mismatch(`inherited column "${name}" has a generation conflict`);
   }
   if (known.generatedSql !== column.generatedSql) {
@@ -189,7 +193,7 @@ function* inheritColumn(
     throw new SqlError(SQLSTATE.INVALID_COLUMN_DEFINITION, message);
   }
   const defaultSql = column.identity === undefined ? column.defaultSql : undefined;
-  const changed = { ...known, isNotNull: known.isNotNull || column.isNotNull };
+  const changed = { ...known, isNotNull: known.isNotNull || rejectsNull(column) };
   builder.replaceColumn(changed);
   if (defaultSql === undefined) return true;
   if (known.defaultSql !== undefined) return known.defaultSql === defaultSql;
@@ -252,7 +256,7 @@ function* applyOptions(
       case 'null constraint':
         break;
       case 'not null':
-        builder.replaceColumn({ ...column, isNotNull: true });
+        builder.replaceColumn(withNotNull(column, constraint.name));
         break;
       case 'column default':
         if (column.generatedSql !== undefined) {

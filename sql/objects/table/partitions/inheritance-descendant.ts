@@ -23,7 +23,13 @@ import {
   hasInheritableCheck,
   refuseInPartitioned,
 } from './inheritance-restrictions.ts';
-import { invalidTable, requireSameType, inheritableChecks } from './inheritance-rules.ts';
+import {
+  invalidTable,
+  requireSameType,
+  inheritableChecks,
+  differentGeneration,
+  requireSameGeneration,
+} from './inheritance-rules.ts';
 import { dropOrphanedParts } from './partition-parts.ts';
 import type { SchemaEditor } from '../../../ddl/schema-editor.ts';
 
@@ -175,6 +181,7 @@ function rejectIfInheritedElsewhere(
     const { name } = action.column;
     throw invalidTable(`cannot alter inherited column "${name}" of relation "${child.name}"`);
   }
+  if (action.kind === 'set expression' && isShared(action.column.name)) throw differentGeneration();
   if (action.kind === 'rename column' && isShared(action.from.name)) {
     throw invalidTable(`cannot rename inherited column "${action.from.name}"`);
   }
@@ -219,6 +226,7 @@ function mergeColumn({ editor, builder }: Alteration, column: ColumnDescriptor):
   const own = columnNamed(builder, column.name);
   if (own === undefined) return false;
   requireSameType(builder.name, own, column);
+  requireSameGeneration(own, column);
   const message = `merging definition of column "${column.name}" for child "${builder.name}"`;
   editor.ports.notice('00000', message);
   return true;

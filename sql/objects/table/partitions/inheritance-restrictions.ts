@@ -7,6 +7,7 @@ import {
   isPartition,
   isPartitioned,
 } from '../../../catalog/partitions/inheritance-tree.ts';
+import { rejectsNull } from '../../../catalog/tables/not-null.ts';
 import { SqlError, notSupported } from '../../../errors/sql-error.ts';
 import { SQLSTATE } from '../../../errors/sqlstate.ts';
 import type { AlterTableAction } from '../../../parser/ast/ast-schema.ts';
@@ -17,6 +18,7 @@ import {
   rejectIfInPartitionKey,
   inheritableChecks,
   wrongTable,
+  differentGeneration,
 } from './inheritance-rules.ts';
 import type { SchemaEditor } from '../../../ddl/schema-editor.ts';
 
@@ -60,6 +62,14 @@ export function* refuseInChild(
     case 'rename column':
       mustBeLocal(action.from.name, 'rename');
       return;
+    case 'set expression':
+      if (
+        parents.every(
+          (parent) => columnNamed(parent, action.column.name)?.generatedSql === undefined,
+        )
+      )
+        return;
+      throw differentGeneration();
     case 'drop expression':
       if (!parents.some((parent) => columnNamed(parent, action.column.name))) return;
       throw invalidTable('cannot drop generation expression from inherited column');
@@ -89,7 +99,7 @@ export function* refuseInChild(
     case 'set not null': {
       const { name } = action.column;
       if (action.notNull || !isPartition(table)) return;
-      if (!parents.some((parent) => columnNamed(parent, name)?.isNotNull === true)) return;
+      if (!parents.flatMap((parent) => columnNamed(parent, name) ?? []).some(rejectsNull)) return;
       throw invalidTable(`column "${name}" is marked NOT NULL in parent table`);
     }
     default:
@@ -112,9 +122,7 @@ export function* refuseInPartitioned(
   if (tuning === 'cluster on' || tuning === 'set without cluster') {
     throw notSupported('cannot mark index clustered in partitioned table');
   }
-  if (tuning === 'set access method') {
-    throw wrongTable('cannot change access method of a partitioned table');
-  }
+
   if (action.kind === 'drop column') rejectIfInPartitionKey(table, action.column.name, 'drop');
   if (action.kind !== 'set type') return;
   const { name } = action.column;
@@ -166,6 +174,8 @@ function neededInChildren(table: TableDescriptor, action: AlterTableAction): str
     case 'validate constraint':
       if (!hasInheritableCheck(table, action.name.name)) return undefined;
       return 'constraint must be validated on child tables too';
+    case 'set expression':
+      throw differentGeneration();
     case 'drop expression':
       throw notSupported('ALTER TABLE / DROP EXPRESSION must be applied to child tables too');
     default:

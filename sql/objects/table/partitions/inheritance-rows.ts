@@ -19,6 +19,7 @@ import { typesOfKey } from '../../../catalog/partitions/partition-map.ts';
 import { deparsePartitionBound } from '../../../catalog/partitions/partition-deparse.ts';
 import type { SystemRow } from '../../../catalog/system/system-row.ts';
 import { collationOf, operatorClassOf } from '../../../catalog/system/type-facts.ts';
+import { rejectsNull } from '../../../catalog/tables/not-null.ts';
 import { defaultClassOf } from '../../../catalog/tables/operator-classes.ts';
 import { DEFAULT_FORMAT } from '../../../types/format-context.ts';
 import type { SqlType } from '../../../types/sql-type.ts';
@@ -114,6 +115,21 @@ export function inheritedCheck(
   });
   const conislocal = length === 0 || (isInherited !== true && !isPartition(table));
   return { coninhcount: length, conislocal, connoinherit: noInherit };
+}
+
+/** Returns the `pg_constraint` fields that describe the inheritance of a column's NOT NULL constraint. */
+export function inheritedNotNull(
+  table: TableDescriptor,
+  { name, isInherited }: ColumnDescriptor,
+  others: RelationFacts['others'],
+): SystemRow {
+  const { length } = parentsIn(table, others).filter(({ columns }) => {
+    return columns.some(
+      (column) => column.name === name && !column.isHidden && rejectsNull(column),
+    );
+  });
+  const conislocal = length === 0 || (isInherited !== true && !isPartition(table));
+  return { coninhcount: length, conislocal };
 }
 
 /** Returns the `pg_constraint` fields that link a partition's key or foreign key to the parent table's constraint. */

@@ -7,10 +7,12 @@ import type {
   TableDescriptor,
 } from '../../../catalog/descriptors.ts';
 import { namedIndexes } from '../../../catalog/descriptors.ts';
+import { isWrittenAsExclude } from '../../../catalog/tables/exclusion.ts';
 import { textInIndex, usesColumn } from '../../../catalog/tables/index-parts.ts';
 import { isPartitioned } from '../../../catalog/partitions/inheritance-tree.ts';
 import type { PartitionKey } from '../../../catalog/partitions/inheritance.ts';
 import { indexOfKey } from '../../../catalog/partitions/partition-map.ts';
+import { rejectsNull } from '../../../catalog/tables/not-null.ts';
 import { SqlError, notSupported } from '../../../errors/sql-error.ts';
 import { SQLSTATE } from '../../../errors/sqlstate.ts';
 import { parseExpression } from '../../../parser/parse.ts';
@@ -61,7 +63,9 @@ export function* checkPartitioned(
   if (inheritableChecks(table).length < table.checks.length) {
     throw invalidTable(`cannot add NO INHERIT constraint to partitioned table "${table.name}"`);
   }
-  const unchecked = table.foreignKeys.find(({ isNotValidated }) => isNotValidated === true);
+  const unchecked = table.foreignKeys.find(
+    (each) => each.isNotValidated === true && !each.isNotEnforced,
+  );
   if (unchecked === undefined) return;
   const { name } = yield* tableWithId(editor, unchecked.referencedTableId);
   throw wrongTable(
@@ -89,18 +93,23 @@ export function rejectIfInPartitionKey(
  */
 function checkIndex(table: TableDescriptor, key: PartitionKey, index: IndexDescriptor): void {
   if (!index.isUnique && !index.isConstraint) return;
-  if (index.columns.some(({ exclusion }) => exclusion !== undefined)) {
-    throw notSupported('exclusion constraints are not supported on partitioned tables');
-  }
-  const what = index === table.primary || index.isPrimaryKey === true ? 'PRIMARY KEY' : 'UNIQUE';
+  const isPrimary = index === table.primary || index.isPrimaryKey === true;
+  const what = isPrimary ? 'PRIMARY KEY' : isWrittenAsExclude(index) ? 'EXCLUDE' : 'UNIQUE';
   for (const { columnId, expression } of key.columns) {
     if (expression !== undefined) {
       throw notSupported(`unsupported ${what} constraint with partition key definition`).with({
         detail: `${what} constraints cannot be used when partition keys include expressions.`,
       });
     }
-    if (index.columns.some((column) => column.columnId === columnId)) continue;
+    const operators = index.columns
+      .filter((column) => column.columnId === columnId)
+      .map(({ exclusion }) => exclusion?.operator ?? '=');
+    if (operators.includes('=')) continue;
     const name = table.columns.find(({ id }) => id === columnId)?.name;
+    if (operators.length > 0)
+      throw notSupported(
+        `cannot match partition key to index on column "${name}" using non-equal operator "${operators[0]}"`,
+      );
     throw notSupported(
       'unique constraint on partitioned table must include all partitioning columns',
     ).with({
@@ -162,6 +171,8 @@ export function requireCompatibleChild(parent: TableDescriptor, child: TableDesc
     requireSameType(child.name, own, inherited);
     const must = (what: string): SqlError => mismatch(`column "${name}" in child table ${what}`);
     if (isNotNull && !own.isNotNull) throw must('must be marked NOT NULL');
+    if (rejectsNull(inherited) && !rejectsNull(own)) throw must('must be marked NOT NULL');
+    requireSameGeneration(own, inherited);
     if (generatedSql === undefined || own.generatedSql === generatedSql) continue;
     const isGenerated = own.generatedSql !== undefined;
     throw must(
@@ -176,10 +187,31 @@ export function requireCompatibleChild(parent: TableDescriptor, child: TableDesc
       throw mismatch(`${shown} has different definition for check constraint "${check.name}"`);
     }
     if (own.noInherit === true) throw checkConflict(own, 'non-inherited', shown);
+    if (own.isNotEnforced && !check.isNotEnforced) throw checkConflict(own, 'NOT ENFORCED', shown);
     if (own.isNotValidated === true && check.isNotValidated !== true) {
       throw checkConflict(own, 'NOT VALID', shown);
     }
   }
+}
+
+/** A scan of the parent evaluates the parent's expression, so a virtual column must be the same in the whole tree. */
+export function requireSameGeneration(own: ColumnDescriptor, inherited: ColumnDescriptor): void {
+  if (!own.isVirtual && !inherited.isVirtual) return;
+  const column = `column "${own.name}"`;
+  if (own.generatedSql === undefined)
+    throw mismatch(`${column} in child table must be a generated column`);
+  if (inherited.generatedSql === undefined)
+    throw mismatch(`${column} in child table must not be a generated column`);
+  if (own.isVirtual !== inherited.isVirtual)
+    throw mismatch(`${column} inherits from generated column of different kind`);
+  if (own.generatedSql !== inherited.generatedSql) throw differentGeneration();
+}
+
+export function differentGeneration(): SqlError {
+  return notSupported(
+    'a child table cannot have another generation expression than its parent',
+    'Change the expression in the topmost parent, without ONLY.',
+  );
 }
 
 /** Compares two column types, including their modifiers. A domain differs from its base type. */
@@ -205,7 +237,7 @@ export function requireSameType(
  */
 export function checkConflict(
   { name }: CheckDescriptor,
-  existing: 'inherited' | 'non-inherited' | 'NOT VALID',
+  existing: 'inherited' | 'non-inherited' | 'NOT VALID' | 'NOT ENFORCED',
   table: string,
 ): SqlError {
   const message = `constraint "${name}" conflicts with ${existing} constraint on ${table}`;

@@ -13,6 +13,7 @@ import { namedIndexes } from '../../../catalog/descriptors.ts';
 import { columnIdIn } from '../../../catalog/partitions/inheritance-tree.ts';
 import { applyAction } from '../alter-table.ts';
 import type { Alteration } from '../alteration.ts';
+import { withEnforcement } from '../constraints/foreign-keys.ts';
 import { copyIndex } from '../copy-table.ts';
 import type { Reference } from '../constraints/foreign-keys.ts';
 
@@ -140,7 +141,11 @@ export function propagateForeignKeys(
   const { before, builder } = alteration;
   builder.foreignKeys = builder.foreignKeys.map((own) => {
     const key = parent.foreignKeys.find(({ oid }) => oid === own.parentOid);
-    return key === undefined || key.timing === own.timing ? own : { ...own, timing: key.timing };
+    if (key === undefined) return own;
+    const timed = key.timing === own.timing ? own : { ...own, timing: key.timing };
+    const changed = withEnforcement(timed, !key.isNotEnforced);
+    if (changed !== timed) unverified.push({ from: before, key: changed });
+    return changed;
   });
   for (const key of parent.foreignKeys) {
     if (builder.foreignKeys.some(({ parentOid }) => parentOid === key.oid)) continue;

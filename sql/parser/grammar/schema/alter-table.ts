@@ -14,6 +14,7 @@ import { valueOf } from '../parser.ts';
 import type { Parser } from '../parser.ts';
 import { queryGrammar } from '../queries/query.ts';
 import { unsupportedGrammar } from '../unsupported.ts';
+import { constraintAttributeGrammar } from './constraint-attributes.ts';
 import { optionGrammar } from './options.ts';
 import { isInheritanceActionNext, partitionGrammar } from './partition.ts';
 import { isConstraintNext, tableGrammar } from './table.ts';
@@ -27,6 +28,7 @@ type IdentityChange = Pick<
 >;
 
 export function alterTableGrammar($: Parser) {
+  const attributeRules = $.use(constraintAttributeGrammar);
   const dispatch = $.use(dispatchGrammar);
   const expressionRules = $.use(expressionGrammar);
   const nameRules = $.use(nameGrammar);
@@ -222,7 +224,13 @@ export function alterTableGrammar($: Parser) {
           ALT: () => {
             const constraint = $.SUBRULE(tableRules.tableConstraint);
             return constraint.kind === 'not null'
-              ? { kind: 'set not null', column: constraint.column, notNull: true, position }
+              ? {
+                  kind: 'set not null',
+                  column: constraint.column,
+                  notNull: true,
+                  constraint,
+                  position,
+                }
               : { kind: 'add constraint', constraint, position };
           },
         },
@@ -266,8 +274,12 @@ export function alterTableGrammar($: Parser) {
       const constraint = $.OPTION1(() => {
         $.CONSUME(K.constraint);
         const name = $.SUBRULE1(nameRules.identifier);
-        const { deferrable, initiallyDeferred } = $.SUBRULE(tableRules.attributes);
-        return { kind: 'alter constraint', name, deferrable, initiallyDeferred, position } as const;
+        const given = $.SUBRULE(attributeRules.attributes);
+        const { deferrable = false, initiallyDeferred = false, enforced } = given;
+        const setsTiming =
+          enforced === undefined || (given.deferrable ?? given.initiallyDeferred) !== undefined;
+        const timing = { setsTiming, deferrable, initiallyDeferred };
+        return { kind: 'alter constraint', name, ...timing, enforced, position } as const;
       });
       if (constraint !== undefined && !$.RECORDING_PHASE) return constraint;
       $.OPTION(() => $.CONSUME(K.column));
@@ -370,6 +382,16 @@ export function alterTableGrammar($: Parser) {
             $.CONSUME(K.not);
             $.CONSUME(K.null);
             return { kind: 'set not null', column, notNull: true, position };
+          },
+        },
+        {
+          ALT: () => {
+            $.CONSUME(K.expression);
+            $.CONSUME(K.as);
+            $.CONSUME(T.LeftParen);
+            const expr = $.SUBRULE1(expressionRules.expr);
+            $.CONSUME(T.RightParen);
+            return { kind: 'set expression', column, expr, position };
           },
         },
         {

@@ -6,6 +6,7 @@ import type {
   Privilege,
   RoleOption,
   RoleSpec,
+  MembershipOptions,
 } from '../../ast/ast-roles.ts';
 import type { ResetVariable, SetVariable, Statement } from '../../ast/ast-statement.ts';
 import type { Identifier, QualifiedName } from '../../ast/ast.ts';
@@ -170,7 +171,7 @@ export function roleGrammar($: Parser) {
             ]);
             $.CONSUME(K.user);
             const members = $.SUBRULE(nameRules.roleList);
-            const rest = { isAdmin: false, grantedBy: undefined, cascade: false, position };
+            const rest = { options: {}, grantedBy: undefined, cascade: false, position };
             const roles = role === undefined ? [] : [role];
             return { kind: 'grant role', isGrant, isAlterGroup: true, roles, members, ...rest };
           },
@@ -251,6 +252,11 @@ export function roleGrammar($: Parser) {
         if (wrong !== undefined) throw $.syntaxErrorAt($.LA(1));
       }
       const grantees = $.SUBRULE(rules.grantees, { ARGS: [isGrant] });
+      const isMembership = target === undefined;
+      const given = $.OPTION2({
+        GATE: () => isGrant && isMembership,
+        DEF: () => $.SUBRULE(rules.membershipOptions),
+      });
       const withOption = isGrant ? $.SUBRULE(rules.withOption) : undefined;
       const grantedBy = $.OPTION1(() => {
         $.CONSUME(K.granted);
@@ -259,8 +265,7 @@ export function roleGrammar($: Parser) {
       });
       const cascade = isGrant ? false : $.SUBRULE(optionRules.dropBehavior);
       const option = optionFor ?? withOption;
-      const isMembership = target === undefined;
-      if (!$.RECORDING_PHASE && option !== undefined && (option === 'admin') !== isMembership) {
+      if (!$.RECORDING_PHASE && option !== undefined && (option !== 'grant') !== isMembership) {
         throw $.errorAt(position, `syntax error at or near "${option.toUpperCase()}"`);
       }
       if (target !== undefined) {
@@ -269,7 +274,8 @@ export function roleGrammar($: Parser) {
         return { kind: 'grant', ...change, target, grantedBy, position };
       }
       const roles = privileges.map(({ name, position: at }) => ({ name, position: at }));
-      const rest = { isAdmin: option !== undefined, grantedBy, cascade, position };
+      const options = given ?? (option === undefined ? {} : { [option]: false });
+      const rest = { options, grantedBy, cascade, position };
       return {
         kind: 'grant role',
         isGrant,
@@ -280,6 +286,27 @@ export function roleGrammar($: Parser) {
       };
     },
 
+    /** `WITH ADMIN OPTION, INHERIT FALSE` */
+    membershipOptions: (): MembershipOptions => {
+      const options: Record<string, boolean> = {};
+      $.CONSUME(K.with);
+      $.AT_LEAST_ONE_SEP({
+        SEP: T.Comma,
+        DEF: () => {
+          const word = $.CONSUME(T.ColumnLabel);
+          const name = valueOf(word);
+          if (!$.RECORDING_PHASE && !['admin', 'inherit', 'set'].includes(name))
+            throw $.errorAt(word.startOffset, `unrecognized role option "${name}"`);
+          options[name] = $.OR([
+            { ALT: () => ($.CONSUME(K.option), true) },
+            { ALT: () => ($.CONSUME(K.true), true) },
+            { ALT: () => ($.CONSUME(K.false), false) },
+          ]);
+        },
+      });
+      return options;
+    },
+
     grantWord: (): boolean =>
       $.OR([
         { ALT: () => ($.CONSUME(K.grant), true) },
@@ -287,7 +314,7 @@ export function roleGrammar($: Parser) {
       ]),
 
     /** GRANT OPTION FOR, ADMIN OPTION FOR */
-    optionFor: (): 'grant' | 'admin' | undefined =>
+    optionFor: (): 'grant' | keyof MembershipOptions | undefined =>
       $.OPTION({
         GATE: () => $.isSecond(K.option),
         DEF: () => {
@@ -297,16 +324,18 @@ export function roleGrammar($: Parser) {
         },
       }),
 
-    withOption: (): 'grant' | 'admin' | undefined =>
+    withOption: (): 'grant' | keyof MembershipOptions | undefined =>
       $.OPTION(() => {
         $.CONSUME(K.with);
         return $.SUBRULE(rules.optionWord);
       }),
 
-    optionWord: (): 'grant' | 'admin' => {
-      const what = $.OR<'grant' | 'admin'>([
+    optionWord: (): 'grant' | keyof MembershipOptions => {
+      const what = $.OR<'grant' | keyof MembershipOptions>([
         { ALT: () => ($.CONSUME(K.grant), 'grant') },
         { ALT: () => ($.CONSUME(K.admin), 'admin') },
+        { ALT: () => ($.CONSUME(K.inherit), 'inherit') },
+        { ALT: () => ($.CONSUME(K.set), 'set') },
       ]);
       $.CONSUME(K.option);
       return what;

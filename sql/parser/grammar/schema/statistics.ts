@@ -21,7 +21,8 @@ export function statisticsGrammar($: Parser): void {
     createStatistics: (position: number): Statement => {
       $.CONSUME(K.statistics);
       const ifNotExists = $.SUBRULE(optionRules.ifNotExists);
-      const name = $.SUBRULE(nameRules.qualifiedName);
+      const name = $.OPTION1(() => $.SUBRULE(nameRules.qualifiedName));
+      if (ifNotExists && name === undefined) throw $.syntaxErrorAt($.LA(1));
       const named = $.OPTION(() => $.SUBRULE(nameRules.parenthesizedNames)) ?? [];
       $.CONSUME(K.on);
       const expressions = $.SUBRULE(expressionRules.expressionList);

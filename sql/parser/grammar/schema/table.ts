@@ -23,22 +23,14 @@ import { nameGrammar } from '../names.ts';
 import { valueOf } from '../parser.ts';
 import type { Parser } from '../parser.ts';
 import { changeGrammar } from '../queries/change.ts';
+import {
+  constraintAttributeGrammar,
+  applyAttribute,
+  invalidAttributeMessage,
+} from './constraint-attributes.ts';
 import { optionGrammar } from './options.ts';
 
-interface Timing {
-  readonly deferrable?: boolean;
-  readonly initiallyDeferred?: boolean;
-}
-
 type IndexParameters = Pick<UniqueConstraint, 'storage' | 'tablespace'>;
-
-/** The attributes that may follow a constraint, in any order. */
-interface Attributes {
-  deferrable: boolean;
-  initiallyDeferred: boolean;
-  notValid: boolean;
-  noInherit: boolean;
-}
 
 export interface TableElements {
   readonly columns: ColumnDefinition[];
@@ -46,12 +38,8 @@ export interface TableElements {
   readonly like: LikeClause[];
 }
 
-/**
- * The DEFERRABLE and INITIALLY clauses seen so far for each column constraint, kept to detect conflicting clauses.
- */
-const timings = new WeakMap<ColumnConstraint, Timing>();
-
 export function tableGrammar($: Parser) {
+  const attributeRules = $.use(constraintAttributeGrammar);
   const changeRules = $.use(changeGrammar);
   const expressionRules = $.use(expressionGrammar);
   const nameRules = $.use(nameGrammar);
@@ -97,6 +85,13 @@ export function tableGrammar($: Parser) {
       return { source, options, position };
     },
 
+    columnStorage: (): string => {
+      $.CONSUME(K.storage);
+      return valueOf(
+        $.OR([{ ALT: () => $.CONSUME(K.default) }, { ALT: () => $.CONSUME(T.ColumnName) }]),
+      );
+    },
+
     compression: (): string => {
       $.CONSUME(K.compression);
       return valueOf(
@@ -107,6 +102,7 @@ export function tableGrammar($: Parser) {
     columnDefinition: (): ColumnDefinition => {
       const column = $.SUBRULE(nameRules.identifier);
       const type = $.SUBRULE(typeNameRules.typeName);
+      const storage = $.OPTION1(() => $.SUBRULE(rules.columnStorage));
       const compression = $.OPTION(() => $.SUBRULE(rules.compression));
       let collation: QualifiedName | undefined;
       const constraints: ColumnConstraint[] = [];
@@ -126,7 +122,7 @@ export function tableGrammar($: Parser) {
         ]);
       });
       const { name, position } = column;
-      return { name, type, collation, compression, constraints, position };
+      return { name, type, collation, storage, compression, constraints, position };
     },
 
     constraintName: (): string => {
@@ -165,17 +161,13 @@ export function tableGrammar($: Parser) {
         },
         { ALT: () => $.SUBRULE(rules.generatedConstraint, { ARGS: [name, position] }) },
         {
-          ALT: () => {
-            const deferrable = $.SUBRULE(rules.timing);
-            applyTiming($, constraints, deferrable);
-            return undefined;
-          },
+          ALT: () => applyAttribute($, constraints, $.SUBRULE(attributeRules.constraintAttribute)),
         },
       ]);
       if (constraint !== undefined && !$.RECORDING_PHASE) constraints.push(constraint);
     },
 
-    /** Parses NOT NULL, or NOT DEFERRABLE, which modifies the previous constraint. */
+    /** Parses NOT NULL, or an attribute such as NOT DEFERRABLE, which modifies the previous constraint. */
     notConstraint: (
       name: string | undefined,
       position: number,
@@ -186,35 +178,17 @@ export function tableGrammar($: Parser) {
         {
           ALT: () => {
             $.CONSUME(K.null);
+            $.OPTION(() => {
+              $.CONSUME(K.no);
+              $.CONSUME(K.inherit);
+              $.refuse(position, 'NOT NULL NO INHERIT', 'Use CHECK (... IS NOT NULL) NO INHERIT.');
+            });
             return { kind: 'not null', name, position };
           },
         },
-        {
-          ALT: () => {
-            $.CONSUME(K.deferrable);
-            applyTiming($, constraints, { deferrable: false });
-            return undefined;
-          },
-        },
+        { ALT: () => applyAttribute($, constraints, $.SUBRULE(attributeRules.negatedAttribute)) },
       ]);
     },
-
-    /** DEFERRABLE, INITIALLY DEFERRED, INITIALLY IMMEDIATE */
-    timing: (): Timing =>
-      $.OR<Timing>([
-        { ALT: () => ($.CONSUME(K.deferrable), { deferrable: true }) },
-        {
-          ALT: () => {
-            $.CONSUME(K.initially);
-            return $.OR1<Timing>([
-              { ALT: () => ($.CONSUME(K.immediate), { initiallyDeferred: false }) },
-              {
-                ALT: () => ($.CONSUME(K.deferred), { deferrable: true, initiallyDeferred: true }),
-              },
-            ]);
-          },
-        },
-      ]),
 
     checkConstraint: (name: string | undefined, position: number): CheckConstraint => {
       $.CONSUME(K.check);
@@ -298,6 +272,20 @@ export function tableGrammar($: Parser) {
       return { storage: storage ?? [], tablespace };
     },
 
+    /** `(a, b)` or `(a, PERIOD b)` */
+    foreignKeyColumns: (): { columns: readonly Identifier[]; hasPeriod: boolean } => {
+      $.CONSUME(T.LeftParen);
+      const columns = $.list($.SUBRULE(nameRules.identifierList));
+      // PERIOD is not reserved, so the list has taken it for a column.
+      const period = $.OPTION({
+        GATE: () => columns.length > 1 && $.LA(0).tokenType === K.period,
+        DEF: () => $.SUBRULE(nameRules.identifier),
+      });
+      $.CONSUME(T.RightParen);
+      if (period === undefined) return { columns, hasPeriod: false };
+      return { columns: [...columns.slice(0, -1), period], hasPeriod: true };
+    },
+
     references: (
       name: string | undefined,
       position: number,
@@ -305,7 +293,8 @@ export function tableGrammar($: Parser) {
     ): ForeignKeyConstraint => {
       $.CONSUME(K.references);
       const table = $.SUBRULE(nameRules.qualifiedName);
-      const referenced = $.OPTION(() => $.SUBRULE(nameRules.parenthesizedNames)) ?? [];
+      const { columns: referenced = [], hasPeriod: referencesPeriod = false } =
+        $.OPTION(() => $.SUBRULE(rules.foreignKeyColumns)) ?? {};
       const match =
         $.OPTION1(() => {
           const at = $.CONSUME(K.match).startOffset;
@@ -337,7 +326,7 @@ export function tableGrammar($: Parser) {
       });
       const timing = { deferrable: false, initiallyDeferred: false, notValid: false };
       const rest = { match, onDelete, onUpdate, setColumns, ...timing, position };
-      return { kind: 'foreign key', name, columns, table, referenced, ...rest };
+      return { kind: 'foreign key', name, columns, table, referenced, referencesPeriod, ...rest };
     },
 
     referentialAction: (): {
@@ -383,7 +372,7 @@ export function tableGrammar($: Parser) {
         },
       ]),
 
-    /** GENERATED ... AS IDENTITY, or AS (expr) STORED. */
+    /** GENERATED ... AS IDENTITY, or AS (expr) [STORED | VIRTUAL]. */
     generatedConstraint: (name: string | undefined, position: number): ColumnConstraint => {
       $.CONSUME(K.generated);
       const always = $.SUBRULE(rules.identityKind);
@@ -410,8 +399,11 @@ export function tableGrammar($: Parser) {
             }
             const expr: Expr = $.SUBRULE(expressionRules.expr);
             $.CONSUME1(T.RightParen);
-            $.CONSUME(K.stored);
-            return { kind: 'generated', name, expr, position };
+            const word = $.OPTION1(() =>
+              $.OR([{ ALT: () => $.CONSUME(K.stored) }, { ALT: () => $.CONSUME(K.virtual) }]),
+            );
+            const isVirtual = word?.tokenType !== K.stored;
+            return { kind: 'generated', name, expr, isVirtual, position };
           },
         },
       ]);
@@ -427,8 +419,9 @@ export function tableGrammar($: Parser) {
           ALT: () => {
             $.CONSUME(K.foreign);
             $.CONSUME(K.key);
-            const columns = $.SUBRULE(nameRules.parenthesizedNames);
-            return $.SUBRULE(rules.references, { ARGS: [name, position, columns] });
+            const { columns, hasPeriod } = $.SUBRULE(rules.foreignKeyColumns);
+            const key = $.SUBRULE(rules.references, { ARGS: [name, position, columns] });
+            return { ...key, hasPeriod };
           },
         },
         { ALT: () => $.SUBRULE(rules.excludeConstraint, { ARGS: [name, position] }) },
@@ -436,25 +429,18 @@ export function tableGrammar($: Parser) {
           ALT: () => {
             $.CONSUME(K.not);
             $.CONSUME(K.null);
-            return { kind: 'not null', column: $.SUBRULE(nameRules.identifier) };
+            const column = $.SUBRULE(nameRules.identifier);
+            return { kind: 'not null', name, column, notValid: false };
           },
         },
       ]);
       const at = $.here();
-      const attributes = $.SUBRULE(rules.attributes);
+      const attributes = $.SUBRULE(attributeRules.attributes);
       const mismatch = $.RECORDING_PHASE
         ? undefined
         : invalidAttributeMessage(constraint, attributes);
       if (mismatch !== undefined) $.refuseAs(at, mismatch);
-      if (constraint.kind === 'not null') return constraint;
-      if (constraint.kind === 'check') {
-        const { notValid, noInherit } = attributes;
-        return { ...constraint, notValid, noInherit: constraint.noInherit || noInherit };
-      }
-      const { deferrable, initiallyDeferred, notValid } = attributes;
-      return constraint.kind !== 'foreign key'
-        ? { ...constraint, deferrable, initiallyDeferred }
-        : { ...constraint, deferrable, initiallyDeferred, notValid };
+      return { ...constraint, ...attributes };
     },
 
     excludeConstraint: (name: string | undefined, position: number): TableConstraint => {
@@ -505,43 +491,6 @@ export function tableGrammar($: Parser) {
       };
     },
 
-    attributes: (): Attributes => {
-      const attributes = noAttributes();
-      let timing: Timing = {};
-      $.MANY(() => {
-        $.OR<unknown>([
-          { ALT: () => (timing = combineTimings($, timing, $.SUBRULE(rules.timing))) },
-          {
-            ALT: () => {
-              $.CONSUME(K.no);
-              $.CONSUME(K.inherit);
-              attributes.noInherit = true;
-            },
-          },
-          {
-            ALT: () => {
-              $.CONSUME(K.not);
-              $.OR1([
-                {
-                  ALT: () => {
-                    $.CONSUME(K.deferrable);
-                    timing = combineTimings($, timing, { deferrable: false });
-                  },
-                },
-                {
-                  ALT: () => {
-                    $.CONSUME(K.valid);
-                    attributes.notValid = true;
-                  },
-                },
-              ]);
-            },
-          },
-        ]);
-      });
-      return { ...attributes, ...timing };
-    },
-
     /** Parses UNIQUE or PRIMARY KEY as a table constraint. */
     tableKey: (name: string | undefined, position: number): UniqueConstraint => {
       const isPrimaryKey = $.SUBRULE(rules.keyWord);
@@ -550,6 +499,7 @@ export function tableGrammar($: Parser) {
       let include: readonly Identifier[] = [];
       let parameters: IndexParameters = { storage: [] };
       let usingIndex: string | undefined;
+      let withoutOverlaps = false;
       $.OR([
         {
           ALT: () => {
@@ -560,7 +510,14 @@ export function tableGrammar($: Parser) {
         },
         {
           ALT: () => {
-            columns = $.SUBRULE(nameRules.parenthesizedNames);
+            $.CONSUME(T.LeftParen);
+            columns = $.SUBRULE(nameRules.identifierList);
+            $.OPTION1(() => {
+              $.CONSUME(K.without);
+              $.CONSUME(K.overlaps);
+              withoutOverlaps = true;
+            });
+            $.CONSUME(T.RightParen);
             include = $.OPTION(() => $.SUBRULE(rules.includeClause)) ?? [];
             parameters = $.SUBRULE(rules.indexParameters);
           },
@@ -572,6 +529,7 @@ export function tableGrammar($: Parser) {
         isPrimaryKey,
         columns,
         include,
+        withoutOverlaps,
         nullsNotDistinct,
         usingIndex,
         ...parameters,
@@ -622,47 +580,6 @@ export function isConstraintNext($: Parser): boolean {
   return !$.isNext(K.exclude) || $.isSecond(K.using) || $.isSecond(T.LeftParen);
 }
 
-function applyTiming($: Parser, constraints: ColumnConstraint[], timing: Timing): void {
-  if ($.RECORDING_PHASE) return;
-  const last = constraints.at(-1);
-  if (last?.kind !== 'unique' && last?.kind !== 'foreign key') {
-    throw $.errorAt($.LA(0).startOffset, 'misplaced DEFERRABLE clause');
-  }
-  const earlier = timings.get(last) ?? {};
-  const changed = { ...last, ...timing };
-  timings.set(changed, combineTimings($, earlier, timing));
-  constraints[constraints.length - 1] = changed;
-}
-
-function combineTimings($: Parser, before: Timing, next: Timing): Timing {
-  const all = { ...before, ...next };
-  const keys = ['deferrable', 'initiallyDeferred'] as const;
-  if ($.RECORDING_PHASE || keys.every((key) => (before[key] ?? all[key]) === all[key])) return all;
-  const message =
-    all.initiallyDeferred === true && before.initiallyDeferred !== false
-      ? 'constraint declared INITIALLY DEFERRED must be DEFERRABLE'
-      : 'conflicting constraint properties';
-  throw $.errorAt($.LA(0).startOffset, message);
-}
-
 function onlyOnDelete(action: ReferentialAction): string {
   return `a column list with ${action.toUpperCase()} is only supported for ON DELETE actions`;
-}
-
-function noAttributes(): Attributes {
-  return { deferrable: false, initiallyDeferred: false, notValid: false, noInherit: false };
-}
-
-/** Returns an error message if the constraint has an attribute that its kind does not allow. */
-function invalidAttributeMessage(
-  constraint: WrittenConstraint,
-  given: Attributes,
-): string | undefined {
-  const { kind } = constraint;
-  const name = kind === 'unique' && constraint.isPrimaryKey ? 'PRIMARY KEY' : kind.toUpperCase();
-  const cannot = (attribute: string): string => `${name} constraints cannot be marked ${attribute}`;
-  if (given.deferrable && (kind === 'check' || kind === 'not null')) return cannot('DEFERRABLE');
-  if (kind === 'check') return undefined;
-  if (given.notValid && kind !== 'foreign key') return cannot('NOT VALID');
-  return given.noInherit ? cannot('NO INHERIT') : undefined;
 }

@@ -10,14 +10,14 @@ import { nameGrammar } from '../names.ts';
 import { valueOf } from '../parser.ts';
 import type { Parser } from '../parser.ts';
 import { optionGrammar } from './options.ts';
-import { tableGrammar } from './table.ts';
+import { constraintAttributeGrammar } from './constraint-attributes.ts';
 
 export function triggerGrammar($: Parser): void {
   const dispatch = $.use(dispatchGrammar);
   const expressionRules = $.use(expressionGrammar);
   const nameRules = $.use(nameGrammar);
   const optionRules = $.use(optionGrammar);
-  const tableRules = $.use(tableGrammar);
+  const attributeRules = $.use(constraintAttributeGrammar);
 
   const rules = $.rules({
     createTrigger: (position: number, orReplace: boolean): Statement => {
@@ -113,7 +113,10 @@ export function triggerGrammar($: Parser): void {
         $.CONSUME(K.from);
         $.SUBRULE(nameRules.qualifiedName);
       });
-      const { deferrable, initiallyDeferred: isDeferred } = $.SUBRULE(tableRules.attributes);
+      const attributes = $.SUBRULE(attributeRules.attributes);
+      const { deferrable = false, initiallyDeferred: isDeferred = false } = attributes;
+      if (attributes.enforced === false)
+        $.refuseAs($.LA(0).startOffset, 'constraint triggers cannot be marked NOT ENFORCED');
       return { isDeferrable: deferrable || isDeferred, isDeferred };
     },
 

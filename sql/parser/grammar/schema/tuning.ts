@@ -23,7 +23,11 @@ export function tuningGrammar($: Parser) {
           ALT: () => {
             $.CONSUME(K.access);
             $.CONSUME(K.method);
-            return { kind: 'set access method', name: $.SUBRULE(nameRules.identifier).name };
+            const name = $.OR2([
+              { ALT: () => ($.CONSUME(K.default), 'heap') },
+              { ALT: () => $.SUBRULE(nameRules.identifier).name },
+            ]);
+            return { kind: 'set access method', name };
           },
         },
         {
@@ -80,16 +84,12 @@ export function tuningGrammar($: Parser) {
         { ALT: () => ({ kind: 'set statistics', target: $.SUBRULE(rules.statisticsTarget) }) },
         { ALT: () => ({ kind: 'set compression', name: $.SUBRULE(tableRules.compression) }) },
         { ALT: () => ({ kind: 'set', parameters: $.SUBRULE(optionRules.storageParameters) }) },
-        {
-          ALT: () => {
-            $.CONSUME(K.storage);
-            return { kind: 'set storage', name: $.SUBRULE(nameRules.identifier).name };
-          },
-        },
+        { ALT: () => ({ kind: 'set storage', name: $.SUBRULE(tableRules.columnStorage) }) },
       ]),
 
     statisticsTarget: (): number => {
       $.CONSUME(K.statistics);
+      if ($.OPTION1(() => $.CONSUME(K.default)) !== undefined && !$.RECORDING_PHASE) return -1;
       const sign = $.OPTION(() => $.CONSUME(T.Minus)) === undefined ? 1 : -1;
       return sign * Number(valueOf($.CONSUME(T.IntegerLiteral)));
     },
