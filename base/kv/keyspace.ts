@@ -4,6 +4,7 @@
  * - 0x02: catalog rows
  * - 0x03: advisory locks
  * - 0x04: notifications
+ * - 0x06: logical decoding messages
  * - 0x10: tables
  *
  * The key of a row or index entry is:
@@ -24,6 +25,7 @@ export const SYSTEM_SPAN: Span = { start: '\x01' as Key, end: '\x02' as Key };
 export const CATALOG_SPAN: Span = { start: '\x02' as Key, end: '\x03' as Key };
 export const ADVISORY_LOCKS_SPAN: Span = { start: '\x03' as Key, end: '\x04' as Key };
 export const NOTIFICATIONS_SPAN: Span = { start: '\x04' as Key, end: '\x05' as Key };
+export const MESSAGES_SPAN: Span = { start: '\x06' as Key, end: '\x07' as Key };
 export const TABLES_SPAN: Span = { start: '\x10' as Key, end: '\x11' as Key };
 /** `quorate recover` sets this key to a new value. Whatever has recorded another value may have seen lost commits. */
 export const RECOVERY_KEY = `${SYSTEM_SPAN.start}recovery` as Key;

@@ -11,6 +11,7 @@ export interface RunOptions extends BeginOptions {
    * must cope with its own earlier effects.
    */
   readonly retry: 'never' | 'conflict' | 'ambiguous';
+  readonly onCommit?: (ts: Timestamp) => void;
 }
 
 const TRIES_MAX = 50;
@@ -25,7 +26,8 @@ export async function runTransaction<T>(
     const txn = kv.begin(options);
     try {
       const result = await work(txn);
-      await txn.commit();
+      const ts = await txn.commit();
+      options.onCommit?.(ts);
       return result;
     } catch (error) {
       if (!(error instanceof KvError) || options.retry === 'never' || tries >= TRIES_MAX)

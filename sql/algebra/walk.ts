@@ -4,6 +4,7 @@
  */
 import { unreachable } from '../../base/assert.ts';
 import { ADVISORY_FUNCTIONS } from '../functions/system/advisory-functions.ts';
+import { EVENT_TRIGGER_FUNCTIONS } from '../functions/system/event-trigger-functions.ts';
 import { TRACKED_STATISTICS_FUNCTIONS } from '../functions/system/statistics-functions.ts';
 import { STORED_SIZE_FUNCTIONS } from '../functions/system/stored-size-functions.ts';
 import { columnsOfChange, columnsOfOutcome, mapChange, scalarsOfChange } from './change-parts.ts';
@@ -213,6 +214,7 @@ const WAITING_FUNCTIONS = new Set([
   'pg_notification_queue_usage',
   ...ADVISORY_FUNCTIONS.map(({ name }) => name),
   ...SLOT_FUNCTIONS.map(({ name }) => name),
+  ...EVENT_TRIGGER_FUNCTIONS.map(({ name }) => name),
   ...PGP_FUNCTIONS.map(({ name }) => name),
   ...TRACKED_STATISTICS_FUNCTIONS.map(({ name }) => name),
   ...STORED_SIZE_FUNCTIONS.map(({ name }) => name),

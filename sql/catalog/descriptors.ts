@@ -14,6 +14,7 @@ import type { Datum } from '../types/datum.ts';
 import type { Enumeration } from '../types/enumeration.ts';
 import type { DomainDefinition, Embedded, SqlType } from '../types/sql-type.ts';
 import { typeOfCatalog } from '../types/sql-type.ts';
+import type { EventTriggerDescriptor } from './event-triggers.ts';
 import type { Acl } from './roles/acl.ts';
 import type { Owned } from './roles/role-privileges.ts';
 import type { RolesDescriptor } from './roles/roles-descriptor.ts';
@@ -534,6 +535,7 @@ export type Descriptor =
   | TypeDescriptor
   | CollationDescriptor
   | PublicationDescriptor
+  | EventTriggerDescriptor
   | SearchDescriptor
   | RoutineDescriptor
   | OverloadsDescriptor
@@ -544,6 +546,7 @@ export function asRelation(found: Descriptor | undefined): RelationDescriptor | 
     case 'type':
     case 'collation':
     case 'publication':
+    case 'event trigger':
     case 'text search configuration':
     case 'text search dictionary':
     case 'routine':

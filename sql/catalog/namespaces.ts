@@ -13,6 +13,7 @@ const PREFIXES = {
   'text search configuration': '\0text search configuration\0',
   'text search dictionary': '\0text search dictionary\0',
   publication: '\0publication\0',
+  'event trigger': '\0event trigger\0',
   type: '\0',
   relation: '',
 } as const;
@@ -31,6 +32,7 @@ const NAMING: Readonly<Record<Descriptor['kind'], readonly [Namespace, NameEntry
   publication: ['publication', 'publication'],
   'text search configuration': ['text search configuration', 'search'],
   'text search dictionary': ['text search dictionary', 'search'],
+  'event trigger': ['event trigger', 'event'],
   overloads: ['routine', 'overloads'],
   routine: ['routine'],
   roles: ['relation'],

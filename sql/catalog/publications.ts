@@ -14,7 +14,7 @@ import type { Owned } from './roles/role-privileges.ts';
 import { FIRST_OBJECT_ID } from './store/catalog-keys.ts';
 import { materializedOf, persistenceOf } from './tables/table-kinds.ts';
 
-/** Publications belong to no schema. Their name entries are stored under this name, which no schema can have. */
+/** Publications and event triggers have their name entries under this name, which no schema can have. */
 export const NO_SCHEMA = '';
 
 export const PUBLISHED_OPERATIONS = ['insert', 'update', 'delete', 'truncate'] as const;

@@ -91,6 +91,7 @@ export const FOLD_CONTEXT: EvalContext = {
   sleep: noSession,
   callRoutine: noSession,
   triggerDepth: noSession,
+  ddlEvent: noSession,
   userPrivileges: undefined,
   withQueries: noSession,
   notifications: { notify: noSession, channels: [], usage: noSession },

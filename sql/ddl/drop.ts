@@ -55,6 +55,7 @@ export function* dropAll(
   }
   noteCascade(editor, dependents);
   yield* lockHolders(editor, targets);
+  yield* recordInJournal(editor, targets, later);
   const isDropped = (address: Address): boolean => search.includes(address);
   const wholes = new Set(targets.filter(({ isWhole }) => isWhole).map(({ address }) => address.id));
   for (const { address, isWhole } of targets.toSorted((a, b) => passOf(a) - passOf(b))) {
@@ -63,6 +64,26 @@ export function* dropAll(
     // An earlier drop may have changed the descriptor.
     const object = yield* editor.object(address);
     if (object !== undefined) yield* object.kind.drop(editor, object.value, isDropped);
+  }
+}
+
+function* recordInJournal(
+  editor: SchemaEditor,
+  targets: readonly Target[],
+  later: readonly Address[],
+): Steps<void> {
+  const { journal } = editor.ports;
+  if (journal?.ports.names === undefined) return;
+  const names = yield* journal.ports.names();
+  for (const { address, reasons } of targets) {
+    if (later.some((each) => isSameAddress(each, address))) continue;
+    const isNormal = reasons.has('normal') || reasons.has('owner');
+    journal.noteDropped(
+      names,
+      yield* editor.objectAddress(address),
+      reasons.has('named'),
+      isNormal,
+    );
   }
 }
 

@@ -17,8 +17,14 @@ import type { TableBuilder } from '../catalog/tables/table-builder.ts';
 import { TEMPORARY_SCHEMA, isTemporary } from '../catalog/temporary/temporary-ids.ts';
 import type { TxnCatalog } from '../catalog/store/txn-catalog.ts';
 import { ROLES_KEY } from '../catalog/store/txn-catalog.ts';
+import type { ObjectAddress } from '../functions/catalog-lookups.ts';
 import { updateGraph } from './dependency-graph.ts';
-import type { CatalogObject, ObjectSource, PreparedWrite } from './object-kind.ts';
+import {
+  type CatalogObject,
+  type ObjectSource,
+  type PreparedWrite,
+  kindAt,
+} from './object-kind.ts';
 import { findObject, kindOfDescriptor } from './object-kind.ts';
 import { withNamedRelations } from './names/relation-literals.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
@@ -51,6 +57,14 @@ export class SchemaEditor extends SchemaNames implements ObjectSource {
 
   object(address: Address): Steps<CatalogObject | undefined> {
     return findObject(this.ports.kinds, this, address);
+  }
+
+  /** Returns the address that the system catalogs have for an object. They lack the changes to open tables. */
+  *objectAddress(address: Address): Steps<ObjectAddress> {
+    const holder = yield* this.catalog.descriptorInTxn(address.id);
+    const kind = kindAt(this.ports.kinds, address, holder);
+    const [catalog, object, column = 0] = kind.catalogAddress(address, holder);
+    return { catalog, object, column };
   }
 
   /**
@@ -174,6 +188,7 @@ export class SchemaEditor extends SchemaNames implements ObjectSource {
     yield* wait(txn.bumpFence({ tableId: id, version, keepsReads, skipsLock }, lock));
     const after = yield* withNamedRelations(catalog, descriptor, before);
     yield* catalog.write(after);
+    this.ports.journal?.writes.push({ before, after });
     yield* updateGraph(this, before, after);
     return after;
   }

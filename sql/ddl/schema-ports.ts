@@ -9,6 +9,7 @@ import type {
 } from '../catalog/descriptors.ts';
 import type { RoutineDescriptor } from '../catalog/routines/routines.ts';
 import type { TxnCatalog } from '../catalog/store/txn-catalog.ts';
+import type { DdlJournal } from './ddl-journal.ts';
 import type { ObjectKinds } from './object-kind.ts';
 import type { SqlState } from '../errors/sqlstate.ts';
 import type { LockGuard } from '../exec/tables/lock-guard.ts';
@@ -54,6 +55,7 @@ export interface SchemaPorts {
   readonly runCoordScript?: (editor: SchemaEditor) => Steps<void>;
   readonly expressions: SchemaExpressions;
   readonly objectIds: ObjectIds;
+  readonly journal?: DdlJournal | undefined;
   /** Set if the statement runs several times, and must give its new objects the same ids each time. */
   readonly repeatedIds?: RepeatedIds | undefined;
   /** Returns whether a partitioned table may start to version its definition. An older node would not maintain that. */

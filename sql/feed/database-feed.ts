@@ -8,10 +8,10 @@
  * just before it, with the new spans.
  */
 import { must } from '../../base/assert.ts';
-import { TABLES_SPAN, tableIdOf } from '../../base/kv/keyspace.ts';
+import { TABLES_SPAN, tableIdOf, MESSAGES_SPAN, CATALOG_SPAN } from '../../base/kv/keyspace.ts';
 import type { KvClient, KvRow } from '../../base/kv/kv-client.ts';
 import { KvError } from '../../base/kv/kv-errors.ts';
-import type { FeedChange, FeedOptions, KvFeed } from '../../base/kv/kv-feed.ts';
+import { type FeedChange, type FeedOptions, type KvFeed, RANK } from '../../base/kv/kv-feed.ts';
 import { nextSteadily, type SteadyFeedPorts } from '../../base/kv/steady-feed.ts';
 import type { ScratchFiles } from '../../base/scratch.ts';
 import { spanContains, type Span } from '../../base/span.ts';
@@ -24,7 +24,9 @@ import {
   type Timestamp,
 } from '../../base/timestamp.ts';
 import { isTruncated, type TableDescriptor } from '../catalog/descriptors.ts';
+import { messagesOf, decodeMessageRow } from '../catalog/replication/message-rows.ts';
 import { DatabaseKeys, idOfDescriptorKey } from '../catalog/store/catalog-keys.ts';
+import type { LogicalMessage } from '../functions/session-hooks.ts';
 import { readNoLaterThan } from './feed-snapshots.ts';
 import {
   coverSpans,
@@ -47,13 +49,20 @@ export interface DatabaseFeedOptions<Route> extends Pick<
 > {
   readonly database: number;
   readonly selector: TableSelector<Route>;
+  readonly wantsMessages?: boolean;
   /** Whether the consumer can take a delete and an insert in place of an update (`unique-swaps.ts`). */
   readonly maySplitUpdates: (route: Route) => boolean;
 }
 
+/** A logical decoding message. It precedes the deletes, updates and inserts with the same timestamp. */
+export interface FeedMessage extends LogicalMessage {
+  readonly kind: 'message';
+  readonly ts: Timestamp;
+}
+
 export interface DatabaseBatch {
   /** Changes above `resolved` belong to a transaction that continues in the next batch. */
-  readonly changes: readonly RowChange[];
+  readonly changes: readonly (RowChange | FeedMessage)[];
   readonly resolved: Timestamp;
 }
 
@@ -178,6 +187,7 @@ export class DatabaseFeed<Route> {
     let count = 0;
     for (const change of fetched) {
       if (change.key >= TABLES_SPAN.start) this.#receiveRow(change);
+      else if (change.key >= MESSAGES_SPAN.start) this.#receiveMessage(change);
       else if (change.ts > this.#catalogTs) break;
       count++;
     }
@@ -189,6 +199,11 @@ export class DatabaseFeed<Route> {
     this.#received = maxTimestamp(this.#received, upTo);
     if (schemaChange !== undefined && upTo <= this.#resolved)
       await this.#changeSchema(schemaChange.ts);
+  }
+
+  #receiveMessage(change: FeedChange): void {
+    const isNew = change.value !== undefined && change.old === undefined;
+    if (isNew && change.ts > this.#resolved) this.#order.push(change, RANK.catalog);
   }
 
   #receiveRow(change: FeedChange): void {
@@ -210,7 +225,7 @@ export class DatabaseFeed<Route> {
   async #changeSchema(ts: Timestamp): Promise<void> {
     let writes: FeedChange[] = [];
     for (;;) {
-      const found = this.#fetched.filter((each) => each.ts === ts && each.key < TABLES_SPAN.start);
+      const found = this.#fetched.filter((each) => each.ts === ts && each.key < CATALOG_SPAN.end);
       writes = writes.concat(found);
       this.#fetched = this.#fetched.slice(found.length);
       if (this.#fetched.length > 0 || this.#fetchedTs >= ts) break;
@@ -225,6 +240,8 @@ export class DatabaseFeed<Route> {
       isTruncated(old, tables.get(old.id)?.table ?? old),
     );
     if (ts > this.#resolved) for (const { id } of truncated) this.#order.push(truncateOf(id, ts));
+    // Messages have the rank of truncates, but lower keys.
+    this.#order.cut();
     if (needed.every(({ start }) => this.#spans.some((span) => spanContains(span, start)))) return;
     this.#source?.close();
     this.#source = undefined;
@@ -233,10 +250,14 @@ export class DatabaseFeed<Route> {
   }
 
   async #openSource(): Promise<KvFeed> {
-    const { paceMs, purpose, signal } = this.#options;
+    const { database, wantsMessages, paceMs, purpose, signal } = this.#options;
     this.#spans = coverSpans([...this.#tables.spansOf(), ...(await this.#upcomingSpans())]);
     this.#checkOpen();
-    const spans = [this.#catalogSpan, ...this.#spans];
+    const spans = [
+      this.#catalogSpan,
+      ...(wantsMessages ? [messagesOf(database)] : []),
+      ...this.#spans,
+    ];
     const after = this.#fetchedTs;
     const options = { spans, after, isPrompt: true, paceMs, purpose, signal };
     this.#source = this.#ports.kv.feed({ ...options, wantsOld: true, isByRank: true });
@@ -275,7 +296,10 @@ export class DatabaseFeed<Route> {
     return [...found.values()];
   }
 
-  #decode(change: FeedChange): RowChange {
+  #decode(change: FeedChange): RowChange | FeedMessage {
+    const { key, ts, value } = change;
+    if (key < TABLES_SPAN.start)
+      return { kind: 'message', ts, ...decodeMessageRow({ key, value: must(value) }) };
     const { table } = must(this.#tables.get(must(tableIdOf(change.key))));
     const replaced = change.ts === this.#catalogTs ? this.#replaced.get(table.id) : undefined;
     return decodeChange(change, table, replaced ?? table);

@@ -18,6 +18,7 @@ import type {
   NotificationHooks,
   SequenceHooks,
   SlotHooks,
+  DdlEventData,
 } from './session-hooks.ts';
 
 export interface NamedTable {
@@ -135,6 +136,8 @@ interface TransactionContext {
   /** Implements `pg_export_snapshot()`, and returns the snapshot's identifier. */
   exportSnapshot(): string;
   triggerDepth(): number;
+  /** Returns undefined unless an event trigger is running. */
+  ddlEvent(): DdlEventData | undefined;
   /** For WHERE CURRENT OF: returns the primary key values of the table row on which the cursor is positioned. */
   currentRow(cursor: string, table: NamedTable): readonly Datum[];
   readonly ctids: CtidHooks;

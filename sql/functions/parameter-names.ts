@@ -38,6 +38,7 @@ const PARAMETERS: ReadonlyMap<string, ParameterNames> = new Map([
     'pg_create_logical_replication_slot',
     { names: ['slot_name', 'plugin', 'temporary', 'twophase'], missing: 'false' },
   ],
+  ['pg_logical_emit_message', { names: ['transactional', 'prefix', 'message', 'flush'] }],
   ['pg_replication_slot_advance', { names: ['slot_name', 'upto_lsn'] }],
   ['pg_stat_statements', { names: ['showtext'] }],
   ['pg_stat_statements_reset', { names: ['userid', 'dbid', 'queryid'], missing: '0' }],

@@ -15,6 +15,8 @@ const REPLAYABLE: ReadonlySet<string> = new Set(
     'pg_last_wal_receive_lsn pg_last_wal_replay_lsn',
     // These report their own effect, which only a restart undoes.
     'pg_advisory_lock pg_advisory_lock_shared pg_try_advisory_lock pg_try_advisory_lock_shared',
+    // A transactional message is undone. Any other reports its own effect.
+    'pg_logical_emit_message',
     // These are undone.
     'setseed set_config set_limit pg_notify pg_advisory_xact_lock pg_advisory_xact_lock_shared',
     'pg_try_advisory_xact_lock pg_try_advisory_xact_lock_shared',

@@ -16,6 +16,7 @@ import { displayName } from '../types/type-registry.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { canCoerce, findCast } from '../types/casts/casts.ts';
 import { ARRAY_FUNCTIONS } from './arrays/array-functions.ts';
+import { EVENT_TRIGGER_FUNCTIONS, EVENT_TRIGGER_SETS } from './system/event-trigger-functions.ts';
 import { BINARY_FUNCTIONS } from './text/binary-functions.ts';
 import { resolveResultType } from './polymorphic-types.ts';
 import { chooseOverload } from './resolve-overload.ts';
@@ -73,6 +74,7 @@ const scalars = lazy(() =>
     ...JSON_FUNCTIONS,
     ...ADVISORY_FUNCTIONS,
     ...SLOT_FUNCTIONS,
+    ...EVENT_TRIGGER_FUNCTIONS,
     ...ENUM_FUNCTIONS,
     ...OPERATOR_FUNCTIONS,
     ...STORED_SIZE_FUNCTIONS,
@@ -89,6 +91,7 @@ const sets = lazy(() =>
     ...CATALOG_SETS,
     ...SERVER_SETS,
     ...SLOT_SETS,
+    ...EVENT_TRIGGER_SETS,
     ...EXTENSION_SETS,
     ...JSON_SETS,
     ...JSON_RECORDS,

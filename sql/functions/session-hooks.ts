@@ -1,8 +1,9 @@
 /**
- * The services of a session that built-in functions use: sequences, advisory locks, `ctid` values, notifications
- * and replication slots.
+ * The services of a session that built-in functions use: sequences, advisory locks, `ctid` values, notifications,
+ * event triggers and replication slots.
  */
 import type { Key } from '../../base/span.ts';
+import type { ObjectAddress, ObjectIdentity } from './catalog-lookups.ts';
 
 /** Sequence operations, provided by the session. Each may throw `SqlError` (42P01, 55000, 2200H). */
 export interface SequenceHooks {
@@ -52,6 +53,39 @@ export interface NotificationHooks {
   usage(): number;
 }
 
+export interface DdlCommand {
+  readonly tag: string;
+  /** A command about privileges has only the kind of its objects, such as `TABLE`. */
+  readonly target: ObjectAddress | string;
+}
+
+export interface DroppedObject extends ObjectAddress, ObjectIdentity {
+  /** True if the statement names the object. */
+  readonly isOriginal: boolean;
+  /** True if a normal dependency has led to the object. */
+  readonly isNormal: boolean;
+}
+
+export interface RewrittenTable {
+  readonly tableId: number;
+  /** A sum of `REWRITE_REASON` values. */
+  readonly reason: number;
+}
+
+/** What the running event trigger can ask about. `dropped` and `rewrite` are set only for their own events. */
+export interface DdlEventData {
+  readonly commands: readonly DdlCommand[];
+  readonly dropped?: readonly DroppedObject[];
+  readonly rewrite?: RewrittenTable;
+}
+
+/** A message of `pg_logical_emit_message`. */
+export interface LogicalMessage {
+  readonly isTransactional: boolean;
+  readonly prefix: string;
+  readonly content: Uint8Array;
+}
+
 export interface ChangesRequest {
   readonly name: string;
   /** Only transactions whose commit record lies below this position are returned. */
@@ -74,6 +108,8 @@ export interface SlotChange {
 /** Replication slots. Positions are plain LSNs, and each `bigint` result is the slot's confirmed position. */
 export interface SlotHooks {
   currentPosition(): bigint;
+  /** Returns the message's position or, if it is transactional, a position before its transaction. */
+  emit(message: LogicalMessage): bigint;
   create(options: {
     readonly name: string;
     readonly plugin: string;

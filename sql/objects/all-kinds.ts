@@ -3,6 +3,8 @@ import type { IntrospectedKinds } from '../pg-catalog/introspection.ts';
 import { NO_INTROSPECTION } from '../pg-catalog/introspection.ts';
 import { COLLATION_INTROSPECTION } from './collation/introspection.ts';
 import { COLLATION_KIND } from './collation/kind.ts';
+import { EVENT_TRIGGER_INTROSPECTION } from './event-trigger/introspection.ts';
+import { EVENT_TRIGGER_KIND } from './event-trigger/kind.ts';
 import { EXTENSION_INTROSPECTION } from './extension/introspection.ts';
 import { EXTENSION_KIND, EXTENSION_MEMBER_KIND } from './extension/kind.ts';
 import { POLICY_INTROSPECTION } from './policy/introspection.ts';
@@ -59,6 +61,7 @@ export const KINDS: IntrospectedKinds = {
   constraint: { ...CONSTRAINT_KIND, introspection: CONSTRAINT_INTROSPECTION },
   index: { ...INDEX_KIND, introspection: INDEX_INTROSPECTION },
   trigger: { ...TRIGGER_KIND, introspection: TRIGGER_INTROSPECTION },
+  'event trigger': { ...EVENT_TRIGGER_KIND, introspection: EVENT_TRIGGER_INTROSPECTION },
   policy: { ...POLICY_KIND, introspection: POLICY_INTROSPECTION },
   statistics: { ...STATISTICS_KIND, introspection: STATISTICS_INTROSPECTION },
   view: { ...VIEW_KIND, introspection: NO_INTROSPECTION },

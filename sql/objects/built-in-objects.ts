@@ -30,7 +30,6 @@ const KINDS: Readonly<Record<string, Kind>> = {
   'procedural language': LANGUAGE,
   tablespace: { catalog: CLASS.tablespace, rows: tablespaceRows, nameColumn: 'spcname' },
   conversion: ABSENT,
-  'event trigger': ABSENT,
   'foreign data wrapper': { ...ABSENT, shown: 'foreign-data wrapper' },
   server: ABSENT,
   statistics: { ...ABSENT, shown: 'statistics object' },

@@ -17,6 +17,7 @@ import type { CatalogComment } from '../catalog/store/catalog-entries.ts';
 import { SqlError, notSupported, undefinedTable } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import { namedObject } from './built-in-objects.ts';
+import { eventTriggerAddress } from './event-trigger/event-triggers.ts';
 import { schemaAddress } from './schema/kind.ts';
 import { columnsOfHolder } from './table/columns/kind.ts';
 import { constraintsIn } from './table/constraints/kind.ts';
@@ -41,7 +42,7 @@ import { ownedSubscription } from './subscription/subscription-plans.ts';
 
 export function* commentOn(editor: SchemaEditor, statement: Comment): Steps<void> {
   const text = statement.text === '' ? undefined : statement.text;
-  const target = yield* targetOf(editor, statement);
+  const target = yield* commentTarget(editor, statement);
   if (target === undefined) return;
   if ('catalog' in target) return yield* editor.catalog.writeComment({ ...target, text });
   const { kind, value } = must(yield* editor.object(target));
@@ -52,7 +53,10 @@ export function* commentOn(editor: SchemaEditor, statement: Comment): Steps<void
 type Target = Address | Omit<CatalogComment, 'text'>;
 
 /** Resolves the object of the statement, and checks that the user owns it. */
-function* targetOf(editor: SchemaEditor, statement: Comment): Steps<Target | undefined> {
+export function* commentTarget(
+  editor: SchemaEditor,
+  statement: Comment,
+): Steps<Target | undefined> {
   const { objectType, name, args, position } = statement;
   const named = nameOf(name, position);
   const on = nameOf(statement.on ?? [], position);
@@ -80,6 +84,10 @@ function* targetOf(editor: SchemaEditor, statement: Comment): Steps<Target | und
       if (name.length > 1)
         throw new SqlError(SQLSTATE.SYNTAX_ERROR, 'publication name cannot be qualified');
       return yield* publicationAddress(editor, named.name, false);
+    case 'event trigger':
+      if (name.length > 1)
+        throw new SqlError(SQLSTATE.SYNTAX_ERROR, 'event trigger name cannot be qualified');
+      return yield* eventTriggerAddress(editor, named.name, false);
     case 'trigger':
       return yield* triggerAddress(editor, on, named.name);
     case 'constraint':

@@ -6,6 +6,7 @@ import { SYSTEM_SCHEMAS } from '../catalog/store/catalog-entries.ts';
 import { dropAll } from '../ddl/drop.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
+import { eventTriggerAddress } from './event-trigger/event-triggers.ts';
 import { schemaAddress } from './schema/kind.ts';
 import type { Drop } from '../parser/ast/ast-schema.ts';
 import type { QualifiedName } from '../parser/ast/ast.ts';
@@ -52,6 +53,8 @@ function objectToDrop(
       return searchObjectToDrop(editor, objectType, name, ifExists);
     case 'publication':
       return publicationAddress(editor, name.name, ifExists);
+    case 'event trigger':
+      return eventTriggerAddress(editor, name.name, ifExists);
     case 'collation':
       return collationToDrop(editor, name, ifExists);
     default:

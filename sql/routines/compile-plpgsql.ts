@@ -3,7 +3,7 @@
  * each statement.
  */
 import { must, unreachable } from '../../base/assert.ts';
-import type { RoutineDescriptor } from '../catalog/routines/routines.ts';
+import { type RoutineDescriptor, isEventTriggerFunction } from '../catalog/routines/routines.ts';
 import { isOutput, isTriggerFunction, routineSignature } from '../catalog/routines/routines.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
@@ -33,14 +33,14 @@ import {
 import { compileCall, compileEnd, compilePerform, compileSql } from './compile-sql.ts';
 import type { Compiler } from './compiler.ts';
 import { Expression } from './expression.ts';
-import { TRIGGER_VARIABLES, parameterNames } from './initial-variables.ts';
+import { initialVariables, parameterNames } from './initial-variables.ts';
 import { compileAssignment } from './compile-assignments.ts';
 
 const bodies = new WeakMap<RoutineDescriptor, Body>();
 
 /** Returns the slots that follow the routine's parameters or trigger variables: FOUND, `$0` and a scratch slot. */
 function builtInSlots(routine: RoutineDescriptor): Record<'found' | 'result' | 'spare', number> {
-  const found = isTriggerFunction(routine) ? TRIGGER_VARIABLES.length : routine.parameters.length;
+  const found = initialVariables(routine).length;
   return { found, result: found + 1, spare: found + 2 };
 }
 
@@ -49,7 +49,7 @@ export function bodyOf(routine: RoutineDescriptor): Body {
   let body = bodies.get(routine);
   if (body === undefined) {
     const { found, result, spare } = builtInSlots(routine);
-    const given = isTriggerFunction(routine) ? TRIGGER_VARIABLES : routine.parameters;
+    const given = initialVariables(routine);
     const withFound = withName(undefined, routine.name, { slot: found, name: 'found' });
     const own = withName(withFound, routine.name, { slot: result, name: '$0' });
     const names = parameterNames(routine, given, own);
@@ -63,7 +63,7 @@ export function bodyOf(routine: RoutineDescriptor): Body {
 function returnsOf({ word, parameters, result }: RoutineDescriptor): EnclosingRoutine['returns'] {
   if (word === 'procedure') return 'procedure';
   if (parameters.some(isOutput)) return 'outputs';
-  return result.name === 'void' ? 'void' : 'value';
+  return result.name === 'void' || isEventTriggerFunction({ result }) ? 'void' : 'value';
 }
 
 export function compilePlpgsql(routine: RoutineDescriptor): Program {

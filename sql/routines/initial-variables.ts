@@ -1,7 +1,11 @@
 /**
  * The variables that occupy a routine's first slots: its parameters or, in a trigger function, the trigger variables.
  */
-import type { RoutineDescriptor } from '../catalog/routines/routines.ts';
+import {
+  type RoutineDescriptor,
+  isEventTriggerFunction,
+  isTriggerFunction,
+} from '../catalog/routines/routines.ts';
 import { labelOf } from '../catalog/routines/routines.ts';
 import type { Names } from '../parser/plpgsql/names.ts';
 import { withName } from '../parser/plpgsql/names.ts';
@@ -25,6 +29,15 @@ export const TRIGGER_VARIABLES = [
   {},
   {},
 ];
+
+const EVENT_VARIABLES = [{ name: 'tg_event' }, { name: 'tg_tag' }];
+
+export function initialVariables(
+  routine: RoutineDescriptor,
+): readonly { readonly name?: string | undefined }[] {
+  if (isEventTriggerFunction(routine)) return EVENT_VARIABLES;
+  return isTriggerFunction(routine) ? TRIGGER_VARIABLES : routine.parameters;
+}
 
 /** Builds a scope in which each parameter is visible by its name and as `$n`. */
 export function parameterNames(

@@ -8,6 +8,8 @@ export interface OutputMessage {
   readonly offset: number;
   /** True for a Relation or Type message. The replication protocol sends it with the LSN 0, as PostgreSQL does. */
   readonly isPreamble: boolean;
+  /** True for a non-transactional logical decoding message, which has no transaction id. */
+  readonly isStandalone?: boolean;
   /** The message is `OutputBatch.bytes[start, end)`. */
   readonly start: number;
   readonly end: number;

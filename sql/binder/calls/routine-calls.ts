@@ -9,7 +9,11 @@ import type { Scalar } from '../../algebra/scalar.ts';
 import { hasSubquery } from '../../algebra/walk.ts';
 import { permissionDenied } from '../../catalog/roles/denials.ts';
 import type { RoutineCall } from '../../algebra/routine-call.ts';
-import type { RoutineDescriptor, RoutineParameter } from '../../catalog/routines/routines.ts';
+import {
+  type RoutineDescriptor,
+  type RoutineParameter,
+  isEventTriggerFunction,
+} from '../../catalog/routines/routines.ts';
 import { isInput, isOutput, isTriggerFunction } from '../../catalog/routines/routines.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
@@ -120,7 +124,7 @@ function bindArguments(
   if (ctx.caller?.privileges('f', routine).includes('X') === false) {
     throw permissionDenied(word, routine.name);
   }
-  if (isTriggerFunction(routine)) {
+  if (isTriggerFunction(routine) || isEventTriggerFunction(routine)) {
     throw new SqlError(
       SQLSTATE.FEATURE_NOT_SUPPORTED,
       'trigger functions can only be called as triggers',

@@ -12,6 +12,8 @@ import {
 
 /** The positions within one timestamp. The gaps absorb clients that acknowledge `lsn + 1`. */
 export const LSN_OFFSET = {
+  /** A non-transactional message, if more follows at its timestamp. Otherwise the message is at `end`. */
+  beforeBegin: 0,
   begin: 1,
   /** The commit record. A position above it confirms the transaction. */
   commit: 1010,
@@ -23,7 +25,13 @@ const OFFSETS = 1024;
 /** The offset of a transaction's 1,000th change, which is the last one with an offset of its own. */
 const LAST_OWN_OFFSET = 1001;
 /** A transaction can delete a key and then give it to another row, so each kind of change has its own shared offset. */
-const SHARED_OFFSETS = { truncate: 1002, delete: 1002, update: 1004, insert: 1006 } as const;
+const SHARED_OFFSETS = {
+  message: 1002,
+  truncate: 1002,
+  delete: 1002,
+  update: 1004,
+  insert: 1006,
+} as const;
 /** The number of timestamps whose LSNs share their upper 32 bits. */
 const TICKS_PER_HALF = 2 ** 32 / OFFSETS;
 /** PostgreSQL reserves the lower transaction ids. */

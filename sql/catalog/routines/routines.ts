@@ -150,6 +150,10 @@ export function routineSignature(routine: RoutineDescriptor, name = routine.name
   return `${name}(${inputTypes(routine).map(displayName).join(',')})`;
 }
 
+export function isEventTriggerFunction({ result }: Pick<RoutineDescriptor, 'result'>): boolean {
+  return result.name === 'opaque' && catalogNameOf(result) === 'event_trigger';
+}
+
 export function isTriggerFunction({ result }: Pick<RoutineDescriptor, 'result'>): boolean {
   return result.name === 'opaque' && catalogNameOf(result) === 'trigger';
 }

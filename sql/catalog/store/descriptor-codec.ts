@@ -27,6 +27,7 @@ export interface NameEntry {
     | 'collation'
     | 'search'
     | 'overloads'
+    | 'event'
     | 'publication';
   /** The descriptor's id. For an index, this is the id of its table. */
   readonly id: number;

@@ -20,6 +20,8 @@ import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { FIRST_DATABASE } from '../../functions/system/databases.ts';
 import type { Descriptor } from '../descriptors.ts';
+import type { EventTriggerDescriptor } from '../event-triggers.ts';
+import { NO_SCHEMA } from '../publications.ts';
 import { rolesIn } from '../roles/databases.ts';
 import type { RoleMark } from '../roles/role-dependencies.ts';
 import { RoleDependencies } from '../roles/role-dependencies.ts';
@@ -105,6 +107,8 @@ export class TxnCatalog {
   /** Caches the descriptors that were read or written within the transaction. */
   #local = new Map<number, Descriptor | undefined>();
   #localNames = new Map<Key, NameEntry | undefined>();
+  /** Caches `namesIn(NO_SCHEMA)`, which most DDL needs both for event triggers and for publications. */
+  #namesWithoutSchema: readonly NameEntry[] | undefined;
 
   constructor(txn: SessionTxn, kv: KvClient, cache: CatalogCache, caller: Caller, isPast = false) {
     this.#isHistorical = isPast;
@@ -181,6 +185,7 @@ export class TxnCatalog {
   refresh(): void {
     this.#local = new Map();
     this.#localNames = new Map();
+    this.#namesWithoutSchema = undefined;
   }
 
   /** Resolves a name to the object in the first of `schemas` that has it. */
@@ -527,10 +532,23 @@ export class TxnCatalog {
   }
 
   /** Returns the name entries of a schema. The scan conflicts with a concurrent creation of an object in it. */
-  *namesIn(schema: string): Steps<NameEntry[]> {
-    return (yield* rowsIn(this.#txn, this.keys.namesIn(schema))).map(({ value }) =>
-      decodeName(value),
-    );
+  *namesIn(schema: string): Steps<readonly NameEntry[]> {
+    if (schema === NO_SCHEMA && this.#namesWithoutSchema !== undefined)
+      return this.#namesWithoutSchema;
+    const rows = yield* rowsIn(this.#txn, this.keys.namesIn(schema));
+    const names = rows.map(({ value }) => decodeName(value));
+    if (schema === NO_SCHEMA) this.#namesWithoutSchema = names;
+    return names;
+  }
+
+  /** Returns the event triggers in the order of their names. A concurrent change to any of them is a conflict. */
+  *eventTriggers(): Steps<EventTriggerDescriptor[]> {
+    const found: EventTriggerDescriptor[] = [];
+    for (const { kind, id } of yield* this.namesIn(NO_SCHEMA)) {
+      const trigger = kind === 'event' ? yield* this.descriptorInTxn(id) : undefined;
+      if (trigger?.kind === 'event trigger') found.push(trigger);
+    }
+    return found;
   }
 
   /** Returns the descriptors of one kind in a schema, oldest first. They are found through its name entries. */
@@ -657,6 +675,7 @@ export class TxnCatalog {
     yield* this.#begin();
     const key = this.keys.name(schema, name);
     yield* wait(this.#txn.put(key, encodeName(entry), undefined));
+    if (schema === NO_SCHEMA) this.#namesWithoutSchema = undefined;
     this.#localNames.set(key, entry);
   }
 
@@ -665,6 +684,7 @@ export class TxnCatalog {
     yield* this.#begin();
     const key = this.keys.name(schema, name);
     yield* wait(this.#txn.delete(key, undefined));
+    if (schema === NO_SCHEMA) this.#namesWithoutSchema = undefined;
     this.#localNames.set(key, undefined);
   }
 

@@ -12,7 +12,7 @@ import type { Datum, Row } from '../../types/datum.ts';
 import { eachPart } from '../tables/packed-parts.ts';
 import type { ForeignKeyCheck } from '../tables/schema-rows.ts';
 import { codecOf } from '../tables/table-codec.ts';
-import { TableRewrite } from '../tables/table-rewrite.ts';
+import { TableRewrite, type RewritePorts } from '../tables/table-rewrite.ts';
 import { NeedsOneTransaction } from './copy-ports.ts';
 
 export class TooManyRows extends Error {
@@ -52,7 +52,13 @@ function hasStoredRows(table: TableDescriptor): boolean {
 /** Throws `TooManyRows` before it starts on a table that brings the statement above `onlineRowsMin` rows. */
 export class SmallRewrite extends TableRewrite {
   readonly #counted = new Set<number>();
+  readonly #mayStop: () => boolean;
   #rowCount = 0;
+
+  constructor(ports: RewritePorts, mayStop: () => boolean) {
+    super(ports);
+    this.#mayStop = mayStop;
+  }
 
   get hasRows(): boolean {
     return this.#rowCount > 0;
@@ -79,7 +85,7 @@ export class SmallRewrite extends TableRewrite {
   }
 
   *#admit(table: TableDescriptor): Steps<void> {
-    if (!hasStoredRows(table) || this.#counted.has(table.id)) return;
+    if (!hasStoredRows(table) || this.#counted.has(table.id) || !this.#mayStop()) return;
     this.#counted.add(table.id);
     const { span, fence } = codecOf(table);
     const limit = bulkSizes.onlineRowsMin + 1 - this.#rowCount;

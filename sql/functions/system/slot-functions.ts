@@ -25,9 +25,16 @@ function slotAt(name: string, lsn: bigint): ArrayValue {
   return listArray([name, lsn - LSN_BIAS]);
 }
 
-function refuseMessage(): never {
-  const hint = 'Insert the message into a table that the consumer follows.';
-  throw notSupported('logical decoding messages are not supported', hint);
+/** Every commit is durable, so the argument `flush` changes nothing. */
+function emitMessage(
+  isTransactional: boolean,
+  prefix: string,
+  given: string | Uint8Array,
+  _flush: boolean | undefined,
+  ctx: EvalContext,
+): bigint {
+  const content = typeof given === 'string' ? Buffer.from(given) : given;
+  return ctx.slots.emit({ isTransactional, prefix, content }) - LSN_BIAS;
 }
 
 export const SLOT_FUNCTIONS: readonly FunctionEntry[] = [
@@ -69,8 +76,20 @@ export const SLOT_FUNCTIONS: readonly FunctionEntry[] = [
     },
     VOLATILE,
   ),
-  entry('pg_logical_emit_message', [BOOL, TEXT, TEXT], PG_LSN, refuseMessage, VOLATILE),
-  entry('pg_logical_emit_message', [BOOL, TEXT, BYTEA], PG_LSN, refuseMessage, VOLATILE),
+  entry(
+    'pg_logical_emit_message',
+    [BOOL, TEXT, TEXT, optional(BOOL)],
+    PG_LSN,
+    emitMessage,
+    VOLATILE,
+  ),
+  entry(
+    'pg_logical_emit_message',
+    [BOOL, TEXT, BYTEA, optional(BOOL)],
+    PG_LSN,
+    emitMessage,
+    VOLATILE,
+  ),
   entry(
     'pg_copy_logical_replication_slot',
     [NAME, NAME, optional(BOOL), optional(NAME)],

@@ -13,10 +13,11 @@ import { QueryNotes } from '../../binder/queries/query-notes.ts';
 import { Scope } from '../../binder/scope.ts';
 import type { CatalogNames } from '../../catalog/catalog-names.ts';
 import { parseKeyName } from '../../catalog/namespaces.ts';
-import type {
-  ResolvedBody,
-  RoutineDescriptor,
-  RoutineParameter,
+import {
+  type ResolvedBody,
+  type RoutineDescriptor,
+  type RoutineParameter,
+  isEventTriggerFunction,
 } from '../../catalog/routines/routines.ts';
 import {
   ROUTINE_DEFAULTS,
@@ -257,11 +258,14 @@ function checkPseudoTypes(routine: RoutineDescriptor): void {
   const isUnfit = (type: SqlType): boolean =>
     isUnknown(type) || (type.name === 'opaque' && categoryOf(type) === 'P' && !isPolymorphic(type));
   const isTrigger = isTriggerFunction(routine) && language === 'plpgsql';
-  if (isUnfit(result) && !isTrigger) throw refuse('return type', result);
+  const isOfEvent = isEventTriggerFunction(routine) && language === 'plpgsql';
+  if (isUnfit(result) && !isTrigger && !isOfEvent) throw refuse('return type', result);
   const unfit = parameters.find(({ type }) => isUnfit(type) || type.name === 'void');
   if (unfit !== undefined) {
     throw refuse(language === 'sql' ? 'have arguments of type' : 'accept type', unfit.type);
   }
+  if (isOfEvent && parameters.length > 0)
+    throw invalidDefinition('event trigger functions cannot have declared arguments');
   if (isTrigger && parameters.length > 0) {
     const hint =
       'The arguments of the trigger can be accessed through TG_NARGS and TG_ARGV instead.';

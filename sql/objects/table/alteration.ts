@@ -11,6 +11,7 @@ import type {
   TableDescriptor,
 } from '../../catalog/descriptors.ts';
 import { isPlainIndex } from '../../catalog/descriptors.ts';
+import { isPartitioned } from '../../catalog/partitions/inheritance-tree.ts';
 import { TableBuilder } from '../../catalog/tables/table-builder.ts';
 import { alterObject } from '../../ddl/alter-object.ts';
 import { SqlError } from '../../errors/sql-error.ts';
@@ -41,6 +42,8 @@ export interface Alteration {
    * row, in the old column order.
    */
   rewrite: Map<number, (row: readonly Datum[]) => Datum> | undefined;
+  /** What `table_rewrite` triggers are told, or 0. They also fire for an empty table, which is not rewritten. */
+  rewriteReason: number;
   readonly verify: (() => Steps<void>)[];
   /** Changes of the table's name, schema or owner. They are applied last. */
   readonly moves: ObjectMove[];
@@ -64,6 +67,7 @@ export function* alterWith(
     newIndexes: [],
     columnConstraints: [],
     rewrite: undefined,
+    rewriteReason: 0,
     verify: [],
     moves: [],
     recurses: false,
@@ -97,7 +101,10 @@ export function verifyLater({ editor, verify }: Alteration, reference: Reference
 
 function* finish(alteration: Alteration): Steps<void> {
   const { editor, before, builder, rewrite } = alteration;
-  const { rows } = editor.ports;
+  const { rows, journal } = editor.ports;
+  const { rewriteReason: reason } = alteration;
+  if (journal !== undefined && reason !== 0 && !isPartitioned(before))
+    yield* journal.ports.beforeRewrite({ tableId: before.id, reason });
   const isMoved = builder.primary.id !== before.primary.id;
   // Secondary index entries contain the primary key, so a new primary key requires rebuilding all secondary indexes.
   if (isMoved) builder.renewSecondaryIndexes();

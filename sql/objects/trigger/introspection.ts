@@ -32,7 +32,7 @@ const FOR_EACH_ROW = 1;
 const TIMINGS = { before: 2, after: 0, 'instead of': 64 } as const;
 const EVENTS = { insert: 4, delete: 8, update: 16, truncate: 32 } as const;
 
-const FIRINGS = { origin: 'O', replica: 'R', always: 'A', never: 'D' } as const;
+export const FIRINGS = { origin: 'O', replica: 'R', always: 'A', never: 'D' } as const;
 
 function* triggerRows({ relation }: RelationFacts): Iterable<SystemRow> {
   if (relation.kind === 'sequence') return;

@@ -70,6 +70,8 @@ export interface CreateTableAs {
   readonly columns: readonly string[];
   readonly query: Query | Execute;
   readonly isMaterialized?: boolean | undefined;
+  /** True if it was written as SELECT INTO. */
+  readonly isSelectInto?: boolean;
   readonly onCommit?: CreateTable['onCommit'];
   readonly withData: boolean;
   readonly storage: readonly StorageParameter[];
@@ -392,6 +394,7 @@ export interface Drop {
     | 'sequence'
     | 'collation'
     | 'publication'
+    | 'event trigger'
     | SearchObjectType
     | 'type'
     | 'domain'

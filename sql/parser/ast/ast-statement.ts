@@ -5,6 +5,7 @@
  */
 import type { BackupStatement } from './ast-backup.ts';
 import type { RowStatement, Truncate } from './ast-change.ts';
+import type { CreateEventTrigger, AlterEventTrigger } from './ast-event-trigger.ts';
 import type { PolicyStatement } from './ast-policy.ts';
 import type { PublicationStatement } from './ast-publication.ts';
 import type { RoleStatement } from './ast-roles.ts';
@@ -68,6 +69,8 @@ export type Statement =
   | CreateType
   | PolicyStatement
   | PublicationStatement
+  | CreateEventTrigger
+  | AlterEventTrigger
   | AlterIndexSplit
   | AlterRangeTransfer
   | AlterNode

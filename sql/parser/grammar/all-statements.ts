@@ -17,6 +17,7 @@ import { commentGrammar } from './schema/comment.ts';
 import { createTableGrammar } from './schema/create-table.ts';
 import { databaseGrammar } from './schema/databases.ts';
 import { derivedGrammar } from './schema/derived.ts';
+import { eventTriggerGrammar } from './schema/event-trigger.ts';
 import { extensionGrammar } from './schema/extensions.ts';
 import { indexGrammar } from './schema/indexes.ts';
 import { policyGrammar } from './schema/policy.ts';
@@ -44,6 +45,7 @@ export const STATEMENT_MODULES: readonly GrammarModule[] = [
   createTableGrammar,
   databaseGrammar,
   derivedGrammar,
+  eventTriggerGrammar,
   extensionGrammar,
   indexGrammar,
   maintenanceGrammar,

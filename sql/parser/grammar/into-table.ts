@@ -16,6 +16,7 @@ export function intoTable(statement: Query | RowStatement): Query | RowStatement
     columns: [],
     query: { ...statement, body },
     withData: true,
+    isSelectInto: true,
     storage: [],
     position: statement.position,
   };

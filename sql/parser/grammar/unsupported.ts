@@ -75,7 +75,6 @@ export function unsupportedGrammar($: Parser) {
       const first = $.OR([
         { ALT: () => $.CONSUME(K.access) },
         { ALT: () => $.CONSUME(K.default) },
-        { ALT: () => $.CONSUME(K.event) },
         { ALT: () => $.CONSUME(K.foreign) },
         { ALT: () => $.CONSUME(K.large) },
         { ALT: () => $.CONSUME(K.procedural) },
@@ -89,12 +88,7 @@ export function unsupportedGrammar($: Parser) {
 }
 
 /** Object types that cannot exist in Quorate, so DROP ... IF EXISTS has nothing to do. */
-const NONEXISTENT_OBJECT_TYPES: ReadonlySet<string> = new Set([
-  'rule',
-  'server',
-  'foreign table',
-  'event trigger',
-]);
+const NONEXISTENT_OBJECT_TYPES: ReadonlySet<string> = new Set(['rule', 'server', 'foreign table']);
 
 /**
  * Describes the object for the notice of DROP ... IF EXISTS. `table` is the relation of a rule. Returns undefined

@@ -10,6 +10,7 @@ import { distinctEdges } from '../../catalog/dependencies.ts';
 import type { Descriptor, TableDescriptor, TypeDescriptor } from '../../catalog/descriptors.ts';
 import { isOwnable, namedIndexes } from '../../catalog/descriptors.ts';
 import { mayNameRelations, placesOf, relationTextsOf } from '../../catalog/named-relations.ts';
+import { NO_SCHEMA } from '../../catalog/publications.ts';
 import type { RoutineDescriptor } from '../../catalog/routines/routines.ts';
 import { resolvedBodyOf } from '../../catalog/routines/routines.ts';
 import { CLASS, classOf } from '../../catalog/system/oids.ts';
@@ -141,7 +142,8 @@ export function* routineDependencyRows(
 export function* otherDependencyRows(schema: SchemaSnapshot): Iterable<SystemRow> {
   for (const object of schema.nonRelations.descriptors) {
     if (!isOwnable(object) || ['type', 'routine', 'publication'].includes(object.kind)) continue;
-    yield depends([classOf(object), object.id], [CLASS.schema, schema.schemaOid(object.schema)]);
+    if (object.schema !== NO_SCHEMA)
+      yield depends([classOf(object), object.id], [CLASS.schema, schema.schemaOid(object.schema)]);
     yield* declaredRows(object, schema);
   }
 }

@@ -19,7 +19,12 @@ import { decodeDescriptor } from '../../catalog/store/descriptor-codec.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { codecOf } from '../../exec/tables/table-codec.ts';
-import { DatabaseFeed, readDescriptors, type DatabaseBatch } from '../../feed/database-feed.ts';
+import {
+  DatabaseFeed,
+  readDescriptors,
+  type DatabaseBatch,
+  type FeedMessage,
+} from '../../feed/database-feed.ts';
 import type { TableSelector } from '../../feed/followed-tables.ts';
 import type { RowChange } from '../../feed/row-change.ts';
 import {
@@ -72,6 +77,8 @@ export class LogicalStream {
   #currentTs = TS_ZERO;
   /** The truncates of the current transaction. Foreign keys require them to be sent in one message. */
   #truncates: RowChange[] = [];
+  /** A non-transactional message, held back until it is known whether more follows at its timestamp. */
+  #standalone: FeedMessage | undefined;
 
   /** Throws a `SqlError` for bad options or a missing publication. This call and `next` can also throw `KvError`. */
   static async open(
@@ -123,6 +130,7 @@ export class LogicalStream {
       database,
       after,
       selector,
+      wantsMessages: this.#plugin.acceptsMessage !== undefined,
       maySplitUpdates,
       paceMs: PACE_MS,
       purpose,
@@ -169,19 +177,23 @@ export class LogicalStream {
   async *#decode({ changes, resolved }: DatabaseBatch): AsyncGenerator<OutputBatch, void> {
     const feed = must(this.#feed);
     for (const change of changes) {
-      const { kind, ts, table } = change;
+      const { kind, ts } = change;
+      const precedesRows = kind === 'truncate' || kind === 'message';
       const truncatesTs = this.#truncates[0]?.ts;
-      if (truncatesTs !== undefined && (kind !== 'truncate' || ts !== truncatesTs))
+      if (truncatesTs !== undefined && (!precedesRows || ts !== truncatesTs))
         yield* this.#sendTruncates();
       if (this.#openTs !== ts) this.#commit();
+      if (this.#standalone?.ts !== ts) this.#sendStandalone(LSN_OFFSET.end);
       this.#currentTs = ts;
       if (kind === 'truncate') this.#truncates.push(change);
-      else this.#send(ts, kind, feed.routeOf(table.id).get().changeOf(kind, change));
+      else if (kind === 'message') this.#sendMessage(change);
+      else this.#send(ts, kind, feed.routeOf(change.table.id).get().changeOf(kind, change));
       if (this.#isFull()) yield this.#out.take(justBefore(ts));
     }
     if ((this.#truncates[0]?.ts ?? TS_MAX) <= resolved) yield* this.#sendTruncates();
     if ((this.#openTs ?? TS_MAX) <= resolved) this.#commit();
     else if (isBroken('SLOT-1')) this.#offset = LSN_OFFSET.begin;
+    if ((this.#standalone?.ts ?? TS_MAX) <= resolved) this.#sendStandalone(LSN_OFFSET.end);
     yield this.#out.take(resolved);
   }
 
@@ -202,9 +214,26 @@ export class LogicalStream {
     if (change !== undefined) this.#plugin.change(ts, this.#nextOffset(ts, kind), change);
   }
 
+  #sendMessage(message: FeedMessage): void {
+    const { ts, prefix, isTransactional } = message;
+    if (this.#plugin.acceptsMessage?.(prefix) !== true) return;
+    this.#sendStandalone(LSN_OFFSET.beforeBegin);
+    if (isTransactional) this.#plugin.message(ts, this.#nextOffset(ts, 'message'), message);
+    else this.#standalone = message;
+  }
+
+  /** Acknowledging `LSN_OFFSET.end` confirms the whole timestamp, so only its last message may have that offset. */
+  #sendStandalone(offset: number): void {
+    if (this.#standalone === undefined) return;
+    this.#plugin.message(this.#standalone.ts, offset, this.#standalone);
+    this.#out.markStandalone();
+    this.#standalone = undefined;
+  }
+
   /** Begins the transaction if this is its first change. */
-  #nextOffset(ts: Timestamp, kind: RowChange['kind']): number {
+  #nextOffset(ts: Timestamp, kind: RowChange['kind'] | 'message'): number {
     if (this.#openTs === undefined) {
+      this.#sendStandalone(LSN_OFFSET.beforeBegin);
       this.#plugin.begin(ts);
       this.#openTs = ts;
       this.#offset = LSN_OFFSET.begin;

@@ -11,6 +11,7 @@ import { publishingOf } from '../../catalog/publications.ts';
 import { notSupported, SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Descriptors } from '../../feed/followed-tables.ts';
+import type { LogicalMessage } from '../../functions/session-hooks.ts';
 import { splitNames } from '../../parser/names/name-lists.ts';
 import { binaryEncoderFor } from '../../types/binary-format.ts';
 import type { Datum, Row } from '../../types/datum.ts';
@@ -51,6 +52,7 @@ const MESSAGE = {
   update: code('U'),
   delete: code('D'),
   truncate: code('T'),
+  logical: code('M'),
 };
 const TUPLE = { new: code('N'), key: code('K'), old: code('O') };
 const VALUE = { null: code('n'), text: code('t'), binary: code('b') };
@@ -62,6 +64,7 @@ interface ColumnWriter extends Pick<RelationColumn, 'ordinal' | 'isKey'> {
 
 export class Pgoutput implements Plugin {
   readonly publicationNames: readonly string[];
+  readonly acceptsMessage: Plugin['acceptsMessage'];
   readonly #host: PluginHost;
   readonly #out: Output;
   readonly #printer: ValuePrinter;
@@ -77,6 +80,7 @@ export class Pgoutput implements Plugin {
     this.#printer = host.printer;
     const options = new OptionReader('pgoutput', host.options, OPTIONS);
     checkProtocol(options);
+    this.acceptsMessage = options.flag('messages') ? () => true : undefined;
     this.#isBinary = options.flag('binary');
     const names = splitNames(options.text('publication_names') ?? '', ',');
     if (names === undefined) throw new SqlError('42602', 'invalid publication_names syntax');
@@ -113,6 +117,22 @@ export class Pgoutput implements Plugin {
     writeLsn(writer, ts, LSN_OFFSET.end);
     writeTime(writer, ts);
     this.#out.end(ts, LSN_OFFSET.end);
+  }
+
+  message(
+    ts: Timestamp,
+    offset: number,
+    { isTransactional, prefix, content }: LogicalMessage,
+  ): void {
+    const { writer } = this.#out;
+    writer.u8(MESSAGE.logical);
+    writer.u8(Number(isTransactional));
+    writeLsn(writer, ts, offset);
+    writer.raw(this.#printer.encoding.encode(prefix));
+    writer.u8(0);
+    writer.u32(content.length);
+    writer.raw(content);
+    this.#out.end(ts, offset);
   }
 
   truncate(ts: Timestamp, offset: number, relations: readonly Relation[]): void {
@@ -246,8 +266,7 @@ function checkProtocol(options: OptionReader<(typeof OPTIONS)[number]>): void {
   }
   if (options.flag('two_phase'))
     throw notSupported('two-phase decoding is not supported', 'Leave out the option two_phase.');
-  // These options change nothing. There are no logical messages, and transactions are sent after their commit.
-  options.flag('messages');
+  // This option changes nothing, because transactions are sent after their commit.
   if (options.text('streaming')?.toLowerCase() !== 'parallel') options.flag('streaming');
   if ((options.text('origin') ?? 'any').toLowerCase() !== 'any') {
     throw notSupported(

@@ -1,5 +1,6 @@
 /** The interface of output plugins, and the buffer into which they write their messages. */
-import { ByteWriter } from '../../../base/bytes.ts';
+import { must } from '../../../base/assert.ts';
+import { ByteWriter, asBuffer } from '../../../base/bytes.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import type { PublishedOperation, Publishing } from '../../catalog/publications.ts';
@@ -8,6 +9,7 @@ import { booleanOf } from '../../catalog/tables/view-options.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Descriptors } from '../../feed/followed-tables.ts';
+import type { LogicalMessage } from '../../functions/session-hooks.ts';
 import type { Relation, RelationChange } from './relation.ts';
 import type { OutputBatch, PluginOptions } from './stream-api.ts';
 import type { ValuePrinter } from './value-printer.ts';
@@ -20,7 +22,11 @@ export interface Plugin {
   readonly publicationNames: readonly string[];
   /** Returns how each table of a catalog is published. The inner function may throw a `SqlError`. */
   select(descriptors: Descriptors): (table: TableDescriptor) => Publishing | undefined;
+  /** Undefined if the consumer wants no logical decoding messages at all. */
+  readonly acceptsMessage: ((prefix: string) => boolean) | undefined;
   begin(ts: Timestamp): void;
+  /** A non-transactional message comes outside of `begin` and `commit`. */
+  message(ts: Timestamp, offset: number, message: LogicalMessage): void;
   truncate(ts: Timestamp, offset: number, relations: readonly Relation[]): void;
   change(ts: Timestamp, offset: number, change: RelationChange): void;
   commit(ts: Timestamp): void;
@@ -53,6 +59,11 @@ export class Output {
     this.end(ts, offset);
   }
 
+  /** Records that the last message belongs to no transaction. */
+  markStandalone(): void {
+    this.#messages.push({ ...must(this.#messages.pop()), isStandalone: true });
+  }
+
   take(resolved: Timestamp): OutputBatch {
     const { writer } = this;
     const isLarge = writer.length > KEPT_BYTES_MAX;
@@ -70,6 +81,12 @@ export class Output {
 export function writeText(writer: ByteWriter, text: string): void {
   if (text.length < KEPT_BYTES_MAX) writer.utf8(text);
   else writer.raw(Buffer.from(text));
+}
+
+/** Reads the content of a logical decoding message as text, which cannot contain a zero byte. */
+export function textUpToNul(bytes: Uint8Array): string {
+  const end = bytes.indexOf(0);
+  return asBuffer(bytes).toString('utf8', 0, end < 0 ? bytes.length : end);
 }
 
 /** Publishes all visible columns of a table under its own name, for the plugins that do not use publications. */

@@ -2,13 +2,14 @@
 import type { Timestamp } from '../../../base/timestamp.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { PUBLISHED_OPERATIONS, type Publishing } from '../../catalog/publications.ts';
+import type { LogicalMessage } from '../../functions/session-hooks.ts';
 import { fullName } from '../../parser/names/relation-names.ts';
 import { quoteIdentifier } from '../../parser/print/print.ts';
 import type { Row } from '../../types/datum.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { catalogNameOf, displayName } from '../../types/type-registry.ts';
 import { LSN_OFFSET, xidOf } from '../../catalog/replication/lsn.ts';
-import { OptionReader, publishWhole, type Plugin, type PluginHost } from './plugin.ts';
+import { OptionReader, publishWhole, type Plugin, type PluginHost, writeText } from './plugin.ts';
 import { perRelation, type Relation, type RelationChange } from './relation.ts';
 import { isUnquotedNumber, withTypeSchema, type Print } from './value-printer.ts';
 
@@ -23,6 +24,7 @@ const IGNORED = [
 
 export class TestDecoding implements Plugin {
   readonly publicationNames = [];
+  readonly acceptsMessage = (): boolean => true;
   readonly #host: PluginHost;
   readonly #includesXids: boolean;
   readonly #includesTime: boolean;
@@ -56,6 +58,18 @@ export class TestDecoding implements Plugin {
   commit(ts: Timestamp): void {
     const time = this.#includesTime ? ` (at ${this.#host.printer.commitTime(ts)})` : '';
     this.#host.out.text(ts, LSN_OFFSET.end, `COMMIT${this.#xid(ts)}${time}`);
+  }
+
+  message(
+    ts: Timestamp,
+    offset: number,
+    { isTransactional, prefix, content }: LogicalMessage,
+  ): void {
+    const { out } = this.#host;
+    const head = `message: transactional: ${Number(isTransactional)} prefix: ${prefix}`;
+    writeText(out.writer, `${head}, sz: ${content.length} content:`);
+    out.writer.raw(content);
+    out.end(ts, offset);
   }
 
   truncate(ts: Timestamp, offset: number, relations: readonly Relation[]): void {

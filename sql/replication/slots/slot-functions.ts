@@ -12,6 +12,8 @@ import type { LogicalStream } from '../decoding/logical-stream.ts';
 import { confirmedBy, formatLsn, lsnOf, xidOf } from '../../catalog/replication/lsn.ts';
 import { twoPhaseRefused } from '../../catalog/replication/slot-errors.ts';
 import type { SessionContext } from '../../session/state/session-context.ts';
+import { textUpToNul } from '../decoding/plugin.ts';
+import { emitMessage } from './emit-message.ts';
 import type { ClaimedSlot, SessionSlots } from './session-slots.ts';
 import { openDecoder, requireReplicationRole } from './slot-access.ts';
 
@@ -29,6 +31,7 @@ export function slotHooks(ctx: SessionContext, slots: SessionSlots): SlotHooks {
   return {
     currentPosition: () =>
       lsnOf(once('current position', () => wait(publishedTimestamp(shared.kv, ctx.signal)))),
+    emit: (message) => once('emit message', () => emitMessage(ctx, message)),
     create: (options) =>
       perform('create slot', async () => {
         if (options.isTwoPhase) throw twoPhaseRefused();
@@ -128,7 +131,7 @@ class CollectedChanges {
     for (let txnTs = after; ;) {
       const { bytes, messages, resolved } = await decoder.next();
       requireMemory(2 * bytes.length + messages.length * CHANGE_BYTES);
-      for (const { ts, offset, start, end } of messages) {
+      for (const { ts, offset, start, end, isStandalone } of messages) {
         if (ts !== txnTs) {
           if (this.changes.length >= countMax) return txnTs;
           if (ts > lastTs) return lastTs;
@@ -136,8 +139,11 @@ class CollectedChanges {
           this.txns++;
         }
         this.bytes += end - start;
-        const data = bytes.toString(this.#encoding, start, end);
-        this.changes.push({ lsn: lsnOf(ts, offset), xid: xidOf(ts), data });
+        const data =
+          this.#encoding === 'utf8'
+            ? textUpToNul(bytes.subarray(start, end))
+            : bytes.toString('latin1', start, end);
+        this.changes.push({ lsn: lsnOf(ts, offset), xid: isStandalone ? 0 : xidOf(ts), data });
       }
       if (this.changes.length >= countMax && resolved >= txnTs) return txnTs;
       if (resolved >= lastTs) return lastTs;

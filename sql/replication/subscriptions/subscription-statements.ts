@@ -12,6 +12,7 @@ import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import { SqlError, serializationFailure } from '../../errors/sql-error.ts';
 import type { SqlState } from '../../errors/sqlstate.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
+import { nothing } from '../../objects/common-operations.ts';
 import { SUBSCRIPTION_KIND } from '../../objects/subscription/kind.ts';
 import { checkSlotName } from '../../catalog/replication/slot-errors.ts';
 import {
@@ -26,8 +27,9 @@ import { quoteIdentifier } from '../../parser/print/print.ts';
 import type { Job, RunMode } from '../../session/run/job.ts';
 import type { SessionContext } from '../../session/state/session-context.ts';
 import { insideTransactionBlock } from '../../session/statements/block-checks.ts';
+import { DdlEvents } from '../../session/statements/ddl-events.ts';
 import { runInOwnTransaction, runSchemaChange } from '../../session/statements/schema-changes.ts';
-import { commitBlock } from '../../session/statements/transaction-statements.ts';
+import { commitBlock, rollBackAndWait } from '../../session/statements/transaction-statements.ts';
 import { PublisherCommands, checkConnectionString } from './publisher-commands.ts';
 import { refreshSequences } from './refresh-sequences.ts';
 import { slotsIn, twoWayError } from './two-way-check.ts';
@@ -47,6 +49,7 @@ class SubscriptionCommand {
   readonly #mode: RunMode;
   readonly #tag: string;
   readonly #ports: PlanPorts;
+  readonly #events: DdlEvents;
   #hasOwnTransactions: boolean;
 
   constructor(ctx: SessionContext, job: Job, statement: SubscriptionStatement, mode: RunMode) {
@@ -55,6 +58,7 @@ class SubscriptionCommand {
     this.#statement = statement;
     this.#mode = mode;
     this.#tag = statement.kind.toUpperCase();
+    this.#events = new DdlEvents(ctx, statement, this.#tag);
     this.#hasOwnTransactions = ctx.block === undefined && mode.isAlone;
     const isInRoutine = ctx.routines.isRunning;
     // In the extended protocol, the Sync that would show the statement to be alone may not have arrived yet.
@@ -74,15 +78,29 @@ class SubscriptionCommand {
     const ctx = this.#ctx;
     const remote: { plan?: SubscriptionPlan | undefined } = {};
     const apply = (editor: SchemaEditor): Steps<void> => this.#writeIfLocal(editor, remote);
-    yield* runSchemaChange(ctx, this.#job, this.#mode, { tag: this.#tag, apply });
+    const events = this.#events;
+    yield* runSchemaChange(ctx, this.#job, this.#mode, {
+      tag: this.#tag,
+      apply,
+      events,
+      endsLater: true,
+    });
     const { plan } = remote;
-    if (plan === undefined) return this.#tag;
-    if (this.#hasOwnTransactions) yield* commitBlock(ctx);
+    if (plan === undefined) {
+      yield* events.end();
+      return this.#tag;
+    }
+    // Event triggers commit their writes with the last transaction, where they fire again.
+    const hasTriggers = events.journal !== undefined;
+    if (this.#hasOwnTransactions) yield* hasTriggers ? rollBackAndWait(ctx) : commitBlock(ctx);
     this.#ctx.effects.noteLasting('it contacted a publisher');
     if (plan.kind === 'drop') yield* this.#drop(plan.subscription);
     else if (plan.kind === 'refresh')
       yield* this.#withPublisher(plan.subscription, (publisher) => this.#refresh(publisher, plan));
-    else yield* this.#withPublisher(plan.subscription, (each) => refreshSequences(ctx, each));
+    else {
+      yield* this.#withPublisher(plan.subscription, (each) => refreshSequences(ctx, each));
+      if (hasTriggers) yield* this.#inTransaction(plan.subscription, nothing, events);
+    }
     return this.#tag;
   }
 
@@ -116,11 +134,15 @@ class SubscriptionCommand {
       if (refusal !== undefined) throw refusal;
     }
     const write = (): Steps<void> =>
-      this.#inTransaction(subscription, function* (editor, current) {
-        const tableIds = yield* targetTables(editor, names);
-        const oid = yield* writeSubscription(editor, current);
-        yield* writeSubscribedTables(editor, oid, { tableIds, copiesData });
-      });
+      this.#inTransaction(
+        subscription,
+        function* (editor, current) {
+          const tableIds = yield* targetTables(editor, names);
+          const oid = yield* writeSubscription(editor, current);
+          yield* writeSubscribedTables(editor, oid, { tableIds, copiesData });
+        },
+        this.#events,
+      );
     if (!createsSlot) return yield* write();
     yield* this.#inTransaction(subscription, function* (editor) {
       yield* targetTables(editor, names);
@@ -205,8 +227,10 @@ class SubscriptionCommand {
       });
     }
     this.#notice('NOTICE', '00000', `dropped replication slot "${slot}" on publisher`);
-    yield* this.#inTransaction(subscription, (editor, current) =>
-      SUBSCRIPTION_KIND.drop(editor, current, () => false),
+    yield* this.#inTransaction(
+      subscription,
+      (editor, current) => SUBSCRIPTION_KIND.drop(editor, current, () => false),
+      this.#events,
     );
   }
 
@@ -246,6 +270,7 @@ class SubscriptionCommand {
   *#inTransaction(
     asked: Subscription,
     work: (editor: SchemaEditor, current: Subscription) => Steps<void>,
+    events?: DdlEvents,
   ): Steps<void> {
     const [ports, statement] = [this.#ports, this.#statement];
     const apply = function* (editor: SchemaEditor): Steps<void> {
@@ -256,7 +281,7 @@ class SubscriptionCommand {
       yield* work(editor, current);
     };
     const run = this.#hasOwnTransactions ? runInOwnTransaction : runSchemaChange;
-    yield* run(this.#ctx, this.#job, this.#mode, { tag: this.#tag, apply });
+    yield* run(this.#ctx, this.#job, this.#mode, { tag: this.#tag, apply, events });
   }
 
   #notice(

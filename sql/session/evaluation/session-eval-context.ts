@@ -12,6 +12,7 @@ import type {
   CtidHooks,
   NotificationHooks,
   SequenceHooks,
+  DdlEventData,
 } from '../../functions/session-hooks.ts';
 import type {
   BackendSignal,
@@ -413,6 +414,10 @@ export class SessionEvalContext implements EvalContext {
     const result = this.#ctx.routines.call(call, args, this.reads);
     (this.#invariantCalls ??= new WeakMap()).set(call, { args, result });
     return result;
+  }
+
+  ddlEvent(): DdlEventData | undefined {
+    return this.#ctx.routines.event;
   }
 
   triggerDepth(): number {

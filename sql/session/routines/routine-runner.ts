@@ -34,6 +34,7 @@ import { activationOf } from '../../routines/programs.ts';
 import { listArray } from '../../types/arrays/array.ts';
 import type { Datum } from '../../types/datum.ts';
 import { plannedOf } from '../../parser/planned-statement.ts';
+import { TEXT } from '../../types/sql-type.ts';
 import { canRestart } from '../run/statement-restart.ts';
 import type { Notice } from '../../errors/notice.ts';
 import type { SessionContext } from '../state/session-context.ts';
@@ -58,7 +59,7 @@ import type { LanguageOptions } from '../../routines/language-options.ts';
 import { languageOptionsOf } from '../settings/language-settings.ts';
 import { parsedText } from '../run/long-texts.ts';
 import type { Runner } from '../statements/runner.ts';
-import type { SessionRoutines } from './session-routines.ts';
+import type { SessionRoutines, EventFiring } from './session-routines.ts';
 
 const DEPTH_MAX = 1000;
 /** Number of nested calls that share one JavaScript stack. Deeper calls continue on a fresh stack. */
@@ -74,6 +75,7 @@ interface Running {
 
 export class RoutineRunner implements SessionRoutines {
   readonly inserts = new BufferedInserts();
+  event: EventFiring | undefined;
   readonly #ctx: SessionContext;
   readonly #statements: Pick<Runner, 'run'>;
   readonly #yielder: Yielder;
@@ -264,6 +266,22 @@ export class RoutineRunner implements SessionRoutines {
       yield* this.#run(routine, activation, reads);
     } finally {
       this.#changing.pop();
+    }
+  }
+
+  *runEventTrigger(routine: RoutineDescriptor, firing: EventFiring): Steps<void> {
+    const activation = activationOf(this, { routine, types: [], result: routine.result }, []);
+    [firing.event, firing.tag].forEach((value, slot) => activation.declare(slot, TEXT, value));
+    const outer = this.event;
+    this.event = outer?.isRepeated === true ? { ...firing, isRepeated: true } : firing;
+    this.#evalContext = undefined;
+    this.#ctx.triggers.noteSchemaChange();
+    if (!this.isRunning) this.inserts.beginStatement();
+    try {
+      yield* this.#run(routine, activation);
+      yield* this.inserts.write();
+    } finally {
+      this.event = outer;
     }
   }
 
@@ -478,7 +496,7 @@ export class RoutineRunner implements SessionRoutines {
 
   notice(notice: Notice): void {
     const { sink } = this.#ctx;
-    if (sink !== undefined) this.#ctx.notice(sink, notice);
+    if (sink !== undefined && this.event?.isRepeated !== true) this.#ctx.notice(sink, notice);
   }
 
   cursorName(): string {

@@ -1,4 +1,6 @@
 /** The interfaces through which statements reach the routines and triggers of their session. */
+import type { DdlEvent } from '../../catalog/event-triggers.ts';
+import type { DdlEventData } from '../../functions/session-hooks.ts';
 import type { Activation } from '../../routines/activation.ts';
 import type { BufferedInserts } from './buffered-inserts.ts';
 import type { Datum } from '../../types/datum.ts';
@@ -12,10 +14,19 @@ import type { Steps } from '../../../base/steps.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 
+export interface EventFiring extends DdlEventData {
+  readonly event: DdlEvent;
+  readonly tag: string;
+  /** True if an earlier run of the statement has fired this event, and has sent its notices. */
+  readonly isRepeated: boolean;
+}
+
 /** Implemented by `RoutineRunner`. */
 export interface SessionRoutines extends RoutineHost {
   readonly inserts: BufferedInserts;
   readonly isRunning: boolean;
+  /** The event of the innermost running event trigger. */
+  readonly event: EventFiring | undefined;
   /** The number of routines on the call stack. */
   readonly depth: number;
   /** Whether an active statement is modifying the table while it calls routines. */
@@ -44,6 +55,7 @@ export interface SessionRoutines extends RoutineHost {
   checkSchemaFence(routine: RoutineDescriptor): Steps<void>;
   /** Returns the current descriptor of a routine. A cached one older than `version` is read again. */
   routine(id: number, version?: number): Steps<RoutineDescriptor>;
+  runEventTrigger(routine: RoutineDescriptor, firing: EventFiring): Steps<void>;
   runTrigger(
     routine: RoutineDescriptor,
     activation: Activation,

@@ -98,6 +98,7 @@ const DEFINITIONS: readonly SettingDefinition[] = [
     parse: parseMessageLevel,
   },
   enumerated('session_replication_role', 'origin', ['origin', 'replica', 'local']),
+  bool('event_triggers', 'on'),
   bool('row_security', 'on'),
   enumerated('pg_stat_statements.track', 'top', ['none', 'top', 'all']),
   text('session_authorization', '', true),

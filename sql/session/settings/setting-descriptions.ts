@@ -17,6 +17,7 @@ export const SETTING_DESCRIPTIONS: Readonly<Record<string, string>> = {
   default_transaction_deferrable: 'Initial value of transaction_deferrable in each transaction.',
   default_transaction_isolation: 'Initial value of transaction_isolation in each transaction.',
   default_transaction_read_only: 'Initial value of transaction_read_only in each transaction.',
+  event_triggers: 'Lets event triggers fire. Turn it off to repair a trigger that blocks all DDL.',
   extra_float_digits:
     'Output precision of floating-point values. A positive value selects the shortest exact form. Other values round the output.',
   force_parallel_mode: 'Whether to use parallel scans even for small tables.',

@@ -5,6 +5,7 @@ export const SUPERUSER_SETTINGS: ReadonlySet<string> = new Set([
   'commit_delay',
   'compute_query_id',
   'deadlock_timeout',
+  'event_triggers',
   'ignore_checksum_failure',
   'lc_messages',
   'lo_compat_privileges',

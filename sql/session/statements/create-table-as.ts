@@ -8,6 +8,7 @@ import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Insert } from '../../parser/ast/ast-change.ts';
 import type { CreateTableAs } from '../../parser/ast/ast-schema.ts';
 import type { Query } from '../../parser/ast/ast.ts';
+import { DdlEvents } from './ddl-events.ts';
 import type { Runner } from './runner.ts';
 import { executedJob } from './sql-prepared.ts';
 import type { Job, RunMode } from '../run/job.ts';
@@ -25,15 +26,23 @@ export function* createTableAs(
   const { columns = [] } = yield* planned.planPart(job, query);
   const created: TableDescriptor[] = [];
   const onCreated = (table: TableDescriptor): void => void created.push(table);
-  const tag = yield* runSchemaChange(ctx, job, mode, {
+  const events = new DdlEvents(
+    ctx,
+    statement,
+    statement.isSelectInto ? 'SELECT INTO' : 'CREATE TABLE AS',
+  );
+  let tag = yield* runSchemaChange(ctx, job, mode, {
     tag: 'CREATE TABLE AS',
     allowsParameters: true,
+    events,
+    endsLater: true,
     apply: (editor) => createTableOf(editor, { statement, columns, onCreated }),
   });
   const table = created.at(-1);
-  if (table === undefined || !statement.withData) return tag;
-  const inserted = yield* planned.runPart(job, insertInto(table, query), mode);
-  return inserted.replace('INSERT 0', 'SELECT');
+  if (table !== undefined && statement.withData)
+    tag = yield* planned.runPart(job, insertInto(table, query), mode);
+  yield* events.end();
+  return tag.replace('INSERT 0', 'SELECT');
 }
 
 /**

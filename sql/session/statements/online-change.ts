@@ -33,6 +33,7 @@ import { CopyOutdated, CopySteps } from '../../objects/table/online/copy-steps.t
 import { moveManualSplits } from '../../objects/table/online/manual-splits.ts';
 import type { SessionContext } from '../state/session-context.ts';
 import { copyInputsOf, copyPortsOf } from './copy-session.ts';
+import type { DdlEvents } from './ddl-events.ts';
 import type { EditorHooks } from './session-editor.ts';
 import { commitBlock, rollBackAndWait } from './transaction-statements.ts';
 
@@ -55,6 +56,7 @@ export type RunHooks = () => Omit<EditorHooks, 'note'>;
 interface Statement {
   readonly tag: string;
   readonly text: string;
+  readonly events: DdlEvents | undefined;
   run(hooks: RunHooks): Steps<Applied>;
   /** Runs the statement with its work on rows. */
   inTransaction(rowsOf?: EditorHooks['rowsOf']): Steps<Applied>;
@@ -63,10 +65,13 @@ interface Statement {
 /** Applies the statement. If it ran online, it has been committed, and the session has no transaction. */
 export function* applyAtAnySize(ctx: SessionContext, statement: Statement): Steps<Applied> {
   let small: SmallRewrite | undefined;
+  const mayRunAgain = (): boolean => statement.events?.mayRunAgain !== false;
   try {
-    return yield* statement.inTransaction((ports) => (small = new SmallRewrite(ports)));
+    return yield* statement.inTransaction(
+      (ports) => (small = new SmallRewrite(ports, mayRunAgain)),
+    );
   } catch (error) {
-    if (isTooLarge(error) && small?.hasRows === true)
+    if (isTooLarge(error) && small?.hasRows === true && mayRunAgain())
       return yield* copyOrRunWhole(ctx, statement, true);
     if (!(error instanceof TooManyRows)) throw error;
   }
@@ -181,6 +186,7 @@ class OnlineChange {
   }
 
   #mayRunAgain(error: unknown): boolean {
+    if (this.#statement.events?.mayRunAgain === false) return false;
     if (error instanceof SqlError) return error.retry !== 'never';
     if (!(error instanceof KvError) || error.code !== 'lock_timeout') return isTransient(error);
     const hasTimeout = this.#ctx.settings.config.lockTimeoutMs !== 0;
@@ -199,6 +205,9 @@ class OnlineChange {
       };
     });
     const { editor } = applied;
+    const { events } = this.#statement;
+    if ([...must(work).tables.keys()].some((id) => events?.hasChanged(id)))
+      throw new NeedsOneTransaction();
     const run = {
       editor,
       plan: yield* CopyPlan.of(editor, must(work)),
@@ -214,6 +223,7 @@ class OnlineChange {
     yield* this.#job.finish(run);
     // A slot may have been created during the copy.
     yield* this.#checkSlots(run);
+    if (events !== undefined) yield* events.end();
     yield* this.#commit(this.#job, editor);
     reached('online: the copy was published');
     if (this.#isResumed)

@@ -23,6 +23,7 @@ import { nameRemover } from '../../binder/named-oids.ts';
 import type { Row } from '../../types/datum.ts';
 import type { RowStream } from '../run/row-stream.ts';
 import { materialize } from '../../objects/view/materialized-views.ts';
+import { DdlEvents } from './ddl-events.ts';
 import { runSchemaChange } from './schema-changes.ts';
 import type { Runner } from './runner.ts';
 
@@ -35,23 +36,33 @@ export function* runMaterialized(
   const isRefresh = statement.kind === 'refresh';
   const ready: TableDescriptor[] = [];
   const onReady = (view: TableDescriptor): void => void ready.push(view);
-  const tag = yield* runSchemaChange(ctx, job, mode, {
-    tag: isRefresh ? 'REFRESH MATERIALIZED VIEW' : 'CREATE MATERIALIZED VIEW',
+  const tag = isRefresh ? 'REFRESH MATERIALIZED VIEW' : 'CREATE MATERIALIZED VIEW';
+  const events = new DdlEvents(ctx, statement, tag);
+  yield* runSchemaChange(ctx, job, mode, {
+    tag,
+    events,
+    endsLater: true,
     apply: (editor) => materialize(editor, { statement, onReady }),
   });
   const view = ready.at(-1);
-  if (view === undefined) return tag;
   const write = isRefresh && statement.isConcurrent ? changeRows : fillRows;
+  const count =
+    view && (yield* writeAsOwner(ctx, view, () => writeRows(ctx, planned, { view, mode, write })));
+  yield* events.end();
+  return isRefresh || count === undefined ? tag : `SELECT ${count}`;
+}
+
+function* writeAsOwner(
+  ctx: SessionContext,
+  view: TableDescriptor,
+  write: () => Steps<number>,
+): Steps<number> {
   // The query may call the owner's functions, which must not gain the privileges of the user who refreshes the view.
   const leave = ctx.settings.enterRestricted(view, ownerOf(view));
   try {
-    const count = yield* restarting(
-      ctx,
-      () => writeRows(ctx, planned, { view, mode, write }),
-      () => true,
-    );
+    const count = yield* restarting(ctx, write, () => true);
     ctx.block?.changes.add(view.id, count);
-    return isRefresh ? tag : `SELECT ${count}`;
+    return count;
   } finally {
     leave();
   }

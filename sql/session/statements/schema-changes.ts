@@ -1,11 +1,12 @@
 /** Runs a catalog change in a session: sets up its transaction, and restarts it when the snapshot moves. */
+import { must } from '../../../base/assert.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { SINCE } from '../../../base/version.ts';
 import { migrateCatalog } from '../../migrations/catalog-migration.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import type { NamedBuild } from '../../ddl/schema-ports.ts';
 import type { Notice } from '../../errors/notice.ts';
-import { SqlError } from '../../errors/sql-error.ts';
+import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { propagateToChildren } from '../../objects/table/partitions/inheritance-propagation.ts';
 import { noParameter } from '../../parser/parse.ts';
@@ -14,6 +15,7 @@ import type { Job, RunMode } from '../run/job.ts';
 import { restarting } from '../run/statement-restart.ts';
 import type { SessionContext } from '../state/session-context.ts';
 import { requireNoTransactionBlock } from './block-checks.ts';
+import type { DdlEvents } from './ddl-events.ts';
 import { completeIndex } from './index-completion.ts';
 import { applyAtAnySize, type Applied, type RunHooks } from './online-change.ts';
 import { makeEditor, type EditorHooks } from './session-editor.ts';
@@ -36,6 +38,9 @@ interface SchemaChange {
    * has many rows to write.
    */
   readonly mayRunOnline?: boolean;
+  readonly events?: DdlEvents | undefined;
+  /** True if the statement has more work to do, after which the caller calls `events.end`. */
+  readonly endsLater?: boolean;
 }
 
 /** Returns the command tag. */
@@ -50,9 +55,15 @@ export function* runSchemaChange(
     allowsParameters = false,
     isAllowedReadOnly = false,
     mayRunOnline = false,
+    events,
+    endsLater = false,
   }: SchemaChange,
 ): Steps<string> {
   if (job.parsed.parameterCount > 0 && !allowsParameters) throw noParameter(job.text, job.parsed);
+  if (ctx.routines.event?.rewrite !== undefined) {
+    const hint = 'Use the event ddl_command_start or ddl_command_end instead.';
+    throw notSupported(`${tag} is not supported in a table_rewrite event trigger`, hint);
+  }
   const isAlone = ctx.block === undefined && mode.isAlone;
   if (isConcurrent) requireNoTransactionBlock(ctx, `${tag} CONCURRENTLY`);
   const block = ctx.ensureBlock();
@@ -62,27 +73,30 @@ export function* runSchemaChange(
       `cannot execute ${tag} in a read-only transaction`,
     );
   }
-  const run = (hooks: RunHooks): Steps<Applied> => applyChange(ctx, job, apply, hooks);
+  const run = (hooks: RunHooks): Steps<Applied> => applyChange(ctx, job, { apply, events }, hooks);
   const builds: NamedBuild[] = [];
   const inTransaction = (rowsOf?: EditorHooks['rowsOf']): Steps<Applied> =>
     run(() => {
       builds.length = 0;
-      return { rowsOf, buildLater: isAlone ? (build) => builds.push(build) : undefined };
+      // A later build would be published without the triggers' writes. An online copy commits together with them.
+      const mayBuildLater = isAlone && events?.journal === undefined;
+      return { rowsOf, buildLater: mayBuildLater ? (build) => builds.push(build) : undefined };
     });
   const { notices } = yield* mayRunOnline && ctx.shared.kv.clusterVersion() >= SINCE.onlineCopies
-    ? applyAtAnySize(ctx, { tag, text: job.text, run, inTransaction })
+    ? applyAtAnySize(ctx, { tag, text: job.text, events, run, inTransaction })
     : inTransaction();
   for (const notice of notices) ctx.notice(mode.sink, notice);
   if (ctx.block?.catalog.uncommittedRoles !== undefined) ctx.settings.renewUser();
+  if (events !== undefined && !endsLater) yield* events.end();
   for (const build of builds) yield* completeIndex(ctx, build);
   return tag;
 }
 
 /** Makes the change in the session's transaction, and restarts it when the snapshot moves. */
-function applyChange(
+function* applyChange(
   ctx: SessionContext,
   job: Job,
-  apply: SchemaChange['apply'],
+  { apply, events }: Pick<SchemaChange, 'apply' | 'events'>,
   hooks: RunHooks,
 ): Steps<Applied> {
   const block = ctx.ensureBlock();
@@ -90,19 +104,21 @@ function applyChange(
   /** A name that does not resolve may be newer than the snapshot, so the statement restarts once at a new one. */
   const applyOrRestart = function* (editor: SchemaEditor): Steps<void> {
     try {
-      yield* apply(editor);
+      yield* events?.apply(editor, () => apply(editor)) ?? apply(editor);
     } catch (error) {
       if (!mayAdvance || !mayBeNewerThanSnapshot(ctx, error)) throw error;
       mayAdvance = false;
       throw new KvError('snapshot_moved', 'another transaction changed the schema');
     }
   };
-  return restarting(ctx, function* (): Steps<Applied> {
+  const attempt = function* (): Steps<Applied | undefined> {
+    if (events !== undefined && !(yield* events.begin())) return undefined;
     // Buffer notices until the attempt succeeds, so that a restart does not send them twice.
     const notices: Notice[] = [];
     ctx.sequences.begin(sequenceNames(ctx));
     const editor = makeEditor(ctx, block, job, {
       ...hooks(),
+      journal: events?.journal,
       note: (notice) => notices.push(notice),
     });
     if (!block.isReadOnly) yield* migrateCatalog(editor);
@@ -112,7 +128,11 @@ function applyChange(
     // New refusals of a partitioned table are a new definition, which its partitions record.
     yield* propagateToChildren(editor);
     return { editor, notices };
-  });
+  };
+  const applied = yield* restarting(ctx, attempt);
+  if (applied !== undefined) return applied;
+  yield* must(events).start();
+  return must(yield* restarting(ctx, attempt));
 }
 
 /** How often `runInOwnTransaction` tries a change. Failing it wastes the statement's work outside the catalog. */

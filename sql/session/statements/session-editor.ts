@@ -2,6 +2,7 @@
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
+import type { DdlJournal } from '../../ddl/ddl-journal.ts';
 import type { RepeatedIds } from '../../ddl/repeated-ids.ts';
 import { SchemaEditor } from '../../ddl/schema-editor.ts';
 import type { NamedBuild } from '../../ddl/schema-ports.ts';
@@ -32,13 +33,20 @@ export interface EditorHooks {
   /** Replaces the `TableRewrite` that does all work on rows within the transaction. */
   readonly rowsOf?: ((ports: RewritePorts) => SchemaRows) | undefined;
   readonly repeatedIds?: RepeatedIds | undefined;
+  readonly journal?: DdlJournal | undefined;
 }
 
 export function makeEditor(
   ctx: SessionContext,
   block: TransactionBlock,
   job: Pick<Job, 'text'>,
-  { note, buildLater, repeatedIds, rowsOf = (ports) => new TableRewrite(ports) }: EditorHooks,
+  {
+    note,
+    buildLater,
+    repeatedIds,
+    journal,
+    rowsOf = (ports) => new TableRewrite(ports),
+  }: EditorHooks,
 ): SchemaEditor {
   const { planner, kv } = ctx.shared;
   block.useTemporary(ctx.temporary);
@@ -88,6 +96,7 @@ export function makeEditor(
     }),
     expressions: planner.schemaExpressions(job.text, evalContext),
     objectIds: ctx.shared.objectIds,
+    journal,
     repeatedIds,
     versionsDefinitions: () =>
       kv.clusterVersion() >= SINCE.partitionFences && kv.shortcuts['partition-fences'],

@@ -6,6 +6,11 @@ import { must } from '../../../base/assert.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
 import { notSupported } from '../../errors/sql-error.ts';
+import { collectCommands } from '../../objects/event-trigger/collect-commands.ts';
+import {
+  createEventTrigger,
+  alterEventTrigger,
+} from '../../objects/event-trigger/event-triggers.ts';
 import { truncate } from '../../objects/table/truncate.ts';
 import type { DatabaseStatement } from '../../parser/ast/ast-databases.ts';
 import type { AlterCluster, AlterNode } from '../../parser/ast/ast-schema.ts';
@@ -53,6 +58,7 @@ import { runCopy } from './copy-statements.ts';
 import { createTableAs } from './create-table-as.ts';
 import { closeCursors, declareCursor, fetchFrom, fetchedColumns } from './cursor-statements.ts';
 import { runDatabaseStatement } from './database-statements.ts';
+import { DdlEvents } from './ddl-events.ts';
 import { explain, explainColumns, explainedPart } from './explain-statement.ts';
 import { maintain } from './maintenance.ts';
 import { requireCheckpointPrivilege } from './privilege-checks.ts';
@@ -122,11 +128,14 @@ function ddl<S extends Statement>(
   apply: (editor: SchemaEditor, statement: S) => Steps<void>,
   tagOf: (statement: S) => string = ({ kind }) => kind,
 ): StatementKind<S> {
+  const upperTag = (statement: S): string => tagOf(statement).toUpperCase();
   return define({
-    apply,
+    apply: (editor, statement) =>
+      collectCommands(editor, statement, upperTag(statement), () => apply(editor, statement)),
     run: ({ ctx }, statement, job, mode) =>
       runSchemaChange(ctx, job, mode, {
-        tag: tagOf(statement).toUpperCase(),
+        tag: upperTag(statement),
+        events: new DdlEvents(ctx, statement, upperTag(statement)),
         isConcurrent: 'concurrently' in statement && statement.concurrently,
         apply: (editor) => apply(editor, statement),
         mayRunOnline: WRITING_ROWS.has(statement.kind) && ctx.block === undefined && mode.isAlone,
@@ -370,6 +379,8 @@ const STATEMENT_KINDS: { readonly [K in Kind]: StatementKind<StatementsByKind[K]
   'create trigger': ddl(createTrigger),
   'alter trigger': ddl(renameTrigger),
   'drop trigger': ddl(dropTrigger),
+  'create event trigger': ddl(createEventTrigger),
+  'alter event trigger': ddl(alterEventTrigger),
   'create policy': ddl(changePolicies),
   'alter policy': ddl(changePolicies),
   'drop policy': ddl(changePolicies),

@@ -36,6 +36,11 @@ const PERMISSIONS: Readonly<Record<string, string>> = {
   transaction_timeout: '0',
 };
 
+/** The copied event triggers must neither refuse the command's own DDL, nor log it in tables that are being copied. */
+const DISABLE_EVENT_TRIGGERS = `SELECT pg_catalog.set_config('event_triggers', 'off', false)
+  WHERE pg_catalog.current_setting('is_superuser') = 'on'
+    AND pg_catalog.current_setting('event_triggers', true) IS NOT NULL`;
+
 export class MigrationError extends QuorateError {
   override readonly name: string = 'MigrationError';
 
@@ -247,11 +252,12 @@ export class Server extends Queries {
     });
     const settings = { ...PERMISSIONS, ...(kind === 'defaults' ? {} : SETTINGS) };
     const values = Object.entries(settings).map(([name, value]) => `('${name}', '${value}')`);
+    const more = this.name === 'Quorate' ? DISABLE_EVENT_TRIGGERS : '';
     try {
       const preparing = client.query(
         `SET client_encoding = 'UTF8'; SET default_transaction_read_only = off;
          SELECT pg_catalog.set_config(name, value, false) FROM (VALUES ${values.join()}) v (name, value)
-         WHERE pg_catalog.current_setting(name, true) IS NOT NULL`,
+         WHERE pg_catalog.current_setting(name, true) IS NOT NULL; ${more}`,
       );
       await untilAborted(preparing, signal);
     } catch (error) {

@@ -7,6 +7,7 @@ import { isPartition } from '../../../catalog/partitions/inheritance-tree.ts';
 import { rejectsNull } from '../../../catalog/tables/not-null.ts';
 import { withEmbeddedTypes, defaultSqlOf } from '../../../catalog/types/embedded-types.ts';
 import { resolveTypeName, writtenType } from '../../../catalog/types/type-names.ts';
+import { REWRITE_REASON } from '../../../ddl/ddl-journal.ts';
 import { directDependents } from '../../../ddl/dependency-graph.ts';
 import { dropAll } from '../../../ddl/drop.ts';
 import { requireExecuteOnExpression } from '../../../ddl/execute-privileges.ts';
@@ -69,6 +70,7 @@ function* fillNewColumn(alteration: Alteration, column: ColumnDescriptor): Steps
   if (column.generatedSql !== undefined) {
     // This is a placeholder. The rewrite computes generated columns after the rest of the row.
     (alteration.rewrite ??= new Map()).set(column.id, () => null);
+    alteration.rewriteReason |= REWRITE_REASON.newColumn;
     return;
   }
   const { type, defaultTypes } = column;
@@ -82,6 +84,7 @@ function* fillNewColumn(alteration: Alteration, column: ColumnDescriptor): Steps
       builder.replaceColumn({ ...column, missing: constant });
       return;
     }
+    alteration.rewriteReason |= REWRITE_REASON.newColumn;
     if (yield* rows.isEmpty(before)) return;
     alteration.rewrite ??= new Map();
     alteration.rewrite.set(column.id, expressions.valueOf(defaultSql, type, defaultTypes));
@@ -206,6 +209,7 @@ export function* setType(alteration: Alteration, action: Action<'set type'>): St
   }
   alteration.rewrite ??= new Map();
   alteration.rewrite.set(id, convert);
+  alteration.rewriteReason |= REWRITE_REASON.newType;
 }
 
 /** The kinds of dependents whose stored SQL would not follow a change of a column's type. */

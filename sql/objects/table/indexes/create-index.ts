@@ -1,5 +1,6 @@
 /** CREATE INDEX and CREATE SCHEMA. */
 import type { Steps } from '../../../../base/steps.ts';
+import { CLASS } from '../../../catalog/system/oids.ts';
 import type { CreateIndex, CreateSchema } from '../../../parser/ast/ast-schema.ts';
 import { noteBuild } from './index-build.ts';
 import { indexConditionOf, indexColumnsOf, namesOfElements } from './index-columns.ts';
@@ -79,7 +80,10 @@ export function* createSchema(
     return made;
   }
   yield* requireFreeSchemaName(editor, name);
-  yield* catalog.writeSchema({ name, oid: yield* editor.newObjectId() });
+  const oid = yield* editor.newObjectId();
+  yield* catalog.writeSchema({ name, oid });
+  const target = { catalog: CLASS.schema, object: oid, column: 0 };
+  editor.ports.journal?.commands.push({ tag: 'CREATE SCHEMA', target });
   const kept = yield* ownedBy(editor, made.owner, 'n', undefined);
   if (kept.owner === undefined && kept.acl === undefined) return made;
   yield* editor.editRoles((roles) => withObject(roles, { kind: 'n', of: name, ...kept }));

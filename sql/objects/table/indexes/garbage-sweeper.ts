@@ -10,7 +10,7 @@
  * The sweeper also drops indexes whose gateway failed during the backfill (see index-build.ts). An index counts as
  * abandoned if it is unfinished in two consecutive sweeps and its build key is not locked. The same
  * rule applies to what a restore or an online schema change has loaded (load-records.ts). A load with a checkpoint is
- * kept for `RESUME_MS`. The sweeper's timer also drives `sweepSlots`.
+ * kept for `RESUME_MS`. The sweeper's timer also drives `sweepSlots` and `sweepMessages`.
  */
 import { must } from '../../../../base/assert.ts';
 import type { NodeId } from '../../../../base/ids.ts';
@@ -22,6 +22,7 @@ import { KvError } from '../../../../base/kv/kv-errors.ts';
 import { indexPrefix } from '../../../../base/kv/keyspace.ts';
 import type { DroppedSpan } from '../../../../base/kv/space-admin.ts';
 import { runTransaction } from '../../../../base/kv/run-transaction.ts';
+import { sweepMessages } from '../../../catalog/replication/message-rows.ts';
 import { GARBAGE_SPAN, buildKey } from '../../../catalog/store/catalog-keys.ts';
 import { decodeGarbage } from '../../../catalog/store/descriptor-codec.ts';
 import type { IndexBuild } from '../../../exec/indexes/index-filler.ts';
@@ -109,8 +110,9 @@ export class GarbageSweeper {
   async #pollOrSweep(): Promise<void> {
     try {
       await (++this.#pollCount % POLLS_PER_SWEEP === 0 ? this.sweep() : this.#poll());
-      if (this.#pollCount % POLLS_PER_SLOT_SWEEP === 0)
-        await sweepSlots(this.#kv, () => this.#leadsCatalog(), this.#abort.signal);
+      if (this.#pollCount % POLLS_PER_SLOT_SWEEP !== 0) return;
+      for (const sweep of [sweepSlots, sweepMessages])
+        await sweep(this.#kv, () => this.#leadsCatalog(), this.#abort.signal);
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
     }

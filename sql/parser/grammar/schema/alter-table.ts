@@ -1,6 +1,6 @@
 /** The grammar of ALTER TABLE and its actions, which also apply to views and indexes. */
 import type { ColumnTuningChange } from '../../ast/ast-maintenance.ts';
-import type { SwitchTriggers, TriggerFiring } from '../../ast/ast-routine.ts';
+import type { SwitchTriggers } from '../../ast/ast-routine.ts';
 import type { AlterTable, AlterTableAction, StorageParameter } from '../../ast/ast-schema.ts';
 import type { Statement } from '../../ast/ast-statement.ts';
 import type { Expr, Identifier } from '../../ast/ast.ts';
@@ -124,19 +124,7 @@ export function alterTableGrammar($: Parser) {
 
     switchTriggers: (): SwitchTriggers => {
       const position = $.here();
-      const firing = $.OR<TriggerFiring>([
-        { ALT: () => ($.CONSUME(K.disable), 'never') },
-        {
-          ALT: () => {
-            $.CONSUME(K.enable);
-            return $.OR1<TriggerFiring>([
-              { ALT: () => ($.CONSUME(K.replica), 'replica') },
-              { ALT: () => ($.CONSUME(K.always), 'always') },
-              { ALT: () => 'origin' },
-            ]);
-          },
-        },
-      ]);
+      const firing = $.SUBRULE(optionRules.triggerFiring);
       $.CONSUME(K.trigger);
       const which = $.OR2<Pick<SwitchTriggers, 'name' | 'includesKeys'>>([
         { ALT: () => ($.CONSUME(K.all), { name: undefined, includesKeys: true }) },

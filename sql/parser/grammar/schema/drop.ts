@@ -32,6 +32,17 @@ export function dropGrammar($: Parser) {
         position,
       };
     },
+
+    /** Like `dropObjects`, for objects that belong to no schema. */
+    dropUnqualified: (objectType: Drop['objectType'], position: number): Drop => {
+      const ifExists = $.SUBRULE(optionRules.ifExists);
+      const given = $.SUBRULE(nameRules.identifierList);
+      const cascade = $.SUBRULE(optionRules.dropBehavior);
+      const names = $.RECORDING_PHASE
+        ? []
+        : given.map((each) => ({ ...each, catalog: undefined, schema: undefined }));
+      return { kind: 'drop', objectType, ifExists, concurrently: false, names, cascade, position };
+    },
   });
 }
 

@@ -1,4 +1,5 @@
 /** Grammar rules that several statements share, such as IF EXISTS, CASCADE, RENAME TO and storage parameters. */
+import type { TriggerFiring } from '../../ast/ast-routine.ts';
 import type { ObjectMove, SequenceOption, StorageParameter } from '../../ast/ast-schema.ts';
 import * as T from '../../lexer/tokens.ts';
 import { K } from '../../lexer/tokens.ts';
@@ -24,6 +25,21 @@ export function optionGrammar($: Parser) {
       });
       return found;
     },
+
+    triggerFiring: (): TriggerFiring =>
+      $.OR<TriggerFiring>([
+        { ALT: () => ($.CONSUME(K.disable), 'never') },
+        {
+          ALT: () => {
+            $.CONSUME(K.enable);
+            return $.OR1<TriggerFiring>([
+              { ALT: () => ($.CONSUME(K.replica), 'replica') },
+              { ALT: () => ($.CONSUME(K.always), 'always') },
+              { ALT: () => 'origin' },
+            ]);
+          },
+        },
+      ]),
 
     ifExists: (): boolean => {
       let found = false;

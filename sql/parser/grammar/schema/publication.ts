@@ -13,6 +13,7 @@ import { dispatchGrammar, isPermanent } from '../dispatch.ts';
 import { expressionGrammar } from '../expressions/expression.ts';
 import { nameGrammar } from '../names.ts';
 import type { Parser } from '../parser.ts';
+import { dropGrammar } from './drop.ts';
 import { optionGrammar } from './options.ts';
 
 /** An item of the object list. Without `TABLE` or `TABLES IN SCHEMA`, it has the type of the item before it. */
@@ -25,6 +26,7 @@ interface Item {
 
 export function publicationGrammar($: Parser): void {
   const dispatch = $.use(dispatchGrammar);
+  const dropRules = $.use(dropGrammar);
   const expressionRules = $.use(expressionGrammar);
   const nameRules = $.use(nameGrammar);
   const optionRules = $.use(optionGrammar);
@@ -95,14 +97,7 @@ export function publicationGrammar($: Parser): void {
 
     dropPublication: (position: number): Statement => {
       $.CONSUME(K.publication);
-      const ifExists = $.SUBRULE(optionRules.ifExists);
-      const given = $.SUBRULE(nameRules.identifierList);
-      const cascade = $.SUBRULE(optionRules.dropBehavior);
-      const names = $.RECORDING_PHASE
-        ? []
-        : given.map((each) => ({ ...each, catalog: undefined, schema: undefined }));
-      const objectType = 'publication';
-      return { kind: 'drop', objectType, ifExists, concurrently: false, names, cascade, position };
+      return $.SUBRULE(dropRules.dropUnqualified, { ARGS: ['publication', position] });
     },
 
     publicationObjects: (): PublicationObjects => {

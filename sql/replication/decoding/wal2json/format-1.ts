@@ -3,9 +3,10 @@ import { ByteWriter } from '../../../../base/bytes.ts';
 import type { Timestamp } from '../../../../base/timestamp.ts';
 import { SqlError } from '../../../errors/sql-error.ts';
 import { SQLSTATE } from '../../../errors/sqlstate.ts';
+import type { LogicalMessage } from '../../../functions/session-hooks.ts';
 import type { Row } from '../../../types/datum.ts';
 import { formatLsn, LSN_OFFSET, lsnOf, xidOf } from '../../../catalog/replication/lsn.ts';
-import { writeText, type PluginHost } from '../plugin.ts';
+import { writeText, type PluginHost, textUpToNul } from '../plugin.ts';
 import { perRelation, type Relation, type RelationChange } from '../relation.ts';
 import { jsonColumnsOf, type JsonColumn } from './columns.ts';
 import type { Wal2jsonFlags, Wal2jsonOptions } from './options.ts';
@@ -70,6 +71,28 @@ export class Format1 {
       primaryKey,
       old !== undefined && this.#oldKeys(oldRelation, old),
     ];
+    this.#writeChange(ts, offset, members);
+  }
+
+  message(
+    ts: Timestamp,
+    offset: number,
+    { isTransactional, prefix, content }: LogicalMessage,
+  ): void {
+    const members = [
+      this.#member('kind', '"message"'),
+      this.#member('transactional', String(isTransactional)),
+      this.#member('prefix', JSON.stringify(prefix)),
+      this.#member('content', JSON.stringify(textUpToNul(content))),
+    ];
+    if (isTransactional) this.#writeChange(ts, offset, members);
+    else {
+      const list = `[${this.#newLine(2)}${this.#object(members, 2)}${this.#newLine(1)}]`;
+      this.#host.out.text(ts, offset, this.#object([this.#member('change', list)], 0));
+    }
+  }
+
+  #writeChange(ts: Timestamp, offset: number, members: readonly Member[]): void {
     const comma = this.#isFirstChange ? '' : ',';
     this.#isFirstChange = false;
     this.#write(ts, offset, this.#indent(2) + comma + this.#object(members, 2));

@@ -1,8 +1,9 @@
 /** Format 2 of `wal2json`: one JSON object for each change, and for the beginning and the end of a transaction. */
 import type { Timestamp } from '../../../../base/timestamp.ts';
+import type { LogicalMessage } from '../../../functions/session-hooks.ts';
 import type { Row } from '../../../types/datum.ts';
 import { formatLsn, LSN_OFFSET, lsnOf, xidOf } from '../../../catalog/replication/lsn.ts';
-import type { PluginHost } from '../plugin.ts';
+import { type PluginHost, textUpToNul } from '../plugin.ts';
 import { perRelation, type Relation, type RelationChange } from '../relation.ts';
 import { jsonColumnsOf, type JsonColumn } from './columns.ts';
 import type { Wal2jsonFlags, Wal2jsonOptions } from './options.ts';
@@ -33,11 +34,11 @@ export class Format2 {
   }
 
   begin(ts: Timestamp): void {
-    const flags = this.#flags;
-    this.#transaction =
-      (flags['include-xids'] ? `,"xid":${xidOf(ts)}` : '') +
-      (flags['include-timestamp'] ? `,"timestamp":"${this.#host.printer.commitTime(ts)}"` : '') +
-      (flags['include-origin'] ? ',"origin":0' : '');
+    this.#setTransaction(
+      xidOf(ts),
+      this.#flags['include-timestamp'] ? `"${this.#host.printer.commitTime(ts)}"` : null,
+      0,
+    );
     this.#boundary('B', ts, LSN_OFFSET.begin);
   }
 
@@ -64,6 +65,28 @@ export class Format2 {
       text += `,"identity":[${identity.map((print) => print(old)).join()}]`;
     }
     this.#host.out.text(ts, offset, `${text}${primaryKey}}`);
+  }
+
+  message(
+    ts: Timestamp,
+    offset: number,
+    { isTransactional, prefix, content }: LogicalMessage,
+  ): void {
+    if (!isTransactional) this.#setTransaction(null, null, null);
+    const members = JSON.stringify({
+      transactional: isTransactional,
+      prefix,
+      content: textUpToNul(content),
+    });
+    this.#host.out.text(ts, offset, `${this.#head('M', ts, offset)},${members.slice(1)}`);
+  }
+
+  #setTransaction(xid: number | null, time: string | null, origin: number | null): void {
+    const flags = this.#flags;
+    this.#transaction =
+      (flags['include-xids'] ? `,"xid":${xid}` : '') +
+      (flags['include-timestamp'] ? `,"timestamp":${time}` : '') +
+      (flags['include-origin'] ? `,"origin":${origin}` : '');
   }
 
   #boundary(action: string, ts: Timestamp, offset: number): void {

@@ -27,9 +27,15 @@ const FLAG_DEFAULTS = {
 type Flag = keyof typeof FLAG_DEFAULTS;
 
 const FLAGS = Object.keys(FLAG_DEFAULTS) as Flag[];
-const LISTS = ['actions', 'add-tables', 'filter-tables'] as const;
-/** Quorate has neither logical messages nor origins, so these options have nothing to filter. */
-const IGNORED = ['add-msg-prefixes', 'filter-msg-prefixes', 'filter-origins'] as const;
+const LISTS = [
+  'actions',
+  'add-tables',
+  'filter-tables',
+  'add-msg-prefixes',
+  'filter-msg-prefixes',
+] as const;
+/** Quorate has no origins, so this option has nothing to filter. */
+const IGNORED = ['filter-origins'] as const;
 const NAMES = ['format-version', ...FLAGS, ...LISTS, ...IGNORED] as const;
 
 type Reader = OptionReader<(typeof NAMES)[number]>;
@@ -40,6 +46,7 @@ export interface Wal2jsonOptions {
   readonly version: 1 | 2;
   readonly flags: Wal2jsonFlags;
   readonly operations: ReadonlySet<PublishedOperation>;
+  readonly acceptsMessage: (prefix: string) => boolean;
   includes(table: TableDescriptor): boolean;
 }
 
@@ -55,7 +62,21 @@ export function readOptions(given: PluginOptions): Wal2jsonOptions {
   if (version === 1) operations.delete('truncate');
   const isAdded = tableMatcher(options, 'add-tables', '*.*');
   const isFiltered = tableMatcher(options, 'filter-tables', '');
-  return { version, flags, operations, includes: (table) => isAdded(table) && !isFiltered(table) };
+  const added = prefixesIn(options.text('add-msg-prefixes'));
+  const filtered = prefixesIn(options.text('filter-msg-prefixes'));
+  const acceptsMessage = (prefix: string): boolean =>
+    !filtered.has(prefix) && (added.size === 0 || added.has(prefix));
+  return {
+    version,
+    flags,
+    operations,
+    acceptsMessage,
+    includes: (table) => isAdded(table) && !isFiltered(table),
+  };
+}
+
+function prefixesIn(list = ''): ReadonlySet<string> {
+  return new Set(list.trim() === '' ? [] : list.split(',').map((each) => each.trim()));
 }
 
 function readActions(options: Reader): readonly PublishedOperation[] {

@@ -16,6 +16,8 @@ export function wal2json(host: PluginHost): Plugin {
     publicationNames: [],
     select: () => (table) =>
       options.includes(table) ? publishWhole(table, options.operations) : undefined,
+    acceptsMessage: options.acceptsMessage,
+    message: (ts, offset, message) => format.message(ts, offset, message),
     begin: (ts) => format.begin(ts),
     commit: (ts) => format.commit(ts),
     truncate(ts, offset, relations): void {

@@ -195,6 +195,8 @@ async function walkBody(
     for (const name of ['new', 'old']) declare(trigger.relation, name);
     for (const [name, type] of TRIGGER_VARIABLES) declare(type, name);
   }
+  if (row.result === 'event_trigger')
+    for (const name of ['tg_event', 'tg_tag']) declare('text', name);
   for (const [name, type, mode] of parameters)
     if (!isSql || !'ot'.includes(mode)) declare(type, `$${slotCount + 1}`, ...(name ? [name] : []));
   if (!isSql) {
@@ -235,7 +237,7 @@ function returnsOf(
 ): EnclosingRoutine['returns'] {
   if (kind === 'p') return 'procedure';
   if (parameters.some(([, , mode]) => 'obt'.includes(mode))) return 'outputs';
-  return result === 'void' ? 'void' : 'value';
+  return result === 'void' || result === 'event_trigger' ? 'void' : 'value';
 }
 
 function refusalOf(

@@ -10,11 +10,7 @@ export interface Failure {
 }
 
 /** These functions exist in Quorate, but fail whenever they are called. */
-const ALWAYS_REFUSED = new Set([
-  'pg_backup_start',
-  'pg_create_physical_replication_slot',
-  'pg_logical_emit_message',
-]);
+const ALWAYS_REFUSED = new Set(['pg_backup_start', 'pg_create_physical_replication_slot']);
 
 /** The arguments that name an encoding or a cipher, and a harmless call in which `?` stands for such a name. */
 const NAMING_ARGUMENTS: readonly (readonly [name: RegExp, indexes: number[], probe: string])[] = [
