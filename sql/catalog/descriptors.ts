@@ -263,6 +263,8 @@ export interface TableTraits {
   readonly replicaIdentity?: 'full' | 'nothing' | 'index' | undefined;
   /** Absent if the table's publications allow updates and deletes. */
   readonly writeRefusals?: WriteRefusals | undefined;
+  /** The `attnum` of each dropped column, in ascending order (attribute-numbers.ts). */
+  readonly droppedNumbers?: readonly number[] | undefined;
   readonly columnGroups?: readonly ColumnGroup[] | undefined;
   /** Set if the table is a materialized view. */
   readonly materialized?: MaterializedQuery | undefined;

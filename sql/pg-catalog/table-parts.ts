@@ -1,5 +1,6 @@
 /** A table's indexes and column numbers as users see them, without the internal details. */
 import type { IndexColumn, IndexDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
+import { attributeNumber } from '../catalog/tables/attribute-numbers.ts';
 import { ascending } from '../catalog/tables/table-builder.ts';
 import { asWritten } from '../catalog/tables/exclusion.ts';
 
@@ -29,7 +30,7 @@ export function columnNumbers(table: TableDescriptor): ReadonlyMap<number, numbe
   const known = numbers.get(table);
   if (known !== undefined) return known;
   const visible = table.columns.filter((column) => !column.isHidden);
-  const found = new Map(visible.map((column, i) => [column.id, i + 1]));
+  const found = new Map(visible.map((column, i) => [column.id, attributeNumber(table, i)]));
   numbers.set(table, found);
   return found;
 }

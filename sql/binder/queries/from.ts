@@ -10,6 +10,7 @@ import type {
   TableDescriptor,
 } from '../../catalog/descriptors.ts';
 import { columnsByName } from '../../catalog/descriptors.ts';
+import { attributeNumber } from '../../catalog/tables/attribute-numbers.ts';
 import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type {
@@ -366,7 +367,8 @@ function tableColumns(scan: ScanRel): ScopeColumn[] {
   scan.table.columns.forEach(({ name, isHidden }, ordinal) => {
     if (isHidden) return;
     const column = must(scan.columns[ordinal]);
-    columns.push({ name, column, tableId: scan.table.id, columnNumber: columns.length + 1 });
+    const columnNumber = attributeNumber(scan.table, columns.length);
+    columns.push({ name, column, tableId: scan.table.id, columnNumber });
   });
   return columns;
 }

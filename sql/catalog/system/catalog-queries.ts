@@ -224,7 +224,8 @@ export const CATALOG_QUERIES: Readonly<Record<string, ViewQuery>> = {
       schemaname: 'n.nspname',
       tablename: 'c.relname',
       attnames: `(SELECT pg_catalog.array_agg(a.attname ORDER BY a.attnum) FROM pg_catalog.pg_attribute a
-        WHERE a.attrelid = t.relid AND a.attnum > 0 AND (t.attrs IS NULL OR a.attnum = ANY (t.attrs)))`,
+        WHERE a.attrelid = t.relid AND a.attnum > 0 AND NOT a.attisdropped
+          AND (t.attrs IS NULL OR a.attnum = ANY (t.attrs)))`,
       rowfilter: 'pg_catalog.pg_get_expr(t.qual, t.relid)',
     },
     from: `FROM pg_catalog.pg_publication p

@@ -58,7 +58,7 @@ const TABLES: ViewQuery = {
 /** A privilege on a table is listed for each of its columns. */
 const COLUMNS: ViewQuery = {
   columns: { ...grantColumns('c.relowner'), ...TABLE_NAME, column_name: 'a.attname' },
-  from: `${RELATIONS} JOIN pg_catalog.pg_attribute a ON a.attrelid = c.oid AND a.attnum > 0
+  from: `${RELATIONS} JOIN pg_catalog.pg_attribute a ON a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped
     ${grantedIn(`COALESCE(c.relacl, acldefault('r', c.relowner)) || COALESCE(a.attacl, '{}')`)}
     AND c.relkind IN ('r', 'v', 'p')
     AND x.privilege_type IN ('INSERT', 'SELECT', 'UPDATE', 'REFERENCES')`,

@@ -73,7 +73,7 @@ const COMPOSITES = `FROM pg_catalog.pg_class c
   JOIN pg_catalog.pg_type ct ON ct.oid = c.reltype`;
 const COLUMNS = `FROM pg_catalog.pg_class c
   JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace AND c.relkind IN ('r', 'v', 'p')
-  JOIN pg_catalog.pg_attribute a ON a.attrelid = c.oid AND a.attnum > 0
+  JOIN pg_catalog.pg_attribute a ON a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped
   ${joinType('a.atttypid')}`;
 const COLUMN_NAME = {
   table_catalog: DATABASE,

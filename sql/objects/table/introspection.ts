@@ -2,6 +2,7 @@
 import type { RelationDescriptor } from '../../catalog/descriptors.ts';
 import { columnsByName } from '../../catalog/descriptors.ts';
 import { CLASS } from '../../catalog/system/oids.ts';
+import { attributeNumber, attributePosition } from '../../catalog/tables/attribute-numbers.ts';
 import { notNullConstraints } from '../../catalog/tables/not-null.ts';
 import { kindOf } from '../../catalog/tables/table-kinds.ts';
 import { SqlError } from '../../errors/sql-error.ts';
@@ -71,7 +72,7 @@ export const COLUMN_INTROSPECTION: PartIntrospection = {
     [CLASS.relation](schema, shown, { object, column }) {
       const relation = schema.relation(object);
       if (relation === undefined || relation.kind === 'index') return undefined;
-      const found = columnsByName(relation)[column - 1];
+      const found = columnsByName(relation)[attributePosition(relation, column)];
       return found && columnIn(relationIdentity(shown, relation), found.name);
     },
   },
@@ -79,14 +80,19 @@ export const COLUMN_INTROSPECTION: PartIntrospection = {
     'table column'(schema, known, { names }) {
       const [relation, name] = relationAndPart(schema, known, names);
       const columns = relation.kind === 'index' ? [] : columnsByName(relation);
-      const column = columns.findIndex((each) => each.name === name) + 1;
-      if (column === 0) throw new SqlError(SQLSTATE.UNDEFINED_COLUMN, missingColumn(names));
-      return { catalog: CLASS.relation, object: relation.id, column };
+      const position = columns.findIndex((each) => each.name === name);
+      if (position < 0 || relation.kind === 'index')
+        throw new SqlError(SQLSTATE.UNDEFINED_COLUMN, missingColumn(names));
+      return {
+        catalog: CLASS.relation,
+        object: relation.id,
+        column: attributeNumber(relation, position),
+      };
     },
   },
   comments(holder, add) {
     for (const [i, { comment }] of columnsOfHolder(holder).entries())
-      add(CLASS.relation, holder.id, comment, i + 1);
+      add(CLASS.relation, holder.id, comment, attributeNumber(holder, i));
   },
 };
 

@@ -12,6 +12,7 @@ import type {
   TableDescriptor,
   ViewDescriptor,
 } from '../../catalog/descriptors.ts';
+import { attributeNumber, droppedNumbers } from '../../catalog/tables/attribute-numbers.ts';
 import { notNullConstraints, rejectsNull } from '../../catalog/tables/not-null.ts';
 import { listArray } from '../../types/arrays/array.ts';
 import { encodeArray } from '../../types/arrays/array-text.ts';
@@ -99,7 +100,7 @@ function classFacts(relation: Relation, { isReferenced }: RelationFacts): System
         reltuples: relation.statistics?.rows ?? -1,
         reloptions:
           relation.parameters && Object.entries(relation.parameters).map((each) => each.join('=')),
-        relnatts: columnNumbers(relation).size,
+        relnatts: columnNumbers(relation).size + droppedNumbers(relation).length,
         relchecks: relation.checks.length,
         relhasindex: indexesOf(relation).length > 0,
         relhastriggers:
@@ -158,7 +159,13 @@ export function* statisticRows({ relation }: RelationFacts): Iterable<SystemRow>
 }
 
 export function columnRows({ relation, roles, others }: RelationFacts): Iterable<SystemRow> {
-  return withIndexes(relation).flatMap((each) => columnsOf(each, others, roles));
+  const dropped = droppedNumbers(relation).map((number) => ({
+    ...attribute(relation.id, { name: `........pg.dropped.${number}........`, type: INT8, number }),
+    atttypid: 0,
+    attstattarget: 0,
+    attisdropped: true,
+  }));
+  return [...withIndexes(relation).flatMap((each) => columnsOf(each, others, roles)), ...dropped];
 }
 
 function columnsOf(
@@ -180,7 +187,11 @@ function columnsOf(
       return relation.columns
         .filter((column) => !column.isHidden)
         .map((column, i) => ({
-          ...attribute(relation.id, { name: column.name, type: column.type, number: i + 1 }),
+          ...attribute(relation.id, {
+            name: column.name,
+            type: column.type,
+            number: attributeNumber(relation, i),
+          }),
           attnotnull: rejectsNull(column),
           atthasdef: hasDefault(column),
           attidentity: identityOf(column),

@@ -5,6 +5,7 @@ import { columnsByName } from '../../catalog/descriptors.ts';
 import type { TriggerDescriptor } from '../../catalog/routines/routines.ts';
 import { CLASS } from '../../catalog/system/oids.ts';
 import type { SystemRow } from '../../catalog/system/system-row.ts';
+import { attributeNumber } from '../../catalog/tables/attribute-numbers.ts';
 import { TRIGGER_FUNCTIONS } from '../../functions/system/trigger-functions.ts';
 import type { PartIntrospection } from '../../pg-catalog/introspection.ts';
 import { partNaming } from '../../pg-catalog/object-naming.ts';
@@ -66,7 +67,9 @@ function typeBits({ isForEachRow, timing, events }: TriggerDescriptor): number {
 
 function numbersOf({ relation }: RelationTrigger, names: Iterable<string>): number[] {
   const all = columnsByName(relation).map(({ name }) => name);
-  return Array.from(names, (name) => all.indexOf(name) + 1).filter((number) => number > 0);
+  return Array.from(names, (name) => attributeNumber(relation, all.indexOf(name))).filter(
+    (number) => number > 0,
+  );
 }
 
 export function* triggerConstraintRows({

@@ -2,6 +2,7 @@
  * Implements `has_table_privilege` and the other privilege inquiry functions, and the functions on access control lists
  * (ACLs).
  */
+import { attributePosition } from '../../catalog/tables/attribute-numbers.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { PrivilegeHooks } from '../../functions/catalog-lookups.ts';
@@ -114,7 +115,7 @@ export class PrivilegeLookups implements PrivilegeHooks {
     const found =
       typeof column === 'string'
         ? columns.find(({ name }) => name === column)
-        : columns[column - 1];
+        : columns[attributePosition(relation, column)];
     if (found === undefined) {
       if (typeof column === 'number') return null;
       const message = `column "${column}" of relation "${relation.name}" does not exist`;

@@ -64,10 +64,7 @@ const FUNCTIONS = [
   plpgsql('bad_xmin() RETURNS trigger', 'BEGIN PERFORM OLD.xmin; RETURN NULL; END'),
   'CREATE TRIGGER versions AFTER DELETE ON t FOR EACH ROW EXECUTE FUNCTION bad_xmin()',
   plpgsql('bad_setting() RETURNS void', 'BEGIN SET LOCAL transform_null_equals = on; END'),
-  plpgsql(
-    'bad_message() RETURNS void',
-    "BEGIN PERFORM pg_logical_emit_message(true, 'a', 'b'); END",
-  ),
+  plpgsql('bad_message() RETURNS void', "BEGIN PERFORM pg_backup_start('a', true); END"),
   plpgsql(
     'bad_syntax() RETURNS void',
     "BEGIN PERFORM FROM xmltable('/a' PASSING '<a/>' COLUMNS b int); END",
@@ -98,8 +95,8 @@ const FUNCTIONS = [
     "BEGIN RETURN set_config('transform_null_equals', 'on', true); END",
   ),
   plpgsql('bad_literal() RETURNS text', `BEGIN RETURN jsonb '{}' || ${BAD}; END`),
-  "CREATE FUNCTION bad_standard() RETURNS pg_lsn RETURN pg_logical_emit_message(true, 'a', 'b')",
-  "CREATE TABLE marks (at pg_lsn PRIMARY KEY DEFAULT pg_logical_emit_message(true, 'a', 'b'))",
+  "CREATE FUNCTION bad_standard() RETURNS pg_lsn RETURN pg_backup_start('a', true)",
+  "CREATE TABLE marks (at pg_lsn PRIMARY KEY DEFAULT pg_backup_start('a', true))",
   "CREATE VIEW first_block AS SELECT id FROM t WHERE ctid BETWEEN '(0,0)' AND '(1,0)'",
   plpgsql('dead() RETURNS void', `BEGIN PERFORM ${BAD} FROM dropped_long_ago; END`),
   "SET check_function_bodies = off; CREATE FUNCTION dead_sql() RETURNS int LANGUAGE sql AS 'SELECT nothing()'",

@@ -64,8 +64,8 @@ const TRANSACTIONS = [
   'BEGIN; DELETE FROM plain; ROLLBACK',
   'ALTER TABLE plain ADD added date',
   "INSERT INTO plain VALUES (5, 5, 'five', DEFAULT, '2024-02-03')",
-  // Dropping another column than the last would change positions, because Quorate leaves no gaps in them.
   'ALTER TABLE plain DROP added; ALTER TABLE plain RENAME note TO remark',
+  'ALTER TABLE plain ADD after_gap int',
   'UPDATE plain SET n = 0 WHERE id = 3',
   'ALTER TABLE keyless REPLICA IDENTITY FULL',
   'UPDATE keyless SET n = 2',

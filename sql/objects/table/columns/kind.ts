@@ -1,5 +1,6 @@
 /** The columns of tables, views and composite types, and their defaults, as catalog objects. */
 import type { Steps } from '../../../../base/steps.ts';
+import { SINCE } from '../../../../base/version.ts';
 import type { Address, Dependency, DependencyType } from '../../../catalog/dependencies.ts';
 import { addressAt, dependency } from '../../../catalog/dependencies.ts';
 import type {
@@ -10,6 +11,7 @@ import type {
 } from '../../../catalog/descriptors.ts';
 import { columnsByName, isOwnable, ownedSequenceIds } from '../../../catalog/descriptors.ts';
 import { CLASS } from '../../../catalog/system/oids.ts';
+import { attributeNumber, gapsAfterDrop } from '../../../catalog/tables/attribute-numbers.ts';
 import { namesIn } from '../../../catalog/tables/index-parts.ts';
 import type { ObjectKind } from '../../../ddl/object-kind.ts';
 import type { SchemaEditor } from '../../../ddl/schema-editor.ts';
@@ -49,7 +51,9 @@ function columnNumber(holder: Descriptor | undefined, id: number | undefined): n
   if (holder === undefined) return 0;
   let known = numbers.get(holder);
   if (known === undefined) {
-    known = new Map(columnsOfHolder(holder).map((each, i) => [each.id, i + 1]));
+    known = new Map(
+      columnsOfHolder(holder).map((each, i) => [each.id, attributeNumber(holder, i)]),
+    );
     numbers.set(holder, known);
   }
   return known.get(id) ?? 0;
@@ -102,6 +106,14 @@ export const COLUMN_KIND: ObjectKind<Part<Column>> = {
       return editor.write({ ...holder, attributes, version: holder.version + 1 });
     }
     return alterTableById(editor, holder.id, (builder) => {
+      const position = builder.columns
+        .filter(({ isHidden }) => !isHidden)
+        .findIndex((each) => each.id === id);
+      // A node of an older release would number the columns without gaps.
+      if (editor.ports.clusterVersion() >= SINCE.newerSql)
+        builder.setTraits({
+          droppedNumbers: gapsAfterDrop(position, builder.traits?.droppedNumbers),
+        });
       builder.columns = builder.columns.filter((each) => each.id !== id);
     });
   },

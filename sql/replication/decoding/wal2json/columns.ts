@@ -1,4 +1,5 @@
 /** What both formats of `wal2json` print about a column. Every string is already JSON. */
+import { attributeNumber } from '../../../catalog/tables/attribute-numbers.ts';
 import { deparseDefault } from '../../../pg-catalog/deparse/deparse-expressions.ts';
 import { namedIndexes, type TableDescriptor } from '../../../catalog/descriptors.ts';
 import type { Row } from '../../../types/datum.ts';
@@ -37,7 +38,7 @@ export function jsonColumnsOf(
       name: JSON.stringify(column.name),
       type: typeName(base, version === 2 || flags['include-typmod']),
       typeOid: typeOid(effective),
-      position: i + 1,
+      position: attributeNumber(table, i),
       isOptional: !column.isNotNull,
       default: JSON.stringify(column.defaultSql === undefined ? null : deparseDefault(column)),
       isKey,
