@@ -48,6 +48,12 @@ export interface KvRow {
   readonly value: Uint8Array;
 }
 
+export interface KvWrite {
+  readonly key: Key;
+  /** Null for a deletion. */
+  readonly value: Uint8Array | null;
+}
+
 /** The value of a row, with the time at which it was written. */
 export interface KvVersion {
   readonly value: Uint8Array;
@@ -478,8 +484,11 @@ export interface SessionTxn extends KvTxn {
   beginReplay(): Promise<StateBeforeReplay>;
   /**
    * Advances the snapshot to the present if all reads are still valid there (TXN-13). Otherwise returns the conflict.
+   * `to` replaces the present. It must be published, and not below the snapshot.
    */
-  tryAdvance(): Promise<ReadConflict | undefined>;
+  tryAdvance(to?: Timestamp): Promise<ReadConflict | undefined>;
+  /** Returns the first of the transaction's writes in the span, up to about `bytesMax`. Deferred statements run first. */
+  ownWrites(span: Span, bytesMax: number): MaybePromise<readonly KvWrite[]>;
   /**
    * Waits until the optimistic locks are granted (TXN-34), so that an advisory lock is taken after them. Throws like
    * `lock`. Absent in implementations that have no cluster behind them.

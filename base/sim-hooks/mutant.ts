@@ -103,6 +103,7 @@ export const RULES = [
   'TXN-37',
   'TXN-37 expiry',
   'TXN-37 write',
+  'XID-1',
 ] as const;
 export type Rule = (typeof RULES)[number];
 

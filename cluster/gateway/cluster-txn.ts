@@ -32,6 +32,7 @@ import type {
   StateBeforeReplay,
   TableFence,
   TxnStatement,
+  KvWrite,
 } from '../../base/kv/kv-client.ts';
 import { CandidateReads } from '../../base/kv/candidate-reads.ts';
 import { TABLES_SPAN } from '../../base/kv/keyspace.ts';
@@ -249,6 +250,21 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, LockingTxn {
     return unchanged.isAll;
   }
 
+  ownWrites(span: Span, bytesMax: number): MaybePromise<readonly KvWrite[]> {
+    const isDeferred = this.deferred.list.some(({ key }) => spanContains(span, key));
+    return thenMaybe(isDeferred ? this.flush('any') : undefined, () => {
+      this.checkActive();
+      const writes: KvWrite[] = [];
+      let bytes = 0;
+      for (const write of this.writes.iterate(span)) {
+        writes.push(write);
+        bytes += write.key.length + (write.value?.length ?? 0);
+        if (bytes >= bytesMax) break;
+      }
+      return writes;
+    });
+  }
+
   newKeySet(): KvKeySet {
     this.checkActive();
     const keys = new SpilledKeys(this.services.writeRoom);
@@ -395,17 +411,18 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, LockingTxn {
     if (change !== undefined) throw this.#conflictAt(change.key);
   }
 
-  async tryAdvance(): Promise<ReadConflict | undefined> {
+  async tryAdvance(to?: Timestamp): Promise<ReadConflict | undefined> {
     this.snapshot.requireMovable();
-    const change = await this.#advance();
+    const change = await this.#advance(to);
     return change && this.reads.conflictAt(change.key);
   }
 
-  /** Moves the snapshot to the present, unless a read has changed. */
-  async #advance(): Promise<Change | undefined> {
+  /** Moves the snapshot to `target` or the present, unless a read has changed. */
+  async #advance(target?: Timestamp): Promise<Change | undefined> {
     const from = await this.readTs();
     await this.#aborting;
-    const to = await meterRound(meterOf(this.cancellation), this.services.clock.tryGather());
+    const to =
+      target ?? (await meterRound(meterOf(this.cancellation), this.services.clock.tryGather()));
     this.checkActive();
     const change = await this.revalidate(this.reads.spans(), from, to);
     if (change === undefined) this.snapshot.move(to);

@@ -58,7 +58,7 @@ export interface ScanRel {
    * modification.
    */
   readonly keyColumn: RelColumn;
-  /** The hidden column `row_revision`, if the statement may name it. It is read only if it is used. */
+  /** The source of `row_revision`, `xmin` and `xmax`, if the statement may name them. It is read only if it is used. */
   readonly revisionColumn?: RelColumn | undefined;
   /**
    * The table's row security condition, over the scan's own columns. Rows that fail it are invisible, and no expression

@@ -17,6 +17,7 @@ import { takesSqlQuery } from '../functions/search/query-functions.ts';
 import type { CalledRoutine } from '../functions/function-types.ts';
 import { COMPARISONS } from '../types/comparisons.ts';
 import { SLOT_FUNCTIONS } from '../functions/system/slot-functions.ts';
+import { TRANSACTION_STATE_FUNCTIONS } from '../functions/system/transaction-functions.ts';
 
 const NO_OPERANDS: readonly Scalar[] = [];
 
@@ -206,11 +207,7 @@ const WAITING_FUNCTIONS = new Set([
   'pg_notify',
   'pg_export_snapshot',
   'quorate_timestamp',
-  // The transaction id functions begin a transaction, which a row program must not do.
-  'txid_current',
-  'txid_current_if_assigned',
-  'pg_current_xact_id',
-  'pg_current_xact_id_if_assigned',
+  ...TRANSACTION_STATE_FUNCTIONS.map(({ name }) => name),
   'pg_notification_queue_usage',
   ...ADVISORY_FUNCTIONS.map(({ name }) => name),
   ...SLOT_FUNCTIONS.map(({ name }) => name),

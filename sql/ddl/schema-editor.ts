@@ -32,6 +32,7 @@ import { SQLSTATE } from '../errors/sqlstate.ts';
 import { SchemaNames } from './names/schema-names.ts';
 import { hasParentLock } from '../catalog/partitions/partition-groups.ts';
 import type { GroupNames } from './object-ids.ts';
+import { requireKnownSnapshotTypes } from './snapshot-types.ts';
 
 const RENAMES: ReadonlySet<string> = new Set([
   'rename table',
@@ -166,6 +167,7 @@ export class SchemaEditor extends SchemaNames implements ObjectSource {
   *write(given: Exclude<Descriptor, RolesDescriptor>): Steps<void> {
     const { kinds, catalog } = this.ports;
     yield* this.ports.yieldIfDue();
+    requireKnownSnapshotTypes(this.ports.clusterVersion(), given);
     const stored = yield* catalog.descriptorInTxn(given.id);
     if (!isOwnable(given)) {
       yield* this.#store(stored, { descriptor: given });

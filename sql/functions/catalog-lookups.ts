@@ -87,6 +87,8 @@ export interface CatalogLookups extends ObjectNames {
    */
   indexDefinition(index: number, column: number, isPretty: boolean): string | null;
   indexColumnHas(index: number, column: number, property: string): boolean | null;
+  /** Returns `pg_class.relfilenode`, or null for a relation without storage. */
+  fileNodeOf(relation: number): number | null;
   spansOf(relation: number): StoredSpans | null;
   viewDefinition(view: number): string | null;
   isStatisticsVisible(statistics: number): boolean | null;

@@ -19,6 +19,7 @@ import type {
   SequenceHooks,
   SlotHooks,
   DdlEventData,
+  VersionHooks,
 } from './session-hooks.ts';
 
 export interface NamedTable {
@@ -126,13 +127,7 @@ interface ConnectionContext {
 
 /** The state of the transaction and its session. */
 interface TransactionContext {
-  /**
-   * Returns the transaction's number, which is unique in the cluster. It is assigned on first use and then stays the
-   * same.
-   */
-  transactionNumber(): bigint;
-  /** Whether the transaction has written, or its number has been requested. */
-  isTransactionNumbered(): boolean;
+  readonly versions: VersionHooks;
   /** Implements `pg_export_snapshot()`, and returns the snapshot's identifier. */
   exportSnapshot(): string;
   triggerDepth(): number;

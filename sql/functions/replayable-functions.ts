@@ -12,7 +12,7 @@ const REPLAYABLE: ReadonlySet<string> = new Set(
     'currval lastval pg_sequence_last_value current_query pg_blocking_pids pg_notification_queue_usage',
     'txid_current_if_assigned pg_current_xact_id_if_assigned pg_jit_available pg_current_logfile ts_rewrite',
     'pg_current_wal_lsn pg_current_wal_flush_lsn pg_current_wal_insert_lsn',
-    'pg_last_wal_receive_lsn pg_last_wal_replay_lsn',
+    'pg_last_wal_receive_lsn pg_last_wal_replay_lsn pg_xact_status txid_status',
     // These report their own effect, which only a restart undoes.
     'pg_advisory_lock pg_advisory_lock_shared pg_try_advisory_lock pg_try_advisory_lock_shared',
     // A transactional message is undone. Any other reports its own effect.

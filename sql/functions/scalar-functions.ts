@@ -54,6 +54,8 @@ import { OPERATOR_FUNCTIONS } from './operators/operator-functions.ts';
 import { overloadsOf } from './function-entry.ts';
 import { lazy } from '../../base/lazy.ts';
 import { SLOT_FUNCTIONS, SLOT_SETS } from './system/slot-functions.ts';
+import { TRANSACTION_FUNCTIONS, TRANSACTION_SETS } from './system/transaction-functions.ts';
+import { XID } from '../types/sql-type.ts';
 
 const scalars = lazy(() =>
   byName<FunctionEntry>([
@@ -69,6 +71,7 @@ const scalars = lazy(() =>
     ...ENCODING_FUNCTIONS,
     ...BINARY_FUNCTIONS,
     ...SESSION_FUNCTIONS,
+    ...TRANSACTION_FUNCTIONS,
     ...CATALOG_FUNCTIONS,
     ...JSON_BUILDERS,
     ...JSON_FUNCTIONS,
@@ -90,6 +93,7 @@ const sets = lazy(() =>
     ...SET_FUNCTIONS,
     ...CATALOG_SETS,
     ...SERVER_SETS,
+    ...TRANSACTION_SETS,
     ...SLOT_SETS,
     ...EVENT_TRIGGER_SETS,
     ...EXTENSION_SETS,
@@ -216,7 +220,10 @@ function choose<T extends Declaration>(
   entries: readonly T[],
   argTypes: readonly SqlType[],
 ): Candidate<T> {
-  const choice = chooseOverload(entries, argTypes);
+  // `age('2020-01-01')` is ambiguous in PostgreSQL, but worked in the releases without `age(xid)`.
+  const isOfTime = name === 'age' && argTypes[0]?.oid !== XID.oid;
+  const candidates = isOfTime ? entries.filter((each) => each.argTypes[0] !== XID) : entries;
+  const choice = chooseOverload(candidates, argTypes);
   if (choice.kind === 'found') return choice;
   const signature = `${name}(${argTypes.map(displayName).join(', ')})`;
   throw choice.kind === 'none' ? undefinedFunction(signature) : ambiguousFunction(signature);

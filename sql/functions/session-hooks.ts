@@ -2,8 +2,8 @@
  * The services of a session that built-in functions use: sequences, advisory locks, `ctid` values, notifications,
  * event triggers and replication slots.
  */
-import type { Key } from '../../base/span.ts';
 import type { ObjectAddress, ObjectIdentity } from './catalog-lookups.ts';
+import type { Key, Span } from '../../base/span.ts';
 
 /** Sequence operations, provided by the session. Each may throw `SqlError` (42P01, 55000, 2200H). */
 export interface SequenceHooks {
@@ -43,6 +43,19 @@ export interface CtidHooks {
   keyOf(ctid: Uint8Array): Key;
   /** Checks that the value has a meaningful order relative to the results of `ctidOf`. */
   requireOrdered(ctid: Uint8Array): void;
+}
+
+/** Transaction ids, snapshots and row versions. */
+export interface VersionHooks {
+  /** Returns the transaction's id, which is unique in the cluster. It is assigned on first use. */
+  transactionId(): bigint;
+  /** Whether the transaction has written, or its id has been requested. */
+  isIdAssigned(): boolean;
+  statusOf(id: bigint): string | null;
+  /** Returns a `pg_snapshot` datum. */
+  snapshot(): Uint8Array;
+  /** Returns the `xmin` of the transaction's own rows. Those in the primary indexes `spans` keep it after the commit. */
+  ownXmin(spans: readonly Span[]): number;
 }
 
 export interface NotificationHooks {

@@ -79,6 +79,7 @@ import { ReplicationService } from '../replication/replication-service.ts';
 import { SUBSCRIPTION_STATEMENT } from '../replication/subscriptions/subscription-statements.ts';
 import { subscribedTableRows } from '../replication/subscriptions/subscription-views.ts';
 import { SequenceBorrower } from '../sequences/sequence-borrower.ts';
+import { IdRegistry } from '../session/versions/id-registry.ts';
 
 export interface SessionFactoryOptions {
   readonly planner: StatementPlanner;
@@ -168,6 +169,7 @@ export class SqlSessionFactory implements SessionFactory {
       reserves,
       borrower,
       objectIds: new ObjectIds(kv),
+      transactionIds: new IdRegistry(kv, env),
       notifications: new NotificationQueue(kv, env),
       features,
       watchFeeds: new WatchFeeds({

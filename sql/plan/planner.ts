@@ -92,6 +92,8 @@ import { mayPresumeChecks } from './changes/presuming-changes.ts';
 import { onPartitions, partitionChoiceOf } from './partition-choice.ts';
 import { hasParentLock } from '../catalog/partitions/partition-groups.ts';
 import { withVirtualColumns } from './virtual-columns.ts';
+import { mentionsVersion } from '../algebra/row-version.ts';
+import { checkXminUses } from '../binder/xmin-uses.ts';
 
 export class Planner extends ConstantPlanner implements StatementPlanner {
   constructor() {
@@ -142,7 +144,8 @@ export class Planner extends ConstantPlanner implements StatementPlanner {
 function secure(ctx: BindContext, rel: Rel): Rel {
   const secured = withAccessControl(ctx, rel);
   checkStoredCalls(ctx, rel);
-  return withVirtualColumns(ctx, secured);
+  const mayUseXmin = mentionsVersion(ctx.text) || ctx.views.length > 0;
+  return withVirtualColumns(ctx, mayUseXmin ? checkXminUses(secured) : secured);
 }
 
 // -- queries ----------------------------------------------------------------------------------------------------------

@@ -5,7 +5,13 @@ import type { Key } from '../../base/span.ts';
 import { revisionOf } from '../exec/operators/revision-operator.ts';
 import type { Datum } from '../types/datum.ts';
 import { txnOf, type Frame } from './frame.ts';
+import type { RevisionFormat } from '../exec/operators/revision-operator.ts';
 
-export function readRevision(frame: Frame, key: Key, table: TableFence): MaybePromise<Datum> {
-  return thenMaybe(txnOf(frame).getVersions([key], table), ([version]) => revisionOf(version));
+export function readRevision(
+  frame: Frame,
+  key: Key,
+  table: TableFence,
+  datumOf: RevisionFormat = revisionOf,
+): MaybePromise<Datum> {
+  return thenMaybe(txnOf(frame).getVersions([key], table), ([version]) => datumOf(version));
 }

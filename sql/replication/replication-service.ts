@@ -14,11 +14,14 @@ import { senderRows, slotRows, slotStatisticsRows } from './slots/slot-views.ts'
 import { SubscriptionScheduler } from './subscriptions/subscription-scheduler.ts';
 import { subscriptionStateRows } from './subscriptions/subscription-views.ts';
 import { withTwoWayCheck } from './subscriptions/two-way-check.ts';
+import { controlCheckpointRows, controlSystemRows } from './slots/control-data.ts';
 
 export class ReplicationService {
   readonly subscriptions: SubscriptionScheduler;
   readonly activeSlots: ActiveSlots;
   readonly serverSets: Readonly<Record<string, ServerRows>> = {
+    pg_control_checkpoint: controlCheckpointRows,
+    pg_control_system: controlSystemRows,
     pg_get_replication_slots: (ctx) => slotRows(ctx, this.activeSlots),
     pg_stat_get_replication_slots: slotStatisticsRows,
     pg_stat_get_subscriptions: (ctx) => run(subscriptionStateRows(ctx, this.subscriptions)),

@@ -181,6 +181,21 @@ export class ColumnFinder {
   }
 }
 
+/** Returns the offset at which the entries with ids below `id` end, and the last of those ids. */
+export function entriesBelow(
+  bytes: Buffer,
+  id: number,
+): { readonly end: number; readonly lastId: number } {
+  let [end, lastId] = [1, 0];
+  while (end < bytes.length) {
+    const tag = longTag(bytes, end);
+    if (lastId + (tag >>> 3) >= id) break;
+    lastId += tag >>> 3;
+    end = payloadEnd(bytes, end + longTagSize(bytes, end), tag & 7);
+  }
+  return { end, lastId };
+}
+
 interface DecodeStep {
   readonly id: number;
   readonly slot: number;

@@ -1,4 +1,4 @@
-/** The questions with which nodes exchange their status and statistics. sql/node/answer-peers.ts answers them. */
+/** The questions with which nodes exchange their status and statistics. answer-peers.ts answers most of them. */
 import type { NodeScanCounts } from '../statistics/scan-counts.ts';
 import type { FirstRunsQuestion } from './conflicts/first-runs.ts';
 import type { ReadSite } from '../../base/contention/contention-tracker.ts';
@@ -10,6 +10,7 @@ import type {
 } from '../activity/statement-stats.ts';
 import type { NodeStatusReport } from './session-api.ts';
 import { question } from '../../base/kv/peer-question.ts';
+import type { Key } from '../../base/span.ts';
 
 export const QUESTIONS = {
   status: question<object, NodeStatusReport | undefined>({
@@ -42,6 +43,11 @@ export const QUESTIONS = {
     kind: 'read sites',
     purpose:
       'Share which reads should take reservations, and which writes must wait for their locks.',
+  }),
+  openTransactions: question<object, readonly Key[]>({
+    kind: 'open transactions',
+    since: 5,
+    purpose: 'Report the running transactions that have an id.',
   }),
   firstRuns: question<FirstRunsQuestion, true>({
     kind: 'first runs',

@@ -200,8 +200,8 @@ export const REGDICTIONARY: SqlType<number> = { name: 'reg', oid: 3769, modifier
 export const REGNAMESPACE: SqlType<number> = { name: 'reg', oid: 4089, modifier: -1 };
 export const REGROLE: SqlType<number> = { name: 'reg', oid: 4096, modifier: -1 };
 /**
- * Opaque types, whose datums are strings. Except for `aclitem` and `xid8`, they occur only in the system catalogs and
- * are never interpreted.
+ * Opaque types, whose datums are strings. Except for `aclitem`, `xid` and `xid8`, they occur only in the system
+ * catalogs and are never interpreted.
  */
 export const ACLITEM: SqlType<string> = { name: 'opaque', oid: 1033, modifier: -1 };
 export const PG_NODE_TREE: SqlType<string> = { name: 'opaque', oid: 194, modifier: -1 };

@@ -21,12 +21,12 @@ async function start() {
 
 it('every node reports the same live rows and sizes, and the scans of all nodes', async () => {
   const { cluster, query } = await start();
-  await query('CREATE TABLE t (id int PRIMARY KEY, v int, w int)');
+  await query('CREATE TABLE t (id int PRIMARY KEY, v int, w int, pad text)');
   await query('CREATE INDEX ON t (v)');
   await query('ALTER TABLE t SPLIT AT VALUES (100), (200)');
   const rows = 'SELECT n_live_tup FROM pg_stat_user_tables';
   const size = "SELECT pg_relation_size('t')";
-  await query('INSERT INTO t SELECT i, i, 0 FROM generate_series(1, 300) i');
+  await query("INSERT INTO t SELECT i, i, 0, repeat('x', 780) FROM generate_series(1, 300) i");
   for (const node of [1, 2, 3]) expect(await query(rows, node)).toBe('300');
   const full = Number(await query(size));
   await query('DELETE FROM t WHERE id % 10 > 0', 2);

@@ -36,6 +36,7 @@ import type {
   SessionTxn,
   StateBeforeReplay,
   TableFence,
+  KvWrite,
 } from '../../base/kv/kv-client.ts';
 import type { LockGroup } from '../../base/kv/kv-advisory-lock.ts';
 import type { TableUse } from '../../base/kv/lock-queue.ts';
@@ -493,10 +494,19 @@ export class LocalTxn implements SessionTxn, LockOwner {
     }
   }
 
-  tryAdvance(): Promise<ReadConflict | undefined> {
+  ownWrites(span: Span): readonly KvWrite[] {
+    const writes: KvWrite[] = [];
+    for (const [key, value] of this.#buffer.entries(span.start)) {
+      if (key >= span.end || writes.length === this.#kv.batchRows) break;
+      writes.push({ key: key as Key, value });
+    }
+    return writes;
+  }
+
+  tryAdvance(to?: Timestamp): Promise<ReadConflict | undefined> {
     this.#lastMark = this.#reads.length;
     try {
-      this.#moveSnapshot();
+      this.#moveSnapshot(undefined, to);
       return Promise.resolve(undefined);
     } catch (error) {
       if (error instanceof ReadConflict) return Promise.resolve(error);
@@ -740,9 +750,9 @@ export class LocalTxn implements SessionTxn, LockOwner {
    * Advances the snapshot. TXN-13: everything read so far must be unchanged at the new snapshot. `fresh` is a table
    * that has not been read yet, and so needs no check.
    */
-  #moveSnapshot(fresh?: number): void {
+  #moveSnapshot(fresh?: number, target?: Timestamp): void {
     const from = this.#snapshot();
-    const to = this.#kv.now();
+    const to = target ?? this.#kv.now();
     if (this.#isExported && to > from) {
       const message =
         'a transaction that has exported its snapshot cannot advance to a newer snapshot';

@@ -24,6 +24,8 @@ import type { ScopeColumn, ScopeTable } from '../scope.ts';
 import { Scope, valueOf } from '../scope.ts';
 import { rowVariable } from '../variables.ts';
 import type { ChangeTarget } from './change-targets.ts';
+import { holdsVersion } from '../../algebra/row-version.ts';
+import { withReturnedXmax } from '../revision-column.ts';
 
 /** A bound RETURNING list. For each item that is a plain column reference, `sources` has that column. */
 export interface BoundReturning {
@@ -42,11 +44,20 @@ export function bindReturning(
 ): BoundReturning | undefined {
   if (statement.returning.length === 0) return undefined;
   // An identifier with Unicode escapes can spell any name.
-  const mayUseOutcome = statement.kind === 'merge' || /\b(?:old|new)\b|u&"/i.test(ctx.text);
+  const mayUseOutcome =
+    statement.kind === 'merge' ||
+    holdsVersion(target.scan.revisionColumn) ||
+    /\b(?:old|new)\b|u&"/i.test(ctx.text);
   const outcome = mayUseOutcome ? newOutcome(ctx, target.scan) : undefined;
   const scope = outcome ? withRowVersions(ctx, given, { target, statement, outcome }) : given;
   const binder = new ExpressionBinder(ctx, scope.in('RETURNING'));
-  const outputs = statement.returning.flatMap((item) => bindItem(binder, item));
+  const outputs = statement.returning
+    .flatMap((item) => bindItem(binder, item))
+    .map((each) =>
+      outcome
+        ? { ...each, value: withReturnedXmax(each.value, target.scan, statement.kind, outcome) }
+        : each,
+    );
   const ids = new Set(columnsOfOutcome(outcome).map(({ id }) => id));
   return {
     items: outputs.map(({ name, value }) => ({

@@ -32,7 +32,7 @@ export function bindColumnRef(binder: ExprBinder, ref: ColumnRef, written: Expr 
   if (call !== undefined) return call;
   const fallback = scope.fallbackIn(ctx, [table], ref);
   if (fallback === undefined) throw scope.missingColumn(ctx, { table, name }, position);
-  return { ...columnScalar(fallback.column), position };
+  return fallback.value ?? { ...columnScalar(fallback.column), position };
 }
 
 export function bindField(binder: ExprBinder, written: FieldAccess): Scalar {

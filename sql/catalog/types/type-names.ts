@@ -24,7 +24,9 @@ const SERIALS: ReadonlyMap<string, SqlType> = new Map<string, SqlType>([
   ['serial8', INT8],
 ]);
 /** PostgreSQL types that Quorate does not support. They fail with 0A000 instead of 42704. */
-const UNSUPPORTED_TYPES = new Set(['aclitem', 'xid', 'pg_snapshot', 'txid_snapshot']);
+const UNSUPPORTED_TYPES = new Set(['aclitem']);
+/** Earlier releases lacked these types, so a user-defined type of the same name takes precedence. */
+const SHADOWED_TYPES = new Set(['xid', 'pg_snapshot', 'txid_snapshot']);
 
 /** Returns the integer type behind SERIAL, SMALLSERIAL or BIGSERIAL, or undefined for any other type. */
 export function serialType(type: TypeName): SqlType | undefined {
@@ -68,7 +70,7 @@ export function writtenType(type: SqlType): string {
 export function isBuiltInType({ schema, name, intervalFields }: TypeName): boolean {
   const isKnown =
     intervalFields !== undefined || SERIALS.has(name) || typeByName(name) !== undefined;
-  return schema === 'pg_catalog' || (schema === undefined && isKnown);
+  return schema === 'pg_catalog' || (schema === undefined && isKnown && !SHADOWED_TYPES.has(name));
 }
 
 /**
@@ -96,7 +98,8 @@ function resolveElement(type: TypeName, shown: string, find: FindType): SqlType 
   if (type.intervalFields !== undefined) return intervalOf(type.intervalFields);
   const isBuiltIn = type.schema === undefined || type.schema === 'pg_catalog';
   const found = isBuiltIn ? typeByName(type.name, type.modifiers.map(modifierOf)) : undefined;
-  if (found !== undefined) return found;
+  const mayBeShadowed = type.schema === undefined && SHADOWED_TYPES.has(type.name);
+  if (found !== undefined) return mayBeShadowed ? (find(undefined, type.name) ?? found) : found;
   const own = find(type.schema, type.name);
   if (own !== undefined && type.modifiers.length === 0) return own;
   if (own !== undefined) {

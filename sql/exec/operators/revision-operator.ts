@@ -10,12 +10,17 @@ import type { Datum, Row } from '../../types/datum.ts';
 import type { Batch, Operator } from '../operator.ts';
 import { keysPerRequest, noteFetchedRows } from './key-chunks.ts';
 import { endOfTable, type CodecAt } from './scan-operators.ts';
+import { holdsVersion, versionOf } from '../../algebra/row-version.ts';
+import type { RelColumn } from '../../algebra/rel.ts';
+
+export type RevisionFormat = (version: KvVersion | undefined) => Datum;
 
 export interface RevisionSource {
   readonly reads: Pick<KvTxn, 'getVersions'>;
   readonly codecAt: CodecAt;
   /** The position of the row's key in the input rows. */
   readonly keySlot: number;
+  readonly datumOf: RevisionFormat;
 }
 
 export class RevisionOperator implements Operator {
@@ -39,7 +44,7 @@ export class RevisionOperator implements Operator {
 
 export function* withRevisions(
   rows: readonly Row[],
-  { reads, codecAt, keySlot }: RevisionSource,
+  { reads, codecAt, keySlot, datumOf }: RevisionSource,
 ): Steps<Batch> {
   // Sorting groups the keys by partition and by range.
   const keys = [...new Set(rows.map((row) => row[keySlot] as Key))].sort();
@@ -50,7 +55,7 @@ export function* withRevisions(
     const some = keys.slice(from, from + count);
     some.length = endOfTable(some, codecAt, 0);
     const versions = yield* wait(reads.getVersions(some, codec.fence));
-    some.forEach((key, i) => revisions.set(key, revisionOf(versions[i])));
+    some.forEach((key, i) => revisions.set(key, datumOf(versions[i])));
     noteFetchedRows(
       codec,
       versions.filter((version) => version !== undefined),
@@ -62,4 +67,8 @@ export function* withRevisions(
 
 export function revisionOf(version: KvVersion | undefined): Datum {
   return version?.ts === undefined ? null : BigInt(version.ts);
+}
+
+export function revisionFormatOf(column: RelColumn | undefined): RevisionFormat {
+  return holdsVersion(column) ? versionOf : revisionOf;
 }

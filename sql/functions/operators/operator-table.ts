@@ -184,7 +184,10 @@ function defineComparisons(): void {
     binary('~>~', [type, type, BOOL], (a, b) => compare(a, b) > 0);
     binary('~>=~', [type, type, BOOL], (a, b) => compare(a, b) >= 0);
   }
-  for (const [type, textOf] of [[XID, (b: Value) => b] as const, [INT4, String] as const]) {
+  for (const [type, textOf] of [
+    [XID, (b: Value) => b] as const,
+    [INT4, (b: Value) => String((b as number) >>> 0)] as const,
+  ]) {
     binary('=', [XID, type, BOOL], (a, b) => a === textOf(b));
     binary('<>', [XID, type, BOOL], (a, b) => a !== textOf(b));
   }

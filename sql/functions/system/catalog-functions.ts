@@ -410,7 +410,9 @@ const PROPERTIES: readonly FunctionEntry[] = [
     (table, column, byTriggers, { objectNames }) =>
       objectNames.isUpdatableColumn(table, column, byTriggers),
   ),
-  constantFunction('pg_relation_filenode', [REGCLASS], OID, null),
+  catalogFunction('pg_relation_filenode', [REGCLASS], OID, (relation, { objectNames }) =>
+    objectNames.fileNodeOf(relation),
+  ),
   constantFunction('pg_tablespace_location', [OID], TEXT, ''),
   catalogFunction(
     'pg_my_temp_schema',

@@ -45,6 +45,13 @@ pg_available_extension_versions
   name:name version:text superuser:bool trusted:bool relocatable:bool schema:name requires:name[] comment:text
 pg_available_extensions
   name:name default_version:text comment:text
+pg_control_checkpoint
+  checkpoint_lsn:pg_lsn redo_lsn:pg_lsn redo_wal_file:text timeline_id:int4 prev_timeline_id:int4
+  full_page_writes:bool next_xid:text next_oid:oid next_multixact_id:xid next_multi_offset:xid oldest_xid:xid
+  oldest_xid_dbid:oid oldest_active_xid:xid oldest_multi_xid:xid oldest_multi_dbid:oid oldest_commit_ts_xid:xid
+  newest_commit_ts_xid:xid checkpoint_time:timestamptz
+pg_control_system
+  pg_control_version:int4 catalog_version_no:int4 system_identifier:int8 pg_control_last_modified:timestamptz
 pg_cursor
   name:text statement:text is_holdable:bool is_binary:bool is_scrollable:bool creation_time:timestamptz
 pg_get_replication_slots

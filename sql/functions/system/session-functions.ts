@@ -26,7 +26,6 @@ import {
   TIMESTAMPTZ,
   UUID,
   VOID,
-  XID8,
   typeOid,
 } from '../../types/sql-type.ts';
 import { enumOidOf } from '../../types/enumeration.ts';
@@ -44,7 +43,6 @@ import type { ClockContext, EvalContext, RandomContext, SettingsContext } from '
 import { entry, typedEntry } from '../function-entry.ts';
 import type { FunctionEntry } from '../function-entry.ts';
 import { socketAddress } from './socket-address.ts';
-import { xid8Of } from '../../types/modules/xid8.ts';
 import { INET, inetOfHost } from '../../types/modules/inet.ts';
 import { optional } from '../signature.ts';
 
@@ -133,8 +131,6 @@ const SESSION: readonly FunctionEntry[] = [
     entry(name, [], NAME, (ctx) => ctx.currentUser, STABLE),
   ),
   entry('session_user', [], NAME, (ctx) => ctx.sessionUser, STABLE),
-  ...transactionNumbers('txid_current', INT8, (number) => number),
-  ...transactionNumbers('pg_current_xact_id', XID8, xid8Of),
   entry('pg_export_snapshot', [], TEXT, (ctx) => ctx.exportSnapshot(), VOLATILE),
   entry(
     'pg_settings_get_flags',
@@ -358,20 +354,3 @@ const OTHERS: readonly FunctionEntry[] = [
 ];
 
 export const SESSION_FUNCTIONS: readonly FunctionEntry[] = [...SEQUENCES, ...SESSION, ...OTHERS];
-
-function transactionNumbers<T extends Value>(
-  name: string,
-  type: SqlType<T>,
-  valueOf: (number: bigint) => NoInfer<T>,
-): FunctionEntry[] {
-  return [
-    entry(name, [], type, (ctx) => valueOf(ctx.transactionNumber()), STABLE),
-    entry(
-      `${name}_if_assigned`,
-      [],
-      type,
-      (ctx) => (ctx.isTransactionNumbered() ? valueOf(ctx.transactionNumber()) : null),
-      VOLATILE,
-    ),
-  ];
-}

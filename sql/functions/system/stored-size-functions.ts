@@ -26,6 +26,16 @@ const TABLESPACES = new Map([
   ['pg_global', 1664],
 ]);
 
+const BLOCK_BYTES = 8192;
+
+/** Rounds each span up to whole blocks. Tools divide the size by `block_size`, and skip a table without blocks. */
+function sizeOf(spans: readonly Span[], ctx: ServerContext): bigint {
+  // This call measures all spans in one request.
+  if (ctx.bytesIn(spans) === 0) return 0n;
+  const blocks = spans.reduce((sum, span) => sum + Math.ceil(ctx.bytesIn([span]) / BLOCK_BYTES), 0);
+  return BigInt(blocks * BLOCK_BYTES);
+}
+
 /** Declares a function that measures a relation. The result is NULL if the relation does not exist. */
 function relationSizeFunction(
   name: string,
@@ -33,7 +43,7 @@ function relationSizeFunction(
 ): FunctionEntry {
   const size = (relation: number, ctx: CatalogContext & ServerContext): bigint | null => {
     const spans = ctx.objectNames.spansOf(relation);
-    return spans === null ? null : BigInt(ctx.bytesIn(spansIn(spans)));
+    return spans === null ? null : sizeOf(spansIn(spans), ctx);
   };
   return entry(name, [REGCLASS], INT8, size, OPTIONS);
 }
@@ -51,7 +61,7 @@ function forkSizeFunction(): FunctionEntry {
     }
     const spans = ctx.objectNames.spansOf(relation);
     if (spans === null) return null;
-    return fork === 'main' ? BigInt(ctx.bytesIn(spans.own)) : 0n;
+    return fork === 'main' ? sizeOf(spans.own, ctx) : 0n;
   };
   return entry('pg_relation_size', [REGCLASS, TEXT], INT8, size, OPTIONS);
 }

@@ -62,6 +62,7 @@ import { definitionOf } from '../../catalog/tables/table-kinds.ts';
 import { columnGroupText, columnGroupWith } from '../deparse/statistics-texts.ts';
 import { OperatorNames } from './operator-names.ts';
 import { PublicationLookups } from './publication-lookups.ts';
+import { isPartitioned } from '../../catalog/partitions/inheritance-tree.ts';
 
 /** Matches the schema part of a qualified name, quoted or not. */
 const SCHEMA_PREFIX = /^\s*(?:"((?:[^"]|"")+)"|([^\s".(][^\s.(]*))\s*\./u;
@@ -270,6 +271,14 @@ export class CatalogObjectNames implements CatalogLookups {
   }
 
   /** Returns the key spans that store a relation and its indexes. The primary index counts as the table's own data. */
+  fileNodeOf(oid: number): number | null {
+    const found = this.#schema.relation(oid);
+    const relation = found?.kind === 'index' ? found.table : found;
+    if (relation === undefined || relation.kind === 'view' || isSystemRelation(relation))
+      return null;
+    return relation.kind === 'table' && isPartitioned(relation) ? null : Number(oid);
+  }
+
   spansOf(oid: number): StoredSpans | null {
     const relation = this.#schema.relation(oid);
     if (relation === undefined) return null;

@@ -12,7 +12,11 @@ import { usesRevision } from '../../binder/revision-column.ts';
 import { predicateIn, type RowEnv } from '../../compile/row-env.ts';
 import { candidateRevisions } from '../../exec/operators/candidate-source.ts';
 import type { RevisionSource } from '../../exec/operators/revision-operator.ts';
-import { RevisionOperator, withRevisions } from '../../exec/operators/revision-operator.ts';
+import {
+  RevisionOperator,
+  withRevisions,
+  revisionFormatOf,
+} from '../../exec/operators/revision-operator.ts';
 import { FilterOperator } from '../../exec/operators/row-operators.ts';
 import { codecsOf } from '../../exec/tables/partition-routes.ts';
 import { FILTER_FRACTION } from '../../optimize/estimate.ts';
@@ -63,12 +67,18 @@ export function buildRevisionScan(
     condition === undefined || condition(row, frame) === true;
   const codecAt = codecsOf(scan);
   const keySlot = input.columns.indexOf(scan.keyColumn.id);
+  const datumOf = revisionFormatOf(scan.revisionColumn);
   const sourceIn = (frame: Frame): RevisionSource => {
     const { execution } = frame;
     const { reads = txnOf(frame) } = sourceAt(scan, execution) ?? execution;
     const candidates = candidatesOf(frame, scan.keyColumn.id);
-    if (candidates === undefined) return { reads, codecAt, keySlot };
-    return { reads: candidateRevisions(reads, txnOf(frame), candidates), codecAt, keySlot };
+    if (candidates === undefined) return { reads, codecAt, keySlot, datumOf };
+    return {
+      reads: candidateRevisions(reads, txnOf(frame), candidates),
+      codecAt,
+      keySlot,
+      datumOf,
+    };
   };
   const { lookUps }: Partial<PlanNode> = how.mayWait ? {} : input;
   return {

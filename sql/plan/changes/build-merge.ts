@@ -14,6 +14,7 @@ import type { PlanBuilder } from '../plan-builder.ts';
 import { compilePolicies } from './policy-checks.ts';
 import { rowShapesOf } from './row-shapes.ts';
 import { compileReturning, oldSlotsIn } from './row-outcome.ts';
+import { uncommittedRevision } from '../../algebra/row-version.ts';
 
 export function buildMerge(builder: PlanBuilder, change: MergeChange): ChangeParts {
   const { scan, cases, sourceMarker, returning = [] } = change;
@@ -28,6 +29,7 @@ export function buildMerge(builder: PlanBuilder, change: MergeChange): ChangePar
     cases: cases.map((rule) => compileCase(change, rule, env, rowEnv)),
     sourceSlot: sourceMarker && must(env.slotOf(sourceMarker.id)),
     revisionSlot: scan.revisionColumn && env.slotOf(scan.revisionColumn.id),
+    uncommittedRevision: uncommittedRevision(scan.revisionColumn),
     returning: compileReturning(builder, change, source.columns),
     oldSlots: oldSlotsIn(change, source.columns),
     returnsKey: returning.some(({ expr }) => columnsIn(expr).has(scan.keyColumn.id)),

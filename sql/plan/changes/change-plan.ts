@@ -59,6 +59,7 @@ import { notSupported } from '../../errors/sql-error.ts';
 import type { TableChange } from '../../exec/triggers/statement-triggers.ts';
 import { withRefusals } from './refused-changes.ts';
 import { compileReturning, oldSlotsIn } from './row-outcome.ts';
+import { revisionFormatOf } from '../../exec/operators/revision-operator.ts';
 
 export interface ChangeNode {
   readonly source: PlanNode;
@@ -244,6 +245,7 @@ function compileConflict(
     looksFirst,
     update: {
       readsRevision: update.revision !== undefined,
+      revisionFormat: revisionFormatOf(update.revision ?? change.outcome?.old.at(-1)?.of),
       set: compileSet(update.set, env),
       where: update.where === undefined ? undefined : env.compile(update.where),
       ofOld: policiesWhere(({ subject }) => subject !== 'new row'),

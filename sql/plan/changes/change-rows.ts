@@ -30,6 +30,7 @@ import { RowChanger } from '../../exec/triggers/row-changer.ts';
 import { withBufferedInserts } from '../../exec/triggers/trigger-host.ts';
 import { BatchMeter, WRITE_BATCH } from '../../exec/batch-meter.ts';
 import { withOutcome, type OldSlots } from './row-outcome.ts';
+import type { RevisionFormat } from '../../exec/operators/revision-operator.ts';
 
 export interface Changed {
   readonly count: number;
@@ -113,6 +114,7 @@ export interface ConflictWork {
     | {
         /** True if the expressions also see the revision of the existing row, after both rows. */
         readonly readsRevision: boolean;
+        readonly revisionFormat: RevisionFormat;
         readonly set: readonly SetWork[];
         readonly where: Compiled | undefined;
         /** Row security policies for the existing row and for the updated row. */
@@ -338,7 +340,11 @@ class Inserter {
     const both = [...before, ...row];
     const { oldSlots } = this.#work;
     if (update.readsRevision || oldSlots?.includes(before.length + 1) === true)
-      both.push(yield* wait(readRevision(frame, key, this.#writer.codecAt(key).fence)));
+      both.push(
+        yield* wait(
+          readRevision(frame, key, this.#writer.codecAt(key).fence, update.revisionFormat),
+        ),
+      );
     const { where } = update;
     // Check the policies first, so that no expression is evaluated on a row that the user may not see.
     yield* enforcePolicies(update.ofOld, before, frame);

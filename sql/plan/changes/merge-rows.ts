@@ -15,7 +15,7 @@ import type { Operator } from '../../exec/operator.ts';
 import { Yielder, ROWS_PER_WRITE } from '../../exec/operator.ts';
 import { lockRowsAt } from '../../exec/operators/scan-operators.ts';
 import type { RowWriter } from '../../exec/tables/table-writer.ts';
-import type { Row } from '../../types/datum.ts';
+import type { Row, Datum } from '../../types/datum.ts';
 import type { Changed, InsertWork, SetWork, TargetSlots } from './change-rows.ts';
 import { Returned, assigned, changerOf, replaced, rowOfValues } from './change-rows.ts';
 import type { CompiledPolicy } from './policy-checks.ts';
@@ -35,6 +35,7 @@ export interface MergeWork {
   /** The slot that is NULL in target rows that have no match, if the source returns such rows. */
   readonly sourceSlot: number | undefined;
   readonly revisionSlot: number | undefined;
+  readonly uncommittedRevision: Datum;
   readonly returning: readonly Compiled[] | undefined;
   readonly oldSlots: OldSlots;
   /** True if RETURNING uses the key of the written row, for `ctid` or `tableoid`. */
@@ -138,7 +139,7 @@ class Merger {
     if (action !== 'DELETE') {
       if (returnsKey) seen[target.key] = this.#writer.writtenKey(changed, 0);
       // A written row has no revision until it is committed.
-      if (revisionSlot !== undefined) seen[revisionSlot] = null;
+      if (revisionSlot !== undefined) seen[revisionSlot] = this.#work.uncommittedRevision;
     }
     yield* returned.add(withOutcome(oldSlots, action, row, seen));
     if (returned.suspendsPerRow) yield* returned.suspendForReader();

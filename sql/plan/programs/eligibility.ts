@@ -47,6 +47,7 @@ import { ChangeProgram } from './change-program.ts';
 import { ReadProgram } from './read-program.ts';
 import { bySlot } from './row-lookup.ts';
 import { rowSourceOf, type RowSource } from './row-source.ts';
+import { mentionsVersion } from '../../algebra/row-version.ts';
 
 export type RowProgram = ReadProgram | ChangeProgram;
 
@@ -61,6 +62,7 @@ export const INELIGIBLE = {
   waits: 'it calls a function that may wait, other than nextval for a new row',
   session: 'it looks up object names or changes a setting',
   systemColumn: 'it uses ctid or tableoid',
+  rowVersion: 'it uses xmin or xmax',
   policy: 'it writes to a table with row security',
   hiddenConflict: 'it has ON CONFLICT DO NOTHING, and the user may not read the table',
   fenced: 'it writes to a table that needs a fencing token',
@@ -112,6 +114,7 @@ export function rowProgramOf({ ctx, rel, columns, scans }: PlannedRel): RowProgr
   const used = new Set<ColumnId>();
   for (const each of [...source.conditions, ...source.outputs, ...overRow(change)])
     columnsIn(each, used);
+  if (mentionsVersion(ctx.text)) return 'rowVersion';
   if (mentionsCtid(ctx.text) || (keyColumn && used.has(keyColumn.id))) return 'systemColumn';
   if (change === undefined) return new ReadProgram(source, used);
 

@@ -1,8 +1,5 @@
 /** Runs the commands of a `replication=database` connection, apart from SQL and START_REPLICATION. */
-import { asBuffer } from '../../../base/bytes.ts';
-import { ROW_END, SYSTEM_SPAN } from '../../../base/kv/keyspace.ts';
-import { publishedTimestamp, runTransaction } from '../../../base/kv/run-transaction.ts';
-import type { Key } from '../../../base/span.ts';
+import { publishedTimestamp } from '../../../base/kv/run-transaction.ts';
 import { wait, type Steps } from '../../../base/steps.ts';
 import { inFailedTransaction } from '../../errors/sql-error.ts';
 import { formatLsn, lsnOf } from '../../catalog/replication/lsn.ts';
@@ -15,10 +12,7 @@ import { requireReplicationLogin } from './slot-access.ts';
 import { checkSnapshotAction, startSnapshot } from './slot-snapshots.ts';
 import { startReplication } from './start-replication.ts';
 import type { SessionSlots } from './session-slots.ts';
-
-/** Consumers compare the identifier with the one that they have stored, to notice that they face another cluster. */
-const SYSTEM_ID_KEY = `${SYSTEM_SPAN.start}system-identifier${ROW_END}` as Key;
-const TIMELINE = 1;
+import { TIMELINE, systemIdentifier } from './control-data.ts';
 
 export function* runReplicationCommand(
   ctx: SessionContext,
@@ -47,15 +41,8 @@ export function* runReplicationCommand(
 
 async function identifySystem(ctx: SessionContext, sink: ResultSink): Promise<void> {
   const { shared, signal, options } = ctx;
-  const transaction = { txnMaxBytes: 1024, signal, retry: 'ambiguous' } as const;
-  const id = await runTransaction(shared.kv, transaction, async (txn) => {
-    const stored = await txn.get(SYSTEM_ID_KEY, undefined);
-    const bytes = stored ?? shared.env.random.bytes(8);
-    if (stored === undefined) await txn.put(SYSTEM_ID_KEY, bytes, undefined);
-    return asBuffer(bytes).readBigUInt64BE() >> 1n;
-  });
   await sendRow(sink, {
-    systemid: String(id),
+    systemid: String(await systemIdentifier(ctx)),
     timeline: TIMELINE,
     xlogpos: formatLsn(lsnOf(await publishedTimestamp(shared.kv, signal))),
     dbname: options.database,

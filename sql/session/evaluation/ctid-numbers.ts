@@ -14,11 +14,10 @@ import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { CtidHooks } from '../../functions/session-hooks.ts';
 import { formatTid, tidOf, tidParts } from '../../types/modules/positions.ts';
 import type { SessionMemory } from '../state/session-memory.ts';
+import { CTID_BLOCKS } from '../../algebra/ctid.ts';
 
-/** Offsets run from 1 to this value. PostgreSQL treats 0 as invalid, and some clients read offsets as `int2`. */
-const OFFSETS = 32_767;
-/** Low block numbers are never used, so that a handwritten value such as `(0,1)` is unknown. */
-const FIRST_MIN = 2 ** 35;
+const OFFSETS = CTID_BLOCKS.offsets;
+const FIRST_MIN = CTID_BLOCKS.first * OFFSETS;
 const FIRST_RANGE = 2 ** 45;
 /** The memory that a numbered row needs in addition to its key. */
 const ENTRY_BYTES = 80;

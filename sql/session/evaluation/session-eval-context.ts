@@ -13,6 +13,7 @@ import type {
   NotificationHooks,
   SequenceHooks,
   DdlEventData,
+  VersionHooks,
 } from '../../functions/session-hooks.ts';
 import type {
   BackendSignal,
@@ -61,6 +62,7 @@ import { serverSetColumns } from '../../functions/system/server-sets.ts';
 import { columnOfText } from '../../types/column-text.ts';
 import { must } from '../../../base/assert.ts';
 import { listArray } from '../../types/arrays/array.ts';
+import { versionHooks } from '../versions/version-hooks.ts';
 
 const COMPUTED_MAX = 1000;
 /** The longest delay that a timer accepts. Longer sleeps are cut to this, which is about 25 days. */
@@ -97,6 +99,7 @@ export class SessionEvalContext implements EvalContext {
   /** The last result of each invariant call of the statement. */
   #invariantCalls: WeakMap<RoutineCall, { readonly args: Row; readonly result: Datum }> | undefined;
   #locks: LockView | undefined;
+  #versions: VersionHooks | undefined;
   #objectNames: CatalogObjectNames | undefined;
 
   constructor(ctx: SessionContext) {
@@ -363,15 +366,8 @@ export class SessionEvalContext implements EvalContext {
     return this.#ctx.settings.flagsOf(name);
   }
 
-  transactionNumber(): bigint {
-    const block = this.#ctx.ensureBlock();
-    block.isFresh = false;
-    return (block.number ??= this.#ctx.shared.kv.uniqueInt());
-  }
-
-  isTransactionNumbered(): boolean {
-    const { block } = this.#ctx;
-    return block !== undefined && (block.number !== undefined || block.txn.hasWrites);
+  get versions(): VersionHooks {
+    return (this.#versions ??= versionHooks(this.#ctx, () => (this.past?.length ?? 0) > 0));
   }
 
   exportSnapshot(): string {

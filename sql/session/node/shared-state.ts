@@ -34,6 +34,7 @@ import type { KnownSession } from '../../activity/known-session.ts';
 import type { Features } from './features.ts';
 import type { Descriptor } from '../../catalog/descriptors.ts';
 import type { SequenceBorrower } from '../../sequences/sequence-borrower.ts';
+import type { IdRegistry } from '../versions/id-registry.ts';
 
 /** Looks up per-database state. Implemented by `NodeDatabases`. */
 export interface KnownDatabases {
@@ -71,6 +72,7 @@ export interface SharedState {
   readonly reserves: SequenceReserves;
   readonly borrower: SequenceBorrower;
   readonly objectIds: ObjectIds;
+  readonly transactionIds: IdRegistry;
   readonly notifications: NotificationQueue;
   readonly coord: CoordServices;
   readonly watchFeeds: WatchFeeds;

@@ -20,14 +20,18 @@ export function copyPortsOf(ctx: SessionContext, ids: RepeatedIds): CopyPorts {
   const watchSideEffects = (): (() => void) => {
     const before = effectCount();
     return () => {
-      if (effectCount() !== before || hasUsedAlteredSequence(block, ids))
+      // XID-1: rows with a transaction's id must commit with that transaction.
+      if (
+        block.versions !== undefined ||
+        effectCount() !== before ||
+        hasUsedAlteredSequence(block, ids)
+      )
         throw new NeedsOneTransaction();
     };
   };
   const dependsOnSession = (): boolean =>
     block.hasReadSession ||
     block.drawOrder.draws.nowTs !== TS_MAX ||
-    block.number !== undefined ||
     ctx.random.mark() !== undefined ||
     ctx.temporary.isInUse;
   const format = new SessionEvalContext(ctx);

@@ -32,6 +32,7 @@ import { dropAtCommit } from './temporary-statements.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import { findSnapshot } from '../transaction/exported-snapshots.ts';
 import { requireTransactionBlock } from './block-checks.ts';
+import { Yielder } from '../../exec/operator.ts';
 
 type RollbackContext = Pick<SessionContext, 'block' | 'leaveBlock' | 'portals' | 'settings'>;
 
@@ -268,18 +269,21 @@ function* tryCommit(ctx: SessionContext, block: TransactionBlock): Steps<boolean
     if (block.name !== undefined) yield* writeCommitted(ctx, block, block.name);
     const roles = block.catalog.hasChanged ? block.catalog.roleDependencies : undefined;
     if (roles?.hasPendingEdits === true) yield* writeRoleEdits(ctx, block);
+    if (block.versions !== undefined) yield* block.versions.stampRows(block.txn, new Yielder(ctx));
     // Queue the notifications last, because that takes a lock that blocks every other NOTIFY until this commit ends.
     if (ctx.notifications.count > 0) {
       beforeNotify = block.txn.mark();
       yield* ctx.notifications.beforeCommit(block.txn);
     }
     if (block.catalog.hasChanged) yield* lockChangedMembers(block);
+    if (block.versions !== undefined) yield* block.versions.beforeCommit(block.txn);
     const { hasWrites } = block.txn;
     const ts =
       roles?.hasPendingConditions === true
         ? yield* commitIfRolesAllow(block)
         : yield* wait(block.txn.commit(log !== undefined));
     if (hasWrites) ctx.noteCommit(ts);
+    if (block.versions !== undefined) yield* block.versions.afterCommit(hasWrites);
     if (log !== undefined && log.replays > 0) ctx.shared.env.counters.txnsReplayed++;
     return true;
   } catch (error) {

@@ -30,6 +30,7 @@ import type {
   StateBeforeReplay,
   TableFence,
   TxnStatement,
+  KvWrite,
 } from '../../../base/kv/kv-client.ts';
 import type { TableUse } from '../../../base/kv/lock-queue.ts';
 import { isTemporaryId } from '../../catalog/temporary/temporary-ids.ts';
@@ -225,8 +226,12 @@ export class TemporaryTxn implements SessionTxn {
     return this.#txn.confirmLocks?.();
   }
 
-  tryAdvance(): ReturnType<SessionTxn['tryAdvance']> {
-    return this.#txn.tryAdvance();
+  ownWrites(span: Span, bytesMax: number): MaybePromise<readonly KvWrite[]> {
+    return this.#txn.ownWrites(span, bytesMax);
+  }
+
+  tryAdvance(to?: Timestamp): ReturnType<SessionTxn['tryAdvance']> {
+    return this.#txn.tryAdvance(to);
   }
 
   findChangedScan(

@@ -38,6 +38,7 @@ import type { BlockMark, BlockStart, SavepointRecord } from './block-marks.ts';
 import { DrawOrder } from '../conflicts/draw-order.ts';
 import type { Moment } from '../state/message-time.ts';
 import type { BlockSequences } from '../../sequences/sequence-forecasts.ts';
+import type { BlockVersions } from '../versions/block-versions.ts';
 
 const SAVEPOINTS_MAX = 10000;
 const SAVEPOINT_BYTES = 512;
@@ -75,8 +76,10 @@ export class TransactionBlock {
   tableLocks: readonly TableLock[] = NO_LOCKS;
   /** Undefined until the block calls `coord.fence`. */
   fencingTokens: FencingTokens | undefined;
-  /** The value of `pg_current_xact_id()`. It is assigned on first use. */
-  number: bigint | undefined;
+  /** The block that commits `txn`. It differs from this one only in a nested session. */
+  readonly outermost: TransactionBlock;
+  /** Created in the outermost block when it first uses its id, its snapshot or the `xmin` of its rows. */
+  versions: BlockVersions | undefined;
   /** Set by `coord.name_transaction()`. Neither a rollback to a savepoint nor a replay removes it. */
   name: TransactionName | undefined;
   /** The last result of `coord.revision()`. Once there is one, the block's reads take no reservations. */
@@ -129,6 +132,7 @@ export class TransactionBlock {
     modes: Pick<TransactionBlock, 'isExplicit' | 'isReadOnly' | 'asOf'>,
   ) {
     this.txn = this.#clusterTxn = parts.txn;
+    this.outermost = parts.within?.outermost ?? this;
     this.catalog = parts.catalog;
     this.startMs = parts.start.ms;
     this.drawOrder = parts.within?.drawOrder ?? new DrawOrder(parts.start);
@@ -272,6 +276,7 @@ export class TransactionBlock {
     this.exported = undefined;
     this.sequences?.release();
     this.txn.rollback();
+    this.versions?.abort();
     this.#advisory.releaseSince(0);
     this.#portals.closeSince(this.#portalsAtBegin);
     this.#notifications.undoSince(0);
@@ -281,6 +286,7 @@ export class TransactionBlock {
   *whenUnlocked(): Steps<void> {
     yield* wait(this.txn.whenUnlocked());
     yield* wait(this.#advisory.whenReleased());
+    if (this.versions !== undefined) yield* wait(this.versions.aborting);
   }
 
   /**
@@ -368,6 +374,7 @@ export class TransactionBlock {
   endPresent(): void {
     if (this.present === undefined) return;
     this.present.#clusterTxn.rollback();
+    this.present.versions?.abort();
     this.present.releaseMemory();
     this.present = undefined;
   }

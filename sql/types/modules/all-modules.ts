@@ -26,6 +26,8 @@ import { OPAQUE_TYPES } from './opaque.ts';
 import { SINGLE_BYTE_TYPE, STRING_TYPES } from './strings.ts';
 import { UUID_TYPE } from './uuid.ts';
 import { XID8_TYPE } from './xid8.ts';
+import { XID_TYPE } from './xid.ts';
+import { PG_SNAPSHOT_TYPE, TXID_SNAPSHOT_TYPE } from './id-snapshots.ts';
 
 export const MODULES: readonly TypeModule[] = [
   BOOL_TYPE,
@@ -40,7 +42,10 @@ export const MODULES: readonly TypeModule[] = [
   ...JSON_TYPES,
   ...OID_ALIAS_TYPES,
   ACLITEM_TYPE,
+  XID_TYPE,
   XID8_TYPE,
+  PG_SNAPSHOT_TYPE,
+  TXID_SNAPSHOT_TYPE,
   ...NETWORK_TYPES,
   ...TEXT_SEARCH_TYPES,
   ...MAC_ADDRESS_TYPES,
@@ -76,11 +81,11 @@ export function moduleOf(type: SqlType): TypeModule {
 
 /** Returns the cast that a module declares, if any. The casts between types with a `TypeName` are in casts.ts. */
 export function moduleCast(from: SqlType, to: SqlType): ModuleCast | undefined {
-  if (from.name !== 'module' && to.name !== 'module') return undefined;
+  if (from.name !== 'module' && to.name !== 'module' && to.name !== 'opaque') return undefined;
   return CASTS.get(`${nameOf(from)} ${nameOf(to)}`);
 }
 
 function nameOf(type: SqlType): string {
   if (type.name === 'array') return `_${nameOf(must(type.element))}`;
-  return (type.name === 'module' ? moduleOf(type) : type).name;
+  return (type.name === 'module' || type.name === 'opaque' ? moduleOf(type) : type).name;
 }

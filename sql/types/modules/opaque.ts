@@ -1,5 +1,5 @@
 /** Types whose values Quorate never interprets: `void`, the pseudo-types, and some types of system columns. */
-import { PG_NODE_TREE, VOID, XID } from '../sql-type.ts';
+import { PG_NODE_TREE, VOID } from '../sql-type.ts';
 import type { SqlType } from '../sql-type.ts';
 import { STRING_FORMATS } from './type-module.ts';
 import type { TypeModule } from './type-module.ts';
@@ -55,7 +55,6 @@ export const OPAQUE_TYPES: readonly TypeModule<string>[] = [
     },
     send: () => undefined,
   },
-  { ...STRING_FORMATS, type: XID, arrayOid: 1011, name: 'xid', category: 'U', length: 4 },
   { ...STRING_FORMATS, type: PG_NODE_TREE, name: 'pg_node_tree', category: 'Z' },
   { ...STRING_FORMATS, type: opaque(3361), name: 'pg_ndistinct', category: 'Z' },
   { ...STRING_FORMATS, type: opaque(3402), name: 'pg_dependencies', category: 'Z' },

@@ -15,14 +15,16 @@ export function xid8Of(number: bigint): string {
   return number.toString().padStart(DIGITS, '0');
 }
 
-function decodeXid8(text: string): string {
-  const digits = trimSpace(text);
-  if (!/^\d+$/.test(digits)) throw invalidTextRepresentation('xid8', text);
-  const number = BigInt(digits);
-  if (BigInt.asUintN(64, number) === number) return xid8Of(number);
+/** Parses an `xid` or `xid8`. As in C's `strtoul`, it may be hexadecimal, and a negative number wraps around. */
+export function parseUnsigned(text: string, typeName: string, bits: number): bigint {
+  const [, sign, digits] = /^([+-]?)(0x[\da-f]+|\d+)$/i.exec(trimSpace(text)) ?? [];
+  if (digits === undefined) throw invalidTextRepresentation(typeName, text);
+  const number = Number(digits) > 2 ** bits ? -1n : BigInt(digits);
+  if (BigInt.asUintN(bits, number) === number)
+    return BigInt.asUintN(bits, sign === '-' ? -number : number);
   throw new SqlError(
     SQLSTATE.NUMERIC_VALUE_OUT_OF_RANGE,
-    `value "${text}" is out of range for type xid8`,
+    `value "${text}" is out of range for type ${typeName}`,
   );
 }
 
@@ -30,13 +32,13 @@ export const XID8_TYPE: TypeModule<string> = {
   type: XID8,
   arrayOid: 271,
   name: 'xid8',
-  // Other opaque types cannot be named as the type of a column.
+  // An opaque type needs an alias to be named as the type of a column.
   aliases: ['xid8'],
   category: 'U',
   length: 8,
   representation: 'text',
   order: 'natural',
-  read: decodeXid8,
+  read: (text) => xid8Of(parseUnsigned(text, 'xid8', 64)),
   print: (datum) => BigInt(datum).toString(),
   receive: (input) => xid8Of(BigInt.asUintN(64, input.i64())),
   send: (datum, writer) => sendInt8(BigInt(datum), writer),

@@ -140,6 +140,7 @@ const OPTIONAL_WORKLOADS = new Map([
   ['tallies', 0.15],
   ['inserts', 0.15],
   ['rewrites', 0.08],
+  ['outbox', 0.05],
 ]);
 /** Fraction of runs in which single-row changes are deferred to the commit even without contention. */
 const DEFERRING_SHARE = 0.5;

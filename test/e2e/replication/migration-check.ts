@@ -9,7 +9,7 @@ import type { PostgresVersion } from '../../support/real-postgres.ts';
 import type { Servers } from './servers.ts';
 
 /** An expression that PostgreSQL compiles and Quorate does not. */
-const BAD = 'pg_current_snapshot()::text';
+const BAD = 'pg_switch_wal()::text';
 
 function plpgsql(head: string, body: string): string {
   return `CREATE FUNCTION ${head} LANGUAGE plpgsql AS $body$ ${body} $body$`;
@@ -77,7 +77,7 @@ const FUNCTIONS = [
   ),
   plpgsql(
     'bad_blocks(n int) RETURNS void',
-    "BEGIN DELETE FROM t WHERE ctid < format('(%s,0)', n)::tid; END",
+    "BEGIN DELETE FROM t WHERE ctid < format('(%s,7)', n)::tid; END",
   ),
   plpgsql('bad_position() RETURNS void', "BEGIN DELETE FROM t WHERE ctid = '(0,1)'; END"),
   plpgsql(
@@ -97,7 +97,7 @@ const FUNCTIONS = [
   plpgsql('bad_literal() RETURNS text', `BEGIN RETURN jsonb '{}' || ${BAD}; END`),
   "CREATE FUNCTION bad_standard() RETURNS pg_lsn RETURN pg_backup_start('a', true)",
   "CREATE TABLE marks (at pg_lsn PRIMARY KEY DEFAULT pg_backup_start('a', true))",
-  "CREATE VIEW first_block AS SELECT id FROM t WHERE ctid BETWEEN '(0,0)' AND '(1,0)'",
+  "CREATE VIEW first_block AS SELECT id FROM t WHERE ctid BETWEEN '(0,0)' AND '(1,7)'",
   plpgsql('dead() RETURNS void', `BEGIN PERFORM ${BAD} FROM dropped_long_ago; END`),
   "SET check_function_bodies = off; CREATE FUNCTION dead_sql() RETURNS int LANGUAGE sql AS 'SELECT nothing()'",
   plpgsql('dead_caller() RETURNS int', 'BEGIN RETURN dead_sql(); END'),
@@ -210,7 +210,7 @@ export function testMigrationCheck(
       'function public.dead()',
       'function public.dynamic(text)',
     ]);
-    expect(report).toMatch(/line 1: .*pg_current_snapshot.*, in a trigger on public\.u\n/);
+    expect(report).toMatch(/line 1: .*pg_switch_wal.*, in a trigger on public\.u\n/);
   });
 
   it('names the expressions that depend on the order of text', async () => {

@@ -108,6 +108,9 @@ const BUILT_IN: Readonly<Record<string, readonly string[]>> = {
   varbit: ['', '1', '101010101'],
   varchar: TEXTS,
   'varchar(3)': ['', '日本語'],
+  pg_snapshot: ['3:3:', '10:20:10,14'],
+  txid_snapshot: ['3:3:', '10:20:10,14'],
+  xid: ['0', '4294967295'],
   xid8: ['0', '18446744073709551615'],
   xml: ['<a b="1">x &amp; ż</a>', 'text <b/>', ''],
 };

@@ -2,6 +2,7 @@
 import { referentialStory } from './referential-changes.ts';
 import { schemaChangeStory } from './schema-changes.ts';
 import type { StoryGenerator } from './story.ts';
+import { rowVersionStory } from './row-versions.ts';
 
 type Generators = Readonly<Record<string, StoryGenerator>>;
 
@@ -13,6 +14,7 @@ export const STORIES_OF_15: Generators = {
 /** These need PostgreSQL 18 with pgvector. */
 // prettier-ignore
 export const STORIES_OF_18: Generators = {
+  'row-versions': rowVersionStory,
 };
 
 export const STORY_GENERATORS: Generators = { ...STORIES_OF_15, ...STORIES_OF_18 };

@@ -46,6 +46,14 @@ export const ITEMS: Theme = {
   dump: ['SELECT * FROM team', 'SELECT * FROM item', 'SELECT * FROM note'],
   splits: ['team SPLIT AT VALUES (2)', 'item SPLIT AT VALUES (3)', 'item SPLIT AT VALUES (5)'],
   moves: {
+    'upsert, and tell if it inserted': (d) =>
+      write(
+        `INSERT INTO item VALUES ${newRow(d)} ON CONFLICT (id) DO UPDATE SET points = item.points + 1 RETURNING xmax = 0`,
+      ),
+    'update by row version': (d) =>
+      write(
+        `UPDATE item SET points = ${points(d)} WHERE id = ${id(d)} AND xmin = (SELECT xmin FROM item o WHERE o.id = item.id) RETURNING xmin <> 0`,
+      ),
     'read a row': (d) => read(`SELECT ${d.pick('points', 'team')} FROM item WHERE id = ${id(d)}`),
     'read rows': (d) =>
       read(`SELECT id, ${d.pick('points', 'team')} FROM item WHERE ${condition(d)}`),

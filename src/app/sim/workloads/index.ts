@@ -26,6 +26,7 @@ import { slots } from './slots.ts';
 import { subscription } from './subscription.ts';
 import { tallies } from './tallies.ts';
 import { tableChanges } from './table-changes.ts';
+import { outbox } from './outbox.ts';
 
 /** A seed selects workloads by position, so changing this order changes the run of every seed. */
 export const WORKLOADS: Readonly<Record<string, () => Workload>> = {
@@ -56,4 +57,5 @@ export const WORKLOADS: Readonly<Record<string, () => Workload>> = {
   tallies,
   inserts,
   rewrites,
+  outbox,
 };

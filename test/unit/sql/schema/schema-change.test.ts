@@ -249,7 +249,7 @@ describe('schema changes', () => {
     ['create table t (a int, primary key (b))', '42703'],
     ['create table t (a int primary key, primary key (a))', '42P16'],
     ['create table t (a nosuchtype)', '42704'],
-    ['create table t (a pg_snapshot)', '0A000'],
+    ['create table t (a aclitem)', '0A000'],
     ['create table nosuch.t (a int)', '3F000'],
     ['create table pg_catalog.t (a int)', '42501'],
     ['drop table nosuch', '42P01'],

@@ -21,6 +21,8 @@ const NAMING_ARGUMENTS: readonly (readonly [name: RegExp, indexes: number[], pro
 
 /** `(0,0)` is the only position that Quorate knows in every session. */
 const ROW_POSITION = /^\((?!0, *0\))\d+, *\d+\)$/;
+/** Matches the end of a literal with the boundary of a block, which any session can use in a range. */
+const BLOCK_BOUND = /, *(?:0|65535)\)$/;
 const ORDERINGS = new Set(['<', '<=', '>', '>=']);
 
 export async function lateFailuresIn(tree: object, trial: StatementTrial): Promise<Failure[]> {
@@ -66,6 +68,8 @@ function splitsByPosition(expr: Expr): boolean {
     return false;
   const isRange = expr.kind === 'binary' ? ORDERINGS.has(expr.operator) : expr.kind === 'between';
   return operands.some((each) => {
+    if (isRange && nodesIn(each).some((node) => BLOCK_BOUND.test(constantOf(node as Expr) ?? '')))
+      return false;
     const constant = constantOf(each);
     if (constant !== undefined) return ROW_POSITION.test(constant);
     return isRange && nodesIn(each).some(isPositionTemplate);
