@@ -50,7 +50,7 @@ function headOf(scalar: Scalar, places: ColumnPositions): string {
     case 'chain':
       return `chain ${scalar.steps.map((step) => step.operator.symbol).join(' ')}`;
     case 'call':
-      return `call ${scalar.fn.name}`;
+      return `call ${scalar.fn.name}${scalar.fn.options ?? ''}`;
     case 'quantified':
       return `${scalar.operator.symbol} ${scalar.quantifier}`;
     case 'is null':
@@ -159,7 +159,7 @@ function setsDetail(sets: GroupingSetsRel | undefined): string {
 }
 
 function setCallDetail({ fn, args }: SetCallRel): string {
-  return `${fn.name} ${args.length}`;
+  return `${fn.name}${fn.options ?? ''} ${args.length}`;
 }
 
 function sortDetail({ isDescending, isNullsFirst }: SortKeyRel): string {

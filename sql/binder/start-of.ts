@@ -24,6 +24,8 @@ function leftmost(expr: Expr): Expr | undefined {
       return expr.operands[0];
     case 'is null':
     case 'is boolean':
+    case 'is json':
+    case 'json format':
     case 'between':
     case 'in list':
     case 'in subquery':

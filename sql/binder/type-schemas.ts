@@ -5,6 +5,7 @@ import { inputTypes } from '../catalog/routines/routines.ts';
 import { isBuiltInType, typesOf } from '../catalog/types/type-names.ts';
 import type { Expr, FunctionCall, TypeName } from '../parser/ast/ast.ts';
 import { hasNewerOverloads, isNewerFunctionName } from '../functions/newer-functions.ts';
+import { withExplicitClause } from '../parser/ast/json-calls.ts';
 import { isType, isUserRange, userTypeName } from '../types/user-types.ts';
 import type { Embedded, SqlType } from '../types/sql-type.ts';
 import { isSystemFunctionName } from './calls/routine-calls.ts';
@@ -25,7 +26,11 @@ export function withTypeSchemas(expr: Expr, types: readonly Embedded[]): Expr {
       ]);
       const range = types.filter(isType).find((type) => isRangeConstructorCall(node, type));
       const made = range ? userTypeName(range) : routines.find((routine) => calls(node, routine));
-      return { ...Object.fromEntries(parts), ...(made && { schema: made.schema }) };
+      const changed = {
+        ...Object.fromEntries(parts),
+        ...(made && { schema: made.schema }),
+      } as Expr;
+      return changed.kind === 'function call' ? withExplicitClause(changed) : changed;
     }
     const found = isBuiltInType(node) ? undefined : find(node.schema, node.name);
     return { ...node, schema: (found && userTypeName(found)?.schema) ?? node.schema };

@@ -51,7 +51,8 @@ const WORD_CALLS =
   % <% %> <<% %>> <-> <<-> <->> <<<-> <->>> @@`);
 /** Calls that can be slow even on small arguments. They count their steps against the work budget. */
 const PATTERN_CALLS = /^(!?~\*?$|regexp_|ts_rank|ts_rewrite|ts_headline|(strict_)?word_similarity)/;
-const JSONB_SEARCHES = /^(@>|<@|@\?|@@|jsonb_path_.*|jsonb_contain(s|ed))$/;
+const JSONB_SEARCHES =
+  /^(@>|<@|@\?|@@|jsonb_path_.*|JSON_(EXISTS|VALUE|QUERY|TABLE)|jsonb_contain(s|ed))$/;
 const NUMERIC_CALLS = namesOf('sqrt ln log log10 exp power pow ^ factorial');
 /** Calls that are slow per byte, although they need little memory. */
 const BYTE_CALLS = namesOf(
@@ -126,10 +127,10 @@ function inlineBytesMaxOf({ kind, name, types }: Callee, scalar: Scalar): number
 function calleeOf(scalar: Scalar): Callee | undefined {
   switch (scalar.kind) {
     case 'call': {
-      const { name, argTypes, impl, builtInImpl, volatility, asksForNames } = scalar.fn;
+      const { name, options, argTypes, impl, builtInImpl, volatility, asksForNames } = scalar.fn;
       const isPure = volatility !== 'volatile' && !YIELDING_CALLS.test(name);
       if (impl !== builtInImpl || !isPure || asksForNames === true) return undefined;
-      return { kind: 'function', name, types: argTypes };
+      return { kind: 'function', name, options, types: argTypes };
     }
     case 'binary':
     case 'quantified': {
@@ -158,7 +159,7 @@ export function costlyCallOf(scalar: Scalar): CostlyCall | undefined {
   const isSearch = WORD_CALLS.has(name) && types[0]?.oid === REGCONFIG.oid;
   if (types.slice(isSearch ? 1 : 0).some(containsObjectNames)) return undefined;
   const memoryFactor = kind === 'cast' ? CAST_FACTOR : factorOf(name, types);
-  return { target: { kind, name, types: types.map(withoutDomain), memoryFactor }, inlineBytesMax };
+  return { target: { ...callee, types: types.map(withoutDomain), memoryFactor }, inlineBytesMax };
 }
 
 function hasCostlyCall(scalar: Scalar): boolean {
@@ -258,12 +259,12 @@ export function rowsFunctionOf(
   fn: ResolvedSetFunction,
   scalars: readonly Scalar[],
 ): (args: readonly Datum[], ctx: EvalContext) => Iterable<Datum> {
-  const { name, argTypes: types, routine } = fn;
+  const { name, options, argTypes: types, routine } = fn;
   if (routine !== undefined || !JSONB_SEARCHES.test(name)) {
     return (args, ctx) => guardedRows(fn, args, ctx);
   }
   const costly: CostlyCall = {
-    target: { kind: 'set function', name, types, memoryFactor: factorOf(name, types) },
+    target: { kind: 'set function', name, options, types, memoryFactor: factorOf(name, types) },
     inlineBytesMax: Infinity,
   };
   const inline: ScalarImpl = (args, ctx) => listArray([...guardedRows(fn, args, ctx)]);

@@ -55,6 +55,7 @@ const FACTORS: ReadonlyMap<string, number> = new Map(
       ],
       [4, 'regexp_split_to_array regexp_split_to_table string_to_table'],
       [8, '-> ->> #> #>> to_json to_jsonb json_build_object jsonb_build_object row_to_json'],
+      [8, 'JSON_OBJECT JSON_ARRAY JSON_SCALAR'],
       [
         TOKENIZING_FACTOR,
         'to_char to_number to_date to_timestamp to_tsvector to_tsquery plainto_tsquery phraseto_tsquery',
@@ -67,7 +68,7 @@ const FACTORS: ReadonlyMap<string, number> = new Map(
 const PART_ACCESS = /^((jsonb )?subscript$|(field|write|row|checked) )/;
 /** Calls that read a jsonb value in place. They check the heap themselves for the nodes that they keep. */
 const JSONB_READS =
-  /^(->|#>|@>|<@|@\?|@@|\?[|&]?|jsonb_(path_.*|exists.*|contain.*|extract_path|array_elements|each))$/;
+  /^(->|#>|@>|<@|@\?|@@|\?[|&]?|IS_JSON|JSON_(EXISTS|VALUE|QUERY|TABLE)|jsonb_(path_.*|exists.*|contain.*|extract_path|array_elements|each))$/;
 /** Calls that produce one row at a time. The `json` parser and the record reader check the heap themselves. */
 const JSON_SETS = /^jsonb?_(array_elements|each|object_keys|(to|populate)_recordset)/;
 const JSON_SET_FACTOR = 4;

@@ -47,6 +47,8 @@ export interface CallTarget {
   readonly kind: 'function' | 'set function' | 'operator' | 'cast';
   /** The function or operator name. For a cast, its `CastContext`. */
   readonly name: string;
+  /** The clauses of an SQL/JSON call, as JSON text. */
+  readonly options?: string | undefined;
   /** The argument types. For a cast: the source and target types. */
   readonly types: readonly SqlType[];
   /** Estimated bytes of temporary memory that the call needs per byte of its arguments. */

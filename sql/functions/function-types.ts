@@ -69,6 +69,8 @@ export interface CalledRoutine {
 /** A function resolved for a call. `argTypes[i]` is the type that argument i must have. */
 export interface ResolvedFunction {
   readonly name: string;
+  /** The clauses of an SQL/JSON call, as JSON text. Calls with different options are different functions. */
+  readonly options?: string | undefined;
   /** Set for a user-defined function, whose call may have to wait. */
   readonly routine?: CalledRoutine | undefined;
   /** True for the check of a domain whose constraints may have to wait. */
@@ -87,6 +89,7 @@ export interface ResolvedFunction {
 /** A set-returning function resolved for a call in FROM or in a select list. It returns one datum per row. */
 export interface ResolvedSetFunction {
   readonly name: string;
+  readonly options?: ResolvedFunction['options'];
   readonly routine?: CalledRoutine | undefined;
   readonly argTypes: readonly SqlType[];
   /** In FROM, a composite result type is expanded into columns. */

@@ -11,6 +11,7 @@ import { findCast } from '../types/casts/casts.ts';
 import type { Datum, Row } from '../types/datum.ts';
 import { hasTypeDefinition } from '../types/sql-type.ts';
 import type { FormatContext, ReadContext } from '../types/format-context.ts';
+import { sqlJsonImpl } from './json/sql-json-calls.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { typeOfOid } from '../types/type-registry.ts';
 import { listArray } from '../types/arrays/array.ts';
@@ -98,8 +99,9 @@ export function evaluateOffloaded({ target, settings, args }: OffloadedCall): Ca
 
 type Implementation = (args: Row, ctx: EvalContext) => Datum;
 
-function implementationOf({ kind, name, types: copies }: CallTarget): Implementation {
+function implementationOf({ kind, name, options, types: copies }: CallTarget): Implementation {
   const types = copies.map(restoredType);
+  if (options !== undefined) return sqlJsonImpl(name, options, types);
   switch (kind) {
     case 'function':
       return must(resolveFunction(name, types)).impl;

@@ -17,6 +17,8 @@ const PARAMETERS: ReadonlyMap<string, ParameterNames> = new Map([
     [`jsonb_path_${name}`, PATH] as const,
     [`jsonb_path_${name}_tz`, PATH] as const,
   ]),
+  ['json_strip_nulls', { names: ['target', 'strip_in_arrays'] }],
+  ['jsonb_strip_nulls', { names: ['target', 'strip_in_arrays'] }],
   ['jsonb_insert', { names: ['jsonb_in', 'path', 'replacement', 'insert_after'] }],
   ['jsonb_set', { names: SET }],
   ['jsonb_set_lax', { names: [...SET, 'null_value_treatment'], missing: 'true' }],

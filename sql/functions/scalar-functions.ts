@@ -25,7 +25,7 @@ import type { Declaration, FunctionEntry, SetEntry } from './function-entry.ts';
 import type { ResolvedFunction, ResolvedSetFunction, Signature } from './function-types.ts';
 import { JSON_BUILDERS } from './json/json-build.ts';
 import { JSON_FUNCTIONS } from './json/json-functions.ts';
-import { JSON_RECORDS } from './json/json-records.ts';
+import { JSON_RECORDS, RECORD_VALIDITY } from './json/json-records.ts';
 import { PATH_FUNCTIONS, PATH_SETS } from './json/path-functions.ts';
 import { JSON_SETS } from './json/json-sets.ts';
 import { MATH_FUNCTIONS } from './math/math-functions.ts';
@@ -75,6 +75,7 @@ const scalars = lazy(() =>
     ...CATALOG_FUNCTIONS,
     ...JSON_BUILDERS,
     ...JSON_FUNCTIONS,
+    RECORD_VALIDITY,
     ...ADVISORY_FUNCTIONS,
     ...SLOT_FUNCTIONS,
     ...EVENT_TRIGGER_FUNCTIONS,

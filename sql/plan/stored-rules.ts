@@ -8,6 +8,7 @@ import type { TableDescriptor } from '../catalog/descriptors.ts';
 import { typesEmbeddedIn } from '../catalog/types/embedded-types.ts';
 import { parseKeyName } from '../catalog/namespaces.ts';
 import type { RoutineDescriptor } from '../catalog/routines/routines.ts';
+import { isSqlJsonName } from '../parser/ast/json-calls.ts';
 import { resolvedBodyOf } from '../catalog/routines/routines.ts';
 import { notSupported } from '../errors/sql-error.ts';
 import type { TableRef, WithClause } from '../parser/ast/ast.ts';
@@ -59,7 +60,8 @@ export function requireRunnableWithoutSession(
     for (const { schema, name } of nodes.filter(isCall)) {
       if (schema === 'pg_catalog') continue;
       const embedded = held(schema, name);
-      const isOfSystem = isSystemFunctionName(name) || typeByName(name) !== undefined;
+      const isOfSystem =
+        isSystemFunctionName(name) || isSqlJsonName(name) || typeByName(name) !== undefined;
       if (embedded.length === 0 && !isOfSystem)
         refuse(`The function calls ${name}, which cannot be resolved in this context.`);
       if (embedded.length > 0 && hasOwnPath && schema === undefined) {

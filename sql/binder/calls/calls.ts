@@ -47,6 +47,10 @@ import {
   resolveUnknownAsText,
 } from '../expressions/coerce.ts';
 import { withDomainChecks } from '../expressions/domain-values.ts';
+import { bindJsonQuery, isJsonQuery } from '../json/json-queries.ts';
+import { isSqlJsonAggregate, isSqlJsonCall, isSqlJsonName } from '../../parser/ast/json-calls.ts';
+import { withRecordChecks } from '../json/json-results.ts';
+import { bindJsonConstructor } from '../json/json-constructors.ts';
 import type { ExprBinder } from '../expressions/expr-binder.ts';
 import { bindSortItem, requireComparable } from '../expressions/expr-binder.ts';
 import type { AggregateCollector } from '../scope.ts';
@@ -81,8 +85,19 @@ export function bindCall(binder: ExprBinder, call: FunctionCall): Scalar {
   return withRoutines(binder, call, ofRoutines, () => {
     const made = bindRangeConstructor(binder, call);
     if (made !== undefined) refuseAggregateSyntax(binder, call);
-    return made ?? bindSystemCall(binder, call);
+    return made ?? (isSqlJsonCall(call) ? bindSqlJson(binder, call) : bindSystemCall(binder, call));
   });
+}
+
+function bindSqlJson(binder: ExprBinder, call: FunctionCall): Scalar {
+  if (call.name === 'json_table') {
+    const message =
+      'JSON_TABLE cannot have WITH ORDINALITY or a column definition list, or be in ROWS FROM';
+    throw binder.ctx.error(SQLSTATE.SYNTAX_ERROR, message, call.position);
+  }
+  if (!isSqlJsonAggregate(call.name)) refuseAggregateSyntax(binder, call);
+  if (isJsonQuery(call)) return bindJsonQuery(binder, call);
+  return bindJsonConstructor(binder, call, (resolve) => bindAnyAggregate(binder, call, resolve));
 }
 
 function bindSystemCall(binder: ExprBinder, call: FunctionCall): Scalar {
@@ -200,6 +215,12 @@ function bindFunction(
   }
   const fn = ctx.at(position, () => resolveFunction(name, types, isVariadic));
   if (fn === undefined) {
+    if (isSqlJsonName(name) && args.length === 0)
+      throw ctx.error(
+        SQLSTATE.SYNTAX_ERROR,
+        'syntax error at or near ")"',
+        ctx.text.indexOf(')', position),
+      );
     if (isUnsupportedFunction(name))
       throw ctx.refused(`function ${name} is not supported`, position);
     const signature = `${name}(${types.map(displayName).join(', ')})`;
@@ -213,6 +234,7 @@ function bindFunction(
     fn: collatedFunction(ctx, fn, bound),
     args: namedIfPrinted(bound, fn.resultType),
   };
+  if (name === 'jsonb_populate_record_valid') return withRecordChecks(ctx, call);
   // `populate_record` parses fields from text, so their domain constraints still have to be checked.
   return name === 'populate_record' ? withDomainChecks(ctx, call, call.type) : call;
 }

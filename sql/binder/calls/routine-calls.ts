@@ -27,6 +27,7 @@ import { parseExpression } from '../../parser/parse.ts';
 import { listArray } from '../../types/arrays/array.ts';
 import type { ArrayValue } from '../../types/datum.ts';
 import { nativeRoutine } from '../../extensions/all-extensions.ts';
+import { isSqlJsonCall } from '../../parser/ast/json-calls.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { RECORD } from '../../types/sql-type.ts';
 import { typeByName } from '../../types/type-registry.ts';
@@ -43,7 +44,11 @@ import { chooseRoutine } from './routine-choice.ts';
 import { Scope } from '../scope.ts';
 import { addSetCall } from './set-calls.ts';
 import { routineScalar, signatureOf } from './routine-scalars.ts';
-import { prefersUserRoutine, prefersUserRoutineToExtension } from './system-overloads.ts';
+import {
+  prefersUserRoutine,
+  prefersUserRoutineToExtension,
+  matchesUserRoutine,
+} from './system-overloads.ts';
 
 type Routines = readonly RoutineDescriptor[];
 
@@ -73,6 +78,10 @@ export function withRoutines<T>(
   if (schema === 'pg_catalog') return ofSystem();
   const find = (): Routines => ctx.at(position, () => ctx.catalog.routines?.(schema, name) ?? []);
   const isKnown = isSystemFunctionName(name) || typeByName(name) !== undefined;
+  if (isSqlJsonCall(call) && name !== 'json')
+    return ctx.at(position, () => matchesUserRoutine(binder, call))
+      ? ofRoutines(find())
+      : ofSystem();
   const extension = extensionOfFunction(name);
   const isFirst =
     !isKnown ||

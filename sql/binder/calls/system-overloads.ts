@@ -80,6 +80,11 @@ export function prefersUserRoutineToExtension(
   return decideOnce(binder, call, () => call, home);
 }
 
+/** Checks whether a user-defined routine accepts a call that could also be an SQL/JSON function. */
+export function matchesUserRoutine(binder: ExprBinder, call: FunctionCall): boolean {
+  return decideOnce(binder, call, () => call, 'pg_catalog');
+}
+
 function decideOnce(
   binder: ExprBinder,
   node: object,

@@ -3,6 +3,7 @@ import type { ViewDescriptor } from '../../catalog/descriptors.ts';
 import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { isAggregateName } from '../../functions/aggregates/aggregates.ts';
+import { isSqlJsonAggregate } from '../../parser/ast/json-calls.ts';
 import { isSetFunctionName } from '../../functions/scalar-functions.ts';
 import type { Expr, FunctionCall, Query, Select, TableRef } from '../../parser/ast/ast.ts';
 import { queryOf } from '../queries/views.ts';
@@ -95,7 +96,8 @@ export function analyzeUpdatability(query: Query): UpdatableQuery | string {
   if (query.with !== undefined) return 'containing WITH';
   if (query.limit !== undefined || query.offset !== undefined) return 'containing LIMIT or OFFSET';
   if (select === undefined) return 'that do not select from a single table or view';
-  const isAggregate = (call: FunctionCall): boolean => isAggregateName(call.name);
+  const isAggregate = (call: FunctionCall): boolean =>
+    isAggregateName(call.name) || isSqlJsonAggregate(call.name);
   if (calls(select, (call) => isAggregate(call) && call.over === undefined)) {
     return 'that return aggregate functions';
   }

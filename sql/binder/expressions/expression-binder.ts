@@ -32,6 +32,8 @@ import {
   constant,
   numberConstant,
 } from './coerce.ts';
+import { bindIsJson } from '../json/json-constructors.ts';
+import { bindInput, parsedInput } from '../json/json-formats.ts';
 import type { ExprBinder } from './expr-binder.ts';
 import { bindOperator } from './expr-binder.ts';
 import {
@@ -148,6 +150,10 @@ export class ExpressionBinder implements ExprBinder {
         return this.#isBoolean(expr);
       case 'is distinct':
         return bindIsDistinct(this, expr);
+      case 'is json':
+        return bindIsJson(this, expr);
+      case 'json format':
+        return parsedInput(ctx, bindInput(this, expr));
       case 'between':
         return bindBetween(this, expr);
       case 'in list':
@@ -201,6 +207,7 @@ export class ExpressionBinder implements ExprBinder {
       case 'row':
         return bindRow(this, expr);
       case 'function call':
+        if (expr.json?.source !== undefined) this.#refuseSubquery(expr);
         return bindCall(this, expr);
       case 'grouping':
         return bindGrouping(this, expr);

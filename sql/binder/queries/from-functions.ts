@@ -14,6 +14,7 @@ import type { FunctionCall, FunctionTable, RowsFrom, TableFunction } from '../..
 import { INT8, fieldsOf } from '../../types/sql-type.ts';
 import type { BindContext } from '../bind-context.ts';
 import { columnScalar } from '../bind-context.ts';
+import { bindJsonTable } from '../json/json-queries.ts';
 import { checkSchema, refuseAggregateSyntax } from '../calls/calls.ts';
 import { coerceArgument, resolveUnknownAsText } from '../expressions/coerce.ts';
 import { definedType, withDefinitions } from './column-definitions.ts';
@@ -39,6 +40,11 @@ export function bindFunctions(
   const binder = new ExpressionBinder(ctx, scope.in('functions in FROM'));
   const [first, second] = functions;
   const alias = item.alias?.name ?? outputName(must(first).call);
+  if (item.kind === 'function table' && !withOrdinality && item.columnDefinitions.length === 0) {
+    const { call } = item;
+    if (call.kind === 'function call' && call.json?.columns !== undefined)
+      return { rel: bindJsonTable(binder, call), alias, isScalar: false };
+  }
   const calls = functions.flatMap((each) => {
     const name = second === undefined ? alias : outputName(each.call);
     const { call, columnDefinitions } = each;

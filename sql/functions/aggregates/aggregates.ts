@@ -34,8 +34,6 @@ import {
   INT4,
   INT8,
   INTERVAL,
-  JSONB,
-  JSON_TYPE,
   NUMERIC,
   OID,
   TEXT,
@@ -55,12 +53,7 @@ import { extreme } from './extremes.ts';
 import { FLOAT_STATS, floatSum } from './float-aggregates.ts';
 import type { FloatStats } from './float-aggregates.ts';
 import type { ResolvedAggregate, Signature } from '../function-types.ts';
-import {
-  arrayAggregate,
-  arrayAggregateb,
-  objectAggregate,
-  objectAggregateb,
-} from '../json/json-aggregates.ts';
+import { jsonAggregates } from '../json/json-aggregates.ts';
 import { HYPOTHETICAL_SETS, ORDERED_SETS } from './ordered-sets.ts';
 import { resolveResultType } from '../polymorphic-types.ts';
 import type { DeclaredType } from '../polymorphic-types.ts';
@@ -71,7 +64,7 @@ import { TID } from '../../types/modules/positions.ts';
 import { aggregate, folding } from './aggregate-steps.ts';
 import { lazy } from '../../../base/lazy.ts';
 
-const KEEPS_ROWS = /^(string|array|range|jsonb?|jsonb?_object)_agg$/;
+const KEEPS_ROWS = /^(string|array|range|jsonb?|jsonb?_object)_agg(_unique)?(_strict)?$/;
 const ENTRIES = new Map<string, AggregateEntry[]>();
 
 function register(entry: AggregateEntry): void {
@@ -447,10 +440,7 @@ const aggregatesByName = lazy(() => {
   );
   define('array_agg', ['anynonarray'], 'anyarray', ARRAY_AGG_VALUES, NOT_STRICT);
   define('array_agg', ['anyarray'], 'anyarray', ARRAY_AGG_ARRAYS, NOT_STRICT);
-  define('json_agg', ['anyelement'], JSON_TYPE, arrayAggregate, NOT_STRICT);
-  define('jsonb_agg', ['anyelement'], JSONB, arrayAggregateb, NOT_STRICT);
-  define('json_object_agg', ['any', 'any'], JSON_TYPE, objectAggregate, NOT_STRICT);
-  define('jsonb_object_agg', ['any', 'any'], JSONB, objectAggregateb, NOT_STRICT);
+  jsonAggregates().forEach(register);
   defineVariances();
   for (const { aggregates = [] } of FUNCTION_GROUPS) aggregates.forEach(register);
   for (const { name, argTypes, resultType, result } of ORDERED_SETS) {

@@ -1,6 +1,6 @@
 /**
- * The aggregates `json_agg`, `json_object_agg`, `jsonb_agg` and `jsonb_object_agg`. They collect the input datums and
- * convert them to JSON in the final step.
+ * The aggregates `json_agg`, `json_object_agg`, `jsonb_agg` and `jsonb_object_agg`, and their strict and unique forms.
+ * They collect the input datums and convert them to JSON in the final step.
  */
 import { must } from '../../../base/assert.ts';
 import type { Work } from '../../../base/work.ts';
@@ -9,13 +9,25 @@ import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Datum } from '../../types/datum.ts';
 import { JsonbWriter } from '../../types/json/jsonb-writer.ts';
-import { isArrayType } from '../../types/sql-type.ts';
+import { memberFilter, nullKey } from './json-members.ts';
+import type { ToJson, ToJsonb } from './json-encode.ts';
+import type { MemberRules } from './json-members.ts';
+import { aggregate } from '../aggregates/aggregate-steps.ts';
+import { isArrayType, JSONB, JSON_TYPE } from '../../types/sql-type.ts';
 import type { SqlType } from '../../types/sql-type.ts';
-import type { AggregateSteps } from '../aggregates/aggregate-steps.ts';
+import type { AggregateSteps, AggregateEntry } from '../aggregates/aggregate-steps.ts';
 import { toJsonFor, toJsonbFor, toKeyFor } from './json-encode.ts';
 import type { FormatContext } from '../../types/format-context.ts';
 
 type Pair = readonly [Datum, Datum];
+
+interface PairWriters {
+  /** The type of the values. */
+  readonly type: SqlType;
+  readonly key: ToJson;
+  readonly json: ToJson;
+  readonly jsonb: ToJsonb;
+}
 
 /**
  * Builds an aggregate that collects its inputs in a list and passes the list to `finish`. The result is NULL if there
@@ -60,67 +72,95 @@ function* joined<T>(
   return parts.join('');
 }
 
-/** Implements `json_agg`. As in PostgreSQL, each array or row after the first starts on a new line. */
-export function arrayAggregate([type]: readonly SqlType[]): AggregateSteps<
-  Datum[],
-  Datum,
-  string | null
-> {
-  const of = must(type);
-  const write = toJsonFor(of);
-  const indent = isArrayType(of) || of.name === 'record' ? '\n ' : '';
-  return collecting(
+function arraySteps(
+  { isJsonb, skipsNulls }: MemberRules,
+  type: SqlType,
+): AggregateSteps<Datum[], Datum, string | Uint8Array | null> {
+  const [json, jsonb] = [toJsonFor(type), toJsonbFor(type)];
+  // As in PostgreSQL, each array or row after the first starts on a new line.
+  const indent = isArrayType(type) || type.name === 'record' ? '\n ' : '';
+  return collecting<Datum, string | Uint8Array>(
     (value) => value,
-    (values, ctx) => {
+    (all, ctx) => {
+      const values = skipsNulls ? all.filter((value) => value !== null) : all;
+      if (isJsonb) return JsonbWriter.makeArray(values, (value) => jsonb(value, ctx));
       const line = (value: Datum, i: number): string =>
-        (i > 0 && value !== null ? indent : '') + write(value, ctx);
+        (i > 0 && value !== null ? indent : '') + json(value, ctx);
       return joined(values, line, ['[', ', ', ']']);
     },
   );
 }
 
-export function arrayAggregateb([type]: readonly SqlType[]): AggregateSteps<
-  Datum[],
-  Datum,
-  Uint8Array | null
-> {
-  const write = toJsonbFor(must(type));
-  return collecting(
-    (value) => value,
-    (values, ctx) => JsonbWriter.makeArray(values, (value) => write(value, ctx)),
-  );
-}
-
-function named(name: Datum, value: Datum): Pair {
-  if (name !== null) return [name, value];
-  throw new SqlError(SQLSTATE.INVALID_PARAMETER_VALUE, 'field name must not be null');
-}
-
-export function objectAggregate([name, type]: readonly SqlType[]): AggregateSteps<
-  Pair[],
-  Datum,
-  string | null
-> {
-  const key = toKeyFor(must(name));
-  const write = toJsonFor(must(type));
-  return collecting(named, (pairs, ctx) => {
-    const member = ([each, value]: Pair): string =>
-      `${JSON.stringify(key(each, ctx))} : ${write(value, ctx)}`;
-    return joined(pairs, member, ['{ ', ', ', ' }']);
-  });
-}
-export function objectAggregateb([name, type]: readonly SqlType[]): AggregateSteps<
-  Pair[],
-  Datum,
-  Uint8Array | null
-> {
-  const key = toKeyFor(must(name));
-  const write = toJsonbFor(must(type));
-  return collecting(named, (pairs, ctx) => {
-    return JsonbWriter.makeObject(
+function* objectOf(
+  rules: MemberRules,
+  { type, key, json, jsonb }: PairWriters,
+  all: readonly Pair[],
+  ctx: FormatContext,
+): Work<string | Uint8Array> {
+  let pairs = all;
+  if (rules.skipsNulls || rules.isUnique) {
+    const keeps = memberFilter(rules);
+    const kept: Pair[] = [];
+    yield* inParts(all.length, (from, to) => {
+      for (const pair of all.slice(from, to))
+        if (keeps(key(pair[0], ctx), pair[1], type)) kept.push(pair);
+    });
+    pairs = kept;
+  }
+  if (rules.isJsonb)
+    return yield* JsonbWriter.makeObject(
       pairs,
       ([each]) => key(each, ctx),
-      ([, value]) => write(value, ctx),
+      ([, value]) => jsonb(value, ctx),
     );
-  });
+  const member = ([each, value]: Pair): string =>
+    `${JSON.stringify(key(each, ctx))} : ${json(value, ctx)}`;
+  return yield* joined(pairs, member, ['{ ', ', ', ' }']);
+}
+
+function objectSteps(
+  rules: MemberRules,
+  keyType: SqlType,
+  type: SqlType,
+): AggregateSteps<Pair[], Datum, string | Uint8Array | null> {
+  const writers = { type, key: toKeyFor(keyType), json: toJsonFor(type), jsonb: toJsonbFor(type) };
+  const named = (name: Datum, value: Datum): Pair => {
+    if (name !== null) return [name, value];
+    // The aggregates of PostgreSQL 15 keep the error of that version.
+    throw rules.isJsonb || !(rules.skipsNulls || rules.isUnique)
+      ? new SqlError(SQLSTATE.INVALID_PARAMETER_VALUE, 'field name must not be null')
+      : nullKey();
+  };
+  return collecting(named, (pairs, ctx) => objectOf(rules, writers, pairs, ctx));
+}
+
+export function jsonAggregates(): AggregateEntry[] {
+  const options = { isStrict: false } as const;
+  return [JSON_TYPE, JSONB].flatMap((type: SqlType) =>
+    ['', '_strict', '_unique', '_unique_strict'].flatMap((suffix) => {
+      const rules = {
+        isJsonb: type === JSONB,
+        skipsNulls: suffix.endsWith('strict'),
+        isUnique: suffix.includes('unique'),
+      };
+      const object = aggregate(
+        `${type.name}_object_agg${suffix}`,
+        ['any', 'any'],
+        type,
+        ([key, value]) => objectSteps(rules, key, must(value)),
+        options,
+      );
+      if (rules.isUnique) return object;
+      return [
+        aggregate(
+          `${type.name}_agg${suffix}`,
+          ['anyelement'],
+          type,
+          ([element]) => arraySteps(rules, element),
+          options,
+        ),
+        object,
+      ];
+    }),
+  );
 }

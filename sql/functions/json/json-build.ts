@@ -7,6 +7,7 @@ import type { JsonbEntry } from '../../types/json/jsonb-writer.ts';
 import { JsonbWriter } from '../../types/json/jsonb-writer.ts';
 import { BOOL, JSONB, JSON_TYPE, RECORD } from '../../types/sql-type.ts';
 import type { SqlType } from '../../types/sql-type.ts';
+import { nullKey } from './json-members.ts';
 import { entry, typedEntry } from '../function-entry.ts';
 import type { FunctionEntry } from '../function-entry.ts';
 import type { DeclaredType } from '../polymorphic-types.ts';
@@ -148,7 +149,7 @@ function textPairs({ lengths, elements }: Texts, others: Texts | undefined): rea
 
 function pair(name: string | null, value: string | null): TextPair {
   if (name !== null) return [name, value];
-  throw new SqlError(SQLSTATE.NULL_VALUE_NOT_ALLOWED, 'null value not allowed for object key');
+  throw nullKey();
 }
 
 function misshapen(message: string): SqlError {

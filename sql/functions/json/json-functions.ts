@@ -42,16 +42,20 @@ export function kindNameOf({ kind }: JsonValue): 'array' | 'object' | 'scalar' {
   return kind === 'array' || kind === 'object' ? kind : 'scalar';
 }
 
-/** Implements `json_strip_nulls`, which removes object fields whose value is null, at every depth. */
-function stripped(value: JsonValue): string {
+/** Implements `json_strip_nulls`, which removes null fields at every depth, and with `inArrays` null elements too. */
+function stripped(value: JsonValue, inArrays: boolean): string {
   switch (value.kind) {
     case 'string':
       return JSON.stringify(value.shown);
     case 'array':
-      return `[${Array.from(value.elements(), stripped).join()}]`;
+      return `[${keptElements(value.elements(), inArrays)
+        .map((each) => stripped(each, inArrays))
+        .join()}]`;
     case 'object': {
       const members = Array.from(value.entries(), ([name, member]) => {
-        return member.kind === 'null' ? [] : [`${JSON.stringify(name)}:${stripped(member)}`];
+        return member.kind === 'null'
+          ? []
+          : [`${JSON.stringify(name)}:${stripped(member, inArrays)}`];
       });
       return `{${members.flat().join()}}`;
     }
@@ -60,13 +64,18 @@ function stripped(value: JsonValue): string {
   }
 }
 
-function strippedb(node: JsonbNode): WriteJsonb {
+function keptElements<T extends JsonValue>(elements: Iterable<T>, skipsNulls: boolean): T[] {
+  return [...elements].filter(({ kind }) => !skipsNulls || kind !== 'null');
+}
+
+function strippedb(node: JsonbNode, inArrays: boolean): WriteJsonb {
   switch (node.kind) {
     case 'array':
-      return (out) => out.array(Array.from(node.elements(), strippedb));
+      return (out) =>
+        out.array(keptElements(node.elements(), inArrays).map((each) => strippedb(each, inArrays)));
     case 'object': {
       const kept = [...node.entries()].filter(([, value]) => value.kind !== 'null');
-      return (out) => out.object(kept.map(([name, value]) => [name, strippedb(value)]));
+      return (out) => out.object(kept.map(([name, value]) => [name, strippedb(value, inArrays)]));
     }
     default:
       return copyOf(node);
@@ -179,11 +188,11 @@ export const JSON_FUNCTIONS: readonly FunctionEntry[] = [
   ...commonFunctions(JSON_TYPE),
   ...commonFunctions(JSONB),
   ...BY_NAME,
-  entry('json_strip_nulls', [JSON_TYPE], JSON_TYPE, (value) =>
-    stripped(jsonReaderFor(JSON_TYPE)(value)),
+  entry('json_strip_nulls', [JSON_TYPE, optional(BOOL)], JSON_TYPE, (value, inArrays = false) =>
+    stripped(jsonReaderFor(JSON_TYPE)(value), inArrays),
   ),
-  entry('jsonb_strip_nulls', [JSONB], JSONB, (value) =>
-    JsonbWriter.make(strippedb(JsonbNode.of(value))),
+  entry('jsonb_strip_nulls', [JSONB, optional(BOOL)], JSONB, (value, inArrays = false) =>
+    JsonbWriter.make(strippedb(JsonbNode.of(value), inArrays)),
   ),
   entry('jsonb_pretty', [JSONB], TEXT, (value) => prettyJsonb(JsonbNode.of(value))),
   setPathEntry('jsonb_set', (creates) => (creates ? 'set' : 'replace'), true),

@@ -17,13 +17,19 @@ import {
   elementOf,
   fieldsOf,
   isArrayType,
+  BOOL,
 } from '../../types/sql-type.ts';
+import { formatJsonb } from '../../types/json/jsonb-text.ts';
+import type { ScalarImpl } from '../function-types.ts';
+import type { EvalContext } from '../eval-context.ts';
+import { isDataError } from './path-values.ts';
+import { JsonbNode } from '../../types/json/jsonb-node.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { decodeText } from '../../types/text-format.ts';
 import { kindNameOf } from './json-functions.ts';
 import { countNodes } from './step-counter.ts';
-import type { SetEntry } from '../function-entry.ts';
-import { recordSetEntry } from '../function-entry.ts';
+import type { SetEntry, FunctionEntry } from '../function-entry.ts';
+import { recordSetEntry, typedEntry } from '../function-entry.ts';
 
 /**
  * Converts a JSON value to a column's type. For a composite column, `base` supplies the fields that the object lacks.
@@ -42,6 +48,22 @@ function converterFor(type: SqlType, name: string): Convert {
     };
   }
   return scalarReader(type);
+}
+
+/** Converts the result of an SQL/JSON query function. With `isUnquoted`, the type's input function reads every item. */
+export function itemConverter(
+  type: SqlType,
+  isUnquoted: boolean,
+): (item: JsonbNode, ctx: ReadContext) => Datum {
+  if (isUnquoted) return (item, ctx) => decodeText(type, item.shown ?? 'null', ctx);
+  if (type.name === 'jsonb') return (item) => item.datum;
+  if (isArrayType(type)) {
+    const read = scalarReader(elementOf(type));
+    return (item, ctx) => new ArrayReader(undefined, (element) => read(element, ctx)).read(item);
+  }
+  if (type.name !== 'record') return (item, ctx) => decodeText(type, formatJsonb(item), ctx);
+  const read = rowReader(type);
+  return (item, ctx) => read(mustBeObject(item), ctx);
 }
 
 function scalarReader(type: SqlType): Convert {
@@ -66,13 +88,13 @@ function scalarReader(type: SqlType): Convert {
  * of dimensions.
  */
 class ArrayReader {
-  readonly #name: string;
+  readonly #name: string | undefined;
   readonly #element: (value: JsonValue) => Datum;
   readonly #lengths: number[] = [];
   readonly #elements: Datum[] = [];
   #dimensions: number | undefined;
 
-  constructor(name: string, element: (value: JsonValue) => Datum) {
+  constructor(name: string | undefined, element: (value: JsonValue) => Datum) {
     this.#name = name;
     this.#element = element;
   }
@@ -108,7 +130,7 @@ class ArrayReader {
     const element =
       path.length === 0 ? 'value' : `array element ${path.map((i) => `[${i}]`).join('')}`;
     return new SqlError(SQLSTATE.INVALID_TEXT_REPRESENTATION, 'expected JSON array', {
-      hint: `See the ${element} of key "${this.#name}".`,
+      hint: this.#name && `See the ${element} of key "${this.#name}".`,
     });
   }
 }
@@ -232,3 +254,31 @@ export function isPopulateRecord(name: string): boolean {
 }
 
 export const JSON_RECORDS: readonly SetEntry[] = [...recordsOf(JSON_TYPE), ...recordsOf(JSONB)];
+
+/** Implements `jsonb_populate_record_valid`. `check` throws if a row violates a domain. */
+export function recordValidator(
+  type: SqlType,
+  check?: ScalarImpl,
+): (base: Datum, value: Datum, ctx: EvalContext) => boolean {
+  if (type.name !== 'record') throw noRow('jsonb_populate_record');
+  const read = rowReader(type);
+  return (base, value, ctx) => {
+    if (value === null) return true;
+    try {
+      const row = read(mustBeObject(JsonbNode.of(value)), ctx, base as ArrayValue | null);
+      check?.([row], ctx);
+      return true;
+    } catch (error) {
+      if (isDataError(error)) return false;
+      throw error;
+    }
+  };
+}
+
+export const RECORD_VALIDITY: FunctionEntry = typedEntry(
+  'jsonb_populate_record_valid',
+  ['anyelement', JSONB],
+  BOOL,
+  ([type]) => recordValidator(type),
+  { volatility: 'stable', isStrict: false },
+);

@@ -33,11 +33,12 @@ import type { ParsedJsonPath } from '../../types/json/json-path-parser.ts';
 import { regexFlags } from '../../types/json/json-path-parser.ts';
 import { JsonbNode } from '../../types/json/jsonb-node.ts';
 import { FLOAT8 } from '../../types/sql-type.ts';
+import { convertItem } from './path-conversions.ts';
 import { decodeText } from '../../types/text-format.ts';
 import { regexOf } from '../text/regex-functions.ts';
 import { copyOf } from './jsonb-change.ts';
 import { StepCounter, countNodes } from './step-counter.ts';
-import { PathTime, comparePathTimes, pathTimeOf } from './path-times.ts';
+import { PathTime, comparePathTimes, pathTimeOf, typedPathTime } from './path-times.ts';
 import {
   FALSE,
   NULL,
@@ -74,7 +75,7 @@ interface PathContext {
 export interface PathInput {
   readonly root: JsonbNode;
   /** Object that holds the path's variables. If it is undefined, every variable is null. */
-  readonly variables: JsonbNode | undefined;
+  readonly variables: { find(name: string): PathValue | undefined } | undefined;
   /** True if datetime conversions may depend on the session's time zone, as in the `_tz` functions. */
   readonly usesZone: boolean;
   readonly ctx: ReadContext;
@@ -216,7 +217,7 @@ export class PathEvaluator {
     return [truth === undefined ? NULL : truth ? TRUE : FALSE];
   }
 
-  #variable(name: string): JsonbNode {
+  #variable(name: string): PathValue {
     const { variables } = this.#input;
     const found = variables === undefined ? NULL : variables.find(name);
     if (found !== undefined) return found;
@@ -304,7 +305,7 @@ export class PathEvaluator {
   // -- methods ------------------------------------------------------------------------------------------------------
 
   *#method(
-    { name, template }: Extract<JsonPathItem, { kind: 'method' }>,
+    { name, template, args = [] }: Extract<JsonPathItem, { kind: 'method' }>,
     { isLenient }: PathContext,
     value: PathValue,
   ): Iterable<PathValue> {
@@ -334,6 +335,11 @@ export class PathEvaluator {
       case 'double':
         yield this.#double(value);
         return;
+      case 'date':
+      case 'time':
+      case 'time_tz':
+      case 'timestamp':
+      case 'timestamp_tz':
       case 'datetime': {
         if (!(value instanceof JsonbNode) || value.kind !== 'string') {
           throw this.#fail(
@@ -341,12 +347,18 @@ export class PathEvaluator {
             methodMessage(name, 'a string'),
           );
         }
-        yield guarded(() => pathTimeOf(value.text, template));
+        yield guarded(() =>
+          name === 'datetime'
+            ? pathTimeOf(value.text, template)
+            : typedPathTime(name, value.text, args[0], this.#input),
+        );
         return;
       }
       case 'keyvalue':
         yield* this.#pairs(value);
         return;
+      default:
+        yield convertItem(name, args, value, this.#input.ctx);
     }
   }
 

@@ -19,7 +19,7 @@ import type { ReadContext } from '../../types/format-context.ts';
 
 const pathCache = new PatternCache<ParsedJsonPath>();
 
-function pathOf(text: string): ParsedJsonPath {
+export function parsedPath(text: string): ParsedJsonPath {
   return pathCache.get(text) ?? pathCache.add(text, () => parseJsonPath(text));
 }
 
@@ -52,7 +52,7 @@ function pathQueryOf(usesZone: boolean, ...args: PathArguments): PathQuery {
   }
   const input = { root: JsonbNode.of(target), variables, usesZone, ctx };
   return {
-    evaluator: new PathEvaluator(pathOf(path), input),
+    evaluator: new PathEvaluator(parsedPath(path), input),
     isSilent,
   };
 }

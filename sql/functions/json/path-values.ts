@@ -84,11 +84,16 @@ function* membersOf(value: PathValue): Generator<JsonbNode, void> {
   if (value.kind === 'object') for (const [, member] of value.entries()) yield member;
 }
 
-/** Runs `compute` and converts any `SqlError` to a suppressible `PathFailure`. */
+/** Checks for an error that a value causes, as opposed to a lack of resources, a conflict or a missing feature. */
+export function isDataError(error: unknown): error is SqlError {
+  return error instanceof SqlError && /^(22|23|3F|42(?!501))/.test(error.sqlState);
+}
+
+/** Runs `compute` and converts a data error to a suppressible `PathFailure`. */
 export function guarded<T>(compute: () => T): T {
   try {
     return compute();
   } catch (error) {
-    throw error instanceof SqlError ? new PathFailure(error) : error;
+    throw isDataError(error) ? new PathFailure(error) : error;
   }
 }

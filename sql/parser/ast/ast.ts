@@ -67,6 +67,8 @@ export type Expr =
   | IsNull
   | IsBoolean
   | IsDistinct
+  | IsJson
+  | JsonFormatted
   | Between
   | InList
   | InSubquery
@@ -336,6 +338,8 @@ export interface FunctionCall {
   readonly withinGroup: readonly SortItem[];
   readonly filter: Expr | undefined;
   readonly over: Window | undefined;
+  /** Set if the call uses syntax that only an SQL/JSON function has. The keys and values of an object alternate in `args`. */
+  readonly json?: JsonClauses;
   readonly position: number;
 }
 export type Window = WindowName | WindowSpec;
@@ -377,6 +381,66 @@ export interface FrameBound {
   readonly offset: Expr | undefined;
   readonly position: number;
 }
+
+export interface IsJson {
+  readonly kind: 'is json';
+  readonly operand: Expr;
+  readonly itemType: 'value' | 'scalar' | 'array' | 'object';
+  readonly isUnique: boolean;
+  readonly negated: boolean;
+  readonly position: number;
+}
+/** `FORMAT JSON [ENCODING name]` */
+export interface JsonFormat {
+  readonly encoding: string | undefined;
+  readonly position: number;
+}
+/** An argument of an SQL/JSON function that is followed by FORMAT JSON. */
+export interface JsonFormatted extends JsonFormat {
+  readonly kind: 'json format';
+  readonly operand: Expr;
+}
+/** The clauses of an SQL/JSON function, or of a column of JSON_TABLE. */
+export interface JsonClauses {
+  /** The query of `JSON_ARRAY(SELECT ...)`. */
+  readonly source?: { readonly query: Query; readonly format: JsonFormat | undefined };
+  readonly pathName?: Identifier | undefined;
+  readonly passing?: readonly { readonly name: string; readonly value: Expr }[];
+  readonly onNull?: 'null' | 'absent' | undefined;
+  readonly isUnique?: boolean | undefined;
+  readonly returning?: TypeName;
+  /** The format of the result. */
+  readonly format?: JsonFormat | undefined;
+  readonly columns?: readonly JsonColumn[];
+  readonly wrapper?: 'without' | 'conditional' | 'unconditional' | undefined;
+  readonly quotes?: 'keep' | 'omit' | undefined;
+  readonly onEmpty?: JsonBehavior;
+  readonly onError?: JsonBehavior;
+}
+export interface JsonBehavior {
+  readonly action:
+    | 'error'
+    | 'null'
+    | `${boolean}`
+    | 'unknown'
+    | `empty ${'array' | 'object'}`
+    | 'default';
+  /** The expression after DEFAULT. */
+  readonly value?: Expr | undefined;
+  readonly position: number;
+}
+export type JsonColumn =
+  | (Identifier & {
+      readonly role: 'ordinality' | 'value' | 'exists';
+      readonly path: StringLiteral | undefined;
+      readonly clauses: JsonClauses;
+    })
+  | {
+      readonly role: 'nested';
+      readonly path: StringLiteral;
+      readonly pathName: Identifier | undefined;
+      readonly columns: readonly JsonColumn[];
+    };
 
 /** A function that is called without parentheses, such as CURRENT_DATE. USER is stored as 'current_user'. */
 export interface SqlValueFunction {

@@ -125,6 +125,8 @@ export const NotEquals = token('NotEquals', [AnyToken, InfixOperator, Comparison
 export const Operator = token('Operator', [AnyToken, InfixOperator, PrefixOperator]);
 /** The AS of `AS OF SYSTEM TIME`. It has its own token type so that it cannot start an alias. */
 export const AsOf = token('AsOf', [AnyToken]);
+/** The FORMAT of `JSON_ARRAY(SELECT ... FORMAT JSON)`, which cannot be an alias either. */
+export const FormatJson = token('FormatJson', [AnyToken]);
 /** Text that is not a valid token. It is always the last token of the scan. */
 export const Invalid = token('Invalid');
 

@@ -33,6 +33,7 @@ import type {
   Window,
   WithClause,
 } from '../ast/ast.ts';
+import { printJsonCall, printJsonFormat } from './print-json.ts';
 import { KEYWORD_CLASSES } from '../lexer/keywords.ts';
 import type { Keyword } from '../lexer/keywords.ts';
 
@@ -230,6 +231,12 @@ function printOperation(expr: Operation): string {
     case 'greatest':
     case 'least':
       return `${expr.kind.toUpperCase()}(${list(expr.operands)})`;
+    case 'json format':
+      return `${operand(expr.operand)} ${printJsonFormat(expr)}`;
+    case 'is json': {
+      const itemType = expr.itemType === 'value' ? '' : ` ${expr.itemType.toUpperCase()}`;
+      return `${operand(expr.operand)} IS ${not(expr.negated)}JSON${itemType}${expr.isUnique ? ' WITH UNIQUE KEYS' : ''}`;
+    }
     case 'nullif':
       return `NULLIF(${list([expr.left, expr.right])})`;
     case 'grouping':
@@ -317,7 +324,19 @@ function printCase(expr: Case): string {
   return parts.join(' ');
 }
 
+const JSON_PRINTERS = {
+  // Without parentheses, IS JSON would take the UNIQUE KEYS clause of the call for its own.
+  expr: (expr: Expr): string => (expr.kind === 'is json' ? operand(expr) : printExpression(expr)),
+  type: printType,
+  query: printQuery,
+  name: quoteIdentifier,
+};
+
 function printCall(call: FunctionCall): string {
+  const order = call.orderBy.length === 0 ? '' : ` ORDER BY ${printSort(call.orderBy)}`;
+  const filter = call.filter === undefined ? '' : ` FILTER (WHERE ${printExpression(call.filter)})`;
+  const over = call.over === undefined ? '' : ` OVER ${printWindow(call.over)}`;
+  if (call.json !== undefined) return printJsonCall(JSON_PRINTERS, call, order) + filter + over;
   const schema = call.schema === undefined ? '' : `${quoteIdentifier(call.schema)}.`;
   const args = call.args.map((arg, i) => {
     const name = call.argNames[i];
@@ -326,12 +345,9 @@ function printCall(call: FunctionCall): string {
     return variadic + prefix + printExpression(arg);
   });
   const distinct = call.isDistinct ? 'DISTINCT ' : '';
-  const order = call.orderBy.length === 0 ? '' : ` ORDER BY ${printSort(call.orderBy)}`;
   const within =
     call.withinGroup.length === 0 ? '' : ` WITHIN GROUP (ORDER BY ${printSort(call.withinGroup)})`;
-  const filter = call.filter === undefined ? '' : ` FILTER (WHERE ${printExpression(call.filter)})`;
   const content = call.isStar ? '*' : distinct + args.join(', ') + order;
-  const over = call.over === undefined ? '' : ` OVER ${printWindow(call.over)}`;
   return `${schema}${quoteIdentifier(call.name)}(${content})${within}${filter}${over}`;
 }
 

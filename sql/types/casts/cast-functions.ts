@@ -131,7 +131,7 @@ function textOf(from: SqlType, to: SqlType): CastFunction {
 
 /**
  * Casts between `json` and `jsonb` through their text. A `jsonb` boolean or number can also be cast to the matching SQL
- * type.
+ * type, and a JSON null then becomes NULL.
  */
 function jsonCast(from: SqlType, to: SqlType): CastFunction {
   if (from.name === 'json') return (value) => parseJsonb(value as string);
@@ -139,6 +139,7 @@ function jsonCast(from: SqlType, to: SqlType): CastFunction {
   const convert = to.name === 'bool' ? undefined : castFunction(NUMERIC, to, true);
   return (value, ctx) => {
     const node = JsonbNode.of(value);
+    if (node.kind === 'null') return null;
     const isBool = node.kind === 'true' || node.kind === 'false';
     if (convert === undefined && isBool) return node.kind === 'true';
     if (convert !== undefined && node.kind === 'number') return convert(node.decimal, ctx);

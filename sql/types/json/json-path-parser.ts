@@ -16,7 +16,7 @@ import type {
   JsonPathOperator,
   JsonPathRange,
 } from './json-path.ts';
-import { LAST_LEVEL, formatJsonPath } from './json-path.ts';
+import { LAST_LEVEL, formatJsonPath, JSON_PATH_METHODS } from './json-path.ts';
 import type { JsonPathToken } from './json-path-tokens.ts';
 import { jsonPathTokens, pathSyntaxError } from './json-path-tokens.ts';
 
@@ -41,16 +41,7 @@ export function normalizeJsonPath(text: string): string {
   return formatJsonPath(path, isStrict);
 }
 
-const METHODS = new Set<string>([
-  'abs',
-  'size',
-  'type',
-  'floor',
-  'double',
-  'ceiling',
-  'datetime',
-  'keyvalue',
-]);
+const METHODS = new Set<string>(JSON_PATH_METHODS);
 /** Keywords that are recognized only in lower case. */
 const EXACT_WORDS = new Set(['null', 'true', 'false']);
 const COMPARISONS = new Map<string, JsonPathOperator>([
@@ -292,10 +283,27 @@ class Parser {
   }
 
   #method(name: JsonPathMethod): JsonPathItem {
+    if ((name === 'decimal' || name.startsWith('time')) && !this.#isSign(')')) {
+      const args = [this.#integer(name === 'decimal')];
+      while (name === 'decimal' && this.#takeSign(',')) args.push(this.#integer(true));
+      this.#expectSign(')');
+      if (args.length <= 2) return { kind: 'method', name, args };
+      throw new SqlError(SQLSTATE.SYNTAX_ERROR, 'invalid input syntax for type jsonpath', {
+        detail: '.decimal() can only have an optional precision[,scale].',
+      });
+    }
     const hasTemplate = name === 'datetime' && this.#token.kind === 'string';
     const template = hasTemplate ? this.#string() : undefined;
     this.#expectSign(')');
     return template === undefined ? { kind: 'method', name } : { kind: 'method', name, template };
+  }
+
+  #integer(isSigned: boolean): string {
+    const isNegative = isSigned && !this.#takeSign('+') && this.#takeSign('-');
+    const { kind, text } = this.#token;
+    if (kind !== 'integer') throw this.#error();
+    this.#at++;
+    return isNegative && text !== '0' ? `-${text}` : text;
   }
 
   #subscripts(): JsonPathItem {
@@ -322,9 +330,7 @@ class Parser {
 
   #level(): number {
     if (this.#takeWord('last')) return LAST_LEVEL;
-    const { kind, text } = this.#token;
-    if (kind !== 'integer') throw this.#error();
-    this.#at++;
+    const text = this.#integer(false);
     if (Number(text) < 2 ** 31) return Number(text);
     throw new SqlError('22003', `value "${text}" is out of range for type integer`);
   }

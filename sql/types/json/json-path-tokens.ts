@@ -13,7 +13,14 @@ export interface JsonPathToken {
 const SKIPPED = /[ \t\n\r\f]+/y;
 const SIGN = /&&|\|\||\*\*|<=|==|<>|!=|>=|[?%$.[\]{}()|&!=<>@#,*:\-+/]/y;
 const VARIABLE = /\$([^?%$.[\]{}()|&!=<>@#,*:\-+/\\" \t\n\r\f]+)/y;
-const NUMBER = /(?:(?:0|[1-9]\d*)(?:\.\d*)?|\.\d+)(?:[eE][+-]?\d+)?/y;
+const DIGITS = String.raw`\d+(?:_\d+)*`;
+const NUMBER = new RegExp(
+  String.raw`0x[\da-f]+(?:_[\da-f]+)*|0o[0-7]+(?:_[0-7]+)*|0b[01]+(?:_[01]+)*|` +
+    String.raw`(?:(?:0|${DIGITS})(?:\.(?:${DIGITS})?)?|\.${DIGITS})(?:e[+-]?${DIGITS})?`,
+  'iy',
+);
+/** No `numeric` has more bits before its decimal point. The check avoids a slow conversion to decimal digits. */
+const INTEGER_BITS_MAX = 435_412n;
 const OTHER = /[^?%$.[\]{}()|&!=<>@#,*:\-+/\\" \t\n\r\f]/y;
 const WORD = /[^?%$.[\]{}()|&!=<>@#,*:\-+/\\" \t\n\r\f]+/y;
 
@@ -73,7 +80,14 @@ class Scanner {
     if (junk !== undefined) {
       throw pathSyntaxError(text + junk, 'trailing junk after numeric literal');
     }
-    return { kind: /^\d+$/.test(text) ? 'integer' : 'number', text, near: text };
+    let digits = text.replaceAll('_', '');
+    if (/^0[xob]/i.test(digits)) {
+      const value = BigInt(digits);
+      if (value >> INTEGER_BITS_MAX > 0n)
+        throw new SqlError('22003', 'value overflows numeric format');
+      digits = String(value);
+    }
+    return { kind: /^\d+$/.test(digits) ? 'integer' : 'number', text: digits, near: text };
   }
 
   #word(): JsonPathToken {

@@ -14,7 +14,13 @@ export type JsonPathItem =
   /** The recursive wildcard `**{first to last}`, which matches descendants at these depths. */
   | { readonly kind: '**'; readonly first: number; readonly last: number }
   | { readonly kind: 'filter'; readonly condition: JsonPath }
-  | { readonly kind: 'method'; readonly name: JsonPathMethod; readonly template?: string }
+  | {
+      readonly kind: 'method';
+      readonly name: JsonPathMethod;
+      readonly template?: string;
+      /** The digits of a precision and a scale. */
+      readonly args?: readonly string[];
+    }
   | JsonPathOperation
   | { readonly kind: 'sign'; readonly sign: '+' | '-'; readonly operand: JsonPath }
   | { readonly kind: 'not' | 'exists' | 'is unknown'; readonly operand: JsonPath }
@@ -38,15 +44,28 @@ export interface JsonPathOperation {
   readonly right: JsonPath;
 }
 
-export type JsonPathMethod =
-  | 'abs'
-  | 'size'
-  | 'type'
-  | 'floor'
-  | 'double'
-  | 'ceiling'
-  | 'datetime'
-  | 'keyvalue';
+export const JSON_PATH_METHODS = [
+  'abs',
+  'size',
+  'type',
+  'floor',
+  'double',
+  'ceiling',
+  'datetime',
+  'keyvalue',
+  'bigint',
+  'boolean',
+  'decimal',
+  'integer',
+  'number',
+  'string',
+  'date',
+  'time',
+  'time_tz',
+  'timestamp',
+  'timestamp_tz',
+] as const;
+export type JsonPathMethod = (typeof JSON_PATH_METHODS)[number];
 
 export type JsonPathOperator =
   | '||'
@@ -130,7 +149,7 @@ function formatItem(item: JsonPathItem, isApart: boolean, dot: string, hasNext: 
       return `?(${formatPath(item.condition, false)})`;
     case 'method': {
       const template = item.template === undefined ? '' : JSON.stringify(item.template);
-      return `.${item.name}(${template})`;
+      return `.${item.name}(${item.args?.join() ?? template})`;
     }
     case 'operation': {
       const { operator, left, right } = item;

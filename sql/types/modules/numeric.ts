@@ -29,7 +29,7 @@ const NUMERIC_INFINITY = 0xd000;
 const NUMERIC_MINUS_INFINITY = 0xf000;
 const GROUP = 10000n;
 
-function parseModifier(modifiers: readonly number[]): number {
+export function parseNumericModifier(modifiers: readonly number[]): number {
   const [precision, scale = 0] = modifiers;
   if (precision === undefined || modifiers.length > 2) {
     throw new SqlError('22023', 'invalid NUMERIC type modifier');
@@ -124,7 +124,7 @@ export const NUMERIC_TYPE: TypeModule<Decimal> = {
   order: 'natural',
   position: decimalToNumber,
   modifier: {
-    parse: parseModifier,
+    parse: parseNumericModifier,
     format: (modifier) => `numeric(${numericPrecision(modifier)},${numericScale(modifier)})`,
     fit: applyNumericModifier,
   },

@@ -1,6 +1,7 @@
 /** All story generators, by the name that `--story` takes. Each has its recorded answers in `recorded/NAME.jsonl`. */
 import { referentialStory } from './referential-changes.ts';
 import { schemaChangeStory } from './schema-changes.ts';
+import { sqlJsonStory } from './sql-json.ts';
 import type { StoryGenerator } from './story.ts';
 import { rowVersionStory } from './row-versions.ts';
 
@@ -15,6 +16,7 @@ export const STORIES_OF_15: Generators = {
 // prettier-ignore
 export const STORIES_OF_18: Generators = {
   'row-versions': rowVersionStory,
+  'sql-json': sqlJsonStory,
 };
 
 export const STORY_GENERATORS: Generators = { ...STORIES_OF_15, ...STORIES_OF_18 };

@@ -9,6 +9,9 @@ import { K } from '../../lexer/tokens.ts';
 import { forwardGrammar } from '../forward.ts';
 import { toQualifiedName } from '../names.ts';
 import { valueOf } from '../parser.ts';
+import { typeNameGrammar } from './type-names.ts';
+import { isSqlJsonAggregate, isSqlJsonName } from '../../ast/json-calls.ts';
+import { JsonClauseReader, isQueryArgument } from './json-clauses.ts';
 import type { Parser } from '../parser.ts';
 import { POWER, builtInCall, expressionGrammar, normalFormOf } from './expression.ts';
 import { windowGrammar } from './window.ts';
@@ -17,7 +20,7 @@ import { literalOne, plainCall } from '../../ast/nodes.ts';
 
 type Arguments = Pick<
   FunctionCall,
-  'args' | 'argNames' | 'isStar' | 'isDistinct' | 'isVariadic' | 'orderBy'
+  'args' | 'argNames' | 'isStar' | 'isDistinct' | 'isVariadic' | 'orderBy' | 'json'
 >;
 
 const NO_ARGUMENTS: Arguments = {
@@ -34,6 +37,25 @@ export function callGrammar($: Parser) {
   const forwardRules = $.use(forwardGrammar);
   const windowRules = $.use(windowGrammar);
   const xmlRules = $.use(xmlGrammar);
+  const { typeName } = $.use(typeNameGrammar);
+
+  /** Parses the arguments of a call that has the name of an SQL/JSON function. They may still be ordinary ones. */
+  const jsonArguments = (name: string, isTable: boolean): Arguments => {
+    const reader = new JsonClauseReader($, {
+      expr: expressionRules.expr,
+      orderBy: windowRules.orderBy,
+      query: forwardRules.query,
+      typeName,
+    });
+    if (name === 'json_array' && isQueryArgument($))
+      return { ...NO_ARGUMENTS, ...reader.arrayOfQuery() };
+    const isEmpty = $.isNext(T.RightParen) || $.isNext(K.returning);
+    const args: Arguments = isEmpty ? NO_ARGUMENTS : $.SUBRULE(rules.callArguments);
+    const isOrdinary =
+      args.isStar || args.isDistinct || args.isVariadic || args.argNames.length > 0;
+    if (isOrdinary || $.isNext(T.RightParen) || (name === 'json_table' && !isTable)) return args;
+    return { ...args, ...reader.rest(name, args) };
+  };
 
   const rules = $.rules({
     /**
@@ -42,23 +64,28 @@ export function callGrammar($: Parser) {
      */
     callTail: (parts: readonly string[], position: number, isTable = false): FunctionCall => {
       $.CONSUME(T.LeftParen);
-      const args = $.OPTION(() => $.SUBRULE(rules.callArguments)) ?? NO_ARGUMENTS;
+      const word = $.RECORDING_PHASE || parts.length > 1 ? '' : (parts[0] ?? '');
+      const args = isSqlJsonName(word)
+        ? jsonArguments(word, isTable)
+        : ($.OPTION(() => $.SUBRULE(rules.callArguments)) ?? NO_ARGUMENTS);
       $.CONSUME(T.RightParen);
+      const { json } = args;
+      const isComplete = isTable || (json !== undefined && !isSqlJsonAggregate(word));
       const withinGroup =
         $.OPTION1({
-          GATE: () => !isTable,
+          GATE: () => !isTable && json === undefined,
           DEF: () => $.SUBRULE(rules.withinGroup, { ARGS: [args] }),
         }) ?? [];
       const filter = $.OPTION2({
-        GATE: () => !isTable && $.isSecond(T.LeftParen),
+        GATE: () => !isComplete && $.isSecond(T.LeftParen),
         DEF: () => $.SUBRULE(rules.filterClause),
       });
       const over = $.OPTION3({
-        GATE: () => !isTable,
+        GATE: () => !isComplete,
         DEF: () => $.SUBRULE(windowRules.overClause),
       });
       const { schema, name } = toQualifiedName($, parts, position);
-      return {
+      const call: FunctionCall = {
         kind: 'function call',
         schema,
         name,
@@ -73,6 +100,7 @@ export function callGrammar($: Parser) {
         over,
         position,
       };
+      return json === undefined ? call : { ...call, schema: 'pg_catalog', json };
     },
 
     callArguments: (): Arguments =>

@@ -13,6 +13,7 @@ import type { Expr, Like, QualifiedName, Query } from '../../ast/ast.ts';
 import * as T from '../../lexer/tokens.ts';
 import { K } from '../../lexer/tokens.ts';
 import { forwardGrammar } from '../forward.ts';
+import { isWord, jsonTest } from './json-clauses.ts';
 import { nameGrammar } from '../names.ts';
 import { valueOf } from '../parser.ts';
 import type { Parser } from '../parser.ts';
@@ -255,6 +256,8 @@ export function expressionGrammar($: Parser) {
     isTest: (operand: Expr, isRestricted: boolean): Expr => {
       const position = $.CONSUME(K.is).startOffset;
       const negated = $.OPTION(() => $.CONSUME(K.not)) !== undefined;
+      if (isWord($.LA(1), 'json'))
+        return { kind: 'is json', operand, ...jsonTest($), negated, position };
       return $.OR<Expr>([
         {
           ALT: () => {
@@ -440,8 +443,8 @@ function infixPower($: Parser, isRestricted: boolean): number {
   if (power === undefined) return wordPower($, token, isRestricted);
   if (!isRestricted) return power;
   if (power === POWER.is) return isDistinctNext($) ? power : NO_POWER;
-  const isWord = power < POWER.is || power === POWER.like || power === POWER.collate;
-  return isWord ? NO_POWER : power;
+  const isKeyword = power < POWER.is || power === POWER.like || power === POWER.collate;
+  return isKeyword ? NO_POWER : power;
 }
 
 /**
