@@ -26,6 +26,8 @@ const INTENDED: Readonly<
   'a parameter before IN has the type of the list': equalAfter((answer) =>
     answer.replace(/^\$ .*/, (types) => types.replaceAll(' 1043', ' 25')),
   ),
+  'a jsonb null casts to NULL, as in PostgreSQL 18': (ours, theirs) =>
+    !ours.startsWith('ERROR XX000') && theirs.startsWith('ERROR 22023 cannot cast jsonb null'),
   'age() rejects an infinite timestamp': (ours, theirs) =>
     ours === 'ERROR 22008 timestamp out of range' && /\b29\d{4} years/.test(theirs),
   'a parameter has the type of its first use': (ours, theirs) =>

@@ -1,4 +1,6 @@
 /** Fuzzers for SQL text, the input functions of types, and JSON paths. */
+import { sqlJsonStory } from '../stories/sql-json.ts';
+import { Dice } from '../stories/story.ts';
 import { JSON_PATHS, LITERALS, SCRIPTS, STATEMENTS, UNSUITABLE } from './corpus.ts';
 import { mutateText, pick } from './mutate.ts';
 import type { Target } from './target.ts';
@@ -46,6 +48,16 @@ export const types: Target = (random, attempt) =>
         const printed = result?.rows[0]?.[0];
         if (printed !== undefined) await owner.execute(`SELECT $1::${type}`, [printed]);
       });
+    }
+  });
+
+export const sqlJson: Target = (random, attempt) =>
+  withServer(async ({ limited: client }) => {
+    const { setup, statements } = sqlJsonStory(new Dice(random));
+    for (const text of setup) await client.query(text);
+    for (const original of statements) {
+      const text = mutateText(random, original, statements);
+      await attempt(text, async () => void (await orRefused(client.query(text))));
     }
   });
 

@@ -65,6 +65,15 @@ it.each<[sql: string, call: string]>([
     `SELECT count(*) FROM jsonb_path_query('{"a":1}', '$${'.keyvalue()'.repeat(8)}')`,
     'jsonb_path_query value',
   ],
+  [`SELECT v IS JSON FROM t`, 'IS_JSON value'],
+  [
+    `SELECT json_value('{"a":1}', '$${'.keyvalue()'.repeat(8)}' DEFAULT nextval('s') ON ERROR)`,
+    'JSON_VALUE value',
+  ],
+  [
+    `SELECT max(key) FROM json_table('{"a":1}', '$${'.keyvalue()'.repeat(8)}' COLUMNS (key text))`,
+    'JSON_TABLE value',
+  ],
 ])('%s', async (sql, call) => {
   calls.length = 0;
   expect(await outcomeOf(offloading, sql)).toEqual(await outcomeOf(inline, sql));
