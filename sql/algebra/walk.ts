@@ -3,6 +3,7 @@
  * volatility.
  */
 import { unreachable } from '../../base/assert.ts';
+import { LARGE_OBJECT_NAMES } from '../functions/system/large-object-functions.ts';
 import { ADVISORY_FUNCTIONS } from '../functions/system/advisory-functions.ts';
 import { EVENT_TRIGGER_FUNCTIONS } from '../functions/system/event-trigger-functions.ts';
 import { TRACKED_STATISTICS_FUNCTIONS } from '../functions/system/statistics-functions.ts';
@@ -175,6 +176,10 @@ export function waitsItself(scalar: Scalar): boolean {
   if (scalar.kind !== 'call') return scalar.kind === 'subquery';
   const { fn } = scalar;
   if (fn.routine !== undefined || fn.mayWait === true) return true;
+  // The comments on large objects are the only ones that the cached catalog lacks.
+  const catalog = fn.name === 'obj_description' ? scalar.args[1] : undefined;
+  if (catalog !== undefined)
+    return catalog.kind !== 'constant' || catalog.value === 'pg_largeobject';
   return WAITING_FUNCTIONS.has(fn.name) || takesSqlQuery(fn);
 }
 
@@ -209,6 +214,7 @@ const WAITING_FUNCTIONS = new Set([
   'quorate_timestamp',
   ...TRANSACTION_STATE_FUNCTIONS.map(({ name }) => name),
   'pg_notification_queue_usage',
+  ...LARGE_OBJECT_NAMES,
   ...ADVISORY_FUNCTIONS.map(({ name }) => name),
   ...SLOT_FUNCTIONS.map(({ name }) => name),
   ...EVENT_TRIGGER_FUNCTIONS.map(({ name }) => name),

@@ -20,6 +20,7 @@ import { BUFFER_BYTES, withBackupMemory } from './backup-memory.ts';
 import { columnsOf, warn } from './backup-statements.ts';
 import { requireNoTransactionBlock } from '../session/statements/block-checks.ts';
 import { ROWS_PER_OBJECT } from '../session/statements/session-editor.ts';
+import { isLargeObjectTable } from '../catalog/tables/large-object-tables.ts';
 
 const NAME = 'SHOW BACKUP TABLES';
 
@@ -72,7 +73,8 @@ function* tableRows(source: BackupSource): Steps<string[][]> {
   for (const { oid, descriptors } of yield* readDatabases(source, oids)) {
     const database = databaseWithOid(roles, oid)?.name ?? '';
     for (const each of descriptors.values())
-      if (each.kind === 'table') rows.push([database, each.schema, each.name, kindOfTable(each)]);
+      if (each.kind === 'table' && !isLargeObjectTable(each))
+        rows.push([database, each.schema, each.name, kindOfTable(each)]);
   }
   return rows.sort((a, b) => (a.join('\0') < b.join('\0') ? -1 : 1));
 }

@@ -22,12 +22,13 @@ import { functionOf } from '../catalog/system/function-rows.ts';
 import { isSystemRelation } from '../catalog/system/system-table.ts';
 import { materializedOf } from '../catalog/tables/table-kinds.ts';
 import { hasOption } from '../catalog/tables/view-options.ts';
-import { SqlError, undefinedTable, undefinedFunction } from '../errors/sql-error.ts';
+import { SqlError, notSupported, undefinedTable, undefinedFunction } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { EvalContext } from '../functions/eval-context.ts';
 import { isNewerFunctionName } from '../functions/newer-functions.ts';
 import type { Volatility } from '../functions/function-types.ts';
 import { takesSqlQuery } from '../functions/search/query-functions.ts';
+import { LARGE_OBJECT_NAMES } from '../functions/system/large-object-functions.ts';
 import { runsQueries } from '../functions/tablefunc/table-functions.ts';
 import type { CheckerOf } from '../functions/value-checks.ts';
 import type { RowStatement } from '../parser/ast/ast-change.ts';
@@ -439,6 +440,13 @@ export class BindContext {
    */
   calls({ name, argTypes }: Callee, kind: 'function' | 'aggregate' = 'function'): void {
     if (runsQueries(name) || takesSqlQuery({ name, argTypes })) this.noteRoutineCall('stable');
+    if (LARGE_OBJECT_NAMES.has(name)) {
+      if (this.asOf !== undefined) {
+        const message = `${name}() is not supported in a query with AS OF SYSTEM TIME`;
+        throw notSupported(message, 'Call it after BEGIN AS OF SYSTEM TIME instead.');
+      }
+      this.noteRoutineCall('volatile');
+    }
     const privileges = this.#port?.user;
     if (privileges === undefined) return;
     const oid = functionOf(name, argTypes);

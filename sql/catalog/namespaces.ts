@@ -5,6 +5,7 @@
 import type { NameEntry } from './store/descriptor-codec.ts';
 import type { Descriptor } from './descriptors.ts';
 import { namedIndexes } from './descriptors.ts';
+import { hiddenName, isLargeObjectTable } from './tables/large-object-tables.ts';
 
 /** The stored prefix of each namespace. No identifier contains NUL. A prefix comes before those that it starts with. */
 const PREFIXES = {
@@ -57,7 +58,7 @@ export function namespaceOf({ kind }: Descriptor): Namespace {
 /** Returns the name under which the catalog indexes a descriptor. */
 export function keyNameOf(descriptor: Descriptor): string {
   const { kind, name, id } = descriptor;
-  if (kind === 'table') return name;
+  if (kind === 'table') return isLargeObjectTable(descriptor) ? hiddenName(name) : name;
   const key = keyName(namespaceOf(descriptor), name);
   // A routine is found through its overload list. Appending the id gives it a name that no lookup matches.
   return kind === 'routine' ? `${key}\0${id}` : key;
@@ -69,6 +70,7 @@ export function nameEntriesOf(descriptor: Descriptor): ReadonlyMap<string, NameE
   const [, kind] = NAMING[descriptor.kind];
   const entries = new Map<string, NameEntry>();
   if (kind !== undefined) entries.set(keyNameOf(descriptor), { kind, id });
+  if (isLargeObjectTable(descriptor)) return entries;
   for (const { name } of descriptor.kind === 'table' ? namedIndexes(descriptor) : [])
     entries.set(name, { kind: 'index', id });
   return entries;

@@ -13,6 +13,7 @@ import { isPartitioned } from './partitions/inheritance-tree.ts';
 import type { Owned } from './roles/role-privileges.ts';
 import { FIRST_OBJECT_ID } from './store/catalog-keys.ts';
 import { materializedOf, persistenceOf } from './tables/table-kinds.ts';
+import { isLargeObjectTable } from './tables/large-object-tables.ts';
 
 /** Publications and event triggers have their name entries under this name, which no schema can have. */
 export const NO_SCHEMA = '';
@@ -131,6 +132,7 @@ export function publishingOf(
 /** Checks that a relation is a permanent user table, which excludes unlogged tables and materialized views. */
 export function isPublishable(relation: Descriptor): boolean {
   if (relation.kind !== 'table' || relation.id < FIRST_OBJECT_ID) return false;
+  if (isLargeObjectTable(relation)) return false;
   return persistenceOf(relation) === 'permanent' && materializedOf(relation) === undefined;
 }
 

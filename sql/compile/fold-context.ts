@@ -102,6 +102,9 @@ export const FOLD_CONTEXT: EvalContext = {
   withQueries: noSession,
   notifications: { notify: noSession, channels: [], usage: noSession },
   advisory: { lock: noSession, unlock: noSession, unlockAll: noSession },
+  get largeObjects(): never {
+    return noSession();
+  },
   get slots(): never {
     return noSession();
   },

@@ -2,7 +2,7 @@
  * Reads and writes rows of the extension's tables without a plan. A write takes no row lock, so an open transaction
  * cannot delay it. It checks no constraint and fires no trigger.
  */
-import type { KvRow, KvTxn, ScanOptions } from '../../base/kv/kv-client.ts';
+import type { KvReads, KvRow, KvTxn, ScanOptions } from '../../base/kv/kv-client.ts';
 import type { Span } from '../../base/span.ts';
 import { wait, type Steps } from '../../base/steps.ts';
 import type { TableCodec } from '../exec/tables/table-codec.ts';
@@ -25,7 +25,7 @@ export function* deleteRow(txn: KvTxn, table: TableCodec, row: Row): Steps<void>
 
 /** Passes the stored rows or index entries of a span to `visit`, in batches. */
 export function* eachBatch(
-  txn: KvTxn,
+  txn: KvReads,
   { fence }: TableCodec,
   span: Span,
   visit: (rows: readonly KvRow[]) => Steps<void>,

@@ -15,7 +15,7 @@ import { NO_SCHEMA } from '../catalog/publications.ts';
 
 /** Returns a sentence for each problem. Temporary objects are skipped, because other sessions may drop what they use. */
 export function* catalogProblems(kinds: ObjectKinds, catalog: TxnCatalog): Steps<string[]> {
-  const stored = (yield* catalog.all()).filter((each) => !isTemporary(each));
+  const stored = (yield* catalog.all({ withHidden: true })).filter((each) => !isTemporary(each));
   const checked = indexed(stored);
   const source = { catalog, descriptor: (id: number) => wait(checked.byId(id)) };
   // The edges of an older database are missing or wrong until the next DDL statement migrates it.

@@ -15,6 +15,7 @@ import type { CatalogLookups } from './catalog-lookups.ts';
 import type {
   AdvisoryHooks,
   CtidHooks,
+  LargeObjectHooks,
   NotificationHooks,
   SequenceHooks,
   SlotHooks,
@@ -139,6 +140,7 @@ interface TransactionContext {
   currentRow(cursor: string, table: NamedTable): readonly Datum[];
   readonly ctids: CtidHooks;
   readonly sequences: SequenceHooks;
+  readonly largeObjects: LargeObjectHooks;
   readonly advisory: AdvisoryHooks;
   readonly notifications: NotificationHooks;
   readonly slots: SlotHooks;

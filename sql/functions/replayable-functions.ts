@@ -20,6 +20,8 @@ const REPLAYABLE: ReadonlySet<string> = new Set(
     // These are undone.
     'setseed set_config set_limit pg_notify pg_advisory_xact_lock pg_advisory_xact_lock_shared',
     'pg_try_advisory_xact_lock pg_try_advisory_xact_lock_shared',
+    'lo_creat lo_create lo_from_bytea lo_unlink lo_get lo_put lo_open lo_close loread lowrite',
+    'lo_lseek lo_lseek64 lo_tell lo_tell64 lo_truncate lo_truncate64',
     // The replay does not sleep.
     'pg_sleep pg_sleep_for pg_sleep_until',
   ].flatMap((names) => names.split(' ')),

@@ -36,6 +36,7 @@ import { CATALOG_SETS } from './system/catalog-sets.ts';
 import { CITEXT_FUNCTIONS, CITEXT_SETS } from './text/citext-functions.ts';
 import { EXTENSION_FUNCTIONS, EXTENSION_SETS } from './extension-functions.ts';
 import { ENCODING_FUNCTIONS } from './text/encoding-functions.ts';
+import { LARGE_OBJECT_FUNCTIONS } from './system/large-object-functions.ts';
 import { ADVISORY_FUNCTIONS } from './system/advisory-functions.ts';
 import { ENUM_FUNCTIONS } from './operators/enum-functions.ts';
 import { SESSION_FUNCTIONS } from './system/session-functions.ts';
@@ -77,6 +78,7 @@ const scalars = lazy(() =>
     ...JSON_FUNCTIONS,
     RECORD_VALIDITY,
     ...ADVISORY_FUNCTIONS,
+    ...LARGE_OBJECT_FUNCTIONS,
     ...SLOT_FUNCTIONS,
     ...EVENT_TRIGGER_FUNCTIONS,
     ...ENUM_FUNCTIONS,

@@ -58,6 +58,24 @@ export interface VersionHooks {
   ownXmin(spans: readonly Span[]): number;
 }
 
+/** Large objects, by OID or by descriptor (`fd`). `caller` is the name of the SQL function, for errors. */
+export interface LargeObjectHooks {
+  /** Creates an object and returns its OID. The OID 0 asks for an unused one. */
+  create(caller: string, oid: number, bytes?: Uint8Array): number;
+  unlink(oid: number): void;
+  get(oid: number, offset: bigint, count: number): Uint8Array;
+  put(oid: number, offset: bigint, bytes: Uint8Array): void;
+  open(oid: number, mode: number): number;
+  close(fd: number): void;
+  read(fd: number, count: number): Uint8Array;
+  write(fd: number, bytes: Uint8Array): void;
+  /** Returns the new position. `whence` is 0 for the start, 1 for the current position and 2 for the end. */
+  seek(fd: number, offset: bigint, whence: number): number;
+  truncate(caller: string, fd: number, size: bigint): void;
+  comment(oid: number): string | null;
+  hasPrivilege(role: string | number | undefined, oid: number, list: string): boolean | null;
+}
+
 export interface NotificationHooks {
   /** Queues a notification, which is sent when the transaction commits. */
   notify(channel: string, payload: string): void;

@@ -4,7 +4,7 @@
  */
 const UNSUPPORTED_NAMES = [
   /^pgp_(pub_|key_id$)/,
-  /^(xml|lo|txid|enum|inet|pg|brin|gin)_/,
+  /^(xml|txid|enum|inet|pg|brin|gin)_/,
   /^(to_ascii|mxid_age)$/,
   /^(to|row_to|array_to)_(jsonb?|array|reg[a-z]+)$/,
   /_to_(xml|xmlschema|xml_and_xmlschema)$/,

@@ -39,9 +39,12 @@ import { triggerAddress } from './trigger/trigger-changes.ts';
 import { typeToComment } from './type/user-types.ts';
 import { publicationAddress } from './publication/publications.ts';
 import { ownedSubscription } from './subscription/subscription-plans.ts';
+import { commentOnLargeObject } from './large-object/statements.ts';
 
 export function* commentOn(editor: SchemaEditor, statement: Comment): Steps<void> {
   const text = statement.text === '' ? undefined : statement.text;
+  if (statement.objectType === 'large object')
+    return yield* commentOnLargeObject(editor, must(statement.name[0]), text);
   const target = yield* commentTarget(editor, statement);
   if (target === undefined) return;
   if ('catalog' in target) return yield* editor.catalog.writeComment({ ...target, text });

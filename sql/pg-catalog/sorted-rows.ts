@@ -99,6 +99,10 @@ export class SortedRows {
     return found?.key === key ? found.value : undefined;
   }
 
+  getMany(keys: readonly Key[]): (Uint8Array | undefined)[] {
+    return keys.map((key) => this.get(key));
+  }
+
   scan({ start, end }: Span, { reverse = false, limit = Infinity }: ScanOptions = {}): KvCursor {
     const pages = this.#pages;
     const [first, last] = [this.#pageOf(start), Math.min(this.#pageOf(end), pages.length - 1)];

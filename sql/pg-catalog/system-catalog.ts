@@ -24,10 +24,17 @@ const OUTDATED_BYTES_MAX = 4 * 1024 * 1024;
 
 export class SystemCatalog {
   readonly schema: SchemaSnapshot;
+  /** The tables of large objects, if the database has them. Their rows are too many to keep in memory. */
+  readonly hidden: readonly TableDescriptor[];
   readonly #tables: LatestTables;
   readonly #rows = new Map<number, MaybePromise<SortedRows>>();
 
-  constructor(schema: SchemaSnapshot, tables: LatestTables) {
+  constructor(
+    schema: SchemaSnapshot,
+    tables: LatestTables,
+    hidden: readonly TableDescriptor[] = [],
+  ) {
+    this.hidden = hidden;
     this.schema = schema;
     this.#tables = tables;
   }

@@ -12,7 +12,7 @@ import type { RowWriter } from '../exec/tables/table-writer.ts';
 
 export interface HistoricalSource {
   readonly reads: KvReads;
-  readonly openSystemRows: () => RowSource;
+  readonly openSystemRows: (reads: RowSource | undefined) => RowSource;
 }
 
 /**
@@ -48,7 +48,7 @@ export interface Execution extends ExecPorts {
   /** The statement's memory account. The caller that opens the plan must end it. */
   memory?: StatementMemory | undefined;
   /** Opens the rows of the system tables as of this statement. */
-  readonly openSystemRows: () => RowSource;
+  readonly openSystemRows: (reads: RowSource | undefined) => RowSource;
   readonly parameters: readonly Datum[];
   readonly evalContext: EvalContext;
   readonly lock: LockOptions;

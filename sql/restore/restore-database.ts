@@ -22,6 +22,7 @@ import { checkNewDatabase } from '../objects/database/database-changes.ts';
 import type { BackupDatabase } from './backup-catalog.ts';
 import type { Restore, RestorePlan, TableLoad } from './restore-plan.ts';
 import { EARLIER_TIME_HINT, noteUnfinishedIndexes } from './restore-plan.ts';
+import { withLargeObjectRoles } from './large-objects.ts';
 import type { RoleMap } from './role-map.ts';
 import { rolesByName } from './role-map.ts';
 import { subscriptionsOf } from '../catalog/roles/subscriptions.ts';
@@ -105,10 +106,11 @@ export function* planContents(
     stored.push(roles.descriptor(descriptor));
   }
   const descriptors = yield* ids.renumber(editor, stored, { database, others });
-  const tables = descriptors.flatMap((after, i) => {
+  const loads = descriptors.flatMap((after, i) => {
     const before = must(stored[i]);
     return before.kind === 'table' && after.kind === 'table' ? { before, after, database } : [];
   });
+  const tables = withLargeObjectRoles(loads, roles, editor.ports.clusterVersion());
   return { source, descriptors, parts: roles.parts(parts, ids.of), tables };
 }
 

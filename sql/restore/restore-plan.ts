@@ -4,6 +4,7 @@ import type { TableDescriptor } from '../catalog/descriptors.ts';
 import type { SchemaEditor } from '../ddl/schema-editor.ts';
 import type { BackupCluster, BackupDatabase } from './backup-catalog.ts';
 import type { NewIds } from './new-ids.ts';
+import type { Row } from '../types/datum.ts';
 
 /** The state of one RESTORE statement. */
 export interface Restore {
@@ -23,6 +24,8 @@ export interface TableLoad {
   readonly after: TableDescriptor;
   /** The OID of the database that gets the table. */
   readonly database: number;
+  /** Replaces each row of the backup by any number of rows, each with its new table. */
+  readonly rewrite?: ((row: Row) => readonly (readonly [TableDescriptor, Row])[]) | undefined;
 }
 
 export interface RestorePlan {

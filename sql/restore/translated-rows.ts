@@ -21,8 +21,8 @@ import { mapOids, storesOids } from './oid-values.ts';
 import type { TableLoad } from './restore-plan.ts';
 
 /** A row or an index entry, with the table that it belongs to. */
-export function needsTranslation({ before, after }: TableLoad): boolean {
-  return storesOids(before) || needsConversion(before, after);
+export function needsTranslation({ before, after, rewrite }: TableLoad): boolean {
+  return rewrite !== undefined || storesOids(before) || needsConversion(before, after);
 }
 
 export class RowTranslator {
@@ -43,8 +43,9 @@ export class RowTranslator {
   }
 
   /** Returns the new rows and all their index entries. */
-  *translate({ before, after }: TableLoad, stored: readonly KvRow[]): Steps<TableEntry[]> {
+  *translate({ before, after, rewrite }: TableLoad, stored: readonly KvRow[]): Steps<TableEntry[]> {
     const rows = stored.map((each) => codecOf(before).readRow(each));
+    if (rewrite !== undefined) return rows.flatMap(rewrite).flatMap(entriesOf);
     const mapped = (row: Row, ids: IdMap): Row =>
       before.columns.map(({ type }, i) => mapOids(type, row[i] ?? null, ids));
     const seen = new Set<number>();
@@ -55,13 +56,7 @@ export class RowTranslator {
         convertValue(value, must(before.columns[i]).type, must(after.columns[i]).type),
       );
       const translated = codecOf(after).withGenerated(converted);
-      const [table, row] = this.#placed(after, translated);
-      const codec = codecOf(table);
-      const pieces = codec.primaryPieces(row);
-      return [
-        { key: codec.keyOfPieces(pieces), value: codec.encodeValue(row) },
-        ...codec.indexes.flatMap((index) => index.entries(row, pieces)),
-      ].map(({ key, value }) => ({ key, value, tableId: table.id }));
+      return entriesOf(this.#placed(after, translated));
     });
   }
 
@@ -83,6 +78,15 @@ export class RowTranslator {
       'The table is partitioned by an OID, or by the hash of an enum that was created again. For an enum, use RESTORE DATABASE ... AS.',
     );
   }
+}
+
+function entriesOf([table, row]: readonly [TableDescriptor, Row]): TableEntry[] {
+  const codec = codecOf(table);
+  const pieces = codec.primaryPieces(row);
+  return [
+    { key: codec.keyOfPieces(pieces), value: codec.encodeValue(row) },
+    ...codec.indexes.flatMap((index) => index.entries(row, pieces)),
+  ].map(({ key, value }) => ({ key, value, tableId: table.id }));
 }
 
 /** The constraints of a single partition say nothing about the rows of the others, and moved rows are not checked. */

@@ -163,6 +163,9 @@ export interface Session {
    */
   simpleQuery(text: string, sink: ResultSink): MaybePromise<void>;
 
+  /** Handles a FunctionCall message. The result arrives as one row, and the caller must then call `sync`. */
+  callFunction(oid: number, decode: DecodeArguments, sink: ResultSink): MaybePromise<void>;
+
   /**
    * Handles a Parse message. A type OID of 0 leaves that parameter's type to inference. The name '' is the unnamed
    * statement.
@@ -236,6 +239,9 @@ export type PipelineKind = 'change' | 'read';
 
 /** Decodes a statement's parameters again, for other types. Returns undefined if they were sent in binary format. */
 export type DecodeParameters = (types: readonly SqlType[]) => readonly Datum[] | undefined;
+
+/** Decodes the arguments of a FunctionCall message. It is called again if it has to wait for the catalog. */
+export type DecodeArguments = (types: readonly SqlType[]) => readonly Datum[];
 
 /** A statement with its parameters, decoded using the types from `describeStatement`. */
 export interface BoundStatement {

@@ -23,6 +23,7 @@ import { descriptionOf, StatementRunner } from './statements/statement-runner.ts
 import type {
   BoundStatement,
   ClientTimeouts,
+  DecodeArguments,
   DecodeParameters,
   PipelineKind,
   PipelineSink,
@@ -48,6 +49,7 @@ import { parametersOf } from './run/extended-protocol.ts';
 import { StatementLifecycle, type ClientJob } from './run/run-statement.ts';
 import { failureOf } from './run/statement-failure.ts';
 import type { Notification } from '../notifications/notification-queue.ts';
+import { portalOfCall } from './run/function-call.ts';
 
 const NO_NOTIFICATIONS: readonly Notification[] = [];
 
@@ -144,6 +146,32 @@ export class QuorateSession implements Session {
     this.closePortal('');
     this.#begin();
     return run(this.#guarded(this.#statements.runText(text, sink)));
+  }
+
+  callFunction(oid: number, decode: DecodeArguments, sink: ResultSink): MaybePromise<void> {
+    this.#ctx.time.answered();
+    this.#ctx.time.received();
+    return this.#enter(this.#callFunction(oid, decode, sink));
+  }
+
+  *#callFunction(oid: number, decode: DecodeArguments, sink: ResultSink): Steps<void> {
+    const portal = yield* portalOfCall(this.#runner, oid, decode);
+    const { prepared, parameters } = portal;
+    const job = {
+      text: prepared.text,
+      parsed: must(prepared.parsed),
+      parameters,
+      portal,
+      prepared,
+    };
+    this.#ctx.tracker.discard();
+    this.#ctx.clientSink = sink;
+    this.#ctx.clientQuery = job.text;
+    try {
+      yield* this.#statements.runMessage([job], sink, true, 0);
+    } finally {
+      portal.close();
+    }
   }
 
   parse(

@@ -11,6 +11,7 @@ import { ITEMS } from './themes/items.ts';
 import { JOBS, STRICT_JOBS } from './themes/jobs.ts';
 import { CLOCK_LEDGER, SERIAL_LEDGER } from './themes/ledgers.ts';
 import { EVENTS, TYPES } from './themes/migrations.ts';
+import { LARGE_OBJECTS } from './themes/large-objects.ts';
 import { SESSIONS } from './themes/sessions.ts';
 import { TENANTS } from './themes/tenants.ts';
 import type { Move, Theme } from './themes/theme.ts';
@@ -27,6 +28,7 @@ export const THEMES = [
   TYPES,
   EVENTS,
   STRICT_JOBS,
+  LARGE_OBJECTS,
 ];
 /** Themes with more moves get more rounds. */
 const WEIGHTED = [...THEMES, ITEMS, ITEMS, ITEMS, ITEMS, JOBS, STRICT_JOBS, TENANTS, TYPES];

@@ -34,6 +34,8 @@ const CATALOG_QUERIES = [
   `SELECT subname, subowner::regrole, subconninfo, subpublications, obj_description(s.oid, 'pg_subscription')
      FROM pg_subscription s JOIN pg_database d ON d.oid = subdbid WHERE datname = current_database()`,
   'SELECT * FROM pg_sequences',
+  `SELECT oid, lomowner::regrole, lomacl, obj_description(oid, 'pg_largeobject') FROM pg_largeobject_metadata`,
+  'SELECT loid, pageno, md5(data) FROM pg_largeobject',
   `SELECT pg_describe_object(classid, objid, objsubid), pg_describe_object(refclassid, refobjid, refobjsubid),
      deptype FROM pg_depend WHERE objid >= 16384 AND classid <> 'pg_trigger'::regclass`,
   'SELECT * FROM quorate_check_catalog()',

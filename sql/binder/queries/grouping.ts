@@ -259,7 +259,8 @@ function qualifiedColumnName(tables: readonly ScopeTable[], id: ColumnId): strin
     const found = [...table.columns, ...(table.hidden ?? [])].find(
       (column) => column.column.id === id,
     );
-    if (found !== undefined) return `${table.alias}.${found.name}`;
+    if (found !== undefined)
+      return `${table.alias === '' ? 'unnamed_subquery' : table.alias}.${found.name}`;
   }
   return undefined;
 }

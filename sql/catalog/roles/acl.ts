@@ -21,7 +21,7 @@ export type Acl = readonly AclItem[];
 export const PUBLIC = 0;
 
 /** The kinds of objects that have privileges, by the letters of PostgreSQL's `acldefault()`. `c` is a column. */
-export type AclKind = 'c' | 'r' | 's' | 'd' | 'f' | 'l' | 'n' | 't' | 'T';
+export type AclKind = 'c' | 'r' | 's' | 'd' | 'f' | 'l' | 'L' | 'n' | 't' | 'T';
 
 const NAMES: Readonly<Record<string, string>> = {
   a: 'INSERT',
@@ -48,6 +48,7 @@ const KINDS: Readonly<Record<AclKind, { readonly all: string; readonly ofPublic:
   d: { all: 'CTc', ofPublic: 'Tc' },
   f: { all: 'X', ofPublic: 'X' },
   l: { all: 'U', ofPublic: 'U' },
+  L: { all: 'rw', ofPublic: '' },
   n: { all: 'UC', ofPublic: '' },
   t: { all: 'C', ofPublic: '' },
   T: { all: 'U', ofPublic: 'U' },

@@ -62,8 +62,8 @@ export interface DefaultPrivileges {
   readonly role: number;
   /** Undefined if the defaults apply in all schemas. */
   readonly schema?: string | undefined;
-  /** The object kind as in `pg_default_acl`: relations, sequences, functions, types or schemas. */
-  readonly kind: 'r' | 'S' | 'f' | 'T' | 'n';
+  /** The object kind as in `pg_default_acl`: relations, sequences, functions, types, schemas or large objects. */
+  readonly kind: 'r' | 'S' | 'f' | 'T' | 'n' | 'L';
   readonly acl: Acl;
 }
 

@@ -58,6 +58,7 @@ import {
   commentsIn,
   readDescriptor,
 } from './catalog-reads.ts';
+import { isLargeObjectTable } from '../tables/large-object-tables.ts';
 
 export const ROLES_KEY: Key = FIRST_KEYS.descriptor(ROLES_ID);
 
@@ -456,9 +457,9 @@ export class TxnCatalog {
 
   /**
    * Returns the database's descriptors at the transaction's snapshot, plus the session's temporary objects. The roles
-   * descriptor is left out, so that a change to a role is no conflict.
+   * descriptor is left out, so that a change to a role is no conflict. `withHidden` adds the tables of large objects.
    */
-  *all(): Steps<Descriptor[]> {
+  *all({ withHidden = false } = {}): Steps<Descriptor[]> {
     const { start, end } = this.keys.span('descriptors');
     const gap = this.keys.descriptor(ROLES_ID);
     const before = yield* rowsIn(this.#txn, { start, end: gap });
@@ -466,7 +467,8 @@ export class TxnCatalog {
     const stored: Descriptor[] = [];
     for (const row of [...before, ...after]) {
       yield* wait(this.#caller.pauseIfDue?.());
-      stored.push(this.#cache.decoded.of(row).descriptor);
+      const { descriptor } = this.#cache.decoded.of(row);
+      if (withHidden || !isLargeObjectTable(descriptor)) stored.push(descriptor);
     }
     return [...stored, ...(this.temporary?.all() ?? [])];
   }
@@ -567,7 +569,7 @@ export class TxnCatalog {
       yield* wait(this.#caller.pauseIfDue?.());
       if (row !== undefined) found.push(this.#cache.decoded.of(row).descriptor);
     }
-    return found.filter(isOfKind);
+    return found.filter(isOfKind).filter((each) => !isLargeObjectTable(each));
   }
 
   // -- changes ------------------------------------------------------------------------------------------------

@@ -208,8 +208,10 @@ const IDENTITIES: readonly FunctionEntry[] = [
 const SHARED_CATALOGS = new Set(['pg_database', 'pg_authid', 'pg_tablespace']);
 
 const COMMENTS: readonly FunctionEntry[] = [
-  catalogFunction('obj_description', [OID, NAME], TEXT, (object, catalog, { objectNames }) =>
-    objectNames.comment(catalog, object, 0),
+  catalogFunction('obj_description', [OID, NAME], TEXT, (object, catalog, ctx) =>
+    catalog === 'pg_largeobject'
+      ? ctx.largeObjects.comment(object)
+      : ctx.objectNames.comment(catalog, object, 0),
   ),
   catalogFunction('obj_description', [OID], TEXT, (object, { objectNames }) =>
     objectNames.comment(undefined, object, 0),

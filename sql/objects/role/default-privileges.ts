@@ -10,6 +10,7 @@ import { lettersOf, withoutMaintain } from './grants.ts';
 import { DEFAULT_KINDS } from './owners.ts';
 import { granteeOid, requireRole } from '../../ddl/names/role-names.ts';
 import type { DefaultPrivileges, RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
+import { requireUpgraded } from '../../errors/upgraded.ts';
 
 const KINDS: Readonly<Record<string, DefaultPrivileges['kind']>> = {
   table: 'r',
@@ -17,6 +18,7 @@ const KINDS: Readonly<Record<string, DefaultPrivileges['kind']>> = {
   function: 'f',
   type: 'T',
   schema: 'n',
+  'large object': 'L',
 };
 
 export function* alterDefaultPrivileges(
@@ -42,8 +44,9 @@ export function* alterDefaultPrivileges(
     const message = 'permission denied to change default privileges';
     throw new SqlError(SQLSTATE.INSUFFICIENT_PRIVILEGE, message);
   }
-  if (kind === 'n' && statement.schemas.length > 0) {
-    const message = 'cannot use IN SCHEMA clause when using GRANT/REVOKE ON SCHEMAS';
+  if (kind === 'L') requireUpgraded(editor.ports.clusterVersion(), 'large objects');
+  if ((kind === 'n' || kind === 'L') && statement.schemas.length > 0) {
+    const message = `cannot use IN SCHEMA clause when using GRANT/REVOKE ON ${noun.toUpperCase()}S`;
     throw new SqlError(SQLSTATE.INVALID_GRANT_OPERATION, message);
   }
   const schemas: (string | undefined)[] = statement.schemas.map(({ name }) => name);

@@ -40,6 +40,7 @@ import type { OwnedObjectKind, RolesDescriptor } from '../../catalog/roles/roles
 import { findRoutine, routinesIn } from '../routine/named-routines.ts';
 import { replaceRoutine } from '../routine/stored-routines.ts';
 import { changeSequence } from '../sequence/stored-sequences.ts';
+import { changeLargeObjectAcl } from '../large-object/statements.ts';
 
 /** The name of each object kind in error messages. */
 const NOUNS: Readonly<Record<AclKind, string>> = {
@@ -49,6 +50,7 @@ const NOUNS: Readonly<Record<AclKind, string>> = {
   d: 'database',
   f: 'function',
   l: 'language',
+  L: 'large object',
   n: 'schema',
   t: 'tablespace',
   T: 'type',
@@ -102,6 +104,14 @@ export function* grantPrivileges(editor: SchemaEditor, statement: Grant): Steps<
     case 'type':
     case 'domain':
       yield* grantOnTypes(editor, target.names, complete);
+      return;
+    case 'large object':
+      for (const { name } of target.names) {
+        yield* changeLargeObjectAcl(editor, name, (owned) => {
+          const granted = { kind: 'L', name: `large object ${owned.oid}`, owned } as const;
+          return aclAfterChange(editor, granted, complete(), lettersOf('L', statement.privileges));
+        });
+      }
       return;
     case 'database': {
       const named = target.names.map(({ name }) => {

@@ -19,6 +19,7 @@ import { withObject, withObjectOwner } from './owners.ts';
 import { requireRole } from '../../ddl/names/role-names.ts';
 import { kindOfDescriptor } from '../../ddl/object-kind.ts';
 import { LISTED_KINDS, reassignListed } from './listed-objects.ts';
+import { dropOwnedLargeObjects, reassignLargeObjects } from '../large-object/statements.ts';
 
 export function* changeOwned(editor: SchemaEditor, statement: OwnedObjects): Steps<void> {
   const isDrop = statement.kind === 'drop owned';
@@ -63,6 +64,7 @@ function* reassign(editor: SchemaEditor, from: Role, to: Role): Steps<void> {
     yield* setOwner(editor, object, to.oid);
   }
   yield* reassignListed(editor, from, to);
+  yield* reassignLargeObjects(editor, from.oid, to.oid);
 }
 
 function* dropOwned(editor: SchemaEditor, owners: readonly Role[], cascade: boolean): Steps<void> {
@@ -77,7 +79,13 @@ function* dropOwned(editor: SchemaEditor, owners: readonly Role[], cascade: bool
     owned.sort((a, b) => b.id - a.id),
     { cascade },
   );
-  for (const { oid } of owners) yield* revokeAll(editor, oid);
+  const privileges = yield* editor.userPrivileges();
+  for (const { oid } of owners) {
+    yield* dropOwnedLargeObjects(editor, oid, (object) =>
+      mayRevoke(editor, privileges, object, `large object ${object.oid}`),
+    );
+    yield* revokeAll(editor, oid);
+  }
 }
 
 function mayRevoke(

@@ -26,6 +26,7 @@ export const DEFAULT_KINDS: Readonly<Record<DefaultPrivileges['kind'], AclKind>>
   f: 'f',
   T: 'T',
   n: 'n',
+  L: 'L',
 };
 
 /** Returns the owner and initial ACL for an object that the current user creates. */
@@ -62,7 +63,7 @@ export function* ownedBy(
  * Computes a new object's ACL by adding the per-schema default privileges to the global ones. Returns undefined if the
  * result is the built-in ACL for this kind of object.
  */
-function initialAcl(
+export function initialAcl(
   { defaults }: RolesDescriptor,
   made: { owner: number; kind: DefaultPrivileges['kind']; schema: string | undefined },
 ): Acl | undefined {

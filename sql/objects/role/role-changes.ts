@@ -25,6 +25,7 @@ import { requireRole, newRoleName, noRole } from '../../ddl/names/role-names.ts'
 import { changedSettings } from './role-settings.ts';
 import { describeUse, usesElsewhere, usesOfRole } from './role-uses.ts';
 import { denied } from '../../catalog/roles/denials.ts';
+import { largeObjectUses, markRoleDropped } from '../large-object/statements.ts';
 
 const DEFAULT_ATTRIBUTES = {
   isSuperuser: false,
@@ -326,6 +327,7 @@ export function* dropRole(editor: SchemaEditor, statement: DropRole): Steps<void
       );
     }
     yield* dropAll(editor, [addressAt('role', oid)], { cascade: false });
+    yield* markRoleDropped(editor, roles, oid);
     roles = yield* editor.rolesInTxn();
   }
 }
@@ -337,10 +339,14 @@ export function* rejectIfRoleInUse(
 ): Steps<void> {
   const uses = yield* usesOfRole(editor, roles, role.oid);
   const elsewhere = yield* usesElsewhere(editor, roles, role.oid);
-  if (uses.length === 0 && elsewhere.length === 0) return;
+  const large = yield* largeObjectUses(editor, role.oid, {
+    shownMax: USES_SHOWN_MAX - uses.length,
+  });
+  if (uses.length + large.count === 0 && elsewhere.length === 0) return;
   const lines: string[] = [];
   for (const use of uses.slice(0, USES_SHOWN_MAX)) lines.push(yield* describeUse(editor, use));
-  const others = uses.length - lines.length;
+  lines.push(...large.lines);
+  const others = uses.length + large.count - lines.length;
   if (others > 0) {
     lines.push(`and ${others} other ${others === 1 ? 'object' : 'objects'}`);
   }

@@ -21,6 +21,7 @@ import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import { displayName, typeOfOid } from '../../types/type-registry.ts';
 import { rolesOfOwned } from '../role-references.ts';
 import { subscriptionsOf } from '../../catalog/roles/subscriptions.ts';
+import { largeObjectUses } from '../large-object/statements.ts';
 
 interface RoleUse {
   readonly at: CatalogAddress;
@@ -73,7 +74,8 @@ export function* usesElsewhere(
   for (const { oid, name } of databasesOf(roles)) {
     if (oid === catalog.database) continue;
     const uses = yield* usesOfRole(editor, rolesIn(roles, oid), role, catalog.ofDatabase(oid));
-    const count = uses.filter(({ at }) => !isClusterWide(at)).length;
+    const large = yield* largeObjectUses(editor, role, { database: oid });
+    const count = uses.filter(({ at }) => !isClusterWide(at)).length + large.count;
     if (count > 0) lines.push(`${count} ${count === 1 ? 'object' : 'objects'} in database ${name}`);
   }
   return lines;
@@ -117,7 +119,14 @@ function* allUses(sources: UseSources): Iterable<RoleUse> {
   }
 }
 
-const KINDS = { r: 'relations', S: 'sequences', f: 'functions', T: 'types', n: 'schemas' } as const;
+const KINDS = {
+  r: 'relations',
+  S: 'sequences',
+  f: 'functions',
+  T: 'types',
+  n: 'schemas',
+  L: 'large objects',
+} as const;
 
 function placeOf(
   { roles, schemas, extensions }: UseSources,

@@ -100,8 +100,15 @@ export interface AlterDefaultPrivileges extends GrantChange {
   readonly roles: readonly RoleSpec[];
   /** The schemas of IN SCHEMA. An empty list means all schemas. */
   readonly schemas: readonly Identifier[];
-  /** The object type: `table`, `sequence`, `function`, `type` or `schema`. */
+  /** The object type: `table`, `sequence`, `function`, `type`, `schema` or `large object`. */
   readonly target: string;
+  readonly position: number;
+}
+export interface AlterLargeObject {
+  readonly kind: 'alter large object';
+  /** The number as it was written. */
+  readonly oid: string;
+  readonly owner: RoleSpec;
   readonly position: number;
 }
 /** REASSIGN OWNED or DROP OWNED. `to` is undefined for DROP OWNED. */
@@ -120,4 +127,5 @@ export type RoleStatement =
   | GrantRole
   | Grant
   | AlterDefaultPrivileges
+  | AlterLargeObject
   | OwnedObjects;

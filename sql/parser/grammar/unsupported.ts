@@ -76,7 +76,6 @@ export function unsupportedGrammar($: Parser) {
         { ALT: () => $.CONSUME(K.access) },
         { ALT: () => $.CONSUME(K.default) },
         { ALT: () => $.CONSUME(K.foreign) },
-        { ALT: () => $.CONSUME(K.large) },
         { ALT: () => $.CONSUME(K.procedural) },
         { ALT: () => $.CONSUME(K.text) },
         { ALT: () => $.CONSUME(K.trusted) },

@@ -25,7 +25,7 @@ const UNRESERVED = `
   insensitive insert instead invoker isolation key label language large last leader leakproof
   level listen load local location lock locked logged mapping match matched materialized
   maxvalue merge method minute minvalue mode month move name names new next nfc nfd nfkc nfkd
-  no normalized nothing notify nowait nulls object of off oids old operator option options
+  no normalized nothing notify nowait nulls object objects of off oids old operator option options
   ordinality others over overriding owned owner parallel parameter parser partial partition
   passing password plans policy preceding prepare prepared preserve prior privileges
   procedural procedure procedures program publication quote range ranges read reassign

@@ -101,6 +101,16 @@ export class PrivilegeLookups implements PrivilegeHooks {
     return owned === undefined ? null : this.#allows(oid, asked, kind, owned);
   }
 
+  hasLargeObject(
+    role: ObjectName | undefined,
+    object: Owned | undefined,
+    list: string,
+  ): boolean | null {
+    const oid = this.#granteeOid(role);
+    const asked = parsePrivileges(list, allPrivileges('L'));
+    return object === undefined ? null : this.#allows(oid, asked, 'L', object);
+  }
+
   hasColumn(
     role: ObjectName | undefined,
     table: ObjectName,
@@ -149,7 +159,7 @@ export class PrivilegeLookups implements PrivilegeHooks {
   }
 
   defaultAcl(letter: string, owner: number): readonly string[] {
-    if (letter === 'c' || letter === 'L' || letter === 'p' || letter === 'F' || letter === 'S') {
+    if (letter === 'c' || letter === 'p' || letter === 'F' || letter === 'S') {
       const all = OTHERS[letter];
       return all === '' ? [] : this.#texts([grantOf(owner, all)]);
     }
@@ -270,10 +280,10 @@ export class PrivilegeLookups implements PrivilegeHooks {
 }
 
 /**
- * Default owner privileges for `acldefault`, for columns and for object kinds that Quorate lacks: large objects,
- * parameters, foreign data wrappers and foreign servers.
+ * Default owner privileges for `acldefault`, for columns and for object kinds that Quorate lacks: parameters,
+ * foreign data wrappers and foreign servers.
  */
-const OTHERS = { c: '', L: 'rw', p: 'sA', F: 'U', S: 'U' } as const;
+const OTHERS = { c: '', p: 'sA', F: 'U', S: 'U' } as const;
 
 function grantOf(owner: number, privileges: string): Acl[number] {
   return { grantee: owner, grantor: owner, privileges, options: '' };

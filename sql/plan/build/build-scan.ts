@@ -459,7 +459,7 @@ function sourceOf(
   }
   // All scans of system catalogs at this timestamp share one source.
   let rows = memo.get(openSystemRows) as RowSource | undefined;
-  if (rows === undefined) memo.set(openSystemRows, (rows = openSystemRows()));
+  if (rows === undefined) memo.set(openSystemRows, (rows = openSystemRows(reads)));
   return rows;
 }
 

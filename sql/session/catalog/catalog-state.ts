@@ -12,7 +12,7 @@ import type { CatalogView } from '../../catalog/store/catalog-changes.ts';
 import { FIRST_KEYS, idOfDescriptorKey } from '../../catalog/store/catalog-keys.ts';
 import type { DecodedDescriptor } from '../../catalog/store/decoded-descriptors.ts';
 import { encodeDescriptor } from '../../catalog/store/descriptor-codec.ts';
-import type { Descriptor } from '../../catalog/descriptors.ts';
+import type { Descriptor, TableDescriptor } from '../../catalog/descriptors.ts';
 import { INITIAL_ROLES, ROLES_ID } from '../../catalog/roles/roles-descriptor.ts';
 import type { ServerVersion } from '../../catalog/system/server-version.ts';
 import {
@@ -25,6 +25,7 @@ import { LayeredMap } from '../../pg-catalog/layered-map.ts';
 import type { CatalogLists } from '../../pg-catalog/schema-snapshot.ts';
 import { SchemaSnapshot } from '../../pg-catalog/schema-snapshot.ts';
 import { lazy } from '../../../base/lazy.ts';
+import { isLargeObjectTable } from '../../catalog/tables/large-object-tables.ts';
 
 export const initialSnapshot = lazy(() => SchemaSnapshot.initial(KINDS));
 const initialSnapshotOf18 = lazy(() => SchemaSnapshot.initial(KINDS, 18));
@@ -39,6 +40,8 @@ export interface CatalogState {
   /** The stored lists, without the temporary schema. */
   readonly lists: CatalogLists;
   readonly temporary: readonly Descriptor[];
+  /** The tables of large objects, which `schema` does not show. */
+  readonly hidden: readonly TableDescriptor[];
   readonly statisticsVersion: number;
   readonly schema: SchemaSnapshot;
 }
@@ -79,7 +82,12 @@ export function* readState(
     if (shown?.kind !== 'table' || table?.kind !== 'table') continue;
     if (cache.statisticsOf(table) !== shown.statistics) changes.set(id, asShown(cache, table));
   }
-  for (const [id, each] of decoded) changes.set(id, each && asShown(cache, each.descriptor));
+  const hidden = from?.hidden.filter(({ id }) => !decoded.has(id)) ?? [];
+  for (const [id, each] of decoded) {
+    const found = each?.descriptor;
+    if (found?.kind === 'table' && isLargeObjectTable(found)) hidden.push(found);
+    else changes.set(id, found && asShown(cache, found));
+  }
   const temporary = catalog.temporary?.all() ?? [];
   for (const { id } of from?.temporary ?? []) changes.set(id, undefined);
   for (const each of temporary) {
@@ -93,7 +101,7 @@ export function* readState(
     schema = schema.with(new Map(all.slice(at, at + APPLIED_AT_ONCE)), shownLists);
     yield* ports.work.yieldNow();
   }
-  return { view, stored, lists, temporary, statisticsVersion, schema };
+  return { view, stored, lists, temporary, hidden, statisticsVersion, schema };
 }
 
 function* readChanges(

@@ -89,6 +89,6 @@ export class SystemCatalogs {
   *#read(catalog: TxnCatalog, name: string, from: CatalogState | undefined): Steps<Version> {
     const state = yield* readState(this.#ports, catalog, from);
     this.#latest = state;
-    return { name, state, found: new SystemCatalog(state.schema, this.#tables) };
+    return { name, state, found: new SystemCatalog(state.schema, this.#tables, state.hidden) };
   }
 }

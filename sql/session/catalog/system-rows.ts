@@ -12,6 +12,7 @@ import type { TxnCatalog } from '../../catalog/store/txn-catalog.ts';
 import type { RowSource } from '../../exec/operators/scan-operators.ts';
 import { withCatalog, withNewestCatalog } from './table-lookup.ts';
 import type { CatalogContext, SessionWith } from '../state/session-context.ts';
+import { withLargeObjects, type SystemRows } from '../large-objects/catalog-rows.ts';
 
 const PG_STATISTIC = 2619;
 const PG_SUBSCRIPTION_REL = 6102;
@@ -35,10 +36,11 @@ export function newestSystemCatalog(
 
 /**
  * Returns a source of system table rows for one statement. The catalog is read when the first row is requested. `then`
- * selects a historical catalog.
+ * selects a historical catalog. `reads` is what the statement reads its other tables from.
  */
 export function openSystemRows(
   ctx: CatalogContext & SessionWith<'shared.features' | 'shared.systemCatalogs'>,
+  reads: RowSource | undefined,
   then?: TxnCatalog,
 ): RowSource {
   const find = (version: ServerVersion): MaybePromise<SystemCatalog> =>
@@ -55,7 +57,7 @@ export function openSystemRows(
       : found.rows(tableId);
   const use = <T>(
     table: TableFence | undefined,
-    read: (rows: SortedRows) => MaybePromise<T>,
+    read: (rows: SystemRows) => MaybePromise<T>,
   ): MaybePromise<T> => {
     const { tableId, version } = must(table, 'the system table does not exist');
     // Historical statistics contain column values that current privileges cannot protect, so only superusers see them.
@@ -64,12 +66,14 @@ export function openSystemRows(
       return read(NO_ROWS);
     // The rows must have the layout that the plan expects, even if the session has changed its version since.
     catalog ??= find(version === 18 ? 18 : 15);
-    const rows = thenMaybe(catalog, (found) => rowsOf(found, tableId));
+    const rows = thenMaybe(catalog, (found) =>
+      thenMaybe(rowsOf(found, tableId), (own) => withLargeObjects(found, tableId, own, reads)),
+    );
     return thenMaybe(rows, read);
   };
   return {
     get: (key, table) => use(table, (rows) => rows.get(key)),
-    getMany: (keys, table) => use(table, (rows) => keys.map((key) => rows.get(key))),
+    getMany: (keys, table) => use(table, (rows) => rows.getMany(keys)),
     scan: (span, table, options) => {
       let cursor: KvCursor | undefined;
       return {

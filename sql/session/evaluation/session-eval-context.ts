@@ -30,6 +30,7 @@ import type {
   IntervalStyle,
 } from '../../types/format-context.ts';
 import type { TimeZone } from '../../types/zones/time-zone.ts';
+import { largeObjectHooks } from '../large-objects/large-object-calls.ts';
 import { signalBackend } from './backend-signals.ts';
 import { LruCache } from '../../../base/lru-cache.ts';
 import type { Addresses } from '../../functions/system/socket-address.ts';
@@ -426,6 +427,10 @@ export class SessionEvalContext implements EvalContext {
 
   get notifications(): NotificationHooks {
     return this.#ctx.notifications;
+  }
+
+  get largeObjects(): EvalContext['largeObjects'] {
+    return largeObjectHooks(this.#ctx, () => this.objectNames.privileges);
   }
 
   get advisory(): AdvisoryHooks {

@@ -72,7 +72,7 @@ function presentOf(
   return () => {
     const { txn, catalog } = must(ctx.presentBlock());
     if (source?.reads !== txn)
-      source = { reads: txn, openSystemRows: () => openSystemRows(ctx, catalog) };
+      source = { reads: txn, openSystemRows: () => openSystemRows(ctx, txn, catalog) };
     return source;
   };
 }

@@ -33,7 +33,7 @@ export function* prepareStatement(runner: Runner, source: ParseMessage): Steps<v
   ctx.prepared.add('', yield* preparing, 0);
 }
 
-function* preparedOf(runner: Runner, source: ParseMessage): Steps<PreparedStatement> {
+export function* preparedOf(runner: Runner, source: ParseMessage): Steps<PreparedStatement> {
   const { ctx } = runner;
   const { text } = source;
   const statements = yield* parsedText(ctx, text);

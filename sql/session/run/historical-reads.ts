@@ -36,7 +36,7 @@ export class HistoricalReads {
     this.all = times.map((asOf) => {
       const reads = kv.begin({ txnMaxBytes, signal: ctx.signal, asOf });
       const catalog = new TxnCatalog(reads, kv, catalogCache, ctx, true);
-      return { reads, catalog, openSystemRows: () => openSystemRows(ctx, catalog) };
+      return { reads, catalog, openSystemRows: () => openSystemRows(ctx, reads, catalog) };
     });
   }
 

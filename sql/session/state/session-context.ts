@@ -25,7 +25,6 @@ import type { ResultSink, SessionOptions } from '../session-api.ts';
 import type { Notice } from '../../errors/notice.ts';
 import type { MessageTime } from './message-time.ts';
 import type { Settings } from '../settings/settings.ts';
-import type { RowSource } from '../../exec/operators/scan-operators.ts';
 import type { Execution } from '../../plan/execution.ts';
 import type { TimeSlice } from '../../exec/time-slice.ts';
 import type { BlockStatement } from '../conflicts/block-statement.ts';
@@ -45,7 +44,7 @@ import type { Steps } from '../../../base/steps.ts';
 import type { ScanTally } from '../../exec/scan-tally.ts';
 import type { StatementTracker } from '../stats/statement-tracker.ts';
 import type { Effects } from './effects.ts';
-import type { SessionMark } from './session-mark.ts';
+import type { RewindableSession, SessionMark } from './session-mark.ts';
 import type { SessionRandom } from './session-random.ts';
 import type { SessionReplication } from '../node/features.ts';
 
@@ -86,6 +85,8 @@ export interface SessionContext {
   readonly keptMemory: SessionMemory;
   readonly prepared: SessionStatements;
   readonly portals: SessionPortals;
+  /** Lets a rerun restore the large object descriptors of the current block. */
+  readonly openObjects: RewindableSession['openObjects'];
   readonly sequences: SequenceState;
   readonly advisory: AdvisoryLocks;
   readonly notifications: Notifications;
@@ -163,7 +164,7 @@ export interface SessionContext {
 
   /** The calls that a plan makes outside its transaction. A replay gets the same hidden row ids again. */
   readonly kvOfPlans: Execution['kv'];
-  readonly openSystemRows: () => RowSource;
+  readonly openSystemRows: Execution['openSystemRows'];
   /** Access to the tables that foreign keys lead to. */
   readonly related: RelatedTables;
   /** Yields to the event loop. Also aborts the statement if the heap is nearly full, regardless of memory budgets. */

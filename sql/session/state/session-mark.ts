@@ -11,9 +11,11 @@ import type { SettingsMark } from '../settings/settings.ts';
 import type { EffectCounts } from './effects.ts';
 import type { PortalsMark } from './session-portals.ts';
 import type { RandomMark } from './session-random.ts';
+import type { OpenObjectsMark } from '../large-objects/open-objects.ts';
 
 export interface SessionMark {
   readonly effects: EffectCounts;
+  readonly openObjects: OpenObjectsMark | undefined;
   readonly portals: PortalsMark;
   readonly random: RandomMark;
   readonly sequences: SequenceMark;
@@ -37,6 +39,7 @@ export type RewindableSession = { readonly [P in Part]: Rewindable<SessionMark[P
 export function markSession(ctx: RewindableSession): SessionMark {
   return {
     effects: ctx.effects.mark(),
+    openObjects: ctx.openObjects.mark(),
     portals: ctx.portals.mark(),
     random: ctx.random.mark(),
     sequences: ctx.sequences.mark(),

@@ -115,7 +115,12 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
   readonly random = new SessionRandom();
   readonly inputEnd = new Cancellation();
   readonly contention = new ContentionRecord();
-  readonly openSystemRows = (): RowSource => openSystemRows(this);
+  readonly openSystemRows = (reads: RowSource | undefined): RowSource =>
+    openSystemRows(this, reads);
+  readonly openObjects: SessionContext['openObjects'] = {
+    mark: () => this.block?.openObjects?.mark(),
+    rewind: (mark) => this.block?.openObjects?.rewind(mark),
+  };
   readonly related: RelatedTables;
   readonly pause = (): Promise<void> => {
     if (isHeapExhausted()) this.abort(heapExhausted());

@@ -19,6 +19,7 @@ import type { PlannedStatement } from '../../parser/planned-statement.ts';
 import { plannedOf } from '../../parser/planned-statement.ts';
 import { alterCollation, createCollation } from '../../objects/collation/collations.ts';
 import { alterStatistics, createStatistics } from '../../objects/statistics/column-groups.ts';
+import { alterLargeObject } from '../../objects/large-object/statements.ts';
 import { commentOn } from '../../objects/comment-statement.ts';
 import { createIndex } from '../../objects/table/indexes/create-index.ts';
 import { createView } from '../../objects/view/create-view.ts';
@@ -388,6 +389,7 @@ const STATEMENT_KINDS: { readonly [K in Kind]: StatementKind<StatementsByKind[K]
   'alter publication': ddl(alterPublication),
   'create statistics': ddl(createStatistics),
   'alter statistics': ddl(alterStatistics),
+  'alter large object': ddl(alterLargeObject),
 
   // Types and routines
   'create type': ddl(createType, ({ definition }) =>

@@ -26,6 +26,8 @@ export interface BlockMark {
   readonly tableLocks: readonly TableLock[];
   /** Number of fencing tokens accepted before the mark. */
   readonly tokenCount: number;
+  /** Number of large object descriptors opened before the mark. */
+  readonly openedCount: number;
 }
 
 /** The state of a transaction block before its first query, to which a retry or a replay returns. */

@@ -35,6 +35,7 @@ import { TemporaryTxn } from './temporary-txn.ts';
 import type { SessionMemory } from '../state/session-memory.ts';
 import { bytesSince } from '../settings/settings.ts';
 import type { BlockMark, BlockStart, SavepointRecord } from './block-marks.ts';
+import type { OpenObjects } from '../large-objects/open-objects.ts';
 import { DrawOrder } from '../conflicts/draw-order.ts';
 import type { Moment } from '../state/message-time.ts';
 import type { BlockSequences } from '../../sequences/sequence-forecasts.ts';
@@ -80,6 +81,8 @@ export class TransactionBlock {
   readonly outermost: TransactionBlock;
   /** Created in the outermost block when it first uses its id, its snapshot or the `xmin` of its rows. */
   versions: BlockVersions | undefined;
+  /** Undefined until the block uses a large object descriptor. */
+  openObjects: OpenObjects | undefined;
   /** Set by `coord.name_transaction()`. Neither a rollback to a savepoint nor a replay removes it. */
   name: TransactionName | undefined;
   /** The last result of `coord.revision()`. Once there is one, the block's reads take no reservations. */
@@ -209,6 +212,7 @@ export class TransactionBlock {
       notificationCount: this.#notifications.count,
       tableLocks: this.tableLocks,
       tokenCount: this.fencingTokens?.count ?? 0,
+      openedCount: this.openObjects?.mark().openedCount ?? 0,
     };
   }
 
@@ -241,6 +245,7 @@ export class TransactionBlock {
     this.#notifications.undoSince(mark.notificationCount);
     this.tableLocks = mark.tableLocks;
     this.fencingTokens?.rollbackTo(mark.tokenCount);
+    this.openObjects?.closeSince(mark.openedCount);
     this.catalog.rollbackTo(mark.catalog);
     this.deferred.rollbackTo(mark.deferred);
     settings.rollbackTo(mark.settings);
@@ -364,6 +369,7 @@ export class TransactionBlock {
     if (this.#savepoints.length > 0) this.#dropSavepoints(0);
     this.#deferred?.close();
     this.log?.close();
+    this.openObjects?.releaseMemory();
     this.endPresent();
   }
 

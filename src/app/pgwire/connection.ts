@@ -16,7 +16,7 @@
  * session. Listening and cancel keys belong to the server.
  */
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
-import { isPromise } from '../../../base/maybe-promise.ts';
+import { isPromise, thenMaybe } from '../../../base/maybe-promise.ts';
 import type { Counters } from '../../../base/counters.ts';
 import type { Logger, Timer } from '../../../base/env/env.ts';
 import type { StreamSocket } from '../../../base/env/sockets.ts';
@@ -396,9 +396,7 @@ export class Connection {
         this.#flush();
         return undefined;
       case 'functionCall':
-        throw new SqlError('0A000', 'the FunctionCall protocol message is not supported', {
-          hint: 'Call the function in a SELECT.',
-        });
+        return thenMaybe(extended.callFunction(message), () => this.#ready(session));
       case 'copyData':
       case 'copyDone':
       case 'copyFail':

@@ -95,6 +95,36 @@ export class ExtendedProtocol {
     }
   }
 
+  /** Handles a FunctionCall message, which is like a Parse, Bind, Execute and Sync. */
+  callFunction({
+    oid,
+    formats,
+    values,
+    resultFormat,
+  }: Extract<FrontendMessage, { kind: 'functionCall' }>): MaybePromise<void> {
+    const session = this.#session;
+    let reading: ReadContext | undefined;
+    const decode = (types: readonly SqlType[]): Datum[] => {
+      const has = 'function call message contains';
+      if (values.length !== types.length)
+        throw new SqlError(
+          '08P01',
+          `${has} ${values.length} arguments but function requires ${types.length}`,
+        );
+      if (formats.length > 1 && formats.length !== values.length)
+        throw new SqlError(
+          '08P01',
+          `${has} ${formats.length} argument formats but ${values.length} arguments`,
+        );
+      const context = (reading ??= session.reading());
+      return types.map((type, i) =>
+        this.#decode(type, values[i] ?? null, formatOf(formats, i), context),
+      );
+    };
+    this.#sink.useFunctionCall(session, resultFormat);
+    return thenMaybe(session.callFunction(oid, decode, this.#sink), () => session.sync());
+  }
+
   /** Outside a transaction block, Sync closes all portals. */
   onSynced(): void {
     // Clearing allocates a new table, and the unnamed portal's entry is overwritten before it is used again.

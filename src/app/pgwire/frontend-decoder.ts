@@ -64,7 +64,13 @@ export type FrontendMessage =
   | { readonly kind: 'copyData'; readonly bytes: Buffer }
   | { readonly kind: 'copyDone' }
   | { readonly kind: 'copyFail'; readonly message: string }
-  | { readonly kind: 'functionCall' };
+  | {
+      readonly kind: 'functionCall';
+      readonly oid: number;
+      readonly formats: readonly number[];
+      readonly values: readonly (Buffer | null)[];
+      readonly resultFormat: number;
+    };
 
 /** Size limit of a startup packet. It is far below `MESSAGE_BYTES_MAX`, which applies after login. */
 const STARTUP_BYTES_MAX = 10_000;
@@ -484,8 +490,13 @@ function decodeMessage(type: number, reader: MessageReader): FrontendMessage {
     case 0x66: // f
       return { kind: 'copyFail', message: reader.string() };
     case 0x46: // F
-      reader.rest();
-      return { kind: 'functionCall' };
+      return {
+        kind: 'functionCall',
+        oid: reader.int32() >>> 0,
+        formats: formatCodes(reader),
+        values: valuesOf(reader),
+        resultFormat: formatCode(reader),
+      };
     default:
       throw new ProtocolError(`invalid frontend message type ${type}`);
   }
@@ -510,12 +521,17 @@ function decodeBind(reader: MessageReader): FrontendMessage {
   const portal = reader.string();
   const statement = reader.string();
   const formats = formatCodes(reader);
+  const values = valuesOf(reader);
+  return { kind: 'bind', portal, statement, formats, values, resultFormats: formatCodes(reader) };
+}
+
+function valuesOf(reader: MessageReader): (Buffer | null)[] {
   const values: (Buffer | null)[] = [];
   for (let count = reader.uint16(); count > 0; count--) {
     const length = reader.int32();
     values.push(length === -1 ? null : reader.bytes(length));
   }
-  return { kind: 'bind', portal, statement, formats, values, resultFormats: formatCodes(reader) };
+  return values;
 }
 
 const NO_CODES: readonly number[] = [];

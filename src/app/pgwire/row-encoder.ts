@@ -69,11 +69,16 @@ export class RowEncoder {
     return encoded;
   }
 
-  /** Appends one DataRow. If a value cannot be encoded, it appends nothing and rethrows the error. */
-  write(out: BackendEncoder, values: readonly Datum[], encoded?: Encoded): void {
-    out.begin(0x44);
+  /** Appends a DataRow or a FunctionCallResponse. If a value cannot be encoded, it appends nothing and throws. */
+  write(
+    out: BackendEncoder,
+    values: readonly Datum[],
+    encoded?: Encoded,
+    isFunctionCall = false,
+  ): void {
+    out.begin(isFunctionCall ? 0x56 : 0x44);
     try {
-      out.int16(this.#writers.length);
+      if (!isFunctionCall) out.int16(this.#writers.length);
       for (let i = 0; i < this.#writers.length; i++) {
         const value = values[i];
         const pieces = encoded?.[i];

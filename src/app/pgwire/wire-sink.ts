@@ -47,6 +47,8 @@ export class WireSink implements ResultSink {
   #rows: RowEncoder | undefined;
   /** False in the extended protocol, where only Describe sends a RowDescription and `columns` must not. */
   #writesDescription = true;
+  /** True if the only row is sent as a FunctionCallResponse, without a command tag. */
+  #isFunctionCall = false;
   #formats: readonly number[] = [];
   #resultMark = 0;
   #drainWaiters: (() => void)[] = [];
@@ -65,6 +67,7 @@ export class WireSink implements ResultSink {
     this.#session = session;
     this.#writesDescription = true;
     this.#formats = [];
+    this.#isFunctionCall = false;
     this.#rows = undefined;
     this.beginResults();
   }
@@ -73,8 +76,14 @@ export class WireSink implements ResultSink {
     this.#session = session;
     this.#writesDescription = false;
     this.#formats = formats;
+    this.#isFunctionCall = false;
     this.#rows = undefined;
     this.beginResults();
+  }
+
+  useFunctionCall(session: Session, format: number): void {
+    this.useExtendedProtocol(session, [format]);
+    this.#isFunctionCall = true;
   }
 
   onDrain(): void {
@@ -113,7 +122,7 @@ export class WireSink implements ResultSink {
   }
 
   row(values: readonly Datum[]): MaybePromise<void> {
-    this.#rows?.write(this.#out, values);
+    this.#rows?.write(this.#out, values, undefined, this.#isFunctionCall);
     return this.#afterOutput();
   }
 
@@ -125,12 +134,12 @@ export class WireSink implements ResultSink {
     // The row takes twice its size in memory: once as encoded chunks, and once in the output buffer.
     requireHeap(2 * rowBytes(values));
     const encoded = yield* rows.encodeLong(values, this.#out.encoding);
-    rows.write(this.#out, values, encoded);
+    rows.write(this.#out, values, encoded, this.#isFunctionCall);
     return this.#afterOutput();
   }
 
   complete(tag: string): void {
-    this.#out.commandComplete(tag);
+    if (!this.#isFunctionCall) this.#out.commandComplete(tag);
   }
 
   suspended(): void {

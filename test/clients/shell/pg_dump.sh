@@ -11,9 +11,12 @@ dump() {
 }
 
 psql -qX -v ON_ERROR_STOP=1 -f shell/shop.sql "$1"
+psql -qX -v ON_ERROR_STOP=1 -c "\\lo_import shell/shop.sql 'the schema'" "$1" > "$dir/output"
 dump "$1" "$dir/first.sql"
 
 psql -qX -c 'DROP SCHEMA public CASCADE; CREATE SCHEMA public' "$1"
+unlink='SELECT lo_unlink(oid) FROM pg_largeobject_metadata'
+test "$(psql -qXAt -c "$unlink" "$1")" = 1
 psql -qX -v ON_ERROR_STOP=1 -f "$dir/first.sql" "$1" > "$dir/output"
 dump "$1" "$dir/second.sql"
 diff "$dir/first.sql" "$dir/second.sql"
@@ -28,6 +31,7 @@ pg_restore --clean --if-exists -d "$1" "$dir/parallel"
 dump "$1" "$dir/fourth.sql"
 diff "$dir/first.sql" "$dir/fourth.sql"
 test "$(psql -qXAt -c 'SELECT count(*) FROM debtor' "$1")" = 2
+test "$(psql -qXAt -c "$unlink" "$1")" = 1
 
 # A dump sets fenced_by before it loads the rows. PostgreSQL does not have the extension.
 test -n "$(psql -qXAt -c "SELECT 1 FROM pg_available_extensions WHERE name = 'coord'" "$1")" || exit 0

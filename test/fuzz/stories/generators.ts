@@ -1,4 +1,6 @@
 /** All story generators, by the name that `--story` takes. Each has its recorded answers in `recorded/NAME.jsonl`. */
+import { largeObjectStory } from './large-objects.ts';
+import { returnedRowsStory } from './returned-rows.ts';
 import { referentialStory } from './referential-changes.ts';
 import { schemaChangeStory } from './schema-changes.ts';
 import { sqlJsonStory } from './sql-json.ts';
@@ -17,6 +19,8 @@ export const STORIES_OF_15: Generators = {
 export const STORIES_OF_18: Generators = {
   'row-versions': rowVersionStory,
   'sql-json': sqlJsonStory,
+  'large-objects': largeObjectStory,
+  'returned-rows': returnedRowsStory,
 };
 
 export const STORY_GENERATORS: Generators = { ...STORIES_OF_15, ...STORIES_OF_18 };

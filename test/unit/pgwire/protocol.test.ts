@@ -4,6 +4,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { RawClient, fieldsOf } from '../../e2e/raw-client.ts';
 import type { LocalServer } from '../../support/local-server.ts';
 import { startLocalServer } from '../../support/local-server.ts';
+import { functionOid } from '../../../sql/catalog/system/function-oids.ts';
 
 describe('the protocol', () => {
   let server: LocalServer;
@@ -88,14 +89,34 @@ describe('the protocol', () => {
     expect(await answers()).toEqual(['1', error, 'Z']);
   });
 
+  it('answers a FunctionCall, and keeps the unnamed statement', async () => {
+    const call = (rest: string): void => {
+      const body = Buffer.from(`\0\0\0\0${rest}`, 'latin1');
+      body.writeUInt32BE(functionOid('lo_create(26)'));
+      client.send(Buffer.from([0x46, 0, 0, 0, body.length + 4]), body);
+    };
+    client.send(serialize.parse({ text: 'SELECT lo_unlink(77)' }), serialize.sync());
+    await answers();
+    call('\0\0\0\x01\0\0\0\x0277\0\x01');
+    const replies = (await client.until('Z')).map(({ type, body }) => type + body.toString('hex'));
+    expect(replies).toEqual(['V000000040000004d', 'Z49']);
+    call('\0\0\0\0\0\0');
+    expect(await answers()).toEqual([
+      'ERROR 08P01 function call message contains 0 arguments but function requires 1',
+      'Z',
+    ]);
+    client.send(serialize.bind(), serialize.execute(), serialize.sync());
+    expect(await answers()).toEqual(['2', 'D', 'C', 'Z']);
+  });
+
   it.each([
     ['a Query without end', 'Q', 'SELECT 1', 'ERROR 08P01 invalid string in message'],
     ['a Sync with contents', 'S', 'x', 'ERROR 08P01 invalid message format'],
     [
-      'a function call',
+      'a call of a missing function',
       'F',
       '\0\0\0\x01\0\0\0\0\0\0',
-      'ERROR 0A000 the FunctionCall protocol message is not supported',
+      'ERROR 42883 function with OID 1 does not exist',
     ],
   ])('is ready again after %s', async (_what, type, body, error) => {
     client.sendMessage(type, body);

@@ -7,6 +7,7 @@ import { nameGrammar } from '../names.ts';
 import { valueOf } from '../parser.ts';
 import type { Parser } from '../parser.ts';
 import { signatureGrammar } from './signatures.ts';
+import { optionGrammar } from './options.ts';
 
 const WITH_ARGUMENTS: ReadonlySet<string> = new Set([
   'aggregate',
@@ -65,6 +66,7 @@ const DERIVED: ReadonlySet<string> = new Set(['cast', 'operator']);
 export function commentGrammar($: Parser): void {
   const dispatch = $.use(dispatchGrammar);
   const nameRules = $.use(nameGrammar);
+  const optionRules = $.use(optionGrammar);
   const signatureRules = $.use(signatureGrammar);
 
   const rules = $.rules({
@@ -90,6 +92,11 @@ export function commentGrammar($: Parser): void {
         },
       });
       if (!$.RECORDING_PHASE && !OBJECT_TYPES.has(objectType)) throw $.syntaxErrorAt(first);
+      if ($.RECORDING_PHASE || objectType === 'large object') {
+        const oid = $.OPTION5(() => $.SUBRULE(optionRules.signedNumber));
+        if (oid === undefined) throw $.syntaxErrorAt($.LA(1));
+        if (!$.RECORDING_PHASE) return { objectType, name: [oid], on: undefined, args: undefined };
+      }
       const name = $.OPTION({
         GATE: () => !WITH_SPECIAL_NAMES.has(objectType),
         DEF: () => $.SUBRULE(nameRules.dottedName),

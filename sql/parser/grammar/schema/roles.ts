@@ -432,13 +432,20 @@ export function roleGrammar($: Parser) {
               { ALT: () => $.CONSUME(K.tablespace) },
               { ALT: () => $.CONSUME(K.parameter) },
               { ALT: () => $.CONSUME(K.foreign) },
-              { ALT: () => $.CONSUME(K.large) },
             ]);
-            // Quorate has no foreign data wrappers, foreign servers or large objects.
-            const isOther = valueOf(token) === 'foreign' || valueOf(token) === 'large';
-            if (isOther) $.refuse(token.startOffset, `GRANT on ${valueOf(token)} objects`);
+            // Quorate has no foreign data wrappers or foreign servers.
+            if (valueOf(token) === 'foreign')
+              $.refuse(token.startOffset, 'GRANT on foreign objects');
             const names = $.SUBRULE(nameRules.qualifiedNameList);
             return { kind: valueOf(token), names, ...none };
+          },
+        },
+        {
+          GATE: () => $.isSecond(K.object),
+          ALT: () => {
+            $.CONSUME(K.large);
+            $.CONSUME(K.object);
+            return { kind: 'large object', names: $.SUBRULE(rules.largeObjectNames), ...none };
           },
         },
         {
@@ -448,6 +455,27 @@ export function roleGrammar($: Parser) {
           },
         },
       ]);
+    },
+
+    largeObjectNames: (): QualifiedName[] => $.commaSeparated(rules.largeObjectName),
+
+    largeObjectName: (): QualifiedName => {
+      const position = $.here();
+      return {
+        catalog: undefined,
+        schema: undefined,
+        name: $.SUBRULE(optionRules.signedNumber),
+        position,
+      };
+    },
+
+    alterLargeObject: (position: number): Statement => {
+      $.CONSUME(K.large);
+      $.CONSUME(K.object);
+      const oid = $.SUBRULE(optionRules.signedNumber);
+      $.CONSUME(K.owner);
+      $.CONSUME(K.to);
+      return { kind: 'alter large object', oid, owner: $.SUBRULE(nameRules.roleName), position };
     },
 
     objectsWord: (): string =>
@@ -501,6 +529,7 @@ export function roleGrammar($: Parser) {
         { ALT: () => ($.CONSUME(K.routines), 'function') },
         { ALT: () => ($.CONSUME(K.types), 'type') },
         { ALT: () => ($.CONSUME(K.schemas), 'schema') },
+        { ALT: () => ($.CONSUME(K.large), $.CONSUME(K.objects), 'large object') },
       ]);
       const grantees = $.SUBRULE(rules.grantees, { ARGS: [isGrant] });
       const withOption = isGrant ? $.SUBRULE(rules.withOption) : undefined;
@@ -518,6 +547,7 @@ export function roleGrammar($: Parser) {
   dispatch.addStatement(rules.ownedObjects, () => $.isSecond(K.owned));
   dispatch.addStatement(rules.alterDefaults, () => $.isSecond(K.default));
   dispatch.addStatement(rules.grant);
+  dispatch.addAlter(rules.alterLargeObject);
   return rules;
 }
 

@@ -128,8 +128,9 @@ export async function checkDatabase(
     findings.push(
       problem(
         LARGE_OBJECTS,
-        'Quorate has no large objects.',
-        `Move them to bytea columns with lo_get, or leave them behind with --skip '${LARGE_OBJECTS}'.`,
+        'Logical replication does not carry them.',
+        `Add --skip '${LARGE_OBJECTS}', and copy them in the write pause, with this command at the start of --on-switch:`,
+        'pg_dump -Fc --data-only --blobs -N "*" POSTGRES_URL | pg_restore --single-transaction -d QUORATE_URL',
       ),
     );
   }

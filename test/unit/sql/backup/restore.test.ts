@@ -420,6 +420,22 @@ it('restores publications with a database, and applies the live ones to a restor
   expect(await restoreDifferences(script)).toEqual([]);
 });
 
+it('gives large objects the live roles of the same names', async () => {
+  const source = await sourceWith(
+    'CREATE ROLE gone; CREATE ROLE kept',
+    'SELECT lo_create(1); ALTER LARGE OBJECT 1 OWNER TO gone; GRANT SELECT ON LARGE OBJECT 1 TO kept',
+  );
+  const target = restoringHarness({ source });
+  const session = await target.open();
+  await linesOf(session, 'CREATE ROLE kept');
+  await linesOf(session, "RESTORE DATABASE postgres AS copy FROM 'file:b'");
+  const copy = await target.open(undefined, 'copy');
+  expect(await linesOf(copy, 'TABLE pg_largeobject_metadata')).toEqual([
+    '1|10|{postgres=rw/postgres,kept=r/postgres}',
+  ]);
+  await expect(linesOf(session, 'DROP ROLE kept')).rejects.toMatchObject({ sqlState: '2BP01' });
+});
+
 it('restores a subscription with its owner and its comment', async () => {
   const script = `> create role boss superuser
 > create subscription s connection 'host=a' publication p with (connect = false)
@@ -428,7 +444,13 @@ it('restores a subscription with its owner and its comment', async () => {
   expect(await restoreDifferences(script)).toEqual([]);
 });
 
-it.each(['dependency-graph'])('restores the final state of the script %s', async (name) => {
-  const script = readFileSync(new URL(`../../../golden/sql/${name}.txt`, import.meta.url), 'utf8');
-  expect(await restoreDifferences(script)).toEqual([]);
-});
+it.each(['dependency-graph', 'large-objects'])(
+  'restores the final state of the script %s',
+  async (name) => {
+    const script = readFileSync(
+      new URL(`../../../golden/sql/${name}.txt`, import.meta.url),
+      'utf8',
+    );
+    expect(await restoreDifferences(script)).toEqual([]);
+  },
+);

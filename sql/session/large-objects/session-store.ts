@@ -1,0 +1,99 @@
+/** Gives a session's transaction access to the large objects of its database, and chooses the OIDs of new ones. */
+import { must } from '../../../base/assert.ts';
+import type { KvClient } from '../../../base/kv/kv-client.ts';
+import { runTransaction } from '../../../base/kv/run-transaction.ts';
+import { run, wait, type Steps } from '../../../base/steps.ts';
+import { TxnCatalog } from '../../catalog/store/txn-catalog.ts';
+import { SqlError } from '../../errors/sql-error.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
+import { requireUpgraded } from '../../errors/upgraded.ts';
+import { LargeObjectStore } from '../../objects/large-object/store.ts';
+import { createTables, findTables } from '../../objects/large-object/tables.ts';
+import { lockOptions, schemaLockOptions } from '../run/execution.ts';
+import type { SessionContext } from '../state/session-context.ts';
+
+const CREATION_BYTES = 1 << 20;
+/** The range of the OIDs that are chosen automatically. Some clients keep an OID in a signed 32-bit integer. */
+const OIDS = { first: 2 ** 24, end: 2 ** 31 };
+const OID_TRIES_MAX = 1000;
+
+/** Returns undefined if the database has never had a large object. That fact does not join the read set. */
+export function* existingStore(
+  ctx: SessionContext,
+  block = ctx.ensureBlock(),
+): Steps<LargeObjectStore | undefined> {
+  const tables = yield* findTables(block.catalog);
+  const yieldIfDue = (): Steps<void> => {
+    ctx.signal.throwIfAborted();
+    return wait(ctx.pauseIfDue());
+  };
+  return (
+    tables && new LargeObjectStore(tables, { txn: block.txn, lock: lockOptions(ctx), yieldIfDue })
+  );
+}
+
+/**
+ * Returns the store, and creates its tables if necessary. Even a read needs them, so that the absence of an object can
+ * join the read set. The result is undefined only in a read-only transaction, whose snapshot has no large object.
+ */
+export function* openStore(ctx: SessionContext): Steps<LargeObjectStore | undefined> {
+  const block = ctx.ensureBlock();
+  block.routineAccessCount++;
+  if (block.isReadOnly) yield* wait(block.txn.takeSnapshot());
+  const found = yield* existingStore(ctx);
+  if (found !== undefined || block.isReadOnly) return found;
+  const { kv, objectIds, catalogCache } = ctx.shared;
+  const { txn, catalog } = block;
+  const lock = schemaLockOptions(ctx);
+  requireUpgraded(kv.clusterVersion(), 'large objects');
+  if (catalog.hasChanged) {
+    // The block has the catalog in its read set, so it would conflict with a separate transaction.
+    yield* createTables(catalog, txn, objectIds, lock);
+  } else {
+    const options = {
+      txnMaxBytes: CREATION_BYTES,
+      signal: ctx.signal,
+      retry: 'ambiguous',
+    } as const;
+    yield* wait(
+      runTransaction(kv, options, async (own) => {
+        await run(createTables(new TxnCatalog(own, kv, catalogCache, ctx), own, objectIds, lock));
+      }),
+    );
+    const conflict = txn.snapshotTs === undefined ? undefined : yield* wait(txn.tryAdvance());
+    if (conflict !== undefined) throw conflict;
+  }
+  catalog.refresh();
+  return must(yield* existingStore(ctx));
+}
+
+/** The OID that each node tries next. */
+const nextOids = new WeakMap<KvClient, number>();
+
+/**
+ * Finds an unused OID. Each node counts up from a random one, and starts elsewhere when it meets an object. Creators
+ * therefore share no counter, and different nodes write to different ranges.
+ */
+export function* unusedOid(
+  { shared: { kv, env }, recorder }: SessionContext,
+  store: LargeObjectStore,
+): Steps<number> {
+  const next = (): number => {
+    let oid = nextOids.get(kv) ?? OIDS.end;
+    if (oid === OIDS.end)
+      oid = OIDS.first + Math.floor(env.random.next() * (OIDS.end - OIDS.first));
+    nextOids.set(kv, oid + 1);
+    return oid;
+  };
+  for (let tries = 0; tries < OID_TRIES_MAX; tries++) {
+    const oid = recorder.draw('large object', next);
+    if ((yield* store.find(oid)) === undefined) return oid;
+    nextOids.delete(kv);
+  }
+  const hint = 'Remove large objects that are no longer needed with lo_unlink.';
+  throw new SqlError(
+    SQLSTATE.PROGRAM_LIMIT_EXCEEDED,
+    'could not find an unused OID for a large object',
+    { hint },
+  );
+}
