@@ -198,6 +198,7 @@ const WAITING_FUNCTIONS = new Set([
   'sequence_is_called',
   'pg_sequence_last_value',
   'pg_sleep',
+  'pg_get_acl',
   'pg_blocking_pids',
   'pg_cancel_backend',
   'pg_stat_reset_conflicts',

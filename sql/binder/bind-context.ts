@@ -439,6 +439,7 @@ export class BindContext {
    * inside a view.
    */
   calls({ name, argTypes }: Callee, kind: 'function' | 'aggregate' = 'function'): void {
+    if (name === 'pg_get_acl') this.noteRoutineCall('stable');
     if (runsQueries(name) || takesSqlQuery({ name, argTypes })) this.noteRoutineCall('stable');
     if (LARGE_OBJECT_NAMES.has(name)) {
       if (this.asOf !== undefined) {

@@ -17,6 +17,9 @@ import { ambiguousColumn } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { Window, ColumnRef, CommonTableExpr } from '../parser/ast/ast.ts';
 import type { BindContext, BoundQuery } from './bind-context.ts';
+import { resolveFunction } from '../functions/scalar-functions.ts';
+import { must } from '../../base/assert.ts';
+import { isSystemUser } from '../parser/ast/column-names.ts';
 import { columnScalar } from './bind-context.ts';
 import type { KnownTables } from './missing-name.ts';
 import { missingColumn, missingTable } from './missing-name.ts';
@@ -241,6 +244,7 @@ export class Scope {
       const fallback = this.fallbackIn(ctx, tables, ref);
       if (fallback !== undefined) return fallback;
     }
+    if (mayFallBack && isSystemUser(ref)) return functionAsColumn(ctx, name);
     throw this.missingColumn(ctx, { name }, position);
   }
 
@@ -406,4 +410,11 @@ function noteParameter(ctx: BindContext, notes: QueryNotes, ref: ColumnRef): voi
     const row = i === 0 ? undefined : ctx.variables?.named(parts.slice(0, i));
     if (row !== undefined) ctx.usesField(row.type, name, { kind: 'column ref', position, part: i });
   }
+}
+
+function functionAsColumn(ctx: BindContext, name: string): ScopeColumn {
+  const fn = must(resolveFunction(name, []));
+  ctx.calls(fn);
+  const value = { kind: 'call', type: fn.resultType, fn, args: [] } as const;
+  return { name, column: ctx.newColumn(name, value.type), tableId: 0, columnNumber: 0, value };
 }

@@ -64,7 +64,9 @@ const HASH_CALLS = namesOf('md5 sha224 sha256 sha384 sha512 digest hmac');
  * The calls on arrays and rows that are worth offloading. Most others are faster than sending the elements to another
  * process.
  */
-const LIST_CALLS = namesOf('@> <@ && array_to_string array_to_json to_json to_jsonb row_to_json');
+const LIST_CALLS = namesOf(
+  '@> <@ && array_sort array_to_string array_to_json to_json to_jsonb row_to_json',
+);
 /** Calls that yield on their own and need no offloading. */
 const YIELDING_CALLS = /^(crypt$|pgp_)/;
 /**
@@ -171,7 +173,7 @@ function hasCostlyCall(scalar: Scalar): boolean {
  * `setseed` fixes its sequence.
  */
 const REPEATABLE_CALLS = namesOf(
-  'gen_random_uuid gen_random_bytes uuid_generate_v4 clock_timestamp',
+  'gen_random_uuid gen_random_bytes uuid_generate_v4 uuidv4 uuidv7 clock_timestamp',
 );
 
 /**

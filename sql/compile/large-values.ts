@@ -39,6 +39,10 @@ const FACTORS: ReadonlyMap<string, number> = new Map(
         1,
         'length char_length character_length octet_length bit_length ascii starts_with strpos position',
       ],
+      [
+        2,
+        'crc32 crc32c casefold unicode_assigned array_reverse array_shuffle array_sample array_sort',
+      ],
       [1, 'substr substring left right btrim ltrim rtrim split_part repeat lpad rpad array row'],
       [2, '|| ~~ !~~ ~ !~ ~* !~* like_escape upper lower concat concat_ws overlay set_config'],
       [

@@ -3,6 +3,7 @@ import type { Span } from '../../base/span.ts';
 import type { ObjectNames } from '../types/format-context.ts';
 import type { Configuration, Dictionary } from './search/configurations.ts';
 import type { PartitionHooks } from './system/partition-functions.ts';
+import type { SqlType } from '../types/sql-type.ts';
 import type { RoutineHooks } from './system/routine-functions.ts';
 import type { PublicationHooks } from './system/publication-functions.ts';
 
@@ -71,6 +72,9 @@ export interface CatalogLookups extends ObjectNames {
   find(type: number, name: string): number | undefined;
   /** Whether the search path finds the relation by its unqualified name. */
   isVisible(relation: number): boolean | null;
+  /** Resolves a type name with its modifier, such as `varchar(10)[]`. */
+  typeOfText(text: string): SqlType | undefined;
+  typeWithOid(oid: number): SqlType | undefined;
   isTypeVisible(type: number): boolean | null;
   isCollationVisible(collation: number): boolean | null;
   /** Also accepts the OID of an operator family. */

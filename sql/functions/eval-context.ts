@@ -10,6 +10,7 @@ import type { Span } from '../../base/span.ts';
 import type { ArrayValue, Datum } from '../types/datum.ts';
 import type { ReadContext } from '../types/format-context.ts';
 import type { Addresses } from './system/socket-address.ts';
+import type { SqlError } from '../errors/sql-error.ts';
 import type { RecordField, SqlType } from '../types/sql-type.ts';
 import type { CatalogLookups } from './catalog-lookups.ts';
 import type {
@@ -84,11 +85,15 @@ export interface ClockContext {
   clusterMicros(): bigint;
   /** Returns the current wall clock time, for `clock_timestamp()`. */
   clockMicros(): bigint;
+  /** Returns the wall clock time in nanoseconds, but at least `step` more than the session's previous result. */
+  ascendingNanos(step: bigint): bigint;
 }
 
 export interface RandomContext {
   /** Returns a uniformly distributed number in [0, 1). */
   random(): number;
+  /** Returns 64 random bits from the same sequence as `random`. */
+  randomBits(): bigint;
   /** Seeds the session's `random()` sequence, for `setseed()`. `seed` is between -1 and 1. */
   seedRandom(seed: number): void;
   /** Returns fresh random bytes on each call, for `gen_random_uuid()`. */
@@ -116,6 +121,8 @@ export interface SettingsContext {
 interface ConnectionContext {
   readonly currentUser: string;
   readonly sessionUser: string;
+  /** The authentication method and identity, or null if the client was trusted. */
+  readonly systemUser: string | null;
   /** The database name that the client gave, which may be an alias. */
   readonly database: string;
   /** The name of the same database in `pg_database`. */
@@ -181,6 +188,8 @@ export interface WaitContext {
    * capture all its inputs, because the statement caches recent results by it.
    */
   inSteps(key: string, work: () => Generator<undefined, string>): string;
+  /** Returns the error for the first domain constraint that the value violates. A constraint may call routines. */
+  domainViolation(type: SqlType, value: Datum): SqlError | undefined;
   /** Implements `pg_sleep`. The wait ends early if the statement is canceled. */
   sleep(seconds: number): void;
 }

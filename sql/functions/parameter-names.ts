@@ -22,6 +22,12 @@ const PARAMETERS: ReadonlyMap<string, ParameterNames> = new Map([
   ['jsonb_insert', { names: ['jsonb_in', 'path', 'replacement', 'insert_after'] }],
   ['jsonb_set', { names: SET }],
   ['jsonb_set_lax', { names: [...SET, 'null_value_treatment'], missing: 'true' }],
+  ['array_sort', { names: ['array', 'descending', 'nulls_first'] }],
+  ['pg_get_acl', { names: ['classid', 'objid', 'objsubid'] }],
+  ['pg_input_error_info', { names: ['value', 'type_name'] }],
+  ['random', { names: ['min', 'max'] }],
+  ['random_normal', { names: ['mean', 'stddev'], missing: '0' }],
+  ['uuidv7', { names: ['shift'] }],
   ['make_date', { names: ['year', 'month', 'day'] }],
   [
     'make_interval',
@@ -49,4 +55,23 @@ const PARAMETERS: ReadonlyMap<string, ParameterNames> = new Map([
 
 export function parameterNames(functionName: string): ParameterNames | undefined {
   return PARAMETERS.get(functionName);
+}
+
+/** The parameters after `string` and `pattern`, by function. */
+const REGEXP_PARAMETERS: Readonly<Record<string, readonly string[]>> = {
+  regexp_count: ['start', 'flags'],
+  regexp_instr: ['start', 'N', 'endoption', 'flags', 'subexpr'],
+  regexp_replace: ['replacement', 'start', 'N', 'flags'],
+  regexp_substr: ['start', 'N', 'flags', 'subexpr'],
+};
+
+/** Returns the names for a call of a regular expression function. The catalog omits them, as in PostgreSQL 15. */
+export function regexpParameterNames(
+  name: string,
+  given: readonly (string | undefined)[],
+): ParameterNames | undefined {
+  if (!name.startsWith('regexp_')) return undefined;
+  const isShort = name === 'regexp_replace' && given.length === 4 && given.includes('flags');
+  const rest = isShort ? ['replacement', 'flags'] : (REGEXP_PARAMETERS[name] ?? ['flags']);
+  return { names: ['string', 'pattern', ...rest] };
 }

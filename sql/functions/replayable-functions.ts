@@ -8,6 +8,7 @@ const REPLAYABLE: ReadonlySet<string> = new Set(
     // The replay reuses the values that these functions drew.
     'nextval random clock_timestamp timeofday gen_random_uuid gen_random_bytes gen_salt',
     'uuid_generate_v1 uuid_generate_v1mc uuid_generate_v4 pgp_sym_encrypt pgp_sym_encrypt_bytea',
+    'uuidv4 uuidv7 random_normal array_shuffle array_sample',
     // These only read.
     'currval lastval pg_sequence_last_value current_query pg_blocking_pids pg_notification_queue_usage',
     'txid_current_if_assigned pg_current_xact_id_if_assigned pg_jit_available pg_current_logfile ts_rewrite',

@@ -34,6 +34,13 @@ import { OVERLAPS } from './datetime/overlaps.ts';
 import { CATALOG_FUNCTIONS } from './system/catalog-functions.ts';
 import { CATALOG_SETS } from './system/catalog-sets.ts';
 import { CITEXT_FUNCTIONS, CITEXT_SETS } from './text/citext-functions.ts';
+import { RANDOM_FUNCTIONS } from './math/random-functions.ts';
+import { ARRAY_ORDER_FUNCTIONS } from './arrays/array-order.ts';
+import { GET_ACL } from './system/object-acl.ts';
+import { ZONED_FUNCTIONS } from './datetime/zoned-functions.ts';
+import { TYPE_FUNCTIONS } from './system/type-functions.ts';
+import { SPECIAL_FUNCTIONS } from './math/special-functions.ts';
+import { UUID_FUNCTIONS } from './system/uuid-functions.ts';
 import { EXTENSION_FUNCTIONS, EXTENSION_SETS } from './extension-functions.ts';
 import { ENCODING_FUNCTIONS } from './text/encoding-functions.ts';
 import { LARGE_OBJECT_FUNCTIONS } from './system/large-object-functions.ts';
@@ -62,6 +69,12 @@ const scalars = lazy(() =>
   byName<FunctionEntry>([
     ...ARRAY_FUNCTIONS,
     ...MATH_FUNCTIONS,
+    GET_ACL,
+    ...TYPE_FUNCTIONS,
+    ...ARRAY_ORDER_FUNCTIONS,
+    ...SPECIAL_FUNCTIONS,
+    ...RANDOM_FUNCTIONS,
+    ...UUID_FUNCTIONS,
     ...NUMBER_FORMAT_FUNCTIONS,
     ...SIZE_FUNCTIONS,
     ...TEXT_FUNCTIONS,
@@ -69,6 +82,7 @@ const scalars = lazy(() =>
     ...UNICODE_FUNCTIONS,
     ...TEMPORAL_FUNCTIONS,
     ...OVERLAPS,
+    ...ZONED_FUNCTIONS,
     ...ENCODING_FUNCTIONS,
     ...BINARY_FUNCTIONS,
     ...SESSION_FUNCTIONS,

@@ -5,7 +5,6 @@
 import { SqlError } from '../errors/sql-error.ts';
 import { eachElement } from '../types/arrays/array.ts';
 import type { ArrayValue, Interval } from '../types/datum.ts';
-import { intervalSpan } from '../types/compare.ts';
 import { addToTimestamp, addToTimestamptz } from '../types/datetime/temporal.ts';
 import {
   BOOL,
@@ -19,6 +18,8 @@ import {
 } from '../types/sql-type.ts';
 import { dimensionOf } from './arrays/array-functions.ts';
 import { DECIMAL_STEP, decimalSeries } from './math/math-functions.ts';
+import { zoneNamed } from './datetime/temporal-functions.ts';
+import { intervalSpan, infiniteSign } from '../types/intervals/interval.ts';
 import { matchedGroups, splitByRegex } from './text/regex-functions.ts';
 import { TEXT_ARRAY, eachPartOf } from './text/text-lists.ts';
 import type { SetEntry } from './function-entry.ts';
@@ -58,6 +59,7 @@ function* timeSeries(
 ): Iterable<bigint> {
   const span = intervalSpan(step);
   if (span === 0n) throw zeroStep();
+  if (infiniteSign(step) !== 0) throw new SqlError('22023', 'step size cannot be infinite');
   for (let value = start; span > 0n ? value <= stop : value >= stop; value = next(value)) {
     yield value;
   }
@@ -94,6 +96,15 @@ export const SET_FUNCTIONS: readonly SetEntry[] = [
     (start, stop, step, ctx) =>
       timeSeries(start, stop, step, (value) => addToTimestamptz(value, step, ctx.timeZone)),
     STABLE,
+  ),
+  setEntry(
+    'generate_series',
+    [TIMESTAMPTZ, TIMESTAMPTZ, INTERVAL, TEXT],
+    TIMESTAMPTZ,
+    (start, stop, step, name) => {
+      const zone = zoneNamed(name);
+      return timeSeries(start, stop, step, (value) => addToTimestamptz(value, step, zone));
+    },
   ),
   setEntry(
     'regexp_split_to_table',

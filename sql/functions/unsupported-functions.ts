@@ -2,6 +2,7 @@
  * Name patterns of functions that PostgreSQL has and Quorate lacks. Calling one fails with 0A000 (not supported)
  * instead of 42883, which would suggest a wrong name or wrong arguments.
  */
+import { isNewerFunctionName } from './newer-functions.ts';
 const UNSUPPORTED_NAMES = [
   /^pgp_(pub_|key_id$)/,
   /^(xml|txid|enum|inet|pg|brin|gin)_/,
@@ -14,5 +15,5 @@ const UNSUPPORTED_NAMES = [
 ];
 
 export function isUnsupportedFunction(name: string): boolean {
-  return UNSUPPORTED_NAMES.some((family) => family.test(name));
+  return isNewerFunctionName(name) || UNSUPPORTED_NAMES.some((family) => family.test(name));
 }

@@ -26,6 +26,7 @@
  * needs the full scanner is not lifted either: comments, prefixed strings such as E'', dollar quotes, parameters,
  * brackets and multiple statements.
  */
+import { endOfDigits, endOfPrefixed, prefixedValue } from './lexer/number-syntax.ts';
 
 /**
  * A lifted literal: a number for int4, a bigint for int8, and a string for the text of a numeric or the content of a
@@ -283,7 +284,12 @@ class Lifter {
     const digits = text.charCodeAt(start) === MINUS ? start + 1 : start;
     let end = this.#digits(digits);
     let isInteger = true;
-    if (text.charCodeAt(end) === 46) {
+    let prefixed: bigint | undefined;
+    if (classOf(text.charCodeAt(end)) === WORD && endOfPrefixed(text, digits) > end) {
+      end = endOfPrefixed(text, digits);
+      prefixed = prefixedValue(text.slice(digits, end));
+      if (prefixed === undefined || /\w/.test(text.charAt(end))) return false;
+    } else if (text.charCodeAt(end) === 46) {
       const fraction = this.#digits(end + 1);
       // `1.` and `1..2` are left to the real scanner.
       if (fraction === end + 1) return false;
@@ -304,13 +310,15 @@ class Lifter {
     this.#at = end;
     this.#before = BEFORE_NAME;
     if (!isLiftable) return true;
-    const written = text.slice(start, end);
+    let written =
+      prefixed === undefined ? text.slice(start, end) : `${text.slice(start, digits)}${prefixed}`;
+    if (written.includes('_')) written = written.replaceAll('_', '');
     // Adding 0 turns -0 into 0, because SQL integers have no negative zero.
     const value = isInteger ? Number(written) + 0 : 0;
     if (!isInteger) return this.#lift(start, end, 'n', written);
     if (value >= -2147483648 && value <= 2147483647) return this.#lift(start, end, 'i', value);
     // Up to 18 digits always fit in int8. A literal that does not fit is numeric.
-    if (digits + 18 >= end) return this.#lift(start, end, 'l', BigInt(written));
+    if (written.length <= 18) return this.#lift(start, end, 'l', BigInt(written));
     const big = BigInt(written);
     const isInt8 = BigInt.asIntN(64, big) === big;
     return this.#lift(start, end, isInt8 ? 'l' : 'n', isInt8 ? big : written);
@@ -319,7 +327,7 @@ class Lifter {
   #digits(from: number): number {
     let end = from;
     while (classOf(this.#text.charCodeAt(end)) === DIGIT) end++;
-    return end;
+    return this.#text.charCodeAt(end) === 95 ? endOfDigits(this.#text, from) : end;
   }
 
   /** Scans a string from its opening quote, and lifts it if possible. */

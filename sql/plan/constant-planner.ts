@@ -46,7 +46,8 @@ import {
 import type { BoundOverRow } from '../compile/row-expressions.ts';
 import { frameOf, NO_ROW } from '../compile/frame.ts';
 import type { AsOf, Expr } from '../parser/ast/ast.ts';
-import { columnNames } from '../parser/ast/column-names.ts';
+import { plainCall } from '../parser/ast/nodes.ts';
+import { columnNames, isSystemUser } from '../parser/ast/column-names.ts';
 import { evaluating } from '../exec/evaluation-wait.ts';
 import { parseExpression } from '../parser/parse.ts';
 import { printExpression } from '../parser/print/print.ts';
@@ -341,6 +342,14 @@ function toStore(expr: Expr, table: TableDescriptor): Expr {
   const change = (node: unknown): unknown => {
     if (typeof node !== 'object' || node === null) return node;
     const part = node as Expr;
+    if (
+      part.kind === 'column ref' &&
+      isSystemUser(part) &&
+      !isColumn('system_user') &&
+      table.name !== 'system_user'
+    ) {
+      return plainCall('pg_catalog', 'system_user', [], part.position);
+    }
     return part.kind === 'field' && isColumn(part.name) && isOwnRow(part.operand)
       ? { kind: 'column ref', parts: [part.name], position: part.position }
       : mapChildren(node, change);
@@ -399,7 +408,7 @@ function defaultSql(
   types: readonly Embedded[],
   use: ValueUse,
 ): string {
-  if (expr.kind === 'column ref') {
+  if (expr.kind === 'column ref' && !isSystemUser(expr)) {
     const ctx = contextOf(text);
     const place = use === 'partition bound' ? use : 'DEFAULT';
     throw ctx.refused(`cannot use column reference in ${place} expression`, expr.position);

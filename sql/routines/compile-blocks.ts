@@ -7,7 +7,8 @@ import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { Block, Branch, Control, Declaration } from '../parser/plpgsql/ast-plpgsql.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { TEXT } from '../types/sql-type.ts';
-import { displayName } from '../types/type-registry.ts';
+import { noArrayType } from '../functions/polymorphic-types.ts';
+import { displayName, arrayOf } from '../types/type-registry.ts';
 import type { Activation } from './activation.ts';
 import { GuardedBlock } from './activation.ts';
 import type { Address } from './code.ts';
@@ -84,7 +85,21 @@ function collatedType(
   };
 }
 
-export function declaredType({ type }: Declaration): (activation: Activation) => SqlType {
+export function declaredType({
+  type,
+}: Pick<Declaration, 'type'>): (activation: Activation) => SqlType {
+  if (type.kind === 'array of') {
+    const elementIn = declaredType({ type: type.element });
+    // Cached bindings compare the types of variables by identity.
+    let last: { readonly element: SqlType; readonly array: SqlType | undefined } | undefined;
+    return (activation) => {
+      const element = elementIn(activation);
+      if (element.name === 'array' && element.domain === undefined) return element;
+      if (last?.element !== element) last = { element, array: arrayOf(element) };
+      if (last.array === undefined) throw noArrayType(element);
+      return last.array;
+    };
+  }
   if (type.kind === 'variable') return (activation) => typeOfTarget(activation, type.target);
   const written = type.kind === 'column' ? type.column : type.name;
   const site = Site.of({ text: '', names: undefined }, 'error', (ctx) =>

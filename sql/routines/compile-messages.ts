@@ -6,7 +6,7 @@ import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { SqlState } from '../errors/sqlstate.ts';
 import type { Command, Raise } from '../parser/plpgsql/ast-plpgsql.ts';
 import type { Notice } from '../errors/notice.ts';
-import { INT8, TEXT } from '../types/sql-type.ts';
+import { INT8, TEXT, OID } from '../types/sql-type.ts';
 import type { Activation } from './activation.ts';
 import type { Compiler } from './compiler.ts';
 import type { Typed } from './statement.ts';
@@ -107,12 +107,13 @@ const OF_ERRORS: Readonly<Record<string, (error: SqlError) => string | undefined
 };
 
 export function compileDiagnostics(
-  { code }: Compiler,
+  { code, routine }: Compiler,
   { items }: Extract<Command, { kind: 'diagnostics' }>,
 ): void {
   const targets = items.map(({ target }) => target);
   const valueOf = (activation: Activation, name: string): Typed => {
     if (name === 'row_count') return { type: INT8, value: BigInt(activation.rowCount) };
+    if (name === 'pg_routine_oid') return { type: OID, value: routine.id };
     if (name === 'pg_context') return { type: TEXT, value: activation.host.callStack() };
     const error = requireHandledError(activation, 'GET STACKED DIAGNOSTICS');
     return { type: TEXT, value: must(OF_ERRORS[name])(error) ?? '' };

@@ -26,13 +26,14 @@
 import { ByteDecodeError } from '../../base/bytes.ts';
 import { lowerCase, padCharacters } from '../types/text/characters.ts';
 import { formatUuid, writeUuid } from '../types/text/uuid.ts';
-import { incomparable, intervalSpan, trimBlanks } from '../types/compare.ts';
+import { incomparable, trimBlanks } from '../types/compare.ts';
 import type { ArrayValue, Datum, Value } from '../types/datum.ts';
 import type { Decimal } from '../types/numeric/decimal.ts';
 import { dateToInteger, integerToDate } from '../types/modules/datetimes.ts';
 import type { Representation, RepresentedAs } from '../types/modules/type-module.ts';
 import { moduleOf } from '../types/modules/all-modules.ts';
 import { rangeLayoutOf } from '../types/type-registry.ts';
+import { intervalSpan } from '../types/intervals/interval.ts';
 import { characterLimit, elementOf, fieldsOf, isScalarType } from '../types/sql-type.ts';
 import { numericScale, rescale } from '../types/numeric/decimal.ts';
 import { JsonbNode } from '../types/json/jsonb-node.ts';

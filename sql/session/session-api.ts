@@ -107,6 +107,8 @@ export interface SessionOptions {
   readonly processId: number;
   /** True for `replication=database`. The session then also accepts the commands of the replication protocol. */
   readonly isReplication?: boolean | undefined;
+  /** The value of SYSTEM_USER, such as `scram-sha-256:alice`. Undefined if the client was trusted. */
+  readonly systemUser?: string | undefined;
   /** The client's address and port, such as `127.0.0.1:40312`. */
   readonly remote?: string | undefined;
   /** Returns true while the session runs the console's own queries, which statistics and metrics leave out. */

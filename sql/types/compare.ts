@@ -8,7 +8,7 @@
  * - Arrays compare element by element, with NULLs equal and last, then by length, then by dimensions.
  */
 import { compareDecimals, decimalKey } from './numeric/decimal.ts';
-import type { ArrayValue, Datum, Interval, Value } from './datum.ts';
+import type { ArrayValue, Datum, Value } from './datum.ts';
 import type { SqlType } from './sql-type.ts';
 import { asBuffer } from '../../base/bytes.ts';
 import { must } from '../../base/assert.ts';
@@ -16,6 +16,7 @@ import { compareText, lowerCase } from './text/characters.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import { JsonbNode } from './json/jsonb-node.ts';
+import { intervalSpan } from './intervals/interval.ts';
 import { compareJsonb, jsonbKey } from './json/jsonb-order.ts';
 import { localeComparator } from './text/collation.ts';
 import { moduleOf } from './modules/all-modules.ts';
@@ -29,8 +30,6 @@ export { compareText };
 export type Comparator = (a: Datum, b: Datum) => number;
 
 type GroupKey = string | number | bigint;
-
-const MICROS_PER_DAY = 86400000000n;
 
 /** How the datums of one representation are compared and hashed. */
 interface Order<T = Datum> {
@@ -293,14 +292,6 @@ function membersKey(
     return `${key.length}:${key}`;
   });
   return keys.join('');
-}
-
-/**
- * Returns the length by which intervals are compared, in microseconds. A month counts as 30 days, and a day as 24
- * hours.
- */
-export function intervalSpan(value: Interval): bigint {
-  return (BigInt(value.months) * 30n + BigInt(value.days)) * MICROS_PER_DAY + value.micros;
 }
 
 /** Removes trailing spaces (U+0020 only), which comparisons of `character(n)` ignore. */

@@ -8,7 +8,7 @@
  * linear: the CRC of a slice follows from the CRCs of two prefixes, as in zlib's `crc32_combine`.
  */
 import { lazy } from '../../base/lazy.ts';
-import { POLYNOMIAL, crc32 } from './checksum.ts';
+import { POLYNOMIAL, crc32 } from '../../base/checksum.ts';
 
 const STEP = 256;
 /** Entry `i` is x^(2^i) modulo the CRC polynomial. Bits are reflected, so the most significant bit stands for x^0. */

@@ -7,7 +7,7 @@
  * timestamp or a varint, which is never 0xff 0x00. If only the two marker bytes of a newer value are damaged, its
  * checksum still matches, which distinguishes it from an old value.
  */
-import { crc32, crc32Text } from '../codec/checksum.ts';
+import { crc32, crc32Text } from '../../base/checksum.ts';
 
 const MARK = 0xff00;
 const HEADER_BYTES = 6;

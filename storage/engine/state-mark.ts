@@ -6,7 +6,7 @@
  * If the file does not exist, the engine is empty or has format version 1. The manual lists the versions.
  */
 import type { Disk } from '../../base/env/disk.ts';
-import { crc32Text } from '../codec/checksum.ts';
+import { crc32Text } from '../../base/checksum.ts';
 import { EngineError } from './engine.ts';
 import { RELEASE_VERSION } from '../../base/version.ts';
 

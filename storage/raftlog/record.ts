@@ -12,7 +12,7 @@ import { ByteDecodeError, ByteReader, ByteWriter } from '../../base/bytes.ts';
 import type { RangeId } from '../../base/ids.ts';
 import { rangeId } from '../../base/ids.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
-import { crc32 } from '../codec/checksum.ts';
+import { crc32 } from '../../base/checksum.ts';
 import type { ChecksumIndex } from '../codec/checksum-index.ts';
 import type { LogPosition } from './segment-header.ts';
 

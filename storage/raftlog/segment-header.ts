@@ -8,7 +8,7 @@
  */
 import { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import { QuorateError } from '../../base/errors.ts';
-import { crc32 } from '../codec/checksum.ts';
+import { crc32 } from '../../base/checksum.ts';
 
 /**
  * The position of a record in the log: its sync batch, its index within that batch, and the record count of the

@@ -14,6 +14,16 @@ const equalAfter =
   (ours: string, theirs: string): boolean =>
     without(ours) === without(theirs);
 
+/** Errors of PostgreSQL 15 for input that has a meaning in 18. The story `small-functions` checks the results. */
+const ACCEPTED_BY_18 = [
+  /^ERROR 22P02 .* (smallint|integer|bigint|numeric): "\s*[+-]?(0[xob][\da-f_]+|[\d.]+_\d[\d._]*)\s*"/i,
+  /^ERROR 22007 .*(interval: "\s*-?|: "\s*\+)infinity\s*"/i,
+  /^ERROR 22008 cannot subtract infinite timestamps/,
+  /^ERROR 0A000 (formatting field "(TZ|OF)"|"RN" not supported|unit "w\w*" not supported for type interval)/i,
+  /^ERROR 42846 cannot cast type (bytea to \w*int|\w*int\w* to bytea)/,
+  /^ERROR 42883 function ((min|max)\((bytea|record)|reverse\(bytea)\)/,
+];
+
 const INTENDED: Readonly<
   Record<string, (ours: string, theirs: string, statement: string) => boolean>
 > = {
@@ -28,8 +38,12 @@ const INTENDED: Readonly<
   ),
   'a jsonb null casts to NULL, as in PostgreSQL 18': (ours, theirs) =>
     !ours.startsWith('ERROR XX000') && theirs.startsWith('ERROR 22023 cannot cast jsonb null'),
-  'age() rejects an infinite timestamp': (ours, theirs) =>
-    ours === 'ERROR 22008 timestamp out of range' && /\b29\d{4} years/.test(theirs),
+  'the age() of an infinite timestamp is infinite or undefined': (ours, theirs, statement) =>
+    /\bage\(/.test(statement) &&
+    (/\b(29|58)\d{4} years/.test(theirs) ||
+      /infinity|^ERROR 22008 interval out of range/.test(ours)),
+  'PostgreSQL 18 accepts the input': (ours, theirs) =>
+    !ours.startsWith('ERROR XX000') && ACCEPTED_BY_18.some((error) => error.test(theirs)),
   'a parameter has the type of its first use': (ours, theirs) =>
     !FAILED.test(ours) && theirs.startsWith('ERROR 42P08'),
   'case folding of a name with non-ASCII letters differs': equalAfter((answer) =>

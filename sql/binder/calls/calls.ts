@@ -51,6 +51,7 @@ import { bindJsonQuery, isJsonQuery } from '../json/json-queries.ts';
 import { isSqlJsonAggregate, isSqlJsonCall, isSqlJsonName } from '../../parser/ast/json-calls.ts';
 import { withRecordChecks } from '../json/json-results.ts';
 import { bindJsonConstructor } from '../json/json-constructors.ts';
+import { specializedInputTest } from './input-tests.ts';
 import type { ExprBinder } from '../expressions/expr-binder.ts';
 import { bindSortItem, requireComparable } from '../expressions/expr-binder.ts';
 import type { AggregateCollector } from '../scope.ts';
@@ -231,7 +232,7 @@ function bindFunction(
   const call: Scalar = {
     kind: 'call',
     type: fn.resultType,
-    fn: collatedFunction(ctx, fn, bound),
+    fn: collatedFunction(ctx, specializedInputTest(ctx, fn, bound), bound),
     args: namedIfPrinted(bound, fn.resultType),
   };
   if (name === 'jsonb_populate_record_valid') return withRecordChecks(ctx, call);

@@ -1,13 +1,13 @@
 /** Reorders named arguments, as in `make_interval(1, days => 10)`, into the parameter order of a built-in function. */
 import { undefinedFunction } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import { parameterNames } from '../../functions/parameter-names.ts';
+import { parameterNames, regexpParameterNames } from '../../functions/parameter-names.ts';
 import type { Expr, FunctionCall } from '../../parser/ast/ast.ts';
 import type { BindContext } from '../bind-context.ts';
 
 export function argumentsInOrder(ctx: BindContext, call: FunctionCall): readonly Expr[] {
   if (call.argNames.length === 0) return call.args;
-  const parameters = parameterNames(call.name);
+  const parameters = parameterNames(call.name) ?? regexpParameterNames(call.name, call.argNames);
   if (parameters === undefined) {
     throw ctx.refused('named arguments are not supported for this function', call.position);
   }

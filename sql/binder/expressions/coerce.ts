@@ -7,7 +7,7 @@ import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { ConstantScalar, Scalar } from '../../algebra/scalar.ts';
 import type { NumberLiteral } from '../../parser/ast/ast.ts';
 import type { Cast, CastContext } from '../../types/casts/casts.ts';
-import { commonType, findCast, rowCastMismatch } from '../../types/casts/casts.ts';
+import { commonType, findCast, rowCastMismatch, isNewerCast } from '../../types/casts/casts.ts';
 import type { Datum } from '../../types/datum.ts';
 import {
   hasTypeDefinition,
@@ -156,9 +156,10 @@ function converted(
     return isCollated ? { ...typed, type: { ...typed.type, collation } } : typed;
   }
   const cast = findCast(from, to, context);
-  if (cast !== undefined) return applyCast(ctx, scalar, cast);
+  if (cast !== undefined && !isNewerCast(from, to)) return applyCast(ctx, scalar, cast);
   const own = applyUserCast(ctx, scalar, to, context);
-  return own && converted(ctx, { scalar: own, position }, to, context);
+  if (own === undefined) return cast && applyCast(ctx, scalar, cast);
+  return converted(ctx, { scalar: own, position }, to, context);
 }
 
 function coerceUnknown(

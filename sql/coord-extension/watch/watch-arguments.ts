@@ -11,7 +11,7 @@ import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { TEXT_ARRAY } from '../../functions/text/text-lists.ts';
 import { fullName, plainName, relationOfText } from '../../parser/names/relation-names.ts';
 import { quoteIdentifier } from '../../parser/print/print.ts';
-import { intervalSpan } from '../../types/compare.ts';
+import { intervalSpan } from '../../types/intervals/interval.ts';
 import type { ArrayValue, Datum, Interval } from '../../types/datum.ts';
 import type { ReadContext } from '../../types/format-context.ts';
 import type { SqlType } from '../../types/sql-type.ts';

@@ -107,6 +107,6 @@ export function withCopyContext(
 }
 
 /** Truncates a long text for an error's context, as PostgreSQL does. */
-function truncated(text: string): string {
+export function truncated(text: string): string {
   return text.length > SHOWN_LENGTH_MAX ? `${text.slice(0, SHOWN_LENGTH_MAX)}...` : text;
 }

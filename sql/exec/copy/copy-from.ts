@@ -11,9 +11,10 @@ import { SqlError } from '../../errors/sql-error.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import type { ReadContext } from '../../types/format-context.ts';
 import { BinaryCopyInput } from './copy-binary.ts';
-import type { CopyInput, CopyRow } from './copy-input.ts';
+import type { CopyInput, CopyRow, CopySource } from './copy-input.ts';
 import type { CopyFormat } from './copy-options.ts';
 import { TextCopyInput } from './copy-text-input.ts';
+import type { RowSkipper } from './copy-skipper.ts';
 import { evaluating, evaluatingEach } from '../evaluation-wait.ts';
 import type { ExecPorts } from '../operator.ts';
 import type { Predicate } from '../../compile/row-env.ts';
@@ -30,6 +31,9 @@ export interface CopyTarget {
   readonly ordinals: readonly number[];
   /** The columns that are filled with their default values. */
   readonly defaults: readonly { readonly ordinal: number; readonly evaluate: () => Datum }[];
+  /** The values for the DEFAULT marker, in input order. */
+  readonly markerDefaults?: CopySource['defaults'];
+  readonly skipper?: RowSkipper | undefined;
   readonly where: Predicate | undefined;
   readonly triggers: Pick<TriggerHost, 'unwritten'>;
   /** Receives the primary key of each inserted row. */
@@ -50,7 +54,12 @@ export function* copyFrom(
 ): Steps<number> {
   const { table } = target.writer;
   const columns = target.ordinals.flatMap((ordinal) => table.columns[ordinal] ?? []);
-  const source = { table: table.name, columns, values: ports.format };
+  const source = {
+    table: table.name,
+    columns,
+    values: ports.format,
+    defaults: target.markerDefaults,
+  };
   const input =
     format.format === 'binary'
       ? new BinaryCopyInput(source, format)
@@ -68,6 +77,7 @@ export function* copyFrom(
       yield* yielder.after(1);
     }
     yield* inserter.flush();
+    target.skipper?.reportTotal();
     const doubt = input.warning();
     if (doubt !== undefined) ports.warn(doubt.message, doubt.hint);
     return inserter.count;
@@ -84,6 +94,8 @@ class Inserter {
   readonly #meter = new BatchMeter({}, WRITE_BATCH);
   #rows: Datum[][] = [];
   #lines: number[] = [];
+  /** The input of those rows that may be skipped or have a DEFAULT marker. */
+  readonly #inputs = new WeakMap<Row, CopyRow>();
   count = 0;
 
   constructor(target: CopyTarget, input: CopyInput) {
@@ -97,7 +109,12 @@ class Inserter {
     while (!this.#meter.isFull) {
       const read = this.#input.next();
       if (read === undefined) return false;
-      this.#rows.push(this.#meter.add(this.#rowOf(read)));
+      const row = this.#rowOf(read);
+      this.#rows.push(this.#meter.add(row));
+      if (read.record !== undefined) {
+        this.#inputs.set(row, read);
+        this.#meter.add(read.record.fields);
+      }
       this.#lines.push(read.line);
     }
     return true;
@@ -117,8 +134,11 @@ class Inserter {
     this.#meter.reset();
     this.#rows = [];
     this.#lines = [];
-    const { defaults, where, writer, triggers } = this.#target;
-    if (defaults.length === 0 && where === undefined && writer.approver === undefined) {
+    const { defaults, where, writer, triggers, skipper, markerDefaults } = this.#target;
+    if (
+      defaults.length === 0 &&
+      (where ?? writer.approver ?? skipper ?? markerDefaults) === undefined
+    ) {
       return yield* this.#write(
         read.map((row) => writer.completed(row)),
         lines,
@@ -136,8 +156,16 @@ class Inserter {
 
   /** Applies defaults, the WHERE clause and BEFORE triggers to the rows, and passes the remaining ones to `keep`. */
   *#prepareRows(read: readonly Datum[][], keep: (row: Row, at: number) => void): Steps<void> {
-    const { defaults, where, writer } = this.#target;
+    const { defaults, where, writer, ordinals, skipper, markerDefaults } = this.#target;
     const isWanted = (row: Datum[]): boolean => {
+      const input = (skipper ?? markerDefaults) && this.#inputs.get(row);
+      if (input !== undefined) {
+        if (skipper?.skips(input) === true) return false;
+        for (const i of input.record?.marked ?? []) {
+          const ordinal = ordinals[i];
+          if (ordinal !== undefined) row[ordinal] = markerDefaults?.[i]?.() ?? null;
+        }
+      }
       for (const { ordinal, evaluate } of defaults) row[ordinal] = evaluate();
       return where === undefined || where(row);
     };

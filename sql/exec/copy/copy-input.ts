@@ -2,13 +2,16 @@
 import type { ColumnDescriptor } from '../../catalog/descriptors.ts';
 import type { SqlError } from '../../errors/sql-error.ts';
 import type { Datum } from '../../types/datum.ts';
+import type { CopyRecord } from './copy-reader.ts';
 import type { ReadContext } from '../../types/format-context.ts';
 
 export interface CopyRow {
   /** The 1-based number of the line on which the row ends, or the row's number in the binary format. */
   readonly line: number;
-  /** The values of the columns that COPY reads, in input order. */
+  /** The values of the columns that COPY reads, in input order. With ON_ERROR ignore, they end before an invalid one. */
   readonly values: readonly Datum[];
+  /** The fields of a text or CSV row, if COPY has the option DEFAULT or ON_ERROR ignore. */
+  readonly record?: CopyRecord;
 }
 
 /**
@@ -36,4 +39,6 @@ export interface CopySource {
   /** The columns that COPY reads, in input order. */
   readonly columns: readonly ColumnDescriptor[];
   readonly values: ReadContext;
+  /** The default of each column, if it has one and COPY has the option DEFAULT. */
+  readonly defaults?: readonly ((() => Datum) | undefined)[] | undefined;
 }

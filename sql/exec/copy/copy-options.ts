@@ -2,6 +2,7 @@
 import type { CopyOptions, Copy } from '../../parser/ast/ast-statement.ts';
 import { SqlError, invalidParameterValue, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
+import { decodeBigint } from '../../types/modules/integers.ts';
 import type { TextEncoding } from '../../types/text/encoding.ts';
 import { UTF8, encodingName, textEncoding } from '../../types/text/encoding.ts';
 
@@ -20,10 +21,19 @@ export interface TextCopyFormat {
   readonly escape: string;
   /** The names of the FORCE_QUOTE columns, or '*' for all. CSV only. */
   readonly forceQuote: '*' | ReadonlySet<string>;
-  readonly forceNotNull: ReadonlySet<string>;
-  readonly forceNull: ReadonlySet<string>;
+  readonly forceNotNull: '*' | ReadonlySet<string>;
+  readonly forceNull: '*' | ReadonlySet<string>;
+  /** The text that stands for a column's default value. */
+  readonly default?: string | undefined;
+  /** Set by ON_ERROR ignore. */
+  readonly skipping?: Skipping | undefined;
   /** The number of lines that precede this input, if it continues another. Errors count them. */
   readonly linesBefore?: number;
+}
+
+export interface Skipping {
+  readonly rowsMax: number;
+  readonly verbosity: CopyOptions['logVerbosity'];
 }
 
 export type CopyFormat = TextCopyFormat | BinaryCopyFormat;
@@ -39,6 +49,7 @@ export function resolveCopyOptions(
 ): CopyFormat {
   const format = options.format ?? 'text';
   const dataEncoding = options.encoding === undefined ? encoding : encodingOf(options.encoding);
+  const skipping = skippingOf(options, direction);
   if (format === 'binary') {
     checkBinary(options, direction);
     return { format, encoding: dataEncoding };
@@ -57,7 +68,7 @@ export function resolveCopyOptions(
       'cannot use "match" with HEADER in COPY TO',
     );
   }
-  return {
+  const resolved = {
     format,
     delimiter,
     null: nullText,
@@ -65,11 +76,46 @@ export function resolveCopyOptions(
     encoding: dataEncoding,
     quote,
     escape: options.escape ?? quote,
-    forceQuote:
-      options.forceQuote === '*' ? '*' : new Set(options.forceQuote.map((column) => column.name)),
-    forceNotNull: new Set(options.forceNotNull.map((column) => column.name)),
-    forceNull: new Set(options.forceNull.map((column) => column.name)),
+    forceQuote: namesOf(options.forceQuote),
+    forceNotNull: namesOf(options.forceNotNull),
+    forceNull: namesOf(options.forceNull),
+    default: options.default,
+    skipping,
   };
+  if (options.default !== undefined) checkDefault(options.default, resolved, direction);
+  return resolved;
+}
+
+function namesOf(columns: CopyOptions['forceQuote']): '*' | ReadonlySet<string> {
+  return columns === '*' ? '*' : new Set(columns.map(({ name }) => name));
+}
+
+function skippingOf(
+  { onError, rejectLimit, logVerbosity }: CopyOptions,
+  direction: Copy['direction'],
+): Skipping | undefined {
+  if (onError !== undefined && direction === 'to')
+    throw invalidParameterValue('COPY ON_ERROR cannot be used with COPY TO');
+  const rowsMax = rejectLimit === undefined ? Infinity : Number(decodeBigint(rejectLimit));
+  if (rowsMax <= 0)
+    throw invalidParameterValue(`REJECT_LIMIT (${rowsMax}) must be greater than zero`);
+  if (onError === 'ignore') return { rowsMax, verbosity: logVerbosity };
+  if (rejectLimit === undefined) return undefined;
+  throw invalidParameterValue('COPY REJECT_LIMIT requires ON_ERROR to be set to IGNORE');
+}
+
+function checkDefault(text: string, format: TextCopyFormat, direction: Copy['direction']): void {
+  if (/[\r\n]/.test(text))
+    throw invalidParameterValue(
+      'COPY default representation cannot use newline or carriage return',
+    );
+  if (direction === 'to') throw notSupported('COPY DEFAULT cannot be used with COPY TO');
+  if (text.includes(format.delimiter))
+    throw notSupported('COPY delimiter character must not appear in the DEFAULT specification');
+  if (format.format === 'csv' && text.includes(format.quote))
+    throw notSupported('CSV quote character must not appear in the DEFAULT specification');
+  if (text === format.null)
+    throw notSupported('NULL specification and DEFAULT specification cannot be the same');
 }
 
 function encodingOf(text: string): TextEncoding {
@@ -88,7 +134,7 @@ function encodingOf(text: string): TextEncoding {
 }
 
 function checkBinary(options: CopyOptions, direction: Copy['direction']): void {
-  const given = { DELIMITER: options.delimiter, NULL: options.null };
+  const given = { DELIMITER: options.delimiter, NULL: options.null, DEFAULT: options.default };
   for (const [name, value] of Object.entries(given)) {
     if (value === undefined) continue;
     throw new SqlError(SQLSTATE.SYNTAX_ERROR, `cannot specify ${name} in BINARY mode`);
@@ -97,6 +143,8 @@ function checkBinary(options: CopyOptions, direction: Copy['direction']): void {
     throw notSupported('cannot specify HEADER in BINARY mode');
   }
   checkCsvOnly(options, false, direction);
+  if (options.onError === 'ignore')
+    throw new SqlError(SQLSTATE.SYNTAX_ERROR, 'only ON_ERROR STOP is allowed in BINARY mode');
 }
 
 function checkDelimiter(delimiter: string, isCsv: boolean): void {

@@ -14,6 +14,8 @@ export interface CopyRecord {
   /** The record's original text, for the context of an error. */
   readonly text: string;
   readonly fields: readonly (string | null)[];
+  /** The indexes of the fields that are the DEFAULT marker, if any. */
+  readonly marked?: readonly number[] | undefined;
 }
 
 const SIMPLE_ESCAPES: Readonly<Record<string, string>> = {
@@ -32,6 +34,7 @@ export class CopyReader {
   readonly #lines: CopyLines;
   #isHeaderDue: boolean;
   #record: string | undefined;
+  #marked: number[] | undefined;
   /** The header line that the HEADER option skipped, if any. */
   header: string | undefined;
   /** The first of the blank lines that have been read since the last data record. */
@@ -89,7 +92,9 @@ export class CopyReader {
     // missing columns.
     if (this.#blankLine !== undefined) return this.#blankLine;
     this.#record = text;
-    return { line: this.#lines.line, text, fields: this.#fieldsOf(text) };
+    this.#marked = undefined;
+    const fields = this.#fieldsOf(text);
+    return { line: this.#lines.line, text, fields, marked: this.#marked };
   }
 
   #isBlank(text: string): boolean {
@@ -123,7 +128,7 @@ export class CopyReader {
   }
 
   #textFields(line: string): (string | null)[] {
-    const { delimiter, null: nullText } = this.#format;
+    const { delimiter, null: nullText, default: marker } = this.#format;
     const isPlain = !line.includes('\\');
     const fields: (string | null)[] = isPlain
       ? split(line, delimiter)
@@ -131,17 +136,19 @@ export class CopyReader {
     for (let i = 0; i < fields.length; i++) {
       const field = fields[i] ?? null;
       if (field === nullText) fields[i] = null;
+      else if (marker !== undefined && field === marker) (this.#marked ??= []).push(i);
       else if (!isPlain && field !== null) fields[i] = unescape(field);
     }
     return fields;
   }
 
   #csvFields(text: string): (string | null)[] {
-    const { delimiter, quote, null: nullText } = this.#format;
+    const { delimiter, quote, null: nullText, default: marker } = this.#format;
     if (!text.includes(quote)) {
       const fields: (string | null)[] = split(text, delimiter);
       for (let i = 0; i < fields.length; i++) {
         if (fields[i] === nullText) fields[i] = this.#nullField(i, false);
+        else if (marker !== undefined && fields[i] === marker) (this.#marked ??= []).push(i);
       }
       return fields;
     }
@@ -155,6 +162,7 @@ export class CopyReader {
         value = text.slice(at + 1, end);
         at = end + 2;
       } else [value, wasQuoted, at] = this.#mixedField(text, at);
+      if (!wasQuoted && value === marker) (this.#marked ??= []).push(fields.length);
       fields.push(value === nullText ? this.#nullField(fields.length, wasQuoted) : value);
     }
     return fields;
@@ -167,8 +175,8 @@ export class CopyReader {
   #nullField(index: number, wasQuoted: boolean): string | null {
     const { null: nullText, forceNull, forceNotNull } = this.#format;
     const column = this.#columns[index] ?? '';
-    if (wasQuoted) return forceNull.has(column) ? null : nullText;
-    return forceNotNull.has(column) ? nullText : null;
+    if (wasQuoted) return forceNull === '*' || forceNull.has(column) ? null : nullText;
+    return forceNotNull === '*' || forceNotNull.has(column) ? nullText : null;
   }
 
   /**

@@ -8,6 +8,7 @@ import type { Datum } from '../../types/datum.ts';
 import { isStringCategory } from '../../types/type-registry.ts';
 import { decodeText, textDecoderFor } from '../../types/text-format.ts';
 import { warningForHeader } from './copy-advice.ts';
+import { isInvalidInput } from '../../functions/soft-errors.ts';
 import { CopyErrors } from './copy-errors.ts';
 import type { CopyInput, CopyRow, CopySource } from './copy-input.ts';
 import type { TextCopyFormat } from './copy-options.ts';
@@ -41,7 +42,12 @@ export class TextCopyInput implements CopyInput {
 
   next(): CopyRow | undefined {
     const record = this.#nextRecord();
-    return record === undefined ? undefined : { line: record.line, values: this.#valuesOf(record) };
+    if (record === undefined) return undefined;
+    const { line, marked } = record;
+    const values = this.#valuesOf(record);
+    return (marked ?? this.#format.skipping) === undefined
+      ? { line, values }
+      : { line, values, record };
   }
 
   withLocation(error: SqlError): SqlError {
@@ -83,13 +89,24 @@ export class TextCopyInput implements CopyInput {
   }
 
   #valuesOf(record: CopyRecord): Datum[] {
-    const { fields } = record;
-    const { columns } = this.#source;
+    const { fields, marked } = record;
+    const { columns, defaults } = this.#source;
     // A row without columns is an empty line.
     if (fields.length > columns.length && record.text !== '') {
       throw this.#errors.ofRecord(badCopyFormat('extra data after last expected column'), record);
     }
-    return columns.map((column, i) => {
+    const lacking =
+      marked && columns.find((_, i) => marked.includes(i) && defaults?.[i] === undefined);
+    if (lacking !== undefined) {
+      const detail = `Column "${lacking.name}" has no default value.`;
+      throw this.#errors.ofRecord(
+        badCopyFormat('unexpected default marker in COPY data').with({ detail }),
+        record,
+      );
+    }
+    let validCount = columns.length;
+    const values = columns.map((column, i) => {
+      if (i > validCount || marked?.includes(i) === true) return null;
       const field = fields[i];
       if (field === undefined) {
         throw this.#errors.ofRecord(
@@ -102,8 +119,12 @@ export class TextCopyInput implements CopyInput {
         return this.#decoders[i]?.(field, this.#source.values) ?? null;
       } catch (error) {
         if (!(error instanceof SqlError)) throw error;
-        throw this.#errors.ofValue(error, record, column, field);
+        if (this.#format.skipping === undefined || !isInvalidInput(error))
+          throw this.#errors.ofValue(error, record, column, field);
+        validCount = i;
+        return null;
       }
     });
+    return validCount < values.length ? values.slice(0, validCount) : values;
   }
 }

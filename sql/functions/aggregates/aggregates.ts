@@ -42,6 +42,7 @@ import {
   TIMESTAMPTZ,
   TIMETZ,
   XID8,
+  RECORD,
 } from '../../types/sql-type.ts';
 import { displayName } from '../../types/type-registry.ts';
 import type { SqlType } from '../../types/sql-type.ts';
@@ -143,7 +144,11 @@ export function resolveAggregate(
     stepDecimals,
     partial,
     argTypes: choice.argTypes,
-    resultType: resolveResultType(overload.resultType, choice.declared, choice.argTypes),
+    // The result of `min` and `max` of rows needs the fields of the argument.
+    resultType:
+      overload.resultType === RECORD
+        ? (choice.argTypes[0] ?? RECORD)
+        : resolveResultType(overload.resultType, choice.declared, choice.argTypes),
     isStrict: overload.isStrict,
     keepsRows: KEEPS_ROWS.test(name),
     ofSorted: overload.ofSorted,
@@ -269,6 +274,8 @@ function defineExtremes(): void {
     INTERVAL,
     XID8,
     TID,
+    BYTEA,
+    RECORD,
     ...FUNCTION_GROUPS.flatMap(({ extremes = [] }) => extremes),
     'anyarray',
     'anyenum',
@@ -408,6 +415,12 @@ const aggregatesByName = lazy(() => {
   define('count', ['any'], INT8, COUNT);
   defineSums();
   defineExtremes();
+  define(
+    'any_value',
+    ['anyelement'],
+    'anyelement',
+    folding<Value>((first) => first),
+  );
   defineBooleans();
   defineBits(
     'bit_and',

@@ -6,7 +6,7 @@
 import type { ArrayValue, Datum } from '../../types/datum.ts';
 import type { ResolvedAggregate } from '../function-types.ts';
 
-const EXACT = /^(count|sum|avg|min|max|every|bool_\w+|bit_\w+|stddev\w*|var\w+)$/;
+const EXACT = /^(count|sum|avg|min|max|any_value|every|bool_\w+|bit_\w+|stddev\w*|var\w+)$/;
 
 type State = Record<string, Datum>;
 

@@ -5,7 +5,12 @@
 import type { Interval } from '../../types/datum.ts';
 import { BOOL, INTERVAL, TIME, TIMESTAMP, TIMESTAMPTZ, TIMETZ } from '../../types/sql-type.ts';
 import type { SqlType } from '../../types/sql-type.ts';
-import { addToTimestamp, addToTimestamptz, shiftTime } from '../../types/datetime/temporal.ts';
+import {
+  addToTimestamp,
+  addToTimestamptz,
+  shiftTime,
+  timeShiftOf,
+} from '../../types/datetime/temporal.ts';
 import { shiftTimetz, unpackTimetz } from '../../types/datetime/time-tz.ts';
 import { entry } from '../function-entry.ts';
 import type { FunctionEntry } from '../function-entry.ts';
@@ -14,8 +19,8 @@ import type { FormatContext } from '../../types/format-context.ts';
 type Add = (start: bigint, by: Interval, ctx: FormatContext) => bigint;
 
 const TIMES: readonly (readonly [SqlType<bigint>, Add])[] = [
-  [TIME, (start, by) => shiftTime(start, by.micros)],
-  [TIMETZ, (start, by) => shiftTimetz(unpackTimetz(start), by.micros)],
+  [TIME, (start, by) => shiftTime(start, timeShiftOf(by))],
+  [TIMETZ, (start, by) => shiftTimetz(unpackTimetz(start), timeShiftOf(by))],
   [TIMESTAMP, (start, by) => addToTimestamp(start, by)],
   [TIMESTAMPTZ, (start, by, ctx) => addToTimestamptz(start, by, ctx.timeZone)],
 ];

@@ -24,6 +24,7 @@ import {
   justifyHours,
   justifyInterval,
   makeInterval,
+  infiniteSign,
 } from '../../types/intervals/interval.ts';
 import { roundHalfEven, roundMicros } from '../../types/numeric/rounding.ts';
 import {
@@ -83,7 +84,7 @@ import type { ReadContext } from '../../types/format-context.ts';
 const STABLE = { volatility: 'stable' } as const;
 
 /** Looks up a time zone by abbreviation first, then by name or POSIX specification. */
-function zoneNamed(name: string): TimeZone {
+export function zoneNamed(name: string): TimeZone {
   const zone = zoneByAbbreviation(name) ?? zoneByName(name);
   if (zone === undefined) throw unknownZone(name);
   return zone;
@@ -92,7 +93,8 @@ function zoneNamed(name: string): TimeZone {
 function zoneOfInterval(value: Interval): TimeZone {
   if (value.months !== 0 || value.days !== 0) {
     const shown = formatInterval(value, 'postgres');
-    throw new SqlError('22023', `interval time zone "${shown}" must not include months or days`);
+    const rule = infiniteSign(value) === 0 ? 'not include months or days' : 'be finite';
+    throw new SqlError('22023', `interval time zone "${shown}" must ${rule}`);
   }
   return fixedZone('', Number(value.micros / MICROS_PER_SECOND));
 }
@@ -153,7 +155,7 @@ function timeOfDay(ctx: ClockContext & ReadContext): string {
   return timestampToChar(charTime(micros, ctx), 'Dy Mon DD HH24:MI:SS.US YYYY TZ');
 }
 
-function offsetAt(micros: bigint, zone: TimeZone): number {
+export function offsetAt(micros: bigint, zone: TimeZone): number {
   return isInfiniteTimestamp(micros)
     ? 0
     : zone.offsetAt(Number(floorDiv(micros, MICROS_PER_SECOND)));
@@ -252,7 +254,8 @@ const TRUNCATIONS: readonly FunctionEntry[] = [
 function dateBin(stride: Interval, source: bigint, origin: bigint): bigint {
   if (isInfiniteTimestamp(source)) return source;
   if (isInfiniteTimestamp(origin)) throw new SqlError('22008', 'origin out of range');
-
+  if (infiniteSign(stride) !== 0)
+    throw new SqlError('22008', 'timestamps cannot be binned into infinite intervals');
   if (stride.months !== 0) {
     throw new SqlError(
       '0A000',
@@ -415,7 +418,7 @@ const MAKERS: readonly FunctionEntry[] = [
   entry('isfinite', [DATE], BOOL, (date) => Number.isFinite(date)),
   entry('isfinite', [TIMESTAMP], BOOL, (micros) => !isInfiniteTimestamp(micros)),
   entry('isfinite', [TIMESTAMPTZ], BOOL, (micros) => !isInfiniteTimestamp(micros)),
-  entry('isfinite', [INTERVAL], BOOL, () => true),
+  entry('isfinite', [INTERVAL], BOOL, (value) => infiniteSign(value) === 0),
 ];
 
 function timestampOfUnix(seconds: number): bigint {
@@ -487,7 +490,8 @@ const TEMPLATES: readonly FunctionEntry[] = [
     'to_char',
     [INTERVAL, TEXT],
     TEXT,
-    (value, template) => templated((text) => intervalToChar(value, text), template),
+    (value, template) =>
+      infiniteSign(value) === 0 ? templated((text) => intervalToChar(value, text), template) : null,
     STABLE,
   ),
   entry('to_date', [TEXT, TEXT], DATE, (text, template) => dateByTemplate(text, template), STABLE),

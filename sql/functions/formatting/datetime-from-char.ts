@@ -16,6 +16,9 @@ import {
   isoWeekStart,
 } from '../../types/datetime/calendar.ts';
 import { fieldOutOfRange } from '../../types/datetime/temporal-errors.ts';
+import { offsetAtLocal } from '../../types/zones/time-zone.ts';
+import { zoneByAbbreviation } from '../../types/zones/zone-names.ts';
+import type { TimeZone } from '../../types/zones/time-zone.ts';
 import { isSeparator, parseTemplate } from './datetime-template.ts';
 import type { TemplateField, TemplatePart } from './datetime-template.ts';
 
@@ -95,6 +98,7 @@ class TemplateReader {
     zoneMinutes: 0,
   };
   #zoneSign = 0;
+  #zone: TimeZone | undefined;
   #precision = 0;
   #yearPlaces = 0;
   #isHalfDay = false;
@@ -213,10 +217,13 @@ class TemplateReader {
         break;
       case 'TZ':
       case 'OF':
-        throw new SqlError(
-          '0A000',
-          `formatting field "${part.pattern}" is only supported in to_char`,
-        );
+        if (name === 'TZ' && this.#takeAbbreviation(part)) return;
+        this.#takeZoneSign();
+        read('zoneHours', 2);
+        if (this.#text[this.#at] !== ':') return;
+        this.#at++;
+        read('zoneMinutes', 2);
+        return;
       case 'TZH':
         this.#takeZoneSign();
         read('zoneHours', 2);
@@ -259,6 +266,23 @@ class TemplateReader {
     this.#set(part, 'year', Number(match[1]) * 1000 + Number(match[2]));
     this.#yearPlaces = 4;
     this.#at += match[0].length;
+  }
+
+  /** Reads the longest time zone abbreviation. Returns false if no letter follows. */
+  #takeAbbreviation({ pattern }: TemplateField): boolean {
+    const rest = this.#text.slice(this.#at);
+    const [letters] = /^[a-z]{1,10}/i.exec(rest) ?? [];
+    if (letters === undefined) return false;
+    for (let { length } = letters; length > 0; length--) {
+      this.#zone = zoneByAbbreviation(letters.slice(0, length));
+      if (this.#zone === undefined) continue;
+      this.#at += length;
+      this.#zoneSign = 0;
+      return true;
+    }
+    throw new SqlError('22007', `invalid value "${rest}" for "${pattern}"`, {
+      detail: 'Time zone abbreviation is not recognized.',
+    });
   }
 
   /** Reads the sign of a time zone offset. A minus sign may already have been skipped as a separator. */
@@ -400,7 +424,10 @@ class TemplateReader {
       BigInt((hour * 60 + minute) * 60 + second) * MICROS_PER_SECOND;
     return {
       micros: whole + BigInt(fraction),
-      offset: this.#zoneSign === 0 ? undefined : offset,
+      offset:
+        this.#zoneSign === 0
+          ? this.#zone && offsetAtLocal(this.#zone, Number(whole / MICROS_PER_SECOND))
+          : offset,
       precision: this.#precision === 0 ? -1 : this.#precision,
       isShort: this.#isShort,
       isLong: this.#at < this.#text.length,

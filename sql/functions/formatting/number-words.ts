@@ -30,6 +30,17 @@ export function romanNumber(value: number): string {
   return out;
 }
 
+/** The inverse of `romanNumber`. It accepts only the standard form. */
+export function romanValue(numeral: string): number {
+  let value = 0;
+  let at = 0;
+  for (const [part, letters] of ROMAN_PARTS) {
+    for (; numeral.startsWith(letters, at); at += letters.length) value += part;
+  }
+  if (romanNumber(value) !== numeral) throw new SqlError('22P02', 'invalid Roman numeral');
+  return value;
+}
+
 /** Returns the English ordinal suffix of a number: `st`, `nd`, `rd` or `th`. */
 export function ordinalOf(digits: string): string {
   if (!/\d$/.test(digits)) throw new SqlError('22P02', `"${digits}" is not a number`);

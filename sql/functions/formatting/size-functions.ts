@@ -41,7 +41,7 @@ function sizeInBytes(text: string): bigint {
   if (match === null) throw new SqlError('22023', `invalid size: "${text}"`);
   const [, number = '', unit = ''] = match;
   const index = UNITS.findIndex((each) => each.toLowerCase() === unit.toLowerCase());
-  if (index < 0 && unit !== '') {
+  if (index < 0 && !/^b?$/i.test(unit)) {
     throw new SqlError('22023', `invalid size: "${text}"`, {
       detail: `Invalid size unit: "${unit}".`,
       hint: 'Valid units are "bytes", "kB", "MB", "GB", "TB", and "PB".',

@@ -13,6 +13,7 @@ import {
   rescale,
 } from '../../types/numeric/decimal.ts';
 import { numericOf } from '../../types/sql-type.ts';
+import { romanValue } from './number-words.ts';
 import type { NumberTemplate, Pattern, Unit } from './number-template.ts';
 import { numberTemplate } from './number-template.ts';
 
@@ -23,17 +24,24 @@ const SHIFT_SCALE = 16;
 export function numberFromTemplate(text: string, templateText: string): Decimal | null {
   if (templateText === '') return null;
   const template = numberTemplate(templateText);
-  for (const [pattern, exists] of [
-    ['EEEE', template.isScientific],
-    ['RN', template.isRoman],
-  ] as const) {
-    if (exists) throw new SqlError('0A000', `"${pattern}" not supported for input`);
-  }
+  if (template.isScientific) throw new SqlError('0A000', '"EEEE" not supported for input');
+  if (template.isRoman) checkRomanTemplate(template);
   const { digits, fractionPlaces } = new NumberReader(text, template).read();
+  if (template.isRoman) return parseDecimal(digits);
   const { wholePlaces, shift, hasShift } = template;
   const type = numericOf(wholePlaces + shift + fractionPlaces, fractionPlaces);
   const value = applyNumericModifier(parseDecimal(digits), type.modifier);
   return !hasShift ? value : multiplyDecimals(value, rescale(makeDecimal(1n, shift), SHIFT_SCALE));
+}
+
+function checkRomanTemplate({ units }: NumberTemplate): void {
+  const patterns = units.flatMap((unit) => ('text' in unit ? [] : unit.pattern.toUpperCase()));
+  if (patterns.indexOf('RN') !== patterns.lastIndexOf('RN'))
+    throw new SqlError('42601', 'cannot use "RN" twice');
+  if (patterns.every((pattern) => /^(RN|FM|TH|[9,GL])$/.test(pattern))) return;
+  throw new SqlError('42601', '"RN" is incompatible with other formats', {
+    detail: '"RN" may only be used together with "FM".',
+  });
 }
 
 class NumberReader {
@@ -85,6 +93,14 @@ class NumberReader {
       case 'G':
         if (!this.#template.isTight && this.#next === ',') this.#at++;
         return;
+      case 'RN':
+      case 'rn': {
+        const [numeral = ''] =
+          /^[ \t-\r]*[IVXLCDM]{0,15}/i.exec(this.#text.slice(this.#at).join('')) ?? [];
+        this.#digits += romanValue(numeral.trim().toUpperCase());
+        this.#at += numeral.length;
+        return;
+      }
       case 'L':
         this.#skip(1);
         return;

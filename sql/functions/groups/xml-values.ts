@@ -34,6 +34,10 @@ export function xmlContent(type: SqlType, value: Datum, ctx: FormatContext): str
   return escaped(text, /[&<>\r]/g, (char) => `&${ESCAPES[char] ?? '#x0d'};`);
 }
 
+export function xmlText(text: string): string {
+  return escaped(text, /[&<>"\r]/g, (char) => `&${ESCAPES[char] ?? '#13'};`);
+}
+
 /** Formats a non-NULL value as the value of an XML attribute, without the surrounding quotes. */
 export function xmlAttribute(type: SqlType, value: Datum, ctx: FormatContext): string {
   const text = (type.element === undefined ? plainText : xmlContent)(type, value, ctx);

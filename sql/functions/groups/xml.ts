@@ -14,7 +14,7 @@ import type { FormatContext } from '../../types/format-context.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { encodeText } from '../../types/text-format.ts';
 import type { FunctionEntry } from '../function-entry.ts';
-import { xmlAttribute, xmlContent, xmlName } from './xml-values.ts';
+import { xmlAttribute, xmlContent, xmlName, xmlText } from './xml-values.ts';
 import { variadic } from '../signature.ts';
 import { aggregate, folding } from '../aggregates/aggregate-steps.ts';
 
@@ -120,6 +120,7 @@ export const XML_GROUP: FunctionGroup = {
         return xmlProblemOf(text, what === '_document') === undefined;
       }),
     ),
+    entry('xmltext', [TEXT], XML, xmlText),
     entry('xmlcomment', [TEXT], XML, (text) => comment(text)),
     entry('xmlconcat', [variadic(XML)], XML, (texts) => concatenated(...texts), {
       isStrict: false,

@@ -112,8 +112,10 @@ const INTEGER_FUNCTIONS: readonly FunctionEntry[] = [
   ...integers('gcd', (a, b) => Number(gcdOf(BigInt(a), BigInt(b))), gcdOf),
   ...integers('lcm', (a, b) => Number(lcmOf(BigInt(a), BigInt(b))), lcmOf),
   entry('factorial', [INT8], NUMERIC, (n) => factorialDecimal(n)),
-  entry('to_hex', [INT4], TEXT, (value) => (value >>> 0).toString(16)),
-  entry('to_hex', [INT8], TEXT, (value) => BigInt.asUintN(64, value).toString(16)),
+  ...Object.entries({ to_bin: 2, to_oct: 8, to_hex: 16 }).flatMap(([name, base]) => [
+    entry(name, [INT4], TEXT, (value) => (value >>> 0).toString(base)),
+    entry(name, [INT8], TEXT, (value) => BigInt.asUintN(64, value).toString(base)),
+  ]),
 ];
 
 const NUMERIC_FUNCTIONS: readonly FunctionEntry[] = [

@@ -31,10 +31,14 @@ export class SeededRandom {
 
   /** Returns a uniformly distributed number in [0, 1) with 52 random bits. */
   next(): number {
+    return Number(this.nextBits() >> 12n) / 2 ** 52;
+  }
+
+  nextBits(): bigint {
     const result = fit(rotate(fit(this.#low * 5n), 7n) * 9n);
     const mixed = this.#low ^ this.#high;
     this.#low = rotate(this.#low, 24n) ^ mixed ^ fit(mixed << 16n);
     this.#high = rotate(mixed, 37n);
-    return Number(result >> 12n) / 2 ** 52;
+    return result;
   }
 }

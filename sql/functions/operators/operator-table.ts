@@ -13,6 +13,7 @@ import {
   microsOfDate,
   timestampOfDate,
   utcOfLocal,
+  timeShiftOf,
 } from '../../types/datetime/temporal.ts';
 import { MICROS_PER_SECOND } from '../../types/datetime/calendar.ts';
 import { shiftTimetz, unpackTimetz } from '../../types/datetime/time-tz.ts';
@@ -375,7 +376,9 @@ function defineDates(): void {
   };
   binary('+', [DATE, TIMETZ, TIMESTAMPTZ], (a, b) => atZonedTime(a, b));
   binary('+', [TIMETZ, DATE, TIMESTAMPTZ], (a, b) => atZonedTime(b, a));
-  withInterval(TIMETZ, TIMETZ, (value, by) => shiftTimetz(unpackTimetz(value), by.micros));
+  withInterval(TIMETZ, TIMETZ, (value, by, _, isMinus) =>
+    shiftTimetz(unpackTimetz(value), timeShiftOf(by, isMinus)),
+  );
   binary('-', [TIME, TIME, INTERVAL], (a, b) => makeInterval(0, 0, a - b));
   binary('-', [TIMESTAMP, TIMESTAMP, INTERVAL], (a, b) => subtractTimestamps(a, b));
   binary('-', [TIMESTAMPTZ, TIMESTAMPTZ, INTERVAL], (a, b) => subtractTimestamps(a, b));
@@ -384,18 +387,23 @@ function defineDates(): void {
   withInterval(TIMESTAMPTZ, TIMESTAMPTZ, (value, by, ctx) =>
     addToTimestamptz(value, by, ctx.timeZone),
   );
-  withInterval(TIME, TIME, (value, by) => shiftTime(value, by.micros));
+  withInterval(TIME, TIME, (value, by, _, isMinus) => shiftTime(value, timeShiftOf(by, isMinus)));
 }
 
 function withInterval<T extends Value>(
   type: SqlType<T>,
   result: SqlType<bigint>,
-  add: (value: T, by: Interval, ctx: FormatContext) => bigint,
+  add: (value: T, by: Interval, ctx: FormatContext, isMinus?: boolean) => bigint,
 ): void {
   const volatility = type === TIMESTAMPTZ ? 'stable' : 'immutable';
   binary('+', [type, INTERVAL, result], (a, b, ctx) => add(a, b, ctx), volatility);
   binary('+', [INTERVAL, type, result], (a, b, ctx) => add(b, a, ctx), volatility);
-  binary('-', [type, INTERVAL, result], (a, b, ctx) => add(a, negateInterval(b), ctx), volatility);
+  binary(
+    '-',
+    [type, INTERVAL, result],
+    (a, b, ctx) => add(a, negateInterval(b), ctx, true),
+    volatility,
+  );
 }
 
 function defineIntervals(): void {

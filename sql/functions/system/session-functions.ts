@@ -130,6 +130,7 @@ const SESSION: readonly FunctionEntry[] = [
   ...['current_user', 'current_role', 'user'].map((name) =>
     entry(name, [], NAME, (ctx) => ctx.currentUser, STABLE),
   ),
+  entry('system_user', [], TEXT, (ctx) => ctx.systemUser, STABLE),
   entry('session_user', [], NAME, (ctx) => ctx.sessionUser, STABLE),
   entry('pg_export_snapshot', [], TEXT, (ctx) => ctx.exportSnapshot(), VOLATILE),
   entry(
@@ -321,6 +322,7 @@ const OTHERS: readonly FunctionEntry[] = [
     },
     VOLATILE,
   ),
+  entry('uuidv4', [], UUID, (ctx) => randomUuid(ctx), VOLATILE),
   entry('gen_random_uuid', [], UUID, (ctx) => randomUuid(ctx), VOLATILE),
   typedEntry(
     'pg_typeof',

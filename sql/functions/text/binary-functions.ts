@@ -6,6 +6,7 @@ import { SqlError } from '../../errors/sql-error.ts';
 import { BYTEA, INT4, INT8 } from '../../types/sql-type.ts';
 import { checkInt4 } from '../math/arithmetic.ts';
 import { entry } from '../function-entry.ts';
+import { crc32, crc32c } from '../../../base/checksum.ts';
 import type { FunctionEntry } from '../function-entry.ts';
 import { optional } from '../signature.ts';
 import { asBuffer } from '../../../base/bytes.ts';
@@ -59,6 +60,9 @@ export const BINARY_FUNCTIONS: readonly FunctionEntry[] = [
     const bytes = asBuffer(value);
     return setBit(bytes, placeIn(bytes.length * 8, place), bit);
   }),
+  entry('reverse', [BYTEA], BYTEA, (value) => Buffer.from(value).reverse()),
+  entry('crc32', [BYTEA], INT8, (value) => BigInt(crc32(value, 0, value.length))),
+  entry('crc32c', [BYTEA], INT8, (value) => BigInt(crc32c(value, 0, value.length))),
   entry('bit_count', [BYTEA], INT8, (value) => bitCount(asBuffer(value))),
   entry(
     'position',

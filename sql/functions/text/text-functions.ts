@@ -400,6 +400,7 @@ function trims(name: string, side: Side): FunctionEntry[] {
 
 const CHANGES: readonly FunctionEntry[] = [
   text('lower', lowerCase),
+  text('casefold', lowerCase),
   text('upper', upperCase),
   text('initcap', initcap),
   text('reverse', reverse),

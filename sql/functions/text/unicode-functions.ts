@@ -30,6 +30,10 @@ function normalize(text: string, form: string): string {
 
 export const UNICODE_FUNCTIONS: readonly FunctionEntry[] = [
   entry('unistr', [TEXT], TEXT, (text) => unistr(text)),
+  entry('unicode_assigned', [TEXT], BOOL, (text) => !/\p{Cn}/u.test(text)),
+  ...['unicode_version', 'icu_unicode_version'].map((name) =>
+    entry(name, [], TEXT, () => process.versions.unicode ?? null, { volatility: 'stable' }),
+  ),
   entry('normalize', [TEXT, TEXT], TEXT, (text, form) => normalize(text, form)),
   entry('is_normalized', [TEXT, TEXT], BOOL, (text, form) => normalize(text, form) === text),
 ];

@@ -5,7 +5,7 @@
  */
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import { comparatorFor, intervalSpan } from '../../types/compare.ts';
+import { comparatorFor } from '../../types/compare.ts';
 import type { Datum, Interval, Value } from '../../types/datum.ts';
 import {
   DECIMAL_NAN,
@@ -15,7 +15,12 @@ import {
   subtractDecimals,
 } from '../../types/numeric/decimal.ts';
 import type { Decimal } from '../../types/numeric/decimal.ts';
-import { addIntervals, negateInterval } from '../../types/intervals/interval.ts';
+import {
+  addIntervals,
+  negateInterval,
+  intervalSpan,
+  infiniteSign,
+} from '../../types/intervals/interval.ts';
 import { FLOAT8, INT2, INT4, INT8, INTERVAL, NUMERIC, sameType } from '../../types/sql-type.ts';
 import { displayName } from '../../types/type-registry.ts';
 import type { SqlType } from '../../types/sql-type.ts';
@@ -23,6 +28,7 @@ import {
   addToTimestamp,
   addToTimestamptz,
   timestampOfDate,
+  infiniteTimestampSign,
 } from '../../types/datetime/temporal.ts';
 import { packTimetz, unpackTimetz } from '../../types/datetime/time-tz.ts';
 import type { FormatContext } from '../../types/format-context.ts';
@@ -99,6 +105,11 @@ function momentOf(value: number | bigint): bigint {
   return typeof value === 'number' ? timestampOfDate(value) : value;
 }
 
+/** Whether the bound is infinity minus infinity. Every value is then within the frame. */
+function isUnbounded(baseSign: number, distance: Interval, isBefore: boolean): boolean {
+  return infiniteSign(distance) > 0 && baseSign === (isBefore ? 1 : -1);
+}
+
 function moments(
   add: (base: bigint, interval: Interval, ctx: FormatContext) => bigint,
 ): RangeSupport {
@@ -106,6 +117,7 @@ function moments(
     INTERVAL,
     (value, { base, offset: distance, isBefore }, ctx) => {
       refuseNegative(intervalSpan(distance) < 0n);
+      if (isUnbounded(infiniteTimestampSign(momentOf(base)), distance, isBefore)) return 0;
       const end = add(momentOf(base), isBefore ? negateInterval(distance) : distance, ctx);
       const at = momentOf(value);
       return at < end ? -1 : at > end ? 1 : 0;
@@ -131,6 +143,7 @@ const INTERVALS = support<Interval, Interval>(
   INTERVAL,
   (value, { base, offset: distance, isBefore }) => {
     refuseNegative(intervalSpan(distance) < 0n);
+    if (isUnbounded(infiniteSign(base), distance, isBefore)) return 0;
     const end = addIntervals(base, isBefore ? negateInterval(distance) : distance);
     return compareIntervals(value, end);
   },

@@ -23,7 +23,7 @@ import { CAST_NAME } from '../../parser/ast/ast-derived.ts';
 import type { ParameterDefinition } from '../../parser/ast/ast-routine.ts';
 import type { TypeName } from '../../parser/ast/ast.ts';
 import { parseExpression } from '../../parser/parse.ts';
-import { canCoerce } from '../../types/casts/casts.ts';
+import { canCoerce, isNewerCast } from '../../types/casts/casts.ts';
 import { userTypeName, namedPart } from '../../types/user-types.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { categoryOf, displayName, isStringCategory } from '../../types/type-registry.ts';
@@ -245,7 +245,8 @@ function* castOf(editor: SchemaEditor, statement: CreateCast): Steps<DerivedFiel
   // The automatic conversion to or from a string type does not count as a duplicate. It stays in use wherever it is
   // allowed.
   const isByText = isStringCategory(from) !== isStringCategory(to);
-  if (canCoerce(from, to, 'explicit') && !isByText) throw duplicateCast([from, to]);
+  if (canCoerce(from, to, 'explicit') && !isByText && !isNewerCast(from, to))
+    throw duplicateCast([from, to]);
   const parameters = [from, to].map((type) => ({ mode: 'in' as const, type }));
   if (by === 'inout') return { word: 'cast', parameters, result: to, cast: { context } };
   refuse(

@@ -19,7 +19,8 @@ export interface Refresh {
 export interface Reindex {
   readonly kind: 'reindex';
   readonly target: 'index' | 'table' | 'schema' | 'database' | 'system';
-  readonly name: QualifiedName;
+  /** Undefined for the current database. */
+  readonly name: QualifiedName | undefined;
   readonly options: readonly StorageParameter[];
   readonly concurrently: boolean;
   readonly position: number;

@@ -302,8 +302,12 @@ export interface CopyOptions {
   readonly encoding: string | undefined;
   readonly freeze: boolean;
   readonly forceQuote: '*' | readonly Identifier[];
-  readonly forceNotNull: readonly Identifier[];
-  readonly forceNull: readonly Identifier[];
+  readonly forceNotNull: '*' | readonly Identifier[];
+  readonly forceNull: '*' | readonly Identifier[];
+  readonly default?: string;
+  readonly onError?: 'stop' | 'ignore';
+  readonly rejectLimit?: string;
+  readonly logVerbosity?: 'default' | 'verbose' | 'silent';
 }
 export interface Copy {
   readonly kind: 'copy';
@@ -349,6 +353,8 @@ export interface Analyze {
   readonly position: number;
 }
 export interface MaintenanceTarget {
+  /** ONLY excludes the table's partitions. */
+  readonly isOnly: boolean;
   readonly table: QualifiedName;
   readonly columns: readonly Identifier[];
 }

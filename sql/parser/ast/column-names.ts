@@ -21,3 +21,8 @@ export function columnRefs(expr: Expr): ColumnRef[] {
   visit(expr);
   return refs;
 }
+
+/** SYSTEM_USER is not reserved as in PostgreSQL 16. It is a function only where no column or variable has the name. */
+export function isSystemUser({ parts }: ColumnRef): boolean {
+  return parts.length === 1 && parts[0] === 'system_user';
+}

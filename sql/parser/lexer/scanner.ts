@@ -6,11 +6,11 @@
  * `standard_conforming_strings` is always treated as on.
  */
 import type { TokenType } from 'chevrotain';
-import type { SqlError } from '../../errors/sql-error.ts';
-import { errorPosition, syntaxErrorNear } from '../../errors/sql-error.ts';
+import { errorPosition, syntaxErrorNear, SqlError } from '../../errors/sql-error.ts';
 import { decodeUnicode } from './unicode-escapes.ts';
 import { decodeEscapes, unicodeError } from './string-escapes.ts';
 import * as T from './tokens.ts';
+import { endOfDigits, endOfPrefixed, prefixedValue } from './number-syntax.ts';
 import type { SqlToken } from './tokens.ts';
 import { noteBuilt } from '../statement-size.ts';
 import { requireHeap } from '../../errors/out-of-memory.ts';
@@ -66,6 +66,12 @@ const OPERATORS: ReadonlyMap<string, TokenType> = new Map([
   ['<>', T.NotEquals],
   ['!=', T.NotEquals],
   ['=>', T.EqualsGreater],
+]);
+
+const BASE_NAMES: ReadonlyMap<string, string> = new Map([
+  ['x', 'hexadecimal'],
+  ['o', 'octal'],
+  ['b', 'binary'],
 ]);
 
 function classOf(code: number): number {
@@ -437,9 +443,14 @@ class Scanner {
     return this.#invalid(start, start + 1, 'syntax error');
   }
 
+  /** Scans a number. The token's value is in plain decimal notation, which is also how stored SQL has it. */
   #number(start: number): boolean {
     const text = this.#text;
     let end = skipDigits(text, start);
+    if (end === start + 1 && text[start] === '0') {
+      const base = BASE_NAMES.get(text.charAt(end).toLowerCase());
+      if (base !== undefined) return this.#prefixedInteger(start, base);
+    }
     let type = T.IntegerLiteral;
     // `1..10` is a number and two dots.
     if (text.charCodeAt(end) === 46 && text.charCodeAt(end + 1) !== 46) {
@@ -457,7 +468,29 @@ class Scanner {
     if (classOf(text.charCodeAt(end)) === IDENTIFIER_START) {
       return this.#junk(start, end, 'trailing junk after numeric literal');
     }
-    return this.#push(type, start, end, undefined);
+    const written = text.slice(start, end);
+    return this.#push(
+      type,
+      start,
+      end,
+      written.includes('_') ? written.replaceAll('_', '') : written,
+    );
+  }
+
+  #prefixedInteger(start: number, base: string): boolean {
+    const text = this.#text;
+    const digitsEnd = endOfPrefixed(text, start);
+    const end = Math.max(digitsEnd, start + (text[start + 2] === '_' ? 3 : 2));
+    if ((classOf(text.charCodeAt(end)) & (IDENTIFIER_START | DIGIT)) !== 0) {
+      return this.#junk(start, end, 'trailing junk after numeric literal');
+    }
+    if (digitsEnd === start) return this.#invalid(start, end, `invalid ${base} integer`);
+    const value = prefixedValue(text.slice(start, end));
+    if (value !== undefined) return this.#push(T.IntegerLiteral, start, end, String(value));
+    return this.#failWith(
+      start,
+      new SqlError('22003', 'value overflows numeric format').at(text, start),
+    );
   }
 
   /**
@@ -530,7 +563,7 @@ function isDigitAfter(text: string, start: number, end: number): boolean {
 function skipDigits(text: string, from: number): number {
   let end = from;
   while (classOf(text.charCodeAt(end)) === DIGIT) end++;
-  return end;
+  return text.charCodeAt(end) === 95 ? endOfDigits(text, from) : end;
 }
 
 /**

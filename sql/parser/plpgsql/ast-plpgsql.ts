@@ -35,7 +35,9 @@ export interface Body {
 export type DeclaredType =
   | { readonly kind: 'name' | 'row of'; readonly name: TypeName }
   | { readonly kind: 'column'; readonly column: TypeOfColumn }
-  | { readonly kind: 'variable'; readonly target: Target };
+  | { readonly kind: 'variable'; readonly target: Target }
+  /** An array of a `%TYPE` or `%ROWTYPE`. */
+  | { readonly kind: 'array of'; readonly element: DeclaredType };
 
 export interface Declaration {
   readonly variable: Variable;

@@ -25,7 +25,7 @@ const LEVELS = ['debug', 'log', 'info', 'notice', 'warning', 'exception'] as con
 const RAISE_OPTIONS = 'errcode message detail hint column constraint datatype table schema'.split(
   ' ',
 );
-const CURRENT_ITEMS = ['row_count', 'pg_context'];
+const CURRENT_ITEMS = ['row_count', 'pg_context', 'pg_routine_oid'];
 const STACKED_ITEMS = [
   'returned_sqlstate',
   'column_name',

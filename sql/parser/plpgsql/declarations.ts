@@ -89,7 +89,13 @@ export function readScroll(reader: BodyReader): boolean | undefined {
 function readType(reader: BodyReader): DeclaredType {
   const type = readWrittenType(reader);
   reader.types.push(type);
-  return type;
+  let isArray = reader.skip('array');
+  while (reader.skip('[')) {
+    if (/^\d+$/.test(reader.word())) reader.next();
+    reader.expect(']');
+    isArray = true;
+  }
+  return isArray ? { kind: 'array of', element: type } : type;
 }
 
 function readWrittenType(reader: BodyReader): DeclaredType {

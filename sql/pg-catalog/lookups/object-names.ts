@@ -44,6 +44,7 @@ import { privilegesOfRole, roleNamed, roleWithOid } from '../../catalog/roles/ro
 import type { SqlType } from '../../types/sql-type.ts';
 import { userTypeName, namedPart } from '../../types/user-types.ts';
 import { deparseDomainCheck } from '../deparse/deparse-expressions.ts';
+import { LruCache } from '../../../base/lru-cache.ts';
 import { isSystemRelation } from '../../catalog/system/system-table.ts';
 import { columnProperty, constraintText, indexText } from '../deparse/definition-texts.ts';
 import { RoutineLookups } from './routine-lookups.ts';
@@ -67,6 +68,8 @@ import { isPartitioned } from '../../catalog/partitions/inheritance-tree.ts';
 /** Matches the schema part of a qualified name, quoted or not. */
 const SCHEMA_PREFIX = /^\s*(?:"((?:[^"]|"")+)"|([^\s".(][^\s.(]*))\s*\./u;
 
+const PARSED_TYPES_MAX = 32;
+
 export interface Naming {
   nameOf(oid: number): string | undefined;
   oidOf(text: string): number | undefined;
@@ -84,6 +87,8 @@ export class CatalogObjectNames implements CatalogLookups {
   readonly routines: RoutineLookups;
   readonly #operators: OperatorNames;
   readonly #user: CallingUser;
+  /** The results of `typeOfText`, which is usually called with the same name for every row. */
+  #parsedTypes: LruCache<string, SqlType> | undefined;
 
   /**
    * `searchPath` lists the schemas in which unqualified names are resolved. `today` is the current catalog, which
@@ -172,6 +177,22 @@ export class CatalogObjectNames implements CatalogLookups {
 
   #isFound(relation: Relation): boolean {
     return this.relationNamed(undefined, relation.name) === relation;
+  }
+
+  typeOfText(text: string): SqlType | undefined {
+    const known = this.#parsedTypes?.get(text);
+    if (known !== undefined) return known;
+    const type = parseType(text, (schema, name) => {
+      if (schema !== undefined && this.#lacksUsage(schema))
+        throw permissionDenied('schema', schema);
+      return this.#typeNamed(schema, name);
+    });
+    if (type !== undefined) (this.#parsedTypes ??= new LruCache(PARSED_TYPES_MAX)).set(text, type);
+    return type;
+  }
+
+  typeWithOid(oid: number): SqlType | undefined {
+    return this.#schema.type(oid) ?? typeOfOid(oid);
   }
 
   isTypeVisible(oid: number): boolean | null {
@@ -448,10 +469,15 @@ const TYPES: Naming = {
 };
 
 function typeNamed(text: string, find: FindType): number | undefined {
+  const type = parseType(text, find);
+  return type && typeOid(type);
+}
+
+function parseType(text: string, find: FindType): SqlType | undefined {
   const parsed = parseExpression(`NULL::${text}`);
   if (parsed.kind !== 'cast') return undefined;
   try {
-    return typeOid(resolveAnyType(parsed.type, find));
+    return resolveAnyType(parsed.type, find);
   } catch (error) {
     const states: readonly string[] = [SQLSTATE.UNDEFINED_OBJECT, SQLSTATE.FEATURE_NOT_SUPPORTED];
     if (error instanceof SqlError && states.includes(error.sqlState)) return undefined;

@@ -19,6 +19,13 @@ export interface Analysis {
   readonly rows: number;
   readonly usage: Usage;
   readonly meter: Meter;
+  readonly serialization?: Serialization | undefined;
+}
+
+export interface Serialization {
+  readonly format: 'text' | 'binary';
+  bytes: number;
+  ms: number;
 }
 
 /** PostgreSQL's block size, which is the unit in which tools expect temporary file I/O. */
@@ -86,8 +93,9 @@ export function usageFacts(usage: Usage): readonly Fact[] {
 
 /** Returns the summary that follows the Route line. Lines that PostgreSQL does not have are indented below Route. */
 export function summaryFacts(
-  { meter, planningMs, executionMs, commitMs }: Analysis,
-  how: { readonly hasBuffers?: boolean | undefined; readonly hasSummary?: boolean | undefined },
+  { meter, planningMs, executionMs, commitMs, serialization }: Analysis,
+  how: Readonly<Partial<Record<'hasBuffers' | 'hasSummary' | 'hasTimes', boolean | undefined>>>,
+  memory: readonly Fact[],
 ): readonly Fact[] {
   const { text, fields } = countsFact('  Transaction:', [
     ['rounds', 'Rounds', meter.rounds],
@@ -96,7 +104,8 @@ export function summaryFacts(
     ['retries', 'Retries', meter.retries],
   ]);
   const facts: Fact[] = how.hasBuffers === true ? [{ text, fields: { Transaction: fields } }] : [];
-  if (how.hasSummary === false) return facts;
+  const output = serialization ? [serializationFact(serialization, how.hasTimes !== false)] : [];
+  if (how.hasSummary === false) return [...facts, ...memory, ...output];
   const total = countsFact('  Total:', [
     ['rows_read', 'Read Rows', meter.total.readRows],
     ['requests', 'Range Requests', meter.total.requests],
@@ -105,7 +114,31 @@ export function summaryFacts(
   if (meter.total.requests > 0) facts.push({ text: total.text, fields: { Total: total.fields } });
   if (meter.lockWaits > 0) facts.push(timeFact('Lock Wait Time', meter.lockWaitMs, '  '));
   if (commitMs !== undefined) facts.push(timeFact('Commit Time', commitMs, '  '));
-  return [...facts, timeFact('Planning Time', planningMs), timeFact('Execution Time', executionMs)];
+  return [
+    ...facts,
+    ...memory,
+    timeFact('Planning Time', planningMs),
+    ...output,
+    timeFact('Execution Time', executionMs),
+  ];
+}
+
+/** `bytes` is the planner's estimate, which does not distinguish used from allocated memory. */
+export function memoryFacts(bytes: number): readonly Fact[] {
+  const size = Math.ceil(bytes / 1024);
+  return [
+    { text: 'Planning:', fields: { Planning: { 'Memory Used': size, 'Memory Allocated': size } } },
+    { text: `  Memory: used=${size}kB  allocated=${size}kB`, fields: {} },
+  ];
+}
+
+function serializationFact({ format, bytes, ms }: Serialization, hasTime: boolean): Fact {
+  const size = Math.ceil(bytes / 1024);
+  const time = hasTime ? timeFact('Time', ms).fields : {};
+  return {
+    text: `Serialization: ${hasTime ? `time=${ms.toFixed(3)} ms  ` : ''}output=${size}kB  format=${format}`,
+    fields: { Serialization: { ...time, 'Output Volume': size, Format: format } },
+  };
 }
 
 function timeFact(name: string, ms: number, indent = ''): Fact {

@@ -2,7 +2,14 @@
 import type { Cost, CostOf } from './explain-costs.ts';
 import { streamCost } from './explain-costs.ts';
 import type { Analysis, Fact } from './explain-facts.ts';
-import { actualFact, costFact, namedFact, summaryFacts, usageFacts } from './explain-facts.ts';
+import {
+  actualFact,
+  costFact,
+  namedFact,
+  summaryFacts,
+  usageFacts,
+  memoryFacts,
+} from './explain-facts.ts';
 import type { ExplainFormat, ExplainValue } from './explain-formats.ts';
 import { formatExplainValue } from './explain-formats.ts';
 import type { Measured } from './measured-node.ts';
@@ -43,6 +50,8 @@ export interface ExplainRenderOptions {
   readonly hasCosts?: boolean | undefined;
   readonly hasBuffers?: boolean | undefined;
   readonly hasTimes?: boolean | undefined;
+  /** Set for EXPLAIN (MEMORY). */
+  readonly planningBytes?: number | undefined;
   readonly hasSummary?: boolean | undefined;
 }
 
@@ -72,7 +81,11 @@ export function explained(
   // The root of a data-modifying statement is not instrumented, so it reports the totals of the statement.
   const measured = plan.measured ?? (analysis && whole(analysis));
   const root = describe({ ...plan, measured }, how, { subplans: 0 });
-  const last = [namedFact('Route', route), ...(analysis ? summaryFacts(analysis, how) : [])];
+  const memory = how.planningBytes === undefined ? [] : memoryFacts(how.planningBytes);
+  const last = [
+    namedFact('Route', route),
+    ...(analysis ? summaryFacts(analysis, how, memory) : memory),
+  ];
   if (ineligibility !== undefined) last.unshift(namedFact('No Row Program', ineligibility));
   // Add a blank line, because plan viewers treat an unknown unindented line as a continuation of the previous one.
   const gap = how.hasCosts === true || analysis !== undefined ? [''] : [];

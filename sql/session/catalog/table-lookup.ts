@@ -117,13 +117,13 @@ export function* findTable(ctx: CatalogContext, name: QualifiedName): Steps<Tabl
 export function* resolveMaintenanceTargets(
   ctx: CatalogContext,
   targets: readonly MaintenanceTarget[],
-  found: (relation: RelationDescriptor) => void,
+  found: (relation: RelationDescriptor, isOnly: boolean) => void,
 ): Steps<void> {
-  for (const { table } of targets) {
+  for (const { table, isOnly } of targets) {
     const { schema, name } = table;
     const relation = yield* findRelation(ctx, schema, name);
     if (relation !== undefined) {
-      found(relation);
+      found(relation, isOnly);
       continue;
     }
     const exists =

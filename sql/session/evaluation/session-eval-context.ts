@@ -42,6 +42,12 @@ import { microsAtOrAfter, microsOf, timestampOfMicros } from '../../exec/session
 import { changeSetting } from '../statements/setting-statements.ts';
 import { newestSystemCatalog, systemCatalog } from '../catalog/system-rows.ts';
 import { isCurrentDatabase, withCatalog } from '../catalog/table-lookup.ts';
+import type { SqlError } from '../../errors/sql-error.ts';
+import { violationOf } from '../../functions/soft-errors.ts';
+import { routinesCalled } from '../../catalog/routines/called-routines.ts';
+import { permissionDenied } from '../../catalog/roles/denials.ts';
+import { checkerOf } from '../../compile/row-expressions.ts';
+import type { SqlType } from '../../types/sql-type.ts';
 import { isTemporaryId } from '../../catalog/temporary/temporary-ids.ts';
 import { bytesIn } from '../../catalog/temporary/temporary-rows.ts';
 import { tableIdOf } from '../../../base/kv/keyspace.ts';
@@ -180,6 +186,17 @@ export class SessionEvalContext implements EvalContext {
     return microsOf(ms);
   }
 
+  ascendingNanos(step: bigint): bigint {
+    const nanos = this.clockMicros() * 1000n;
+    return this.#ctx.recorder.drawOrdered('ascending clock', () =>
+      this.#ctx.random.ascending(nanos, step),
+    );
+  }
+
+  randomBits(): bigint {
+    return this.#ctx.random.nextBits() ?? Buffer.from(this.randomBytes(8)).readBigUInt64BE();
+  }
+
   random(): number {
     return this.#ctx.random.next() ?? this.#draw('random', () => this.#env.random.next());
   }
@@ -234,6 +251,11 @@ export class SessionEvalContext implements EvalContext {
 
   get sessionUser(): string {
     return this.#ctx.settings.config.sessionUser.name;
+  }
+
+  get systemUser(): string | null {
+    this.#noteSessionRead();
+    return this.#ctx.options.systemUser ?? null;
   }
 
   get database(): string {
@@ -415,6 +437,17 @@ export class SessionEvalContext implements EvalContext {
 
   ddlEvent(): DdlEventData | undefined {
     return this.#ctx.routines.event;
+  }
+
+  domainViolation(type: SqlType, value: Datum): SqlError | undefined {
+    // An inlined function does not check EXECUTE when it runs.
+    for (let { domain } = type.element ?? type; domain !== undefined; { domain } = domain.base) {
+      for (const { id, name } of domain.checks.flatMap(({ types = [] }) => routinesCalled(types))) {
+        if (this.objectNames.privileges.has('function', undefined, id, 'EXECUTE') === false)
+          throw permissionDenied('function', name);
+      }
+    }
+    return violationOf(checkerOf(type), value, this);
   }
 
   triggerDepth(): number {

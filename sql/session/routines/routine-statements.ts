@@ -147,7 +147,7 @@ function* checkVariables(ctx: SessionContext, routine: RoutineDescriptor): Steps
   try {
     yield* bindCacheable(ctx, within, (bindCtx) => {
       for (const type of bodyOf(routine).types) {
-        if (type.kind === 'variable') continue;
+        if (type.kind === 'variable' || type.kind === 'array of') continue;
         const written = type.kind === 'column' ? type.column : type.name;
         bindVariableType(bindCtx, written, type.kind === 'row of');
       }

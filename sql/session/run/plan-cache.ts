@@ -13,7 +13,7 @@ import type { Settings } from '../settings/settings.ts';
 
 const PLANS_MAX = 4096;
 /** Estimated size of a plan apart from its expressions. It is counted once more for each table. */
-const PLAN_BYTES = 2048;
+export const PLAN_BYTES = 2048;
 const SHORT_TEXT_MAX = 2048;
 const LONG_PLANS_MAX = 32;
 const LONG_TEXT_MAX = 256 * 1024;

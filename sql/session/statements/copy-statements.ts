@@ -2,7 +2,7 @@
 import { must } from '../../../base/assert.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
-import type { Descriptor, TableDescriptor } from '../../catalog/descriptors.ts';
+import type { Descriptor, TableDescriptor, ColumnDescriptor } from '../../catalog/descriptors.ts';
 import { SqlError, internalError, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { SchemaMismatch } from '../../../base/kv/kv-errors.ts';
@@ -27,6 +27,8 @@ import { TableOutput } from './copy-table-output.ts';
 import { withReferentialWork } from './deferred-checks.ts';
 import { execPorts, executionOf, lockOptions } from '../run/execution.ts';
 import type { HistoricalReads } from '../run/historical-reads.ts';
+import { RowSkipper } from '../../exec/copy/copy-skipper.ts';
+import type { Datum } from '../../types/datum.ts';
 import { planForHistoricalSchema } from '../run/historical-reads.ts';
 import type { PlannedRunner } from '../run/planned-runner.ts';
 import { sourceOf } from '../run/planned-runner.ts';
@@ -150,12 +152,17 @@ function* tableToCopy(
   direction: 'from' | 'to',
 ): Steps<TableDescriptor> {
   const found = yield* findRelation(ctx, name.schema, name.name);
-  if (materializedOf(found) !== undefined) {
-    const more = direction === 'from' ? { hint: 'Try the COPY (SELECT ...) TO variant.' } : {};
+  const materialized = materializedOf(found);
+  if (materialized !== undefined && direction === 'to') {
     throw new SqlError(
       SQLSTATE.WRONG_OBJECT_TYPE,
-      `cannot copy ${direction} materialized view "${name.name}"`,
-      more,
+      `cannot copy to materialized view "${name.name}"`,
+    );
+  }
+  if (materialized?.isPopulated === false) {
+    throw notSupported(
+      `cannot copy from unpopulated materialized view "${name.name}"`,
+      'Use the REFRESH MATERIALIZED VIEW command.',
     );
   }
   if (found?.kind !== 'view') return yield* findTable(ctx, name);
@@ -192,17 +199,28 @@ function* copyIn(
     const message = 'COPY FROM not supported with row-level security';
     throw notSupported(message, 'Use INSERT statements instead.');
   }
-  yield* requireExecuteOnInsert(ctx, into, ordinals, evalContext.userPrivileges);
+  const hasMarker = statement.options.default !== undefined;
+  yield* requireExecuteOnInsert(ctx, into, hasMarker ? [] : ordinals, evalContext.userPrivileges);
   // The parsers of COPY cannot wait for the catalog, which a value such as a `regrole` needs.
   if (table.columns.some(({ type }) => containsObjectNames(type))) yield* evalContext.findObjects();
-  const defaults = table.columns.flatMap((column, ordinal) => {
-    if (ordinals.includes(ordinal)) return [];
-    if (column.isHidden) return [{ ordinal, evaluate: () => shared.kv.uniqueInt() }];
+  const defaultOf = (column: ColumnDescriptor): (() => Datum) | undefined => {
+    if (column.isHidden) return () => shared.kv.uniqueInt();
     const sql = defaultSqlOf(column);
-    if (sql === undefined) return [];
+    if (sql === undefined) return undefined;
     const computed = planner.columnDefault(sql, column.type, column.defaultTypes);
-    return [{ ordinal, evaluate: () => computed(evalContext) }];
+    return () => computed(evalContext);
+  };
+  const defaults = table.columns.flatMap((column, ordinal) => {
+    const evaluate = ordinals.includes(ordinal) ? undefined : defaultOf(column);
+    return evaluate === undefined ? [] : [{ ordinal, evaluate }];
   });
+  const columns = ordinals.map((ordinal) => must(table.columns[ordinal]));
+  const markerDefaults = hasMarker ? columns.map(defaultOf) : undefined;
+  const notice = (message: string): void =>
+    ctx.notice(mode.sink, { severity: 'NOTICE', sqlState: '00000', message });
+  const skipping = format.format === 'binary' ? undefined : format.skipping;
+  const skipper =
+    skipping && new RowSkipper({ ...skipping, table: table.name, columns, evalContext, notice });
   const condition =
     statement.where === undefined
       ? undefined
@@ -221,7 +239,15 @@ function* copyIn(
   // The client sends the data only once, so the transaction can no longer be retried automatically.
   ctx.effects.noteLasting('it read COPY data');
   const input = mode.sink.copyIn(format.format, ordinals.length);
-  const target = { writer, ordinals, defaults, where, triggers: ctx.triggers };
+  const target = {
+    writer,
+    ordinals,
+    defaults,
+    markerDefaults,
+    skipper,
+    where,
+    triggers: ctx.triggers,
+  };
   const count = yield* copyFrom(target, input, format, ports);
   scope.end();
   yield* ctx.routines.around(tablesOf(into), references.finish());

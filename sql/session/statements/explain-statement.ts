@@ -15,7 +15,10 @@ import { needsCustomPlan } from '../../plan/row-goal.ts';
 import { JSON_TYPE } from '../../types/sql-type.ts';
 import type { ExplainOptions } from '../run/explain-options.ts';
 import { explainOptions } from '../run/explain-options.ts';
-import type { Executable, PlannedRunner } from '../run/planned-runner.ts';
+import type { Executable } from '../run/planned-runner.ts';
+import { sizedSteps } from '../../parser/statement-size.ts';
+import { PLAN_BYTES } from '../run/plan-cache.ts';
+import { serializeRow } from './explain-serializer.ts';
 import { plannedOf } from '../../parser/planned-statement.ts';
 import { planLike, sourceOf } from '../run/planned-runner.ts';
 import { ONLY_STATEMENT, routeOf } from '../run/statement-route.ts';
@@ -34,6 +37,7 @@ interface Call {
   readonly statement: PlannedStatement;
   readonly mode: RunMode;
   readonly generic: Executable;
+  readonly options: ExplainOptions;
 }
 
 interface Analyzed {
@@ -53,11 +57,18 @@ export function* explain(runner: Runner, whole: Explain, own: Job, mode: RunMode
       'EXPLAIN ANALYZE is not supported for statements that create a table from a query',
     );
   }
-  const source = job.prepared ?? sourceOf(job);
+  // In a routine, the parameters of a generic plan need not be variables.
+  const isOpen = options.isGeneric && job.parsed.parameterCount > job.parameters.values.length;
+  const source = job.prepared ?? {
+    ...sourceOf(job),
+    variables: isOpen ? undefined : job.variables,
+  };
   let generic = yield* withValues(source, job.parameters, () =>
     planned.planNow(job, statement, source),
   );
-  const partitions = partitionsOf(ctx, generic.plan, generic.parameters);
+  const partitions = options.isGeneric
+    ? undefined
+    : partitionsOf(ctx, generic.plan, generic.parameters);
   if (partitions !== undefined) {
     generic = yield* planLike(generic, source, (same) =>
       planned.planNow(job, statement, same, { partitions }),
@@ -67,20 +78,23 @@ export function* explain(runner: Runner, whole: Explain, own: Job, mode: RunMode
   const instruments = { clock: ctx.shared.env.clock, meter: meterFor(own) };
   // Show the plan that an execution would use.
   const isCustom =
+    !options.isGeneric &&
     statement.kind === 'query' &&
     job.parsed.asOf === undefined &&
     needsCustomPlan(generic.plan, generic.parameters);
   const once = { instruments, partitions, values: isCustom ? generic.parameters : undefined };
-  const run = (): Steps<Analyzed> => analyze(planned, { job, statement, mode, generic }, once);
+  const run = (): Steps<Analyzed> =>
+    analyze(runner, { job, statement, mode, generic, options }, once);
+  const planOnce = (): Steps<Executable> =>
+    planLike(generic, source, (same) => planned.planNow(job, statement, same, once));
+  const planningBytes = options.hasMemory
+    ? PLAN_BYTES + (yield* sizedSteps(planOnce())).bytes
+    : undefined;
   const { plan, analysis } = !options.isAnalyzed
-    ? {
-        plan: (yield* planLike(generic, source, (same) =>
-          planned.planNow(job, statement, same, once),
-        )).plan,
-      }
+    ? { plan: (yield* planOnce()).plan }
     : yield* metered(ctx, options.hasBuffers && mode.isLast, instruments, run);
   mode.sink.columns(explainColumns(options));
-  for (const line of plan.explain({ ...options, route, analysis }))
+  for (const line of plan.explain({ ...options, route, analysis, planningBytes }))
     yield* wait(mode.sink.row([line]));
   return 'EXPLAIN';
 }
@@ -133,8 +147,8 @@ function* metered(
 }
 
 function* analyze(
-  planned: PlannedRunner,
-  { job, statement, mode, generic }: Call,
+  { ctx, planned }: Runner,
+  { job, statement, mode, generic, options }: Call,
   once: {
     readonly instruments: Instruments;
     readonly values: Executable['parameters'] | undefined;
@@ -159,12 +173,15 @@ function* analyze(
   };
   const { rows, plan } = yield* planned.start({ plan: make, past }, { ...mode, maxRows: 0 });
   let count = 0;
+  const serialization = options.serialization && { format: options.serialization, bytes: 0, ms: 0 };
   try {
-    while ((yield* rows.next()) !== undefined) count++;
+    for (let row; (row = yield* rows.next()) !== undefined; count++) {
+      if (serialization !== undefined) serializeRow(ctx, plan.columns ?? [], row, serialization);
+    }
   } finally {
     rows.close();
     meter.charged = [];
   }
   const executionMs = clock.monotonicMs() - begin - planningMs;
-  return { plan, analysis: { planningMs, executionMs, rows: count, usage, meter } };
+  return { plan, analysis: { planningMs, executionMs, rows: count, usage, meter, serialization } };
 }

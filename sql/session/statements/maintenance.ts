@@ -7,6 +7,7 @@ import { isPartitioned, readDescendants } from '../../catalog/partitions/inherit
 import { isTemporary } from '../../catalog/temporary/temporary-ids.ts';
 import type { Analyze, Vacuum } from '../../parser/ast/ast-statement.ts';
 import type { SessionContext, CatalogContext } from '../state/session-context.ts';
+import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import { resolveMaintenanceTargets, withCatalog } from '../catalog/table-lookup.ts';
 import { mayMaintain, owns, ownsDatabase } from './privilege-checks.ts';
 import type { Job, RunMode } from '../run/job.ts';
@@ -22,13 +23,27 @@ export function* maintain(
 ): Steps<string> {
   const tag = kind.toUpperCase();
   if (kind === 'vacuum') requireNoTransactionBlock(ctx, tag);
+  const isOn = (option: string, byDefault = false): boolean => {
+    const found = options.findLast(({ name }) => name === option);
+    return found === undefined ? byDefault : !/^(false|off|0)$/i.test(found.value ?? 'on');
+  };
+  const isAnalyzing = kind === 'analyze' || isOn('analyze');
+  for (const { name, value } of options) if (name === 'buffer_usage_limit') checkBufferLimit(value);
+  if (kind === 'vacuum' && isOn('only_database_stats')) {
+    // These statistics are about frozen transaction ids, which Quorate does not have.
+    if (tables.length === 0 && !['analyze', 'full', 'freeze'].some((name) => isOn(name)))
+      return tag;
+    const other = tables.length > 0 ? 'a list of tables' : 'other VACUUM options';
+    throw notSupported(`ONLY_DATABASE_STATS cannot be specified with ${other}`);
+  }
   const relations: RelationDescriptor[] = [];
-  yield* resolveMaintenanceTargets(ctx, tables, (relation) => {
-    if (mayMaintain(ctx, relation, kind)) relations.push(relation);
+  yield* resolveMaintenanceTargets(ctx, tables, (relation, isOnly) => {
+    if (!mayMaintain(ctx, relation, kind)) return;
+    // A partitioned table has neither rows nor statistics of its own.
+    if (!isOnly || relation.kind !== 'table' || !isPartitioned(relation)) relations.push(relation);
+    else if (kind === 'vacuum')
+      ctx.warn('01000', `VACUUM ONLY of partitioned table "${relation.name}" has no effect`);
   });
-  const isOff = (value = 'on'): boolean => /^(false|off|0)$/i.test(value);
-  const isAnalyzing =
-    kind === 'analyze' || options.some(({ name, value }) => name === 'analyze' && !isOff(value));
   const { isSuperuser } = ctx.settings.config.user;
   if (tables.length === 0 && (isAnalyzing || !isSuperuser)) {
     const all = yield* withCatalog(ctx, (catalog) => catalog.all());
@@ -37,7 +52,7 @@ export function* maintain(
       if (each.kind === 'table' && (mayMaintainAll || owns(ctx, each))) relations.push(each);
     }
   }
-  if (kind === 'vacuum') {
+  if (kind === 'vacuum' && isOn('process_main', true)) {
     const spans =
       isSuperuser && tables.length === 0
         ? undefined
@@ -53,6 +68,17 @@ export function* maintain(
   });
   for (const { id } of relations) ctx.shared.changes.forget(id);
   return tag;
+}
+
+/** Validates BUFFER_USAGE_LIMIT. It has no effect, because there is no buffer pool. */
+function checkBufferLimit(value = ''): void {
+  const [, amount, unit = 'kB'] = /^([\d.]+)\s*([kMGT]?B)?$/.exec(value.trim()) ?? [];
+  const size = Number(amount) * 1024 ** (['B', 'kB', 'MB', 'GB', 'TB'].indexOf(unit) - 1);
+  if (size === 0 || (size >= 128 && size <= 16_777_216)) return;
+  throw new SqlError(
+    '22023',
+    'BUFFER_USAGE_LIMIT option must be 0 or between 128 kB and 16777216 kB',
+  );
 }
 
 /**

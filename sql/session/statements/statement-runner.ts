@@ -6,6 +6,8 @@ import type { PreparedStatement } from '../run/prepared-statement.ts';
 import { hasTypeDefinition } from '../../types/sql-type.ts';
 import type { PreparedDescription } from '../session-api.ts';
 import type { SessionContext, SessionWith } from '../state/session-context.ts';
+import { plannedOf } from '../../parser/planned-statement.ts';
+import { explainOptions } from '../run/explain-options.ts';
 import type { Job, RunMode } from '../run/job.ts';
 import { statementKind } from './statement-kinds.ts';
 import type { Runner } from './runner.ts';
@@ -28,7 +30,13 @@ export class StatementRunner implements Runner {
     if (
       parameterCount > 0 &&
       (job.prepared ?? job.variables) === undefined &&
-      statement.kind !== 'prepare'
+      statement.kind !== 'prepare' &&
+      !(
+        statement.kind === 'explain' &&
+        plannedOf(statement.statement) !== undefined &&
+        job.parsed.asOf === undefined &&
+        explainOptions(job.text, statement.options).isGeneric
+      )
     ) {
       throw noParameter(job.text, job.parsed);
     }

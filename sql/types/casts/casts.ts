@@ -64,18 +64,19 @@ const CASTS: Readonly<
   int2: {
     implicit: ['int4', 'int8', 'numeric', 'float4', 'float8', 'oid', 'reg'],
     assignment: [],
-    explicit: [],
+    explicit: ['bytea'],
   },
   int4: {
     implicit: ['int8', 'numeric', 'float4', 'float8', 'oid', 'reg'],
     assignment: ['int2'],
-    explicit: ['bool', 'char'],
+    explicit: ['bool', 'char', 'bytea'],
   },
   int8: {
     implicit: ['numeric', 'float4', 'float8', 'oid', 'reg'],
     assignment: ['int2', 'int4'],
-    explicit: [],
+    explicit: ['bytea'],
   },
+  bytea: { implicit: [], assignment: [], explicit: ['int2', 'int4', 'int8'] },
   numeric: { implicit: ['float4', 'float8'], assignment: ['int2', 'int4', 'int8'], explicit: [] },
   float4: { implicit: ['float8'], assignment: ['int2', 'int4', 'int8', 'numeric'], explicit: [] },
   float8: { implicit: [], assignment: ['int2', 'int4', 'int8', 'numeric', 'float4'], explicit: [] },
@@ -142,6 +143,12 @@ export function mustFindCast(from: SqlType, to: SqlType, context: CastContext): 
     throw new SqlError('42846', `cannot cast type ${formatBare(from)} to ${formatBare(to)}`);
   }
   return cast;
+}
+
+/** Whether PostgreSQL 15 lacks this built-in cast. A user-defined cast between the same types then takes precedence. */
+export function isNewerCast(from: SqlType, to: SqlType): boolean {
+  const other = from.name === 'bytea' ? to : to.name === 'bytea' ? from : undefined;
+  return other !== undefined && categoryOf(other) === 'N';
 }
 
 /** Returns whether a cast that is declared for the context `least` may be used in `context`. */

@@ -3,7 +3,7 @@
  * `numeric` rounds half away from zero. A result that is out of range throws 22003.
  */
 import { SqlError, outOfRange } from '../../errors/sql-error.ts';
-import { MICROS_PER_DAY, MICROS_PER_SECOND, floorDiv } from '../datetime/calendar.ts';
+import { MICROS_PER_SECOND, floorDiv } from '../datetime/calendar.ts';
 import type { Datum, Value } from '../datum.ts';
 import {
   applyNumericModifier,
@@ -19,6 +19,7 @@ import type { ReadContext } from '../format-context.ts';
 import { applyIntervalModifier } from '../intervals/interval-fields.ts';
 import { roundHalfEven, roundMicros } from '../numeric/rounding.ts';
 import { integerOfSingleByte, singleByteOfInteger } from '../text/single-byte.ts';
+import { infiniteSign } from '../intervals/interval.ts';
 import {
   BOOL,
   CHAR,
@@ -36,6 +37,7 @@ import {
   TIMESTAMP,
   TIMESTAMPTZ,
   TIMETZ,
+  BYTEA,
 } from '../sql-type.ts';
 import { displayName } from '../type-registry.ts';
 import type { SqlType } from '../sql-type.ts';
@@ -65,7 +67,17 @@ export function conversion(from: SqlType, to: SqlType): Convert<Datum, Datum> {
 }
 
 const conversions = lazy(
-  () => new Map([...toSmallIntegers(), ...toOtherNumbers(), ...toTimes()].flat()),
+  () =>
+    new Map(
+      [
+        ...toSmallIntegers(),
+        ...toOtherNumbers(),
+        ...toTimes(),
+        ...withBytes(INT2, 2, Number),
+        ...withBytes(INT4, 4, Number),
+        ...withBytes(INT8, 8, BigInt),
+      ].flat(),
+    ),
 );
 
 /** All OID alias types have the same name, so `REGCLASS` stands for each of them. */
@@ -172,6 +184,25 @@ function toOtherNumbers(): Conversion[][] {
   ];
 }
 
+/** The casts between an integer of `length` bytes and its two's complement, with the most significant byte first. */
+function withBytes<T extends number | bigint>(
+  type: SqlType<T>,
+  length: number,
+  datumOf: (value: bigint) => T,
+): Conversion[][] {
+  return [
+    between([type], [BYTEA], () => (value) => {
+      const bytes = Buffer.alloc(8);
+      bytes.writeBigInt64BE(BigInt(value));
+      return bytes.subarray(8 - length);
+    }),
+    between([BYTEA], [type], () => (bytes) => {
+      if (bytes.length > length) throw outOfRange(displayName(type));
+      return datumOf(BigInt.asIntN(length * 8, BigInt(`0x0${Buffer.from(bytes).toString('hex')}`)));
+    }),
+  ];
+}
+
 /** Builds a cast to `numeric` that applies the target's precision and scale. */
 function fitting<From>(convert: (value: From) => Decimal): (to: SqlType) => Convert<From, Decimal> {
   return ({ modifier }) =>
@@ -250,13 +281,11 @@ function toTimes(): Conversion[][] {
       [INTERVAL],
       (to) => (micros) => applyIntervalModifier({ months: 0, days: 0, micros }, to.modifier),
     ),
-    between(
-      [INTERVAL],
-      [TIME],
-      (to) =>
-        ({ micros }) =>
-          roundMicros(micros - floorDiv(micros, MICROS_PER_DAY) * MICROS_PER_DAY, to.modifier),
-    ),
+    between([INTERVAL], [TIME], (to) => (value) => {
+      if (infiniteSign(value) !== 0)
+        throw new SqlError('22008', 'cannot convert infinite interval to time');
+      return roundMicros(timeOfTimestamp(value.micros), to.modifier);
+    }),
   ];
 }
 

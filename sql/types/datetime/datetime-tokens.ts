@@ -175,6 +175,7 @@ export const DATETIME_WORDS: ReadonlyMap<string, DatetimeWord> = new Map<string,
   ...(['now', 'today', 'tomorrow', 'yesterday', 'epoch', 'allballs', '-infinity'] as const).map(
     (word): [string, DatetimeWord] => [word, { kind: 'moment', value: word }],
   ),
+  ['+infinity', { kind: 'moment', value: 'infinity' }],
   ['infinity', { kind: 'moment', value: 'infinity' }],
   ['am', { kind: 'half', value: 'am' }],
   ['pm', { kind: 'half', value: 'pm' }],

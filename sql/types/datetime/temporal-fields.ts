@@ -30,7 +30,7 @@ import {
 } from '../numeric/decimal.ts';
 import type { Decimal } from '../numeric/decimal.ts';
 import { DATETIME_WORDS, wordKey } from './datetime-tokens.ts';
-import { makeInterval } from '../intervals/interval.ts';
+import { makeInterval, infiniteSign } from '../intervals/interval.ts';
 import { addDays, isInfiniteTimestamp } from './temporal.ts';
 import { TIME_UNITS } from './time-units.ts';
 
@@ -128,10 +128,24 @@ export function extractFromTime(text: string, micros: bigint, offset?: number): 
   throw unknownField(text, typeName);
 }
 
-export function extractFromInterval(text: string, value: Interval): Decimal {
+export function extractFromInterval(text: string, value: Interval): Decimal | null {
   const field = fieldName(text);
+  const finite = intervalField(field, text, value);
+  if (infiniteSign(value) === 0) return finite;
+  // The hours and days of an interval grow without limit, like its epoch.
+  return extractInfinite(
+    field === 'hour' || field === 'day' ? 'epoch' : field,
+    text,
+    value.months > 0,
+    'interval',
+  );
+}
+
+function intervalField(field: string, text: string, value: Interval): Decimal {
   const years = Math.trunc(value.months / 12);
   switch (field) {
+    case 'week':
+      return decimalOfInteger(Math.trunc(value.days / 7));
     case 'hour':
       return decimalOfBigint(value.micros / MICROS_PER_HOUR);
     case 'day':
@@ -314,6 +328,11 @@ function firstYearOf(year: number, length: number): number {
 }
 
 export function truncateInterval(text: string, value: Interval): Interval {
+  if (infiniteSign(value) !== 0) {
+    // This call only validates the unit.
+    truncateInterval(text, makeInterval(0, 0, 0n));
+    return value;
+  }
   const field = fieldName(text);
   const unit = clockUnit(field);
   if (unit !== undefined) {

@@ -19,7 +19,7 @@ import {
 } from './calendar.ts';
 import { TIMESTAMP_INFINITY, TIMESTAMP_MINUS_INFINITY } from '../datum.ts';
 import type { Interval } from '../datum.ts';
-import { makeInterval } from '../intervals/interval.ts';
+import { makeInterval, infiniteInterval, infiniteSign } from '../intervals/interval.ts';
 import { roundMicros } from '../numeric/rounding.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { dateOutOfRange, timestampOutOfRange } from './temporal-errors.ts';
@@ -117,7 +117,8 @@ export function timestamptzOfTimestamp(micros: bigint, zone: TimeZone): bigint {
 
 /** Adds the interval's months (clamping to the end of the month), then its days, then its time. */
 export function addToTimestamp(micros: bigint, interval: Interval): bigint {
-  if (isInfiniteTimestamp(micros)) return micros;
+  if (isInfiniteTimestamp(micros) || infiniteSign(interval) !== 0)
+    return infiniteSum(micros, interval);
   let value = micros;
   if (interval.months !== 0) value = addMonths(value, interval.months);
   return checkTimestamp(value + BigInt(interval.days) * MICROS_PER_DAY + interval.micros);
@@ -128,7 +129,8 @@ export function addToTimestamp(micros: bigint, interval: Interval): bigint {
  * transition.
  */
 export function addToTimestamptz(micros: bigint, interval: Interval, zone: TimeZone): bigint {
-  if (isInfiniteTimestamp(micros)) return micros;
+  if (isInfiniteTimestamp(micros) || infiniteSign(interval) !== 0)
+    return infiniteSum(micros, interval);
   let value = micros;
   if (interval.months !== 0) {
     value = utcOfLocal(addMonths(localMicros(value, zone), interval.months), zone);
@@ -138,6 +140,28 @@ export function addToTimestamptz(micros: bigint, interval: Interval, zone: TimeZ
     value = utcOfLocal(local + BigInt(interval.days) * MICROS_PER_DAY, zone);
   }
   return checkTimestamp(value + interval.micros);
+}
+
+/** Returns 1 for infinity, -1 for minus infinity, and 0 for a finite timestamp. */
+export function infiniteTimestampSign(micros: bigint): number {
+  return Number(micros === TIMESTAMP_INFINITY) - Number(micros === TIMESTAMP_MINUS_INFINITY);
+}
+
+function infiniteSum(micros: bigint, interval: Interval): bigint {
+  const sign = infiniteTimestampSign(micros) + infiniteSign(interval);
+  if (sign === 0) throw timestampOutOfRange();
+  return sign > 0 ? TIMESTAMP_INFINITY : TIMESTAMP_MINUS_INFINITY;
+}
+
+/** Returns the microseconds by which an interval shifts a time of day. */
+export function timeShiftOf(interval: Interval, isSubtracted = false): bigint {
+  if (infiniteSign(interval) === 0) return interval.micros;
+  throw new SqlError(
+    '22008',
+    isSubtracted
+      ? 'cannot subtract infinite interval from time'
+      : 'cannot add infinite interval to time',
+  );
 }
 
 function addMonths(micros: bigint, months: number): bigint {
@@ -159,7 +183,7 @@ export function shiftTime(micros: bigint, by: bigint): bigint {
 /** Returns the difference as an interval of days and time, with no months. */
 export function subtractTimestamps(a: bigint, b: bigint): Interval {
   if (isInfiniteTimestamp(a) || isInfiniteTimestamp(b)) {
-    throw new SqlError('22008', 'cannot subtract infinite timestamps');
+    return infiniteInterval(infiniteTimestampSign(a) - infiniteTimestampSign(b));
   }
   const difference = a - b;
   const days = difference / MICROS_PER_DAY;
@@ -168,9 +192,7 @@ export function subtractTimestamps(a: bigint, b: bigint): Interval {
 
 /** Implements `age(a, b)`: the field-by-field difference of two local timestamps in years, months, days and time. */
 export function ageBetween(a: bigint, b: bigint): Interval {
-  if (isInfiniteTimestamp(a) || isInfiniteTimestamp(b)) {
-    throw new SqlError('22008', 'timestamp out of range');
-  }
+  if (isInfiniteTimestamp(a) || isInfiniteTimestamp(b)) return subtractTimestamps(a, b);
   if (a < b) {
     const flipped = ageBetween(b, a);
     return makeInterval(-flipped.months, -flipped.days, -flipped.micros);

@@ -4,6 +4,7 @@
  */
 import type { Interval } from '../datum.ts';
 import { MICROS_PER_HOUR, MICROS_PER_MINUTE } from '../datetime/calendar.ts';
+import { infiniteSign } from './interval.ts';
 import { roundMicros } from '../numeric/rounding.ts';
 
 export type IntervalField = 'year' | 'month' | 'day' | 'hour' | 'minute' | 'second';
@@ -70,7 +71,7 @@ export function deparseIntervalModifier(modifier: number): string {
  * kept.
  */
 export function applyIntervalModifier(value: Interval, modifier: number): Interval {
-  if (modifier < 0) return value;
+  if (modifier < 0 || infiniteSign(value) !== 0) return value;
   const { months, days, micros } = value;
   switch (lastField(modifier)) {
     case 'year':

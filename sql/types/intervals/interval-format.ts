@@ -9,6 +9,7 @@
 import { MICROS_PER_SECOND } from '../datetime/calendar.ts';
 import type { Interval } from '../datum.ts';
 import type { IntervalStyle } from '../format-context.ts';
+import { infiniteSign } from './interval.ts';
 import { formatClock } from '../datetime/temporal-format.ts';
 
 /** An interval split into display fields. Years and months share one sign, and so do all the time fields. */
@@ -43,6 +44,7 @@ function partsOf({ months, days, micros }: Interval): IntervalParts {
 }
 
 export function formatInterval(value: Interval, style: IntervalStyle): string {
+  if (infiniteSign(value) !== 0) return value.months > 0 ? 'infinity' : '-infinity';
   switch (style) {
     case 'postgres':
       return formatPostgres(value);

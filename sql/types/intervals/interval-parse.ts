@@ -21,7 +21,7 @@ import type { DatetimeToken } from '../datetime/datetime-tokens.ts';
 import type { Interval } from '../datum.ts';
 import type { IntervalStyle } from '../format-context.ts';
 import { applyIntervalModifier, isMinuteToSecond, lastField } from './interval-fields.ts';
-import { makeInterval } from './interval.ts';
+import { makeInterval, infiniteInterval } from './interval.ts';
 import { roundHalfEven } from '../numeric/rounding.ts';
 import { badDatetime } from '../datetime/temporal-errors.ts';
 import { TIME_UNITS } from '../datetime/time-units.ts';
@@ -54,6 +54,8 @@ const INT64_MAX = 9223372036854775807n;
 
 /** Parses an interval. The target type's `modifier` determines the unit of a bare number and which fields are kept. */
 export function parseInterval(text: string, style: IntervalStyle, modifier = -1): Interval {
+  if (/^[ \t-\r@]*(?:[+-][ \t-\r]*)?infinity[ \t-\r]*$/i.test(text))
+    return infiniteInterval(text.includes('-') ? -1 : 1);
   try {
     const sum = readWords(text, style, modifier) ?? readIso(text);
     return applyIntervalModifier(sum.result(), modifier);

@@ -2,6 +2,7 @@
 import { SqlError, invalidTextRepresentation } from '../../errors/sql-error.ts';
 import { INT2, INT4, INT8, OID } from '../sql-type.ts';
 import { sendInt8 } from './type-module.ts';
+import { endOfDigits, endOfPrefixed, prefixedValue } from '../../parser/lexer/number-syntax.ts';
 import type { TypeModule } from './type-module.ts';
 
 const INT8_MAX = 9223372036854775807n;
@@ -25,29 +26,32 @@ function plainInteger(text: string): number | undefined {
 function decodeInteger(text: string, type: string, min: number, max: number): number {
   const plain = plainInteger(text);
   if (plain !== undefined && plain >= min && plain <= max) return plain;
-  const digits = LEADING_INTEGER.exec(text)?.[0] ?? '';
-  const value = Number(digits);
-  // Check the range before the syntax, because PostgreSQL reports overflow regardless of what follows the digits.
-  if (value < min || value > max) throw integerOutOfRange(text, type);
-  if (digits === '' || !BLANKS.test(text.slice(digits.length))) {
-    throw invalidTextRepresentation(type, text);
-  }
-  return value + 0;
+  return Number(readInteger(text, type, min, max));
+}
+
+export function decodeBigint(text: string): bigint {
+  return BigInt(plainInteger(text) ?? readInteger(text, 'bigint', INT8_MIN, INT8_MAX));
 }
 
 /** Only ASCII whitespace may surround an integer. */
-const LEADING_INTEGER = /^[ \t-\r]*[+-]?\d+/;
+const SIGN = /^[ \t-\r]*[+-]?/;
 const BLANKS = /^[ \t-\r]*$/;
 
-function decodeBigint(text: string): bigint {
-  const plain = plainInteger(text);
-  if (plain !== undefined) return BigInt(plain);
-  const digits = LEADING_INTEGER.exec(text)?.[0] ?? '';
-  const value = BigInt(digits.replace('+', ''));
-  if (value > INT8_MAX || value < INT8_MIN) throw integerOutOfRange(text, 'bigint');
-  if (digits === '' || !BLANKS.test(text.slice(digits.length))) {
-    throw invalidTextRepresentation('bigint', text);
-  }
+function readInteger(
+  text: string,
+  type: string,
+  min: number | bigint,
+  max: number | bigint,
+): bigint {
+  const start = SIGN.exec(text)?.[0].length ?? 0;
+  const prefixedEnd = endOfPrefixed(text, start);
+  const end = Math.max(prefixedEnd, endOfDigits(text, start));
+  const digits = text.slice(start, end);
+  const size = prefixedEnd > start ? prefixedValue(digits) : BigInt(digits.replaceAll('_', ''));
+  const value = size !== undefined && text[start - 1] === '-' ? -size : size;
+  // Check the range before the syntax, because PostgreSQL reports overflow regardless of what follows the digits.
+  if (value === undefined || value < min || value > max) throw integerOutOfRange(text, type);
+  if (digits === '' || !BLANKS.test(text.slice(end))) throw invalidTextRepresentation(type, text);
   return value;
 }
 

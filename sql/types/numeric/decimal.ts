@@ -8,6 +8,7 @@
 import { assert } from '../../../base/assert.ts';
 import { spend } from '../../../base/work-budget.ts';
 import { SqlError, divisionByZero, invalidTextRepresentation } from '../../errors/sql-error.ts';
+import { endOfPrefixed, prefixedValue } from '../../parser/lexer/number-syntax.ts';
 import { trimSpace } from '../text/characters.ts';
 
 export interface Decimal {
@@ -108,9 +109,21 @@ export function tryParseDecimal(text: string): Decimal | undefined {
 
 /** Parses a number. Throws 22P02 if the text is not one, and 22003 if it exceeds the limits of `numeric`. */
 export function parseDecimal(text: string): Decimal {
-  const value = tryParseShort(text) ?? tryParseDecimal(text);
+  const value =
+    tryParseShort(text) ?? tryParseDecimal(text) ?? tryParseOtherNotation(trimSpace(text));
   if (value === undefined) throw invalidTextRepresentation('numeric', text);
   return value;
+}
+
+/** Parses a number such as `-0xFF` or `1_000.5`. */
+function tryParseOtherNotation(text: string): Decimal | undefined {
+  const unsigned = text.replace(/^[+-]/, '');
+  if (unsigned === '' || endOfPrefixed(unsigned, 0) < unsigned.length) {
+    return /(?<!\d)_|_(?!\d)/.test(text) ? undefined : tryParseDecimal(text.replaceAll('_', ''));
+  }
+  const size = prefixedValue(unsigned);
+  if (size === undefined) throw numericOverflow();
+  return checked(decimalOfBigint(text.startsWith('-') ? -size : size));
 }
 
 /**

@@ -4,7 +4,7 @@
  *
  *   slot: CRC-32 of the rest (4 bytes) | length (2 bytes) | JSON | zeros
  */
-import { crc32 } from '../../../storage/codec/checksum.ts';
+import { crc32 } from '../../../base/checksum.ts';
 import type { Disk, DiskFile } from '../../../base/env/disk.ts';
 
 const SLOT_BYTES = 2048;

@@ -2,7 +2,7 @@
  * Small JSON files with a checksum, which detects corruption that leaves the JSON valid. Files written by older
  * versions have no checksum and are accepted.
  */
-import { crc32 } from '../../../storage/codec/checksum.ts';
+import { crc32 } from '../../../base/checksum.ts';
 
 export function encodeCheckedJson(value: object, indent?: number): string {
   return JSON.stringify({ ...value, checksum: checksumOf(value) }, undefined, indent) + '\n';

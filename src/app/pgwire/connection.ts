@@ -441,6 +441,7 @@ export class Connection {
     isSuperuser,
     isReplication,
     encryption,
+    systemUser,
   }: Admitted): Promise<void> {
     const { minorVersion, parameters } = startup;
     // A startup parameter overrides a setting of the same name in `options`.
@@ -462,6 +463,7 @@ export class Connection {
       isUntracked: this.#socket.isUntracked,
       local: this.#socket.local,
       encryption,
+      systemUser,
       onFatal: (error) => this.terminate(error),
       onNotified: () => this.#onNotified(),
     });

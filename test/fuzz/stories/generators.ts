@@ -4,6 +4,7 @@ import { returnedRowsStory } from './returned-rows.ts';
 import { referentialStory } from './referential-changes.ts';
 import { schemaChangeStory } from './schema-changes.ts';
 import { sqlJsonStory } from './sql-json.ts';
+import { smallFunctionsStory } from './small-functions.ts';
 import type { StoryGenerator } from './story.ts';
 import { rowVersionStory } from './row-versions.ts';
 
@@ -21,6 +22,7 @@ export const STORIES_OF_18: Generators = {
   'sql-json': sqlJsonStory,
   'large-objects': largeObjectStory,
   'returned-rows': returnedRowsStory,
+  'small-functions': smallFunctionsStory,
 };
 
 export const STORY_GENERATORS: Generators = { ...STORIES_OF_15, ...STORIES_OF_18 };

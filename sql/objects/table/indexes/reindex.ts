@@ -21,7 +21,7 @@ export function* reindex(editor: SchemaEditor, { target, name, options }: Reinde
     (option) => !['concurrently', 'tablespace', 'verbose'].includes(option.name),
   );
   if (unknown !== undefined) throw syntaxError(`unrecognized REINDEX option "${unknown.name}"`);
-  if (target === 'index') {
+  if (name !== undefined && target === 'index') {
     const found = yield* editor.find(name);
     if (found === undefined) throw yield* editor.notFoundError(name);
     if (found.kind !== 'index' || found.descriptor.kind !== 'table') {
@@ -29,13 +29,13 @@ export function* reindex(editor: SchemaEditor, { target, name, options }: Reinde
     }
     yield* editor.requireOwner(found.descriptor, { kind: 'index', name: name.name });
     yield* rebuildWithParts(editor, found.descriptor, name.name);
-  } else if (target === 'table') {
+  } else if (name !== undefined && target === 'table') {
     const table = yield* editor.requireTableOrMaterializedView(name);
     yield* editor.requireOwner(table);
     yield* rebuildWithParts(editor, table, undefined);
   } else {
     const privileges = yield* editor.userPrivileges();
-    const tables = yield* tablesIn(editor, target, name.name);
+    const tables = yield* tablesIn(editor, target, name?.name);
     for (const { id } of tables.filter((each) => privileges.owns(each)))
       yield* rebuildIndexes(editor, yield* tableWithId(editor, id), () => true);
   }
@@ -65,9 +65,10 @@ function* rebuildWithParts(
 function* tablesIn(
   editor: SchemaEditor,
   target: Reindex['target'],
-  name: string,
+  written: string | undefined,
 ): Steps<readonly TableDescriptor[]> {
   const { catalog } = editor.ports;
+  const name = written ?? databaseWithOid(yield* catalog.roles(), catalog.database)?.name ?? '';
   if (target === 'schema') yield* editor.requireSchemaOwner(yield* editor.requireSchema(name));
   else if (databaseWithOid(yield* catalog.roles(), catalog.database)?.name !== name) {
     throw notSupported('can only reindex the currently open database');

@@ -133,6 +133,7 @@ export function copyGrammar($: Parser): void {
     copyOptionValue: (): OptionValue =>
       $.OR<OptionValue>([
         { ALT: () => $.SUBRULE(optionRules.plainValue) },
+        { ALT: () => valueOf($.CONSUME(K.default)) },
         { ALT: () => ($.CONSUME(T.Star), '*') },
         { ALT: () => $.SUBRULE(nameRules.parenthesizedNames) },
       ]),
@@ -169,31 +170,16 @@ export function copyGrammar($: Parser): void {
     /** FORCE QUOTE, FORCE NOT NULL, FORCE NULL */
     oldForce: (): NamedValue => {
       $.CONSUME(K.force);
-      return $.OR<NamedValue>([
-        {
-          ALT: () => {
-            $.CONSUME(K.quote);
-            const value = $.OR1<OptionValue>([
-              { ALT: () => ($.CONSUME(T.Star), '*') },
-              { ALT: () => $.SUBRULE(nameRules.identifierList) },
-            ]);
-            return { name: 'force_quote', value };
-          },
-        },
-        {
-          ALT: () => {
-            $.CONSUME(K.not);
-            $.CONSUME(K.null);
-            return { name: 'force_not_null', value: $.SUBRULE1(nameRules.identifierList) };
-          },
-        },
-        {
-          ALT: () => {
-            $.CONSUME1(K.null);
-            return { name: 'force_null', value: $.SUBRULE2(nameRules.identifierList) };
-          },
-        },
+      const name = $.OR<string>([
+        { ALT: () => ($.CONSUME(K.quote), 'force_quote') },
+        { ALT: () => ($.CONSUME(K.not), $.CONSUME(K.null), 'force_not_null') },
+        { ALT: () => ($.CONSUME1(K.null), 'force_null') },
       ]);
+      const value = $.OR1<OptionValue>([
+        { ALT: () => ($.CONSUME(T.Star), '*') },
+        { ALT: () => $.SUBRULE(nameRules.identifierList) },
+      ]);
+      return { name, value };
     },
   });
 
@@ -220,6 +206,7 @@ function setOption($: Parser, options: Options, { name, value, offset }: Written
       return;
     case 'delimiter':
     case 'null':
+    case 'default':
     case 'quote':
     case 'escape':
     case 'encoding':
@@ -229,6 +216,16 @@ function setOption($: Parser, options: Options, { name, value, offset }: Written
     case 'header':
       options.header = text === 'match' ? 'match' : booleanOf($, name, text, offset);
       return;
+    case 'on_error':
+      options.onError = choiceOf($, { name, value, offset }, ['stop', 'ignore']);
+      return;
+    case 'log_verbosity':
+      options.logVerbosity = choiceOf($, { name, value, offset }, ['default', 'verbose', 'silent']);
+      return;
+    case 'reject_limit':
+      if (text === undefined) throw $.errorAt(offset, `${name} requires a numeric value`);
+      options.rejectLimit = text;
+      return;
     case 'freeze':
       options.freeze = booleanOf($, name, text, offset);
       return;
@@ -236,10 +233,10 @@ function setOption($: Parser, options: Options, { name, value, offset }: Written
       options.forceQuote = value === '*' ? '*' : columnsOf($, name, columns, offset);
       return;
     case 'force_not_null':
-      options.forceNotNull = columnsOf($, name, columns, offset);
+      options.forceNotNull = value === '*' ? '*' : columnsOf($, name, columns, offset);
       return;
     case 'force_null':
-      options.forceNull = columnsOf($, name, columns, offset);
+      options.forceNull = value === '*' ? '*' : columnsOf($, name, columns, offset);
       return;
     default:
       throw $.errorAt(offset, `option "${name}" not recognized`);
@@ -251,6 +248,18 @@ function formatOf($: Parser, text: string | undefined, offset: number): 'text' |
   const message = `COPY format "${text ?? ''}" not recognized`;
   const position = errorPosition($.source, offset);
   throw new SqlError(SQLSTATE.INVALID_PARAMETER_VALUE, message, { position });
+}
+
+function choiceOf<const T>(
+  $: Parser,
+  { name, value, offset }: WrittenOption,
+  choices: readonly T[],
+): T {
+  if (typeof value !== 'string') throw $.errorAt(offset, `${name} requires a parameter`);
+  const found = choices.find((choice) => choice === value.toLowerCase());
+  if (found !== undefined) return found;
+  const message = `COPY ${name.toUpperCase()} "${value}" not recognized`;
+  throw new SqlError(SQLSTATE.INVALID_PARAMETER_VALUE, message).at($.source, offset);
 }
 
 function booleanOf($: Parser, name: string, text: string | undefined, offset: number): boolean {

@@ -42,8 +42,10 @@ export function maintenanceGrammar($: Parser): void {
         { ALT: () => $.CONSUME(K.system) },
       ]);
       const concurrently = $.OPTION1(() => $.CONSUME(K.concurrently)) !== undefined;
-      const name = $.SUBRULE(nameRules.qualifiedName);
+      const name = $.OPTION2(() => $.SUBRULE(nameRules.qualifiedName));
       const target = valueOf(word) as Reindex['target'];
+      if (!$.RECORDING_PHASE && name === undefined && target !== 'database' && target !== 'system')
+        throw $.syntaxErrorAt($.LA(1));
       return { kind: 'reindex', target, name, options, concurrently, position };
     },
 

@@ -291,10 +291,12 @@ export function utilityGrammar($: Parser) {
       $.AT_LEAST_ONE_SEP({
         SEP: T.Comma,
         DEF: () => {
+          const isOnly = $.OPTION1(() => $.CONSUME(K.only)) !== undefined;
           const table: QualifiedName = $.SUBRULE(nameRules.qualifiedName);
+          $.OPTION2({ GATE: () => !isOnly, DEF: () => $.CONSUME(T.Star) });
           const columns: readonly Identifier[] =
             $.OPTION(() => $.SUBRULE(nameRules.parenthesizedNames)) ?? [];
-          targets.push({ table, columns });
+          targets.push({ table, columns, isOnly });
         },
       });
       return targets;

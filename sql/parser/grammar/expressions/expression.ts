@@ -401,13 +401,20 @@ export function expressionGrammar($: Parser) {
       return { kind: 'binary', operator, schema: 'pg_catalog', left, right, position };
     },
 
-    /** `x AT TIME ZONE z` is `timezone(z, x)`. */
+    /** `x AT TIME ZONE z` is `timezone(z, x)`, and `x AT LOCAL` is `timezone(x)`. */
     atTimeZone: (operand: Expr): Expr => {
       const position = $.CONSUME(K.at).startOffset;
-      $.CONSUME(K.time);
-      $.CONSUME(K.zone);
-      const zone = $.SUBRULE(rules.expression, { ARGS: [POWER.at + 1, false] });
-      return builtInCall('timezone', [zone, operand], position);
+      const args = $.OR<Expr[]>([
+        { ALT: () => ($.CONSUME(K.local), [operand]) },
+        {
+          ALT: () => {
+            $.CONSUME(K.time);
+            $.CONSUME(K.zone);
+            return [$.SUBRULE(rules.expression, { ARGS: [POWER.at + 1, false] }), operand];
+          },
+        },
+      ]);
+      return builtInCall('timezone', args, position);
     },
 
     overlaps: (left: Expr): Expr => {
@@ -456,7 +463,9 @@ function wordPower($: Parser, token: IToken, isRestricted: boolean): number {
   if (isRestricted) return NO_POWER;
   if (token.tokenType === K.not) return NEGATABLE.has($.LA(2).tokenType) ? POWER.like : 0;
   if (token.tokenType === K.similar) return $.isSecond(K.to) ? POWER.like : NO_POWER;
-  return token.tokenType === K.at && $.isSecond(K.time) ? POWER.at : NO_POWER;
+  return token.tokenType === K.at && ($.isSecond(K.time) || $.isSecond(K.local))
+    ? POWER.at
+    : NO_POWER;
 }
 
 function isDistinctNext($: Parser): boolean {

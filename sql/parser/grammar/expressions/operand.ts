@@ -80,14 +80,24 @@ export function operandGrammar($: Parser) {
       $.OR<Expr>([
         {
           ALT: () => {
-            const { image: text, startOffset: position } = $.CONSUME(T.IntegerLiteral);
-            return { kind: 'number', text, isInteger: true, position };
+            const token = $.CONSUME(T.IntegerLiteral);
+            return {
+              kind: 'number',
+              text: valueOf(token),
+              isInteger: true,
+              position: token.startOffset,
+            };
           },
         },
         {
           ALT: () => {
-            const { image: text, startOffset: position } = $.CONSUME(T.DecimalLiteral);
-            return { kind: 'number', text, isInteger: false, position };
+            const token = $.CONSUME(T.DecimalLiteral);
+            return {
+              kind: 'number',
+              text: valueOf(token),
+              isInteger: false,
+              position: token.startOffset,
+            };
           },
         },
         {
@@ -225,7 +235,7 @@ export function operandGrammar($: Parser) {
         GATE: () => name.includes('time'),
         DEF: () => {
           $.CONSUME(T.LeftParen);
-          precision = Number($.CONSUME(T.IntegerLiteral).image);
+          precision = Number(valueOf($.CONSUME(T.IntegerLiteral)));
           $.CONSUME(T.RightParen);
         },
       });

@@ -92,7 +92,7 @@ export function typeNameGrammar($: Parser) {
       $.OPTION(() => {
         $.CONSUME(T.LeftParen);
         const digits = $.CONSUME(T.IntegerLiteral);
-        bits = Number(digits.image);
+        bits = Number(valueOf(digits));
         position = digits.startOffset;
         $.CONSUME(T.RightParen);
       });
@@ -229,7 +229,7 @@ export function typeNameGrammar($: Parser) {
             let field = valueOf($.CONSUME(K.second));
             $.OPTION(() => {
               $.CONSUME(T.LeftParen);
-              field += `(${$.CONSUME(T.IntegerLiteral).image})`;
+              field += `(${valueOf($.CONSUME(T.IntegerLiteral))})`;
               $.CONSUME(T.RightParen);
             });
             return field;

@@ -6,6 +6,7 @@ import type { Expr } from '../../ast/ast.ts';
 import * as T from '../../lexer/tokens.ts';
 import { K } from '../../lexer/tokens.ts';
 import { valueOf } from '../parser.ts';
+import { notSupported } from '../../../errors/sql-error.ts';
 import type { Parser } from '../parser.ts';
 import { builtInCall, expressionGrammar } from './expression.ts';
 import { typeNameGrammar } from './type-names.ts';
@@ -111,6 +112,18 @@ export function xmlGrammar($: Parser) {
       const value: Expr = $.SUBRULE(expressionRules.expr);
       $.CONSUME(K.as);
       const type = $.SUBRULE(typeNameRules.typeName);
+      $.OPTION({
+        GATE: () => $.LA($.isNext(K.no) ? 2 : 1).image.toLowerCase() === 'indent',
+        DEF: () => {
+          const isPlain = $.OPTION1(() => $.CONSUME(K.no)) !== undefined;
+          $.CONSUME(T.Identifier);
+          if (!$.RECORDING_PHASE && !isPlain)
+            throw notSupported(
+              'XMLSERIALIZE with INDENT is not supported',
+              'Indent the text in the client.',
+            );
+        },
+      });
       $.CONSUME(T.RightParen);
       const operand = builtInCall('xmlserialize', [value, isDocument], position);
       return { kind: 'cast', operand, type, position };

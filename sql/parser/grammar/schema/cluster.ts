@@ -15,7 +15,7 @@ export function clusterGrammar($: Parser): void {
     /** `ALTER NODE 4 DECOMMISSION [FOR REPLACEMENT]`, `ALTER NODE 4 RECOMMISSION` */
     alterNode: (position: number): Statement => {
       $.CONSUME(T.Identifier);
-      const nodeId = Number($.CONSUME(T.IntegerLiteral).image);
+      const nodeId = Number(valueOf($.CONSUME(T.IntegerLiteral)));
       const word = $.CONSUME1(T.Identifier);
       const isLeaving = valueOf(word) === 'decommission';
       if (!$.RECORDING_PHASE && !isLeaving && valueOf(word) !== 'recommission') {
@@ -45,12 +45,12 @@ export function clusterGrammar($: Parser): void {
     /** `ALTER RANGE 7 TRANSFER LEADER TO 2` */
     alterRange: (position: number): Statement => {
       $.CONSUME(K.range);
-      const rangeId = Number($.CONSUME(T.IntegerLiteral).image);
+      const rangeId = Number(valueOf($.CONSUME(T.IntegerLiteral)));
       const word = $.CONSUME(T.Identifier);
       if (!$.RECORDING_PHASE && valueOf(word) !== 'transfer') throw $.syntaxErrorAt(word);
       $.CONSUME(K.leader);
       $.CONSUME(K.to);
-      const nodeId = Number($.CONSUME1(T.IntegerLiteral).image);
+      const nodeId = Number(valueOf($.CONSUME1(T.IntegerLiteral)));
       return { kind: 'alter range transfer', rangeId, nodeId, position };
     },
   });

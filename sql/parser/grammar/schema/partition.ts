@@ -14,6 +14,7 @@ import type { Expr } from '../../ast/ast.ts';
 import * as T from '../../lexer/tokens.ts';
 import { K } from '../../lexer/tokens.ts';
 import { expressionGrammar } from '../expressions/expression.ts';
+import { valueOf } from '../parser.ts';
 import { nameGrammar } from '../names.ts';
 import type { Parser } from '../parser.ts';
 import { changeGrammar } from '../queries/change.ts';
@@ -134,7 +135,7 @@ export function partitionGrammar($: Parser) {
         SEP: T.Comma,
         DEF: () => {
           const { name, position: at } = $.SUBRULE(nameRules.identifier);
-          const value = Number($.CONSUME(T.IntegerLiteral).image);
+          const value = Number(valueOf($.CONSUME(T.IntegerLiteral)));
           if ($.RECORDING_PHASE) return;
           if (name !== 'modulus' && name !== 'remainder') {
             throw $.errorAt(at, `unrecognized hash partition bound specification "${name}"`);

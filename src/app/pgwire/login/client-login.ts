@@ -87,6 +87,7 @@ export interface Admitted {
   readonly isSuperuser: boolean;
   readonly isReplication: boolean;
   readonly encryption: SessionEncryption | undefined;
+  readonly systemUser: string | undefined;
 }
 
 /** State of a SCRAM exchange in progress. */
@@ -248,6 +249,7 @@ export class ClientLogin {
     const { isSuperuser } = applicant;
     const [admittedTo = database] = caller.databaseNames;
     this.#resolved = { user: applicant.roleName, database: admittedTo };
+    const identity = rule.method === 'cert' ? `CN=${user}` : user;
     const admitted = {
       startup,
       user,
@@ -258,6 +260,7 @@ export class ClientLogin {
       isSuperuser,
       isReplication,
       encryption: shown,
+      systemUser: rule.method === 'trust' ? undefined : `${rule.method}:${identity}`,
     };
     if (rule.method !== 'scram-sha-256') return this.#ports.open(admitted);
     this.#sasl = { admitted, applicant, exchange: undefined, isFirst: true };

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { CrashEngine } from '../../../../src/app/sim/crash-engine.ts';
 import { SimDisk } from '../../../../src/app/sim/disk.ts';
 import { seededRandom } from '../../../../src/app/sim/world.ts';
-import { crc32Text } from '../../../../storage/codec/checksum.ts';
+import { crc32Text } from '../../../../base/checksum.ts';
 import { CheckedEngine } from '../../../../storage/engine/checked-engine.ts';
 import { EngineError } from '../../../../storage/engine/engine.ts';
 

@@ -4,7 +4,7 @@ import { rangeId } from '../../../../base/ids.ts';
 import type { Timestamp } from '../../../../base/timestamp.ts';
 import type { LogAppend, OpenedLog } from '../../../../storage/raftlog/raft-log-store.ts';
 import { RaftLogStore } from '../../../../storage/raftlog/raft-log-store.ts';
-import { crc32 } from '../../../../storage/codec/checksum.ts';
+import { crc32 } from '../../../../base/checksum.ts';
 import { RecordWriter } from '../../../../storage/raftlog/record.ts';
 import { LogCorruption } from '../../../../storage/raftlog/recovery.ts';
 import {

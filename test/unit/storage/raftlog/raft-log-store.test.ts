@@ -16,7 +16,7 @@ import {
 } from '../../../../storage/raftlog/segment-header.ts';
 import { SegmentPool, segmentName, segmentNumber } from '../../../../storage/raftlog/segment.ts';
 import { ChecksumIndex } from '../../../../storage/codec/checksum-index.ts';
-import { crc32 } from '../../../../storage/codec/checksum.ts';
+import { crc32 } from '../../../../base/checksum.ts';
 import { SimDisk } from '../../../../src/app/sim/disk.ts';
 import { nodeClock } from '../../../../base/env/node/node-clock.ts';
 import { seededRandom, silentLogger } from '../../../../src/app/sim/world.ts';

@@ -86,6 +86,11 @@ export class BodyWalk {
   }
 
   async #typeOf(type: Pl.DeclaredType): Promise<VariableType | undefined> {
+    if (type.kind === 'array of') {
+      const element = await this.#typeOf(type.element);
+      if (element === undefined || 'fields' in element) return undefined;
+      return this.#typeIn(await this.#compile(`SELECT ARRAY[$1::${element.name}]`));
+    }
     if (type.kind === 'variable') {
       const { variable, fields } = type.target;
       const own = this.#types.get(variable.slot);

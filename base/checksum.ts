@@ -1,6 +1,6 @@
 /** Checksums: CRC-32 for the Raft log and stored values, and CRC-32C for LevelDB's files. */
 import zlib from 'node:zlib';
-import { lazy } from '../../base/lazy.ts';
+import { lazy } from './lazy.ts';
 
 export const POLYNOMIAL = 0xedb88320;
 const POLYNOMIAL_C = 0x82f63b78;
