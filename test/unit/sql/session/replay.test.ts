@@ -50,7 +50,8 @@ describe('a replay', () => {
   it('stores the volatile values that the client saw, also from defaults and triggers', async () => {
     const { run, commit, harness } = await start();
     await run(
-      `CREATE TABLE t (u uuid DEFAULT gen_random_uuid(), r float8 DEFAULT random(), id serial, other bigint,
+      `CREATE TABLE t (u uuid DEFAULT gen_random_uuid(), v uuid DEFAULT uuidv7(), d int DEFAULT random(1, 1_000_000),
+       r float8 DEFAULT random(), id serial, other bigint,
          a timestamptz DEFAULT now(), b timestamptz DEFAULT statement_timestamp(), c timestamptz)`,
       'CREATE SEQUENCE s',
       `CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
