@@ -4,6 +4,9 @@ import type { RoutineDescriptor } from '../catalog/routines/routines.ts';
 import { inputTypes } from '../catalog/routines/routines.ts';
 import { isBuiltInType, typesOf } from '../catalog/types/type-names.ts';
 import type { Expr, FunctionCall, TypeName } from '../parser/ast/ast.ts';
+import { isFixedOid } from '../types/enumeration.ts';
+import { isExtensionTypeName } from '../extensions/all-extensions.ts';
+import { typeOid } from '../types/sql-type.ts';
 import { hasNewerOverloads, isNewerFunctionName } from '../functions/newer-functions.ts';
 import { withExplicitClause } from '../parser/ast/json-calls.ts';
 import { isType, isUserRange, userTypeName } from '../types/user-types.ts';
@@ -58,10 +61,14 @@ function calls(node: object, routine: RoutineDescriptor): boolean {
   );
 }
 
-/** Checks whether `node` calls the constructor of the user-defined range type `type`. */
+/** Checks whether `node` calls the constructor of `type`, a user-defined range type or an extension's type. */
 export function isRangeConstructorCall(node: object, type: SqlType): node is FunctionCall {
   const { kind, schema, name } = node as Partial<FunctionCall>;
-  const made = kind === 'function call' && isUserRange(type) ? userTypeName(type) : undefined;
+  const made =
+    kind === 'function call' &&
+    (isUserRange(type) || (isFixedOid(typeOid(type)) && isExtensionTypeName(name ?? '')))
+      ? userTypeName(type)
+      : undefined;
   return made !== undefined && made.name === name && made.schema === (schema ?? made.schema);
 }
 

@@ -24,9 +24,10 @@ export interface Extension {
   readonly script?: string;
 }
 
+/** Only a built-in extension can have `sets`. */
 export type ExtensionRoutines = Pick<
   FunctionGroup,
-  'functions' | 'operators' | 'prefixOperators' | 'aggregates'
+  'functions' | 'operators' | 'prefixOperators' | 'aggregates' | 'sets'
 >;
 
 export interface ExtensionClass {

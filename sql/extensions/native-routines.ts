@@ -21,6 +21,7 @@ import type { Extension, ExtensionRoutines } from './extension.ts';
 /** At most one of the implementations is set. */
 export interface NativeRoutine extends Signature {
   readonly word: 'function' | 'operator' | 'aggregate';
+  readonly returnsSet?: true;
   readonly scalar?: FunctionEntry;
   readonly infix?: InfixOperator;
   readonly prefix?: PrefixOperator;
@@ -49,9 +50,17 @@ export function asSqlType(type: DeclaredType): SqlType {
 function* declaredBy({ types = [], routines, isBuiltIn }: Extension): Iterable<NativeRoutine> {
   const ordered = isBuiltIn ? [] : types.filter(({ order }) => order !== 'none');
   const groups: ExtensionRoutines[] = [...ordered.map(comparisonsOf), routines?.() ?? {}];
-  for (const { functions = [], operators = [], prefixOperators = [], aggregates = [] } of groups) {
+  for (const {
+    functions = [],
+    sets = [],
+    operators = [],
+    prefixOperators = [],
+    aggregates = [],
+  } of groups) {
     for (const scalar of functions.flatMap(overloadsOf))
       yield { ...scalar, word: 'function', scalar };
+    for (const set of sets.flatMap(overloadsOf))
+      yield { ...set, word: 'function', returnsSet: true };
     for (const each of operators)
       yield { ...each, name: each.symbol, word: 'operator', infix: each };
     for (const prefix of prefixOperators) {

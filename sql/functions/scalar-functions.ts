@@ -144,6 +144,15 @@ export function* functionSignatures(): Iterable<Signature & { readonly isSet: bo
   }
 }
 
+export function functionsWhere(test: (name: string) => boolean): {
+  functions: FunctionEntry[];
+  sets: SetEntry[];
+} {
+  const among = <T>(all: Map<string, T[]>): T[] =>
+    [...all].flatMap(([name, entries]) => (test(name) ? entries : []));
+  return { functions: among(scalars()), sets: among(sets()) };
+}
+
 export function isSetFunctionName(name: string): boolean {
   return sets().has(name);
 }

@@ -48,6 +48,7 @@ import { frameOf, NO_ROW } from '../compile/frame.ts';
 import type { AsOf, Expr } from '../parser/ast/ast.ts';
 import { plainCall } from '../parser/ast/nodes.ts';
 import { columnNames, isSystemUser } from '../parser/ast/column-names.ts';
+import { withOperatorSchemas } from './stored-expression-notes.ts';
 import { evaluating } from '../exec/evaluation-wait.ts';
 import { parseExpression } from '../parser/parse.ts';
 import { printExpression } from '../parser/print/print.ts';
@@ -354,7 +355,8 @@ function toStore(expr: Expr, table: TableDescriptor): Expr {
       ? { kind: 'column ref', parts: [part.name], position: part.position }
       : mapChildren(node, change);
   };
-  return withTypeSchemas(change(expr) as Expr, typesEmbeddedIn(table));
+  const types = typesEmbeddedIn(table);
+  return withOperatorSchemas(withTypeSchemas(change(expr) as Expr, types), types, table.columns);
 }
 
 function boundDefault(
@@ -414,7 +416,7 @@ function defaultSql(
     throw ctx.refused(`cannot use column reference in ${place} expression`, expr.position);
   }
   bindDefaultIn(contextOf(text, [column.type, ...types]), withUserCalls(expr, types), column, use);
-  return printExpression(withTypeSchemas(expr, types));
+  return printExpression(withOperatorSchemas(withTypeSchemas(expr, types), types));
 }
 
 /** Compiles the conversion for ALTER COLUMN ... TYPE: a function from an old row to the column's new value. */

@@ -6,6 +6,7 @@ import { bindDomainCondition, contextOf } from '../compile/row-expressions.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import type { Expr } from '../parser/ast/ast.ts';
 import { parseExpression } from '../parser/parse.ts';
+import { withOperatorSchemas } from './stored-expression-notes.ts';
 import { printExpression } from '../parser/print/print.ts';
 import type { Domain, DomainCheck, Embedded, SqlType } from '../types/sql-type.ts';
 import type { TypeMap } from '../types/user-types.ts';
@@ -23,7 +24,8 @@ export function domainCheckSql(expr: Expr, base: SqlType, types: readonly Embedd
   } catch (error) {
     throw error instanceof SqlError ? error.withoutPosition() : error;
   }
-  return printExpression(withTypeSchemas(expr, [base, ...types]));
+  const qualified = withTypeSchemas(expr, [base, ...types]);
+  return printExpression(withOperatorSchemas(qualified, types, [{ name: 'value', type: base }]));
 }
 
 /**

@@ -9,6 +9,7 @@ import { typesEmbeddedIn } from '../catalog/types/embedded-types.ts';
 import { parseKeyName } from '../catalog/namespaces.ts';
 import type { RoutineDescriptor } from '../catalog/routines/routines.ts';
 import { isSqlJsonName } from '../parser/ast/json-calls.ts';
+import { isExtensionTypeName, nativeRoutine } from '../extensions/all-extensions.ts';
 import { resolvedBodyOf } from '../catalog/routines/routines.ts';
 import { notSupported } from '../errors/sql-error.ts';
 import type { TableRef, WithClause } from '../parser/ast/ast.ts';
@@ -35,6 +36,7 @@ export function requireRunnableWithoutSession(
   const all = new Map(called.map((routine) => [routine.id, routine]));
   // The loop also visits routines that are added to the map while it runs, each only once.
   for (const routine of all.values()) {
+    if (nativeRoutine(routine)) continue;
     const refuse = (hint: string): never => {
       const what = `function ${routine.name} is not supported in an index or a generated column`;
       throw notSupported(what, hint);
@@ -61,10 +63,13 @@ export function requireRunnableWithoutSession(
       if (schema === 'pg_catalog') continue;
       const embedded = held(schema, name);
       const isOfSystem =
-        isSystemFunctionName(name) || isSqlJsonName(name) || typeByName(name) !== undefined;
+        isExtensionTypeName(name) ||
+        isSystemFunctionName(name) ||
+        isSqlJsonName(name) ||
+        typeByName(name) !== undefined;
       if (embedded.length === 0 && !isOfSystem)
         refuse(`The function calls ${name}, which cannot be resolved in this context.`);
-      if (embedded.length > 0 && hasOwnPath && schema === undefined) {
+      if (!embedded.every(nativeRoutine) && hasOwnPath && schema === undefined) {
         refuse(`The function has its own search path. Qualify ${name} with its schema.`);
       }
       for (const each of embedded) all.set(each.id, each);

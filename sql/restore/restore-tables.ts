@@ -29,6 +29,8 @@ import { extensionOfFunction } from '../functions/extension-functions.ts';
 import { unusedFence } from '../objects/database/contents.ts';
 import { createExtension } from '../objects/extension/extensions.ts';
 import { extensionOfMember } from '../objects/extension/kind.ts';
+import { COORD } from '../coord/coord-schema.ts';
+import { extensionsOfUsedMembers } from './extension-members.ts';
 import { typeOidsOf } from '../extensions/all-extensions.ts';
 import { withObject } from '../objects/role/owners.ts';
 import { addRoutine } from '../objects/routine/stored-routines.ts';
@@ -38,7 +40,6 @@ import { isFixedOid } from '../types/enumeration.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { typeReplacer } from '../types/user-types.ts';
 import type { BackupDatabase } from './backup-catalog.ts';
-import { installCoordIfUsed } from './coord-objects.ts';
 import { convertValue, needsConversion } from './converted-values.ts';
 import { mapNodes } from './descriptor-nodes.ts';
 import { withMappedValues } from './descriptor-values.ts';
@@ -71,7 +72,17 @@ export function* planTables(
   const live = new LiveObjects(editor, source);
   const roles = rolesByName(restore, yield* editor.rolesInTxn(), editor.ports.user.oid);
   const selected = selectTables(editor, restore, source, wanted);
-  yield* installCoordIfUsed(editor, source, selected.tables.values());
+  // The members are then found by name like other live objects. So this is not undone if the load fails.
+  for (const extension of yield* extensionsOfUsedMembers(
+    editor,
+    source,
+    selected.tables.values(),
+  )) {
+    const homes = extension.name === COORD ? [] : [extension];
+    for (const schema of yield* missingSchemas(editor, { restore, source, roles }, homes))
+      yield* writeSchema(editor, schema, yield* editor.newObjectId());
+    yield* install(editor, extension);
+  }
   const needed = yield* findNeeded(editor, source, selected.tables, live);
   const sequences = yield* reusedSequences(editor, source, needed, live);
   const named = [...(yield* withNewNames(editor, selected, needed.created)).values()];
@@ -108,19 +119,27 @@ export function* planTables(
       for (const { after } of tables) yield* keys.verify(after);
       const published = tables.map(({ after }) => keys.withoutViolated(after));
       for (const table of published) objects.set(table.id, table);
-      for (const { entry, owned } of schemas) {
-        yield* editor.catalog.writeSchema({ ...entry, oid: ids.of(entry.oid) });
-        yield* editor.writeRoles(withObject(yield* editor.rolesInTxn(), owned));
-      }
-      for (const { name, schema } of extensions) {
-        const defaults = { version: undefined, ifNotExists: false, position: 0 };
-        yield* createExtension(editor, { kind: 'create extension', name, schema, ...defaults });
-      }
+      for (const schema of schemas) yield* writeSchema(editor, schema, ids.of(schema.entry.oid));
+      for (const extension of extensions) yield* install(editor, extension);
       for (const sequence of sequences) yield* advanceSequence(editor, restore, sequence);
       yield* writeObjects(editor, source, objects);
       for (const table of published) yield* keys.register(table);
     },
   };
+}
+
+function install(editor: SchemaEditor, { name, schema }: ExtensionEntry): Steps<void> {
+  const defaults = { version: undefined, ifNotExists: false, position: 0 };
+  return createExtension(editor, { kind: 'create extension', name, schema, ...defaults });
+}
+
+function* writeSchema(
+  editor: SchemaEditor,
+  { entry, owned }: { entry: SchemaEntry; owned: OwnedObject },
+  oid: number,
+): Steps<void> {
+  yield* editor.catalog.writeSchema({ ...entry, oid });
+  yield* editor.writeRoles(withObject(yield* editor.rolesInTxn(), owned));
 }
 
 /** Maps the ids of the reused objects to their live ids. Stored SQL may also refer to a table's primary key. */

@@ -197,6 +197,10 @@ export function* findNeeded(
       } else if (stored.kind === 'table' || stored.kind === 'view') {
         const hint = stored.kind === 'table' ? 'Restore both tables with one statement. ' : '';
         throw unusable(holder, stored, 'does not exist', hint);
+      } else if ('extensionOid' in stored && stored.extensionOid !== undefined) {
+        const hint =
+          'Run ALTER EXTENSION with SET SCHEMA or UPDATE, so that its extension provides it. ';
+        throw unusable(holder, stored, 'does not exist', hint);
       } else create(id);
     }
   }

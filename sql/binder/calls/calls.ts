@@ -52,6 +52,7 @@ import { isSqlJsonAggregate, isSqlJsonCall, isSqlJsonName } from '../../parser/a
 import { withRecordChecks } from '../json/json-results.ts';
 import { bindJsonConstructor } from '../json/json-constructors.ts';
 import { specializedInputTest } from './input-tests.ts';
+import { bindExtensionCast } from './extension-calls.ts';
 import type { ExprBinder } from '../expressions/expr-binder.ts';
 import { bindSortItem, requireComparable } from '../expressions/expr-binder.ts';
 import type { AggregateCollector } from '../scope.ts';
@@ -83,6 +84,11 @@ export function bindCall(binder: ExprBinder, call: FunctionCall): Scalar {
     refuseAggregateSyntax(binder, call);
     return bound;
   };
+  const cast = bindExtensionCast(binder, call);
+  if (cast !== undefined) {
+    refuseAggregateSyntax(binder, call);
+    return cast;
+  }
   return withRoutines(binder, call, ofRoutines, () => {
     const made = bindRangeConstructor(binder, call);
     if (made !== undefined) refuseAggregateSyntax(binder, call);

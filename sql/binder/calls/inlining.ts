@@ -19,6 +19,7 @@ import type { RowStatement } from '../../parser/ast/ast-change.ts';
 import type { Expr, Query } from '../../parser/ast/ast.ts';
 import type { ParsedStatement, Statement } from '../../parser/ast/ast-statement.ts';
 import { parseStatements } from '../../parser/parse.ts';
+import { namesInBody } from '../../catalog/stored-names.ts';
 import { parseBody } from '../../parser/plpgsql/parse-body.ts';
 import { asStatements } from '../../parser/standard-body.ts';
 import { resolveUnknownAsText, tryCoerce } from '../expressions/coerce.ts';
@@ -113,8 +114,10 @@ export function tryEmbedBody(
   const isPlain = !isSecurityDefiner && settings.every(([name]) => name === 'search_path');
   if (volatility !== 'immutable' || !isPlain || result.fields !== undefined) return undefined;
   const parameters = args.map(({ type }, index): Scalar => ({ kind: 'parameter', type, index }));
-  const variables = argumentsOf(routine, parameters);
-  const hasNames = standardPath === undefined && settings.length === 0;
+  // The functions of extensions call each other, and should be as fast as if they were built in.
+  const namesIn = routine.extensionOid === undefined ? undefined : namesInBody(routine);
+  const variables = { ...argumentsOf(routine, parameters), namesIn };
+  const hasNames = (standardPath === undefined || namesIn !== undefined) && settings.length === 0;
   const body = boundBody(binder, call, variables, hasNames);
   if (body === undefined || isVolatile(body) || mayWait(body) || someScalar(body, needsSession)) {
     return undefined;

@@ -54,7 +54,8 @@ function noteOperator(
   position: number,
 ): void {
   const argTypes = [leftType, rightType];
-  if (!argTypes.some((type) => isFixedOid((type.element ?? type).oid))) return;
+  const isOfTrigrams = leftType.name === 'text' && /%|<->/.test(symbol);
+  if (!isOfTrigrams && !argTypes.some((type) => isFixedOid((type.element ?? type).oid))) return;
   const routine = ctx.catalog
     .routines?.(undefined, symbol)
     .find(

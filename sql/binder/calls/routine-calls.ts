@@ -26,8 +26,9 @@ import type { Expr, FunctionCall, FunctionTable } from '../../parser/ast/ast.ts'
 import { parseExpression } from '../../parser/parse.ts';
 import { listArray } from '../../types/arrays/array.ts';
 import type { ArrayValue } from '../../types/datum.ts';
-import { nativeRoutine } from '../../extensions/all-extensions.ts';
 import { isSqlJsonCall } from '../../parser/ast/json-calls.ts';
+import { noteBuiltInMember } from './extension-calls.ts';
+import { nativeRoutine, isBuiltInMember } from '../../extensions/all-extensions.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { RECORD } from '../../types/sql-type.ts';
 import { typeByName } from '../../types/type-registry.ts';
@@ -76,7 +77,8 @@ export function withRoutines<T>(
   const { ctx } = binder;
   const { schema, name, position } = call;
   if (schema === 'pg_catalog') return ofSystem();
-  const find = (): Routines => ctx.at(position, () => ctx.catalog.routines?.(schema, name) ?? []);
+  const named = (): Routines => ctx.at(position, () => ctx.catalog.routines?.(schema, name) ?? []);
+  const find = (): Routines => named().filter((each) => !isBuiltInMember(each));
   const isKnown = isSystemFunctionName(name) || typeByName(name) !== undefined;
   if (isSqlJsonCall(call) && name !== 'json')
     return ctx.at(position, () => matchesUserRoutine(binder, call))
@@ -90,6 +92,8 @@ export function withRoutines<T>(
       ? schema !== undefined || prefersUserRoutine(binder, call, () => call, name)
       : ctx.at(position, () => prefersUserRoutineToExtension(binder, call, extension)));
   const [first, second] = isFirst ? [find(), undefined] : [[], find];
+  if (extension !== undefined && ctx.notes !== undefined && first.length === 0)
+    noteBuiltInMember(binder, call, named().filter(isBuiltInMember));
   const isUnfit = (error: unknown): error is SqlError =>
     error instanceof SqlError &&
     [SQLSTATE.UNDEFINED_FUNCTION, SQLSTATE.FEATURE_NOT_SUPPORTED].some((s) => s === error.code) &&

@@ -11,6 +11,7 @@ import type { Overload } from '../../functions/resolve-overload.ts';
 import { chooseOverload } from '../../functions/resolve-overload.ts';
 import { functionSignatures } from '../../functions/scalar-functions.ts';
 import { windowSignatures } from '../../functions/windows/window-functions.ts';
+import { isBuiltInMember, nativeRoutine } from '../../extensions/all-extensions.ts';
 import {
   hasNewerOverloads,
   isNewerFunction,
@@ -73,7 +74,10 @@ export function prefersUserRoutineToExtension(
   extension: string,
 ): boolean {
   const { catalog } = binder.ctx;
-  if ((catalog.routines?.(call.schema, call.name) ?? []).length === 0) return false;
+  const routines = catalog.routines?.(call.schema, call.name) ?? [];
+  if (routines.every(isBuiltInMember)) return false;
+  const member = routines.find(isBuiltInMember);
+  if (member !== undefined) return decideOnce(binder, call, () => call, member.schema);
   const home = catalog.extensionSchema?.(extension);
   const searched = call.schema === undefined ? (catalog.searchPath ?? []) : [call.schema];
   if (home === undefined || (home !== 'pg_catalog' && !searched.includes(home))) return true;
@@ -110,7 +114,10 @@ interface Candidate extends Overload {
 function decide(binder: ExprBinder, call: FunctionCall, home: string): boolean {
   const { ctx } = binder;
   const routines = (ctx.catalog.routines?.(call.schema, call.name) ?? []).filter(
-    ({ word }) => word !== 'procedure',
+    (each) =>
+      each.word !== 'procedure' &&
+      !isBuiltInMember(each) &&
+      !(nativeRoutine(each) && each.operator),
   );
   const own = candidatesOf(ctx, routines, call, call.args.length);
   if (own.length === 0) return false;

@@ -24,6 +24,7 @@ import { columnScalar } from '../bind-context.ts';
 import { constant, resolveUnknownAsText } from '../expressions/coerce.ts';
 import { ExpressionBinder } from '../expressions/expression-binder.ts';
 import type { Target } from '../queries/from.ts';
+import { nativeRoutine } from '../../extensions/all-extensions.ts';
 import { bindTarget, namedColumns } from '../queries/from.ts';
 import { outputName } from '../queries/output-name.ts';
 import type { ScopeColumn } from '../scope.ts';
@@ -104,7 +105,7 @@ function tableTarget(
   for (const { triggers, checks } of tablesOf(target.scan)) {
     if (triggers !== undefined) ctx.noteTriggers();
     const called = routinesAmong(checks.flatMap(({ types = [] }) => types));
-    for (const { volatility } of called) ctx.noteRoutineCall(volatility);
+    for (const each of called) if (!nativeRoutine(each)) ctx.noteRoutineCall(each.volatility);
   }
   const hidden = [
     ...hiddenTargetColumns(ctx, target),

@@ -25,6 +25,7 @@ import { bindSet, checksOfViews, planChecks, writersChecks } from './changes.ts'
 import { constant, wrongValueType } from '../expressions/coerce.ts';
 import { bindReturning } from './returning.ts';
 import { bindDefault } from './defaults.ts';
+import { withPlainOperators } from '../../parser/print/print.ts';
 import { ExpressionBinder } from '../expressions/expression-binder.ts';
 import { bindQuery, withTypes } from '../queries/query.ts';
 import { Scope } from '../scope.ts';
@@ -441,13 +442,16 @@ function arbitersOf(
   const elements = target.columns
     .map(withCollateOutside)
     .map((element) => ({ ...element, expr: element.expr && asKept(element.expr) }));
-  const wanted = new Set(elements.map((element) => conflictKey(ctx, table, element)));
+  const wanted = new Set(
+    elements.map((element) => withPlainOperators(conflictKey(ctx, table, element))),
+  );
   const given = new Set(target.where === undefined ? [] : conditionsOf(asKept(target.where)));
   return () => {
     const isWanted = ({ columns, where }: IndexDescriptor): boolean => {
       const needed = where === undefined ? [] : conditionsOf(parseExpression(where));
       const isSame =
-        columns.length === wanted.size && columns.every((c) => wanted.has(keyOfColumn(table, c)));
+        columns.length === wanted.size &&
+        columns.every((c) => wanted.has(withPlainOperators(keyOfColumn(table, c))));
       if (!isSame || needed.every((condition) => given.has(condition))) return isSame;
       return target.where !== undefined && isImplied(ctx, changed, target.where, must(where));
     };

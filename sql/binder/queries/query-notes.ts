@@ -161,6 +161,13 @@ export class QueryNotes {
     this.#operators.set(position, routine);
   }
 
+  /** Returns the user-defined or native operator that a node of the syntax tree applies. */
+  operatorOf(node: object): RoutineDescriptor | undefined {
+    const { kind, position } = node as Expr;
+    if (kind !== 'unary' && kind !== 'binary' && kind !== 'quantified') return undefined;
+    return this.#called.get(node) ?? this.#operators.get(position);
+  }
+
   /** The user-defined and native routines that the text calls. */
   get routines(): readonly RoutineDescriptor[] {
     return [...this.#routines.values()];
@@ -320,8 +327,7 @@ export class QueryNotes {
     const named = this.#namedBy(regclassLiteral(node) ?? (node as Expr));
     if (named !== undefined) return parseExpression(`${quoteLiteral(fullName(named))}::regclass`);
     const entries = Object.entries(node).map(([key, value]) => [key, this.#rewritten(value)]);
-    const { kind, position } = node as Expr;
-    const operator = kind === 'binary' ? this.#operators.get(position) : undefined;
+    const operator = this.operatorOf(node);
     if (operator !== undefined) entries.push(['schema', operator.schema]);
     const item = node as SelectItem;
     // The `::regclass` cast that is added to the literal would change the output column's name, so set an explicit

@@ -8,6 +8,7 @@ import { windowSignatures } from '../../functions/windows/window-functions.ts';
 import type { RecordField, SqlType } from '../../types/sql-type.ts';
 import { BYTEA, CITEXT } from '../../types/sql-type.ts';
 import { EXTENSIONS } from '../../extensions/all-extensions.ts';
+import { isExtensionFunction } from '../../functions/extension-functions.ts';
 import { isNewerFunction } from '../../functions/newer-functions.ts';
 import {
   allTypes,
@@ -84,6 +85,11 @@ export function functionWithOid(oid: number): NamedFunction | undefined {
 export function functionOf(name: string, types: readonly SqlType[]): number | undefined {
   const pseudo = new Set(PSEUDO_TYPES.values());
   const found = functionsCalled(name);
+  if (found.length === 0 && isExtensionFunction(name)) {
+    // The functions of hstore have no rows here, but they have privileges.
+    const oids = types.map((type) => ('CP'.includes(categoryOf(type)) ? 0 : type.oid));
+    return functionOid(`${name}(${oids.join()})`);
+  }
   const fits = ({ argTypes }: NamedFunction): boolean =>
     argTypes.length === types.length &&
     argTypes.every((oid, i) => oid === types[i]?.oid || pseudo.has(oid));

@@ -14,7 +14,10 @@ import { QueryNotes } from '../../binder/queries/query-notes.ts';
 import { Scope } from '../../binder/scope.ts';
 import { embeddedCopyOf, routinesCalled } from '../../catalog/routines/called-routines.ts';
 import type { RoutineDescriptor } from '../../catalog/routines/routines.ts';
-import { nativeRoutine } from '../../extensions/all-extensions.ts';
+import { nativeRoutine, isExtensionTypeName } from '../../extensions/all-extensions.ts';
+import { isFixedOid } from '../../types/enumeration.ts';
+import { isType, partsOf } from '../../types/user-types.ts';
+import { withoutTableNames } from '../../plan/stored-expression-notes.ts';
 import { isNewerFunctionName } from '../../functions/newer-functions.ts';
 import { contextIn } from '../../compile/row-expressions.ts';
 import { SqlError } from '../../errors/sql-error.ts';
@@ -98,7 +101,17 @@ function* namedByBody(
     types.push(yield* resolveTypeInBody(editor, routine, name));
   for (const call of nodes.filter(isCall)) {
     routines.push(...(yield* resolveCallInBody(editor, routine, call)));
+    if (isExtensionTypeName(call.name)) types.push(yield* rangeMadeBy(editor, call));
   }
+  // The body is not bound here. An extension's operator counts as used if the signature has its first operand's type.
+  const own = partsOf(routine)
+    .filter(isType)
+    .filter(({ name }) => name === 'array' || name === 'module');
+  const fits = (each: RoutineDescriptor): boolean =>
+    nativeRoutine(each) !== undefined &&
+    own.some(({ oid }) => oid === each.parameters[0]?.type.oid);
+  for (const { schema, operator: name } of own.length === 0 ? [] : nodes.filter(isOperation))
+    routines.push(...(yield* resolveCallInBody(editor, routine, { schema, name })).filter(fits));
   return { types: types.filter((type) => type !== undefined), routines };
 }
 
@@ -109,7 +122,7 @@ function* namedByBody(
 function* resolveCallInBody(
   editor: SchemaEditor,
   routine: RoutineDescriptor,
-  { schema, name }: FunctionCall,
+  { schema, name }: Pick<FunctionCall, 'schema' | 'name'>,
 ): Steps<readonly RoutineDescriptor[]> {
   const found = yield* routinesNamed(editor, schema, name);
   const isBuiltIn = isSystemFunctionName(name) && !isNewerFunctionName(name);
@@ -146,14 +159,14 @@ function bodyNodesOrEmpty(routine: RoutineDescriptor): readonly object[] {
   }
 }
 
-/** Returns the user-defined range type whose constructor function is called, or undefined for any other call. */
+/** Returns the range type or extension type whose constructor function is called, or undefined for any other call. */
 function* rangeMadeBy(
   editor: SchemaEditor,
   { schema, name }: FunctionCall,
 ): Steps<SqlType | undefined> {
   if (isSystemFunctionName(name)) return undefined;
   const found = yield* editor.findType(schema, name);
-  return found?.ranges === undefined ? undefined : typeOf(found);
+  return found && (found.ranges ?? isFixedOid(found.id)) ? typeOf(found) : undefined;
 }
 
 /**
@@ -169,8 +182,7 @@ function* routinesCalledIn(
   for (const { schema, name } of callsIn(expr)) {
     if (schema !== 'pg_catalog') named.push(...(yield* routinesNamed(editor, schema, name)));
   }
-  const operators = nodesIn(expr).filter(isOperation);
-  if (named.length + operators.length === 0) return named;
+  if (named.length === 0 && !nodesIn(expr).some(isOperation)) return named;
   const used = yield* withNamesInTxn(editor, (names) => {
     const notes = new QueryNotes();
     const ctx = contextIn('', names, notes);
@@ -178,18 +190,16 @@ function* routinesCalledIn(
       return { name, column: ctx.newColumn(name, type), tableId: 0, columnNumber: 0 };
     });
     try {
-      new ExpressionBinder(ctx, new Scope({ columns })).bind(expr);
+      new ExpressionBinder(ctx, new Scope({ columns })).bind(withoutTableNames(expr, over));
       return notes.routines;
     } catch (error) {
       if (error instanceof SqlError) return undefined;
       throw error;
     }
   });
-  if (used !== undefined)
-    return used.filter((each) => nativeRoutine(each) ?? named.some(({ id }) => id === each.id));
-  for (const { schema, operator } of operators)
-    named.push(...(yield* routinesNamed(editor, schema, operator)).filter(nativeRoutine));
-  return named;
+  return (
+    used?.filter((each) => nativeRoutine(each) ?? named.some(({ id }) => id === each.id)) ?? named
+  );
 }
 
 function isOperation(node: object): node is { operator: string; schema?: string | undefined } {

@@ -27,7 +27,7 @@ import { createTypeOfExtension } from '../type/user-types.ts';
 import { schemasIn } from '../schema/kind.ts';
 
 /** The extension that always counts as installed, as in PostgreSQL. */
-const ALWAYS_INSTALLED = 'plpgsql';
+export const ALWAYS_INSTALLED = 'plpgsql';
 
 export function* createExtension(editor: SchemaEditor, statement: CreateExtension): Steps<void> {
   const { name, version, schema, ifNotExists } = statement;
@@ -62,7 +62,7 @@ export function* createExtension(editor: SchemaEditor, statement: CreateExtensio
   for (const type of known.types ?? []) yield* createTypeOfExtension(editor, home, type);
   const oid = yield* editor.newObjectId();
   yield* catalog.writeExtension({ name, schema: home, oid });
-  yield* invalidateOverloads(editor, name);
+  if (known.isBuiltIn) yield* invalidateOverloads(editor, name);
   yield* installMembers(editor, known, { name, schema: home, oid });
   if (name === PG_STAT_STATEMENTS)
     yield* installStatStatements(editor, { name, schema: home, oid });
@@ -121,7 +121,7 @@ function* invalidateOverloads(editor: SchemaEditor, extension: string): Steps<vo
 /**
  * Returns true if the built-in version includes `wanted`: it has the same major number and at least its minor number.
  */
-function covers(builtIn: string, wanted: string): boolean {
+export function covers(builtIn: string, wanted: string): boolean {
   const [major, minor] = builtIn.split('.');
   const parts = /^(\d+)\.(\d+)(\.\d+)?$/.exec(wanted);
   return parts?.[1] === major && Number(parts?.[2]) <= Number(minor);
@@ -131,22 +131,31 @@ export function* dropExtension(
   editor: SchemaEditor,
   { names, ifExists, cascade }: DropExtension,
 ): Steps<void> {
-  const { catalog } = editor.ports;
-  const known = yield* catalog.extensions();
   const dropped: Address[] = [];
   for (const name of names) {
-    const found = known.find((each) => each.name === name);
-    if (found !== undefined) {
-      const owned = ownedObject(yield* catalog.roles(), 'e', found.oid);
-      if (!(yield* editor.userPrivileges()).owns(owned)) throw notOwner('extension', name);
-      dropped.push(addressAt('extension', found.oid));
-      continue;
-    }
-    const message = `extension "${name}" does not exist`;
-    if (!ifExists) throw new SqlError(SQLSTATE.UNDEFINED_OBJECT, message);
-    editor.ports.notice('00000', `${message}, skipping`);
+    const found = yield* findOwnedExtension(editor, name);
+    if (found !== undefined) dropped.push(addressAt('extension', found.oid));
+    else if (ifExists)
+      editor.ports.notice('00000', `${undefinedExtension(name).message}, skipping`);
+    else throw undefinedExtension(name);
   }
   yield* dropAll(editor, dropped, { cascade });
+}
+
+/** Returns an installed extension, after checking that the user owns it. */
+export function* findOwnedExtension(
+  editor: SchemaEditor,
+  name: string,
+): Steps<ExtensionEntry | undefined> {
+  const found = (yield* editor.catalog.extensions()).find((each) => each.name === name);
+  if (found === undefined) return undefined;
+  const owned = ownedObject(yield* editor.catalog.roles(), 'e', found.oid);
+  if (!(yield* editor.userPrivileges()).owns(owned)) throw notOwner('extension', name);
+  return found;
+}
+
+export function undefinedExtension(name: string): SqlError {
+  return new SqlError(SQLSTATE.UNDEFINED_OBJECT, `extension "${name}" does not exist`);
 }
 
 /** Removes an extension whose members have been dropped. */

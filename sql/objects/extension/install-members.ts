@@ -9,6 +9,9 @@ import type { Extension } from '../../extensions/extension.ts';
 import type { NativeRoutine } from '../../extensions/native-routines.ts';
 import { asSqlType, nativeRoutinesOf } from '../../extensions/native-routines.ts';
 import type { DeclaredType } from '../../functions/polymorphic-types.ts';
+import { RECORD } from '../../types/sql-type.ts';
+import { privilegesOfBuiltIn } from './built-in-members.ts';
+import { SINCE } from '../../../base/version.ts';
 import { parseStatements } from '../../parser/parse.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { withExtensionSchema } from '../../types/user-types.ts';
@@ -18,11 +21,13 @@ import { createRoutine } from '../routine/create-routine.ts';
 import { addRoutine, findSameSignature } from '../routine/stored-routines.ts';
 import { createType } from '../type/user-types.ts';
 
+/** A built-in extension skips the routines that exist, and gets none while the cluster has an older release. */
 export function* installMembers(
   asked: SchemaEditor,
   extension: Extension,
   { oid, schema }: ExtensionEntry,
 ): Steps<void> {
+  if (asked.ports.clusterVersion() < SINCE.newerSql) return;
   const required = (yield* asked.catalog.extensions()).filter(({ name }) =>
     extension.requires?.includes(name),
   );
@@ -38,8 +43,10 @@ export function* installMembers(
   for (const [symbol, native] of nativeRoutinesOf(extension)) {
     yield* ports.yieldIfDue();
     const routine = descriptorOf(native, symbol, schema);
-    if ((yield* findSameSignature(editor, routine)) !== undefined) throw duplicateRoutine(routine);
-    yield* addRoutine(editor, { ...routine, id: yield* editor.newObjectId() });
+    if ((yield* findSameSignature(editor, routine)) === undefined) {
+      const owned = yield* privilegesOfBuiltIn(editor, routine);
+      yield* addRoutine(editor, { ...routine, ...owned, id: yield* editor.newObjectId() });
+    } else if (!extension.isBuiltIn) throw duplicateRoutine(routine);
   }
   for (const { statement } of parseStatements(extension.script ?? '')) {
     if (statement.kind === 'create type') yield* createType(editor, statement);
@@ -62,9 +69,16 @@ function descriptorOf(native: NativeRoutine, symbol: string, schema: string): Ro
     schema,
     name,
     word,
-    parameters: native.argTypes.map((type) => ({ mode: 'in', type: placed(type) })),
-    result,
-    returnsSet: false,
+    parameters: [
+      ...native.argTypes.map((type) => ({ mode: 'in' as const, type: placed(type) })),
+      ...(result.fields ?? []).map((field) => ({
+        mode: 'out' as const,
+        name: field.name,
+        type: field.type,
+      })),
+    ],
+    result: result.fields === undefined ? result : RECORD,
+    returnsSet: native.returnsSet === true,
     language: 'internal',
     body: symbol,
     isStrict,

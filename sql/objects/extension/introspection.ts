@@ -8,6 +8,7 @@ import type { SystemRow } from '../../catalog/system/system-row.ts';
 import { OPERATOR_CLASS_LIST } from '../../catalog/tables/operator-classes.ts';
 import { COORD, DUMPED_TABLES } from '../../coord/coord-schema.ts';
 import { isScriptMember } from './members.ts';
+import { extensionFunctionRows } from '../../pg-catalog/deparse/function-texts.ts';
 import { EXTENSIONS, typeOidsOf } from '../../extensions/all-extensions.ts';
 import type { Introspection } from '../../pg-catalog/introspection.ts';
 import { globalNaming } from '../../pg-catalog/object-naming.ts';
@@ -21,6 +22,7 @@ export const EXTENSION_INTROSPECTION: Introspection = {
   rows: {
     pg_extension: [ofSchema(extensionRows)],
     pg_depend: [ofNonRelations(extensionMemberRows)],
+    pg_proc: [ofNonRelations(extensionFunctionRows)],
     pg_init_privs: [ofSchema(initialPrivilegeRows)],
   },
   ...globalNaming('extension', CLASS.extension, ({ extensions }) => extensions),

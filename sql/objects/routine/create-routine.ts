@@ -31,6 +31,8 @@ import {
 } from '../../catalog/routines/routines.ts';
 import { TEMPORARY_SCHEMA, isTemporaryId } from '../../catalog/temporary/temporary-ids.ts';
 import { contextIn } from '../../compile/row-expressions.ts';
+import { edgesAround } from '../../ddl/dependency-graph.ts';
+import { isBuiltInMember } from '../../extensions/all-extensions.ts';
 import { SqlError, datatypeMismatch, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { CreateRoutine, ParameterDefinition } from '../../parser/ast/ast-routine.ts';
@@ -50,7 +52,13 @@ import { withNamesInTxn } from '../../ddl/names/names-in-txn.ts';
 import { ownedByUser } from '../role/owners.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import { invalidDefinition, withOptions } from './routine-options.ts';
-import { addRoutine, areSameTypes, replaceRoutine, findSameSignature } from './stored-routines.ts';
+import {
+  addRoutine,
+  areSameTypes,
+  replaceRoutine,
+  findSameSignature,
+  removeRoutine,
+} from './stored-routines.ts';
 
 type Signature = Pick<RoutineDescriptor, 'parameters' | 'result'>;
 
@@ -80,7 +88,17 @@ export function* createRoutine(editor: SchemaEditor, statement: CreateRoutine): 
   };
   const routine = withOptions(editor, plain, options, (yield* editor.userPrivileges()).isSuperuser);
   checkPseudoTypes(routine);
-  const before = yield* findSameSignature(editor, routine);
+  let before = yield* findSameSignature(editor, routine);
+  // Older releases, and therefore their dumps, allow a function beside the same one of a built-in extension.
+  if (
+    before &&
+    isBuiltInMember(before) &&
+    before.acl === undefined &&
+    (yield* isUnused(editor, before))
+  ) {
+    yield* removeRoutine(editor, before);
+    before = undefined;
+  }
   if (before === undefined) {
     const owned = yield* ownedByUser(editor, 'f', schema);
     const made = { ...routine, ...owned, id: yield* editor.newObjectId(schema) };
@@ -95,6 +113,10 @@ export function* createRoutine(editor: SchemaEditor, statement: CreateRoutine): 
   checkReplacement(editor, before, routine);
   const resolved = yield* resolveStandardBody(editor, routine);
   yield* editor.ports.checkBody(yield* replaceRoutine(editor, before, { ...routine, resolved }));
+}
+
+function* isUnused(editor: SchemaEditor, { id }: RoutineDescriptor): Steps<boolean> {
+  return (yield* edgesAround(editor, id)).every(({ from }) => from.id === id);
 }
 
 /**

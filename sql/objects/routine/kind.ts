@@ -7,7 +7,9 @@ import { typeOrArray } from '../../catalog/types/row-types.ts';
 import { typeOid } from '../../types/sql-type.ts';
 import { namedPart, userTypeName } from '../../types/user-types.ts';
 import type { DescriptorKind } from '../../ddl/object-kind.ts';
-import { SqlError } from '../../errors/sql-error.ts';
+import { SqlError, notSupported } from '../../errors/sql-error.ts';
+import { copyPrivilegesToBuiltIn } from '../extension/built-in-members.ts';
+import { isBuiltInMember } from '../../extensions/all-extensions.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import {
   describeRoutine,
@@ -20,7 +22,6 @@ import { onExtension, onTypes, onUses } from '../references.ts';
 import { remapRoutine } from '../remap.ts';
 import { ownerAndPrivileges } from '../role-references.ts';
 import { withMembership } from '../extension/members.ts';
-import { wait } from '../../../base/steps.ts';
 
 export const ROUTINE_KIND: DescriptorKind<RoutineDescriptor> = {
   ...descriptorOperations('routine'),
@@ -44,7 +45,10 @@ export const ROUTINE_KIND: DescriptorKind<RoutineDescriptor> = {
   },
 
   describe: describeRoutine,
-  drop: removeRoutine,
+  *drop(editor, routine) {
+    yield* copyPrivilegesToBuiltIn(editor, routine);
+    yield* removeRoutine(editor, routine);
+  },
   remap: remapRoutine,
   // In PostgreSQL, a cast has no owner.
   roleReferences: (routine) => (routine.word === 'cast' ? [] : ownerAndPrivileges(routine)),
@@ -67,8 +71,10 @@ export const ROUTINE_KIND: DescriptorKind<RoutineDescriptor> = {
     ];
   },
 
-  beforeWrite: (editor, before, routine) =>
-    wait({ descriptor: withMembership(editor, before, routine) }),
+  *beforeWrite(editor, before, routine) {
+    if (before !== undefined) yield* copyPrivilegesToBuiltIn(editor, before, routine);
+    return { descriptor: withMembership(editor, before, routine) };
+  },
 
   *checkOwner(editor, routine, owner, form) {
     if (routine.word !== 'cast' || form !== 'reassign')
@@ -76,6 +82,8 @@ export const ROUTINE_KIND: DescriptorKind<RoutineDescriptor> = {
   },
 
   *checkMove(editor, routine, to) {
+    if (to.name !== routine.name && isBuiltInMember(routine))
+      throw notSupported(`renaming function ${routine.name} of an extension is not supported`);
     const after = { ...routine, ...to };
     if ((yield* findSameSignature(editor, after)) === undefined) return;
     const signature = routineSignature(after).replaceAll(',', ', ');

@@ -15,10 +15,11 @@ import { descriptorsEmbedding } from '../../ddl/dependency-graph.ts';
 import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import type { Expr, FunctionCall } from '../../parser/ast/ast.ts';
 import { parseExpression } from '../../parser/parse.ts';
+import { resolveCalls } from '../../plan/stored-expression-notes.ts';
+import type { Column } from '../../plan/stored-expression-notes.ts';
 import { printExpression } from '../../parser/print/print.ts';
 import type { DomainDefinition, Embedded } from '../../types/sql-type.ts';
-import type { Column } from './resolved-calls.ts';
-import { calleesOverRow, resolveCalls } from './resolved-calls.ts';
+import { calleesOverRow } from './resolved-calls.ts';
 import { mapChildren } from '../../plan/renamed-types.ts';
 import { rebuildIndexes } from '../table/indexes/reindex.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
@@ -133,10 +134,11 @@ function withCurrentRoutine<T>(node: T, now: RoutineDescriptor, over: readonly C
       const expr = parseExpression(sql);
       const notes = resolveCalls(expr, types, over);
       const isCallOfRoutine = (call: Partial<FunctionCall>): boolean =>
-        call.kind === 'function call' &&
-        call.name === old.name &&
-        call.schema === old.schema &&
-        (notes.calledBy(call) ?? old).id === old.id;
+        notes.operatorOf(call)?.id === old.id ||
+        (call.kind === 'function call' &&
+          call.name === old.name &&
+          call.schema === old.schema &&
+          (notes.calledBy(call) ?? old).id === old.id);
       made[field] = printExpression(withCallsRenamed(expr, isCallOfRoutine, now) as Expr);
     }
   }

@@ -8,6 +8,7 @@ import { moveObject } from '../../ddl/alter-object.ts';
 import { checkSchemaChange } from '../extension/members.ts';
 import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
+import { setExtensionSchema } from '../extension/alter-extension.ts';
 import { objectsIn } from './kind.ts';
 import type { RenameSchema } from '../../parser/ast/ast-schema.ts';
 import { withSchemaName } from '../role/owners.ts';
@@ -51,7 +52,7 @@ export function* renameSchema(editor: SchemaEditor, { name, to }: RenameSchema):
       yield* moveObject(mover, object, { schema: to, name: object.name });
   }
   for (const extension of yield* catalog.extensions()) {
-    if (extension.schema === name) yield* catalog.writeExtension({ ...extension, schema: to });
+    if (extension.schema === name) yield* setExtensionSchema(mover, extension, to);
   }
 
   yield* catalog.removeSchema(name);

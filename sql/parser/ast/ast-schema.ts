@@ -262,6 +262,14 @@ export interface CreateExtension {
   readonly ifNotExists: boolean;
   readonly position: number;
 }
+/** SET SCHEMA if `schema` is set, and otherwise UPDATE. */
+export interface AlterExtension {
+  readonly kind: 'alter extension';
+  readonly name: string;
+  readonly schema?: string;
+  readonly version?: string | undefined;
+  readonly position: number;
+}
 export interface DropExtension {
   readonly kind: 'drop extension';
   readonly names: readonly string[];

@@ -26,6 +26,7 @@ import type {
   RenameSchema,
   CreateExtension,
   CreateSchema,
+  AlterExtension,
   DropExtension,
   CreateSequence,
   CreateTable,
@@ -56,6 +57,7 @@ export type Statement =
   | RenameSchema
   | CreateExtension
   | CreateSchema
+  | AlterExtension
   | DropExtension
   | CreateSequence
   | CreateView

@@ -578,3 +578,12 @@ function printLocking({ strength, of, wait }: LockingClause): string {
   const tables = of.length === 0 ? '' : ` OF ${of.map(printQualifiedName).join(', ')}`;
   return `FOR ${strength.toUpperCase()}${tables}${wait === 'block' ? '' : ` ${wait.toUpperCase()}`}`;
 }
+
+const QUOTED_OR_OPERATOR = /'(?:[^']|'')*'|"[^"]*"|OPERATOR\(((?:"[^"]*")+|[^".]+)\.([^)]+)\)/g;
+
+/** Removes the schemas of operators from printed SQL: all of them, or only those in `path`. */
+export function withPlainOperators(sql: string, path?: readonly string[]): string {
+  return sql.replaceAll(QUOTED_OR_OPERATOR, (whole, schema?: string, symbol?: string) =>
+    path?.some((each) => quoteIdentifier(each) === schema) === false ? whole : (symbol ?? whole),
+  );
+}

@@ -5,6 +5,9 @@ import type { NamedFunction } from '../../catalog/system/function-rows.ts';
 import { allFunctions } from '../../catalog/system/function-rows.ts';
 import { ownedColumnsOf } from '../../catalog/system/owned-columns.ts';
 import { LANGUAGE_OIDS } from '../../catalog/system/built-in-rows.ts';
+import { isBuiltInMember } from '../../extensions/all-extensions.ts';
+import type { SchemaSnapshot } from '../schema-snapshot.ts';
+import { isExtensionFunction } from '../../functions/extension-functions.ts';
 import type { SystemRow } from '../../catalog/system/system-row.ts';
 import { quoteIdentifier } from '../../parser/print/print.ts';
 import { catalogNameOf, typeOfOid } from '../../types/type-registry.ts';
@@ -50,6 +53,16 @@ export function defaultAttributes({ row }: NamedFunction, isSql: boolean): strin
 let rows: readonly SystemRow[] | undefined;
 
 export function functionRows(roles: RolesDescriptor): Iterable<SystemRow> {
+  return rowsWhere(roles, (name) => !isExtensionFunction(name));
+}
+
+/** A built-in function of an extension appears in `pg_catalog`, unless the extension's schema has it as a member. */
+export function extensionFunctionRows({ roles, routines }: SchemaSnapshot): Iterable<SystemRow> {
+  const members = new Set(routines.filter(isBuiltInMember).map(({ name }) => name));
+  return rowsWhere(roles, (name) => isExtensionFunction(name) && !members.has(name));
+}
+
+function rowsWhere(roles: RolesDescriptor, test: (name: string) => boolean): Iterable<SystemRow> {
   rows ??= allFunctions().map((fn): SystemRow => {
     const { source, isSql, attributes } = functionDefinitionOf(fn);
     if (fn.row.prokind !== 'f') return fn.row;
@@ -64,10 +77,12 @@ export function functionRows(roles: RolesDescriptor): Iterable<SystemRow> {
       procost: Number(cost),
     };
   });
-  return rows.map((row) => {
-    const names = { owner: 'proowner', acl: 'proacl' };
-    return { ...row, ...ownedColumnsOf(roles, names, 'f', row.oid as number) };
-  });
+  return rows
+    .filter((row) => test(row.proname as string))
+    .map((row) => {
+      const names = { owner: 'proowner', acl: 'proacl' };
+      return { ...row, ...ownedColumnsOf(roles, names, 'f', row.oid as number) };
+    });
 }
 
 /**

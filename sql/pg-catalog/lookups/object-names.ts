@@ -9,7 +9,7 @@ import { SqlError, undefinedTable } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { parseExpression } from '../../parser/parse.ts';
 import { foldCase } from '../../parser/lexer/scanner.ts';
-import { quoteIdentifier, quoteLiteral } from '../../parser/print/print.ts';
+import { quoteIdentifier, quoteLiteral, withPlainOperators } from '../../parser/print/print.ts';
 import type {
   CatalogLookups,
   ObjectAddress,
@@ -245,7 +245,7 @@ export class CatalogObjectNames implements CatalogLookups {
    * schemas that the search path makes unnecessary.
    */
   unqualifiedSql(sql: string): string {
-    return this.#unqualifyNames(sql).replaceAll(
+    return this.#unqualifyNames(withPlainOperators(sql, this.#path)).replaceAll(
       /'((?:[^']|'')+)'::regclass/g,
       (whole, literal: string) => {
         const { schema, name } = relationOfText(literal.replaceAll("''", "'"));

@@ -14,6 +14,7 @@ import { parameterNames } from '../../functions/parameter-names.ts';
 import type { RoutineHooks } from '../../functions/system/routine-functions.ts';
 import { quoteIdentifier } from '../../parser/print/print.ts';
 import { fullName, relationOfText } from '../../parser/names/relation-names.ts';
+import { isExtensionFunction } from '../../functions/extension-functions.ts';
 import type { ObjectNames } from '../../types/format-context.ts';
 import { REGTYPE, UNKNOWN, typeOid } from '../../types/sql-type.ts';
 import { typeOfOid } from '../../types/type-registry.ts';
@@ -205,7 +206,7 @@ export class RoutineLookups implements RoutineHooks {
     const path = schema === undefined ? this.#path : [schema];
     const isUserDefined = path.some((home) => this.#schema.routinesNamed(home, name).length > 0);
     const builtIn = functionsCalled(name).filter(
-      ({ isNewer }) => isNewer !== true || !isUserDefined,
+      ({ isNewer }) => (isNewer !== true && !isExtensionFunction(name)) || !isUserDefined,
     );
     for (const home of path) {
       const system = home === 'pg_catalog' ? builtIn.map(nameOfSystem) : [];

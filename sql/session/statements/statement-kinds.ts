@@ -40,6 +40,7 @@ import { createRoutine } from '../../objects/routine/create-routine.ts';
 import { alterRoutine, dropRoutines } from '../../objects/routine/routine-changes.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import { createSchemaWith } from '../../objects/schema/schema-elements.ts';
+import { alterExtension } from '../../objects/extension/alter-extension.ts';
 import { changeSearchObject } from '../../objects/text-search/search-objects.ts';
 import { alterSequence, createSequence } from '../../objects/sequence/sequence-change.ts';
 import {
@@ -420,6 +421,7 @@ const STATEMENT_KINDS: { readonly [K in Kind]: StatementKind<StatementsByKind[K]
   'alter schema': ddl((editor, { name, owner }) => alterSchemaOwner(editor, name, owner)),
   'rename schema': ddl(renameSchema, () => 'alter schema'),
   'create extension': ddl(createExtension),
+  'alter extension': ddl(alterExtension),
   'drop extension': ddl(dropExtension),
   drop: ddl(dropObjects, ({ objectType }) => `drop ${objectType}`),
   comment: ddl(commentOn),

@@ -5,6 +5,7 @@ import { referentialStory } from './referential-changes.ts';
 import { schemaChangeStory } from './schema-changes.ts';
 import { sqlJsonStory } from './sql-json.ts';
 import { smallFunctionsStory } from './small-functions.ts';
+import { smallExtensionStory } from './small-extensions.ts';
 import type { StoryGenerator } from './story.ts';
 import { rowVersionStory } from './row-versions.ts';
 
@@ -23,6 +24,7 @@ export const STORIES_OF_18: Generators = {
   'large-objects': largeObjectStory,
   'returned-rows': returnedRowsStory,
   'small-functions': smallFunctionsStory,
+  'small-extensions': smallExtensionStory,
 };
 
 export const STORY_GENERATORS: Generators = { ...STORIES_OF_15, ...STORIES_OF_18 };

@@ -1,4 +1,4 @@
-/** CREATE and DROP EXTENSION. ALTER EXTENSION is recognized and rejected. */
+/** CREATE, ALTER and DROP EXTENSION. */
 import type { Statement } from '../../ast/ast-statement.ts';
 import * as T from '../../lexer/tokens.ts';
 import { K } from '../../lexer/tokens.ts';
@@ -35,10 +35,7 @@ export function extensionGrammar($: Parser): void {
           {
             ALT: () => {
               $.CONSUME(K.version);
-              version = $.OR1([
-                { ALT: () => valueOf($.CONSUME(T.StringLiteral)) },
-                { ALT: () => $.SUBRULE2(nameRules.identifier).name },
-              ]);
+              version = $.SUBRULE(rules.extensionVersion);
             },
           },
           {
@@ -54,9 +51,41 @@ export function extensionGrammar($: Parser): void {
 
     alterExtension: (position: number): Statement => {
       $.CONSUME(K.extension);
-      $.SUBRULE(unsupportedRules.skipRest);
-      return { kind: 'unsupported', phrase: 'ALTER EXTENSION', position };
+      const { name } = $.SUBRULE(nameRules.identifier);
+      const kind = 'alter extension';
+      return $.OR<Statement>([
+        {
+          ALT: () => {
+            $.CONSUME(K.update);
+            const version = $.OPTION(() => {
+              $.CONSUME(K.to);
+              return $.SUBRULE(rules.extensionVersion);
+            });
+            return { kind, name, version, position };
+          },
+        },
+        {
+          ALT: () => {
+            $.CONSUME(K.set);
+            $.CONSUME(K.schema);
+            return { kind, name, schema: $.SUBRULE1(nameRules.identifier).name, position };
+          },
+        },
+        {
+          ALT: () => {
+            $.OR1([{ ALT: () => $.CONSUME(K.add) }, { ALT: () => $.CONSUME(K.drop) }]);
+            $.SUBRULE(unsupportedRules.skipRest);
+            return { kind: 'unsupported', phrase: 'ALTER EXTENSION ... ADD or DROP', position };
+          },
+        },
+      ]);
     },
+
+    extensionVersion: (): string =>
+      $.OR([
+        { ALT: () => valueOf($.CONSUME(T.StringLiteral)) },
+        { ALT: () => $.SUBRULE(nameRules.identifier).name },
+      ]),
 
     dropExtension: (position: number): Statement => {
       $.CONSUME(K.extension);
