@@ -17,6 +17,7 @@ import { columnsByName } from '../catalog/descriptors.ts';
 import { parseKeyName } from '../catalog/namespaces.ts';
 import type { RowFilter } from '../catalog/publications.ts';
 import { FIRST_OBJECT_ID } from '../catalog/store/catalog-keys.ts';
+import { isBuiltInMember } from '../extensions/all-extensions.ts';
 import { textInIndex } from '../catalog/tables/index-parts.ts';
 import { FOLD_CONTEXT } from '../compile/fold-context.ts';
 import { bindRow, contextIn } from '../compile/row-expressions.ts';
@@ -96,7 +97,7 @@ function userObjectIn(
   const used = uses.map(({ relationId }) => names.byId(relationId));
   if (used.some((each) => each?.kind === 'routine' && each.word === 'operator'))
     return 'User-defined operators are not allowed.';
-  if (namespaces.has('routine')) return MUTABLE;
+  if (used.some((each) => each?.kind === 'routine' && !isBuiltInMember(each))) return MUTABLE;
   if (namespaces.has('type') || someScalar(scalar, hasUserType)) return USER_TYPE;
   const hasUserCollation = ({ type }: Scalar): boolean =>
     (type.collation?.oid ?? 0) >= FIRST_OBJECT_ID;

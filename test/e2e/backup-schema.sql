@@ -2,6 +2,7 @@
 CREATE SCHEMA app AUTHORIZATION keeper;
 CREATE EXTENSION citext SCHEMA app;
 CREATE EXTENSION pg_trgm;
+CREATE EXTENSION earthdistance SCHEMA app CASCADE;
 CREATE COLLATION app.german (provider = icu, locale = 'de-DE');
 CREATE TYPE app.mood AS ENUM ('sad', 'fine');
 ALTER TYPE app.mood ADD VALUE 'glad' BEFORE 'fine';
@@ -32,6 +33,7 @@ CREATE TABLE app.customers (
   doubled int GENERATED ALWAYS AS (app.twice(length(name))) STORED
 );
 CREATE INDEX ON app.customers USING gin (tags);
+CREATE INDEX ON app.customers USING gist (app.ll_to_earth(id, 0));
 CREATE INDEX ON app.customers (app.twice(id)) WHERE id > 10;
 CREATE STATISTICS app.together ON name, ticket FROM app.customers;
 CREATE TABLE app.orders (

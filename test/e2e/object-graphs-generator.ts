@@ -541,7 +541,6 @@ alter ${target} alter mapping for asciiword with ${dictionary.ref}`,
     this.#terms.push({ level: ANYTHING, of: () => `length(${vector})` });
   }
 
-  /** `ALTER EXTENSION` is not supported. */
   #extension(): void {
     const name = this.#name('extension');
     const value = `'a=>1'::hstore`;

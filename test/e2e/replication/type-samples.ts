@@ -3,7 +3,9 @@ const r = String.raw;
 
 const TYPE_DEFINITIONS = `
   CREATE EXTENSION citext;
+  CREATE EXTENSION cube;
   CREATE EXTENSION hstore;
+  CREATE EXTENSION ltree;
   CREATE TYPE mood AS ENUM ('sad', 'so, "so"', 'très bien');
   CREATE DOMAIN positive AS numeric(8, 2) CHECK (VALUE > 0);
   CREATE DOMAIN moods AS mood[];
@@ -118,9 +120,13 @@ const BUILT_IN: Readonly<Record<string, readonly string[]>> = {
 const USER_DEFINED: Readonly<Record<string, readonly string[]>> = {
   address: ['(,,)', r`("a ""b"", \\c",1,"{""2024-02-03 04:05+01"",NULL}")`, '("",0,{})'],
   citext: ['MiXed', ...TEXTS],
+  cube: ['(1e300, -0.1)', '(3, 2),(1, Infinity)'],
   floatmultirange: ['{}', '{[0.1,0.2),(1e300,)}'],
   floatrange: ['empty', '[-Infinity,0.1)'],
   hstore: ['', r`a=>1, "b c"=>NULL, "\"\\"=>"", ż=>"NULL"`],
+  lquery: ['*', '!a@|b*{1,2}.*{3}'],
+  ltree: ['', 'Top.a_1.b'],
+  ltxtquery: ['a', 'a% & !(b | c*)'],
   mood: ['sad', 'so, "so"', 'très bien'],
   moods: ['{}', '{sad,NULL}'],
   person: ['(,,)', '("(x,1,{})",sad,1.5)'],

@@ -35,6 +35,7 @@ export const sql: Target = (random, attempt) =>
 export const types: Target = (random, attempt) =>
   withServer(async ({ owner, limited }) => {
     await owner.query('CREATE EXTENSION hstore; CREATE EXTENSION citext');
+    await owner.query('CREATE EXTENSION ltree; CREATE EXTENSION intarray; CREATE EXTENSION cube');
     const { rows } = await owner.execute(
       'SELECT name FROM unnest($1::text[]) name WHERE to_regtype(name) IS NOT NULL',
       [`{${[...LITERALS.keys()].filter((name) => !/^(?:reg|record)/.test(name)).join(',')}}`],
