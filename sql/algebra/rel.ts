@@ -243,6 +243,8 @@ export interface SortKeyRel {
   readonly expr: Scalar;
   readonly isDescending: boolean;
   readonly isNullsFirst: boolean;
+  /** Set in a requested order if the approximate order of a vector index will do (build-sort.ts). */
+  readonly isApproximate?: true;
 }
 export interface SortRel {
   readonly kind: 'sort';

@@ -117,6 +117,16 @@ export interface IndexExpression {
   readonly types?: readonly Embedded[] | undefined;
 }
 
+/** The centroids of a vector index (sql/exec/nearest/centroids.ts), and the data that they were computed from. */
+export interface VectorTraining {
+  readonly width: number;
+  /** In base64. */
+  readonly centroids: string;
+  readonly rows: number;
+  /** The mean size of the list that a row was in. */
+  readonly listRows: number;
+}
+
 export interface IndexDescriptor {
   readonly id: number;
   readonly name: string;
@@ -129,6 +139,10 @@ export interface IndexDescriptor {
    * (sql/exec/indexes/inverted-keys.ts).
    */
   readonly isInverted?: true | undefined;
+  /** A vector index counts as inverted. Its one key for a row is the nearest of these centroids. */
+  readonly training?: VectorTraining | undefined;
+  /** Set while this index is built to replace the vector index with that OID (vector-retraining.ts). */
+  readonly replacesOid?: number | undefined;
   /** The storage parameters from WITH (...), each as `name=value`. They have no effect. */
   readonly parameters?: readonly string[] | undefined;
   /** The predicate of a partial index, as SQL text. Only rows that satisfy it have entries. */

@@ -14,6 +14,7 @@ import { INTARRAY_EXTENSION } from './intarray/extension.ts';
 import { LTREE_EXTENSION } from './ltree/extension.ts';
 import { nativeRoutinesOf } from './native-routines.ts';
 import type { NativeRoutine } from './native-routines.ts';
+import { VECTOR_EXTENSION } from './vector/extension.ts';
 
 interface Routine {
   readonly language: string;
@@ -28,6 +29,7 @@ const ALL: readonly Extension[] = [
   FUZZYSTRMATCH_EXTENSION,
   INTARRAY_EXTENSION,
   LTREE_EXTENSION,
+  VECTOR_EXTENSION,
 ];
 
 export const EXTENSIONS: ReadonlyMap<string, Extension> = new Map(

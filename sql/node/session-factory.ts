@@ -219,8 +219,11 @@ export class SqlSessionFactory implements SessionFactory {
 
   /** Creates the service that keeps table statistics current. The caller must start it. */
   autoAnalyze(options: AutoAnalyzeOptions): AutoAnalyze {
-    const { kv, env, changes } = this.#shared;
-    return new AutoAnalyze({ kv, env, changes, catalogCache: this.#databases }, options);
+    const { kv, env, changes, scratch, memory } = this.#shared;
+    return new AutoAnalyze(
+      { kv, env, changes, scratch, memory, catalogCache: this.#databases },
+      options,
+    );
   }
 
   /** Creates the service that keeps the learned reservations across restarts. The caller must start it. */

@@ -21,7 +21,7 @@ import { FILTER_FRACTION } from './estimate.ts';
 import type { JoinGraph, JoinNode, JoinPredicate, JoinTree, NodeLookUp } from './join-search.ts';
 import { searchOrder, leftDeepTreeFrom } from './join-search.ts';
 import { lookUpCost, pathByKey, scanOf } from './join-look-ups.ts';
-import { expectedRows, keepsOrder } from './order-preservation.ts';
+import { expectedRows, keepsOrder, approximateOrder } from './order-preservation.ts';
 import { filtered } from './push-filters.ts';
 
 interface Leaf {
@@ -395,7 +395,11 @@ function joinInBestOrder(
     const [first] = ties.leavesOf(requested.keys.flatMap(({ expr }) => [...columnsIn(expr)]));
     const tree = first === undefined ? undefined : leftDeepTreeFrom(first, graph);
     const joined = tree === undefined ? undefined : buildJoins(tree, leaves, ties);
-    if (joined !== undefined && keepsOrder(joined, requested)) return joined;
+    if (
+      joined !== undefined &&
+      keepsOrder(joined, approximateOrder(joined, requested) ?? requested)
+    )
+      return joined;
   }
   return buildJoins(searchOrder(graph).tree, leaves, ties);
 }

@@ -5,14 +5,18 @@ import { outputIds } from '../algebra/rel.ts';
 import type { RequestedOrder } from './access-path.ts';
 import { chooseAccess } from './access-path.ts';
 import { conjunctsOf } from './conditions.ts';
-import { freeColumns } from '../algebra/walk.ts';
+import { freeColumns, mayWait, relsIn, someScalar, usesAny } from '../algebra/walk.ts';
 import { DEFAULT_LIMIT, rowsOf } from './cardinality.ts';
 import { hasEstimate, isAnalyzed } from './estimate.ts';
 import { LOOKUP_COST, canLookUp, pathByKey, scanOf } from './join-look-ups.ts';
+import { rewriteScalar } from '../algebra/walk.ts';
+import { isVectorIndex } from '../catalog/tables/vector-indexes.ts';
+import { chooseNearest } from './nearest-path.ts';
+import type { Scalar } from '../algebra/scalar.ts';
 
 /**
  * Translates a requested order to the input columns of a projection. Returns undefined unless every sort key is a
- * column that the projection passes through.
+ * column that the projection passes through, or is approximate.
  */
 export function orderBelow(
   rel: ProjectRel,
@@ -21,12 +25,14 @@ export function orderBelow(
   if (order === undefined) return undefined;
   const passed = new Map(
     rel.items.flatMap(({ column, expr }) =>
-      expr.kind === 'column' ? [[column.id, expr] as const] : [],
+      expr.kind === 'column' || order.keys[0]?.isApproximate ? [[column.id, expr] as const] : [],
     ),
   );
+  const inputOf = (expr: Scalar): Scalar | undefined =>
+    expr.kind === 'column' ? passed.get(expr.id) : undefined;
   const keys: SortKeyRel[] = [];
   for (const key of order.keys) {
-    const expr = key.expr.kind === 'column' ? passed.get(key.expr.id) : undefined;
+    const expr = key.isApproximate ? rewriteScalar(key.expr, inputOf) : inputOf(key.expr);
     if (expr === undefined) return undefined;
     keys.push({ ...key, expr });
   }
@@ -59,10 +65,41 @@ export function keepsOrder(rel: Rel, order: RequestedOrder): boolean {
   if (rel.kind === 'join') return joinInOrder(rel, order) !== undefined;
   const found = scanOf(rel);
   if (found === undefined) return false;
+  const [first] = order.keys;
+  if (first?.isApproximate) return chooseNearest(found.scan, found.conjuncts, first) !== undefined;
   // All sort keys must be columns of the first table, because the matches of one row arrive in no particular order.
   const own = outputIds(found.scan);
   const isOwn = order.keys.every(({ expr }) => expr.kind === 'column' && own.has(expr.id));
   return isOwn && chooseAccess(found.scan, found.conjuncts, order).isOrdered;
+}
+
+/**
+ * Returns the order to request from `rel` if a vector index may give its rows in approximately the order of the first
+ * key. The key's query vector must be the same for all rows of `rel`.
+ */
+export function approximateOrder(
+  rel: Rel,
+  { keys: [first], limit }: RequestedOrder,
+): RequestedOrder | undefined {
+  if (first?.expr.type.name !== 'float8' || limit === undefined) return undefined;
+  const order: RequestedOrder = { keys: [{ ...first, isApproximate: true }], limit };
+  const { expr } = first;
+  if (rel.kind === 'filter') return approximateOrder(rel.input, order);
+  if (rel.kind === 'project') {
+    // The columns that a subquery refers to are not translated.
+    const own = outputIds(rel);
+    if (someScalar(expr, (part) => part.kind === 'subquery' && usesAny(part, own)))
+      return undefined;
+    return approximateOrder(rel.input, must(orderBelow(rel, order))) && order;
+  }
+  if (expr.kind !== 'binary' || (rel.kind !== 'scan' && rel.kind !== 'join')) return undefined;
+  if ([expr.left, expr.right].every((each) => usesAny(each, outputIds(rel)))) return undefined;
+  // The rows of several tables are merged by the key, which then cannot wait.
+  const isIndexed = (each: Rel): boolean =>
+    each.kind === 'scan' &&
+    usesAny(expr, outputIds(each)) &&
+    (each.tree === undefined ? each.table.indexes.some(isVectorIndex) : !mayWait(expr));
+  return relsIn(rel).some(isIndexed) ? order : undefined;
 }
 
 /** A join that can stop early if it runs as a lookup join. */
@@ -76,7 +113,7 @@ export interface EarlyJoin {
 /** Returns the lookup join that gives its first rows in the requested order, if there is one. */
 export function joinInOrder(rel: JoinRel, { keys, limit }: RequestedOrder): EarlyJoin | undefined {
   if (limit === undefined) return undefined;
-  return earlyJoins(rel, limit).find(({ join, matching }) =>
+  return earlyJoins(rel, limit, keys[0]?.isApproximate).find(({ join, matching }) =>
     keepsOrder(join.left, { keys, limit: limit / matching }),
   );
 }
@@ -99,7 +136,7 @@ export function joinForFirstRows(rel: JoinRel, limit: number): EarlyJoin | undef
  * Returns the ways to run a join by lookups in which enough left rows are expected to have a match. Any other way could
  * scan the whole left side before it reaches the limit.
  */
-function earlyJoins(rel: JoinRel, limit: number): EarlyJoin[] {
+function earlyJoins(rel: JoinRel, limit: number, isApproximate = false): EarlyJoin[] {
   if (isLateral(rel)) return rel.joinKind === 'left' ? [{ join: rel, matching: 1 }] : [];
   const ways =
     rel.joinKind === 'inner' ? [rel, { ...rel, left: rel.right, right: rel.left }] : [rel];
@@ -114,6 +151,13 @@ function earlyJoins(rel: JoinRel, limit: number): EarlyJoin[] {
     const isCertain =
       join.joinKind === 'left' || (isUnfiltered && (join === rel || matching >= MATCHING_MIN));
     if (isCertain) return { join, matching: 1 };
+    // A vector index scan turns into a table scan by itself if too few of its rows are wanted.
+    if (
+      isApproximate &&
+      !['right', 'full'].includes(join.joinKind) &&
+      (limit / matching) * LOOKUP_COST < rowsOf(join.left)
+    )
+      return { join, matching };
     const isKnown =
       isOneKey && isAnalyzed(scan) && conjuncts.every((each) => hasEstimate(scan, each));
     const isCheap =

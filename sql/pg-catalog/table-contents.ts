@@ -27,13 +27,17 @@ import {
   routineDependencyRows,
   typeDependencyRows,
 } from './rows/dependency-rows.ts';
-import { otherClassRows, otherFamilyRows } from './rows/operator-class-rows.ts';
+import {
+  otherClassRows,
+  otherFamilyRows,
+  extensionMethodRows,
+} from './rows/operator-class-rows.ts';
 import { databaseRows } from './rows/server-rows.ts';
 import type { SchemaSnapshot } from './schema-snapshot.ts';
 
 /** The rows of built-in objects, and the rows that all kinds have. A table that no kind fills either is empty. */
 const COMMON_ROWS: Introspection['rows'] = {
-  pg_am: [ofServer(accessMethodRows)],
+  pg_am: [ofServer(accessMethodRows), ofNonRelations(extensionMethodRows)],
   pg_cast: [ofServer(castRows)],
   pg_collation: [ofServer(collationRows)],
   pg_database: [ofRoles(databaseRows)],

@@ -346,13 +346,13 @@ export class PlanBuilder {
       return oneTimeFilter(input, and(oneTime), this.env([]));
     }
     const { input: scan } = rel;
-    const keyed = this.mayRepeat ? buildKeyed(this, scan, others, needs) : undefined;
+    // An approximate order may depend on the outer row, so its rows cannot be cached.
+    const mayCache = this.mayRepeat && needs.order?.keys[0]?.isApproximate !== true;
+    const keyed = mayCache ? buildKeyed(this, scan, others, needs) : undefined;
     if (keyed !== undefined) return keyed;
     if (scan.kind === 'scan') {
       const node = this.#scan(scan, others, needs);
-      return this.mayRepeat
-        ? withAdaptiveCache(this, node, { scan, conjuncts: others }, needs)
-        : node;
+      return mayCache ? withAdaptiveCache(this, node, { scan, conjuncts: others }, needs) : node;
     }
     const tied = withSubqueryKey(rel, this.newId);
     if (tied !== undefined) return this.buildFor(tied, needs);

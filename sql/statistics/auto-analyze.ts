@@ -1,14 +1,14 @@
 /**
  * Automatic ANALYZE. In periodic rounds, each node adds the row changes that it has committed to the cluster-wide
  * counts (table-maintenance.ts) and loads new statistics. The node that leads the range with these counts analyzes the
- * tables that have changed enough, one at a time.
+ * tables that have changed enough, one at a time. The same counts drive the upkeep of vector indexes.
  *
  * Automatic ANALYZE never blocks or aborts a client's transaction. It reads rows at snapshots, takes no locks, and
  * writes neither descriptors nor schema fences. Failed work is retried in a later round. Counts that a node has not yet
  * reported are lost when it stops.
  */
 import { run } from '../../base/steps.ts';
-import type { KvClient, KvTxn } from '../../base/kv/kv-client.ts';
+import type { KvTxn } from '../../base/kv/kv-client.ts';
 import { KvError } from '../../base/kv/kv-errors.ts';
 import type { CatalogCache } from '../catalog/store/catalog-cache.ts';
 import { MAINTENANCE_SPAN, statisticsKey, maintenanceKey } from '../catalog/store/catalog-keys.ts';
@@ -20,12 +20,12 @@ import { analyzeThreshold } from '../objects/table/storage-parameters.ts';
 import type { ChangeCounts } from './change-counts.ts';
 import type { TableMaintenance } from './table-maintenance.ts';
 import { readAllMaintenance, readJson, maintenanceOf, writeJson } from './table-maintenance.ts';
-import type { SessionEnv, SessionTimer } from '../exec/session-env.ts';
+import type { SessionTimer } from '../exec/session-env.ts';
+import { type UpkeepPorts, VectorUpkeep } from './vector-upkeep.ts';
 
-interface AutoAnalyzePorts {
-  readonly kv: KvClient;
-  readonly env: SessionEnv;
-  readonly catalogCache: Pick<CatalogCache, 'byId' | 'statisticsOf' | 'putStatistics'>;
+interface AutoAnalyzePorts extends UpkeepPorts {
+  readonly catalogCache: Pick<CatalogCache, 'byId' | 'statisticsOf' | 'putStatistics'> &
+    UpkeepPorts['catalogCache'];
   readonly changes: ChangeCounts;
 }
 
@@ -61,6 +61,7 @@ export class AutoAnalyze {
   readonly #abort = new AbortController();
   /** Maps a table ID to the number of the latest analysis whose statistics this node has loaded. */
   readonly #loadedAnalyses = new Map<number, number>();
+  readonly #vectors: VectorUpkeep;
   #timer: SessionTimer | undefined;
   /** True while tables are being analyzed, which can take many rounds. */
   #isBusy = false;
@@ -68,6 +69,7 @@ export class AutoAnalyze {
   constructor(ports: AutoAnalyzePorts, options: AutoAnalyzeOptions) {
     this.#ports = ports;
     this.#options = options;
+    this.#vectors = new VectorUpkeep(ports, this.#abort.signal);
   }
 
   start(): void {
@@ -142,6 +144,7 @@ export class AutoAnalyze {
     const { tableId } = stored;
     const table = await this.#table(tableId);
     if (table === undefined) {
+      this.#vectors.forget(tableId);
       await this.#inTxn(async (txn) => {
         await txn.delete(maintenanceKey(tableId), undefined);
         await txn.delete(statisticsKey(tableId), undefined);
@@ -149,8 +152,9 @@ export class AutoAnalyze {
       return;
     }
     const maintenance = maintenanceOf(table, stored);
-    if (this.#options.isAnalyzing && this.#isDue(table, maintenance))
-      await this.#analyze(table, maintenance);
+    if (!this.#options.isAnalyzing || analyzeThreshold(table, 0) === Infinity) return;
+    void this.#attempt(() => this.#vectors.maintain(table, maintenance));
+    if (this.#isDue(table, maintenance)) await this.#analyze(table, maintenance);
   }
 
   #isDue(table: TableDescriptor, { changes, analyses, workedMs = 0 }: TableMaintenance): boolean {

@@ -10,10 +10,11 @@ import { writeFormatted } from '../support/formatted-file.ts';
 import { must } from '../../base/assert.ts';
 import { CATALOG_FILES } from './catalog-files.ts';
 import { rowsOf } from './data-file.ts';
+import { KERNEL_FILES } from './kernel-files.ts';
 import { TEXT_FILES } from './text-files.ts';
 import { ZONE_FILES } from './zone-files.ts';
 
-const FILES = [...CATALOG_FILES, ...TEXT_FILES, ...ZONE_FILES];
+const FILES = [...CATALOG_FILES, ...KERNEL_FILES, ...TEXT_FILES, ...ZONE_FILES];
 
 const [url, ...names] = process.argv.slice(2);
 const newerClient = names[0]?.includes('://') === true ? new pg.Client(names.shift()) : undefined;

@@ -95,3 +95,35 @@ describe('automatic ANALYZE', () => {
     expect(await two(UPKEEP)).toBe('SELECT 2 a 58 70 0 0 b 3 7 0 0');
   });
 });
+
+describe('the upkeep of a vector index', () => {
+  it('rebuilds it as the table grows, waits for writers, and keeps its identity', async () => {
+    const { setting, one, two } = await start();
+    const load = (from: number, to: number) =>
+      `INSERT INTO t SELECT g, ARRAY[g % 50, g / 50] FROM generate_series(${from}, ${to}) g`;
+    const nearest = (to: string) => `SELECT id FROM t ORDER BY v <-> '${to}' LIMIT 1`;
+    const lists = async () =>
+      Number(/Lists: (\d+)/.exec(must(await two(`EXPLAIN ${nearest('[0,0]')}`)))?.[1]);
+    const indexes = `SELECT indexrelid, indexrelid::regclass, indisvalid FROM pg_index WHERE indrelid = 't'::regclass ORDER BY 1`;
+    await one('CREATE EXTENSION vector', 'CREATE TABLE t (id int PRIMARY KEY, v vector(2))');
+    const before = await one('CREATE INDEX ON t USING hnsw (v vector_l2_ops)', indexes);
+    await one(load(1, 1200), 'BEGIN', load(1201, 1210));
+    await setting.world.run(THREE_ROUNDS_MS);
+    expect(await lists()).toBe(1);
+    expect(await two(`UPDATE t SET v = '[-9,-9]' WHERE id = 77`)).toBe('UPDATE 1');
+    expect(await one('COMMIT')).toBe('COMMIT');
+    await setting.world.run(5000);
+    expect(await lists()).toBe(12);
+    expect(await two(nearest('[-8,-8]'))).toBe('SELECT 1 77');
+    // The new rows lie beyond all centroids, so they crowd into a few lists.
+    await one(
+      load(1211, 1300),
+      `INSERT INTO t SELECT g, ARRAY[g, g] FROM generate_series(2001, 3700) g`,
+    );
+    await setting.world.run(THREE_ROUNDS_MS);
+    expect(await lists()).toBe(30);
+    expect(await two(nearest('[5,24]'))).toBe('SELECT 1 1205');
+    expect(await two(indexes)).toBe(before);
+    expect(await two('SELECT * FROM quorate_check_catalog()')).toBe('SELECT 0');
+  });
+});

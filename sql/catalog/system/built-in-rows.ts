@@ -2,6 +2,7 @@
 import { OWNER } from './oids.ts';
 import type { SystemRow } from './system-row.ts';
 import { METHOD_OIDS } from '../tables/operator-classes.ts';
+import { isVectorIndex } from '../tables/vector-indexes.ts';
 
 export const DEFAULT_TABLESPACE = 1663;
 
@@ -12,7 +13,7 @@ export function* tablespaceRows(): Iterable<SystemRow> {
 
 export function* accessMethodRows(): Iterable<SystemRow> {
   yield { oid: 2, amname: 'heap', amtype: 't' };
-  yield* indexMethodRows();
+  yield* indexMethodRows(false);
 }
 
 export const LANGUAGE_OIDS = { internal: 12, sql: 14, plpgsql: 13563 } as const;
@@ -24,6 +25,8 @@ export function* languageRows(): Iterable<SystemRow> {
   }
 }
 
-function* indexMethodRows(): Iterable<SystemRow> {
-  for (const [amname, oid] of Object.entries(METHOD_OIDS)) yield { oid, amname, amtype: 'i' };
+/** Lists the built-in methods, or those of the `vector` extension. */
+export function* indexMethodRows(areOfVector: boolean): Iterable<SystemRow> {
+  for (const [amname, oid] of Object.entries(METHOD_OIDS))
+    if (isVectorIndex({ method: amname }) === areOfVector) yield { oid, amname, amtype: 'i' };
 }

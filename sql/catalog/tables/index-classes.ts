@@ -5,6 +5,7 @@ import type { IndexColumn, IndexDescriptor, TableDescriptor } from '../descripto
 import type { OperatorClass } from './operator-classes.ts';
 import { noOperatorClass, operatorClassFor } from './operator-classes.ts';
 import { isComparable } from '../../types/compare.ts';
+import { isVectorIndex, requireIndexableVector } from './vector-indexes.ts';
 
 type Columns = Pick<TableDescriptor, 'columns'>;
 
@@ -41,6 +42,7 @@ export function requireOperatorClass(
   const found = usesDefaultBtreeClass(index, column)
     ? undefined
     : operatorClassFor(method, type, named?.name);
+  if (isVectorIndex(index)) requireIndexableVector(method, type);
   const needsOrder = !isInverted || found?.keys === 'value' || found?.keys === 'elements';
   const lacksExtension = isInverted && found?.extension !== undefined && named === undefined;
   if (lacksExtension || (needsOrder && !isComparable(type))) {

@@ -20,6 +20,8 @@ export const METHOD_OIDS = {
   gin: 2742,
   brin: 3580,
   spgist: 4000,
+  hnsw: 11_590,
+  ivfflat: 11_591,
 } as const;
 
 export type IndexMethod = keyof typeof METHOD_OIDS;

@@ -5,6 +5,7 @@
  * - Without INCLUDE: only the pieces.
  * - With INCLUDE: the byte 0xff (no piece starts with it), the length of the pieces in four bytes, the pieces, and the
  *   INCLUDE columns in the row value format.
+ * - In a vector index: the same, with the vector's code in place of the columns.
  */
 import { copyBytes } from '../../../base/bytes.ts';
 import { ROW_END } from '../../../base/kv/keyspace.ts';
@@ -27,11 +28,14 @@ export function entryValueEncoder(
 ): (row: Row, pieces: string) => string {
   if (columns.length === 0) return (_row, pieces) => pieces;
   const encode = compileRowEncoder(valueColumns(columns), ordinals);
-  const head = Buffer.alloc(HEAD_BYTES, WITH_COLUMNS);
-  return (row, pieces) => {
-    head.writeUInt32BE(pieces.length, 1);
-    return head.latin1Slice() + pieces + encode(row).latin1Slice();
-  };
+  return (row, pieces) => entryValueWith(pieces, encode(row).latin1Slice());
+}
+
+const head = Buffer.alloc(HEAD_BYTES, WITH_COLUMNS);
+
+export function entryValueWith(pieces: string, rest: string): string {
+  head.writeUInt32BE(pieces.length, 1);
+  return head.latin1Slice() + pieces + rest;
 }
 
 /** Extracts the encoded primary key columns from the entry value that lies between `start` and `end`. */
@@ -65,7 +69,7 @@ export function includedReader(
     decode(bytes, out, endOfPieces(bytes, start), end);
 }
 
-function endOfPieces(bytes: Buffer, start: number): number {
+export function endOfPieces(bytes: Buffer, start: number): number {
   return start + HEAD_BYTES + bytes.readUInt32BE(start + 1);
 }
 

@@ -208,7 +208,8 @@ export function addIndexWrites(
     if (!isMoved && index.ordinals.every(isSame)) return;
     const gone = new Set(index.entries(before, oldPieces).map((entry) => entry.key));
     for (const entry of index.entries(after, newPieces)) {
-      if (!gone.delete(entry.key)) writes.push(entry);
+      // A changed vector may stay in its list, but its entry has another code.
+      if (!gone.delete(entry.key) || index.lists !== undefined) writes.push(entry);
     }
     for (const each of gone) writes.push({ key: each, value: null });
     return;

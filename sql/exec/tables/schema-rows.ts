@@ -7,6 +7,7 @@ import type {
   ForeignKeyDescriptor,
   IndexDescriptor,
   TableDescriptor,
+  VectorTraining,
 } from '../../catalog/descriptors.ts';
 import type { TableStatistics } from '../../catalog/tables/statistics.ts';
 import type { Member } from '../../catalog/partitions/inheritance-tree.ts';
@@ -53,6 +54,12 @@ export interface SchemaRows {
   /** Fails with 23503 if a row has no matching row in `referenced`. */
   verifyForeignKey(check: ForeignKeyCheck): Steps<void>;
   allRowsSatisfy(table: TableDescriptor, holds: (row: readonly Datum[]) => boolean): Steps<boolean>;
+  /** Computes centroids for a vector index. With `isOnline`, it reads in a transaction that blocks no writer. */
+  train(
+    table: TableDescriptor,
+    index: IndexDescriptor,
+    isOnline: boolean,
+  ): Steps<VectorTraining | undefined>;
   isEmpty(table: TableDescriptor): Steps<boolean>;
   /** Returns whether the table has so many rows that writers should not be blocked while it is scanned. */
   isLarge(table: TableDescriptor): Steps<boolean>;

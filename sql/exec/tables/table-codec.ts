@@ -40,8 +40,10 @@ import type { Datum, Row } from '../../types/datum.ts';
 import { invertedKeysOf } from '../indexes/inverted-keys.ts';
 import { generatorOf, generatedValue } from '../../compile/generated-values.ts';
 import { asBuffer } from '../../../base/bytes.ts';
-import { entryValueEncoder, piecesIn, rowKeyIn } from '../indexes/entry-values.ts';
+import { entryValueEncoder, piecesIn, rowKeyIn, entryValueWith } from '../indexes/entry-values.ts';
 import { requireHeap } from '../../errors/out-of-memory.ts';
+import { isVectorIndex } from '../../catalog/tables/vector-indexes.ts';
+import { VectorLists } from '../nearest/vector-lists.ts';
 
 export interface IndexEntry {
   readonly key: Key;
@@ -292,12 +294,14 @@ export class IndexCodec {
   readonly entryValue: (row: Row, primaryPieces: string) => string;
   /** Whether the entries store INCLUDE columns. */
   readonly holdsColumns: boolean;
+  /** Set for a vector index. */
+  readonly lists: VectorLists | undefined;
   readonly #encode: KeyEncoder;
   /** Positions of the index column values: in the table row, or for an expression index in the result of `#keyOf`. */
   readonly #places: readonly number[];
   readonly #keyOf: ((row: Row) => Row) | undefined;
   readonly #has: ((row: Row) => boolean) | undefined;
-  readonly #invertedKeys: ((values: Row) => ReadonlySet<string>) | undefined;
+  readonly #invertedKeys: ((values: Row) => Iterable<string>) | undefined;
 
   constructor(table: TableDescriptor, index: IndexDescriptor) {
     this.table = table;
@@ -309,11 +313,16 @@ export class IndexCodec {
     this.#has = index.where === undefined ? undefined : conditionOfRow(table, index.where);
     const held = includedColumns(table, index);
     const heldOrdinals = held.map(({ id }) => ordinalOf(table, id));
-    this.entryValue = entryValueEncoder(held, heldOrdinals);
+    const lists = (this.lists = isVectorIndex(index) ? new VectorLists(table, index) : undefined);
+    this.entryValue = lists
+      ? (row, pieces) => entryValueWith(pieces, this.has(row) ? lists.codeOf(this.values(row)) : '')
+      : entryValueEncoder(held, heldOrdinals);
     this.holdsColumns = held.length > 0;
     const ofKey = isPlainIndex(index) ? this.#places : usedOrdinals(table, index);
     this.ordinals = [...ofKey, ...heldOrdinals];
-    this.#invertedKeys = index.isInverted && invertedKeysOf(table, index);
+    this.#invertedKeys = lists
+      ? (values) => lists.keysOf(values)
+      : index.isInverted && invertedKeysOf(table, index);
     this.columns = index.isInverted ? [] : keyColumnsOf(table, index);
     this.#encode = compileKeyEncoder(this.columns, this.#places);
   }

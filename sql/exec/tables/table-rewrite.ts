@@ -21,6 +21,7 @@ import type {
   ColumnDescriptor,
   IndexDescriptor,
   TableDescriptor,
+  VectorTraining,
 } from '../../catalog/descriptors.ts';
 import type { TableStatistics } from '../../catalog/tables/statistics.ts';
 import type { ForeignKeyCheck, SchemaRows } from './schema-rows.ts';
@@ -42,10 +43,14 @@ import { statisticsOf } from './table-sample.ts';
 import { withPrefix } from './load-batches.ts';
 import { verifyForeignKey, verifyIndex } from './table-checks.ts';
 import { isTemporary } from '../../catalog/temporary/temporary-ids.ts';
+import { train } from '../nearest/training.ts';
+import type { StatementMemory } from '../node-memory.ts';
 
 export interface RewritePorts extends ExecPorts {
   readonly kv: KvClient;
   readonly txn: SessionTxn;
+  /** Opens an account with the node's memory budget. The caller must end it. */
+  readonly newMemory?: () => StatementMemory;
   readonly format: ReadContext & DetailContext;
   /** Compiles a CHECK constraint to a test on rows. A NULL result passes. */
   checkPredicate(table: TableDescriptor, check: CheckDescriptor): (row: Row) => boolean;
@@ -91,6 +96,24 @@ export class TableRewrite implements SchemaRows {
 
   statistics(table: TableDescriptor): Steps<TableStatistics | undefined> {
     return statisticsOf(this.ports, table, isTemporary(table) ? this.ports.txn : undefined);
+  }
+
+  *train(
+    table: TableDescriptor,
+    index: IndexDescriptor,
+    isOnline: boolean,
+  ): Steps<VectorTraining | undefined> {
+    const { kv, signal, txn } = this.ports;
+    const { span, fence } = codecOf(table);
+    const apart = isOnline ? kv.begin({ txnMaxBytes: 1, signal }) : undefined;
+    const memory = this.ports.newMemory?.();
+    try {
+      const rows = apart?.scan(span, undefined) ?? txn.scan(span, fence);
+      return yield* train(rows, new IndexCodec(table, index), { ...this.ports, memory });
+    } finally {
+      memory?.end();
+      apart?.rollback();
+    }
   }
 
   *fillIndex(table: TableDescriptor, index: IndexDescriptor): Steps<void> {

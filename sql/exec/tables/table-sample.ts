@@ -20,6 +20,7 @@ import type { ExecPorts } from '../operator.ts';
 import { nextParts } from './packed-parts.ts';
 import { describeColumn, distinctRows } from './sample-statistics.ts';
 import { codecOf, columnById, ordinalOf } from './table-codec.ts';
+import { scramble } from '../scramble.ts';
 
 /** Limits on the size of the sample. */
 const SAMPLE_ROWS_MAX = 16_384;
@@ -146,7 +147,8 @@ class Sample {
   #share = TWO_32;
 
   add(rows: PackedRows, at: number): void {
-    const place = hashRowNumber(this.count++);
+    // A hash makes the sample repeatable, without following periodic patterns in the data.
+    const place = scramble(this.count++);
     if (place >= this.#share) return;
     const key = rows.key(at);
     const value = rows.value(at);
@@ -159,11 +161,4 @@ class Sample {
     this.rows = this.rows.filter((row) => row.place < this.#share);
     this.#bytes = this.rows.reduce((sum, row) => sum + row.key.length + row.value.length, 0);
   }
-}
-
-/** Hashes a row number to 32 bits. Sampling is thus repeatable, but does not follow periodic patterns in the data. */
-function hashRowNumber(index: number): number {
-  let mixed = Math.imul(index ^ (index >>> 16), 0x21f0aaad);
-  mixed = Math.imul(mixed ^ (mixed >>> 15), 0x735a2d97);
-  return (mixed ^ (mixed >>> 15)) >>> 0;
 }

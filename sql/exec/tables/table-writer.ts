@@ -437,7 +437,9 @@ export class TableWriter {
   ): Steps<readonly (Uint8Array | undefined)[]> {
     const { txn, isInBlock } = this.#ports;
     const [row] = batch;
-    if (!isInBlock || this.#hasLockedRow || row === undefined) {
+    // The automatic rebuild of a vector index is a schema change, which must not abort a long load.
+    const locks = isInBlock || this.codec.indexes.some(({ lists }) => lists !== undefined);
+    if (!locks || this.#hasLockedRow || row === undefined) {
       return yield* this.#read(claims, undefined);
     }
     const keys = claims.length === 0 ? [this.codec.primaryKey(row)] : claims;

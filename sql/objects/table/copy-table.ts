@@ -166,7 +166,8 @@ export function* copyLikeParts(
   }
   if (!copied.includes('indexes')) return;
   const indexes = source.hasPrimaryKey ? [source.primary, ...source.indexes] : source.indexes;
-  for (const index of indexes) yield* copyIndex(editor, builder, { source, index }, copied);
+  for (const index of indexes.filter(({ replacesOid }) => replacesOid === undefined))
+    yield* copyIndex(editor, builder, { source, index }, copied);
 }
 
 /**
@@ -206,6 +207,7 @@ export function* copyIndex(
     oid: undefined,
     constraintOid: undefined,
     isBuilding: undefined,
+    training: undefined,
     parentOid: undefined,
     lacksParts: undefined,
     isClustered: undefined,

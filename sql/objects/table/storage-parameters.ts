@@ -63,6 +63,11 @@ const INDEX: Readonly<Record<IndexMethod, ReadonlyMap<string, Kind>>> = {
     ['fastupdate', BOOLEAN],
     ['gin_pending_list_limit', within(64, INT_MAX)],
   ]),
+  hnsw: new Map([
+    ['m', within(2, 100)],
+    ['ef_construction', within(4, 1000)],
+  ]),
+  ivfflat: new Map([['lists', within(1, 32_768)]]),
   brin: new Map([
     ['pages_per_range', within(1, 131_072)],
     ['autosummarize', BOOLEAN],

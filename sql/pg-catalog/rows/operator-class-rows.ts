@@ -18,6 +18,7 @@ import { BOOTSTRAP } from '../../catalog/roles/roles-descriptor.ts';
 import type { SystemRow } from '../../catalog/system/system-row.ts';
 import { OPERATOR_CLASSES, operatorClassOf } from '../../catalog/system/type-facts.ts';
 import type { SchemaSnapshot } from '../schema-snapshot.ts';
+import { indexMethodRows } from '../../catalog/system/built-in-rows.ts';
 
 function isListedElsewhere({ method, name }: OperatorClass): boolean {
   return method === 'btree' && OPERATOR_CLASSES.some(([, other]) => other === name);
@@ -40,6 +41,10 @@ function* classesIn(schema: SchemaSnapshot): Iterable<readonly [OperatorClass, s
 export function schemaOfOperatorClass(schema: SchemaSnapshot, oid: number): string | undefined {
   if (OPERATOR_CLASSES.some(([each]) => each === oid)) return 'pg_catalog';
   return [...classesIn(schema)].find(([each]) => each.oid === oid)?.[1];
+}
+
+export function* extensionMethodRows({ extensions }: SchemaSnapshot): Iterable<SystemRow> {
+  if (extensions.some(({ name }) => name === 'vector')) yield* indexMethodRows(true);
 }
 
 export function* otherClassRows(schema: SchemaSnapshot): Iterable<SystemRow> {

@@ -31,7 +31,7 @@ import { TentativeScan } from '../../exec/operators/tentative-scan.ts';
 import type { RowReader } from '../../exec/tables/table-codec.ts';
 import { codecOf } from '../../exec/tables/table-codec.ts';
 import { conjunctsOf } from '../../optimize/conditions.ts';
-import { fractionOf, isLarge } from '../../optimize/estimate.ts';
+import { fractionOf, isLarge, isAnalyzed } from '../../optimize/estimate.ts';
 import { split } from '../../optimize/push-filters.ts';
 import type { Row } from '../../types/datum.ts';
 import type { AccessPath, RequestedOrder } from '../../optimize/access-path.ts';
@@ -63,6 +63,8 @@ import { MANY_ROWS, goalOfFiltered, mayUseIndexLater } from '../row-goal.ts';
 import { candidateSource } from '../../exec/operators/candidate-source.ts';
 import { CountedOperator } from '../../exec/operators/counted-operator.ts';
 import type { ScanSite } from '../../exec/scan-tally.ts';
+import { buildNearest } from './build-nearest.ts';
+import { chooseNearest } from '../../optimize/nearest-path.ts';
 
 export interface ScanNeeds {
   readonly columns: ReadonlySet<ColumnId>;
@@ -102,7 +104,64 @@ const LATEST_SPARE_ROWS_MAX = 100;
 /** Maximum expected number of rows for which a latest read is attempted. */
 const LATEST_ROWS_MAX = 5000;
 
+/** An access path that finds at most this many rows gives the nearest ones as fast as a vector index, and exactly. */
+const EXACT_ROWS_MAX = 1000;
+
 export function buildScan(
+  scan: ScanRel,
+  conjuncts: readonly Scalar[],
+  needs: ScanNeeds,
+  builder: ScanBuilder,
+): ScanNode {
+  const [key] = needs.order?.keys ?? [];
+  if (key?.isApproximate !== true) return buildExactScan(scan, conjuncts, needs, builder);
+  const nearest = chooseNearest(scan, conjuncts, key);
+  const conditions = [...conjunctsOf(scan.guard), ...conjuncts];
+  const columns = new Set([...needs.columns, scan.keyColumn.id]);
+  for (const each of [key.expr, ...conditions]) columnsIn(each, columns);
+  const everything = { columns, order: undefined, limit: Infinity, lock: undefined };
+  const exact = buildExactScan(scan, conjuncts, everything, builder);
+  const { path } = exact;
+  // One partition without the order would take it away from all others.
+  const isSmall =
+    isBounded(path) &&
+    path.rows <= EXACT_ROWS_MAX &&
+    isAnalyzed(scan) &&
+    scan.table.family === undefined;
+  // A row may be tested in several rounds, so the conditions must be repeatable.
+  if (nearest === undefined || path.isPoint || isSmall || conditions.some(isVolatile))
+    return { ...exact, isOrdered: false };
+  const ordinals = wantedOrdinals(scan, columns, []);
+  const whole = compileScan(scan, wholeTable(scan), conjuncts, everything, {
+    ...builder,
+    env: builder.makeEnv(exact.columns),
+    ordinals,
+  });
+  return {
+    columns: exact.columns,
+    rows: exact.rows,
+    path,
+    children: [],
+    isOrdered: true,
+    byKey: undefined,
+    isSingleRequest: false,
+    readsMany: false,
+    stopsEarly: true,
+    title: `Index Scan on ${nameWithAlias(scan)} using ${nearest.index.name}`,
+    ...buildNearest(nearest, {
+      scan,
+      conditions,
+      exact,
+      exactCost: path.rows * path.rowCost,
+      goal: needs.goal,
+      makeEnv: builder.makeEnv,
+      sourceOf: (frame) => sourceOf(whole, frame),
+      fetch: (pieces, frame) => openRows(whole, pieces, frame),
+    }),
+  };
+}
+
+function buildExactScan(
   scan: ScanRel,
   conjuncts: readonly Scalar[],
   needsAbove: ScanNeeds,

@@ -3,7 +3,7 @@ import type { ProjectItem, Rel, SortRel } from '../../algebra/rel.ts';
 import { columnsIn } from '../../algebra/walk.ts';
 import { columnScalar } from '../../binder/bind-context.ts';
 import { SortOperator } from '../../exec/operators/sort-operator.ts';
-import { keepsOrder } from '../../optimize/order-preservation.ts';
+import { keepsOrder, approximateOrder } from '../../optimize/order-preservation.ts';
 import { comesInOrder } from './build-window.ts';
 import type { Frame } from '../frame.ts';
 import { sortCost } from '../explain/explain-costs.ts';
@@ -17,6 +17,9 @@ import type { CutoffRequest } from '../filters/cutoff.ts';
 import { requestCutoff, withCutoff } from '../filters/cutoff.ts';
 import { noteSort } from './note-scan-uses.ts';
 import type { Needs, PlanBuilder } from '../plan-builder.ts';
+import type { ColumnId } from '../../algebra/scalar.ts';
+import { LateLimitOperator } from './row-sources.ts';
+import type { RowGoal } from '../row-goal.ts';
 
 /**
  * Counts, for each sort, how often its input was planned in the hope of getting ordered rows and turned out unordered.
@@ -49,7 +52,9 @@ function sorted(
   const isGiven = comesInOrder(rel.input, order);
   const failures = failedOrders.get(rel) ?? 0;
   const mayBeOrdered = isGiven || isOverScan(rel.input) || keepsOrder(rel.input, order);
-  if (mayBeOrdered && failures < ORDER_ATTEMPTS_MAX) {
+  const nearest =
+    failures < ORDER_ATTEMPTS_MAX ? nearestRows(builder, rel, columns, goal) : undefined;
+  if (nearest === undefined && mayBeOrdered && failures < ORDER_ATTEMPTS_MAX) {
     const known = builder.found.scans.length;
     const input = builder.buildFor(rel.input, { columns, order, limit: needs.limit, goal, cutoff });
     if (input.isOrdered) return input;
@@ -57,7 +62,7 @@ function sorted(
     failedOrders.set(rel, failures + 1);
   }
   // A limit must not be pushed below a sort.
-  const all = builder.buildFor(rel.input, { columns, limit: Infinity, cutoff });
+  const all = nearest ?? builder.buildFor(rel.input, { columns, limit: Infinity, cutoff });
   noteSort(builder.found.advisors, rel.input, order);
   const made: ProjectItem[] = [];
   const localKeys = rel.keys.map((key) => {
@@ -91,6 +96,45 @@ function sorted(
       const rows = (pushed && all.spread?.(frame, pushed)) ?? all.open(frame);
       return new SortOperator(extend(rows, frame), sortKeys, frame.execution, most);
     },
+  };
+}
+
+/**
+ * Plans the input of a top-k sort by a vector distance through a vector index, if there is one. The index's order is
+ * approximate, so its first rows are taken, and the caller still sorts them.
+ */
+function nearestRows(
+  builder: PlanBuilder,
+  rel: SortRel,
+  columns: ReadonlySet<ColumnId>,
+  goal: RowGoal | undefined,
+): PlanNode | undefined {
+  if (goal?.isExact !== true) return undefined;
+  const order = approximateOrder(rel.input, { keys: rel.keys, limit: goal.rows });
+  if (order === undefined) return undefined;
+  // Further sort keys decide among the rows that tie with the last one, and one more row shows where those end.
+  const hasTies = rel.keys.length > 1;
+  const below = hasTies
+    ? { rows: goal.rows, at: (frame: Frame) => goal.at(frame) + 1, isExact: false }
+    : goal;
+  const known = builder.found.scans.length;
+  const input = builder.buildFor(rel.input, { columns, order, limit: Infinity, goal: below });
+  if (!input.isOrdered) {
+    builder.found.scans.length = known;
+    failedOrders.set(rel, (failedOrders.get(rel) ?? 0) + 1);
+    return undefined;
+  }
+  const ties = hasTies ? compileSortKeys(order.keys, builder.env(input.columns)) : undefined;
+  return {
+    ...input,
+    rows: Math.min(input.rows, goal.rows),
+    spread: undefined,
+    open: (frame) =>
+      new LateLimitOperator(
+        input.open(frame),
+        () => ({ limit: goal.at(frame), offset: 0 }),
+        ties?.map((key) => key(frame)),
+      ),
   };
 }
 

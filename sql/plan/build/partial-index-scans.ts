@@ -34,6 +34,7 @@ import { formatSortKey } from '../explain/format-scalar.ts';
 import type { PlanNode } from '../plan-node.ts';
 import type { ScanNeeds, ScanNode } from './build-scan.ts';
 import { compileSortKeys } from './sort-keys.ts';
+import { chooseNearest } from '../../optimize/nearest-path.ts';
 
 /** Limit on the partial indexes among which one scan chooses when it runs. */
 const PARTIAL_CHOICES_MAX = 4;
@@ -106,6 +107,7 @@ function choicesOf(
   const all = [...conjunctsOf(scan.guard), ...conjuncts];
   // A subquery would be planned once for each choice, at each level of nesting.
   if (!all.some(hasParameter) || all.some(hasSubquery)) return [];
+  if (order?.keys.some(({ expr }) => mayWait(expr))) return [];
   const open = new Map<number, Compiled>();
   for (const index of scan.table.indexes) {
     const predicate = predicateOf(scan, index);
@@ -122,6 +124,9 @@ function choicesOf(
     const path = chooseAccess(assumed, conjuncts, order, columns);
     const inverted = path.isPoint ? undefined : chooseInverted(assumed, all);
     const used = inverted === undefined ? [] : indexesIn(inverted.term);
+    const [key] = order?.keys ?? [];
+    const nearest = key?.isApproximate && chooseNearest(assumed, conjuncts, key);
+    if (nearest) used.unshift(nearest.index);
     const { id } = used.find((index) => open.has(index.id)) ?? path.index;
     const isValid = open.get(id);
     if (isValid === undefined) break;

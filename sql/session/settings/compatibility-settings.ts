@@ -33,7 +33,7 @@ const ON = [
   'wal_init_zero',
   'wal_recycle',
   ...['async_append', 'bitmapscan', 'gathermerge', 'hashagg', 'hashjoin', 'incremental_sort']
-    .concat(['indexonlyscan', 'indexscan', 'material', 'memoize', 'mergejoin', 'nestloop'])
+    .concat(['indexonlyscan', 'material', 'memoize', 'mergejoin', 'nestloop'])
     .concat(['parallel_append', 'parallel_hash', 'partition_pruning', 'seqscan', 'sort', 'tidscan'])
     .map((what) => `enable_${what}`),
 ];

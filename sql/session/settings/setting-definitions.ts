@@ -24,6 +24,7 @@ import {
 import { parseDateStyle, parseTimeZone } from './time-settings.ts';
 import { LANGUAGE_SETTINGS } from './language-settings.ts';
 import { SEARCH_SETTINGS } from './search-settings.ts';
+import { VECTOR_SETTINGS } from './vector-settings.ts';
 
 /** Message levels, from least to most severe. */
 export const MESSAGE_LEVELS: readonly string[] = [
@@ -106,6 +107,7 @@ const DEFINITIONS: readonly SettingDefinition[] = [
   ...SERVER_SETTINGS,
   ...COMPATIBILITY_SETTINGS,
   ...SEARCH_SETTINGS,
+  ...VECTOR_SETTINGS,
   ...LANGUAGE_SETTINGS,
 ];
 

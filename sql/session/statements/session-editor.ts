@@ -91,6 +91,7 @@ export function makeEditor(
       ...execPorts(ctx),
       kv,
       txn,
+      newMemory: () => ctx.keptMemory.forStatement(),
       format: evalContext,
       checkPredicate: (table, check) => planner.check(table, check, evalContext),
     }),

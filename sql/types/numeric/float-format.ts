@@ -5,6 +5,7 @@
 
 const FLOAT8_DIGITS = 15;
 const FLOAT4_DIGITS = 6;
+const FLOAT4_NORMAL_MIN = 2 ** -126;
 const HALFWAY_MIN = 2 ** 54;
 const HALFWAY_MAX = 1e40;
 
@@ -27,8 +28,10 @@ export function formatFloat4(value: number, extraDigits = 1): string {
     const digits = Math.max(1, FLOAT4_DIGITS + extraDigits);
     return layout(value.toExponential(digits - 1), digits);
   }
-  let text = value.toExponential(0);
-  for (let digits = 1; digits < 9 && !roundTripsAsFloat4(text, value); digits++) {
+  // If fewer digits would do for a normal number, they are these digits without the trailing zeros.
+  const first = Math.abs(value) < FLOAT4_NORMAL_MIN ? 0 : FLOAT4_DIGITS - 1;
+  let text = value.toExponential(first);
+  for (let digits = first + 1; digits < 9 && !roundTripsAsFloat4(text, value); digits++) {
     text = value.toExponential(digits);
   }
   return layout(evenTie(text, value), FLOAT4_DIGITS);
@@ -71,6 +74,8 @@ function roundTripsAsFloat4(text: string, value: number): boolean {
 /** Rounds a tie in the last digit to even, provided that the result round-trips. JavaScript rounds such ties up. */
 function evenTie(text: string, value: number): string {
   const at = text.indexOf('e');
+  // A tie has at most 10 digits. With more than 14 binary places, the exact value has more.
+  if (!Number.isInteger(value * 2 ** 14)) return text;
   const exact = value.toExponential(60);
   if (at < 0 || !/^50*e/.test(exact.slice(at === 1 ? 2 : at))) return text;
   const lower = exact.slice(0, at) + exact.slice(exact.indexOf('e'));

@@ -8,6 +8,7 @@ import { smallFunctionsStory } from './small-functions.ts';
 import { smallExtensionStory } from './small-extensions.ts';
 import type { StoryGenerator } from './story.ts';
 import { rowVersionStory } from './row-versions.ts';
+import { vectorStory } from './vectors.ts';
 
 type Generators = Readonly<Record<string, StoryGenerator>>;
 
@@ -25,6 +26,7 @@ export const STORIES_OF_18: Generators = {
   'returned-rows': returnedRowsStory,
   'small-functions': smallFunctionsStory,
   'small-extensions': smallExtensionStory,
+  vectors: vectorStory,
 };
 
 export const STORY_GENERATORS: Generators = { ...STORIES_OF_15, ...STORIES_OF_18 };

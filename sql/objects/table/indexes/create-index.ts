@@ -9,16 +9,24 @@ import { newOwner } from '../../../ddl/names/role-names.ts';
 import { ownedBy, withObject } from '../../role/owners.ts';
 import type { SchemaEditor } from '../../../ddl/schema-editor.ts';
 import { TableBuilder } from '../../../catalog/tables/table-builder.ts';
-import { methodOf, methodParts } from './index-methods.ts';
+import { methodOf, methodParts, checkVectorMethod } from './index-methods.ts';
 import { indexOptionsOf } from './index-options.ts';
 import { childIdsOf, isPartitioned } from '../../../catalog/partitions/inheritance-tree.ts';
 import { notSupported } from '../../../errors/sql-error.ts';
 import { requireExecuteOnIndex } from '../../../ddl/execute-privileges.ts';
+import { isTemporary } from '../../../catalog/temporary/temporary-ids.ts';
+import { withEmbeddedTypes } from '../../../catalog/types/embedded-types.ts';
+import { typesOfIndex } from '../../../catalog/types/embedded-types.ts';
+import type { IndexDescriptor, TableDescriptor } from '../../../catalog/descriptors.ts';
+import { isVectorIndex } from '../../../catalog/tables/vector-indexes.ts';
+import { wait } from '../../../../base/steps.ts';
+import { indexedType, requireOperatorClass } from '../../../catalog/tables/index-classes.ts';
 
 export function* createIndex(editor: SchemaEditor, statement: CreateIndex): Steps<void> {
   const table = yield* editor.requireTableOrMaterializedView(statement.table);
   const method = methodOf(statement);
   yield* editor.requireOwner(table);
+  if (isVectorIndex(statement)) yield* checkVectorMethod(editor, statement);
   editor.requireNotInUse(table, 'CREATE INDEX');
   if (statement.concurrently && isPartitioned(table)) {
     throw notSupported(`cannot create index on partitioned table "${table.name}" concurrently`);
@@ -39,7 +47,7 @@ export function* createIndex(editor: SchemaEditor, statement: CreateIndex): Step
   const { isUnique } = statement;
   const { rows, buildLater } = editor.ports;
   const isBuilding = buildLater !== undefined && (yield* rows.isLarge(table));
-  const index = builder.addIndex({
+  let index = builder.addIndex({
     name,
     isUnique,
     columns,
@@ -53,6 +61,10 @@ export function* createIndex(editor: SchemaEditor, statement: CreateIndex): Step
   });
   yield* requireExecuteOnIndex(editor, table, index);
   yield* editor.takeName(schema, name, { kind: 'index', id: table.id });
+  if (isVectorIndex(index)) {
+    const training = yield* trainingOf(editor, table, index);
+    index = builder.changeIndex(name, (each) => ({ ...each, training }));
+  }
   const after = builder.finish();
   yield* editor.write(after);
   if (buildLater === undefined || !isBuilding) yield* rows.fillIndex(after, index);
@@ -61,6 +73,21 @@ export function* createIndex(editor: SchemaEditor, statement: CreateIndex): Step
     yield* noteBuild(editor, build);
     buildLater({ ...build, name });
   }
+}
+
+/** Computes the centroids of a new or rebuilt vector index. */
+export function* trainingOf(
+  editor: SchemaEditor,
+  table: TableDescriptor,
+  index: IndexDescriptor,
+): Steps<IndexDescriptor['training']> {
+  const { txn, lock, rows } = editor.ports;
+  for (const column of index.columns)
+    requireOperatorClass(index, column, indexedType(table, column));
+  const isOnline = index.isBuilding === true;
+  // Without the lock, any concurrent write would invalidate the scan.
+  if (!isOnline && !isTemporary(table)) yield* wait(txn.lockTable(table.id, lock));
+  return yield* rows.train(withEmbeddedTypes(table, typesOfIndex(index)), index, isOnline);
 }
 
 /** Creates a schema. Does not run the schema elements that the statement may contain. */

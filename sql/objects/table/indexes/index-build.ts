@@ -28,7 +28,8 @@ import { ObjectIds } from '../../../ddl/object-ids.ts';
 import { SchemaEditor } from '../../../ddl/schema-editor.ts';
 import type { Key } from '../../../../base/span.ts';
 
-const TXN_BYTES = 1 << 20;
+/** A descriptor with vector indexes can have several megabytes. */
+const TXN_BYTES = 64 << 20;
 const TRIES_MAX = 50;
 const LOCK: LockOptions = { strength: 'update', wait: 'block', timeoutMs: 10_000 };
 
@@ -159,29 +160,47 @@ export async function ifUnlocked(
   }
 }
 
-/**
- * Deletes the build record and applies `change` in one transaction, which is retried after a conflict. Returns false if
- * the index is no longer being built. It runs without a session, so canceling a statement that waits for it does not
- * interrupt it.
- */
+/** Deletes the build record and applies `change`. Returns false if the index is no longer being built. */
 async function changeIndex(
   kv: KvClient,
-  build: IndexBuild,
+  { tableId, indexId }: IndexBuild,
   change: (editor: SchemaEditor, table: TableDescriptor, index: IndexDescriptor) => Steps<void>,
 ): Promise<boolean> {
+  const target = { tableId, lockTimeoutMs: LOCK.timeoutMs, record: buildKey(tableId, indexId) };
+  const isChanged = await changeTable(kv, target, function* (editor, table): Steps<boolean> {
+    const index = table.indexes.find(({ id }) => id === indexId);
+    if (index?.isBuilding !== true) return false;
+    yield* change(editor, table, index);
+    return true;
+  });
+  return isChanged === true;
+}
+
+interface ChangeTarget {
+  readonly tableId: number;
+  readonly lockTimeoutMs: number;
+  /** A key to delete, even if the table has been dropped. */
+  readonly record?: Key;
+}
+
+/**
+ * Applies `change` in one transaction, which is retried after a conflict. Returns undefined if the table has been
+ * dropped. It runs without a session, so canceling a statement that waits for it does not interrupt it.
+ */
+export async function changeTable<T>(
+  kv: KvClient,
+  { tableId, lockTimeoutMs, record }: ChangeTarget,
+  change: (editor: SchemaEditor, table: TableDescriptor) => Steps<T>,
+): Promise<T | undefined> {
   const { signal } = new AbortController();
+  const lock = { ...LOCK, timeoutMs: lockTimeoutMs };
   for (let tries = 1; ; tries++) {
     try {
-      return await inTxn(kv, signal, function* (txn): Steps<boolean> {
-        yield* wait(txn.delete(buildKey(build.tableId, build.indexId), undefined));
-        const found = yield* readAnywhere(txn, build.tableId);
-        if (found?.descriptor.kind !== 'table') return false;
-        const table = found.descriptor;
-        const editor = editorOf(kv, txn, signal, found.database);
-        const index = table.indexes.find(({ id }) => id === build.indexId);
-        if (index?.isBuilding !== true) return false;
-        yield* change(editor, table, index);
-        return true;
+      return await inTxn(kv, signal, function* (txn): Steps<T | undefined> {
+        if (record !== undefined) yield* wait(txn.delete(record, undefined));
+        const found = yield* readAnywhere(txn, tableId);
+        if (found?.descriptor.kind !== 'table') return undefined;
+        return yield* change(editorOf(kv, txn, signal, found.database, lock), found.descriptor);
       });
     } catch (error) {
       if (!isAbort(error) || tries >= TRIES_MAX) throw error;
@@ -204,6 +223,7 @@ function editorOf(
   txn: SessionTxn,
   signal: AbortSignal,
   database: number,
+  lock: LockOptions,
 ): SchemaEditor {
   const none = (): never => {
     throw internalError('a background schema change tried to use a session');
@@ -211,7 +231,7 @@ function editorOf(
   return new SchemaEditor({
     catalog: new TxnCatalog(txn, kv, new CatalogCache(database), { signal }),
     txn,
-    lock: LOCK,
+    lock,
     searchPath: [],
     checkBody: none,
     kinds: KINDS,
@@ -231,6 +251,7 @@ function editorOf(
       verifyColumn: none,
       verifyForeignKey: none,
       allRowsSatisfy: none,
+      train: none,
       isEmpty: none,
       isLarge: none,
       statistics: none,

@@ -15,7 +15,7 @@ import {
   noOperatorClass,
   operatorClassFor,
 } from '../../../catalog/tables/operator-classes.ts';
-import { SqlError, notSupported } from '../../../errors/sql-error.ts';
+import { SqlError, notSupported, invalidParameterValue } from '../../../errors/sql-error.ts';
 import { SQLSTATE } from '../../../errors/sqlstate.ts';
 import type { IndexElement } from '../../../parser/ast/ast-change.ts';
 import type { CreateIndex, StorageParameter } from '../../../parser/ast/ast-schema.ts';
@@ -31,15 +31,12 @@ export function methodOf(
   statement: Pick<CreateIndex, 'method' | 'isUnique' | 'elements' | 'include' | 'storage'>,
 ): IndexMethod {
   const { isUnique, elements, include } = statement;
-  if (!Object.hasOwn(METHOD_OIDS, statement.method)) {
-    const message = `access method "${statement.method}" does not exist`;
-    throw new SqlError(SQLSTATE.UNDEFINED_OBJECT, message);
-  }
+  if (!Object.hasOwn(METHOD_OIDS, statement.method)) throw noAccessMethod(statement.method);
   const method = statement.method as IndexMethod;
   const lacks = {
     'unique indexes': isUnique,
     'included columns': include.length > 0 && method !== 'gist' && method !== 'spgist',
-    'multicolumn indexes': elements.length > 1 && (method === 'hash' || method === 'spgist'),
+    'multicolumn indexes': elements.length > 1 && !['gin', 'gist', 'brin'].includes(method),
     'ASC/DESC options': elements.some(({ descending }) => descending),
     'NULLS FIRST/LAST options': elements.some(({ nullsFirst }) => nullsFirst !== undefined),
   };
@@ -48,6 +45,22 @@ export function methodOf(
   }
   checkIndexParameters(statement.storage, method);
   return method;
+}
+
+function noAccessMethod(name: string): SqlError {
+  return new SqlError(SQLSTATE.UNDEFINED_OBJECT, `access method "${name}" does not exist`);
+}
+
+export function* checkVectorMethod(
+  editor: SchemaEditor,
+  { method, storage }: CreateIndex,
+): Steps<void> {
+  if (!(yield* editor.ports.catalog.extensions()).some(({ name }) => name === 'vector'))
+    throw noAccessMethod(method);
+  const valueOf = (wanted: string, otherwise: number): number =>
+    Number(storage.find(({ name }) => name === wanted)?.value ?? otherwise);
+  if (valueOf('ef_construction', 64) < 2 * valueOf('m', 16))
+    throw invalidParameterValue('ef_construction must be greater than or equal to 2 * m');
 }
 
 /**

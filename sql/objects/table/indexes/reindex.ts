@@ -15,6 +15,8 @@ import type { SchemaEditor } from '../../../ddl/schema-editor.ts';
 import { clusterOn } from '../table-tuning.ts';
 import { notOwner } from '../../../catalog/roles/denials.ts';
 import { ownedObject } from '../../../catalog/roles/role-privileges.ts';
+import { isVectorIndex } from '../../../catalog/tables/vector-indexes.ts';
+import { trainingOf } from './create-index.ts';
 
 export function* reindex(editor: SchemaEditor, { target, name, options }: Reindex): Steps<void> {
   const unknown = options.find(
@@ -92,9 +94,13 @@ export function* rebuildIndexes(
   if (old.length === 0) return;
   editor.requireNotInUse(table, 'REINDEX');
   const builder = TableBuilder.change(table);
-  const renewed = old.map(({ name }) =>
-    builder.changeIndex(name, (index) => ({ ...index, id: builder.newIndexId() })),
-  );
+  const renewed: IndexDescriptor[] = [];
+  for (const index of old) {
+    const training = isVectorIndex(index) ? yield* trainingOf(editor, table, index) : undefined;
+    renewed.push(
+      builder.changeIndex(index.name, (each) => ({ ...each, id: builder.newIndexId(), training })),
+    );
+  }
   const after = builder.finish();
   yield* editor.write(after);
   yield* editor.discard(table, old);

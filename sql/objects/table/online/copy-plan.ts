@@ -223,7 +223,17 @@ function columnsOf({ columns }: TableDescriptor): unknown {
 function definitionOf(index: IndexDescriptor): unknown {
   const { columns, includedIds, where, whereTypes, isUnique, areNullsEqual, isInverted, timing } =
     index;
-  return [columns, includedIds, where, whereTypes, isUnique, areNullsEqual, isInverted, timing];
+  return [
+    columns,
+    includedIds,
+    where,
+    whereTypes,
+    isUnique,
+    areNullsEqual,
+    isInverted,
+    timing,
+    index.training,
+  ];
 }
 
 /** Returns a text that changes with everything that determines how the table's rows are stored and constrained. */

@@ -1,0 +1,22 @@
+/** Assembles the WebAssembly text in the sources, so that running Quorate needs no assembler. */
+import { readFileSync } from 'node:fs';
+import loadWabt from 'wabt';
+import type { DataFile } from './data-file.ts';
+
+const SOURCE = 'sql/extensions/vector/kernels.wat';
+
+export async function assembleKernels(): Promise<{ base64: string }> {
+  const parsed = (await loadWabt()).parseWat(SOURCE, readFileSync(SOURCE, 'utf8'));
+  parsed.validate();
+  return { base64: Buffer.from(parsed.toBinary({}).buffer).toString('base64') };
+}
+
+export const KERNEL_FILES: readonly DataFile[] = [
+  {
+    name: 'vector-kernels.json',
+    about: 'The WebAssembly module that computes vector distances.',
+    source: SOURCE,
+    license: 'The license of Quorate.',
+    generate: assembleKernels,
+  },
+];
