@@ -146,6 +146,19 @@ const CAPACITY_FLAGS = {
 
 export type CapacityBenchFlags = FlagValues<typeof CAPACITY_FLAGS>;
 
+const VECTOR_FLAGS = {
+  rows: integer('Number of vectors.', 100_000, 100),
+  dimensions: integer('Dimensions of a vector.', 384, 1, 2000),
+  clusters: integer('Number of clusters in the data.', 200, 1, 100_000),
+  spread: integer('Deviation within a cluster, in percent of that between clusters.', 100, 0),
+  nodes: integer('Number of nodes.', 3, 1, 9),
+  warmup: integer('Seconds of queries before each measurement.', 15, 0),
+  ...portFlags(65_000),
+  'postgres-port': PEERS_FLAGS['postgres-port'],
+} as const satisfies Flags;
+
+export type VectorBenchFlags = FlagValues<typeof VECTOR_FLAGS>;
+
 const COORD_FLAGS = {
   only: {
     ...PEERS_FLAGS.only,
@@ -594,6 +607,15 @@ export const BENCH: CommandDefinition = {
       flags: CAPACITY_FLAGS,
       run: async ({ flags }) =>
         (await import('../../../bench/capacity/capacity-command.ts')).runCapacityCommand(flags),
+    }),
+    command({
+      name: 'vectors',
+      summary: 'Measure nearest-neighbor search beside pgvector',
+      details: 'It needs PostgreSQL 18 with pgvector. `POSTGRES_18_BIN` can name its programs.',
+      examples: ['bench vectors --rows 20000 --dimensions 1536'],
+      flags: VECTOR_FLAGS,
+      run: async ({ flags }) =>
+        (await import('../../../bench/vectors/vectors-command.ts')).runVectorsCommand(flags),
     }),
     command({
       name: 'coord',

@@ -23,7 +23,7 @@ const exactly = (sql: string) => ask(`BEGIN; SET LOCAL enable_indexscan = off; $
 async function rowsReadBy(sql: string) {
   await ask('SELECT pg_stat_statements_reset()');
   await ask(sql);
-  return Number((await ask('SELECT max(rows_read) FROM quorate_stat_statements'))[0]);
+  return Number((await ask('SELECT max(rows_read) FROM pg_stat_queries'))[0]);
 }
 
 /** Requires as many rows as an exact search finds, and nearly the same ones. */

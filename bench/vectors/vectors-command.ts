@@ -1,0 +1,169 @@
+/**
+ * `quorate bench vectors` compares the vector index with both of pgvector's. Each index gets the lowest search setting
+ * that reaches the wanted recall, starting from the default. One client sends the queries, to each node in turn.
+ */
+import process from 'node:process';
+import { must } from '../../base/assert.ts';
+import type { VectorBenchFlags } from '../../src/bin/cli/bench-commands.ts';
+import { portsOf, startCluster } from '../driver/cluster.ts';
+import type { Target } from '../driver/target.ts';
+import { startPostgres } from '../peers/postgres.ts';
+import { spreadOf } from '../statistics.ts';
+import type { Session } from '../workload.ts';
+import { clusteredVectors } from './clustered-vectors.ts';
+
+const RECALL_MIN = 0.95;
+const NEAREST = 10;
+const TIMED_QUERIES = 1000;
+const CHECKED_QUERIES = 100;
+const COPY_ROWS = 2000;
+const PLAIN = { name: 'plain', text: `SELECT id FROM items ORDER BY v <-> $1 LIMIT ${NEAREST}` };
+const FILTERED = { name: 'filtered', text: PLAIN.text.replace('ORDER', 'WHERE id % 20 = 0 ORDER') };
+
+const METHODS = {
+  hnsw: { setting: 'hnsw.ef_search', values: [40, 60, 80, 120, 160, 240, 400, 1000] },
+  ivfflat: { setting: 'ivfflat.probes', values: [1, 2, 3, 4, 6, 8, 12, 16, 32, 64, 128] },
+};
+
+type Answers = readonly (readonly unknown[])[];
+
+interface Workload {
+  readonly flags: VectorBenchFlags;
+  readonly draw: () => string;
+  readonly checked: readonly string[];
+  readonly exact: { readonly plain: Answers; readonly filtered: Answers };
+}
+
+export async function runVectorsCommand(flags: VectorBenchFlags): Promise<number> {
+  const configuration = "maintenance_work_mem = '1GB'";
+  const postgres = await startPostgres({
+    port: flags['postgres-port'],
+    standbys: 2,
+    version: '18',
+    configuration,
+  });
+  try {
+    const cluster = await startCluster({ nodes: flags.nodes, ...portsOf(flags), flags: [] });
+    try {
+      await connected(cluster.target, (ours) =>
+        connected(postgres.target('PostgreSQL', ''), (theirs) => compare(flags, ours, theirs)),
+      );
+      return 0;
+    } finally {
+      await cluster.stop();
+    }
+  } finally {
+    await postgres.stop();
+  }
+}
+
+async function connected(
+  target: Target,
+  use: (sessions: readonly Session[]) => Promise<void>,
+): Promise<void> {
+  const sessions = await Promise.all(
+    target.endpoints.map((_, i, all) => target.connect(i, all.length)),
+  );
+  try {
+    await use(sessions);
+  } finally {
+    for (const session of sessions) session.close();
+  }
+}
+
+async function compare(
+  flags: VectorBenchFlags,
+  ours: readonly Session[],
+  theirs: readonly Session[],
+): Promise<void> {
+  const draw = clusteredVectors(flags);
+  const both = (run: (session: Session) => Promise<unknown>): Promise<unknown> =>
+    Promise.all([ours, theirs].map(([first]) => run(must(first))));
+  await both((each) =>
+    each.query(
+      `CREATE EXTENSION vector; CREATE TABLE items (id int PRIMARY KEY, v vector(${flags.dimensions}))`,
+    ),
+  );
+  for (let from = 0; from < flags.rows; from += COPY_ROWS) {
+    const lines = Array.from(
+      { length: Math.min(COPY_ROWS, flags.rows - from) },
+      (_, i) => `${from + i}\t${draw()}\n`,
+    );
+    await both((each) => each.copyIn('COPY items FROM STDIN', lines));
+  }
+  await both((each) => each.query('ANALYZE items'));
+  const checked = Array.from({ length: CHECKED_QUERIES }, draw);
+  const plain = (await search(theirs, PLAIN, checked)).answers;
+  const filtered = (await search(theirs, FILTERED, checked)).answers;
+  const workload = { flags, draw, checked, exact: { plain, filtered } };
+  printRow('index', ['build s', 'setting', 'recall', 'query ms', 'filtered recall', 'filtered ms']);
+  printRow('Quorate', await measure(workload, ours, 'hnsw'));
+  printRow('pgvector ivfflat', await measure(workload, theirs, 'ivfflat'));
+  printRow('pgvector hnsw', await measure(workload, theirs, 'hnsw'));
+}
+
+async function measure(
+  { flags, draw, checked, exact }: Workload,
+  sessions: readonly Session[],
+  method: keyof typeof METHODS,
+): Promise<string[]> {
+  const { setting, values } = METHODS[method];
+  const first = must(sessions[0]);
+  // pgvector's manual recommends this number of lists.
+  const options = method === 'ivfflat' ? `WITH (lists = ${Math.ceil(flags.rows / 1000)})` : '';
+  await first.query('DROP INDEX IF EXISTS nearest');
+  const startMs = performance.now();
+  await first.query(`CREATE INDEX nearest ON items USING ${method} (v vector_l2_ops) ${options}`);
+  const buildSeconds = (performance.now() - startMs) / 1000;
+  let tuned = { value: 0, recall: 0 };
+  for (const value of values) {
+    for (const each of sessions) await each.query(`SET ${setting} = ${value}`);
+    tuned = {
+      value,
+      recall: recallOf((await search(sessions, PLAIN, checked)).answers, exact.plain),
+    };
+    if (tuned.recall >= RECALL_MIN) break;
+  }
+  for (const endMs = performance.now() + flags.warmup * 1000; performance.now() < endMs;)
+    await search(sessions, PLAIN, Array.from({ length: CHECKED_QUERIES }, draw));
+  const timed = await search(sessions, PLAIN, Array.from({ length: TIMED_QUERIES }, draw));
+  const filtered = await search(sessions, FILTERED, checked);
+  return [
+    buildSeconds.toFixed(1),
+    String(tuned.value),
+    tuned.recall.toFixed(3),
+    timed.medianMs.toFixed(2),
+    recallOf(filtered.answers, exact.filtered).toFixed(3),
+    filtered.medianMs.toFixed(2),
+  ];
+}
+
+async function search(
+  sessions: readonly Session[],
+  statement: typeof PLAIN,
+  queries: readonly string[],
+): Promise<{ answers: Answers; medianMs: number }> {
+  const answers: unknown[][] = [];
+  const times: number[] = [];
+  for (const [i, query] of queries.entries()) {
+    const session = must(sessions[Math.floor((i * sessions.length) / queries.length)]);
+    const startMs = performance.now();
+    const { rows } = await session.execute(statement, [query]);
+    times.push(performance.now() - startMs);
+    answers.push(rows.map(([id]) => id));
+  }
+  return { answers, medianMs: spreadOf(times).median };
+}
+
+function recallOf(answers: Answers, exact: Answers): number {
+  return (
+    exact.flatMap((ids, i) => ids.filter((id) => answers[i]?.includes(id))).length /
+    exact.flat().length
+  );
+}
+
+function printRow(name: string, cells: readonly string[]): void {
+  process.stdout.write(
+    `${name.padEnd(16)}${cells.map((cell, i) => cell.padStart(i < 4 ? 10 : 17)).join('')}\n`,
+  );
+}
