@@ -12,6 +12,7 @@ import { assembleKernels } from '../../../data-files/kernel-files.ts';
 import { startLocalServer } from '../../../support/local-server.ts';
 import { encodeBinary } from '../../../../sql/types/binary-format.ts';
 import { HALF, SINGLE } from '../../../../sql/extensions/vector/dense.ts';
+import { ByteWriter } from '../../../../base/bytes.ts';
 
 it('has kernels that were assembled from their source', async () => {
   const file = readFileSync('sql/extensions/vector/data/vector-kernels.json', 'utf8');
@@ -46,7 +47,9 @@ it.each([
     encodeSparse(5, [[1, -2]]),
   ],
 ])('sends and receives %s in binary', async (name, text, hex, type, datum) => {
-  expect(Buffer.from(encodeBinary(type, datum)).toString('hex')).toBe(hex);
+  const writer = new ByteWriter();
+  encodeBinary(type, datum, writer);
+  expect(Buffer.from(writer.copy()).toString('hex')).toBe(hex);
   const server = await startLocalServer();
   const client = new pg.Client({ host: '127.0.0.1', port: server.port, user: 'postgres' });
   await client.connect();
@@ -76,5 +79,5 @@ it('never changes the list and the code of a stored vector', () => {
   const hash = createHash('sha256');
   for (const point of points)
     hash.update(encodeResidual(point, centroids.at(centroids.nearest(point))));
-  expect(hash.digest('hex').slice(0, 16)).toMatchInlineSnapshot();
+  expect(hash.digest('hex').slice(0, 16)).toMatchInlineSnapshot(`"6b5054e2a71ed1f2"`);
 });
