@@ -17,6 +17,7 @@ import { testPublishedTables } from './replication/published-tables.ts';
 import { testRowChanges } from './replication/row-changes.ts';
 import { Servers } from './replication/servers.ts';
 import { testSubscriptionSecrets } from './replication/subscription-secrets.ts';
+import { testVersion18 } from './replication/version-18.ts';
 
 const versions = (['15', '18'] satisfies PostgresVersion[]).filter((version) =>
   wantsProgram(`replication with PostgreSQL ${version}`, whyNoPostgres(version)),
@@ -46,6 +47,7 @@ describe.runIf(versions.includes('15'))('logical replication', () => {
     testMigration(shared, versions);
     describe('quorate migrate --check', () => testMigrationCheck(shared, versions));
     describe('quorate migrate', () => testMigrationFailures(shared));
+    describe.runIf(versions.includes('18'))('version 18', () => testVersion18(shared));
   });
 
   // These tests run one after the other, and restart what they kill.

@@ -54,3 +54,24 @@ it.each([
     ]);
   },
 );
+
+it('a period cannot shrink while another transaction references the removed part', async () => {
+  const setting = await Setting.start(5);
+  const { world } = setting;
+  const [one, two] = await world.settle(Promise.all([setting.connect(1), setting.connect(2)]));
+  await setting.all(one, [
+    'CREATE EXTENSION btree_gist',
+    'CREATE TABLE price (id int, r int4range, PRIMARY KEY (id, r WITHOUT OVERLAPS))',
+    'CREATE TABLE sale (id int PRIMARY KEY, r int4range, FOREIGN KEY (id, PERIOD r) REFERENCES price)',
+    'ALTER TABLE sale SPLIT AT VALUES (0)',
+    'INSERT INTO price SELECT id, int4range(n, n + 5) FROM generate_series(0, 3) id, generate_series(0, 5, 5) n',
+  ]);
+  for (let id = 0; id < 4; id++) {
+    const shrink = `UPDATE price SET r = r - int4range(4, 6) WHERE id = ${id} AND r @> ${id < 2 ? 4 : 5}`;
+    await setting.all(one, ['BEGIN', shrink]);
+    await setting.all(two, ['BEGIN', `INSERT INTO sale VALUES (${id}, '[3,8)')`]);
+    const [earlier, later] = id % 2 === 0 ? [one, two] : [two, one];
+    expect(await world.settle(earlier.run('COMMIT'))).toBe('COMMIT');
+    expect(await world.settle(later.run('COMMIT'))).toBe('40001');
+  }
+});

@@ -11,6 +11,7 @@ import type {
   ViewColumn,
 } from '../../catalog/descriptors.ts';
 import { columnsByName, typeOf } from '../../catalog/descriptors.ts';
+import { VERSION_SETTING, serverVersionOf } from '../../catalog/system/server-version.ts';
 import { rejectsNull } from '../../catalog/tables/not-null.ts';
 import type { TableBuilder } from '../../catalog/tables/table-builder.ts';
 import { outputName } from '../../binder/queries/output-name.ts';
@@ -41,7 +42,8 @@ export function* copyLikeColumns(
   { source: name, options }: LikeClause,
 ): Steps<TableDescriptor | undefined> {
   const { at, searchPath } = editor.ports;
-  const system = systemRelationInPath(searchPath, name.schema, name.name);
+  const version = serverVersionOf(editor.ports.currentSetting(VERSION_SETTING));
+  const system = systemRelationInPath(searchPath, name.schema, name.name, version);
   const found = system === undefined ? yield* editor.find(name) : undefined;
   const source = system ?? found?.descriptor;
   const type = source === undefined ? yield* editor.findType(name.schema, name.name) : undefined;

@@ -1,6 +1,7 @@
 /** All story generators, by the name that `--story` takes. Each has its recorded answers in `recorded/NAME.jsonl`. */
 import { largeObjectStory } from './large-objects.ts';
 import { returnedRowsStory } from './returned-rows.ts';
+import { newerTableStory } from './newer-tables.ts';
 import { referentialStory } from './referential-changes.ts';
 import { schemaChangeStory } from './schema-changes.ts';
 import { sqlJsonStory } from './sql-json.ts';
@@ -27,6 +28,7 @@ export const STORIES_OF_18: Generators = {
   'small-functions': smallFunctionsStory,
   'small-extensions': smallExtensionStory,
   vectors: vectorStory,
+  'newer-tables': newerTableStory,
 };
 
 export const STORY_GENERATORS: Generators = { ...STORIES_OF_15, ...STORIES_OF_18 };

@@ -142,20 +142,23 @@ async function copyMemberships(
 ): Promise<Finding[]> {
   // Since PostgreSQL 16, a membership can exist only to administer the role. It must not pass on privileges here.
   const memberships = `
-    SELECT pg_get_userbyid(roleid) AS role, pg_get_userbyid(member) AS member, bool_or(admin_option) AS is_admin
-    FROM pg_auth_members m`;
-  const wanted = await postgres.rows<'role' | 'member' | 'is_admin'>(
+    SELECT pg_get_userbyid(roleid) AS role, pg_get_userbyid(member) AS member, concat_ws(', ',
+      CASE WHEN bool_or(admin_option) THEN 'ADMIN OPTION' END,
+      'INHERIT ' || nullif(bool_or((to_jsonb(m) ->> 'inherit_option')::bool), bool_or(rolinherit)),
+      'SET ' || nullif(bool_or((to_jsonb(m) ->> 'set_option')::bool), true)) AS options
+    FROM pg_auth_members m JOIN pg_roles r ON r.oid = member`;
+  const wanted = await postgres.rows<'role' | 'member' | 'options'>(
     `${memberships} WHERE member = ANY ('{${roles.map(({ oid }) => oid).join()}}')
        AND NOT to_jsonb(m) @> '{"inherit_option": false, "set_option": false}' GROUP BY 1, 2 ORDER BY 1, 2`,
   );
   const present = await transaction.rows<'role' | 'member'>(`${memberships} GROUP BY 1, 2`);
   const isPresent = new Set(present.map(({ role, member }) => quoteAlways(role, member)));
   const findings: Finding[] = [];
-  for (const { role, member, is_admin: isAdmin } of wanted) {
+  for (const { role, member, options } of wanted) {
     if (isPresent.has(quoteAlways(role, member))) continue;
     const [group, user] = [quoteIdentifier(role), quoteIdentifier(member)];
     const object = `membership of ${user} in ${group}`;
-    const grant = `GRANT ${group} TO ${user}${isAdmin === 't' ? ' WITH ADMIN OPTION' : ''}`;
+    const grant = `GRANT ${group} TO ${user}${options === '' ? '' : ` WITH ${options}`}`;
     if (!created.includes(role) && !created.includes(member)) {
       const text = 'It is not copied, because the member already exists in Quorate.';
       findings.push(warning(object, text, 'If it is needed, run in Quorate:', grant));

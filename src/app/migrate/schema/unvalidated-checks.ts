@@ -1,8 +1,9 @@
 /**
- * Keeps `NOT VALID` check constraints out of Quorate while it receives rows that may violate them. A table's constraint
- * returns after the copy, because PostgreSQL checks it in every later update. A domain's constraint returns at the
- * cut-over, because an update of another column sends the old value again.
+ * Keeps `NOT VALID` check and NOT NULL constraints out of Quorate while it receives rows that may violate them. A table's
+ * constraint returns after the copy, because PostgreSQL checks it in every later update. A domain's constraint returns at
+ * the cut-over, because an update of another column sends the old value again.
  */
+import { VERSION_SETTING } from '../../../../sql/catalog/system/server-version.ts';
 import { quoteLiteral } from '../../../../sql/parser/print/print.ts';
 import { loadValue, saveValue } from '../record.ts';
 import { IS_USER_SCHEMA } from '../relations.ts';
@@ -24,13 +25,13 @@ const CHECKS = `
     quote_nullable(obj_description(c.oid, 'pg_constraint')) AS comment
   FROM pg_constraint c JOIN pg_namespace n ON n.oid = connamespace
     LEFT JOIN pg_class r ON r.oid = conrelid LEFT JOIN pg_type t ON t.oid = contypid
-  WHERE contype = 'c' AND coninhcount = 0 AND ${IS_USER_SCHEMA}`;
+  WHERE contype IN ('c', 'n') AND coninhcount = 0 AND ${IS_USER_SCHEMA}`;
 type Check = Record<'oid' | 'kind' | 'owner' | 'name' | 'id' | 'definition' | 'comment', string>;
 
 /** Drops the constraints in the transaction that has created the schema. Returns their OIDs in PostgreSQL. */
 export async function withholdChecks(postgres: Queries, transaction: Queries): Promise<string[]> {
   const unvalidated = `${CHECKS} AND NOT convalidated`;
-  const created = await transaction.rows<keyof Check>(unvalidated);
+  const created = await checksInQuorate(transaction, unvalidated);
   await drop(transaction, created);
   return (await postgres.rows<keyof Check>(unvalidated))
     .filter(isIn(created))
@@ -46,7 +47,7 @@ export function saveWithheldChecks(transaction: Queries, oids: readonly string[]
 export async function withholdDomainChecks(postgres: Queries, quorate: Queries): Promise<void> {
   const withheld = await recorded(postgres, quorate, 'DOMAIN');
   if (withheld.length === 0) return;
-  await drop(quorate, (await quorate.rows<keyof Check>(CHECKS)).filter(isIn(withheld)));
+  await drop(quorate, (await checksInQuorate(quorate, CHECKS)).filter(isIn(withheld)));
 }
 
 /** Adds the missing constraints as PostgreSQL defines them now, and returns their number. It reads no rows. */
@@ -57,7 +58,7 @@ export async function addWithheldChecks(
 ): Promise<number> {
   const withheld = await recorded(postgres, quorate, kind);
   if (withheld.length === 0) return 0;
-  const isPresent = isIn(await quorate.rows<keyof Check>(CHECKS));
+  const isPresent = isIn(await checksInQuorate(quorate, CHECKS));
   const missing = withheld.filter((check) => !isPresent(check));
   for (const { owner, name, definition, comment } of missing) {
     await quorate.run(
@@ -76,6 +77,14 @@ async function recorded(postgres: Queries, quorate: Queries, kind: Kind): Promis
   const list = quoteLiteral(`{${oids.join()}}`);
   const checks = await postgres.rows<keyof Check>(`${CHECKS} AND c.oid = ANY (${list})`);
   return checks.filter((check) => check.kind === kind);
+}
+
+/** Only the catalogs of version 18 list NOT NULL constraints. */
+async function checksInQuorate(quorate: Queries, query: string): Promise<Check[]> {
+  await quorate.run(`SET ${VERSION_SETTING} = 18`);
+  const checks = await quorate.rows<keyof Check>(query);
+  await quorate.run(`RESET ${VERSION_SETTING}`);
+  return checks;
 }
 
 function isIn(checks: readonly Check[]): (check: Check) => boolean {

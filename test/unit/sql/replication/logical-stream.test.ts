@@ -409,7 +409,7 @@ describe('the text plugins', () => {
 describe('bad options', () => {
   it.each([
     ['pgoutput', { publication_names: 'p' }, '0A000'],
-    ['pgoutput', { ...PGOUTPUT, proto_version: '4' }, '0A000'],
+    ['pgoutput', { ...PGOUTPUT, proto_version: '5' }, '0A000'],
     ['pgoutput', { ...PGOUTPUT, two_phase: 'on' }, '0A000'],
     ['pgoutput', { proto_version: '1' }, '22023'],
     ['pgoutput', { ...PGOUTPUT, publication_names: 'p,"q' }, '42602'],
