@@ -12,6 +12,7 @@ import { JOBS, STRICT_JOBS } from './themes/jobs.ts';
 import { CLOCK_LEDGER, SERIAL_LEDGER } from './themes/ledgers.ts';
 import { EVENTS, TYPES } from './themes/migrations.ts';
 import { LARGE_OBJECTS } from './themes/large-objects.ts';
+import { PERIODS } from './themes/periods.ts';
 import { SESSIONS } from './themes/sessions.ts';
 import { TENANTS } from './themes/tenants.ts';
 import type { Move, Theme } from './themes/theme.ts';
@@ -29,6 +30,7 @@ export const THEMES = [
   EVENTS,
   STRICT_JOBS,
   LARGE_OBJECTS,
+  PERIODS,
 ];
 /** Themes with more moves get more rounds. */
 const WEIGHTED = [...THEMES, ITEMS, ITEMS, ITEMS, ITEMS, JOBS, STRICT_JOBS, TENANTS, TYPES];
@@ -39,14 +41,16 @@ export interface Conditions {
   readonly nodes: number;
   readonly hasFaults: boolean;
   readonly hasExactClocks: boolean;
+  readonly isOraclePostgres15?: boolean;
   /** The name of the only theme to use. */
   readonly theme?: string | undefined;
 }
 
 export function* drawRounds(random: Random, conditions: Conditions): Generator<Round, never> {
-  const themes = WEIGHTED.filter(({ name, needsExactClocks }) =>
+  const themes = WEIGHTED.filter(({ name, needsExactClocks, needsPostgres18 }) =>
     conditions.theme === undefined
-      ? conditions.hasExactClocks || !needsExactClocks
+      ? (conditions.hasExactClocks || !needsExactClocks) &&
+        !(conditions.isOraclePostgres15 && needsPostgres18)
       : name === conditions.theme,
   );
   const dice = new Dice(random);

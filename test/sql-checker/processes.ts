@@ -77,7 +77,7 @@ async function checkRounds(
     for (let i = 0; i < REPETITIONS && failure === undefined; i++) failure = await play(round);
     return failure;
   };
-  const drawn = drawRounds(seededRandom(seed), conditions);
+  const drawn = drawRounds(seededRandom(seed), { ...conditions, isOraclePostgres15: true });
   for (let number = 1; number <= rounds; number++) {
     const failure = await play(drawn.next().value);
     if (failure !== undefined)

@@ -152,6 +152,7 @@ function tableConstraints(of: RelationDescriptor): { oid?: number | undefined; n
     ...keys.map(({ constraintOid: oid, name }) => ({ oid, name })),
     ...of.checks,
     ...of.foreignKeys,
+    ...notNullConstraints(of),
     ...(of.triggers ?? []).map(({ constraint, name }) => ({ oid: constraint?.oid, name })),
   ];
 }

@@ -52,6 +52,8 @@ export interface Theme extends Fixture {
   readonly changingShare: number;
   /** Whether the theme compares clock readings of different nodes. */
   readonly needsExactClocks?: boolean;
+  /** Whether the theme uses SQL that PostgreSQL 15 lacks. */
+  readonly needsPostgres18?: boolean;
 }
 
 type Traits = Omit<Statement, 'sql' | 'effect'>;

@@ -63,6 +63,11 @@ export function* temporalIndexOf(
   });
   if (key.columns.length < 2)
     throw syntaxError('constraint using WITHOUT OVERLAPS needs at least two columns');
+  if (key.nullsNotDistinct)
+    throw notSupported(
+      'NULLS NOT DISTINCT is not supported with WITHOUT OVERLAPS',
+      'Declare the columns NOT NULL.',
+    );
   const plain = { expr: undefined, collation: undefined, operatorClass: undefined };
   const order = { descending: false, nullsFirst: undefined };
   const index = yield* exclusionIndexOf(editor, table, {
@@ -78,7 +83,7 @@ export function* temporalIndexOf(
     operators: key.columns.map((column) => (column === period ? '&&' : '=')),
     where: undefined,
   });
-  return { ...index, areNullsEqual: key.nullsNotDistinct || undefined, isTemporal: true };
+  return { ...index, isTemporal: true };
 }
 
 const COMMUTATIVE = new Set(['=', '<>', '&&', '-|-', '~=', '+', '*', '&', '|', '<->']);
