@@ -16,6 +16,7 @@ const equalAfter =
 
 /** Errors of PostgreSQL 15 for input that has a meaning in 18. The story `small-functions` checks the results. */
 const ACCEPTED_BY_18 = [
+  /^ERROR 42601 trailing junk after numeric literal at or near "(0x[\da-f]+|\d+_\d+)"/i,
   /^ERROR 22P02 .* (smallint|integer|bigint|numeric): "\s*[+-]?(0[xob][\da-f_]+|[\d.]+_\d[\d._]*)\s*"/i,
   /^ERROR 22007 .*(interval: "\s*-?|: "\s*\+)infinity\s*"/i,
   /^ERROR 22008 cannot subtract infinite timestamps/,
@@ -42,6 +43,11 @@ const INTENDED: Readonly<
     /\bage\(/.test(statement) &&
     (/\b(29|58)\d{4} years/.test(theirs) ||
       /infinity|^ERROR 22008 interval out of range/.test(ours)),
+  'an interval times infinity is infinite': (ours, theirs, statement) =>
+    !ours.startsWith('ERROR XX000') &&
+    theirs === 'ERROR 22008 interval out of range' &&
+    statement.includes(' * ') &&
+    /inf/i.test(statement + ours),
   'PostgreSQL 18 accepts the input': (ours, theirs) =>
     !ours.startsWith('ERROR XX000') && ACCEPTED_BY_18.some((error) => error.test(theirs)),
   'a parameter has the type of its first use': (ours, theirs) =>

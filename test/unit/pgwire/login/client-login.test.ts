@@ -59,6 +59,20 @@ describe('with authentication rules', () => {
     expect(await whoIs(server, { user: 'postgres' })).toBe('postgres');
   });
 
+  it('SYSTEM_USER shows the method and the identity', async () => {
+    const client = new pg.Client({
+      host: '127.0.0.1',
+      port: server.port,
+      database: 'db',
+      user: 'ann',
+      password: 'gehe\u00a0im',
+    });
+    await client.connect();
+    const { rows } = await client.query('SELECT system_user');
+    await client.end();
+    expect(rows).toEqual([{ system_user: 'scram-sha-256:ann' }]);
+  });
+
   it.each([
     ['ann', 'the password is wrong'],
     ['nobody', 'the role does not exist'],
