@@ -133,7 +133,6 @@ export function copyGrammar($: Parser): void {
     copyOptionValue: (): OptionValue =>
       $.OR<OptionValue>([
         { ALT: () => $.SUBRULE(optionRules.plainValue) },
-        { ALT: () => valueOf($.CONSUME(K.default)) },
         { ALT: () => ($.CONSUME(T.Star), '*') },
         { ALT: () => $.SUBRULE(nameRules.parenthesizedNames) },
       ]),
