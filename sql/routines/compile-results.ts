@@ -1,12 +1,19 @@
 /** Compiles the PL/pgSQL statements RETURN, RETURN NEXT and RETURN QUERY. */
 import { must } from '../../base/assert.ts';
 import type { Steps } from '../../base/steps.ts';
+import { withNames } from '../binder/named-oids.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
+import { toJsonFor } from '../functions/json/json-encode.ts';
 import type { RowSource, Sql } from '../parser/plpgsql/ast-plpgsql.ts';
 import { listArray } from '../types/arrays/array.ts';
 import type { Datum } from '../types/datum.ts';
-import type { RecordField, SqlType } from '../types/sql-type.ts';
+import {
+  type RecordField,
+  type SqlType,
+  JSON_TYPE,
+  containsObjectNames,
+} from '../types/sql-type.ts';
 import { fieldsOf } from '../types/sql-type.ts';
 import { formatType } from '../types/type-registry.ts';
 import type { Activation } from './activation.ts';
@@ -26,20 +33,34 @@ export function compileReturn(compiler: Compiler, sql: Sql | undefined): void {
     : 'returned record type does not match expected record type';
   code.emit((activation) => {
     if (expression !== undefined) {
-      activation.result = asResult(activation, expression.typed(activation), mismatch);
+      const given = expression.typed(activation);
+      const wantsJson = activation.resultType === JSON_TYPE && isAnyRecord(routine.result);
+      activation.result = wantsJson
+        ? asJson(activation, given)
+        : asResult(activation, given, mismatch);
     }
     activation.jump(end);
   });
+}
+
+function asJson({ host }: Activation, { type, value }: Typed): Datum {
+  if (value === null) return null;
+  if ((type.fields ?? type.variants) === undefined) throw notComposite();
+  const { evalContext } = host;
+  const row = containsObjectNames(type) ? withNames(type, value, evalContext.objectNames) : value;
+  return toJsonFor(type)(row, evalContext);
+}
+
+function notComposite(): SqlError {
+  const message = 'cannot return non-composite value from function returning composite type';
+  return new SqlError(SQLSTATE.DATATYPE_MISMATCH, message);
 }
 
 function asResult({ resultType, host }: Activation, given: Typed, mismatch: string): Datum {
   const { type, value } = given.value === null ? given : unmixed(given.type, given.value);
   const wanted = resultType.fields;
   if (wanted !== undefined && value !== null && type !== resultType) {
-    if (type.fields === undefined) {
-      const message = 'cannot return non-composite value from function returning composite type';
-      throw new SqlError(SQLSTATE.DATATYPE_MISMATCH, message);
-    }
+    if (type.fields === undefined) throw notComposite();
     const detail = columnCountMismatch(type.fields, wanted);
     if (detail !== undefined) throw new SqlError(SQLSTATE.DATATYPE_MISMATCH, mismatch, { detail });
   }

@@ -136,6 +136,7 @@ class Graph {
     // No object depends on a publication, and it comes late so that it can name any table and column.
     this.#publication();
     this.#subscription();
+    this.#eventTrigger();
   }
 
   #name(prefix: string): string {
@@ -199,6 +200,21 @@ class Graph {
     this.#add(name, ddl, undefined, [
       { sql: `drop ${target}` },
       { sql: `alter ${target} owner to ${this.#roles[0]}` },
+      rename(`alter ${target} rename`, name),
+      comment(target),
+    ]);
+  }
+
+  #eventTrigger(): void {
+    const name = this.#name('watch');
+    const routine = `${this.#schemas[0]}.${name}()`;
+    const target = `event trigger ${name}`;
+    const ddl = `create function ${routine} returns event_trigger language plpgsql as 'begin end';
+      create ${target} on sql_drop when tag in ('drop function') execute function ${routine}`;
+    this.#add(name, ddl, undefined, [
+      { sql: `drop ${target}` },
+      { sql: `drop function ${routine}` },
+      { sql: `drop function ${routine} cascade` },
       rename(`alter ${target} rename`, name),
       comment(target),
     ]);

@@ -38,6 +38,7 @@ const OBJECTS = [
   `select concat('constraint ', conname, ' on ', conrelid::regclass) from pg_constraint
    where oid >= ${FIRST_USER_OID}`,
   `select concat('trigger ', tgname, ' on ', tgrelid::regclass) from pg_trigger where not tgisinternal`,
+  `select concat('event trigger ', evtname, ' calls ', evtfoid::regproc) from pg_event_trigger`,
   `select concat('policy ', polname, ' on ', polrelid::regclass) from pg_policy`,
   `select concat('publication ', pubname, ${owner('pubowner')}) from pg_publication`,
   `select pg_describe_object('pg_publication_rel'::regclass, oid, 0) from pg_publication_rel`,

@@ -83,6 +83,54 @@ async function leftovers(): Promise<unknown[]> {
   ];
 }
 
+describe('event triggers', () => {
+  const START = 'ddl_command_start';
+  const END = 'ddl_command_end';
+  /** Logs every event, after running `body`. The triggers are created at another node. */
+  async function withTriggers(body: string, statement: string) {
+    await createTable();
+    const triggers = [START, 'table_rewrite', END].map(
+      (on) => `CREATE EVENT TRIGGER ${on} ON ${on} EXECUTE FUNCTION note()`,
+    );
+    await setting.world.settle(
+      other.run(`CREATE TABLE log (n serial, event text); CREATE SEQUENCE calls;
+        CREATE FUNCTION note() RETURNS event_trigger LANGUAGE plpgsql AS
+        $$ BEGIN ${body}; INSERT INTO log (event) VALUES (tg_event); END $$; ${triggers.join(';')}`),
+    );
+    const { output, probes } = await probed(statement);
+    const log = await run('SELECT event FROM log ORDER BY n');
+    const state = await run(`SELECT count(*), sum(n) - ${SUM}, (SELECT last_value FROM calls),
+      (SELECT count(*) FROM pg_indexes WHERE tablename = 't') FROM t WHERE n >= 0`);
+    await run(
+      'SET LOCAL event_triggers = off; DROP FUNCTION note CASCADE; DROP TABLE log; DROP SEQUENCE calls',
+    );
+    return [output, probes.includes(PUBLISHED), log, state];
+  }
+  const on = (event: string, action: string) => `IF tg_event = '${event}' THEN ${action}; END IF`;
+  const ALL = `SELECT 3 ${START} table_rewrite ${END}`;
+  const INDEX = 'CREATE INDEX CONCURRENTLY ON t (n)';
+  const INSERT = 'INSERT INTO t VALUES (0, 0)';
+
+  it.each([
+    [on(END, INSERT), INCREMENT, ['ALTER TABLE', true, ALL, 'SELECT 1 301 300 1 2']],
+    [
+      on(END, INSERT),
+      INDEX,
+      ['CREATE INDEX', true, `SELECT 2 ${START} ${END}`, 'SELECT 1 301 0 1 3'],
+    ],
+    [on(START, INSERT), INCREMENT, ['ALTER TABLE', false, ALL, 'SELECT 1 301 301 1 2']],
+    [
+      "PERFORM setval('calls', nextval('calls'))",
+      INCREMENT,
+      ['ALTER TABLE', false, ALL, 'SELECT 1 300 300 3 2'],
+    ],
+    [on(END, "RAISE 'no'"), INDEX, ['P0001', false, 'SELECT 0', 'SELECT 1 300 0 1 2']],
+  ])('commit once with an online change: %s, %s', async (body, statement, expected) => {
+    expect(await withTriggers(body, statement)).toEqual(expected);
+    expect(await leftovers()).toEqual([]);
+  });
+});
+
 describe('an online rewrite', () => {
   it('is not limited by txn_max_bytes, unlike one in a transaction block', async () => {
     await createTable();

@@ -1,13 +1,15 @@
 /** Tests replication slots and the replication protocol on simulated clusters, with failures and faulty consumers. */
 import { serialize } from 'pg-protocol';
 import { describe, expect, it } from 'vitest';
+import type { KvTxn } from '../../base/kv/kv-client.ts';
+import { encodeMessageRow } from '../../sql/catalog/replication/message-rows.ts';
 import { GarbageSweeper } from '../../sql/objects/table/indexes/garbage-sweeper.ts';
 import { formatLsn, parseLsn } from '../../sql/catalog/replication/lsn.ts';
 import { SlotStore } from '../../sql/catalog/replication/slot-store.ts';
 import type { NodeSettings } from '../../src/app/node/config.ts';
 import { must } from '../../base/assert.ts';
 import { nodeId } from '../../base/ids.ts';
-import { RECOVERY_KEY } from '../../base/kv/keyspace.ts';
+import { RECOVERY_KEY, MESSAGES_SPAN } from '../../base/kv/keyspace.ts';
 import { runTransaction } from '../../base/kv/run-transaction.ts';
 import { ReplicationConsumer } from '../support/replication-consumer.ts';
 import { Setting } from './setting.ts';
@@ -345,4 +347,26 @@ describe('a replication connection', () => {
     await world.settle(node().drain(60_000), 1000);
     expect(await drained.request()).toEqual(['57P01']);
   });
+});
+
+it('keeps logical decoding messages for the slots of their database, but deletes their rows', async () => {
+  const { world, node, sql, startSweeper } = await start(3);
+  await sql(CREATE);
+  for (const id of [1, 2, 3]) startSweeper(id);
+  await sql("SELECT pg_logical_emit_message(g > 1, 'p', g::text) FROM generate_series(1, 3) g");
+  const options = { txnMaxBytes: 1 << 20, signal, retry: 'never' } as const;
+  const elsewhere = encodeMessageRow(99, 1n, {
+    isTransactional: true,
+    prefix: 'p',
+    content: Buffer.of(),
+  });
+  const inTxn = <T>(work: (txn: KvTxn) => Promise<T>) =>
+    world.settle(runTransaction(node().kv, options, work));
+  await inTxn(async (txn) => txn.put(elsewhere.key, elsewhere.value, undefined));
+  const stored = () => inTxn(async (txn) => txn.scan(MESSAGES_SPAN, undefined).next());
+  expect(await stored()).toHaveLength(4);
+  await sql('SELECT pg_sleep(16)');
+  expect(await stored()).toBeUndefined();
+  const changes = "pg_logical_slot_get_changes('s', NULL, NULL, 'include-xids', '0')";
+  expect(await sql(`SELECT split_part(data, ':', -1) FROM ${changes}`)).toBe('1 BEGIN 2 3 COMMIT');
 });

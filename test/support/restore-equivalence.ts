@@ -21,6 +21,7 @@ const CATALOG_QUERIES = [
   'SELECT pg_get_triggerdef(oid) FROM pg_trigger WHERE NOT tgisinternal',
   'SELECT inhrelid::regclass, inhparent::regclass FROM pg_inherits',
   'SELECT * FROM pg_policies',
+  'SELECT evtname, evtevent, evtowner::regrole, evtfoid::regproc, evtenabled, evttags FROM pg_event_trigger',
   'SELECT pubname, pubowner::regrole, puballtables, pubupdate, pubviaroot FROM pg_publication',
   'SELECT * FROM pg_publication_tables',
   `SELECT oid::regclass, pg_get_viewdef(oid) FROM pg_class WHERE ${OWN} AND relkind IN ('v', 'm')`,

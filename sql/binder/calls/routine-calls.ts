@@ -30,7 +30,7 @@ import { isSqlJsonCall } from '../../parser/ast/json-calls.ts';
 import { noteBuiltInMember } from './extension-calls.ts';
 import { nativeRoutine, isBuiltInMember } from '../../extensions/all-extensions.ts';
 import type { SqlType } from '../../types/sql-type.ts';
-import { RECORD } from '../../types/sql-type.ts';
+import { JSON_TYPE, RECORD } from '../../types/sql-type.ts';
 import { typeByName } from '../../types/type-registry.ts';
 import type { BindContext } from '../bind-context.ts';
 import { callOf } from './call-of.ts';
@@ -65,6 +65,13 @@ export function isSystemFunctionName(name: string): boolean {
 const callsWithoutBuiltIn = new WeakSet<FunctionCall>();
 
 /**
+ * The arguments of the functions that turn any value into JSON. A function that returns plain `record` can be such an
+ * argument: it converts its row to JSON itself, while the row's type is still known (compile-results.ts).
+ */
+const jsonArguments = new WeakSet<Expr>();
+const TO_JSON = /^(?:to_jsonb?|jsonb?_(?:build_object|build_array|agg))$/;
+
+/**
  * Binds a call with `ofRoutines` if it refers to user-defined routines, and with `ofSystem` otherwise. If the first
  * choice has no matching overload, it may fall back to the other.
  */
@@ -76,6 +83,7 @@ export function withRoutines<T>(
 ): T {
   const { ctx } = binder;
   const { schema, name, position } = call;
+  if (TO_JSON.test(name)) for (const arg of call.args) jsonArguments.add(arg);
   if (schema === 'pg_catalog') return ofSystem();
   const named = (): Routines => ctx.at(position, () => ctx.catalog.routines?.(schema, name) ?? []);
   const find = (): Routines => named().filter((each) => !isBuiltInMember(each));
@@ -198,6 +206,8 @@ export function bindRoutineCall(
   const { call, args } = bindArguments(binder, written, routines, { word: 'function', known });
   const { routine, result } = call;
   if (isUntypedRecord(result)) {
+    if (jsonArguments.has(written) && routine.language === 'plpgsql' && !routine.returnsSet)
+      return routineScalar(ctx, { ...call, result: JSON_TYPE }, args);
     throw ctx.refused(
       'function returning record called in context that cannot accept type record',
       written.position,

@@ -25,3 +25,10 @@ INSERT INTO customer (name, price, data, tags, photo, seen, nap, mood) VALUES
   (E'ann\'s\t\\', 12.5, '{"list": [1, null]}', '{a,"b,c",NULL}', '\x00ff', '2024-02-29 12:00Z', '26 hours', 'sad'),
   ('bob', NULL, NULL, NULL, NULL, NULL, NULL, NULL);
 INSERT INTO bill (customer_id) VALUES (1), (1), (2);
+
+CREATE TABLE narrowed (gone int, kept int PRIMARY KEY);
+ALTER TABLE narrowed DROP gone;
+CREATE FUNCTION announce_ddl() RETURNS event_trigger LANGUAGE plpgsql AS 'BEGIN NOTIFY ddl; END';
+CREATE EVENT TRIGGER announce ON ddl_command_end WHEN TAG IN ('CREATE VIEW', 'GRANT') EXECUTE FUNCTION announce_ddl();
+ALTER EVENT TRIGGER announce ENABLE ALWAYS;
+COMMENT ON EVENT TRIGGER announce IS 'reloads the API';

@@ -31,6 +31,8 @@ const SCHEMA = `
   CREATE FUNCTION twice(n int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN 2 * n; END';
   CREATE UNIQUE INDEX ON legacy (twice(id));
   CREATE FUNCTION scratch() RETURNS void LANGUAGE plpgsql AS 'BEGIN CREATE TEMP TABLE work (n int); END';
+  CREATE FUNCTION refuse() RETURNS event_trigger LANGUAGE plpgsql AS $$ BEGIN RAISE 'no %', tg_tag; END $$;
+  CREATE EVENT TRIGGER no_schemas ON ddl_command_start WHEN TAG IN ('CREATE SCHEMA') EXECUTE FUNCTION refuse();
   CREATE RULE keep AS ON DELETE TO orders DO INSTEAD NOTHING`;
 
 /** Inserts into whichever database accepts writes, as an application behind a failover proxy would. */

@@ -2,6 +2,7 @@
 import { largeObjectStory } from './large-objects.ts';
 import { returnedRowsStory } from './returned-rows.ts';
 import { newerTableStory } from './newer-tables.ts';
+import { eventTriggerStory } from './event-triggers.ts';
 import { referentialStory } from './referential-changes.ts';
 import { schemaChangeStory } from './schema-changes.ts';
 import { sqlJsonStory } from './sql-json.ts';
@@ -14,6 +15,7 @@ import { vectorStory } from './vectors.ts';
 type Generators = Readonly<Record<string, StoryGenerator>>;
 
 export const STORIES_OF_15: Generators = {
+  'event-triggers': eventTriggerStory,
   'referential-changes': referentialStory,
   'schema-changes': schemaChangeStory,
 };

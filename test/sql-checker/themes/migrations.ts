@@ -33,6 +33,9 @@ export const TYPES: Theme = {
       write(`UPDATE task SET state = enum_last(state) WHERE id = ${id(d)}`),
     'use a new column': (d) =>
       write(`UPDATE task SET extra = extra + 1 WHERE id = ${id(d)}`, UNPREPARED),
+    'emit a message': (d) =>
+      write(`UPDATE task SET visits = visits + 1 WHERE id = ${id(d)}
+        RETURNING pg_logical_emit_message(true, 'task', visits::text) IS NOT NULL`),
   },
   changingShare: 1,
   changes: {

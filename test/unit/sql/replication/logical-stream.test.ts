@@ -2,6 +2,7 @@
  * Checks decoding on the local key-value store. test/e2e/replication compares the plugins' formats with PostgreSQL's.
  */
 import { describe, expect, it, vi } from 'vitest';
+import { encodeMessageRow } from '../../../../sql/catalog/replication/message-rows.ts';
 import { coverSpans } from '../../../../sql/feed/followed-tables.ts';
 import { FIRST_DATABASE } from '../../../../sql/functions/system/databases.ts';
 import { LogicalStream } from '../../../../sql/replication/decoding/logical-stream.ts';
@@ -144,6 +145,48 @@ describe('LSNs', () => {
         offsets.map((offset) => (offset === shared ? shared + 1 : offset)),
       );
     }
+  });
+});
+
+describe('logical decoding messages', () => {
+  it('confirm their timestamp only if nothing follows at it', async () => {
+    const { kv, read } = await setUp(TABLE);
+    const after = kv.now();
+    for (const kinds of [
+      [false, false],
+      [true, false],
+    ]) {
+      const txn = kv.begin({ txnMaxBytes: 1 << 20, signal: new AbortController().signal });
+      for (const isTransactional of kinds) {
+        const message = { isTransactional, prefix: 'p', content: Buffer.of() };
+        const { key, value } = encodeMessageRow(FIRST_DATABASE, kv.uniqueInt(), message);
+        await txn.put(key, value, undefined);
+      }
+      await txn.commit();
+    }
+    const messages = await read(after, 'test_decoding', {});
+    expect(messages.map(({ offset }) => offset)).toEqual([0, 1016, 0, 1, 2, 1016]);
+  });
+
+  it('keep their order across batches, in a transaction that changes the schema', async () => {
+    const { run } = await setUp(TABLE);
+    const text = `TRUNCATE t; INSERT INTO t VALUES (1, 99);
+      SELECT pg_logical_emit_message(true, 'p', g::text) FROM generate_series(1, 20) g`;
+    const messages = await run([text], 'test_decoding', { 'include-xids': '0' });
+    const numbers = Array.from({ length: 20 }, (_, i) => String(i + 1));
+    expect(messages.map((each) => String(each).split(':').at(-1))).toEqual([
+      'BEGIN',
+      ...numbers,
+      ' (no-flags)',
+      '99',
+      'COMMIT',
+    ]);
+  });
+
+  it('are limited in size', async () => {
+    const { sql } = await setUp(TABLE);
+    const emitted = sql("SELECT pg_logical_emit_message(true, 'p', repeat('x', 16 << 20))");
+    await expect(emitted).rejects.toMatchObject({ code: '54000' });
   });
 });
 
