@@ -6,7 +6,7 @@ import type { CatalogLookups, ObjectAddress } from '../functions/catalog-lookups
 import type { RewrittenTable, DdlCommand, DroppedObject } from '../functions/session-hooks.ts';
 
 /** The results of `pg_event_trigger_table_rewrite_reason`. */
-export const REWRITE_REASON = { newColumn: 2, newType: 4 } as const;
+export const REWRITE_REASON = { computedValue: 2, newType: 4 } as const;
 
 /** These objects have no schema of their own. When they are dropped, that of their table is reported. */
 const TABLE_PARTS: ReadonlySet<number> = new Set([CLASS.default, CLASS.trigger, CLASS.policy]);

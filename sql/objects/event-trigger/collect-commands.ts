@@ -37,6 +37,8 @@ export function* collectCommands(
   const names = subject && journal.ports.names && (yield* journal.ports.names());
   const writeCount = journal.writes.length;
   yield* change();
+  // The members of an extension are not listed, and that includes a schema.
+  if (statement.kind === 'create extension') journal.commands.length = 0;
   const byId = new Map<number, WrittenDescriptor>();
   for (const write of journal.writes.slice(writeCount))
     byId.set(write.after.id, { ...(byId.get(write.after.id) ?? write), after: write.after });

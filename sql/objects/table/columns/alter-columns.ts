@@ -70,7 +70,7 @@ function* fillNewColumn(alteration: Alteration, column: ColumnDescriptor): Steps
   if (column.generatedSql !== undefined) {
     // This is a placeholder. The rewrite computes generated columns after the rest of the row.
     (alteration.rewrite ??= new Map()).set(column.id, () => null);
-    alteration.rewriteReason |= REWRITE_REASON.newColumn;
+    alteration.rewriteReason |= REWRITE_REASON.computedValue;
     return;
   }
   const { type, defaultTypes } = column;
@@ -84,7 +84,7 @@ function* fillNewColumn(alteration: Alteration, column: ColumnDescriptor): Steps
       builder.replaceColumn({ ...column, missing: constant });
       return;
     }
-    alteration.rewriteReason |= REWRITE_REASON.newColumn;
+    alteration.rewriteReason |= REWRITE_REASON.computedValue;
     if (yield* rows.isEmpty(before)) return;
     alteration.rewrite ??= new Map();
     alteration.rewrite.set(column.id, expressions.valueOf(defaultSql, type, defaultTypes));

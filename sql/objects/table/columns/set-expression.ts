@@ -5,6 +5,7 @@ import type { ColumnDescriptor } from '../../../catalog/descriptors.ts';
 import { namedIndexes } from '../../../catalog/descriptors.ts';
 import { isShownAsUnique } from '../../../catalog/tables/exclusion.ts';
 import { namesIn, needsColumn } from '../../../catalog/tables/index-parts.ts';
+import { REWRITE_REASON } from '../../../ddl/ddl-journal.ts';
 import { edgesAround } from '../../../ddl/dependency-graph.ts';
 import { requireExecuteOnExpression } from '../../../ddl/execute-privileges.ts';
 import { SqlError, notSupported } from '../../../errors/sql-error.ts';
@@ -59,6 +60,7 @@ function* recomputeStored(alteration: Alteration, column: ColumnDescriptor): Ste
   }
   // The rewrite replaces this NULL when it computes the generated columns.
   (alteration.rewrite ??= new Map()).set(column.id, () => null);
+  alteration.rewriteReason |= REWRITE_REASON.computedValue;
 }
 
 /** `column` already has its new type. No row is rewritten. */
