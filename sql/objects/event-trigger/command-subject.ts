@@ -84,6 +84,7 @@ function namedBy(statement: Statement): CommentTarget | undefined {
     case 'alter publication':
       return target('publication', statement.name.name);
     case 'alter collation':
+    case 'alter extension':
     case 'alter schema':
     case 'alter sequence':
     case 'alter statistics':
