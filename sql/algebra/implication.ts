@@ -6,7 +6,7 @@
  * the rows for which an expression is true. It need not keep the difference between false and NULL.
  */
 import type { BinaryOperator } from '../functions/function-types.ts';
-import { commutatorOf, isPlainComparison, negatorOf } from '../functions/operators/operators.ts';
+import { commutatorOf, negatorOf } from '../functions/operators/operators.ts';
 import { comparatorFor, isComparable } from '../types/compare.ts';
 import { COMPARISONS } from '../types/comparisons.ts';
 import type { ArrayValue, Datum } from '../types/datum.ts';
@@ -15,6 +15,7 @@ import { type SqlType, BOOL, FLOAT8, NUMERIC, TEXT, isIntegerType } from '../typ
 import type { Scalar } from './scalar.ts';
 import { scalarKey } from './scalar-key.ts';
 import { operandsOf } from './walk.ts';
+import { isNondeterministic, orderName } from '../types/text/collation.ts';
 
 /** A longer list of values is treated as one opaque condition. */
 const LIST_VALUES_MAX = 100;
@@ -28,7 +29,7 @@ type Value = Datum | typeof SUITABLE;
 /** Returns the value of an expression other than a constant, or undefined if it may differ between rows. */
 export type ValueOf = (scalar: Scalar) => Value | undefined;
 
-/** The values that can be compared with each other. Equality does not depend on the collation. */
+/** The values that can be compared with each other. No domain has a nondeterministic collation. */
 interface Domain {
   readonly id: number;
   /** The type whose comparator orders the values, with the collation if there is one. */
@@ -138,7 +139,7 @@ function structureOf(scalar: Scalar, wanted: boolean, valueOf: ValueOf): Formula
     case 'quantified': {
       const { left, operator, right, quantifier } = scalar;
       const array = valueIn(right, valueOf);
-      const domain = domainOfOperator(operator, left);
+      const domain = domainOfOperator(operator);
       const symbol = wanted ? operator.symbol : negatorOf(operator.symbol);
       if (array === undefined || symbol === undefined) return undefined;
       if (array === null) return NEVER;
@@ -180,7 +181,7 @@ function comparisonOf(
   wanted: boolean,
   valueOf: ValueOf,
 ): Formula | undefined {
-  const domain = domainOfOperator(operator, left);
+  const domain = domainOfOperator(operator);
   const symbol = wanted ? operator.symbol : negatorOf(operator.symbol);
   const swapped = symbol && commutatorOf(symbol);
   if (domain === undefined || symbol === undefined || swapped === undefined) return undefined;
@@ -212,16 +213,12 @@ function withValue(
 }
 
 /** Returns undefined unless the operator compares in the order of a type. */
-function domainOfOperator(operator: BinaryOperator, left: Scalar): Domain | undefined {
+function domainOfOperator(operator: BinaryOperator): Domain | undefined {
   const { symbol, leftType, rightType, impl, builtInImpl } = operator;
   const domain = COMPARISONS.has(symbol) ? domainOf(leftType, rightType) : undefined;
   if (domain === undefined) return undefined;
-  if (impl === builtInImpl) return domain;
-  // The binder replaces the implementation for a collation, which it also puts on the operands.
-  const { collation } = left.type;
-  const isCollated = left.kind === 'collate' && collation?.isOrder === true;
-  if (!isCollated || !isPlainComparison(operator)) return undefined;
-  return { id: domain.id, type: { ...leftType, collation } };
+  if (operator.isCollated === true) return { id: domain.id, type: leftType };
+  return impl === builtInImpl ? domain : undefined;
 }
 
 function domainOf(left: SqlType, right: SqlType): Domain | undefined {
@@ -229,6 +226,7 @@ function domainOf(left: SqlType, right: SqlType): Domain | undefined {
   if (isFloat(left) && isFloat(right)) return { id: FLOAT8.oid, type: FLOAT8 };
   // The comparisons of geometric types and the like are not total orders.
   if (left.oid !== right.oid || !isComparable(left) || left.name === 'record') return undefined;
+  if (isNondeterministic(left)) return undefined;
   const { collation: _, ...plain } = left;
   const type: SqlType = left.name === 'varchar' ? TEXT : plain;
   return { id: type.oid, type };
@@ -279,7 +277,8 @@ function orderOf(given: Comparison, needed: Comparison): number | typeof SUITABL
   const [{ right: a }, { right: b }] = [given, needed];
   const { type } = isEquality(given.symbol) ? needed.domain : given.domain;
   const isSameOrder =
-    isEquality(needed.symbol) || type.collation?.oid === needed.domain.type.collation?.oid;
+    isEquality(needed.symbol) ||
+    orderName(type.collation) === orderName(needed.domain.type.collation);
   if (given.domain.id !== needed.domain.id || !isSameOrder) return undefined;
   if ('scalar' in a) return 'scalar' in b && keyOf(a.scalar) === keyOf(b.scalar) ? 0 : undefined;
   if ('scalar' in b) return undefined;

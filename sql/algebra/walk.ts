@@ -246,6 +246,7 @@ export function writesState(scalar: Scalar): boolean {
 }
 
 const LEAKPROOF_KINDS: ReadonlySet<Scalar['kind']> = new Set([
+  'collate',
   'constant',
   'parameter',
   'column',

@@ -43,6 +43,7 @@ import type { ParameterTypes } from './parameters.ts';
 import type { FieldSite, FieldUse, QueryNotes } from './queries/query-notes.ts';
 import type { Scope, ScopeColumn } from './scope.ts';
 import type { Variables } from './variables.ts';
+import type { Collation } from '../types/text/collation.ts';
 
 /** A bound query, as seen by the enclosing part of the statement. */
 export interface BoundQuery {
@@ -244,6 +245,11 @@ export class BindContext {
   get catalog(): CatalogNames {
     const { asOf } = this.#statement;
     return (asOf === undefined ? undefined : this.#catalog.at?.(asOf)) ?? this.#catalog;
+  }
+
+  /** The database's default collation, or undefined for `C.UTF-8`. */
+  get defaultCollation(): Collation | undefined {
+    return this.#statement.catalog.defaultCollation;
   }
 
   /** Index of the AS OF SYSTEM TIME clause in effect, or undefined if there is none. */

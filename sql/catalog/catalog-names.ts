@@ -24,6 +24,8 @@ export interface CatalogNames {
   type: FindType;
   /** Finds a user-defined collation. May throw `CatalogMiss`. */
   collation: FindCollation;
+  /** The database's default collation. Absent for `C.UTF-8`. */
+  readonly defaultCollation?: Collation | undefined;
   /**
    * Finds a text search configuration, and may throw `CatalogMiss`. If absent, configurations are resolved at execution
    * time.

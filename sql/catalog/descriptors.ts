@@ -9,7 +9,7 @@
  */
 import type { PolicyCommand } from '../parser/ast/ast-policy.ts';
 import type { CheckOption } from '../parser/ast/ast-schema.ts';
-import type { Collation } from '../types/text/collation.ts';
+import type { Collation, CollationDefinition } from '../types/text/collation.ts';
 import type { Datum } from '../types/datum.ts';
 import type { Enumeration } from '../types/enumeration.ts';
 import type { DomainDefinition, Embedded, SqlType } from '../types/sql-type.ts';
@@ -33,6 +33,7 @@ import type {
 import type { ConfigurationDescriptor, SearchDescriptor } from './types/search-objects.ts';
 import type { PublicationDescriptor } from './publications.ts';
 import type { WriteRefusals } from './tables/replica-identity.ts';
+import { equalityName, definitionOfCollation, ownCollation } from '../types/text/collation.ts';
 
 export interface ColumnDescriptor {
   readonly id: number;
@@ -87,8 +88,10 @@ export interface IndexColumn {
   readonly isDescending: boolean;
   readonly isNullsFirst: boolean;
   readonly expression?: IndexExpression | undefined;
-  /** The collation given with COLLATE. Index entries are ordered by code point regardless (ADR 0025). */
+  /** The collation given with COLLATE, unless it is that of the value. */
   readonly collationId?: number | undefined;
+  /** The collation in whose order the keys are stored. Absent for code point order (key-collations.ts). */
+  readonly collation?: Collation | undefined;
   /** Absent if the column uses the default operator class of its type. */
   readonly operatorClass?: NamedClass | undefined;
   /**
@@ -315,6 +318,8 @@ export interface TableDescriptor extends Owned, NamesRelations, ExtensionMember 
   readonly name: string;
   readonly version: number;
   readonly columns: readonly ColumnDescriptor[];
+  /** The database's default collation, with which the table's expressions are bound. Absent for `C.UTF-8`. */
+  readonly collation?: Collation | undefined;
   /** The clustered index, whose values are the table's rows. Its key is the primary key or the hidden row id. */
   readonly primary: IndexDescriptor;
   /** If false, `primary` is keyed by the hidden row id. */
@@ -396,14 +401,12 @@ export interface Attribute {
 }
 
 /** A collation defined by CREATE COLLATION. Columns that use it embed a copy of its definition. */
-export interface CollationDescriptor extends Owned {
+export interface CollationDescriptor extends Owned, CollationDefinition {
   readonly kind: 'collation';
   readonly id: number;
   readonly schema: string;
   readonly name: string;
   readonly version: number;
-  /** The ICU locale. If absent, the collation sorts by code point. */
-  readonly locale?: string | undefined;
   readonly comment?: string | undefined;
 }
 
@@ -540,8 +543,21 @@ export function referencedIndex(
           columns.at(-1)?.columnId === columnIds.at(-1)
         : isUnique;
     const isReady = isKey && isBuilding !== true && !index.lacksParts && isPlainIndex(index);
-    return isReady && isSame && columns.every(({ columnId }) => columnIds.includes(columnId));
+    return (
+      isReady &&
+      isSame &&
+      columns.every((key) => columnIds.includes(key.columnId) && hasColumnEquality(table, key))
+    );
   });
+}
+
+/** Whether a key column treats the same values as equal as its table column does. COLLATE can change that. */
+export function hasColumnEquality(
+  { columns }: TableDescriptor,
+  { columnId, collation }: IndexColumn,
+): boolean {
+  const type = columns.find(({ id }) => id === columnId)?.type;
+  return equalityName(collation) === equalityName(type && ownCollation(type));
 }
 
 /** An object that a query can name in FROM. */
@@ -575,8 +591,8 @@ export function asRelation(found: Descriptor | undefined): RelationDescriptor | 
 }
 
 export function collationOfDescriptor(made: CollationDescriptor): Collation {
-  const { id, schema, name, locale } = made;
-  return { oid: id, schema, name, locale };
+  const { id, schema, name } = made;
+  return { oid: id, schema, name, ...definitionOfCollation(made) };
 }
 
 const typeCache = new WeakMap<TypeDescriptor, SqlType>();

@@ -25,6 +25,8 @@ import { MICROS_PER_DAY } from '../types/datetime/calendar.ts';
 import type { Datum } from '../types/datum.ts';
 import { datumBytes } from '../types/datum-size.ts';
 import type { OffloaderOf } from './costly-calls.ts';
+import { isNondeterministic } from '../types/text/collation.ts';
+import { uncollated } from '../algebra/collated.ts';
 
 const FOLDED_BYTES_MAX = 64 << 10;
 /** The factor by which a literal may grow when it is parsed as an array or as jsonb. */
@@ -104,15 +106,15 @@ function literalBytes(scalar: Scalar): number {
   return operandsOf(scalar).reduce((sum, operand) => sum + literalBytes(operand), 0);
 }
 
-/**
- * Removes locale collations from the operands of `=`. Equality does not depend on the locale, and without the COLLATE
- * an index can be used.
- */
+/** Removes deterministic collations from the operands of `=`, so that the optimizer sees the columns. */
 function plainEquality(scalar: Scalar): Scalar {
   if (scalar.kind !== 'binary' || scalar.operator.symbol !== '=') return scalar;
-  const plain = (side: Scalar): Scalar =>
-    side.kind === 'collate' && side.type.collation?.locale !== undefined ? side.operand : side;
-  return { ...scalar, left: plain(scalar.left), right: plain(scalar.right) };
+  const [left, right] = [uncollated(scalar.left), uncollated(scalar.right)];
+  const isPlain =
+    scalar.operator.isCollated !== true &&
+    !isNondeterministic(left.type) &&
+    !isNondeterministic(right.type);
+  return isPlain ? { ...scalar, left, right } : scalar;
 }
 
 /**

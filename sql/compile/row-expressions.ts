@@ -44,6 +44,7 @@ import type { FindConfiguration } from '../catalog/types/search-objects.ts';
 import { embeddedConfigurationLookup } from '../catalog/types/search-objects.ts';
 import { embeddedLookups, routinesOf } from '../catalog/routines/called-routines.ts';
 import { storedContext } from './stored-context.ts';
+import type { Collation } from '../types/text/collation.ts';
 
 function noQuery(): never {
   throw notSupported('queries are not supported in this expression');
@@ -58,6 +59,7 @@ export function contextOf(
   types: readonly Embedded[] = [],
   parameterTypes: readonly SqlType[] = [],
   configuration: FindConfiguration = () => undefined,
+  defaultCollation?: Collation,
 ): BindContext {
   const catalog: CatalogNames = {
     configuration,
@@ -66,6 +68,7 @@ export function contextOf(
     type: typesOf(types),
     routines: routinesOf(types),
     collation: SYSTEM_ONLY,
+    defaultCollation,
   };
   return contextIn(text, catalog, undefined, parameterTypes);
 }
@@ -124,7 +127,13 @@ export function bindOverRow(
   clause: string,
   bind: (binder: ExpressionBinder) => Scalar,
 ): BoundOverRow {
-  const ctx = contextOf(text, typesEmbeddedIn(table), [], embeddedConfigurationLookup(table));
+  const ctx = contextOf(
+    text,
+    typesEmbeddedIn(table),
+    [],
+    embeddedConfigurationLookup(table),
+    table.collation,
+  );
   const target = bindTarget(ctx, table);
   const { tables, columns } = target;
   const scalar = bind(new ExpressionBinder(ctx, new Scope({ tables, columns }).in(clause)));
@@ -145,16 +154,17 @@ export function bindDomainCondition(
   expr: Expr,
   text: string,
   types: readonly Embedded[] = [],
+  collation?: Collation,
 ): { readonly ctx: BindContext; readonly scalar: Scalar; readonly value: number } {
-  const ctx = contextOf(text, [base, ...types]);
+  const ctx = contextOf(text, [base, ...types], [], undefined, collation);
   const column = ctx.newColumn('value', base);
   const columns = [{ name: 'value', column, tableId: 0, columnNumber: 0 }];
   const binder = new ExpressionBinder(ctx, new Scope({ columns }).in('check constraints'));
   return { ctx, scalar: binder.condition(expr, 'CHECK'), value: column.id };
 }
 
-export const checkerOf: CheckerOf = checkersBy(({ base }, { sql, types }) => {
-  const { scalar, value } = bindDomainCondition(base, parseExpression(sql), sql, types);
+export const checkerOf: CheckerOf = checkersBy(({ base }, { sql, types, collation }) => {
+  const { scalar, value } = bindDomainCondition(base, parseExpression(sql), sql, types, collation);
   const compiled = compileIn(scalar, [value]);
   return {
     isImmutable: isImmutable(scalar),

@@ -25,6 +25,14 @@ import type { SqlType } from '../types/sql-type.ts';
 import { CITEXT, hasTypeDefinition, sameType, typeOid, withoutDomain } from '../types/sql-type.ts';
 import { typeOfOid } from '../types/type-registry.ts';
 import { checkerOf } from './row-expressions.ts';
+import { COMPARISONS } from '../types/comparisons.ts';
+import type { Collation } from '../types/text/collation.ts';
+import { isDefaultCollation } from '../types/text/collation.ts';
+import {
+  operatorInCollation,
+  functionInCollation,
+  dependsOnCollation,
+} from '../functions/text/collated-calls.ts';
 
 /**
  * Identifies the columns of an expression by slot, and replaces each part that is the same for all rows with a
@@ -49,9 +57,9 @@ export function portableScalar(
 }
 
 /** A built-in type by its OID and modifier, or the type of a column by its ordinal. */
-type TypeName = readonly [oid: number, modifier: number] | number;
+type TypeName = readonly [oid: number, modifier: number, order?: Collation] | number;
 type Named = readonly [name: string, ...types: TypeName[]];
-type Code = Pick<ResolvedFunction, 'volatility'> &
+type Code = Pick<ResolvedFunction, 'volatility' | 'isCollated'> &
   Record<'impl', unknown> & { builtInImpl?: unknown };
 
 export class ScalarCodec {
@@ -112,22 +120,35 @@ export class ScalarCodec {
     }
     const types = typeNames.map((each) => this.#typeOf(each));
     if (field === 'aggregate') return resolveAggregate(name, types);
-    if (field === 'fn') return resolveFunction(name, types) ?? fail();
+    const order = typeof typeNames[0] === 'object' ? typeNames[0][2] : undefined;
+    if (field === 'fn') {
+      const fn = resolveFunction(name, types) ?? fail();
+      return order !== undefined && dependsOnCollation(fn) ? functionInCollation(fn, order) : fn;
+    }
     const [first = fail(), second] = types;
     if (field === 'cast')
       return findCast(first, second ?? fail(), (name || 'explicit') as CastContext) ?? fail();
-    return second === undefined ? resolveUnary(name, first) : resolveBinary(name, first, second);
+    if (second === undefined) return resolveUnary(name, first);
+    const operator = resolveBinary(name, first, second);
+    return order !== undefined && COMPARISONS.has(name)
+      ? operatorInCollation(operator, order)
+      : operator;
   };
 
   /**
    * Returns `name` after checking that it resolves to the same implementation. The binder also synthesizes operators
    * and functions that share the names of built-in ones.
    */
-  #nameOfCode(field: string, { impl, builtInImpl, volatility }: Code, name: Named): Named {
+  #nameOfCode(
+    field: string,
+    { impl, builtInImpl, volatility, isCollated }: Code,
+    name: Named,
+  ): Named {
     const isProgram = this.#columnTypes !== undefined;
     if (volatility === 'volatile' || (volatility === 'stable' && !isProgram)) fail();
-    const found = (this.reviver(field, name) as Code).impl;
-    return found === impl || (isProgram && builtInImpl === impl) ? name : fail();
+    const found = this.reviver(field, name) as Code;
+    if (isCollated === true) return found.isCollated === true ? name : fail();
+    return found.impl === impl || (isProgram && builtInImpl === impl) ? name : fail();
   }
 
   #nameOf(name: string, types: readonly SqlType[]): Named {
@@ -137,8 +158,14 @@ export class ScalarCodec {
   #nameOfType(given: SqlType): TypeName {
     const type = withoutDomain(given);
     const isBuiltIn = !hasTypeDefinition(type) && typeOfOid(type.oid) !== undefined;
-    if (type.collation === undefined && (isBuiltIn || type.oid === CITEXT.oid))
-      return [type.oid, type.modifier];
+    const { collation } = type;
+    if (isBuiltIn || type.oid === CITEXT.oid) {
+      if (collation === undefined) return [type.oid, type.modifier];
+      // The previous release would ignore the collation. It cannot be running once a database has a locale.
+      const isOfDatabase = isDefaultCollation(collation) && collation.locale !== undefined;
+      if (isOfDatabase) return [type.oid, type.modifier, collation];
+    }
+    if (collation?.isOrder === true) fail();
     return this.#columnWhere((each) => isSame(withoutDomain(each), type));
   }
 
@@ -149,8 +176,9 @@ export class ScalarCodec {
 
   #typeOf(name: TypeName): SqlType {
     if (typeof name === 'number') return withoutDomain(this.#columnTypes?.[name] ?? fail());
-    const [oid, modifier] = name;
-    return oid === CITEXT.oid ? CITEXT : (typeOfOid(oid, modifier) ?? fail());
+    const [oid, modifier, collation] = name;
+    const type = oid === CITEXT.oid ? CITEXT : (typeOfOid(oid, modifier) ?? fail());
+    return collation === undefined ? type : { ...type, collation };
   }
 }
 

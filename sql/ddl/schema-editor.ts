@@ -33,6 +33,9 @@ import { SchemaNames } from './names/schema-names.ts';
 import { hasParentLock } from '../catalog/partitions/partition-groups.ts';
 import type { GroupNames } from './object-ids.ts';
 import { requireKnownSnapshotTypes } from './snapshot-types.ts';
+import type { Collation } from '../types/text/collation.ts';
+import { isSameBehavior } from '../types/text/collation.ts';
+import { defaultCollationIn } from '../catalog/roles/database-locale.ts';
 
 const RENAMES: ReadonlySet<string> = new Set([
   'rename table',
@@ -85,6 +88,16 @@ export class SchemaEditor extends SchemaNames implements ObjectSource {
   *rolesInTxn(): Steps<RolesDescriptor> {
     yield* this.writeRoleEdits();
     return yield* this.ports.catalog.storedRoles();
+  }
+
+  /** Returns the database's default collation. COMMIT fails if it has changed in the meantime. */
+  *defaultCollation(): Steps<Collation | undefined> {
+    const roles = yield* this.roles();
+    const collation = defaultCollationIn(roles);
+    this.dependOn(roles, `collation ${JSON.stringify(collation)}`, (now) =>
+      isSameBehavior(defaultCollationIn(now), collation),
+    );
+    return collation;
   }
 
   /** Like `rolesInTxn`, but locks the descriptor first, so that the result is also its newest version. */

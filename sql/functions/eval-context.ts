@@ -23,6 +23,7 @@ import type {
   DdlEventData,
   VersionHooks,
 } from './session-hooks.ts';
+import type { Collation } from '../types/text/collation.ts';
 
 export interface NamedTable {
   readonly id: number;
@@ -204,4 +205,7 @@ export interface EvalContext
     ConnectionContext,
     TransactionContext,
     ServerContext,
-    WaitContext {}
+    WaitContext {
+  /** The default collation of the session's database. Absent for `C.UTF-8`. */
+  readonly defaultCollation?: Collation | undefined;
+}

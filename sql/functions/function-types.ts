@@ -40,6 +40,8 @@ export interface BinaryOperator {
   readonly impl: BinaryImpl;
   /** Equals `impl` if `resolveBinary` found the operator and the binder has not replaced its implementation. */
   readonly builtInImpl?: BinaryImpl;
+  /** True if `impl` is the built-in operator in the collation of `leftType` (collated-calls.ts). */
+  readonly isCollated?: boolean;
 }
 
 export interface UnaryOperator {
@@ -84,6 +86,8 @@ export interface ResolvedFunction {
   readonly impl: ScalarImpl;
   /** Equals `impl` if `resolveFunction` finds this implementation by `name` and `argTypes`. */
   readonly builtInImpl?: ScalarImpl | undefined;
+  /** True if `impl` is the built-in function in the collation of its first argument type (collated-calls.ts). */
+  readonly isCollated?: boolean;
 }
 
 /** A set-returning function resolved for a call in FROM or in a select list. It returns one datum per row. */

@@ -27,8 +27,11 @@ import { virtualIndexFor } from './index-terms.ts';
 import { keyKeepsValue } from '../rowcodec/row-key.ts';
 import { includedColumns } from '../catalog/tables/index-parts.ts';
 import { ascending } from '../catalog/tables/table-builder.ts';
-import { ARRAY_COMBINATIONS, conditionsByColumn, isSingle } from './index-conditions.ts';
+import { ARRAY_COMBINATIONS, conditionsByColumn, isSingle, fitsOrder } from './index-conditions.ts';
 import type { Condition, KeyPart } from './index-conditions.ts';
+import type { Collation } from '../types/text/collation.ts';
+import { activeCollation, orderName, equalityName } from '../types/text/collation.ts';
+import { uncollated } from '../algebra/collated.ts';
 
 export interface Bound {
   readonly expr: Scalar;
@@ -193,9 +196,18 @@ function isCoveringIndex(
   const kept = [...index.columns, ...scan.table.primary.columns]
     .filter(({ expression }) => expression === undefined)
     .map((column) => idOf(scan, column));
+  const lost = index.columns
+    .filter(
+      ({ expression, collation }) => expression === undefined && collation?.isNondeterministic,
+    )
+    .map((column) => idOf(scan, column));
   const held = includedColumns(scan.table, index).map(({ id }) => idOf(scan, ascending(id)));
   return [...scan.columns, scan.keyColumn].every(({ id, type }) => {
-    return !used.has(id) || held.includes(id) || (kept.includes(id) && keyKeepsValue(type));
+    return (
+      !used.has(id) ||
+      held.includes(id) ||
+      (kept.includes(id) && !lost.includes(id) && keyKeepsValue(type))
+    );
   });
 }
 
@@ -303,13 +315,15 @@ function pathOf(
   const cover = (condition: Condition | undefined): void => {
     if (condition?.isExact === true) covered.add(condition.conjunct);
   };
+  const usableOn = (column: IndexColumn): readonly Condition[] =>
+    conditions.get(idOf(scan, column))?.filter((each) => fitsOrder(each, column)) ?? [];
   const equal: KeyPart[] = [];
   let combinations = 1;
   const equalFraction = isSystemRelation(scan.table) ? OBJECT_FRACTION : EQUAL_FRACTION;
   const isKnown = isLarge(scan);
   let rows = isKnown ? tableRows(scan) : TABLE_ROWS;
   for (const column of index.columns) {
-    const known = conditions.get(idOf(scan, column)) ?? [];
+    const known = usableOn(column);
     // Use the equality with the fewest values. Other conditions on the column remain as filters.
     const [chosen] = known
       .filter((c) => c.kind === 'equal' && combinationsOf(c) * combinations <= COMBINATIONS_MAX)
@@ -330,7 +344,7 @@ function pathOf(
     equal.every((part) => !part.values.includes(undefined));
   if (isPoint) rows = equal.reduce((product, part) => product * countOf(part), 1);
   const next = index.columns[equal.length];
-  const known = next === undefined ? [] : (conditions.get(idOf(scan, next)) ?? []);
+  const known = next === undefined ? [] : usableOn(next);
   const low = known.find((c) => c.kind === 'low');
   const high = known.find((c) => c.kind === 'high');
   const present = known.find((c) => c.kind === 'present');
@@ -349,8 +363,8 @@ function pathOf(
     isPoint,
     covered,
     rows: Math.max(1, rows),
-    low: boundOf(low, following && idOf(scan, following)),
-    high: boundOf(high, following && idOf(scan, following)),
+    low: boundOf(low, scan, following),
+    high: boundOf(high, scan, following),
     isPresent: present !== undefined,
     isTentative: false,
     isIndexOnly: false,
@@ -384,7 +398,11 @@ function combinationsOf({ values, isArray }: KeyPart): number {
   return isArray ? ARRAY_COMBINATIONS : values.length;
 }
 
-function boundOf(condition: Condition | undefined, following?: ColumnId): Bound | undefined {
+function boundOf(
+  condition: Condition | undefined,
+  scan: ScanRel,
+  following?: IndexColumn,
+): Bound | undefined {
   const expr = condition?.values[0];
   if (condition === undefined || expr === undefined) return undefined;
   const { isInclusive, atBound } = condition;
@@ -392,9 +410,12 @@ function boundOf(condition: Condition | undefined, following?: ColumnId): Bound 
     return { expr, isInclusive };
   const [low, high] = ['low', 'high'].map((kind) => {
     const found = atBound.find(
-      (each) => each.column.id === following && each.condition.kind === kind,
+      (each) =>
+        each.column.id === idOf(scan, following) &&
+        fitsOrder(each.condition, following) &&
+        each.condition.kind === kind,
     );
-    return boundOf(found?.condition);
+    return boundOf(found?.condition, scan);
   });
   return { expr, isInclusive, within: { low, high } };
 }
@@ -415,27 +436,33 @@ function orderOf(
   keys: readonly SortKeyRel[],
 ): 'forward' | 'reverse' | undefined {
   if (keys.length === 0) return 'forward';
-  const fixed = new Set<ColumnId>();
+  // The columns with one value. In a nondeterministic collation, that value has spellings that other collations order.
+  const fixed = new Map<ColumnId, string>();
+  const isFixed = (id: ColumnId, collation: Collation | undefined): boolean =>
+    fixed.get(id) === '' || fixed.get(id) === orderName(collation);
   const { primary } = scan.table;
   const order: IndexColumn[] = [];
   index.columns.forEach((column, i) => {
     const part = equal[i];
-    if (part !== undefined && isSingle(part)) fixed.add(idOf(scan, column));
+    if (part !== undefined && isSingle(part))
+      fixed.set(idOf(scan, column), equalityName(column.collation));
     else order.push(column);
   });
   // A non-unique index orders entries with equal values by the primary key.
-  if (!index.isUnique) order.push(...primary.columns.filter((c) => !fixed.has(idOf(scan, c))));
+  if (!index.isUnique)
+    order.push(...primary.columns.filter((c) => !isFixed(idOf(scan, c), c.collation)));
   let direction: 'forward' | 'reverse' | undefined;
   let at = 0;
   for (const key of keys) {
-    const { expr } = key;
+    const [expr, collation] = [uncollated(key.expr), activeCollation(key.expr.type)];
     if (expr.kind !== 'column') return undefined;
-    if (fixed.has(expr.id)) continue;
+    if (isFixed(expr.id, collation)) continue;
     const column = order[at++];
     // Once the whole primary key is matched, further sort keys cannot change the order. A unique secondary index gives
     // no such guarantee.
     if (column === undefined) return index === primary || !index.isUnique ? direction : undefined;
-    if (idOf(scan, column) !== expr.id) return undefined;
+    if (idOf(scan, column) !== expr.id || orderName(column.collation) !== orderName(collation))
+      return undefined;
     const isNotNull = scan.table.columns[ordinalIn(scan, column)]?.isNotNull === true;
     const wanted = column.isDescending === key.isDescending ? 'forward' : 'reverse';
     const nullsFirst = wanted === 'forward' ? column.isNullsFirst : !column.isNullsFirst;

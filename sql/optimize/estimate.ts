@@ -11,6 +11,7 @@ import { commutatorOf } from '../functions/operators/operators.ts';
 import type { KnownColumn } from './column-selectivity.ts';
 import { fractionBelow, fractionEqualTo } from './column-selectivity.ts';
 import { isEquality } from './conditions.ts';
+import { uncollated } from '../algebra/collated.ts';
 
 /** Assumed row count of a table without statistics. */
 export const TABLE_ROWS = 100_000;
@@ -253,7 +254,7 @@ function comparison(scan: ScanRel, { operator, left, right }: BinaryScalar): num
 }
 
 function knownIn(scan: ScanRel, scalar: Scalar): KnownColumn | undefined {
-  if (scalar.kind === 'cast') return knownIn(scan, scalar.operand);
+  if (scalar.kind === 'cast' || scalar.kind === 'collate') return knownIn(scan, scalar.operand);
   const statistics = scalar.kind === 'column' ? statisticsOf(scan, scalar.id) : undefined;
   return statistics && { statistics, type: scalar.type };
 }
@@ -279,7 +280,8 @@ interface Range {
   readonly high?: Bound;
 }
 
-function boundIn(scan: ScanRel, { operator, left, right }: BinaryScalar): Bound | undefined {
+function boundIn(scan: ScanRel, bound: BinaryScalar): Bound | undefined {
+  const [operator, left, right] = [bound.operator, uncollated(bound.left), uncollated(bound.right)];
   const isTurned = left.kind !== 'column';
   const [column, value] = isTurned ? [right, left] : [left, right];
   const symbol = isTurned ? commutatorOf(operator.symbol) : operator.symbol;

@@ -17,6 +17,7 @@ import { idOf, isBounded, pathByIndex } from './access-path.ts';
 import { isSingle } from './index-conditions.ts';
 import { chooseInverted } from './inverted-path.ts';
 import { distinctIn } from './estimate.ts';
+import { keyCollation, naturalCollation } from '../catalog/tables/key-collations.ts';
 
 /** Immutable functions from text to text that applications commonly search by. */
 const KEY_FUNCTIONS: ReadonlySet<string> = new Set(['lower', 'upper', 'btrim', 'md5', 'reverse']);
@@ -41,9 +42,10 @@ export function withIndexes(scan: ScanRel, indexes: readonly SuggestedIndex[]): 
   const { table } = scan;
   const columnOf = (key: SuggestedKey): IndexColumn => {
     const { columnId, calls, isDescending, isNullsFirst } = key;
-    if (calls.length === 0) return { columnId, isDescending, isNullsFirst };
+    const collation = keyCollation(naturalCollation(table, indexedType(table, key)), {});
+    if (calls.length === 0) return { columnId, isDescending, isNullsFirst, collation };
     const expression = { sql: must(keyExpression(table, key)), type: TEXT };
-    return { columnId: 0, isDescending, isNullsFirst, expression };
+    return { columnId: 0, isDescending, isNullsFirst, expression, collation };
   };
   const made = indexes.map(({ lastIndexId, method, keys }, i): IndexDescriptor => {
     const columns = keys.map(columnOf);
@@ -134,6 +136,7 @@ function keyOf(scan: ScanRel, scalar: Scalar): SuggestedKey | undefined {
     const column = scan.table.columns[scan.columns.findIndex(({ id }) => id === scalar.id)];
     return column === undefined || column.isHidden ? undefined : ascendingKey(column.id);
   }
+  if (scalar.kind === 'collate') return keyOf(scan, scalar.operand);
   if (scalar.kind === 'cast')
     return scalar.cast.isRelabel ? keyOf(scan, scalar.operand) : undefined;
   if (scalar.kind !== 'call' || !KEY_FUNCTIONS.has(scalar.fn.name)) return undefined;

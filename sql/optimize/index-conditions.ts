@@ -26,6 +26,11 @@ import { TEXT, isIntegerType } from '../types/sql-type.ts';
 import { CIDR, INET } from '../types/modules/inet.ts';
 import { endsOfNetwork, containingNetworks } from './network-bounds.ts';
 import { keyUnderRowKey } from '../algebra/ctid.ts';
+import type { IndexColumn } from '../catalog/descriptors.ts';
+import { hasCollatedFields } from '../types/user-types.ts';
+import type { Collation } from '../types/text/collation.ts';
+import { activeCollation, orderName, equalityName } from '../types/text/collation.ts';
+import { uncollated } from '../algebra/collated.ts';
 
 /**
  * The values to look up in one leading index column: one for `=`, several for IN. An undefined value stands for `IS
@@ -51,6 +56,8 @@ export interface Condition extends KeyPart {
   readonly isInclusive: boolean;
   /** False if the index bounds only approximate the condition, so it must be rechecked on each row. */
   readonly isExact: boolean;
+  /** The collation of the comparison. Absent for code point order, and for a test of NULL. */
+  readonly collation?: Collation | undefined;
   /** For an inclusive bound, further conditions that hold for the rows that are equal to it. */
   readonly atBound?: readonly ColumnCondition[] | undefined;
 }
@@ -77,7 +84,32 @@ interface ColumnCondition {
   readonly condition: Condition;
 }
 
+/** Whether the keys of an index column are in an order that the condition can search. */
+export function fitsOrder({ kind, values, collation }: Condition, column: IndexColumn): boolean {
+  const nameOf = kind === 'equal' ? equalityName : orderName;
+  return (
+    nameOf(collation) === nameOf(column.collation) || values.every((value) => value === undefined)
+  );
+}
+
 function conditionsOf(conjunct: Scalar, own: ReadonlySet<ColumnId>): ColumnCondition[] {
+  const found = comparisonsOf(conjunct, own);
+  const isOperator = conjunct.kind === 'binary' || conjunct.kind === 'quantified';
+  const type = isOperator
+    ? conjunct.operator.leftType
+    : conjunct.kind === 'in'
+      ? conjunct.operand.type
+      : undefined;
+  if (type === undefined) return found;
+  // No index on rows follows the collation of a single field.
+  if (hasCollatedFields(type)) return [];
+  const collation = activeCollation(type);
+  return collation === undefined
+    ? found
+    : found.map(({ column, condition }) => ({ column, condition: { ...condition, collation } }));
+}
+
+function comparisonsOf(conjunct: Scalar, own: ReadonlySet<ColumnId>): ColumnCondition[] {
   switch (conjunct.kind) {
     case 'column':
       // A bare boolean column.
@@ -142,16 +174,17 @@ function ofAlternatives(conjunct: LogicalScalar, own: ReadonlySet<ColumnId>): Co
 /** Returns the conditions of the only OR branch that admits rows equal to the bound, if there is just one. */
 function branchAtBound(
   { id }: ColumnScalar,
-  { kind, values: [value] }: Condition,
+  { kind, values: [value], collation }: Condition,
   branches: readonly ColumnCondition[][],
 ): readonly ColumnCondition[] | undefined {
   if ((kind !== 'low' && kind !== 'high') || value === undefined) return undefined;
-  const key = scalarKey(value);
+  const key = scalarKey(uncollated(value));
   const excludesBound = ({ column, condition }: ColumnCondition): boolean =>
     column.id === id &&
     condition.kind === kind &&
     !condition.isInclusive &&
-    scalarKey(must(condition.values[0])) === key;
+    orderName(condition.collation) === orderName(collation) &&
+    scalarKey(uncollated(must(condition.values[0]))) === key;
   const admitting = branches.filter((branch) => !branch.some(excludesBound));
   return admitting.length === 1 ? admitting[0] : undefined;
 }
@@ -171,6 +204,8 @@ function orAnyOf(one: Either, found: readonly ColumnCondition[]): Either | undef
 
 function eitherOf({ condition, values }: Either, other: Condition): Condition | undefined {
   if (condition.isArray || other.isArray) return undefined;
+  const nameOf = condition.kind === 'equal' || other.kind === 'equal' ? equalityName : orderName;
+  if (nameOf(condition.collation) !== nameOf(other.collation)) return undefined;
   if (condition.kind === 'equal' && other.kind === 'equal') {
     values.push(...other.values);
     return condition;
@@ -178,7 +213,9 @@ function eitherOf({ condition, values }: Either, other: Condition): Condition | 
   const [open, second] = condition.kind === 'equal' ? [other, condition] : [condition, other];
   const isBound = open.kind === 'low' || open.kind === 'high';
   if (!isBound || (second.kind !== 'equal' && second.kind !== open.kind)) return undefined;
-  const keys = new Set([...values, ...other.values].map((value) => value && scalarKey(value)));
+  const keys = new Set(
+    [...values, ...other.values].map((value) => value && scalarKey(uncollated(value))),
+  );
   if (keys.size > 1 || keys.has(undefined)) return undefined;
   return {
     ...open,
@@ -337,6 +374,7 @@ function nextText(prefix: string): string | undefined {
  */
 function keyColumn(scalar: Scalar, own: ReadonlySet<ColumnId>): ColumnScalar | undefined {
   if (scalar.kind === 'column') return own.has(scalar.id) ? scalar : undefined;
+  if (scalar.kind === 'collate') return keyColumn(scalar.operand, own);
   const key = keyUnderRowKey(scalar);
   if (key?.kind === 'column' && own.has(key.id)) return { ...key, type: scalar.type };
   if (scalar.kind !== 'cast' || !scalar.cast.isRelabel) return undefined;

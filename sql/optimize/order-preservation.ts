@@ -13,6 +13,7 @@ import { rewriteScalar } from '../algebra/walk.ts';
 import { isVectorIndex } from '../catalog/tables/vector-indexes.ts';
 import { chooseNearest } from './nearest-path.ts';
 import type { Scalar } from '../algebra/scalar.ts';
+import { uncollated, withCollationAs } from '../algebra/collated.ts';
 
 /**
  * Translates a requested order to the input columns of a projection. Returns undefined unless every sort key is a
@@ -32,9 +33,11 @@ export function orderBelow(
     expr.kind === 'column' ? passed.get(expr.id) : undefined;
   const keys: SortKeyRel[] = [];
   for (const key of order.keys) {
-    const expr = key.isApproximate ? rewriteScalar(key.expr, inputOf) : inputOf(key.expr);
+    const expr = key.isApproximate
+      ? rewriteScalar(key.expr, inputOf)
+      : inputOf(uncollated(key.expr));
     if (expr === undefined) return undefined;
-    keys.push({ ...key, expr });
+    keys.push({ ...key, expr: withCollationAs(key.expr, expr) });
   }
   return { ...order, keys };
 }
@@ -69,7 +72,9 @@ export function keepsOrder(rel: Rel, order: RequestedOrder): boolean {
   if (first?.isApproximate) return chooseNearest(found.scan, found.conjuncts, first) !== undefined;
   // All sort keys must be columns of the first table, because the matches of one row arrive in no particular order.
   const own = outputIds(found.scan);
-  const isOwn = order.keys.every(({ expr }) => expr.kind === 'column' && own.has(expr.id));
+  const isOwn = order.keys
+    .map(({ expr }) => uncollated(expr))
+    .every((expr) => expr.kind === 'column' && own.has(expr.id));
   return isOwn && chooseAccess(found.scan, found.conjuncts, order).isOrdered;
 }
 

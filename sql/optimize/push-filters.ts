@@ -25,6 +25,7 @@ import { keyKeepsValue } from '../rowcodec/row-key.ts';
 import { unreachable } from '../../base/assert.ts';
 import { conditionsOf, conjunctsOf } from './conditions.ts';
 import { equalitiesWithin, impliedBy } from './implied.ts';
+import { uncollated, mentionsNondeterministic } from '../algebra/collated.ts';
 
 /**
  * Maximum size, in terms, to which pushdown may grow a condition. Nested subqueries that each select `a + a` would
@@ -49,6 +50,15 @@ export function isOneTime(conjunct: Scalar): boolean {
 }
 
 function push(rel: Rel, conjuncts: readonly Scalar[]): Rel {
+  // A condition can tell apart the strings that a nondeterministic collation puts into one group.
+  const isGrouping =
+    rel.kind === 'set operation'
+      ? rel.operator !== 'union' || !rel.isAll
+      : ['aggregate', 'window', 'distinct'].includes(rel.kind);
+  if (isGrouping && conjuncts.some(mentionsNondeterministic)) {
+    const { yes, no } = split(conjuncts, mentionsNondeterministic);
+    return filtered(push(rel, no), yes);
+  }
   const { yes: oneTime, no: others } = split(conjuncts, isOneTime);
   const isTrue = (c: Scalar): boolean => c.kind === 'constant' && c.value === true;
   return filtered(pushInto(rel, others), split(oneTime, isTrue).no);
@@ -95,7 +105,11 @@ function pushInto(rel: Rel, conjuncts: readonly Scalar[]): Rel {
     case 'window': {
       // A condition on PARTITION BY columns keeps or drops whole partitions, so it can be pushed below the window.
       const same = new Set(
-        rel.partitionBy.flatMap(({ expr }) => (expr.kind === 'column' ? [expr.id] : [])),
+        rel.partitionBy
+          .map(({ expr }) =>
+            expr.type.collation?.isNondeterministic === true ? expr : uncollated(expr),
+          )
+          .flatMap((expr) => (expr.kind === 'column' ? [expr.id] : [])),
       );
       const { yes, no } = split(
         conjuncts,

@@ -18,6 +18,8 @@ import { isLarge, tableRows } from './estimate.ts';
 import type { ScanFound } from './join-look-ups.ts';
 import { scanOf } from './join-look-ups.ts';
 import { orderBelow } from './order-preservation.ts';
+import { equalityName, ownCollation } from '../types/text/collation.ts';
+import { uncollated, withCollation, withCollationAs } from '../algebra/collated.ts';
 
 /**
  * Minimum number of groups for a streaming aggregation, and of rows for a merge join. For less, hashing is just as
@@ -63,11 +65,15 @@ export function groupOrder(
     ...(areMany ? indexesOf(found.scan).map((index) => keysBy(found.scan, index, columns)) : []),
   ];
   for (const start of starts) {
+    if (!start.every(keepsEqualsTogether)) continue;
     const isRequestedOrder = start === requestedBelow?.keys;
     const rest = columns.filter(({ id }) => !start.some(({ expr }) => columnsIn(expr).has(id)));
     const groups = isRequestedOrder ? requestedBelow.limit : undefined;
     const limit = groups && (groups * rowsOf(rel.input)) / rowsOf(rel);
-    const order = { keys: [...start, ...rest.map(ascending)], limit };
+    const order = {
+      keys: [...start, ...rest.map((column) => ascending(found.scan, column))],
+      limit,
+    };
     if (givesOrder(found, order, wanted)) return { order, isRequestedOrder };
   }
   return undefined;
@@ -101,11 +107,16 @@ export function mergeOrder(join: JoinRel, wanted: ReadonlySet<ColumnId>): MergeO
       index,
       pairs.map((pair) => pair.right),
     );
-    if (keys.length < index.columns.length) continue;
-    const used = keys.map(({ expr }) => must(pairs.find((pair) => pair.right === expr)));
+    if (keys.length < index.columns.length || !keys.every(keepsEqualsTogether)) continue;
+    const used = keys.map(({ expr }) =>
+      must(pairs.find((pair) => pair.right === uncollated(expr))),
+    );
     const orders = {
       left: {
-        keys: keys.map((key, i) => ({ ...key, expr: must(used[i]).left })),
+        keys: keys.map((key, i) => ({
+          ...key,
+          expr: withCollationAs(key.expr, must(used[i]).left),
+        })),
         limit: undefined,
       },
       right: { keys, limit: undefined },
@@ -141,8 +152,7 @@ function pairsOf(join: JoinRel): readonly Pair[] {
       const [left, right] = onLeft.has(a.id) ? [a, b] : [b, a];
       const areAlike =
         a.type.oid === b.type.oid || (isIntegerType(a.type) && isIntegerType(b.type));
-      const isCollated = (a.type.collation ?? b.type.collation) !== undefined;
-      return onLeft.has(left.id) && areAlike && !isCollated ? { equality, left, right } : [];
+      return onLeft.has(left.id) && areAlike ? { equality, left, right } : [];
     });
 }
 
@@ -161,11 +171,24 @@ function keysBy(
   return index.columns.flatMap((column) => {
     const expr = columns.find(({ id }) => id === idOf(scan, column));
     const { isDescending, isNullsFirst } = column;
-    return expr === undefined ? [] : { expr, isDescending, isNullsFirst };
+    return expr === undefined
+      ? []
+      : { expr: withCollation(expr, column.collation), isDescending, isNullsFirst };
   });
 }
 
-function ascending(expr: Scalar): SortKeyRel {
+function keepsEqualsTogether({ expr }: SortKeyRel): boolean {
+  return (
+    equalityName(ownCollation(expr.type)) === equalityName(ownCollation(uncollated(expr).type))
+  );
+}
+
+/** Returns a sort key in the collation of some index on the column. */
+function ascending(scan: ScanRel, column: ColumnScalar): SortKeyRel {
+  const expr =
+    indexesOf(scan)
+      .flatMap((index) => keysBy(scan, index, [column]))
+      .find(keepsEqualsTogether)?.expr ?? column;
   return { expr, isDescending: false, isNullsFirst: false };
 }
 

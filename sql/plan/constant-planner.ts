@@ -69,8 +69,11 @@ import { requireRunnableWithoutSession } from './stored-rules.ts';
 import { withBuiltInOids } from './built-in-oids.ts';
 import { resolveBody } from './standard-body.ts';
 import { storedRowFilter } from './publication-filter.ts';
+import type { Collation } from '../types/text/collation.ts';
+import { columnType } from '../binder/expressions/collations.ts';
 
 interface BoundExpression {
+  readonly ctx: BindContext;
   readonly expr: Expr;
   readonly scalar: Scalar;
 }
@@ -79,22 +82,23 @@ export class ConstantPlanner {
   readonly #defaults = new Map<string, Computed>();
 
   constant(expr: Expr, type: SqlType, text: string): Computed {
-    const ctx = contextOf(text, [type]);
-    const binder = new ExpressionBinder(ctx, new Scope().in('this expression'));
-    const name = 'value';
-    return computed(coerceToColumn(ctx, binder.placed(expr), { name, type }));
+    return computedInSession(text, [type], (ctx) => {
+      const binder = new ExpressionBinder(ctx, new Scope().in('this expression'));
+      return coerceToColumn(ctx, binder.placed(expr), { name: 'value', type });
+    });
   }
 
   argument(expr: Expr, number: number, type: SqlType, text: string): Computed {
-    const ctx = contextOf(text, [type]);
-    const given = new ExpressionBinder(ctx, new Scope().in('this expression')).placed(expr);
-    const value = tryCoerce(ctx, given, type, 'assignment');
-    if (value !== undefined) return computed(value);
-    const message =
-      `parameter $${number} of type ${displayName(given.scalar.type)} ` +
-      `cannot be coerced to the expected type ${displayName(type)}`;
-    const hint = 'You will need to rewrite or cast the expression.';
-    throw ctx.error(SQLSTATE.DATATYPE_MISMATCH, message, given.position, { hint });
+    return computedInSession(text, [type], (ctx) => {
+      const given = new ExpressionBinder(ctx, new Scope().in('this expression')).placed(expr);
+      const value = tryCoerce(ctx, given, type, 'assignment');
+      if (value !== undefined) return value;
+      const message =
+        `parameter $${number} of type ${displayName(given.scalar.type)} ` +
+        `cannot be coerced to the expected type ${displayName(type)}`;
+      const hint = 'You will need to rewrite or cast the expression.';
+      throw ctx.error(SQLSTATE.DATATYPE_MISMATCH, message, given.position, { hint });
+    });
   }
 
   time(
@@ -110,7 +114,9 @@ export class ConstantPlanner {
 
   columnDefault(sql: string, type: SqlType, named?: readonly Embedded[]): Computed {
     if (hasTypeDefinition(type) || named !== undefined) {
-      return computed(boundDefault(parseExpression(sql), { name: 'value', type }, sql, named));
+      return computedInSession(sql, [type, ...(named ?? [])], (ctx) =>
+        bindDefaultIn(ctx, parseExpression(sql), { name: 'value', type }),
+      );
     }
     const key = `${type.oid} ${type.modifier} ${sql}`;
     let known = this.#defaults.get(key);
@@ -150,9 +156,9 @@ export class ConstantPlanner {
     ): BoundExpression => {
       const written = withUserCalls(given, typesEmbeddedIn(table));
       const { ctx, scalar } = bind(written);
-      if (isImmutable(scalar)) return { expr: written, scalar };
+      if (isImmutable(scalar)) return { ctx, expr: written, scalar };
       const expr = withBuiltInOids(written, ctx, evalContext);
-      return { expr, scalar: bind(expr).scalar };
+      return { ctx, expr, scalar: bind(expr).scalar };
     };
     return {
       defaultSql: (expr, column, type, named = [], use = 'DEFAULT expressions') =>
@@ -174,13 +180,13 @@ export class ConstantPlanner {
         return textInIndex(toStore(expr, table));
       },
       indexExpression: (written, table, use = 'index') => {
-        const { expr, scalar } = bindFixed(written, table, (each) =>
+        const { ctx, expr, scalar } = bindFixed(written, table, (each) =>
           bindValue(table, each, text, 'index expressions'),
         );
         requireImmutable(checkImmutable(scalar, table), `${use} expression`);
         return {
           sql: textInIndex(toStore(expr, table)),
-          type: scalar.type,
+          type: columnType(ctx, scalar),
         };
       },
       indexCondition: (written, table) => {
@@ -195,7 +201,7 @@ export class ConstantPlanner {
       constantOf: (sql, type, named) => {
         const scalar = boundDefault(parseExpression(sql), { name: 'value', type }, sql, named);
         const isFixed = !isVolatile(scalar) && !mayWait(scalar);
-        const value = isFixed ? computed(scalar) : undefined;
+        const value = isFixed ? this.columnDefault(sql, type, named) : undefined;
         return evaluating(() => value?.(evalContext));
       },
       valueOf: (sql, type, named) => {
@@ -359,6 +365,23 @@ function toStore(expr: Expr, table: TableDescriptor): Expr {
   return withOperatorSchemas(withTypeSchemas(change(expr) as Expr, types), types, table.columns);
 }
 
+/** Compiles an expression now, and again if it is evaluated in a database with a locale. */
+function computedInSession(
+  text: string,
+  types: readonly Embedded[],
+  bind: (ctx: BindContext) => Scalar,
+): Computed {
+  let collation: Collation | undefined;
+  let compute = computed(bind(contextOf(text, types)));
+  return (evalContext) => {
+    const { defaultCollation } = evalContext;
+    if (defaultCollation !== collation)
+      compute = computed(bind(contextOf(text, types, [], undefined, defaultCollation)));
+    collation = defaultCollation;
+    return compute(evalContext);
+  };
+}
+
 function boundDefault(
   expr: Expr,
   column: NamedType,
@@ -431,7 +454,7 @@ function conversion(
   evalContext: EvalContext,
 ): (row: readonly Datum[]) => Datum {
   const { column, type, using } = change;
-  const ctx = contextOf(text, [type, ...typesEmbeddedIn(table)]);
+  const ctx = contextOf(text, [type, ...typesEmbeddedIn(table)], [], undefined, table.collation);
   const target = bindTarget(ctx, table);
   const { tables, columns } = target;
   const binder = new ExpressionBinder(

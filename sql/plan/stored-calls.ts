@@ -99,6 +99,7 @@ export class StoredCalls implements RoutineHost {
       typesEmbeddedIn(table),
       [],
       embeddedConfigurationLookup(table),
+      table.collation,
     );
     this.#catalog = { ...catalog, relation: refuse };
     this.#plan = plan;

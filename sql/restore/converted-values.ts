@@ -7,6 +7,7 @@ import type { TableDescriptor } from '../catalog/descriptors.ts';
 import type { ArrayValue, Datum } from '../types/datum.ts';
 import { labelOfRank, rankOfLabel } from '../types/enumeration.ts';
 import type { SqlType } from '../types/sql-type.ts';
+import { orderName } from '../types/text/collation.ts';
 
 /** Checks that `now` has all labels of `before`, in the same order. Other types have none. */
 export function hasLabelsInOrder(before: SqlType, { enumeration: now }: SqlType): boolean {
@@ -33,9 +34,9 @@ export function convertValue(value: Datum, from: SqlType, to: SqlType): Datum {
 /** Returns a text that is equal for two versions of a table only if they store the rows of `before` in the same way. */
 export function storedFormOf(before: TableDescriptor, after: TableDescriptor): string {
   const types = storedTypesOf(after);
-  return storedTypesOf(before)
-    .map((type, i) => formOf(type, must(types[i])))
-    .join();
+  const forms = storedTypesOf(before).map((type, i) => formOf(type, must(types[i])));
+  const keys = [after.primary, ...after.indexes].flatMap(({ columns }) => columns);
+  return [...forms, ...keys.map(({ collation }) => orderName(collation))].join();
 }
 
 export function needsConversion(before: TableDescriptor, after: TableDescriptor): boolean {

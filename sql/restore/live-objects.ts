@@ -21,6 +21,7 @@ import { typeOid } from '../types/sql-type.ts';
 import type { BackupDatabase } from './backup-catalog.ts';
 import { hasLabelsInOrder } from './converted-values.ts';
 import type { NewIds } from './new-ids.ts';
+import { definitionOfCollation, isSameBehavior } from '../types/text/collation.ts';
 
 export class LiveObjects {
   readonly #editor: SchemaEditor;
@@ -96,7 +97,7 @@ export class LiveObjects {
   *#isSameType(before: SqlType, now: SqlType): Steps<boolean> {
     yield* this.namesake(enumOidOf(typeOid(before)));
     if (this.#ids(typeOid(before)) !== typeOid(now) || before.name !== now.name) return false;
-    if (before.modifier !== now.modifier || before.collation?.locale !== now.collation?.locale)
+    if (before.modifier !== now.modifier || !isSameBehavior(before.collation, now.collation))
       return false;
     const [had, has] = [before.domain, now.domain];
     if (had !== undefined || has !== undefined) {
@@ -150,7 +151,7 @@ function definitionOf(object: Ownable): string {
       return JSON.stringify([word, language, body, isStrict, volatility, inputs]);
     }
     case 'collation':
-      return object.locale ?? '';
+      return JSON.stringify(definitionOfCollation(object));
     case 'text search configuration':
       return JSON.stringify(object.mappings, (key, value: unknown) => (key === 'oid' ? 0 : value));
     case 'text search dictionary':

@@ -53,6 +53,7 @@ import { rolesByName } from './role-map.ts';
 import { withNewNames } from './table-names.ts';
 import type { Needed } from './table-selection.ts';
 import { findNeeded, selectTables } from './table-selection.ts';
+import { inLocale } from './table-locale.ts';
 
 export interface TablesRequest {
   readonly source: BackupDatabase;
@@ -107,6 +108,7 @@ export function* planTables(
   const tables: TableLoad[] = [];
   for (const before of selected.tables.values()) {
     let planned = must(objects.get(ids.of(before.id))) as TableDescriptor;
+    planned = inLocale(editor, planned, yield* editor.defaultCollation());
     if (needsConversion(before, planned)) planned = withMappedValues(before, planned, convertValue);
     yield* editor.requireNoTypeNamed(planned.schema, planned.name);
     const after = yield* keys.resolve({ before, after: planned }, from);

@@ -1,6 +1,5 @@
 /** Compiles PL/pgSQL blocks, including their declarations and exception handlers, and the IF and CASE statements. */
 import { must } from '../../base/assert.ts';
-import { isCollatable } from '../binder/expressions/collations.ts';
 import { bindVariableType } from '../binder/declared-types.ts';
 import { SqlError, datatypeMismatch } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
@@ -15,6 +14,7 @@ import type { Address } from './code.ts';
 import type { Compiler } from './compiler.ts';
 import { Site } from './site.ts';
 import { assign, typeOfTarget } from './targets.ts';
+import { isCollatable } from '../types/text/collation.ts';
 
 export function compileBlock(compiler: Compiler, block: Block): void {
   const { code } = compiler;

@@ -8,6 +8,8 @@
  *   bool      0x80 for false, 0x81 for true
  *   text      0x80, the UTF-8 bytes, then 0x01. Text never contains NUL.
  *             Escapes: 0x01 -> 0x02 0x01, 0x02 -> 0x02 0x02
+ *             In a collation with a locale, that is preceded by 0x80, the sort key and 0x01. A nondeterministic
+ *             collation leaves the text empty.
  *   enums     the label's rank as text. The rank sorts like the label and never changes (types/enumeration.ts).
  *   bytea     0x80, the bytes, then 0x01
  *             Escapes: 0x00 -> 0x02 0x03, 0x01 -> 0x02 0x04, 0x02 -> 0x02 0x05
@@ -26,7 +28,7 @@
 import { ByteDecodeError } from '../../base/bytes.ts';
 import { lowerCase, padCharacters } from '../types/text/characters.ts';
 import { formatUuid, writeUuid } from '../types/text/uuid.ts';
-import { incomparable, trimBlanks } from '../types/compare.ts';
+import { incomparable, trimBlanks, comparedTextFor } from '../types/compare.ts';
 import type { ArrayValue, Datum, Value } from '../types/datum.ts';
 import type { Decimal } from '../types/numeric/decimal.ts';
 import { dateToInteger, integerToDate } from '../types/modules/datetimes.ts';
@@ -53,6 +55,13 @@ import type { KeyCursor } from './key-numbers.ts';
 import { decodeKeyJson, encodeKeyJson } from './key-json.ts';
 import { decodeKeyBytes, decodeKeyText, encodeKeyBytes, encodeKeyText } from './key-texts.ts';
 import { decodeKeyRow, encodeKeyRow } from './key-rows.ts';
+import type { Collation } from '../types/text/collation.ts';
+import {
+  activeCollation,
+  fieldInOrder,
+  sortKeyFor,
+  tieBreakerOf,
+} from '../types/text/collation.ts';
 
 export interface KeyColumn {
   readonly type: SqlType;
@@ -218,6 +227,8 @@ const CODECS: { readonly [Name in Representation]: PieceCodec<RepresentedAs[Name
 
 function scalarCodec(type: SqlType): PieceCodec {
   const { order, representation } = moduleOf(type);
+  const collation = activeCollation(type);
+  if (collation !== undefined) return collatedCodec(type, collation, CODECS[representation]);
   if (order === 'natural') return CODECS[representation];
   return lossy((datum: Value) => {
     if (order === 'none') throw incomparable('a comparison function', type);
@@ -225,11 +236,33 @@ function scalarCodec(type: SqlType): PieceCodec {
   }, decodeKeyBytes);
 }
 
+/** A nondeterministic piece decodes to its sort key in hexadecimal. Hash partitioning depends on that. */
+function collatedCodec(type: SqlType, collation: Collation, plain: PieceCodec): PieceCodec<string> {
+  const [keyOf, textOf] = [sortKeyFor(collation), comparedTextFor(type)];
+  const hasText = collation.isNondeterministic !== true;
+  const readText = plain.readerFor(type);
+  const read: PieceReader = (key, cursor, header, mask) => {
+    const start = cursor.offset;
+    const end = key.indexOf(mask === 0 ? '\x01' : '\xfe', start);
+    if (header !== 0x80 || end < 0) throw new ByteDecodeError('bad sort key');
+    cursor.offset = end + 2;
+    const text = readText(key, cursor, byteAt(key, end + 1) ^ mask, mask);
+    return hasText ? text : Buffer.from(key.slice(start, end), 'latin1').toString('hex');
+  };
+  const encode = (datum: string): string => {
+    const text = textOf(datum);
+    return `\x80${keyOf(text)}\x01${encodeKeyText(tieBreakerOf(collation, text))}`;
+  };
+  return hasText && plain.keepsValue(type) ? exact(encode, read) : lossy(encode, read);
+}
+
 function valueEncoderFor(type: SqlType): PieceEncoder {
   if (isScalarType(type)) return scalarCodec(type).encode;
   if (type.subtype !== undefined) return valueEncoderFor(rangeLayoutOf(type));
   if (type.element !== undefined) return arrayEncoder(pieceEncoderFor(partColumn(elementOf(type))));
-  const fields = fieldsOf(type).map((field) => pieceEncoderFor(partColumn(field.type)));
+  const fields = fieldsOf(type).map((field) =>
+    pieceEncoderFor(partColumn(fieldInOrder(type, field.type))),
+  );
   return (datum) => encodeKeyRow(fields, datum);
 }
 
@@ -237,7 +270,7 @@ function pieceReaderFor(type: SqlType): PieceReader {
   if (isScalarType(type)) return scalarCodec(type).readerFor(type);
   if (type.subtype !== undefined) return pieceReaderFor(rangeLayoutOf(type));
   if (type.element !== undefined) return arrayReader(pieceReaderFor(elementOf(type)));
-  return rowReader(fieldsOf(type).map((field) => pieceReaderFor(field.type)));
+  return rowReader(fieldsOf(type).map((field) => pieceReaderFor(fieldInOrder(type, field.type))));
 }
 
 function paddingReader(type: SqlType): PieceReader {

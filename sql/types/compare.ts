@@ -1,7 +1,7 @@
 /**
  * Ordering and equality of datums, by type. Comparators and key functions take only non-null values, so the caller
  * handles NULLs.
- * - Text sorts by code point, which is the byte order of UTF-8 (collation "C").
+ * - Text sorts by code point, which is the byte order of UTF-8, unless its type has an `activeCollation`.
  * - `character(n)` ignores trailing spaces, and `citext` compares in lower case.
  * - NaN equals itself and is greater than every other number.
  * - Intervals compare by length, with 30 days to a month.
@@ -13,17 +13,24 @@ import type { SqlType } from './sql-type.ts';
 import { asBuffer } from '../../base/bytes.ts';
 import { must } from '../../base/assert.ts';
 import { compareText, lowerCase } from './text/characters.ts';
-import { SqlError, notSupported } from '../errors/sql-error.ts';
+import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import { JsonbNode } from './json/jsonb-node.ts';
 import { intervalSpan } from './intervals/interval.ts';
 import { compareJsonb, jsonbKey } from './json/jsonb-order.ts';
-import { localeComparator } from './text/collation.ts';
+import {
+  localeComparator,
+  activeCollation,
+  fieldInOrder,
+  sortKeyFor,
+  tieBreakerOf,
+} from './text/collation.ts';
 import { moduleOf } from './modules/all-modules.ts';
 import type { Representation, RepresentedAs } from './modules/type-module.ts';
-import { elementOf, fieldsOf, isScalarType, withoutCollation } from './sql-type.ts';
+import { elementOf, fieldsOf, isScalarType } from './sql-type.ts';
 import { displayName, rangeLayoutOf } from './type-registry.ts';
 import { byVariant, isSameShape, shapeOf, unmixed } from './records/mixed-records.ts';
+import type { Collation } from './text/collation.ts';
 
 export { compareText };
 
@@ -78,6 +85,8 @@ const ORDERS: { readonly [Name in Representation]: Order<RepresentedAs[Name]> } 
 
 function scalarOrder(type: SqlType): Order {
   const { order, representation } = moduleOf(type);
+  const collation = activeCollation(type);
+  if (collation !== undefined) return collatedOrder(type, collation);
   if (order === 'natural') return ORDERS[representation];
   const sortKey = (datum: Value, operation: string): Uint8Array => {
     if (order === 'none') throw incomparable(operation, type);
@@ -96,10 +105,6 @@ function scalarOrder(type: SqlType): Order {
  * against bigint).
  */
 export function comparatorFor(type: SqlType): Comparator {
-  const { collation } = type;
-  if (collation?.isOrder === true && collation.locale !== undefined) {
-    return compareCollated(type, collation.locale);
-  }
   if (isScalarType(type)) return scalarOrder(type).compare;
   if (type.subtype !== undefined) return comparatorFor(rangeLayoutOf(type));
   if (type.element !== undefined) {
@@ -107,8 +112,7 @@ export function comparatorFor(type: SqlType): Comparator {
     return (a, b) => compareArrays(a as ArrayValue, b as ArrayValue, compare);
   }
   if (type.variants !== undefined) return recordComparator(type, type);
-  // Each field can use its own collation, because no index contains rows with collated fields.
-  const orders = fieldsOf(type).map((field) => comparatorFor(withCollationOrder(field.type)));
+  const orders = fieldsOf(type).map((field) => comparatorFor(fieldInOrder(type, field.type)));
   return (a, b) => compareRecords(a as ArrayValue, b as ArrayValue, orders);
 }
 
@@ -120,8 +124,7 @@ export function sortOrderFor(type: SqlType): {
   readonly keyOf: (datum: Datum) => Datum;
   readonly compare: Comparator;
 } {
-  const isPlain = isScalarType(type) && type.collation?.isOrder !== true;
-  const comparedText = isPlain ? scalarOrder(type).comparedText : undefined;
+  const comparedText = isScalarType(type) ? scalarOrder(type).comparedText : undefined;
   if (comparedText === undefined) return { keyOf: (datum) => datum, compare: comparatorFor(type) };
   const { compare }: Order = ORDERS.text;
   return { keyOf: (datum) => (datum === null ? null : comparedText(datum)), compare };
@@ -184,18 +187,23 @@ export function compareBytes(a: Uint8Array, b: Uint8Array): number {
   return asBuffer(a).compare(b);
 }
 
-function compareCollated(type: SqlType, locale: string): Comparator {
-  if (type.element !== undefined) {
-    throw notSupported('comparing arrays with an ICU collation is not supported');
-  }
-  const compare = localeComparator(locale);
-  const compareExactly = comparatorFor(withoutCollation(type));
-  return (a, b) => compare(a as string, b as string) || compareExactly(a, b);
+/** Returns the function that gives the form in which a string type is compared. */
+export function comparedTextFor(type: SqlType): (text: string) => string {
+  const { comparedText = String }: Order = ORDERS[moduleOf(type).representation];
+  return comparedText;
 }
 
-function withCollationOrder(type: SqlType): SqlType {
-  const { collation } = type;
-  return collation === undefined ? type : { ...type, collation: { ...collation, isOrder: true } };
+function collatedOrder(type: SqlType, collation: Collation): Order<string> {
+  const [compare, keyOf, textOf] = [
+    localeComparator(collation),
+    sortKeyFor(collation),
+    comparedTextFor(type),
+  ];
+  const looseKey = (text: string): string => `${keyOf(text)}\x01${tieBreakerOf(collation, text)}`;
+  return {
+    compare: (a, b) => compare(textOf(a), textOf(b)),
+    groupKey: collation.isNondeterministic === true ? (text) => looseKey(textOf(text)) : textOf,
+  };
 }
 
 /**
@@ -213,7 +221,7 @@ export function recordComparator(left: SqlType, right: SqlType): Comparator {
       const [first = null, second = null] = [x, y].map(
         ({ value }) => (value as ArrayValue).elements[i],
       );
-      const order = compareMembers(first, second, fieldComparator(type, other));
+      const order = compareMembers(first, second, fieldComparator(fieldInOrder(left, type), other));
       if (order !== 0) return order;
     }
     if (fields.length !== others.length) throw differentWidths();
@@ -222,8 +230,8 @@ export function recordComparator(left: SqlType, right: SqlType): Comparator {
 }
 
 function fieldComparator(type: SqlType, other: SqlType): Comparator {
-  if (isSameShape(type, other)) return comparatorFor(withCollationOrder(type));
-  const compare = recordComparator(type.element ?? type, other.element ?? other);
+  if (isSameShape(type, other)) return comparatorFor(type);
+  const compare = recordComparator(type.element ? elementOf(type) : type, other.element ?? other);
   return type.element === undefined
     ? compare
     : (a, b) => compareArrays(a as ArrayValue, b as ArrayValue, compare);

@@ -4,7 +4,7 @@
  * Compare types with `sameType`, or by `name` if the modifier does not matter.
  */
 import { assert, must } from '../../base/assert.ts';
-import type { TypeCollation } from './text/collation.ts';
+
 import { CITEXT_OID, isFixedOid } from './enumeration.ts';
 import type { Enumeration } from './enumeration.ts';
 import { intervalModifier } from './intervals/interval-fields.ts';
@@ -88,8 +88,31 @@ export interface SqlType<T = Value> {
    * type.
    */
   readonly enumeration?: Enumeration;
-  /** The collation of a string type. If it is missing, the default code point order applies. */
+  /** The collation of a string type or an array of one. If it is missing, the database's default applies. */
   readonly collation?: TypeCollation;
+}
+
+export interface CollationDefinition {
+  /** Such as `de-u-co-phonebk` for ICU, or `de_DE.utf8` for libc. Undefined means code point order. */
+  readonly locale?: string | undefined;
+  /** Absent for ICU, and for a collation that is equivalent to `C`. */
+  readonly provider?: 'libc' | 'builtin' | undefined;
+  /** The locale that defines upper and lower case. It is set together with `provider`. */
+  readonly ctype?: string | undefined;
+  /** True if strings that the locale does not distinguish are equal. */
+  readonly isNondeterministic?: boolean | undefined;
+}
+
+export type Collation = CollationDefinition & UserTypeName;
+
+/** The collation of an expression, with how it was derived. */
+export interface TypeCollation extends Collation {
+  /** True if the collation comes from a COLLATE clause and not from a column. */
+  readonly isExplicit?: boolean | undefined;
+  /** Position of the COLLATE clause in the statement text. */
+  readonly position?: number | undefined;
+  /** True if comparators and key encoders must follow the collation. They always follow a nondeterministic one. */
+  readonly isOrder?: boolean | undefined;
 }
 
 export interface RecordField {
@@ -117,6 +140,8 @@ export interface DomainCheck {
   /** True if the constraint was added as NOT VALID, so older values may violate it. */
   readonly isNotValidated?: boolean | undefined;
   readonly comment?: string | undefined;
+  /** The database's default collation, with which `sql` is bound. */
+  readonly collation?: Collation | undefined;
   /** The user-defined types and functions that `sql` refers to. */
   readonly types?: readonly Embedded[] | undefined;
 }
@@ -318,10 +343,11 @@ export function isArrayType(type: SqlType): boolean {
   return type.element !== undefined;
 }
 
-/** Returns the element type of an array type, with the array's modifier applied. */
-export function elementOf({ element, modifier, name }: SqlType): SqlType {
+/** Returns the element type of an array type, with the array's modifier and collation applied. */
+export function elementOf({ element, modifier, name, collation }: SqlType): SqlType {
   assert(element !== undefined, 'not an array');
-  return name === 'array' ? withModifier(element, modifier) : element;
+  const type = name === 'array' ? withModifier(element, modifier) : element;
+  return collation === undefined ? type : { ...type, collation };
 }
 
 export function bpcharOf(length: number): SqlType {

@@ -18,6 +18,7 @@ import type {
 import { arrayOf, multirangeTypeOf, catalogNameOf } from './type-registry.ts';
 import { withoutDomain, elementOf, withModifier } from './sql-type.ts';
 import { must } from '../../base/assert.ts';
+import { ownCollation } from './text/collation.ts';
 
 /**
  * The definition given by CREATE TYPE ... AS RANGE. The subtype is built in. The schemas are absent until one of the two
@@ -138,7 +139,9 @@ export function hasDomains({ domain, element, fields }: SqlType): boolean {
  */
 export function hasCollatedFields({ element, fields = [] }: SqlType): boolean {
   if (element !== undefined) return hasCollatedFields(element);
-  return fields.some(({ type }) => type.collation?.locale !== undefined || hasCollatedFields(type));
+  return fields.some(
+    ({ type }) => ownCollation(type)?.locale !== undefined || hasCollatedFields(type),
+  );
 }
 
 export type TypeMap = (type: SqlType) => SqlType;

@@ -13,8 +13,9 @@ import { rowsOf } from './data-file.ts';
 import { KERNEL_FILES } from './kernel-files.ts';
 import { TEXT_FILES } from './text-files.ts';
 import { ZONE_FILES } from './zone-files.ts';
+import { COLLATION_FILE } from './collation-file.ts';
 
-const FILES = [...CATALOG_FILES, ...KERNEL_FILES, ...TEXT_FILES, ...ZONE_FILES];
+const FILES = [...CATALOG_FILES, ...KERNEL_FILES, ...TEXT_FILES, ...ZONE_FILES, COLLATION_FILE];
 
 const [url, ...names] = process.argv.slice(2);
 const newerClient = names[0]?.includes('://') === true ? new pg.Client(names.shift()) : undefined;

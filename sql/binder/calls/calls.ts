@@ -34,9 +34,10 @@ import {
   collatedFunction,
   isImplicitCollate,
   columnType,
-  withCollation,
   sharedCollation,
   withCollationOf,
+  comparedBy,
+  sortedBy,
 } from '../expressions/collations.ts';
 import type { Placed } from '../expressions/coerce.ts';
 import {
@@ -72,6 +73,7 @@ import { bindUserAggregate, meansAggregate } from './user-aggregates-operators.t
 import { withConfiguration } from './search-calls.ts';
 import { bindSequenceName } from './sequence-calls.ts';
 import { SEQUENCE_FUNCTIONS } from '../../parser/names/relation-names.ts';
+import { withCollation } from '../../algebra/collated.ts';
 
 export function bindCall(binder: ExprBinder, call: FunctionCall): Scalar {
   const ofRoutines = (routines: readonly RoutineDescriptor[]): Scalar => {
@@ -299,6 +301,7 @@ function aggregateParts(
     const value = inner.placed(arg);
     if (!isExtreme) return value;
     const { scalar } = value;
+    if (scalar.type.name === 'unknown') return value;
     return { ...value, scalar: withCollation(scalar, sharedCollation(ctx, [scalar])) };
   });
   if (!call.isStar && placed.length === 0) {
@@ -383,7 +386,10 @@ function bindAggregate(binder: ExprBinder, call: FunctionCall, resolve: ResolveA
   ctx.calls(aggregate, 'aggregate');
   const orderBy = call.orderBy.map((item) => bindSortItem(inner, item));
   checkDistinctOrder(binder, call, placed, orderBy);
-  const parts = { aggregate, args, filter, isDistinct: call.isDistinct, orderBy };
+  // With DISTINCT, an aggregate that keeps its rows also sorts them.
+  const keyOf = aggregate.keepsRows ? sortedBy : comparedBy;
+  const keys = call.isDistinct ? args.map((arg) => keyOf(ctx, arg)) : args;
+  const parts = { aggregate, args: keys, filter, isDistinct: call.isDistinct, orderBy };
   return registerAggregate(binder, call, parts);
 }
 

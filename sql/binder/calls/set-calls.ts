@@ -22,6 +22,7 @@ import { resultRowsOf, withResultRows } from '../queries/column-definitions.ts';
 import { withDomainChecks } from '../expressions/domain-values.ts';
 import { argumentsInOrder } from './named-arguments.ts';
 import type { ExprBinder } from '../expressions/expr-binder.ts';
+import { collatedSetCall } from '../expressions/collations.ts';
 
 const HINT = 'You might be able to move the set-returning function into a LATERAL FROM item.';
 
@@ -203,7 +204,7 @@ export function addSetCall(
   args: readonly Scalar[],
 ): Scalar {
   if (scope.setCalls === undefined) throw misplaced(ctx, scope.clause, position);
-  return scope.setCalls.add({ column: ctx.newColumn(name, fn.resultType), fn, args }, position);
+  return scope.setCalls.add(collatedSetCall(ctx, name, fn, args), position);
 }
 
 /** Binds conditionally evaluated operands, such as those of CASE, and rejects set-returning calls in them. */

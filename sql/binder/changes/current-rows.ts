@@ -13,6 +13,8 @@ import { columnScalar } from '../bind-context.ts';
 import { constant } from '../expressions/coerce.ts';
 import { implicit } from '../access/column-reads.ts';
 import { notSupported } from '../../errors/sql-error.ts';
+import { activeCollation } from '../../types/text/collation.ts';
+import { operatorInCollation } from '../../functions/text/collated-calls.ts';
 
 /** Describes the table row that underlies each row of a cursor. `columns` hold its key. */
 export interface UnderlyingRow {
@@ -118,7 +120,8 @@ export function isCurrentRow(scan: ScanRel, cursor: string): Scalar {
         impl: (_args, ctx) => ctx.currentRow(cursor, { id, name })[i] ?? null,
       },
     };
-    const operator = resolveBinary('=', type, type);
+    const [plain, collation] = [resolveBinary('=', type, type), activeCollation(type)];
+    const operator = collation === undefined ? plain : operatorInCollation(plain, collation);
     return { kind: 'binary', type: BOOL, operator, left: columnScalar(column), right: value };
   });
   return implicit({ kind: 'and', type: BOOL, operands });

@@ -39,6 +39,7 @@ export function bindDefault(
       type: typesOf(named),
       routines: routinesOf(named),
       collation: SYSTEM_ONLY,
+      defaultCollation: ctx.defaultCollation,
     },
     evalContext: ctx.evalContext,
     checkerOf: ctx.checkerOf,

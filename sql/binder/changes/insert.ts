@@ -8,6 +8,7 @@ import type {
   ColumnDescriptor,
   IndexDescriptor,
   TableDescriptor,
+  IndexColumn,
 } from '../../catalog/descriptors.ts';
 import { SqlError, undefinedColumn } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
@@ -57,6 +58,7 @@ import {
   usesRevision,
   withNullRevision,
 } from '../revision-column.ts';
+import { equalityName } from '../../types/text/collation.ts';
 
 /** Binds an INSERT. `around` is the scope of the enclosing WITH clause, if the statement is a CTE. */
 export function* bindInsert(
@@ -437,21 +439,27 @@ function arbitersOf(
     const message = `constraint "${target.name}" for table "${table.name}" does not exist`;
     throw ctx.error(SQLSTATE.UNDEFINED_OBJECT, message, target.position);
   }
-  // Collations do not affect the match, because they all agree on equality.
   const asKept = (expr: Expr): Expr => withTypeSchemas(expr, table.indexes.flatMap(typesOfIndex));
   const elements = target.columns
     .map(withCollateOutside)
     .map((element) => ({ ...element, expr: element.expr && asKept(element.expr) }));
-  const wanted = new Set(
-    elements.map((element) => withPlainOperators(conflictKey(ctx, table, element))),
+  // A COLLATE clause selects the indexes that treat the same strings as equal.
+  const wanted = new Map(
+    elements.map((element) => [
+      withPlainOperators(conflictKey(ctx, table, element)),
+      element.collation &&
+        equalityName(ctx.catalog.collation(element.collation.schema, element.collation.name)),
+    ]),
   );
+  const isWantedKey = (column: IndexColumn): boolean => {
+    const key = withPlainOperators(keyOfColumn(table, column));
+    return wanted.has(key) && [undefined, equalityName(column.collation)].includes(wanted.get(key));
+  };
   const given = new Set(target.where === undefined ? [] : conditionsOf(asKept(target.where)));
   return () => {
     const isWanted = ({ columns, where }: IndexDescriptor): boolean => {
       const needed = where === undefined ? [] : conditionsOf(parseExpression(where));
-      const isSame =
-        columns.length === wanted.size &&
-        columns.every((c) => wanted.has(withPlainOperators(keyOfColumn(table, c))));
+      const isSame = columns.length === wanted.size && columns.every(isWantedKey);
       if (!isSame || needed.every((condition) => given.has(condition))) return isSame;
       return target.where !== undefined && isImplied(ctx, changed, target.where, must(where));
     };

@@ -23,7 +23,7 @@ import { resolveOperator } from '../calls/native-operators.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { CHAR, BOOL, INT4, elementOf, isArrayType, isUnknown } from '../../types/sql-type.ts';
 import { arrayOf, displayName } from '../../types/type-registry.ts';
-import { collatedOperator } from './collations.ts';
+import { collatedOperator, withCollationOf } from './collations.ts';
 import type { BindContext } from '../bind-context.ts';
 import { columnScalar } from '../bind-context.ts';
 import { callOf } from '../calls/call-of.ts';
@@ -103,7 +103,10 @@ export function bindArrayQuery(
   const gathering = ctx.at(position, () => resolveAggregate('array_agg', [column.type]));
   const final: typeof gathering.final = (state, context) =>
     gathering.final(state, context) ?? EMPTY_ARRAY;
-  const result = ctx.newColumn('array', gathering.resultType);
+  const result = ctx.newColumn(
+    'array',
+    withCollationOf(ctx, gathering.resultType, [columnScalar(column)]),
+  );
   const call = {
     column: result,
     aggregate: { ...gathering, name: 'array', final },

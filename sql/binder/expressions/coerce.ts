@@ -39,6 +39,7 @@ import { applyUserCast } from './user-casts.ts';
 import { relationOfLiteral } from './relation-literals.ts';
 import { fitsMixed, isSameShape } from '../../types/records/mixed-records.ts';
 import { asParentRow } from './parent-rows.ts';
+import { isCollatable } from '../../types/text/collation.ts';
 
 /** A bound expression with its position in the statement text, for error messages. */
 export interface Placed {
@@ -151,7 +152,7 @@ function converted(
   }
   if (from.name === 'unknown') {
     const { collation } = from;
-    const isCollated = collation !== undefined && scalar.kind !== 'collate' && isStringCategory(to);
+    const isCollated = collation !== undefined && scalar.kind !== 'collate' && isCollatable(to);
     const typed = coerceUnknown(ctx, { scalar, position }, to, context);
     return isCollated ? { ...typed, type: { ...typed.type, collation } } : typed;
   }
@@ -230,7 +231,10 @@ function applyCast(ctx: BindContext, scalar: Scalar, cast: Cast): Scalar {
   if (scalar.kind === 'constant' && scalar.value !== null && cast.isImmutable) {
     // Fold the cast if it succeeds. A failure is left to execution, which may never evaluate this expression.
     try {
-      return constant(cast.to, cast.apply(scalar.value, ctx.evalContext));
+      const { collation } = scalar.type;
+      const type =
+        collation !== undefined && isCollatable(cast.to) ? { ...cast.to, collation } : cast.to;
+      return constant(type, cast.apply(scalar.value, ctx.evalContext));
     } catch (error) {
       if (!(error instanceof SqlError)) throw error;
     }
@@ -271,7 +275,8 @@ export function coerceExplicit(
 
 function retyped(scalar: Scalar, to: SqlType): Scalar {
   if (scalar.type.oid !== to.oid) return scalar;
-  return { ...scalar, type: to };
+  const collation = to.collation ?? scalar.type.collation;
+  return { ...scalar, type: collation === undefined ? to : { ...to, collation } };
 }
 
 /** The target of an assignment: a column, or an element or field of a column. */

@@ -1,28 +1,45 @@
 /**
  * Derives the collation of an expression (PostgreSQL manual, section 24.2.2). Where text is ordered, the expression is
- * wrapped in a `collate` node whose type specifies how values compare. Everything else, including indexes, orders text
- * by code point.
+ * wrapped in a `collate` node whose type specifies how values compare. So are the operands of an equality in a
+ * nondeterministic collation, which keeps the optimizer from replacing one with the other.
  */
 import type { CollateScalar, Scalar } from '../../algebra/scalar.ts';
 import { operandsOf } from '../../algebra/walk.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { BinaryOperator, ResolvedFunction } from '../../functions/function-types.ts';
-import type { TypeCollation } from '../../types/text/collation.ts';
-import { comparatorFor } from '../../types/compare.ts';
-import type { Datum } from '../../types/datum.ts';
+import type { TypeCollation, Collation } from '../../types/text/collation.ts';
 import type { SqlType } from '../../types/sql-type.ts';
-import { categoryOf } from '../../types/type-registry.ts';
 import type { BindContext } from '../bind-context.ts';
-import { languageTag } from '../../types/text/collation.ts';
 import { COMPARISONS } from '../../types/comparisons.ts';
+import type { SetCallRel } from '../../algebra/rel.ts';
+import {
+  C_ORDER,
+  activeCollation,
+  orderedType,
+  holdsText,
+  definitionOfCollation,
+  isDefaultCollation,
+  ownCollation,
+  isCollatable,
+  isNondeterministic,
+} from '../../types/text/collation.ts';
+import { withCollation } from '../../algebra/collated.ts';
+import {
+  operatorInCollation,
+  functionInCollation,
+  refusedMatcher,
+  dependsOnCollation,
+} from '../../functions/text/collated-calls.ts';
+import { withoutCollation } from '../../types/sql-type.ts';
 
 /**
  * Collation derivations, from weakest to strongest. Two different explicit collations are an error. Two different
- * implicit ones are a `conflict`, which is an error only where a collation is needed.
+ * implicit ones are a `conflict`, which is an error only where a collation is needed. The type `name` has the collation
+ * `C`, which any column's collation overrides.
  */
-type Strength = 'none' | 'implicit' | 'conflict' | 'explicit';
-const STRENGTHS: readonly Strength[] = ['none', 'implicit', 'conflict', 'explicit'];
+type Strength = 'none' | 'name' | 'implicit' | 'conflict' | 'explicit';
+const STRENGTHS: readonly Strength[] = ['none', 'name', 'implicit', 'conflict', 'explicit'];
 
 interface DerivedCollation {
   readonly strength: Strength;
@@ -37,16 +54,30 @@ const NONE: DerivedCollation = { strength: 'none', collation: undefined, positio
 
 function derive(ctx: BindContext, scalar: Scalar): DerivedCollation {
   if (!isCollatable(scalar.type)) return NONE;
-  const { collation } = scalar.type;
+  const collation = ownCollation(scalar.type);
   if (collation?.isExplicit === true) {
     return { strength: 'explicit', collation, position: collation.position ?? -1 };
   }
-  if (collation !== undefined) {
-    const position = scalar.kind === 'column' ? scalar.position : -1;
-    return { strength: 'implicit', collation, position };
-  }
-  if (scalar.kind !== 'case') return merge(ctx, operandsOf(scalar));
-  return merge(ctx, [...scalar.branches.map(({ then }) => then), scalar.otherwise]);
+  const position = scalar.kind === 'column' ? scalar.position : -1;
+  const own: DerivedCollation =
+    collation === undefined || isDefaultCollation(collation)
+      ? NONE
+      : { strength: 'implicit', collation, position };
+  if (scalar.kind === 'collate') return own;
+  const parts =
+    scalar.kind === 'case'
+      ? [...scalar.branches.map(({ then }) => then), scalar.otherwise]
+      : operandsOf(scalar);
+  const inner = merge(ctx, parts);
+  if (
+    own !== NONE &&
+    (inner === NONE || (scalar.type.domain !== undefined && inner.strength !== 'explicit'))
+  )
+    return own;
+  const isName = (scalar.type.element ?? scalar.type).name === 'name';
+  return inner === NONE && isName && ctx.defaultCollation !== undefined
+    ? { strength: 'name', collation: C_ORDER, position }
+    : inner;
 }
 
 function merge(ctx: BindContext, scalars: readonly Scalar[]): DerivedCollation {
@@ -78,50 +109,71 @@ function mismatch(
   return ctx.error(SQLSTATE.COLLATION_MISMATCH, message, position, fields);
 }
 
-export function isCollatable(type: SqlType): boolean {
-  return categoryOf(type.element ?? type) === 'S' || type.name === 'unknown';
+function determinate({ strength, collation }: DerivedCollation): TypeCollation | undefined {
+  if (strength !== 'conflict') return collation;
+  const message = 'could not determine which collation to use for string comparison';
+  const hint = 'Use the COLLATE clause to set the collation explicitly.';
+  throw new SqlError(SQLSTATE.INDETERMINATE_COLLATION, message, { hint });
 }
 
 /**
- * Returns the collation with which the values are compared, or undefined for code point order. Throws if their
- * collations conflict.
+ * Returns the collation that must be applied to order the values, or undefined if their types already give the right
+ * order. Throws if their collations conflict.
  */
 export function sharedCollation(
   ctx: BindContext,
   scalars: readonly Scalar[],
 ): TypeCollation | undefined {
-  const { strength, collation } = merge(ctx, scalars);
-  if (strength === 'conflict') {
-    const message = 'could not determine which collation to use for string comparison';
-    const hint = 'Use the COLLATE clause to set the collation explicitly.';
-    throw new SqlError(SQLSTATE.INDETERMINATE_COLLATION, message, { hint });
-  }
-  return collation?.locale === undefined ? undefined : collation;
+  if (!scalars.every(({ type }) => holdsText(type))) return undefined;
+  const collation = determinate(merge(ctx, scalars)) ?? ctx.defaultCollation ?? C_ORDER;
+  const isNeeded =
+    collation.locale !== undefined ||
+    scalars.some(({ type }) => activeCollation(type) !== undefined);
+  return isNeeded ? collation : undefined;
 }
 
-/**
- * Wraps an expression so that it compares according to `collation`. Returns it unchanged if `collation` is undefined.
- */
-export function withCollation(scalar: Scalar, collation: TypeCollation | undefined): Scalar {
-  if (collation === undefined) return scalar;
-  const operand = scalar.kind === 'collate' ? scalar.operand : scalar;
-  return { kind: 'collate', type: orderedType(scalar.type, collation), operand };
-}
-
-/** Strips `collate` nodes, so that the expression compares by code point. */
-export function withoutCollation(scalar: Scalar): Scalar {
-  return scalar.kind === 'collate' ? withoutCollation(scalar.operand) : scalar;
+/** Like `sharedCollation`, for a test of equality. All deterministic collations agree on that. */
+export function equalityCollation(
+  ctx: BindContext,
+  scalars: readonly Scalar[],
+): TypeCollation | undefined {
+  const matters = scalars.some((scalar) => {
+    const { collation, other } = derive(ctx, scalar);
+    return [collation, other, ownCollation(scalar.type)].some((each) => each?.isNondeterministic);
+  });
+  return matters ? (determinate(merge(ctx, scalars)) ?? C_ORDER) : undefined;
 }
 
 /** Returns the sort key for an expression, with its derived collation applied. */
 export function sortedBy(ctx: BindContext, scalar: Scalar): Scalar {
   const { strength, collation, other, position } = derive(ctx, scalar);
   if (strength === 'conflict') throw mismatch(ctx, 'implicit', [other, collation], position);
-  return withCollation(scalar, collation?.locale === undefined ? undefined : collation);
+  return withCollation(scalar, sharedCollation(ctx, [scalar]));
 }
 
-export function orderedType(type: SqlType, collation: TypeCollation): SqlType {
-  return { ...type, collation: { ...collation, isOrder: true } };
+/** Returns the key by which an expression is grouped. The type of a column already says which values are equal. */
+export function comparedBy(ctx: BindContext, scalar: Scalar): Scalar {
+  return scalar.kind === 'column'
+    ? scalar
+    : withCollation(scalar, equalityCollation(ctx, [scalar]));
+}
+
+/** Applies a COLLATE clause. It needs no node if neither the operand nor the clause has a locale. */
+export function withExplicitCollation(
+  ctx: BindContext,
+  operand: Scalar,
+  named: Collation,
+  position: number,
+): Scalar {
+  const collation = isDefaultCollation(named) ? (ctx.defaultCollation ?? named) : named;
+  const type = orderedType(operand.type, { ...collation, isExplicit: true, position });
+  const hasLocale =
+    (collation.locale ?? (derive(ctx, operand).collation ?? ctx.defaultCollation)?.locale) !==
+    undefined;
+  // An untyped literal or parameter gets its type later, and keeps this collation.
+  return hasLocale && type.name !== 'unknown'
+    ? { kind: 'collate', type, operand }
+    : { ...operand, type };
 }
 
 /**
@@ -145,94 +197,74 @@ export function withCollationOf(
   type: SqlType,
   scalars: readonly Scalar[],
 ): SqlType {
-  if (!isCollatable(type)) return type;
-  const { strength, collation } = merge(ctx, scalars);
-  if (collation === undefined || strength === 'conflict') return type;
-  const { oid, schema, name, locale } = collation;
-  return { ...type, collation: { oid, schema, name, locale } };
+  if (!isCollatable(type)) return withoutCollation(type);
+  const { strength, collation = type.collation } = merge(ctx, scalars);
+  if (strength === 'name' && (type.element ?? type).name === 'name') return type;
+  if (collation === undefined || strength === 'conflict' || isDefaultCollation(collation))
+    return withoutCollation(type);
+  const { oid, schema, name } = collation;
+  return { ...type, collation: { oid, schema, name, ...definitionOfCollation(collation) } };
 }
 
-/** Applies the operands' common collation to `<`, `<=`, `>` or `>=`. Other operators are returned unchanged. */
+/** Applies the operands' common collation to an operator that depends on it. */
 export function collatedOperator(
   ctx: BindContext,
   operator: BinaryOperator,
   operands: readonly [Scalar, Scalar],
 ): { readonly operator: BinaryOperator; readonly operands: readonly [Scalar, Scalar] } {
-  const holds = COMPARISONS.get(operator.symbol);
-  const isEquality = operator.symbol === '=' || operator.symbol === '<>';
-  const isOfTexts = isCollatable(operator.leftType) && isCollatable(operator.rightType);
-  const collation = holds !== undefined && isOfTexts ? sharedCollation(ctx, operands) : undefined;
-  if (holds === undefined || isEquality || collation === undefined) return { operator, operands };
-  const [left, right] = operands;
-  const compare = comparatorFor(orderedType(operator.leftType, collation));
-  const impl = (a: Datum, b: Datum): boolean => holds(compare(a, b));
+  const { symbol, leftType, rightType } = operator;
+  if (!holdsText(leftType) || !holdsText(rightType)) return { operator, operands };
+  const isContainment = leftType.name === 'array' && ['@>', '<@', '&&'].includes(symbol);
+  if (!COMPARISONS.has(symbol) && !isContainment) {
+    const impl = refusal(ctx, symbol, operands);
+    return { operator: impl === undefined ? operator : { ...operator, impl }, operands };
+  }
+  const order = isContainment ? undefined : sharedCollation(ctx, operands);
+  const collation =
+    isContainment || symbol === '=' || symbol === '<>' ? equalityCollation(ctx, operands) : order;
+  if (collation === undefined) return { operator, operands };
   return {
-    operator: { ...operator, impl },
-    operands: [withCollation(left, collation), withCollation(right, collation)],
+    operator: operatorInCollation(operator, collation),
+    operands: [withCollation(operands[0], collation), withCollation(operands[1], collation)],
   };
 }
 
-interface CaseFunction {
-  readonly inLocale: (text: string, locale: string) => string;
-  /** The conversion for the `C` collation, which changes only ASCII letters. */
-  readonly inAscii: (text: string) => string;
-}
-
-const CASE_FUNCTIONS: ReadonlyMap<string, CaseFunction> = new Map([
-  [
-    'lower',
-    {
-      inLocale: (text, locale) => text.toLocaleLowerCase(locale),
-      inAscii: (text) => text.replace(/[A-Z]+/g, (letters) => letters.toLowerCase()),
-    },
-  ],
-  [
-    'upper',
-    {
-      inLocale: (text, locale) => text.toLocaleUpperCase(locale),
-      inAscii: (text) => text.replace(/[a-z]+/g, (letters) => letters.toUpperCase()),
-    },
-  ],
-  [
-    'initcap',
-    {
-      inLocale: capitalized,
-      inAscii: (text) =>
-        text.replace(/[0-9A-Za-z]+/g, (word) => {
-          return word.charAt(0).toUpperCase() + word.slice(1).toLowerCase();
-        }),
-    },
-  ],
-]);
-
-/**
- * Makes `lower`, `upper` and `initcap` follow the collation's locale. For example, the Turkish capital of `i` is `İ`.
- */
 export function collatedFunction(
   ctx: BindContext,
   fn: ResolvedFunction,
   args: readonly Scalar[],
 ): ResolvedFunction {
-  const change = CASE_FUNCTIONS.get(fn.name);
-  if (change === undefined || !fn.argTypes.every(isCollatable)) return fn;
-  const { collation } = merge(ctx, args);
-  if (collation === undefined || collation.name === 'default') return fn;
-  const locale = collation.locale === undefined ? undefined : languageTag(collation.locale);
-  const impl = (text: string): string => {
-    return locale === undefined ? change.inAscii(text) : change.inLocale(text, locale);
-  };
-  return { ...fn, impl: ([text]) => impl(text as string) };
+  if (dependsOnCollation(fn)) {
+    const { collation: own } = merge(ctx, args);
+    const collation = own === undefined || isDefaultCollation(own) ? ctx.defaultCollation : own;
+    // A search of an array must not keep the nondeterministic collation of its type.
+    if (collation === undefined && !fn.argTypes.some(isNondeterministic)) return fn;
+    return functionInCollation(fn, collation ?? C_ORDER);
+  }
+  const isRegex = fn.name === 'substring' && fn.argTypes[1]?.name === 'text';
+  const impl = refusal(ctx, isRegex ? '~' : fn.name, args);
+  return impl === undefined ? fn : { ...fn, impl };
 }
 
-/** Implements `initcap`, using the locale's word boundaries. */
-function capitalized(text: string, locale: string): string {
-  const words = new Intl.Segmenter(locale, { granularity: 'word' }).segment(text);
-  return [...words].map(({ segment }) => capitalizedWord(segment, locale)).join('');
+/** Builds the call of a set-returning function, whose column has the collation of the arguments. */
+export function collatedSetCall(
+  ctx: BindContext,
+  name: string,
+  fn: SetCallRel['fn'],
+  args: readonly Scalar[],
+): SetCallRel {
+  const column = ctx.newColumn(name, withCollationOf(ctx, fn.resultType, args));
+  const rows = fn.routine === undefined ? refusal(ctx, fn.name, args) : undefined;
+  return { column, fn: rows === undefined ? fn : { ...fn, rows }, args };
 }
 
-function capitalizedWord(word: string, locale: string): string {
-  const [, before = '', first = '', rest = ''] =
-    /^([^\p{L}\p{N}\p{S}\p{Co}]*)(.?)(.*)$/su.exec(word) ?? [];
-  const [capital = '', ...more] = first.toLocaleUpperCase(locale);
-  return before + capital + (more.join('') + rest).toLocaleLowerCase(locale);
+function refusal(
+  ctx: BindContext,
+  name: string,
+  args: readonly Scalar[],
+): (() => never) | undefined {
+  const impl = refusedMatcher(name);
+  return impl !== undefined && equalityCollation(ctx, args)?.isNondeterministic === true
+    ? impl
+    : undefined;
 }

@@ -12,12 +12,14 @@ import type { SqlType } from '../../types/sql-type.ts';
 import type { BindContext } from '../bind-context.ts';
 import { resolveOperator } from '../calls/native-operators.ts';
 import type { Placed } from './coerce.ts';
-import { collatedOperator, withoutCollation, sortedBy } from './collations.ts';
+import { collatedOperator, sortedBy } from './collations.ts';
 import { coerceArgument, resolveUnknownAsText } from './coerce.ts';
 import type { Scope } from '../scope.ts';
 import { startOf } from '../start-of.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { withOidNames } from '../named-oids.ts';
+import { C_ORDER, activeCollation } from '../../types/text/collation.ts';
+import { withCollation } from '../../algebra/collated.ts';
 
 export interface ExprBinder {
   readonly ctx: BindContext;
@@ -89,7 +91,9 @@ export function bindSortItem(binder: ExprBinder, item: SortItem, bound?: Scalar)
   const value = resolveUnknownAsText(binder.ctx, { scalar, position });
   requireComparable(binder.ctx, scalar.type, startOf(item.expr), 'an ordering operator');
   return {
-    expr: isByCodePoints ? withoutCollation(value) : sortedBy(binder.ctx, value),
+    expr: isByCodePoints
+      ? withCollation(value, activeCollation(value.type) && C_ORDER)
+      : sortedBy(binder.ctx, value),
     isDescending,
     isNullsFirst: item.nullsFirst ?? isDescending,
   };

@@ -3,7 +3,7 @@
  * implementations. Types follow PostgreSQL's rules (manual, chapter 10). Errors point at a position in the statement
  * text.
  */
-import { SYSTEM_COLLATIONS, collationFor } from '../../catalog/types/collations.ts';
+import { collationFor, isReservedCollation } from '../../catalog/types/collations.ts';
 import { must, unreachable } from '../../../base/assert.ts';
 import type { ChainStep, Scalar } from '../../algebra/scalar.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
@@ -21,7 +21,7 @@ import type {
 import { BOOL, UNKNOWN, isArrayType, withoutDomain } from '../../types/sql-type.ts';
 import { bindArray, bindArrayQuery, bindSubscripts } from './arrays.ts';
 import type { BindContext } from '../bind-context.ts';
-import { withCollation, orderedType, sharedCollation } from './collations.ts';
+import { sharedCollation, withExplicitCollation, columnType } from './collations.ts';
 import { bindGrouping } from '../queries/grouping-sets.ts';
 import { bindCall, bindValueFunction } from '../calls/calls.ts';
 import type { Placed } from './coerce.ts';
@@ -59,6 +59,8 @@ import { BIT } from '../../types/modules/bit-string.ts';
 import { isExtensionOperator } from '../../functions/extension-functions.ts';
 import { rowVariable } from '../variables.ts';
 import { withUserOperators } from '../calls/user-aggregates-operators.ts';
+import { orderedType } from '../../types/text/collation.ts';
+import { withCollation } from '../../algebra/collated.ts';
 
 const NO_SUBQUERIES: ReadonlyMap<string, string> = new Map([
   ['check constraints', 'check constraint'],
@@ -328,7 +330,8 @@ export class ExpressionBinder implements ExprBinder {
     const { ctx } = this;
     const operand = expr.operand === undefined ? undefined : this.placed(expr.operand);
     const isPlain = operand === undefined || PLAIN.has(operand.scalar.kind);
-    const left = operand === undefined || isPlain ? operand : tested(operand);
+    const left =
+      operand === undefined || isPlain ? operand : tested(operand, columnType(ctx, operand.scalar));
     const whens = expr.branches.map(({ when }) => {
       if (left === undefined) return this.condition(when, 'CASE/WHEN');
       const right = this.placed(when);
@@ -359,21 +362,15 @@ export class ExpressionBinder implements ExprBinder {
     return { ...operands, kind: 'nullif', type: operands.left.type, operator };
   }
 
-  /** Binds COLLATE. A collation with code point order adds no `collate` node, so that indexes can still be used. */
   #collate(expr: Collate): Scalar {
     const { scalar } = this.placed(expr.operand);
     const { ctx } = this;
     const { schema, name } = expr.collation;
-    const isOfSystem = schema === 'pg_catalog' || SYSTEM_COLLATIONS.has(name);
+    const isOfSystem = schema === 'pg_catalog' || isReservedCollation(name);
     const made = isOfSystem ? undefined : ctx.catalog.collation(schema, name);
     const found = ctx.at(expr.position, () => collationFor(name, scalar.type, made));
     ctx.notes?.collation(expr.collation, found);
-    const type = {
-      ...scalar.type,
-      collation: { ...found, isExplicit: true, position: expr.position },
-    };
-    if (found.locale === undefined) return { ...scalar, type };
-    return { kind: 'collate', type, operand: scalar };
+    return withExplicitCollation(ctx, scalar, found, expr.position);
   }
 }
 
@@ -383,8 +380,8 @@ const CHAIN_MIN = 50;
 /** Kinds of expression that are cheap to evaluate repeatedly and have no side effects. */
 const PLAIN: ReadonlySet<Scalar['kind']> = new Set(['constant', 'parameter', 'column']);
 
-function tested({ scalar, position }: Placed): Placed {
-  return { scalar: { kind: 'tested', type: scalar.type }, position };
+function tested({ scalar, position }: Placed, type = scalar.type): Placed {
+  return { scalar: { kind: 'tested', type }, position };
 }
 
 type SimpleKinds =

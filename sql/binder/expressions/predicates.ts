@@ -39,6 +39,8 @@ import { isAnonymous } from '../../types/records/mixed-records.ts';
 import type { Work } from '../../../base/work.ts';
 import { withDomainChecks } from './domain-values.ts';
 import { boundAhead, isLiteral } from './long-lists.ts';
+import { withCollation } from '../../algebra/collated.ts';
+import { comparedBy, equalityCollation, collatedFunction } from './collations.ts';
 
 export function and(operands: readonly Scalar[]): Scalar {
   return logical('and', operands);
@@ -190,7 +192,7 @@ export function bindInList(binder: ExprBinder, expr: InList): Scalar {
   const long = boundAhead(ctx, items, () => bindConstants(binder, left.scalar.type, items));
   // A CTE may be bound several times with operands of different types, so the prebound list may not fit.
   if (long?.operandType.oid === left.scalar.type.oid) {
-    const typed = coerceTo(ctx, left, long.type, 'IN');
+    const typed = comparedBy(ctx, coerceTo(ctx, left, long.type, 'IN'));
     return { kind: 'in', type: BOOL, negated, operand: typed, items: long.items, isLong: true };
   }
   const placed = items.map((item) => binder.placed(item));
@@ -207,12 +209,18 @@ export function bindInList(binder: ExprBinder, expr: InList): Scalar {
   const symbol = negated ? '<>' : '=';
   const comparisons = single.map((right) => bindOperator(ctx, symbol, { left, right }, position));
   if (type === undefined) return negated ? and(comparisons) : or(comparisons);
+  const collation = equalityCollation(
+    ctx,
+    [left, ...values].map(({ scalar }) => scalar),
+  );
+  const compared = (value: Placed): Scalar =>
+    withCollation(coerceTo(ctx, value, type, 'IN'), collation);
   const list: Scalar = {
     kind: 'in',
     type: BOOL,
     negated,
-    operand: coerceTo(ctx, left, type, 'IN'),
-    items: values.map((item) => coerceTo(ctx, item, type, 'IN')),
+    operand: compared(left),
+    items: values.map(compared),
   };
   return negated ? and([list, ...comparisons]) : or([list, ...comparisons]);
 }
@@ -288,7 +296,7 @@ export function bindLike(binder: ExprBinder, expr: Like): Scalar {
     {
       kind: 'call',
       type: BOOL,
-      fn,
+      fn: collatedFunction(ctx, fn, [subject, right.scalar]),
       args: [subject, ...args.map((arg) => coerceArgument(ctx, arg, type))],
     },
     expr.negated,

@@ -25,6 +25,7 @@ import { fieldAt } from '../expressions/rows.ts';
 import type { Scope } from '../scope.ts';
 import type { RoutineDescriptor } from '../../catalog/routines/routines.ts';
 import { bindRoutineRows, withRoutines } from '../calls/routine-calls.ts';
+import { collatedSetCall } from '../expressions/collations.ts';
 
 /**
  * Binds a function item of FROM. In the result, `isScalar` means that the alias refers to a plain value instead of a
@@ -162,10 +163,9 @@ function bindRowCalls(
     const resolved = must(ctx.at(position, () => resolveSetFunction(name, types, call.isVariadic)));
     ctx.calls(resolved);
     const fn = withDefinitions(ctx, resolved, definitions, position);
-    return {
-      column: ctx.newColumn(fn.columnName ?? (lists.length > 1 ? name : alias), fn.resultType),
-      fn,
-      args: placed.map((arg, i) => coerceArgument(ctx, arg, fn.argTypes[i] ?? arg.scalar.type)),
-    };
+    const coerced = placed.map((arg, i) =>
+      coerceArgument(ctx, arg, fn.argTypes[i] ?? arg.scalar.type),
+    );
+    return collatedSetCall(ctx, fn.columnName ?? (lists.length > 1 ? name : alias), fn, coerced);
   });
 }

@@ -48,6 +48,7 @@ import { transitionTable } from '../variables.ts';
 import { sequenceColumns } from '../calls/sequence-calls.ts';
 import { ctidColumns } from '../ctid-column.ts';
 import { newRevisionColumn, revisionColumns } from '../revision-column.ts';
+import { withCollationOf } from '../expressions/collations.ts';
 
 /** A bound FROM item or clause, with the table and column names that it brings into scope. */
 export interface BoundFrom {
@@ -550,7 +551,7 @@ function joinUsing(
       merged.push({ ...(value.id === l.column.id ? l : r), name });
       continue;
     }
-    const column = ctx.newColumn(name, type);
+    const column = ctx.newColumn(name, withCollationOf(ctx, type, values));
     made.push({ column, expr: value });
     merged.push({ name, column, tableId: 0, columnNumber: 0 });
   }

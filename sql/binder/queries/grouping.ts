@@ -22,6 +22,7 @@ import type { AggregateCollector, GroupingCall, Scope, ScopeTable } from '../sco
 import { outputIds } from '../../algebra/rel.ts';
 import type { ResolvedAggregate } from '../../functions/function-types.ts';
 import type { Datum } from '../../types/datum.ts';
+import { comparedBy, columnType } from '../expressions/collations.ts';
 
 const DIRECT = 'Direct arguments of an ordered-set aggregate must use only grouped columns.';
 
@@ -61,8 +62,8 @@ export function groupRows(
     const column =
       expr.kind === 'column' && given.has(expr.id)
         ? { id: expr.id, name: expr.name, type: expr.type }
-        : ctx.newColumn('group', expr.type);
-    groups.set(key, { column, expr });
+        : ctx.newColumn('group', expr.kind === 'collate' ? expr.type : columnType(ctx, expr));
+    groups.set(key, { column, expr: comparedBy(ctx, expr) });
     isGrouped.add(column.id);
   };
   parts.sets.flat().forEach(group);

@@ -17,7 +17,7 @@ import type { CastContext } from '../../types/casts/casts.ts';
 import { bindAsOf } from './as-of.ts';
 import type { BindContext } from '../bind-context.ts';
 import { columnScalar } from '../bind-context.ts';
-import { withCollationOf } from '../expressions/collations.ts';
+import { withCollationOf, equalityCollation } from '../expressions/collations.ts';
 import { commonTypeOf, resolveUnknownAsText, tryCoerce } from '../expressions/coerce.ts';
 import { bindSortItem, requireComparable } from '../expressions/expr-binder.ts';
 import { missingItem, selectPositionOf } from './select-positions.ts';
@@ -137,6 +137,11 @@ function bindSetOperation(ctx: BindContext, body: SetOperation, scope: Scope): F
       rel.kind === 'set operation' &&
       rel.operator === operator &&
       rel.isAll === isAll &&
+      right.columns.every(
+        ({ type }, i) =>
+          type.collation === undefined ||
+          type.collation.oid === left.columns[i]?.type.collation?.oid,
+      ) &&
       left.columns.every(
         (column, i) =>
           sameType(column.type, must(types[i])) && isSameShape(column.type, must(types[i])),
@@ -148,6 +153,8 @@ function bindSetOperation(ctx: BindContext, body: SetOperation, scope: Scope): F
     const both = [withTypes(ctx, left, types, 'implicit', what).rel, last];
     const columns = left.columns.map((column, i) => {
       const sides = [column, must(right.columns[i])].map((side) => columnScalar(side));
+      // This throws if the sides disagree on which strings are equal.
+      equalityCollation(ctx, sides);
       return ctx.newColumn(column.name, withCollationOf(ctx, must(types[i]), sides));
     });
     left = {

@@ -10,7 +10,7 @@ import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Expr, LockingClause, Select, SelectStar, SortItem } from '../../parser/ast/ast.ts';
 import type { BindContext } from '../bind-context.ts';
 import { columnScalar } from '../bind-context.ts';
-import { columnType, isImplicitCollate, sortedBy } from '../expressions/collations.ts';
+import { columnType, isImplicitCollate, sortedBy, comparedBy } from '../expressions/collations.ts';
 import { resolveUnknownAsText } from '../expressions/coerce.ts';
 import { bindSortItem, requireComparable } from '../expressions/expr-binder.ts';
 import { ExpressionBinder } from '../expressions/expression-binder.ts';
@@ -407,7 +407,11 @@ class SelectBinder {
     let rel = sorted(input, keys);
     if (distinct !== undefined) {
       this.#checkDistinctOn(top.distinctOn, top.keys);
-      rel = { kind: 'distinct', input: rel, on: distinctOn };
+      rel = {
+        kind: 'distinct',
+        input: rel,
+        on: distinctOn.map((expr) => comparedBy(this.#ctx, expr)),
+      };
     }
     if (top.targets.length > 0) {
       rel = { kind: 'lock', input: rel, targets: top.targets };
@@ -467,7 +471,10 @@ class SelectBinder {
     }
     const made: ProjectItem[] = [];
     const computed = (expr: Scalar): Scalar => {
-      const column = this.#ctx.newColumn('sort', expr.type);
+      const column = this.#ctx.newColumn(
+        'sort',
+        expr.kind === 'collate' ? expr.type : columnType(this.#ctx, expr),
+      );
       made.push({ column, expr });
       return columnScalar(column);
     };

@@ -46,6 +46,7 @@ import { bindSortItem, requireComparable } from '../expressions/expr-binder.ts';
 import { onlyWhere } from '../expressions/predicates.ts';
 import { AGGREGATE_ARGUMENT } from '../calls/set-calls.ts';
 import { startOf } from '../start-of.ts';
+import { withCollationOf, sortedBy } from '../expressions/collations.ts';
 
 /** The clause name for a window's PARTITION BY and ORDER BY expressions. */
 export const WINDOW_DEFINITION = 'window definitions';
@@ -107,7 +108,7 @@ export class WindowCollector implements WindowCalls {
     const isShared = this.#isSelectListBound || !operands.some(isVolatile);
     let column = isShared ? this.#columns.get(key) : undefined;
     if (column === undefined) {
-      column = ctx.newColumn(parts.fn.name, parts.fn.resultType);
+      column = ctx.newColumn(parts.fn.name, withCollationOf(ctx, parts.fn.resultType, parts.args));
       if (!this.#columns.has(key)) this.#columns.set(key, column);
       written.calls.push({ ...parts, column });
     }
@@ -203,7 +204,7 @@ function bindDefinition(
 
 /** Binds a PARTITION BY expression. If it also appears in ORDER BY, it uses the sort order given there. */
 function bindPartition(binder: ExprBinder, expr: Expr, orderBy: readonly SortKeyRel[]): SortKeyRel {
-  const value = resolveUnknownAsText(binder.ctx, binder.placed(expr));
+  const value = sortedBy(binder.ctx, resolveUnknownAsText(binder.ctx, binder.placed(expr)));
   requireComparable(binder.ctx, value.type, startOf(expr));
   const key = scalarKey(value);
   const ordered = orderBy.find((each) => scalarKey(each.expr) === key);

@@ -15,6 +15,7 @@ import type { SqlType } from '../../types/sql-type.ts';
 import type { IndexDescriptor, TableDescriptor } from '../descriptors.ts';
 import type { Bound, PartitionKey, RangeEnd } from './inheritance.ts';
 import { hashOfKey } from './partition-hash.ts';
+import { keyTypeOf } from '../tables/key-collations.ts';
 
 /** The id of the virtual index on the partition key. No real index has this id. */
 const KEY_INDEX_ID = 0;
@@ -50,6 +51,8 @@ export class PartitionMap {
   readonly #bounds: readonly Bound[];
   readonly #types: readonly SqlType[];
   readonly #columns: readonly KeyColumn[];
+  /** True if different strings can be equal. They decode from their key to the same value. */
+  readonly #hashesSortKeys: boolean;
   readonly #prefix: Key;
   readonly #encode: KeyEncoder;
   readonly #decode: KeyDecoder;
@@ -62,8 +65,13 @@ export class PartitionMap {
   constructor(table: TableDescriptor, key: PartitionKey, bounds: readonly Bound[]) {
     this.#strategy = key.strategy;
     this.#bounds = bounds;
-    this.#types = typesOfKey(table, key);
-    this.#columns = this.#types.map((type) => ({ type, isDescending: false, isNullsFirst: false }));
+    this.#types = typesOfKey(table, key).map((type) => keyTypeOf(type, {}));
+    this.#hashesSortKeys = key.columns.some(({ collation }) => collation !== undefined);
+    this.#columns = this.#types.map((type, i) => ({
+      type: keyTypeOf(type, must(key.columns[i])),
+      isDescending: false,
+      isNullsFirst: false,
+    }));
     this.#prefix = indexPrefix(table.id, KEY_INDEX_ID);
     const slots = this.#types.map((_, i) => i);
     this.#encode = compileKeyEncoder(this.#columns, slots);
@@ -101,12 +109,12 @@ export class PartitionMap {
 
   /** Returns the partition for the given partition key values, or undefined if there is none. */
   find(values: readonly Datum[]): number | undefined {
-    if (this.#strategy === 'hash') return this.#byHash(values);
+    if (this.#strategy === 'hash' && !this.#hashesSortKeys) return this.#byHash(values);
     if (this.#strategy === 'range' && values.includes(null)) return this.#default;
-    return this.#byKey((this.#prefix + this.#encode(values)) as Key);
+    return this.findEntry((this.#prefix + this.#encode(values)) as Key);
   }
 
-  /** Returns the partition for an encoded key of the virtual index. The key must not contain NULLs. */
+  /** Returns the partition for an encoded key of the virtual index. A range key must not contain NULLs. */
   findEntry(key: Key): number | undefined {
     if (this.#strategy !== 'hash') return this.#byKey(key);
     const values: Datum[] = this.#types.map(() => null);

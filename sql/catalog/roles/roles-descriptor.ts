@@ -87,6 +87,15 @@ export interface DatabaseParts {
 }
 
 /** A database. Its owner and privileges are stored separately, in an `OwnedObject`. */
+export interface DatabaseLocale {
+  readonly provider: 'libc' | 'icu' | 'builtin';
+  /** LC_COLLATE and LC_CTYPE, which have an effect only with the provider `libc`. */
+  readonly collate: string;
+  readonly ctype: string;
+  /** The locale of any other provider. */
+  readonly name?: string | undefined;
+}
+
 export interface Database {
   readonly oid: number;
   readonly name: string;
@@ -94,6 +103,8 @@ export interface Database {
   readonly allowsConnections: boolean;
   /** The database's maximum number of connections, or -1 if only the node's limit applies. */
   readonly connectionLimit: number;
+  /** Absent for `C.UTF-8` (database-locale.ts). */
+  readonly locale?: DatabaseLocale | undefined;
   /** True if the coord extension is installed in the database. */
   readonly hasCoord?: boolean | undefined;
   /** The per-database data. Absent for the database that the descriptor's top-level fields describe (databases.ts). */

@@ -17,6 +17,9 @@ import { keyNameOf } from '../namespaces.ts';
 import { rolesIn } from '../roles/databases.ts';
 import type { RolesDescriptor } from '../roles/roles-descriptor.ts';
 import type { AutoStatistics, TableStatistics } from '../tables/statistics.ts';
+import type { Collation } from '../../types/text/collation.ts';
+import { isSameBehavior } from '../../types/text/collation.ts';
+import { defaultCollationIn } from '../roles/database-locale.ts';
 
 const DESCRIPTORS_MAX = 20000;
 const RESOLUTIONS_MAX = 20000;
@@ -51,6 +54,7 @@ export class CatalogCache {
   readonly #statistics: Map<number, AutoStatistics>;
   #statisticsVersion = 0;
   #overloadedNames: readonly string[] = [];
+  #collation: Collation | undefined;
   /** Called when a new version of the roles descriptor is cached. */
   onRoles: (roles: RolesDescriptor) => void = () => undefined;
 
@@ -75,7 +79,7 @@ export class CatalogCache {
 
   /**
    * The built-in names that user-defined routines overload (`RolesDescriptor.overloadedNames`). A plan is stale if this
-   * list has grown since planning.
+   * is no longer the list that it was planned with. The list is also replaced when the database's locale changes.
    */
   get overloadedNames(): readonly string[] {
     return this.#overloadedNames;
@@ -166,6 +170,11 @@ export class CatalogCache {
     const { overloadedNames = [] } = own;
     if (overloadedNames.length > this.#overloadedNames.length) {
       this.#overloadedNames = overloadedNames;
+      this.#epoch++;
+    }
+    if (!isSameBehavior(this.#collation, defaultCollationIn(own))) {
+      this.#collation = defaultCollationIn(own);
+      this.#overloadedNames = [...this.#overloadedNames];
       this.#epoch++;
     }
     this.onRoles(own);

@@ -6,6 +6,7 @@ import type { SqlType } from '../../types/sql-type.ts';
 import { categoryOf, factsOf, typeLength } from '../../types/type-registry.ts';
 import { elementOf } from '../../types/sql-type.ts';
 import { MODULES, moduleOf } from '../../types/modules/all-modules.ts';
+import { C_ORDER, DEFAULT_COLLATION_OID } from '../../types/text/collation.ts';
 
 export interface TypeLayout {
   readonly length: number;
@@ -36,16 +37,12 @@ function storageOf(type: SqlType, length: number): TypeLayout['storage'] {
   return type.name === 'numeric' || categoryOf(type) === 'I' ? 'm' : 'x';
 }
 
-/** The OIDs of the collations `default` and `C`. */
-export const DEFAULT_COLLATION = 100;
-export const C_COLLATION = 950;
-
 /** Returns the OID of the type's collation, or 0 if the type is not collatable. */
 export function collationOf(type: SqlType): number {
   if (type.collation !== undefined) return type.collation.oid;
   if (type.name === 'array') return collationOf(elementOf(type));
-  if (type.name === 'name') return C_COLLATION;
-  return categoryOf(type) === 'S' ? DEFAULT_COLLATION : 0;
+  if (type.name === 'name') return C_ORDER.oid;
+  return categoryOf(type) === 'S' ? DEFAULT_COLLATION_OID : 0;
 }
 
 /** The default B-tree operator classes: OID, name, and the OID of the indexed type. */

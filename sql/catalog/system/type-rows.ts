@@ -12,12 +12,13 @@ import {
 import { isArrayType, typeOid, withoutDomain } from '../../types/sql-type.ts';
 import { listedCasts } from '../../types/casts/casts.ts';
 import type { RolesDescriptor } from '../roles/roles-descriptor.ts';
-import { SYSTEM_COLLATIONS } from '../types/collations.ts';
 import { functionOid } from './function-oids.ts';
 import { OWNER } from './oids.ts';
 import { ownedColumnsOf } from './owned-columns.ts';
 import type { SystemRow } from './system-row.ts';
-import { DEFAULT_COLLATION, OPERATOR_CLASSES, collationOf, typeLayout } from './type-facts.ts';
+import { OPERATOR_CLASSES, collationOf, typeLayout } from './type-facts.ts';
+import { isDefaultCollation } from '../../types/text/collation.ts';
+import { systemCollations, collationColumns } from '../types/collations.ts';
 
 const CATALOG = 11;
 const BTREE = 403;
@@ -151,12 +152,11 @@ export function* collationRows(): Iterable<SystemRow> {
     collisdeterministic: true,
     collencoding: -1,
   };
-  for (const { oid, name, locale } of SYSTEM_COLLATIONS.values()) {
-    const row = { ...common, oid, collname: name };
-    const byCodePoint = { collprovider: 'c', collcollate: 'C', collctype: 'C' };
-    if (oid === DEFAULT_COLLATION) yield { ...row, collprovider: 'd' };
-    else if (locale !== undefined) yield { ...row, collprovider: 'i', colliculocale: locale };
-    else yield { ...row, ...byCodePoint };
+  for (const collation of systemCollations().values()) {
+    const columns = isDefaultCollation(collation)
+      ? { collprovider: 'd' }
+      : collationColumns(collation);
+    yield { ...common, oid: collation.oid, collname: collation.name, ...columns };
   }
 }
 

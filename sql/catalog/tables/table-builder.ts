@@ -55,6 +55,7 @@ export class TableBuilder {
     readonly initialAcl: TableDescriptor['initialAcl'];
   };
   readonly #owned: Owned;
+  collation: TableDescriptor['collation'];
   columns: ColumnDescriptor[];
   primary: IndexDescriptor;
   hasPrimaryKey: boolean;
@@ -78,6 +79,7 @@ export class TableBuilder {
     const { schema, name, comment, namedRelations, extensionOid, initialAcl } = table;
     this.#base = { schema, name, version, comment, namedRelations, extensionOid, initialAcl };
     this.#owned = { owner: table.owner, acl: table.acl };
+    this.collation = table.collation;
     this.columns = [...table.columns];
     this.primary = table.primary;
     this.hasPrimaryKey = table.hasPrimaryKey;
@@ -367,6 +369,7 @@ export class TableBuilder {
       id: this.id,
       ...this.#base,
       ...this.#owned,
+      collation: this.collation,
       columns: this.columns,
       primary: this.primary,
       hasPrimaryKey: this.hasPrimaryKey,

@@ -13,6 +13,7 @@ import { rowBytes } from '../../types/datum-size.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import { moduleOf } from '../../types/modules/all-modules.ts';
 import { isScalarType, type SqlType } from '../../types/sql-type.ts';
+import { keyTypeOf } from '../../catalog/tables/key-collations.ts';
 
 /** The events that a watch cannot continue after. */
 export type Interruption =
@@ -82,5 +83,8 @@ export function keyPrefixOf(table: TableDescriptor, values: readonly Datum[]): K
 }
 
 function pieceOf(type: SqlType, value: Datum): string {
-  return encodeKeyPiece({ type, isDescending: false, isNullsFirst: false }, value);
+  return encodeKeyPiece(
+    { type: keyTypeOf(type, {}), isDescending: false, isNullsFirst: false },
+    value,
+  );
 }

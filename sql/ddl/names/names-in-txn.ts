@@ -27,6 +27,8 @@ import type { SchemaEditor } from '../schema-editor.ts';
 import { retryBinding } from '../../catalog/binding-retry.ts';
 import { wait } from '../../../base/steps.ts';
 import { assert } from '../../../base/assert.ts';
+import type { Collation } from '../../types/text/collation.ts';
+import { defaultCollationIn } from '../../catalog/roles/database-locale.ts';
 
 /**
  * Runs `bind` with names resolved in the transaction, and checks USAGE on the types that it names. `replace` transforms
@@ -95,6 +97,10 @@ class NamesInTxn implements CatalogNames {
     if (type !== undefined) this.types.add(type);
     return type;
   };
+
+  get defaultCollation(): Collation | undefined {
+    return defaultCollationIn(this.#roles);
+  }
 
   get searchPath(): readonly string[] {
     return this.#editor.ports.searchPath;

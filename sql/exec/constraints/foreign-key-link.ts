@@ -9,7 +9,7 @@ import type {
   IndexDescriptor,
   TableDescriptor,
 } from '../../catalog/descriptors.ts';
-import { isPlainIndex, referencedIndex } from '../../catalog/descriptors.ts';
+import { isPlainIndex, referencedIndex, hasColumnEquality } from '../../catalog/descriptors.ts';
 import { ENDED_ORDINAL, isLeaseTable } from '../../catalog/tables/lease-table.ts';
 import { parseExpression } from '../../parser/parse.ts';
 import { isScalarType } from '../../types/sql-type.ts';
@@ -36,6 +36,7 @@ import { isTemporary } from '../../catalog/temporary/temporary-ids.ts';
 import type { IndexAdvice, ScanCounts, ScanSite } from '../scan-tally.ts';
 import { SAVED_SHARE_MIN, SCAN_ROWS_MIN } from '../scan-tally.ts';
 import { PeriodIndex } from './periods.ts';
+import { isNondeterministic } from '../../types/text/collation.ts';
 
 /**
  * The target of a referencing row: the key of a unique index entry, or one of these cases.
@@ -245,6 +246,8 @@ export class ForeignKeyLink implements ScanSite {
    */
   referencingValues(referenced: readonly Row[], ctx: ReadContext): Datum[][] | undefined {
     if (!this.#toReferenced.every((each) => each.isExact)) return undefined;
+    if (this.toOrdinals.some((ordinal) => isNondeterministic(must(this.to.columns[ordinal]).type)))
+      return undefined;
     return this.toOrdinals.map((ordinal, place) => {
       const values: Datum[] = [];
       for (const row of referenced) {
@@ -283,9 +286,9 @@ export class ForeignKeyLink implements ScanSite {
       const { index } = codec;
       if (index.isBuilding === true || !hasAllReferences(table, index)) continue;
       const places: number[] = [];
-      for (const { columnId } of index.columns) {
-        const place = this.key.columnIds.indexOf(columnId);
-        if (place < 0) break;
+      for (const column of index.columns) {
+        const place = this.key.columnIds.indexOf(column.columnId);
+        if (place < 0 || !hasColumnEquality(table, column)) break;
         places.push(place);
       }
       if (places.length > (best?.places.length ?? 0)) best = { index, codec, places };

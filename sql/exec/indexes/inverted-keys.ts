@@ -12,6 +12,7 @@ import { classOfColumn, indexedType } from '../../catalog/tables/index-classes.t
 import { keyRulesOf } from '../../functions/inverted/key-kinds.ts';
 import { pieceEncoderFor } from '../../rowcodec/row-key.ts';
 import type { Datum } from '../../types/datum.ts';
+import { keyTypeOf } from '../../catalog/tables/key-collations.ts';
 
 const FIRST_COLUMN = 0x40;
 
@@ -33,7 +34,11 @@ export function invertedKeysOf(
     const { keys } = classOfColumn(table, index, column);
     if (keys === 'none') return () => [];
     if (keys === 'value') {
-      const encode = pieceEncoderFor({ type, isDescending: false, isNullsFirst: false });
+      const encode = pieceEncoderFor({
+        type: keyTypeOf(type, column),
+        isDescending: false,
+        isNullsFirst: false,
+      });
       return (value) => [encode(value)];
     }
     const keysOf = keyRulesOf(keys).keysFor(type);

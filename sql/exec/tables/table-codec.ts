@@ -44,6 +44,7 @@ import { entryValueEncoder, piecesIn, rowKeyIn, entryValueWith } from '../indexe
 import { requireHeap } from '../../errors/out-of-memory.ts';
 import { isVectorIndex } from '../../catalog/tables/vector-indexes.ts';
 import { VectorLists } from '../nearest/vector-lists.ts';
+import { keyTypeOf } from '../../catalog/tables/key-collations.ts';
 
 export interface IndexEntry {
   readonly key: Key;
@@ -413,7 +414,7 @@ function keyMaker(table: TableDescriptor, index: IndexDescriptor): (row: Row) =>
 /** Describes the columns of an index in the form that the key encoder and decoder take. */
 export function keyColumnsOf(table: TableDescriptor, index: IndexDescriptor): KeyColumn[] {
   return index.columns.map((column) => ({
-    type: column.expression?.type ?? columnById(table, column.columnId).type,
+    type: keyTypeOf(column.expression?.type ?? columnById(table, column.columnId).type, column),
     isDescending: column.isDescending,
     isNullsFirst: column.isNullsFirst,
   }));

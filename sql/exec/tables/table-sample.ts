@@ -21,6 +21,7 @@ import { nextParts } from './packed-parts.ts';
 import { describeColumn, distinctRows } from './sample-statistics.ts';
 import { codecOf, columnById, ordinalOf } from './table-codec.ts';
 import { scramble } from '../scramble.ts';
+import { keyTypeOf, naturalCollation } from '../../catalog/tables/key-collations.ts';
 
 /** Limits on the size of the sample. */
 const SAMPLE_ROWS_MAX = 16_384;
@@ -63,7 +64,8 @@ export function* statisticsOf(
     const read = codec.narrowReaderOf([ordinal]);
     const values = rows.map((row) => read(row)[0] ?? null);
     yield* yieldIfDue(ports, rows.length);
-    columns[column.id] = describeColumn(column, values, count);
+    const type = keyTypeOf(column.type, { collation: naturalCollation(table, column.type) });
+    columns[column.id] = describeColumn({ ...column, type }, values, count);
     // Count the columns as work too, because compiling the reader takes time for each column of the table.
     sincePause += rows.length + table.columns.length;
     yield* yieldIfDue(ports, sincePause);

@@ -64,6 +64,7 @@ import { FUNCTION_GROUPS } from '../groups/all-groups.ts';
 import { TID } from '../../types/modules/positions.ts';
 import { aggregate, folding } from './aggregate-steps.ts';
 import { lazy } from '../../../base/lazy.ts';
+import { holdsText } from '../../types/text/collation.ts';
 
 const KEEPS_ROWS = /^(string|array|range|jsonb?|jsonb?_object)_agg(_unique)?(_strict)?$/;
 const ENTRIES = new Map<string, AggregateEntry[]>();
@@ -129,7 +130,7 @@ export function resolveAggregate(
   const { overload } = choice;
   const ordered = choice.argTypes.map((type, i) => {
     const collation = argTypes[i]?.collation;
-    return collation === undefined ? type : { ...type, collation };
+    return collation === undefined || !holdsText(type) ? type : { ...type, collation };
   });
   const { init, step, merge, final, finish, stepFloats, stepNumbers, stepDecimals, partial } =
     overload.stepsFor(ordered);
@@ -143,7 +144,7 @@ export function resolveAggregate(
     stepNumbers,
     stepDecimals,
     partial,
-    argTypes: choice.argTypes,
+    argTypes: ordered,
     // The result of `min` and `max` of rows needs the fields of the argument.
     resultType:
       overload.resultType === RECORD

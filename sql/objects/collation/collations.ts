@@ -1,9 +1,8 @@
 /**
  * CREATE, ALTER and DROP COLLATION. A column's type embeds a copy of its collation, so renaming a collation changes
- * every table that uses it. No stored data depends on a collation's rules (ADR 0025).
+ * every table that uses it. Its rules never change (ADR 0025).
  */
 import type { Steps } from '../../../base/steps.ts';
-import { SYSTEM_COLLATIONS, collationFor } from '../../catalog/types/collations.ts';
 import type { Address } from '../../catalog/dependencies.ts';
 import { addressOf } from '../../catalog/dependencies.ts';
 import type { CollationDescriptor } from '../../catalog/descriptors.ts';
@@ -17,12 +16,19 @@ import type {
   StorageParameter,
 } from '../../parser/ast/ast-schema.ts';
 import type { QualifiedName } from '../../parser/ast/ast.ts';
-import { TEXT } from '../../types/sql-type.ts';
-import { checkLocale } from '../../types/text/collation.ts';
-import { findCollation } from './find-collation.ts';
+import { checkLocale, definitionOfCollation } from '../../types/text/collation.ts';
+import { findCollation, requireKnownToAllNodes } from './find-collation.ts';
 import { ownedByUser } from '../role/owners.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import { writtenName } from '../../ddl/names/schema-names.ts';
+import type { CollationDefinition } from '../../types/text/collation.ts';
+import {
+  systemCollations,
+  customRulesError,
+  builtinLocale,
+  isLibcLocale,
+  isCodePointLocale,
+} from '../../catalog/types/collations.ts';
 
 const OPTIONS = new Set([
   'locale',
@@ -31,12 +37,14 @@ const OPTIONS = new Set([
   'provider',
   'deterministic',
   'version',
+  'rules',
 ]);
 
 export function* createCollation(editor: SchemaEditor, statement: CreateCollation): Steps<void> {
   const { name } = statement.name;
   const schema = yield* editor.creationSchema(statement.name);
-  const locale = yield* localeOf(editor, statement);
+  const definition = yield* definitionOf(editor, statement);
+  requireKnownToAllNodes(editor, definition);
   if (yield* editor.isNameTaken(schema, keyName('collation', name))) {
     const message = `collation "${name}" already exists`;
     if (!statement.ifNotExists) throw new SqlError(SQLSTATE.DUPLICATE_OBJECT, message);
@@ -47,45 +55,50 @@ export function* createCollation(editor: SchemaEditor, statement: CreateCollatio
   yield* editor.takeName(schema, keyName('collation', name), { kind: 'collation', id });
   const { owner } = yield* ownedByUser(editor, 'T', undefined);
   const owned = owner === undefined ? {} : { owner };
-  yield* editor.write({ kind: 'collation', id, schema, name, version: 1, locale, ...owned });
+  yield* editor.write({ kind: 'collation', id, schema, name, version: 1, ...definition, ...owned });
 }
 
-function* localeOf(
+function* definitionOf(
   editor: SchemaEditor,
   { from, options }: CreateCollation,
-): Steps<string | undefined> {
+): Steps<CollationDefinition> {
   if (from !== undefined) {
     const found = yield* findCollation(editor, from);
-    if (found.name !== 'default') return found.locale;
+    if (found.name !== 'default') return definitionOfCollation(found);
     throw new SqlError(SQLSTATE.INVALID_OBJECT_DEFINITION, 'collation "default" cannot be copied');
   }
   const given = read(editor, options);
-  const provider = given.get('provider') ?? 'libc';
-  if (provider !== 'icu' && provider !== 'libc') {
+  const provider = given.get('provider')?.toLowerCase() ?? 'libc';
+  if (provider !== 'icu' && provider !== 'libc' && provider !== 'builtin') {
     throw wrongDefinition(`unrecognized collation provider: ${provider}`);
   }
-  const isDeterministic = /^(true|on|1|yes)$/i.test(given.get('deterministic') ?? 'true');
-  if (!isDeterministic && provider === 'libc') {
-    throw notSupported('nondeterministic collations not supported with this provider');
-  }
-  if (!isDeterministic) {
-    const hint = 'Use citext, or a unique index on lower(...).';
-    throw notSupported('nondeterministic collations are not supported', hint);
-  }
-  const locale = given.get('locale');
-  if (provider === 'icu') {
-    if (locale === undefined) throw wrongDefinition('parameter "locale" must be specified');
-    checkLocale(locale);
-    return locale;
-  }
-  for (const part of ['lc_collate', 'lc_ctype']) {
-    const value = given.get(part) ?? locale;
+  const deterministic = given.get('deterministic') ?? 'true';
+  const isNondeterministic = /^(false|off|0)$/i.test(deterministic) || undefined;
+  if (!isNondeterministic && !/^(true|on|1|yes)$/i.test(deterministic))
+    throw new SqlError(SQLSTATE.SYNTAX_ERROR, 'deterministic requires a Boolean value');
+  const localeOf = (part: string): string => {
+    const value = given.get(part) ?? given.get('locale');
     if (value === undefined) throw wrongDefinition(`parameter "${part}" must be specified`);
-    if (collationFor(value, TEXT).locale !== undefined) {
-      throw notSupported(`locale "${value}" is not supported`);
-    }
+    if (provider !== 'libc' || isLibcLocale(value)) return value;
+    throw new SqlError(
+      SQLSTATE.INVALID_PARAMETER_VALUE,
+      `could not create locale "${value}": No such file or directory`,
+    );
+  };
+  if (provider === 'icu') {
+    if (given.has('rules')) throw customRulesError();
+    const definition = { locale: localeOf('locale'), isNondeterministic };
+    checkLocale(definition);
+    return definition;
   }
-  return undefined;
+  if (isNondeterministic)
+    throw notSupported('nondeterministic collations not supported with this provider');
+  if (given.has('rules'))
+    throw wrongDefinition('ICU rules cannot be specified unless locale provider is ICU');
+  if (provider === 'builtin') return { provider, ctype: builtinLocale(localeOf('locale')) };
+  const [collate, ctype] = [localeOf('lc_collate'), localeOf('lc_ctype')];
+  if (!isCodePointLocale(collate)) return { provider, locale: collate, ctype };
+  return isCodePointLocale(ctype) ? {} : { provider, ctype };
 }
 
 function read(
@@ -119,7 +132,7 @@ function* requireCollation(editor: SchemaEditor, name: QualifiedName): Steps<Col
   const made = yield* editor.findCollation(name.schema, name.name);
   if (made !== undefined) return made;
   const isOfSystem = name.schema === undefined || name.schema === 'pg_catalog';
-  if (isOfSystem && SYSTEM_COLLATIONS.has(name.name)) {
+  if (isOfSystem && systemCollations().has(name.name)) {
     throw notSupported(`changing collation "${name.name}" is not supported`);
   }
   throw yield* editor.notFoundError(name, undefinedCollation(name));

@@ -154,7 +154,10 @@ export function indexesOf({ primary, indexes }: TableDescriptor): readonly Index
 }
 
 /** Reads all descriptors of a database except the roles descriptor, which all databases share. */
-function* storedIn({ ports }: SchemaEditor, keys: DatabaseKeys): Steps<readonly LocalDescriptor[]> {
+export function* storedIn(
+  { ports }: SchemaEditor,
+  keys: DatabaseKeys,
+): Steps<readonly LocalDescriptor[]> {
   const rows = yield* rowsIn(ports.txn, keys.span('descriptors'));
   const all: Descriptor[] = [];
   for (const { value } of rows) {

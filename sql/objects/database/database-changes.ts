@@ -37,6 +37,7 @@ import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import { copyContents, dropContents } from './contents.ts';
 import { DatabaseOptions } from './options.ts';
 import { subscriptionsIn } from '../../catalog/roles/subscriptions.ts';
+import { localeOfCopy, alteredLocale } from './locale-options.ts';
 
 /** Databases are limited because they are all stored in the roles descriptor. */
 const DATABASES_MAX = 1000;
@@ -85,9 +86,11 @@ function* createDatabase(
     ownerName === undefined
       ? editor.ports.user.oid
       : (yield* newOwner(editor, { name: ownerName, position: 0 })).oid;
-  const { hasCoord } = databaseNamed(roles, source) ?? {};
+  const newest = requireDatabase(roles, source);
+  const { hasCoord } = newest;
+  const locale = yield* localeOfCopy(editor, options, newest);
   const parts = copiedParts(topLevelParts(rolesIn(roles, template.oid)), ids);
-  const databases = [...databasesOf(roles), { ...made, oid, parts, hasCoord }];
+  const databases = [...databasesOf(roles), { ...made, oid, parts, hasCoord, locale }];
   yield* editor.writeRoles(withObjectOwner({ ...roles, databases }, 'd', oid, owner));
 }
 
@@ -200,7 +203,10 @@ function* alterDatabase(
   const database = requireOwner(editor, roles, name);
   switch (change.kind) {
     case 'options': {
-      const changed = options.appliedTo(database);
+      const changed = {
+        ...options.appliedTo(database),
+        locale: yield* alteredLocale(editor, options, database),
+      };
       if (!changed.allowsConnections && database.oid === editor.ports.catalog.database) {
         const message = 'cannot disallow connections for current database';
         throw new SqlError(SQLSTATE.INVALID_PARAMETER_VALUE, message);

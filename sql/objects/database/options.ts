@@ -1,4 +1,4 @@
-/** The options of CREATE and ALTER DATABASE. All databases have the same encoding, default collation and tablespace. */
+/** The options of CREATE and ALTER DATABASE. All databases have the same encoding and tablespace. */
 import type { Database } from '../../catalog/roles/roles-descriptor.ts';
 import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
@@ -7,14 +7,19 @@ import type { DatabaseOption } from '../../parser/ast/ast-databases.ts';
 import { encodingName } from '../../types/text/encoding.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 
-const CHANGEABLE = ['allow_connections', 'connection_limit', 'is_template', 'tablespace'];
-const LOCALES = ['locale', 'lc_collate', 'icu_locale'];
+const LOCALES =
+  'locale lc_collate lc_ctype locale_provider icu_locale icu_rules builtin_locale'.split(' ');
+const CHANGEABLE = [
+  'allow_connections',
+  'connection_limit',
+  'is_template',
+  'tablespace',
+  ...LOCALES,
+];
 const CREATE_OPTIONS = [
   ...CHANGEABLE,
-  ...LOCALES,
-  ...'owner template encoding strategy lc_ctype locale_provider collation_version oid'.split(' '),
+  ...'owner template encoding strategy collation_version oid'.split(' '),
 ];
-const BY_CODE_POINTS = /^(C|POSIX|C\.utf-?8)?$/i;
 const UTF8_CODE = '6';
 
 export class DatabaseOptions {
@@ -36,7 +41,6 @@ export class DatabaseOptions {
     }
     this.#checkEncoding();
     this.#checkPlace();
-    this.#checkLocale();
   }
 
   /** Returns an option's value, or undefined if the option was omitted or given as DEFAULT. */
@@ -104,28 +108,6 @@ export class DatabaseOptions {
     if (this.value('oid') !== undefined) {
       throw notSupported('choosing the OID of a database is not supported', 'Omit the OID option.');
     }
-  }
-
-  /**
-   * Only warns about an unsupported locale, because dumps name the locale of their source database and must still load.
-   */
-  #checkLocale(): void {
-    const invalid = SQLSTATE.INVALID_OBJECT_DEFINITION;
-    const provider = this.value('locale_provider') ?? 'libc';
-    if (!/^(libc|icu)$/i.test(provider)) {
-      throw new SqlError(invalid, `unrecognized locale provider: ${provider}`);
-    }
-    if (this.value('icu_locale') !== undefined && provider.toLowerCase() !== 'icu') {
-      throw new SqlError(invalid, 'ICU locale cannot be specified unless locale provider is ICU');
-    }
-    const named = LOCALES.map((name) => this.value(name) ?? '');
-    const locale = named.find((each) => !BY_CODE_POINTS.test(each));
-    if (locale === undefined) return;
-    this.#editor.ports.warn(
-      SQLSTATE.WARNING,
-      `locale "${locale}" is ignored: text is sorted by code point`,
-      'For language-specific sorting, declare columns with a collation, such as COLLATE "en-x-icu".',
-    );
   }
 
   #refuse({ position }: DatabaseOption, sqlState: SqlState, message: string): void {

@@ -25,6 +25,8 @@ import { changeTable, tableWithId } from './partitions/inheritance-links.ts';
 import { requireExecuteOnIndex } from '../../ddl/execute-privileges.ts';
 import { requireTokenUnlessEmpty } from './fenced-tables.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
+import { usesColumn } from '../../catalog/tables/index-parts.ts';
+import { collatedKey } from './indexes/collated-keys.ts';
 
 export type Action<K extends AlterTableAction['kind']> = Extract<AlterTableAction, { kind: K }>;
 type RowConversion = (row: readonly Datum[]) => Datum[];
@@ -109,6 +111,7 @@ function* finish(alteration: Alteration): Steps<void> {
   // Secondary index entries contain the primary key, so a new primary key requires rebuilding all secondary indexes.
   if (isMoved) builder.renewSecondaryIndexes();
   bindIndexesAgain(editor, builder);
+  collateChangedKeys(alteration);
   const after = builder.finish();
   if (changesValues(alteration)) yield* requireTokenUnlessEmpty(editor, before);
   for (const check of checksOf(editor, after, rewrite)) {
@@ -155,6 +158,23 @@ function checksOf(
   return table.checks.filter(({ sql }) =>
     ports.expressions.columnsOf(parseExpression(sql)).some((name) => names.includes(name)),
   );
+}
+
+/** Gives the keys over rewritten columns the collations of their new types, unless they have a COLLATE clause. */
+function collateChangedKeys({ editor, builder, rewrite }: Alteration): void {
+  const changed = builder.columns.filter(({ id }) => rewrite?.has(id) === true);
+  if (changed.length === 0) return;
+  const collated = (index: IndexDescriptor): IndexDescriptor => ({
+    ...index,
+    columns: index.columns.map((key) => {
+      const isChanged = changed.some((column) => usesColumn({ ...index, columns: [key] }, column));
+      return isChanged && key.collationId === undefined
+        ? collatedKey(editor, builder, key, index.method)
+        : key;
+    }),
+  });
+  builder.primary = collated(builder.primary);
+  builder.indexes = builder.indexes.map(collated);
 }
 
 /** Binds index expressions and predicates again, because changing a column's type can change an expression's type. */

@@ -31,7 +31,7 @@ import type {
 import type { Expr, QualifiedName } from '../../parser/ast/ast.ts';
 import { printExpression } from '../../parser/print/print.ts';
 import type { SqlType } from '../../types/sql-type.ts';
-import { isIntegerType } from '../../types/sql-type.ts';
+import { isIntegerType, withoutCollation } from '../../types/sql-type.ts';
 import { addOwnedSequence, setDefault } from './columns/column-defaults.ts';
 import { copyLikeColumns, copyLikeParts } from './copy-table.ts';
 import { exclusionIndexOf, temporalIndexOf } from './constraints/exclusion.ts';
@@ -54,6 +54,9 @@ import { onCommitOf, schemaOfNew } from '../../ddl/temporary-objects.ts';
 import { columnsOfType } from './typed-tables.ts';
 import type { GroupNames } from '../../ddl/object-ids.ts';
 import type { Place } from '../../ddl/object-kind.ts';
+import { requireKnownToAllNodes } from '../collation/find-collation.ts';
+import { isDefaultCollation } from '../../types/text/collation.ts';
+import { collatedKey } from './indexes/collated-keys.ts';
 
 /**
  * Creates a table. Returns undefined if IF NOT EXISTS skipped it. `inherit` adds the columns of the parent tables and
@@ -142,6 +145,8 @@ export function* beginTable(
     groupOf && (yield* groupOf({ schema, name: name.name })),
   );
   const builder = TableBuilder.create(id, schema, name.name, owned);
+  // The coord extension reads its tables by key prefixes.
+  if (editor.ports.extensionOid === undefined) builder.collation = yield* editor.defaultCollation();
   builder.parameters = parametersAfter(undefined, storage);
   if (persistence === 'unlogged') builder.setTraits({ isUnlogged: true });
   if (onCommit !== undefined) builder.setTraits({ onCommit: onCommitOf(schema, onCommit) });
@@ -254,7 +259,8 @@ export function* collatedType(
   const collation = editor.ports.at(name.position, () => {
     return collationFor(name.name, type, made && collationOfDescriptor(made));
   });
-  return collation.name === 'default' ? type : { ...type, collation };
+  requireKnownToAllNodes(editor, collation, type);
+  return isDefaultCollation(collation) ? withoutCollation(type) : { ...type, collation };
 }
 
 interface ColumnFacts {
@@ -395,7 +401,9 @@ function* addKey(
   const names = constraint.columns.map((column) => column.name);
   const what = constraint.isPrimaryKey ? 'primary key' : 'unique';
   const { at } = editor.ports;
-  const columns = at(constraint.position, () => builder.keyColumns(names, what));
+  const columns = at(constraint.position, () => builder.keyColumns(names, what)).map((key) =>
+    collatedKey(editor, builder, key),
+  );
   const options = at(constraint.position, () => indexOptionsOf(builder, constraint));
   const included = constraint.include.map((column) => column.name);
   const parts = constraint.isPrimaryKey

@@ -222,6 +222,7 @@ function remapKey<T extends { readonly columns: readonly IndexColumn[] }>(key: T
   const columns = key.columns.map(({ expression, collationId, ...column }) => ({
     ...column,
     collationId: collationId && ids(collationId),
+    collation: column.collation && { ...column.collation, oid: ids(column.collation.oid) },
     expression: expression && {
       ...expression,
       type: remapType(expression.type, ids),

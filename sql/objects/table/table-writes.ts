@@ -118,7 +118,8 @@ function onlyAdds(before: TableDescriptor, after: TableDescriptor): boolean {
     const now = after.columns[ordinal];
     if (now?.id !== column.id || now.name !== column.name) return false;
     if (now.generatedSql !== undefined && now.generatedSql !== column.generatedSql) return false;
-    return sameType(now.type, column.type) && keepsLabels(column.type, now.type);
+    const isSameOrder = now.type.collation?.oid === column.type.collation?.oid;
+    return isSameOrder && sameType(now.type, column.type) && keepsLabels(column.type, now.type);
   };
   const isIndexKept = ({ id }: IndexDescriptor): boolean =>
     after.indexes.some((index) => index.id === id);

@@ -94,7 +94,8 @@ function* withCheck(
   const types = yield* typesNamedIn(editor, expr, [{ name: 'value', type: domain.base }]);
   const sql = domainCheckSql(yield* withQualifiedStrings(editor, expr), domain.base, types);
   const oid = yield* editor.newObjectId();
-  const check = { oid, name, sql, types, isNotValidated: notValid || undefined };
+  const collation = yield* editor.defaultCollation();
+  const check = { oid, name, sql, types, collation, isNotValidated: notValid || undefined };
   return { ...domain, checks: [...domain.checks, check] };
 }
 

@@ -55,7 +55,6 @@ import type { Relation, SchemaSnapshot } from '../schema-snapshot.ts';
 import { isUpdatableColumn, updatableEvents } from './updatable.ts';
 import { deparseView } from '../deparse/deparse-view.ts';
 import { schemaOfOperatorClass } from '../rows/operator-class-rows.ts';
-import { SYSTEM_COLLATIONS } from '../../catalog/types/collations.ts';
 import { findAddress, identify } from './object-identities.ts';
 import { SearchNames } from './search-names.ts';
 import { PartitionLookups } from './partition-lookups.ts';
@@ -64,6 +63,7 @@ import { columnGroupText, columnGroupWith } from '../deparse/statistics-texts.ts
 import { OperatorNames } from './operator-names.ts';
 import { PublicationLookups } from './publication-lookups.ts';
 import { isPartitioned } from '../../catalog/partitions/inheritance-tree.ts';
+import { systemCollations } from '../../catalog/types/collations.ts';
 
 /** Matches the schema part of a qualified name, quoted or not. */
 const SCHEMA_PREFIX = /^\s*(?:"((?:[^"]|"")+)"|([^\s".(][^\s.(]*))\s*\./u;
@@ -416,7 +416,7 @@ export class CatalogObjectNames implements CatalogLookups {
 
   #allCollations(): readonly SchemaObject[] {
     const made = this.#schema.collations.map(({ id, schema, name }) => ({ oid: id, schema, name }));
-    return [...SYSTEM_COLLATIONS.values(), ...made];
+    return [...systemCollations().values(), ...made];
   }
 
   #collations(): Naming {

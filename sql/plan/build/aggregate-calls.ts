@@ -17,6 +17,7 @@ import { mergingOf } from '../../functions/aggregates/partial-aggregates.ts';
 import type { Row } from '../../types/datum.ts';
 import { INT4, isIntegerType } from '../../types/sql-type.ts';
 import { compileSortKeys } from './sort-keys.ts';
+import { withCollationAs } from '../../algebra/collated.ts';
 
 type Call = Omit<AggregateCallRel, 'column'>;
 
@@ -119,7 +120,10 @@ function compileDirect(
   env: RowEnv,
 ): readonly ((frame: Frame) => Evaluate)[] {
   if (aggregate.ofSorted?.isHypothetical === true) {
-    const keys = orderBy.map((key, i) => ({ ...key, expr: must(direct[i]) }));
+    const keys = orderBy.map((key, i) => ({
+      ...key,
+      expr: withCollationAs(key.expr, must(direct[i])),
+    }));
     return compileSortKeys(keys, env).map((key) => (frame) => key(frame).evaluate);
   }
   return direct.map((each) => {

@@ -41,6 +41,8 @@ import { FILTER_FRACTION } from '../../optimize/estimate.ts';
 import { goalBelow } from '../row-goal.ts';
 import { compileSortKeys } from './sort-keys.ts';
 import { isConfirmedByPartitions } from '../../catalog/partitions/partition-groups.ts';
+import { activeCollation, orderName } from '../../types/text/collation.ts';
+import { uncollated } from '../../algebra/collated.ts';
 
 export interface InheritanceBuilder {
   /**
@@ -230,9 +232,15 @@ function partitionScanDirection(
 ): 'forward' | 'backward' | undefined {
   const { key, children = [] } = scan.table.family ?? {};
   const [column, ...others] = key?.columns ?? [];
-  if (column === undefined || others.length > 0 || first?.expr.kind !== 'column') return undefined;
+  if (column === undefined || others.length > 0 || first === undefined) return undefined;
+  const value = uncollated(first.expr);
+  if (
+    value.kind !== 'column' ||
+    orderName(activeCollation(first.expr.type)) !== orderName(column.collation)
+  )
+    return undefined;
   const areRanges = partitions.every((i) => children[i]?.bound?.kind === 'range');
-  if (!areRanges || idOf(scan, column) !== first.expr.id) return undefined;
+  if (!areRanges || idOf(scan, column) !== value.id) return undefined;
   return first.isDescending ? 'backward' : 'forward';
 }
 

@@ -249,7 +249,7 @@ function mergeJoin(builder: PlanBuilder, join: JoinRel, facts: Wanted): PlanNode
     const keys = order.pairs.map((pair, i) => ({
       leftSlot: left.columns.indexOf(pair.left.id),
       rightSlot: right.columns.indexOf(pair.right.id),
-      compare: comparatorFor(pair.right.type),
+      compare: comparatorFor(must(order.right.keys[i]).expr.type),
       isDescending: must(order.right.keys[i]).isDescending,
     }));
     const { shape, details, columns } = shapeOf(

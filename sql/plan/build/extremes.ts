@@ -17,6 +17,8 @@ import { BOOL, INT8 } from '../../types/sql-type.ts';
 import { chooseAccess } from '../../optimize/access-path.ts';
 import { isVolatile, mayWait } from '../../algebra/walk.ts';
 import { fractionOf, hasEstimate } from '../../optimize/estimate.ts';
+import { uncollated } from '../../algebra/collated.ts';
+import { must } from '../../../base/assert.ts';
 
 /** Conditions that the index does not serve must be expected to pass at least this fraction of the rows. */
 const PASSING_MIN = 0.1;
@@ -56,13 +58,14 @@ function firstRow(
   call: AggregateCallRel,
 ): Rel | undefined {
   const { name } = call.aggregate;
-  const [column] = call.args;
+  const [argument] = call.args;
+  const column = argument && uncollated(argument);
   const isExtreme = name === 'min' || name === 'max';
   // The rewrite applies only to a plain column argument without FILTER.
   const hasFilterOrExpression = call.filter !== undefined || column?.kind !== 'column';
   if (!isExtreme || hasFilterOrExpression) return undefined;
   const isDescending = name === 'max';
-  const key: SortKeyRel = { expr: column, isDescending, isNullsFirst: isDescending };
+  const key: SortKeyRel = { expr: must(argument), isDescending, isNullsFirst: isDescending };
   const wanted = [...conditions, isNotNull(column)];
   const path = chooseAccess(scan, wanted, { keys: [key], limit: 1 });
   const all = [...conjunctsOf(scan.guard), ...wanted];

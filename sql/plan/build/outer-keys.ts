@@ -126,6 +126,7 @@ export function cannotFail(scalar: Scalar): boolean {
       case 'constant':
       case 'parameter':
       case 'column':
+      case 'collate':
       case 'and':
       case 'or':
       case 'not':

@@ -20,6 +20,7 @@ import { canCache } from './build-keyed.ts';
 import { isVarying } from './build-shared.ts';
 import { outerKeysIn } from './outer-keys.ts';
 import type { PlanBuilder } from '../plan-builder.ts';
+import { isNondeterministic } from '../../types/text/collation.ts';
 
 /** Cost of one key lookup in cached rows, measured in scanned rows. */
 const KEYED_COST = 4;
@@ -95,5 +96,6 @@ export function setAsJoin(builder: PlanBuilder, rel: SetRel): Rel | undefined {
 
 function isComparableWithoutCast({ type }: RelColumn): boolean {
   if ((type.element ?? type).name === 'record') return false;
+  if (isNondeterministic(type)) return false;
   return resolveBinary('=', type, type).leftCast?.isRelabel ?? true;
 }

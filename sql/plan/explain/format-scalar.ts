@@ -9,6 +9,7 @@ import { DEFAULT_FORMAT } from '../../types/format-context.ts';
 import { formatType } from '../../types/type-registry.ts';
 import { isIntegerType } from '../../types/sql-type.ts';
 import { encodeText } from '../../types/text-format.ts';
+import { isDefaultCollation } from '../../types/text/collation.ts';
 
 const LONG_LIST_SHOWN = 100;
 
@@ -22,6 +23,7 @@ export function formatScalar(scalar: Scalar): string {
     case 'column':
       return scalar.name;
     case 'collate':
+      if (isDefaultCollation(scalar.type.collation)) return show(scalar.operand);
       return `${show(scalar.operand)} COLLATE "${scalar.type.collation?.name}"`;
     case 'cast':
       return scalar.cast.isRelabel

@@ -15,6 +15,8 @@ import type { RowEnv } from '../../compile/row-env.ts';
 import type { Batch, Operator } from '../../exec/operator.ts';
 import type { Row } from '../../types/datum.ts';
 import type { PlanNode } from '../plan-node.ts';
+import { isDefaultCollation } from '../../types/text/collation.ts';
+import { uncollated, withCollationAs } from '../../algebra/collated.ts';
 
 /** Offers a sort's cutoff to the scans below it while they are planned. */
 export interface CutoffRequest {
@@ -34,7 +36,9 @@ export function requestCutoff(
 ): CutoffRequest | undefined {
   if (keys.some(({ expr }) => mayBeObserved(expr))) return undefined;
   const isPlain = ({ expr }: SortKeyRel): boolean =>
-    !mayWait(expr) && !mayOffload([expr]) && expr.type.collation === undefined;
+    !mayWait(expr) &&
+    !mayOffload([expr]) &&
+    (expr.type.collation === undefined || isDefaultCollation(expr.type.collation));
   return withKeys(
     { isUsed: false, keysToTie: excludesTies ? keys.length : undefined },
     keys.map((key) => (isPlain(key) ? key : undefined)),
@@ -48,9 +52,9 @@ export function cutoffBelow(
 ): CutoffRequest | undefined {
   if (request === undefined || items.some(({ expr }) => mayBeObserved(expr))) return undefined;
   const keys = request.keys.map((key) => {
-    const { expr } = key;
+    const expr = uncollated(key.expr);
     const item = items.find(({ column }) => expr.kind === 'column' && column.id === expr.id);
-    return item && { ...key, expr: item.expr };
+    return item && { ...key, expr: withCollationAs(key.expr, item.expr) };
   });
   return withKeys(request.sort, keys);
 }

@@ -18,6 +18,7 @@ import type { SqlType } from '../../types/sql-type.ts';
 import { isVariableSize } from '../../types/datum-size.ts';
 import { COMPARISONS } from '../../types/comparisons.ts';
 import { jsonReviver } from '../../compile/scalar-codec.ts';
+import { activeCollation } from '../../types/text/collation.ts';
 
 /** The bytes that cost one step: to copy or compare them, to process them as characters, and to parse them. */
 export const COPIED_BYTES_PER_STEP = 32;
@@ -53,7 +54,12 @@ export function checkedBytes(value: Datum): number {
 /** Returns the steps for each byte of the arguments. */
 function rateOf(name: string, types: readonly SqlType[]): number {
   if (types[0]?.name === 'jsonb' && JSONB_READS.has(name)) return 1 / COPIED_BYTES_PER_STEP;
-  if (types.some((type) => isVariableSize(type) && !FLAT_TYPES.has(type.name))) {
+  if (
+    types.some(
+      (type) =>
+        activeCollation(type) !== undefined || (isVariableSize(type) && !FLAT_TYPES.has(type.name)),
+    )
+  ) {
     return 1 / PARSED_BYTES_PER_STEP;
   }
   const isCopied = COMPARISONS.has(name) || name === '||' || !types.some(isVariableSize);

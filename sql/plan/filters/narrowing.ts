@@ -31,6 +31,7 @@ import { commutatorOf, resolveBinary } from '../../functions/operators/operators
 import { TEXT_ARRAY } from '../../functions/text/text-lists.ts';
 import { attempt } from '../../../base/kv/read-filter.ts';
 import { BOOL } from '../../types/sql-type.ts';
+import { isNondeterministic } from '../../types/text/collation.ts';
 
 /** Limit on the comparisons of one join that are weakened. Further ones are left out. */
 const OPERANDS_MAX = 16;
@@ -149,6 +150,7 @@ function anyOf(parts: readonly (Scalar | undefined)[]): Scalar | undefined {
 
 /** Returns the built-in equality that compares the two values without a conversion, if there is one. */
 export function equalityOf(left: Scalar, right: Scalar): BinaryOperator | undefined {
+  if (isNondeterministic(left.type) || isNondeterministic(right.type)) return undefined;
   return withoutCasts(attempt(() => resolveBinary('=', left.type, right.type)));
 }
 

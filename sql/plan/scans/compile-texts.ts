@@ -16,6 +16,7 @@ import { bufferMatcherOf } from '../../functions/text/like-bytes.ts';
 import type { Datum } from '../../types/datum.ts';
 import type { Frame } from '../frame.ts';
 import { COMPARISONS, EQUAL, GREATER, LESS } from './compile-numbers.ts';
+import { isNondeterministic } from '../../types/text/collation.ts';
 
 /**
  * Prepares a condition for one execution. The resulting function removes the rows for which the condition is not true.
@@ -71,6 +72,7 @@ function compileIn(
   { operand, items, negated }: InScalar,
   env: RowEnv,
 ): CompiledTextCondition | undefined {
+  if (isNondeterministic(operand.type)) return undefined;
   return conditionOf(operand, items, env, (values) => {
     const byHash = new Map<number, Buffer[]>();
     for (const item of values.map((value) => Buffer.from(value))) {

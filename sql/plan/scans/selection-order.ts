@@ -19,6 +19,7 @@ import { POWERS_OF_TEN } from '../../functions/aggregates/aggregate-steps.ts';
 import type { Datum } from '../../types/datum.ts';
 import { compileNumbers } from './compile-numbers.ts';
 import { textSlotOf } from './compile-texts.ts';
+import { activeCollation } from '../../types/text/collation.ts';
 
 type Key = Omit<SortKey, 'selectionOrder'>;
 
@@ -29,7 +30,7 @@ export function compileSelectionOrder(
 ): (key: Key, frame: ScalarFrame) => SelectionOrder {
   const slots = [...columnsIn(expr)].flatMap((id) => env.slotOf(id) ?? []);
   const [numbersOf, form] = [compileNumbers(expr, env), formOf(expr.type)];
-  const isCollated = expr.type.collation?.isOrder === true;
+  const isCollated = activeCollation(expr.type) !== undefined;
   const textSlot = isCollated ? undefined : textSlotOf(expr, env);
   return (key, frame) => {
     // Vectorized expressions share their registers, so each key needs its own copy of the values.

@@ -29,6 +29,8 @@ import { hasTypeDefinition, typeOid } from '../../types/sql-type.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import type { SessionContext, CatalogContext } from '../state/session-context.ts';
 import { isCurrentDatabase, withCatalog } from './table-lookup.ts';
+import type { Collation } from '../../types/text/collation.ts';
+import { defaultCollationIn } from '../../catalog/roles/database-locale.ts';
 
 /** Used in place of the index of an AS OF SYSTEM TIME clause to select the current catalog. */
 const PRESENT = -1;
@@ -195,6 +197,12 @@ export class StatementNames implements CatalogNames, PrivilegesPort {
     this.#types.add(found);
     return collationOfDescriptor(found);
   };
+
+  get defaultCollation(): Collation | undefined {
+    // Other sessions must not get a plan for a locale that is not committed.
+    this.#hasLookedUp ||= this.#ctx.block?.catalog.uncommittedRoles !== undefined;
+    return defaultCollationIn(this.#ctx.roles);
+  }
 
   get searchPath(): readonly string[] {
     return this.#ctx.settings.config.searchPath;

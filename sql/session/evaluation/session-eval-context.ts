@@ -70,6 +70,8 @@ import { columnOfText } from '../../types/column-text.ts';
 import { must } from '../../../base/assert.ts';
 import { listArray } from '../../types/arrays/array.ts';
 import { versionHooks } from '../versions/version-hooks.ts';
+import type { Collation } from '../../types/text/collation.ts';
+import { defaultCollationIn } from '../../catalog/roles/database-locale.ts';
 
 const COMPUTED_MAX = 1000;
 /** The longest delay that a timer accepts. Longer sleeps are cut to this, which is about 25 days. */
@@ -142,6 +144,10 @@ export class SessionEvalContext implements EvalContext {
     this.#locks = undefined;
     this.#computed = undefined;
     this.#invariantCalls = undefined;
+  }
+
+  get defaultCollation(): Collation | undefined {
+    return defaultCollationIn(this.#ctx.roles);
   }
 
   get statementMicros(): bigint {

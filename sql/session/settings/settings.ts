@@ -27,6 +27,7 @@ import { timeFormat } from './time-settings.ts';
 import { TEMPORARY_SCHEMA } from '../../catalog/temporary/temporary-ids.ts';
 import { parseSearchPath } from '../../parser/names/search-path.ts';
 import { SessionMemory } from '../state/session-memory.ts';
+import type { DatabaseLocale } from '../../catalog/roles/roles-descriptor.ts';
 
 type Values = ReadonlyMap<string, string>;
 
@@ -138,6 +139,8 @@ export class Settings {
     object,
     { readonly outer: SessionConfig; readonly current: Values; readonly config: SessionConfig }
   >();
+  /** Returns the locale of the session's database. */
+  locale: () => DatabaseLocale | undefined = () => undefined;
   /** Called whenever a reported setting changes. */
   onReported: (name: string, value: string) => void = () => undefined;
 
@@ -183,6 +186,8 @@ export class Settings {
     if (key === 'server_version')
       return serverVersionText(serverVersionOf(this.show(VERSION_SETTING)));
     if (key === 'server_version_num') return `${this.show(VERSION_SETTING)}0000`;
+    if (key === 'lc_collate') return this.locale()?.collate ?? 'C';
+    if (key === 'lc_ctype') return this.locale()?.ctype ?? 'C';
     if (key === 'role_oid') return String(this.config.user.oid);
     const own = this.#current.get(key) ?? this.#defaults.get(key) ?? this.#serverValues.get(key);
     if (own !== undefined) return own;

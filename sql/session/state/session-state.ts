@@ -70,6 +70,7 @@ import { StatementTracker } from '../stats/statement-tracker.ts';
 import { Effects } from './effects.ts';
 import { SessionRandom } from './session-random.ts';
 import type { SessionReplication } from '../node/features.ts';
+import { localeOfDatabase } from '../../catalog/roles/database-locale.ts';
 
 /** Maps severities to their level in `client_min_messages`, where the names differ. INFO is always sent. */
 const LEVELS: Partial<Record<Notice['severity'], string>> = { INFO: 'error', DEBUG: 'debug1' };
@@ -176,6 +177,7 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
     this.prepared = new SessionStatements(this.keptMemory);
     this.portals = new SessionPortals(this.keptMemory);
     this.settings = new Settings(options.user, serverSettings, user, this.keptMemory);
+    this.settings.locale = () => localeOfDatabase(this.roles);
     this.settings.onReported = (name, value) => {
       this.effects.noteMessage();
       this.sink?.parameter(name, value);

@@ -10,6 +10,7 @@ import type { Datum } from '../datum.ts';
 import type { ReadContext } from '../format-context.ts';
 import type { SqlType } from '../sql-type.ts';
 import { isIntegerType, withModifier } from '../sql-type.ts';
+import { equalityName, ownCollation } from '../text/collation.ts';
 
 export interface KeyConversion {
   /** Returns the equal value of the other type, or undefined if that type has no such value. Never called with null. */
@@ -21,6 +22,12 @@ export interface KeyConversion {
 const SAME: KeyConversion = { apply: (value) => value, isExact: true };
 
 export function keyConversion(from: SqlType, to: SqlType): KeyConversion | undefined {
+  const conversion = typeConversion(from, to);
+  const hasSameEquality = equalityName(ownCollation(from)) === equalityName(ownCollation(to));
+  return hasSameEquality ? conversion : conversion && { ...conversion, isExact: false };
+}
+
+function typeConversion(from: SqlType, to: SqlType): KeyConversion | undefined {
   if (from.oid === to.oid) return SAME;
   const bare = withModifier(to, -1);
   const areIntegers = isIntegerType(from) && isIntegerType(to);

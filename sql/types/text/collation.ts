@@ -1,124 +1,169 @@
 /**
- * Collations, which define the sort order of strings. The default and `C` collations sort by code point. A language
- * collation uses the rules of this node's ICU library and breaks ties by code point, so only identical strings are
- * equal. Stored data is always in code point order (ADR 0025).
+ * Collations, which define the order of strings (ADR 0025). One without a locale sorts by code point. A deterministic
+ * collation breaks the ties of its locale by code point, so only identical strings are equal.
+ *
+ * A type without a collation has the default collation of the database. Only the binder knows that default, so a
+ * comparator or key encoder follows a locale only if `activeCollation` finds one in its type.
  */
-import { SqlError, notSupported } from '../../errors/sql-error.ts';
-import { SQLSTATE } from '../../errors/sqlstate.ts';
+import { must } from '../../../base/assert.ts';
+import { notSupported } from '../../errors/sql-error.ts';
+import { COLLATED_LENGTH_MAX, Collator } from '../collation/collator.ts';
+import { icuRules, libcRules, nodeCollator } from '../collation/locale-rules.ts';
+import type { LocaleRules } from '../collation/locale-rules.ts';
+import type { Collation, CollationDefinition, SqlType, TypeCollation } from '../sql-type.ts';
+import { compareText } from './characters.ts';
 
-export interface Collation {
-  readonly oid: number;
-  readonly schema: string;
-  readonly name: string;
-  /** An ICU locale, such as `de-u-co-phonebk` or `de@collation=phonebook`. Undefined means code point order. */
-  readonly locale: string | undefined;
-}
+export type { Collation, CollationDefinition, TypeCollation };
 
-/** The collation of an expression, with how it was derived. */
-export interface TypeCollation extends Collation {
-  /** True if the collation comes from a COLLATE clause and not from a column. */
-  readonly isExplicit?: boolean | undefined;
-  /** Position of the COLLATE clause in the statement text. */
-  readonly position?: number | undefined;
-  /**
-   * True if comparisons of this type must use the collation. It is never set for stored data, which is in code point
-   * order.
-   */
-  readonly isOrder?: boolean | undefined;
-}
+export const DEFAULT_COLLATION_OID = 100;
+export const C_ORDER: Collation = { oid: 950, schema: 'pg_catalog', name: 'C' };
 
-const MAX_COLLATORS = 100;
-const collators = new Map<string, Intl.Collator>();
-
-/** Maps ICU attributes in a locale tag to `Intl.Collator` options, for the attributes that Intl supports as options. */
-const OPTIONS: ReadonlyMap<string, Intl.CollatorOptions> = new Map([
-  ['ks-level1', { sensitivity: 'base' }],
-  ['ks-level2', { sensitivity: 'accent' }],
-  ['ks-level3', {}],
-  ['ka-shifted', { ignorePunctuation: true }],
-  ['ka-noignore', { ignorePunctuation: false }],
+const COLLATORS_MAX = 32;
+const STRINGS: ReadonlySet<string> = new Set([
+  'text',
+  'varchar',
+  'bpchar',
+  'citext',
+  'name',
+  'unknown',
 ]);
-const NATIVE_ATTRIBUTES = /^(co-.*|kn(-(true|false))?|kf-(upper|lower|false))$/;
 
-export function localeComparator(locale: string): (a: string, b: string) => number {
-  let collator = collators.get(locale);
+export function definitionOfCollation(collation: CollationDefinition): CollationDefinition {
+  const { locale, provider, ctype, isNondeterministic } = collation;
+  return { locale, provider, ctype, isNondeterministic };
+}
+
+export function isDefaultCollation(collation: Collation | undefined): boolean {
+  return collation?.oid === DEFAULT_COLLATION_OID;
+}
+
+export function isCollatable(type: SqlType): boolean {
+  return type.element === undefined ? STRINGS.has(type.name) : isCollatable(type.element);
+}
+
+/** Whether the order of the type depends on that of strings. Ranges and `jsonb` always compare by code point. */
+export function holdsText({ name, element, fields, variants }: SqlType): boolean {
+  if (element !== undefined) return holdsText(element);
+  return (
+    variants?.some(holdsText) ?? fields?.some(({ type }) => holdsText(type)) ?? STRINGS.has(name)
+  );
+}
+
+/** An array of a domain has the collation of that domain, unless it has one itself. */
+export function ownCollation(type: SqlType): TypeCollation | undefined {
+  return type.collation ?? type.element?.collation;
+}
+
+/** Returns a type whose values compare in `collation`. For a row, that is the default of its fields. */
+export function orderedType(type: SqlType, collation: TypeCollation): SqlType {
+  return { ...type, collation: { ...collation, isOrder: true } };
+}
+
+/** Returns the type by which a field of `row` compares. */
+export function fieldInOrder(row: SqlType, field: SqlType): SqlType {
+  const collation =
+    ownCollation(field) ?? ((field.element ?? field).name === 'name' ? undefined : row.collation);
+  return collation === undefined || !holdsText(field) ? field : orderedType(field, collation);
+}
+
+/** Returns the collation by which values of the type compare, or undefined for code point order. */
+export function activeCollation(type: SqlType): Collation | undefined {
+  const collation = ownCollation(type);
+  const isActive = collation?.isOrder === true || collation?.isNondeterministic === true;
+  return isActive && collation.locale !== undefined ? collation : undefined;
+}
+
+/** Whether a collation makes different values of the type equal. */
+export function isNondeterministic(type: SqlType): boolean {
+  if (ownCollation(type)?.isNondeterministic === true) return true;
+  return (type.element ?? type).fields?.some((field) => isNondeterministic(field.type)) === true;
+}
+
+/** Collations with the same result sort alike. It is empty for code point order. */
+export function orderName(collation: CollationDefinition | undefined): string {
+  if (collation?.locale === undefined) return '';
+  const { locale, provider, isNondeterministic: isLoose = false } = collation;
+  return provider === 'libc' ? locale.replace(/\.[^@]*/, '') : `${locale} ${isLoose}`;
+}
+
+/** Collations with the same result agree on equality. It is empty for all deterministic ones. */
+export function equalityName(collation: CollationDefinition | undefined): string {
+  return collation?.isNondeterministic === true ? orderName(collation) : '';
+}
+
+/** Returns how `lower` and `upper` convert: 'ascii', 'simple' for one character at a time, or a language. */
+export function caseRulesOf({ locale, provider, ctype = 'C' }: CollationDefinition): string {
+  if (provider === undefined && locale !== undefined)
+    return /^(tr|az|lt|el|hy)(?![a-z])/.exec(locale.toLowerCase())?.[0] ?? 'en';
+  if (ctype === 'PG_UNICODE_FAST') return 'en';
+  return /^(c|posix)$/i.test(ctype) ? 'ascii' : (/^(tr|az)(?=_)/.exec(ctype)?.[0] ?? 'simple');
+}
+
+/** Whether all expressions have the same results under two collations. Undefined stands for `C.UTF-8`. */
+export function isSameBehavior(
+  a: CollationDefinition | undefined,
+  b: CollationDefinition | undefined,
+): boolean {
+  const [x, y] = [a, b].map((each) => `${orderName(each)} ${each ? caseRulesOf(each) : 'simple'}`);
+  return x === y;
+}
+
+function rulesOf({ locale = '', provider }: CollationDefinition): LocaleRules | undefined {
+  return provider === 'libc' ? libcRules(locale) : icuRules(locale);
+}
+
+/** Whether Quorate's own tables have the locale. Only then can stored data depend on it. */
+export function hasSortKeys(collation: CollationDefinition): boolean {
+  return collation.locale !== undefined && rulesOf(collation) !== undefined;
+}
+
+/** Throws 22023 for an invalid locale, and 0A000 if its order is not available for `use`. */
+export function requireSortKeys(collation: CollationDefinition, use: string): void {
+  if (collation.locale === undefined || hasSortKeys(collation)) return;
+  throw notSupported(
+    `locale "${collation.locale}" is not supported for ${use}`,
+    'Omit the attribute "co" or "kr" of the locale.',
+  );
+}
+
+/** Throws 22023 for an invalid locale, and 0A000 if neither Quorate's tables nor Node's ICU can compare by it. */
+export function checkLocale(collation: CollationDefinition): void {
+  if (collation.locale === undefined || hasSortKeys(collation)) return;
+  if (collation.isNondeterministic === true)
+    requireSortKeys(collation, 'a nondeterministic collation');
+  if (nodeCollator(collation.locale) === undefined) requireSortKeys(collation, 'a collation');
+}
+
+const collators = new Map<string, Collator | Intl.Collator>();
+
+function collatorOf(collation: CollationDefinition): Collator | Intl.Collator {
+  const { locale = '', provider } = collation;
+  const name = provider === 'libc' ? locale : `icu ${locale}`;
+  let collator = collators.get(name);
   if (collator === undefined) {
-    if (collators.size >= MAX_COLLATORS) collators.clear();
-    collators.set(locale, (collator = collatorOf(locale)));
+    const rules = rulesOf(collation);
+    if (collators.size >= COLLATORS_MAX) collators.clear();
+    collators.set(
+      name,
+      (collator = rules === undefined ? must(nodeCollator(locale)) : new Collator(rules)),
+    );
   }
-  return collator.compare;
+  return collator;
 }
 
-/** Throws 22023 for an invalid locale, and 0A000 for an attribute that Intl does not support. */
-export function checkLocale(locale: string): void {
-  collatorOf(locale);
+/** Returns the text whose code points decide between strings with the same sort key. */
+export function tieBreakerOf(collation: CollationDefinition, text: string): string {
+  return collation.isNondeterministic === true && text.length <= COLLATED_LENGTH_MAX ? '' : text;
 }
 
-/** Maps ICU's attribute and value names to their spelling in a BCP 47 language tag. */
-const BCP47_NAMES: ReadonlyMap<string, string> = new Map(
-  Object.entries({
-    collation: 'co',
-    colalternate: 'ka',
-    colbackwards: 'kb',
-    colcasefirst: 'kf',
-    colcaselevel: 'kc',
-    colnormalization: 'kk',
-    colnumeric: 'kn',
-    colreorder: 'kr',
-    colstrength: 'ks',
-    dictionary: 'dict',
-    phonebook: 'phonebk',
-    traditional: 'trad',
-    'non-ignorable': 'noignore',
-    primary: 'level1',
-    secondary: 'level2',
-    tertiary: 'level3',
-    yes: 'true',
-    no: 'false',
-  }),
-);
-
-/** Converts an ICU locale ID to a BCP 47 tag: `de_AT@collation=phonebook` becomes `de-AT-u-co-phonebk`. */
-export function languageTag(locale: string): string {
-  const [name = '', attributes] = locale.replaceAll('_', '-').split('@');
-  if (attributes === undefined) return name;
-  const words = attributes.toLowerCase().split(/[;=]/);
-  return [
-    name === '' ? 'und' : name,
-    'u',
-    ...words.map((word) => BCP47_NAMES.get(word) ?? word),
-  ].join('-');
+export function localeComparator(collation: CollationDefinition): (a: string, b: string) => number {
+  const { compare } = collatorOf(collation);
+  return (a, b) =>
+    compare(a, b) || compareText(tieBreakerOf(collation, a), tieBreakerOf(collation, b));
 }
 
-function collatorOf(locale: string): Intl.Collator {
-  let tag: Intl.Locale;
-  try {
-    tag = new Intl.Locale(languageTag(locale));
-  } catch {
-    const message = `could not open collator for locale "${locale}": U_ILLEGAL_ARGUMENT_ERROR`;
-    throw new SqlError(SQLSTATE.INVALID_PARAMETER_VALUE, message);
-  }
-  let options: Intl.CollatorOptions = {};
-  for (const attribute of attributesOf(tag)) {
-    const more = OPTIONS.get(attribute);
-    if (more === undefined && !NATIVE_ATTRIBUTES.test(attribute)) {
-      throw notSupported(`attribute "${attribute}" of a collation is not supported`);
-    }
-    options = { ...options, ...more };
-  }
-  // A language without its own rules uses ICU's root order. English has the same order, so it serves as the fallback.
-  const isKnown = Intl.Collator.supportedLocalesOf([tag]).length > 0;
-  return new Intl.Collator([isKnown ? tag.toString() : `en${extensionOf(tag)}`], options);
-}
-
-/** Returns the Unicode extension of a language tag, such as `-u-co-phonebk-kn`. */
-function extensionOf(tag: Intl.Locale): string {
-  return /-u-.*/.exec(tag.toString())?.[0] ?? '';
-}
-
-/** Returns the attributes in a tag's Unicode extension, such as `co-phonebk` and `kn`. */
-function attributesOf(tag: Intl.Locale): readonly string[] {
-  const parts = extensionOf(tag).split('-').slice(2);
-  const starts = parts.flatMap((part, i) => (part.length === 2 ? [i] : []));
-  return starts.map((start, i) => parts.slice(start, starts[i + 1]).join('-'));
+/** The collation must pass `hasSortKeys`. No byte of a key is 0 or 1. */
+export function sortKeyFor(collation: CollationDefinition): (text: string) => string {
+  let collator: Collator | undefined;
+  return (text) => (collator ??= collatorOf(collation) as Collator).sortKey(text);
 }

@@ -11,6 +11,7 @@ import { smallExtensionStory } from './small-extensions.ts';
 import type { StoryGenerator } from './story.ts';
 import { rowVersionStory } from './row-versions.ts';
 import { vectorStory } from './vectors.ts';
+import { collationStory } from './collations.ts';
 
 type Generators = Readonly<Record<string, StoryGenerator>>;
 
@@ -31,6 +32,7 @@ export const STORIES_OF_18: Generators = {
   'small-extensions': smallExtensionStory,
   vectors: vectorStory,
   'newer-tables': newerTableStory,
+  collations: collationStory,
 };
 
 export const STORY_GENERATORS: Generators = { ...STORIES_OF_15, ...STORIES_OF_18 };

@@ -34,6 +34,9 @@ import { checkGenerated, checkGeneratedTypeChange } from './generated-columns.ts
 import { setVirtualType, verifyVirtual } from './set-expression.ts';
 import { isOnlyWidened } from './stored-form.ts';
 import { changeSequence, sequencesOf } from '../../sequence/stored-sequences.ts';
+import { usesColumn, namesIn } from '../../../catalog/tables/index-parts.ts';
+import { isSameBehavior } from '../../../types/text/collation.ts';
+import { naturalCollation } from '../../../catalog/tables/key-collations.ts';
 
 export function* addColumnAction(
   alteration: Alteration,
@@ -187,7 +190,9 @@ export function* setType(alteration: Alteration, action: Action<'set type'>): St
   );
   if (column.identity !== undefined) yield* setIdentityType(editor, column, type);
   else if (column.defaultSql !== undefined) checkDefaultType(editor, column, type);
-  if (action.using === undefined && isOnlyWidened(column.type, type)) {
+  const [had, has] = [column.type, type].map((each) => naturalCollation(before, each));
+  const keepsOrder = isSameBehavior(had, has) || !isStoredUse(builder, column);
+  if (action.using === undefined && keepsOrder && isOnlyWidened(column.type, type)) {
     builder.replaceColumn({ ...column, type });
     return;
   }
@@ -210,6 +215,17 @@ export function* setType(alteration: Alteration, action: Action<'set type'>): St
   alteration.rewrite ??= new Map();
   alteration.rewrite.set(id, convert);
   alteration.rewriteReason |= REWRITE_REASON.newType;
+}
+
+/** Whether index entries or validated constraints may depend on the column's collation. */
+function isStoredUse(
+  { primary, indexes, checks }: Alteration['builder'],
+  column: ColumnDescriptor,
+): boolean {
+  return (
+    [primary, ...indexes].some((index) => usesColumn(index, column)) ||
+    checks.some(({ sql }) => namesIn(sql).includes(column.name))
+  );
 }
 
 /** The kinds of dependents whose stored SQL would not follow a change of a column's type. */

@@ -20,6 +20,7 @@ import { indexConditionOf, indexColumnsOf } from '../indexes/index-columns.ts';
 import { methodOf, methodParts } from '../indexes/index-methods.ts';
 import { indexOptionsOf } from '../indexes/index-options.ts';
 import type { SchemaEditor } from '../../../ddl/schema-editor.ts';
+import { keyCollation } from '../../../catalog/tables/key-collations.ts';
 
 export function* exclusionIndexOf(
   editor: SchemaEditor,
@@ -35,7 +36,8 @@ export function* exclusionIndexOf(
   const written = yield* indexColumnsOf(editor, table, elements, method);
   const columns = written.map((column, place): IndexColumn => {
     const operator = checkedOperator(table, method, column, must(operators[place]));
-    return { ...column, exclusion: { operator, place } };
+    const key = { ...column, exclusion: { operator, place } };
+    return { ...key, collation: keyCollation(key.collation, key) };
   });
   return {
     isUnique: false,

@@ -5,7 +5,7 @@ import type { IndexColumn, TableDescriptor } from '../../../catalog/descriptors.
 import { nameOfElement, withCollateOutside } from '../../../catalog/tables/index-parts.ts';
 import { collationOf } from '../../../catalog/system/type-facts.ts';
 import { INDEX_COLUMNS_MAX } from '../../../catalog/tables/table-builder.ts';
-import { SqlError, notSupported } from '../../../errors/sql-error.ts';
+import { SqlError } from '../../../errors/sql-error.ts';
 import { SQLSTATE } from '../../../errors/sqlstate.ts';
 import { evaluating } from '../../../exec/evaluation-wait.ts';
 import type { IndexElement } from '../../../parser/ast/ast-change.ts';
@@ -21,6 +21,7 @@ import { withEmbeddedTypes } from '../../../catalog/types/embedded-types.ts';
 import type { IndexDescriptor } from '../../../catalog/descriptors.ts';
 import type { Expr } from '../../../parser/ast/ast.ts';
 import type { KeyUse } from '../../../plan/schema-expressions.ts';
+import { collatedKey } from './collated-keys.ts';
 
 export function* indexColumnsOf(
   editor: SchemaEditor,
@@ -39,13 +40,14 @@ export function* indexColumnsOf(
     const { descending, nullsFirst = descending } = element;
     const collation = element.collation && (yield* findCollation(editor, element.collation, type));
     const isOfValue = collation?.oid === collationOf(type);
-    columns.push({
+    const key = {
       ...value,
       isDescending: descending,
       isNullsFirst: nullsFirst,
       collationId: isOfValue ? undefined : collation?.oid,
       operatorClass: yield* operatorClassOf(editor, method, element, type),
-    });
+    };
+    columns.push(collatedKey(editor, table, key, method, collation));
   }
   return columns;
 }
@@ -77,13 +79,7 @@ function* indexedValue(
     editor.ports.expressions.indexExpression(expr, naming, use),
   );
   const expression = { ...bound, configurations, types };
-  const { type } = expression;
-  // ORDER BY would match this expression and wrongly assume that the index is sorted in the collation's order.
-  if (type.collation?.isExplicit === true && type.collation.locale !== undefined) {
-    const hint = 'Put COLLATE after the whole index expression.';
-    throw notSupported('COLLATE inside this index expression is not supported', hint);
-  }
-  return { columnId: 0, expression, type };
+  return { columnId: 0, expression, type: expression.type };
 }
 
 /** Binds the WHERE clause of a partial index. */

@@ -20,6 +20,7 @@ import type { SqlType } from '../../../types/sql-type.ts';
 import { typeOid } from '../../../types/sql-type.ts';
 import { tableWithId } from './inheritance-links.ts';
 import type { SchemaEditor } from '../../../ddl/schema-editor.ts';
+import { equalityName } from '../../../types/text/collation.ts';
 
 export function invalidTable(message: string, hint?: string): SqlError {
   return new SqlError(SQLSTATE.INVALID_TABLE_DEFINITION, message, { hint });
@@ -95,14 +96,18 @@ function checkIndex(table: TableDescriptor, key: PartitionKey, index: IndexDescr
   if (!index.isUnique && !index.isConstraint) return;
   const isPrimary = index === table.primary || index.isPrimaryKey === true;
   const what = isPrimary ? 'PRIMARY KEY' : isWrittenAsExclude(index) ? 'EXCLUDE' : 'UNIQUE';
-  for (const { columnId, expression } of key.columns) {
+  for (const { columnId, expression, collation } of key.columns) {
     if (expression !== undefined) {
       throw notSupported(`unsupported ${what} constraint with partition key definition`).with({
         detail: `${what} constraints cannot be used when partition keys include expressions.`,
       });
     }
     const operators = index.columns
-      .filter((column) => column.columnId === columnId)
+      .filter(
+        (column) =>
+          column.columnId === columnId &&
+          equalityName(column.collation) === equalityName(collation),
+      )
       .map(({ exclusion }) => exclusion?.operator ?? '=');
     if (operators.includes('=')) continue;
     const name = table.columns.find(({ id }) => id === columnId)?.name;

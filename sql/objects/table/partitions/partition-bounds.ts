@@ -1,16 +1,20 @@
 /** Validates partition keys and partition bounds, and converts them to the form that the catalog stores. */
 import { must } from '../../../../base/assert.ts';
 import type { Steps } from '../../../../base/steps.ts';
-import type { TableDescriptor } from '../../../catalog/descriptors.ts';
+import type { TableDescriptor, IndexColumn } from '../../../catalog/descriptors.ts';
 import type { Bound, PartitionKey, RangeEnd } from '../../../catalog/partitions/inheritance.ts';
-import { keyOfColumn, nameOfElement } from '../../../catalog/tables/index-parts.ts';
+import {
+  keyOfColumn,
+  nameOfElement,
+  withCollateOutside,
+} from '../../../catalog/tables/index-parts.ts';
 import {
   encodeBoundValue,
   partitionMapOf,
   typesOfKey,
 } from '../../../catalog/partitions/partition-map.ts';
 import { deparseRangeEnds } from '../../../catalog/partitions/partition-deparse.ts';
-import { SqlError, notSupported, syntaxError } from '../../../errors/sql-error.ts';
+import { SqlError, syntaxError } from '../../../errors/sql-error.ts';
 import type { SqlState } from '../../../errors/sqlstate.ts';
 import { SQLSTATE } from '../../../errors/sqlstate.ts';
 import { evaluating } from '../../../exec/evaluation-wait.ts';
@@ -27,6 +31,10 @@ import type { SchemaEditor } from '../../../ddl/schema-editor.ts';
 import { typesNamedIn } from '../../../ddl/names/named-types.ts';
 import { SYSTEM_COLUMNS } from '../../../catalog/catalog-names.ts';
 import { requireExecuteOnExpression } from '../../../ddl/execute-privileges.ts';
+import { findCollation } from '../../collation/find-collation.ts';
+import { ownCollation, requireSortKeys } from '../../../types/text/collation.ts';
+import { keyCollation } from '../../../catalog/tables/key-collations.ts';
+import { requireUpgraded } from '../../../errors/upgraded.ts';
 
 const { INVALID_OBJECT_DEFINITION, INVALID_TABLE_DEFINITION } = SQLSTATE;
 
@@ -51,14 +59,27 @@ export function* partitionKeyOf(
   }
   for (const element of elements) checkElement(editor, table, element);
   const columns = yield* indexColumnsOf(editor, table, elements, 'btree', 'partition key');
-  const key: PartitionKey = { strategy, columns };
+  const forHash = (each: IndexColumn): IndexColumn => ({
+    ...each,
+    collation: keyCollation(each.collation, each, 'hash'),
+  });
+  const key: PartitionKey = {
+    strategy,
+    columns: strategy === 'hash' ? columns.map(forHash) : columns,
+  };
   for (const [i, type] of typesOfKey(table, key).entries()) {
     if (!isComparable(type)) throw withoutOrder(displayName(type), strategy);
-    const isCollated = (elements[i]?.collation ?? type.collation?.locale) !== undefined;
-    const isByCodePoints = ['C', 'POSIX'].includes(elements[i]?.collation?.name ?? '');
-    if (strategy !== 'range' || !isCollated || isByCodePoints) continue;
-    const hint = 'Add COLLATE "C" to the column or expression in the partition key.';
-    throw notSupported('range partitioning with an ICU collation is not supported', hint);
+    const named = withCollateOutside(must(elements[i])).collation;
+    const collation =
+      named === undefined ? ownCollation(type) : yield* findCollation(editor, named);
+    if (
+      strategy !== 'range' ||
+      collation?.locale === undefined ||
+      columns[i]?.collation !== undefined
+    )
+      continue;
+    requireSortKeys(collation, 'range partitioning');
+    requireUpgraded(editor.ports.clusterVersion(), 'range partitioning by a locale');
   }
   return key;
 }

@@ -21,7 +21,7 @@ import type { Reference } from '../constraints/foreign-keys.ts';
 // prettier-ignore
 const IGNORED_FIELDS: ReadonlySet<string> = new Set([
   'id', 'oid', 'name', 'comment', 'constraintOid', 'constraintComment', 'parentOid',
-  'isConstraint', 'isPrimaryKey', 'isClustered', 'isReplicaIdentity', 'lacksParts', 'parameters',
+  'isConstraint', 'isPrimaryKey', 'isClustered', 'isReplicaIdentity', 'lacksParts', 'parameters', 'collation',
 ]);
 
 /**

@@ -14,7 +14,7 @@ import { hasPrivilege } from '../../../../sql/catalog/roles/relation-privileges.
 import { isExclusion } from '../../../../sql/catalog/tables/exclusion.ts';
 import { isSubjectToPolicies } from '../../../../sql/catalog/tables/row-security.ts';
 import { materializedOf } from '../../../../sql/catalog/tables/table-kinds.ts';
-import { SYSTEM_COLLATIONS } from '../../../../sql/catalog/types/collations.ts';
+import { systemCollations } from '../../../../sql/catalog/types/collations.ts';
 import { quoteIdentifier } from '../../../../sql/parser/print/print.ts';
 import { indexText } from '../../../../sql/pg-catalog/deparse/definition-texts.ts';
 import type { ClusterScans } from '../../../../sql/monitoring/cluster-scans.ts';
@@ -137,7 +137,7 @@ export class Inventory {
   #definitionOf({ table, index }: TableIndex): string {
     const collationName = (oid: number): string => {
       const own = this.#database.collations.get(oid);
-      const name = own ?? [...SYSTEM_COLLATIONS.values()].find((each) => each.oid === oid)?.name;
+      const name = own ?? [...systemCollations().values()].find((each) => each.oid === oid)?.name;
       return quoteIdentifier(name ?? `${oid}`);
     };
     const tableName = `${quoteIdentifier(table.schema)}.${quoteIdentifier(table.name)}`;

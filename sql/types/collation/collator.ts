@@ -1,0 +1,115 @@
+/**
+ * The Unicode Collation Algorithm over frozen tables. A sort key is a binary string with the weights of one level after
+ * another. Indexes store these keys, so they must never change: collator.test.ts pins a digest of them.
+ */
+import { spend } from '../../../base/work-budget.ts';
+import type { LocaleRules } from './locale-rules.ts';
+import { Segments } from './segments.ts';
+import type { Element } from './segments.ts';
+import { LEVEL_END, fixedBytes, levelBytes } from './weight-bytes.ts';
+import { COMMON, decompose } from './weight-tables.ts';
+
+/** Only this many UTF-16 code units of a string are collated, which bounds the time and memory of a comparison. */
+export const COLLATED_LENGTH_MAX = 65_536;
+/** The level 4 weight of the characters that are not shifted. It is above all others. */
+const UNSHIFTED = 10_000_000;
+/** Exceeds every tertiary weight, so that case can take precedence over it. */
+const CASE_FACTOR = 10_000;
+
+export class Collator {
+  readonly #rules: LocaleRules;
+  readonly #segments: Segments;
+
+  constructor(rules: LocaleRules) {
+    this.#rules = rules;
+    this.#segments = new Segments(rules);
+  }
+
+  /** Agrees with the order of the sort keys, but builds them only for strings with the same letters. */
+  readonly compare = (a: string, b: string): number => {
+    if (a === b) return 0;
+    const order = this.#comparePrimaries(limited(a), limited(b));
+    if (order !== 0) return order;
+    const [x, y] = [this.sortKey(a), this.sortKey(b)];
+    return x < y ? -1 : Number(x > y);
+  };
+
+  #comparePrimaries(a: string, b: string): number {
+    const segments = this.#segments;
+    const shortest = Math.min(a.length, b.length);
+    let i = 0;
+    while (i < shortest && a.charCodeAt(i) === b.charCodeAt(i)) i++;
+    while (i > 0 && !(segments.isBoundary(a, i) && segments.isBoundary(b, i))) i--;
+    // `x` and `y` are the weights of the current segments, and `m` and `n` the positions in them.
+    for (let j = i, x = '', y = '', m = 0, n = 0; ; m++, n++) {
+      for (; m === x.length && i < a.length; m = 0) {
+        const segment = segments.at(a, i);
+        i += segment.length;
+        x = segment.primary;
+      }
+      for (; n === y.length && j < b.length; n = 0) {
+        const segment = segments.at(b, j);
+        j += segment.length;
+        y = segment.primary;
+      }
+      if (m === x.length || n === y.length) return x.length - m - (y.length - n);
+      const order = x.charCodeAt(m) - y.charCodeAt(n);
+      if (order !== 0) return order;
+    }
+  }
+
+  sortKey(whole: string): string {
+    const text = limited(whole);
+    spend(text.length);
+    const elements: Element[] = [];
+    let key = '';
+    let isAfterShifted = false;
+    for (let at = 0; at < text.length;) {
+      const segment = this.#segments.at(text, at);
+      at += segment.length;
+      key += segment.primary;
+      for (const element of segment.elements) {
+        if (element.primary !== '' || element.shifted !== 0) isAfterShifted = element.shifted !== 0;
+        else if (isAfterShifted || element.tertiary === 0) continue;
+        elements.push(element);
+      }
+    }
+    key += this.#laterLevels(elements);
+    if (this.#rules.strength < 5) return key;
+    return (
+      key +
+      LEVEL_END +
+      decompose(text)
+        .map((char) => fixedBytes(char.codePointAt(0) ?? 0, 3))
+        .join('')
+    );
+  }
+
+  #laterLevels(elements: readonly Element[]): string {
+    const { strength, hasBackwardAccents, hasCaseLevel, caseFirst } = this.#rules;
+    const lowerCase = caseFirst === 'upper' ? 2 : 0;
+    const caseFactor = hasCaseLevel || caseFirst === 'false' ? 0 : CASE_FACTOR;
+    const hasFourth = strength >= 4 && this.#rules.shifted !== undefined;
+    const accents: number[] = [];
+    const cases: number[] = [];
+    const variants: number[] = [];
+    const fourth: number[] = [];
+    for (const { primary, secondary, tertiary, letterCase, shifted } of elements) {
+      const caseWeight = Math.abs(lowerCase - letterCase);
+      if (secondary !== 0) accents.push(secondary);
+      if (hasCaseLevel && (strength === 1 ? primary !== '' : secondary !== 0))
+        cases.push(caseWeight);
+      if (tertiary !== 0) variants.push(caseWeight * caseFactor + tertiary);
+      if (hasFourth) fourth.push(shifted === 0 ? UNSHIFTED : shifted);
+    }
+    let key =
+      strength >= 2 ? levelBytes(hasBackwardAccents ? accents.reverse() : accents, COMMON) : '';
+    if (hasCaseLevel) key += levelBytes(cases, lowerCase);
+    if (strength >= 3) key += levelBytes(variants, lowerCase * caseFactor + COMMON);
+    return hasFourth ? key + levelBytes(fourth, UNSHIFTED) : key;
+  }
+}
+
+function limited(text: string): string {
+  return text.length > COLLATED_LENGTH_MAX ? text.slice(0, COLLATED_LENGTH_MAX) : text;
+}
