@@ -158,7 +158,9 @@ export function testMigrationCheck(
       .query(`CREATE DATABASE ${name} TEMPLATE template0 ${options}`);
     const old = shared().database(version, name);
     await old.query(schema);
-    const target = shared().database('quorate', 'postgres');
+    const target = await shared().createDatabase('quorate', name);
+    // A database with a table cannot take over the locale.
+    if (name !== 'carried') await target.query('CREATE TABLE occupied ()');
     const pgDump = `--pg-dump=${shared().postgres(version).program('pg_dump')}`;
     const { stdout, stderr } = await quorate(
       'migrate',
@@ -211,6 +213,17 @@ export function testMigrationCheck(
       'function public.dynamic(text)',
     ]);
     expect(report).toMatch(/line 1: .*pg_switch_wal.*, in a trigger on public\.u\n/);
+  });
+
+  it('gives an empty database the locale', async () => {
+    const icu = "ENCODING UTF8 LOCALE_PROVIDER icu ICU_LOCALE 'en-US'";
+    // ICU sorts ideographs by radical, and Quorate by block.
+    const rare =
+      "CREATE TABLE rare (a text PRIMARY KEY); INSERT INTO rare VALUES ('㐀'), ('龠'); ANALYZE rare";
+    const { report, problems, warnings } = await check('15', 'carried', icu, `${TEXTS}; ${rare}`);
+    expect(problems, report).toEqual([]);
+    expect(warnings, report).not.toContain('database carried');
+    expect(warnings, report).toContain('column a of table public.rare');
   });
 
   it('names the expressions that depend on the order of text', async () => {

@@ -4,7 +4,7 @@ import { hpack, http2, protobuf } from './etcd-targets.ts';
 import { importFiles } from './import-target.ts';
 import { replication } from './replication-target.ts';
 import type { Target } from './target.ts';
-import { jsonPath, sql, types, sqlJson } from './text-targets.ts';
+import { jsonPath, sql, types, sqlJson, locales } from './text-targets.ts';
 import { copy, wire } from './wire-targets.ts';
 
 export const TARGETS: Readonly<Record<string, Target>> = {
@@ -19,5 +19,6 @@ export const TARGETS: Readonly<Record<string, Target>> = {
   types,
   'json-path': jsonPath,
   'sql-json': sqlJson,
+  locales,
   import: importFiles,
 };

@@ -84,3 +84,26 @@ export const jsonPath: Target = (random, attempt) =>
       });
     }
   });
+
+const LOCALES = [
+  'und-u-ks-level2-kn',
+  'de_AT@collation=phonebook;colStrength=primary',
+  'en-u-kr-grek-latn-ka-shifted-kv-symbol',
+  'ko-u-co-search',
+  'sr_RS.UTF-8@latin',
+];
+
+export const locales: Target = (random, attempt) =>
+  withServer(async ({ owner }) => {
+    for (let i = 0; i < VALUES_PER_ROUND; i++) {
+      const text = mutateText(random, pick(random, LOCALES), LOCALES).replace(/['\0]/g, '');
+      const provider = pick(random, ['icu', 'icu, deterministic = false', 'libc']);
+      const create = `CREATE COLLATION c${i} (locale = '${text}', provider = ${provider})`;
+      await attempt(create, async () => {
+        if ((await orRefused(owner.query(create))) === undefined) return;
+        await owner.query(
+          `SELECT initcap(w COLLATE c${i}) FROM unnest('{a 1,Ä2,я}'::text[]) w GROUP BY 1 ORDER BY 1`,
+        );
+      });
+    }
+  });

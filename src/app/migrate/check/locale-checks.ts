@@ -1,16 +1,16 @@
 /**
- * Finds what the locale of the PostgreSQL database changes. Quorate has one built-in locale: it sorts by code point,
+ * Finds what the locale of the PostgreSQL database changes. Quorate takes over its order if it can (text-order.ts),
  * follows Unicode for letters and their case, and formats numbers, money and dates as the locale `C` does.
  */
 import { quoteAlways, quoteIdentifier, quoteLiteral } from '../../../../sql/parser/print/print.ts';
 import type { Migration } from '../migration.ts';
 import { IS_USER_SCHEMA, listRelations } from '../relations.ts';
-import type { Queries, Server } from '../server.ts';
+import type { Queries } from '../server.ts';
 import { StatementError } from '../server.ts';
 import type { Finding } from './findings.ts';
 import { problem, warning } from './findings.ts';
+import type { TextOrder } from './text-order.ts';
 
-const CODE_POINT_LOCALES = /^(?:C|POSIX|C\.UTF-?8|PG_UNICODE_FAST)$/i;
 /** A search for rows that would stop the copy gives up after this time. The warning remains. */
 const SEARCH_MAX_MS = 30_000;
 const FIRST_USER_OID = 16_384;
@@ -86,16 +86,18 @@ const COLLATED_NODE =
 
 export async function checkLocale(
   migration: Migration,
+  transaction: Queries,
+  order: TextOrder,
   excluded: readonly string[],
 ): Promise<Finding[]> {
-  const { postgres, quorate } = migration;
+  const { postgres } = migration;
   const object = `database ${quoteIdentifier(await postgres.databaseName())}`;
   const findings: Finding[] = [];
   const differences: Difference[] = [];
   for (const rule of LETTER_RULES) {
     const theirs = await tryValue(postgres, `SELECT ${rule.probe}`);
     // An encoding that lacks the probe's letters has none to which the rule applies.
-    if (theirs !== undefined && theirs !== (await quorate.value(`SELECT ${rule.probe}`)))
+    if (theirs !== undefined && theirs !== (await transaction.value(`SELECT ${rule.probe}`)))
       differences.push(rule);
   }
   if (differences.length > 0) {
@@ -108,36 +110,34 @@ export async function checkLocale(
       ),
     );
   }
-  const locale = await sortingLocale(postgres);
-  if (locale !== undefined) {
+  findings.push(...order.findings);
+  if (order.differs) {
     differences.push(ORDER);
-    findings.push(
-      warning(
-        object,
-        `It sorts text by the locale ${locale}. Quorate sorts by code point, so "Z" comes before "a".\n` +
-          'That changes ORDER BY, min and max, and the rows that <, > and BETWEEN find.',
-        'Where the order matters, give the column or the expression an ICU collation such as "en-x-icu".',
-      ),
-    );
+    findings.push(...(await checkRangePartitions(postgres)));
   }
   if (differences.length > 0)
-    findings.push(...(await checkExpressions(migration, differences, excluded)));
+    findings.push(...(await checkExpressions(migration, differences, order, excluded)));
   return [...findings, ...(await checkFormats(migration, excluded))];
 }
 
-/** Returns the locale of the database's default collation, unless it sorts by code point. */
-export async function sortingLocale(postgres: Server): Promise<string | undefined> {
-  // The column for an ICU or built-in locale is missing or has another name, depending on the version.
-  const locale = await postgres.value(
-    `SELECT coalesce(to_jsonb(d) ->> 'datlocale', to_jsonb(d) ->> 'daticulocale', datcollate::text)
-     FROM pg_database d WHERE datname = current_database()`,
+async function checkRangePartitions(postgres: Queries): Promise<Finding[]> {
+  const tables = await listRelations(
+    postgres,
+    "c.oid IN (SELECT partrelid FROM pg_partitioned_table WHERE partstrat = 'r' AND 100 = ANY (partcollation::oid[]))",
   );
-  return CODE_POINT_LOCALES.test(locale ?? '') ? undefined : locale;
+  return tables.map(({ name }) =>
+    warning(
+      `table ${name}`,
+      'The table is partitioned by ranges of text, which Quorate sorts differently.',
+      "Check that every row also fits its partition in Quorate's order. Any other row stops the copy.",
+    ),
+  );
 }
 
 async function checkExpressions(
   migration: Migration,
   differences: readonly Difference[],
+  { isByCodePoint }: TextOrder,
   excluded: readonly string[],
 ): Promise<Finding[]> {
   const { postgres } = migration;
@@ -173,6 +173,7 @@ async function checkExpressions(
     const advice =
       'In PostgreSQL, give the column or the expression a collation that Quorate has, such as "C" or "en-x-icu".';
     const isStopping =
+      isByCodePoint &&
       table !== undefined &&
       !excluded.includes(table.name) &&
       (await hasDifferingRow(

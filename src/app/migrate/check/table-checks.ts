@@ -5,7 +5,6 @@ import { listRelations } from '../relations.ts';
 import type { Queries, Server } from '../server.ts';
 import type { Finding } from './findings.ts';
 import { problem, shellArgument, warning } from './findings.ts';
-import { sortingLocale } from './locale-checks.ts';
 import { currentRole } from './server-checks.ts';
 
 /** The conditions below are on the row `c` of `pg_class`. */
@@ -149,23 +148,19 @@ export async function checkTableContents(
        ON attrelid = partrelid AND attnum = ANY (partattrs::int2[]) LEFT JOIN pg_type t ON t.oid = atttypid
      WHERE partstrat = '${strategy}' AND ${condition})`;
   await check(
-    hasPartitionKey('h', `coalesce(nullif(typbasetype, 0), atttypid) <> ALL (${HASHED_ALIKE})`),
+    hasPartitionKey(
+      'h',
+      `(coalesce(nullif(typbasetype, 0), atttypid) <> ALL (${HASHED_ALIKE})
+        OR partcollation::oid[] && ARRAY(SELECT oid FROM pg_collation WHERE NOT collisdeterministic))`,
+    ),
     ({ name }) =>
       problem(
         `table ${name}`,
-        'Quorate hashes the type of the partition key differently, so rows would not fit their partitions.',
+        'Quorate hashes the type or collation of the partition key differently, so rows would not fit their partitions.',
         'Partition the table by a number, text, uuid or time, or by range or list.',
       ),
   );
-  if ((await sortingLocale(postgres)) !== undefined) {
-    await check(hasPartitionKey('r', "typname IN ('text', 'varchar', 'bpchar')"), ({ name }) =>
-      warning(
-        `table ${name}`,
-        'The table is partitioned by ranges of text, which Quorate sorts differently.',
-        'Check that every row also fits its partition with COLLATE "C". Any other row stops the copy.',
-      ),
-    );
-  }
+
   await check(`relkind = 'r' AND ${HAS_CHANGING_CHECK}`, ({ name }) =>
     warning(
       `table ${name}`,

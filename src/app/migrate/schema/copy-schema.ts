@@ -40,6 +40,7 @@ import { dumpSchema, findPgDump } from './pg-dump.ts';
 import { copyRoles } from './roles.ts';
 import { saveFingerprint, takeFingerprint } from './fingerprint.ts';
 import { saveWithheldChecks, withholdChecks } from './unvalidated-checks.ts';
+import { copyLocale } from '../check/text-order.ts';
 
 export interface SchemaOptions {
   readonly isCheckOnly: boolean;
@@ -104,6 +105,7 @@ async function tryOnce(
 
   return quorate.withSession(signal, async (transaction) => {
     await transaction.run('BEGIN');
+    const order = await copyLocale(migration, transaction);
     const skipped = mayWrite ? await create(migration, transaction, dump, options, findings) : [];
     const excluded = [...empty, ...namesOf(tables.filter(({ oid }) => skipped.includes(oid)))];
     for (const check of [
@@ -115,7 +117,7 @@ async function tryOnce(
       findings.push(...(await check(postgres, excluded)));
     }
     findings.push(
-      ...(await checkLocale(migration, excluded)),
+      ...(await checkLocale(migration, transaction, order, excluded)),
       ...(await checkReferences(transaction, empty)),
     );
     await transaction.run('SET standard_conforming_strings = on');
