@@ -64,6 +64,7 @@ import { lazy } from '../../base/lazy.ts';
 import { SLOT_FUNCTIONS, SLOT_SETS } from './system/slot-functions.ts';
 import { TRANSACTION_FUNCTIONS, TRANSACTION_SETS } from './system/transaction-functions.ts';
 import { XID } from '../types/sql-type.ts';
+import { orderedType } from '../types/text/collation.ts';
 
 const scalars = lazy(() =>
   byName<FunctionEntry>([
@@ -188,7 +189,15 @@ export function resolveFunction(
   const entries = isVariadic ? all?.map(withVariadicArray) : all;
   if (entries === undefined) return undefined;
   const { overload, argTypes: wanted, declared } = choose(name, entries, argTypes);
-  const impl = overload.implFor(wanted);
+  // An array keeps the collation in which the binder wants its elements compared.
+  const impl = overload.implFor(
+    wanted.map((type, i) => {
+      const collation = argTypes[i]?.collation;
+      return collation?.isOrder === true && type.element !== undefined
+        ? orderedType(type, collation)
+        : type;
+    }),
+  );
   return {
     name,
     asksForNames: overload.asksForNames,

@@ -42,7 +42,9 @@ try {
   );
   const { setting } = must(share, 'the server is not PostgreSQL 15');
   const sharedFile = (name: string): string => readFileSync(path.join(setting, name), 'utf8');
-  for (const file of FILES.filter(({ name }) => names.length === 0 || names.includes(name))) {
+  for (const file of FILES.filter(
+    ({ name }) => (names.length === 0 && name !== COLLATION_FILE.name) || names.includes(name),
+  )) {
     const { name, about, source, license } = file;
     const filepath = must(
       paths.find((each) => each.endsWith(path.join(path.sep, 'data', name))),

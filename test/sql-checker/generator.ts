@@ -17,9 +17,11 @@ import { SESSIONS } from './themes/sessions.ts';
 import { TENANTS } from './themes/tenants.ts';
 import type { Move, Theme } from './themes/theme.ts';
 import { Dice } from './themes/theme.ts';
+import { NAMES } from './themes/names.ts';
 
 export const THEMES = [
   ITEMS,
+  NAMES,
   JOBS,
   SERIAL_LEDGER,
   CLOCK_LEDGER,

@@ -24,6 +24,7 @@ import {
   typeOid,
   withModifier,
   withoutDomain,
+  withoutCollation,
 } from '../../types/sql-type.ts';
 import { displayName, formatType, isStringCategory } from '../../types/type-registry.ts';
 import type { SqlType } from '../../types/sql-type.ts';
@@ -174,7 +175,9 @@ function coerceUnknown(
     // Clients send object names as text, and a name can be looked up only during execution. So type the parameter as
     // text and cast it.
     const isNamed = containsObjectNames(to) && to.element?.name !== 'reg';
-    const type = ctx.at(position, () => ctx.parameters.resolve(scalar.index, isNamed ? TEXT : to));
+    const type = ctx.at(position, () =>
+      ctx.parameters.resolve(scalar.index, isNamed ? TEXT : withoutCollation(to)),
+    );
     const typed: Scalar = { ...scalar, type };
     if (sameType(type, to)) return typed;
     return tryCoerce(ctx, { scalar: typed, position }, to, isNamed ? 'explicit' : context) ?? typed;

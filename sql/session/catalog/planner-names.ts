@@ -199,8 +199,6 @@ export class StatementNames implements CatalogNames, PrivilegesPort {
   };
 
   get defaultCollation(): Collation | undefined {
-    // Other sessions must not get a plan for a locale that is not committed.
-    this.#hasLookedUp ||= this.#ctx.block?.catalog.uncommittedRoles !== undefined;
     return defaultCollationIn(this.#ctx.roles);
   }
 

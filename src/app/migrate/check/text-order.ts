@@ -76,7 +76,8 @@ export async function copyLocale(
   if (provider === 'libc') {
     const text =
       `Quorate's database gets the locale ${name}, and imitates the order of glibc 2.36. The order can differ for\n` +
-      'Asian scripts, combining accents, rare symbols, and the special letters of languages other than English.';
+      'Asian scripts, combining accents, rare symbols, the special letters of languages other than English,\n' +
+      'and among strings with the same letters and digits, such as "1-a" and "1A".';
     findings.unshift(
       warning(
         object,
