@@ -2,11 +2,11 @@
  * Stories about collations: indexes in the order of a locale, and nondeterministic equality. Equal strings may be
  * spelled differently, so queries show ids and counts. Run it also on two databases with a locale.
  */
-import type { Dice, Grammar, Story } from './story.ts';
+import type { Dice, Story } from './story.ts';
 
 const WORDS = 'a|A|á|Á|ab|Ab|AB|a b|a-b|b|B|ä|Ä|z|Z|é|E|e|ch|d|a2|a10|A02|ß|ss||_x|я|Я|ñ|o';
 
-const GRAMMAR: Grammar = {
+const GRAMMAR = {
   w: WORDS.split('|').map((word) => `'${word}'`),
   value: ['#w', '#w', '#w', '#w', '#w', '#w', 'null'],
   type: ['text', 'text', 'varchar(9)'],
