@@ -1,4 +1,4 @@
-/** Finds and creates the hidden tables of large objects. A database gets them when it first uses a large object. */
+/** Finds and creates the hidden tables of large objects. A database gets them with its first large object. */
 import { must } from '../../../base/assert.ts';
 import type { KvTxn, LockOptions } from '../../../base/kv/kv-client.ts';
 import { wait, type Steps } from '../../../base/steps.ts';

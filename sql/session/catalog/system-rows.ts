@@ -67,7 +67,9 @@ export function openSystemRows(
     // The rows must have the layout that the plan expects, even if the session has changed its version since.
     catalog ??= find(version === 18 ? 18 : 15);
     const rows = thenMaybe(catalog, (found) =>
-      thenMaybe(rowsOf(found, tableId), (own) => withLargeObjects(found, tableId, own, reads)),
+      thenMaybe(rowsOf(found, tableId), (own) =>
+        withLargeObjects(found, tableId, own, { reads, block: ctx.block }),
+      ),
     );
     return thenMaybe(rows, read);
   };

@@ -19,6 +19,11 @@ import type { SortedRows } from '../../pg-catalog/sorted-rows.ts';
 import type { SystemCatalog } from '../../pg-catalog/system-catalog.ts';
 import { listArray } from '../../types/arrays/array.ts';
 import type { Row } from '../../types/datum.ts';
+import { findTablesInTxn } from '../../objects/large-object/tables.ts';
+import type { TransactionBlock } from '../transaction/transaction-block.ts';
+
+/** `pg_largeobject` and `pg_largeobject_metadata`. */
+const OWN_CATALOGS = [2613, 2995];
 
 export interface SystemRows {
   get(key: Key): MaybePromise<Uint8Array | undefined>;
@@ -31,9 +36,17 @@ export function withLargeObjects(
   { hidden, schema }: SystemCatalog,
   tableId: number,
   own: SortedRows,
-  reads: RowSource | undefined,
-): SystemRows {
-  if (hidden.length === 0) return own;
+  {
+    reads,
+    block,
+  }: { readonly reads: RowSource | undefined; readonly block: TransactionBlock | undefined },
+): MaybePromise<SystemRows> {
+  if (hidden.length === 0) {
+    if (block === undefined || !OWN_CATALOGS.includes(tableId)) return own;
+    // The read must conflict with the creation of the first object.
+    block.hasSeenNoLargeObjects = true;
+    return thenMaybe(run(findTablesInTxn(block.catalog)), () => own);
+  }
   const catalog = schema.relation(tableId);
   const table = hidden.find(
     ({ name }) => name === catalog?.name && name !== LARGE_OBJECT_TABLES.roles.name,

@@ -2,7 +2,6 @@
  * Implements the functions for large objects in a session: their arguments, privileges and descriptors. Each call runs
  * within `once`, so an expression that waits does not repeat it.
  */
-import { must } from '../../../base/assert.ts';
 import { wait, type Steps } from '../../../base/steps.ts';
 import { notOwner, permissionDenied } from '../../catalog/roles/denials.ts';
 import {
@@ -20,7 +19,7 @@ import { initialAcl } from '../../objects/role/owners.ts';
 import type { PrivilegeLookups } from '../../pg-catalog/lookups/privilege-lookups.ts';
 import type { SessionContext } from '../state/session-context.ts';
 import { OpenObjects, type OpenObject } from './open-objects.ts';
-import { existingStore, openStore, unusedOid } from './session-store.ts';
+import { ensureStore, existingStore, unusedOid } from './session-store.ts';
 
 const INV_WRITE = 0x20000;
 const INV_READ = 0x40000;
@@ -60,7 +59,7 @@ function* create(
   bytes?: Uint8Array,
 ): Steps<number> {
   requireReadWrite(ctx, caller);
-  const store = must(yield* openStore(ctx));
+  const store = yield* ensureStore(ctx);
   if (wanted !== 0 && (yield* store.lock(wanted)) !== undefined) throw duplicateOid(wanted);
   const oid = wanted === 0 ? yield* unusedOid(ctx, store) : wanted;
   const owner = ctx.settings.config.user.oid;
@@ -158,12 +157,12 @@ interface Found {
 }
 
 function* find(ctx: SessionContext, oid: number, view?: OpenObject['view']): Steps<Found> {
-  const store = (yield* openStore(ctx)) ?? noLargeObject(oid);
+  const store = (yield* existingStore(ctx)) ?? noLargeObject(oid);
   return { store, object: (yield* store.find(oid, view)) ?? noLargeObject(oid) };
 }
 
 function* lock(ctx: SessionContext, oid: number): Steps<Found> {
-  const store = must(yield* openStore(ctx));
+  const store = (yield* existingStore(ctx)) ?? noLargeObject(oid);
   return { store, object: (yield* store.lock(oid)) ?? noLargeObject(oid) };
 }
 

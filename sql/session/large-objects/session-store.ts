@@ -8,45 +8,54 @@ import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { requireUpgraded } from '../../errors/upgraded.ts';
 import { LargeObjectStore } from '../../objects/large-object/store.ts';
-import { createTables, findTables } from '../../objects/large-object/tables.ts';
+import {
+  createTables,
+  findTables,
+  findTablesInTxn,
+  type LargeObjectTables,
+} from '../../objects/large-object/tables.ts';
 import { lockOptions, schemaLockOptions } from '../run/execution.ts';
 import type { SessionContext } from '../state/session-context.ts';
+import type { TransactionBlock } from '../transaction/transaction-block.ts';
 
 const CREATION_BYTES = 1 << 20;
 /** The range of the OIDs that are chosen automatically. Some clients keep an OID in a signed 32-bit integer. */
 const OIDS = { first: 2 ** 24, end: 2 ** 31 };
 const OID_TRIES_MAX = 1000;
 
-/** Returns undefined if the database has never had a large object. That fact does not join the read set. */
+/** Returns undefined if the database has never had a large object. That fact then joins the read set. */
 export function* existingStore(
   ctx: SessionContext,
   block = ctx.ensureBlock(),
 ): Steps<LargeObjectStore | undefined> {
-  const tables = yield* findTables(block.catalog);
+  const tables = (yield* findTables(block.catalog)) ?? (yield* findTablesInTxn(block.catalog));
+  if (tables === undefined) block.hasSeenNoLargeObjects = true;
+  return tables && storeOf(ctx, block, tables);
+}
+
+function storeOf(
+  ctx: SessionContext,
+  block: TransactionBlock,
+  tables: LargeObjectTables,
+): LargeObjectStore {
+  block.routineAccessCount++;
   const yieldIfDue = (): Steps<void> => {
     ctx.signal.throwIfAborted();
     return wait(ctx.pauseIfDue());
   };
-  return (
-    tables && new LargeObjectStore(tables, { txn: block.txn, lock: lockOptions(ctx), yieldIfDue })
-  );
+  return new LargeObjectStore(tables, { txn: block.txn, lock: lockOptions(ctx), yieldIfDue });
 }
 
-/**
- * Returns the store, and creates its tables if necessary. Even a read needs them, so that the absence of an object can
- * join the read set. The result is undefined only in a read-only transaction, whose snapshot has no large object.
- */
-export function* openStore(ctx: SessionContext): Steps<LargeObjectStore | undefined> {
+/** Returns the store for a new object. A separate transaction creates its tables, so that creators do not conflict. */
+export function* ensureStore(ctx: SessionContext): Steps<LargeObjectStore> {
   const block = ctx.ensureBlock();
-  block.routineAccessCount++;
-  if (block.isReadOnly) yield* wait(block.txn.takeSnapshot());
-  const found = yield* existingStore(ctx);
-  if (found !== undefined || block.isReadOnly) return found;
+  const found = yield* findTables(block.catalog);
+  if (found !== undefined) return storeOf(ctx, block, found);
   const { kv, objectIds, catalogCache } = ctx.shared;
   const { txn, catalog } = block;
   const lock = schemaLockOptions(ctx);
   requireUpgraded(kv.clusterVersion(), 'large objects');
-  if (catalog.hasChanged) {
+  if (catalog.hasChanged || block.hasSeenNoLargeObjects) {
     // The block has the catalog in its read set, so it would conflict with a separate transaction.
     yield* createTables(catalog, txn, objectIds, lock);
   } else {

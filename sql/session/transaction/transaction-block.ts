@@ -83,6 +83,8 @@ export class TransactionBlock {
   versions: BlockVersions | undefined;
   /** Undefined until the block uses a large object descriptor. */
   openObjects: OpenObjects | undefined;
+  /** True if the block has read that its database has no tables for large objects yet. */
+  hasSeenNoLargeObjects = false;
   /** Set by `coord.name_transaction()`. Neither a rollback to a savepoint nor a replay removes it. */
   name: TransactionName | undefined;
   /** The last result of `coord.revision()`. Once there is one, the block's reads take no reservations. */
