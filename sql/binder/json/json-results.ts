@@ -172,6 +172,7 @@ function replaced(value: Scalar, state: OutcomeState, fallback: Scalar): Scalar 
 interface Conversion {
   /** Converts a jsonb value or NULL to the result type, and checks its domains. */
   readonly convert: (item: Datum, ctx: EvalContext) => Datum;
+  readonly checked: (value: Datum, ctx: EvalContext) => Datum;
   /** Builds a call whose implementation uses `convert`. */
   readonly call: (name: string, resultType: SqlType, arg: Scalar, impl: ScalarImpl) => Scalar;
 }
@@ -192,11 +193,12 @@ function conversion(
   const isImmutable =
     (isFixed || findCast(TEXT, base, 'explicit')?.isImmutable === true) &&
     check?.volatility !== 'stable';
+  const checked: Conversion['checked'] = (value, ctx) =>
+    check === undefined ? value : check.impl([value], ctx);
   return {
-    convert(item, ctx) {
-      const value = item === null ? null : read(JsonbNode.of(item), isFixed ? FIXED_SETTINGS : ctx);
-      return check === undefined ? value : check.impl([value], ctx);
-    },
+    checked,
+    convert: (item, ctx) =>
+      checked(item === null ? null : read(JsonbNode.of(item), isFixed ? FIXED_SETTINGS : ctx), ctx),
     call: (name, resultType, arg, impl) => ({
       kind: 'call',
       type: resultType,
@@ -235,21 +237,13 @@ function bindFallback(
   if (action === 'error' || (isNull && type.domain === undefined)) return undefined;
   if (!isNull && typeOid(given.type) === typeOid(type) && type.modifier < 0) return given;
   const isBoolean = given.type.name === 'bool' && type.name !== 'int4';
-  if (expr !== undefined && !isNull && !isBoolean && given.type.name !== 'jsonb') {
-    const { position } = expr;
-    const coerced = tryCoerce(
-      ctx,
-      { scalar: given, position },
-      type,
-      'SV'.includes(categoryOf(type)) ? 'assignment' : 'explicit',
-    );
-    if (coerced !== undefined) return coerced;
-    const message = `cannot cast behavior expression of type ${displayName(given.type)} to ${displayName(type)}`;
-    throw ctx.error(SQLSTATE.CANNOT_COERCE, message, position);
-  }
-  const { convert, call } = conversion(binder, result, omitsQuotes(result));
-  return call('RETURNING', type, given, ([item = null], context) => {
+  const isJson = expr === undefined || isNull || isBoolean || given.type.name === 'jsonb';
+  const value = isJson ? given : castDefault(ctx, given, withoutDomain(type), expr.position);
+  if (!isJson && type.domain === undefined) return value;
+  const { convert, checked, call } = conversion(binder, result, omitsQuotes(result));
+  return call(isJson ? 'RETURNING' : 'DEFAULT', type, value, ([item = null], context) => {
     try {
+      if (!isJson) return checked(item, context);
       return convert(typeof item === 'boolean' ? parseJsonb(String(item)) : item, context);
     } catch (error) {
       if (!isDataError(error)) throw error;
@@ -257,6 +251,15 @@ function bindFallback(
       throw new SqlError(SQLSTATE.DATATYPE_MISMATCH, message, { detail: error.message });
     }
   });
+}
+
+function castDefault(ctx: BindContext, scalar: Scalar, type: SqlType, position: number): Scalar {
+  // An explicit cast would silently truncate a string or a bit string.
+  const context = 'SV'.includes(categoryOf(type)) ? 'assignment' : 'explicit';
+  const coerced = tryCoerce(ctx, { scalar, position }, type, context);
+  if (coerced !== undefined) return coerced;
+  const message = `cannot cast behavior expression of type ${displayName(scalar.type)} to ${displayName(type)}`;
+  throw ctx.error(SQLSTATE.CANNOT_COERCE, message, position);
 }
 
 const DEFAULT_KINDS: ReadonlySet<Expr['kind']> = new Set([

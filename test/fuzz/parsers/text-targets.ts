@@ -58,7 +58,9 @@ export const sqlJson: Target = (random, attempt) =>
     for (const text of setup) await client.query(text);
     for (const original of statements) {
       const text = mutateText(random, original, statements);
-      await attempt(text, async () => void (await orRefused(client.query(text))));
+      await attempt(text, async () => {
+        await orRefused(client.query(text));
+      });
     }
   });
 

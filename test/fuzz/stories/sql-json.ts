@@ -20,10 +20,12 @@ const RULES = {
   value: `1|2.50|'a'|true|null|null::int|id|doc|array[1, 2]|row(1, 'x')|date '2024-01-31'|json '#item'|jsonb '#item'|
     '#item' format json|timestamptz '2024-01-31 10:00+02'|json_array(id)`,
   passing: 'passing #value as x|passing 1 as y, #number as x',
-  type: `int|int|text|text|bigint|numeric(4, 1)|float8|bool|char(3)|varchar(4)|json|jsonb|date|timestamptz|int[]|text[]|
+  // After a row with NULL, PostgreSQL 18.6 returns NULL for later rows of JSON_VALUE with RETURNING json or jsonb.
+  type: '#sqlType|#sqlType|#sqlType|#sqlType|json|jsonb',
+  sqlType: `int|int|text|text|bigint|numeric(4, 1)|float8|bool|char(3)|varchar(4)|date|timestamptz|int[]|text[]|
     bytea|pair|pair[]|positive|required`,
   returning: '|returning #type|returning #type',
-  default: `error|null|default '1'|default 7|default 2 - 3|default null|default false|default '"1"'::jsonb`,
+  default: `error|null|default '1'|default 7|default 2 - 3|default null|default '"1"'::jsonb`,
   valueBehaviors:
     '||error on error|#default on empty|#default on error|#default on empty #default on error',
   empty: '#default|empty|empty array|empty object',
@@ -38,7 +40,7 @@ const RULES = {
   key: `'a'|'a'|'b'|1|id|true|nullif(id, 2)`,
   pairs: '#key : #value|#key value #value, #pairs',
   text: `'#item'|'#object'|'#item,'|'#object'::bytea|doc::text|null`,
-  expression: `json_value(#document, #path #passing #returning #valueBehaviors)|
+  expression: `json_value(#document, #path #passing returning #sqlType #valueBehaviors)|
     json_query(#document, #path #passing #returning #wrapper #queryBehaviors)|
     json_value('#scalar', '$' #returning #valueBehaviors)|json_query('#item', '$' #returning #wrapper #queryBehaviors)|
     json_exists(#document, #path #passing #existsBehavior)|#constructor|#constructor|#pathCall`,

@@ -436,6 +436,15 @@ it('gives large objects the live roles of the same names', async () => {
   await expect(linesOf(session, 'DROP ROLE kept')).rejects.toMatchObject({ sqlState: '2BP01' });
 });
 
+it('restores definitions whose SQL/JSON returns a user-defined type', async () => {
+  const script = `> create domain positive as int check (value > 0)
+> create table t (j jsonb check (j is json object))
+> create unique index on t (json_value(j, '$.a' returning positive))
+> create view v as select a from t, json_table(j, '$' columns (a positive))
+> insert into t values (json_object('a': 1))`;
+  expect(await restoreDifferences(script)).toEqual([]);
+});
+
 it('restores a subscription with its owner and its comment', async () => {
   const script = `> create role boss superuser
 > create subscription s connection 'host=a' publication p with (connect = false)
