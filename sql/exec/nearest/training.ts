@@ -20,6 +20,7 @@ const LIST_ROWS_MIN = 100;
 const TRAINING_BYTES_MAX = 32 << 20;
 const SAMPLES_PER_LIST = 32;
 const SAMPLES_PER_LIST_MIN = 8;
+const BATCHES_MAX = 3;
 const ROUNDS = 6;
 /** A list with this many times the points of another takes over that one's centroid. */
 const IMBALANCE = 5;
@@ -44,11 +45,15 @@ export function* train(
       Math.min(listCountFor(rows, width), points.length / SAMPLES_PER_LIST_MIN),
     );
     if (rows < TRAINING_ROWS_MIN || count < 2) return undefined;
+    const batches = Math.max(1, Math.round(points.length / count / SAMPLES_PER_LIST));
     let means = points.slice(0, count);
     for (let round = 1; ; round++) {
       const centroids = new Centroids(width, Centroids.encode(width, means));
       const all = means.map((): Float32Array[] => []);
-      yield* yielder.each(points, (point) => all[centroids.nearest(point)]?.push(point));
+      // A point attracts its own centroid, and so would stay in a wrong list. Rounds therefore take different points.
+      const batch =
+        round === ROUNDS ? points : points.filter((_, i) => i % batches === round % batches);
+      yield* yielder.each(batch, (point) => all[centroids.nearest(point)]?.push(point));
       const groups = all.filter(({ length }) => length > 0).sort((a, b) => b.length - a.length);
       means = [];
       yield* yielder.each(groups, (group) => means.push(meanOf(width, group)));
@@ -119,7 +124,10 @@ function* sample(
       }
     }),
   );
-  return { points: points.slice(0, listCountFor(rows, width) * SAMPLES_PER_LIST), rows };
+  return {
+    points: points.slice(0, listCountFor(rows, width) * SAMPLES_PER_LIST * BATCHES_MAX),
+    rows,
+  };
 }
 
 /**
