@@ -97,7 +97,7 @@ class NumberReader {
       case 'rn': {
         const [numeral = ''] =
           /^[ \t-\r]*[IVXLCDM]{0,15}/i.exec(this.#text.slice(this.#at).join('')) ?? [];
-        this.#digits += romanValue(numeral.trim().toUpperCase());
+        this.#digits += String(romanValue(numeral.trim().toUpperCase()));
         this.#at += numeral.length;
         return;
       }

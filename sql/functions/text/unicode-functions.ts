@@ -28,11 +28,21 @@ function normalize(text: string, form: string): string {
   throw new SqlError('22023', `invalid normalization form: ${form}`);
 }
 
+function isAssigned(text: string): boolean {
+  return !/\p{Cn}/u.test(text);
+}
+
+/** Returns the newest version that the runtime's tables cover, by testing a character that each version added. */
+function unicodeVersion(): string {
+  const added = { '17.0': '\u{1faea}', '16.0': '\u{1fae9}', '15.1': '\u2ffc' };
+  return Object.entries(added).find(([, character]) => isAssigned(character))?.[0] ?? '15.0';
+}
+
 export const UNICODE_FUNCTIONS: readonly FunctionEntry[] = [
   entry('unistr', [TEXT], TEXT, (text) => unistr(text)),
-  entry('unicode_assigned', [TEXT], BOOL, (text) => !/\p{Cn}/u.test(text)),
+  entry('unicode_assigned', [TEXT], BOOL, isAssigned),
   ...['unicode_version', 'icu_unicode_version'].map((name) =>
-    entry(name, [], TEXT, () => process.versions.unicode ?? null, { volatility: 'stable' }),
+    entry(name, [], TEXT, unicodeVersion, { volatility: 'stable' }),
   ),
   entry('normalize', [TEXT, TEXT], TEXT, (text, form) => normalize(text, form)),
   entry('is_normalized', [TEXT, TEXT], BOOL, (text, form) => normalize(text, form) === text),
