@@ -1,9 +1,12 @@
 /** Checks that temporary tables send no requests to the cluster, and that their memory is limited and released. */
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
+import { CatalogCache } from '../../sql/catalog/store/catalog-cache.ts';
 import { NodeMemory } from '../../sql/exec/node-memory.ts';
 import { harnessOver, linesOf, makeHarness } from '../support/sql-harness.ts';
 import { Setting } from './setting.ts';
 
+const REFUSE_DDL = `CREATE FUNCTION refuse() RETURNS event_trigger LANGUAGE plpgsql AS $$ BEGIN RAISE 'no'; END $$;
+  CREATE EVENT TRIGGER refuse ON ddl_command_start EXECUTE FUNCTION refuse()`;
 const LIFE = [
   'CREATE TEMP TABLE t (k serial PRIMARY KEY, v int UNIQUE)',
   'INSERT INTO t (v) SELECT i FROM generate_series(1, 100) i',
@@ -32,6 +35,27 @@ it("are created, filled and dropped with no range request, and keep other sessio
   expect(requests).toEqual([]);
   expect(await at.counted(node, () => other.run(read))).toMatchObject({ routeLatestRow: 1 });
   expect(await at.all(own, [read])).toEqual(['SELECT 1 7']);
+});
+
+it('fire an event trigger that another node has just created', async () => {
+  const at = await Setting.start(1);
+  const own = await at.world.settle(at.connect(at.others[0]));
+  const other = await at.world.settle(at.connect(at.others[1]));
+  await at.all(own, ['CREATE TEMP TABLE t ()']);
+  await at.all(other, [REFUSE_DDL]);
+  expect(await at.all(own, ['DROP TABLE t'])).toEqual(['P0001']);
+});
+
+it('are the only objects whose DDL trusts a cached absence of event triggers', async () => {
+  const harness = makeHarness();
+  const session = await harness.open();
+  await linesOf(session, 'CREATE TEMP TABLE t ()');
+  const lost = vi.spyOn(CatalogCache.prototype, 'announce').mockReturnValue();
+  await linesOf(await harnessOver(harness.kv, harness.time).open(), REFUSE_DDL).finally(() =>
+    lost.mockRestore(),
+  );
+  await linesOf(session, 'DROP TABLE t');
+  await expect(linesOf(session, 'CREATE TABLE p ()')).rejects.toMatchObject({ sqlState: 'P0001' });
 });
 
 it('are rolled back when the commit aborts with a serialization conflict', async () => {

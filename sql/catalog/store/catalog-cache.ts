@@ -30,6 +30,8 @@ export class CatalogCache {
   readonly keys: DatabaseKeys;
   /** True once the database is known to have its dependency graph, which it then keeps (schema-version.ts). */
   hasGraph = false;
+  /** True if a read has found no event trigger, and none has been announced since. Like any absence, it may be stale. */
+  lacksEventTriggers = false;
   readonly decoded = new DecodedDescriptors();
   readonly #byId = new Map<number, Descriptor>();
   readonly #ids = new Map<string, number>();
@@ -166,6 +168,7 @@ export class CatalogCache {
       (this.#idsByUnqualifiedName.get(name) ?? new Set<number>()).add(descriptor.id),
     );
     this.#generation++;
+    if (own.kind === 'event trigger') this.lacksEventTriggers = false;
     if (own.kind !== 'roles') return;
     const { overloadedNames = [] } = own;
     if (overloadedNames.length > this.#overloadedNames.length) {
@@ -215,6 +218,7 @@ export class CatalogCache {
   }
 
   clear(): void {
+    this.lacksEventTriggers = false;
     this.#byId.clear();
     this.#ids.clear();
     this.#idsByUnqualifiedName.clear();

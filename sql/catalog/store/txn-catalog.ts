@@ -90,6 +90,8 @@ export class TxnCatalog {
   #txn: SessionTxn;
   readonly #kv: KvClient;
   readonly #cache: CatalogCache;
+  /** The cache's epoch before the transaction took its snapshot. */
+  readonly #firstEpoch: number;
   /**
    * The caller's `signal` cancels reads outside the transaction. It is read on each use, because it is replaced after
    * every cancellation.
@@ -116,6 +118,7 @@ export class TxnCatalog {
     this.#txn = txn;
     this.#kv = kv;
     this.#cache = cache;
+    this.#firstEpoch = cache.epoch;
     this.#caller = caller;
   }
 
@@ -550,6 +553,8 @@ export class TxnCatalog {
       const trigger = kind === 'event' ? yield* this.descriptorInTxn(id) : undefined;
       if (trigger?.kind === 'event trigger') found.push(trigger);
     }
+    const isCurrent = !this.isPrivate && this.#firstEpoch === this.#cache.epoch;
+    if (isCurrent || found.length > 0) this.#cache.lacksEventTriggers = found.length === 0;
     return found;
   }
 

@@ -6,6 +6,7 @@
  * commit once, and only the first firing sends notices. A trigger with a lasting effect prevents further runs (TXN-25).
  */
 import { must } from '../../../base/assert.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { Steps } from '../../../base/steps.ts';
 import type { Descriptor } from '../../catalog/descriptors.ts';
 import type { DdlEvent, EventTriggerDescriptor } from '../../catalog/event-triggers.ts';
@@ -41,6 +42,8 @@ export class DdlEvents {
   readonly #fired = new Set<string>();
   #started: Start | undefined;
   #hasLastingEffects = false;
+  /** True if this run has taken the absence of triggers from the node's cache. */
+  #isPresumed = false;
 
   constructor(ctx: SessionContext, statement: Statement, tag: string) {
     this.#ctx = ctx;
@@ -64,7 +67,9 @@ export class DdlEvents {
   /** Begins a run or a restart. Returns false if the caller must call `start` first, outside the restartable work. */
   *begin(): Steps<boolean> {
     const ctx = this.#ctx;
-    const triggers = yield* this.#triggers();
+    this.#isPresumed =
+      ctx.shared.catalogCache.lacksEventTriggers && !must(ctx.block).catalog.hasChanged;
+    const triggers = this.#isPresumed ? [] : yield* this.#triggers();
     this.journal = undefined;
     if (triggers.length === 0) return true;
     if (this.#started?.block !== ctx.block) return false;
@@ -84,8 +89,11 @@ export class DdlEvents {
     this.#started = { block, writeCount, changes: block.catalog.mark().changes };
   }
 
-  apply(editor: SchemaEditor, change: () => Steps<void>): Steps<void> {
-    return collectCommands(editor, this.#statement, this.#tag, change);
+  *apply(editor: SchemaEditor, change: () => Steps<void>): Steps<void> {
+    yield* collectCommands(editor, this.#statement, this.#tag, change);
+    // DDL on temporary objects sends no request. Any other change verifies the cache, and restarts if it was stale.
+    if (this.#isPresumed && editor.catalog.hasChanged && (yield* this.#triggers()).length > 0)
+      throw new KvError('snapshot_moved', 'another transaction created an event trigger');
   }
 
   /** Fires the triggers that follow the change. It does nothing if they have fired for the latest run. */
