@@ -26,7 +26,7 @@ const TABLESPACES = new Map([
   ['pg_global', 1664],
 ]);
 
-const BLOCK_BYTES = 8192;
+export const BLOCK_BYTES = 8192;
 
 /** Rounds each span up to whole blocks. Tools divide the size by `block_size`, and skip a table without blocks. */
 function sizeOf(spans: readonly Span[], ctx: ServerContext): bigint {

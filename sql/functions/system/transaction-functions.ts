@@ -23,7 +23,7 @@ interface Form {
   readonly prefix: string;
   readonly current: string;
   readonly status: string;
-  readonly id: SqlType<Value>;
+  readonly id: SqlType;
   readonly snapshot: SqlType<Uint8Array>;
   readonly datumOf: (id: bigint) => Value;
 }

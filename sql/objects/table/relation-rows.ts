@@ -46,6 +46,8 @@ import {
   inheritedKey,
   inheritedNotNull,
 } from './partitions/inheritance-rows.ts';
+import { typeLength } from '../../types/type-registry.ts';
+import { BLOCK_BYTES } from '../../functions/system/stored-size-functions.ts';
 
 const HEAP = 2;
 /** Bits of `pg_index.indoption`. */
@@ -97,6 +99,7 @@ function classFacts(relation: Relation, { isReferenced }: RelationFacts): System
         relkind: materializedOf(relation) === undefined ? 'r' : 'm',
         relhasrules: materializedOf(relation) !== undefined,
         relam: HEAP,
+        relpages: estimatedBlocks(relation),
         reltuples: relation.statistics?.rows ?? -1,
         reloptions:
           relation.parameters && Object.entries(relation.parameters).map((each) => each.join('=')),
@@ -122,6 +125,19 @@ function classFacts(relation: Relation, { isReferenced }: RelationFacts): System
     case 'sequence':
       return { relkind: 'S', relpages: 1, reltuples: 1, relnatts: 3, relreplident: 'n' };
   }
+}
+
+/** The assumed size of a value of variable length. */
+const VALUE_BYTES = 32;
+
+/** Tools compute ranges of `ctid` from `relpages`, so it must not be 0 if ANALYZE has found rows. */
+function estimatedBlocks({ statistics, columns }: TableDescriptor): number {
+  if (statistics === undefined) return 0;
+  const width = columns.reduce(
+    (sum, { type }) => sum + (typeLength(type) > 0 ? typeLength(type) : VALUE_BYTES),
+    0,
+  );
+  return Math.min(Math.ceil((statistics.rows * width) / BLOCK_BYTES), 2 ** 31 - 1);
 }
 
 /** If more than this fraction of the rows are distinct, `stadistinct` holds the negated fraction instead of a count. */

@@ -297,7 +297,7 @@ export class CatalogObjectNames implements CatalogLookups {
     const relation = found?.kind === 'index' ? found.table : found;
     if (relation === undefined || relation.kind === 'view' || isSystemRelation(relation))
       return null;
-    return relation.kind === 'table' && isPartitioned(relation) ? null : Number(oid);
+    return relation.kind === 'table' && isPartitioned(relation) ? null : oid;
   }
 
   spansOf(oid: number): StoredSpans | null {

@@ -68,6 +68,7 @@ it('has a reason if the statement has no row program', async () => {
     ['UPDATE t SET v = f() WHERE k = 1', 'routine'],
     ["UPDATE t SET v = nextval('s') WHERE k = 1", 'waits'],
     ["SELECT set_config('a.b', 'c', true) FROM t WHERE k = 1", 'session'],
+    ['SELECT xmin FROM t WHERE k = 1', 'rowVersion'],
     ['SELECT ctid FROM t WHERE k = 1', 'systemColumn'],
     ['INSERT INTO x VALUES (1)', 'check'],
     ['INSERT INTO g VALUES (1)', 'trigger'],
