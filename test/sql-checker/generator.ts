@@ -11,7 +11,6 @@ import { ITEMS } from './themes/items.ts';
 import { JOBS, STRICT_JOBS } from './themes/jobs.ts';
 import { CLOCK_LEDGER, SERIAL_LEDGER } from './themes/ledgers.ts';
 import { EVENTS, TYPES } from './themes/migrations.ts';
-import { LARGE_OBJECTS } from './themes/large-objects.ts';
 import { PERIODS } from './themes/periods.ts';
 import { SESSIONS } from './themes/sessions.ts';
 import { TENANTS } from './themes/tenants.ts';
@@ -31,7 +30,6 @@ export const THEMES = [
   TYPES,
   EVENTS,
   STRICT_JOBS,
-  LARGE_OBJECTS,
   PERIODS,
 ];
 /** Themes with more moves get more rounds. */

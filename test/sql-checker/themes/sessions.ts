@@ -1,6 +1,9 @@
-/** Session state that a retry or a replay must restore: `currval`, `lastval` and the position of a held cursor. */
+/**
+ * Session state that a retry or a replay must restore: `currval`, `lastval`, and the positions of a held cursor and of
+ * a large object descriptor.
+ */
 import type { Theme } from './theme.ts';
-import { NAP, configure, read, write } from './theme.ts';
+import { ESSENTIAL, NAP, configure, read, write } from './theme.ts';
 
 export const SESSIONS: Theme = {
   name: 'sessions',
@@ -9,6 +12,7 @@ export const SESSIONS: Theme = {
     CREATE TABLE orders (id serial PRIMARY KEY, tag int);
     CREATE TABLE audit (id int GENERATED ALWAYS AS IDENTITY (START 1000000), level int);
     CREATE TABLE customer (id int PRIMARY KEY, tag int);
+    CREATE TABLE document AS SELECT lo_create(0) AS body;
     CREATE TABLE handled (item int, level int);
     CREATE FUNCTION audit() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
       INSERT INTO audit (level) SELECT level FROM config; PERFORM nap(10); RETURN NULL;
@@ -18,13 +22,15 @@ export const SESSIONS: Theme = {
       FETCH items INTO item; INSERT INTO handled SELECT item, level FROM config; PERFORM nap(10);
     END $$`,
   reset: `DELETE FROM config; DELETE FROM orders; DELETE FROM audit; DELETE FROM customer; DELETE FROM handled;
-    INSERT INTO config VALUES (1, 0); INSERT INTO customer VALUES (1, 0), (2, 0)`,
+    INSERT INTO config VALUES (1, 0); INSERT INTO customer VALUES (1, 0), (2, 0);
+    SELECT lo_truncate(lo_open(body, 131072), 0) FROM document`,
   dump: [
     'SELECT level FROM config',
     'SELECT tag FROM orders',
     'SELECT level FROM audit',
     'SELECT * FROM customer',
     'SELECT * FROM handled',
+    'SELECT lo_get(body) FROM document',
   ],
   appendOnly: [1, 2, 4],
   splits: ['orders SPLIT AT VALUES (0)', 'customer SPLIT AT VALUES (2)'],
@@ -47,6 +53,11 @@ export const SESSIONS: Theme = {
     'fetch in a function': () => configure("SELECT handle_next('items')"),
     'fetch from a held cursor': () => configure('FETCH 1 FROM items'),
     'read the level': () => read('SELECT level FROM config WHERE id = {1}'),
+    'read a large object': () => read('SELECT lo_get(body) FROM document'),
+    'append to a large object': () => [
+      write('SELECT lo_lseek(lo_open(body, 131072), 0, 2) >= 0 FROM document', ESSENTIAL),
+      write('SELECT lowrite(0, level::text::bytea) FROM config'),
+    ],
   },
   changingShare: 0,
   changes: {},

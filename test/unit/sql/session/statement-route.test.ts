@@ -76,6 +76,8 @@ it('has a reason if the statement has no row program', async () => {
     ['UPDATE t SET a = 2 WHERE k = 1', 'referenced'],
     ['UPDATE t SET d = 2 WHERE k = 1', 'deferrable'],
     ['INSERT INTO c VALUES (1, 1)', 'specialParent'],
+    ['UPDATE t SET v = 1 WHERE k = 1 RETURNING old.v', 'oldRow'],
+    ['UPDATE t SET v = 1 WHERE k = 1 RETURNING new.v', undefined],
   ];
   for (const [sql, reason] of cases) {
     const { rows } = (await execute(session, `EXPLAIN (COSTS OFF) ${sql}`)).results[0]!;
