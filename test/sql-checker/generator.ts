@@ -20,7 +20,6 @@ import { NAMES } from './themes/names.ts';
 
 export const THEMES = [
   ITEMS,
-  NAMES,
   JOBS,
   SERIAL_LEDGER,
   CLOCK_LEDGER,
@@ -31,6 +30,7 @@ export const THEMES = [
   EVENTS,
   STRICT_JOBS,
   PERIODS,
+  NAMES,
 ];
 /** Themes with more moves get more rounds. */
 const WEIGHTED = [...THEMES, ITEMS, ITEMS, ITEMS, ITEMS, JOBS, STRICT_JOBS, TENANTS, TYPES];

@@ -269,16 +269,19 @@ export function coerceExplicit(
   const coerced = tryCoerce(ctx, operand, to, 'explicit');
   if (coerced !== undefined) {
     // An explicit cast also sets the type modifier: `x::varchar` drops the length of a `varchar(3)` column.
-    return coerced.type.modifier === to.modifier ? coerced : retyped(coerced, to);
+    return coerced.type.modifier === to.modifier ? coerced : retyped(ctx, coerced, to);
   }
   const [from, wanted] = [type.element ?? type, to.element ?? to];
   const isOfRows = from.oid === RECORD.oid && wanted.relation !== undefined;
   throw cannot(isOfRows ? { detail: rowCastMismatch(from, wanted, 'explicit') } : {});
 }
 
-function retyped(scalar: Scalar, to: SqlType): Scalar {
+function retyped(ctx: BindContext, scalar: Scalar, to: SqlType): Scalar {
   if (scalar.type.oid !== to.oid) return scalar;
-  const collation = to.collation ?? scalar.type.collation;
+  // Earlier releases dropped the collation here, and the entries of their expression indexes depend on that.
+  const own = scalar.type.collation;
+  const isKept = (ctx.defaultCollation ?? own?.provider ?? own?.isNondeterministic) !== undefined;
+  const collation = to.collation ?? (isKept ? own : undefined);
   return { ...scalar, type: collation === undefined ? to : { ...to, collation } };
 }
 
