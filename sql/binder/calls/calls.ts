@@ -241,7 +241,8 @@ function bindFunction(
     kind: 'call',
     type: fn.resultType,
     fn: collatedFunction(ctx, specializedInputTest(ctx, fn, bound), bound),
-    args: namedIfPrinted(bound, fn.resultType),
+    // `unaccent` does not print its dictionary, and must run without a session in the functions of indexes.
+    args: name === 'unaccent' ? bound : namedIfPrinted(bound, fn.resultType),
   };
   if (name === 'jsonb_populate_record_valid') return withRecordChecks(ctx, call);
   // `populate_record` parses fields from text, so their domain constraints still have to be checked.

@@ -36,11 +36,9 @@ function levelsOf(axis: string, [low, high]: Side = [NaN, NaN], max = CELLS_MAX)
   return levels;
 }
 
-function overlapping(axis: string, side: Side | undefined): KeyQuery[] {
-  const levels = levelsOf(axis, side);
-  const deepest = levels.pop() ?? [];
-  if (levels.length === 0) return [];
-  return [anyOf([...levels.flat().map(textKey).map(hasKey), ...deepest.map(hasPrefix)])];
+function overlapping(levels: readonly string[][]): KeyQuery {
+  const larger = levels.slice(0, -1).flat().map(textKey).map(hasKey);
+  return anyOf([...larger, ...(levels.at(-1) ?? []).map(hasPrefix)]);
 }
 
 export const CUBE_KEYS: KeyRules = {
@@ -52,7 +50,9 @@ export const CUBE_KEYS: KeyRules = {
     if (!['=', '&&', '@>', '<@'].includes(symbol)) return undefined;
     return (cube) => {
       const bounds = boundsOf(cube as Uint8Array);
-      return allOf(AXES.flatMap((axis, i) => overlapping(axis, bounds[i])));
+      const axes = AXES.map((axis, i) => levelsOf(axis, bounds[i]));
+      // A side that includes zero touches only the largest cells, which hold most rows.
+      return allOf(axes.filter((levels) => levels.length > 2).map(overlapping));
     };
   },
 };

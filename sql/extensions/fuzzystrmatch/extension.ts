@@ -13,8 +13,8 @@ import { doubleMetaphone, metaphone } from './metaphone.ts';
 
 /** PostgreSQL's limit for `levenshtein` and `metaphone`. */
 const LENGTH_MAX = 255;
-/** The limit for the other functions, which cannot yield. */
-const NAME_MAX = 10_000;
+/** The limit for `dmetaphone` and `daitch_mokotoff`, which cannot yield. */
+const NAME_MAX = 2000;
 const SOUNDEX_GROUPS = ['BFPV', 'CGJKQSXZ', 'DT', 'L', 'MN', 'R'];
 
 type Costs = readonly [insertion: number, deletion: number, substitution: number];
@@ -61,13 +61,14 @@ function limited(name: string): string {
 
 /** Returns one character per byte, as PostgreSQL reads the text, with the ASCII letters in upper case. */
 function bytesOf(text: string): string {
-  return Buffer.from(limited(text))
+  return Buffer.from(text)
     .toString('latin1')
     .replaceAll(/[a-z]+/g, (run) => run.toUpperCase());
 }
 
 function wordOf(text: string): string {
-  return bytesOf(text).replace(/^[^A-Z]+/, '');
+  const start = text.search(/[a-z]/i);
+  return start < 0 ? '' : bytesOf(text.slice(start, start + NAME_MAX));
 }
 
 function soundex(text: string): string {
@@ -111,8 +112,10 @@ function routines(): ExtensionRoutines {
       return [0, 1, 2, 3].filter((i) => left[i] === right[i]).length;
     }),
     entry('metaphone', [TEXT, INT4], TEXT, checkedMetaphone),
-    entry('dmetaphone', [TEXT], TEXT, (text) => doubleMetaphone(bytesOf(text), 4)),
-    entry('dmetaphone_alt', [TEXT], TEXT, (text) => doubleMetaphone(bytesOf(text), 4, true)),
+    entry('dmetaphone', [TEXT], TEXT, (text) => doubleMetaphone(bytesOf(limited(text)), 4)),
+    entry('dmetaphone_alt', [TEXT], TEXT, (text) =>
+      doubleMetaphone(bytesOf(limited(text)), 4, true),
+    ),
     entry('daitch_mokotoff', [TEXT], TEXT_ARRAY, (name) => {
       const codes = daitchMokotoff(limited(name));
       return codes.length === 0 ? null : listArray(codes);

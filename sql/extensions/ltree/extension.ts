@@ -53,10 +53,18 @@ function subpath(path: string, offset: number, length: number | undefined): stri
   return slice(labels, start, length < 0 ? fromEnd(length) : start + length);
 }
 
+/** Searches by the method of Knuth, Morris and Pratt, because a native string search can take quadratic time. */
 function indexOf(path: string, part: string, offset = 0): number {
-  const skipped = pathOf(labelsOf(path).slice(0, offset));
-  const at = part === '' ? -1 : ` ${path}`.indexOf(` ${part}`, skipped.length);
-  return at < 0 ? -1 : labelsOf(path.slice(0, at)).length;
+  const [labels, wanted] = [labelsOf(path), labelsOf(part)];
+  const all = [...wanted, '', ...labels.slice(offset)];
+  const matched = [0];
+  for (let i = 1, length = 0; i < all.length && part !== ''; i++) {
+    while (length > 0 && all[i] !== all[length]) length = must(matched[length - 1]);
+    if (all[i] === all[length]) length++;
+    if (length === wanted.length) return i + 1 - length - (all.length - labels.length);
+    matched.push(length);
+  }
+  return -1;
 }
 
 /** Returns the longest path that is a proper ancestor of all `paths`. */

@@ -17,6 +17,7 @@ import type { SchemaEditor } from '../../../ddl/schema-editor.ts';
 import { checkColumnType } from '../../../ddl/names/type-usage.ts';
 import { SqlError, notSupported } from '../../../errors/sql-error.ts';
 import { SQLSTATE } from '../../../errors/sqlstate.ts';
+import { removeStaleOperators } from './stale-operators.ts';
 import { evaluating } from '../../../exec/evaluation-wait.ts';
 import { parseExpression } from '../../../parser/parse.ts';
 import type { SqlType } from '../../../types/sql-type.ts';
@@ -203,6 +204,7 @@ export function* setType(alteration: Alteration, action: Action<'set type'>): St
     .map((other) => (other.id === column.id ? changed : other));
   builder.replaceInIndexes(column, id);
   builder.replaceInGroups(column.id, id);
+  removeStaleOperators(builder);
   const references = yield* replaceInForeignKeys(editor, builder, column.id, id);
   // A cast between integer types keeps the value, or fails.
   const isImplied = action.using === undefined && [column.type, type].every(isIntegerType);
