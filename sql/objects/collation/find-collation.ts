@@ -22,7 +22,7 @@ export function* findCollation(
   return found;
 }
 
-/** The previous release has only deterministic ICU collations with the attributes of `Intl`, and only on plain strings. */
+/** The previous release has only deterministic ICU collations with the attributes of `Intl`, on plain strings. */
 export function requireKnownToAllNodes(
   { ports }: SchemaEditor,
   collation: CollationDefinition,

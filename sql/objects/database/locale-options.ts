@@ -27,7 +27,10 @@ export function* localeOfCopy(
   const nameOf = ({ name, collate } = INITIAL_LOCALE): string => name ?? collate;
   const hint = 'Use the same collation as in the template database, or use template0 as template.';
   // An earlier release has ignored the locale with which such a template was created.
-  if (template.locale === undefined) return warnIgnored(editor, nameOf(locale), hint);
+  if (template.locale === undefined) {
+    warnIgnored(editor, nameOf(locale), hint);
+    return undefined;
+  }
   throw new SqlError(
     SQLSTATE.INVALID_PARAMETER_VALUE,
     `new collation (${nameOf(locale)}) is incompatible with the collation of the template database (${nameOf(template.locale)})`,
@@ -64,7 +67,7 @@ function* fitsContents(
   );
 }
 
-function warnIgnored({ ports }: SchemaEditor, name: string, hint: string): undefined {
+function warnIgnored({ ports }: SchemaEditor, name: string, hint: string): void {
   ports.warn(SQLSTATE.WARNING, `locale "${name}" is ignored`, hint);
 }
 
@@ -92,13 +95,10 @@ function chosenLocale(
     if (value === undefined || isLibcLocale(value)) return value;
     // With another provider, LOCALE may be a name that only that provider knows.
     if (value === '' || (provider !== 'libc' && value === all)) return undefined;
-    if (WINDOWS_LOCALE.test(value))
-      return warnIgnored(
-        editor,
-        value,
-        `Give ${option.toUpperCase()} a name such as "en_US.UTF-8".`,
-      );
-    throw new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, `invalid locale name: "${value}"`);
+    if (!WINDOWS_LOCALE.test(value))
+      throw new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, `invalid locale name: "${value}"`);
+    warnIgnored(editor, value, `Give ${option.toUpperCase()} a name such as "en_US.UTF-8".`);
+    return undefined;
   });
   let name: string | undefined;
   if (provider !== 'libc') {

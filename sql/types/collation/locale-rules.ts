@@ -1,6 +1,6 @@
 /**
- * Parses locale names into the rules of a collator. It does not use `Intl.Locale`, whose aliases change with ICU: a name
- * that is stored with an index must always give the same rules.
+ * Parses locale names into the rules of a collator. It does not use `Intl.Locale`, whose aliases change with ICU.
+ * A name that is stored with an index must always give the same rules.
  */
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
@@ -109,7 +109,7 @@ export function icuRules(locale: string): LocaleRules | undefined {
   return rulesOf(tailoringOf(language, given.get('co')), given, false);
 }
 
-/** glibc has nearly the same order of letters as ICU, but skips spaces, punctuation and symbols unless all else ties. */
+/** glibc has nearly ICU's order of letters, but skips spaces, punctuation and symbols unless all else ties. */
 export function libcRules(locale: string): LocaleRules | undefined {
   const language = locale
     .toLowerCase()
