@@ -58,6 +58,7 @@ const FACTORS: ReadonlyMap<string, number> = new Map(
         'regexp_like regexp_count regexp_instr regexp_substr regexp_match regexp_matches regexp_replace',
       ],
       [4, 'regexp_split_to_array regexp_split_to_table string_to_table'],
+      [4, 'pg_logical_emit_message'],
       [8, '-> ->> #> #>> to_json to_jsonb json_build_object jsonb_build_object row_to_json'],
       [8, 'JSON_OBJECT JSON_ARRAY JSON_SCALAR'],
       [
