@@ -20,6 +20,12 @@ export interface NearestPath {
   readonly query: Scalar;
 }
 
+export function isDistance(expr: Scalar): expr is BinaryScalar {
+  return (
+    expr.kind === 'binary' && Object.values<string>(METRIC_OPERATORS).includes(expr.operator.symbol)
+  );
+}
+
 export function chooseNearest(
   scan: ScanRel,
   conjuncts: readonly Scalar[],

@@ -5,13 +5,19 @@ import { outputIds } from '../algebra/rel.ts';
 import type { RequestedOrder } from './access-path.ts';
 import { chooseAccess } from './access-path.ts';
 import { conjunctsOf } from './conditions.ts';
-import { freeColumns, mayWait, relsIn, someScalar, usesAny } from '../algebra/walk.ts';
+import {
+  freeColumns,
+  mayWait,
+  relsIn,
+  rewriteScalar,
+  someScalar,
+  usesAny,
+} from '../algebra/walk.ts';
 import { DEFAULT_LIMIT, rowsOf } from './cardinality.ts';
 import { hasEstimate, isAnalyzed } from './estimate.ts';
 import { LOOKUP_COST, canLookUp, pathByKey, scanOf } from './join-look-ups.ts';
-import { rewriteScalar } from '../algebra/walk.ts';
 import { isVectorIndex } from '../catalog/tables/vector-indexes.ts';
-import { chooseNearest } from './nearest-path.ts';
+import { chooseNearest, isDistance } from './nearest-path.ts';
 import type { Scalar } from '../algebra/scalar.ts';
 import { uncollated, withCollationAs } from '../algebra/collated.ts';
 
@@ -97,7 +103,7 @@ export function approximateOrder(
       return undefined;
     return approximateOrder(rel.input, must(orderBelow(rel, order))) && order;
   }
-  if (expr.kind !== 'binary' || (rel.kind !== 'scan' && rel.kind !== 'join')) return undefined;
+  if (!isDistance(expr) || (rel.kind !== 'scan' && rel.kind !== 'join')) return undefined;
   if ([expr.left, expr.right].every((each) => usesAny(each, outputIds(rel)))) return undefined;
   // The rows of several tables are merged by the key, which then cannot wait.
   const isIndexed = (each: Rel): boolean =>

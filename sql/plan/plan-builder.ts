@@ -252,7 +252,7 @@ export class PlanBuilder {
       case 'aggregate':
         return this.#aggregate(rel, needs);
       case 'window':
-        return buildWindow(this, rel, needs.columns, needs.order?.keys);
+        return buildWindow(this, rel, needs);
       case 'sort':
         return buildSort(this, rel, needs);
       case 'limit':

@@ -9,6 +9,7 @@ import {
   finishReplacement,
   retrainIfDue,
 } from '../objects/table/indexes/vector-retraining.ts';
+import { isBeingLoaded } from '../objects/table/indexes/load-records.ts';
 import { NO_SESSION } from '../programs/no-session.ts';
 import type { SessionEnv } from '../exec/session-env.ts';
 import type { TableMaintenance } from './table-maintenance.ts';
@@ -48,8 +49,12 @@ export class VectorUpkeep {
     { changes, afterCount, analyses }: TableMaintenance,
   ): Promise<void> {
     const indexes = table.indexes.filter(isVectorIndex);
-    if (this.#isBusy || indexes.length === 0 || indexes.some(({ isBuilding }) => isBuilding))
+    if (this.#isBusy || indexes.length === 0) return;
+    // If this node's garbage sweeper drops an abandoned build, no invalidation reaches this node's cache.
+    if (indexes.some(({ isBuilding }) => isBuilding)) {
+      this.#ports.catalogCache.forgetOlder(table.id, Infinity);
       return;
+    }
     const steps = indexes.map(({ id, training }) => [
       id,
       Math.floor(changes / Math.max(CHANGES_MIN, CHANGED_SHARE * (training?.rows ?? 0))),
@@ -60,6 +65,8 @@ export class VectorUpkeep {
     const ports = this.#portsFor(table);
     try {
       for (const index of indexes) {
+        // A rebuild would make an online schema change start over.
+        if (await isBeingLoaded(ports.kv, ports.signal, table.id)) return;
         // TRUNCATE or a rewrite completes a replacement that is being built.
         if (index.replacesOid === undefined) await retrainIfDue(ports, table, index);
         else await finishReplacement(ports, table.id, index);

@@ -80,6 +80,18 @@ it('its transaction sees its own writes, keeps its snapshot, and aborts if its r
   expect([output[2], output[4]]).toEqual(['SELECT 1 300', 'SELECT 1 1300']);
 });
 
+it('averages of vectors are computed at the gateway, like sums of floats', async () => {
+  const { at, client } = await start();
+  await at.all(client, [
+    'CREATE EXTENSION vector',
+    'ALTER TABLE t ADD e vector; UPDATE t SET e = ARRAY[k, v] WHERE k > 60',
+    FORCE,
+  ]);
+  const query = 'SELECT avg(e), sum(e) FROM t';
+  expect(await atLeaders(at, client, query)).toBe('Filter');
+  expect(await at.all(client, [query])).toEqual(['SELECT 1 [180.5,1] [43320,240]']);
+});
+
 it('row security policies apply to a pushed-down scan', async () => {
   const { at, client } = await start();
   await at.all(client, [

@@ -51,6 +51,26 @@ async function start(size: number) {
 }
 
 describe('a subscription', () => {
+  it.each(['binary', 'binary = false'])(
+    'carries vectors through an SQL/JSON row filter with %s',
+    async (options) => {
+      const { source, target, until } = await start(1);
+      const columns = `CREATE EXTENSION vector; ALTER TABLE t ADD v vector(2), ADD h halfvec, ADD s sparsevec[], ADD j jsonb`;
+      const insert = (id: number) =>
+        `INSERT INTO t SELECT ${id} + g, '[${id},0.1]', '[1.5]', ARRAY['{2:3}/9'::sparsevec], JSON_OBJECT('a': g) FROM generate_series(0, 1) g`;
+      await source(`${columns}; ${insert(2)}; DROP PUBLICATION p;
+      CREATE PUBLICATION p FOR TABLE t WHERE (JSON_VALUE(j, '$.a' RETURNING int) = 0)`);
+      await target(`${columns}; CREATE INDEX ON t USING ivfflat (v)`);
+      await target(creation(options));
+      await until(ROWS, '2');
+      await source(insert(4));
+      await until(ROWS, '2 4');
+      expect(await target(`SELECT v, h, s FROM t ORDER BY v <-> '[5,0]' LIMIT 1`)).toBe(
+        '[4,0.1] [1.5] {"{2:3}/9"}',
+      );
+    },
+  );
+
   it('moves to another node after a crash, a drain and a restart of all nodes', async () => {
     const { world, cluster, startScheduler, source, target, until, state } = await start(3);
     await target(creation());

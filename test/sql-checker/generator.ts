@@ -16,6 +16,7 @@ import { SESSIONS } from './themes/sessions.ts';
 import { TENANTS } from './themes/tenants.ts';
 import type { Move, Theme } from './themes/theme.ts';
 import { Dice } from './themes/theme.ts';
+import { VECTORS } from './themes/vectors.ts';
 import { NAMES } from './themes/names.ts';
 
 export const THEMES = [
@@ -31,6 +32,7 @@ export const THEMES = [
   STRICT_JOBS,
   PERIODS,
   NAMES,
+  VECTORS,
 ];
 /** Themes with more moves get more rounds. */
 const WEIGHTED = [...THEMES, ITEMS, ITEMS, ITEMS, ITEMS, JOBS, STRICT_JOBS, TENANTS, TYPES];

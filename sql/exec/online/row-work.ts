@@ -4,8 +4,13 @@
  */
 import { must } from '../../../base/assert.ts';
 import { bulkSizes } from '../../../base/bulk-sizes.ts';
+import type { LockOptions } from '../../../base/kv/kv-client.ts';
 import type { Steps } from '../../../base/steps.ts';
-import type { IndexDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
+import type {
+  IndexDescriptor,
+  TableDescriptor,
+  VectorTraining,
+} from '../../catalog/descriptors.ts';
 import { isPartitioned } from '../../catalog/partitions/inheritance-tree.ts';
 import { isTemporary } from '../../catalog/temporary/temporary-ids.ts';
 import type { Datum, Row } from '../../types/datum.ts';
@@ -84,6 +89,11 @@ export class SmallRewrite extends TableRewrite {
     yield* super.copyRows(table, tableId);
   }
 
+  protected override *lockForTraining(table: TableDescriptor, lock: LockOptions): Steps<void> {
+    yield* super.lockForTraining(table, lock);
+    yield* this.#admit(table);
+  }
+
   *#admit(table: TableDescriptor): Steps<void> {
     if (!hasStoredRows(table) || this.#counted.has(table.id) || !this.#mayStop()) return;
     this.#counted.add(table.id);
@@ -99,11 +109,35 @@ export class SmallRewrite extends TableRewrite {
   }
 }
 
+/** The centroids that the first run of a statement has computed, by table id and index name. */
+export type Trainings = Map<string, VectorTraining | undefined>;
+
 export class RowWork extends TableRewrite {
   /** By table id, in the order of the statement. */
   readonly tables = new Map<number, TableWork>();
   readonly clones: { readonly table: TableDescriptor; readonly tableId: number }[] = [];
   readonly foreignKeys: ForeignKeyCheck[] = [];
+  readonly #trainings: Trainings;
+
+  constructor(ports: RewritePorts, trainings: Trainings) {
+    super(ports);
+    this.#trainings = trainings;
+  }
+
+  /** A later run must get the centroids that the copy was filled with, even if rows have changed. */
+  override *train(
+    table: TableDescriptor,
+    index: IndexDescriptor,
+    lock: LockOptions | undefined,
+  ): Steps<VectorTraining | undefined> {
+    const key = `${table.id} ${index.name}`;
+    if (!this.#trainings.has(key))
+      this.#trainings.set(
+        key,
+        yield* super.train(table, index, hasStoredRows(table) ? undefined : lock),
+      );
+    return this.#trainings.get(key);
+  }
 
   override *fillIndex(table: TableDescriptor, index: IndexDescriptor): Steps<void> {
     if (hasStoredRows(table)) this.#workOn(table).filled.add(index.id);

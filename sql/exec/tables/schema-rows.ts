@@ -1,4 +1,5 @@
 /** The interface through which DDL statements use the executor. */
+import type { LockOptions } from '../../../base/kv/kv-client.ts';
 import type { Steps } from '../../../base/steps.ts';
 import type { Datum } from '../../types/datum.ts';
 import type {
@@ -54,11 +55,11 @@ export interface SchemaRows {
   /** Fails with 23503 if a row has no matching row in `referenced`. */
   verifyForeignKey(check: ForeignKeyCheck): Steps<void>;
   allRowsSatisfy(table: TableDescriptor, holds: (row: readonly Datum[]) => boolean): Steps<boolean>;
-  /** Computes centroids for a vector index. With `isOnline`, it reads in a transaction that blocks no writer. */
+  /** Computes centroids for a vector index. Without `lock`, it reads in a transaction that blocks no writer. */
   train(
     table: TableDescriptor,
     index: IndexDescriptor,
-    isOnline: boolean,
+    lock: LockOptions | undefined,
   ): Steps<VectorTraining | undefined>;
   isEmpty(table: TableDescriptor): Steps<boolean>;
   /** Returns whether the table has so many rows that writers should not be blocked while it is scanned. */

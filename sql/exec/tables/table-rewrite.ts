@@ -15,7 +15,13 @@ import { prefixSpan } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
 import { ROW_END, indexPrefix, tablePrefix } from '../../../base/kv/keyspace.ts';
-import type { KvClient, KvRow, SessionTxn, TableFence } from '../../../base/kv/kv-client.ts';
+import type {
+  KvClient,
+  LockOptions,
+  KvRow,
+  SessionTxn,
+  TableFence,
+} from '../../../base/kv/kv-client.ts';
 import type {
   CheckDescriptor,
   ColumnDescriptor,
@@ -101,11 +107,12 @@ export class TableRewrite implements SchemaRows {
   *train(
     table: TableDescriptor,
     index: IndexDescriptor,
-    isOnline: boolean,
+    lock: LockOptions | undefined,
   ): Steps<VectorTraining | undefined> {
     const { kv, signal, txn } = this.ports;
     const { span, fence } = codecOf(table);
-    const apart = isOnline ? kv.begin({ txnMaxBytes: 1, signal }) : undefined;
+    if (lock !== undefined && !isTemporary(table)) yield* this.lockForTraining(table, lock);
+    const apart = lock === undefined ? kv.begin({ txnMaxBytes: 1, signal }) : undefined;
     const memory = this.ports.newMemory?.();
     try {
       const rows = apart?.scan(span, undefined) ?? txn.scan(span, fence);
@@ -114,6 +121,11 @@ export class TableRewrite implements SchemaRows {
       memory?.end();
       apart?.rollback();
     }
+  }
+
+  /** Without the lock, any concurrent write would invalidate the scan. */
+  protected *lockForTraining(table: TableDescriptor, lock: LockOptions): Steps<void> {
+    yield* wait(this.ports.txn.lockTable(table.id, lock));
   }
 
   *fillIndex(table: TableDescriptor, index: IndexDescriptor): Steps<void> {

@@ -215,6 +215,7 @@ function remapIndex(index: IndexDescriptor, ids: IdMap): IndexDescriptor {
     ...remapKey(remapPart(index, ids), ids),
     whereTypes: remapTypes(index.whereTypes, ids),
     constraintOid: index.constraintOid && ids(index.constraintOid),
+    replacesOid: index.replacesOid && ids(index.replacesOid),
   };
 }
 

@@ -8,7 +8,6 @@ import type {
   WindowRel,
 } from '../../algebra/rel.ts';
 import { scalarKey } from '../../algebra/scalar-key.ts';
-import type { ColumnId } from '../../algebra/scalar.ts';
 import { columnsIn, scalarsOf } from '../../algebra/walk.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
@@ -16,33 +15,38 @@ import { WindowOperator } from '../../exec/operators/window-operator.ts';
 import type { Lookahead, WindowCall } from '../../exec/operators/window-operator.ts';
 import type { FrameBound, FrameShape } from '../../exec/windows/frame.ts';
 import type { RequestedOrder } from '../../optimize/access-path.ts';
-import { orderBelow } from '../../optimize/order-preservation.ts';
+import { approximateOrder, orderBelow } from '../../optimize/order-preservation.ts';
 import type { Compiled } from '../../compile/frame.ts';
 import type { Frame } from '../frame.ts';
 import { NO_ROW } from '../../compile/frame.ts';
+import type { Needs, PlanBuilder } from '../plan-builder.ts';
 import type { PlanNode } from '../plan-node.ts';
 import type { RowEnv } from '../../compile/row-env.ts';
 import { evaluateIn, predicateIn } from '../../compile/row-env.ts';
 import { formatSortKey } from '../explain/format-scalar.ts';
 import { compileSortKeys } from './sort-keys.ts';
 
-interface Builder {
-  build(rel: Rel, columns: ReadonlySet<ColumnId>): PlanNode;
-  env(columns: readonly ColumnId[]): RowEnv;
-}
-
 export function buildWindow(
-  builder: Builder,
+  builder: PlanBuilder,
   rel: WindowRel,
-  needs: ReadonlySet<ColumnId>,
-  order: readonly SortKeyRel[] | undefined,
+  { columns, order, goal }: Needs,
 ): PlanNode {
-  const wanted = new Set(needs);
+  const wanted = new Set(columns);
   for (const scalar of scalarsOf(rel)) columnsIn(scalar, wanted);
   for (const call of rel.calls) wanted.delete(call.column.id);
   const keys = orderOf(rel);
   const sorted: Rel = keys.length === 0 ? rel.input : { kind: 'sort', input: rel.input, keys };
-  const input = builder.build(sorted, wanted);
+  const ahead = furthest(rel.calls.map(aheadOf));
+  const isOrdered = order !== undefined && providesOrder(rel, order.keys);
+  // The ranks of the nearest rows do not depend on later rows, so a vector index can supply the input.
+  const ranksNearest =
+    isOrdered &&
+    ahead === 'row' &&
+    goal?.isExact === true &&
+    approximateOrder(rel.input, { keys, limit: goal.rows }) !== undefined;
+  const input = ranksNearest
+    ? builder.buildFor(sorted, { columns: wanted, limit: Infinity, goal })
+    : builder.build(sorted, wanted);
   const env = builder.env(input.columns);
   const partitionBy = compileSortKeys(rel.partitionBy, env);
   const orderBy = compileSortKeys(rel.orderBy, env);
@@ -52,11 +56,10 @@ export function buildWindow(
   const calls = rel.calls.map((call) => {
     return compileCall(call, places.get(frameKey(call.frame)) ?? 0, env);
   });
-  const ahead = furthest(rel.calls.map(aheadOf));
   return {
     columns: [...input.columns, ...rel.calls.map((call) => call.column.id)],
     rows: input.rows,
-    isOrdered: order !== undefined && providesOrder(rel, order),
+    isOrdered,
     title: 'WindowAgg',
     details: [
       ...formatKeys('Partition Key', rel.partitionBy),

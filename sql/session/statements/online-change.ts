@@ -26,7 +26,7 @@ import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { NeedsOneTransaction, type CopyPorts } from '../../exec/online/copy-ports.ts';
 import { backOff, isTransient, retrying } from '../../exec/online/retrying.ts';
-import { RowWork, SmallRewrite, TooManyRows } from '../../exec/online/row-work.ts';
+import { RowWork, SmallRewrite, TooManyRows, type Trainings } from '../../exec/online/row-work.ts';
 import { CopyJob, type CopyRun } from '../../objects/table/online/copy-job.ts';
 import { CopyPlan } from '../../objects/table/online/copy-plan.ts';
 import { CopyOutdated, CopySteps } from '../../objects/table/online/copy-steps.ts';
@@ -135,6 +135,7 @@ class OnlineChange {
   readonly #statement: Statement;
   readonly #mayBypassSlots: boolean;
   readonly #ids = new RepeatedIds();
+  readonly #trainings: Trainings = new Map();
   #job: CopyJob | undefined;
   /** The ports of each run so far. */
   readonly #runs: CopyPorts[] = [];
@@ -201,7 +202,7 @@ class OnlineChange {
       return {
         buildLater: undefined,
         repeatedIds: this.#ids,
-        rowsOf: (ports) => (work = new RowWork(ports)),
+        rowsOf: (ports) => (work = new RowWork(ports, this.#trainings)),
       };
     });
     const { editor } = applied;

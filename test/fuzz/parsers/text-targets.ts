@@ -34,7 +34,7 @@ export const sql: Target = (random, attempt) =>
 /** Checks that a value that a type accepts also prints as text that the type accepts. */
 export const types: Target = (random, attempt) =>
   withServer(async ({ owner, limited }) => {
-    await owner.query('CREATE EXTENSION hstore; CREATE EXTENSION citext');
+    await owner.query('CREATE EXTENSION hstore; CREATE EXTENSION citext; CREATE EXTENSION vector');
     await owner.query('CREATE EXTENSION ltree; CREATE EXTENSION intarray; CREATE EXTENSION cube');
     const { rows } = await owner.execute(
       'SELECT name FROM unnest($1::text[]) name WHERE to_regtype(name) IS NOT NULL',

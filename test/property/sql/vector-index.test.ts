@@ -1,8 +1,15 @@
 /** Compares searches in trained vector indexes with exact searches, which `enable_indexscan = off` selects. */
 import { beforeAll, describe, expect, it } from 'vitest';
 import type { Session } from '../../../sql/session/session-api.ts';
+import { MemoryScratch } from '../../../src/app/sim/memory-scratch.ts';
 import { seededRandom } from '../../../src/app/sim/world.ts';
-import { linesOf, makeHarness } from '../../support/sql-harness.ts';
+import {
+  VirtualTime,
+  linesOf,
+  makeHarness,
+  sessionWith,
+  virtualEnv,
+} from '../../support/sql-harness.ts';
 
 const ROWS = 2400;
 const random = seededRandom(1);
@@ -80,8 +87,10 @@ describe('a vector index', () => {
     'SELECT t.id FROM label a, label b, t WHERE a.id = t.id AND b.id = a.n ORDER BY v <-> ? LIMIT 5',
     'SELECT id FROM (SELECT id, v <-> ? AS d FROM t) s ORDER BY d LIMIT 5',
     'SELECT id FROM t ORDER BY v <-> (SELECT ? FROM label WHERE id = 1) LIMIT 5',
+    'SELECT id, rank() OVER (ORDER BY v <-> ?) FROM t ORDER BY v <-> ? LIMIT 5 OFFSET 1',
+    'SELECT id, xmin FROM t ORDER BY v <-> ? LIMIT 5',
     'SELECT n.id FROM t, LATERAL (SELECT id FROM t u WHERE u.id <> t.id ORDER BY u.v <-> t.v LIMIT 2) n WHERE t.id < 3',
-  ])('fills the limit of %s', (sql) => expectRecall(() => sql.replace('?', vector())));
+  ])('fills the limit of %s', (sql) => expectRecall(() => sql.replaceAll('?', vector())));
 
   it('fetches few rows, even if a bound on the distance leaves the limit unfilled', async () => {
     const distance = `(v <-> ${vector()})`;
@@ -104,6 +113,29 @@ describe('a vector index', () => {
     await expectRecall(() => `SELECT id FROM p ORDER BY v <-> ${vector()} LIMIT 10`);
   });
 
+  it('is attached to the index of a parent, as in a dump, although it has its own centroids', async () => {
+    await ask(`CREATE TABLE d (LIKE t) PARTITION BY RANGE (id); CREATE TABLE d1 PARTITION OF d DEFAULT; INSERT INTO d TABLE t;
+      CREATE INDEX whole ON ONLY d USING ivfflat (v); CREATE INDEX part ON d1 USING ivfflat (v);
+      ALTER INDEX whole ATTACH PARTITION part`);
+    await expectRecall(() => `SELECT id FROM d ORDER BY v <-> ${vector()} LIMIT 10`);
+  });
+
+  it('serves a temporary table with a domain, and a predicate that depends on a parameter', async () => {
+    await ask(`CREATE DOMAIN embedding AS vector(40); CREATE TEMP TABLE m AS SELECT id, id % 2 AS k, v::embedding FROM t;
+      CREATE INDEX ON m USING ivfflat (v) WHERE k = 1;
+      PREPARE near(int, vector) AS SELECT id FROM m WHERE k = $1 ORDER BY v <-> $2 LIMIT least(5, 200)`);
+    await expectRecall(() => `EXECUTE near(1, ${vector()})`);
+    const other = `EXECUTE near(0, ${vector()})`;
+    expect(await ask(other)).toEqual(await exactly(other));
+  });
+
+  it('leaves the exact rows to a window that reads ahead', async () => {
+    const order = `ORDER BY v <-> ${vector()}`;
+    expect(await ask(`SELECT lag(id, -1) OVER (${order}) FROM t ${order} LIMIT 1`)).toEqual(
+      await exactly(`SELECT id FROM t ${order} LIMIT 1 OFFSET 1`),
+    );
+  });
+
   it('follows updates, deletions and a change of type', async () => {
     await ask('CREATE TABLE c AS TABLE t; CREATE INDEX ON c USING ivfflat (v)');
     // The vectors mostly stay in their lists, so only the values of their entries change.
@@ -119,6 +151,12 @@ describe('a vector index', () => {
     expect(await ask(sql)).toEqual(await exactly(sql));
   });
 
+  it('rewrites the code of a vector that stays in its list', async () => {
+    await ask(`CREATE TABLE u AS SELECT id, ARRAY[id, 0]::vector(2) v FROM t WHERE id < 300;
+      CREATE INDEX ON u USING ivfflat (v); UPDATE u SET v = '[-5,0]' WHERE id = 299`);
+    expect(await ask(`SELECT id FROM u ORDER BY v <-> '[-5,0]' LIMIT 1`)).toEqual(['299']);
+  });
+
   it('copes with equal vectors, and with distances that overflow', async () => {
     await ask(`CREATE TABLE e AS SELECT id, ARRAY[CASE WHEN id < 5 THEN 3e38 ELSE 1 END, -3e38 * (id % 2)]::vector(2) v FROM t;
       CREATE INDEX ON e USING ivfflat (v)`);
@@ -127,4 +165,17 @@ describe('a vector index', () => {
       expect(await ask(sql)).toEqual(await exactly(sql));
     }
   });
+});
+
+it('sums and averages vectors in groups that spill, and in windows', async () => {
+  const own = await sessionWith(virtualEnv(new VirtualTime()), { scratch: new MemoryScratch() });
+  await linesOf(own, "CREATE EXTENSION vector; SET work_mem = '64kB'");
+  const rows = 'FROM generate_series(1, 2400) g, CAST(ARRAY[g, 1] AS vector) v';
+  for (const inner of [
+    `avg(v), sum(v) ${rows} GROUP BY g % 1200`,
+    `avg(v) OVER w, sum(v) OVER w ${rows} WINDOW w AS (PARTITION BY g % 1200)`,
+  ])
+    expect(await linesOf(own, `SELECT avg(a || s) FROM (SELECT ${inner}) x (a, s)`)).toEqual([
+      '[1200.5,1,2401,2]',
+    ]);
 });

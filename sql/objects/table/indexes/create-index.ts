@@ -14,12 +14,9 @@ import { indexOptionsOf } from './index-options.ts';
 import { childIdsOf, isPartitioned } from '../../../catalog/partitions/inheritance-tree.ts';
 import { notSupported } from '../../../errors/sql-error.ts';
 import { requireExecuteOnIndex } from '../../../ddl/execute-privileges.ts';
-import { isTemporary } from '../../../catalog/temporary/temporary-ids.ts';
-import { withEmbeddedTypes } from '../../../catalog/types/embedded-types.ts';
-import { typesOfIndex } from '../../../catalog/types/embedded-types.ts';
+import { typesOfIndex, withEmbeddedTypes } from '../../../catalog/types/embedded-types.ts';
 import type { IndexDescriptor, TableDescriptor } from '../../../catalog/descriptors.ts';
 import { isVectorIndex } from '../../../catalog/tables/vector-indexes.ts';
-import { wait } from '../../../../base/steps.ts';
 import { indexedType, requireOperatorClass } from '../../../catalog/tables/index-classes.ts';
 
 export function* createIndex(editor: SchemaEditor, statement: CreateIndex): Steps<void> {
@@ -81,13 +78,14 @@ export function* trainingOf(
   table: TableDescriptor,
   index: IndexDescriptor,
 ): Steps<IndexDescriptor['training']> {
-  const { txn, lock, rows } = editor.ports;
+  const { lock, rows } = editor.ports;
   for (const column of index.columns)
     requireOperatorClass(index, column, indexedType(table, column));
-  const isOnline = index.isBuilding === true;
-  // Without the lock, any concurrent write would invalidate the scan.
-  if (!isOnline && !isTemporary(table)) yield* wait(txn.lockTable(table.id, lock));
-  return yield* rows.train(withEmbeddedTypes(table, typesOfIndex(index)), index, isOnline);
+  return yield* rows.train(
+    withEmbeddedTypes(table, typesOfIndex(index)),
+    index,
+    index.isBuilding ? undefined : lock,
+  );
 }
 
 /** Creates a schema. Does not run the schema elements that the statement may contain. */

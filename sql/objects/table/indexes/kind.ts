@@ -60,6 +60,8 @@ export function indexReferences(table: TableDescriptor): Dependency[] {
     const own = addressAt('index', table.id, index.oid);
     const outer = index.isConstraint ? addressAt('constraint', table.id, index.constraintOid) : own;
     edges.push(...onOriginal(own, table, index.parentOid));
+    if (index.replacesOid !== undefined)
+      edges.push(dependency(own, addressAt('index', table.id, index.replacesOid), 'auto'));
     if (index.isConstraint) edges.push(dependency(own, outer, 'internal'));
     if (index.columns.every(({ expression }) => expression !== undefined))
       edges.push(dependency(outer, addressOf(table), 'auto'));

@@ -167,6 +167,14 @@ export function loadsIn(kv: KvClient, signal: AbortSignal): Promise<readonly Key
   );
 }
 
+export function isBeingLoaded(kv: KvClient, signal: AbortSignal, id: number): Promise<boolean> {
+  return retrying(kv, signal, async (txn) => {
+    for (const { key } of await run(rowsIn(txn, LOAD_SPAN)))
+      if ((await readLoad(txn, key))?.some(({ tableId }) => tableId === id)) return true;
+    return false;
+  });
+}
+
 async function setFences(txn: KvTxn, indexes: readonly Garbage[], version: number): Promise<void> {
   for (const id of new Set(indexes.map(({ tableId }) => tableId)))
     await txn.bumpFence(unusedFence(id, version), LOCK);

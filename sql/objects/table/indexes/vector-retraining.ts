@@ -60,10 +60,11 @@ export async function retrainIfDue(
   const lock = new BuildLock(ports.kv, ports.signal, buildKey(table.id, added.id));
   let pauses = 0;
   const pause = async (): Promise<void> => {
-    if (pauses++ % PAUSES_PER_RENEWAL === 0) await lock.renew();
+    if (++pauses % PAUSES_PER_RENEWAL === 0) await lock.renew();
     await ports.pause();
   };
   try {
+    await lock.renew();
     if (!(await run(fillIndex({ ...ports, pause }, { tableId: table.id, indexId: added.id }))))
       return;
     // The measured size replaces the estimate, so that data which cannot be divided evenly is not rebuilt again.

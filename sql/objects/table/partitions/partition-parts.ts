@@ -20,7 +20,7 @@ import type { Reference } from '../constraints/foreign-keys.ts';
 /** The fields that do not affect what an index or foreign key does. They are ignored when testing for equivalence. */
 // prettier-ignore
 const IGNORED_FIELDS: ReadonlySet<string> = new Set([
-  'id', 'oid', 'name', 'comment', 'constraintOid', 'constraintComment', 'parentOid',
+  'id', 'oid', 'name', 'comment', 'constraintOid', 'constraintComment', 'parentOid', 'training',
   'isConstraint', 'isPrimaryKey', 'isClustered', 'isReplicaIdentity', 'lacksParts', 'parameters', 'collation',
 ]);
 

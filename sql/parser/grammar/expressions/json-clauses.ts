@@ -79,7 +79,7 @@ export function isQueryArgument($: Parser): boolean {
   let ahead = 2;
   for (let depth = 1; depth > 0 && $.LA(ahead).image !== ''; ahead++)
     depth += depthChange($.LA(ahead));
-  return [K.union, K.intersect, K.except, K.order, K.limit, K.offset].includes(
+  return [K.union, K.intersect, K.except, K.order, K.limit, K.offset, K.fetch].includes(
     $.LA(ahead).tokenType,
   );
 }

@@ -445,6 +445,20 @@ it('restores definitions whose SQL/JSON returns a user-defined type', async () =
   expect(await restoreDifferences(script)).toEqual([]);
 });
 
+it('keeps the centroids of a vector index in a restore and in a copy of a database', async () => {
+  const source = await sourceWith(`CREATE EXTENSION vector;
+    CREATE TABLE t AS SELECT g AS id, ARRAY[g % 40, g / 40]::vector(2) AS v FROM generate_series(1, 1000) g;
+    CREATE INDEX ON t USING ivfflat (v)`);
+  const harness = restoringHarness({ source });
+  const session = await harness.open();
+  await linesOf(session, "RESTORE DATABASE quorate AS restored FROM 'file:b'");
+  await linesOf(session, 'CREATE DATABASE copied TEMPLATE restored');
+  const copy = await harness.open(undefined, 'copied');
+  const search = "SELECT id FROM t WHERE v <-> '[3,2]' < 1 ORDER BY v <-> '[3,2]' LIMIT 1";
+  expect((await linesOf(copy, `EXPLAIN ${search}`)).join()).toContain('Lists: 10');
+  expect(await linesOf(copy, search)).toEqual(['83']);
+});
+
 it('restores a subscription with its owner and its comment', async () => {
   const script = `> create role boss superuser
 > create subscription s connection 'host=a' publication p with (connect = false)
