@@ -18,7 +18,7 @@ import type { Estimate, Estimator } from './residual-codes.ts';
 import { listMark } from './vector-lists.ts';
 
 /** With the default effort, a search ends after at least this many lists that did not improve its result. */
-const PATIENCE = 4;
+const FRUITLESS_LISTS_MIN = 4;
 
 export interface ListSearch {
   readonly index: IndexCodec;
@@ -67,7 +67,7 @@ export function* findCandidates(
     if (best.isOverfull) return undefined;
     if (best.seen > seen) read++;
     if (best.improvements > improvements) useful = read;
-    if (read >= listsMin && read - useful >= effort * Math.max(PATIENCE, useful)) break;
+    if (read >= listsMin && read - useful >= effort * Math.max(FRUITLESS_LISTS_MIN, useful)) break;
   }
   return { pieces: best.entries.map(({ pieces }) => pieces), radius: best.radius };
 }
