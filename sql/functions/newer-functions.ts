@@ -7,9 +7,23 @@ import { catalogNameOf } from '../types/type-registry.ts';
 import NEWER from './data/newer-functions.json' with { type: 'json' };
 import type { DeclaredType } from './polymorphic-types.ts';
 
-const names = lazy(() => new Set(NEWER.data.names.split(' ')));
+/**
+ * Functions of PostgreSQL 15 that a released version of Quorate lacked. A database may contain its own substitutes,
+ * whose callers must keep reaching them. Add a name here whenever Quorate gains such a function.
+ */
+const ADDED_SINCE_RELEASE_4 = `
+  lo_close lo_creat lo_create lo_export lo_from_bytea lo_get lo_import lo_lseek lo_lseek64 lo_open lo_put lo_tell
+  lo_tell64 lo_truncate lo_truncate64 lo_unlink loread lowrite pg_control_checkpoint pg_control_system
+  pg_current_snapshot pg_event_trigger_ddl_commands pg_event_trigger_dropped_objects pg_event_trigger_table_rewrite_oid
+  pg_event_trigger_table_rewrite_reason pg_logical_emit_message pg_snapshot_xip pg_snapshot_xmax pg_snapshot_xmin
+  pg_visible_in_snapshot pg_xact_status txid_current_snapshot txid_snapshot_xip txid_snapshot_xmax txid_snapshot_xmin
+  txid_status txid_visible_in_snapshot xid`;
+
+const names = lazy(() => new Set(`${NEWER.data.names} ${ADDED_SINCE_RELEASE_4}`.split(/\s+/)));
+/** Release 4 also lacked `age(xid)`. */
 const overloads = lazy(
-  () => new Map<string, readonly string[]>(Object.entries(NEWER.data.overloads)),
+  () =>
+    new Map<string, readonly string[]>(Object.entries({ ...NEWER.data.overloads, age: ['xid'] })),
 );
 
 /** Whether all built-in functions of this name are newer. */
