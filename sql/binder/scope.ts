@@ -12,6 +12,7 @@ import type {
   WorkingRel,
 } from '../algebra/rel.ts';
 import type { ColumnScalar, ColumnId, Scalar } from '../algebra/scalar.ts';
+import { usesAny } from '../algebra/walk.ts';
 import type { RelationDescriptor } from '../catalog/descriptors.ts';
 import { ambiguousColumn } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
@@ -211,7 +212,8 @@ export class Scope {
 
   /** Returns the innermost scope, starting at this one, that owns any of `columns`. */
   ownerOf(columns: ReadonlySet<ColumnId>): Scope | undefined {
-    const isUsed = ({ column }: ScopeColumn): boolean => columns.has(column.id);
+    const isUsed = (each: ScopeColumn): boolean =>
+      each.version === undefined ? columns.has(each.column.id) : usesAny(valueOf(each), columns);
     const isOwn =
       this.aggregates?.positionOf(columns) !== undefined ||
       this.columns.some(isUsed) ||

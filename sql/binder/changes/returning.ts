@@ -129,6 +129,7 @@ function withRowVersions(ctx: BindContext, scope: Scope, parts: Parts): Scope {
     if (!names.has(version) && !isTaken(version)) names.set(version, version);
   const parent = new Scope({
     parent: scope.parent,
+    clause: 'RETURNING',
     tables: [...names].map(([version, alias]) => versionTable(parts, version, alias)),
     mergeAction: statement.kind === 'merge' ? columnScalar(outcome.action) : undefined,
   });
