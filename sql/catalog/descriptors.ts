@@ -324,6 +324,8 @@ export interface TableDescriptor extends Owned, NamesRelations, ExtensionMember 
   readonly primary: IndexDescriptor;
   /** If false, `primary` is keyed by the hidden row id. */
   readonly hasPrimaryKey: boolean;
+  /** Set for the hidden tables of large-object-tables.ts, which no statement can alter. */
+  readonly storesLargeObjects?: true;
   readonly indexes: readonly IndexDescriptor[];
   readonly checks: readonly CheckDescriptor[];
   readonly foreignKeys: readonly ForeignKeyDescriptor[];

@@ -4,7 +4,6 @@
  * information.
  */
 import type { Descriptor } from '../descriptors.ts';
-import { FIRST_OBJECT_ID } from '../store/catalog-keys.ts';
 
 export const LARGE_OBJECT_SCHEMA = 'pg_catalog';
 
@@ -29,7 +28,6 @@ export function hiddenName(name: string): string {
   return `\0large object table\0${name}`;
 }
 
-export function isLargeObjectTable({ kind, id, schema, name }: Descriptor): boolean {
-  if (schema !== LARGE_OBJECT_SCHEMA || kind !== 'table' || id < FIRST_OBJECT_ID) return false;
-  return Object.values(LARGE_OBJECT_TABLES).some((each) => each.name === name);
+export function isLargeObjectTable(descriptor: Descriptor): boolean {
+  return descriptor.kind === 'table' && descriptor.storesLargeObjects === true;
 }

@@ -3,6 +3,7 @@ import type { RelationDescriptor, TableDescriptor } from '../../catalog/descript
 import { permissionDenied } from '../../catalog/roles/denials.ts';
 import { relationPrivileges, requirePrivilege } from '../../catalog/roles/relation-privileges.ts';
 import type { RolePrivileges } from '../../catalog/roles/role-privileges.ts';
+import { isLargeObjectTable } from '../../catalog/tables/large-object-tables.ts';
 import { isSystemRelation } from '../../catalog/system/system-table.ts';
 import { isSubjectToPolicies } from '../../catalog/tables/row-security.ts';
 import { isTemporary } from '../../catalog/temporary/temporary-ids.ts';
@@ -25,7 +26,8 @@ export function requireWatchable(
   privileges: RolePrivileges,
   relation: RelationDescriptor,
 ): TableDescriptor {
-  if (isSystemRelation(relation)) throw cannotWatch('system relation', relation);
+  if (isSystemRelation(relation) || isLargeObjectTable(relation))
+    throw cannotWatch('system relation', relation);
   if (relation.kind !== 'table') throw cannotWatch(relation.kind, relation);
   if (isTemporary(relation)) throw cannotWatch('temporary table', relation);
   // A table that is given by its OID has not passed the check of a name lookup.

@@ -75,7 +75,7 @@ export function* createTables(
       true,
     );
     builder.primary = { ...builder.primary, isConstraint: false };
-    const table = builder.finish();
+    const table: TableDescriptor = { ...builder.finish(), storesLargeObjects: true };
     const { id, version } = table;
     yield* wait(txn.bumpFence({ tableId: id, version, keepsReads: false }, lock));
     yield* catalog.write(table);

@@ -57,6 +57,8 @@ export function* ensureStore(ctx: SessionContext): Steps<LargeObjectStore> {
   requireUpgraded(kv.clusterVersion(), 'large objects');
   if (catalog.hasChanged || block.hasSeenNoLargeObjects) {
     // The block has the catalog in its read set, so it would conflict with a separate transaction.
+    // That remains so after a rollback to a savepoint.
+    block.hasSeenNoLargeObjects = true;
     yield* createTables(catalog, txn, objectIds, lock);
   } else {
     const options = {

@@ -22,6 +22,7 @@ import type { LedRange, ReportPorts } from './report.ts';
 import type { Viewer } from './viewer.ts';
 import type { VisibleDatabase } from './visible-databases.ts';
 import { visibleDatabases } from './visible-databases.ts';
+import { isLargeObjectTable } from '../../../../sql/catalog/tables/large-object-tables.ts';
 import { namedIndexes } from '../../../../sql/catalog/descriptors.ts';
 
 export async function dataReport(
@@ -61,18 +62,17 @@ export async function dataReport(
   let lists: Pick<DataReport, 'tables' | 'unused'> = { tables: [], unused: [] };
   for (const [i, each] of visible.entries()) {
     const inventory = new Inventory(each, measures, scans);
-    const unused = (
-      await mapInSteps(ports, each.tables, (table) => inventory.unusedOf(table))
-    ).flat();
+    // Large objects count toward the size of the database, but their tables are not listed.
+    const tables = each.tables.filter((table) => !isLargeObjectTable(table));
+    const unused = (await mapInSteps(ports, tables, (table) => inventory.unusedOf(table))).flat();
     const stored = each.tables.flatMap(storedIndexesOf).map((index) => measures.get(index));
     databases.push({
       name: each.database.name,
-      tableCount: each.tables.length,
+      tableCount: tables.length,
       bytes: totalOf([...stored, ofOthers[i]], 'bytes'),
       unusedCount: unused.length,
     });
-    if (each === chosen)
-      lists = await listsOf(viewer, ports, { inventory, tables: each.tables, unused });
+    if (each === chosen) lists = await listsOf(viewer, ports, { inventory, tables, unused });
   }
   return {
     databases,
@@ -90,7 +90,8 @@ export async function indexesReport(
   oid: string | undefined,
 ): Promise<IndexesReport> {
   const visible = await visibleDatabases(viewer, ports, await directoryOf(viewer, ports));
-  const isWanted = ({ id }: TableDescriptor): boolean => `${id}` === oid;
+  const isWanted = (each: TableDescriptor): boolean =>
+    `${each.id}` === oid && !isLargeObjectTable(each);
   const database = visible.find(({ tables }) => tables.some(isWanted));
   const table = database?.tables.find(isWanted);
   if (database === undefined || table === undefined)
