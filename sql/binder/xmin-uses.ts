@@ -51,7 +51,9 @@ export function checkXminUses(statement: Rel): Rel {
             carries,
           );
         if (orderedOperands(part).some(carries)) refuse();
-        return undefined;
+        if (!equatedOperands(part).some(carries)) return undefined;
+        const checked = rewriteScalar(part, (each) => (each === part ? undefined : inScalar(each)));
+        return withOwnXmin(checked);
       },
       inRel,
     );
@@ -115,7 +117,13 @@ function orderedBy(rel: Rel): readonly Scalar[] {
   return rel.kind === 'sort' ? rel.keys.map(exprOf) : [];
 }
 
+function equatedOperands(scalar: Scalar): readonly Scalar[] {
+  const { kind } = scalar;
+  return kind === 'is distinct' || kind === 'in' || kind === 'quantified' ? operandsOf(scalar) : [];
+}
+
 function orderedOperands(scalar: Scalar): readonly Scalar[] {
+  if (scalar.kind === 'greatest' || scalar.kind === 'least') return scalar.operands;
   if (scalar.kind === 'subquery') return scalar.comparisons.flatMap(orderedOperands);
   if (scalar.kind === 'call') return ID_FUNCTIONS.test(scalar.fn.name) ? scalar.args : [];
   const isComparison = scalar.kind === 'binary' || scalar.kind === 'quantified';

@@ -61,6 +61,17 @@ describe('the horizon', () => {
     },
   );
 
+  it('passes the ids of a restarted node even if no reader has asked', async () => {
+    const { at, node, slow, reader } = await start(5);
+    await slow('BEGIN', 'SELECT txid_current()');
+    at.cluster.crash(node);
+    await at.cluster.boot(node);
+    await at.world.run(3000);
+    await at.all(await at.world.settle(at.connect(node)), ['INSERT INTO events VALUES (1)']);
+    await at.world.run(5000);
+    expect(await reader(READY)).toBe('1');
+  });
+
   it('would miss that commit without XID-1', async () => {
     expect(await withBroken('XID-1', () => commitAfterSilence('SELECT 1'))).toBe('COMMIT');
   });

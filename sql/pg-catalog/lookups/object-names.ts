@@ -291,7 +291,6 @@ export class CatalogObjectNames implements CatalogLookups {
     return has && relation?.kind === 'index' && relation.index.method === undefined;
   }
 
-  /** Returns the key spans that store a relation and its indexes. The primary index counts as the table's own data. */
   fileNodeOf(oid: number): number | null {
     const found = this.#schema.relation(oid);
     const relation = found?.kind === 'index' ? found.table : found;
@@ -300,6 +299,7 @@ export class CatalogObjectNames implements CatalogLookups {
     return relation.kind === 'table' && isPartitioned(relation) ? null : oid;
   }
 
+  /** Returns the key spans that store a relation and its indexes. The primary index counts as the table's own data. */
   spansOf(oid: number): StoredSpans | null {
     const relation = this.#schema.relation(oid);
     if (relation === undefined) return null;

@@ -20,18 +20,14 @@ export function copyPortsOf(ctx: SessionContext, ids: RepeatedIds): CopyPorts {
   const watchSideEffects = (): (() => void) => {
     const before = effectCount();
     return () => {
-      // XID-1: rows with a transaction's id must commit with that transaction.
-      if (
-        block.versions !== undefined ||
-        effectCount() !== before ||
-        hasUsedAlteredSequence(block, ids)
-      )
+      if (effectCount() !== before || hasUsedAlteredSequence(block, ids))
         throw new NeedsOneTransaction();
     };
   };
   const dependsOnSession = (): boolean =>
     block.hasReadSession ||
     block.drawOrder.draws.nowTs !== TS_MAX ||
+    block.versions !== undefined ||
     ctx.random.mark() !== undefined ||
     ctx.temporary.isInUse;
   const format = new SessionEvalContext(ctx);

@@ -34,6 +34,7 @@ import type {
 import { requirePermanentTable } from '../../catalog/temporary/temporary-checks.ts';
 import type { AlterTable, ShowRanges } from '../../parser/ast/ast-schema.ts';
 import type { Job } from '../run/job.ts';
+import { evaluating } from '../../exec/evaluation-wait.ts';
 import { SessionEvalContext } from '../evaluation/session-eval-context.ts';
 import { findTable } from '../catalog/table-lookup.ts';
 import { requireOwner, requireSuperuser } from './privilege-checks.ts';
@@ -232,12 +233,14 @@ export function* runAlterSplit(
       throw notSupported('SPLIT AT cannot be combined with other ALTER TABLE actions');
     for (const row of action.rows) {
       rows.push(
-        row.map((expr, i) => {
-          const type = table.columns[ordinals[i] ?? 0]?.type;
-          if (type === undefined)
-            throw notSupported('SPLIT AT is not supported on a table without columns');
-          return ctx.shared.planner.constant(expr, type, job.text)(evalContext);
-        }),
+        yield* evaluating(() =>
+          row.map((expr, i) => {
+            const type = table.columns[ordinals[i] ?? 0]?.type;
+            if (type === undefined)
+              throw notSupported('SPLIT AT is not supported on a table without columns');
+            return ctx.shared.planner.constant(expr, type, job.text)(evalContext);
+          }),
+        ),
       );
     }
   }

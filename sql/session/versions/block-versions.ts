@@ -26,6 +26,7 @@ export class BlockVersions {
   readonly #registry: IdRegistry;
   /** Undefined once the id has committed or is being aborted. */
   #registration: Registration | undefined;
+  #assigning: Promise<void> | undefined;
   #isEnded = false;
   #xmin: number | undefined;
   /** The primary indexes whose written rows must keep `#xmin`, by start key. */
@@ -36,7 +37,15 @@ export class BlockVersions {
     this.#registry = registry;
   }
 
-  async assignId(signal: AbortSignal): Promise<void> {
+  /** Overlapping calls share one registration. A second one would never end, and would hold back the horizon. */
+  assignId(signal: AbortSignal): Promise<void> {
+    return (this.#assigning ??= this.#register(signal).catch((error: unknown) => {
+      this.#assigning = undefined;
+      throw error;
+    }));
+  }
+
+  async #register(signal: AbortSignal): Promise<void> {
     this.#registration = await this.#registry.register(signal);
     this.id = idAt(this.#registration.ts);
     if (!this.#isEnded) return;

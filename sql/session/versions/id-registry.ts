@@ -29,6 +29,8 @@ const STATUS_MS = 3_600_000;
 /** A node deletes old abort records at every hundredth of its aborts, and more of them than it has added. */
 const ABORTS_PER_PURGE = 100;
 const PURGED_MAX = 1000;
+/** How often a node removes the registrations that it has abandoned, as in a crash. There may be no reader. */
+const IDS_PER_SWEEP = 1000;
 /** How often a node is asked whether it still runs the transactions that readers find in progress. */
 const CHECK_MS = 1000;
 /** The transactions of a node are aborted after this many unanswered questions in a row. */
@@ -53,6 +55,7 @@ export class IdRegistry {
   /** Keys whose rows are certainly deleted. Using them again keeps tombstones out of the readers' scans. */
   readonly #free: Key[] = [];
   readonly #checkedNodes = new Set<NodeId>();
+  #idCount = 0;
   #abortCount = 0;
 
   constructor(kv: KvClient, env: SessionEnv) {
@@ -63,10 +66,13 @@ export class IdRegistry {
 
   async register(signal: AbortSignal): Promise<Registration> {
     const kv = this.#kv;
+    const prefix = `${OPEN_SPAN.start}${kv.nodeId}/` as Key;
+    if (this.#idCount++ % IDS_PER_SWEEP === 0)
+      void this.#tryRun((txn) => this.#openIn(txn, prefixSpan(prefix)));
     const key =
       this.#free.length > SPARE_KEYS
         ? must(this.#free.shift())
-        : (`${OPEN_SPAN.start}${kv.nodeId}/${kv.uniqueInt().toString(36)}${ROW_END}` as Key);
+        : (`${prefix}${kv.uniqueInt().toString(36)}${ROW_END}` as Key);
     this.#held.add(key);
     try {
       let ts = await this.#write(key, signal);
@@ -131,7 +137,7 @@ export class IdRegistry {
     });
   }
 
-  async #tryRun(work: (txn: SessionTxn) => Promise<void>): Promise<boolean> {
+  async #tryRun(work: (txn: SessionTxn) => Promise<unknown>): Promise<boolean> {
     const options = {
       txnMaxBytes: TXN_BYTES,
       signal: this.#background,
@@ -168,8 +174,8 @@ export class IdRegistry {
     });
   }
 
-  async #openIn(txn: KvTxn): Promise<bigint[]> {
-    const keys = await keysIn(txn, OPEN_SPAN, Infinity);
+  async #openIn(txn: KvTxn, span: Span = OPEN_SPAN): Promise<bigint[]> {
+    const keys = await keysIn(txn, span, Infinity);
     const rows = keys.length === 0 ? [] : await txn.getVersions(keys, undefined);
     const open = keys.map((key, i) => ({ key, ts: must(rows[i]?.ts) })).sort((a, b) => a.ts - b.ts);
     for (const node of new Set(open.map(nodeOf))) {

@@ -17,7 +17,7 @@ import { alignedSnapshotAt, nextAlignedSnapshot, snapshotAt } from './id-numbers
 
 /** `readsPast` tells whether the statement has an AS OF SYSTEM TIME clause. */
 export function versionHooks(ctx: SessionContext, readsPast: () => boolean): VersionHooks {
-  const { transactionIds, env } = ctx.shared;
+  const { transactionIds, env, kv } = ctx.shared;
   return {
     transactionId: () => {
       const versions = versionsOf(ctx);
@@ -25,7 +25,10 @@ export function versionHooks(ctx: SessionContext, readsPast: () => boolean): Ver
     },
     isIdAssigned: () =>
       ctx.block?.outermost.versions?.id !== undefined || ctx.block?.txn.hasWrites === true,
-    statusOf: (id) => once('pg_xact_status', () => wait(transactionIds.statusOf(id, ctx.signal))),
+    statusOf: (id) => {
+      requireUpgraded(kv.clusterVersion(), 'transaction status functions');
+      return once('pg_xact_status', () => wait(transactionIds.statusOf(id, ctx.signal)));
+    },
     snapshot: () => {
       if (!readsPast()) return currentSnapshot(ctx);
       throw notSupported(
