@@ -123,7 +123,11 @@ export function applicantOf(
       return requireLoginRights(rolesIn(roles, oid), login, oid)?.oid ?? BOOTSTRAP;
     },
     get mayMonitor() {
-      return role?.canLogin === true && (role.isSuperuser || isMemberOf('pg_monitor'));
+      if (role?.canLogin !== true) return false;
+      const privileges = privilegesOfRole(roles, role.oid);
+      const monitor = roleNamed(roles, 'pg_monitor');
+      if (monitor === undefined) return role.isSuperuser;
+      return privileges.hasPrivilegesOf(monitor.oid) || privileges.canSetRole(monitor.oid);
     },
   };
 }

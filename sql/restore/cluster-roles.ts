@@ -89,7 +89,7 @@ function isOrdinary({ oid }: Role): boolean {
 
 function canBecomeSuperuser(all: RolesDescriptor, oid: number): boolean {
   const privileges = privilegesOfRole(all, oid);
-  return all.roles.some((role) => role.isSuperuser && privileges.reaches(role.oid));
+  return all.roles.some((role) => role.isSuperuser && privileges.canSetRole(role.oid));
 }
 
 /** Renames a live role whose name the bootstrap superuser takes. Dropping it would end the rights of its sessions. */

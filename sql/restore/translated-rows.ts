@@ -91,8 +91,8 @@ function entriesOf([table, row]: readonly [TableDescriptor, Row]): TableEntry[] 
 
 /** The constraints of a single partition say nothing about the rows of the others, and moved rows are not checked. */
 function canMove(row: Row, from: TableDescriptor, to: TableDescriptor): boolean {
-  const isChecked = ({ sql }: CheckDescriptor): boolean =>
-    from.checks.some((each) => each.sql === sql);
+  const isChecked = ({ sql, isNotEnforced }: CheckDescriptor): boolean =>
+    isNotEnforced ?? from.checks.some((each) => each.sql === sql && !each.isNotEnforced);
   return (
     (from.referencedBy ?? []).length === 0 &&
     namedIndexes(to).every((each) => !each.isUnique || each.parentOid !== undefined) &&

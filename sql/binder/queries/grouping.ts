@@ -23,6 +23,7 @@ import { outputIds } from '../../algebra/rel.ts';
 import type { ResolvedAggregate } from '../../functions/function-types.ts';
 import type { Datum } from '../../types/datum.ts';
 import { comparedBy, columnType } from '../expressions/collations.ts';
+import { immediatePrimaryKey } from '../../catalog/tables/exclusion.ts';
 
 const DIRECT = 'Direct arguments of an ordered-set aggregate must use only grouped columns.';
 
@@ -198,8 +199,10 @@ function* dependentColumns(
       yield* dependentColumns(rel.right, scope, isGrouped);
     }
   }
-  if (rel.kind !== 'scan' || !rel.table.hasPrimaryKey) return;
-  const keyIds = rel.table.primary.columns.map(({ columnId }) => {
+  if (rel.kind !== 'scan') return;
+  const key = immediatePrimaryKey(rel.table);
+  if (key === undefined) return;
+  const keyIds = key.columns.map(({ columnId }) => {
     const ordinal = rel.table.columns.findIndex((column) => column.id === columnId);
     return rel.columns[ordinal]?.id ?? -1;
   });

@@ -39,7 +39,7 @@ class TrackedPrivileges extends RolePrivileges {
   }
 
   override canSetRole(role: number): boolean {
-    return this.#check(`member ${role}`, (now) => now.canSetRole(role));
+    return this.#check(`set ${role}`, (now) => now.canSetRole(role));
   }
 
   override owns(owned: Owned): boolean {

@@ -2,7 +2,7 @@
  * The index of an exclusion constraint. Each column has an operator. The columns are reordered so that conflicting rows
  * can be found by an index search: columns with `=` come first, then those with `&&`.
  */
-import type { IndexColumn, IndexDescriptor } from '../descriptors.ts';
+import type { IndexColumn, IndexDescriptor, TableDescriptor } from '../descriptors.ts';
 
 export function isExclusion({ columns }: IndexDescriptor): boolean {
   return columns[0]?.exclusion !== undefined;
@@ -21,6 +21,14 @@ export function isWrittenAsExclude(index: IndexDescriptor): boolean {
 /** Checks whether the system catalogs show the index as unique, even if it is not stored like a unique index. */
 export function isShownAsUnique(index: IndexDescriptor): boolean {
   return index.isUnique || (isCheckedAfterwards(index) && !isWrittenAsExclude(index));
+}
+
+/** Returns the table's primary key, which may be temporal, unless it is deferrable. */
+export function immediatePrimaryKey(table: TableDescriptor): IndexDescriptor | undefined {
+  if (table.hasPrimaryKey) return table.primary;
+  return table.indexes.find(
+    ({ isPrimaryKey, timing }) => isPrimaryKey === true && timing === undefined,
+  );
 }
 
 export function inSearchOrder(columns: readonly IndexColumn[]): IndexColumn[] {

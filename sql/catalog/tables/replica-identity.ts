@@ -13,6 +13,7 @@ import { columnIdIn, isPartition, isPartitioned } from '../partitions/inheritanc
 import type { PublicationDescriptor, PublishedTable } from '../publications.ts';
 import { isPublishable, lineageOf, listingOf, publishedAs } from '../publications.ts';
 import { isTemporary } from '../temporary/temporary-ids.ts';
+import { immediatePrimaryKey } from './exclusion.ts';
 
 export const REFUSABLE_OPERATIONS = ['update', 'delete'] as const;
 export type RefusableOperation = (typeof REFUSABLE_OPERATIONS)[number];
@@ -26,12 +27,7 @@ export type WriteRefusals = Readonly<Partial<Record<RefusableOperation, RefusalR
 /** Returns undefined for REPLICA IDENTITY FULL and NOTHING. A deferrable primary key is not a replica identity. */
 export function replicaIdentityIndex(table: TableDescriptor): IndexDescriptor | undefined {
   const setting = table.traits?.replicaIdentity;
-  if (setting === undefined) {
-    if (table.hasPrimaryKey) return table.primary;
-    return table.indexes.find(
-      ({ isPrimaryKey, timing }) => isPrimaryKey === true && timing === undefined,
-    );
-  }
+  if (setting === undefined) return immediatePrimaryKey(table);
   return namedIndexes(table).find(({ isReplicaIdentity }) => isReplicaIdentity === true);
 }
 

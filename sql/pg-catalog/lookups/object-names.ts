@@ -262,6 +262,8 @@ export class CatalogObjectNames implements CatalogLookups {
     return sql.replaceAll(LITERAL_OR_NAME, (whole, cast?: string, called?: string) => {
       if (called !== undefined) {
         const { schema = '', name } = relationOfText(called);
+        // PostgreSQL 16 reserves this word, so a dump can call the function only with its schema.
+        if (name === 'system_user') return whole;
         return this.routines.areAllIn(schema, name) ? quoteIdentifier(name) : whole;
       }
       if (cast === undefined) return whole;

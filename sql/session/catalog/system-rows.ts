@@ -13,7 +13,9 @@ import type { RowSource } from '../../exec/operators/scan-operators.ts';
 import { withCatalog, withNewestCatalog } from './table-lookup.ts';
 import type { CatalogContext, SessionWith } from '../state/session-context.ts';
 import { withLargeObjects, type SystemRows } from '../large-objects/catalog-rows.ts';
+import { guardMembershipDump } from './dump-guards.ts';
 
+const PG_AUTH_MEMBERS = 1261;
 const PG_STATISTIC = 2619;
 const PG_SUBSCRIPTION_REL = 6102;
 const NO_ROWS = new SortedRows([]);
@@ -39,7 +41,7 @@ export function newestSystemCatalog(
  * selects a historical catalog. `reads` is what the statement reads its other tables from.
  */
 export function openSystemRows(
-  ctx: CatalogContext & SessionWith<'shared.features' | 'shared.systemCatalogs'>,
+  ctx: CatalogContext & SessionWith<'query' | 'shared.features' | 'shared.systemCatalogs'>,
   reads: RowSource | undefined,
   then?: TxnCatalog,
 ): RowSource {
@@ -51,10 +53,12 @@ export function openSystemRows(
     );
   let catalog: MaybePromise<SystemCatalog> | undefined;
   let subscribed: MaybePromise<SortedRows> | undefined;
-  const rowsOf = (found: SystemCatalog, tableId: number): MaybePromise<SortedRows> =>
-    tableId === PG_SUBSCRIPTION_REL
+  const rowsOf = (found: SystemCatalog, tableId: number): MaybePromise<SortedRows> => {
+    if (tableId === PG_AUTH_MEMBERS) guardMembershipDump(ctx.query, found.schema);
+    return tableId === PG_SUBSCRIPTION_REL
       ? (subscribed ??= run(subscribedTables(ctx, found)))
       : found.rows(tableId);
+  };
   const use = <T>(
     table: TableFence | undefined,
     read: (rows: SystemRows) => MaybePromise<T>,

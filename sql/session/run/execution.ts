@@ -19,6 +19,7 @@ export type ExecutionContext = CatalogContext &
     | 'kvOfPlans'
     | 'openSystemRows'
     | 'presentBlock'
+    | 'query'
     | 'related'
     | 'tally'
     | 'shared.features'
@@ -66,7 +67,8 @@ export function executionOf(
  * because most statements have no policy that reads a table.
  */
 function presentOf(
-  ctx: CatalogContext & SessionWith<'presentBlock' | 'shared.features' | 'shared.systemCatalogs'>,
+  ctx: CatalogContext &
+    SessionWith<'query' | 'presentBlock' | 'shared.features' | 'shared.systemCatalogs'>,
 ): Execution['present'] {
   let source: HistoricalSource | undefined;
   return () => {

@@ -9,11 +9,8 @@ import type { LockStrength } from '../../../base/kv/lock-strength.ts';
 import { excludes } from '../../../base/kv/lock-strength.ts';
 import type { LockOptions } from '../../../base/kv/kv-client.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
-import type { TableDescriptor } from '../../catalog/descriptors.ts';
-import { VERSION_SETTING } from '../../catalog/system/server-version.ts';
 import { isSystemRelation } from '../../catalog/system/system-table.ts';
-import { featureLostInDumps } from '../../catalog/tables/newer-features.ts';
-import { SqlError, notSupported } from '../../errors/sql-error.ts';
+import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { LockTable } from '../../parser/ast/ast-statement.ts';
 import { lockOptions } from '../run/execution.ts';
@@ -25,6 +22,7 @@ import { childIdsOf, isPartitioned } from '../../catalog/partitions/inheritance-
 import { hasParentLock } from '../../catalog/partitions/partition-groups.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
 import { isTemporary } from '../../catalog/temporary/temporary-ids.ts';
+import { guardTableDump } from '../catalog/dump-guards.ts';
 
 /** Maps PostgreSQL's lock modes to lock strengths. Statements that change rows hold `share`. */
 const STRENGTHS: Readonly<Record<string, LockStrength>> = {
@@ -56,7 +54,7 @@ export function* lockTables(
     const table = yield* findTable(ctx, name);
     requireLockPrivilege(ctx, table, statement.mode);
     if (isSystemRelation(table)) continue;
-    refuseIncorrectDump(ctx, table);
+    guardTableDump(ctx.settings, table);
     try {
       // The set grows during the loop, as child tables are found.
       const ids = new Set([table.id]);
@@ -75,22 +73,6 @@ export function* lockTables(
     }
   }
   return 'LOCK TABLE';
-}
-
-/**
- * pg_dump locks each table that it dumps. For version 15, it would write a temporal key as an ordinary key, and a virtual
- * column as a default. It is recognized by its settings, because the user can replace its `application_name`.
- */
-function refuseIncorrectDump({ settings }: CatalogContext, table: TableDescriptor): void {
-  const isDump =
-    settings.show('synchronize_seqscans') === 'off' && settings.show('search_path') === '';
-  const feature =
-    isDump && settings.config.serverVersion === 15 ? featureLostInDumps(table) : undefined;
-  if (feature === undefined) return;
-  throw notSupported(
-    `cannot dump table "${table.name}" as version 15, because it has ${feature}`,
-    `Use pg_dump 18 with PGOPTIONS='-c ${VERSION_SETTING}=18'.`,
-  );
 }
 
 /** Locks one table, and returns the children that must be locked after it. */

@@ -37,6 +37,12 @@ export function decodeBigint(text: string): bigint {
 const SIGN = /^[ \t-\r]*[+-]?/;
 const BLANKS = /^[ \t-\r]*$/;
 
+/** Returns undefined for more digits than any integer type has, because converting millions of them takes seconds. */
+function decimalValue(written: string): bigint | undefined {
+  const digits = written.replace(/^[0_]+/, '');
+  return digits.length > 40 ? undefined : BigInt(digits.replaceAll('_', ''));
+}
+
 function readInteger(
   text: string,
   type: string,
@@ -47,7 +53,7 @@ function readInteger(
   const prefixedEnd = endOfPrefixed(text, start);
   const end = Math.max(prefixedEnd, endOfDigits(text, start));
   const digits = text.slice(start, end);
-  const size = prefixedEnd > start ? prefixedValue(digits) : BigInt(digits.replaceAll('_', ''));
+  const size = prefixedEnd > start ? prefixedValue(digits) : decimalValue(digits);
   const value = size !== undefined && text[start - 1] === '-' ? -size : size;
   // Check the range before the syntax, because PostgreSQL reports overflow regardless of what follows the digits.
   if (value === undefined || value < min || value > max) throw integerOutOfRange(text, type);

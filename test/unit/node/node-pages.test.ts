@@ -48,6 +48,7 @@ beforeAll(async () => {
   ]) {
     await admin.query(`CREATE ROLE ${role.replace(/^(\w+)/, '$1 LOGIN')}`);
   }
+  await admin.query('GRANT pg_monitor TO ann WITH ADMIN TRUE, INHERIT FALSE, SET FALSE');
   await admin.query("CREATE ROLE staff SUPERUSER PASSWORD 'x'");
 });
 

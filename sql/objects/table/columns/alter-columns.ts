@@ -38,6 +38,7 @@ import { changeSequence, sequencesOf } from '../../sequence/stored-sequences.ts'
 import { usesColumn, namesIn } from '../../../catalog/tables/index-parts.ts';
 import { isSameBehavior } from '../../../types/text/collation.ts';
 import { naturalCollation } from '../../../catalog/tables/key-collations.ts';
+import { requirePeriodType } from '../constraints/exclusion.ts';
 
 export function* addColumnAction(
   alteration: Alteration,
@@ -180,6 +181,8 @@ export function* setType(alteration: Alteration, action: Action<'set type'>): St
   yield* checkColumnType(editor, type);
   yield* rejectTypeChangeIfUsed(editor, addressAt('column', before.id, column.id), column.name);
   checkGeneratedTypeChange(builder, column, action.using !== undefined);
+  if (builder.indexes.some((key) => key.isTemporal && key.columns.at(-1)?.columnId === column.id))
+    requirePeriodType(column.name, type);
   if (column.isVirtual) return yield* setVirtualType(alteration, { ...column, type });
   const inUsing = action.using && (yield* typesNamedIn(editor, action.using, before.columns));
   yield* requireExecuteOnExpression(editor, { types: inUsing });

@@ -21,6 +21,7 @@ import { methodOf, methodParts } from '../indexes/index-methods.ts';
 import { indexOptionsOf } from '../indexes/index-options.ts';
 import type { SchemaEditor } from '../../../ddl/schema-editor.ts';
 import { keyCollation } from '../../../catalog/tables/key-collations.ts';
+import type { SqlType } from '../../../types/sql-type.ts';
 
 export function* exclusionIndexOf(
   editor: SchemaEditor,
@@ -58,11 +59,7 @@ export function* temporalIndexOf(
 ): Steps<Omit<IndexDescriptor, 'id' | 'name'>> {
   const period = must(key.columns.at(-1));
   const { type } = must(columnsByName(table).find(({ name }) => name === period.name));
-  editor.ports.at(key.position, () => {
-    if (type.name === 'range' || type.name === 'multirange') return;
-    const message = `column "${period.name}" in WITHOUT OVERLAPS is not a range or multirange type`;
-    throw new SqlError(SQLSTATE.DATATYPE_MISMATCH, message);
-  });
+  editor.ports.at(key.position, () => requirePeriodType(period.name, type));
   if (key.columns.length < 2)
     throw syntaxError('constraint using WITHOUT OVERLAPS needs at least two columns');
   if (key.nullsNotDistinct)
@@ -128,4 +125,10 @@ function operatorsOf({
   if (type === 'range' || type === 'multirange') return ['=', '&&', '-|-'];
   if (type === 'inet') return ['=', '<>', '&&'];
   return keys === 'none' ? ['&&', '~='] : keys === 'value' ? ['='] : [];
+}
+
+export function requirePeriodType(column: string, type: SqlType): void {
+  if (type.name === 'range' || type.name === 'multirange') return;
+  const message = `column "${column}" in WITHOUT OVERLAPS is not a range or multirange type`;
+  throw new SqlError(SQLSTATE.DATATYPE_MISMATCH, message);
 }

@@ -30,6 +30,7 @@ import { changeTable, tableWithId } from '../partitions/inheritance-links.ts';
 import type { SchemaEditor } from '../../../ddl/schema-editor.ts';
 import { writtenName } from '../../../ddl/names/schema-names.ts';
 import { checkOnCommitReference } from '../../../ddl/temporary-objects.ts';
+import { immediatePrimaryKey } from '../../../catalog/tables/exclusion.ts';
 
 const KEY_COLUMNS_MAX = 32;
 
@@ -172,14 +173,12 @@ function referencedColumns(
     throw invalidKey(`foreign key uses PERIOD on the ${one} table but not the ${other} table`);
   };
   if (names.length === 0) {
-    const primary = table.hasPrimaryKey
-      ? table.primary
-      : table.indexes.find((index) => index.isPrimaryKey);
-    if (primary !== undefined && primary.timing === undefined) {
+    const primary = immediatePrimaryKey(table);
+    if (primary !== undefined) {
       requirePeriod(primary.isTemporal === true);
       return primary.columns.map(({ columnId }) => columnId);
     }
-    if (primary !== undefined) {
+    if (table.indexes.some((index) => index.isPrimaryKey)) {
       throw notDeferrable(`a deferrable primary key for referenced table "${table.name}"`);
     }
     throw new SqlError(

@@ -153,6 +153,9 @@ export function userTypeGrammar($: Parser) {
           ALT: () => {
             const { startOffset } = $.CONSUME(K.add);
             const name = $.OPTION(() => $.SUBRULE(tableRules.constraintName));
+            const notNull = $.OPTION2(() => ($.CONSUME1(K.not), $.CONSUME(K.null)));
+            if (notNull !== undefined && !$.RECORDING_PHASE)
+              return { kind: 'set not null', notNull: true };
             const check = $.SUBRULE(tableRules.checkConstraint, { ARGS: [name, startOffset] });
             const valid = $.OPTION1(() => ($.CONSUME(K.not), $.CONSUME(K.valid)));
             return { kind: 'add constraint', check: { ...check, notValid: valid !== undefined } };
