@@ -160,10 +160,9 @@ export class ScalarCodec {
     const isBuiltIn = !hasTypeDefinition(type) && typeOfOid(type.oid) !== undefined;
     const { collation } = type;
     if (isBuiltIn || type.oid === CITEXT.oid) {
-      if (collation === undefined) return [type.oid, type.modifier];
+      if (collation?.locale === undefined) return [type.oid, type.modifier];
       // The previous release would ignore the collation. It cannot be running once a database has a locale.
-      const isOfDatabase = isDefaultCollation(collation) && collation.locale !== undefined;
-      if (isOfDatabase) return [type.oid, type.modifier, collation];
+      if (isDefaultCollation(collation)) return [type.oid, type.modifier, collation];
     }
     if (collation?.isOrder === true) fail();
     return this.#columnWhere((each) => isSame(withoutDomain(each), type));

@@ -317,6 +317,9 @@ function prefixRange(
   if (right.kind !== 'constant' || typeof right.value !== 'string') return [];
   const prefix = prefixOf(right.value);
   if (prefix === '') return [];
+  // Unlike a range, an equality can also use an index that is in the order of a locale.
+  if (conjunct.operator.symbol === '~~' && prefix === right.value)
+    return [equalityOn(column, conjunct, [right])];
   const base = { column, conjunct, isArray: false, isExact: false };
   const found: ColumnCondition[] = [
     {

@@ -86,7 +86,6 @@ export interface DatabaseParts {
   readonly settings: readonly RoleSettings[];
 }
 
-/** A database. Its owner and privileges are stored separately, in an `OwnedObject`. */
 export interface DatabaseLocale {
   readonly provider: 'libc' | 'icu' | 'builtin';
   /** LC_COLLATE and LC_CTYPE, which have an effect only with the provider `libc`. */
@@ -96,6 +95,7 @@ export interface DatabaseLocale {
   readonly name?: string | undefined;
 }
 
+/** A database. Its owner and privileges are stored separately, in an `OwnedObject`. */
 export interface Database {
   readonly oid: number;
   readonly name: string;

@@ -4,7 +4,13 @@ import { SINCE } from '../../../base/version.ts';
 import { isScriptMember } from '../extension/members.ts';
 import type { Database, DatabaseLocale } from '../../catalog/roles/roles-descriptor.ts';
 import { DatabaseKeys } from '../../catalog/store/catalog-keys.ts';
-import { builtinLocale, isLibcLocale, customRulesError } from '../../catalog/types/collations.ts';
+import {
+  builtinLocale,
+  isCodePointLocale,
+  isLibcLocale,
+  systemCollations,
+  customRulesError,
+} from '../../catalog/types/collations.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import { requireSortKeys, isSameBehavior } from '../../types/text/collation.ts';
 import { storedIn } from './contents.ts';
@@ -14,8 +20,11 @@ import { requireUpgraded } from '../../errors/upgraded.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 
-/** Such as `English_United States.1252`. Dumps from Windows name these, and must still load. */
-const WINDOWS_LOCALE = /^[A-Z].*_.*\.(\d+|utf-?8)$/;
+/**
+ * Names that other systems accept, such as `English_United States.1252` on Windows, `UTF-8` on macOS, and `tl_PH` in glibc.
+ * They only cause a warning, because dumps and setup scripts name them. So do unusual spellings of a known language.
+ */
+const FOREIGN_LOCALE = /^([A-Z][a-z]|(UTF|utf)-?8$|ucs_basic$|(iw|oc|tl)_)/;
 
 export function* localeOfCopy(
   editor: SchemaEditor,
@@ -23,8 +32,14 @@ export function* localeOfCopy(
   template: Database,
 ): Steps<DatabaseLocale | undefined> {
   const locale = chosenLocale(editor, options, template.locale);
-  if (yield* fitsContents(editor, template, locale)) return locale;
   const nameOf = ({ name, collate } = INITIAL_LOCALE): string => name ?? collate;
+  // The nodes of the previous release accept this statement with a warning, so it must not fail here.
+  if (template.locale === undefined && editor.ports.clusterVersion() < SINCE.newerSql) {
+    if (defaultCollationOf(locale) !== undefined)
+      warnIgnored(editor, nameOf(locale), 'Finish the upgrade of all nodes first.');
+    return undefined;
+  }
+  if (yield* fitsContents(editor, template, locale)) return locale;
   const hint = 'Use the same collation as in the template database, or use template0 as template.';
   // An earlier release has ignored the locale with which such a template was created.
   if (template.locale === undefined) {
@@ -44,6 +59,8 @@ export function* alteredLocale(
   database: Database,
 ): Steps<DatabaseLocale | undefined> {
   const locale = chosenLocale(editor, options, database.locale);
+  if (locale !== database.locale)
+    requireUpgraded(editor.ports.clusterVersion(), 'a database locale');
   if (yield* fitsContents(editor, database, locale)) return locale;
   throw new SqlError(
     SQLSTATE.OBJECT_NOT_IN_PREREQUISITE_STATE,
@@ -65,6 +82,11 @@ function* fitsContents(
       ? !isScriptMember(each)
       : each.kind === 'type' && each.domain !== undefined,
   );
+}
+
+function isForeignLocale(name: string): boolean {
+  const language = /^([a-z]{2,3})(_[a-z]{2})?($|[-.@])/.exec(name.toLowerCase())?.[1];
+  return FOREIGN_LOCALE.test(name) || systemCollations().has(`${language}-x-icu`);
 }
 
 function warnIgnored({ ports }: SchemaEditor, name: string, hint: string): void {
@@ -95,7 +117,7 @@ function chosenLocale(
     if (value === undefined || isLibcLocale(value)) return value;
     // With another provider, LOCALE may be a name that only that provider knows.
     if (value === '' || (provider !== 'libc' && value === all)) return undefined;
-    if (!WINDOWS_LOCALE.test(value))
+    if (!isForeignLocale(value))
       throw new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, `invalid locale name: "${value}"`);
     warnIgnored(editor, value, `Give ${option.toUpperCase()} a name such as "en_US.UTF-8".`);
     return undefined;
@@ -112,11 +134,9 @@ function chosenLocale(
         `LOCALE or ${provider.toUpperCase()}_LOCALE must be specified`,
       );
     if (provider === 'builtin') name = builtinLocale(name);
+    else if (isCodePointLocale(name)) name = 'en-US-u-va-posix';
     else requireSortKeys({ locale: name }, 'a database');
   }
   const locale: DatabaseLocale = { provider, collate, ctype, name };
-  if (JSON.stringify(locale) === JSON.stringify(base)) return before;
-  const version = editor.ports.clusterVersion();
-  if (defaultCollationOf(locale) !== undefined) requireUpgraded(version, 'a database locale');
-  return version >= SINCE.newerSql ? locale : before;
+  return JSON.stringify(locale) === JSON.stringify(base) ? before : locale;
 }
