@@ -8,7 +8,6 @@ import { BUILT_IN_EXTENSIONS } from './built-in.ts';
 import type { Extension } from './extension.ts';
 import { CUBE_EXTENSION } from './cube/extension.ts';
 import { EARTHDISTANCE_EXTENSION } from './earthdistance/extension.ts';
-import { isExtensionFunction } from '../functions/extension-functions.ts';
 import { FUZZYSTRMATCH_EXTENSION } from './fuzzystrmatch/extension.ts';
 import { INTARRAY_EXTENSION } from './intarray/extension.ts';
 import { LTREE_EXTENSION } from './ltree/extension.ts';
@@ -56,15 +55,17 @@ export function typeOidsOf(extension: string): number[] {
   return EXTENSIONS.get(extension)?.types?.map(({ type }) => type.oid) ?? [];
 }
 
+function extensionOf({ language, body }: Routine): Extension | undefined {
+  return language === 'internal' ? EXTENSIONS.get(body.slice(0, body.indexOf(':'))) : undefined;
+}
+
 /** Returns the implementation that a routine's descriptor names, or undefined if it is not a native routine. */
 export function nativeRoutine(routine: Routine): NativeRoutine | undefined {
-  if (routine.language !== 'internal') return undefined;
-  const extension = EXTENSIONS.get(routine.body.slice(0, routine.body.indexOf(':')));
+  const extension = extensionOf(routine);
   return extension && nativeRoutinesOf(extension).get(routine.body);
 }
 
-/** Checks for a member of an extension that stands for a built-in function (see built-in.ts). */
+/** Checks for a member of an extension that stands for a built-in function or operator (see built-in.ts). */
 export function isBuiltInMember(routine: Routine): boolean {
-  const native = nativeRoutine(routine);
-  return native?.word === 'function' && isExtensionFunction(native.name);
+  return extensionOf(routine)?.isBuiltIn === true && nativeRoutine(routine) !== undefined;
 }

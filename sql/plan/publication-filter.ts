@@ -95,7 +95,11 @@ function userObjectIn(
 ): string | undefined {
   const namespaces = new Set(uses.map(({ name }) => parseKeyName(name).namespace));
   const used = uses.map(({ relationId }) => names.byId(relationId));
-  if (used.some((each) => each?.kind === 'routine' && each.word === 'operator'))
+  if (
+    used.some(
+      (each) => each?.kind === 'routine' && each.word === 'operator' && !isBuiltInMember(each),
+    )
+  )
     return 'User-defined operators are not allowed.';
   if (used.some((each) => each?.kind === 'routine' && !isBuiltInMember(each))) return MUTABLE;
   if (namespaces.has('type') || someScalar(scalar, hasUserType)) return USER_TYPE;

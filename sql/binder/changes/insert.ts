@@ -26,7 +26,6 @@ import { bindSet, checksOfViews, planChecks, writersChecks } from './changes.ts'
 import { constant, wrongValueType } from '../expressions/coerce.ts';
 import { bindReturning } from './returning.ts';
 import { bindDefault } from './defaults.ts';
-import { withPlainOperators } from '../../parser/print/print.ts';
 import { ExpressionBinder } from '../expressions/expression-binder.ts';
 import { bindQuery, withTypes } from '../queries/query.ts';
 import { Scope } from '../scope.ts';
@@ -59,6 +58,7 @@ import {
   withNullRevision,
 } from '../revision-column.ts';
 import { equalityName } from '../../types/text/collation.ts';
+import { comparableSql } from '../../catalog/tables/comparable-sql.ts';
 
 /** Binds an INSERT. `around` is the scope of the enclosing WITH clause, if the statement is a CTE. */
 export function* bindInsert(
@@ -439,20 +439,21 @@ function arbitersOf(
     const message = `constraint "${target.name}" for table "${table.name}" does not exist`;
     throw ctx.error(SQLSTATE.UNDEFINED_OBJECT, message, target.position);
   }
-  const asKept = (expr: Expr): Expr => withTypeSchemas(expr, table.indexes.flatMap(typesOfIndex));
+  const types = table.indexes.flatMap(typesOfIndex);
+  const asKept = (expr: Expr): Expr => withTypeSchemas(expr, types);
   const elements = target.columns
     .map(withCollateOutside)
     .map((element) => ({ ...element, expr: element.expr && asKept(element.expr) }));
   // A COLLATE clause selects the indexes that treat the same strings as equal.
   const wanted = new Map(
     elements.map((element) => [
-      withPlainOperators(conflictKey(ctx, table, element)),
+      comparableSql(conflictKey(ctx, table, element), types),
       element.collation &&
         equalityName(ctx.catalog.collation(element.collation.schema, element.collation.name)),
     ]),
   );
   const isWantedKey = (column: IndexColumn): boolean => {
-    const key = withPlainOperators(keyOfColumn(table, column));
+    const key = comparableSql(keyOfColumn(table, column), types);
     return wanted.has(key) && [undefined, equalityName(column.collation)].includes(wanted.get(key));
   };
   const given = new Set(target.where === undefined ? [] : conditionsOf(asKept(target.where)));

@@ -399,6 +399,13 @@ export class TxnCatalog {
     return entry;
   }
 
+  /** Reads several names with one request, so that `nameInTxn` needs none for them. */
+  *prefetchNames(schema: string, names: readonly string[]): Steps<void> {
+    const keys = [...new Set(names)].map((name) => this.keys.name(schema, name));
+    const values = yield* wait(this.#txn.getMany(keys, undefined));
+    keys.forEach((key, i) => this.#localNames.set(key, values[i] && decodeName(values[i])));
+  }
+
   *descriptorInTxn(id: number): Steps<Descriptor | undefined> {
     yield* wait(this.#caller.pauseIfDue?.());
     return yield* this.#describe(id);

@@ -8,9 +8,11 @@ import { isSatisfied } from '../boolean-query.ts';
 import type { LabelPattern, QueryItem } from './syntax.ts';
 import { parseLquery, parseLtxtquery } from './syntax.ts';
 import { labelsOf } from './types.ts';
+import { spend } from '../../../base/work-budget.ts';
 
 /** A step is about one compared character. A call cannot yield, so this keeps it below a second. */
 const STEPS_MAX = 20_000_000;
+const STEPS_PER_BUDGET_STEP = 4;
 
 const itemsOf = withRecentResults(parseLquery, 0);
 const wordQueryOf = withRecentResults(parseLtxtquery, 0);
@@ -76,6 +78,7 @@ export class Matcher {
   }
 
   #spend(steps: number): void {
+    spend(steps / STEPS_PER_BUDGET_STEP);
     this.#steps += steps;
     if (this.#steps <= STEPS_MAX) return;
     throw new SqlError(SQLSTATE.PROGRAM_LIMIT_EXCEEDED, 'ltree query is too expensive to match', {

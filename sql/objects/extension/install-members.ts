@@ -20,6 +20,7 @@ import { duplicateRoutine } from '../routine/create-derived.ts';
 import { createRoutine } from '../routine/create-routine.ts';
 import { addRoutine, findSameSignature } from '../routine/stored-routines.ts';
 import { createType } from '../type/user-types.ts';
+import { keyName } from '../../catalog/namespaces.ts';
 
 /** A built-in extension skips the routines that exist, and gets none while the cluster has an older release. */
 export function* installMembers(
@@ -40,7 +41,10 @@ export function* installMembers(
     namedPath: searchPath,
     checkBody: nothing,
   });
-  for (const [symbol, native] of nativeRoutinesOf(extension)) {
+  const natives = nativeRoutinesOf(extension);
+  const names = Array.from(natives.values(), ({ name }) => keyName('routine', name));
+  yield* editor.catalog.prefetchNames(schema, names);
+  for (const [symbol, native] of natives) {
     yield* ports.yieldIfDue();
     const routine = descriptorOf(native, symbol, schema);
     if ((yield* findSameSignature(editor, routine)) === undefined) {

@@ -41,6 +41,7 @@ import { findRoutine, routinesIn } from '../routine/named-routines.ts';
 import { replaceRoutine } from '../routine/stored-routines.ts';
 import { changeSequence } from '../sequence/stored-sequences.ts';
 import { changeLargeObjectAcl } from '../large-object/statements.ts';
+import { memberOfBuiltIn } from '../extension/built-in-members.ts';
 
 /** The name of each object kind in error messages. */
 const NOUNS: Readonly<Record<AclKind, string>> = {
@@ -157,7 +158,9 @@ export function* grantPrivileges(editor: SchemaEditor, statement: Grant): Steps<
           on: undefined,
           args,
         });
-        functions.push([found, name.name]);
+        const member = yield* memberOfBuiltIn(editor, name.name, found);
+        if (member === undefined) functions.push([found, name.name]);
+        else own.push(member);
       }
       const change = complete();
       for (const routine of own) {

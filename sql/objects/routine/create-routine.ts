@@ -31,8 +31,6 @@ import {
 } from '../../catalog/routines/routines.ts';
 import { TEMPORARY_SCHEMA, isTemporaryId } from '../../catalog/temporary/temporary-ids.ts';
 import { contextIn } from '../../compile/row-expressions.ts';
-import { edgesAround } from '../../ddl/dependency-graph.ts';
-import { isBuiltInMember } from '../../extensions/all-extensions.ts';
 import { SqlError, datatypeMismatch, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { CreateRoutine, ParameterDefinition } from '../../parser/ast/ast-routine.ts';
@@ -59,6 +57,7 @@ import {
   findSameSignature,
   removeRoutine,
 } from './stored-routines.ts';
+import { isDisplaceable } from '../extension/built-in-members.ts';
 
 type Signature = Pick<RoutineDescriptor, 'parameters' | 'result'>;
 
@@ -89,13 +88,7 @@ export function* createRoutine(editor: SchemaEditor, statement: CreateRoutine): 
   const routine = withOptions(editor, plain, options, (yield* editor.userPrivileges()).isSuperuser);
   checkPseudoTypes(routine);
   let before = yield* findSameSignature(editor, routine);
-  // Older releases, and therefore their dumps, allow a function beside the same one of a built-in extension.
-  if (
-    before &&
-    isBuiltInMember(before) &&
-    before.acl === undefined &&
-    (yield* isUnused(editor, before))
-  ) {
+  if (before !== undefined && (yield* isDisplaceable(editor, before))) {
     yield* removeRoutine(editor, before);
     before = undefined;
   }
@@ -113,10 +106,6 @@ export function* createRoutine(editor: SchemaEditor, statement: CreateRoutine): 
   checkReplacement(editor, before, routine);
   const resolved = yield* resolveStandardBody(editor, routine);
   yield* editor.ports.checkBody(yield* replaceRoutine(editor, before, { ...routine, resolved }));
-}
-
-function* isUnused(editor: SchemaEditor, { id }: RoutineDescriptor): Steps<boolean> {
-  return (yield* edgesAround(editor, id)).every(({ from }) => from.id === id);
 }
 
 /**

@@ -15,6 +15,7 @@ import { writtenName } from '../../ddl/names/schema-names.ts';
 import { findRoutine } from './named-routines.ts';
 import { withOptions } from './routine-options.ts';
 import { replaceRoutine } from './stored-routines.ts';
+import { nativeRoutine } from '../../extensions/all-extensions.ts';
 
 export function* requireRoutine(
   editor: SchemaEditor,
@@ -51,6 +52,11 @@ export function* alterRoutine(editor: SchemaEditor, statement: AlterRoutine): St
   const before = yield* requireRoutine(editor, word, target);
   yield* editor.requireOwner(before, { kind: before.word, name: before.name });
   if (move !== undefined) return yield* alterObject(editor, before, move);
+  if (nativeRoutine(before))
+    throw notSupported(
+      `changing built-in ${word} ${before.name} is not supported`,
+      'Create a function with the wanted options that calls it.',
+    );
   const { isSuperuser } = yield* editor.userPrivileges();
   yield* replaceRoutine(editor, before, withOptions(editor, before, options, isSuperuser));
 }

@@ -245,7 +245,7 @@ export class CatalogObjectNames implements CatalogLookups {
    * schemas that the search path makes unnecessary.
    */
   unqualifiedSql(sql: string): string {
-    return this.#unqualifyNames(withPlainOperators(sql, this.#path)).replaceAll(
+    return this.#unqualifyNames(sql).replaceAll(
       /'((?:[^']|'')+)'::regclass/g,
       (whole, literal: string) => {
         const { schema, name } = relationOfText(literal.replaceAll("''", "'"));
@@ -257,9 +257,10 @@ export class CatalogObjectNames implements CatalogLookups {
     );
   }
 
-  /** Removes the schema from type and function names that the search path resolves without it. */
+  /** Removes the schema from type, function and operator names that the search path resolves without it. */
   #unqualifyNames(sql: string): string {
-    return sql.replaceAll(LITERAL_OR_NAME, (whole, cast?: string, called?: string) => {
+    const plain = withPlainOperators(sql, this.#path);
+    return plain.replaceAll(LITERAL_OR_NAME, (whole, cast?: string, called?: string) => {
       if (called !== undefined) {
         const { schema = '', name } = relationOfText(called);
         // PostgreSQL 16 reserves this word, so a dump can call the function only with its schema.

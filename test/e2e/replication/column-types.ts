@@ -29,8 +29,9 @@ export function testColumnTypes(shared: () => Servers, versions: readonly Postgr
       `SELECT typname FROM pg_type t
        WHERE typtype IN ('b', 'r', 'm') AND NOT EXISTS (SELECT FROM pg_type WHERE typarray = t.oid)`,
     );
-    // `query_int` has no binary format.
-    const known = new Set(['query_int', ...SAMPLED_TYPES, ...SYSTEM_TYPES]);
+    // `query_int` has no binary format, and the PostgreSQL 15 of these tests lacks pgvector.
+    const omitted = ['query_int', 'vector', 'halfvec', 'sparsevec'];
+    const known = new Set([...omitted, ...SAMPLED_TYPES, ...SYSTEM_TYPES]);
     expect(types.flat()).toEqual(expect.arrayContaining(['int4', 'hstore']));
     expect(types.flat().filter((name) => !known.has(String(name)))).toEqual([]);
     for (const type of SYSTEM_TYPES) {

@@ -14,6 +14,7 @@ import { SQLSTATE } from '../../../errors/sqlstate.ts';
 import type { Alteration } from '../alteration.ts';
 import { bindCheck } from '../create-table.ts';
 import { checkConflict, conditionOf } from './inheritance-rules.ts';
+import { textInIndex } from '../../../catalog/tables/index-parts.ts';
 
 /** Adds a parent's CHECK constraint to a child. Returns false if the child already has it. */
 export function inheritCheck(alteration: Alteration, check: CheckDescriptor): boolean {
@@ -33,7 +34,7 @@ export function inheritCheck(alteration: Alteration, check: CheckDescriptor): bo
   // The check keeps the parent's functions and types. Its names are not resolved again.
   const { expressions, rows } = editor.ports;
   const { types } = check;
-  const expr = parseExpression(conditionOf(check));
+  const expr = parseExpression(textInIndex(parseExpression(check.sql)));
   const sql = expressions.checkSql(expr, withEmbeddedTypes(builder.finish(), types));
   const added: CheckDescriptor = {
     name,

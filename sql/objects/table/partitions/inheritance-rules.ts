@@ -21,6 +21,8 @@ import { typeOid } from '../../../types/sql-type.ts';
 import { tableWithId } from './inheritance-links.ts';
 import type { SchemaEditor } from '../../../ddl/schema-editor.ts';
 import { equalityName } from '../../../types/text/collation.ts';
+import { comparableSql } from '../../../catalog/tables/comparable-sql.ts';
+import { typesEmbeddedIn } from '../../../catalog/types/embedded-types.ts';
 
 export function invalidTable(message: string, hint?: string): SqlError {
   return new SqlError(SQLSTATE.INVALID_TABLE_DEFINITION, message, { hint });
@@ -41,8 +43,8 @@ export function inheritableChecks({
 }
 
 /** Returns a CHECK condition without table qualifiers, so that it can be compared between tables. */
-export function conditionOf({ sql }: Pick<CheckDescriptor, 'sql'>): string {
-  return textInIndex(parseExpression(sql));
+export function conditionOf({ sql, types }: Pick<CheckDescriptor, 'sql' | 'types'>): string {
+  return comparableSql(textInIndex(parseExpression(sql)), types);
 }
 
 /**
@@ -178,7 +180,9 @@ export function requireCompatibleChild(parent: TableDescriptor, child: TableDesc
     if (isNotNull && !own.isNotNull) throw must('must be marked NOT NULL');
     if (rejectsNull(inherited) && !rejectsNull(own)) throw must('must be marked NOT NULL');
     requireSameGeneration(own, inherited);
-    if (generatedSql === undefined || own.generatedSql === generatedSql) continue;
+    if (generatedSql === undefined) continue;
+    const wanted = comparableSql(generatedSql, typesEmbeddedIn(parent));
+    if (comparableSql(own.generatedSql ?? '', typesEmbeddedIn(child)) === wanted) continue;
     const isGenerated = own.generatedSql !== undefined;
     throw must(
       isGenerated ? 'has a conflicting generation expression' : 'must be a generated column',
