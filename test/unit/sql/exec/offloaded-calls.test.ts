@@ -65,6 +65,10 @@ it.each<[sql: string, call: string]>([
     `SELECT count(*) FROM jsonb_path_query('{"a":1}', '$${'.keyvalue()'.repeat(8)}')`,
     'jsonb_path_query value',
   ],
+  [
+    `CREATE EXTENSION ltree; SELECT (repeat('a.', 900) || 'a')::ltree ~ (repeat('*.a.', 200) || 'a')::lquery`,
+    '~ value',
+  ],
   [`SELECT v IS JSON FROM t`, 'IS_JSON value'],
   [
     `SELECT json_value('{"a":1}', '$${'.keyvalue()'.repeat(8)}' DEFAULT nextval('s') ON ERROR)`,
