@@ -109,7 +109,7 @@ function bindMergeTarget(ctx: BindContext, { table, cases }: Merge): ChangeTarge
     );
   }
   const kinds = cases.flatMap(({ action: { kind } }) => (kind === 'nothing' ? [] : kind));
-  // Of all actions, DELETE demands the least of a view.
+  // DELETE is the action that demands the least of a view.
   return bindChangeTarget(ctx, table.name, kinds.length === 0 ? ['delete'] : kinds, {
     alias: table.alias?.name,
     only: table.only,

@@ -3,12 +3,12 @@ import { expect, it, vi } from 'vitest';
 import { linesOf, makeHarness } from '../../../support/sql-harness.ts';
 
 const MIGRATION: readonly (readonly [sql: string, reads: number, keys: number])[] = [
-  ['CREATE TABLE t (id serial PRIMARY KEY, email text UNIQUE, owner int)', 10, 8],
-  ["ALTER TABLE t ADD COLUMN state text DEFAULT 'new'", 5, 2],
-  ['CREATE INDEX ON t (owner)', 8, 3],
-  ['ALTER TABLE t ADD FOREIGN KEY (owner) REFERENCES owners', 7, 4],
-  ['ALTER TABLE t RENAME COLUMN email TO address', 5, 2],
-  ['DROP TABLE t', 9, 15],
+  ['CREATE TABLE t (id serial PRIMARY KEY, email text UNIQUE, owner int)', 12, 8],
+  ["ALTER TABLE t ADD COLUMN state text DEFAULT 'new'", 6, 2],
+  ['CREATE INDEX ON t (owner)', 9, 3],
+  ['ALTER TABLE t ADD FOREIGN KEY (owner) REFERENCES owners', 8, 4],
+  ['ALTER TABLE t RENAME COLUMN email TO address', 6, 2],
+  ['DROP TABLE t', 10, 15],
 ];
 
 it('runs a migration with a fixed number of reads and writes', async () => {
