@@ -6,13 +6,14 @@ import { must } from '../../base/assert.ts';
 import type { Steps } from '../../base/steps.ts';
 import type { Address } from '../catalog/dependencies.ts';
 import { addressAt, addressOf } from '../catalog/dependencies.ts';
-import type { Descriptor } from '../catalog/descriptors.ts';
+import type { ColumnDescriptor, Descriptor } from '../catalog/descriptors.ts';
 import { databaseNamed } from '../catalog/roles/databases.ts';
 import { notOwner } from '../catalog/roles/denials.ts';
 import type { Owned } from '../catalog/roles/role-privileges.ts';
 import { ownedObject } from '../catalog/roles/role-privileges.ts';
 import { CLASS } from '../catalog/system/oids.ts';
 import { systemRelationInPath } from '../catalog/system/system-table.ts';
+import { notNullConstraints } from '../catalog/tables/not-null.ts';
 import type { CatalogComment } from '../catalog/store/catalog-entries.ts';
 import { SqlError, notSupported, undefinedTable } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
@@ -47,15 +48,22 @@ export function* commentOn(editor: SchemaEditor, statement: Comment): Steps<void
     return yield* commentOnLargeObject(editor, must(statement.name[0]), text);
   const target = yield* commentTarget(editor, statement);
   if (target === undefined) return;
+  if ('notNullOf' in target)
+    return yield* commentOnNotNull(editor, target.tableId, target.notNullOf, text);
   if ('catalog' in target) return yield* editor.catalog.writeComment({ ...target, text });
   const { kind, value } = must(yield* editor.object(target));
   yield* kind.setComment(editor, value, text);
 }
 
 /** A catalog object, or a database or built-in object, which is identified by its catalog table and OID. */
-type Target = Address | Omit<CatalogComment, 'text'>;
+type Target = Address | Omit<CatalogComment, 'text'> | NotNullTarget;
 
-/** Resolves the object of the statement, and checks that the user owns it. */
+interface NotNullTarget extends Omit<CatalogComment, 'text'> {
+  readonly tableId: number;
+  readonly notNullOf: ColumnDescriptor;
+}
+
+/** Resolves the object of the statement, and checks that the user owns it. Event triggers rely on it not to write. */
 export function* commentTarget(
   editor: SchemaEditor,
   statement: Comment,
@@ -98,7 +106,15 @@ export function* commentTarget(
       const { descriptor } = yield* requireRelation(editor, on);
       yield* editor.requireOwner(descriptor, { kind: 'relation', name: on.name });
       if (objectType === 'rule') throw missing(`rule "${named.name}" for relation "${on.name}"`);
-      if (yield* commentOnNotNull(editor, descriptor, named.name, statement.text)) return undefined;
+      const notNulls = descriptor.kind === 'table' ? notNullConstraints(descriptor) : [];
+      const found = notNulls.find((each) => each.name === named.name);
+      if (found !== undefined)
+        return {
+          catalog: CLASS.constraint,
+          object: found.oid,
+          tableId: descriptor.id,
+          notNullOf: found.column,
+        };
       return constraintTarget(descriptor, named.name, `table "${on.name}"`);
     }
     case 'domain constraint':

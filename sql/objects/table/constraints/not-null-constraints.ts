@@ -1,10 +1,6 @@
 /** Adds NOT NULL constraints, and drops, validates, renames and comments on them by name. */
 import type { Steps } from '../../../../base/steps.ts';
-import type {
-  ColumnDescriptor,
-  Descriptor,
-  TableDescriptor,
-} from '../../../catalog/descriptors.ts';
+import type { ColumnDescriptor, TableDescriptor } from '../../../catalog/descriptors.ts';
 import { VERSION_SETTING, serverVersionOf } from '../../../catalog/system/server-version.ts';
 import { notNullConstraints, withNotNull } from '../../../catalog/tables/not-null.ts';
 import type { SchemaEditor } from '../../../ddl/schema-editor.ts';
@@ -69,16 +65,12 @@ export function renameNotNull(
   return true;
 }
 
-/** Returns false if the table has no NOT NULL constraint with this name. */
 export function* commentOnNotNull(
   editor: SchemaEditor,
-  table: Descriptor,
-  name: string,
-  text: string | undefined,
-): Steps<boolean> {
-  const column = table.kind === 'table' ? columnOf(table, name) : undefined;
-  if (column === undefined) return false;
-  const notNull = { ...column.notNull, comment: text === '' ? undefined : text };
-  yield* changeTable(editor, table.id, (builder) => builder.replaceColumn({ ...column, notNull }));
-  return true;
+  tableId: number,
+  column: ColumnDescriptor,
+  comment: string | undefined,
+): Steps<void> {
+  const notNull = { ...column.notNull, comment };
+  yield* changeTable(editor, tableId, (builder) => builder.replaceColumn({ ...column, notNull }));
 }
