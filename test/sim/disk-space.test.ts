@@ -188,10 +188,15 @@ describe('a nearly full disk', () => {
     // Run each statement twice, because the second execution takes the route that runs it at the leader.
     await at.all(client, [...again, ...again]);
     await setFree(40);
-    const more = ['CREATE INDEX ON t (n)', 'CREATE TABLE u AS SELECT * FROM t'];
+    const more = [
+      'CREATE INDEX ON t (n)',
+      'CREATE TABLE u AS SELECT * FROM t',
+      "SELECT pg_logical_emit_message(true, 'p', 'm')",
+      "SELECT pg_logical_emit_message(false, 'p', 'm')",
+    ];
     for (const { id } of at.cluster.machines) {
       const other = await at.world.settle(at.connect(id, 'quorate', 'u', 10 + id));
-      expect(await at.all(other, [...writes, ...more])).toEqual(Array(4).fill('53100'));
+      expect(await at.all(other, [...writes, ...more])).toEqual(Array(6).fill('53100'));
     }
     expect(await at.all(client, ['DELETE FROM t WHERE id > 100', 'TRUNCATE t'])).toEqual([
       'DELETE 550',

@@ -1,16 +1,17 @@
 /**
  * Checks the writes of one transaction against the free disk space at the replicas (cluster/space/disk-monitor.ts). Only
- * writes of rows and index entries are checked. Catalog writes are always allowed, so that DROP and TRUNCATE work on a
- * nearly full disk.
+ * writes of rows, index entries and logical decoding messages are checked. Catalog writes are always allowed, so that
+ * DROP and TRUNCATE work on a nearly full disk.
  */
 import type { Key } from '../../../base/span.ts';
-import { TABLES_SPAN } from '../../../base/kv/keyspace.ts';
+import { MESSAGES_SPAN } from '../../../base/kv/keyspace.ts';
 import type { TxnServices } from '../txn-services.ts';
 
 type DiskServices = Pick<TxnServices, 'disks' | 'router'>;
 
 export function isRowKey(key: Key): boolean {
-  return key >= TABLES_SPAN.start;
+  // Only tables follow the messages in the key space.
+  return key >= MESSAGES_SPAN.start;
 }
 
 /** Throws `disk_full` if the write does not fit. `txnBytes` is the size of the transaction's writes so far. */
