@@ -99,7 +99,7 @@ module.exports = {
       from: { path: '^src/', pathNot: '^src/(app/host|bin)/' },
       to: { path: '^src/app/host/' },
     },
-    only('base', `^${BASICS}`, `^${BASICS}`),
+    only('base', `^${BASICS}`, `^(${BASICS}|zlib$)`),
     only('coord-client', '^src/coord/', '^src/coord/'),
     only('ports', '^base/env/[^/]+$', `^(${BASICS}|base/env/)`),
     only('kv', '^base/(contention|kv)/', `^(${BASICS}|base/(contention/|env/env\\.ts|kv/))`),
@@ -164,7 +164,11 @@ module.exports = {
     {
       name: 'only-stemmers-and-compression-are-loaded-late',
       severity: 'error',
-      from: { path: '^sql/', pathNot: '^sql/functions/(search/stemmers|crypto/pgp-messages)\\.ts' },
+      from: {
+        path: '^sql/',
+        pathNot:
+          '^sql/(functions/(search/stemmers|crypto/pgp-messages)|types/collation/weight-tables)\\.ts',
+      },
       to: { path: '^module$|node_modules/(snowball-stemmers|@orama)' },
     },
     {
@@ -200,7 +204,7 @@ module.exports = {
     only(
       'migrate',
       '^src/app/migrate/',
-      '^(base/|src/app/(client|migrate|terminal)/|sql/(errors/|parser/|routines/body-nodes\\.ts|catalog/replication/lsn\\.ts)|node_modules/@types|[a-z_/]+$)',
+      '^(base/|src/app/(client|migrate|terminal)/|sql/(errors/|parser/|routines/body-nodes\\.ts|catalog/(replication/lsn|system/server-version)\\.ts)|node_modules/@types|[a-z_/]+$)',
     ),
     only(
       'terminal',

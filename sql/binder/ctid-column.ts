@@ -25,7 +25,8 @@ export function usesCtid(scalar: Scalar, { keyColumn }: Pick<ScanRel, 'keyColumn
   const isCtid = (part: Scalar): boolean =>
     part.kind === 'subquery'
       ? someInRel(part.query, (each) => someScalar(each, isCtid))
-      : (keyUnderCtid(part) ?? keyUnderRowKey(part)) !== undefined && columnsIn(part).has(keyColumn.id);
+      : (keyUnderCtid(part) ?? keyUnderRowKey(part)) !== undefined &&
+        columnsIn(part).has(keyColumn.id);
   return someScalar(scalar, isCtid);
 }
 

@@ -9,15 +9,12 @@ import { newOwner } from '../../../ddl/names/role-names.ts';
 import { ownedBy, withObject } from '../../role/owners.ts';
 import type { SchemaEditor } from '../../../ddl/schema-editor.ts';
 import { TableBuilder } from '../../../catalog/tables/table-builder.ts';
-import { methodOf, methodParts, checkVectorMethod } from './index-methods.ts';
+import { methodOf, methodParts, checkVectorMethod, trainingOf } from './index-methods.ts';
 import { indexOptionsOf } from './index-options.ts';
 import { childIdsOf, isPartitioned } from '../../../catalog/partitions/inheritance-tree.ts';
 import { notSupported } from '../../../errors/sql-error.ts';
 import { requireExecuteOnIndex } from '../../../ddl/execute-privileges.ts';
-import { typesOfIndex, withEmbeddedTypes } from '../../../catalog/types/embedded-types.ts';
-import type { IndexDescriptor, TableDescriptor } from '../../../catalog/descriptors.ts';
 import { isVectorIndex } from '../../../catalog/tables/vector-indexes.ts';
-import { indexedType, requireOperatorClass } from '../../../catalog/tables/index-classes.ts';
 
 export function* createIndex(editor: SchemaEditor, statement: CreateIndex): Steps<void> {
   const table = yield* editor.requireTableOrMaterializedView(statement.table);
@@ -70,22 +67,6 @@ export function* createIndex(editor: SchemaEditor, statement: CreateIndex): Step
     yield* noteBuild(editor, build);
     buildLater({ ...build, name });
   }
-}
-
-/** Computes the centroids of a new or rebuilt vector index. */
-export function* trainingOf(
-  editor: SchemaEditor,
-  table: TableDescriptor,
-  index: IndexDescriptor,
-): Steps<IndexDescriptor['training']> {
-  const { lock, rows } = editor.ports;
-  for (const column of index.columns)
-    requireOperatorClass(index, column, indexedType(table, column));
-  return yield* rows.train(
-    withEmbeddedTypes(table, typesOfIndex(index)),
-    index,
-    index.isBuilding ? undefined : lock,
-  );
 }
 
 /** Creates a schema. Does not run the schema elements that the statement may contain. */

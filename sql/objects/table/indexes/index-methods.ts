@@ -8,7 +8,11 @@ import type {
   IndexDescriptor,
   TableDescriptor,
 } from '../../../catalog/descriptors.ts';
-import { classOfColumn } from '../../../catalog/tables/index-classes.ts';
+import {
+  classOfColumn,
+  indexedType,
+  requireOperatorClass,
+} from '../../../catalog/tables/index-classes.ts';
 import type { IndexMethod } from '../../../catalog/tables/operator-classes.ts';
 import {
   METHOD_OIDS,
@@ -26,6 +30,7 @@ import {
   checkIndexParameters,
   parameterTexts,
 } from '../storage-parameters.ts';
+import { typesOfIndex, withEmbeddedTypes } from '../../../catalog/types/embedded-types.ts';
 
 export function methodOf(
   statement: Pick<CreateIndex, 'method' | 'isUnique' | 'elements' | 'include' | 'storage'>,
@@ -97,4 +102,20 @@ export function methodParts(
   const hasKeys = columns.some((each) => classOfColumn(table, { method }, each).keys !== 'value');
   const isInverted = method === 'gin' || hasKeys ? true : undefined;
   return { method, isInverted, parameters: parameterTexts(parameters) };
+}
+
+/** Computes the centroids of a new or rebuilt vector index. */
+export function* trainingOf(
+  editor: SchemaEditor,
+  table: TableDescriptor,
+  index: IndexDescriptor,
+): Steps<IndexDescriptor['training']> {
+  const { lock, rows } = editor.ports;
+  for (const column of index.columns)
+    requireOperatorClass(index, column, indexedType(table, column));
+  return yield* rows.train(
+    withEmbeddedTypes(table, typesOfIndex(index)),
+    index,
+    index.isBuilding ? undefined : lock,
+  );
 }

@@ -16,7 +16,7 @@ import { clusterOn } from '../table-tuning.ts';
 import { notOwner } from '../../../catalog/roles/denials.ts';
 import { ownedObject } from '../../../catalog/roles/role-privileges.ts';
 import { isVectorIndex } from '../../../catalog/tables/vector-indexes.ts';
-import { trainingOf } from './create-index.ts';
+import { trainingOf } from './index-methods.ts';
 
 export function* reindex(editor: SchemaEditor, { target, name, options }: Reindex): Steps<void> {
   const unknown = options.find(
