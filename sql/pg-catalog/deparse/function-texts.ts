@@ -5,13 +5,14 @@ import type { NamedFunction } from '../../catalog/system/function-rows.ts';
 import { allFunctions } from '../../catalog/system/function-rows.ts';
 import { ownedColumnsOf } from '../../catalog/system/owned-columns.ts';
 import { LANGUAGE_OIDS } from '../../catalog/system/built-in-rows.ts';
-import { isBuiltInMember } from '../../extensions/all-extensions.ts';
+import { isBuiltInMember, EXTENSIONS } from '../../extensions/all-extensions.ts';
 import type { SchemaSnapshot } from '../schema-snapshot.ts';
 import { isExtensionFunction } from '../../functions/extension-functions.ts';
 import type { SystemRow } from '../../catalog/system/system-row.ts';
 import { quoteIdentifier } from '../../parser/print/print.ts';
 import { catalogNameOf, typeOfOid } from '../../types/type-registry.ts';
 import FUNCTIONS from '../data/function-sources.json' with { type: 'json' };
+import { typeFunctions } from '../../catalog/system/type-rows.ts';
 
 /** The source of a signature such as `abs(int4)`: a C function name such as `int4abs`, or a body with `RETURN`. */
 const SOURCES: Readonly<Record<string, string>> = FUNCTIONS.data.sources;
@@ -52,14 +53,35 @@ export function defaultAttributes({ row }: NamedFunction, isSql: boolean): strin
 
 let rows: readonly SystemRow[] | undefined;
 
+/** Maps the names of the input and output functions of installable types to their extensions. */
+const extensionsOfTypeFunctions = lazy(() => {
+  const found = new Map<string, string>();
+  for (const { name, types = [], isBuiltIn } of EXTENSIONS.values())
+    for (const each of isBuiltIn ? [] : types.flatMap(({ type }) => typeFunctions(type)))
+      found.set(each, name);
+  return found;
+});
+
 export function functionRows(roles: RolesDescriptor): Iterable<SystemRow> {
-  return rowsWhere(roles, (name) => !isExtensionFunction(name));
+  return rowsWhere(
+    roles,
+    (name) => !isExtensionFunction(name) && !extensionsOfTypeFunctions().has(name),
+  );
 }
 
 /** A built-in function of an extension appears in `pg_catalog`, unless the extension's schema has it as a member. */
-export function extensionFunctionRows({ roles, routines }: SchemaSnapshot): Iterable<SystemRow> {
+export function extensionFunctionRows({
+  roles,
+  routines,
+  extensions,
+}: SchemaSnapshot): Iterable<SystemRow> {
   const members = new Set(routines.filter(isBuiltInMember).map(({ name }) => name));
-  return rowsWhere(roles, (name) => isExtensionFunction(name) && !members.has(name));
+  const installed = new Set<string | undefined>(extensions.map(({ name }) => name));
+  return rowsWhere(roles, (name) =>
+    isExtensionFunction(name)
+      ? !members.has(name)
+      : installed.has(extensionsOfTypeFunctions().get(name)),
+  );
 }
 
 function rowsWhere(roles: RolesDescriptor, test: (name: string) => boolean): Iterable<SystemRow> {
