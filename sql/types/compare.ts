@@ -93,8 +93,9 @@ function scalarOrder(type: SqlType): Order {
     return order.sortKey(datum);
   };
   const comparing = 'a comparison function';
+  const direct = order === 'none' ? undefined : order.compare;
   const byKey: Order<Value> = {
-    compare: (a, b) => compareBytes(sortKey(a, comparing), sortKey(b, comparing)),
+    compare: direct ?? ((a, b) => compareBytes(sortKey(a, comparing), sortKey(b, comparing))),
     groupKey: (datum) => ORDERS.bytea.groupKey(sortKey(datum, 'an equality operator')),
   };
   return byKey;

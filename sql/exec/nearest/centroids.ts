@@ -71,10 +71,13 @@ export class Centroids {
     const products = matrixProducts(this.#rows, this.width);
     let best = 0;
     let least = Infinity;
-    for (let list = 0; list < this.count; list++) {
-      const score =
-        (this.#squares[list] ?? 0) - 2 * unit * (this.#scales[list] ?? 0) * (products[list] ?? 0);
-      if (score < least) [best, least] = [list, score];
+    const [squares, scales] = [this.#squares, this.#scales];
+    for (let list = 0; list < squares.length; list++) {
+      const score = (squares[list] ?? 0) - 2 * unit * (scales[list] ?? 0) * (products[list] ?? 0);
+      if (score < least) {
+        best = list;
+        least = score;
+      }
     }
     return best;
   }

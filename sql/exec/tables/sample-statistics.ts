@@ -40,7 +40,8 @@ export function describeColumn(
   const most = commonOf([...met.values()], type, { rows, sampled: sample.length, distinct });
   const isCommon = new Set(most.map(({ value }) => keyOf(value)));
   const positions = values.flatMap((value) => {
-    return isCommon.has(keyOf(value)) ? [] : (positionOf(value, type) ?? []);
+    const position = positionOf(value, type);
+    return position === undefined || isCommon.has(keyOf(value)) ? [] : position;
   });
   return {
     nullFraction,

@@ -9,10 +9,11 @@ import {
   checkUnused,
   dimensionsModifier,
   elementOutOfRange,
-  writeSortable,
+  toSortable,
 } from './elements.ts';
 import { HALF_OVERFLOW, halfBits, halfValues } from './half-floats.ts';
 import { extensionType } from '../extension.ts';
+import { asBuffer } from '../../../base/bytes.ts';
 
 export interface DenseKind {
   readonly name: 'vector' | 'halfvec';
@@ -97,6 +98,8 @@ function read({ name, overflow, encode }: DenseKind, text: string): Uint8Array {
 
 export function denseModule(kind: DenseKind): TypeModule<Uint8Array> {
   const { name, type, arrayOid, elementBytes, decode } = kind;
+  const elementAt = (bytes: Buffer, at: number): number =>
+    elementBytes === 4 ? bytes.readFloatLE(at) : (halfValues()[bytes.readUInt16LE(at)] ?? 0);
   const swapped = (bytes: Uint8Array): Buffer =>
     Buffer.from(bytes)[elementBytes === 4 ? 'swap32' : 'swap16']();
   return {
@@ -107,11 +110,14 @@ export function denseModule(kind: DenseKind): TypeModule<Uint8Array> {
     representation: 'bytea',
     modifier: dimensionsModifier(name, (datum) => datum.length / elementBytes),
     order: {
-      sortKey(datum) {
-        const elements = decode(datum);
-        const key = Buffer.allocUnsafe(4 * elements.length);
-        elements.forEach((value, i) => writeSortable(key, value, 4 * i));
-        return key;
+      sortKey: (datum) => bytesOfArray(toSortable(decode(datum))).swap32(),
+      compare(left, right) {
+        const [a, b] = [asBuffer(left), asBuffer(right)];
+        for (let at = 0; at < a.length && at < b.length; at += elementBytes) {
+          const difference = elementAt(a, at) - elementAt(b, at);
+          if (difference !== 0) return Math.sign(difference);
+        }
+        return Math.sign(a.length - b.length);
       },
     },
     read: (text) => read(kind, text),

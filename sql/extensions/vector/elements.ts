@@ -62,11 +62,15 @@ export function dimensionsModifier(
   };
 }
 
-/** Writes a float as four bytes that sort as the numbers do. */
-export function writeSortable(out: Buffer, value: number, at: number): void {
-  out.writeFloatBE(value + 0, at);
-  const bits = out.readInt32BE(at);
-  out.writeInt32BE(bits < 0 ? ~bits : bits ^ 0x8000_0000, at);
+/** Changes floats in place to words whose unsigned order is that of the numbers. */
+export function toSortable({ buffer, byteOffset, length }: Float32Array): Int32Array {
+  const words = new Int32Array(buffer, byteOffset, length);
+  for (let i = 0; i < length; i++) {
+    const bits = words[i] ?? 0;
+    // Both zeros get the same word.
+    words[i] = bits < 0 ? -bits : bits ^ 0x8000_0000;
+  }
+  return words;
 }
 
 const DECIMAL = /[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?/iy;

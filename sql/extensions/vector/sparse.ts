@@ -14,7 +14,7 @@ import {
   checkUnused,
   dataException,
   dimensionsModifier,
-  writeSortable,
+  toSortable,
 } from './elements.ts';
 import { extensionType } from '../extension.ts';
 
@@ -110,14 +110,12 @@ function receive(input: BinaryInput): Uint8Array {
  * the larger. The end counts as a negative infinity, so that a shorter vector comes first.
  */
 function sortKey(datum: Uint8Array): Uint8Array {
-  const sparse = decodeSparse(datum);
-  const elements: Element[] = [...elementsOf(sparse), [sparse.dimensions, -Infinity]];
-  const key = Buffer.allocUnsafe(8 * elements.length);
-  for (const [i, [position, value]] of elements.entries()) {
-    key.writeInt32BE(value < 0 ? position : ~position, 8 * i);
-    writeSortable(key, value, 8 * i + 4);
-  }
-  return key;
+  const { dimensions, positions, values } = decodeSparse(datum);
+  const key = Buffer.allocUnsafe(8 * values.length + 4);
+  const words = new Int32Array(key.buffer, key.byteOffset, key.length / 4).fill(dimensions, -1);
+  positions.forEach((at, i) => (words[2 * i] = (values[i] ?? 0) < 0 ? at : ~at));
+  toSortable(values).forEach((word, i) => (words[2 * i + 1] = word));
+  return key.swap32();
 }
 
 export const SPARSE_MODULE: TypeModule<Uint8Array> = {

@@ -137,6 +137,8 @@ export interface TypeModule<T extends Datum = Value, Form = RepresentationOf<T>>
 interface SortKey<T> {
   /** Returns bytes that have the same order and equality as the datum. */
   sortKey(datum: T): Uint8Array;
+  /** Gives the same order without building the keys, for a type whose values are long. */
+  compare?(this: void, a: T, b: T): number;
 }
 
 /** A type modifier, as in `bit(8)` or `numeric(10, 2)`. It is applied to every value after `read` and `receive`. */
