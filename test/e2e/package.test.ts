@@ -64,7 +64,7 @@ it('has the compiled program, and neither tests nor sources', () => {
   const compiled =
     /^dist\/(base|src|sql|storage|cluster|bench)\/.*\.c?js$|^dist\/src\/(testing|coord)\/.*\.d\.c?ts$/;
   const page = 'dist/src/app/console/page/';
-  const data = /^dist\/(base|src|sql)\/(.*\/)?data\/[a-z-]+\.json$/;
+  const data = /^dist\/(base|src|sql)\/(.*\/)?data\/[a-z\d-]+\.json$/;
   const others = files.filter(
     (file) =>
       !compiled.test(file) &&

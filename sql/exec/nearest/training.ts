@@ -110,7 +110,10 @@ function* sample(
     const grows = points.length === rows && budget.tryAdd(4 * width);
     if (grows || place < points.length) {
       const point = lists.pointOf(value);
-      if (point === undefined) return grows ? budget.giveBack(4 * width, 1) : undefined;
+      if (point === undefined) {
+        if (grows) budget.giveBack(4 * width, 1);
+        return;
+      }
       if (grows) points.push((points[place] ?? point).slice());
       must(points[place]).set(point);
     }
