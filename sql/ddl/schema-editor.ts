@@ -197,10 +197,20 @@ export class SchemaEditor extends SchemaNames implements ObjectSource {
     { descriptor, keepsReads = false, skipsLock = false }: PreparedWrite<D>,
   ): Steps<D> {
     const { catalog, txn, lock } = this.ports;
-    const { id, version } = descriptor;
+    const { id, version, kind } = descriptor;
+    // An extension has dozens of routines. Each lock would cost a round trip, and no other transaction knows their ids.
+    const isNewMember =
+      before === undefined &&
+      this.ports.extensionOid !== undefined &&
+      (kind === 'routine' || kind === 'overloads');
     // The schema fence must be written before the descriptor. Writing the fence waits for other schema changes and
     // moves the snapshot past them.
-    yield* wait(txn.bumpFence({ tableId: id, version, keepsReads, skipsLock }, lock));
+    yield* wait(
+      txn.bumpFence(
+        { tableId: id, version, keepsReads, skipsLock: skipsLock || isNewMember },
+        lock,
+      ),
+    );
     const after = yield* withNamedRelations(catalog, descriptor, before);
     yield* catalog.write(after);
     this.ports.journal?.writes.push({ before, after });
