@@ -27,6 +27,7 @@ import { requireTokenUnlessEmpty } from './fenced-tables.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import { usesColumn } from '../../catalog/tables/index-parts.ts';
 import { collatedKey } from './indexes/collated-keys.ts';
+import { checkPartitionedIndex } from './partitions/inheritance-rules.ts';
 
 export type Action<K extends AlterTableAction['kind']> = Extract<AlterTableAction, { kind: K }>;
 type RowConversion = (row: readonly Datum[]) => Datum[];
@@ -113,6 +114,10 @@ function* finish(alteration: Alteration): Steps<void> {
   bindIndexesAgain(editor, builder);
   collateChangedKeys(alteration);
   const after = builder.finish();
+  // An invalid definition is reported before any row is read.
+  const key = after.family?.key;
+  if (key !== undefined)
+    for (const index of after.indexes) checkPartitionedIndex(after, key, index);
   if (changesValues(alteration)) yield* requireTokenUnlessEmpty(editor, before);
   for (const check of checksOf(editor, after, rewrite)) {
     yield* editor.ports.yieldIfDue();

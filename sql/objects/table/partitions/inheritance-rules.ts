@@ -62,7 +62,7 @@ export function* checkPartitioned(
     if (!table.columns.some(({ id }) => id === column.id))
       rejectIfInPartitionKey(before, column.name, 'drop');
   }
-  for (const index of namedIndexes(table)) checkIndex(table, key, index);
+  for (const index of namedIndexes(table)) checkPartitionedIndex(table, key, index);
   if (inheritableChecks(table).length < table.checks.length) {
     throw invalidTable(`cannot add NO INHERIT constraint to partitioned table "${table.name}"`);
   }
@@ -94,7 +94,11 @@ export function rejectIfInPartitionKey(
  * Checks that a unique index includes all partition key columns. Each partition enforces uniqueness only among its own
  * rows, so equal keys must go to the same partition.
  */
-function checkIndex(table: TableDescriptor, key: PartitionKey, index: IndexDescriptor): void {
+export function checkPartitionedIndex(
+  table: TableDescriptor,
+  key: PartitionKey,
+  index: IndexDescriptor,
+): void {
   if (!index.isUnique && !index.isConstraint) return;
   const isPrimary = index === table.primary || index.isPrimaryKey === true;
   const what = isPrimary ? 'PRIMARY KEY' : isWrittenAsExclude(index) ? 'EXCLUDE' : 'UNIQUE';
