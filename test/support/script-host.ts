@@ -13,8 +13,8 @@ export interface ScriptHost {
   open(database?: string): Promise<Session>;
   /** Advances the clock and fires the timers that are due. */
   advance(ms: number): Promise<void>;
-  /** Runs until `pending` returns 0, or until all pending statements are waiting for locks. */
-  run(pending: () => number): Promise<void>;
+  /** Runs until `pending` returns 0, or until all pending statements are waiting for locks. `text` was sent last. */
+  run(pending: () => number, text?: string): Promise<void>;
   /** Called after each successful statement. */
   afterStatement?(text: string): Promise<void>;
 }

@@ -150,14 +150,14 @@ class Runner {
       .then(() => {
         actor.output = actor.output.map((line) => prefix + line);
       });
-    const lines = await this.#drain();
+    const lines = await this.#drain(command.text);
     if (this.#isBlocked(actor)) lines.push(`${prefix}blocked`);
     else if (!command.mustFail) await this.#host.afterStatement?.(command.text);
     return lines;
   }
 
   /** Runs until every statement has finished or is blocked, and returns the output of the finished ones. */
-  async #drain(): Promise<string[]> {
+  async #drain(text?: string): Promise<string[]> {
     const ended = new Map<Actor, string[]>();
     const pending = new Map<Actor, boolean>();
     for (const actor of this.#actors.values()) {
@@ -174,7 +174,7 @@ class Runner {
         actor.output = [];
       }
       return this.#failure === undefined ? pending.size : 0;
-    });
+    }, text);
     if (this.#failure !== undefined) throw this.#failure;
     // Print in the order in which the sessions were opened, because the order of completion is not specified.
     const lines = [...this.#actors.values()].flatMap((actor) => ended.get(actor) ?? []);

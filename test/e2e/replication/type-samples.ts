@@ -20,7 +20,6 @@ export const SYSTEM_TYPES = [
   'pg_mcv_list',
   'pg_ndistinct',
   'pg_node_tree',
-  'xid',
 ];
 
 const TEXTS = ['', ' a\tb\nc\rd\u0001 ', r`\N \. \\ "q" 'q' {a,b}`, 'NULL', 'żółć 日本 🐘'];
