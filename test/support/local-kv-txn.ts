@@ -297,6 +297,8 @@ export class LocalTxn implements SessionTxn, LockOwner {
       if (isDone || left <= 0) return undefined;
       this.#touch(table, this.#snapshot());
       const rest = reverse ? { start: span.start, end: from } : { start: from, end: span.end };
+      // An empty span in the read set would stand for an existence check.
+      if (rest.start >= rest.end) return undefined;
       const rows = this.#merged(rest, reverse, Math.min(left, batchRows));
       left -= rows.length;
       const last = rows.at(-1);
