@@ -194,23 +194,14 @@ export class SchemaEditor extends SchemaNames implements ObjectSource {
 
   *#store<D extends Descriptor>(
     before: Descriptor | undefined,
-    { descriptor, keepsReads = false, skipsLock = false }: PreparedWrite<D>,
+    { descriptor, keepsReads = false, skipsLock: isAsked = false }: PreparedWrite<D>,
   ): Steps<D> {
     const { catalog, txn, lock } = this.ports;
-    const { id, version, kind } = descriptor;
-    // An extension has dozens of routines. Each lock would cost a round trip, and no other transaction knows their ids.
-    const isNewMember =
-      before === undefined &&
-      this.ports.extensionOid !== undefined &&
-      (kind === 'routine' || kind === 'overloads');
+    const { id, version } = descriptor;
+    const skipsLock = isAsked || (before === undefined && this.ports.createsMany === true);
     // The schema fence must be written before the descriptor. Writing the fence waits for other schema changes and
     // moves the snapshot past them.
-    yield* wait(
-      txn.bumpFence(
-        { tableId: id, version, keepsReads, skipsLock: skipsLock || isNewMember },
-        lock,
-      ),
-    );
+    yield* wait(txn.bumpFence({ tableId: id, version, keepsReads, skipsLock }, lock));
     const after = yield* withNamedRelations(catalog, descriptor, before);
     yield* catalog.write(after);
     this.ports.journal?.writes.push({ before, after });

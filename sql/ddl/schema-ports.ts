@@ -61,6 +61,8 @@ export interface SchemaPorts {
   /** Returns whether a partitioned table may start to version its definition. An older node would not maintain that. */
   readonly versionsDefinitions?: () => boolean;
   readonly clusterVersion: () => number;
+  /** New objects then get no table lock. Each would cost a round trip, and no other transaction knows their ids. */
+  readonly createsMany?: boolean;
   /** Set while an extension's script runs. The objects that the script creates become members of the extension. */
   readonly extensionOid?: number | undefined;
   /**

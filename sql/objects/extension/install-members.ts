@@ -37,6 +37,7 @@ export function* installMembers(
   const editor = new SchemaEditor({
     ...ports,
     extensionOid: oid,
+    createsMany: true,
     searchPath,
     namedPath: searchPath,
     checkBody: nothing,
