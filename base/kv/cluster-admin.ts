@@ -51,6 +51,8 @@ export interface ClusterAdmin {
   rangeBounds(): Promise<readonly (Span & Pick<RangeInfo, 'rangeId'>)[]>;
   /** Lists the ranges that overlap `span`, including those that have lost their quorum. */
   showRanges(span: Span, signal: AbortSignal): Promise<readonly RangeOverview[]>;
+  /** Returns how many bytes a bulk load may write into `span` before it splits ranges ahead of itself. */
+  unsplitLoadBytes(span: Span): number;
   /** Asks the leaders for the live rows in each span. It takes a bounded time, however large the spans are. */
   measure(spans: readonly Span[]): Promise<readonly SpanMeasure[]>;
   /** Like `measure`, but waits for pending measurements. A size is undefined if it stays unavailable. */

@@ -80,6 +80,9 @@ export function tableSpan(tableId: number): Span {
  */
 export const GROUP_IDS = { first: 0x2000_0000, end: 0x3000_0000, perGroup: 2048 } as const;
 
+/** Lower ids belong to built-in objects. */
+export const FIRST_USER_ID = 16384;
+
 /** Returns the first key of the partition group that contains `key`, or undefined if no group does. */
 export function groupStartOf(key: Key): Key | undefined {
   const id = tableIdOf(key) ?? 0;

@@ -106,6 +106,11 @@ export class LedRangeTracker {
     return this.#ports.wholeSpans().some((span) => spanCovers(span, state.descriptor));
   }
 
+  /** Tables that share a range commit in one phase. Without spare nodes, a split would add work and little capacity. */
+  keepsTablesTogether(group: RaftGroup): boolean {
+    return this.#ports.settings.keepsTablesTogether && !this.#ports.hasSpareNodes(group);
+  }
+
   whyNotSplit(group: RaftGroup): string | undefined {
     return this.#ports.settings.autoSplit
       ? this.#measurementsOf(group)?.splits.whyNotSplit
@@ -234,7 +239,7 @@ export class LedRangeTracker {
   }
 
   async #splitIfDue(led: TrackedRange): Promise<void> {
-    const { store, kv, self, signal, settings } = this.#ports;
+    const { store, kv, self, signal } = this.#ports;
     const { group, known } = led;
     const { facts, splits } = known;
     if (facts === undefined || this.#isKeptWhole(group)) return;
@@ -244,17 +249,27 @@ export class LedRangeTracker {
       return;
     }
     const halving = splits.cutByLoad(() => this.#isAnyLessLoaded(facts.heirs, facts));
+    const isAnyKept = this.keepsTablesTogether(group);
+    const { mvcc } = group.replica.host;
     if (halving !== undefined) {
-      await this.#split(led, [halving], 'load');
-      return;
+      // A period of reads says nothing about later writes, and the halves might never be merged again.
+      const isKept = isAnyKept && (await hasSeveralTables(mvcc, group.state.descriptor, 'filled'));
+      if (!this.#isStillLed(led)) return;
+      if (!isKept) {
+        await this.#split(led, [halving], 'load');
+        return;
+      }
+      splits.whyNotSplit =
+        'the range is busy, but a split would divide tables that commit together';
     }
     // A scan does not see staged parts, so they count only once they are applied.
     const writtenBytes = led.leader.watch.writtenBytes - group.state.stagedBytes;
     if (splits.wantsContents(known.size?.bytes ?? 0, writtenBytes)) {
-      // Tables that share a range commit in one phase. Without spare nodes, a split would add work and no capacity.
-      const isAnyKept = settings.keepsTablesTogether && !this.#ports.hasSpareNodes(group);
-      const { mvcc } = group.replica.host;
-      const isShared = await hasSeveralTables(mvcc, group.state.descriptor, !isAnyKept);
+      const isShared = await hasSeveralTables(
+        mvcc,
+        group.state.descriptor,
+        isAnyKept ? 'any' : 'one group',
+      );
       if (isShared && !splits.mayBeOversized) {
         splits.noteShared();
       } else {

@@ -5,7 +5,7 @@
  */
 import type { NodeId } from '../../base/ids.ts';
 import type { Span } from '../../base/span.ts';
-import { KEY_MIN } from '../../base/span.ts';
+import { KEY_MIN, spanCovers } from '../../base/span.ts';
 import type { Env } from '../../base/env/env.ts';
 import type {
   ClusterAdmin,
@@ -35,6 +35,7 @@ import { Overview } from './overview.ts';
 import type { RangeView, Step } from './planner/cluster-view.ts';
 import { MERGE_SIZE_FRACTION } from './planner/merges.ts';
 import { SpanSizes } from './span-sizes.ts';
+import { OVERSIZE } from './split-decider.ts';
 import type { SurveyResponse, SurveyRequest } from './survey.ts';
 import { SurveyResponder } from './survey.ts';
 import type { RaftGroup } from '../store/raft-group.ts';
@@ -148,6 +149,16 @@ export class Placement implements ClusterAdmin {
 
   showRanges(span: Span, signal: AbortSignal): Promise<readonly RangeOverview[]> {
     return this.#overview.showRanges(span, signal);
+  }
+
+  unsplitLoadBytes(span: Span): number {
+    const { store, settings } = this.#ports;
+    if (!settings.autoSplit) return Infinity;
+    const group = store.groupAt(span.start);
+    if (group === undefined) return settings.rangeBytes;
+    // A table that is already split has no one-phase commits to preserve.
+    if (!spanCovers(group.state.descriptor, span)) return 0;
+    return settings.rangeBytes * (this.#led.keepsTablesTogether(group) ? OVERSIZE : 1);
   }
 
   /** Returns the measurements of a range that this node leads. */

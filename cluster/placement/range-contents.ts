@@ -8,6 +8,7 @@ import type { Key, Span } from '../../base/span.ts';
 import { TS_MAX } from '../../base/timestamp.ts';
 import type { Env } from '../../base/env/env.ts';
 import {
+  FIRST_USER_ID,
   TABLES_SPAN,
   groupStartOf,
   isTablePrefix,
@@ -35,22 +36,28 @@ const PAUSE_MS = 2;
 const CUTS_MAX = 4096;
 
 /**
- * Returns true for the schema fence of a live table in a partition group. Such a table counts even while it is empty,
- * because a database is often loaded one table after another.
+ * Returns true for the schema fence of a user's live table. A table counts even while it is empty, because a database
+ * is often loaded one table after another. The fences of other objects, such as sequences, look the same.
  */
+function isLiveFence(key: Key, value: Uint8Array): boolean {
+  return isTablePrefix(key) && (tableIdOf(key) ?? 0) >= FIRST_USER_ID && decodeFence(value) !== 0;
+}
+
 function isGroupMember(key: Key, value: Uint8Array): boolean {
-  return isTablePrefix(key) && groupStartOf(key) !== undefined && decodeFence(value) !== 0;
+  return groupStartOf(key) !== undefined && isLiveFence(key, value);
 }
 
 /**
- * Returns whether the range has several tables. With `isOneGroup`, they must all belong to one partition group. It
- * reads only the first rows of each table.
+ * Returns whether the range has several tables. With `filled`, empty tables outside partition groups do not count.
+ * With `one group`, the tables must also belong to one partition group. It reads only the first rows of each table.
  */
 export async function hasSeveralTables(
   mvcc: Pick<Mvcc, 'scan'>,
   range: Span,
-  isOneGroup: boolean,
+  which: 'any' | 'filled' | 'one group',
 ): Promise<boolean> {
+  const isOneGroup = which === 'one group';
+  const isCountedFence = which === 'any' ? isLiveFence : isGroupMember;
   const scan = async (start: Key): Promise<MvccScanResult> =>
     mvcc.scan({ start, end: range.end }, TS_MAX, FEW_ROWS);
   let group: Key | undefined;
@@ -59,7 +66,7 @@ export async function hasSeveralTables(
   while (start !== undefined && start < range.end) {
     const batch: MvccScanResult | undefined = await scan(start).catch(ignoreDamagedEntry);
     const row: Key | undefined = batch?.rows.find(
-      ({ key, value }) => isGroupMember(key, value) || cutBefore(key, range),
+      ({ key, value }) => isCountedFence(key, value) || cutBefore(key, range),
     )?.key;
     start = row === undefined ? batch?.resume : tableSpan(must(tableIdOf(row))).end;
     if (row === undefined) continue;

@@ -91,7 +91,10 @@ it('keeps several tables together for longer by default, but splits a single one
   const rangesAfter = async (loads: readonly (readonly [string, number])[]): Promise<number[]> => {
     const setting = await Setting.start(1, { rangeBytes: 50_000 });
     const client = await connect(setting, 1);
-    await setting.all(client, ['CREATE TABLE p (filler text); CREATE TABLE q (filler text)']);
+    await setting.all(
+      client,
+      loads.map(([table]) => `CREATE TABLE IF NOT EXISTS ${table} (filler text)`),
+    );
     const counts = [];
     for (const [table, rows] of loads) {
       const values = `SELECT repeat('x', 1000) FROM generate_series(1, ${rows})`;
@@ -102,7 +105,7 @@ it('keeps several tables together for longer by default, but splits a single one
     return counts;
   };
   const [, together, oversized] = await rangesAfter([
-    ['q', 1],
+    ['q', 0],
     ['p', 300],
     ['p', 200],
   ]);

@@ -69,8 +69,7 @@ it('a large table is split into even ranges, which are merged when it shrinks', 
   expect(cluster.fatal).toEqual([]);
 });
 
-it('a busy range is split in half, and the halves get different leaders', async () => {
-  const { world, cluster, shown } = await start({ busyRequests: 20 });
+async function readBusily({ world, cluster }: Setting): Promise<void> {
   const read = async (node: number): Promise<void> => {
     const client = await SimClient.connect(world, cluster, node);
     for (let i = 0; i < 450; i++) {
@@ -79,6 +78,18 @@ it('a busy range is split in half, and the halves get different leaders', async 
     }
   };
   await world.settle(Promise.all([1, 2, 3].map(read)));
+}
+
+it('a busy range is split in half unless it has several tables, and the halves get different leaders', async () => {
+  const setting = await start({ busyRequests: 20 });
+  const { query, shown } = setting;
+  await query('CREATE TABLE other AS SELECT 1 AS n');
+  await readBusily(setting);
+  expect(await shown(RANGES, [WHY])).toEqual([
+    'the range is busy, but a split would divide tables that commit together',
+  ]);
+  await query('DELETE FROM other');
+  await readBusily(setting);
   const [, cut, ...others] = await shown(RANGES, [START]);
   expect([Math.abs(Number(cut?.slice(1, -1)) - 50) < 15, others]).toEqual([true, []]);
   expect(new Set(await shown(RANGES, [LEADER])).size).toBe(2);

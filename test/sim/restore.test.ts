@@ -38,9 +38,12 @@ async function startRestore(
   return { done: linesOf(session, "RESTORE CLUSTER FROM 'file:b'") };
 }
 
-it('splits ahead of the rows, and shows the result on all nodes at once', () =>
+it.each([
+  ['keeps a small database in one range', {}, 1],
+  ['splits ahead of the rows of a large one', { rangeBytes: SMALL.partBytes }, 3],
+])('%s, and shows the result on all nodes at once', (_, settings, rangeCount) =>
   withBulkSizes(SMALL, async () => {
-    const at = await Setting.start(1);
+    const at = await Setting.start(1, settings);
     const [gateway, other] = at.others;
     const reader = await at.world.settle(at.connect(other));
     const tables = "SELECT count(*) FROM pg_tables WHERE schemaname = 'public'";
@@ -61,8 +64,9 @@ it('splits ahead of the rows, and shows the result on all nodes at once', () =>
     const ranges = await at.world.settle(
       must(at.cluster.kv(other)).listRanges(TABLES_SPAN, signal),
     );
-    expect(ranges).toHaveLength(3);
-  }));
+    expect(ranges).toHaveLength(rangeCount);
+  }),
+);
 
 it('removes the rows of a restore whose node has crashed', () =>
   withBulkSizes(SMALL, async () => {

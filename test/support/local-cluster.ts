@@ -34,6 +34,7 @@ export function localCluster(
     },
     rangeBounds: () =>
       kv.listRanges({ start: KEY_MIN, end: KEY_MAX }, new AbortController().signal),
+    unsplitLoadBytes: () => 0,
     liveSizes: (spans) => Promise.resolve(spans.map(liveSize)),
     measure(spans) {
       const measures = spans.map(async (span) => {

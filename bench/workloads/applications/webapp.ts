@@ -1,10 +1,12 @@
 /** A discussion site with identity keys: users, their posts and comments, and a queue of background jobs. */
 import type { Application, Script } from './application.ts';
 
-const USERS = 20_000;
-const POSTS = 100_000;
+interface Size {
+  readonly users: number;
+  readonly posts: number;
+}
+
 const COMMENTS_PER_POST = 3;
-const COMMENTS = POSTS * COMMENTS_PER_POST;
 const JOBS = 2000;
 /** The loaded posts are one minute apart, starting at this time. */
 const OPENED = "timestamptz '2024-03-01'";
@@ -29,18 +31,18 @@ const TABLES = [
 ];
 
 /** The multipliers are coprime to the table sizes, so they scatter the references and give each parent equally many. */
-const DATA = [
+const dataOf = ({ users, posts }: Size): readonly string[] => [
   `insert into users (email, name, preferences)
    select 'member' || n || '@example.com', 'Member ' || n,
      jsonb_build_object('language', 'en', 'avatar', n)
-   from generate_series(1, ${USERS}) n`,
+   from generate_series(1, ${users}) n`,
   `insert into posts (author_id, title, content, labels, comment_count, created_at)
-   select n * 6007 % ${USERS} + 1, 'Topic ' || n, repeat(md5('post' || n), 8),
+   select n * 6007 % ${users} + 1, 'Topic ' || n, repeat(md5('post' || n), 8),
      array['label' || n % 20], ${COMMENTS_PER_POST}, ${OPENED} + n * interval '1 minute'
-   from generate_series(1, ${POSTS}) n`,
+   from generate_series(1, ${posts}) n`,
   `insert into comments (post_id, author_id, content)
-   select n * 4513 % ${POSTS} + 1, n * 37 % ${USERS} + 1, md5('comment' || n)
-   from generate_series(1, ${COMMENTS}) n`,
+   select n * 4513 % ${posts} + 1, n * 37 % ${users} + 1, md5('comment' || n)
+   from generate_series(1, ${posts * COMMENTS_PER_POST}) n`,
   `insert into jobs (task, arguments)
    select 'notify', jsonb_build_object('user', n) from generate_series(1, ${JOBS}) n`,
   'create index posts_by_author on posts (author_id, created_at desc)',
@@ -50,20 +52,20 @@ const DATA = [
   'create index jobs_by_due_time on jobs (due_at, id)',
 ];
 
-const ANY_USER = `\\set user random(1, ${USERS})`;
+const anyUser = (users: number): string => `\\set user random(1, ${users})`;
 
-const SCRIPTS: readonly Script[] = [
+const readsOf = ({ users, posts }: Size): readonly Script[] => [
   {
     name: 'login',
     isReadOnly: true,
-    text: `${ANY_USER}
+    text: `${anyUser(users)}
       select id, email, name, preferences, last_visit, created_at from users
       where email = 'member' || :user || '@example.com' limit 1;`,
   },
   {
     name: 'feed',
     isReadOnly: true,
-    text: `\\set minutes random(100, ${POSTS})
+    text: `\\set minutes random(100, ${posts})
       select posts.id, posts.title, posts.created_at, users.name
       from posts join users on users.id = posts.author_id
       where posts.created_at < ${OPENED} + :minutes * interval '1 minute'
@@ -72,14 +74,14 @@ const SCRIPTS: readonly Script[] = [
   {
     name: 'profile',
     isReadOnly: true,
-    text: `${ANY_USER}
+    text: `${anyUser(users)}
       select id, title, (select count(*) from comments where post_id = posts.id) as replies
       from posts where author_id = :user order by created_at desc limit 10;`,
   },
   {
     name: 'nested',
     isReadOnly: true,
-    text: `\\set post random(1, ${POSTS})
+    text: `\\set post random(1, ${posts})
       select posts.id, posts.title, posts.content, thread.replies
       from posts left join lateral (
         select coalesce(
@@ -89,17 +91,20 @@ const SCRIPTS: readonly Script[] = [
         where comments.post_id = posts.id) thread on true
       where posts.id = :post;`,
   },
+];
+
+const writesOf = ({ users, posts }: Size): readonly Script[] => [
   {
     name: 'insert',
     isReadOnly: false,
-    text: `${ANY_USER}
+    text: `${anyUser(users)}
       insert into posts (author_id, title, content, labels)
       values (:user, 'New topic', 'What do you all think?', '{news,help}')
       returning id, created_at;`,
     total: {
       of: 'posts',
       sql: 'select count(*) from posts',
-      loaded: POSTS,
+      loaded: posts,
       perSuccess: 1,
       perFailureMax: 0,
     },
@@ -107,15 +112,15 @@ const SCRIPTS: readonly Script[] = [
   {
     name: 'touch',
     isReadOnly: false,
-    text: `${ANY_USER}
+    text: `${anyUser(users)}
       update users set last_visit = now(), preferences = preferences || '{"welcomed": true}'
       where id = :user returning id, last_visit;`,
   },
   {
     name: 'comment',
     isReadOnly: false,
-    text: `${ANY_USER}
-      \\set post random_zipfian(1, ${POSTS}, 1.1)
+    text: `${anyUser(users)}
+      \\set post random_zipfian(1, ${posts}, 1.1)
       begin;
       select id, name from users where id = :user;
       select id, title, comment_count from posts where id = :post;
@@ -126,7 +131,7 @@ const SCRIPTS: readonly Script[] = [
     total: {
       of: 'comments',
       sql: 'select count(*) from comments',
-      loaded: COMMENTS,
+      loaded: posts * COMMENTS_PER_POST,
       perSuccess: 1,
       perFailureMax: 0,
     },
@@ -150,11 +155,11 @@ const SCRIPTS: readonly Script[] = [
   },
 ];
 
-export const WEBAPP: Application = {
+export const webappOf = (size: Size): Application => ({
   name: 'webapp',
   tables: TABLES,
-  data: DATA,
-  scripts: SCRIPTS,
+  data: dataOf(size),
+  scripts: [...readsOf(size), ...writesOf(size)],
   invariants: [
     [
       "comment_count is the number of the post's comments",
@@ -163,4 +168,6 @@ export const WEBAPP: Application = {
        where comment_count <> coalesce(n, 0)`,
     ],
   ],
-};
+});
+
+export const WEBAPP = webappOf({ users: 20_000, posts: 100_000 });

@@ -32,7 +32,7 @@
  */
 import type { Key, Span } from '../../../base/span.ts';
 import { prefixSpan } from '../../../base/span.ts';
-import { CATALOG_SPAN, encodeId } from '../../../base/kv/keyspace.ts';
+import { CATALOG_SPAN, FIRST_USER_ID, encodeId } from '../../../base/kv/keyspace.ts';
 import { FIRST_DATABASE } from '../../functions/system/databases.ts';
 
 const ROOT = CATALOG_SPAN.start;
@@ -47,7 +47,7 @@ export const GROUP_COUNTER_KEY = (ROOT + 'I') as Key;
 export const READ_SITES_KEY = (ROOT + 'r') as Key;
 
 /** Lower object ids are reserved for PostgreSQL's built-in objects, such as catalog tables and types. */
-export const FIRST_OBJECT_ID = 16384;
+export const FIRST_OBJECT_ID = FIRST_USER_ID;
 
 /** The key tags of the catalog data that is stored separately for each database. */
 export const PARTS = {

@@ -1,10 +1,11 @@
 /**
  * Writes sorted rows into indexes that no statement uses yet, in many transactions. The next batch is collected while
- * earlier ones are committing, and the load splits ranges ahead of itself.
+ * earlier ones are committing. A load that outgrows what placement keeps in one range splits ranges ahead of itself.
+ * A smaller load must not split, because later transactions would then commit in two phases.
  */
 import { must } from '../../../base/assert.ts';
 import { bulkSizes } from '../../../base/bulk-sizes.ts';
-import { groupStartOf, tablePrefix } from '../../../base/kv/keyspace.ts';
+import { groupStartOf, tablePrefix, tableSpan } from '../../../base/kv/keyspace.ts';
 import type { KvClient, KvRow, SessionTxn, TableFence } from '../../../base/kv/kv-client.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import { PackedRows, allOf } from '../../../base/packed-rows.ts';
@@ -34,7 +35,7 @@ interface BatchPorts {
   readonly signal: AbortSignal;
   /** Commits a batch, and retries as needed. Writing a batch twice gives the same result. */
   commit(batch: LoadBatch): Promise<void>;
-  /** Returns the keys at which to split before the first large batch, which give the load a range of its own. */
+  /** Returns the keys of the first splits, which give the rest of the load a range of its own. */
   boundsOf(batch: LoadBatch): readonly Key[];
 }
 
@@ -68,6 +69,8 @@ export class LoadBatches {
   /** The first key of the partition group of the latest rows. */
   #group: Key | undefined;
   #isFirst = true;
+  /** The bytes that remain before the first split. Undefined until the first rows arrive. */
+  #unsplitBytes: number | undefined;
 
   constructor(ports: BatchPorts) {
     this.#ports = ports;
@@ -75,7 +78,8 @@ export class LoadBatches {
 
   *addPacked(tableId: number, rows: PackedRows): Steps<void> {
     const bytes = rows.sizeOf(0, rows.count);
-    const bytesMax = RANGE_PARTS * bulkSizes.partBytes;
+    this.#count(tableId, bytes);
+    const bytesMax = this.#maySplit ? RANGE_PARTS * bulkSizes.partBytes : Infinity;
     const group = groupStartOf(tablePrefix(tableId));
     if (group !== undefined && group !== this.#group && this.#rangeBytes >= bytesMax)
       yield* this.#continueAt(group);
@@ -85,6 +89,15 @@ export class LoadBatches {
     this.#rangeBytes += bytes;
     const isFull = this.#rangeBytes >= bytesMax * (group === undefined ? 1 : GROUP_FACTOR);
     yield* isFull ? this.#continueAt(keyAfter(rows.key(rows.count - 1))) : this.#sendIfFull();
+  }
+
+  #count(tableId: number, bytes: number): void {
+    this.#unsplitBytes ??= this.#ports.kv.cluster.unsplitLoadBytes(tableSpan(tableId));
+    this.#unsplitBytes -= bytes;
+  }
+
+  get #maySplit(): boolean {
+    return (this.#unsplitBytes ?? 0) < 0;
   }
 
   /** Starts a new range for the rows from `key` on. */
@@ -97,7 +110,9 @@ export class LoadBatches {
   *addEntries(entries: readonly TableEntry[]): Steps<void> {
     for (const entry of entries) {
       this.#next.entries.push(entry);
-      this.#next.bytes += entry.key.length + entry.value.length + ENTRY_BYTES;
+      const bytes = entry.key.length + entry.value.length;
+      this.#count(entry.tableId, bytes);
+      this.#next.bytes += bytes + ENTRY_BYTES;
     }
     yield* this.#sendIfFull();
   }
@@ -126,7 +141,7 @@ export class LoadBatches {
   *#sendIfFull(): Steps<void> {
     const { bytes, packed } = this.#next;
     const isLarge = bytes >= BATCH_PARTS * bulkSizes.partBytes;
-    if (isLarge && this.#isFirst) {
+    if (isLarge && this.#isFirst && this.#maySplit) {
       // A large load gets its own range, so that it does not delay the writes to live tables.
       this.#isFirst = false;
       yield* this.#settle(0);
