@@ -214,7 +214,16 @@ export interface KvMark {
   readonly lockCount: number;
   /** The number of locks on partitioned tables, if there have been any. */
   readonly parentCount?: number | undefined;
+  /** Whether `holdSnapshot` was in effect. */
+  readonly holdsSnapshot?: boolean | undefined;
 }
+
+/** Selects reads of tables. `statement` is the value that was passed to `beginStatement`, if it is still known. */
+export type ReadSelector = (
+  tableId: number,
+  isScan: boolean,
+  statement: object | undefined,
+) => boolean;
 
 /**
  * A set of keys that spills to disk, so it can be very large. It is closed when its transaction ends, if not before.
@@ -466,6 +475,11 @@ export interface SessionTxn extends KvTxn {
    */
   pinSnapshot(): MaybePromise<Timestamp>;
   /**
+   * Records that a result depends on the snapshot's timestamp (TXN-41). Advancing the snapshot then fails as if a read
+   * had changed. A replay ends the hold, and so does a restart from an earlier mark. The commit is not affected.
+   */
+  holdSnapshot(): void;
+  /**
    * Checks a key like `haveRows`, and returns the row's value, which is not validated. The existence check stays in the
    * read set for the rest of the transaction: neither `forgetReads` nor `restart` removes it.
    */
@@ -498,11 +512,8 @@ export interface SessionTxn extends KvTxn {
   readonly hasMissedLockWait?: boolean | undefined;
   /** Whether the cluster has several ranges. Requests that only save round trips are then worth their messages. */
   readonly hasSeveralRanges?: boolean | undefined;
-  /**
-   * Returns a conflict if a span that the transaction has scanned in one of the tables has changed since `ts`, and the
-   * snapshot is later than that (TXN-27). Reads of single keys do not count.
-   */
-  findChangedScan(tableIds: ReadonlySet<number>, ts: Timestamp): Promise<ReadConflict | undefined>;
+  /** Returns a conflict if a selected read has changed since `ts`, and the snapshot is later than that (TXN-27). */
+  findChangedRead(selects: ReadSelector, ts: Timestamp): Promise<ReadConflict | undefined>;
   /** False if the transaction has read and written only the catalog. */
   readonly hasUsedTables: boolean;
   tableUses(): readonly TableUse[];

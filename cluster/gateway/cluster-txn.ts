@@ -33,6 +33,7 @@ import type {
   TableFence,
   TxnStatement,
   KvWrite,
+  ReadSelector,
 } from '../../base/kv/kv-client.ts';
 import { CandidateReads } from '../../base/kv/candidate-reads.ts';
 import { TABLES_SPAN } from '../../base/kv/keyspace.ts';
@@ -79,6 +80,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, LockingTxn {
   #backdating: Backdating | undefined;
   /** The value of `reads.count` at the last mark. Later reads belong to the current statement. */
   #markedReads = 0;
+  #wasHeldAtMark = false;
   #keySets: KvKeySet[] | undefined;
   /**
    * The key and sequence number of the first row that the transaction put. The key selects the replicas whose free disk
@@ -194,7 +196,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, LockingTxn {
   }
 
   movedError(changedKey: Key | undefined): KvError {
-    if (this.reads.count > this.#markedReads) {
+    if (this.reads.count > this.#markedReads || (this.snapshot.isHeld && !this.#wasHeldAtMark)) {
       return new KvError(
         'snapshot_moved',
         'another transaction changed data that this statement read',
@@ -357,11 +359,13 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, LockingTxn {
 
   mark(): KvMark {
     this.#markedReads = this.reads.mark();
+    this.#wasHeldAtMark = this.snapshot.isHeld;
     return {
       writeSeq: this.writes.seq,
       readCount: this.reads.count,
       lockCount: this.grants.count,
       parentCount: this.#parentLocks?.count,
+      holdsSnapshot: this.snapshot.isHeld,
     };
   }
 
@@ -407,8 +411,14 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, LockingTxn {
     this.snapshot.requireMovable();
     this.#dropWrites(mark);
     this.forgetReads(mark);
+    this.snapshot.isHeld = this.#wasHeldAtMark = mark.holdsSnapshot === true;
     const change = await this.#advance();
     if (change !== undefined) throw this.#conflictAt(change.key);
+  }
+
+  /** TXN-41: every path that moves the snapshot checks `isHeld`. */
+  holdSnapshot(): void {
+    this.snapshot.isHeld = true;
   }
 
   async tryAdvance(to?: Timestamp): Promise<ReadConflict | undefined> {
@@ -419,6 +429,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, LockingTxn {
 
   /** Moves the snapshot to `target` or the present, unless a read has changed. */
   async #advance(target?: Timestamp): Promise<Change | undefined> {
+    if (this.snapshot.isHeld) return { key: undefined };
     const from = await this.readTs();
     await this.#aborting;
     const to =
@@ -429,14 +440,11 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, LockingTxn {
     return change;
   }
 
-  async findChangedScan(
-    tableIds: ReadonlySet<number>,
-    ts: Timestamp,
-  ): Promise<ReadConflict | undefined> {
+  async findChangedRead(selects: ReadSelector, ts: Timestamp): Promise<ReadConflict | undefined> {
     const to = this.snapshot.ts ?? ts;
     if (to <= ts) return undefined;
     try {
-      const change = await this.revalidate(this.reads.scansOf(tableIds), ts, to, true);
+      const change = await this.revalidate(this.reads.selected(selects), ts, to, true);
       return change && this.reads.conflictAt(change.key);
     } catch (error) {
       // Only the snapshot is protected from garbage collection, and `ts` is older.
@@ -463,6 +471,8 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, LockingTxn {
     this.deferred = new DeferredPrograms(this.services);
     this.fences = new TxnFences();
     [this.#markedReads, this.#firstPut, this.#firstPutSeq] = [0, undefined, 0];
+    const { isHeld } = this.snapshot;
+    this.snapshot.isHeld = this.#wasHeldAtMark = false;
     this.snapshot.move(to);
     return {
       keep: () => old[0].close(),
@@ -470,6 +480,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, LockingTxn {
         this.writes.close();
         [this.writes, this.reads, this.deferred, this.fences] = old;
         [this.#markedReads, this.#firstPut, this.#firstPutSeq] = counts;
+        this.snapshot.isHeld = this.#wasHeldAtMark = isHeld;
         this.snapshot.move(from);
       },
     };

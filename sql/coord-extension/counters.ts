@@ -5,9 +5,11 @@ import { NEXT, lockCounter, writeCounter } from '../coord/counter-rows.ts';
 import { lockOptions } from '../session/run/execution.ts';
 import type { CoordFunction } from '../session/node/coord-function.ts';
 import { requireRowAllowed, writableBlock } from './row-access.ts';
+import { REPEATABLE } from '../functions/replay-rules.ts';
 
 export const NEXT_FUNCTION: CoordFunction = {
   symbol: NEXT,
+  rule: REPEATABLE,
   declaration: 'next(name text) RETURNS bigint',
   *run(ctx, [name]) {
     const block = writableBlock(ctx, NEXT);

@@ -20,9 +20,11 @@ import type { CoordFunction } from '../session/node/coord-function.ts';
 import { required } from './lease-functions.ts';
 import { nameArgument } from '../coord/name-argument.ts';
 import { isGrantedNow, staleToken } from '../coord/fencing/stale-tokens.ts';
+import { REPEATABLE } from '../functions/replay-rules.ts';
 
 export const FENCE_FUNCTION: CoordFunction = {
   symbol: 'fence',
+  rule: REPEATABLE,
   // It is not STRICT, because a NULL token would then skip the check.
   declaration: 'fence(name text, token bigint) RETURNS boolean',
   *run(ctx, args) {

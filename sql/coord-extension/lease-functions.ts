@@ -21,10 +21,12 @@ import type { TransactionBlock } from '../session/transaction/transaction-block.
 import type { CoordFunction } from '../session/node/coord-function.ts';
 import { tryCascade } from './lease-cascade.ts';
 import { writableBlock } from './row-access.ts';
+import { REPEATABLE } from '../functions/replay-rules.ts';
 
 export const LEASE_FUNCTIONS: readonly CoordFunction[] = [
   {
     symbol: 'grant_lease',
+    rule: REPEATABLE,
     declaration: 'grant_lease(ttl interval) RETURNS bigint',
     *run(ctx, [ttl]) {
       const ttlMs = msOf(required(ttl, 'lease TTL') as Interval);
@@ -41,6 +43,7 @@ export const LEASE_FUNCTIONS: readonly CoordFunction[] = [
   {
     // A replay may renew the lease once more, which does no harm.
     symbol: 'renew_lease',
+    rule: REPEATABLE,
     declaration: 'renew_lease(id bigint) RETURNS boolean',
     *run(ctx, [given]) {
       const id = required(given, 'lease id') as bigint;
@@ -53,6 +56,7 @@ export const LEASE_FUNCTIONS: readonly CoordFunction[] = [
   },
   {
     symbol: 'revoke_lease',
+    rule: REPEATABLE,
     declaration: 'revoke_lease(id bigint) RETURNS boolean',
     *run(ctx, [given]) {
       const id = required(given, 'lease id') as bigint;

@@ -23,6 +23,7 @@ import type { CallSite, CoordFunction } from '../session/node/coord-function.ts'
 import { currentRole, required } from './lease-functions.ts';
 import { nameArgument } from '../coord/name-argument.ts';
 import { requireRowAllowed, writableBlock } from './row-access.ts';
+import { REPEATABLE, RESTARTABLE } from '../functions/replay-rules.ts';
 
 const LOCK_VALUE_BYTES_MAX = 1 << 20;
 const TIMEOUT_MAX_MS = 3_600_000;
@@ -31,18 +32,19 @@ const PARAMETERS = 'name text, lease bigint, value text DEFAULT NULL';
 export const LOCK_FUNCTIONS: readonly CoordFunction[] = [
   {
     symbol: 'lock',
+    rule: RESTARTABLE,
     declaration: `lock(${PARAMETERS}, timeout interval DEFAULT NULL) RETURNS bigint`,
-    hasLastingEffects: true,
     run: (ctx, args, site) => acquire(ctx, args, site, 'lock'),
   },
   {
     symbol: 'try_lock',
+    rule: RESTARTABLE,
     declaration: `try_lock(${PARAMETERS}) RETURNS bigint`,
-    hasLastingEffects: true,
     run: (ctx, args, site) => acquire(ctx, args, site, 'try_lock'),
   },
   {
     symbol: 'unlock',
+    rule: REPEATABLE,
     declaration:
       'unlock(name text, token bigint DEFAULT NULL, lease bigint DEFAULT NULL) RETURNS boolean',
     *run(ctx, [given, token = null, lease = null]) {

@@ -1,10 +1,12 @@
 /** `coord.revision()` and `coord.last_revision()`: the timestamps of a transaction's snapshot and of a commit. */
 import { wait } from '../../base/steps.ts';
 import type { CoordFunction } from '../session/node/coord-function.ts';
+import { REPEATABLE, SHOWS_SNAPSHOT } from '../functions/replay-rules.ts';
 
 /** Returns the position from which a watch continues after what the transaction reads. */
 export const REVISION_FUNCTION: CoordFunction = {
   symbol: 'revision',
+  rule: SHOWS_SNAPSHOT,
   declaration: 'revision() RETURNS bigint STABLE',
   *run(ctx, _args, { pastTs }) {
     const block = ctx.ensureBlock();
@@ -22,6 +24,7 @@ export const REVISION_FUNCTION: CoordFunction = {
 
 export const LAST_REVISION_FUNCTION: CoordFunction = {
   symbol: 'last_revision',
+  rule: REPEATABLE,
   declaration: 'last_revision() RETURNS bigint STABLE',
   isUnfenced: true,
   run: ({ lastCommitTs }) => wait(lastCommitTs === undefined ? null : BigInt(lastCommitTs)),

@@ -23,6 +23,7 @@ import type { CoordFunction } from '../session/node/coord-function.ts';
 import { nameArgument } from '../coord/name-argument.ts';
 import { requireUndecided } from '../coord/outcomes/named-commit.ts';
 import { writableBlock } from './row-access.ts';
+import { REPEATABLE, RESTARTABLE } from '../functions/replay-rules.ts';
 
 const ID_BYTES_MAX = 256;
 const TXN_BYTES = 1 << 16;
@@ -39,6 +40,7 @@ function outcomeIdOf(ctx: SessionContext, given: Datum | undefined): OutcomeId {
 
 export const NAME_TRANSACTION_FUNCTION: CoordFunction = {
   symbol: 'name_transaction',
+  rule: REPEATABLE,
   declaration: 'name_transaction(id text) RETURNS void',
   *run(ctx, [given]) {
     const { owner, id } = outcomeIdOf(ctx, given);
@@ -62,8 +64,8 @@ export const NAME_TRANSACTION_FUNCTION: CoordFunction = {
 
 export const TRANSACTION_OUTCOME_FUNCTION: CoordFunction = {
   symbol: 'transaction_outcome',
+  rule: RESTARTABLE,
   declaration: 'transaction_outcome(id text, started_at timestamptz DEFAULT NULL) RETURNS text',
-  hasLastingEffects: true,
   *run(ctx, [given, startedAt = null]) {
     const question = { ...outcomeIdOf(ctx, given), startedAt: startedAt as bigint | null };
     const { txn, catalog } = writableBlock(ctx, 'transaction_outcome');

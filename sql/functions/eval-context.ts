@@ -12,6 +12,7 @@ import type { ReadContext } from '../types/format-context.ts';
 import type { Addresses } from './system/socket-address.ts';
 import type { SqlError } from '../errors/sql-error.ts';
 import type { RecordField, SqlType } from '../types/sql-type.ts';
+import type { ReplayRule } from './replay-rules.ts';
 import type { CatalogLookups } from './catalog-lookups.ts';
 import type {
   AdvisoryHooks,
@@ -152,8 +153,9 @@ interface TransactionContext {
   readonly advisory: AdvisoryHooks;
   readonly notifications: NotificationHooks;
   readonly slots: SlotHooks;
-  /** Called before an effect that a rollback does not undo (replayable-functions.ts). Absent without a session. */
-  noteLastingEffect?(reason: string): void;
+  /** These enforce the replay rule of a function (TXN-41). They are absent without a session. */
+  beforeCall?(name: string, rule: ReplayRule): void;
+  afterCall?(rule: ReplayRule): void;
 }
 
 /** Monitoring and administration of the node and its other sessions. */

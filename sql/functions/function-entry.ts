@@ -7,7 +7,7 @@ import type { SqlType } from '../types/sql-type.ts';
 import type { EvalContext } from './eval-context.ts';
 import type { ScalarImpl, Signature, Volatility } from './function-types.ts';
 import type { DeclaredType } from './polymorphic-types.ts';
-import { isReplayableFunction } from './replayable-functions.ts';
+import { replayRuleOf } from './replay-rules.ts';
 import type { Implementation, NullOf, ParameterList, ResultOf } from './signature.ts';
 import { assert } from '../../base/assert.ts';
 
@@ -99,7 +99,7 @@ export function setEntry<
   return {
     ...declaration,
     columnName: options?.columnName,
-    rows: withArgumentArray(declaration, rows),
+    rows: withReplayRule(declaration, withArgumentArray(declaration, rows)),
   };
 }
 
@@ -118,7 +118,8 @@ export function recordSetEntry<const A extends ParameterList, const O extends En
   options?: O,
 ): SetEntry {
   const declaration = declare(name, parameters, resultType, options);
-  const rowsAs: SetEntry['rowsAs'] = (row) => withArgumentArray(declaration, rows.of(row));
+  const rowsAs: SetEntry['rowsAs'] = (row) =>
+    withReplayRule(declaration, withArgumentArray(declaration, rows.of(row)));
   return { ...declaration, columnName: undefined, rows: rows.refuse, rowsAs };
 }
 
@@ -185,11 +186,10 @@ function scalarEntry(
 type Untyped<Result> = (...args: unknown[]) => Result;
 
 function scalarImpl(declaration: Declaration, typed: unknown): ScalarImpl {
-  const { name, argTypes, variadicType, volatility } = declaration;
-  const impl = withArgumentArray<Datum>(declaration, typed);
-  if (volatility === 'volatile' && !isReplayableFunction(name))
-    return withLastingEffect(name, impl);
-  if (variadicType !== undefined) return impl;
+  const { argTypes, variadicType } = declaration;
+  const plain = withArgumentArray<Datum>(declaration, typed);
+  const impl = withReplayRule(declaration, plain);
+  if (impl !== plain || variadicType !== undefined) return impl;
   return Object.assign(impl, { positional: typed as Untyped<Datum>, arity: argTypes.length });
 }
 
@@ -224,10 +224,20 @@ function withArgumentArray<Result>(
   }
 }
 
-function withLastingEffect(name: string, impl: ScalarImpl): ScalarImpl {
-  const reason = `it called ${name}()`;
+/** Enforces the function's rule (TXN-41). The session itself keeps track of the values that a replay reuses. */
+function withReplayRule<Result>(declaration: Declaration, impl: Call<Result>): Call<Result> {
+  const rule = replayRuleOf(declaration);
+  const { snapshot, replay } = rule;
+  if (
+    replay === 'reuses'
+      ? snapshot !== 'held'
+      : replay === 'runs again' && snapshot === 'independent'
+  )
+    return impl;
   return (args, ctx) => {
-    ctx.noteLastingEffect?.(reason);
-    return impl(args, ctx);
+    ctx.beforeCall?.(declaration.name, rule);
+    const result = impl(args, ctx);
+    ctx.afterCall?.(rule);
+    return result;
   };
 }

@@ -1,37 +1,46 @@
 /**
- * The columns that a statement reads and assigns, as far as they can hold sequence numbers or clock readings. A
- * transaction uses them to find out whether it could notice that one of its own values is out of order (TXN-27).
+ * The columns that a statement scans and assigns. A transaction uses them to find out whether it could notice that one
+ * of its own sequence numbers or clock readings is out of order (TXN-27).
  */
 import { stepsOfChange } from '../algebra/change-parts.ts';
-import type { Rel } from '../algebra/rel.ts';
-import { outputColumns } from '../algebra/rel.ts';
-import type { ColumnId, Scalar } from '../algebra/scalar.ts';
-import { operandsOf, relsIn, scalarsOf } from '../algebra/walk.ts';
+import type { Rel, ScanRel } from '../algebra/rel.ts';
+import type { ColumnId } from '../algebra/scalar.ts';
+import { relsIn } from '../algebra/walk.ts';
 import type { ColumnDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
 import type { Member } from '../catalog/partitions/inheritance-tree.ts';
 import { tablesOf } from '../catalog/partitions/inheritance-tree.ts';
-import type { SqlType } from '../types/sql-type.ts';
-import { isIntegerType } from '../types/sql-type.ts';
+import { ColumnLineage, type Origin, type Usage } from './column-lineage.ts';
 
-export interface ColumnUse {
-  /** Equal for equal uses. */
+/** Equal uses have the same `key`. */
+export type ColumnUse = ColumnReads | ColumnWrites;
+
+export interface ColumnReads {
   readonly key: string;
-  readonly how: 'read' | 'insert' | 'update';
-  readonly table: TableDescriptor;
+  readonly how: 'read';
   /** The table, and its partitions or children if the statement includes them. */
-  readonly tableIds: readonly number[];
-  readonly columns: readonly ColumnDescriptor[];
+  readonly tableIds: ReadonlySet<number>;
+  /** By name, because the tables of an inheritance tree number their columns differently. */
+  readonly columns: ReadonlyMap<string, Usage>;
+}
+
+export interface ColumnWrites {
+  readonly key: string;
+  readonly how: 'insert' | 'update';
+  readonly table: TableDescriptor;
+  /** All tables in which the rows can lie. */
+  readonly tables: readonly TableDescriptor[];
+  readonly columns: readonly WrittenColumn[];
+}
+
+export interface WrittenColumn {
+  readonly column: ColumnDescriptor;
+  readonly origins: ReadonlySet<Origin>;
 }
 
 type Target = { readonly table: TableDescriptor; readonly tree?: Member | undefined };
 
-export function isClockType({ name }: SqlType): boolean {
-  return name === 'timestamptz' || name === 'timestamp';
-}
-
-export function isNumberType(type: SqlType): boolean {
-  return isIntegerType(type) || type.name === 'numeric';
-}
+const NO_ORIGINS: ReadonlySet<Origin> = new Set();
+const BY_TRIGGER: ReadonlySet<Origin> = new Set(['trigger']);
 
 /**
  * `rel` is the optimized statement, and `outputs` are the columns that it returns. The reads of a statement on a single
@@ -42,76 +51,79 @@ export function columnUsesOf(
   outputs: readonly ColumnId[],
   isByKey: boolean,
 ): ColumnUse[] {
+  if (isByKey && outputs.length > 0) return [];
   const parts = relsIn(rel);
-  const used = new Set(outputs);
-  for (const part of parts) {
-    for (const scalar of usingScalarsOf(part)) addColumns(scalar, used);
-    for (const { id } of positionalColumnsOf(part)) used.add(id);
-  }
-  return parts.flatMap((part) => {
-    if (part.kind === 'scan') {
-      const ordinals = part.columns.flatMap(({ id }, ordinal) => (used.has(id) ? ordinal : []));
-      return part.asOf === undefined && !isByKey ? useOf('read', part, ordinals) : [];
-    }
+  const lineage = new ColumnLineage(parts, outputs);
+  return parts.flatMap((part): ColumnUse[] => {
+    if (part.kind === 'scan')
+      return part.asOf === undefined && !isByKey ? readsOf(part, lineage) : [];
     if (part.kind !== 'change') return [];
     const { change } = part;
     const target = change.kind === 'insert' ? change : change.scan;
     return stepsOfChange(change).flatMap((step) => {
-      if (step.kind === 'insert') return insertUsesOf(target);
-      const set = step.kind === 'update' ? step.set : [];
-      return useOf(
-        'update',
-        target,
-        set.map(({ ordinal }) => ordinal),
-      );
+      if (step.kind === 'insert')
+        return writesOf('insert', target, (i) => lineage.originsOf(step.values[i]));
+      if (step.kind !== 'update') return [];
+      const set = new Map(step.set.map(({ ordinal, expr }) => [ordinal, lineage.originsOf(expr)]));
+      const others = target.table.triggers === undefined ? undefined : BY_TRIGGER;
+      return writesOf('update', target, (i) => set.get(i) ?? others);
     });
   });
 }
 
 export function insertUsesOf(target: Target): ColumnUse[] {
-  return useOf('insert', target, [...target.table.columns.keys()]);
+  return [writesOf('insert', target, () => NO_ORIGINS)];
 }
 
-/** A projection does not use a column that it merely passes on. */
-function usingScalarsOf(rel: Rel): readonly Scalar[] {
-  if (rel.kind !== 'project') return scalarsOf(rel);
-  return rel.items.flatMap(({ column, expr }) =>
-    expr.kind === 'column' && expr.id === column.id ? [] : expr,
+function readsOf(scan: ScanRel, lineage: ColumnLineage): ColumnReads[] {
+  const columns = new Map<string, Usage>();
+  for (const [ordinal, { id }] of scan.columns.entries()) {
+    const [usage, column] = [lineage.usageOf(id), scan.table.columns[ordinal]];
+    if (usage !== undefined && column?.isHidden === false) columns.set(column.name, usage);
+  }
+  if (columns.size === 0) return [];
+  const tableIds = new Set(tablesOf(scan).map(({ id }) => id));
+  const key = `${scan.table.id} ${tableIds.size} ${[...columns].join()}`;
+  return [{ key, how: 'read', tableIds, columns }];
+}
+
+/** `originsAt` returns undefined for a column that is not written. */
+function writesOf(
+  how: ColumnWrites['how'],
+  target: Target,
+  originsAt: (ordinal: number) => ReadonlySet<Origin> | undefined,
+): ColumnWrites {
+  const { table } = target;
+  const columns = table.columns
+    .flatMap((column, ordinal) => {
+      const origins = column.isHidden ? undefined : originsAt(ordinal);
+      return origins === undefined
+        ? []
+        : { column, origins: origins.size > 0 ? origins : NO_ORIGINS };
+    })
+    .map((each, _, all) => withGeneratedOrigins(each, all));
+  const tables = tablesOf(target);
+  const listed = columns.map(({ column, origins }) => [column.id, ...origins]);
+  return {
+    key: `${how} ${table.id} ${tables.length} ${listed.join()}`,
+    how,
+    table,
+    tables,
+    columns,
+  };
+}
+
+/** A generated column derives from the columns that its expression names. */
+function withGeneratedOrigins(
+  written: WrittenColumn,
+  all: readonly WrittenColumn[],
+): WrittenColumn {
+  const { generatedSql } = written.column;
+  if (generatedSql === undefined || written.origins === BY_TRIGGER) return written;
+  const wordsOf = (text: string): string => ` ${text} `.toLowerCase().replaceAll(/\W+/g, ' ');
+  const words = wordsOf(generatedSql);
+  const named = all.filter(
+    ({ column, origins }) => origins !== BY_TRIGGER && words.includes(wordsOf(column.name)),
   );
-}
-
-/** Returns the input columns that a relation takes by position, without an expression. */
-function positionalColumnsOf(rel: Rel): readonly { readonly id: ColumnId }[] {
-  switch (rel.kind) {
-    case 'with':
-      return rel.queries.flatMap(({ columns }) => columns);
-    case 'set operation':
-      return rel.inputs.flatMap(outputColumns);
-    case 'recursion':
-      return [rel.start, rel.step].flatMap(outputColumns);
-    case 'distinct':
-      return rel.on === undefined ? outputColumns(rel.input) : [];
-    default:
-      return [];
-  }
-}
-
-function addColumns(scalar: Scalar, into: Set<ColumnId>): void {
-  if (scalar.kind === 'column') into.add(scalar.id);
-  if (scalar.kind === 'subquery') {
-    if (scalar.column !== undefined) into.add(scalar.column.id);
-    for (const { right } of scalar.comparisons) addColumns(right, into);
-  }
-  for (const operand of operandsOf(scalar)) addColumns(operand, into);
-}
-
-function useOf(how: ColumnUse['how'], target: Target, ordinals: readonly number[]): ColumnUse[] {
-  const { table, tree } = target;
-  const columns = ordinals
-    .flatMap((ordinal) => table.columns[ordinal] ?? [])
-    .filter(({ type, isHidden }) => !isHidden && (isNumberType(type) || isClockType(type)));
-  if (columns.length === 0) return [];
-  const tableIds = tablesOf({ table, tree }).map(({ id }) => id);
-  const key = `${how} ${table.id} ${tableIds.length} ${columns.map(({ id }) => id).join()}`;
-  return [{ key, how, table, tableIds, columns }];
+  return { column: written.column, origins: new Set(named.flatMap(({ origins }) => [...origins])) };
 }

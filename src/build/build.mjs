@@ -19,6 +19,7 @@ export async function buildAll(root) {
   buildTypes(root, 'src/coord/index.ts');
   await buildCoordEntries(path.join(dist, 'src/coord'));
   await settleChoices(path.join(dist, 'sql/parser/grammar/choices.js'));
+  await checkFunctions(dist);
   const standIns = await buildScripts(dist, await buildPage(root));
   await joinCommandLine(path.join(dist, 'src/bin/quorate.js'), standIns);
 }
@@ -31,6 +32,14 @@ function sourcesIn(root) {
     )
     .filter((file) => /(?<!\.d)\.ts$/.test(file))
     .filter((file) => !file.startsWith(path.normalize('src/app/console/page/')));
+}
+
+/** TXN-41: fails the build if a function that is not immutable has no replay rule. */
+async function checkFunctions(dist) {
+  const load = (file) => import(pathToFileURL(path.join(dist, file)).href);
+  const { nativeFunctions } = await load('sql/extensions/native-functions.js');
+  const { checkReplayRules } = await load('sql/functions/replay-rules.js');
+  checkReplayRules(nativeFunctions());
 }
 
 /** Precomputes the grammar's lookahead tables, and replaces the module that computes them with the result. */

@@ -7,9 +7,10 @@ import type { Form, Message, Program, Round, SessionScript, Statement } from './
 import { control } from './script.ts';
 import { SKIPPED } from './skipped-rows.ts';
 import { ERRORS } from './themes/errors.ts';
+import { FUNCTIONS } from './themes/functions.ts';
 import { ITEMS } from './themes/items.ts';
 import { JOBS, STRICT_JOBS } from './themes/jobs.ts';
-import { CLOCK_LEDGER, SERIAL_LEDGER } from './themes/ledgers.ts';
+import { CLOCK_LEDGER, FUNCTION_LEDGER, SERIAL_LEDGER } from './themes/ledgers.ts';
 import { EVENTS, TYPES } from './themes/migrations.ts';
 import { PERIODS } from './themes/periods.ts';
 import { SESSIONS } from './themes/sessions.ts';
@@ -33,6 +34,8 @@ export const THEMES = [
   PERIODS,
   NAMES,
   VECTORS,
+  FUNCTIONS,
+  FUNCTION_LEDGER,
 ];
 /** Themes with more moves get more rounds. */
 const WEIGHTED = [...THEMES, ITEMS, ITEMS, ITEMS, ITEMS, JOBS, STRICT_JOBS, TENANTS, TYPES];
@@ -57,7 +60,8 @@ export function* drawRounds(random: Random, conditions: Conditions): Generator<R
   );
   const dice = new Dice(random);
   for (;;) {
-    const theme = dice.pick(...themes);
+    const picked = dice.pick(...themes);
+    const theme = picked.variant?.(dice) ?? picked;
     const all = Object.entries(theme.moves);
     const series: Series = {
       theme,

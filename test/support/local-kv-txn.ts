@@ -37,6 +37,7 @@ import type {
   StateBeforeReplay,
   TableFence,
   KvWrite,
+  ReadSelector,
 } from '../../base/kv/kv-client.ts';
 import type { LockGroup } from '../../base/kv/kv-advisory-lock.ts';
 import type { TableUse } from '../../base/kv/lock-queue.ts';
@@ -101,6 +102,8 @@ export class LocalTxn implements SessionTxn, LockOwner {
   /** Each statement with the length of `#reads` when it began. */
   #statements: { readonly from: number; readonly statement: object }[] = [];
   #tables = new Set<number>();
+  #isHeld = false;
+  #wasHeldAtMark = false;
   /** Functions that release each lock, in order of acquisition. */
   readonly #unlocks: Undo[] = [];
   #readTs: Timestamp | undefined;
@@ -133,6 +136,10 @@ export class LocalTxn implements SessionTxn, LockOwner {
     return this.#snapshot();
   }
 
+  holdSnapshot(): void {
+    this.#isHeld = true;
+  }
+
   get txnId(): string {
     return String(this.order);
   }
@@ -156,11 +163,11 @@ export class LocalTxn implements SessionTxn, LockOwner {
   #firstChanged(
     from: Timestamp,
     to: Timestamp,
-    counts: (read: Span) => boolean = () => true,
+    counts: (read: Span, at: number) => boolean = () => true,
   ): readonly [Span, number] | undefined {
     for (const [at, entry] of this.#reads.entries()) {
       const reads = entry.candidates?.toValidate() ?? [entry];
-      const changed = reads.find((read) => counts(read) && this.#hasChanged(read, from, to));
+      const changed = reads.find((read) => counts(read, at) && this.#hasChanged(read, from, to));
       if (changed !== undefined) return [changed, at];
     }
     return undefined;
@@ -407,6 +414,7 @@ export class LocalTxn implements SessionTxn, LockOwner {
     await this.#lockKey(fenceKey(tableId, '' as Key), options);
     this.#tables.add(tableId);
     const isPinned = this.#isExported || this.#options.asOf !== undefined;
+    if (this.#isHeld && !this.#kv.hasFenceChanged(tableId, this.#snapshot(), TS_MAX)) return;
     if (!isPinned || options.strength !== 'key share') this.#moveSnapshot();
   }
 
@@ -439,11 +447,13 @@ export class LocalTxn implements SessionTxn, LockOwner {
   }
 
   mark(): KvMark {
+    this.#wasHeldAtMark = this.#isHeld;
     this.#lastMark = this.#reads.length;
     return {
       writeSeq: this.#undo.length,
       readCount: this.#reads.length,
       lockCount: this.#unlocks.length,
+      holdsSnapshot: this.#isHeld,
     };
   }
 
@@ -488,6 +498,7 @@ export class LocalTxn implements SessionTxn, LockOwner {
     this.#dropWrites(mark);
     this.forgetReads(mark);
     this.#lastMark = mark.readCount;
+    this.#isHeld = this.#wasHeldAtMark = mark.holdsSnapshot === true;
     try {
       if (this.#readTs !== undefined) this.#moveSnapshot();
       return Promise.resolve();
@@ -506,7 +517,7 @@ export class LocalTxn implements SessionTxn, LockOwner {
   }
 
   tryAdvance(to?: Timestamp): Promise<ReadConflict | undefined> {
-    this.#lastMark = this.#reads.length;
+    this.mark();
     try {
       this.#moveSnapshot(undefined, to);
       return Promise.resolve(undefined);
@@ -516,12 +527,14 @@ export class LocalTxn implements SessionTxn, LockOwner {
     }
   }
 
-  findChangedScan(tableIds: ReadonlySet<number>, ts: Timestamp): Promise<ReadConflict | undefined> {
-    const isScan = (read: Span): boolean =>
-      !isExistenceCheck(read) &&
-      read.end !== keyAfter(read.start) &&
-      tableIds.has(tableIdOf(read.start) ?? 0);
-    const changed = this.#snapshot() > ts ? this.#firstChanged(ts, TS_MAX, isScan) : undefined;
+  findChangedRead(selects: ReadSelector, ts: Timestamp): Promise<ReadConflict | undefined> {
+    const counts = (read: Span, at: number): boolean => {
+      const tableId = tableIdOf(read.start);
+      const isScan = !isExistenceCheck(read) && read.end !== keyAfter(read.start);
+      const statement = this.#statements.findLast((each) => each.from <= at)?.statement;
+      return tableId !== undefined && selects(tableId, isScan, statement);
+    };
+    const changed = this.#snapshot() > ts ? this.#firstChanged(ts, TS_MAX, counts) : undefined;
     return Promise.resolve(changed && this.#conflictOn(changed, TS_MAX, ts));
   }
 
@@ -536,12 +549,15 @@ export class LocalTxn implements SessionTxn, LockOwner {
     [this.#buffer, this.#fences, this.#planned] = [new BTree(), new Map(), new Map()];
     [this.#undo, this.#reads, this.#statements, this.#tables] = [[], [], [], new Set()];
     this.#bytes = this.#lastMark = 0;
+    const isHeld = this.#isHeld;
+    this.#isHeld = this.#wasHeldAtMark = false;
     this.#readTs = this.#kv.now();
     return Promise.resolve({
       keep: () => undefined,
       undo: () => {
         [this.#buffer, this.#fences, this.#planned, this.#undo, this.#bytes] = writes;
         [this.#reads, this.#statements, this.#tables, this.#lastMark] = reads;
+        this.#isHeld = this.#wasHeldAtMark = isHeld;
         this.#readTs = from;
       },
     });
@@ -759,6 +775,10 @@ export class LocalTxn implements SessionTxn, LockOwner {
       const message =
         'a transaction that has exported its snapshot cannot advance to a newer snapshot';
       throw new KvError('conflict', message);
+    }
+    if (this.#isHeld && to > from) {
+      if (this.#wasHeldAtMark) throw new ReadConflict();
+      throw new KvError('snapshot_moved', 'the statement has to restart');
     }
     const changed = this.#firstChanged(from, to);
     if (changed !== undefined) {

@@ -534,6 +534,8 @@ export class TxnLocks {
     const from = this.#txn.snapshot.ts ?? (0 as Timestamp);
     if (reply.newestTs <= from) return undefined;
     this.#txn.snapshot.requireMovable();
+    // TXN-41: a result describes the present snapshot.
+    if (this.#txn.snapshot.isHeld) throw this.#txn.movedError(reply.changedKey);
     reached('lock: the snapshot was advanced to a newer row version');
     if (!reply.isRevalidated && !isBroken('TXN-13')) throw this.#txn.movedError(reply.changedKey);
     const others =

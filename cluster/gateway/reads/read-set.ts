@@ -25,6 +25,7 @@ import {
 } from '../../../base/span.ts';
 import type { CandidateReads } from '../../../base/kv/candidate-reads.ts';
 import { indexPrefixOf, tableIdOf } from '../../../base/kv/keyspace.ts';
+import type { ReadSelector } from '../../../base/kv/kv-client.ts';
 import { ReadConflict } from '../../../base/kv/kv-errors.ts';
 import type { FilteredRead, ReadFilter } from '../../../base/kv/read-filter.ts';
 import { filteredWithin } from '../../../base/kv/read-filter.ts';
@@ -307,8 +308,13 @@ export class ReadSet {
     return more.length === 0 ? this.#spans : [...this.#spans, ...more];
   }
 
-  scansOf(tableIds: ReadonlySet<number>): FilteredRead[] {
-    return this.#all().filter((read) => isRange(read) && tableIds.has(tableIdOf(read.start) ?? 0));
+  selected(selects: ReadSelector): FilteredRead[] {
+    return this.#all().filter((read) => {
+      const tableId = tableIdOf(read.start);
+      // A merged span can cover the reads of several statements.
+      const statement = this.#mergedAt === 0 ? read.statement : undefined;
+      return tableId !== undefined && selects(tableId, isRange(read), statement);
+    });
   }
 
   within(span: Span): FilteredRead[] {

@@ -33,6 +33,8 @@ export interface SnapshotOwner {
 }
 
 export class TxnSnapshot {
+  /** See `SessionTxn.holdSnapshot`. */
+  isHeld = false;
   readonly #services: Pick<TxnServices, 'clock' | 'hlc' | 'snapshots' | 'gate' | 'env'>;
   readonly #owner: SnapshotOwner;
   #ts: Timestamp | undefined;

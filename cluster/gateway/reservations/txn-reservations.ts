@@ -261,7 +261,7 @@ export class TxnReservations {
     if (!isRead(reply)) return reply.kind !== 'moved';
     this.#keep(wanted, next, reply);
     const { openedAt = ts } = reply;
-    if (openedAt <= ts || snapshot.isPinned) return true;
+    if (openedAt <= ts || snapshot.isPinned || snapshot.isHeld) return true;
     const conflict = await this.#txn.findConflict(ts, openedAt);
     if (conflict === undefined) {
       reached('reservation: the snapshot was advanced');

@@ -21,6 +21,7 @@ import { readableColumns, requireOwnTransaction, requireWatchable } from './watc
 import type { Argument, NamedTable } from './watch-arguments.ts';
 import { invalid, prefixOfArgument, tablesOfArgument, timeoutMsOf } from './watch-arguments.ts';
 import { RESULT_COLUMNS, resolvedRow, rowOfEvent, type TableOutput } from './watch-rows.ts';
+import { REPEATABLE } from '../../functions/replay-rules.ts';
 
 /** The longest time for which a call waits, after its timeout, for the commits that preceded it. */
 const CATCH_UP_MS = 5000;
@@ -29,6 +30,7 @@ const AHEAD_MAX_MS = 60_000;
 
 export const WATCH_FUNCTION: CoordFunction = {
   symbol: 'watch',
+  rule: REPEATABLE,
   declaration:
     `watch(tables "any", after bigint DEFAULT NULL, timeout "any" DEFAULT '30 s'::text, ` +
     `prefix "any" DEFAULT NULL::text) RETURNS TABLE (${RESULT_COLUMNS})`,

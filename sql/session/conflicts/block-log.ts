@@ -70,7 +70,7 @@ export interface Drawn {
   /** The value of `statement_timestamp()`. */
   readonly arrival: Moment;
   readonly values: readonly Draw[] | undefined;
-  /** True if the statement used a sequence or any clock, including `now()`. */
+  /** True if the statement used a sequence, the transaction id or any clock, including `now()`. */
   readonly hasOrdered: boolean;
 }
 

@@ -4,6 +4,7 @@
  */
 import type { TxnStatement } from '../../../base/kv/kv-client.ts';
 import type { NoWaitLocking } from '../../plan/build/build-lock.ts';
+import type { ColumnUse } from '../../plan/column-uses.ts';
 import type { CurrentUser } from '../state/session-user.ts';
 import type { ReadAdvisor } from '../../../base/kv/read-advisor.ts';
 
@@ -35,6 +36,8 @@ export class BlockStatement {
   /** Decides which of the statement's reads take reservations. Undefined if none does. */
   advisor: PlanAwareAdvisor | undefined;
   upcomingLocks: TxnStatement['upcomingLocks'];
+  /** What the statement's own plan does with columns (TXN-27). */
+  columnUses: readonly ColumnUse[] | undefined;
 
   /** The statement lies between `start` and `end` in `source`, the text of the client's message. */
   constructor(

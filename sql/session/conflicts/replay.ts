@@ -36,8 +36,7 @@ import { INTERRUPTED } from './statement-recorder.ts';
 import type { Runner } from '../statements/runner.ts';
 import type { BlockReplayer } from './block-replayer.ts';
 import { markSession, rewindSession } from '../state/session-mark.ts';
-import { DrawChoice } from './draw-choice.ts';
-import { noDraws } from './draw-order.ts';
+import { DrawChoice, type Renewal } from './draw-choice.ts';
 
 /**
  * Limits on all replays of one block together. The time is checked between statements. A block that has
@@ -50,7 +49,8 @@ const TOO_OFTEN: ReplayFailure = { kind: 'refused', reason: 'its replays kept co
 const TOO_SLOW: ReplayFailure = { kind: 'refused', reason: 'its replay took too long' };
 const OUTDATED: ReplayFailure = {
   kind: 'refused',
-  reason: 'the client has seen a sequence number or time that is older than the changed rows',
+  reason:
+    'the client has seen a sequence number, time or transaction id that is older than the changed rows',
 };
 
 type ReplayRunner = Pick<Runner, 'run' | 'describe'>;
@@ -123,7 +123,7 @@ export class Replayer implements BlockReplayer {
     const block = must(this.#ctx.block);
     const log = must(block.log);
     let failure: ReplayFailure | undefined = TOO_OFTEN;
-    const choice = new DrawChoice(log, conflict);
+    const choice = new DrawChoice(log, conflict, block.drawOrder.hasId);
     for (let cause = conflict; log.replays < REPLAYS_MAX;) {
       if (cause instanceof SchemaMismatch) {
         // TRUNCATE may have restarted the table's sequences too.
@@ -162,7 +162,7 @@ export class Replayer implements BlockReplayer {
     block: TransactionBlock,
     log: BlockLog,
     deadlineMs: number,
-    renews: boolean,
+    { values: renews, id: renewsId }: Renewal,
   ): Steps<void> {
     const ctx = this.#ctx;
     const { recorder, time } = ctx;
@@ -175,7 +175,8 @@ export class Replayer implements BlockReplayer {
     const before = markSession(ctx);
     const parts = [ofTxn, block.beginReplay(log.start)];
     rewindSession(ctx, log.mark);
-    if (renews) drawOrder.draws = noDraws(time.renew());
+    if (renews) drawOrder.forgetValues(time.renew());
+    if (renewsId) drawOrder.forgetId();
     let isMatch = false;
     try {
       const yielder = new Yielder(ctx);
@@ -187,7 +188,7 @@ export class Replayer implements BlockReplayer {
         if (!renews) time.statement = logged.drawn.arrival;
         drawn.push(yield* this.#replayStatement(block, log, logged, { texts, renews }));
       }
-      yield* drawOrder.check(block.txn);
+      yield* drawOrder.check(block);
       ctx.signal.throwIfAborted();
       log.statements.forEach((logged, i) => (logged.drawn = must(drawn[i])));
       isMatch = true;

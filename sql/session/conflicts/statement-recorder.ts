@@ -152,7 +152,7 @@ export class StatementRecorder {
   /** True if the recorded statement began outside a block. The implicit block that it begins takes over its log. */
   #isBeforeBlock = false;
   #isMuted = false;
-  #replayedText: string | undefined;
+  #replayed: StatementSource | undefined;
 
   constructor(ctx: RecordedSession) {
     this.#ctx = ctx;
@@ -163,9 +163,9 @@ export class StatementRecorder {
     return this.#recording?.response;
   }
 
-  /** The text of the statement that is being replayed. */
-  get replayedText(): string | undefined {
-    return this.#replayedText;
+  /** The statement that is being replayed. */
+  get replayed(): StatementSource | undefined {
+    return this.#replayed;
   }
 
   /** Returns the sink that the session must use instead of the client's, or undefined if it must send nothing. */
@@ -222,7 +222,7 @@ export class StatementRecorder {
     renews: boolean,
   ): ResultSink {
     const draws = drawn.values;
-    this.#replayedText = source.text;
+    this.#replayed = source;
     const bytesMax = log.bytesLeft + response.bytes + DRAW_BYTES * (draws?.length ?? 0);
     const recording = new Recording(this.#ctx, undefined, bytesMax);
     if (draws !== undefined)
@@ -234,7 +234,7 @@ export class StatementRecorder {
 
   /** Returns the values that the replayed statement drew. The log is charged for those that it drew in addition. */
   endReplay(log: BlockLog, logged: LoggedStatement): Drawn {
-    this.#replayedText = undefined;
+    this.#replayed = undefined;
     const drawn = this.#drawnBy(this.stop());
     const more = DRAW_BYTES * ((drawn.values?.length ?? 0) - (logged.drawn.values?.length ?? 0));
     if (more > 0) log.charge(more, more);

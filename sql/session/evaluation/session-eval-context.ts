@@ -69,6 +69,8 @@ import { serverSetColumns } from '../../functions/system/server-sets.ts';
 import { columnOfText } from '../../types/column-text.ts';
 import { must } from '../../../base/assert.ts';
 import { listArray } from '../../types/arrays/array.ts';
+import type { ReplayRule } from '../../functions/replay-rules.ts';
+import { afterCall, beforeCall } from '../conflicts/rule-enforcement.ts';
 import { versionHooks } from '../versions/version-hooks.ts';
 import type { Collation } from '../../types/text/collation.ts';
 import { defaultCollationIn } from '../../catalog/roles/database-locale.ts';
@@ -219,8 +221,12 @@ export class SessionEvalContext implements EvalContext {
     if (record !== undefined && this.#ctx.recorder.drawCount > 0) record.hasDrawn = true;
   }
 
-  noteLastingEffect(reason: string): void {
-    this.#ctx.effects.noteLasting(reason);
+  beforeCall(name: string, rule: ReplayRule): void {
+    beforeCall(this.#ctx, name, rule);
+  }
+
+  afterCall(rule: ReplayRule): void {
+    afterCall(this.#ctx, rule);
   }
 
   seedRandom(seed: number): void {

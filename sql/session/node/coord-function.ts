@@ -9,17 +9,14 @@ import type { RoutineDescriptor } from '../../catalog/routines/routines.ts';
 import type { Datum } from '../../types/datum.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import type { SessionContext } from '../state/session-context.ts';
+import type { ReplayRule } from '../../functions/replay-rules.ts';
 
 export interface CoordFunction {
   /** Databases store this name, so it must never change. */
   readonly symbol: string;
   /** The text of CREATE FUNCTION from the unqualified name on, such as `next(name text) RETURNS bigint STRICT`. */
   readonly declaration: string;
-  /**
-   * True if a call has effects that a rollback does not undo. The calling transaction is then neither replayed (TXN-21)
-   * nor retried automatically. Its statement can still restart, and then calls the function again.
-   */
-  readonly hasLastingEffects?: boolean;
+  readonly rule: ReplayRule;
   /**
    * True if a call does not check the routine's schema fence, which saves a request. A node that has missed a cache
    * invalidation may then still run the function briefly after REVOKE EXECUTE or DROP EXTENSION.

@@ -85,7 +85,7 @@ function* attempt(
   const plan = known ?? (yield* statement.plan(true));
   checkReadOnly(ctx, plan);
   if (ctx.block !== undefined && plan.tables.length > 0) ctx.block.routineAccessCount++;
-  ctx.block?.drawOrder.noteUses(plan.columnUses);
+  ctx.block?.drawOrder.uses.add(plan.columnUses);
   // A query whose command is a function's name changes data only through that function.
   const isChange = !plan.isReadOnly && !plan.command.endsWith('()');
   if (isChange && !how.isVolatile) throw notVolatile(plan.command);

@@ -60,6 +60,7 @@ import { languageOptionsOf } from '../settings/language-settings.ts';
 import { parsedText } from '../run/long-texts.ts';
 import type { Runner } from '../statements/runner.ts';
 import type { SessionRoutines, EventFiring } from './session-routines.ts';
+import { afterCall, beforeCall } from '../conflicts/rule-enforcement.ts';
 
 const DEPTH_MAX = 1000;
 /** Number of nested calls that share one JavaScript stack. Deeper calls continue on a fresh stack. */
@@ -191,9 +192,10 @@ export class RoutineRunner implements SessionRoutines {
       if (routine.volatility === 'volatile') yield* this.#flushBufferedRows();
       if (!this.isRunning) this.#evalContext = undefined;
       const native = this.#ctx.shared.features.coordFunction(routine.body);
-      if (native.hasLastingEffects === true)
-        this.#ctx.effects.noteRestartable(`it called ${routine.schema}.${name}()`);
-      return yield* native.run(this.#ctx, args, { routine, types: call.types, pastTs });
+      beforeCall(this.#ctx, `${routine.schema}.${name}`, native.rule);
+      const result = yield* native.run(this.#ctx, args, { routine, types: call.types, pastTs });
+      if (pastTs === undefined) afterCall(this.#ctx, native.rule);
+      return result;
     }
     const activation = activationOf(
       this,

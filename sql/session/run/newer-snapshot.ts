@@ -34,7 +34,7 @@ export function wantsNewerSnapshot({ block, settings }: BlockContext): boolean {
 }
 
 function canAdvance(block: TransactionBlock): boolean {
-  const isPinned = (block.asOf ?? block.exported ?? block.revision) !== undefined;
+  const isPinned = (block.asOf ?? block.exported) !== undefined;
   return !isPinned && block.txn.snapshotTs !== undefined;
 }
 

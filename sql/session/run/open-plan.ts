@@ -39,7 +39,7 @@ export function openPlan(
   plan: Plan,
   opening: Opening,
 ): Steps<RowStream | undefined> {
-  noteOpening(ctx, plan);
+  noteOpening(ctx, plan, opening.isSuspending);
   const opened = open(ctx, plan, opening);
   // Even a write that calls no routine may reach a table with triggers through a foreign key.
   if (plan.isBareInsert || (plan.calls === 'nothing' && plan.isReadOnly)) return opened;
@@ -47,10 +47,13 @@ export function openPlan(
 }
 
 /** Tells the statement's advisor and its transaction what the plan is about to do. */
-export function noteOpening(ctx: SessionContext, plan: Plan): void {
+export function noteOpening(ctx: SessionContext, plan: Plan, isSuspending = false): void {
   if (plan.noWaitLocking !== undefined) ctx.statement?.advisor?.exempt(plan.noWaitLocking);
   if (!plan.isReadOnly || plan.calls !== 'nothing') ctx.statement?.advisor?.noteEffects();
-  ctx.block?.drawOrder.noteUses(plan.columnUses);
+  // A cursor goes on reading during later statements, and a routine's query may be a cursor.
+  const isOwn = !isSuspending && !ctx.routines.isRunning;
+  const statement = isOwn ? (ctx.recorder.replayed?.statement ?? ctx.statement) : undefined;
+  ctx.block?.drawOrder.uses.add(plan.columnUses, statement);
 }
 
 /** Locks the partitioned tables that the plan writes through. That must precede its row locks (RANGE-8). */
@@ -104,9 +107,9 @@ function* open(ctx: SessionContext, plan: Plan, opening: Opening): Steps<RowStre
 }
 
 /** The commit would check the draws too (TXN-27). A restart is cheaper, and keeps the statement's locks. */
-function* restartIfOutdated({ drawOrder, txn }: TransactionBlock, rows: RowStream): Steps<void> {
+function* restartIfOutdated(block: TransactionBlock, rows: RowStream): Steps<void> {
   try {
-    yield* drawOrder.check(txn);
+    yield* block.drawOrder.check(block);
   } catch (error) {
     rows.close();
     throw error instanceof OutdatedDraws ? new KvError('snapshot_moved', error.message) : error;

@@ -43,7 +43,7 @@ import { checkReadOnly, openPlan } from './open-plan.ts';
 import { sizedSteps } from '../../parser/statement-size.ts';
 import type { BoundParameters, WithValues } from './bound-parameters.ts';
 import { NO_PARAMETERS, withValues } from './bound-parameters.ts';
-import { noDraws } from '../conflicts/draw-order.ts';
+import { noDraws } from '../conflicts/draws.ts';
 import { respond, runProgram, type ProgramResult } from './program-runner.ts';
 import { cachedPartitionPlan, keyOfNewPlan, partitionsOf } from './partition-plans.ts';
 

@@ -17,7 +17,7 @@ import type { RewindableSession, SessionMark } from '../state/session-mark.ts';
 import { canRewindSession, markSession, rewindSession } from '../state/session-mark.ts';
 import type { BlockStart } from '../transaction/block-marks.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
-import { noDraws } from '../conflicts/draw-order.ts';
+import { noDraws } from '../conflicts/draws.ts';
 import { isFaultAbort } from '../../../base/kv/kv-errors.ts';
 import { untilAborted } from '../../../base/cancellation.ts';
 

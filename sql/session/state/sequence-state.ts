@@ -304,7 +304,7 @@ export class SequenceState implements SequenceHooks {
     );
     if (opening !== undefined) yield* wait(opening);
     const drawnAt = minTimestamp(askedAt, pool.taken.askedAt ?? askedAt);
-    block?.drawOrder.noteSequence(pool.sequence.descriptor, drawnAt);
+    block?.drawOrder.noteSequence(pool.sequence.descriptor, drawnAt, pool.taken.values);
     if (isRemote) {
       const isAfterRound = hasSnapshot && block.txn.hasSeveralRanges === true;
       block.sequences?.noteAllocation(pool.sequence.descriptor, isAfterRound);

@@ -248,11 +248,11 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
   }
 
   get query(): string {
-    return this.recorder.replayedText ?? this.clientQuery;
+    return this.recorder.replayed?.text ?? this.clientQuery;
   }
 
   get tally(): ScanTally | undefined {
-    return this.recorder.replayedText === undefined ? this.tracker.tally : undefined;
+    return this.recorder.replayed === undefined ? this.tracker.tally : undefined;
   }
 
   get routines(): SessionRoutines {

@@ -20,7 +20,9 @@ export function copyPortsOf(ctx: SessionContext, ids: RepeatedIds): CopyPorts {
   const watchSideEffects = (): (() => void) => {
     const before = effectCount();
     return () => {
-      if (effectCount() !== before || hasUsedAlteredSequence(block, ids))
+      // The copies are published at a newer snapshot.
+      const isHeld = block.txn.mark().holdsSnapshot === true;
+      if (isHeld || effectCount() !== before || hasUsedAlteredSequence(block, ids))
         throw new NeedsOneTransaction();
     };
   };

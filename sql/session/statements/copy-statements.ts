@@ -105,7 +105,7 @@ function* copyToTable(
     () => currentTargetTable(ctx, name, references),
     () => true,
   );
-  ctx.block?.drawOrder.noteUses(insertUsesOf({ table, tree }));
+  ctx.block?.drawOrder.uses.add(insertUsesOf({ table, tree }));
   try {
     return yield* copyIn(ctx, call, { table, tree, references }, format);
   } catch (error) {

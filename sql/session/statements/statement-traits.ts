@@ -9,7 +9,7 @@ export interface StatementTraits {
   /** True if it reads nothing but settings, so that its transaction block can still be retried transparently. */
   readonly keepsBlockFresh: boolean;
   /**
-   * What a replay of its transaction block does with it (TXN-21). `replayable-functions.ts` classifies functions.
+   * What a replay of its transaction block does with it (TXN-21). `replay-rules.ts` classifies functions.
    *
    * - `repeated`: a rollback undoes its effects. The statements and functions that it runs are checked separately.
    * - `left out`: it reads no data, and a rollback does not undo it. Inside a routine, it prevents a replay.

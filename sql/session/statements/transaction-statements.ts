@@ -264,7 +264,7 @@ function* tryCommit(ctx: SessionContext, block: TransactionBlock): Steps<boolean
       yield* checkDeferred(ctx, block, true);
     }
     if (ctx.portals.size > 0) yield* ctx.portals.finishHeld();
-    if (block.drawOrder.mayBeOutdated(block.txn)) yield* block.drawOrder.check(block.txn);
+    if (block.drawOrder.mayBeOutdated(block.txn)) yield* block.drawOrder.check(block);
     if (ctx.temporary.isInUse) yield* dropAtCommit(ctx, block);
     if (block.name !== undefined) yield* writeCommitted(ctx, block, block.name);
     const roles = block.catalog.hasChanged ? block.catalog.roleDependencies : undefined;

@@ -31,6 +31,7 @@ import type {
   TableFence,
   TxnStatement,
   KvWrite,
+  ReadSelector,
 } from '../../../base/kv/kv-client.ts';
 import type { TableUse } from '../../../base/kv/lock-queue.ts';
 import { isTemporaryId } from '../../catalog/temporary/temporary-ids.ts';
@@ -234,11 +235,12 @@ export class TemporaryTxn implements SessionTxn {
     return this.#txn.tryAdvance(to);
   }
 
-  findChangedScan(
-    tableIds: ReadonlySet<number>,
-    ts: Timestamp,
-  ): ReturnType<SessionTxn['findChangedScan']> {
-    return this.#txn.findChangedScan(tableIds, ts);
+  holdSnapshot(): void {
+    this.#txn.holdSnapshot();
+  }
+
+  findChangedRead(selects: ReadSelector, ts: Timestamp): ReturnType<SessionTxn['findChangedRead']> {
+    return this.#txn.findChangedRead(selects, ts);
   }
 
   get hasUsedTables(): boolean {

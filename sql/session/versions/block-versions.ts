@@ -1,15 +1,16 @@
 /**
  * The id of one transaction, and the `xmin` of the rows that it writes. Each is assigned on first use, and survives a
- * rollback to a savepoint and a replay.
+ * rollback to a savepoint. A restart or a replay may replace the id (XID-4). The replaced ids are aborted at the end.
  */
 import type { SessionTxn } from '../../../base/kv/kv-client.ts';
 import { type Span, keyAfter } from '../../../base/span.ts';
 import { type Steps, wait } from '../../../base/steps.ts';
-import type { Timestamp } from '../../../base/timestamp.ts';
+import { TS_MAX, type Timestamp } from '../../../base/timestamp.ts';
 import { queryCanceled } from '../../errors/sql-error.ts';
 import type { Yielder } from '../../exec/operator.ts';
 import type { SessionEnv } from '../../exec/session-env.ts';
 import { withStamp, xminFrom } from '../../rowcodec/row-stamp.ts';
+import type { DrawOrder } from '../conflicts/draw-order.ts';
 import { idAt } from './id-numbers.ts';
 import type { IdRegistry, Registration } from './id-registry.ts';
 import { must } from '../../../base/assert.ts';
@@ -18,14 +19,14 @@ import { must } from '../../../base/assert.ts';
 const BATCH_BYTES = 64 << 10;
 
 export class BlockVersions {
-  id: bigint | undefined;
-  /** The last result of `pg_current_snapshot()`, with its timestamp and the client's statement that used it last. */
-  snapshot: { readonly ts: Timestamp; readonly datum: Uint8Array; statement: object } | undefined;
-  /** Resolves when the id of a transaction that has rolled back no longer holds back readers. */
-  aborting: Promise<void> | undefined;
+  /** The last result of `pg_current_snapshot()`, and the timestamp that it describes. */
+  snapshot: { readonly ts: Timestamp; readonly datum: Uint8Array } | undefined;
+  /** Resolves when the aborted ids no longer hold back readers. */
+  aborting: Promise<unknown> | undefined;
   readonly #registry: IdRegistry;
-  /** Undefined once the id has committed or is being aborted. */
-  #registration: Registration | undefined;
+  readonly #drawOrder: DrawOrder;
+  /** The ids that have neither committed nor been aborted. Each rerun adds at most one. */
+  readonly #registrations = new Map<Timestamp, Registration>();
   #assigning: Promise<void> | undefined;
   #isEnded = false;
   #xmin: number | undefined;
@@ -33,24 +34,43 @@ export class BlockVersions {
   readonly #stamped = new Map<string, Span>();
   #lastStamped: readonly Span[] | undefined;
 
-  constructor(registry: IdRegistry) {
+  constructor(registry: IdRegistry, drawOrder: DrawOrder) {
     this.#registry = registry;
+    this.#drawOrder = drawOrder;
   }
 
-  /** Overlapping calls share one registration. A second one would never end, and would hold back the horizon. */
-  assignId(signal: AbortSignal): Promise<void> {
-    return (this.#assigning ??= this.#register(signal).catch((error: unknown) => {
+  get id(): bigint | undefined {
+    const { idTs } = this.#drawOrder.draws;
+    return idTs === TS_MAX ? undefined : idAt(idTs);
+  }
+
+  get #registration(): Registration | undefined {
+    return this.#registrations.get(this.#drawOrder.draws.idTs);
+  }
+
+  /** Overlapping calls share one registration. */
+  assignId(txn: SessionTxn, signal: AbortSignal): Promise<void> {
+    return (this.#assigning ??= this.#register(txn, signal).finally(() => {
       this.#assigning = undefined;
-      throw error;
     }));
   }
 
-  async #register(signal: AbortSignal): Promise<void> {
-    this.#registration = await this.#registry.register(signal);
-    this.id = idAt(this.#registration.ts);
+  async #register(txn: SessionTxn, signal: AbortSignal): Promise<void> {
+    // An id that follows the snapshot, the deferred updates and the lock waits is seldom out of order (XID-4).
+    await txn.takeSnapshot();
+    await txn.view();
+    await txn.confirmLocks?.();
+    const registration = await this.#registry.register(signal);
+    this.#registrations.set(registration.ts, registration);
+    this.#drawOrder.noteId(registration.ts);
     if (!this.#isEnded) return;
     this.abort();
     throw queryCanceled();
+  }
+
+  /** Returns true only if no transaction has got a higher id up to the snapshot `ts`. */
+  hasHighestId(ts: Timestamp): Promise<boolean> {
+    return this.#registry.isUnchanged(this.#drawOrder.draws.idTs, ts);
   }
 
   ownXmin(spans: readonly Span[], random: SessionEnv['random']): number {
@@ -73,18 +93,22 @@ export class BlockVersions {
 
   *afterCommit(hasWrites: boolean): Steps<void> {
     const registration = this.#registration;
-    if (registration === undefined) return;
-    this.#registration = undefined;
-    if (hasWrites) this.#registry.noteDeleted(registration);
-    else yield* wait(this.#registry.end(registration, 'committed'));
+    if (registration !== undefined) {
+      this.#registrations.delete(registration.ts);
+      if (hasWrites) this.#registry.noteDeleted(registration);
+      else yield* wait(this.#registry.end(registration, 'committed'));
+    }
+    this.abort();
+    yield* wait(this.aborting);
   }
 
   /** Also settles a commit whose outcome is unknown. Does nothing after `afterCommit`. */
   abort(): void {
     this.#isEnded = true;
-    if (this.#registration !== undefined)
-      this.aborting = this.#registry.end(this.#registration, 'aborted');
-    this.#registration = undefined;
+    const open = [...this.#registrations.values()];
+    this.#registrations.clear();
+    if (open.length > 0)
+      this.aborting = Promise.all(open.map((each) => this.#registry.end(each, 'aborted')));
   }
 }
 

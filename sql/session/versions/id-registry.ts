@@ -159,6 +159,11 @@ export class IdRegistry {
     );
   }
 
+  /** Returns true only if no id was assigned or ended between the two snapshots. */
+  isUnchanged(from: Timestamp, to: Timestamp): Promise<boolean> {
+    return this.#kv.isUnchanged([OPEN_SPAN], from, to, this.#background);
+  }
+
   /** Returns null for an id that is too old, or that this registry cannot have assigned. */
   statusOf(id: bigint, signal: AbortSignal): Promise<string | null> {
     return runTransaction(this.#kv, { txnMaxBytes: 0, signal, retry: 'never' }, async (txn) => {

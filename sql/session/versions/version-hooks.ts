@@ -2,7 +2,7 @@
 import { untilAborted } from '../../../base/cancellation.ts';
 import { runTransaction } from '../../../base/kv/run-transaction.ts';
 import { wait } from '../../../base/steps.ts';
-import { TICKS_PER_MS, TS_ZERO, type Timestamp } from '../../../base/timestamp.ts';
+import { TICKS_PER_MS, type Timestamp } from '../../../base/timestamp.ts';
 import { slotDefinitions } from '../../catalog/replication/slot-rows.ts';
 import { notSupported } from '../../errors/sql-error.ts';
 import { requireUpgraded } from '../../errors/upgraded.ts';
@@ -21,7 +21,10 @@ export function versionHooks(ctx: SessionContext, readsPast: () => boolean): Ver
   return {
     transactionId: () => {
       const versions = versionsOf(ctx);
-      return versions.id ?? suspend(() => wait(versions.assignId(ctx.signal)));
+      ctx.recorder.noteOrdered();
+      return (
+        versions.id ?? suspend(() => wait(versions.assignId(ctx.ensureBlock().txn, ctx.signal)))
+      );
     },
     isIdAssigned: () =>
       ctx.block?.outermost.versions?.id !== undefined || ctx.block?.txn.hasWrites === true,
@@ -43,19 +46,13 @@ export function versionHooks(ctx: SessionContext, readsPast: () => boolean): Ver
 function versionsOf(ctx: SessionContext): BlockVersions {
   const block = ctx.ensureBlock().outermost;
   block.isFresh = false;
-  return (block.versions ??= new BlockVersions(ctx.shared.transactionIds));
+  return (block.versions ??= new BlockVersions(ctx.shared.transactionIds, block.drawOrder));
 }
 
-/**
- * A lock can advance the transaction's snapshot during a scan (TXN-13). The result stays the same for the client's whole
- * statement, because a scan under a rising horizon would skip rows and then return later ones.
- */
+/** The caller then holds the snapshot (TXN-41), so only a restart or a replay changes the result. */
 function currentSnapshot(ctx: SessionContext): Uint8Array {
   const known = versionsOf(ctx).snapshot;
-  const ts = ctx.ensureBlock().txn.snapshotTs ?? TS_ZERO;
-  const { statement } = ctx.time;
-  if (known?.ts === ts) known.statement = statement;
-  if (known?.statement === statement && known.ts <= ts) return known.datum;
+  if (known !== undefined && known.ts === ctx.ensureBlock().txn.snapshotTs) return known.datum;
   return suspend(() => wait(readSnapshot(ctx)));
 }
 
@@ -69,7 +66,7 @@ async function readSnapshot(ctx: SessionContext): Promise<void> {
   // Publishing the timestamp keeps a later snapshot at another node from having lower bounds.
   const [open] = await Promise.all([transactionIds.openAt(ts, ctx.signal), kv.advanceClock(ts)]);
   const datum = encodeSnapshot((isForStream ? alignedSnapshotAt : snapshotAt)(ts, open));
-  versions.snapshot = { ts, datum, statement: ctx.time.statement };
+  versions.snapshot = { ts, datum };
 }
 
 /** An aligned snapshot costs up to a second. It is for the transactions in which a consumer copies its initial rows. */

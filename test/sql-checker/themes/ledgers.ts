@@ -3,15 +3,22 @@
  * values must increase in the serial order.
  */
 import type { Statement } from '../script.ts';
-import type { Theme } from './theme.ts';
+import { CALLS } from './functions.ts';
+import type { Dice, Theme } from './theme.ts';
 import { ESSENTIAL, NAP, read, write } from './theme.ts';
 
 const store = (sql: string): Statement => write(sql, { storesDraw: true });
 
-function ledger(name: string, position: string, draw: string, drawn: string): Theme {
+function ledger(
+  name: string,
+  position: string,
+  draw: string,
+  drawn: string,
+  order = 'position',
+): Theme {
   // Two readings of a clock may be equal. The balance only grows, so it breaks the tie.
   const tie = drawn === 'int' ? '' : ', balance DESC';
-  const newest = `(SELECT balance FROM ledger ORDER BY position DESC${tie} LIMIT 1)`;
+  const newest = `(SELECT balance FROM ledger ORDER BY ${order} DESC${tie} LIMIT 1)`;
   const deposit = (amount: number): string =>
     `INSERT INTO ledger (amount, balance) SELECT {${amount}}, {${amount}} + ${newest}`;
   return {
@@ -27,7 +34,7 @@ function ledger(name: string, position: string, draw: string, drawn: string): Th
         PERFORM nap(ms); INSERT INTO ledger VALUES (p, n, n + ${newest}); RETURN n;
       END $$`,
     reset: 'DELETE FROM ledger; INSERT INTO ledger (amount, balance) VALUES (1, 1)',
-    dump: ['SELECT amount, balance FROM ledger ORDER BY position, balance'],
+    dump: [`SELECT amount, balance FROM ledger ORDER BY ${order}, balance`],
     appendOnly: [0],
     splits: [],
     moves: {
@@ -67,4 +74,42 @@ export const CLOCK_LEDGER: Theme = {
     'timestamptz',
   ),
   needsExactClocks: true,
+};
+
+/** The functions whose results rise. A time of day and the text of a date do not. */
+const RISING = CALLS.filter(
+  ({ snapshot, type }) =>
+    !['independent', 'held'].includes(snapshot) && !['time', 'timetz', 'text'].includes(type),
+);
+
+/** Functions such as `currval` return a value only after this condition has drawn one. */
+const FIRST_DRAWS: Readonly<Record<string, string>> = {
+  sequence: "nextval('numbers') > 0",
+  id: 'txid_current() > 0',
+};
+
+/** Orders the ledger by one of those functions, whose result is stored in one of several types. */
+function functionLedger(d: Dice): Theme {
+  const source = d.pick(...new Set(RISING.map(({ snapshot }) => snapshot)));
+  const { sql, type } = d.pick(...RISING.filter(({ snapshot }) => snapshot === source));
+  const value = `(CASE WHEN ${FIRST_DRAWS[source] ?? 'true'} THEN ${sql} END)`;
+  const [column, stored, loaded] = d.pick<readonly [string, string, string]>(
+    [type, value, 'position'],
+    ['text', `${value}::text`, 'position'],
+    ['text[]', `ARRAY[${value}::text]`, 'position[1]'],
+    ['jsonb', `jsonb_build_object('at', ${value}::text)`, "position->>'at'"],
+    ['bytea', `convert_to(${value}::text, 'UTF8')`, "convert_from(position, 'UTF8')"],
+  );
+  const key = `(${loaded})::${type}`;
+  // The UUIDs of different sessions have no order within a millisecond.
+  const order = type === 'uuid' ? `uuid_extract_timestamp(${key})` : key;
+  const theme = ledger(FUNCTION_LEDGER.name, `${column} DEFAULT ${stored}`, stored, column, order);
+  return { ...theme, create: `CREATE SEQUENCE numbers; ${theme.create}` };
+}
+
+export const FUNCTION_LEDGER: Theme = {
+  ...CLOCK_LEDGER,
+  name: 'function-ledger',
+  needsPostgres18: true,
+  variant: functionLedger,
 };

@@ -44,6 +44,8 @@ export type Move = (dice: Dice) => Statement | readonly Statement[];
 
 export interface Theme extends Fixture {
   readonly moves: Readonly<Record<string, Move>>;
+  /** Returns the theme for one series of rounds, which has the same name and the same names of moves. */
+  readonly variant?: (dice: Dice) => Theme;
   /** A query that runs alone. It often follows a transaction, whichever moves the round uses. */
   readonly inspection?: (dice: Dice) => Statement;
   /** Schema changes, which some rounds mix in. */
