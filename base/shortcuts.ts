@@ -34,6 +34,8 @@ export const SHORTCUTS = [
   'gathered-leaders',
   /** A write to an uncontended table does not wait for its lock or its reservation (TXN-34, TXN-40). */
   'optimistic-locks',
+  /** After a conflict in a secondary index, a scan is validated by its conditions on the table's rows (TXN-20). */
+  'predicate-reads',
   /** A follower that has just acknowledged a message gets no heartbeat, and an idle one gets every second one. */
   'skipped-heartbeats',
   /** Entries that no client waits for are batched for longer while replication is slow. */

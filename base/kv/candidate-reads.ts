@@ -151,7 +151,7 @@ function firstFrom(keys: readonly Key[], key: Key): number {
 }
 
 /** Returns one span for each index, which covers all reads of that index. */
-function coversOf(reads: readonly Span[]): Span[] {
+export function coversOf(reads: readonly Span[]): Span[] {
   const covers = new Map<Key | undefined, Span>();
   for (const read of reads) {
     const index = indexPrefixOf(read.start);

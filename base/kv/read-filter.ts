@@ -23,6 +23,17 @@ export interface ReadFilter {
   encode(): Uint8Array | undefined;
   /** Set if the read finds candidates for SKIP LOCKED. The transaction then records it there. */
   readonly candidates?: CandidateReads;
+  /** True if the filter has conditions or a cutoff, and not only the used columns. */
+  readonly rejectsRows?: boolean;
+  /** Set for a scan through secondary indexes. This one read can replace all reads that have the filter. */
+  readonly predicateRead?: PredicateRead;
+}
+
+/** What a scan depends on, whichever index it used: the table's rows, with a filter for all its conditions. */
+export interface PredicateRead extends Span {
+  readonly filter: ReadFilter;
+  /** An open scan may hold index entries whose rows it has not fetched, so those entries must stay valid. */
+  isScanOpen: boolean;
 }
 
 export interface ReservedRows {

@@ -56,7 +56,7 @@ import { unchangedRows } from './writes/unchanged-rows.ts';
 import { WriteBuffer } from './writes/write-buffer.ts';
 import { meterOf } from '../../base/kv/meter.ts';
 import { meterRound } from './routing/metering.ts';
-import { ReadingTxn } from './reading-txn.ts';
+import { PREDICATE_ROUNDS_MAX, ReadingTxn } from './reading-txn.ts';
 import { TxnLocks, type LockingTxn } from './locks/txn-locks.ts';
 import type { DeferrableProgram } from '../../base/kv/row-programs.ts';
 import { PresumedChecks } from './writes/presumed-checks.ts';
@@ -435,7 +435,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, LockingTxn {
     const to =
       target ?? (await meterRound(meterOf(this.cancellation), this.services.clock.tryGather()));
     this.checkActive();
-    const change = await this.revalidate(this.reads.spans(), from, to);
+    const change = await this.revalidateReads(from, to);
     if (change === undefined) this.snapshot.move(to);
     return change;
   }
@@ -444,7 +444,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, LockingTxn {
     const to = this.snapshot.ts ?? ts;
     if (to <= ts) return undefined;
     try {
-      const change = await this.revalidate(this.reads.selected(selects), ts, to, true);
+      const change = await this.revalidateReads(ts, to, selects);
       return change && this.reads.conflictAt(change.key);
     } catch (error) {
       // Only the snapshot is protected from garbage collection, and `ts` is older.
@@ -558,15 +558,29 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, LockingTxn {
   /** TXN-34: if an optimistic lock was not available, waits for it, and commits again unless its row has changed. */
   #commitWrites(readTs: Timestamp): MaybePromise<Timestamp> {
     const optimistic = this.#createdLocks?.optimistic;
-    if (optimistic?.isEmpty !== false) return this.#commitOnce(readTs);
-    return (async () => this.#commitOnce(readTs))().catch(async (error: unknown) => {
+    if (optimistic?.isEmpty !== false) return this.#commitValidated(readTs);
+    return (async () => this.#commitValidated(readTs))().catch(async (error: unknown) => {
       const key = error instanceof ReadConflict ? error.key : undefined;
       if (key === undefined || !optimistic.has(key)) throw error;
       optimistic.noteRefusal(key);
       await this.#aborting;
       const changedKey = await this.#locks.confirm();
       if (changedKey !== undefined) throw this.reads.conflictAt(changedKey);
-      return this.#commitOnce(this.snapshot.ts ?? readTs);
+      return this.#commitValidated(this.snapshot.ts ?? readTs);
+    });
+  }
+
+  /** TXN-20: after a conflict that predicate reads avoid, commits again with them. */
+  #commitValidated(readTs: Timestamp, round = 0): MaybePromise<Timestamp> {
+    if (!this.reads.hasPredicateReads || round === PREDICATE_ROUNDS_MAX)
+      return this.#commitOnce(readTs);
+    return (async () => this.#commitOnce(readTs))().catch(async (error: unknown) => {
+      const key = error instanceof ReadConflict ? error.key : undefined;
+      const ts = this.snapshot.ts ?? readTs;
+      if (!(await this.tryPredicateReads(key, ts))) throw error;
+      await this.#aborting;
+      this.checkActive();
+      return this.#commitValidated(ts, round + 1);
     });
   }
 

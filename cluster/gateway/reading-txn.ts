@@ -20,6 +20,7 @@ import type {
   KvReads,
   KvVersion,
   LeaderReads,
+  ReadSelector,
   ScanOptions,
   TableFence,
   TxnStatement,
@@ -54,6 +55,9 @@ import { WriteBuffer } from './writes/write-buffer.ts';
 
 /** More keys are not fetched ahead, because `KnownRows` could not keep them beside the other rows. */
 const PREFETCHED_KEYS_MAX = 64;
+
+/** How often one validation is repeated with predicate reads. */
+export const PREDICATE_ROUNDS_MAX = 16;
 
 export abstract class ReadingTxn {
   readonly txnId: TxnId;
@@ -388,7 +392,7 @@ export abstract class ReadingTxn {
       optimistic: () => this.optimisticLocks,
       hasWritesIn: (span) => !this.writes.isEmpty && this.writes.touches(span),
       findConflict: async (from, to) => {
-        const change = await this.revalidate(this.reads.spans(), from, to);
+        const change = await this.revalidateReads(from, to);
         return change && this.reads.conflictAt(change.key);
       },
     });
@@ -505,7 +509,39 @@ export abstract class ReadingTxn {
     (this.knownRows ??= new KnownRows()).add({ key, value, strength, table }, ts);
   }
 
-  revalidate(
+  /**
+   * Returns a change to the read set between two timestamps, if there is one. With `selects`, it checks only the
+   * selected reads, and looks back from the snapshot (TXN-27).
+   */
+  async revalidateReads(
+    from: Timestamp,
+    to: Timestamp,
+    selects?: ReadSelector,
+  ): Promise<Change | undefined> {
+    for (let round = 0; ; round++) {
+      const spans = selects ? this.reads.selected(selects) : this.reads.spans();
+      const change = await this.revalidate(spans, from, to, selects && true);
+      if (change === undefined || round === PREDICATE_ROUNDS_MAX) return change;
+      if (!(await this.tryPredicateReads(change.key, from))) return change;
+    }
+  }
+
+  /**
+   * Switches the scans that conflict at `key` to their predicate reads, unless those have changed since `from` too
+   * (TXN-20). Returns whether it did. The caller must then validate again.
+   */
+  protected async tryPredicateReads(key: Key | undefined, from: Timestamp): Promise<boolean> {
+    const wanted = this.services.shortcuts['predicate-reads']
+      ? this.reads.predicateReadsAt(key)
+      : [];
+    // A leader also reports the changes above the second timestamp.
+    if (wanted.length === 0 || (await this.revalidate(wanted, from, from)) !== undefined)
+      return false;
+    this.reads.usePredicateReads(wanted);
+    return true;
+  }
+
+  protected revalidate(
     spans: readonly Span[],
     from: Timestamp,
     to: Timestamp,

@@ -13,7 +13,7 @@ import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { allEnded, isPromise, thenMaybe } from '../../../base/maybe-promise.ts';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
-import type { Key, Span } from '../../../base/span.ts';
+import type { Key } from '../../../base/span.ts';
 import { coveringSpan, spanContains, spanCovers, spanHasAll } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import { maxTimestamp } from '../../../base/timestamp.ts';
@@ -74,7 +74,7 @@ export interface LockingTxn extends Pick<SessionTxn, 'getMany'>, OptimisticTxn {
     table: TableFence | undefined,
     strength: LockStrength | undefined,
   ): void;
-  revalidate(spans: readonly Span[], from: Timestamp, to: Timestamp): Promise<Change | undefined>;
+  revalidateReads(from: Timestamp, to: Timestamp): Promise<Change | undefined>;
   /** Returns the error for a snapshot that cannot advance, because a read has changed. */
   movedError(changedKey: Key | undefined): KvError;
   /** Records that the transaction aborts because of another one. */
@@ -537,14 +537,16 @@ export class TxnLocks {
     // TXN-41: a result describes the present snapshot.
     if (this.#txn.snapshot.isHeld) throw this.#txn.movedError(reply.changedKey);
     reached('lock: the snapshot was advanced to a newer row version');
-    if (!reply.isRevalidated && !isBroken('TXN-13')) throw this.#txn.movedError(reply.changedKey);
+    const isChanged = !reply.isRevalidated && !isBroken('TXN-13');
+    if (isChanged && this.#txn.reads.predicateReadsAt(reply.changedKey).length === 0)
+      throw this.#txn.movedError(reply.changedKey);
     const others =
       !this.#hasSentReads || this.#txn.reads.spans().some((span) => !spanCovers(descriptor, span));
-    if (!others || isBroken('TXN-13')) {
+    if ((!others && !isChanged) || isBroken('TXN-13')) {
       this.#txn.snapshot.move(reply.hlc);
       return undefined;
     }
-    return this.#txn.revalidate(this.#txn.reads.spans(), from, reply.hlc).then((change) => {
+    return this.#txn.revalidateReads(from, reply.hlc).then((change) => {
       if (change !== undefined) throw this.#txn.movedError(change.key);
       this.#txn.snapshot.move(reply.hlc);
     });

@@ -7,7 +7,8 @@
  * in that index, but never hides a real one. Catalog keys are never merged, so a read set covers no table, index or
  * sequence that the transaction has not read.
  *
- * A read may have a filter (TXN-20). Removing a filter is always safe, and a merge removes them all.
+ * A read may have a filter (TXN-20). Removing a filter is always safe, and a merge does so if there are too many. The
+ * reads of a scan through a secondary index can be replaced by the scan's predicate read.
  *
  * The reads that find candidates for SKIP LOCKED are kept apart, and count as one read for each scan (TXN-23).
  */
@@ -24,10 +25,11 @@ import {
   spanCovers,
 } from '../../../base/span.ts';
 import type { CandidateReads } from '../../../base/kv/candidate-reads.ts';
+import { coversOf } from '../../../base/kv/candidate-reads.ts';
 import { indexPrefixOf, tableIdOf } from '../../../base/kv/keyspace.ts';
 import type { ReadSelector } from '../../../base/kv/kv-client.ts';
 import { ReadConflict } from '../../../base/kv/kv-errors.ts';
-import type { FilteredRead, ReadFilter } from '../../../base/kv/read-filter.ts';
+import type { FilteredRead, PredicateRead, ReadFilter } from '../../../base/kv/read-filter.ts';
 import { filteredWithin } from '../../../base/kv/read-filter.ts';
 
 /**
@@ -40,6 +42,8 @@ const SPANS_MAX = 5000;
  * spans.
  */
 const EXISTENCE_CHECKS_MAX = 50_000;
+/** A merge keeps this many reads with filters. */
+const MERGED_FILTERS_MAX = 1000;
 /** Up to this many spans, duplicate point reads are found by a linear search. Beyond that, a set is used. */
 const FEW_SPANS = 16;
 /** Once the SKIP LOCKED scans of a transaction have this many reads together, further scans are ordinary reads. */
@@ -70,7 +74,7 @@ export class ReadSet {
   #bufferedKeys = 0;
   /** The number of spans that triggers the next merge. It exceeds `SPANS_MAX` if many spans cannot be merged. */
   #mergeAbove = SPANS_MAX;
-  /** A point read for each key that has one. Created once there are more than `FEW_SPANS` spans. */
+  /** The latest point read of each key that has one. Created once there are more than `FEW_SPANS` spans. */
   #points: Map<Key, Read> | undefined;
   readonly #existenceChecks = new Set<Key>();
   /** The keys whose existence checks `dropSince` must not drop. */
@@ -87,6 +91,10 @@ export class ReadSet {
   #skipping: Map<CandidateReads, SkippingScan> | undefined;
   /** The number of reads that the scans in `#skipping` have together. */
   #candidateReads = 0;
+  /** True once a predicate read has taken the places of several reads in `#spans`, so that marks stay valid. */
+  #hasRepeats = false;
+  /** False if `predicateReadsAt` cannot find any. */
+  hasPredicateReads = false;
 
   /** Attributes further reads to this statement. */
   beginStatement(statement: object): void {
@@ -119,16 +127,13 @@ export class ReadSet {
     if (!this.#tables.includes(tableId)) this.#tables.push(tableId);
   }
 
-  /**
-   * Adds a point read. A small read set keeps each filter with which a key was read. A larger one has the key only
-   * once, without a filter if the filters differ.
-   */
+  /** Adds a point read. A key that is read with several filters has a read for each. */
   addPoint(key: Key, filter?: ReadFilter): void {
     if (filter?.candidates !== undefined && this.#addCandidates(pointSpan(key), filter)) return;
     const known = this.#points?.get(key);
     if (known !== undefined) {
-      if (known.filter !== filter) known.filter = undefined;
-      return;
+      if (filter === undefined) known.filter = undefined;
+      if (known.filter === undefined || known.filter === filter) return;
     }
     if (this.#points === undefined) {
       for (const read of this.#spans) {
@@ -147,6 +152,7 @@ export class ReadSet {
       return;
     }
     this.#buffered.push({ keys: keys.slice(), filter });
+    if (filter?.predicateRead !== undefined) this.hasPredicateReads = true;
     this.#bufferedKeys += keys.length;
     if (this.#bufferedKeys > SPANS_MAX) this.#addBuffered();
   }
@@ -176,7 +182,7 @@ export class ReadSet {
       } else if (key > cover.high) cover.high = key;
       else if (key < cover.low) cover.low = key;
     }
-    for (const { low, high } of covers) this.#push(low, keyAfter(high));
+    for (const { low, high } of covers) this.addSpan({ start: low, end: keyAfter(high) }, filter);
   }
 
   /**
@@ -247,7 +253,9 @@ export class ReadSet {
     for (const [candidates, { at, isResumed }] of this.#skipping ?? []) {
       if (at >= count || isResumed) candidates.dropFilters();
     }
-    const from = Math.max(0, this.#spans.length - (this.#count - count - scans.length));
+    const later = this.#count - count - scans.length;
+    // A merge changes the order of the reads.
+    const from = count < this.#mergedAt ? 0 : Math.max(0, this.#spans.length - later);
     for (const read of this.#spans.slice(from)) read.filter = undefined;
   }
 
@@ -276,6 +284,43 @@ export class ReadSet {
     }
   }
 
+  /** Returns the predicate reads that may avoid a conflict at `key`. */
+  predicateReadsAt(key: Key | undefined): PredicateRead[] {
+    this.#addBuffered();
+    if (key === undefined || !this.hasPredicateReads) return [];
+    const found = new Set<PredicateRead>();
+    for (const read of this.#spans) {
+      if (!spanContains(read, key)) continue;
+      if (read.filter === undefined) return [];
+      const { predicateRead } = read.filter;
+      if (predicateRead?.isScanOpen === false) found.add(predicateRead);
+    }
+    return [...found];
+  }
+
+  /** Replaces all reads of these scans by their predicate reads. */
+  usePredicateReads(predicateReads: readonly PredicateRead[]): void {
+    this.#addBuffered();
+    const replacements = new Map<PredicateRead, Read | undefined>(
+      predicateReads.map((each) => [each, undefined]),
+    );
+    this.#spans = this.#spans.map((read) => {
+      const wanted = read.filter?.predicateRead;
+      if (wanted === undefined || !replacements.has(wanted)) return read;
+      if (this.#points?.get(read.start) === read) this.#points.delete(read.start);
+      const { start, end, filter } = wanted;
+      const replacement = replacements.get(wanted) ?? {
+        start,
+        end,
+        statement: read.statement,
+        filter,
+      };
+      replacements.set(wanted, replacement);
+      return replacement;
+    });
+    this.#hasRepeats = true;
+  }
+
   has(key: Key): boolean {
     return this.#all().some((span) => spanContains(span, key));
   }
@@ -301,11 +346,12 @@ export class ReadSet {
 
   #all(): readonly (FilteredRead & Pick<Read, 'statement'>)[] {
     this.#addBuffered();
-    if (this.#skipping === undefined) return this.#spans;
+    const spans = this.#hasRepeats ? [...new Set(this.#spans)] : this.#spans;
+    if (this.#skipping === undefined) return spans;
     const more = [...this.#skipping].flatMap(([candidates, { statement }]) =>
       candidates.toValidate().map(({ start, end, filter }) => ({ start, end, statement, filter })),
     );
-    return more.length === 0 ? this.#spans : [...this.#spans, ...more];
+    return more.length === 0 ? spans : [...spans, ...more];
   }
 
   selected(selects: ReadSelector): FilteredRead[] {
@@ -333,6 +379,7 @@ export class ReadSet {
   #add(read: Read): void {
     this.#spans.push(read);
     this.#count++;
+    if (read.filter?.predicateRead !== undefined) this.hasPredicateReads = true;
     if (this.#spans.length > FEW_SPANS && this.#points === undefined) {
       const points = this.#spans.filter(isPoint);
       this.#points = new Map(points.map((span) => [span.start, span]));
@@ -343,7 +390,8 @@ export class ReadSet {
   }
 
   #merge(): void {
-    for (const read of this.#spans) read.filter = undefined;
+    const filtered = keptWithFilters(this.#spans);
+    this.#spans = this.#spans.filter(({ filter }) => filter === undefined);
     const keepsChecks = this.#existenceChecks.size <= EXISTENCE_CHECKS_MAX;
     const checks = keepsChecks ? this.#spans.filter(isExistenceCheck) : [];
     const spans = keepsChecks
@@ -352,7 +400,7 @@ export class ReadSet {
           isExistenceCheck(span) ? { ...span, end: keyAfter(span.start) } : span,
         );
     const merged = coarsened(spans, SPANS_MAX / 2);
-    this.#spans = [...merged, ...checks];
+    this.#spans = [...merged, ...filtered, ...checks];
     this.#mergeAbove = Math.max(SPANS_MAX, 2 * merged.length);
     this.#points?.clear();
     if (!keepsChecks) this.#existenceChecks.clear();
@@ -363,6 +411,31 @@ export class ReadSet {
 /** Returns whether a read is a scanned span, and neither a point read nor an existence check. */
 function isRange(read: Span): boolean {
   return !isExistenceCheck(read) && !isPoint(read);
+}
+
+/**
+ * Returns the reads that keep their filters in a merge, and removes the filters of the others. The many rows that an
+ * index scan has fetched become one span. Its predicate read resolves conflicts with the rows in between.
+ */
+function keptWithFilters(reads: readonly Read[]): Read[] {
+  const byFilter = new Map<ReadFilter, Read[]>();
+  for (const read of new Set(reads)) {
+    if (read.filter === undefined) continue;
+    const group = byFilter.get(read.filter) ?? [];
+    byFilter.set(read.filter, group);
+    group.push(read);
+  }
+  const kept: Read[] = [];
+  for (const [filter, group] of byFilter) {
+    const { statement } = must(group[0]);
+    const fewer =
+      filter.predicateRead !== undefined && group.length > FEW_SPANS
+        ? coversOf(group).map(({ start, end }) => ({ start, end, statement, filter }))
+        : group;
+    if (kept.length + fewer.length <= MERGED_FILTERS_MAX) kept.push(...fewer);
+    else for (const read of group) read.filter = undefined;
+  }
+  return kept;
 }
 
 /**

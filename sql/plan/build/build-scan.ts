@@ -1,6 +1,8 @@
 /** Builds a table scan: chooses the best access path and compiles the remaining conditions. */
 import { must } from '../../../base/assert.ts';
+import { lazy } from '../../../base/lazy.ts';
 import type { Execution, HistoricalSource } from '../execution.ts';
+import type { ReadFilter } from '../../../base/kv/read-filter.ts';
 import type { Key } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
 import type { ColumnId, Scalar } from '../../algebra/scalar.ts';
@@ -56,7 +58,9 @@ import { buildInverted, sorterFor } from './build-inverted.ts';
 import { keysPerRequest } from '../../exec/operators/key-chunks.ts';
 import { mayOffload } from '../../compile/costly-calls.ts';
 import type { CutoffRequest } from '../filters/cutoff.ts';
-import type { ScanFilters } from '../filters/scan-filter.ts';
+import type { IndexScanFilter, WithPredicateRead } from '../filters/predicate-reads.ts';
+import { filteredSource, planPredicateRead, reportingClose } from '../filters/predicate-reads.ts';
+import type { FilteredScan, ScanFilters } from '../filters/scan-filter.ts';
 import { NO_FILTERS, planScanFilters } from '../filters/scan-filter.ts';
 import type { RowGoal } from '../row-goal.ts';
 import { MANY_ROWS, goalOfFiltered, mayUseIndexLater } from '../row-goal.ts';
@@ -195,6 +199,7 @@ function buildExactScan(
       ordinals,
       site,
       isMeasured,
+      makeEnv,
     });
   const compiled = compileWith(path);
   const whole = mayCoverNone ? compileWith(wholeTable(scan)) : undefined;
@@ -261,7 +266,10 @@ function buildExactScan(
       openScan(compiled, frame, path.isTentative ? whole : undefined, sieve),
   };
   if (bitmap === undefined && inverted === undefined) return node;
-  const parts = { scan, env, watched, sourceOf: (frame: Frame) => sourceOf(compiled, frame) };
+  const entryFilters = new WeakMap<Frame, IndexScanFilter | undefined>();
+  const entrySourceOf = (frame: Frame): RowSource =>
+    filteredSource(sourceOf(compiled, frame), entryFilters.get(frame));
+  const parts = { scan, env, watched, sourceOf: entrySourceOf };
   const keys =
     inverted === undefined
       ? buildBitmap(must(bitmap), parts)
@@ -282,14 +290,21 @@ function buildExactScan(
     readsMany: false,
     title: `Bitmap Heap Scan on ${nameWithAlias(scan)}`,
     details: [`Recheck Cond: ${all.map(formatScalar).join(' AND ')}`],
-    open: (frame) => {
+    open: (outer) => {
+      const filter = outer.execution.txn && compiled.predicateRead?.()(undefined, outer);
+      // The copy identifies this execution to the index scans below.
+      const frame = { ...outer };
+      entryFilters.set(frame, filter);
       const inputs = {
         keys: keys.open(frame),
         fetch: (pieces: readonly string[]) => openRows(must(whole), pieces, frame),
         instead: () => node.open(frame),
       };
-      if (inverted === undefined) return new BitmapScan(inputs, frame.execution);
-      return new InvertedScan({ ...inputs, sorted: sorter?.(frame) });
+      const operator =
+        inverted === undefined
+          ? new BitmapScan(inputs, frame.execution)
+          : new InvertedScan({ ...inputs, sorted: sorter?.(frame) });
+      return reportingClose(operator, filter);
     },
   };
 }
@@ -325,6 +340,9 @@ interface CompiledScan {
    */
   readonly conditions: ScanConditions | undefined;
   readonly filters: ScanFilters;
+  /** Planned on first use. Undefined if the scan has no read filters. */
+  readonly predicateRead: (() => WithPredicateRead) | undefined;
+  readonly isSecondary: boolean;
   readonly length: ScanLength;
   readonly time: ScanTime;
   readonly keyColumn: ColumnId;
@@ -356,7 +374,8 @@ function compileScan(
     ordinals,
     site,
     isMeasured,
-  }: { env: RowEnv; ordinals: readonly number[] } & Pick<ScanBuilder, 'site' | 'isMeasured'>,
+    makeEnv,
+  }: { env: RowEnv; ordinals: readonly number[] } & Omit<ScanBuilder, 'watched'>,
 ): CompiledScan {
   const isLeft = (conjunct: Scalar): boolean => !path.covered.has(conjunct);
   const guard = split(conjunctsOf(scan.guard).filter(isLeft), mayWait);
@@ -390,9 +409,29 @@ function compileScan(
     conditions: own,
     cutoff,
   };
+  const asFullScan = (): FilteredScan => {
+    const wholeGuard = conjunctsOf(scan.guard);
+    const order = needs.order?.keys.map(({ expr }) => expr) ?? [];
+    const used = new Set(
+      wantedOrdinals(scan, needs.columns, [...wholeGuard, ...conjuncts, ...order]),
+    );
+    for (const ordinal of [...ordinals, ...indexOrdinalsOf(scan, path)]) used.add(ordinal);
+    const ids = Array.from(used, (ordinal) => must(scan.columns[ordinal]).id);
+    const wholeEnv = makeEnv([...ids, scan.keyColumn.id]);
+    return {
+      ...filtered,
+      ordinals: [...used],
+      env: wholeEnv,
+      guard: wholeGuard,
+      conditions: conjuncts,
+    };
+  };
+  const hasFilters = isStored && !isMeasured;
   return {
     site,
-    filters: isStored && !isMeasured ? planScanFilters(filtered) : NO_FILTERS,
+    filters: hasFilters ? planScanFilters(filtered) : NO_FILTERS,
+    predicateRead: hasFilters ? lazy(() => planPredicateRead(asFullScan())) : undefined,
+    isSecondary: !path.isPrimary,
     access: compileCountedAccess(scan.table, path, env, isForOrder),
     predicate,
     inlinePredicate: offloads ? guardedPredicate(guard.no, early, env, false) : predicate,
@@ -411,6 +450,21 @@ function compileScan(
     goal,
     lock: needs.lock,
   };
+}
+
+/** Returns the columns on which the entries of a secondary index depend, and so the order of a scan through it. */
+function indexOrdinalsOf({ table }: ScanRel, path: AccessPath): readonly number[] {
+  return codecOf(table).indexes.find(({ index }) => index.id === path.index.id)?.ordinals ?? [];
+}
+
+/** Only a scan that rejects some rows of its index entries can gain from a predicate read. */
+function indexFilterOf(
+  { isSecondary, predicateRead }: CompiledScan,
+  own: ReadFilter | undefined,
+  frame: Frame,
+  kind: keyof ScanFilters,
+): IndexScanFilter | undefined {
+  return isSecondary && own?.rejectsRows === true ? predicateRead?.()(own, frame, kind) : undefined;
 }
 
 /** Compiles a predicate that evaluates `others` only for rows that pass all conditions in `first`. */
@@ -448,6 +502,8 @@ function openScan(
     if (source instanceof LatestSource && Math.min(length.rows, limit) > LATEST_ROWS_MAX) {
       throw new NeedsSnapshot('the last span was too long for one request');
     }
+    const own = scan.filters.ofRows(frame);
+    const indexFilter = indexFilterOf(scan, own, frame, 'ofRows');
     const input = {
       access,
       predicate,
@@ -457,13 +513,14 @@ function openScan(
       txn: execution.txn,
       length,
       site,
-      filter: scan.filters.ofRows(frame),
+      filter: indexFilter ?? own,
       conditions: conditions && (() => conditions(frame, sieve)),
     };
     operator =
       whole === undefined || (expectedRows !== undefined && expectedRows <= MANY_ROWS)
         ? new ScanOperator(spec, input, execution)
         : new TentativeScan(spec, input, execution, () => openScan(whole, frame));
+    operator = reportingClose(operator, indexFilter);
   } else {
     const written = frame.execution.together?.written;
     const locking = {
@@ -526,9 +583,10 @@ function sourceOf(
 const LOOKUP_KEYS_MAX = 256;
 
 function* lookUpPoints(
-  { access, spec, time, keyColumn, predicate, filters }: CompiledScan,
+  scan: CompiledScan,
   frames: readonly Frame[],
 ): Steps<readonly (() => readonly Row[])[]> {
+  const { access, spec, time, keyColumn, predicate, filters } = scan;
   const keys: (readonly Key[])[] = [];
   const most = Math.min(LOOKUP_KEYS_MAX, keysPerRequest(spec.codec, frames.length));
   let count = 0;
@@ -543,7 +601,10 @@ function* lookUpPoints(
   const [first] = frames;
   if (first === undefined) return [];
   const source = sourceOf({ spec, time, keyColumn }, first);
-  const fetched = yield* fetchPoints(spec, source, keys, filters.ofColumns(first));
+  const own = filters.ofLookups(first);
+  const indexFilter = indexFilterOf(scan, own, first, 'ofLookups');
+  const fetched = yield* fetchPoints(spec, source, keys, indexFilter ?? own);
+  if (indexFilter !== undefined) indexFilter.predicateRead.isScanOpen = false;
   const { tally } = first.execution;
   if (tally !== undefined) for (const rows of fetched) tally.rows += rows.length;
   return fetched.map((rows, i) => {

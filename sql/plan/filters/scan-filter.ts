@@ -76,11 +76,11 @@ export interface FilteredScan {
 export interface ScanFilters {
   /** Returns the filter for one execution of the scan, or undefined if every write to its keys matters. */
   readonly ofRows: (frame: Frame) => ReadFilter | undefined;
-  /** Returns a filter that is valid for all frames of an execution. Its only conditions are those of row security. */
-  readonly ofColumns: (frame: Frame) => ReadFilter | undefined;
+  /** Returns a filter that is valid for all frames of an execution. It has no conditions on outer rows. */
+  readonly ofLookups: (frame: Frame) => ReadFilter | undefined;
 }
 
-export const NO_FILTERS: ScanFilters = { ofRows: () => undefined, ofColumns: () => undefined };
+export const NO_FILTERS: ScanFilters = { ofRows: () => undefined, ofLookups: () => undefined };
 
 const NO_JOINS: readonly JoinValues[] = [];
 
@@ -111,17 +111,23 @@ export function planScanFilters(scan: FilteredScan): ScanFilters {
     const isOwn = frame.cutoff?.sort === scan.cutoff?.sort;
     return new ScanFilter(template, parameters, isOwn ? frame.cutoff : undefined, joins);
   };
-  if (scan.restriction?.policyRole === undefined) return { ofRows, ofColumns: withoutConditions };
-  let ofGuard: ScanFilters | undefined;
-  const ofColumns = (frame: Frame): ReadFilter | undefined => {
-    // TABLESAMPLE adds conditions to the guard, which may use the columns of an outer query.
-    const isOwn = (id: ColumnId): boolean => scan.env.slotOf(id) !== undefined;
-    ofGuard ??= scan.guard.every((condition) => [...columnsIn(condition)].every(isOwn))
-      ? planScanFilters({ ...scan, conditions: [], cutoff: undefined })
-      : NO_FILTERS;
-    return ofGuard.ofRows(frame);
+  let ofLookups: ScanFilters['ofLookups'] | undefined;
+  return {
+    ofRows,
+    ofLookups: (frame) => (ofLookups ??= planLookupFilter(scan) ?? withoutConditions)(frame),
   };
-  return { ofRows, ofColumns };
+}
+
+/** Returns undefined if the scan has no conditions that hold for all its lookups. */
+function planLookupFilter(scan: FilteredScan): ScanFilters['ofLookups'] | undefined {
+  const isUncorrelated = (condition: Scalar): boolean =>
+    [...columnsIn(condition)].every((id) => scan.env.slotOf(id) !== undefined);
+  // TABLESAMPLE adds conditions to the guard, which may use the columns of an outer query.
+  if (!scan.guard.every(isUncorrelated)) return undefined;
+  const conditions = scan.conditions.some(isVolatile) ? [] : scan.conditions.filter(isUncorrelated);
+  if (conditions.length === 0 && scan.restriction?.policyRole === undefined) return undefined;
+  const { ofRows } = planScanFilters({ ...scan, conditions, cutoff: undefined });
+  return (frame) => ofRows(frame.joinValues ? { ...frame, joinValues: undefined } : frame);
 }
 
 /** Returns the filter for the parameters of a frame, or undefined if it would match every row. */
@@ -167,6 +173,10 @@ class ScanFilter implements ReadFilter {
     this.#parameters = parameters;
     this.#cutoff = cutoff;
     this.#joins = joins;
+  }
+
+  get rejectsRows(): boolean {
+    return !this.#template.isEmpty;
   }
 
   forReservation(): ReservedRows | undefined {

@@ -71,7 +71,7 @@ export class ReadProgram {
     const value =
       txn === undefined
         ? kv.latestGet(key, fence, signal)
-        : txn.get(key, fence, this.#filters?.ofColumns(frame));
+        : txn.get(key, fence, this.#filters?.ofLookups(frame));
     return thenMaybe(value, (found) => this.resultOf(key, found, frame));
   }
 

@@ -160,17 +160,24 @@ describe('filters in the read set', () => {
     expect([5, 15].map((n) => filtersAt(reads, keyOf(n)))).toEqual([[one], [two]]);
   });
 
-  it.each([
-    [1, [one, two]],
-    [100, [undefined]],
-  ])('covers both filters of a key that is read twice, among %i keys', (count, expected) => {
+  it.each([1, 100])('keeps both filters of a key that is read twice, among %i keys', (count) => {
     const reads = new ReadSet();
     for (let n = 0; n < count; n++) reads.addPoint(keyOf(n), one);
     reads.addPoint(keyOf(0), two);
-    expect(filtersAt(reads, keyOf(0))).toEqual(expected);
+    expect(filtersAt(reads, keyOf(0))).toEqual([one, two]);
   });
 
-  it('removes the filters when spans are merged', () => {
+  it('keeps a few filters in a merge, until a rollback to a mark before it', () => {
+    const reads = new ReadSet();
+    const mark = reads.mark();
+    reads.addPoint(keyOf(0), one);
+    for (let n = 1; n <= 5000; n++) reads.addPoint(keyOf(2 * n));
+    expect(filtersAt(reads, keyOf(0))).toEqual([one]);
+    reads.dropFiltersSince(mark);
+    expect(filtersAt(reads, keyOf(0))).toEqual([undefined]);
+  });
+
+  it('removes the filter of too many reads in a merge', () => {
     const reads = new ReadSet();
     for (let n = 0; n <= 5000; n++) reads.addPoint(keyOf(2 * n), one);
     expect(reads.spans().filter(({ filter }) => filter !== undefined)).toEqual([]);
