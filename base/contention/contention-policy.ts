@@ -22,8 +22,11 @@ export type ReadEvidence = 'write' | 'writer' | 'reader' | 'order' | 'contention
  */
 export type LockEvidence = 'overlap' | 'collision' | 'abort' | 'explicit';
 
-/** A table has `free` once a few of its writers have committed without such a reason. */
-export type Evidence = ReadEvidence | LockEvidence | 'free';
+/**
+ * A table has `free` once a few of its writers have committed without such a reason, and `queues` if many of its recent
+ * writers have waited for a reservation.
+ */
+export type Evidence = ReadEvidence | LockEvidence | 'free' | 'queues';
 
 /** For each kind of evidence, the Unix time in milliseconds at which it expires. */
 export type Expiries = Partial<Record<Evidence, number>>;

@@ -40,6 +40,7 @@ const LASTS_MS: Record<Evidence, number> = {
   reader: DAY_MS,
   contention: 60 * MINUTE_MS,
   order: 2 * MINUTE_MS,
+  queues: 10 * MINUTE_MS,
   suspension: 10_000,
   free: 60 * MINUTE_MS,
   overlap: 10_000,
@@ -49,6 +50,8 @@ const LASTS_MS: Record<Evidence, number> = {
 };
 /** A table gets the evidence `free` after this many of its writers have committed on one node. */
 const FREE_COMMITS = 2;
+/** A table gets the evidence `queues` if this share of its recent writers on one node waited, and more than one. */
+const QUEUED_SHARE = 0.2;
 /**
  * Conflicts in spite of reservations make a site reserve its whole table, if there are two within about this many
  * executions, or one within the first so many.
@@ -80,6 +83,9 @@ interface Table extends TableRecord, ReadSite {
   deferredForMs: number;
   lastAbortMs: number;
   freeCommits: number;
+  /** Decaying counts of the writers that took reservations, and of those that waited for one. */
+  writers: number;
+  queuedWriters: number;
   /** Resolves when the other nodes have learned that the table's writers must wait for their locks. */
   withdrawal: Promise<void> | undefined;
 }
@@ -227,6 +233,21 @@ export class ContentionTracker {
     this.#addEvidence(this.#table(tableId), 'contention');
   }
 
+  /** Records whether a writing transaction has waited for a reservation of some of the table's rows. */
+  noteQueueing(tableId: number, hasQueued: boolean): void {
+    const table = this.#table(tableId);
+    const weight = 1 - 1 / AVERAGED_RUNS;
+    table.writers = weight * table.writers + 1;
+    table.queuedWriters = weight * table.queuedWriters + (hasQueued ? 1 : 0);
+    if (hasQueued && table.queuedWriters > Math.max(1, QUEUED_SHARE * table.writers))
+      this.#share(table, 'queues');
+  }
+
+  hasQueues(tableId: number): boolean {
+    const table = this.#tables.get(tableId);
+    return table !== undefined && has(table, 'queues', this.#env.clock.wallMs());
+  }
+
   learn(statement: string, tableId: number, evidence: 'write' | ConflictRole): void {
     if (this.isOff(evidence)) return;
     const written = evidence === 'reader' ? 0 : 1;
@@ -327,6 +348,8 @@ export class ContentionTracker {
       suspended: NO_OUTCOMES,
       lastAbortMs: 0,
       freeCommits: 0,
+      writers: 0,
+      queuedWriters: 0,
       freeOverlaps: 0,
       withdrawal: undefined,
     };

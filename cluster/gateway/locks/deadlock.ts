@@ -11,7 +11,8 @@
  * So the messages of a round do not depend on the number of waiters, and a deadlock costs three more messages for each
  * member of its cycle.
  *
- * A cycle that includes a wait for a reservation needs no check and aborts nothing. The leader ends that wait (TXN-22).
+ * A cycle that includes a wait for a reservation aborts nothing, because the leader ends that wait (TXN-22). It is
+ * checked too, since the transaction that loses its reservation will probably fail at its commit.
  *
  * A workload that has formed one cycle usually forms more, and is blocked until each is found. After a cycle, rounds
  * are therefore frequent for a while.
@@ -137,23 +138,36 @@ export class DeadlockDetector {
     const victim = must(cycle[0]);
     const waiter = this.#waiters.of(victim);
     if (waiter?.holders === undefined) return;
-    if (waiter.isForReservation) {
-      this.#waiters.leaveCycle(waiter, cycle[1] ?? victim);
-      return;
+    const { isForReservation, number: wait } = waiter;
+    const reservationCycle = isForReservation ? cycle : undefined;
+    if (reservationCycle?.join() === waiter.reservationCycle?.join()) {
+      if (waiter.confirmingUntilMs > nowMs) return;
+      // The cycle has outlasted its check. Gateways of older releases do not confirm waits for reservations.
+      if (isForReservation) {
+        this.#waiters.leaveCycle(waiter);
+        return;
+      }
     }
-    if (waiter.confirmingUntilMs > nowMs) return;
+    waiter.reservationCycle = reservationCycle;
     waiter.confirmingUntilMs = nowMs + CONFIRM_MS + cycle.length * CONFIRM_MEMBER_MS;
-    void this.#confirm({ rest: [...cycle, victim], length: cycle.length, wait: waiter.number });
+    void this.#confirm({ rest: [...cycle, victim], length: cycle.length, wait, isForReservation });
   }
 
-  async #confirm({ rest: [first, ...rest], length, wait }: Confirmation): Promise<void> {
+  async #confirm({
+    rest: [first, ...rest],
+    length,
+    wait,
+    isForReservation = false,
+  }: Confirmation): Promise<void> {
     const waiter = first === undefined ? undefined : this.#waiters.of(first);
     if (waiter === undefined) return;
     const [next] = rest;
     if (next === undefined) {
-      if (waiter.number === wait) this.#abort(waiter, length);
-    } else if ((await this.#waiters.blockersOf(waiter)).includes(next)) {
-      const confirmation: Confirmation = { rest, length, wait };
+      if (waiter.number !== wait) return;
+      if (waiter.reservationCycle !== undefined) this.#waiters.leaveCycle(waiter);
+      else if (!isForReservation) this.#abort(waiter, length);
+    } else if ((await this.#waiters.blockersOf(waiter, isForReservation)).includes(next)) {
+      const confirmation: Confirmation = { rest, length, wait, isForReservation };
       this.#casts.send(txnNode(next), 'deadlock.confirm', confirmation);
     }
   }

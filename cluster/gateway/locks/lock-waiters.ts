@@ -46,6 +46,8 @@ export interface Waiter {
    * The deadline for confirming a cycle in which this waiter is the victim. No other confirmation starts before then.
    */
   confirmingUntilMs: number;
+  /** The cycle that was last sent for confirmation, if the waiter was waiting for a reservation then. */
+  reservationCycle: readonly TxnId[] | undefined;
 }
 
 export class LockWaiters {
@@ -89,6 +91,7 @@ export class LockWaiters {
       holders: undefined,
       isForReservation: false,
       confirmingUntilMs: 0,
+      reservationCycle: undefined,
     };
     this.#waiters.set(txnId, waiter);
     return () => this.remove(waiter);
@@ -154,12 +157,15 @@ export class LockWaiters {
   }
 
   /** Asks the leader which transactions block the waiter. Returns an empty list if the leader does not answer. */
-  async blockersOf(waiter: Waiter): Promise<readonly TxnId[]> {
-    return blockersIn(await this.#requestBlockers(waiter))?.blockers ?? [];
+  async blockersOf(waiter: Waiter, withReservations: boolean): Promise<readonly TxnId[]> {
+    const more = withReservations ? { all: [waiter.txnId] } : undefined;
+    const reply = blockersIn(await this.#requestBlockers(waiter, more));
+    return holdersByWaiter(reply?.all?.reservationWaits).get(waiter.txnId) ?? reply?.blockers ?? [];
   }
 
-  /** Asks the leader to end the waiter's wait for the reservations that lead to `next`. */
-  leaveCycle(waiter: Waiter, next: TxnId): void {
+  /** Asks the leader to end the waiter's wait for the reservations that lead into its `reservationCycle`. */
+  leaveCycle(waiter: Waiter): void {
+    const [victim, next = must(victim)] = must(waiter.reservationCycle);
     waiter.holders = undefined;
     void this.#requestBlockers(waiter, { inCycleWith: next });
   }

@@ -5,7 +5,7 @@
  */
 import type { ContentionTracker } from '../../../base/contention/contention-tracker.ts';
 import type { Key, Span } from '../../../base/span.ts';
-import { spanContains } from '../../../base/span.ts';
+import { spanContains, spanCovers } from '../../../base/span.ts';
 import { tableIdOf } from '../../../base/kv/keyspace.ts';
 import type { LockOptions, TableFence, TxnStatement } from '../../../base/kv/kv-client.ts';
 import type { ReadConflict } from '../../../base/kv/kv-errors.ts';
@@ -13,7 +13,7 @@ import { excludes } from '../../../base/kv/lock-strength.ts';
 import type { ReadAdvisor, ReservationMode } from '../../../base/kv/read-advisor.ts';
 
 /** Only the first reads of a transaction are tracked, and only the first keys and spans of each. */
-const READS_MAX = 128;
+const READS_MAX = 256;
 const KEYS_MAX = 256;
 const SPANS_MAX = 16;
 
@@ -29,6 +29,10 @@ export interface TrackedRead {
   isWritten: boolean;
   /** True if the transaction had already written in a span when it scanned it. */
   wasWritten: boolean;
+  /** True if the transaction wrote one of `keys` in a later statement. */
+  isKeyWritten: boolean;
+  /** True if it has waited for a reservation of less than the whole table. */
+  hasQueued: boolean;
   hasConflict: boolean;
   /** True if the read was advised to reserve. `reserved` is set only if no earlier reservation covered it. */
   isAdvised: boolean;
@@ -60,6 +64,8 @@ export class ReadTracker {
       isPlain: true,
       isWritten: false,
       wasWritten: false,
+      isKeyWritten: false,
+      hasQueued: false,
       hasConflict: false,
       isAdvised: false,
       reserved: undefined,
@@ -84,11 +90,27 @@ export class ReadTracker {
     else if (spans.length < SPANS_MAX) spans.push(span);
   }
 
+  /**
+   * Records that a scanned span contains the transaction's own writes. Changing a row and then scanning a list that
+   * contains it is a lock upgrade: two transactions that do so in one list wait for each other. If the table's readers
+   * often queue, that would soon happen, so the first read of the table learns to reserve all of it.
+   */
+  noteOwnWritesIn(read: TrackedRead, span: Span): void {
+    read.wasWritten = true;
+    const { tableId } = read;
+    if (!this.#contention.hasQueues(tableId)) return;
+    const earlier = this.#reads.filter((each) => each.tableId === tableId && each !== read);
+    if (earlier.some(({ spans }) => spans.some((each) => spanCovers(each, span)))) return;
+    if (earlier.some(({ isKeyWritten }) => isKeyWritten))
+      earlier[0]?.advisor.noteConflict(tableId, 'order');
+  }
+
   /** Records that the statement of `advisor` is about to write the key, or to lock it for that purpose. */
   noteWrite(advisor: ReadAdvisor | undefined, tableId: number, key: Key): void {
     for (const read of this.#reads) {
       if (read.tableId !== tableId) continue;
       if (read.advisor === advisor) read.isPlain = false;
+      read.isKeyWritten ||= read.isPlain && read.keys.has(key);
       if (read.isWritten) continue;
       read.isWritten = read.keys.has(key) || read.spans.some((span) => spanContains(span, key));
       if (read.isWritten && read.isPlain) read.advisor.noteWrite(tableId);
@@ -130,6 +152,8 @@ export class ReadTracker {
     const counted = this.#reads.filter((read) => this.#counts(read));
     for (const tableId of new Set(counted.map((read) => read.tableId))) {
       this.#contention.noteWriterEnd(tableId, isAborted, this.#beganMs);
+      const hasQueued = counted.some((read) => read.tableId === tableId && read.hasQueued);
+      this.#contention.noteQueueing(tableId, hasQueued);
     }
   }
 

@@ -48,7 +48,7 @@ import type { TrackedRead } from './read-tracker.ts';
 import { ReadTracker } from './read-tracker.ts';
 
 /** The limits on a transaction's reservations, on the keys of each, and on the bytes of a key. */
-const RESERVATIONS_MAX = 64;
+const RESERVATIONS_MAX = 192;
 const KEYS_MAX = 64;
 const KEY_BYTES_MAX = 512;
 /** A larger filter is left out, so that the reservation covers all rows of its keys. */
@@ -139,7 +139,9 @@ export class TxnReservations {
   #start(read: TrackedRead): Promise<void> | undefined {
     if (read.isStarted) return undefined;
     read.isStarted = true;
-    return read.advisor.noteStart(read.tableId)?.then(() => {
+    const waiting = read.advisor.noteStart(read.tableId);
+    if (waiting === undefined) return undefined;
+    return waiting.finally(this.#keepReporting()).then(() => {
       this.#txn.live();
       if (this.#txn.cancellation().isCancelled) throw new KvError('cancelled', 'cancelled');
     });
@@ -149,7 +151,7 @@ export class TxnReservations {
     const read = this.tracker.readOf(advisor, tableId);
     if (read === undefined) return;
     this.tracker.noteSpan(read, span);
-    read.wasWritten ||= this.#txn.hasWritesIn(span);
+    if (!read.wasWritten && this.#txn.hasWritesIn(span)) this.tracker.noteOwnWritesIn(read, span);
   }
 
   /**
@@ -306,6 +308,7 @@ export class TxnReservations {
     const { mode, isWholeTable } = advice;
     if (reply.waitedMs !== undefined && reply.waitedMs > 0) {
       read.advisor.noteWait(read.tableId);
+      read.hasQueued ||= !isWholeTable;
     }
     let spans = spansOf(request);
     if (isWholeTable) spans = [intersectSpans(tableSpan(read.tableId), range) ?? range];
@@ -330,20 +333,26 @@ export class TxnReservations {
    * cycle across ranges, and the leaders of the other reservations hear that the transaction is not idle.
    */
   async #watch(sent: MaybePromise<RangeReply>, range: RangeDescriptor): Promise<RangeReply> {
-    const { env, deadlocks } = this.#services;
-    const unwatch = deadlocks.watch(this.#txn.txnId, range, () => undefined);
-    const reportLater = (): Timer =>
-      env.scheduler.after(Math.max(REPORT_MIN_MS, this.#timeoutMs * PROGRESS_SHARE), () => {
-        this.reportProgress();
-        timer = reportLater();
-      });
-    let timer = this.#ranges.size > 1 ? reportLater() : undefined;
+    const unwatch = this.#services.deadlocks.watch(this.#txn.txnId, range, () => undefined);
+    const stopReporting = this.#ranges.size > 1 ? this.#keepReporting() : undefined;
     try {
       return await sent;
     } finally {
       unwatch();
-      timer?.cancel();
+      stopReporting?.();
     }
+  }
+
+  /** Reports progress during a bounded wait, until the returned function is called. */
+  #keepReporting(): () => void {
+    const { scheduler } = this.#services.env;
+    const reportLater = (): Timer =>
+      scheduler.after(Math.max(REPORT_MIN_MS, this.#timeoutMs * PROGRESS_SHARE), () => {
+        this.reportProgress();
+        timer = reportLater();
+      });
+    let timer = reportLater();
+    return () => timer.cancel();
   }
 
   /** A report travels as a read of no keys, which is the form that version 4 sends and expects. */

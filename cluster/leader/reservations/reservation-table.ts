@@ -322,24 +322,18 @@ export class ReservationTable {
     return undefined;
   }
 
-  /**
-   * Breaks one cycle of waits, and returns whether there was one. Readers are tried first: a reader that stops waiting
-   * can still be serialized before the holder, but a writer that does so invalidates the holder's read.
-   */
+  /** Breaks one cycle of waits where that does the least harm, and returns whether there was one. */
   #breakCycle(): boolean {
     const holding = this.#queue.filter(({ claim: { txnId } }) => {
       return this.#activeMs.has(txnId) || this.#locks.heldCount(txnId) > 0;
     });
     if (holding.length === 0) return false;
     const graph = this.#graph();
-    for (const isWriter of [false, true]) {
-      for (const waiter of holding) {
-        if ((waiter.claim.mode === 'write') !== isWriter) continue;
-        const next = graph.blockerInCycle(waiter.claim.txnId, blockersOf(waiter));
-        if (next === undefined) continue;
-        this.#pass(waiter, next);
-        return true;
-      }
+    for (const waiter of holding.sort((a, b) => harmOfPassing(a) - harmOfPassing(b))) {
+      const next = graph.blockerInCycle(waiter.claim.txnId, blockersOf(waiter));
+      if (next === undefined) continue;
+      this.#pass(waiter, next);
+      return true;
     }
     return false;
   }
@@ -364,6 +358,17 @@ export class ReservationTable {
 
 function blockersOf({ holders, behind }: Waiter): readonly TxnId[] {
   return behind === undefined ? holders : [behind];
+}
+
+/**
+ * Ranks the waiters of a cycle. One that only leaves its place in the queue drops no reservation. A reader of rows can
+ * still be serialized before the holder. Two readers of one span usually both add to it, and one of them then aborts. A
+ * writer always invalidates the holder's read.
+ */
+function harmOfPassing({ claim, behind }: Waiter): number {
+  if (behind !== undefined) return 0;
+  if (claim.mode === 'write') return 3;
+  return claim.keys === undefined ? 2 : 1;
 }
 
 function isUrgentAt({ claim, sinceMs }: Waiter, now: number): boolean {

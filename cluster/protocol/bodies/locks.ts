@@ -20,6 +20,8 @@ export interface Confirmation {
   readonly length: number;
   /** Identifies the victim's wait, so that a later wait of the same transaction is not aborted. */
   readonly wait: number;
+  /** True if waits for reservations count as edges. Older releases ignore it. */
+  readonly isForReservation?: boolean;
 }
 
 /** The messages that a third node can relay, by name. */
