@@ -1,6 +1,6 @@
 /**
  * `npm run soak` runs the SQL checker and the simulator on fresh seeds until the time is over or one of them fails. It
- * then prints the command that repeats the failure.
+ * then prints the command that repeats the failure. It also reports how often they detect each mutant.
  */
 import { randomInt } from 'node:crypto';
 import process from 'node:process';
@@ -16,8 +16,9 @@ import { Coverage } from '../sql-checker/coverage.ts';
 import { THEMES } from '../sql-checker/generator.ts';
 import { checkProcesses } from '../sql-checker/processes.ts';
 import { checkSimulated } from '../sql-checker/simulated.ts';
+import { DetectionRates, searchesFor } from './mutant-searches.ts';
 
-type Part = 'sql' | 'simulator' | 'services' | 'postgres';
+type Part = 'sql' | 'simulator' | 'services' | 'mutants' | 'postgres';
 
 interface Flags {
   readonly minutes: number;
@@ -45,8 +46,9 @@ const flags = new Command('npm run soak --')
     new Option(
       '--only <part>',
       'run one part; "services" is the simulator with backups, coordination, replication and ' +
-        'online rewrites in every seed, and "postgres" is the SQL checker with real processes',
-    ).choices(['sql', 'simulator', 'services', 'postgres']),
+        'online rewrites in every seed, "mutants" measures how often a broken rule is detected, ' +
+        'and "postgres" is the SQL checker with real processes',
+    ).choices(['sql', 'simulator', 'services', 'mutants', 'postgres']),
   )
   .option('--seed <n>', 'run only this seed', (text) => Math.ceil(positive(SEED_MAX)(text)))
   .addOption(
@@ -62,12 +64,16 @@ const flags = new Command('npm run soak --')
 
 const coverage = new Coverage();
 const { theme, break: broken } = flags;
+const detections = new DetectionRates(
+  (broken === undefined ? RULES : [broken]).flatMap(searchesFor),
+);
 
 /** Each part returns the report of its failure, if any. */
 const PARTS: Readonly<Record<Part, (seed: number) => Promise<string | undefined>>> = {
   sql: (seed) => checkSimulated({ seed, theme, broken }, coverage),
   postgres: (seed) => checkProcesses({ seed, theme, rounds: PROCESS_ROUNDS }, coverage),
   simulator: (seed) => runSimulator({ seed }),
+  mutants: (seed) => detections.run(seed),
   services(seed) {
     const drawn = drawWorkloads(seededRandom(seed + 1), seed, SERVICE_WORKLOADS);
     // With this many workloads, busier clients would make one seed take minutes.
@@ -106,17 +112,20 @@ async function runSeed(part: Part, seed: number): Promise<boolean> {
 
 async function soak(): Promise<boolean> {
   const parts: readonly Part[] =
-    flags.only === undefined ? ['sql', 'simulator', 'services'] : [flags.only];
+    flags.only === undefined ? ['sql', 'simulator', 'services', 'mutants'] : [flags.only];
   if (flags.seed !== undefined) {
     for (const part of parts) if (!(await runSeed(part, flags.seed))) return false;
+    if (parts.includes('mutants')) console.log(detections.toString());
     return true;
   }
+  const firstMutantSeed = randomInt(1, SEED_MAX >>> 1);
   const spent = parts.map((part) => ({ part, ms: 0, seeds: 0 }));
   for (const endMs = performance.now() + flags.minutes * 60_000; performance.now() < endMs;) {
     // The parts get equal time.
     const next = spent.reduce((a, b) => (b.ms < a.ms ? b : a));
     const startMs = performance.now();
-    if (!(await runSeed(next.part, randomInt(1, SEED_MAX)))) return false;
+    const seed = next.part === 'mutants' ? firstMutantSeed + next.seeds : randomInt(1, SEED_MAX);
+    if (!(await runSeed(next.part, seed))) return false;
     next.ms += performance.now() - startMs;
     next.seeds++;
   }
@@ -127,6 +136,7 @@ async function soak(): Promise<boolean> {
     console.log(`SQL checker: ${coverage.toString()}`);
   if (parts.includes('sql') && theme === undefined)
     console.log(`never used: ${coverage.missing().join('; ') || 'nothing'}`);
+  if (parts.includes('mutants')) console.log(detections.toString());
   return true;
 }
 
