@@ -140,7 +140,7 @@ describe('the failure detector of a sparse overlay', () => {
 
   it('NODE-2: keeps the locks of a gateway that only another node suspects', async () => {
     const isLockKept = async (): Promise<boolean> => {
-      const at = await startRing();
+      const at = await SpreadCluster.start({ size: 9, rangesPerNode: 1 });
       const client = await at.connect(8);
       await at.world.settle(client.query('BEGIN; SELECT * FROM t WHERE id = 3 FOR UPDATE'));
       cut(at, 8, 9);
@@ -241,7 +241,7 @@ describe('the quiescent ranges of a large cluster', () => {
   it('LEASE-7: are not closed at a gossiped timestamp until their followers have answered again', async () => {
     /** Cuts a leader off from its followers, but not from gossip. Returns how far it closes the range after that. */
     const closedAfterCutMs = async (): Promise<number> => {
-      const at = await startRing();
+      const at = await SpreadCluster.start({ size: 9, rangesPerNode: 1 });
       const { kv } = at.node(5);
       const { replica } = must(at.replica(5, 4));
       const cutMs = unixMsOf(kv.now());

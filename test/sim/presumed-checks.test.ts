@@ -100,13 +100,6 @@ describe('a statement whose keys lie in several ranges', () => {
     await at.all(other, ['ROLLBACK']);
     await at.all(client, ['RESET lock_timeout']);
   });
-
-  it('overwrites a row if the leader does not verify the presumption (TXN-35)', async () => {
-    const { at, client } = started;
-    const again = (): Promise<string[]> => at.all(client, ['INSERT INTO users VALUES (11, 80, 3)']);
-    await at.world.run(100);
-    expect(await withBroken('TXN-35', again)).toEqual(['INSERT 0 1']);
-  });
 });
 
 /** Returns what the client receives, including the rows before an error. */
@@ -152,6 +145,23 @@ it('gives the same responses, errors and sequence numbers as the ordinary checks
   expect(runs[0]).toEqual(runs[1]);
   for (const state of ['23505', '23503', '23502', '22012'])
     expect(JSON.stringify(runs[0])).toContain(state);
+});
+
+it('does not overwrite a row whose key was presumed unused (TXN-35)', async () => {
+  const insertTwice = async (): Promise<string[]> => {
+    const { at, client } = await start();
+    await at.all(client, [
+      'INSERT INTO users VALUES (1, 1, 3)',
+      'INSERT INTO users VALUES (2, 2, 3)',
+    ]);
+    await at.world.run(100);
+    return at.all(client, [
+      'INSERT INTO users VALUES (1, 80, 3)',
+      'SELECT email FROM users WHERE id = 1',
+    ]);
+  };
+  expect(await insertTwice()).toEqual(['23505', 'SELECT 1 1']);
+  expect(await withBroken('TXN-35', insertTwice)).toEqual(['INSERT 0 1', 'SELECT 1 80']);
 });
 
 it('commits above a timestamp that its gateway and leaders have not heard of (TXN-36)', async () => {

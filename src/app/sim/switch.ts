@@ -31,6 +31,8 @@ export class SimSwitch extends MemoryNetwork {
   readonly #cut = new Set<string>();
   /** Extra delay in milliseconds for each clogged link. */
   readonly #clogged = new Map<string, number>();
+  /** The deliveries that wait on each held link. */
+  readonly #held = new Map<string, (() => void)[]>();
   /** The latest attempt to connect in each direction. An older attempt has no effect. */
   readonly #attempts = new Map<string, object>();
   faults: Readonly<LinkFaults> = CALM_LINKS;
@@ -65,14 +67,22 @@ export class SimSwitch extends MemoryNetwork {
     this.#clogged.set(linkOf(from, to), delayMs);
   }
 
-  /** Whether no link is partitioned or clogged. */
+  /** Holds back all frames in the direction `from` → `to`. `heal` delivers them in order. */
+  hold(from: NodeId, to: NodeId): void {
+    const link = linkOf(from, to);
+    if (!this.#held.has(link)) this.#held.set(link, []);
+  }
+
+  /** Whether no link is partitioned, clogged or held. */
   get isCalm(): boolean {
-    return this.#cut.size === 0 && this.#clogged.size === 0;
+    return this.#cut.size === 0 && this.#clogged.size === 0 && this.#held.size === 0;
   }
 
   heal(): void {
     this.#cut.clear();
     this.#clogged.clear();
+    for (const deliver of [...this.#held.values()].flat()) this.#world.after(0, deliver);
+    this.#held.clear();
   }
 
   /** Closes the connection `from` → `to` and starts to reopen it. */
@@ -115,12 +125,15 @@ export class SimSwitch extends MemoryNetwork {
     for (let i = 0; i < copies; i++) {
       const clog = this.#clogged.get(linkOf(from, to)) ?? 0;
       const delay = clog + delayMinMs + random.next() * (delayMaxMs - delayMinMs);
-      this.#world.after(delay, () => {
+      const deliver = (): void => {
         const handlers = receiver();
         if (handlers === undefined || this.isCut(from, to)) return;
         this.#world.note(frame.length);
         handlers.onFrame(from, Buffer.from(frame));
-      });
+      };
+      const held = this.#held.size === 0 ? undefined : this.#held.get(linkOf(from, to));
+      if (held === undefined) this.#world.after(delay, deliver);
+      else held.push(deliver);
     }
   }
 }
