@@ -20,6 +20,8 @@ export interface TargetsResult extends Pick<RunResult, 'date' | 'machine' | 'bui
   readonly minutes?: number | undefined;
   readonly bars: readonly BenchmarkTargetResult[];
   readonly violations: readonly string[];
+  /** Later runs of single targets, oldest first. Their results replace those of the same name. */
+  readonly updates?: readonly TargetsResult[];
 }
 
 export function readResult(file: string): RunResult {

@@ -1,16 +1,57 @@
-/** Generates the results page and the README's section from the saved results of one run. */
+/** Generates the results page and the README's section from the saved results of one run and its updates. */
 import type { TargetsResult } from '../result-file.ts';
 import { spreadOf } from '../statistics.ts';
 import type { BenchmarkTargetResult } from '../targets/benchmark-target.ts';
 import { aligned, withSpread } from '../targets/report.ts';
+import { ROWS } from './rows.ts';
+
+type Row = BenchmarkTargetResult & { readonly run: TargetsResult };
+
+/** Returns the latest result of each row. A row that an update has added follows its predecessor in `ROWS`. */
+function rowsOf(first: TargetsResult): Row[] {
+  const rows = first.bars.map((row) => ({ ...row, run: first }));
+  const indexOf = (name?: string): number => rows.findIndex((row) => row.name === name);
+  for (const run of first.updates ?? []) {
+    for (const result of run.bars) {
+      const row = { ...result, title: `${result.title} †`, run };
+      const previous = ROWS[ROWS.findIndex(([name]) => name === row.name) - 1]?.[0];
+      if (indexOf(row.name) >= 0) rows[indexOf(row.name)] = row;
+      else rows.splice(indexOf(previous) + 1, 0, row);
+    }
+  }
+  return rows;
+}
+
+/** Returns the updates that later ones have not wholly replaced. */
+function updatesOf(first: TargetsResult): TargetsResult[] {
+  return (first.updates ?? []).filter((update) => rowsOf(first).some(({ run }) => run === update));
+}
+
+function describe(run: TargetsResult): string {
+  const { machine } = run;
+  const versions = Object.entries(run.versions).map((each) => each.join(' '));
+  return `\`\`\`text
+commit    ${commitOf(run)}
+machine   ${machine.cpus} cores (${machine.cpuModel}), ${Math.round(machine.memoryBytes / 2 ** 30)} GiB, ${machine.os}
+versions  Node.js ${machine.node.slice(1)}, ${versions.join(', ')}
+command   quorate ${run.command.join(' ')}
+minutes   ${run.minutes ?? 'unknown'}
+\`\`\``;
+}
 
 export function renderPage(run: TargetsResult): string {
-  const { machine, repeat, seconds, coldSeconds = 0 } = run;
-  const versions = Object.entries(run.versions).map((each) => each.join(' '));
-  const rows = run.bars.map((row) => {
+  const { repeat, coldSeconds = 0 } = run;
+  const updates = updatesOf(run).map(
+    (update) => `\n\n† Measured separately on ${update.date.slice(0, 10)}:\n\n${describe(update)}`,
+  );
+  const rows = rowsOf(run).map((row) => {
     const { cold } = row.ours ?? {};
-    const sides = [row.ours, row.theirs].map((side) => figureOf(row, side, seconds));
-    const first = figureOf(row, cold && { ...cold, samples: [cold.value] }, coldSeconds);
+    const sides = [row.ours, row.theirs].map((side) => figureOf(row, side, row.run.seconds));
+    const first = figureOf(
+      row,
+      cold && { ...cold, samples: [cold.value] },
+      row.run.coldSeconds ?? 0,
+    );
     return [row.title, row.peer.replace(' ANY 1', ''), first, ...sides, ratioOf(row)];
   });
   const header = ['workload', 'compared with', `Quorate, first ${coldSeconds} s`, 'Quorate, warm'];
@@ -19,15 +60,9 @@ export function renderPage(run: TargetsResult): string {
 
 > This page is generated from \`results.json\` by \`quorate bench results\`. Do not edit it.
 
-All figures are from one run on ${run.date.slice(0, 10)}. [Benchmarks](README.md) explains the method.
+${updates.length > 0 ? 'Unmarked' : 'All'} figures are from one run on ${run.date.slice(0, 10)}. [Benchmarks](README.md) explains the method.
 
-\`\`\`text
-commit    ${commitOf(run)}
-machine   ${machine.cpus} cores (${machine.cpuModel}), ${Math.round(machine.memoryBytes / 2 ** 30)} GiB, ${machine.os}
-versions  Node.js ${machine.node.slice(1)}, ${versions.join(', ')}
-command   quorate ${run.command.join(' ')}
-minutes   ${run.minutes ?? 'unknown'}
-\`\`\`
+${describe(run)}${updates.join('')}
 ${problems && `\n**Parts of this run failed:**\n\n\`\`\`text\n${problems}\n\`\`\`\n`}
 Rates are operations per second, and times are those of one query. A warm figure is the median of ${repeat} windows, with half
 of their range. The ratio is Quorate's warm speed divided by the other side's, so below 1 Quorate is slower. No client
@@ -37,7 +72,8 @@ ${aligned([[...header, 'other', 'ratio'], ...rows])}`;
 }
 
 export function renderSummary(run: TargetsResult): string {
-  const rows = run.bars
+  const commits = [...new Set(updatesOf(run).map(commitOf))].join(' and ');
+  const rows = rowsOf(run)
     .filter(({ name }) => !name.includes('-node-'))
     .map((row) => {
       const [cold, other] = [row.ours?.cold?.value, row.theirs?.cold?.value ?? row.theirs?.median];
@@ -46,8 +82,8 @@ export function renderSummary(run: TargetsResult): string {
     });
   return `
 Each figure is Quorate's speed divided by the other side's, so below 1 Quorate is slower. PostgreSQL has two synchronous
-standbys. A new node is slower until Node.js has compiled its code. All figures are from one run of commit
-${commitOf(run)}, with all processes on ${run.machine.cpus} cores and Node.js ${run.machine.node.slice(1)}.
+standbys. A new node is slower until Node.js has compiled its code. ${commits ? 'Unmarked' : 'All'} figures are from one run of commit
+${commitOf(run)}, with all processes on ${run.machine.cpus} cores and Node.js ${run.machine.node.slice(1)}.${commits && `\nRows with † were measured separately, on commit ${commits}.`}
 ${problemsOf(run).length > 0 ? '\n**Parts of this run failed.**\n' : ''}
 ${aligned([['Workload', 'Compared with', `First ${run.coldSeconds} s`, 'Warm'], ...rows])}
 The ratios vary by a factor of two between machines of the same size, so measure on your own hardware. See
@@ -57,9 +93,12 @@ The ratios vary by a factor of two between machines of the same size, so measure
 }
 
 /** Returns the reasons why the run is not fit to publish. */
-export function problemsOf({ bars, violations, minutes }: TargetsResult): string[] {
-  const failures = bars.flatMap(({ name, why }) => (why === undefined ? [] : `${name}: ${why}`));
-  const interruption = minutes === undefined ? ['the run was interrupted'] : [];
+export function problemsOf(run: TargetsResult): string[] {
+  const violations = [run, ...(run.updates ?? [])].flatMap((each) => each.violations);
+  const failures = rowsOf(run).flatMap(({ name, why }) =>
+    why === undefined ? [] : `${name}: ${why}`,
+  );
+  const interruption = run.minutes === undefined ? ['the run was interrupted'] : [];
   return [...interruption, ...failures, ...violations];
 }
 

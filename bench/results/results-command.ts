@@ -2,6 +2,7 @@
  * `quorate bench results` measures the published rows, saves the raw results, and generates the results page and the
  * README's table from them. The exit code is 1 if any part of the run failed. The other parts are still published.
  */
+import fs from 'node:fs';
 import path from 'node:path';
 import process from 'node:process';
 import { QuorateError } from '../../base/errors.ts';
@@ -9,7 +10,13 @@ import { packageRoot } from '../../src/app/host/package.ts';
 import type { ResultsFlags } from '../../src/bin/cli/bench-commands.ts';
 import { runAndReport } from '../compare-peers-command.ts';
 import { versionOf } from '../peers/programs.ts';
-import { makeDirectory, readTargetsResult, readText, writeText } from '../result-file.ts';
+import {
+  makeDirectory,
+  readTargetsResult,
+  readText,
+  writeResult,
+  writeText,
+} from '../result-file.ts';
 import { problemsOf, renderPage, renderSummary } from './page.ts';
 import { resultGroups } from './rows.ts';
 
@@ -35,7 +42,14 @@ export async function runResultsCommand(
       command = command.map((arg) => (node.includes('/') ? arg.replace(node, shown) : arg));
     }
     makeDirectory(path.dirname(raw));
-    await runAndReport(resultGroups(flags, nodes), { ...flags, out: raw }, command);
+    const saved = flags.update ? readTargetsResult(raw) : undefined;
+    // An interrupted update must leave the saved results intact.
+    const out = saved === undefined ? raw : `${raw}.update`;
+    await runAndReport(resultGroups(flags, nodes), { ...flags, out }, command);
+    if (saved !== undefined) {
+      writeResult(raw, { ...saved, updates: [...(saved.updates ?? []), readTargetsResult(out)] });
+      fs.rmSync(out);
+    }
   }
   const run = readTargetsResult(raw);
   const page = path.join(root, 'bench/results.md');

@@ -24,6 +24,7 @@ export const ROWS: readonly Row[] = [
   ['tpcc', 'TPC-C', 6],
   ['pgbench-S-c16', 'Point reads (`pgbench -S`)', 1],
   ['pgbench-N-c16', 'Small transactions (`pgbench -N`)', 3],
+  ['tpcb-rc-c16', 'Transactions with hot rows (pgbench TPC-B)', 3],
   ['sysbench-16', 'sysbench `oltp_read_write`', 3],
   ['six-nodes', 'Transfers across 12 ranges, on six nodes', 3],
   ['raft-switches', 'Upserts of 256 bytes', 1],

@@ -197,6 +197,7 @@ const RESULTS_FLAGS = {
   seconds: integer('Length of each measurement.', 2, 1, 3600),
   cold: integer('Seconds to measure directly after the nodes start.', 10, 1, 3600),
   warmup: integer('Further seconds of warm-up. Writes get a multiple of it.', 5, 0, 3600),
+  update: { description: 'Keep the saved results of the rows that `--only` leaves out.' },
   render: { description: 'Do not measure. Generate the pages from the saved results.' },
   out: {
     value: 'dir',

@@ -90,6 +90,20 @@ it('shows cold and warm rates, failures and ratios, and changes only its part of
   expect(outside(dir)).toBe(outside(ROOT));
 });
 
+it('marks the rows of an update, and names its commit', async () => {
+  const bars = [
+    { ...WRITES, ratio: 0.7 },
+    { ...WRITES, name: 'added', title: 'Added' },
+  ];
+  const update = { ...RUN, build: { ...RUN.build, commit: 'fedcba9876' }, bars };
+  const { page, readme } = await render({ ...RUN, updates: [update] });
+  expect(readme).toContain('| Writes † | PostgreSQL, serializable | 0.25 | 0.70 |');
+  for (const text of [page, readme]) {
+    expect(text).toMatch(/01234567[^]*fedcba98[^]*\| Added † \|[^]*\| Scan \|/);
+    expect(text).not.toContain('| Writes |');
+  }
+});
+
 it.each<[string, Partial<TargetsResult>]>([
   ['the run was interrupted', { minutes: undefined }],
   ['the sums differ', { violations: ['the sums differ'] }],
