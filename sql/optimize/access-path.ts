@@ -11,6 +11,7 @@ import type { IndexColumn, IndexDescriptor } from '../catalog/descriptors.ts';
 import { isPlainIndex } from '../catalog/descriptors.ts';
 import { isSystemRelation } from '../catalog/system/system-table.ts';
 import { conjunctsOf } from './conditions.ts';
+import { EQUAL_FRACTION, defaultFraction, isFlag } from './default-selectivity.ts';
 import {
   TABLE_ROWS,
   correlationOf,
@@ -77,10 +78,6 @@ export interface RequestedOrder {
   readonly limit: number | undefined;
 }
 
-/** Default selectivity of an equality on an index column, used when there are no statistics. */
-const EQUAL_FRACTION = 0.01;
-/** Selectivity of an equality on a system table, where one object has about ten rows. */
-const OBJECT_FRACTION = 0.0001;
 const RANGE_FRACTION = 0.05;
 const OPEN_RANGE_FRACTION = 0.3;
 /** Assumed fraction of a table's rows that a partial index contains. */
@@ -259,7 +256,9 @@ function pathByPartialOrExpressionIndex(
   const keys = requested?.keys.map((key) => ({ ...key, expr: replace(key.expr) })) ?? [];
   const path = pathOf(standIn.scan, standIn.index, conditions, requested && { ...requested, keys });
   const covered = new Set([...path.covered].flatMap((conjunct) => written.get(conjunct) ?? []));
-  const isFewer = index.where !== undefined && isBounded(path);
+  // A flag usually repeats the predicate, as in an index on `deleted_at` with `WHERE deleted_at IS NULL`.
+  const isNarrowed = !path.equal.every(isFlag) || (path.low ?? path.high) !== undefined;
+  const isFewer = index.where !== undefined && isNarrowed;
   const rows = isFewer ? Math.max(1, path.rows * PARTIAL_INDEX_FRACTION) : path.rows;
   return { ...path, index, covered, rows };
 }
@@ -319,7 +318,6 @@ function pathOf(
     conditions.get(idOf(scan, column))?.filter((each) => fitsOrder(each, column)) ?? [];
   const equal: KeyPart[] = [];
   let combinations = 1;
-  const equalFraction = isSystemRelation(scan.table) ? OBJECT_FRACTION : EQUAL_FRACTION;
   const isKnown = isLarge(scan);
   let rows = isKnown ? tableRows(scan) : TABLE_ROWS;
   for (const column of index.columns) {
@@ -334,7 +332,7 @@ function pathOf(
     combinations *= combinationsOf(chosen);
     rows = isKnown
       ? rows * fractionOfKey(scan, idOf(scan, column), chosen)
-      : Math.max(1, rows * equalFraction) * countOf(chosen);
+      : Math.max(1, rows * defaultFraction(scan, idOf(scan, column), chosen)) * countOf(chosen);
     cover(chosen);
   }
   if (isKnown) rows *= dependenceOf(scan, [...covered]);

@@ -1,25 +1,21 @@
 /**
  * Cardinality estimation: the number of rows of a relation, and the number of distinct values in its columns. Without
- * statistics from ANALYZE, the estimates rely on unique keys and on default constants.
+ * statistics from ANALYZE, the estimates rely on unique keys, foreign keys and on default constants.
  */
 import type { ColumnId, Scalar } from '../algebra/scalar.ts';
 import type { AggregateRel, JoinRel, Rel, ScanRel } from '../algebra/rel.ts';
 import { outputIds } from '../algebra/rel.ts';
 import { inputsOf } from '../algebra/walk.ts';
 import { isPlainIndex } from '../catalog/descriptors.ts';
-import { isSystemRelation } from '../catalog/system/system-table.ts';
 import { chooseAccess } from './access-path.ts';
 import { conjunctsOf, isEquality } from './conditions.ts';
+import { REFERENCE_DISTINCT, isReference } from './default-selectivity.ts';
 import { FILTER_FRACTION, distinctIn, fractionOf, isAnalyzed, tableRows } from './estimate.ts';
 
 /** Default row count for a relation with no better estimate. */
 const DEFAULT_ROWS = 10_000;
-/**
- * Default number of distinct values in a column without statistics. `SYSTEM_DISTINCT` is the default for columns of system
- * tables.
- */
+/** Default number of distinct values in a column without statistics. */
 const DEFAULT_DISTINCT = 200;
-const SYSTEM_DISTINCT = 10_000;
 const FUNCTION_ROWS = 1000;
 /** Assumed value of a LIMIT that is not a constant. It is about one page of an application's list. */
 export const DEFAULT_LIMIT = 50;
@@ -157,7 +153,7 @@ function tableIn(rel: Rel): { readonly scan?: ScanRel; readonly rows: number } {
 
 function assumed(scan: ScanRel, id: ColumnId): number {
   if (isKey(scan, [id])) return tableRows(scan);
-  return isSystemRelation(scan.table) ? SYSTEM_DISTINCT : DEFAULT_DISTINCT;
+  return isReference(scan, id) ? REFERENCE_DISTINCT : DEFAULT_DISTINCT;
 }
 
 /** Returns true if the columns include all columns of a unique index. */

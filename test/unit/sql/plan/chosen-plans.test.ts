@@ -39,6 +39,48 @@ describe('statistics', () => {
   });
 });
 
+describe('without trusted statistics', () => {
+  beforeAll(async () => {
+    await ask('CREATE TABLE level0 (id text PRIMARY KEY)');
+    for (const n of [1, 2, 3]) {
+      await ask(`CREATE TABLE level${n} (
+          id text PRIMARY KEY, parent text REFERENCES level${n - 1}, kind text, deleted_at timestamptz);
+        CREATE INDEX ON level${n} (deleted_at) WHERE deleted_at IS NULL;
+        CREATE INDEX ON level${n} (kind) WHERE deleted_at IS NULL;
+        CREATE INDEX ON level${n} (parent) WHERE deleted_at IS NULL`);
+    }
+  });
+
+  it.each(['JOIN', 'LEFT JOIN'])('%s looks up live rows along foreign keys', async (join) => {
+    const plan = await ask(`EXPLAIN SELECT * FROM level1 a
+      ${join} level2 b ON b.parent = a.id AND b.deleted_at IS NULL
+      ${join} level3 c ON c.parent = b.id AND c.deleted_at IS NULL
+      WHERE a.parent IN ('a', 'b', 'c') AND a.deleted_at IS NULL`);
+    expect(plan.match(/level\d_\w+_idx/g)).toEqual([1, 2, 3].map((n) => `level${n}_parent_idx`));
+    expect(plan).not.toContain('Hash');
+  });
+
+  it.each([
+    ["kind = 'a' AND parent = 'b'", 'parent'],
+    ["kind IN ('a', 'b', 'c')", 'kind'],
+    ['true', 'deleted_at'],
+  ])('%s uses the index on %s', async (condition, column) => {
+    const plan = await ask(
+      `EXPLAIN SELECT * FROM level1 WHERE deleted_at IS NULL AND ${condition}`,
+    );
+    expect(plan).toContain(`level1_${column}_idx`);
+  });
+
+  it('a small sample shows which column has few values', async () => {
+    await ask(`CREATE TABLE links (field text, post int); CREATE INDEX ON links (field); CREATE INDEX ON links (post);
+      INSERT INTO links SELECT g % 2, g / 2 FROM generate_series(1, 60) g`);
+    await ask('ANALYZE links');
+    expect(await ask("EXPLAIN SELECT * FROM links WHERE field = '1' AND post = 3")).toContain(
+      'links_post_idx',
+    );
+  });
+});
+
 describe('a hashed subquery', () => {
   const sum = (subquery: string): string => `SELECT sum((${subquery})) FROM t a WHERE id < 200`;
   const next = sum('SELECT b.id FROM t b WHERE b.id = a.id + 1');
