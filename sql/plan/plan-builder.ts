@@ -75,7 +75,7 @@ import {
   compileRows,
   LateLimitOperator,
   constantCount,
-  functionRows,
+  FunctionRows,
   rowCounts,
   ValueRows,
   compileSetCalls,
@@ -478,7 +478,7 @@ export class PlanBuilder {
       children: [],
       title: `Function Scan on ${[...names].join(', ')}`,
       open: (frame) => {
-        const rows = functionRows(calls, rel.ordinality !== undefined, frame);
+        const rows = new FunctionRows(calls, rel.ordinality !== undefined, frame);
         return new IterableOperator(rows, frame.execution);
       },
     };

@@ -55,7 +55,7 @@ export class ProjectSetOperator implements Operator {
       }
       if (this.#yielder.isDue()) yield* this.#yielder.yieldNow();
       this.#running ??= yield* evaluating(() => this.#start(row));
-      const values = advance(this.#running);
+      const values = nextValues(this.#running);
       if (this.#hasScalarCalls)
         yield* evaluating(() => this.#computeScalarCalls(row, values ?? []));
       if (values !== undefined) {
@@ -92,7 +92,9 @@ export class ProjectSetOperator implements Operator {
 /**
  * Returns the next value of each function, with NULL for those that have ended. Returns undefined once all have ended.
  */
-function advance(running: readonly Iterator<Datum>[]): Datum[] | undefined {
+export function nextValues(running: readonly Iterator<Datum>[]): Datum[] | undefined {
+  const only = running.length === 1 ? running[0]?.next() : undefined;
+  if (only !== undefined) return only.done === true ? undefined : [only.value];
   const results = running.map((rows) => rows.next());
   if (results.every((result) => result.done === true)) return undefined;
   return results.map((result) => (result.done === true ? null : result.value));

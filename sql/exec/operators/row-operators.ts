@@ -4,7 +4,7 @@ import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import { rowBytes } from '../../types/datum-size.ts';
-import { evaluating, OffloadWait } from '../evaluation-wait.ts';
+import { evaluating, evaluatingWhile, OffloadWait } from '../evaluation-wait.ts';
 import type { Batch, ExecPorts, Operator, Visit } from '../operator.ts';
 import type { Evaluate, Predicate } from '../../compile/row-env.ts';
 import { BATCH_BYTES, BATCH_ROWS, Yielder } from '../operator.ts';
@@ -329,15 +329,14 @@ export class IterableOperator implements Operator {
     this.#meter.reset();
     if (this.#isDone) return undefined;
     const batch: Batch = [];
-    while (batch.length < this.#batchRows && !this.#meter.isFull) {
-      const result = yield* evaluating(() => this.#iterator.next());
-      if (result.done === true) {
-        this.#isDone = true;
-        break;
-      }
-      batch.push(this.#meter.add(result.value));
-      if (this.#yielder.isDue()) yield* this.#yielder.yieldNow();
-    }
+    const addRow = (): boolean => {
+      if (batch.length >= this.#batchRows || this.#meter.isFull) return false;
+      const result = this.#iterator.next();
+      if (result.done === true) this.#isDone = true;
+      else batch.push(this.#meter.add(result.value));
+      return !this.#isDone;
+    };
+    yield* evaluatingWhile(addRow, this.#yielder);
     return batch.length === 0 ? undefined : batch;
   }
 

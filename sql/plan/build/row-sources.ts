@@ -19,6 +19,7 @@ import type { ValuesRel } from '../../algebra/rel.ts';
 import type { RowEnv } from '../../compile/row-env.ts';
 import { chargeRetainedScalars } from '../../compile/compile-scalar.ts';
 import { mayOffload, rowsFunctionOf } from '../../compile/costly-calls.ts';
+import { nextValues } from '../../exec/operators/project-set-operator.ts';
 
 /** Returns the compiled row at `index`, or undefined past the last row. */
 type CompiledRows = (index: number) => readonly Compiled[] | undefined;
@@ -90,29 +91,37 @@ export function compileSetCalls(
  * Combines the results of set-returning calls side by side into rows. A call that ends early is padded with NULL.
  * `isNumbered` appends the 1-based row number (WITH ORDINALITY).
  */
-export function functionRows(
-  calls: readonly SetCall[],
-  isNumbered: boolean,
-  frame: Frame,
-): Iterable<Row> {
-  let sources: readonly Iterator<Datum, unknown>[] | undefined;
-  let count = 0n;
-  const open = ({ rows, args }: SetCall): Iterator<Datum, unknown> => {
-    const values = args.map((arg) => arg(NO_ROW, frame));
-    return rows(values, frame.ctx)[Symbol.iterator]();
-  };
-  return {
-    [Symbol.iterator]: () => ({
-      next: () => {
-        sources ??= calls.map(open);
-        const results = sources.map((source) => source.next());
-        if (results.every(({ done }) => done === true)) return { done: true, value: undefined };
-        const row = results.map((result) => (result.done === true ? null : result.value));
-        count++;
-        return { done: false, value: isNumbered ? [...row, count] : row };
-      },
-    }),
-  };
+export class FunctionRows implements IterableIterator<Row> {
+  readonly #calls: readonly SetCall[];
+  readonly #isNumbered: boolean;
+  readonly #frame: Frame;
+  #sources: readonly Iterator<Datum>[] | undefined;
+  #count = 0n;
+
+  constructor(calls: readonly SetCall[], isNumbered: boolean, frame: Frame) {
+    this.#calls = calls;
+    this.#isNumbered = isNumbered;
+    this.#frame = frame;
+  }
+
+  [Symbol.iterator](): this {
+    return this;
+  }
+
+  next(): IteratorResult<Row> {
+    const value = nextValues((this.#sources ??= this.#start()));
+    if (value === undefined) return { done: true, value };
+    if (this.#isNumbered) value.push(++this.#count);
+    return { done: false, value };
+  }
+
+  #start(): Iterator<Datum>[] {
+    const frame = this.#frame;
+    return this.#calls.map(({ rows, args }) => {
+      const values = args.map((arg) => arg(NO_ROW, frame));
+      return rows(values, frame.ctx)[Symbol.iterator]();
+    });
+  }
 }
 
 /**
