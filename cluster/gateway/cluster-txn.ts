@@ -694,7 +694,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, LockingTxn {
     this.reservations?.end(this.hasWrites, this.#outcome === 'aborted');
     this.#backdating?.end();
     this.#parentLocks?.end();
-    this.#createdLocks?.optimistic.noteEnd(this.#outcome);
+    this.#createdLocks?.noteEnd(this.#outcome);
     this.writes.close();
     if (this.#keySets !== undefined) for (const keys of this.#keySets) keys.close();
     this.snapshot.close(this.#outcome);

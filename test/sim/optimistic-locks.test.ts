@@ -57,6 +57,18 @@ async function start(settings: Partial<NodeSettings> = {}, size = 3) {
   return { at, one, other, delay, timed, blocked, counters };
 }
 
+it('a first lock skips the opening round while transactions read nothing else', async () => {
+  const { at, one, timed, counters } = await start();
+  for (let i = 0; i < 16; i++) await at.all(one, ['BEGIN', add(1), 'COMMIT']);
+  const localReads = counters()['rangeReadsSettled'];
+  const transfer = async (): Promise<string[]> =>
+    (await timed(one, ['BEGIN', add(2), add(3), 'COMMIT'])).slice(1, 3);
+  expect(await transfer()).toEqual(['UPDATE 1 in 1', 'UPDATE 1 in 1']);
+  expect(counters()['rangeReadsSettled']).toBe(localReads);
+  await at.world.run(100);
+  expect(await transfer()).toEqual(['UPDATE 1 in 1', 'UPDATE 1 in 0']);
+});
+
 describe('a write to an uncontended table', () => {
   const WRITES = [
     add(1),

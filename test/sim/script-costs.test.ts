@@ -168,5 +168,8 @@ describe.each([
     expect.soft(perRun('raftAppendBytes'), 'log bytes').toBeLessThanOrEqual(logBytes);
     expect.soft(perRun('netMessagesSent'), 'messages').toBeLessThanOrEqual(messages);
     expect.soft(perRun('deferralsUndone'), 'undone deferrals').toBe(0);
+    // The lock's reply has the account, so the gateway must not read it too.
+    if (name === 'simple-update')
+      expect.soft(perRun('rangeReadsSettled'), 'follower reads').toBe(0);
   });
 });

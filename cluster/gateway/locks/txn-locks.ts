@@ -7,6 +7,7 @@
  * - TXN-39: the first lock request can also travel beside the opening round.
  * - TXN-34: a write to an uncontended table need not wait for its locks (optimistic-locks.ts).
  */
+import type { NodeId } from '../../../base/ids.ts';
 import { must } from '../../../base/assert.ts';
 import { bulkSizes } from '../../../base/bulk-sizes.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
@@ -46,6 +47,7 @@ import type { TxnFences } from '../txn-fences.ts';
 import type { TxnServices } from '../txn-services.ts';
 import { MOVED_PAUSE_MS } from '../txn-services.ts';
 import type { WriteBuffer } from '../writes/write-buffer.ts';
+import type { TxnEnd } from '../contention-gate.ts';
 
 /**
  * The largest read set, in spans, that is sent along with each lock request. A larger one is validated separately, and
@@ -59,6 +61,7 @@ type Values = readonly (Uint8Array | undefined)[];
 export interface LockingTxn extends Pick<SessionTxn, 'getMany'>, OptimisticTxn {
   readonly writes: WriteBuffer;
   readonly fences: TxnFences;
+  readonly hasSeveralRanges: boolean;
   readonly knownRows: KnownRows | undefined;
   /** Undefined if the locks of later statements must not be taken now. */
   readonly upcomingLocks: TxnStatement['upcomingLocks'];
@@ -101,6 +104,8 @@ export class TxnLocks {
   #hasSentReads = false;
   /** Whether an explicit lock has been requested after the snapshot was taken. */
   #hasExplicitLock = false;
+  /** The first lock request, if it could take the snapshot without an opening round. */
+  #first: { readonly tableId: number; readonly keyCount: number } | undefined;
 
   constructor(services: TxnServices, txn: LockingTxn) {
     this.#services = services;
@@ -146,10 +151,35 @@ export class TxnLocks {
     const isOneRange = spanHasAll(range, keys) && spanHasAll(range, options.alsoRead ?? []);
     const mustConfirm = this.optimistic.mustPrecede(keys, options.isClaim === true);
     if (leader === undefined || (leader === self && isOneRange && !mustConfirm)) return false;
+    if (snapshot.ts === undefined && this.#isPlainGatherEnough(leader, keys, table, options))
+      return false;
     if (!this.optimistic.mayAdd(keys, table.tableId, options)) return false;
     if (snapshot.ts === undefined || mustConfirm || !isOneRange) return true;
     if (options.ignoresValues === true) return true;
     return this.#txn.isLocal(range) || knownRows?.find(keys, table, snapshot.ts) !== undefined;
+  }
+
+  /** Returns whether the first lock request can double as the gather, and will probably be the only read. */
+  #isPlainGatherEnough(
+    leader: NodeId,
+    keys: readonly Key[],
+    { tableId }: TableFence,
+    { alsoRead }: LockOptions,
+  ): boolean {
+    const { clock, openingRounds } = this.#services;
+    if (this.#txn.hasSeveralRanges || !clock.isMajorityWith(leader)) return false;
+    this.#first = { tableId, keyCount: keys.length + (alsoRead?.length ?? 0) };
+    return !openingRounds.firstLocks.expectsFurtherReads(tableId);
+  }
+
+  noteEnd(outcome: TxnEnd): void {
+    this.optimistic.noteEnd(outcome);
+    if (this.#first === undefined) return;
+    const { tableId, keyCount } = this.#first;
+    this.#services.openingRounds.firstLocks.noteTransaction(
+      tableId,
+      this.#txn.reads.count > keyCount,
+    );
   }
 
   /** Returns the values of `wanted` at the snapshot, or undefined if the keys need an ordinary request. */

@@ -7,6 +7,7 @@ import type { NodeId, RangeId } from '../../../base/ids.ts';
 import type { Shortcuts } from '../../../base/shortcuts.ts';
 import { SINCE } from '../../../base/version.ts';
 import type { LeaderForecast } from './leader-forecast.ts';
+import { FirstLockForecast } from './first-lock-forecast.ts';
 import { LeaderForecasts } from './leader-forecast.ts';
 import type { RoundOwner, RoundPorts } from './opening-round.ts';
 import { OpeningRound } from './opening-round.ts';
@@ -33,6 +34,7 @@ interface Ports extends RoundPorts {
 }
 
 export class OpeningRounds {
+  readonly firstLocks = new FirstLockForecast();
   readonly #ports: Ports;
   readonly #forecasts = new LeaderForecasts();
   /** The most recently read range comes last. Only a node with many replicas keeps this. */
