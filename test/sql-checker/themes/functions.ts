@@ -6,7 +6,7 @@ import { nativeFunctions } from '../../../sql/extensions/native-functions.ts';
 import type { Signature } from '../../../sql/functions/function-types.ts';
 import type { DeclaredType } from '../../../sql/functions/polymorphic-types.ts';
 import { type ReplayRule, replayRuleOf } from '../../../sql/functions/replay-rules.ts';
-import { displayName } from '../../../sql/types/type-registry.ts';
+import { catalogNameOf, displayName } from '../../../sql/types/type-registry.ts';
 import type { Move, Theme } from './theme.ts';
 import { ESSENTIAL, read, write } from './theme.ts';
 
@@ -18,8 +18,8 @@ export interface Call extends ReplayRule {
   readonly isConstant: boolean;
 }
 
-/** A session-level lock would outlast its round, and block the others. */
-const BLOCKING = /^pg_(try_)?advisory_lock/;
+/** A session-level lock would outlast its round, and block the others. The oracle must not sleep. */
+const BLOCKING = /^pg_((try_)?advisory_lock|sleep)/;
 /** These are stable only within a statement, or report on the cluster. */
 const CHANGING =
   /^(statement_timestamp|follower_read|quorate_check|pg_(stat_|control_|lock_|ls_|cursor|prepared_|show_|get_repl))|_size$/;
@@ -42,7 +42,7 @@ function callOf(signature: Signature): Call {
   return {
     ...rule,
     sql: `"${name}"(${args.join(', ')})`,
-    type: typeof resultType === 'string' ? resultType : resultType.name,
+    type: typeof resultType === 'string' ? resultType : catalogNameOf(resultType),
     isConstant: volatility === 'stable' && !CHANGING.test(name),
   };
 }
