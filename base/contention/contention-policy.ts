@@ -75,6 +75,8 @@ const OUTCOMES_LAST_MS = 10 * 60_000;
 /** The share of executions that must write for a site to reserve: without any conflict, and after one. */
 const USUAL_SHARE = 0.5;
 const CONFLICTED_SHARE = 0.02;
+/** A new site stops reserving missed keys after three misses without a write. */
+const MISSES_WRITTEN_MIN = 0.3;
 /** Reservations are failing if this share of transactions aborts in spite of them, and more than two have. */
 const FAILING_SHARE = 0.15;
 const FAILING_ABORTS = 2;
@@ -104,6 +106,18 @@ export function policyOf(
     reservation: reservationOf(table, site, isLocking, nowMs),
     asksForSuspension: isFailing && !isBetter,
   };
+}
+
+/**
+ * Returns whether a lookup reserves a unique key that has no row. `written` is the share of the site's misses after
+ * which the transaction wrote that key. It starts at 1, because even the first race to create a row should queue.
+ */
+export function reservesMissedKey(
+  table: TableRecord | undefined,
+  written: number,
+  nowMs: number,
+): boolean {
+  return written >= MISSES_WRITTEN_MIN && (table === undefined || !has(table, 'suspension', nowMs));
 }
 
 /** Returns whether a write to the table may continue before its lock is granted (TXN-34). */

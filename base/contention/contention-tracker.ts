@@ -25,6 +25,7 @@ import {
   locksOptimistically,
   needsLockWaits,
   policyOf,
+  reservesMissedKey,
   reservesOptimistically,
   withOutcome,
 } from './contention-policy.ts';
@@ -119,6 +120,8 @@ export class ContentionTracker {
   readonly #settings: ContentionSettings;
   readonly #tables = new LruCache<number, Table>(SITES_MAX);
   readonly #sites = new LruCache<string, Site>(SITES_MAX);
+  /** For each site, its lookups that found no row, and the share of them whose transaction then wrote the key. */
+  readonly #misses = new LruCache<string, Pick<Site, 'runs' | 'written'>>(SITES_MAX);
   readonly #unsent = new Set<ReadSite>();
   /** Resolves when the other nodes have the evidence that was added last. */
   #sending: Promise<unknown> = Promise.resolve();
@@ -206,6 +209,20 @@ export class ContentionTracker {
   reservationOf(statement: string, tableId: number, isLocking = false): Policy['reservation'] {
     const site = this.#sites.get(keyOf(statement, tableId));
     return this.#policyOf(tableId, site, isLocking)?.reservation;
+  }
+
+  reservesMissedKey(statement: string, tableId: number): boolean {
+    if (this.isOff('missed-keys')) return false;
+    const written = this.#misses.get(keyOf(statement, tableId))?.written ?? 1;
+    return reservesMissedKey(this.#tables.get(tableId), written, this.#env.clock.wallMs());
+  }
+
+  noteMissEnd(statement: string, tableId: number, isWritten: boolean): void {
+    const key = keyOf(statement, tableId);
+    const misses = this.#misses.get(key) ?? { runs: 0, written: 1 };
+    misses.written +=
+      (Number(isWritten) - misses.written) / Math.min(++misses.runs + 1, AVERAGED_RUNS);
+    this.#misses.set(key, misses);
   }
 
   #policyOf(tableId: number, site: Site | undefined, isLocking: boolean): Policy | undefined {

@@ -7,6 +7,7 @@ export const MECHANISMS = [
   'deferral',
   'admission',
   'first-run',
+  'missed-keys',
   'lock-history',
   'suspension',
   'write',

@@ -32,6 +32,17 @@ export const RECOVERY_KEY = `${SYSTEM_SPAN.start}recovery` as Key;
 
 export const ROW_END = '\x01';
 
+const CONSTRAINT_LOCK_END = '\xffconstraint';
+
+/** Returns the key of the constraint lock on a unique key (TXN-18). It sorts next to that key, and is never stored. */
+export function constraintLockKey(key: Key): Key {
+  return (key + CONSTRAINT_LOCK_END) as Key;
+}
+
+export function isConstraintLockKey(key: Key): boolean {
+  return key.endsWith(CONSTRAINT_LOCK_END);
+}
+
 /** Encodes an id as a length byte and the fewest big-endian bytes, so that byte order matches numeric order. */
 export function encodeId(id: number): string {
   let text = '';

@@ -131,10 +131,12 @@ export interface LockOptions {
    */
   readonly timeoutMs: number;
   /**
-   * True if the keys are for rows about to be inserted, so no contention is expected. Deferred statements on other
+   * True if these are unique keys that must be unused, so no contention is expected. Deferred statements on other
    * tables then need not run first.
    */
   readonly isClaim?: boolean;
+  /** True if these are the unique keys of an upsert. Like a claim, the call may reveal a duplicate key. */
+  readonly isUpsert?: boolean;
   /**
    * True if the statement locks the rows only because it writes them. On an uncontended table, the call may then return
    * the snapshot's values before the lock is granted (TXN-34).
@@ -151,6 +153,13 @@ export interface LockOptions {
   readonly alsoRead?: readonly Key[];
   /** Returns keys that the caller is about to read. They may be fetched in the same round trip. */
   readonly prefetch?: (() => readonly FencedKey[]) | undefined;
+}
+
+export interface ConstraintLockOptions extends Pick<LockOptions, 'timeoutMs'> {
+  /** `key share` to reference the keys. `update` to remove them, or to add them to a deferrable unique constraint. */
+  readonly strength: 'key share' | 'update';
+  /** True if the constraint is checked at the commit, so that no transaction has to wait before that. */
+  readonly isDeferred: boolean;
 }
 
 /** A key, with the schema version that its table must have. */
@@ -271,8 +280,10 @@ export interface BeginOptions {
   readonly mayPresume?: boolean | undefined;
   /** Tells whether a conflict would now lead to a retry or a replay. Only then may locks be optimistic (TXN-34). */
   readonly mayRunAgain?: (() => boolean) | undefined;
-  /** Tells whether the client could now handle a statement's error and continue. An INSERT then waits for its keys. */
+  /** Tells whether the client could now handle a statement's error and continue. */
   readonly hasSavepoints?: (() => boolean) | undefined;
+  /** Tells whether this is a transaction block, whose commit may come much later than its statements. */
+  readonly isInBlock?: (() => boolean) | undefined;
 }
 
 /** Pushes a transaction's scans down to the leaders of the scanned ranges. See `scan-programs.ts`. */
@@ -329,6 +340,21 @@ export interface KvTxn {
    * a delete is.
    */
   haveRows(keys: readonly Key[], table: TableFence): MaybePromise<readonly boolean[]>;
+  /**
+   * Takes the constraint locks of unique keys, before a foreign key or a deferrable constraint is checked (TXN-18). It
+   * may wait, advance the snapshot and throw like `lock`. Returns false, having locked nothing, if the transaction
+   * would have too many. Absent in implementations that have no cluster behind them.
+   */
+  lockConstraintKeys?(
+    keys: readonly Key[],
+    table: TableFence,
+    options: ConstraintLockOptions,
+  ): MaybePromise<boolean>;
+  /**
+   * Whether a statement must lock all its new keys and wait for them, because a savepoint or an exception handler could
+   * catch a violation. It becomes false once the transaction has very many locks.
+   */
+  mayCatchErrors?(): boolean;
   /** Absent unless `BeginOptions.mayPresume` was set and the cluster can verify presumed checks. */
   readonly presumptions?: Presumptions | undefined;
   /**

@@ -34,6 +34,10 @@ export interface ReadAdvisor {
   /** Called before the first read. Returns a promise if the advice will be better after a short wait. */
   noteStart(tableId: number): Promise<void> | undefined;
   adviceFor(tableId: number): ReservationAdvice | undefined;
+  /** Returns the advice for a lookup of one key that has found no row. */
+  adviceForMiss(tableId: number): ReservationAdvice | undefined;
+  /** Called when the transaction of such a lookup ends. `isWritten` is true if a later statement wrote the key. */
+  noteMissEnd(tableId: number, isWritten: boolean): void;
   /** Called as soon as a later statement locks or writes a key that this statement has only read. */
   noteWrite(tableId: number): void;
   noteConflict(tableId: number, role: ConflictRole): void;

@@ -15,7 +15,15 @@ import type { KvTxn, TableFence } from './kv-client.ts';
  */
 export type RowTxn = Pick<
   KvTxn,
-  'getMany' | 'getVersions' | 'lock' | 'haveRows' | 'prefetch' | 'put' | 'delete' | 'presumptions'
+  | 'getMany'
+  | 'getVersions'
+  | 'lock'
+  | 'haveRows'
+  | 'lockConstraintKeys'
+  | 'prefetch'
+  | 'put'
+  | 'delete'
+  | 'presumptions'
 >;
 
 /** A row program together with its arguments. */

@@ -21,6 +21,7 @@ import { type Key, type Span, KEY_MIN, spanContains } from '../../base/span.ts';
 import { type Timestamp, TS_ZERO } from '../../base/timestamp.ts';
 import type {
   BeginOptions,
+  ConstraintLockOptions,
   SkipLockedOptions,
   SkipLockedResult,
   KvKeySet,
@@ -57,16 +58,19 @@ import { WriteBuffer } from './writes/write-buffer.ts';
 import { meterOf } from '../../base/kv/meter.ts';
 import { meterRound } from './routing/metering.ts';
 import { PREDICATE_ROUNDS_MAX, ReadingTxn } from './reading-txn.ts';
-import { TxnLocks, type LockingTxn } from './locks/txn-locks.ts';
+import { TxnLocks } from './locks/txn-locks.ts';
 import type { DeferrableProgram } from '../../base/kv/row-programs.ts';
 import { PresumedChecks } from './writes/presumed-checks.ts';
 import { SINCE } from '../../base/version.ts';
 import { TxnParentLocks } from './locks/parent-locks.ts';
+import { ConstraintLocks, type ConstrainedTxn } from './locks/constraint-locks.ts';
 
 /** Locking scans that follow this many reads do not prepare for backdating, which looks at every read. */
 const BACKDATED_READS_MAX = 2000;
+/** A transaction with this many locks is a bulk load, and no longer waits for each key after a savepoint. */
+const CATCHING_LOCKS_MAX = 10_000;
 
-export class ClusterTxn extends ReadingTxn implements SessionTxn, LockingTxn {
+export class ClusterTxn extends ReadingTxn implements SessionTxn, ConstrainedTxn {
   readonly #options: BeginOptions;
   readonly grants: Grants;
   readonly presumptions: PresumedChecks | undefined;
@@ -74,6 +78,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, LockingTxn {
   readonly sightingsAtBegin: number;
   /** Created on the first lock request, because many transactions lock nothing. */
   #createdLocks: TxnLocks | undefined;
+  #constraintLocks: ConstraintLocks | undefined;
   /** Created by the first lock on a partitioned table. */
   #parentLocks: TxnParentLocks | undefined;
   /** Created by the first locking scan of a transaction block. */
@@ -81,6 +86,8 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, LockingTxn {
   /** The value of `reads.count` at the last mark. Later reads belong to the current statement. */
   #markedReads = 0;
   #wasHeldAtMark = false;
+  /** The value of `grants.count` at the last mark. */
+  #markedLocks = 0;
   #keySets: KvKeySet[] | undefined;
   /**
    * The key and sequence number of the first row that the transaction put. The key selects the replicas whose free disk
@@ -153,12 +160,39 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, LockingTxn {
     return this.#locks.lockSkipLocked(keys, table, options);
   }
 
+  lockConstraintKeys(
+    keys: readonly Key[],
+    table: TableFence,
+    options: ConstraintLockOptions,
+  ): MaybePromise<boolean> {
+    const { services } = this;
+    if (this.#options.skipsRowLocks === true || services.version.current < SINCE.optimisticLocks)
+      return false;
+    this.#constraintLocks ??= new ConstraintLocks(services, this, this.#locks);
+    return this.#constraintLocks.lock(keys, table, options);
+  }
+
+  statementLocks(): readonly Key[] {
+    return this.grants.keysSince(this.#markedLocks);
+  }
+
+  async catchUp(isNeeded: boolean): Promise<void> {
+    if (this.snapshot.isPinned || this.snapshot.isHeld) return;
+    const change = await this.#advance();
+    // A backdated commit may still succeed in spite of the change (TXN-24).
+    if (change !== undefined && (isNeeded || this.#backdating === undefined))
+      throw this.movedError(change.key);
+  }
+
   confirmLocks(): MaybePromise<void> {
     return this.#createdLocks?.confirmBefore([]);
   }
 
   get hasMissedLockWait(): boolean {
-    return this.#createdLocks?.optimistic.hasFailed === true;
+    return (
+      this.#createdLocks?.optimistic.hasFailed === true ||
+      this.#constraintLocks?.hasMissedWait === true
+    );
   }
 
   noteLockingScan(): void {
@@ -187,8 +221,12 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, LockingTxn {
     return this.presumptions?.isEmpty !== false && this.#options.mayRunAgain?.() === true;
   }
 
-  hasSavepoints(): boolean {
-    return this.#options.hasSavepoints?.() === true;
+  mayCatchErrors(): boolean {
+    return this.#options.hasSavepoints?.() === true && this.grants.locks.size < CATCHING_LOCKS_MAX;
+  }
+
+  isInBlock(): boolean {
+    return this.#options.isInBlock?.() === true;
   }
 
   noteAborted(): void {
@@ -360,6 +398,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, LockingTxn {
   mark(): KvMark {
     this.#markedReads = this.reads.mark();
     this.#wasHeldAtMark = this.snapshot.isHeld;
+    this.#markedLocks = this.grants.count;
     return {
       writeSeq: this.writes.seq,
       readCount: this.reads.count,
@@ -377,6 +416,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, LockingTxn {
     if (mark.lockCount >= this.grants.count) return;
     this.grants.releaseSince(mark.lockCount, this.services.router, this.txnId);
     this.#locks.optimistic.dropReleased();
+    this.#constraintLocks?.dropReleased();
   }
 
   whenUnlocked(): MaybePromise<void> {
@@ -558,15 +598,24 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, LockingTxn {
   /** TXN-34: if an optimistic lock was not available, waits for it, and commits again unless its row has changed. */
   #commitWrites(readTs: Timestamp): MaybePromise<Timestamp> {
     const optimistic = this.#createdLocks?.optimistic;
-    if (optimistic?.isEmpty !== false) return this.#commitValidated(readTs);
+    const constraints = this.#constraintLocks;
+    if (optimistic === undefined || (optimistic.isEmpty && constraints === undefined))
+      return this.#commitValidated(readTs);
     return (async () => this.#commitValidated(readTs))().catch(async (error: unknown) => {
       const key = error instanceof ReadConflict ? error.key : undefined;
+      if (key !== undefined && constraints?.isUnconfirmed(key) === true) {
+        await this.#aborting;
+        // The last statement cannot be restarted, so a change to what it read must be reported as a conflict.
+        this.mark();
+        await constraints.confirm(key);
+        return this.#commitWrites(await this.readTs());
+      }
       if (key === undefined || !optimistic.has(key)) throw error;
       optimistic.noteRefusal(key);
       await this.#aborting;
       const changedKey = await this.#locks.confirm();
       if (changedKey !== undefined) throw this.reads.conflictAt(changedKey);
-      return this.#commitValidated(this.snapshot.ts ?? readTs);
+      return this.#commitWrites(this.snapshot.ts ?? readTs);
     });
   }
 
@@ -619,6 +668,8 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, LockingTxn {
   }
 
   #commitInput(readTs: Timestamp, presumed?: CommitInput['presumed']): CommitInput {
+    const rowLocks = this.#createdLocks?.optimistic.unconfirmed;
+    const constraintLocks = this.#constraintLocks?.unconfirmed;
     return {
       presumed,
       txnId: this.txnId,
@@ -628,7 +679,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, LockingTxn {
       deferred: this.deferred.list,
       locks: this.grants.locks,
       grants: this.grants,
-      optimisticLocks: this.#createdLocks?.optimistic.unconfirmed,
+      optimisticLocks: constraintLocks ? [...(rowLocks ?? []), ...constraintLocks] : rowLocks,
       checkActive: () => this.checkActive(),
       fenceWrites: this.fences.bumps(),
       planned: this.fences.planned(),

@@ -372,8 +372,33 @@ export abstract class ReadingTxn {
     return thenMaybe(reserving, () => {
       if (isBroken('TXN-22') && reader?.advisor.adviceFor(reader.tableId) !== undefined)
         return this.#valuesOf(keys, table);
+      if (reader !== undefined && keys.length === 1) return this.#lookUp(keys, table, reader);
       this.reads.addPoints(keys, filter);
       return this.#valuesOf(keys, table);
+    });
+  }
+
+  /** Reads one key, and may reserve it if it has no row. */
+  #lookUp(
+    keys: readonly Key[],
+    table: TableFence | undefined,
+    reader: Reader,
+  ): MaybePromise<readonly (Uint8Array | undefined)[]> {
+    return thenMaybe(this.#valuesOf(keys, table), (values) => {
+      const again =
+        values[0] === undefined
+          ? this.reservations?.afterMiss(
+              reader,
+              must(keys[0]),
+              this.fences.fencesToCheck(table),
+              () => this.#valuesOf(keys, table),
+            )
+          : undefined;
+      // TXN-26: a timeout during the wait also tells the client that the key had no row.
+      if (again !== undefined)
+        return again.finally(() => this.reads.addPoints(keys, reader.filter));
+      this.reads.addPoints(keys, reader.filter);
+      return values;
     });
   }
 

@@ -10,7 +10,7 @@ import { must } from '../../base/assert.ts';
 import type { FencedKey, KvRow, LockedRow, LockOptions } from '../../base/kv/kv-client.ts';
 import type { LockStrength } from '../../base/kv/lock-strength.ts';
 import type { RowTxn } from '../../base/kv/row-programs.ts';
-import { thenMaybe, type MaybePromise } from '../../base/maybe-promise.ts';
+import { isPromise, thenMaybe, type MaybePromise } from '../../base/maybe-promise.ts';
 import type { Key } from '../../base/span.ts';
 import { run, wait, type Steps } from '../../base/steps.ts';
 import type { Assignment } from '../algebra/change.ts';
@@ -158,7 +158,7 @@ export class CompiledChange {
     if (decision === undefined || (session === undefined && !fitsOneRequest(decision)))
       return undefined;
     const { row, present } = decision;
-    const lock = this.change.kind === 'insert' ? args.lock : undefined;
+    const { lock } = args;
     if (this.#presumesUnused(txn, decision, args))
       yield* wait(applyWrites(txn, decision.writes, this.codec.fence));
     else {
@@ -166,7 +166,16 @@ export class CompiledChange {
       if (used !== undefined) throw duplicateKey(this.codec, used, row, args.frame.ctx);
     }
     const result = yield* wait(this.returning.valuesOf(row, args.frame));
-    for (const { indexOid } of present) args.countScans(indexOid, 1);
+    for (const { indexOid, link, key } of present) {
+      args.countScans(indexOid, 1);
+      const isDeferred = link.key.timing === 'deferred';
+      const locking = link.lockKeys(txn, [key], {
+        strength: 'key share',
+        timeoutMs: lock.timeoutMs,
+        isDeferred,
+      });
+      if (isPromise(locking)) yield* wait(locking);
+    }
     if (decision.mayBeValid && presumesPresent(txn, decision, args)) return result;
     if (decision.mayBeValid && (present.length === 0 || (yield* arePresent(txn, present))))
       return result;
@@ -177,11 +186,11 @@ export class CompiledChange {
 
   #presumesUnused(
     { presumptions }: RowTxn,
-    { unused, row, before }: Decision,
+    { unused, row }: Decision,
     args: ChangeArguments,
   ): boolean {
     if (presumptions === undefined) return false;
-    const options = { format: args.frame.ctx, lock: before === undefined ? args.lock : undefined };
+    const options = { format: args.frame.ctx, lock: args.lock };
     return presumptions.tryAdd(unused.map((key) => unusedKey(this.codec, key, row, options)));
   }
 
@@ -202,8 +211,14 @@ export class CompiledChange {
       const arbiters = txn.presumptions && this.#arbiters;
       const keys = arbiters ? unique.filter((k) => arbiters.has(indexOfKey(codec, k).id)) : unique;
       const prefetch = (): Reference[] => referencesOf(row, args);
-      const options =
-        args.links.length === 0 || txn.presumptions !== undefined ? lock : { ...lock, prefetch };
+      const options = {
+        strength: lock.strength,
+        wait: lock.wait,
+        timeoutMs: lock.timeoutMs,
+        isUpsert: true,
+        isImplicit: lock.isImplicit,
+        prefetch: args.links.length === 0 || txn.presumptions !== undefined ? undefined : prefetch,
+      };
       const locked = keys.length === 0 ? NONE : yield* wait(txn.lock(keys, codec.fence, options));
       const values = locked.map((each) => each.value);
       const conflict = conflictAmong(codec, keys, values, this.#arbiters);

@@ -36,17 +36,17 @@ export function fitsOneRequest({ writes }: RowEffects): boolean {
 }
 
 /**
- * Makes the writes, unless a key is in use, which is then returned. With `lock`, the unused keys are locked, so that an
- * INSERT waits for a competing one.
+ * Makes the writes, unless a key is in use, which is then returned. The unused keys are locked, so that the statement
+ * waits for a competing one.
  */
 export function* writeUnlessUsed(
   txn: RowTxn,
   table: TableFence,
   { unused, writes, present }: RowEffects,
-  lock: LockOptions | undefined,
+  lock: LockOptions,
 ): Steps<Key | undefined> {
   if (unused.length > 0) {
-    const claim = lock && {
+    const claim = {
       strength: lock.strength,
       wait: lock.wait,
       timeoutMs: lock.timeoutMs,
@@ -54,11 +54,7 @@ export function* writeUnlessUsed(
       isImplicit: lock.isImplicit,
       prefetch: () => present,
     };
-    if (claim === undefined && present.length > 0)
-      yield* wait(txn.prefetch?.(() => [...unused.map((key) => ({ key, table })), ...present]));
-    const values = claim
-      ? (yield* wait(txn.lock(unused, table, claim))).map(({ value }) => value)
-      : yield* wait(txn.getMany(unused, table));
+    const values = (yield* wait(txn.lock(unused, table, claim))).map(({ value }) => value);
     const used = firstUsed(unused, values);
     if (used !== undefined) return used;
   }

@@ -142,7 +142,10 @@ describe.each(Object.entries(LAYOUTS))('a commit after a locking scan, with %s',
   });
 
   it('aborts if a row program has relied on a row that it deletes', async () => {
-    await run(producer, 'CREATE TABLE parts (id int PRIMARY KEY, note int REFERENCES notes)');
+    await run(
+      producer,
+      'CREATE TABLE parts (id int PRIMARY KEY, note int REFERENCES notes INITIALLY DEFERRED)',
+    );
     await run(producer, 'INSERT INTO notes VALUES (1)');
     const refer = async (): Promise<unknown> =>
       expect(await run(producer, 'INSERT INTO parts VALUES (1, 1)')).toBe('INSERT 0 1');

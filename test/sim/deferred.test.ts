@@ -133,8 +133,10 @@ describe('a deferred update of a contended row', () => {
     );
     expect(counted).toMatchObject({ changesDeferred: 1, deferralsUndone: 0, txnsOnePhase: 1 });
     await at.all(one, ['BEGIN', add(2, 1), 'INSERT INTO c VALUES (2, 2)']);
-    await at.all(two, ['DELETE FROM t WHERE k = 2']);
-    expect(await at.all(one, ['COMMIT'])).toEqual(['40001']);
+    const deleting = two.run('DELETE FROM t WHERE k = 2');
+    await at.world.run(100);
+    expect(await at.all(one, ['COMMIT'])).toEqual(['COMMIT']);
+    expect(await at.world.settle(deleting)).toBe('23503');
   });
 
   it('fails the transaction if its outcome differs from the prediction', async () => {

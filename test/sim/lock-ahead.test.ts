@@ -44,7 +44,7 @@ async function open() {
   const [client, other] = [await connect(1), await connect(2)];
   await setting.all(client, [
     'CREATE TABLE item (id int PRIMARY KEY, n int CHECK (n < 100))',
-    'CREATE TABLE note (id int PRIMARY KEY, item int REFERENCES item)',
+    'CREATE TABLE note (id int PRIMARY KEY, item int REFERENCES item INITIALLY DEFERRED)',
     'CREATE TABLE wide (id int PRIMARY KEY, body text)',
     'INSERT INTO item SELECT i, CASE i WHEN 99 THEN 99 ELSE 0 END FROM generate_series(1, 200) i',
     'SET reservation_timeout = 0',

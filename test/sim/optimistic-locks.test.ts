@@ -349,6 +349,7 @@ describe('a transaction that relies on waiting', () => {
 
   it('gets 40001 if it has seen that a concurrent duplicate key was unused', async () => {
     const { at, one, other } = await start(ALWAYS);
+    await at.all(one, ['SET read_reservations = off']);
     await at.all(one, [...OPEN, "SELECT FROM note WHERE tag = 'a'"]);
     await at.all(other, ['BEGIN', "INSERT INTO note VALUES (1, 'a')"]);
     await at.all(one, ["INSERT INTO note VALUES (2, 'a')"]);

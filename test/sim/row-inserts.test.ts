@@ -40,12 +40,12 @@ describe('an INSERT of one row with a serial key and a foreign key', () => {
     expect(await setting.all(client, ['SELECT lastval()'])).toEqual(['SELECT 1 4']);
   });
 
-  it('needs one request as the first statement of a block, whose COMMIT validates the reference', async () => {
-    const { setting, client, other, counted } = await open();
+  it('needs one request as the first statement of a block, whose COMMIT validates a deferred reference', async () => {
+    const { setting, client, other, counted } = await open('INITIALLY DEFERRED');
     await setting.all(client, ['BEGIN']);
     expect(await counted(insert(2, 'a'))).toEqual(['INSERT 0 1 2', 0, 1, 0]);
     await setting.all(other, ['DELETE FROM parent WHERE id = 2']);
-    expect(await setting.all(client, ['COMMIT'])).toEqual(['40001']);
+    expect(await setting.all(client, ['COMMIT'])).toEqual(['23503']);
   });
 
   it.each(['', 'DEFERRABLE INITIALLY DEFERRED'])(
@@ -77,7 +77,8 @@ describe('an INSERT of one row with a serial key and a foreign key', () => {
   it.each([false, true])(
     'never commits together with a deletion of its parent (two-phase deletion: %s)',
     async (isTwoPhase) => {
-      const { setting, client, other } = await open();
+      // With an immediate constraint, the INSERT would always wait for the deletion.
+      const { setting, client, other } = await open('INITIALLY DEFERRED');
       await setting.all(other, [
         'CREATE TABLE far (id int PRIMARY KEY)',
         'ALTER TABLE far SPLIT AT VALUES (0)',
@@ -100,7 +101,7 @@ describe('an INSERT of one row with a serial key and a foreign key', () => {
         ]);
         outcomes.add((await setting.world.settle(both)).join(', ').replace(/ 0 1 \d+/, ''));
       }
-      expect([...outcomes].sort()).toEqual(['23503, COMMIT', 'INSERT, 40001']);
+      expect([...outcomes].sort()).toEqual(['23503, COMMIT', 'INSERT, 23503']);
     },
   );
 

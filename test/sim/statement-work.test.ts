@@ -20,7 +20,7 @@ it('a foreign key check reuses a row that the block has read, and COMMIT still v
   const [client, other] = [await connect(1), await connect(2)];
   await setting.all(client, [
     'CREATE TABLE parent (id int PRIMARY KEY)',
-    'CREATE TABLE child (id int PRIMARY KEY, parent int REFERENCES parent)',
+    'CREATE TABLE child (id int PRIMARY KEY, parent int REFERENCES parent INITIALLY DEFERRED)',
     'INSERT INTO parent VALUES (1), (2), (3)',
     'INSERT INTO child VALUES (0, 1)',
     'BEGIN',

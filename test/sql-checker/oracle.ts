@@ -218,8 +218,8 @@ function checkedSteps({ outcome, steps, isBlock }: Txn, { requests }: Recording)
       response === undefined ||
       isInterrupted(response) ||
       (mayLosePrivilege && response.error?.message.startsWith('permission denied') === true) ||
-      // A replay has found a duplicate key, in a later state than the one that the statements have read.
-      (statement.sql.startsWith('COMMIT') && response.error?.code === '23505') ||
+      // A replay has found a key violation, in a later state than the one that the statements have read.
+      (statement.sql.startsWith('COMMIT') && /^2350[35]$/.test(response.error?.code ?? '')) ||
       statement.storesDraw === true ||
       (isBlock && DEFERRABLE.test(statement.sql) && response.tag?.endsWith(' 1')),
   );

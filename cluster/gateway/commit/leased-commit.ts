@@ -6,6 +6,7 @@ import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
 import { spanContains } from '../../../base/span.ts';
 import { TS_MAX } from '../../../base/timestamp.ts';
+import { isConstraintLockKey } from '../../../base/kv/keyspace.ts';
 import type { Leased } from '../reads/read-leases.ts';
 import type { TxnServices } from '../txn-services.ts';
 import type { CommitInput, Participant } from './participants.ts';
@@ -51,6 +52,11 @@ function onlyReads({ grants, optimisticLocks }: CommitInput, participant: Partic
   const { writes, deferred, lockedKeys, descriptor } = participant;
   // Nothing has read the keys of presumed checks, so only a vote verifies them (TXN-35).
   if (participant.presumed !== undefined) return false;
-  if (optimisticLocks?.some(({ key }) => spanContains(descriptor, key)) === true) return false;
+  if (
+    optimisticLocks?.some(
+      ({ key }) => spanContains(descriptor, key) && !isConstraintLockKey(key),
+    ) === true
+  )
+    return false;
   return writes.length + deferred.length + lockedKeys.length + grants.of(descriptor).length === 0;
 }

@@ -13,7 +13,7 @@ import {
 } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import type { NewFence, TableFence } from '../../../base/kv/kv-client.ts';
-import { tableSpan } from '../../../base/kv/keyspace.ts';
+import { isConstraintLockKey, tableSpan } from '../../../base/kv/keyspace.ts';
 import { filteredWithin } from '../../../base/kv/read-filter.ts';
 import type { LockStrength } from '../../../base/kv/lock-strength.ts';
 import { excludes } from '../../../base/kv/lock-strength.ts';
@@ -45,7 +45,7 @@ export interface CommitInput {
   /** The transaction's row locks. A lock that conflicts with FOR SHARE counts as a write in the prepare record. */
   readonly locks: ReadonlyMap<Key, LockStrength>;
   readonly grants: Grants;
-  /** Those of `locks` that have no grant (TXN-34). */
+  /** The row locks and constraint locks that the transaction has not waited for (TXN-34). */
   readonly optimisticLocks: readonly RowLock[] | undefined;
   /** Throws if the transaction has ended, because its client has disconnected. */
   readonly checkActive: () => void;
@@ -131,7 +131,7 @@ export function participantsOf(router: RangeRouter, input: CommitInput): Partici
     if (!excludes(strength, 'share')) continue;
     const isWritten =
       input.writes.get(key) !== undefined || input.deferred.some((program) => program.key === key);
-    if (!isWritten) at(router.find(key)).lockedKeys.push(key);
+    if (!isWritten && !isConstraintLockKey(key)) at(router.find(key)).lockedKeys.push(key);
   }
   for (const fence of input.fenceWrites) {
     for (const descriptor of router.covering(tableSpan(fence.tableId))) {

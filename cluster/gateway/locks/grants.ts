@@ -136,6 +136,11 @@ export class Grants {
     return this.#requests.length;
   }
 
+  /** Returns the keys that were first requested after the mark `count`. */
+  keysSince(count: number): readonly Key[] {
+    return this.#requests.slice(count).flatMap(({ keys }) => keys);
+  }
+
   /** The row locks that the transaction holds or has requested. */
   get locks(): ReadonlyMap<Key, LockStrength> {
     return this.#strengths ?? NO_LOCKS;

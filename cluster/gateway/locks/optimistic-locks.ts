@@ -53,7 +53,8 @@ export interface OptimisticTxn {
   readonly sightingsAtBegin: number;
   /** Returns whether a serialization conflict would lead to a retry or a replay, and not to an error at once. */
   mayRunAgain(): boolean;
-  hasSavepoints(): boolean;
+  /** See `KvTxn.mayCatchErrors`. */
+  mayCatchErrors(): boolean;
   /** Throws `cancelled` if the transaction has ended. */
   checkActive(): void;
 }
@@ -126,8 +127,9 @@ export class OptimisticLocks {
     const { grants } = this.#txn;
     // A session with a `lock_timeout` expects the error from the statement that would wait.
     if (options.wait !== 'block' || options.timeoutMs > 0) return false;
-    // Likewise, a client that wraps an INSERT in a savepoint expects a duplicate key to fail that statement.
-    if (options.isClaim === true && this.#txn.hasSavepoints()) return false;
+    // Likewise, a client that wraps a write in a savepoint expects a duplicate key to fail that statement.
+    if ((options.isClaim === true || options.isUpsert === true) && this.#txn.mayCatchErrors())
+      return false;
     if (!this.#services.contention.locksOptimistically(tableId) || !this.isAllowed) return false;
     if ((this.#unconfirmed?.size ?? 0) + keys.length > OPTIMISTIC_LOCKS_MAX) return false;
     // Releasing an optimistic lock must not release one that the transaction already had.
@@ -180,6 +182,23 @@ export class OptimisticLocks {
       } else if (!this.#tryHere(range, request)) return this.#giveUp(fresh, groups.size);
     }
     return true;
+  }
+
+  /** Requests locks without waiting. The caller must pass them to the prepare. */
+  cast(all: readonly RowLock[]): void {
+    const { txnId } = this.#txn;
+    for (const [range, locks] of this.#byRange(all)) {
+      const { rangeId, generation } = range;
+      this.#record(range, locks);
+      this.#services.router.cast({
+        kind: 'tryLock',
+        rangeId,
+        generation,
+        txnId,
+        locks,
+        isAwaited: false,
+      });
+    }
   }
 
   /**
@@ -275,8 +294,10 @@ export class OptimisticLocks {
     return replies.filter((reply) => reply.kind === 'locked');
   }
 
-  #byRange(locks: readonly Unconfirmed[]): ReadonlyMap<RangeDescriptor, readonly Unconfirmed[]> {
-    const groups = new Map<RangeDescriptor, Unconfirmed[]>();
+  #byRange<Lock extends RowLock>(
+    locks: readonly Lock[],
+  ): ReadonlyMap<RangeDescriptor, readonly Lock[]> {
+    const groups = new Map<RangeDescriptor, Lock[]>();
     for (const lock of locks) {
       const range = this.#services.router.find(lock.key);
       const group = groups.get(range);

@@ -244,7 +244,7 @@ export class TxnLocks {
     for (;;) {
       const range = this.#services.router.find(key);
       try {
-        const reply = await this.#requestLocks(range, { keys: [key], fences, options });
+        const reply = await this.request(range, { keys: [key], fences, options });
         if (reply !== undefined) {
           this.#keepGrant(reply.grant, range);
           return reply.newestTs <= must(this.#txn.snapshot.ts);
@@ -294,7 +294,7 @@ export class TxnLocks {
     // Only the first request prefetches. Later, a row that is newer than the snapshot would force it to advance.
     const extra = this.#keysToPrefetch(descriptor, options);
     const request = (): MaybePromise<LockedReply | undefined> =>
-      this.#requestLocks(descriptor, {
+      this.request(descriptor, {
         keys,
         fences: [table, ...extra.map((each) => each.table)].flatMap((each) =>
           this.#txn.fences.fencesToCheck(each),
@@ -415,7 +415,7 @@ export class TxnLocks {
     const options = { strength, timeoutMs, wait: 'nowait' } as const;
     let reply: LockedReply | undefined;
     try {
-      reply = await this.#requestLocks(range, { keys, fences, options, isAhead: true });
+      reply = await this.request(range, { keys, fences, options, isAhead: true });
     } catch (error) {
       if (!(error instanceof KvError) || error.code !== 'lock_not_available') throw error;
       this.#txn.grants.noteSkipped(new Set(keys));
@@ -452,7 +452,7 @@ export class TxnLocks {
       options.ignoresValues === true &&
       options.alsoRead === undefined &&
       keys.length >= bulkSizes.valuelessLocks;
-    const reply = this.#requestLocks(descriptor, {
+    const reply = this.request(descriptor, {
       keys,
       fences: this.#txn.fences.fencesToCheck(table),
       options,
@@ -496,10 +496,8 @@ export class TxnLocks {
     return { key, value: own === undefined ? value : (own ?? undefined) };
   }
 
-  #requestLocks(
-    descriptor: RangeDescriptor,
-    wanted: WantedLocks,
-  ): MaybePromise<LockedReply | undefined> {
+  /** Sends one request, and leaves the grant and the snapshot to the caller. */
+  request(descriptor: RangeDescriptor, wanted: WantedLocks): MaybePromise<LockedReply | undefined> {
     this.#lockClient ??= new LockClient(this.#services, {
       txnId: this.#txn.txnId,
       grants: this.#txn.grants,
@@ -532,7 +530,7 @@ export class TxnLocks {
       lock: (descriptor, wanted) => {
         const fences = this.#txn.fences.fencesToCheck(table);
         const skipping = { strength: options.strength, wait: 'skip', timeoutMs: 0 } as const;
-        return this.#requestLocks(descriptor, { ...wanted, fences, options: skipping });
+        return this.request(descriptor, { ...wanted, fences, options: skipping });
       },
       onLocked: (descriptor, reply) => this.#onLocked(descriptor, reply),
       giveBack: (unwanted) =>
@@ -594,7 +592,7 @@ export class TxnLocks {
     const ports: FenceLockPorts = {
       router: this.#services.router,
       pause: () => this.#pause(),
-      lock: (range, wanted) => this.#requestLocks(range, wanted),
+      lock: (range, wanted) => this.request(range, wanted),
       onLocked: (range, reply) =>
         keepsSnapshot ? this.#keepGrant(reply.grant, range) : this.#onLocked(range, reply),
     };

@@ -34,6 +34,8 @@ export interface TrackedRead {
   /** True if it has waited for a reservation of less than the whole table. */
   hasQueued: boolean;
   hasConflict: boolean;
+  /** True if a lookup of one key has found no row. */
+  hasMissed: boolean;
   /** True if the read was advised to reserve. `reserved` is set only if no earlier reservation covered it. */
   isAdvised: boolean;
   reserved: ReservationMode | undefined;
@@ -67,6 +69,7 @@ export class ReadTracker {
       isKeyWritten: false,
       hasQueued: false,
       hasConflict: false,
+      hasMissed: false,
       isAdvised: false,
       reserved: undefined,
     };
@@ -143,7 +146,9 @@ export class ReadTracker {
 
   /** A transaction that has had a conflict reports only its writes, because it may not have reached the others. */
   noteEnd(hasWrites: boolean, isAborted: boolean): void {
-    for (const { advisor, tableId, isWritten, wasWritten } of this.#reads) {
+    for (const { advisor, tableId, isWritten, wasWritten, hasMissed, isPlain } of this.#reads) {
+      if (hasMissed && (isWritten || !isAborted))
+        advisor.noteMissEnd(tableId, isWritten && isPlain);
       if (isWritten || wasWritten) advisor.noteEnd(tableId, 'written');
       else if (isAborted) advisor.noteEnd(tableId, undefined);
       else advisor.noteEnd(tableId, hasWrites ? 'unwritten' : 'read only');

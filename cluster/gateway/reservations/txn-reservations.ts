@@ -126,6 +126,29 @@ export class TxnReservations {
     return wanted && this.#reserveKeys(wanted, keys, fences);
   }
 
+  /**
+   * Tracks a lookup that has found no row. The transaction may be about to insert it, so this may reserve the key and
+   * look it up again with `lookUp`. The key must not be in the read set yet, because the snapshot may have to move.
+   */
+  afterMiss(
+    { advisor, tableId, filter }: Reader,
+    key: Key,
+    fences: readonly TableFence[],
+    lookUp: () => MaybePromise<readonly (Uint8Array | undefined)[]>,
+  ): Promise<readonly (Uint8Array | undefined)[]> | undefined {
+    const read = this.tracker.readOf(advisor, tableId);
+    if (read === undefined || read.hasMissed || !read.isPlain) return undefined;
+    read.hasMissed = true;
+    const advice = read.reserved === 'exclusive' ? undefined : advisor.adviceForMiss(tableId);
+    const wanted = advice && wantedBy(read, filter, advice);
+    if (wanted === undefined) return undefined;
+    return this.#reserveKeys(wanted, [key], fences).then(async () => {
+      const values = await lookUp();
+      read.hasMissed = values[0] === undefined;
+      return values;
+    });
+  }
+
   /** Returns a promise if a scan has to reserve its next batch first. */
   beforeBatch(reader: Reader, next: () => NextRead | undefined): Promise<void> | undefined {
     const read = this.tracker.readOf(reader.advisor, reader.tableId);
@@ -388,8 +411,11 @@ export class TxnReservations {
   }
 }
 
-function wantedBy(read: TrackedRead, filter: ReadFilter | undefined): Wanted | undefined {
-  const advice = read.advisor.adviceFor(read.tableId);
+function wantedBy(
+  read: TrackedRead,
+  filter: ReadFilter | undefined,
+  advice = read.advisor.adviceFor(read.tableId),
+): Wanted | undefined {
   if (advice === undefined) return undefined;
   const rows = advice.isWholeTable ? undefined : filter?.forReservation();
   const isSmall = rows !== undefined && rows.bytes.length + rows.id.length <= FILTER_BYTES_MAX;

@@ -109,7 +109,7 @@ export class PresumedChecks implements Presumptions {
     this.#isOpen = false;
     // A lock may move the snapshot, so all locks precede the reads.
     for (const { keys, first } of byTable(unused.filter(({ lock }) => lock !== undefined))) {
-      if (first.lock !== undefined) await txn.lock(keys, first.table, first.lock);
+      if (first.lock !== undefined) await txn.lock(keys.sort(), first.table, first.lock);
     }
     await throwFirstWrong(unused, async (keys, table) =>
       (await txn.getStored(keys, table)).map((value) => value === undefined),

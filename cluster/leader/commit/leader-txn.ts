@@ -18,6 +18,7 @@ import { reached } from '../../../base/sim-hooks/probe.ts';
 import type { Key } from '../../../base/span.ts';
 import { TS_MAX, type Timestamp } from '../../../base/timestamp.ts';
 import type { KvVersion, LockOptions, LockedRow, TableFence } from '../../../base/kv/kv-client.ts';
+import { constraintLockKey } from '../../../base/kv/keyspace.ts';
 import type { LockStrength } from '../../../base/kv/lock-strength.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { RowTxn } from '../../../base/kv/row-programs.ts';
@@ -95,10 +96,13 @@ export class LeaderTxn implements RowTxn {
     });
   }
 
-  /** An existence check ignores row locks, as it does in an ordinary transaction (TXN-18). */
+  /** An existence check ignores row locks. If the key is being removed, an ordinary transaction must wait (TXN-18). */
   haveRows(keys: readonly Key[], table: TableFence): boolean[] {
+    const { locks } = this.#leader;
     return keys.map((key) => {
       this.#check(key, table);
+      if (locks.lockCount > 0 && !locks.isFree(constraintLockKey(key), this.#txnId, 'key share'))
+        throw STOPPED;
       this.#requireDecided(key);
       return this.#read(key) !== undefined;
     });

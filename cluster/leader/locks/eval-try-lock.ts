@@ -14,7 +14,7 @@ import { reached } from '../../../base/sim-hooks/probe.ts';
 import type { Key } from '../../../base/span.ts';
 import { pointSpan } from '../../../base/span.ts';
 import { TS_MAX, TS_ZERO, maxTimestamp } from '../../../base/timestamp.ts';
-import { tableIdOf } from '../../../base/kv/keyspace.ts';
+import { isConstraintLockKey, tableIdOf } from '../../../base/kv/keyspace.ts';
 import type {
   PrepareRequest,
   RangeReply,
@@ -104,7 +104,7 @@ function isAvailable(replica: Replica, leader: LeaderState, txnId: TxnId, lock: 
 
 /** Returns the schema fence of the key's table, if some transaction holds or awaits a lock on that fence. */
 function claimedFenceOf(replica: Replica, { locks }: LeaderState, key: Key): Key | undefined {
-  const tableId = locks.hasClaims ? tableIdOf(key) : undefined;
+  const tableId = locks.hasClaims && !isConstraintLockKey(key) ? tableIdOf(key) : undefined;
   const fence = tableId === undefined ? undefined : replica.fences.keyOf(tableId);
   return fence !== undefined && locks.isClaimed(fence) ? fence : undefined;
 }

@@ -20,7 +20,7 @@
  * A transaction with row locks in a table implicitly holds a shared lock on the table's schema fence, like an intention
  * lock. So schema changes and row lockers wait for each other in arrival order. These shared locks are materialized
  * only from when a transaction requests the fence (`claimTable`) until the fence has no holders or waiters. At other
- * times they cost nothing.
+ * times they cost nothing. Constraint locks (TXN-18) imply no lock on the fence.
  */
 import { ChurnMap } from '../../../base/collections/churn-map.ts';
 import { assert, must } from '../../../base/assert.ts';
@@ -28,7 +28,7 @@ import type { NodeId, TxnId } from '../../../base/ids.ts';
 import { txnNode } from '../../../base/ids.ts';
 import type { Key, Span } from '../../../base/span.ts';
 import { pointSpan, spanContains, spansOverlap } from '../../../base/span.ts';
-import { isFenceKey } from '../../../base/kv/keyspace.ts';
+import { isConstraintLockKey, isFenceKey } from '../../../base/kv/keyspace.ts';
 import type { LockQueue } from '../../../base/kv/lock-queue.ts';
 import type { LockStrength } from '../../../base/kv/lock-strength.ts';
 import { excludes, includes } from '../../../base/kv/lock-strength.ts';
@@ -78,6 +78,11 @@ type TableOf = (fence: Key) => Span | undefined;
 export interface Wait {
   /** Removes the request from the queue. Its callback will not run. */
   cancel(): void;
+}
+
+function firstRowKey(keys: Iterable<Key>): Key | undefined {
+  for (const key of keys) if (!isConstraintLockKey(key)) return key;
+  return undefined;
 }
 
 export class LockTable {
@@ -151,7 +156,7 @@ export class LockTable {
     if (this.#claimed.has(fence)) return;
     this.#claimed.set(fence, span);
     for (const [key, { holders }] of [...this.#locks]) {
-      if (!spanContains(span, key) || key === fence) continue;
+      if (!spanContains(span, key) || key === fence || isConstraintLockKey(key)) continue;
       for (const txnId of holders.keys()) this.tryAcquire(fence, txnId, 'share');
     }
     for (const held of this.#spans.all()) {
@@ -397,7 +402,9 @@ export class LockTable {
     for (const [fence, span] of [...this.#claimed]) {
       const isShare = this.#locks.get(fence)?.holders.get(txnId) === 'share';
       if (!isShare || epoch.askedFences?.has(fence) === true) continue;
-      const hasRow = [...epoch.keys].some((key) => key !== fence && spanContains(span, key));
+      const hasRow = [...epoch.keys].some(
+        (key) => key !== fence && spanContains(span, key) && !isConstraintLockKey(key),
+      );
       const hasSpan = this.#spans.of(txnId).some((held) => spansOverlap(span, held));
       if (!hasRow && !hasSpan) this.#end(fence, txnId, epoch);
     }
@@ -441,8 +448,8 @@ export class LockTable {
   hasHolderBeside(gateway: NodeId, isWanted: (key: Key) => boolean): boolean {
     let count = 0;
     for (const [holder, { keys }] of this.#txns) {
-      const [first] = keys;
-      if (txnNode(holder) !== gateway && first !== undefined && isWanted(first)) return true;
+      const first = txnNode(holder) === gateway ? undefined : firstRowKey(keys);
+      if (first !== undefined && isWanted(first)) return true;
       if (++count === SAMPLED_HOLDERS) break;
     }
     return false;
@@ -478,7 +485,7 @@ export class LockTable {
     for (const key of keys ?? this.#locks.keys()) {
       if (++count > MANY_LOCKS) break;
       const holders = this.#locks.get(key)?.holders;
-      if (holders === undefined || !isWanted(key)) continue;
+      if (holders === undefined || isConstraintLockKey(key) || !isWanted(key)) continue;
       for (const [txnId, held] of holders) if (excludes(held, 'share')) writers.push(txnId);
     }
     return writers;

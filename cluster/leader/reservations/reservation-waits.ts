@@ -1,6 +1,7 @@
 /** Makes writers wait for reservations (TXN-22): before they lock a row, and before they commit. */
 import type { Cancellation } from '../../../base/cancellation.ts';
 import type { TxnId } from '../../../base/ids.ts';
+import { isConstraintLockKey } from '../../../base/kv/keyspace.ts';
 import { excludes } from '../../../base/kv/lock-strength.ts';
 import type { LockRequest, RangeReply, RowLock, Write } from '../../protocol/requests.ts';
 import type { Replica } from '../../replica/replica.ts';
@@ -35,7 +36,9 @@ export function lockAfterReservations(
   const isWaiting = wait === 'block' || request.isAhead === true;
   if (!isWaiting || !excludes(strength, 'share')) return undefined;
   if (reservations.hasWriteClaim(txnId)) return undefined;
-  const keys = request.keys.filter((key) => !locks.holdsKey(key, txnId));
+  const keys = request.keys.filter(
+    (key) => !locks.holdsKey(key, txnId) && !isConstraintLockKey(key),
+  );
   const claim = writeClaim(new Map(keys.map((key) => [key, undefined])), {
     txnId,
     waitMaxMs: timeoutMs > 0 ? TIMED_LOCK_WAIT_MAX_MS : LOCK_WAIT_MAX_MS,
@@ -48,7 +51,8 @@ export function lockAfterReservations(
 
 /** Returns whether a request for the lock would wait for a reservation. */
 export function isReserved({ reservations }: LeaderState, txnId: TxnId, lock: RowLock): boolean {
-  if (reservations.isEmpty || !excludes(lock.strength, 'share')) return false;
+  if (reservations.isEmpty || !excludes(lock.strength, 'share') || isConstraintLockKey(lock.key))
+    return false;
   const written = new Map([[lock.key, undefined]]);
   return reservations.wouldWait(writeClaim(written, { txnId, waitMaxMs: LOCK_WAIT_MAX_MS }));
 }

@@ -25,9 +25,15 @@ import type { DetailContext } from './constraint-details.ts';
 import { keyText } from './constraint-details.ts';
 import type { TableCodec } from '../tables/table-codec.ts';
 import { IndexCodec, codecOf, columnById, indexSpan, ordinalOf } from '../tables/table-codec.ts';
+import { thenMaybe, type MaybePromise } from '../../../base/maybe-promise.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
-import type { FencedKey, KvTxn } from '../../../base/kv/kv-client.ts';
+import type {
+  ConstraintLockOptions,
+  FencedKey,
+  KvTxn,
+  TableFence,
+} from '../../../base/kv/kv-client.ts';
 import type { Member } from '../../catalog/partitions/inheritance-tree.ts';
 import { columnIdIn, rowAt } from '../../catalog/partitions/inheritance-tree.ts';
 import { codecsOf, leafFor, memberAt } from '../tables/partition-routes.ts';
@@ -175,6 +181,35 @@ export class ForeignKeyLink implements ScanSite {
       for (const [i, key] of own.entries()) if (found[i] === true) there.add(key);
     }
     return keys.map((key) => there.has(key));
+  }
+
+  /**
+   * Takes the constraint locks of referenced keys, and returns false if that is not possible. A period has no single
+   * key, and the end of a lease must not wait for a client.
+   */
+  lockKeys(
+    txn: Pick<KvTxn, 'lockConstraintKeys'>,
+    keys: readonly Key[],
+    options: ConstraintLockOptions,
+  ): MaybePromise<boolean> {
+    if (txn.lockConstraintKeys === undefined || this.key.hasPeriod || isLeaseTable(this.to))
+      return false;
+    if (this.tree === undefined)
+      return txn.lockConstraintKeys(keys, codecOf(this.to).fence, options);
+    const byPartition = new Map<TableFence, Key[]>();
+    for (const key of keys) {
+      const { table } = this.fenced(key);
+      const own = byPartition.get(table);
+      if (own === undefined) byPartition.set(table, [key]);
+      else own.push(key);
+    }
+    let locked: MaybePromise<boolean> = true;
+    for (const [table, own] of byPartition)
+      locked = thenMaybe(
+        locked,
+        (isLocked) => isLocked && (txn.lockConstraintKeys?.(own, table, options) ?? false),
+      );
+    return locked;
   }
 
   /** Like `haveRows`, for new references. A lease that is marked as ended counts as absent. */

@@ -1,7 +1,8 @@
 /**
  * Rechecks deferrable unique keys and exclusion constraints. Their indexes accept conflicting entries. Each written row
  * is queued as an event, which later checks whether the conflict still exists. That check joins the read set, so a
- * concurrent transaction that adds a conflicting row causes a serialization conflict.
+ * concurrent transaction that adds a conflicting row causes a serialization conflict. Writers of the same unique key
+ * wait for each other instead, unless the constraint is deferred.
  */
 import { must } from '../../../base/assert.ts';
 import type { Key } from '../../../base/span.ts';
@@ -80,6 +81,9 @@ export class KeyRecheck implements EventHandler {
       return rows.map(() => found !== undefined);
     }
     const keys = rows.map((row) => must(this.#index.entry(row, '')).key);
+    const lock = this.#context.constraintLock(this.deferral.constraint, 'update');
+    const { fence } = codecOf(this.#index.table);
+    if (!lock.isDeferred) yield* wait(ports.txn.lockConstraintKeys?.(keys, fence, lock));
     const counts = new Map<Key, number>();
     for (const key of keys) counts.set(key, (counts.get(key) ?? 0) + 1);
     const selected: boolean[] = [];

@@ -14,7 +14,7 @@ export function unusedKey(
   codec: TableCodec,
   key: Key,
   row: Row,
-  { format, lock }: { readonly format: DetailContext; readonly lock: LockOptions | undefined },
+  { format, lock }: { readonly format: DetailContext; readonly lock: LockOptions },
 ): Presumption {
   const failure = (): Error => duplicateKey(codec, key, row, format);
   return { key, table: codec.fence, expects: 'unused', lock, failure };

@@ -6,7 +6,7 @@
  * its triggers, even if it finds no row.
  *
  * The search for referencing rows joins the read set. So if one transaction removes a row while another adds a
- * reference to it, one of them aborts.
+ * reference to it, only one of them commits. The key's constraint lock makes the later one wait (TXN-18).
  */
 import { must } from '../../../base/assert.ts';
 import type { Key } from '../../../base/span.ts';
@@ -33,6 +33,9 @@ import { rowOfRoot } from '../triggers/statement-triggers.ts';
 import { checkNotRefused } from '../tables/refused-writes.ts';
 import { hasParentLock } from '../../catalog/partitions/partition-groups.ts';
 
+/** The most removed keys that one request locks. */
+const LOCKED_AT_ONCE = 200;
+
 /** The referencing table and the objects built for it, valid for one version of the schema. */
 interface Target {
   readonly link: ForeignKeyLink;
@@ -55,6 +58,8 @@ export class ReferentialActionHandler implements EventHandler {
   #schemaEpoch: number;
   /** Undefined before the first event, and null if a trigger has dropped the foreign key. */
   #target: Target | null | undefined;
+  /** The keys that the last request has locked. Undefined once the transaction takes no further locks. */
+  #locked: ReadonlySet<Key> | undefined = new Set();
 
   constructor(context: EventContext, link: ForeignKeyLink, cause: 'delete' | 'update') {
     const { key, from, to } = link;
@@ -100,10 +105,24 @@ export class ReferentialActionHandler implements EventHandler {
     const key = target.link.keyOf(before);
     if (key === undefined) return;
     if (target.link.key.hasPeriod) return yield* this.#restrictPeriod(target, key, event);
+    if (this.#locked?.has(key) === false) yield* this.#lockUpcoming(target.link);
     const action = this.#action;
     if (action !== 'no action' && action !== 'restrict') yield* this.#act(target, key, event);
     // SET DEFAULT needs this check too, because the default may be the very key that was removed.
     if (action !== 'cascade' && action !== 'set null') yield* this.#restrict(target, key, before);
+  }
+
+  /** Takes the constraint locks of the keys that this event and the next ones have removed. */
+  *#lockUpcoming(link: ForeignKeyLink): Steps<void> {
+    const context = this.#context;
+    const keys = new Set<Key>();
+    yield* context.queue.readAhead(this, (event) => {
+      const key = link.keyOf(referencedRow(link, event, 0));
+      return key === undefined || keys.add(key).size < LOCKED_AT_ONCE;
+    });
+    const lock = context.constraintLock(this.deferral?.constraint, 'update');
+    const isLocked = yield* wait(link.lockKeys(context.ports.txn, [...keys], lock));
+    this.#locked = isLocked ? keys : undefined;
   }
 
   *#currentTarget(): Steps<Target | null> {

@@ -4,8 +4,8 @@
  * A check is skipped if its row has since been deleted, moved to another key, or changed to reference something else.
  * That is safe because every such write queues its own check: see `ReferenceCheck.updated`.
  *
- * The referenced row is read only as an existence check, like `FOR KEY SHARE` (TXN-18). Transactions that reference the
- * same row therefore do not conflict.
+ * The referenced row is read only as an existence check, under a shared constraint lock (TXN-18). Transactions that
+ * reference the same row therefore do not conflict.
  */
 import type { Key } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
@@ -72,12 +72,18 @@ export class ReferenceCheck implements EventHandler {
 
   /** Returns true if the transaction presumes that the referenced row exists (TXN-35). */
   #presumes(referenced: Key, row: Row): boolean {
-    const { txn, ctx, tables } = this.#context.ports;
+    const { txn, ctx, tables, lock } = this.#context.ports;
     const link = this.#link;
     if (txn.presumptions === undefined || isLeaseTable(link.to) || link.key.hasPeriod) return false;
     const known = this.#exists.get(referenced);
     if (known !== undefined) return known;
     if (!txn.presumptions.tryAdd([referencedRow(link, referenced, row, ctx)])) return false;
+    // A transaction that presumes leaves this lock to its commit too, so the call does not wait.
+    void link.lockKeys(txn, [referenced], {
+      strength: 'key share',
+      timeoutMs: lock.timeoutMs,
+      isDeferred: true,
+    });
     this.#exists.set(referenced, true);
     tables.countScans(link.referencedOid, 1);
     return true;
@@ -231,6 +237,8 @@ export class ReferenceCheck implements EventHandler {
     }
     if (unknown.length === 0) return;
     this.#context.ports.tables.countScans(this.#link.referencedOid, unknown.length);
+    const lock = this.#context.constraintLock(this.#link.key, 'key share');
+    yield* wait(this.#link.lockKeys(txn, unknown, lock));
     const found = yield* this.#link.mayReference(txn, unknown, this.#context.queue.yielder);
     for (const [i, key] of unknown.entries()) this.#exists.set(key, found[i] === true);
   }

@@ -9,6 +9,7 @@ import type { ReferentialPorts } from './referential-ports.ts';
 import { must } from '../../../base/assert.ts';
 import type { Key } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
+import type { ConstraintLockOptions } from '../../../base/kv/kv-client.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { isCheckedAfterwards } from '../../catalog/tables/exclusion.ts';
 import { isPartitioned, ordinalsIn, tablesOf } from '../../catalog/partitions/inheritance-tree.ts';
@@ -149,6 +150,15 @@ export class ReferentialWork {
     const handler = known ?? new ReferentialActionHandler(this, link, cause);
     if (known === undefined) this.#actions.push(handler);
     return handler;
+  }
+
+  constraintLock(
+    constraint: Deferral['constraint'] | undefined,
+    strength: ConstraintLockOptions['strength'],
+  ): ConstraintLockOptions {
+    const { lock, tables } = this.ports;
+    const isDeferred = constraint?.timing !== undefined && tables.deferred.isDeferred(constraint);
+    return { strength, timeoutMs: lock.timeoutMs, isDeferred };
   }
 
   #isEnforced(table: TableDescriptor): boolean {

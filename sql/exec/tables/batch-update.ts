@@ -3,7 +3,6 @@
  * rows are read with one request, and rows that keep their primary key are written in packed form.
  */
 import { must } from '../../../base/assert.ts';
-import type { KvTxn } from '../../../base/kv/kv-client.ts';
 import type { Key } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
@@ -24,7 +23,7 @@ export interface RowUpdate {
 
 export interface BatchUpdatePorts {
   readonly codec: TableCodec;
-  readonly reads: Pick<KvTxn, 'getMany'>;
+  readonly readNewKeys: (keys: readonly Key[]) => Steps<readonly (Uint8Array | undefined)[]>;
   readonly writes: RowWrites;
   readonly yielder: Yielder;
   readonly duplicate: (key: Key, row: Row) => SqlError;
@@ -96,7 +95,7 @@ function* checkAndWrite(ports: BatchUpdatePorts, pending: readonly Pending[]): S
   const { fence } = ports.codec;
   const claims = pending.flatMap(({ unused }) => unused);
   if (claims.length > 0) {
-    const values = yield* wait(ports.reads.getMany(claims, fence));
+    const values = yield* ports.readNewKeys(claims);
     const isUsed = new Map(claims.map((key, i) => [key, values[i] !== undefined]));
     for (const { row, unused, writes } of pending) {
       for (const key of unused) if (must(isUsed.get(key))) throw ports.duplicate(key, row);

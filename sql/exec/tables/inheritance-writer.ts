@@ -237,7 +237,7 @@ export class InheritanceWriter implements RowWriter {
     const all = [...shares.values()];
     // A CHECK may call a routine that writes, so all of them run before the first key is read.
     for (const share of all) failure = (yield* checkConstraints(share, failure)) ?? failure;
-    if (failure !== undefined || !this.#presumes(ordered, locks))
+    if (failure !== undefined || !this.#presumes(ordered))
       for (const share of all) failure = (yield* checkUniqueKeys(share, locks, failure)) ?? failure;
     if (failure !== undefined) {
       this.failedRow = failure.place;
@@ -255,10 +255,10 @@ export class InheritanceWriter implements RowWriter {
     }
   }
 
-  #presumes(rows: readonly Routed[], locks: boolean): boolean {
+  #presumes(rows: readonly Routed[]): boolean {
     const { txn, format, lock } = this.#ports;
     if (txn.presumptions === undefined) return false;
-    return presumeNewRows(txn.presumptions, rows, { format, lock: locks ? lock : undefined });
+    return presumeNewRows(txn.presumptions, rows, { format, lock });
   }
 
   *conflictOf(

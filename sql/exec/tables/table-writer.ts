@@ -5,9 +5,9 @@
  * Uniqueness is enforced by reading: a new key is read first, and its absence joins the read set. A check sees the
  * transaction's own earlier writes, so the rows of one statement are checked in input order, as in PostgreSQL.
  *
- * A single-row insert locks its keys, so that it waits for a competing transaction instead of aborting with a
- * serialization conflict. A batch does not, except that in a transaction block it locks one row. That lock makes schema
- * changes wait until the transaction commits.
+ * New keys are locked, so that a statement waits for a competing transaction instead of aborting with a serialization
+ * conflict. A bulk write does that only if a savepoint could catch the duplicate. Otherwise a bulk insert in a
+ * transaction block locks one row, which makes schema changes wait until the transaction commits.
  */
 import { must } from '../../../base/assert.ts';
 import type { Key } from '../../../base/span.ts';
@@ -49,6 +49,8 @@ import { presumeNewRows } from '../constraints/presumed-constraints.ts';
 
 /** The referenced rows of a larger batch are read with one request for each foreign key. */
 const PREFETCHED_ROWS_MAX = 32;
+/** A statement with more new unique keys is a bulk write. */
+const LOCKED_KEYS_MAX = 100;
 
 /** A row that an update moves to another partition, with that partition. */
 export interface MovedRow {
@@ -157,6 +159,7 @@ export class TableWriter {
   readonly #writes: GuardedWrites;
   /** Whether a batch insert has already locked a row, which blocks schema changes until the transaction ends. */
   #hasLockedRow = false;
+  #newKeyCount = 0;
   /** Index of the row that made the last `insert` fail. */
   failedRow = 0;
 
@@ -209,7 +212,7 @@ export class TableWriter {
    * are then locked. `areChecked` means that the caller has already run `checkRow`.
    */
   *insert(rows: readonly Row[], locks: boolean, areChecked = false): Steps<void> {
-    if (!this.#presumes(rows, locks)) yield* this.checkNew(rows, locks, areChecked);
+    if (!this.#presumes(rows)) yield* this.checkNew(rows, locks, areChecked);
     yield* this.putNew(rows);
     if (this.isWatched) yield* wait(this.afterWrite());
   }
@@ -217,7 +220,7 @@ export class TableWriter {
   /**
    * Replaces `checkNew` if the rows meet their constraints, and the transaction presumes that their keys are unused.
    */
-  #presumes(rows: readonly Row[], locks: boolean): boolean {
+  #presumes(rows: readonly Row[]): boolean {
     const { txn, format, lock } = this.#ports;
     if (txn.presumptions === undefined) return false;
     try {
@@ -227,7 +230,7 @@ export class TableWriter {
       throw error;
     }
     const own = rows.map((row) => ({ writer: this, row }));
-    return presumeNewRows(txn.presumptions, own, { format, lock: locks ? lock : undefined });
+    return presumeNewRows(txn.presumptions, own, { format, lock });
   }
 
   /**
@@ -266,6 +269,7 @@ export class TableWriter {
       wait: lock.wait,
       timeoutMs: lock.timeoutMs,
       isClaim,
+      isUpsert: !isClaim,
       isImplicit: lock.isImplicit,
       prefetch,
     };
@@ -364,12 +368,12 @@ export class TableWriter {
     requireNotRefused(this.table, 'update');
     if (this.#ports.checks.length === 0) this.checkRow(after, 'update');
     else yield* evaluating(() => this.checkRow(after, 'update'));
-    const { txn, reads = txn, watcher } = this.#ports;
+    const { txn, watcher } = this.#ports;
     const { codec } = this;
     const wasWritten = watcher !== undefined && txn.wrote(key);
     const { unused, writes } = updateWrites(codec, key, before, after);
     if (unused.length > 0) {
-      const used = firstUsed(unused, yield* wait(reads.getMany(unused, codec.fence)));
+      const used = firstUsed(unused, yield* this.#readUpdatedKeys(unused));
       if (used !== undefined) throw this.#duplicate(used, after);
     }
     yield* wait(applyWrites(this.#writes, writes, codec.fence));
@@ -383,9 +387,9 @@ export class TableWriter {
   /** Like `update` for each row, for a writer without a watcher. The caller has run `checkRow`. */
   updateAll(updates: readonly RowUpdate[], yielder: Yielder): Steps<void> {
     requireNotRefused(this.table, 'update');
-    const { txn, reads = txn } = this.#ports;
+    const readNewKeys = this.#readUpdatedKeys.bind(this);
     const duplicate = (key: Key, row: Row): SqlError => this.#duplicate(key, row);
-    const ports = { codec: this.codec, reads, writes: this.#writes, yielder, duplicate };
+    const ports = { codec: this.codec, readNewKeys, writes: this.#writes, yielder, duplicate };
     return updateBatch(ports, updates);
   }
 
@@ -427,8 +431,34 @@ export class TableWriter {
     return rows.map((row) => row.value);
   }
 
+  /** Counts new keys, and returns whether to lock them. `isWanted` applies unless a savepoint could catch the error. */
+  #locksNewKeys({ length }: readonly Key[], isWanted: boolean): boolean {
+    const { txn, reads } = this.#ports;
+    if (reads !== undefined || length === 0) return false;
+    this.#newKeyCount += length;
+    return (isWanted && this.#newKeyCount <= LOCKED_KEYS_MAX) || txn.mayCatchErrors?.() === true;
+  }
+
+  #readUpdatedKeys(keys: readonly Key[]): Steps<readonly (Uint8Array | undefined)[]> {
+    return this.#locksNewKeys(keys, true)
+      ? this.#lockInOrder(keys, [])
+      : this.#read(keys, undefined);
+  }
+
+  /** Locks and reads new keys, which may repeat. Their order keeps two batches from deadlocking. */
+  *#lockInOrder(
+    keys: readonly Key[],
+    rows: readonly Row[],
+  ): Steps<readonly (Uint8Array | undefined)[]> {
+    const sorted = [...new Set(keys)].sort();
+    const values = yield* this.#read(sorted, this.#lockFor(rows, true));
+    this.#hasLockedRow = true;
+    const found = new Map(sorted.map((key, i) => [key, values[i]]));
+    return keys.map((key) => found.get(key));
+  }
+
   /**
-   * Reads the claimed keys of a batch. In a transaction block, the first batch also locks its lowest key, so that
+   * Reads the claimed keys of a batch. In a transaction block, the first batch locks at least its lowest key, so that
    * schema changes wait for the transaction. If there are no claims, it locks the key of the first row.
    */
   *#readBatch(
@@ -436,6 +466,7 @@ export class TableWriter {
     batch: readonly Row[],
   ): Steps<readonly (Uint8Array | undefined)[]> {
     const { txn, isInBlock } = this.#ports;
+    if (this.#locksNewKeys(claims, isInBlock)) return yield* this.#lockInOrder(claims, batch);
     const [row] = batch;
     // The automatic rebuild of a vector index is a schema change, which must not abort a long load.
     const locks = isInBlock || this.codec.indexes.some(({ lists }) => lists !== undefined);

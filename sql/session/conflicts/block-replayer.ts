@@ -17,7 +17,7 @@ export interface BlockReplayer {
   acceptsOffer(conflict: KvError): boolean;
   /**
    * Replays the block after `accepts` has returned true. Unless a replay matches, throws `conflict`, or
-   * keeps the old run if the conflict was only offered. At a commit, it throws the error of a duplicate key instead,
+   * keeps the old run if the conflict was only offered. At a commit, it throws the error of a key violation instead,
    * if an optimistic lock has hidden it.
    */
   replay(conflict: KvError, at: 'statement' | 'commit'): Steps<void>;

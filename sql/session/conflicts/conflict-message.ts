@@ -45,11 +45,18 @@ const ADVICE = {
   row: 'Read the row with SELECT ... FOR UPDATE, so that other writers wait. If it may not exist yet, use INSERT ... ON CONFLICT.',
   range:
     'Read the rows with SELECT ... FOR UPDATE. To make inserts wait too, let every writer lock a common parent row first.',
+  lockedRow:
+    'A statement locks only the rows that it finds. If the row may not exist yet, create it first with INSERT ... ON CONFLICT.',
+  lockedRange:
+    'A statement locks only the rows that it finds. To make inserts wait too, let every writer lock a common parent row first.',
   table:
     "An index that matches the statement's condition would let it read fewer rows. If it needs all rows, use LOCK TABLE first.",
   sequence: 'Change a sequence in a short transaction, or while it is not in use.',
   catalog: 'Run schema changes one at a time.',
 } as const;
+
+/** Matches a statement that locks the rows that it finds. */
+const LOCKING = /^\s*(?:update|delete|merge)\b|\bfor\s+(?:(?:no\s+key\s+)?update|share)\b/i;
 
 interface Explanation {
   /** Complete sentences. */
@@ -116,10 +123,17 @@ function explanationOf(
   }
   const changed = `Another transaction wrote ${row} in ${name} after this transaction`;
   const indexName = hasHiddenKey(table, index) ? 'its row ids' : `index "${index.name}"`;
+  const isLocking = LOCKING.test(reader?.text ?? '');
   if (isPoint(read))
-    return { what: `${changed} looked up that row in ${indexName}.`, advice: ADVICE.row };
+    return {
+      what: `${changed} looked up that row in ${indexName}.`,
+      advice: isLocking ? ADVICE.lockedRow : ADVICE.row,
+    };
   if (!spanCovers(read, prefixSpan(indexPrefix(id, index.id)))) {
-    return { what: `${changed} scanned a range of ${indexName}.`, advice: ADVICE.range };
+    return {
+      what: `${changed} scanned a range of ${indexName}.`,
+      advice: isLocking ? ADVICE.lockedRange : ADVICE.range,
+    };
   }
   const whole = index === table.primary ? 'the whole table' : `all of ${indexName}`;
   return { what: `${changed} scanned ${whole}.`, advice: ADVICE.table };

@@ -7,8 +7,8 @@ export type ReplayFailure =
   | {
       readonly kind: 'differed';
       readonly statement: BlockStatement;
-      /** Set if the statement had succeeded, and now violates a unique constraint. */
-      readonly duplicate?: SqlError | undefined;
+      /** Set if the statement had succeeded, and now violates a unique or foreign key. */
+      readonly violation?: SqlError | undefined;
     }
   /**
    * The block was not replayed, or its replay was given up. `reason` completes the sentence "The transaction could not

@@ -6,7 +6,7 @@
  * the one that the client received. It is then validated at COMMIT like any other. Otherwise the old run is restored,
  * and the client gets the original conflict.
  *
- * If an optimistic lock has failed and the first difference is a duplicate key, COMMIT reports that error instead. The
+ * If an optimistic lock has failed and the first difference is a key violation, COMMIT reports that error instead. The
  * statement would have reported it if it had waited for the competing transaction (TXN-34). An earlier statement does
  * not, because the client could continue the block with facts from two snapshots (TXN-26).
  */
@@ -52,6 +52,11 @@ const OUTDATED: ReplayFailure = {
   reason:
     'the client has seen a sequence number, time or transaction id that is older than the changed rows',
 };
+
+const KEY_VIOLATIONS: ReadonlySet<string> = new Set([
+  SQLSTATE.UNIQUE_VIOLATION,
+  SQLSTATE.FOREIGN_KEY_VIOLATION,
+]);
 
 type ReplayRunner = Pick<Runner, 'run' | 'describe'>;
 
@@ -150,9 +155,9 @@ export class Replayer implements BlockReplayer {
     }
     log.hasFailedReplay = true;
     if (conflict === this.#offered) return;
-    const duplicate = failure.kind === 'differed' ? failure.duplicate : undefined;
-    if (duplicate !== undefined && at === 'commit' && block.txn.hasMissedLockWait === true)
-      throw duplicate;
+    const violation = failure.kind === 'differed' ? failure.violation : undefined;
+    if (violation !== undefined && at === 'commit' && block.txn.hasMissedLockWait === true)
+      throw violation;
     noteReplayFailure(conflict, failure);
     throw conflict;
   }
@@ -226,7 +231,7 @@ export class Replayer implements BlockReplayer {
     const sink = ctx.recorder.beginReplay(log, logged, renews);
     const response = must(ctx.recorder.response);
     let drawn: Drawn;
-    let duplicate: SqlError | undefined;
+    let violation: SqlError | undefined;
     try {
       response.tag = yield* this.#run(source, parsed, sink);
       block.isFresh = false;
@@ -234,8 +239,8 @@ export class Replayer implements BlockReplayer {
       if (!(error instanceof SqlError) || ctx.signal.aborted) throw error;
       // If the statement failed before too, the next logged statement rolls back to a savepoint.
       response.addError(error);
-      if (error.sqlState === SQLSTATE.UNIQUE_VIOLATION && logged.response.tag !== undefined)
-        duplicate = error;
+      if (KEY_VIOLATIONS.has(error.sqlState) && logged.response.tag !== undefined)
+        violation = error;
     } finally {
       drawn = ctx.recorder.endReplay(log, logged);
     }
@@ -243,7 +248,7 @@ export class Replayer implements BlockReplayer {
       throw new ReplayStopped({ kind: 'refused', reason: log.refusal });
     if (response.isIdenticalTo(logged.response)) return drawn;
     reached('replay: a response differed');
-    throw differed(source, duplicate);
+    throw differed(source, violation);
   }
 
   *#run(
@@ -281,8 +286,8 @@ export class Replayer implements BlockReplayer {
   }
 }
 
-function differed({ statement }: StatementSource, duplicate?: SqlError): ReplayStopped {
-  return new ReplayStopped({ kind: 'differed', statement, duplicate });
+function differed({ statement }: StatementSource, violation?: SqlError): ReplayStopped {
+  return new ReplayStopped({ kind: 'differed', statement, violation });
 }
 
 /** Describes the error that ended a replay. An unexpected error is thrown again. */

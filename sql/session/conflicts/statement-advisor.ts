@@ -143,14 +143,33 @@ export class StatementAdvisor implements PlanAwareAdvisor {
 
   adviceFor(tableId: number): ReservationAdvice | undefined {
     if (!this.#mayReserve(tableId)) return undefined;
-    const { shared, settings, block } = this.#ctx;
+    const { shared, block } = this.#ctx;
     if (!shared.kv.contention.hasTable(tableId) || block?.isReadOnly !== false) return undefined;
-    // A reservation of a paused client would delay the renewal or the expiry of a lease.
-    if (isScriptMember(shared.catalogCache.byId(tableId))) return undefined;
     const isNoWait = !this.#mayWait(tableId);
     const isLocking = isNoWait || this.#ownFingerprint().isLocking;
     const mode = shared.kv.contention.reservationOf(this.#idInContext(), tableId, isLocking);
-    if (mode === undefined) return undefined;
+    return mode && this.#adviceOf(tableId, mode, isNoWait);
+  }
+
+  adviceForMiss(tableId: number): ReservationAdvice | undefined {
+    const { shared, block } = this.#ctx;
+    if (!this.#mayWait(tableId) || block?.isReadOnly !== false) return undefined;
+    if (!shared.kv.contention.reservesMissedKey(this.#idInContext(), tableId)) return undefined;
+    return this.#adviceOf(tableId, 'exclusive', false);
+  }
+
+  noteMissEnd(tableId: number, isWritten: boolean): void {
+    this.#ctx.shared.kv.contention.noteMissEnd(this.#idInContext(), tableId, isWritten);
+  }
+
+  #adviceOf(
+    tableId: number,
+    mode: ReservationAdvice['mode'] | 'table',
+    isNoWait: boolean,
+  ): ReservationAdvice | undefined {
+    const { shared, settings } = this.#ctx;
+    // A reservation of a paused client would delay the renewal or the expiry of a lease.
+    if (isScriptMember(shared.catalogCache.byId(tableId))) return undefined;
     const access = this.#accessTo(tableId);
     if (access === 'none') return undefined;
     const policyRole = access === 'policy' ? this.#ctx.clientPrivileges?.oid : undefined;

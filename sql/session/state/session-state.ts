@@ -154,6 +154,7 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
     this.block?.isExplicit !== false &&
     !this.advisory.isInUse &&
     this.settings.show('backdate_commits') === 'on';
+  readonly #isInBlock = (): boolean => this.block?.isExplicit === true;
   readonly #hasSavepoints = (): boolean => this.block?.hasSavepoints === true;
   /** The holder of an advisory lock expects no conflict, even if its snapshot is older than that lock. */
   readonly #mayRunAgain = (): boolean => {
@@ -360,6 +361,7 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
         mayPresume,
         mayRunAgain: this.#mayRunAgain,
         hasSavepoints: this.#hasSavepoints,
+        isInBlock: this.#isInBlock,
       });
     if (this.statement !== undefined) txn.beginStatement(this.statement);
     const catalog = new TxnCatalog(txn, kv, catalogCache, this, asOf !== undefined);

@@ -16,6 +16,7 @@ import { tableIdOf } from '../../../base/kv/keyspace.ts';
 import type {
   SkipLockedOptions,
   SkipLockedResult,
+  ConstraintLockOptions,
   KvCursor,
   KvKeySet,
   KvMark,
@@ -98,6 +99,19 @@ export class TemporaryTxn implements SessionTxn {
   haveRows(keys: readonly Key[], table: TableFence): MaybePromise<readonly boolean[]> {
     if (!isTemporaryTable(table)) return this.#txn.haveRows(keys, table);
     return keys.map((key) => this.#store.rows.get(key) !== undefined);
+  }
+
+  lockConstraintKeys(
+    keys: readonly Key[],
+    table: TableFence,
+    options: ConstraintLockOptions,
+  ): MaybePromise<boolean> {
+    if (isTemporaryTable(table)) return false;
+    return this.#txn.lockConstraintKeys?.(keys, table, options) ?? false;
+  }
+
+  mayCatchErrors(): boolean {
+    return this.#txn.mayCatchErrors?.() === true;
   }
 
   requireRow(key: Key, table: TableFence): MaybePromise<Value> {

@@ -115,7 +115,8 @@ export const ISOLATION = {
     play: onStage(async (stage) => {
       const deleter = await stage.connect(
         2,
-        'CREATE TABLE child (id int PRIMARY KEY, parent int REFERENCES t)',
+        // A deferred constraint takes no lock, so only the validation protects it.
+        'CREATE TABLE child (id int PRIMARY KEY, parent int REFERENCES t INITIALLY DEFERRED)',
       );
       const inserter = await stage.connect(3, 'BEGIN', 'INSERT INTO child VALUES (1, 1)');
       const deletion = deleter.send('DELETE FROM t WHERE id = 1');

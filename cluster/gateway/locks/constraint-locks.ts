@@ -1,0 +1,211 @@
+/**
+ * The constraint locks of one transaction (TXN-18). A statement that references a key takes a shared one, and a
+ * statement that removes a referenced key takes an exclusive one. The later of two such statements therefore waits, and
+ * reports the violation instead of a serialization conflict. A new key of a deferrable unique constraint is locked
+ * exclusively too.
+ *
+ * The lock has its own key (`constraintLockKey`), so it never conflicts with updates or locking clauses. Validation
+ * enforces the constraints with or without it. So COMMIT does not verify its grant, and it adds no participant.
+ *
+ * A statement waits for the lock if a savepoint could catch its error. Most others only cast the request, or in
+ * autocommit mode send none, and the prepare checks the lock like an optimistic one (TXN-34).
+ */
+import { must } from '../../../base/assert.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import type { Key } from '../../../base/span.ts';
+import { spanContains } from '../../../base/span.ts';
+import { constraintLockKey } from '../../../base/kv/keyspace.ts';
+import type { ConstraintLockOptions, TableFence } from '../../../base/kv/kv-client.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
+import type { LockStrength } from '../../../base/kv/lock-strength.ts';
+import { includes } from '../../../base/kv/lock-strength.ts';
+import type { RowLock } from '../../protocol/requests.ts';
+import type { TxnServices } from '../txn-services.ts';
+import { MOVED_PAUSE_MS } from '../txn-services.ts';
+import type { WantedLocks } from './lock-client.ts';
+import type { LockingTxn, TxnLocks } from './txn-locks.ts';
+import { unlock } from './unlock.ts';
+
+/** The limit on a transaction's constraint locks, unless a savepoint could catch the error. */
+const LOCKS_MAX = 256;
+/** With more reads, only a wait advances the snapshot. A loop of deletions would otherwise take quadratic time. */
+const REVALIDATED_READS_MAX = 500;
+
+export interface ConstrainedTxn extends LockingTxn {
+  isInBlock(): boolean;
+  /** Returns the keys that the current statement has newly locked. */
+  statementLocks(): readonly Key[];
+  /** Advances the snapshot to the present, and throws like `lock`. Without `isNeeded`, it may leave the snapshot. */
+  catchUp(isNeeded: boolean): Promise<void>;
+}
+
+interface Unconfirmed extends RowLock {
+  readonly timeoutMs: number;
+}
+
+export class ConstraintLocks {
+  /** Whether COMMIT has had to wait for a lock that its statement did not wait for. */
+  hasMissedWait = false;
+  readonly #services: TxnServices;
+  readonly #txn: ConstrainedTxn;
+  readonly #locks: TxnLocks;
+  readonly #unconfirmed = new Map<Key, Unconfirmed>();
+  readonly #granted = new Map<Key, LockStrength>();
+
+  constructor(services: TxnServices, txn: ConstrainedTxn, locks: TxnLocks) {
+    this.#services = services;
+    this.#txn = txn;
+    this.#locks = locks;
+  }
+
+  /** The locks that the prepare must check. */
+  get unconfirmed(): Iterable<RowLock> {
+    return this.#unconfirmed.values();
+  }
+
+  isUnconfirmed(lockKey: Key): boolean {
+    return this.#unconfirmed.has(lockKey);
+  }
+
+  /** Implements `KvTxn.lockConstraintKeys`. */
+  lock(
+    keys: readonly Key[],
+    table: TableFence,
+    options: ConstraintLockOptions,
+  ): MaybePromise<boolean> {
+    const txn = this.#txn;
+    const { strength, timeoutMs, isDeferred } = options;
+    const isCaught = !isDeferred && txn.mayCatchErrors();
+    const isFull = this.#unconfirmed.size + this.#granted.size + keys.length > LOCKS_MAX;
+    if ((isFull && !isCaught) || txn.grants.needsSpans(keys)) return false;
+    const wanted = keys.filter((key) => {
+      // The transaction's own row lock already blocks a deletion.
+      if (strength === 'key share' && txn.writes.get(key) !== undefined) return false;
+      return !includes(this.#granted.get(constraintLockKey(key)), strength);
+    });
+    if (wanted.length === 0) return true;
+    const isRequested = !isDeferred && txn.isInBlock();
+    if (isCaught || (isRequested && !this.#isOptimistic(table, strength)))
+      return this.#lockAndCatchUp(wanted, table, options).then(() => true);
+    const locks = wanted
+      .map((key) => ({ key: constraintLockKey(key), strength, timeoutMs }))
+      .filter(({ key }) => !includes(this.#unconfirmed.get(key)?.strength, strength));
+    for (const lock of locks) this.#unconfirmed.set(lock.key, lock);
+    if (isRequested) this.#locks.optimistic.cast(locks);
+    return true;
+  }
+
+  /** A shared lock is nearly always available, even in a contended table. */
+  #isOptimistic({ tableId }: TableFence, strength: LockStrength): boolean {
+    const { shortcuts, contention } = this.#services;
+    if (strength === 'key share') return shortcuts['optimistic-locks'];
+    return contention.locksOptimistically(tableId) && this.#locks.optimistic.isAllowed;
+  }
+
+  /** Waits for a lock because of which a prepare was refused. */
+  async confirm(lockKey: Key): Promise<void> {
+    const { strength, timeoutMs } = must(this.#unconfirmed.get(lockKey));
+    this.#unconfirmed.delete(lockKey);
+    this.hasMissedWait = true;
+    await this.#locks.confirmBefore([]);
+    // The client of a block relies on the row locks of its finished statements.
+    if (strength === 'update' && !this.#txn.isInBlock())
+      await this.#waitWithout([...this.#txn.grants.locks.keys()], [lockKey], timeoutMs);
+    else await this.#request([lockKey], { strength, timeoutMs, wait: 'block' });
+  }
+
+  /** Forgets the locks that a rollback to a savepoint has released or downgraded. */
+  dropReleased(): void {
+    const { locks } = this.#txn.grants;
+    for (const [key, strength] of this.#granted)
+      if (!includes(locks.get(key), strength)) this.#granted.delete(key);
+  }
+
+  /** Waits for the locks, and advances the snapshot if the caller's check could miss a commit otherwise. */
+  async #lockAndCatchUp(
+    keys: readonly Key[],
+    table: TableFence,
+    { strength, timeoutMs }: ConstraintLockOptions,
+  ): Promise<void> {
+    const txn = this.#txn;
+    const lockKeys = keys.map(constraintLockKey);
+    await txn.snapshot.read();
+    if (strength === 'update') {
+      const hasWaited = await this.#lockExclusively(lockKeys, timeoutMs);
+      // The referencing rows may lie in any range, so the reply cannot tell whether there are new ones.
+      if (hasWaited || (txn.mayCatchErrors() && txn.reads.count <= REVALIDATED_READS_MAX))
+        await txn.catchUp(hasWaited);
+    } else {
+      await this.#locks.confirmBefore([]);
+      const options = { strength, timeoutMs, wait: 'block', alsoRead: keys } as const;
+      const newer = await this.#request(lockKeys, options);
+      const seen = newer.size === 0 ? [] : await txn.peek([...newer.keys()], table);
+      if ([...newer.values()].some((exists, i) => exists !== (seen[i] !== undefined)))
+        await txn.catchUp(true);
+    }
+    for (const key of lockKeys) this.#granted.set(key, strength);
+  }
+
+  /** Resolves to whether it had to wait. */
+  async #lockExclusively(lockKeys: readonly Key[], timeoutMs: number): Promise<boolean> {
+    try {
+      await this.#request(lockKeys, { strength: 'update', timeoutMs, wait: 'nowait' });
+      return false;
+    } catch (error) {
+      if (!(error instanceof KvError) || error.code !== 'lock_not_available') throw error;
+    }
+    await this.#locks.confirmBefore([]);
+    await this.#waitWithout(this.#txn.statementLocks(), lockKeys, timeoutMs);
+    return true;
+  }
+
+  /**
+   * Waits for exclusive locks, and meanwhile releases those of the `rows` that the transaction has changed. A holder
+   * often updates the row that it has referenced, which would otherwise be a deadlock. The rows stay in the read set.
+   */
+  async #waitWithout(
+    rows: readonly Key[],
+    lockKeys: readonly Key[],
+    timeoutMs: number,
+  ): Promise<void> {
+    const { txnId, writes, grants } = this.#txn;
+    const options = { strength: 'update', timeoutMs, wait: 'block' } as const;
+    const keys = rows.filter(
+      (key) => writes.get(key) !== undefined && grants.locks.get(key) === 'update',
+    );
+    this.#locks.optimistic.stop();
+    await unlock(this.#services.router, txnId, { keys, weakened: [], fences: [], spans: [] });
+    await this.#request(lockKeys, options);
+    await this.#request(keys, options);
+  }
+
+  /**
+   * Locks the keys, one range at a time. Resolves to those keys of `alsoRead` that may have changed since the snapshot,
+   * and tells for each whether it has a row now.
+   */
+  async #request(
+    lockKeys: readonly Key[],
+    options: WantedLocks['options'],
+  ): Promise<ReadonlyMap<Key, boolean>> {
+    const { router, env } = this.#services;
+    const newer = new Map<Key, boolean>();
+    let left = [...new Set(lockKeys)].sort();
+    for (let first = left[0]; first !== undefined; first = left[0]) {
+      const range = router.find(first);
+      const keys = left.filter((key) => spanContains(range, key));
+      const alsoRead = options.alsoRead?.filter((key) => spanContains(range, key)) ?? [];
+      const wanted = { keys, fences: [], options: { ...options, alsoRead } };
+      const reply = await this.#locks.request(range, wanted);
+      if (reply === undefined) {
+        await env.scheduler.sleep(MOVED_PAUSE_MS);
+        continue;
+      }
+      left = left.slice(keys.length);
+      if (reply.newestTs <= must(this.#txn.snapshot.ts)) continue;
+      alsoRead.forEach((key, i) =>
+        newer.set(key, reply.rows[keys.length + i]?.value !== undefined),
+      );
+    }
+    return newer;
+  }
+}
