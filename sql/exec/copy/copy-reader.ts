@@ -27,6 +27,9 @@ const SIMPLE_ESCAPES: Readonly<Record<string, string>> = {
   v: '\v',
 };
 
+/** Limits the blank lines that are buffered. After this many runs, they count as rows. */
+const BLANK_RUNS_MAX = 100;
+
 export class CopyReader {
   readonly #format: TextCopyFormat;
   /** The names of the columns that COPY reads, for HEADER MATCH and the FORCE options. */
@@ -37,8 +40,10 @@ export class CopyReader {
   #marked: number[] | undefined;
   /** The header line that the HEADER option skipped, if any. */
   header: string | undefined;
-  /** The first of the blank lines that have been read since the last data record. */
-  #blankLine: CopyRecord | undefined;
+  /** Runs of equal blank lines, which are ignored unless a row follows. `line` is the first line of a run. */
+  readonly #blankRuns: { line: number; count: number; readonly text: string }[] = [];
+  /** The line that follows `#blankRuns`. It is returned after them. */
+  #afterBlanks: string | undefined;
 
   constructor(format: TextCopyFormat, columns: readonly string[]) {
     this.#format = format;
@@ -74,7 +79,7 @@ export class CopyReader {
   /** Returns the next record, or undefined if more input is needed or the data has ended. */
   next(): CopyRecord | undefined {
     this.#record = undefined;
-    let text = this.#lines.next();
+    let text = this.#afterBlanks ?? this.#lines.next();
     if (this.#isHeaderDue) {
       if (text === undefined && !this.#lines.isOver) return undefined;
       this.#isHeaderDue = false;
@@ -83,18 +88,30 @@ export class CopyReader {
       if (this.#format.header === 'match') this.#checkHeader(text ?? '');
       text = this.#lines.next();
     }
-    while (text !== undefined && this.#isBlank(text)) {
-      this.#blankLine ??= { line: this.#lines.line, text, fields: this.#fieldsOf(text) };
+    while (text !== undefined && this.#afterBlanks === undefined && this.#buffersBlank(text))
       text = this.#lines.next();
-    }
     if (text === undefined) return undefined;
-    // Blank lines are ignored only at the end of the input. One that precedes a row is returned, and fails for its
-    // missing columns.
-    if (this.#blankLine !== undefined) return this.#blankLine;
+    const run = this.#blankRuns.at(0);
+    this.#afterBlanks = run && text;
+    if (run === undefined) return this.#recordOf(this.#lines.line, text);
+    if (--run.count === 0) this.#blankRuns.shift();
+    return this.#recordOf(run.line++, run.text);
+  }
+
+  #recordOf(line: number, text: string): CopyRecord {
     this.#record = text;
     this.#marked = undefined;
     const fields = this.#fieldsOf(text);
-    return { line: this.#lines.line, text, fields, marked: this.#marked };
+    return { line, text, fields, marked: this.#marked };
+  }
+
+  #buffersBlank(text: string): boolean {
+    const runs = this.#blankRuns;
+    if (!this.#isBlank(text) || runs.length === BLANK_RUNS_MAX) return false;
+    const last = runs.at(-1);
+    if (last?.text === text) last.count++;
+    else runs.push({ line: this.#lines.line, count: 1, text });
+    return true;
   }
 
   #isBlank(text: string): boolean {

@@ -55,6 +55,18 @@ function readInPieces(text: string, options: Partial<CopyOptions> = {}): unknown
 }
 
 describe('copy text', () => {
+  it('returns each blank line before a row once, and then the row', () => {
+    expect(readInPieces('\n\n \n1\tx\n\n2\ty\n\n')).toEqual([
+      [''],
+      [''],
+      [' '],
+      ['1', 'x'],
+      [''],
+      ['2', 'y'],
+    ]);
+    expect(readInPieces(`${'\n \n'.repeat(120)}1\tx\n`)).toHaveLength(241);
+  });
+
   it.each([
     [
       '1\tx\n2\t\\N\n',
@@ -95,7 +107,7 @@ describe('copy text', () => {
     ['1\ta\\\nb\n', [['1', 'a\nb']]],
     ['1\ta\\\\\nb\n', [['1', 'a\\'], ['b']]],
     ['1\ta\n\n', [['1', 'a']]],
-    ['1\ta\n\n2\tb\n', [['1', 'a'], ['']]],
+    ['1\ta\n\n2\tb\n', [['1', 'a'], [''], ['2', 'b']]],
     ['1\ta\\', [['1', 'a']]],
     // The end-of-copy marker, and malformed variants of it.
     ['1\ta\r\n\\.\r\nx', [['1', 'a']]],
