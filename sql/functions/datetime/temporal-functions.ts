@@ -362,6 +362,7 @@ const INTERVAL_PARTS = [
 const intervalOfParts: Implementation<typeof INTERVAL_PARTS, Interval> = (...parts) => {
   const [years = 0, months = 0, weeks = 0, days = 0, hours = 0, mins = 0, secs = 0] = parts;
   if (!Number.isFinite(secs)) throw intervalOutOfRange();
+  if (!Number.isFinite(secs * 1e6)) throw new SqlError('22003', 'value out of range: overflow');
   const micros = BigInt(hours) * MICROS_PER_HOUR + BigInt(mins) * MICROS_PER_MINUTE;
   const seconds = BigInt(roundHalfEven(secs * 1e6));
   return makeInterval(years * 12 + months, weeks * 7 + days, micros + seconds);

@@ -153,7 +153,7 @@ function intervalField(field: string, text: string, value: Interval): Decimal {
     case 'month':
       return decimalOfInteger(value.months % 12);
     case 'quarter':
-      return decimalOfInteger(Math.trunc((value.months % 12) / 3) + 1);
+      return decimalOfInteger(Math.trunc((value.months % 12) / 3) + (value.months < 0 ? -1 : 1));
     case 'year':
       return decimalOfInteger(years);
     case 'decade':
