@@ -1,8 +1,17 @@
 /**
- * Aborts a synchronous computation that turns out to be long, so that the caller can offload it to a worker process.
- * Loops whose running time does not follow from their input size report their steps here. One step stands for about 100
- * ns.
+ * Counts CPU work in steps of about 100 ns. Code whose cost depends on its values reports that cost here, for two uses:
+ *
+ * - Loops over rows watch `stepsDone`, so that they can yield right after an expensive row or comparison.
+ * - `withinBudget` aborts a call that turns out to be long, so that the caller can offload it to a worker process.
  */
+
+/** After this much work, a loop reads the clock. */
+export const NOTABLE_STEPS = 500;
+/** After this much work, a bulk operation that cannot yield gives up, and leaves the rest to one that can. */
+export const BULK_STEPS = 50_000;
+/** The cost of smaller values is covered by counting rows. */
+const NOTABLE_BYTES = 512;
+const BYTES_PER_STEP = 16;
 
 /** The default budget, which corresponds to about 15 ms. */
 const BUDGET_STEPS = 150_000;
@@ -11,12 +20,30 @@ const BUDGET_SPENT = new Error('the work budget is exhausted');
 
 let stepsLeft = Infinity;
 let spentSteps = 0;
+/** An integer, so that a difference does not depend on earlier work. V8 updates a field without allocating. */
+const total = { steps: 0 };
+
+/** Returns the work of this process so far. Only differences are meaningful. */
+export function stepsDone(): number {
+  return total.steps;
+}
+
+/** Counts work without charging it to the budget. A caller may pass any upper bound, so the count is capped. */
+export function noteSteps(steps: number): void {
+  total.steps += steps < BUDGET_STEPS ? Math.ceil(steps) : BUDGET_STEPS;
+}
+
+/** Counts `passes` simple passes over a value, such as copying, comparing or hashing it. */
+export function noteBytes(bytes: number, passes = 1): void {
+  if (bytes >= NOTABLE_BYTES) noteSteps((bytes * passes) / BYTES_PER_STEP);
+}
 
 /**
- * Charges steps to the current budget, if there is one, and throws if it is exhausted. Any data that outlives the
+ * Counts steps, charges them to the current budget, if any, and throws if it is exhausted. Any data that outlives the
  * computation must therefore be consistent at each call.
  */
 export function spend(steps: number): void {
+  noteSteps(steps);
   stepsLeft -= steps;
   if (stepsLeft < 0) throw BUDGET_SPENT;
 }

@@ -1,8 +1,9 @@
 /**
  * A stable merge sort that can be interrupted. Short runs are sorted with `Array.prototype.sort` and then merged in
- * pairs.
+ * pairs. Expensive comparisons (work-budget.ts) are made only while merging, which can yield after each.
  */
 import type { Work } from '../work.ts';
+import { BULK_STEPS, NOTABLE_STEPS, stepsDone } from '../work-budget.ts';
 
 /** Number of items that are sorted or merged between two yields. */
 const STEP_ITEMS = 256;
@@ -11,19 +12,37 @@ type Compare<T> = (a: T, b: T) => number;
 
 /** Sorts the array in place. */
 export function mergeSort<T>(items: T[], compare: Compare<T>): Work {
-  return sortPart(items, 0, items.length, compare);
+  return sortPart(items, 0, items.length, { compare, runItems: STEP_ITEMS });
 }
 
-function* sortPart<T>(items: T[], from: number, to: number, compare: Compare<T>): Work {
-  if (to - from <= STEP_ITEMS) {
-    const run = items.slice(from, to).sort(compare);
-    for (let i = 0; i < run.length; i++) items[from + i] = run[i] as T;
-    yield run.length;
-    return;
+interface Sort<T> {
+  readonly compare: Compare<T>;
+  /** The longest run that is sorted without yielding. */
+  runItems: number;
+}
+
+/** Returns false, and leaves the items unchanged, if the comparisons are too expensive. */
+function trySortRun<T>(items: T[], from: number, to: number, compare: Compare<T>): boolean {
+  const endSteps = stepsDone() + BULK_STEPS;
+  const run = items.slice(from, to).sort((a, b) => (stepsDone() < endSteps ? compare(a, b) : 0));
+  if (stepsDone() >= endSteps) return false;
+  for (let i = 0; i < run.length; i++) items[from + i] = run[i] as T;
+  return true;
+}
+
+function* sortPart<T>(items: T[], from: number, to: number, sort: Sort<T>): Work {
+  const { compare } = sort;
+  if (to - from <= sort.runItems) {
+    const isSorted = trySortRun(items, from, to, compare);
+    yield to - from;
+    if (isSorted) return;
+    sort.runItems = Math.ceil((to - from) / 4);
   }
   const middle = (from + to) >>> 1;
-  yield* sortPart(items, from, middle, compare);
-  yield* sortPart(items, middle, to, compare);
+  yield* sortPart(items, from, middle, sort);
+  yield* sortPart(items, middle, to, sort);
+  yield 0;
+  let yieldAtSteps = stepsDone() + NOTABLE_STEPS;
   if (compare(items[middle - 1] as T, items[middle] as T) <= 0) return;
   const first = items.slice(from, middle);
   // Once the first half is used up, the rest of the second half is already in place.
@@ -31,5 +50,9 @@ function* sortPart<T>(items: T[], from: number, to: number, compare: Compare<T>)
     const isSecond = b < to && compare(items[b] as T, first[a] as T) < 0;
     items[at] = (isSecond ? items[b++] : first[a++]) as T;
     if (at % STEP_ITEMS === 0) yield STEP_ITEMS;
+    else if (stepsDone() >= yieldAtSteps) {
+      yield 0;
+      yieldAtSteps = stepsDone() + NOTABLE_STEPS;
+    }
   }
 }

@@ -13,6 +13,8 @@ import type { ColumnId, Scalar } from './scalar.ts';
 import { inputsOf, operandsOf, scalarsOf } from './walk.ts';
 import { identityKey } from '../types/identity.ts';
 import { shapeOf } from '../types/records/mixed-records.ts';
+import { caseRulesOf, equalityName } from '../types/text/collation.ts';
+import type { BinaryOperator } from '../functions/function-types.ts';
 
 /** Position of each column defined by the enclosing subqueries, in order of definition. */
 type ColumnPositions = Map<ColumnId, number>;
@@ -45,14 +47,17 @@ function headOf(scalar: Scalar, places: ColumnPositions): string {
       return place === undefined ? `@${scalar.id}` : `#${place}`;
     }
     case 'unary':
+      return `unary ${scalar.operator.symbol}`;
     case 'binary':
-      return `${scalar.kind} ${scalar.operator.symbol}`;
+      return `binary ${operatorKey(scalar.operator)}`;
     case 'chain':
       return `chain ${scalar.steps.map((step) => step.operator.symbol).join(' ')}`;
-    case 'call':
-      return `call ${scalar.fn.name}${scalar.fn.options ?? ''}`;
+    case 'call': {
+      const { name, options = '', isCollated, argTypes } = scalar.fn;
+      return `call ${name}${options}${isCollated === true ? collationKey(argTypes[0]) : ''}`;
+    }
     case 'quantified':
-      return `${scalar.operator.symbol} ${scalar.quantifier}`;
+      return `${operatorKey(scalar.operator)} ${scalar.quantifier}`;
     case 'is null':
     case 'is distinct':
     case 'in':
@@ -164,6 +169,16 @@ function setCallDetail({ fn, args }: SetCallRel): string {
 
 function sortDetail({ isDescending, isNullsFirst }: SortKeyRel): string {
   return `${isDescending} ${isNullsFirst}`;
+}
+
+/** The operands of a comparison have `collate` nodes, but those of LIKE and of functions may not. */
+function operatorKey({ symbol, isCollated, leftType }: BinaryOperator): string {
+  return isCollated === true && symbol.includes('~~') ? symbol + collationKey(leftType) : symbol;
+}
+
+function collationKey(type: SqlType | undefined): string {
+  const collation = type?.collation;
+  return collation === undefined ? '' : ` ${caseRulesOf(collation)} ${equalityName(collation)}`;
 }
 
 function typeKey(type: SqlType): string {

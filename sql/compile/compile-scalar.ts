@@ -38,6 +38,7 @@ import {
   guardedTriple,
   guardedCast,
   guardedUnary,
+  LARGE_BYTES,
 } from './large-values.ts';
 import { operandsOf } from '../algebra/walk.ts';
 import type { OffloaderOf } from './costly-calls.ts';
@@ -48,6 +49,7 @@ import type {
   ScalarImpl,
   UnaryImpl,
 } from '../functions/function-types.ts';
+import { quantified } from '../functions/operators/quantified.ts';
 
 /**
  * The estimated memory that a plan keeps for each expression node: the bound node, its closure and its EXPLAIN text.
@@ -250,8 +252,7 @@ function castImpl(scalar: CastScalar, env: CompileEnv): UnaryImpl {
   return impl === undefined ? inline : (value, ctx) => impl([value], ctx);
 }
 
-function binaryImpl(scalar: BinaryScalar, env: CompileEnv): BinaryImpl {
-  const inline = guardedBinary(scalar.operator);
+function pairImpl(scalar: Scalar, inline: BinaryImpl, env: CompileEnv): BinaryImpl {
   const ofArgs: ScalarImpl = (args, ctx) => inline(args[0] ?? null, args[1] ?? null, ctx);
   const impl = costlyImpl(scalar, ofArgs, env);
   return impl === undefined ? inline : (left, right, ctx) => impl([left, right], ctx);
@@ -261,7 +262,7 @@ function compileBinary(scalar: BinaryScalar, env: CompileEnv): Compiled {
   const left = compilePart(scalar.left, env);
   const right = compilePart(scalar.right, env);
   const { isStrict } = scalar.operator;
-  const impl = binaryImpl(scalar, env);
+  const impl = pairImpl(scalar, guardedBinary(scalar.operator), env);
   return callingWithPair(impl, isStrict, left, right);
 }
 
@@ -499,20 +500,16 @@ function compileQuantified(scalar: QuantifiedScalar, env: CompileEnv): Compiled 
   const left = compilePart(scalar.left, env);
   const right = compilePart(scalar.right, env);
   const deciding = quantifier === 'any';
-  // Never offload the operator. An evaluation records one offloaded result per call site, but this one is called for
-  // each element.
-  const costly = costlyImpl(scalar, ([a = null, b = null], ctx) => operator.impl(a, b, ctx), {});
-  const impl: BinaryImpl =
-    costly === undefined ? operator.impl : (a, b, ctx) => costly([a, b], ctx);
+  const impl = pairImpl(scalar, quantified(operator, quantifier), env);
   const isEquality = operator.symbol === (deciding ? '=' : '<>') && isPlainComparison(operator);
   const keyOf = groupKeyFor(operator.rightType);
   // Build a hash set only when an array is seen for the second time. Most arrays are the same for all rows, but for one
-  // that is used once a linear scan is faster.
+  // that is used once a linear scan is faster, unless the value is large.
   const found = new WeakMap<ArrayValue, ReadonlySet<unknown> | undefined>();
-  const keysOf = (array: ArrayValue): ReadonlySet<unknown> | undefined => {
+  const keysOf = (array: ArrayValue, value: Datum): ReadonlySet<unknown> | undefined => {
     let keys = found.get(array);
     if (keys === undefined) {
-      if (found.has(array)) {
+      if (found.has(array) || datumBytes(value) >= LARGE_BYTES) {
         keys = new Set(array.elements.map((element) => (element === null ? null : keyOf(element))));
       }
       found.set(array, keys);
@@ -526,17 +523,10 @@ function compileQuantified(scalar: QuantifiedScalar, env: CompileEnv): Compiled 
     const { elements } = array;
     if (elements.length === 0) return !deciding;
     if (value === null && operator.isStrict) return null;
-    const keys = isEquality && elements.length > FEW_ELEMENTS ? keysOf(array) : undefined;
+    const keys = isEquality && elements.length > FEW_ELEMENTS ? keysOf(array, value) : undefined;
     if (keys !== undefined) {
       return keys.has(keyOf(value)) ? deciding : keys.has(null) ? null : !deciding;
     }
-    let result: Datum = !deciding;
-    for (const element of elements) {
-      const isNull = element === null && operator.isStrict;
-      const holds = isNull ? null : impl(value, element, frame.ctx);
-      if (holds === deciding) return deciding;
-      if (holds === null) result = null;
-    }
-    return result;
+    return impl(value, array, frame.ctx);
   };
 }

@@ -4,7 +4,7 @@
  * process lacks the memory for its temporary data.
  */
 import { heapHasRoomFor } from '../../base/heap-gauge.ts';
-import { withinBudget, lastSpentSteps } from '../../base/work-budget.ts';
+import { withinBudget } from '../../base/work-budget.ts';
 import type { Scalar } from '../algebra/scalar.ts';
 import { mayWait, operandsOf, someScalar } from '../algebra/walk.ts';
 import { SqlError } from '../errors/sql-error.ts';
@@ -25,7 +25,7 @@ import {
   CAST_FACTOR,
 } from './large-values.ts';
 import { listArray } from '../types/arrays/array.ts';
-import { noteLargeCall } from './large-call-count.ts';
+import { isMatcher } from '../functions/text/collated-calls.ts';
 
 export interface CostlyCall {
   readonly target: CallTarget;
@@ -78,7 +78,17 @@ const STRUCTURED_TYPES = namesOf('json jsonb jsonpath array record module multir
 
 function isPatternCall(name: string, types: readonly SqlType[]): boolean {
   const isSubstring = name === 'substring' && types[1]?.name === 'text';
-  return isSubstring || (PATTERN_CALLS.test(name) && types.some(mayBeLarge));
+  const isCitextSearch =
+    types[0]?.name === 'citext' && (name === 'replace' || name === 'split_part');
+  const isPathMatch =
+    /^(\?~?|\??@)$/.test(name) &&
+    types.some((type) => (type.element ?? type).enumeration?.name === 'ltree');
+  return (
+    isSubstring ||
+    isCitextSearch ||
+    isPathMatch ||
+    (PATTERN_CALLS.test(name) && types.some(mayBeLarge))
+  );
 }
 
 /** Returns false for short constants and for bounded types such as `varchar(20)`. */
@@ -99,7 +109,10 @@ function isPlainLike(name: string, pattern: Scalar | undefined): boolean {
 }
 
 /** Returns the argument size from which a call is offloaded, or undefined if it never is. */
-function inlineBytesMaxOf({ kind, name, types }: Callee, scalar: Scalar): number | undefined {
+function inlineBytesMaxOf(
+  { kind, name, types, isCollated }: Callee,
+  scalar: Scalar,
+): number | undefined {
   const operands = operandsOf(scalar);
   const [first] = types;
   if (NUMERIC_CALLS.has(name)) return scalar.type.name === 'numeric' ? DIGIT_BYTES_MAX : undefined;
@@ -107,8 +120,16 @@ function inlineBytesMaxOf({ kind, name, types }: Callee, scalar: Scalar): number
   const hasText = types.some((type) => type.name === 'text');
   const bytesMax =
     WORD_CALLS.has(name) && (hasText || kind === 'function') ? WORD_BYTES_MAX : DEFAULT_BYTES_MAX;
-  if (isPatternCall(name, types)) return bytesMax;
+  if (isPatternCall(name, types) || (isCollated === true && isMatcher(name))) return bytesMax;
   if (!operands.some(mayHaveLargeValue) || isPlainLike(name, operands[1])) return undefined;
+  // ANY and ALL read their left operand once for each element, unless they can use a hash set.
+  if (
+    scalar.kind === 'quantified' &&
+    name !== '=' &&
+    name !== '<>' &&
+    mayHaveLargeValue(scalar.left)
+  )
+    return bytesMax;
   if (HASH_CALLS.has(name)) return HASH_BYTES_MAX;
   if (kind === 'cast') {
     return types.some((type) => STRUCTURED_TYPES.has(type.name)) ? bytesMax : undefined;
@@ -129,16 +150,25 @@ function inlineBytesMaxOf({ kind, name, types }: Callee, scalar: Scalar): number
 function calleeOf(scalar: Scalar): Callee | undefined {
   switch (scalar.kind) {
     case 'call': {
-      const { name, options, argTypes, impl, builtInImpl, volatility, asksForNames } = scalar.fn;
+      const { name, options, argTypes, impl, builtInImpl, volatility, asksForNames, isCollated } =
+        scalar.fn;
       const isPure = volatility !== 'volatile' && !YIELDING_CALLS.test(name);
-      if (impl !== builtInImpl || !isPure || asksForNames === true) return undefined;
-      return { kind: 'function', name, options, types: argTypes };
+      if ((impl !== builtInImpl && isCollated !== true) || !isPure || asksForNames === true)
+        return undefined;
+      return { kind: 'function', name, options, types: argTypes, isCollated };
     }
     case 'binary':
     case 'quantified': {
-      const { symbol, leftType, rightType, impl, builtInImpl } = scalar.operator;
-      if (impl !== builtInImpl) return undefined;
-      return { kind: 'operator', name: symbol, types: [leftType, rightType] };
+      const { symbol, leftType, rightType, impl, builtInImpl, isCollated } = scalar.operator;
+      if (impl !== builtInImpl && isCollated !== true) return undefined;
+      const quantifier = scalar.kind === 'quantified' ? scalar.quantifier : undefined;
+      return {
+        kind: 'operator',
+        name: symbol,
+        types: [leftType, rightType],
+        isCollated,
+        quantifier,
+      };
     }
     case 'cast': {
       const { from, to, context, isRelabel } = scalar.cast;
@@ -197,9 +227,6 @@ export function areRepeatable(scalars: readonly Scalar[]): boolean {
   return !scalars.some((each) => someScalar(each, hasUnrecordedEffect));
 }
 
-/** After a call with this many steps, the clock is read before the next call. */
-const NOTABLE_STEPS = 500;
-
 export type OffloaderOf = (ctx: EvalContext) => Offloader | undefined;
 
 export const sessionOffloader: OffloaderOf = (ctx) => ctx.offloader;
@@ -243,35 +270,64 @@ export function offloading(
       bytes < LARGE_BYTES ||
       (bytes < inlineBytesMax && heapHasRoomFor(bytes * target.memoryFactor));
     let result: Datum | undefined;
-    if (isSmall && !offloader.hasOffloaded(target)) {
-      result = withinBudget(inline, args, ctx);
-      if (lastSpentSteps() >= NOTABLE_STEPS) noteLargeCall();
-    }
+    if (isSmall && !offloader.hasOffloaded(target)) result = withinBudget(inline, args, ctx);
     if (result === undefined) result = offloader.call(target, args, ctx);
     return result === undefined ? fallback(args, ctx) : result;
   };
 }
 
 /**
- * Returns the function that produces the rows of a set-returning call. Only JSON path queries are offloaded, because
- * the other functions compute one row at a time. `scalars` are the expressions that are evaluated together with the
- * call.
+ * Returns the function that produces the rows of a set-returning call. Only searches are offloaded, because the other
+ * functions need little work for each row. `scalars` are the expressions that are evaluated together with the call.
  */
 export function rowsFunctionOf(
   fn: ResolvedSetFunction,
   scalars: readonly Scalar[],
 ): (args: readonly Datum[], ctx: EvalContext) => Iterable<Datum> {
-  const { name, options, argTypes: types, routine } = fn;
-  if (routine !== undefined || !JSONB_SEARCHES.test(name)) {
+  const { name, options, argTypes: types, routine, isCollated } = fn;
+  const isRegex = isPatternCall(name, types);
+  if (routine !== undefined || !(isRegex || JSONB_SEARCHES.test(name) || isCollated === true)) {
     return (args, ctx) => guardedRows(fn, args, ctx);
   }
   const costly: CostlyCall = {
-    target: { kind: 'set function', name, options, types, memoryFactor: factorOf(name, types) },
+    target: {
+      kind: 'set function',
+      name,
+      options,
+      types,
+      isCollated,
+      memoryFactor: factorOf(name, types),
+    },
     inlineBytesMax: Infinity,
   };
   const inline: ScalarImpl = (args, ctx) => listArray([...guardedRows(fn, args, ctx)]);
   const all = areRepeatable(scalars)
     ? offloading(costly, inline, sessionOffloader)
     : bounded(costly, inline);
-  return (args, ctx) => (all(args, ctx) as ArrayValue).elements;
+  return (args, ctx) =>
+    isRegex && sumOfBytes(args) > LISTED_BYTES_MAX
+      ? boundedRows(costly, fn, args, ctx)
+      : (all(args, ctx) as ArrayValue).elements;
+}
+
+/** The matches in a longer text may not fit in memory together, so they are not offloaded. */
+const LISTED_BYTES_MAX = 256 << 10;
+
+/** Produces rows lazily, and limits the work for each. */
+function* boundedRows(
+  costly: CostlyCall,
+  fn: ResolvedSetFunction,
+  args: readonly Datum[],
+  ctx: EvalContext,
+): Iterable<Datum> {
+  let rows: Iterator<Datum> | undefined;
+  const nextRows = bounded(costly, () => {
+    const next = (rows ??= guardedRows(fn, args, ctx)[Symbol.iterator]()).next();
+    return listArray(next.done === true ? [] : [next.value]);
+  });
+  for (;;) {
+    const [row] = (nextRows(args, ctx) as ArrayValue).elements;
+    if (row === undefined) return;
+    yield row;
+  }
 }

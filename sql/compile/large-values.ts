@@ -1,7 +1,7 @@
 /**
  * Guards calls of functions, operators and casts against heap exhaustion. A call cannot yield or spill, so before it
  * runs, the guard checks that the heap can hold the size of its arguments times a factor for temporary data. Calls on
- * fixed-size types are not guarded.
+ * fixed-size types are not guarded. The same product counts as the call's work (work-budget.ts).
  */
 import { requireHeap } from '../errors/out-of-memory.ts';
 import type { EvalContext } from '../functions/eval-context.ts';
@@ -12,11 +12,11 @@ import type {
   ResolvedSetFunction,
   UnaryOperator,
 } from '../functions/function-types.ts';
-import { noteLargeCall } from './large-call-count.ts';
 import type { Datum } from '../types/datum.ts';
 import { datumBytes, isVariableSize } from '../types/datum-size.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { COMPARISONS } from '../types/comparisons.ts';
+import { noteBytes } from '../../base/work-budget.ts';
 
 /** Values smaller than this are not checked. */
 export const LARGE_BYTES = 8 << 10;
@@ -109,10 +109,8 @@ export function sumOfBytes(values: readonly Datum[]): number {
 }
 
 function reserve(argumentBytes: number, factor: number): number {
-  if (argumentBytes >= LARGE_BYTES) {
-    noteLargeCall();
-    requireHeap(argumentBytes * factor);
-  }
+  noteBytes(argumentBytes, factor);
+  if (argumentBytes >= LARGE_BYTES) requireHeap(argumentBytes * factor);
   return argumentBytes;
 }
 
@@ -121,7 +119,7 @@ function checked(result: Datum, argumentBytes: number): Datum {
   if (bytes >= LARGE_BYTES && bytes > argumentBytes) {
     // The result may be small now, as a rope or an array of one repeated element, but needs its full size once it is
     // read.
-    noteLargeCall();
+    noteBytes(bytes);
     requireHeap(bytes);
   }
   const isSmallPart = argumentBytes >= LARGE_BYTES && bytes * 4 < argumentBytes;

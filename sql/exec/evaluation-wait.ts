@@ -12,6 +12,7 @@ import type { MaybePromise } from '../../base/maybe-promise.ts';
 import type { CallTarget } from '../functions/eval-context.ts';
 import type { CallOutcome } from '../functions/offloaded-call.ts';
 import type { Datum, Row } from '../types/datum.ts';
+import { BULK_STEPS, stepsDone } from '../../base/work-budget.ts';
 
 /**
  * An error that never runs the constructor of `Error`. That would walk the stack even with a `stackTraceLimit` of 0,
@@ -155,16 +156,27 @@ export function unlessOffloaded(holds: () => boolean): boolean | undefined {
   }
 }
 
+/** The part of a `Yielder` that a loop of evaluations uses. */
+interface Pace {
+  isDue(rows?: number): boolean;
+  yieldNow(): Steps<void>;
+}
+
 /**
  * Runs `evaluate` on each item as a separate evaluation. Cheaper than `evaluating`, which allocates a generator per
- * call.
+ * call. With `pace`, it yields after expensive items. The caller counts the rows.
  */
-export function* evaluatingEach<T>(items: readonly T[], evaluate: (item: T) => void): Steps<void> {
+export function* evaluatingEach<T>(
+  items: readonly T[],
+  evaluate: (item: T) => void,
+  pace?: Pace,
+): Steps<void> {
   let at = 0;
   let waits = 0;
   const record = new EvaluationRecord();
   const evaluateRest = (): void => {
-    for (; at < items.length; at++) {
+    const endSteps = stepsDone() + BULK_STEPS;
+    for (; at < items.length && stepsDone() < endSteps; at++) {
       evaluate(items[at] as T);
       record.clear();
       waits = 0;
@@ -173,6 +185,7 @@ export function* evaluatingEach<T>(items: readonly T[], evaluate: (item: T) => v
   while (at < items.length) {
     try {
       recorded(record, evaluateRest);
+      if (at < items.length && pace?.isDue(0) === true) yield* pace.yieldNow();
     } catch (error) {
       if (!(error instanceof EvaluationWait) || waits++ >= WAITS_MAX) throw error;
       yield* error.resolve(items.length - at);
@@ -184,7 +197,7 @@ export function* evaluatingEach<T>(items: readonly T[], evaluate: (item: T) => v
 /** Calls `step` until it returns false. Each call is a separate evaluation. */
 export function* evaluatingWhile(
   step: () => boolean,
-  pace: { isDue(): boolean; yieldNow(): Steps<void> },
+  pace: Pace,
   rowsLeft?: () => number,
 ): Steps<void> {
   let waits = 0;

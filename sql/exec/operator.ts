@@ -17,8 +17,8 @@ import type { MemoryPorts } from './memory-budget.ts';
 import type { TimeSlice } from './time-slice.ts';
 import { SLICE_MS } from '../../base/run-queue.ts';
 import type { Narrow } from './vectors/selection.ts';
-import { largeCallCount } from '../compile/large-call-count.ts';
 import type { ScanTally } from './scan-tally.ts';
+import { NOTABLE_STEPS, stepsDone } from '../../base/work-budget.ts';
 
 export type Batch = Row[];
 
@@ -88,11 +88,11 @@ const STRIDE_MAX = 256;
 const SINGLE_ROWS_MAX = 32;
 const QUICK_MS = SLICE_MS / 10;
 
-type YielderPorts = Omit<ExecPorts, keyof MemoryPorts>;
+export type YielderPorts = Omit<ExecPorts, keyof MemoryPorts>;
 
 /**
  * Cooperative scheduling for an operator. It yields to the event loop when the session's time slice is used up, and
- * after `PAUSE_ROWS` rows at the latest.
+ * after `PAUSE_ROWS` rows at the latest. It checks the clock every few rows, and after notable work (work-budget.ts).
  */
 export class Yielder {
   readonly #ports: YielderPorts;
@@ -103,7 +103,8 @@ export class Yielder {
   #rowsUntilClockCheck = STRIDE_FIRST;
   /** How much of the time slice had been used at the last clock check. */
   #spentMs = 0;
-  #largeCalls = largeCallCount();
+  /** The clock is also checked once `stepsDone` reaches this. */
+  #checkAtSteps = stepsDone() + NOTABLE_STEPS;
 
   /** `weight` is the cost of one row. Operators that write pass `ROWS_PER_WRITE`. */
   constructor(ports: YielderPorts, weight = 1) {
@@ -122,8 +123,7 @@ export class Yielder {
     this.note(rows);
     if (this.#rows >= PAUSE_ROWS) return true;
     return (
-      (this.#rowsUntilClockCheck <= 0 || this.#largeCalls !== largeCallCount()) &&
-      this.#isSliceOver()
+      (this.#rowsUntilClockCheck <= 0 || stepsDone() >= this.#checkAtSteps) && this.#isSliceOver()
     );
   }
 
@@ -143,13 +143,12 @@ export class Yielder {
 
   /**
    * Calls `handle` on consecutive subranges of the row positions, yielding in between. Slower rows get shorter
-   * subranges.
+   * subranges. `handle` may stop early, and returns the position that it has reached.
    */
-  *inParts(from: number, to: number, handle: (from: number, to: number) => void): Steps<void> {
+  *inParts(from: number, to: number, handle: (from: number, to: number) => number): Steps<void> {
     this.#ports.signal.throwIfAborted();
     for (let at = from; at < to;) {
-      const count = Math.min(this.#stride, to - at);
-      handle(at, at + count);
+      const count = handle(at, Math.min(at + this.#stride, to)) - at;
       at += count;
       if (this.isDue(count)) yield* this.yieldNow();
     }
@@ -164,16 +163,16 @@ export class Yielder {
     }
   }
 
-  /** Handles one stride of items, stopping early after an item with large values. Returns the number handled. */
+  /** Handles one stride of items, stopping early after an expensive one. Returns the number handled. */
   #handleSome<T>(
     items: readonly T[],
     from: number,
     handle: (item: T, index: number) => void,
   ): number {
     const to = Math.min(from + this.#stride, items.length);
-    const largeCalls = largeCallCount();
+    const endSteps = stepsDone() + NOTABLE_STEPS;
     let at = from;
-    for (; at < to && largeCalls === largeCallCount(); at++) handle(items[at] as T, at);
+    for (; at < to && stepsDone() < endSteps; at++) handle(items[at] as T, at);
     return at - from;
   }
 
@@ -194,7 +193,7 @@ export class Yielder {
   }
 
   #isSliceOver(): boolean {
-    this.#largeCalls = largeCallCount();
+    this.#checkAtSteps = stepsDone() + NOTABLE_STEPS;
     const spentMs = this.#ports.slice?.spentMs() ?? 0;
     // A negative difference means that a new slice has begun, so there is no measurement and the stride is kept.
     const tookMs = spentMs - this.#spentMs;

@@ -55,6 +55,10 @@ export interface CallTarget {
   readonly options?: string | undefined;
   /** The argument types. For a cast: the source and target types. */
   readonly types: readonly SqlType[];
+  /** True if the call follows the collation of its first type. */
+  readonly isCollated?: boolean | undefined;
+  /** Set if the operator is applied to each element of its right argument. */
+  readonly quantifier?: 'any' | 'all' | undefined;
   /** Estimated bytes of temporary memory that the call needs per byte of its arguments. */
   readonly memoryFactor: number;
 }

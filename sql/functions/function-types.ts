@@ -94,6 +94,7 @@ export interface ResolvedFunction {
 export interface ResolvedSetFunction {
   readonly name: string;
   readonly options?: ResolvedFunction['options'];
+  readonly isCollated?: boolean;
   readonly routine?: CalledRoutine | undefined;
   readonly argTypes: readonly SqlType[];
   /** In FROM, a composite result type is expanded into columns. */

@@ -19,6 +19,12 @@ import { resolveTimeZone } from '../types/zones/zone-names.ts';
 import type { CallTarget, EvalContext, SettingsContext } from './eval-context.ts';
 import { resolveBinary } from './operators/operators.ts';
 import { resolveFunction, resolveSetFunction } from './scalar-functions.ts';
+import { quantified } from './operators/quantified.ts';
+import {
+  functionInCollation,
+  operatorInCollation,
+  setFunctionInCollation,
+} from './text/collated-calls.ts';
 
 /** The part of the session that an offloaded call may read. */
 export interface CallSettings {
@@ -99,18 +105,25 @@ export function evaluateOffloaded({ target, settings, args }: OffloadedCall): Ca
 
 type Implementation = (args: Row, ctx: EvalContext) => Datum;
 
-function implementationOf({ kind, name, options, types: copies }: CallTarget): Implementation {
-  const types = copies.map(restoredType);
+function implementationOf(target: CallTarget): Implementation {
+  const { kind, name, options, quantifier } = target;
+  const types = target.types.map(restoredType);
+  const collation = target.isCollated === true ? must(types[0]?.collation) : undefined;
   if (options !== undefined) return sqlJsonImpl(name, options, types);
   switch (kind) {
-    case 'function':
-      return must(resolveFunction(name, types)).impl;
+    case 'function': {
+      const fn = must(resolveFunction(name, types));
+      return (collation ? functionInCollation(fn, collation) : fn).impl;
+    }
     case 'set function': {
-      const fn = must(resolveSetFunction(name, types));
+      const plain = must(resolveSetFunction(name, types));
+      const fn = collation ? setFunctionInCollation(plain, collation) : plain;
       return (args, ctx) => listArray([...fn.rows(args, ctx)]);
     }
     case 'operator': {
-      const { impl } = resolveBinary(name, must(types[0]), must(types[1]));
+      const plain = resolveBinary(name, must(types[0]), must(types[1]));
+      const operator = collation ? operatorInCollation(plain, collation) : plain;
+      const impl = quantifier ? quantified(operator, quantifier) : operator.impl;
       return ([left = null, right = null], ctx) => impl(left, right, ctx);
     }
     case 'cast': {

@@ -254,7 +254,8 @@ function elements(conjunct: QuantifiedScalar, own: ReadonlySet<ColumnId>): Colum
 function comparison(conjunct: BinaryScalar, own: ReadonlySet<ColumnId>): ColumnCondition[] {
   const { left, right, operator } = conjunct;
   const prefixOf = PREFIXES[operator.symbol];
-  if (prefixOf !== undefined) return prefixRange(conjunct, own, prefixOf);
+  if (prefixOf !== undefined)
+    return operator.isCollated === true ? [] : prefixRange(conjunct, own, prefixOf);
   if (operator.leftType.oid === INET.oid && /^(<<|>>)=?$/.test(operator.symbol))
     return containment(conjunct, own);
   const onLeft = keyColumn(left, own);

@@ -172,9 +172,16 @@ function keysFor(
   if (isOwn || isVolatile(other)) return undefined;
   const symbol = isLeft ? operator.symbol : COMMUTATORS[operator.symbol];
   const otherType = isLeft ? operator.rightType : operator.leftType;
-  const query = symbol === undefined ? undefined : rules.queryFor(symbol, type, otherType);
-  if (query === undefined) return undefined;
+  let query = symbol === undefined ? undefined : rules.queryFor(symbol, type, otherType);
+  if (query === undefined || (operator.isCollated === true && symbol === '~~')) return undefined;
+  if (operator.isCollated === true && symbol === '~~*') query = withoutLetterI(query);
   return { other, query: isAny ? ofAnyElement(query) : query };
+}
+
+/** Trigrams are in the usual lower case, so they say nothing about the letters that a locale converts differently. */
+function withoutLetterI(query: QueryMaker): QueryMaker {
+  const widened = (unit: string): string => (/[iıİìíĩ\p{M}]/iu.test(unit) ? '%' : unit);
+  return (pattern, ctx) => query((pattern as string).replace(/\\?./gsu, widened), ctx);
 }
 
 function ofAnyElement(query: QueryMaker): QueryMaker {

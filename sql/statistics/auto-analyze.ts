@@ -177,7 +177,10 @@ export class AutoAnalyze {
       await new Promise<void>((resolve) => scheduler.after(pieceMs * PAUSE_FACTOR, resolve));
       sinceMs = clock.monotonicMs();
     };
-    const statistics = await run(statisticsOf({ kv, pause, signal: this.#abort.signal }, table));
+    const slice = { spentMs: (): number => clock.monotonicMs() - sinceMs };
+    const statistics = await run(
+      statisticsOf({ kv, pause, slice, signal: this.#abort.signal }, table),
+    );
     const found: AutoStatistics = { statistics, afterCount: before.afterCount };
     const after = await this.#inTxn(async (txn) => {
       const now = maintenanceOf(table, await readJson(txn, maintenanceKey(table.id)));

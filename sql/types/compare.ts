@@ -1,6 +1,6 @@
 /**
  * Ordering and equality of datums, by type. Comparators and key functions take only non-null values, so the caller
- * handles NULLs.
+ * handles NULLs. They count their work on large values (work-budget.ts), so that their callers yield in time.
  * - Text sorts by code point, which is the byte order of UTF-8, unless its type has an `activeCollation`.
  * - `character(n)` ignores trailing spaces, and `citext` compares in lower case.
  * - NaN equals itself and is greater than every other number.
@@ -31,6 +31,8 @@ import { elementOf, fieldsOf, isScalarType } from './sql-type.ts';
 import { displayName, rangeLayoutOf } from './type-registry.ts';
 import { byVariant, isSameShape, shapeOf, unmixed } from './records/mixed-records.ts';
 import type { Collation } from './text/collation.ts';
+import { noteBytes, noteSteps } from '../../base/work-budget.ts';
+import { datumBytes } from './datum-size.ts';
 
 export { compareText };
 
@@ -49,6 +51,15 @@ interface Order<T = Datum> {
 const PRIMITIVE: Order<GroupKey> = { compare: comparePrimitive, groupKey: (datum) => datum };
 const FLOAT: Order<number> = { compare: compareFloats, groupKey: (value) => value + 0 };
 
+/** The cost of decoding a value, for `noteBytes`. */
+const DECODING_PASSES = 16;
+
+/** Counts the work of hashing a key. */
+function counted(key: string): string {
+  noteBytes(key.length);
+  return key;
+}
+
 const ORDERS: { readonly [Name in Representation]: Order<RepresentedAs[Name]> } = {
   bool: { compare: comparePrimitive, groupKey: (value) => (value ? 1 : 0) },
   int4: PRIMITIVE,
@@ -58,7 +69,7 @@ const ORDERS: { readonly [Name in Representation]: Order<RepresentedAs[Name]> } 
   float4: FLOAT,
   float8: FLOAT,
   numeric: { compare: compareDecimals, groupKey: decimalKey },
-  text: { compare: compareText, groupKey: PRIMITIVE.groupKey },
+  text: { compare: compareText, groupKey: counted },
   bpchar: {
     compare: (a, b) => compareText(trimBlanks(a), trimBlanks(b)),
     groupKey: trimBlanks,
@@ -72,10 +83,13 @@ const ORDERS: { readonly [Name in Representation]: Order<RepresentedAs[Name]> } 
   enum: PRIMITIVE,
   uuid: PRIMITIVE,
   void: PRIMITIVE,
-  bytea: { compare: compareBytes, groupKey: (bytes) => asBuffer(bytes).latin1Slice() },
+  bytea: { compare: compareBytes, groupKey: (bytes) => counted(asBuffer(bytes).latin1Slice()) },
   jsonb: {
-    compare: (a, b) => compareJsonb(JsonbNode.of(a), JsonbNode.of(b)),
-    groupKey: (datum) => jsonbKey(JsonbNode.of(datum)),
+    compare: (a, b) => {
+      noteBytes(Math.min(a.length, b.length), DECODING_PASSES);
+      return compareJsonb(JsonbNode.of(a), JsonbNode.of(b));
+    },
+    groupKey: (datum) => counted(jsonbKey(JsonbNode.of(datum))),
   },
   interval: {
     compare: (a, b) => comparePrimitive(intervalSpan(a), intervalSpan(b)),
@@ -90,12 +104,17 @@ function scalarOrder(type: SqlType): Order {
   if (order === 'natural') return ORDERS[representation];
   const sortKey = (datum: Value, operation: string): Uint8Array => {
     if (order === 'none') throw incomparable(operation, type);
+    noteBytes(datumBytes(datum), DECODING_PASSES);
     return order.sortKey(datum);
   };
   const comparing = 'a comparison function';
   const direct = order === 'none' ? undefined : order.compare;
   const byKey: Order<Value> = {
-    compare: direct ?? ((a, b) => compareBytes(sortKey(a, comparing), sortKey(b, comparing))),
+    compare: (a, b) => {
+      if (direct === undefined) return compareBytes(sortKey(a, comparing), sortKey(b, comparing));
+      noteBytes(datumBytes(a) + datumBytes(b));
+      return direct(a, b);
+    },
     groupKey: (datum) => ORDERS.bytea.groupKey(sortKey(datum, 'an equality operator')),
   };
   return byKey;
@@ -185,6 +204,7 @@ export function compareFloats(a: number, b: number): number {
 }
 
 export function compareBytes(a: Uint8Array, b: Uint8Array): number {
+  noteBytes(Math.min(a.length, b.length));
   return asBuffer(a).compare(b);
 }
 
@@ -203,7 +223,10 @@ function collatedOrder(type: SqlType, collation: Collation): Order<string> {
   const looseKey = (text: string): string => `${keyOf(text)}\x01${tieBreakerOf(collation, text)}`;
   return {
     compare: (a, b) => compare(textOf(a), textOf(b)),
-    groupKey: collation.isNondeterministic === true ? (text) => looseKey(textOf(text)) : textOf,
+    groupKey:
+      collation.isNondeterministic === true
+        ? (text) => looseKey(textOf(text))
+        : (text) => counted(textOf(text)),
   };
 }
 
@@ -266,6 +289,7 @@ function compareMembers(a: Datum, b: Datum, compare: Comparator): number {
 
 function compareArrays(a: ArrayValue, b: ArrayValue, compare: Comparator): number {
   const length = Math.min(a.elements.length, b.elements.length);
+  noteSteps(length);
   for (let i = 0; i < length; i++) {
     const order = compareMembers(a.elements[i] ?? null, b.elements[i] ?? null, compare);
     if (order !== 0) return order;
@@ -300,11 +324,13 @@ function membersKey(
     const key = String(keyFor(i)(datum));
     return `${key.length}:${key}`;
   });
+  noteSteps(keys.length);
   return keys.join('');
 }
 
 /** Removes trailing spaces (U+0020 only), which comparisons of `character(n)` ignore. */
 export function trimBlanks(text: string): string {
+  noteBytes(text.length);
   let end = text.length;
   while (end > 0 && text.charCodeAt(end - 1) === 32) end--;
   return end === text.length ? text : text.slice(0, end);

@@ -30,6 +30,8 @@ import {
   functionInCollation,
   refusedMatcher,
   dependsOnCollation,
+  isMatcher,
+  setFunctionInCollation,
 } from '../../functions/text/collated-calls.ts';
 import { withoutCollation } from '../../types/sql-type.ts';
 
@@ -217,7 +219,9 @@ export function collatedOperator(
   const isContainment = leftType.name === 'array' && ['@>', '<@', '&&'].includes(symbol);
   if (!COMPARISONS.has(symbol) && !isContainment) {
     const impl = refusal(ctx, symbol, operands);
-    return { operator: impl === undefined ? operator : { ...operator, impl }, operands };
+    if (impl !== undefined) return { operator: { ...operator, impl }, operands };
+    const matching = matchingCollation(ctx, symbol, operands);
+    return { operator: matching ? operatorInCollation(operator, matching) : operator, operands };
   }
   const order = isContainment ? undefined : sharedCollation(ctx, operands);
   const collation =
@@ -243,7 +247,19 @@ export function collatedFunction(
   }
   const isRegex = fn.name === 'substring' && fn.argTypes[1]?.name === 'text';
   const impl = refusal(ctx, isRegex ? '~' : fn.name, args);
-  return impl === undefined ? fn : { ...fn, impl };
+  if (impl !== undefined) return { ...fn, impl };
+  const matching = matchingCollation(ctx, fn.name, args);
+  return matching ? functionInCollation(fn, matching) : fn;
+}
+
+/** Returns the collation of a call that matches parts of strings. Those of `citext` follow no collation. */
+function matchingCollation(
+  ctx: BindContext,
+  name: string,
+  args: readonly Scalar[],
+): Collation | undefined {
+  if (!isMatcher(name) || args[0]?.type.name === 'citext') return undefined;
+  return equalityCollation(ctx, args) ?? merge(ctx, args).collation ?? ctx.defaultCollation;
 }
 
 /** Builds the call of a set-returning function, whose column has the collation of the arguments. */
@@ -254,6 +270,9 @@ export function collatedSetCall(
   args: readonly Scalar[],
 ): SetCallRel {
   const column = ctx.newColumn(name, withCollationOf(ctx, fn.resultType, args));
+  const collation = fn.name === 'string_to_table' ? equalityCollation(ctx, args) : undefined;
+  if (collation?.isNondeterministic === true)
+    return { column, fn: setFunctionInCollation(fn, collation), args };
   const rows = fn.routine === undefined ? refusal(ctx, fn.name, args) : undefined;
   return { column, fn: rows === undefined ? fn : { ...fn, rows }, args };
 }
@@ -263,7 +282,8 @@ function refusal(
   name: string,
   args: readonly Scalar[],
 ): (() => never) | undefined {
-  const impl = refusedMatcher(name);
+  // The matchers of `citext` ignore case, as ILIKE does.
+  const impl = refusedMatcher(args[0]?.type.name === 'citext' && isMatcher(name) ? '~~*' : name);
   return impl !== undefined && equalityCollation(ctx, args)?.isNondeterministic === true
     ? impl
     : undefined;

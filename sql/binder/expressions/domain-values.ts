@@ -8,6 +8,7 @@ import type { SqlType } from '../../types/sql-type.ts';
 import { typeOid, withoutDomain } from '../../types/sql-type.ts';
 import type { BindContext } from '../bind-context.ts';
 import type { ValueCheck } from '../../functions/value-checks.ts';
+import { isDefaultCollation, ownCollation } from '../../types/text/collation.ts';
 
 /** The name of the function that checks a domain's constraints begins with this. */
 export const DOMAIN_CHECK = 'checked as';
@@ -18,12 +19,20 @@ export const DOMAIN_CHECK = 'checked as';
  */
 export function withDomainChecks(ctx: BindContext, value: Scalar, type: SqlType): Scalar {
   const check = ctx.checkerOf(type);
-  if (check === undefined) return type.domain === undefined ? value : { ...value, type };
+  if (check === undefined) return type.domain === undefined ? value : relabeled(value, type);
   for (let { domain } = type; domain !== undefined; { domain } = domain.base) {
     for (const { types } of domain.checks) ctx.checkStoredCalls(types);
   }
   if (check.routine !== undefined) ctx.noteRoutineCall('volatile');
   return { kind: 'call', type, fn: domainCheckFunction(type, value.type, check), args: [value] };
+}
+
+/** The value keeps its collation, unless that is implicit and the domain has one. */
+function relabeled(value: Scalar, domain: SqlType): Scalar {
+  const collation = ownCollation(value.type);
+  const own = ownCollation(domain);
+  const isKept = own === undefined || isDefaultCollation(own) || collation?.isExplicit === true;
+  return { ...value, type: collation !== undefined && isKept ? { ...domain, collation } : domain };
 }
 
 export function domainCheckFunction(

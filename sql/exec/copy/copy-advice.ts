@@ -33,7 +33,7 @@ const SEPARATORS: readonly (readonly [separator: string, name: string, shown: st
 ];
 const NO_VALUE = /^(|n\/?a|nan|null|nil|none|-+|\?|\.|unknown|missing)$/i;
 const SPREADSHEET_ERROR = /^#(DIV\/0!|N\/A|NAME\?|NULL!|NUM!|REF!|VALUE!)$/;
-const NUMBER = /^[+-]?(\d+\.?\d*|\.\d+)(e[+-]?\d+)?$/i;
+const NUMBER = /^[+-]?(\d+(?:\.\d*)?|\.\d+)(e[+-]?\d+)?$/i;
 const NAMES_SHOWN_MAX = 30;
 
 export function adviceOn(problem: CopyProblem): string | undefined {

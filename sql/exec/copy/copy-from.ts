@@ -66,7 +66,7 @@ export function* copyFrom(
       : new TextCopyInput(source, format);
   const chunks = data[Symbol.asyncIterator]();
   const yielder = new Yielder(ports, ROWS_PER_WRITE);
-  const inserter = new Inserter(target, input);
+  const inserter = new Inserter(target, input, yielder);
   try {
     for (;;) {
       const chunk = yield* nextChunk(chunks, input);
@@ -90,6 +90,7 @@ export function* copyFrom(
 class Inserter {
   readonly #target: CopyTarget;
   readonly #input: CopyInput;
+  readonly #yielder: Yielder;
   readonly #empty: readonly Datum[];
   readonly #meter = new BatchMeter({}, WRITE_BATCH);
   #rows: Datum[][] = [];
@@ -98,7 +99,8 @@ class Inserter {
   readonly #inputs = new WeakMap<Row, CopyRow>();
   count = 0;
 
-  constructor(target: CopyTarget, input: CopyInput) {
+  constructor(target: CopyTarget, input: CopyInput, yielder: Yielder) {
+    this.#yielder = yielder;
     this.#target = target;
     this.#input = input;
     this.#empty = emptyRow(target.writer.table);
@@ -139,10 +141,9 @@ class Inserter {
       defaults.length === 0 &&
       (where ?? writer.approver ?? skipper ?? markerDefaults) === undefined
     ) {
-      return yield* this.#write(
-        read.map((row) => writer.completed(row)),
-        lines,
-      );
+      const rows: Row[] = [];
+      yield* evaluatingEach(read, (row) => rows.push(writer.completed(row)), this.#yielder);
+      return yield* this.#write(rows, lines);
     }
     const made = { rows: [] as Row[], lines: [] as number[] };
     const flush = (): Steps<void> => this.#write(made.rows.splice(0), made.lines.splice(0));
@@ -172,10 +173,14 @@ class Inserter {
     const { approver } = writer;
     if (approver === undefined) {
       let at = 0;
-      return yield* evaluatingEach(read, (row) => {
-        if (isWanted(row)) keep(row, at);
-        at++;
-      });
+      return yield* evaluatingEach(
+        read,
+        (row) => {
+          if (isWanted(row)) keep(row, at);
+          at++;
+        },
+        this.#yielder,
+      );
     }
     for (const [at, row] of read.entries()) {
       if (!(yield* evaluating(() => isWanted(row), read.length - at))) continue;

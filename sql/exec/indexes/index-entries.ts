@@ -15,6 +15,7 @@ import { eachPart } from '../tables/packed-parts.ts';
 import type { IndexEntry } from '../tables/table-codec.ts';
 import { type IndexCodec, codecOf } from '../tables/table-codec.ts';
 import { emptyRow } from '../tables/table-writer.ts';
+import { BULK_STEPS, noteSteps, stepsDone } from '../../../base/work-budget.ts';
 
 export interface EntryPorts extends ExecPorts {
   readonly format: DetailContext;
@@ -22,7 +23,8 @@ export interface EntryPorts extends ExecPorts {
   readonly onProgress?: (index: IndexCodec, rowCount: number) => void;
 }
 
-const INVERTED_ROWS = 16;
+/** Entries count as work, because a row may have thousands of them in an inverted index. */
+const ENTRY_STEPS = 20;
 
 /**
  * Passes the sorted entries to `visit` in batches. If a unique index has a duplicate key, stops visiting and throws
@@ -40,15 +42,13 @@ export function* eachSortedEntries(
   try {
     let rowCount = 0;
     yield* eachPart(reads.scan(span, fence), function* (part): Steps<void> {
-      // A row may have thousands of entries in an inverted index.
-      const step = index.index.isInverted ? INVERTED_ROWS : part.to - part.from;
-      for (let from = part.from; from < part.to; from += step) {
-        const to = Math.min(from + step, part.to);
-        visitEntries(index, { rows: part.rows, from, to }, (rest, value) =>
+      for (let { from } = part; from < part.to;) {
+        const to = visitEntries(index, { rows: part.rows, from, to: part.to }, (rest, value) =>
           sorter.add(rest, value),
         );
         yield* sorter.spillIfFull();
         yield* yielder.after(to - from);
+        from = to;
       }
       rowCount += part.to - part.from;
       ports.onProgress?.(index, rowCount);
@@ -65,21 +65,30 @@ export function* eachSortedEntries(
   }
 }
 
-/** Calls `visit` for each index entry of the given rows, with its key (without the index prefix) and its value. */
+/**
+ * Calls `visit` for each index entry of the given rows, with its key (without the index prefix) and its value. Stops
+ * early after much work, and returns the position of the next row.
+ */
 export function visitEntries(
   index: IndexCodec,
   { rows, from, to }: PackedPart,
   visit: (rest: string, value: string) => void,
-): void {
+): number {
   const codec = codecOf(index.table);
   const { readPacked } = codec.readerOf(index.ordinals);
   const row = emptyRow(index.table);
-  for (let i = from; i < to; i++) {
+  const endSteps = stepsDone() + BULK_STEPS;
+  let i = from;
+  for (; i < to && stepsDone() < endSteps; i++) {
     readPacked(rows, i, row);
     const pieces = codec.piecesOfPacked(rows, i);
     const value = index.entryValue(row, pieces);
-    for (const rest of index.keySuffixes(row, pieces)) visit(rest, value);
+    for (const rest of index.keySuffixes(row, pieces)) {
+      noteSteps(ENTRY_STEPS);
+      visit(rest, value);
+    }
   }
+  return i;
 }
 
 /** Finds duplicate keys in a sorted stream of index entries. */

@@ -66,10 +66,11 @@ function* hasAllRows(ports: FillPorts, build: IndexBuild): Steps<boolean> {
   const yielder = new Yielder(ports);
   let missing = 0;
   try {
-    yield* eachPart(txn.scan(span, fence), (part) => {
-      visitEntries(known.index, part, () => missing++);
-      return yielder.after(part.to - part.from);
-    });
+    yield* eachPart(txn.scan(span, fence), (part) =>
+      yielder.inParts(part.from, part.to, (from, to) =>
+        visitEntries(known.index, { rows: part.rows, from, to }, () => missing++),
+      ),
+    );
     yield* eachPart(txn.scan(prefixSpan(known.index.prefix), fence), ({ from, to }) => {
       missing -= to - from;
       return yielder.after(to - from);

@@ -125,6 +125,7 @@ function* sample(
         readPacked(part.rows, at, row);
         add();
       }
+      return to;
     }),
   );
   return {

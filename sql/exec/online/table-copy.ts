@@ -194,7 +194,7 @@ export class TableCopy implements Copy {
     };
     const requireNoSideEffects = this.#ports.watchSideEffects();
     try {
-      yield* evaluatingEach(places, convert);
+      yield* evaluatingEach(places, convert, new Yielder(this.#ports));
     } finally {
       // An error may have come from reading a table at an old snapshot, so this takes precedence.
       requireNoSideEffects();

@@ -118,6 +118,8 @@ export class AggregateOperator implements Operator {
   readonly #ports: ExecPorts;
   /** Reusable arrays, by call index: the call's state for each row of a selection. */
   readonly #states: unknown[][] = [];
+  /** The indexes of the calls that are never vectorized. */
+  #rowWise: readonly number[] | undefined;
   #result: Iterator<Group> | undefined;
 
   constructor(
@@ -194,7 +196,7 @@ export class AggregateOperator implements Operator {
       let all: readonly Group[] | undefined;
       const takeAll: Narrow = (selection) => {
         all ??= new Array<Group>(SELECTION_ROWS).fill(only);
-        this.#addAll(all, selection);
+        this.#addLeading(all, selection, selection.count);
       };
       yield* visitRows(this.#input, (row) => this.#add(only, row), this.#yielder, takeAll);
       yield* this.#addSpilledDistinct([only]);
@@ -233,10 +235,11 @@ export class AggregateOperator implements Operator {
       },
     });
     const takeAll: Narrow = (selection) => {
-      selected.find(selection);
-      if (selection.count > 0) this.#addAll(selected.found, selection);
+      const count = selected.find(selection);
+      if (count > 0) this.#addLeading(selected.found, selection, count);
     };
-    yield* visitRows(this.#input, take, this.#yielder, takeAll);
+    // `take` evaluates the keys of the rows that `takeAll` leaves a second time, so they must not be volatile.
+    yield* visitRows(this.#input, take, this.#yielder, this.#groupBy.columns && takeAll);
     yield* this.#addSpilledDistinct(groups.values());
     yield* this.#sortSpilled(() => groups.values());
     return groups.values();
@@ -298,11 +301,37 @@ export class AggregateOperator implements Operator {
     for (let i = 0; i < adders.length; i++) must(adders[i])(must(calls[i]), row);
   }
 
-  /** Aggregates all rows of a selection and leaves it empty. `groups[i]` is the group of its i-th row. */
-  #addAll(groups: readonly Group[], selection: Selection): void {
+  /**
+   * Aggregates and removes the first `countMax` rows of a selection, or fewer if they are expensive. `groups[i]` is the
+   * group of its i-th row.
+   */
+  #addLeading(groups: readonly Group[], selection: Selection, countMax: number): void {
+    const { places, count } = selection;
+    const rowWise = (this.#rowWise ??= this.#calls.flatMap((call, i) =>
+      isVectorized(call) ? [] : i,
+    ));
+    let added = countMax;
+    if (rowWise.length > 0) {
+      const load = selection.loader();
+      for (added = 0; added < countMax && !selection.isOverdue; added++)
+        this.#addTo(must(groups[added]), rowWise, load(places[added] ?? 0));
+    }
+    selection.count = added;
+    if (added > 0) this.#addVectorized(groups, selection);
+    selection.count = count;
+    selection.remove(0, added);
+  }
+
+  #addTo({ calls }: Group, indexes: readonly number[], row: Row): void {
+    for (const call of indexes) must(this.#adders[call])(must(calls[call]), row);
+  }
+
+  #addVectorized(groups: readonly Group[], selection: Selection): void {
     const { places, count } = selection;
     const rowWise: number[] = [];
-    for (const [call, { aggregate, numbers: numbersOf, decimalSlot }] of this.#calls.entries()) {
+    for (const [call, each] of this.#calls.entries()) {
+      if (!isVectorized(each)) continue;
+      const { aggregate, numbers: numbersOf, decimalSlot } = each;
       const numbers = numbersOf?.(selection);
       if (numbers !== undefined && numbers.bound <= STEPPED_NUMBER_MAX) {
         aggregate.stepNumbers?.(this.#statesOf(call, groups, count), numbers, count);
@@ -315,13 +344,8 @@ export class AggregateOperator implements Operator {
     }
     if (rowWise.length > 0) {
       const load = selection.loader();
-      for (let i = 0; i < count; i++) {
-        const row = load(places[i] ?? 0);
-        const { calls } = must(groups[i]);
-        for (const call of rowWise) must(this.#adders[call])(must(calls[call]), row);
-      }
+      for (let i = 0; i < count; i++) this.#addTo(must(groups[i]), rowWise, load(places[i] ?? 0));
     }
-    selection.count = 0;
   }
 
   /** Returns the state of a call in each of the first `count` groups. The array is reused. */
@@ -367,6 +391,10 @@ export class AggregateOperator implements Operator {
     });
     return [...group.values, ...results];
   }
+}
+
+function isVectorized({ numbers, decimalSlot }: AggregateCall): boolean {
+  return numbers !== undefined || decimalSlot !== undefined;
 }
 
 function directOf({ ofSorted }: AggregateCall, values: Row): readonly Datum[] {

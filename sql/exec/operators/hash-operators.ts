@@ -111,13 +111,12 @@ export class SetOperator implements Operator {
   *#countRight(): Steps<KeyMap<number>> {
     const counts = new KeyMap<number>();
     for (let b = yield* this.#right.next(); b !== undefined; b = yield* this.#right.next()) {
-      for (const row of b) {
+      yield* this.#yielder.each(b, (row) => {
         const key = this.#keyOf(row);
         const count = counts.get(key) ?? 0;
         if (count === 0 && !this.#hasRoomFor(row)) this.#spilled?.addRight(row, key);
         else counts.set(key, count + 1);
-      }
-      yield* this.#yielder.after(b.length);
+      });
     }
     return counts;
   }

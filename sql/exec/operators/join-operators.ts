@@ -145,7 +145,10 @@ export abstract class JoinBase implements Operator {
       if (count > 1) this.yielder.note(count);
       if (count > 0 || !this.#needsRight) this.#joinNow(row, visit);
     };
-    for (; this.#at < this.#pending.length; this.#at++) join(must(this.#pending[this.#at]));
+    for (; this.#at < this.#pending.length; this.#at++) {
+      join(must(this.#pending[this.#at]));
+      if (this.yielder.isDue()) yield* this.yielder.yieldNow();
+    }
     if (!this.#isLeftDone) yield* visitRows(this.left, join, this.yielder);
     this.#isLeftDone = true;
     yield* this.#visitUnmatchedRight(visit, () => true);

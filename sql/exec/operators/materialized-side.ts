@@ -55,6 +55,7 @@ export class MaterializedSide {
           this.rows.push(entry);
           this.#index?.add(entry);
         }
+        if (this.#yielder.isDue(0)) yield* this.#yielder.yieldNow();
       }
       yield* this.#yielder.after(b.length);
     }

@@ -34,6 +34,7 @@ import { BatchMeter } from '../batch-meter.ts';
 import { keysPerRequest, noteFetchedRows } from './key-chunks.ts';
 import type { ScanSite, ScanTally } from '../scan-tally.ts';
 import { keysToLockAfter } from './failed-locks.ts';
+import { NOTABLE_STEPS, stepsDone } from '../../../base/work-budget.ts';
 
 /** The read methods of a transaction. A latest read provides them without a transaction. */
 export interface RowSource extends Pick<KvTxn, 'get' | 'getMany' | 'scan'> {
@@ -375,13 +376,17 @@ export class ScanOperator implements Operator {
     }
   }
 
-  /** Calls `show` on subranges of a packed part, yielding in between. `show` must advance `#nextToVisit`. */
+  /** Calls `show` on subranges of a packed part, yielding in between. `show` must set `#nextToVisit`. */
   #visitInSubranges(
     { from, to }: PackedPart,
     show: (from: number, to: number) => void,
   ): Steps<void> {
     this.#nextToVisit = from;
-    return this.#orRowByRow(this.#yielder.inParts(from, to, show), to, (at) => show(at, at + 1));
+    const all = this.#yielder.inParts(from, to, (start, end) => {
+      show(start, end);
+      return this.#nextToVisit;
+    });
+    return this.#orRowByRow(all, to, (at) => show(at, at + 1));
   }
 
   /** Visits the packed rows that pass the filter. All rows are decoded into the same array. */
@@ -393,7 +398,8 @@ export class ScanOperator implements Operator {
     if (columns === undefined) {
       const row = new Array<Datum>(read.width).fill(null);
       return this.#visitInSubranges(part, (from, to) => {
-        for (let place = from; place < to; place++) {
+        const endSteps = stepsDone() + NOTABLE_STEPS;
+        for (let place = from; place < to && stepsDone() < endSteps; place++) {
           read.readPacked(part.rows, place, row);
           show(row);
           this.#nextToVisit = place + 1;
@@ -406,17 +412,21 @@ export class ScanOperator implements Operator {
     };
     const { selection, conditions: own } = this.#selecting;
     columns.enter(part, this.#mayOmitRows);
+    let isPartlyVisited = false;
     return this.#visitInSubranges(part, (from, to) => {
-      for (let at = from; at < to; at += SELECTION_ROWS) {
-        const end = Math.min(to, at + SELECTION_ROWS);
-        selection.select(part, at, end);
+      if (!isPartlyVisited) {
+        selection.select(part, from, Math.min(to, from + SELECTION_ROWS));
         for (const narrow of own) if (selection.count > 0) narrow(selection);
         if (isTested) this.#passed += selection.count;
         if (isTested && selection.count > 0) first?.(selection);
-        selection.visit(show);
-        this.#nextToVisit = end;
       }
-      if (to === part.to && this.#mayOmitRows) columns.leave(part);
+      // If the predicate has to wait, the remaining rows are selected again.
+      isPartlyVisited = false;
+      selection.visit(show);
+      isPartlyVisited = selection.count > 0;
+      if (isPartlyVisited) return;
+      this.#nextToVisit = selection.end;
+      if (selection.end === part.to && this.#mayOmitRows) columns.leave(part);
     });
   }
 

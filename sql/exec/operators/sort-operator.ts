@@ -33,7 +33,7 @@ interface Run {
   readonly level: number;
 }
 
-/** Up to this limit, a top-N sort copies only the rows that it keeps, and does not yield while it sorts them. */
+/** Up to this limit, a top-N sort copies only the rows that it keeps, and inserts each at its sorted position. */
 const SMALL_LIMIT_MAX = 500;
 /** A top-N sort collects at least this many rows before it drops any. */
 const TOP_ROWS_MIN = 64;
@@ -88,7 +88,6 @@ export class SortOperator implements Operator {
   *#sort(): Steps<Operator> {
     const yielder = this.#yielder;
     yield* this.#limit <= SMALL_LIMIT_MAX ? this.#takeFew() : this.#takeMany();
-    yield* yielder.through(this.#sortEntries());
     const rows = new Array<Row>(this.#entries.length);
     yield* yielder.each(this.#entries, ({ row }, i) => (rows[i] = row));
     this.#entries = [];
@@ -97,19 +96,40 @@ export class SortOperator implements Operator {
   }
 
   /**
-   * Reads the input for a small limit. Most rows are rejected without being copied, and the rest sort too quickly to
-   * need yielding.
+   * Reads the input for a small limit. Most rows are rejected without being copied. A visitor cannot yield, so it
+   * keeps the entries sorted, which takes only a few comparisons for each row.
    */
   #takeFew(): Steps<void> {
     const take = (row: Row): void => {
       const keys = this.#keysOf(row);
-      if (!this.#isWanted(keys)) return;
-      const entry = { row: row.slice(), keys };
-      if (!this.#tryAdd(entry)) runToCompletion(this.#spillAndAdd(entry));
+      if (this.#isWanted(keys)) this.#insert({ row: row.slice(), keys });
     };
     return visitRows(this.#input, take, this.#yielder, (selection) => {
       keepFirstRows(selection, this.#keys, this.#last?.keys, this.#limit);
     });
+  }
+
+  #insert(entry: Entry): void {
+    const entries = this.#entries;
+    // The new entry precedes the cutoff, and so replaces it.
+    if (entries.length === this.#limit) {
+      const dropped = entries.pop();
+      if (dropped === undefined) return;
+      this.#budget.giveBack(entryBytes(dropped), 1);
+    }
+    if (!this.#budget.tryAdd(entryBytes(entry))) {
+      runToCompletion(this.#spill());
+      this.#budget.add(entryBytes(entry));
+    }
+    let low = 0;
+    for (let high = entries.length; low < high;) {
+      const middle = (low + high) >>> 1;
+      if (this.#compare(entry, must(entries[middle])) < 0) high = middle;
+      else low = middle + 1;
+    }
+    for (let at = entries.length; at > low; at--) entries[at] = must(entries[at - 1]);
+    entries[low] = entry;
+    if (entries.length === this.#limit) this.#last = entries.at(-1);
   }
 
   *#takeMany(): Steps<void> {
@@ -124,6 +144,7 @@ export class SortOperator implements Operator {
         if (yielder.isDue()) yield* yielder.yieldNow();
       }
     }
+    yield* yielder.through(this.#sortEntries());
   }
 
   #isWanted(keys: readonly Datum[]): boolean {
@@ -152,19 +173,23 @@ export class SortOperator implements Operator {
   *#spillAndAdd(next: Entry): Work {
     yield* this.#sortEntries();
     if (this.#tryAdd(next)) return;
-    if (this.#scratch !== undefined && this.#entries.length > 0) {
-      const file = new RowFile(this.#scratch);
-      this.#runs.push({ file, level: 0 });
-      for (const { row } of this.#entries) {
-        file.add(row);
-        this.#widestBytes = Math.max(this.#widestBytes, rowBytes(row));
-        yield 1;
-      }
-      this.#entries = [];
-      this.#budget.reset();
-    }
+    yield* this.#spill();
     this.#budget.add(entryBytes(next));
     this.#entries.push(next);
+  }
+
+  /** Writes the entries, which must be sorted, as a run. */
+  *#spill(): Work {
+    if (this.#scratch === undefined || this.#entries.length === 0) return;
+    const file = new RowFile(this.#scratch);
+    this.#runs.push({ file, level: 0 });
+    for (const { row } of this.#entries) {
+      file.add(row);
+      this.#widestBytes = Math.max(this.#widestBytes, rowBytes(row));
+      yield 1;
+    }
+    this.#entries.length = 0;
+    this.#budget.reset();
   }
 
   *#mergeRuns(): Steps<void> {

@@ -7,7 +7,10 @@ import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
 import type { Row } from '../../types/datum.ts';
 import type { RowWrites } from './lock-guard.ts';
-import type { TableCodec } from './table-codec.ts';
+import type { TableCodec, IndexEntry } from './table-codec.ts';
+import { must } from '../../../base/assert.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import type { Yielder } from '../operator.ts';
 
 const ROWS_MIN = 32;
 
@@ -19,15 +22,32 @@ export function* tryPutPacked(
   txn: RowWrites,
   codec: TableCodec,
   rows: readonly Row[],
+  yielder: Yielder | undefined,
 ): Steps<boolean> {
   if (rows.length < ROWS_MIN || txn.putPacked === undefined) return false;
   const pieces = rows.map((row) => codec.primaryPieces(row));
   const part = codec.tryPack(rows, pieces);
   if (part === undefined) return false;
   yield* wait(txn.putPacked(part, codec.fence));
-  for (const index of codec.indexes) {
-    const entries = rows.flatMap((row, i) => index.entries(row, pieces[i] ?? ''));
-    yield* wait(eachMaybe(entries, (entry) => txn.put(entry.key, entry.value, codec.fence)));
-  }
+  const put = ({ key, value }: IndexEntry): MaybePromise<void> => txn.put(key, value, codec.fence);
+  for (const index of codec.indexes)
+    yield* writeEach(
+      rows,
+      (row, i) => eachMaybe(index.entries(row, pieces[i] ?? ''), put),
+      yielder,
+    );
   return true;
+}
+
+/** Yields only after expensive rows, because the statement counts the rows of each batch. */
+export function* writeEach(
+  rows: readonly Row[],
+  write: (row: Row, index: number) => MaybePromise<void>,
+  yielder: Yielder | undefined,
+): Steps<void> {
+  for (let i = 0; i < rows.length; i++) {
+    const written = write(must(rows[i]), i);
+    if (written !== undefined) yield* wait(written);
+    if (yielder?.isDue(0) === true) yield* yielder.yieldNow();
+  }
 }

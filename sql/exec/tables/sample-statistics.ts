@@ -13,16 +13,25 @@ import type { SqlType } from '../../types/sql-type.ts';
 import { encodeText } from '../../types/text-format.ts';
 import type { RowKey } from '../row-keys.ts';
 import { rowKeyFor } from '../row-keys.ts';
+import { datumBytes } from '../../types/datum-size.ts';
+import type { Work } from '../../../base/work.ts';
+import { mergeSort } from '../../../base/collections/merge-sort.ts';
 
 const BUCKETS = 32;
 /** The most sample values that are used to compute a correlation. */
 const CORRELATED_MAX = 2048;
+const SORTED_BYTES_MAX = 1024;
 
-export function describeColumn(
+/** As in PostgreSQL, wide values are not sorted, which could take long. */
+function isWide(value: Datum): boolean {
+  return datumBytes(value) > SORTED_BYTES_MAX;
+}
+
+export function* describeColumn(
   { type }: ColumnDescriptor,
   sample: readonly Datum[],
   rows: number,
-): ColumnStatistics {
+): Work<ColumnStatistics> {
   const values = sample.filter((value) => value !== null);
   const nullFraction = 1 - values.length / sample.length;
   if (!isComparable(type)) return { nullFraction, distinct: Math.max(1, values.length) };
@@ -33,11 +42,12 @@ export function describeColumn(
     const known = met.get(key);
     if (known === undefined) met.set(key, { value, count: 1 });
     else known.count++;
+    yield 0;
   }
   const once = [...met.values()].filter(({ count }) => count === 1).length;
   const present = rows * (1 - nullFraction);
   const distinct = distinctOf({ present, sampled: values.length, found: met.size, once });
-  const most = commonOf([...met.values()], type, { rows, sampled: sample.length, distinct });
+  const most = yield* commonOf([...met.values()], type, { rows, sampled: sample.length, distinct });
   const isCommon = new Set(most.map(({ value }) => keyOf(value)));
   const positions = values.flatMap((value) => {
     const position = positionOf(value, type);
@@ -49,7 +59,7 @@ export function describeColumn(
     common:
       most.length === 0 ? undefined : most.map((each) => toCommonValue(each, type, sample.length)),
     bounds: positions.length === 0 ? undefined : boundsOf(positions),
-    correlation: values.length < 2 ? undefined : correlationOf(values, type),
+    correlation: values.length < 2 ? undefined : yield* correlationOf(values, type),
   };
 }
 
@@ -67,11 +77,13 @@ export function distinctRows(
 }
 
 /** Computes Spearman's rank correlation between the physical order of the values and their sort order. */
-function correlationOf(all: readonly Datum[], type: SqlType): number {
+function* correlationOf(all: readonly Datum[], type: SqlType): Work<number> {
   const step = Math.ceil(all.length / CORRELATED_MAX);
-  const values = all.filter((_, i) => i % step === 0);
+  const values = all.filter((value, i) => i % step === 0 && !isWide(value));
+  if (values.length < 2) return 0;
   const compare = comparatorFor(type);
-  const places = [...values.keys()].sort((a, b) => compare(values[a] ?? null, values[b] ?? null));
+  const places = [...values.keys()];
+  yield* mergeSort(places, (a, b) => compare(values[a] ?? null, values[b] ?? null));
   const squares = places.reduce((sum, place, rank) => sum + (place - rank) ** 2, 0);
   return 1 - (6 * squares) / (values.length ** 3 - values.length);
 }
@@ -90,18 +102,17 @@ const COMMON_CHARS_MAX = 4000;
  * distinct value, all values seen at least twice are kept. Otherwise only those that are significantly more frequent
  * than the rest are kept.
  */
-function commonOf(
+function* commonOf(
   met: readonly ValueCount[],
   type: SqlType,
   { rows, sampled, distinct }: Readonly<Record<'rows' | 'sampled' | 'distinct', number>>,
-): readonly ValueCount[] {
+): Work<readonly ValueCount[]> {
   // Values of the `reg*` types print as object names, which are not available here.
   if ((type.element ?? type).name === 'reg') return [];
   const compare = comparatorFor(type);
-  const most = met
-    .filter(({ count }) => count > 1)
-    .sort((a, b) => b.count - a.count || compare(a.value, b.value))
-    .slice(0, COMMON_MAX);
+  const most = met.filter(({ count, value }) => count > 1 && !isWide(value));
+  yield* mergeSort(most, (a, b) => b.count - a.count || compare(a.value, b.value));
+  most.splice(COMMON_MAX);
   let chars = 0;
   const fitting = most.findIndex(({ value }) => {
     chars += encodeText(type, value, DEFAULT_FORMAT).length;

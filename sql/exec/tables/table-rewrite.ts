@@ -176,11 +176,12 @@ export class TableRewrite implements SchemaRows {
     // Strictly increasing keys cannot contain a duplicate. Otherwise duplicates are detected afterwards, by counting
     // the written rows.
     const keys = { last: '', areRising: true };
+    const yielder = new Yielder(this.ports);
     yield* this.#eachPart(from, writer.fence, function* (part): Steps<void> {
       const pieces: string[] = [];
       const values: Uint8Array[] = [];
       const places = new Array<number>(part.to - part.from).fill(part.from).map((at, i) => at + i);
-      yield* evaluatingEach(places, (place) => {
+      const convert = (place: number): void => {
         const before = blank.slice();
         readPacked(part.rows, place, before);
         const row = change(before);
@@ -192,7 +193,8 @@ export class TableRewrite implements SchemaRows {
         keys.last = key;
         pieces.push(key);
         if (!keepsValues) values.push(writer.encodeValue(row));
-      });
+      };
+      yield* evaluatingEach(places, convert, yielder);
       const put = (place: number): MaybePromise<void> => {
         const key = writer.keyOfPieces(must(pieces[place - part.from]));
         return txn.put(key, values[place - part.from] ?? part.rows.value(place), writer.fence);
@@ -229,7 +231,7 @@ export class TableRewrite implements SchemaRows {
     const codec = codecOf(table);
     const read = codec.readerOf([ordinal]);
     yield* this.#eachBatch(table, codec.fence, (rows) =>
-      evaluatingEach(rows, (row) => verify(read(row)[ordinal] ?? null)),
+      evaluatingEach(rows, (row) => verify(read(row)[ordinal] ?? null), new Yielder(this.ports)),
     );
   }
 
@@ -245,7 +247,7 @@ export class TableRewrite implements SchemaRows {
   ): Steps<void> {
     const codec = codecOf(table);
     yield* this.#eachBatch(table, codec.fence, (rows) =>
-      evaluatingEach(rows, (row) => verify(codec.readRow(row))),
+      evaluatingEach(rows, (row) => verify(codec.readRow(row)), new Yielder(this.ports)),
     );
   }
 
@@ -303,8 +305,10 @@ export class TableRewrite implements SchemaRows {
     const yielder = new Yielder(this.ports);
     try {
       yield* this.#eachBatch(from, writer.fence, function* (rows): Steps<void> {
-        yield* evaluatingEach(rows, (row) =>
-          sorter.add(writer.primaryPieces(change(reader.readRow(row))) + ROW_END, ''),
+        yield* evaluatingEach(
+          rows,
+          (row) => sorter.add(writer.primaryPieces(change(reader.readRow(row))) + ROW_END, ''),
+          yielder,
         );
         yield* sorter.spillIfFull();
       });

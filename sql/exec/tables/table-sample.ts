@@ -22,6 +22,7 @@ import { describeColumn, distinctRows } from './sample-statistics.ts';
 import { codecOf, columnById, ordinalOf } from './table-codec.ts';
 import { scramble } from '../scramble.ts';
 import { keyTypeOf, naturalCollation } from '../../catalog/tables/key-collations.ts';
+import { Yielder } from '../operator.ts';
 
 /** Limits on the size of the sample. */
 const SAMPLE_ROWS_MAX = 16_384;
@@ -32,7 +33,7 @@ const SNAPSHOT_ROWS = 100_000;
 const PAUSE_ROWS = 2000;
 const TWO_32 = 2 ** 32;
 
-interface SamplePorts extends Pick<ExecPorts, 'signal' | 'pause'> {
+interface SamplePorts extends Pick<ExecPorts, 'signal' | 'pause' | 'slice'> {
   readonly kv: KvClient;
 }
 
@@ -58,6 +59,8 @@ export function* statisticsOf(
   const { count, rows } = sample;
   if (count === 0) return undefined;
   const columns: Record<number, ColumnStatistics> = {};
+  // It yields only by time, because `yieldIfDue` counts the rows.
+  const yielder = new Yielder(ports, 0);
   let sincePause = 0;
   for (const [ordinal, column] of table.columns.entries()) {
     if (column.isVirtual) continue;
@@ -65,7 +68,7 @@ export function* statisticsOf(
     const values = rows.map((row) => read(row)[0] ?? null);
     yield* yieldIfDue(ports, rows.length);
     const type = keyTypeOf(column.type, { collation: naturalCollation(table, column.type) });
-    columns[column.id] = describeColumn({ ...column, type }, values, count);
+    columns[column.id] = yield* yielder.through(describeColumn({ ...column, type }, values, count));
     // Count the columns as work too, because compiling the reader takes time for each column of the table.
     sincePause += rows.length + table.columns.length;
     yield* yieldIfDue(ports, sincePause);

@@ -12,7 +12,7 @@
 import { must } from '../../../base/assert.ts';
 import type { Key } from '../../../base/span.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
-import { eachMaybe, thenMaybe } from '../../../base/maybe-promise.ts';
+import { thenMaybe } from '../../../base/maybe-promise.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
 import type { FencedKey, KvRow, KvTxn, LockOptions } from '../../../base/kv/kv-client.ts';
@@ -23,10 +23,10 @@ import type { DetailContext, RowShapes } from '../constraints/constraint-details
 import type { RowKeySet } from '../spill/row-key-set.ts';
 import type { GuardedWrites, LockGuard, RowWrites } from './lock-guard.ts';
 import { guardedWrites } from './lock-guard.ts';
-import type { Yielder } from '../operator.ts';
+import type { YielderPorts } from '../operator.ts';
 import type { RowUpdate } from './batch-update.ts';
 import { updateBatch } from './batch-update.ts';
-import { tryPutPacked } from './packed-insert.ts';
+import { tryPutPacked, writeEach } from './packed-insert.ts';
 import type { TableCodec } from './table-codec.ts';
 import { codecOf } from './table-codec.ts';
 import { isExclusion } from '../../catalog/tables/exclusion.ts';
@@ -46,6 +46,8 @@ import {
   updateWrites,
 } from './row-entries.ts';
 import { presumeNewRows } from '../constraints/presumed-constraints.ts';
+import { BULK_STEPS, stepsDone } from '../../../base/work-budget.ts';
+import { Yielder } from '../operator.ts';
 
 /** The referenced rows of a larger batch are read with one request for each foreign key. */
 const PREFETCHED_ROWS_MAX = 32;
@@ -114,6 +116,8 @@ export interface WriterPorts {
   readonly isInBlock: boolean;
   /** Set if the change involves foreign keys, deferrable constraints or triggers. */
   readonly watcher?: RowWatcher | undefined;
+  /** Lets a batch insert yield if its constraints or index entries are expensive. */
+  readonly yielding?: YielderPorts;
   /** Collects the keys of the rows that are written. */
   readonly written?: RowKeySet | undefined;
 }
@@ -223,8 +227,12 @@ export class TableWriter {
   #presumes(rows: readonly Row[]): boolean {
     const { txn, format, lock } = this.#ports;
     if (txn.presumptions === undefined) return false;
+    const endSteps = stepsDone() + BULK_STEPS;
     try {
-      for (const row of rows) this.checkRow(row);
+      for (const row of rows) {
+        if (stepsDone() >= endSteps) return false;
+        this.checkRow(row);
+      }
     } catch (error) {
       if (error instanceof SqlError || error instanceof EvaluationWait) return false;
       throw error;
@@ -278,9 +286,16 @@ export class TableWriter {
   /** The second step of `insert`: writes the rows and their index entries. */
   *putNew(rows: readonly Row[]): Steps<void> {
     const { watcher, written } = this.#ports;
+    const yielder = this.#yielderFor(rows);
     const isPut =
-      (watcher ?? written) === undefined && (yield* tryPutPacked(this.#writes, this.codec, rows));
-    if (!isPut) yield* wait(eachMaybe(rows, (row) => this.#putRow(row)));
+      (watcher ?? written) === undefined &&
+      (yield* tryPutPacked(this.#writes, this.codec, rows, yielder));
+    if (!isPut) yield* writeEach(rows, (row) => this.#putRow(row), yielder);
+  }
+
+  #yielderFor(rows: readonly Row[]): Yielder | undefined {
+    const { yielding } = this.#ports;
+    return rows.length > 1 && yielding !== undefined ? new Yielder(yielding) : undefined;
   }
 
   /** The last step of `insert`: notifies the watcher, which may run routines. */
@@ -301,13 +316,14 @@ export class TableWriter {
     const claims: Key[] = [];
     const owners: number[] = [];
     let at = 0;
+    const check = (row: Row): void => {
+      if (!areChecked) this.checkRow(row);
+      uniqueKeysOf(this.codec, row, claims);
+      while (owners.length < claims.length) owners.push(at);
+      at++;
+    };
     try {
-      yield* evaluatingEach(rows, (row) => {
-        if (!areChecked) this.checkRow(row);
-        uniqueKeysOf(this.codec, row, claims);
-        while (owners.length < claims.length) owners.push(at);
-        at++;
-      });
+      yield* evaluatingEach(rows, check, this.#yielderFor(rows));
     } catch (error) {
       if (!(error instanceof SqlError)) throw error;
       claims.length = owners.length;

@@ -1,7 +1,8 @@
 /**
  * The prefilter of a top-N sort. It removes the rows of a selection that cannot be among the first N: those that sort
  * after the sort's current cutoff, and those that N other rows of the selection precede. The second rule keeps the sort
- * fast if the input arrives in the opposite order, as for the newest rows of a table.
+ * fast if the input arrives in the opposite order, as for the newest rows of a table. The prefilter cannot yield, so it
+ * gives up if the keys are expensive.
  */
 import { must } from '../../../base/assert.ts';
 import type { Datum } from '../../types/datum.ts';
@@ -37,7 +38,8 @@ export function keepFirstRows(
   }
   if (selection.count <= 2 * limit) return;
   const order = orderOf(selection, known, undefined);
-  const last = nthRow(selection.count, limit, order);
+  const last = nthRow(selection, limit, order);
+  if (last === undefined) return;
   keepWhere(selection, (row) => (order(row, last) || (keepsTies ? 0 : row - last)) <= 0);
 }
 
@@ -63,8 +65,10 @@ function orderOf(
 }
 
 /** Returns the row that comes `n`-th in stable order. */
-function nthRow(count: number, n: number, order: RowOrder): number {
-  const precedes = (a: number, b: number): boolean => (order(a, b) || a - b) < 0;
+function nthRow(selection: Selection, n: number, order: RowOrder): number | undefined {
+  const { count } = selection;
+  const precedes = (a: number, b: number): boolean =>
+    !selection.isOverdue && (order(a, b) || a - b) < 0;
   // Start at the better end. If the rows are roughly sorted, most of them then need only one comparison.
   const isBackward = precedes(count - 1, 0);
   const best: number[] = [];
@@ -75,7 +79,7 @@ function nthRow(count: number, n: number, order: RowOrder): number {
     for (; at > 0 && precedes(row, best[at - 1] ?? 0); at--) best[at] = best[at - 1] ?? 0;
     best[at] = row;
   }
-  return must(best[n - 1]);
+  return selection.isOverdue ? undefined : best[n - 1];
 }
 
 /** Working space of `keepWhere`, which must not move rows while an order still refers to their indexes. */
@@ -84,7 +88,8 @@ const keptPlaces: number[] = [];
 function keepWhere(selection: Selection, isKept: (row: number) => boolean): void {
   const { places, count } = selection;
   let kept = 0;
-  for (let row = 0; row < count; row++) if (isKept(row)) keptPlaces[kept++] = places[row] ?? 0;
+  for (let row = 0; row < count; row++)
+    if (selection.isOverdue || isKept(row)) keptPlaces[kept++] = places[row] ?? 0;
   for (let row = 0; row < kept; row++) places[row] = keptPlaces[row] ?? 0;
   selection.count = kept;
 }

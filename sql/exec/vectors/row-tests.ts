@@ -4,6 +4,7 @@ import type { Predicate } from '../../compile/row-env.ts';
 import type { Narrow, Selection } from './selection.ts';
 import type { ColumnCodes } from './vector.ts';
 import { CODES_MAX } from './vector.ts';
+import { BULK_STEPS, stepsDone } from '../../../base/work-budget.ts';
 
 /** A deterministic predicate: the same column values always give the same result. */
 export interface RowTest {
@@ -38,6 +39,13 @@ export function pushFilterBelowProjection(
 
 const [UNTESTED, FAILS, PASSES] = [0, 1, 2];
 
+/** After much work, ends the selection before `place`. The scan can then yield, and selects the later rows again. */
+function endsAt(selection: Selection, place: number, endSteps: number): boolean {
+  if (stepsDone() < endSteps) return false;
+  selection.end = place;
+  return true;
+}
+
 /**
  * Turns a predicate into a filter on selections. If it reads one dictionary-encoded column, it is evaluated only once
  * per distinct value of a page.
@@ -52,11 +60,15 @@ export function narrowingBy({ slots, passes }: RowTest): Narrow {
     const { places, count } = selection;
     const { codes } = coded;
     const load = selection.loader(slots);
+    const endSteps = stepsDone() + BULK_STEPS;
     let kept = 0;
     for (let i = 0; i < count; i++) {
       const place = places[i] ?? 0;
       const code = codes[place] ?? 0;
-      if (answers[code] === UNTESTED) answers[code] = passes(load(place)) ? PASSES : FAILS;
+      if (answers[code] === UNTESTED) {
+        if (endsAt(selection, place, endSteps)) break;
+        answers[code] = passes(load(place)) ? PASSES : FAILS;
+      }
       if (answers[code] === PASSES) places[kept++] = place;
     }
     selection.count = kept;
@@ -64,9 +76,11 @@ export function narrowingBy({ slots, passes }: RowTest): Narrow {
   const byRows = (selection: Selection): void => {
     const { places, count } = selection;
     const load = selection.loader(slots);
+    const endSteps = stepsDone() + BULK_STEPS;
     let kept = 0;
     for (let i = 0; i < count; i++) {
       const place = places[i] ?? 0;
+      if (endsAt(selection, place, endSteps)) break;
       if (passes(load(place))) places[kept++] = place;
     }
     selection.count = kept;

@@ -28,7 +28,7 @@ interface Groups<G> {
 const COMBINATIONS_MAX = 1024;
 
 export class SelectedGroups<G> {
-  /** After `find`, the group of each row that is still selected. */
+  /** After `find`, the groups of the leading rows. */
   readonly found: G[] = [];
   readonly #columns: GroupColumns | undefined;
   readonly #groups: Groups<G>;
@@ -41,8 +41,11 @@ export class SelectedGroups<G> {
     this.#groups = groups;
   }
 
-  /** Fills `found` with the group of each selected row, and removes the rows that have no group. */
-  find(selection: Selection): void {
+  /**
+   * Fills `found` with the group of each selected row, and removes the rows that have no group. Stops early if the keys
+   * are expensive. Returns the number of leading rows that have their group.
+   */
+  find(selection: Selection): number {
     let load: Load | undefined;
     const ofRow = (place: number): G | undefined => {
       load ??= selection.loader();
@@ -52,7 +55,8 @@ export class SelectedGroups<G> {
     const groupAt = keys === undefined ? this.#withoutNumbers(selection, ofRow) : ofRow;
     const { places, count } = selection;
     let kept = 0;
-    for (let i = 0; i < count; i++) {
+    let i = 0;
+    for (; i < count && !selection.isOverdue; i++) {
       const place = places[i] ?? 0;
       // NULL is NaN in a vector. No group has that key here, so NULLs fall back to `ofRow`.
       const group = (keys && this.#groups.byKey(keys[i] ?? NaN)) ?? groupAt(place);
@@ -60,7 +64,8 @@ export class SelectedGroups<G> {
       this.found[kept] = group;
       places[kept++] = place;
     }
-    selection.count = kept;
+    selection.remove(kept, i);
+    return kept;
   }
 
   #withoutNumbers(selection: Selection, ofRow: GroupAt<G>): GroupAt<G> {

@@ -8,6 +8,7 @@ import type { PackedPart } from '../../../base/packed-rows.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import type { ScanColumns } from './scan-columns.ts';
 import type { Vector } from './vector.ts';
+import { BULK_STEPS, stepsDone } from '../../../base/work-budget.ts';
 
 export const SELECTION_ROWS = 256;
 
@@ -21,6 +22,9 @@ export class Selection {
   /** Positions of the selected rows in their page, in ascending order. Only the first `count` are valid. */
   readonly places = new Int32Array(SELECTION_ROWS);
   count = 0;
+  /** The position at which the scan continues. An expensive filter lowers it, to leave rows for later. */
+  end = 0;
+  #endSteps = 0;
   readonly #columns: ScanColumns;
   readonly #withKey: boolean;
   readonly #row: Datum[];
@@ -45,15 +49,32 @@ export class Selection {
   select(part: PackedPart, from: number, to: number): void {
     if (part !== this.#part) this.#vectors.fill(undefined);
     this.#part = part;
+    this.end = to;
+    this.#endSteps = stepsDone() + BULK_STEPS;
     this.count = this.#initialCount = to - from;
     for (let i = 0; i < this.count; i++) this.places[i] = from + i;
   }
 
-  /** Passes each selected row, with all its columns, to `visit`. */
+  /** Whether these rows have taken so much work that the scan should get a chance to yield. */
+  get isOverdue(): boolean {
+    return stepsDone() >= this.#endSteps;
+  }
+
+  /** Removes the selected rows and passes each, with all its columns, to `visit`. Stops early after much work. */
   visit(visit: (row: Row) => void): void {
-    if (this.count === 0) return;
+    const { places, count } = this;
+    if (count === 0) return;
     const load = this.loader();
-    for (let i = 0; i < this.count; i++) visit(load(this.places[i] ?? 0));
+    const endSteps = stepsDone() + BULK_STEPS;
+    let at = 0;
+    while (at < count && stepsDone() < endSteps) visit(load(places[at++] ?? 0));
+    this.remove(0, at);
+  }
+
+  /** Removes the selected rows with the indexes from `from` up to `to`. */
+  remove(from: number, to: number): void {
+    if (to < this.count) this.places.copyWithin(from, to, this.count);
+    this.count -= to - from;
   }
 
   /** Returns a column's vector for a loop over the selected rows. The column is decoded now if enough are selected. */

@@ -127,7 +127,7 @@ function routines(): ExtensionRoutines {
     ...testOperators(
       ['?'],
       LQUERY_ARRAY,
-      (path, queries, matcher) => listOf(queries).some((query) => matcher.lquery(path, query)),
+      (path, queries, matcher) => matcher.anyLquery(path, listOf(queries)),
       'lt_q_regex lt_q_rregex _lt_q_regex _lt_q_rregex',
     ),
     ...testOperators(

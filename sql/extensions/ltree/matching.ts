@@ -13,6 +13,10 @@ import { spend } from '../../../base/work-budget.ts';
 /** A step is about one compared character. A call cannot yield, so this keeps it below a second. */
 const STEPS_MAX = 20_000_000;
 const STEPS_PER_BUDGET_STEP = 4;
+/** The fixed costs of parsing a query, trying it on a path, and applying the modifiers of a label. */
+const PARSING_STEPS = 100;
+const PAIR_STEPS = 20;
+const MODIFIER_STEPS = 60;
 
 const itemsOf = withRecentResults(parseLquery, 0);
 const wordQueryOf = withRecentResults(parseLtxtquery, 0);
@@ -21,11 +25,29 @@ const wordQueryOf = withRecentResults(parseLtxtquery, 0);
 export class Matcher {
   #steps = 0;
 
+  /** The parsed queries of an array, each of which is matched against many paths. */
+  #parsed: Map<string, readonly QueryItem[]> | undefined;
+
   lquery(path: string, query: string): boolean {
     this.#spend(path.length + 4 * query.length);
+    return this.#matches(labelsOf(path), itemsOf(query));
+  }
+
+  anyLquery(path: string, queries: readonly string[]): boolean {
+    this.#spend(path.length);
     const labels = labelsOf(path);
+    const parsed = (this.#parsed ??= new Map<string, readonly QueryItem[]>());
+    return queries.some((query) => {
+      let items = parsed.get(query);
+      this.#spend(items === undefined ? PARSING_STEPS + 4 * query.length : PAIR_STEPS);
+      if (items === undefined) parsed.set(query, (items = itemsOf(query)));
+      return this.#matches(labels, items);
+    });
+  }
+
+  #matches(labels: readonly string[], items: readonly QueryItem[]): boolean {
     let ends = [0];
-    for (const item of itemsOf(query)) {
+    for (const item of items) {
       ends = this.#advance(labels, ends, item);
       if (ends.length === 0) return false;
     }
@@ -58,13 +80,14 @@ export class Matcher {
       for (let end = Math.max(start + low, (ends.at(-1) ?? -1) + 1); end <= reach; end++)
         ends.push(end);
     }
-    this.#spend(starts.length + ends.length);
+    this.#spend(2 * (starts.length + ends.length));
     return ends;
   }
 
   #label(label: string, { label: written, modifiers }: LabelPattern): boolean {
     this.#spend(label.length + written.length);
     if (modifiers === '') return label === written;
+    this.#spend(MODIFIER_STEPS);
     const [given, wanted] = modifiers.includes('@')
       ? [lowerCase(label), lowerCase(written)]
       : [label, written];

@@ -12,7 +12,7 @@ import {
   mapArray,
   tooManyDimensions,
 } from '../../types/arrays/array.ts';
-import { comparatorFor } from '../../types/compare.ts';
+import { comparatorFor, groupKeyFor } from '../../types/compare.ts';
 import type { ArrayValue, Datum } from '../../types/datum.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { INT4, TEXT, elementOf } from '../../types/sql-type.ts';
@@ -26,6 +26,7 @@ import { requireHeap } from '../../errors/out-of-memory.ts';
 import { must } from '../../../base/assert.ts';
 import { optional } from '../signature.ts';
 import type { FormatContext } from '../../types/format-context.ts';
+import { datumBytes } from '../../types/datum-size.ts';
 
 type MaybeArray = ArrayValue | null;
 
@@ -72,11 +73,20 @@ const DIMENSION_FUNCTIONS: readonly FunctionEntry[] = [
 
 // -- elements -----------------------------------------------------------------------------------------------------
 
+/** A larger value is found by its hash key, because each comparison might read all of it. */
+const COMPARED_BYTES_MAX = 256;
+
 /** Returns a matcher for array elements with IS NOT DISTINCT FROM semantics: NULL matches NULL. */
 function finder(array: SqlType): (wanted: Datum) => (element: Datum) => boolean {
   const compare = comparatorFor(elementOf(array));
-  return (wanted) => (element) =>
-    element === null || wanted === null ? element === wanted : compare(element, wanted) === 0;
+  const keyOf = groupKeyFor(elementOf(array));
+  return (wanted) => {
+    if (wanted === null) return (element) => element === null;
+    if (datumBytes(wanted) < COMPARED_BYTES_MAX)
+      return (element) => element !== null && compare(element, wanted) === 0;
+    const key = keyOf(wanted);
+    return (element) => element !== null && keyOf(element) === key;
+  };
 }
 
 type Finder = ReturnType<typeof finder>;

@@ -37,7 +37,7 @@ function prettyDecimal(bytes: Decimal): string {
 }
 
 function sizeInBytes(text: string): bigint {
-  const match = /^\s*([+-]?(?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?)\s*(.*?)\s*$/is.exec(text);
+  const match = /^\s*([+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?)\s*(.*)$/is.exec(text.trimEnd());
   if (match === null) throw new SqlError('22023', `invalid size: "${text}"`);
   const [, number = '', unit = ''] = match;
   const index = UNITS.findIndex((each) => each.toLowerCase() === unit.toLowerCase());

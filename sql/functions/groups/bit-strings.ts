@@ -13,6 +13,7 @@ import type { FunctionGroup } from './function-group.ts';
 import { infix, prefix } from '../operators/operator-entry.ts';
 import { optional } from '../signature.ts';
 import { aggregate, folding } from '../aggregates/aggregate-steps.ts';
+import { findText } from '../../types/text/find-text.ts';
 
 const LOGIC = [
   ['&', 'AND', (a: bigint, b: bigint) => a & b],
@@ -72,7 +73,7 @@ export const BIT_GROUP: FunctionGroup = {
     entry('octet_length', [BIT], INT4, (bits) => Math.ceil(bits.length / 8)),
     entry('bit_count', [BIT], INT8, (bits) => BigInt(onesIn(bits))),
     entry('position', [BIT, BIT], INT4, (bits, part) => {
-      return bits === '' ? 0 : bits.indexOf(part) + 1;
+      return bits === '' ? 0 : findText(bits, part) + 1;
     }),
     entry('substring', [BIT, INT4, optional(INT4)], BIT, substring),
     entry('overlay', [BIT, BIT, INT4, optional(INT4)], BIT, overlay),

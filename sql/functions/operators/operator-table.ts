@@ -98,6 +98,7 @@ import type { InfixOperator, PrefixOperator } from './operator-entry.ts';
 import { infix, prefix, typedInfix } from './operator-entry.ts';
 import type { FormatContext } from '../../types/format-context.ts';
 import { lazy } from '../../../base/lazy.ts';
+import { isSameText } from '../../types/text/characters.ts';
 
 const BINARY = new Map<string, InfixOperator[]>();
 const UNARY = new Map<string, PrefixOperator[]>();
@@ -170,8 +171,8 @@ function defineComparisons(): void {
     [NAME, TEXT],
     [TEXT, NAME],
   ] as const) {
-    binary('=', [left, right, BOOL], (a, b) => a === b);
-    binary('<>', [left, right, BOOL], (a, b) => a !== b);
+    binary('=', [left, right, BOOL], isSameText);
+    binary('<>', [left, right, BOOL], (a, b) => !isSameText(a, b));
     binary('<', [left, right, BOOL], (a, b) => compareText(a, b) < 0);
     binary('<=', [left, right, BOOL], (a, b) => compareText(a, b) <= 0);
     binary('>', [left, right, BOOL], (a, b) => compareText(a, b) > 0);

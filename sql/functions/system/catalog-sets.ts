@@ -25,6 +25,7 @@ import { must } from '../../../base/assert.ts';
 import type { SetEntry } from '../function-entry.ts';
 import { setEntry } from '../function-entry.ts';
 import { PUBLICATION_SETS } from './publication-functions.ts';
+import { SqlError } from '../../errors/sql-error.ts';
 
 const KEYWORD_KINDS = {
   unreserved: ['U', 'unreserved'],
@@ -49,7 +50,9 @@ function* keywords(): Iterable<ArrayValue> {
 /** Splits each `name=value` element of an array into a row, for `pg_options_to_table`. */
 function* options(list: ArrayValue<string | null>): Iterable<ArrayValue> {
   for (const option of list.elements) {
-    const [name = '', ...value] = (option as string).split('=');
+    if (option === null)
+      throw new SqlError('22004', 'null array element not allowed in this context');
+    const [name = '', ...value] = option.split('=');
     yield listArray([name, value.length === 0 ? null : value.join('=')]);
   }
 }

@@ -10,6 +10,7 @@ import { crc32, crc32c } from '../../../base/checksum.ts';
 import type { FunctionEntry } from '../function-entry.ts';
 import { optional } from '../signature.ts';
 import { asBuffer } from '../../../base/bytes.ts';
+import { findBytes } from '../../types/text/find-text.ts';
 
 /** Returns `place` as a number, or throws 2202E if it is not between 0 and `count - 1`. */
 function placeIn(count: number, place: number | bigint): number {
@@ -68,7 +69,7 @@ export const BINARY_FUNCTIONS: readonly FunctionEntry[] = [
     'position',
     [BYTEA, BYTEA],
     INT4,
-    (whole, part) => asBuffer(whole).indexOf(asBuffer(part)) + 1,
+    (whole, part) => findBytes(asBuffer(whole), asBuffer(part)) + 1,
   ),
   entry('overlay', [BYTEA, BYTEA, INT4, optional(INT4)], BYTEA, (value, part, start, length) =>
     overlay(asBuffer(value), asBuffer(part), start, length),

@@ -7,31 +7,59 @@ import {
   holdsText,
   isNondeterministic,
 } from '../../types/text/collation.ts';
-import type { BinaryOperator, ResolvedFunction } from '../function-types.ts';
+import type { BinaryOperator, ResolvedFunction, ResolvedSetFunction } from '../function-types.ts';
 import { resolveBinary } from '../operators/operators.ts';
 import { resolveFunction } from '../scalar-functions.ts';
 import type { Collation } from '../../types/text/collation.ts';
 import { must } from '../../../base/assert.ts';
 import { notSupported } from '../../errors/sql-error.ts';
+import type { ArrayValue, Datum, Row } from '../../types/datum.ts';
+import { SEARCHES, likeInCollation } from './collated-search.ts';
+import { capitalized, folded, simplyFolded } from './letter-case.ts';
+import { matchesLike } from './like.ts';
+import { escapeOf } from './text-functions.ts';
 
 /** The functions that compare the elements of an array: for equality, and for order. */
 const ELEMENT_SEARCHES = /^array_(positions?|remove|replace)$/;
 const ELEMENT_SORTS = /^(array_sort|width_bucket)$/;
 
-/** What PostgreSQL 15 refuses for a nondeterministic collation, by the names of the operators and functions. */
-const MATCHERS: readonly (readonly [RegExp, string])[] = [
-  [/^(!?~~|(not)?like|like_escape)$/, 'LIKE'],
-  [/^(!?~~\*|ilike_escape)$/, 'ILIKE'],
+const LIKE = /^(!?~~|like|like_escape)$/;
+const ILIKE = /^(!?~~\*|ilike_escape)$/;
+/** The languages whose lower case differs from the usual one. */
+const OWN_LOWER_CASE = /^(tr|az|lt)$/;
+
+/** What PostgreSQL refuses for a nondeterministic collation, by the names of the operators and functions. */
+const REFUSED: readonly (readonly [RegExp, string])[] = [
+  [ILIKE, 'ILIKE'],
   [/^(!?~\*?$|regexp_)/, 'regular expressions'],
-  [
-    /^(\^@|starts_with|strpos|position|replace|split_part|string_to_(array|table))$/,
-    'substring searches',
-  ],
+  [/^(\^@|starts_with)$/, 'substring searches'],
 ];
 
-/** Returns an implementation that fails, if the operator or function matches parts of strings. */
+/** Whether the operator or function matches parts of strings in a way that can depend on a collation. */
+export function isMatcher(name: string): boolean {
+  return LIKE.test(name) || ILIKE.test(name) || SEARCHES.has(name);
+}
+
+/** Returns the implementation of a matcher in a collation, or undefined if the built-in one is right. */
+function matcherIn(name: string, collation: Collation): ((args: Row) => Datum) | undefined {
+  const search = SEARCHES.get(name);
+  const rules = caseRulesOf(collation);
+  let matches: ReturnType<typeof likeInCollation>;
+  if (ILIKE.test(name) && OWN_LOWER_CASE.test(rules)) {
+    const lower = (text: string): string => text.toLocaleLowerCase(rules);
+    matches = (text, pattern, escape) =>
+      matchesLike(lower(text), lower(pattern), false, lower(escape));
+  } else if (collation.isNondeterministic !== true) return undefined;
+  else if (LIKE.test(name)) matches = likeInCollation(collation);
+  else return search && ((args) => search(collation, args));
+  const isNegated = name.startsWith('!');
+  return ([text, pattern, escape = '\\']) =>
+    matches(text as string, pattern as string, escapeOf(escape as string)) !== isNegated;
+}
+
+/** Returns an implementation that fails, if the operator or function needs a deterministic collation. */
 export function refusedMatcher(name: string): (() => never) | undefined {
-  const what = MATCHERS.find(([pattern]) => pattern.test(name))?.[1];
+  const what = REFUSED.find(([pattern]) => pattern.test(name))?.[1];
   if (what === undefined) return undefined;
   return () => {
     throw notSupported(
@@ -41,7 +69,7 @@ export function refusedMatcher(name: string): (() => never) | undefined {
   };
 }
 
-/** Returns a comparison, or a containment test of arrays, that follows `collation`. */
+/** Returns a comparison, a matcher or a containment test of arrays, that follows `collation`. */
 export function operatorInCollation(
   operator: BinaryOperator,
   collation: Collation,
@@ -50,6 +78,10 @@ export function operatorInCollation(
   const leftType = orderedType(operator.leftType, collation);
   const rightType = orderedType(operator.rightType, collation);
   const collated = { ...operator, leftType, rightType, isCollated: true };
+  if (isMatcher(symbol)) {
+    const matches = matcherIn(symbol, collation);
+    return matches === undefined ? operator : { ...collated, impl: (a, b) => matches([a, b]) };
+  }
   const holds = COMPARISONS.get(symbol);
   if (holds === undefined || leftType.name === 'record')
     return { ...collated, impl: resolveBinary(symbol, leftType, rightType).impl };
@@ -68,16 +100,7 @@ const lowerAscii = (text: string): string =>
 
 const CASE_FUNCTIONS: ReadonlyMap<string, CaseFunction> = new Map<string, CaseFunction>([
   ['lower', { inLocale: (text, locale) => text.toLocaleLowerCase(locale), inAscii: lowerAscii }],
-  [
-    'casefold',
-    {
-      inLocale: (text, locale) =>
-        text
-          .toLocaleLowerCase(locale)
-          .replace(/[^\0-\x7fı]/gu, (char) => char.toUpperCase().toLowerCase()),
-      inAscii: lowerAscii,
-    },
-  ],
+  ['casefold', { inLocale: folded, inAscii: lowerAscii }],
   [
     'upper',
     {
@@ -102,12 +125,16 @@ export function dependsOnCollation({ name, argTypes }: ResolvedFunction): boolea
   return CASE_FUNCTIONS.has(name) || ELEMENT_SEARCHES.test(name) || ELEMENT_SORTS.test(name);
 }
 
-/** Makes a function that `dependsOnCollation` follow one. For example, the Turkish capital of `i` is `İ`. */
+/** Makes a matcher, or a function that `dependsOnCollation`, follow one. For example, `i` is `İ` in Turkish. */
 export function functionInCollation(fn: ResolvedFunction, collation: Collation): ResolvedFunction {
   const argTypes = fn.argTypes.map((type) =>
     holdsText(type) ? orderedType(type, collation) : type,
   );
   const collated = { ...fn, argTypes, isCollated: true };
+  if (isMatcher(fn.name)) {
+    const impl = matcherIn(fn.name, collation);
+    return impl === undefined ? fn : { ...collated, impl };
+  }
   const change = CASE_FUNCTIONS.get(fn.name);
   if (change === undefined) {
     const isPlain =
@@ -115,22 +142,24 @@ export function functionInCollation(fn: ResolvedFunction, collation: Collation):
     return isPlain ? fn : { ...collated, impl: must(resolveFunction(fn.name, argTypes)).impl };
   }
   const rules = caseRulesOf(collation);
-  if (rules === 'simple') return fn;
+  if (rules === 'simple') {
+    const isFolding = fn.name === 'casefold' && collation.provider === 'builtin';
+    return isFolding ? { ...collated, impl: ([text]) => simplyFolded(text as string) } : fn;
+  }
   if (rules === 'ascii') return { ...collated, impl: ([text]) => change.inAscii(text as string) };
   return { ...collated, impl: ([text]) => change.inLocale(text as string, rules) };
 }
 
-/** Implements `initcap`, using the locale's word boundaries. Segmenting takes quadratic time, so it works in parts. */
-function capitalized(text: string, locale: string): string {
-  const segmenter = new Intl.Segmenter(locale, { granularity: 'word' });
-  return text.replace(/\S{1,1000}/gu, (part) =>
-    Array.from(segmenter.segment(part), ({ segment }) => capitalizedWord(segment, locale)).join(''),
-  );
-}
-
-function capitalizedWord(word: string, locale: string): string {
-  const [, before = '', first = '', rest = ''] =
-    /^([^\p{L}\p{N}\p{S}\p{Co}]*)(.?)(.*)$/su.exec(word) ?? [];
-  const [capital = '', ...more] = first.toLocaleUpperCase(locale);
-  return before + capital + (more.join('') + rest).toLocaleLowerCase(locale);
+/** Makes `string_to_table` follow a nondeterministic collation. */
+export function setFunctionInCollation(
+  fn: ResolvedSetFunction,
+  collation: Collation,
+): ResolvedSetFunction {
+  const toArray = must(matcherIn('string_to_array', collation));
+  return {
+    ...fn,
+    argTypes: fn.argTypes.map((type) => orderedType(type, collation)),
+    isCollated: true,
+    rows: (args) => (toArray(args) as ArrayValue | null)?.elements ?? [],
+  };
 }

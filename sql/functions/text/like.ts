@@ -7,6 +7,7 @@ import { PatternCache } from './pattern-cache.ts';
 import { mapPieces } from '../../types/text/characters.ts';
 import { requireHeap } from '../../errors/out-of-memory.ts';
 import { spend } from '../../../base/work-budget.ts';
+import { findText } from '../../types/text/find-text.ts';
 
 type Matcher = (text: string) => boolean;
 
@@ -81,7 +82,7 @@ function plainMatcher(parts: readonly string[]): Matcher {
     if (end < first.length || !text.startsWith(first) || !text.endsWith(last)) return false;
     let at = first.length;
     for (const part of inner) {
-      const found = text.indexOf(part, at);
+      const found = findText(text, part, at);
       if (found < 0) return false;
       at = found + part.length;
     }
@@ -100,14 +101,16 @@ function matchPieces(text: string, first: Piece, inner: readonly Piece[], last: 
   return start !== undefined && start >= at && endOfPiece(text, last, start) === text.length;
 }
 
+export function trailingEscape(): never {
+  throw new SqlError('22025', 'LIKE pattern must not end with escape character');
+}
+
 /** Matches the piece at offset `at`. Returns the offset after the match, or undefined if it does not match there. */
 function endOfPiece(text: string, piece: Piece, at: number): number | undefined {
   let end = at;
   for (const unit of piece) {
     if (end >= text.length) return undefined;
-    if (unit === null) {
-      throw new SqlError('22025', 'LIKE pattern must not end with escape character');
-    }
+    if (unit === null) trailingEscape();
     if (unit === undefined) end += (text.codePointAt(end) ?? 0) > 0xffff ? 2 : 1;
     else if (text.startsWith(unit, end)) end += unit.length;
     else return undefined;

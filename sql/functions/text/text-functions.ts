@@ -29,6 +29,8 @@ import { requireHeap } from '../../errors/out-of-memory.ts';
 import { optional, variadic } from '../signature.ts';
 import type { ReadContext } from '../../types/format-context.ts';
 import { must } from '../../../base/assert.ts';
+import { findText, splitText } from '../../types/text/find-text.ts';
+import { simplyCapitalized } from './letter-case.ts';
 
 /**
  * Maximum length of a result in characters. At four bytes per character, this is PostgreSQL's 1 GB limit on a value.
@@ -88,47 +90,56 @@ export function latin1(bytes: Uint8Array): string {
 
 type Side = 'both' | 'left' | 'right';
 
+const SHORT_SET_LENGTH = 64;
+
 function trimSet(value: string, set: string, side: Side): string {
   let start = 0;
   let end = value.length;
   // `includes` is safe here: both strings are well-formed UTF-16, so a character cannot match half of a surrogate pair.
+  const members = set.length > SHORT_SET_LENGTH ? new Set(set) : undefined;
+  const has = (char: string): boolean => members?.has(char) ?? set.includes(char);
   while (side !== 'right' && start < end) {
     const width = (value.codePointAt(start) ?? 0) > 0xffff ? 2 : 1;
-    if (!set.includes(value.slice(start, start + width))) break;
+    if (!has(value.slice(start, start + width))) break;
     start += width;
   }
   while (side !== 'left' && start < end) {
     const width = (value.codePointAt(end - 2) ?? 0) > 0xffff ? 2 : 1;
-    if (!set.includes(value.slice(end - width, end))) break;
+    if (!has(value.slice(end - width, end))) break;
     end -= width;
   }
   return value.slice(start, end);
 }
 
 export function position(value: string, part: string): number {
-  const index = value.indexOf(part);
+  const index = findText(value, part);
   return index < 0 ? 0 : characterCount(value.slice(0, index)) + 1;
 }
 
-function splitPart(value: string, delimiter: string, field: number): string {
+export function checkField(field: number): void {
   if (field === 0) throw new SqlError('22023', 'field position must not be zero');
+}
+
+function splitPart(value: string, delimiter: string, field: number): string {
+  checkField(field);
   if (delimiter === '') return field === 1 || field === -1 ? value : '';
   const index = field > 0 ? field - 1 : countOf(value, delimiter) + 1 + field;
   if (index < 0) return '';
   let start = 0;
   for (let i = 0; i < index; i++) {
-    const found = value.indexOf(delimiter, start);
+    const found = findText(value, delimiter, start);
     if (found < 0) return '';
     start = found + delimiter.length;
   }
-  const end = value.indexOf(delimiter, start);
+  const end = findText(value, delimiter, start);
   return end < 0 ? value.slice(start) : value.slice(start, end);
 }
 
 /** Counts the non-overlapping occurrences of `part`. */
 function countOf(value: string, part: string): number {
   let count = 0;
-  for (let at = value.indexOf(part); at >= 0; at = value.indexOf(part, at + part.length)) count++;
+  for (let at = findText(value, part); at >= 0; at = findText(value, part, at + part.length))
+    count++;
   return count;
 }
 
@@ -136,14 +147,6 @@ function reverse(value: string): string {
   return mapPieces(value, (piece) => Array.from(piece).reverse().join(''))
     .reverse()
     .join('');
-}
-
-/** Uppercases the first letter of each word and lowercases the rest. A word is a run of letters and digits. */
-function initcap(value: string): string {
-  return value.toLowerCase().replace(/[\p{L}\p{N}]+/gu, (word) => {
-    const [first = ''] = word;
-    return first.toUpperCase() + word.slice(first.length);
-  });
 }
 
 export function translate(value: string, from: string, to: string): string {
@@ -184,7 +187,7 @@ const PARTS_MAX = 1 << 16;
 function replace(value: string, what: string, by: string): string {
   let done = '';
   for (let rest = value; ;) {
-    const parts = rest.split(what, PARTS_MAX);
+    const parts = splitText(rest, what, PARTS_MAX);
     requireHeap((parts.length - 1) * by.length);
     done += parts.join(by);
     const taken = parts.reduce((sum, part) => sum + part.length + what.length, 0);
@@ -402,7 +405,7 @@ const CHANGES: readonly FunctionEntry[] = [
   text('lower', lowerCase),
   text('casefold', lowerCase),
   text('upper', upperCase),
-  text('initcap', initcap),
+  text('initcap', simplyCapitalized),
   text('reverse', reverse),
   text('quote_ident', quoteIdent),
   text('quote_literal', quoteLiteral),
@@ -449,7 +452,7 @@ const TESTS: readonly FunctionEntry[] = [
   ),
 ];
 
-function escapeOf(value: string): string {
+export function escapeOf(value: string): string {
   if (characterCount(value) > 1) {
     throw new SqlError('22025', 'invalid escape string', {
       hint: 'Escape string must be empty or one character.',

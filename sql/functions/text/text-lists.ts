@@ -12,6 +12,7 @@ import { matchedGroups, splitByRegex, withoutGlobal } from './regex-functions.ts
 import { requireHeap } from '../../errors/out-of-memory.ts';
 import { must } from '../../../base/assert.ts';
 import { optional } from '../signature.ts';
+import { findText, splitText } from '../../types/text/find-text.ts';
 
 /** Estimated memory for one substring and its slot in a growing array. */
 const REGEX_PART_BYTES = 64;
@@ -30,7 +31,9 @@ function partsOf(
 ): Datum[] | undefined {
   if (typeof value !== 'string') return undefined;
   if (value === '') return [];
-  const parts = delimiter === '' ? [value] : value.split(delimiter ?? /(?:)/u, countMax);
+  let parts = [value];
+  if (delimiter === null) parts = value.split(/(?:)/u, countMax);
+  else if (delimiter !== '') parts = splitText(value, delimiter, countMax);
   return parts.map((part) => (part === nullText ? null : part));
 }
 
@@ -47,7 +50,7 @@ export function* eachPartOf(
 
 function* eachBetween(value: string, delimiter: string): Iterable<string> {
   for (let from = 0; ;) {
-    const to = delimiter === '' ? -1 : value.indexOf(delimiter, from);
+    const to = delimiter === '' ? -1 : findText(value, delimiter, from);
     yield value.slice(from, to < 0 ? undefined : to);
     if (to < 0) return;
     from = to + delimiter.length;

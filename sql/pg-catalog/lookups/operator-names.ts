@@ -14,7 +14,7 @@ import type { Naming } from './object-names.ts';
 import type { SchemaSnapshot } from '../schema-snapshot.ts';
 
 /** Captures an operator's optional schema, its symbol and its optional operand types. */
-const WRITTEN = /^\s*(?:(.+)\.)?([^\s\w(]+)\s*(?:\((.*)\))?\s*$/s;
+const WRITTEN = /^(?:(.{1,300})\.)?([^\s\w(]+)\s*(?:\((.*)\))?$/s;
 
 export class OperatorNames {
   readonly #schema: SchemaSnapshot;
@@ -52,7 +52,7 @@ export class OperatorNames {
   }
 
   #find(text: string, hasTypes: boolean): number | undefined {
-    const [, home, symbol = '', list] = WRITTEN.exec(text) ?? [];
+    const [, home, symbol = '', list] = WRITTEN.exec(text.trim()) ?? [];
     if (hasTypes !== (list !== undefined)) return undefined;
     const all = this.#candidates(
       home === undefined ? this.#path : [relationOfText(home).name],

@@ -295,7 +295,7 @@ function grantOf(owner: number, privileges: string): Acl[number] {
  */
 function parsePrivileges(list: string, known: string | undefined): readonly RequestedPrivilege[] {
   return list.split(',').map((each) => {
-    const [, name = '', option] = /^\s*(.*?)( with grant option)?\s*$/i.exec(each) ?? [];
+    const [, name = '', option] = /^(.*?)( with grant option)?$/i.exec(each.trim()) ?? [];
     const letter = privilegeLetter(name);
     if (letter === undefined || known?.includes(letter) === false) throw unrecognized(each);
     return { letter, isOption: option !== undefined };

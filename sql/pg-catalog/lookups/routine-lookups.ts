@@ -73,14 +73,14 @@ export class RoutineLookups implements RoutineHooks {
       return found && `${this.#displayName(found)}(${types?.join()})`;
     },
     oidOf: (text) => {
-      const [, name, list = ''] = /^\s*((?:"[^"]*"|[^("])+?)\s*\((.*)\)\s*$/s.exec(text) ?? [];
+      const [, name, list = ''] = /^((?:"[^"]*"|[^("])+)\((.*)\)$/s.exec(text.trim()) ?? [];
       if (name === undefined) {
         throw new SqlError(SQLSTATE.INVALID_TEXT_REPRESENTATION, 'expected a left parenthesis');
       }
       // Do not split at commas inside parentheses, as in `numeric(3,2), text`.
-      const written = list.trim() === '' ? [] : list.split(/,(?![^(]*\))/);
+      const written = list.trim() === '' ? [] : list.split(/,(?![^(]{0,100}\))/);
       const types = written.map((each) => this.#names.oidOf(REGTYPE.oid, each.trim())).join();
-      return this.#candidates(relationOfText(name)).find(
+      return this.#candidates(relationOfText(name.trimEnd())).find(
         ({ argTypes }) => argTypes.join() === types,
       )?.oid;
     },

@@ -167,6 +167,7 @@ export function writerFor(
     shapes,
     isInBlock: execution.isInBlock,
     watcher,
+    yielding: execution,
     written: execution.together?.written,
     checks: compiledChecks(checks, frame),
   });

@@ -94,7 +94,11 @@ export function meteredReviver(field: string, value: unknown): unknown {
   if (field === 'fn') {
     const fn = code as ResolvedFunction;
     const meter = meterOf(fn.name, fn.argTypes);
-    return { ...fn, impl: (args: Row, ctx: EvalContext) => meter(args, () => fn.impl(args, ctx)) };
+    return {
+      ...fn,
+      isCollated: false,
+      impl: (args: Row, ctx: EvalContext) => meter(args, () => fn.impl(args, ctx)),
+    };
   }
   if (field === 'cast') {
     const { from, to, isRelabel, isImmutable, apply } = code as Cast;
@@ -146,5 +150,5 @@ function meteredOperator(operator: BinaryOperator | UnaryOperator): BinaryOperat
   }
   const meter = meterOf(operator.symbol, [operator.leftType, operator.rightType]);
   const impl: BinaryOperator['impl'] = (a, b, ctx) => meter([a, b], () => operator.impl(a, b, ctx));
-  return { ...operator, impl };
+  return { ...operator, isCollated: false, impl };
 }

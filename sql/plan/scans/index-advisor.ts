@@ -118,6 +118,7 @@ export class IndexAdvisor implements ScanSite {
     const isPattern = (each: Scalar): boolean =>
       each.kind === 'binary' &&
       each.operator.symbol === '~~' &&
+      each.operator.isCollated !== true &&
       last !== undefined &&
       columnsIn(each).has(idOf(this.#scan, last));
     return this.#all.every((each) => covered.has(each) || isPattern(each));

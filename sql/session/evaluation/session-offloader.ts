@@ -11,7 +11,7 @@ import type { Datum, Row } from '../../types/datum.ts';
 import { areIdentical } from '../../types/identity.ts';
 import { must } from '../../../base/assert.ts';
 import type { ExecPorts } from '../../exec/operator.ts';
-import { largeCallCount } from '../../compile/large-call-count.ts';
+import { NOTABLE_STEPS, stepsDone } from '../../../base/work-budget.ts';
 
 type OffloadPorts = Pick<ExecPorts, 'signal' | 'pause' | 'slice'>;
 
@@ -24,7 +24,7 @@ const OVERDUE_MS = 10;
 export class SessionOffloader implements Offloader {
   readonly #runner: CallRunner;
   readonly #session: OffloadPorts;
-  #largeCalls = largeCallCount();
+  #checkedSteps = stepsDone();
 
   constructor(runner: CallRunner, session: OffloadPorts) {
     this.#runner = runner;
@@ -32,13 +32,13 @@ export class SessionOffloader implements Offloader {
   }
 
   yieldIfDue(): void {
-    if (this.#largeCalls === largeCallCount()) return;
+    if (stepsDone() - this.#checkedSteps < NOTABLE_STEPS) return;
     const record = evaluationRecord();
     if (record?.hasYielded === true) return;
     if ((this.#session.slice?.spentMs() ?? 0) >= OVERDUE_MS) {
       throw new OffloadWait(() => this.#yield(must(record)));
     }
-    this.#largeCalls = largeCallCount();
+    this.#checkedSteps = stepsDone();
   }
 
   *#yield(record: EvaluationRecord): Steps<void> {

@@ -11,7 +11,7 @@ import { copyFrom } from '../../exec/copy/copy-from.ts';
 import type { CopyFormat } from '../../exec/copy/copy-options.ts';
 import { resolveCopyOptions } from '../../exec/copy/copy-options.ts';
 import { TextCopyWriter } from '../../exec/copy/copy-writer.ts';
-import type { Batch, Operator } from '../../exec/operator.ts';
+import type { Batch, Operator, YielderPorts } from '../../exec/operator.ts';
 import { codecOf } from '../../exec/tables/table-codec.ts';
 import type { ChangeScope } from '../../exec/triggers/statement-triggers.ts';
 import type { ReferentialWork } from '../../exec/constraints/referential-work.ts';
@@ -275,7 +275,7 @@ function* requireExecuteOnInsert(
 }
 
 function* writerInto(
-  ctx: CatalogContext & SessionWith<'related'>,
+  ctx: CatalogContext & SessionWith<'related'> & YielderPorts,
   { table, tree, references, scope }: CopyInto & { readonly scope: ChangeScope },
   ordinals: readonly number[],
   format: SessionEvalContext,
@@ -283,7 +283,7 @@ function* writerInto(
   const { txn, isExplicit: isInBlock, changes } = must(ctx.block);
   const shape = { table, supplied: ordinals.map((ordinal) => must(table.columns[ordinal]).name) };
   const shapes = { insert: shape, update: shape };
-  const ports = { txn, lock: lockOptions(ctx, true), format, shapes, isInBlock };
+  const ports = { txn, lock: lockOptions(ctx, true), format, shapes, isInBlock, yielding: ctx };
   const writerOf = function* (each: TableDescriptor): Steps<TableWriter> {
     const checks = ctx.related.checksOf(each, format);
     const isWatched = checksNewRows(each) || scope.watches(each);

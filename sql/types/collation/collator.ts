@@ -15,6 +15,8 @@ export const COLLATED_LENGTH_MAX = 65_536;
 const UNSHIFTED = 10_000_000;
 /** Exceeds every tertiary weight, so that case can take precedence over it. */
 const CASE_FACTOR = 10_000;
+/** Further characters can complete a contraction, which shortens the primary weights by less than this. */
+const CONTRACTED_BYTES_MAX = 32;
 
 export class Collator {
   readonly #rules: LocaleRules;
@@ -56,6 +58,38 @@ export class Collator {
       const order = x.charCodeAt(m) - y.charCodeAt(n);
       if (order !== 0) return order;
     }
+  }
+
+  /** Returns the primary weights, which strings have in common if they are equal at any strength. */
+  primariesOf(text: string): string {
+    spend(text.length);
+    let primaries = '';
+    for (let at = 0; at < text.length;) {
+      const segment = this.#segments.at(text, at);
+      at += segment.length;
+      primaries += segment.primary;
+    }
+    return primaries;
+  }
+
+  /** Returns the ends, in ascending order, of the substrings at `start` that have the given primary weights. */
+  endsOfPrimaries(text: string, start: number, primaries: string): number[] {
+    const ends = primaries === '' ? [start] : [];
+    // `from` is the start of the current segment, and `matched` the length of the weights before it.
+    for (let from = start, end = start, matched = 0; end < text.length;) {
+      spend(1);
+      end += (text.codePointAt(end) ?? 0) > 0xffff ? 2 : 1;
+      const { primary } = this.#segments.at(text.slice(from, end), 0);
+      const fits = primaries.startsWith(primary, matched);
+      const excess = matched + primary.length - primaries.length;
+      if (fits && excess === 0) ends.push(end);
+      if (this.#segments.isBoundary(text, end)) {
+        if (!fits) break;
+        from = end;
+        matched += primary.length;
+      } else if (excess > CONTRACTED_BYTES_MAX) break;
+    }
+    return ends;
   }
 
   sortKey(whole: string): string {

@@ -56,6 +56,8 @@ export class Segments {
   readonly #roles = new Uint8Array(0x10000).fill(CONTINUES, 0xd800, 0xe000);
   readonly #low = new Array<Segment | undefined>(LOW_CODES).fill(undefined);
   readonly #cached = new Map<string, Segment>();
+  /** The elements of single characters and contractions, of which a long segment has many. */
+  readonly #matches = new Map<string, readonly Element[]>();
 
   constructor(rules: LocaleRules) {
     this.#rules = rules;
@@ -101,19 +103,26 @@ export class Segments {
     const pending = decompose(text).reverse();
     const elements: Element[] = [];
     for (let char = pending.at(-1); char !== undefined; char = pending.at(-1)) {
-      const code = must(char.codePointAt(0));
       if (this.#isDigit(char)) elements.push(this.#takeNumber(pending));
-      else {
-        const found = this.#weightsOf(this.#takeMatch(pending));
-        for (const weights of found ?? [[implicitPrimary(code), 0, COMMON, COMMON, 0]])
-          elements.push(this.#elementOf(weights, code));
-      }
+      else for (const each of this.#elementsOf(this.#takeMatch(pending))) elements.push(each);
     }
     return {
       length: text.length,
       primary: elements.map(({ primary }) => primary).join(''),
       elements,
     };
+  }
+
+  #elementsOf(match: string): readonly Element[] {
+    let elements = this.#matches.get(match);
+    if (elements === undefined) {
+      const code = must(match.codePointAt(0));
+      const found = this.#weightsOf(match) ?? [[implicitPrimary(code), 0, COMMON, COMMON, 0]];
+      elements = found.map((weights) => this.#elementOf(weights, code));
+      if (this.#matches.size >= CACHED_SEGMENTS_MAX) this.#matches.clear();
+      this.#matches.set(match, elements);
+    }
+    return elements;
   }
 
   /** Removes the longest string that has weights from `pending`, whose last character is the next one. */

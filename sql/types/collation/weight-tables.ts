@@ -137,6 +137,8 @@ const characters = lazy(() => {
   );
   return {
     get(char = '') {
+      const found = known.get(char);
+      if (found !== undefined) return found;
       load(char);
       return known.get(char);
     },
@@ -155,17 +157,20 @@ export function digitOf(char: string | undefined): string {
 /** Returns the characters of normalization form D. `String.normalize` would change with Node's Unicode version. */
 export function decompose(text: string): string[] {
   const chars: string[] = [];
-  let marks: string[] = [];
+  // The pending marks, by combining class.
+  const marks = new Map<number, string[]>();
   const endMarks = (): void => {
-    for (const mark of marks.sort((a, b) => combiningClassOf(a) - combiningClassOf(b)))
-      chars.push(mark);
-    marks = [];
+    for (const [, same] of [...marks].sort(([a], [b]) => a - b))
+      for (const mark of same) chars.push(mark);
+    marks.clear();
   };
   for (const composed of text) {
     for (const char of characters().get(composed)?.decomposed ?? decomposeHangul(composed)) {
-      const isMark = combiningClassOf(char) !== 0;
-      if (!isMark && marks.length > 0) endMarks();
-      (isMark ? marks : chars).push(char);
+      const combining = combiningClassOf(char);
+      if (combining === 0 && marks.size > 0) endMarks();
+      const list = combining === 0 ? chars : marks.get(combining);
+      if (list === undefined) marks.set(combining, [char]);
+      else list.push(char);
     }
   }
   endMarks();

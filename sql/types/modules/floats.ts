@@ -8,7 +8,7 @@ import type { TypeModule } from './type-module.ts';
 
 function decodeFloat(text: string, type: 'real' | 'double precision'): number {
   const trimmed = trimSpace(text);
-  if (/^[+-]?(\d+\.?\d*|\.\d+)(e[+-]?\d+)?$/i.test(trimmed)) {
+  if (/^[+-]?(\d+(?:\.\d*)?|\.\d+)(e[+-]?\d+)?$/i.test(trimmed)) {
     const value = type === 'real' ? Math.fround(Number(trimmed)) : Number(trimmed);
     const isUnderflow = value === 0 && /[1-9]/.test(trimmed.replace(/e.*$/i, ''));
     if (!Number.isFinite(value) || isUnderflow) {

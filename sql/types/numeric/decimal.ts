@@ -6,7 +6,7 @@
  * A value can have 131,072 digits before the point and 16,383 after it. Exceeding a limit throws 22003.
  */
 import { assert } from '../../../base/assert.ts';
-import { spend } from '../../../base/work-budget.ts';
+import { spend, noteBytes, noteSteps } from '../../../base/work-budget.ts';
 import { SqlError, divisionByZero, invalidTextRepresentation } from '../../errors/sql-error.ts';
 import { endOfPrefixed, prefixedValue } from '../../parser/lexer/number-syntax.ts';
 import { trimSpace } from '../text/characters.ts';
@@ -165,7 +165,7 @@ export function formatDecimal(value: Decimal): string {
   if (value.kind !== 'finite') {
     return value.kind === 'nan' ? 'NaN' : value.kind === 'infinity' ? 'Infinity' : '-Infinity';
   }
-  const text = value.unscaled.toString();
+  const text = digitsOfInteger(value.unscaled);
   const scale = value.scale;
   if (scale === 0) return text;
   const isNegative = text.charCodeAt(0) === 45;
@@ -275,7 +275,14 @@ export function compareDecimals(a: Decimal, b: Decimal): number {
 export function decimalKey(value: Decimal): string {
   if (value.kind !== 'finite') return value.kind;
   const short = stripZeros(value);
-  return short.scale === 0 ? short.unscaled.toString() : `${short.unscaled}e-${short.scale}`;
+  const digits = digitsOfInteger(short.unscaled);
+  return short.scale === 0 ? digits : `${digits}e-${short.scale}`;
+}
+
+function digitsOfInteger(value: bigint): string {
+  const digits = value.toString();
+  noteBytes(digits.length, 32);
+  return digits;
 }
 
 /** Removes trailing zeros after the decimal point. */
@@ -431,7 +438,9 @@ function roundWith(
 function checked(value: Decimal): Decimal {
   const { unscaled } = value;
   if (unscaled < SMALL && unscaled > -SMALL) return value;
-  if (leadingExponent(value) >= MAX_INTEGER_DIGITS) throw numericOverflow();
+  const exponent = leadingExponent(value);
+  noteSteps(exponent + value.scale);
+  if (exponent >= MAX_INTEGER_DIGITS) throw numericOverflow();
   return value;
 }
 

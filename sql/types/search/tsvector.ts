@@ -7,6 +7,7 @@ import { ByteWriter, utf8Text } from '../../../base/bytes.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import type { Datum } from '../datum.ts';
 import { WORD_BYTES_MAX, WordReader, isSpace, quotedWord } from './word-reader.ts';
+import { spend } from '../../../base/work-budget.ts';
 
 interface Lexeme {
   readonly word: string;
@@ -134,11 +135,14 @@ interface FoundLexeme {
   readonly places: readonly number[];
 }
 
+const SEARCHED_BYTES_PER_STEP = 64;
+
 /** Finds the lexeme that equals `word`, or with `isPrefix` all lexemes that start with it. */
 export function findLexemes(vector: Datum, word: Uint8Array, isPrefix: boolean): FoundLexeme[] {
   const bytes = vector as Uint8Array;
   const found: FoundLexeme[] = [];
-  for (let at = 0; at < bytes.length; at = endOfEntry(bytes, at)) {
+  let at = 0;
+  for (; at < bytes.length; at = endOfEntry(bytes, at)) {
     const length = u16(bytes, at);
     let order = 0;
     for (let i = 0; order === 0 && i < word.length; i++) {
@@ -148,6 +152,7 @@ export function findLexemes(vector: Datum, word: Uint8Array, isPrefix: boolean):
     if (order > 0 || (!isPrefix && length > word.length)) break;
     found.push({ at, places: placesAt(bytes, at) });
   }
+  spend(at / SEARCHED_BYTES_PER_STEP + found.length);
   return found;
 }
 

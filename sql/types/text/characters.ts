@@ -2,6 +2,7 @@
  * String helpers shared by input, output, casts and the row codec: lengths in characters (code points), case
  * conversion, padding and code point order.
  */
+import { noteBytes } from '../../../base/work-budget.ts';
 
 /**
  * Longer strings are first searched for surrogates with a regular expression, which is many times faster than a loop.
@@ -40,6 +41,7 @@ export function characterCount(text: string): number {
  * unchanged. The exception is İ, which becomes `i`.
  */
 function convertCase(value: string, change: (text: string) => string): string {
+  noteBytes(value.length);
   const whole = change(value);
   // JavaScript lowercases a sigma at the end of a word to a special form, so strings with a sigma take the slow path.
   if (whole.length === value.length && !value.includes('Σ')) return whole;
@@ -124,6 +126,11 @@ export function compareText(a: string, b: string): number {
   return a.length - b.length;
 }
 
+export function isSameText(a: string, b: string): boolean {
+  if (a.length === b.length) noteBytes(a.length);
+  return a === b;
+}
+
 const SHORT_PREFIX = 256;
 const BLOCK_UNITS = 4096;
 
@@ -133,5 +140,6 @@ function endOfEqualBlocks(a: string, b: string, from: number): number {
   while (at < a.length && a.slice(at, at + BLOCK_UNITS) === b.slice(at, at + BLOCK_UNITS)) {
     at += BLOCK_UNITS;
   }
+  noteBytes(Math.min(at + BLOCK_UNITS, a.length));
   return at;
 }

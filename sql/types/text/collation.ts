@@ -12,6 +12,7 @@ import { icuRules, libcRules, nodeCollator } from '../collation/locale-rules.ts'
 import type { LocaleRules } from '../collation/locale-rules.ts';
 import type { Collation, CollationDefinition, SqlType, TypeCollation } from '../sql-type.ts';
 import { compareText } from './characters.ts';
+import { noteBytes } from '../../../base/work-budget.ts';
 
 export type { Collation, CollationDefinition, TypeCollation };
 
@@ -158,8 +159,26 @@ export function tieBreakerOf(collation: CollationDefinition, text: string): stri
 
 export function localeComparator(collation: CollationDefinition): (a: string, b: string) => number {
   const { compare } = collatorOf(collation);
-  return (a, b) =>
-    compare(a, b) || compareText(tieBreakerOf(collation, a), tieBreakerOf(collation, b));
+  return (a, b) => {
+    noteBytes(a.length + b.length, 2);
+    return compare(a, b) || compareText(tieBreakerOf(collation, a), tieBreakerOf(collation, b));
+  };
+}
+
+/** Returns the ends, in ascending order, of the substrings at `start` that equal a certain string. */
+export type EndFinder = (text: string, start: number) => number[];
+
+/** The collation must be nondeterministic. Equal substrings can differ in length, as `ß` and `ss` do. */
+export function endFinderFor(collation: CollationDefinition, part: string): EndFinder {
+  const collator = collatorOf(collation) as Collator;
+  const primaries = collator.primariesOf(part);
+  const compare = localeComparator(collation);
+  return (text, start) => {
+    const ends = collator.endsOfPrimaries(text, start, primaries);
+    return ends.length === 0
+      ? ends
+      : ends.filter((end) => compare(text.slice(start, end), part) === 0);
+  };
 }
 
 /** The collation must pass `hasSortKeys`. No byte of a key is 0 or 1. */

@@ -22,7 +22,7 @@ const FIRST_BY_PERIOD = -883612800;
  * undefined if it is invalid.
  */
 export function resolveTimeZone(setting: string): TimeZone | undefined {
-  if (/^\s*[+-]?(\d+\.?\d*|\.\d+)$/.test(setting)) return offsetZone(Number(setting) * 3600);
+  if (/^\s*[+-]?(\d+(?:\.\d*)?|\.\d+)$/.test(setting)) return offsetZone(Number(setting) * 3600);
   return zoneByName(setting);
 }
 

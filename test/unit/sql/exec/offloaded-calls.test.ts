@@ -26,6 +26,7 @@ const callRunner = {
 
 const SETUP = `CREATE TABLE t (id int PRIMARY KEY, v text);
   INSERT INTO t VALUES (1, 'a'), (2, repeat('ab ', 90000)), (3, 'c');
+  CREATE COLLATION ci (provider = icu, locale = 'und-u-ks-level2', deterministic = false);
   CREATE SEQUENCE s; SET TIME ZONE 'Asia/Tokyo'`;
 const LONG = `repeat('x', 270000)`;
 
@@ -49,6 +50,14 @@ it.each<[sql: string, call: string]>([
   [`SELECT md5(reverse(${LONG}))`, 'reverse value'],
   [`SELECT id, nextval('s'), md5(reverse(v)) FROM t`, 'reverse value'],
   [`SELECT md5(reverse(v)) FROM t WHERE id = 2`, 'reverse value'],
+  [`SELECT id FROM t WHERE v LIKE 'A%' COLLATE ci`, '~~ value'],
+  [`SELECT strpos(v COLLATE ci, 'B') FROM t`, 'strpos value'],
+  [
+    `SELECT count(*) FROM string_to_table(repeat('ax', 60000) COLLATE ci, 'X')`,
+    'string_to_table value',
+  ],
+  [`SELECT regexp_matches('b', '[' || repeat('a', 41000) || 'b]')`, 'regexp_matches value'],
+  [`SELECT id, v LIKE ALL ('{a%,%b_}') FROM t`, '~~ value'],
   [`SELECT id FROM t WHERE v ~ '^[ac]'`, '~ value'],
   [`SELECT id FROM t WHERE ${LONG} ~ 'x$'`, '~ value'],
   [`SELECT id FROM t ORDER BY md5(reverse(v))`, 'reverse value'],
@@ -104,12 +113,12 @@ it.each([
 const HEX = `(SELECT string_agg(md5(g::text), '') FROM generate_series(1, 5000) g)`;
 const SLOW = `'[0-7].{200}x'`;
 
-it.each([
-  `SELECT ${HEX} ~ ANY (ARRAY[${SLOW}])`,
-  `CREATE TEMP TABLE c (v text CHECK (v !~ ${SLOW})); INSERT INTO c SELECT ${HEX}`,
-])('limits the work of a call that cannot be offloaded: %s', async (sql) => {
-  expect(await outcomeOf(offloading, sql)).toMatchObject({ sqlState: '54000' });
-});
+it.each([`CREATE TEMP TABLE c (v text CHECK (v !~ ${SLOW})); INSERT INTO c SELECT ${HEX}`])(
+  'limits the work of a call that cannot be offloaded: %s',
+  async (sql) => {
+    expect(await outcomeOf(offloading, sql)).toMatchObject({ sqlState: '54000' });
+  },
+);
 
 it('returns each packed row once if its filter waits in the middle of a page', async () => {
   const scan = Reflect.get(LocalTxn.prototype, 'scan');
