@@ -1,9 +1,9 @@
 /** Helpers that split conditions into conjuncts and classify them. */
 import type { BinaryScalar, LogicalScalar, Scalar } from '../algebra/scalar.ts';
 import { scalarKey } from '../algebra/scalar-key.ts';
-import { isVolatile, mayWait } from '../algebra/walk.ts';
+import { isVolatile, mayWait, isLeakproof } from '../algebra/walk.ts';
 import { TRUE } from '../binder/expressions/coerce.ts';
-import { and } from '../binder/expressions/predicates.ts';
+import { and, onlyWhere } from '../binder/expressions/predicates.ts';
 
 /** Flattens nested ANDs into a list of conjuncts. */
 export function conjunctsOf(condition: Scalar | undefined): readonly Scalar[] {
@@ -47,4 +47,12 @@ export function isEquality(scalar: Scalar): scalar is BinaryScalar {
 /** Returns true for an equality that can be a hash join key. Its evaluation must never suspend, as a subquery can. */
 export function isHashable(conjunct: Scalar): boolean {
   return isEquality(conjunct) && !mayWait(conjunct);
+}
+
+/**
+ * Returns a hash key that is NULL unless the guards hold. A key is computed before other conditions are tested, so it
+ * could otherwise fail for a row that a guard rejects.
+ */
+export function guardedKey(key: Scalar, guards: readonly Scalar[]): Scalar {
+  return guards.length === 0 || isLeakproof(key) ? key : onlyWhere(and(guards), key);
 }

@@ -19,9 +19,9 @@ import {
 } from '../algebra/walk.ts';
 import { columnScalar } from '../binder/bind-context.ts';
 import { and } from '../binder/expressions/predicates.ts';
-import { conjunctsOf, isEquality, isHashable } from './conditions.ts';
+import { conjunctsOf, isEquality, isHashable, guardedKey } from './conditions.ts';
 import { orderJoins } from './join-order.ts';
-import { filtered } from './push-filters.ts';
+import { filtered, isOuterGuard } from './push-filters.ts';
 
 /**
  * A correlation predicate `outer = inner`. `outer` uses only outer columns, and `inner` only columns of the subquery.
@@ -82,7 +82,12 @@ class Decorrelator {
       case 'filter': {
         const input = this.pullUp(rel.input);
         const { ties, rest } = this.#correlationsIn(rel.condition);
-        return { rel: filtered(input.rel, rest), ties: [...input.ties, ...ties] };
+        const guards = conjunctsOf(rel.condition).filter((c) => isOuterGuard(c, rel.input));
+        const guarded = [...input.ties, ...ties].map(({ outer, inner }) => ({
+          outer: guardedKey(outer, guards),
+          inner,
+        }));
+        return { rel: filtered(input.rel, rest), ties: guarded };
       }
       case 'project': {
         const input = this.pullUp(rel.input, isTop);

@@ -49,6 +49,16 @@ export function isOneTime(conjunct: Scalar): boolean {
   return columnsIn(conjunct).size === 0 && !isVolatile(conjunct);
 }
 
+/**
+ * Checks whether a condition reads only columns of an outer query. It guards all of `rel`: in `a.kind = 'person' AND
+ * p.id = a.target::int`, the cast must not run for other kinds.
+ */
+export function isOuterGuard(conjunct: Scalar, rel: Rel): boolean {
+  return (
+    !usesAny(conjunct, outputIds(rel)) && columnsIn(conjunct).size > 0 && !isVolatile(conjunct)
+  );
+}
+
 function push(rel: Rel, conjuncts: readonly Scalar[]): Rel {
   // A condition can tell apart the strings that a nondeterministic collation puts into one group.
   const isGrouping =
@@ -66,8 +76,14 @@ function push(rel: Rel, conjuncts: readonly Scalar[]): Rel {
 
 function pushInto(rel: Rel, conjuncts: readonly Scalar[]): Rel {
   switch (rel.kind) {
-    case 'filter':
-      return push(rel.input, [...conditionsOf(rel.condition), ...conjuncts]);
+    case 'filter': {
+      const { input } = rel;
+      const { yes, no } = split(
+        conditionsOf(rel.condition),
+        (c) => input.kind !== 'scan' && isOuterGuard(c, input),
+      );
+      return filtered(push(input, [...no, ...conjuncts]), yes);
+    }
     case 'project':
       return pushThroughProject(rel, conjuncts);
     case 'project set': {
@@ -223,7 +239,11 @@ function pushIntoJoin(join: JoinRel, conjuncts: readonly Scalar[]): Rel {
   switch (rel.joinKind) {
     case 'inner': {
       const all = [...given, ...implied];
-      const { yes: simple, no: above } = split(all, (c) => !isVolatile(c) && !mayWait(c));
+      const guards = own.filter((c) => isOuterGuard(c, rel));
+      const { yes: simple, no: above } = split(
+        all,
+        (c) => !isVolatile(c) && !mayWait(c) && !guards.includes(c),
+      );
       const { yes: onLeft, no: rest } = split(simple, (c) => !usesAny(c, right));
       const { yes: onRight, no: both } = split(rest, (c) => !usesAny(c, left));
       const ofLeft = both.flatMap((c) => impliedOneSidedOr(c, right));

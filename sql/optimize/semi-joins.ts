@@ -22,8 +22,8 @@ import {
 import { columnScalar } from '../binder/bind-context.ts';
 import { and } from '../binder/expressions/predicates.ts';
 import { rowsOf } from './cardinality.ts';
-import { conjunctsOf, isHashable } from './conditions.ts';
-import { filtered, hasCorrelatedSubquery, split } from './push-filters.ts';
+import { conjunctsOf, isHashable, guardedKey } from './conditions.ts';
+import { filtered, hasCorrelatedSubquery, split, isOuterGuard } from './push-filters.ts';
 import { hasKeys, deduplicatedRightSide } from './subquery-join-keys.ts';
 
 export function makeSemiJoins(rel: Rel): Rel {
@@ -138,7 +138,14 @@ function join(
   const isAbout = (c: Scalar): boolean => joinKind === 'anti' || usesAny(c, given) || isVolatile(c);
   // In a semi join, a condition on the left row alone is tested once before the join instead of once per match.
   const { yes: ties, no: ofLeft } = split(pulled.conditions, isAbout);
-  const conditions = [...comparisons, ...ties];
+  const guards = ties.filter((c) => isOuterGuard(c, pulled.rel));
+  const side = (key: Scalar): Scalar =>
+    isOuterGuard(key, pulled.rel) ? guardedKey(key, guards) : key;
+  const conditions = [...comparisons, ...ties].map((c) =>
+    guards.length > 0 && c.kind === 'binary' && usesAny(c, given)
+      ? { ...c, left: side(c.left), right: side(c.right) }
+      : c,
+  );
   if (conditions.some(mayWait) && !conditions.some(isHashable)) return undefined;
   // Every column in the conditions must be an output of one side or come from an outer query.
   const known = (id: ColumnId): boolean => given.has(id) || !insideOnly(pulled.rel, id);

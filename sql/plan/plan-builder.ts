@@ -39,7 +39,7 @@ import {
 import { pushFilterBelowProjection } from '../exec/vectors/row-tests.ts';
 import { conjunctsOf } from '../optimize/conditions.ts';
 import { orderBelow } from '../optimize/order-preservation.ts';
-import { filtered, isOneTime, split } from '../optimize/push-filters.ts';
+import { filtered, isOneTime, split, isOuterGuard } from '../optimize/push-filters.ts';
 import { deferSubqueryFilters } from '../optimize/semi-joins.ts';
 import { withSubqueryKey } from '../optimize/subquery-join-keys.ts';
 import { isSingle } from '../optimize/index-conditions.ts';
@@ -98,6 +98,7 @@ import { noteExtremes } from './build/note-scan-uses.ts';
 import { IndexAdvisor } from './scans/index-advisor.ts';
 import { buildSort, exactLimitOf } from './build/build-sort.ts';
 import { buildDistinct, buildSetOperation } from './build/build-set-operation.ts';
+import { cannotFail } from './build/outer-keys.ts';
 
 /** The columns, order and row count that a parent node requires of a relation. */
 export interface Needs {
@@ -340,7 +341,14 @@ export class PlanBuilder {
   }
 
   #filter(rel: FilterRel, needs: Needs): PlanNode {
-    const { yes: oneTime, no: others } = split(conjunctsOf(rel.condition), isOneTime);
+    const conjuncts = conjunctsOf(rel.condition);
+    // A scan whose conditions cannot fail needs no guard, and is easier to batch and to cache without one.
+    const needsGuard =
+      this.#outer !== undefined && (rel.input.kind !== 'scan' || !conjuncts.every(cannotFail));
+    const { yes: oneTime, no: others } = split(
+      conjuncts,
+      (c) => isOneTime(c) || (needsGuard && isOuterGuard(c, rel.input)),
+    );
     if (oneTime.length > 0) {
       const input = this.buildFor(filtered(rel.input, others), needs);
       return oneTimeFilter(input, and(oneTime), this.env([]));

@@ -171,13 +171,16 @@ function lookupJoin(
   const found = facts.isLateral ? { input: rel.right, conjuncts: [] } : unfiltered(rel.right);
   // The condition goes into the right side, where an index can serve it.
   const { yes: inside, no: outside } = split(conjunctsOf(rel.condition), (c) => !mayWait(c));
-  const right = filtered(found.input, [...found.conjuncts, ...inside]);
+  const { yes: ofLeft, no: ofRight } = split(
+    inside,
+    (c) => joinKind !== 'inner' && isOfLeft(c, left.columns),
+  );
+  const right = filtered(found.input, [...found.conjuncts, ...ofRight]);
   const isKept = joinKind === 'semi' || joinKind === 'anti';
   const isFirstOnly = isKept && outside.length === 0;
   const subplan = builder.subplan(right, facts.wanted, isFirstOnly ? FIRST_ROW : undefined);
   const env = builder.env(left.columns);
   const frames = subplanFrames(subplan, env);
-  const ofLeft = joinKind === 'inner' ? [] : inside.filter((c) => isOfLeft(c, left.columns));
   const isAsked = ofLeft.length === 0 ? undefined : env.compile(and(ofLeft));
   const slots = slotsOf(left, subplan.node, wantedAbove(facts.needs, outside));
   const condition =
@@ -191,7 +194,7 @@ function lookupJoin(
     isOrdered: left.isOrdered,
     title: `${name} Join (${joinKind})`,
     cost: lookupJoinCost,
-    details: [],
+    details: ofLeft.length === 0 ? [] : [`Join Filter: ${formatScalar(and(ofLeft))}`],
     children: [left, subplan.node],
     open: (frame) =>
       new LookupJoinOperator(
