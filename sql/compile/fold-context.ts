@@ -33,6 +33,7 @@ export const FOLD_CONTEXT: EvalContext = {
     updatableEvents: noSession,
     isUpdatableColumn: noSession,
     unqualifiedSql: noSession,
+    expressionText: noSession,
     indexDefinition: noSession,
     indexColumnHas: noSession,
     fileNodeOf: noSession,

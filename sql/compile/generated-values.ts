@@ -9,7 +9,7 @@ import type { Expr } from '../parser/ast/ast.ts';
 import { parseExpression } from '../parser/parse.ts';
 import type { Row, Datum } from '../types/datum.ts';
 import { displayName } from '../types/type-registry.ts';
-import type { BoundOverRow } from './row-expressions.ts';
+import type { BoundOverRow, SqlSource } from './row-expressions.ts';
 import { bindOverRow, storedValue } from './row-expressions.ts';
 
 /** Binds a generation expression and coerces it to the column's type. */
@@ -17,7 +17,7 @@ export function bindGenerated(
   table: TableDescriptor,
   column: ColumnDescriptor,
   expr: Expr,
-  text: string,
+  text: SqlSource,
 ): BoundOverRow {
   return bindOverRow(table, expr, text, 'column generation expressions', (binder): Scalar => {
     const placed = binder.placed(expr);

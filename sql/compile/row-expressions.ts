@@ -45,17 +45,23 @@ import { embeddedConfigurationLookup } from '../catalog/types/search-objects.ts'
 import { embeddedLookups, routinesOf } from '../catalog/routines/called-routines.ts';
 import { storedContext } from './stored-context.ts';
 import type { Collation } from '../types/text/collation.ts';
+import type { FormatContext } from '../types/format-context.ts';
 
 function noQuery(): never {
   throw notSupported('queries are not supported in this expression');
 }
+
+/** SQL text. That of a new definition comes with the date order in which its session writes dates. */
+export type SqlSource =
+  | string
+  | { readonly text: string; readonly dateOrder: FormatContext['dateOrder'] };
 
 /**
  * Returns a bind context without catalog access. It rejects relations, and its only user-defined types and functions
  * are those in `types`.
  */
 export function contextOf(
-  text: string,
+  source: SqlSource,
   types: readonly Embedded[] = [],
   parameterTypes: readonly SqlType[] = [],
   configuration: FindConfiguration = () => undefined,
@@ -70,7 +76,13 @@ export function contextOf(
     collation: SYSTEM_ONLY,
     defaultCollation,
   };
-  return contextIn(text, catalog, undefined, parameterTypes);
+  if (typeof source === 'string') return contextIn(source, catalog, undefined, parameterTypes);
+  const { text, dateOrder } = source;
+  // Spreading would call the getters of the context, which throw.
+  const evalContext = Object.create(FOLD_CONTEXT, {
+    dateOrder: { value: dateOrder },
+  }) as typeof FOLD_CONTEXT;
+  return contextIn(text, catalog, undefined, parameterTypes, evalContext);
 }
 
 export function contextIn(
@@ -101,7 +113,7 @@ export interface BoundOverRow {
 export function bindRow(
   table: TableDescriptor,
   expr: Expr,
-  text: string,
+  text: SqlSource,
   clause: string,
 ): BoundOverRow {
   const what = clause === 'WHERE' || clause === 'index predicates' ? 'WHERE' : 'CHECK';
@@ -112,7 +124,7 @@ export function bindRow(
 export function bindValue(
   table: TableDescriptor,
   expr: Expr,
-  text: string,
+  text: SqlSource,
   clause: string,
 ): BoundOverRow {
   return bindOverRow(table, expr, text, clause, (binder) =>
@@ -120,13 +132,11 @@ export function bindValue(
   );
 }
 
-export function bindOverRow(
+export function rowBinder(
   table: TableDescriptor,
-  expr: Expr,
-  text: string,
+  text: SqlSource,
   clause: string,
-  bind: (binder: ExpressionBinder) => Scalar,
-): BoundOverRow {
+): { readonly binder: ExpressionBinder; readonly target: Target } {
   const ctx = contextOf(
     text,
     typesEmbeddedIn(table),
@@ -136,7 +146,19 @@ export function bindOverRow(
   );
   const target = bindTarget(ctx, table);
   const { tables, columns } = target;
-  const scalar = bind(new ExpressionBinder(ctx, new Scope({ tables, columns }).in(clause)));
+  return { binder: new ExpressionBinder(ctx, new Scope({ tables, columns }).in(clause)), target };
+}
+
+export function bindOverRow(
+  table: TableDescriptor,
+  expr: Expr,
+  text: SqlSource,
+  clause: string,
+  bind: (binder: ExpressionBinder) => Scalar,
+): BoundOverRow {
+  const { binder, target } = rowBinder(table, text, clause);
+  const { ctx } = binder;
+  const scalar = bind(binder);
   if (hasSubquery(scalar)) {
     throw ctx.refused(
       `cannot use subquery in ${clause === 'column generation expressions' ? 'column generation expression' : clause}`,
@@ -157,10 +179,18 @@ export function bindDomainCondition(
   collation?: Collation,
 ): { readonly ctx: BindContext; readonly scalar: Scalar; readonly value: number } {
   const ctx = contextOf(text, [base, ...types], [], undefined, collation);
+  const { binder, value } = domainBinder(ctx, base);
+  return { ctx, scalar: binder.condition(expr, 'CHECK'), value };
+}
+
+export function domainBinder(
+  ctx: BindContext,
+  base: SqlType,
+): { readonly binder: ExpressionBinder; readonly value: ColumnId } {
   const column = ctx.newColumn('value', base);
   const columns = [{ name: 'value', column, tableId: 0, columnNumber: 0 }];
   const binder = new ExpressionBinder(ctx, new Scope({ columns }).in('check constraints'));
-  return { ctx, scalar: binder.condition(expr, 'CHECK'), value: column.id };
+  return { binder, value: column.id };
 }
 
 export const checkerOf: CheckerOf = checkersBy(({ base }, { sql, types, collation }) => {

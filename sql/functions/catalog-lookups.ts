@@ -1,6 +1,6 @@
 /** Catalog lookups for built-in functions. The layers that own the catalog implement these interfaces. */
 import type { Span } from '../../base/span.ts';
-import type { ObjectNames } from '../types/format-context.ts';
+import type { ObjectNames, FormatContext } from '../types/format-context.ts';
 import type { Configuration, Dictionary } from './search/configurations.ts';
 import type { PartitionHooks } from './system/partition-functions.ts';
 import type { SqlType } from '../types/sql-type.ts';
@@ -85,11 +85,13 @@ export interface CatalogLookups extends ObjectNames {
   isUpdatableColumn(relation: number, column: number, byTriggers: boolean): boolean;
   /** Rewrites SQL text stored in the catalog, dropping the schema from names that the search path finds without it. */
   unqualifiedSql(sql: string): string;
+  /** Deparses a stored expression, or a comma-separated list of them, over the columns of `relation`. */
+  expressionText(sql: string, relation: number, style: DeparseStyle): string;
   /**
    * Returns the CREATE INDEX statement if `column` is 0, and otherwise the definition of that index column (numbered
    * from 1).
    */
-  indexDefinition(index: number, column: number, isPretty: boolean): string | null;
+  indexDefinition(index: number, column: number, style: DeparseStyle): string | null;
   indexColumnHas(index: number, column: number, property: string): boolean | null;
   /** Returns `pg_class.relfilenode`, or null for a relation without storage. */
   fileNodeOf(relation: number): number | null;
@@ -98,7 +100,7 @@ export interface CatalogLookups extends ObjectNames {
   isStatisticsVisible(statistics: number): boolean | null;
   /** Returns the CREATE STATISTICS statement, or only its column list if `isWhole` is false. */
   statisticsDefinition(statistics: number, isWhole: boolean): string | null;
-  constraintDefinition(constraint: number, isPretty: boolean): string | null;
+  constraintDefinition(constraint: number, style: DeparseStyle): string | null;
   identify(address: ObjectAddress): ObjectIdentity | undefined;
   /** The inverse of `identify`. Throws an error such as 42704 if the object does not exist. */
   addressOf(kind: string, names: readonly string[], args: readonly string[]): ObjectAddress;
@@ -119,4 +121,10 @@ interface SearchHooks {
   configuration(oid: number): Configuration | undefined;
   dictionary(oid: number): Dictionary | undefined;
   isVisible(oid: number): boolean;
+}
+
+export interface DeparseStyle {
+  readonly isPretty: boolean;
+  /** The session's settings, in which constants are shown. */
+  readonly format: FormatContext;
 }

@@ -82,12 +82,13 @@ function contextOf({ name, fixed }: SettingDefinition): string {
 }
 
 function* preparedRows(ctx: Pick<SessionContext, 'prepared'>): Iterable<SystemRow> {
-  for (const [name, { text, source, description }] of ctx.prepared.all()) {
-    if (name === '') continue;
+  for (const [name, { prepared, preparedMs }] of ctx.prepared.named()) {
+    const { text, source, description } = prepared;
     const types = description?.parameterTypes ?? [];
     yield {
       name,
       statement: source ?? text,
+      prepare_time: microsOf(preparedMs),
       parameter_types: types.map((type) => type.oid),
       from_sql: source !== undefined,
       generic_plans: 0n,

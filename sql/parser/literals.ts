@@ -316,7 +316,12 @@ class Lifter {
     // Adding 0 turns -0 into 0, because SQL integers have no negative zero.
     const value = isInteger ? Number(written) + 0 : 0;
     if (!isInteger) return this.#lift(start, end, 'n', written);
-    if (value >= -2147483648 && value <= 2147483647) return this.#lift(start, end, 'i', value);
+    const magnitude = Math.abs(value);
+    if (magnitude < 2 ** 31) return this.#lift(start, end, 'i', value);
+    // At the limit of a type, a preceding minus sign changes the literal's type, as in `- -2147483648`.
+    const isAtLimit = magnitude === 2 ** 31 || magnitude === 2 ** 63;
+    if (isAtLimit && /-[\s(]*$/u.test(text.slice(this.#copied, start))) return true;
+    if (value === -(2 ** 31)) return this.#lift(start, end, 'i', value);
     // Up to 18 digits always fit in int8. A literal that does not fit is numeric.
     if (written.length <= 18) return this.#lift(start, end, 'l', BigInt(written));
     const big = BigInt(written);

@@ -66,7 +66,12 @@ import { typesAfter } from './domain-expressions.ts';
 import { bindGenerated } from '../compile/generated-values.ts';
 import { bindTriggerCondition } from '../binder/trigger-conditions.ts';
 import { requireRunnableWithoutSession } from './stored-rules.ts';
-import { withBuiltInOids } from './built-in-oids.ts';
+import {
+  withBuiltInOids,
+  withFixedLiterals,
+  withoutLiteralCasts,
+  RELATIVE_TIME,
+} from './fixed-literals.ts';
 import { resolveBody } from './standard-body.ts';
 import { storedRowFilter } from './publication-filter.ts';
 import type { Collation } from '../types/text/collation.ts';
@@ -149,6 +154,7 @@ export class ConstantPlanner {
   }
 
   schemaExpressions(text: string, evalContext: EvalContext): SchemaExpressions {
+    const source = { text, dateOrder: evalContext.dateOrder };
     const bindFixed = (
       given: Expr,
       table: TableDescriptor,
@@ -157,19 +163,25 @@ export class ConstantPlanner {
       const written = withUserCalls(given, typesEmbeddedIn(table));
       const { ctx, scalar } = bind(written);
       if (isImmutable(scalar)) return { ctx, expr: written, scalar };
-      const expr = withBuiltInOids(written, ctx, evalContext);
+      const expr = withBuiltInOids(withFixedLiterals(written, ctx, evalContext), ctx, evalContext);
       return { ctx, expr, scalar: bind(expr).scalar };
     };
     return {
       defaultSql: (expr, column, type, named = [], use = 'DEFAULT expressions') =>
-        defaultSql(expr, { name: column, type }, text, [type, ...named], use),
-      checkSql: (expr, table) => {
-        bindRow(table, withUserCalls(expr, typesEmbeddedIn(table)), text, 'check constraints');
-        return withOwnReferences(printExpression(toStore(expr, table)), table);
+        defaultSql(expr, { name: column, type }, { text, evalContext }, [type, ...named], use),
+      checkSql: (expr, table, isNew = false) => {
+        const { ctx } = bindRow(
+          table,
+          withUserCalls(expr, typesEmbeddedIn(table)),
+          source,
+          'check constraints',
+        );
+        const fixed = isNew ? withFixedLiterals(expr, ctx, evalContext, RELATIVE_TIME) : expr;
+        return withOwnReferences(printExpression(toStore(fixed, table)), table);
       },
       generatedSql: (written, table, column) => {
         const { expr, scalar } = bindFixed(written, table, (each) =>
-          bindGenerated(table, column, each, text),
+          bindGenerated(table, column, each, source),
         );
         if (!checkImmutable(scalar, table)) {
           throw new SqlError(
@@ -181,7 +193,7 @@ export class ConstantPlanner {
       },
       indexExpression: (written, table, use = 'index') => {
         const { ctx, expr, scalar } = bindFixed(written, table, (each) =>
-          bindValue(table, each, text, 'index expressions'),
+          bindValue(table, each, source, 'index expressions'),
         );
         requireImmutable(checkImmutable(scalar, table), `${use} expression`);
         return {
@@ -191,7 +203,7 @@ export class ConstantPlanner {
       },
       indexCondition: (written, table) => {
         const { expr, scalar } = bindFixed(written, table, (each) =>
-          bindRow(table, each, text, 'index predicates'),
+          bindRow(table, each, source, 'index predicates'),
         );
         requireImmutable(checkImmutable(scalar, table), 'index predicate');
         return textInIndex(toStore(expr, table));
@@ -244,7 +256,7 @@ export class ConstantPlanner {
 
 /** Checks that an expression is immutable. Throws if it calls a routine that cannot run without a session. */
 function checkImmutable(scalar: Scalar, table: TableDescriptor): boolean {
-  if (!isImmutable(scalar)) return false;
+  if (!isImmutable(withoutLiteralCasts(scalar))) return false;
   requireRunnableWithoutSession(routinesCalledBy(scalar), table);
   return true;
 }
@@ -429,17 +441,18 @@ function defaultFor(
 function defaultSql(
   expr: Expr,
   column: NamedType,
-  text: string,
+  { text, evalContext }: { readonly text: string; readonly evalContext: EvalContext },
   types: readonly Embedded[],
   use: ValueUse,
 ): string {
+  const ctx = contextOf({ text, dateOrder: evalContext.dateOrder }, types);
   if (expr.kind === 'column ref' && !isSystemUser(expr)) {
-    const ctx = contextOf(text);
     const place = use === 'partition bound' ? use : 'DEFAULT';
     throw ctx.refused(`cannot use column reference in ${place} expression`, expr.position);
   }
-  bindDefaultIn(contextOf(text, [column.type, ...types]), withUserCalls(expr, types), column, use);
-  return printExpression(withOperatorSchemas(withTypeSchemas(expr, types), types));
+  bindDefaultIn(ctx, withUserCalls(expr, types), column, use);
+  const fixed = withFixedLiterals(expr, ctx, evalContext, RELATIVE_TIME);
+  return printExpression(withOperatorSchemas(withTypeSchemas(fixed, types), types));
 }
 
 /** Compiles the conversion for ALTER COLUMN ... TYPE: a function from an old row to the column's new value. */

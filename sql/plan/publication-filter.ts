@@ -3,8 +3,7 @@
  * without a session or a catalog, so the filter may use only the row, constants and immutable built-in objects.
  */
 import type { Scalar } from '../algebra/scalar.ts';
-import { isImmutable, rewriteScalar, someScalar } from '../algebra/walk.ts';
-import type { BindContext } from '../binder/bind-context.ts';
+import { isImmutable, someScalar } from '../algebra/walk.ts';
 import { bindTarget } from '../binder/queries/from.ts';
 import { ExpressionBinder } from '../binder/expressions/expression-binder.ts';
 import { QueryNotes } from '../binder/queries/query-notes.ts';
@@ -19,7 +18,6 @@ import type { RowFilter } from '../catalog/publications.ts';
 import { FIRST_OBJECT_ID } from '../catalog/store/catalog-keys.ts';
 import { isBuiltInMember } from '../extensions/all-extensions.ts';
 import { textInIndex } from '../catalog/tables/index-parts.ts';
-import { FOLD_CONTEXT } from '../compile/fold-context.ts';
 import { bindRow, contextIn } from '../compile/row-expressions.ts';
 import type { SqlError } from '../errors/sql-error.ts';
 import type { EvalContext } from '../functions/eval-context.ts';
@@ -28,10 +26,8 @@ import { columnNames, columnRefs } from '../parser/ast/column-names.ts';
 import { hasQuery } from '../parser/ast/nodes.ts';
 import { nodesIn } from '../routines/body-nodes.ts';
 import type { SqlType } from '../types/sql-type.ts';
-import { containsObjectNames } from '../types/sql-type.ts';
-import { decodeText, encodeText } from '../types/text-format.ts';
 import { namedPart, userTypeName } from '../types/user-types.ts';
-import { mapChildren } from './renamed-types.ts';
+import { withFixedLiterals, withoutLiteralCasts } from './fixed-literals.ts';
 
 interface Statement {
   readonly text: string;
@@ -110,31 +106,4 @@ function userObjectIn(
   return namespaces.has('text search configuration')
     ? 'User-defined text search configurations are not allowed.'
     : undefined;
-}
-
-/**
- * Replaces the literals whose values depend on the session, such as `'today'` or a timestamp without a time zone, with
- * text that means the same value everywhere.
- */
-function withFixedLiterals(expr: Expr, ctx: BindContext, evalContext: EvalContext): Expr {
-  const types = new Map(ctx.sessionLiterals?.map(({ position, type }) => [position, type]));
-  const change = (node: unknown): unknown => {
-    if (typeof node !== 'object' || node === null) return node;
-    const part = node as Expr;
-    if (part.kind !== 'string') return mapChildren(node, change);
-    const type = types.get(part.position);
-    if (type === undefined || containsObjectNames(type)) return part;
-    const value = decodeText(type, part.value, evalContext);
-    return { ...part, value: encodeText(type, value, FOLD_CONTEXT) };
-  };
-  return change(expr) as Expr;
-}
-
-/** Removes the casts of fixed literals, which count as mutable only because their text could depend on the session. */
-function withoutLiteralCasts(scalar: Scalar): Scalar {
-  return rewriteScalar(scalar, (part) => {
-    if (part.kind !== 'cast' || containsObjectNames(part.type)) return undefined;
-    const { operand } = part;
-    return operand.kind === 'constant' && operand.type.name === 'unknown' ? operand : undefined;
-  });
 }

@@ -34,7 +34,8 @@ export interface SchemaExpressions {
     named?: readonly Embedded[],
     use?: ValueUse,
   ): string;
-  checkSql(expr: Expr, table: TableDescriptor): string;
+  /** The literals of a new check get the values that they have in this session. */
+  checkSql(expr: Expr, table: TableDescriptor, isNew?: boolean): string;
   /** Like the next two methods, throws `EvaluationWait` if a new expression has a literal such as `'int4'::regtype`. */
   generatedSql(expr: Expr, table: TableDescriptor, column: ColumnDescriptor): string;
   /** Binds an index expression. Fails with 42P17 if the expression is not immutable. */

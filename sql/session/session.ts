@@ -187,7 +187,7 @@ export class QuorateSession implements Session {
       return this.#enter(prepareStatement(this.#runner, { name, text, typeOids, sink }));
     }
     this.#begin();
-    ctx.prepared.add('', known, 0);
+    ctx.prepared.setUnnamed(known);
     this.#end();
     return undefined;
   }

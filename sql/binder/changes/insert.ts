@@ -38,6 +38,7 @@ import {
   keyOfElement,
   nameOfElement,
   withCollateOutside,
+  textInIndex,
 } from '../../catalog/tables/index-parts.ts';
 import { parseExpression } from '../../parser/parse.ts';
 import type { WriteTarget } from './write-targets.ts';
@@ -59,6 +60,7 @@ import {
 } from '../revision-column.ts';
 import { equalityName } from '../../types/text/collation.ts';
 import { comparableSql } from '../../catalog/tables/comparable-sql.ts';
+import { withExplicitCasts } from '../expressions/explicit-casts.ts';
 
 /** Binds an INSERT. `around` is the scope of the enclosing WITH clause, if the statement is a CTE. */
 export function* bindInsert(
@@ -444,6 +446,18 @@ function arbitersOf(
   const elements = target.columns
     .map(withCollateOutside)
     .map((element) => ({ ...element, expr: element.expr && asKept(element.expr) }));
+  const scope = new Scope({ tables: changed.tables, columns: changed.columns }).in(
+    'index expressions',
+  );
+  const explicit = (expr: Expr): Expr => withExplicitCasts({ ctx, scope }, expr);
+  /** Maps the key of an index expression to that of an element which differs only in casts or the form of literals. */
+  const asWanted = (key: string): string => {
+    const textOf = (expr: Expr): string => comparableSql(textInIndex(explicit(expr)), types);
+    const same = elements.find(
+      ({ expr }) => expr !== undefined && textOf(expr) === textOf(parseExpression(key)),
+    );
+    return same === undefined ? key : keyOfElement(same);
+  };
   // A COLLATE clause selects the indexes that treat the same strings as equal.
   const wanted = new Map(
     elements.map((element) => [
@@ -453,7 +467,11 @@ function arbitersOf(
     ]),
   );
   const isWantedKey = (column: IndexColumn): boolean => {
-    const key = comparableSql(keyOfColumn(table, column), types);
+    const stored = keyOfColumn(table, column);
+    const key = comparableSql(
+      column.expression === undefined || wanted.has(stored) ? stored : asWanted(stored),
+      types,
+    );
     return wanted.has(key) && [undefined, equalityName(column.collation)].includes(wanted.get(key));
   };
   const given = new Set(target.where === undefined ? [] : conditionsOf(asKept(target.where)));
@@ -462,7 +480,14 @@ function arbitersOf(
       const needed = where === undefined ? [] : conditionsOf(parseExpression(where));
       const isSame = columns.length === wanted.size && columns.every(isWantedKey);
       if (!isSame || needed.every((condition) => given.has(condition))) return isSame;
-      return target.where !== undefined && isImplied(ctx, changed, target.where, must(where));
+      return (
+        target.where !== undefined &&
+        isImplied(
+          new ExpressionBinder(ctx, scope.in('index predicates')),
+          explicit(target.where),
+          explicit(parseExpression(must(where))),
+        )
+      );
     };
     const late = deferrable.find((index) => !isExclusion(index) && isWanted(index));
     if (late !== undefined) throw noArbiter(table, late);
@@ -476,17 +501,10 @@ function arbitersOf(
 }
 
 /** Checks whether the condition of a conflict target implies the stored predicate of an index. */
-function isImplied(
-  ctx: BindContext,
-  changed: ChangeTarget,
-  given: Expr,
-  predicate: string,
-): boolean {
-  const { tables, columns } = changed;
-  const binder = new ExpressionBinder(ctx, new Scope({ tables, columns }).in('index predicates'));
+function isImplied(binder: ExpressionBinder, given: Expr, predicate: Expr): boolean {
   const condition = binder.condition(given, 'WHERE');
   try {
-    return implies([condition], binder.condition(parseExpression(predicate), 'WHERE'));
+    return implies([condition], binder.condition(predicate, 'WHERE'));
   } catch (error) {
     // The predicate may name objects that this statement cannot see.
     if (error instanceof SqlError) return false;

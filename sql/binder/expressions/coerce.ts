@@ -213,9 +213,9 @@ function coerceUnknown(
 
 /**
  * Returns true if a literal has the same value at any time and with any settings, so that it can be folded. For
- * example, `2024-01-31...` does not depend on the time zone or date order, and an interval without a leading minus does
- * not depend on the interval style. 'today' and 'infinity' are left to execution. An array or range is fixed if all its
- * elements or bounds are.
+ * example, `2024-01-31...` does not depend on the date order, nor on the time zone if it has an offset. An interval
+ * depends on the interval style only if a leading minus could apply to later fields. An array or range is fixed if all
+ * its elements or bounds are.
  */
 function isFixedText(type: SqlType, value: Datum): boolean {
   if (typeof value !== 'string') return false;
@@ -226,9 +226,15 @@ function isFixedText(type: SqlType, value: Datum): boolean {
     return !value.includes('\\') && items.every((item) => item === '' || isFixedText(part, item));
   }
   if (type.name === 'reg') return shippedOid(type.oid, value) !== undefined;
-  if (type.name === 'interval') return !/^\s*-/.test(value);
-  return (type.name === 'date' || type.name === 'timestamp') && /^\d{4}-\d\d-\d\d/.test(value);
+  if (type.name === 'interval')
+    return !/^\s*-/.test(value) || /^-[\d:.]+ ?[a-z]*$| [+-]\d/.test(value);
+  if (type.name === 'timestamptz') return FIXED_INSTANT.test(value);
+  return (type.name === 'date' || type.name === 'timestamp') && FIXED_DATE.test(value);
 }
+
+const FIXED_DATE = /^(?:\d{4}-\d\d-\d\d|(?:-?infinity|epoch)$)/i;
+const FIXED_INSTANT =
+  /^(?:\d{4}-\d\d-\d\d[ T]\d\d:[\d:.]+ ?(?:Z|UTC|[+-][\d:]+)|-?infinity|epoch)$/i;
 
 function applyCast(ctx: BindContext, scalar: Scalar, cast: Cast): Scalar {
   if (scalar.kind === 'constant' && scalar.value !== null && cast.isImmutable) {

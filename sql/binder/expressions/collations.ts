@@ -23,6 +23,7 @@ import {
   ownCollation,
   isCollatable,
   isNondeterministic,
+  isSameCollation,
 } from '../../types/text/collation.ts';
 import { withCollation } from '../../algebra/collated.ts';
 import {
@@ -88,7 +89,7 @@ function merge(ctx: BindContext, scalars: readonly Scalar[]): DerivedCollation {
     const next = derive(ctx, scalar);
     const order = STRENGTHS.indexOf(next.strength) - STRENGTHS.indexOf(result.strength);
     if (order > 0) result = next;
-    if (order !== 0 || next.collation?.oid === result.collation?.oid) continue;
+    if (order !== 0 || isSameCollation(next.collation, result.collation)) continue;
     if (next.strength === 'explicit') {
       throw mismatch(ctx, 'explicit', [result.collation, next.collation], next.position);
     }

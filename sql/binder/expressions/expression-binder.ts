@@ -61,6 +61,7 @@ import { rowVariable } from '../variables.ts';
 import { withUserOperators } from '../calls/user-aggregates-operators.ts';
 import { orderedType } from '../../types/text/collation.ts';
 import { withCollation } from '../../algebra/collated.ts';
+import { signedNumber } from '../../parser/ast/nodes.ts';
 
 const NO_SUBQUERIES: ReadonlyMap<string, string> = new Map([
   ['check constraints', 'check constraint'],
@@ -261,9 +262,8 @@ export class ExpressionBinder implements ExprBinder {
 
   #unary(expr: UnaryOperation): Scalar {
     const { ctx } = this;
-    if (expr.operand.kind === 'number' && expr.operator === '-') {
-      return numberConstant(ctx, expr.operand, true);
-    }
+    const signed = signedNumber(expr);
+    if (signed !== undefined) return numberConstant(ctx, signed.literal, signed.isNegative);
     const operand = this.placed(expr.operand);
     const operator = ctx.at(expr.position, () => resolveUnary(expr.operator, operand.scalar.type));
     return {

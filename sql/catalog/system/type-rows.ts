@@ -185,7 +185,8 @@ export function* operatorClassRows(): Iterable<SystemRow> {
       opcname,
       opcintype,
       opcmethod: BTREE,
-      opcdefault: true,
+      // `cidr` uses the class of `inet` by default.
+      opcdefault: opcname !== 'cidr_ops',
       opcfamily: oid,
       opcnamespace: CATALOG,
       opcowner: OWNER,

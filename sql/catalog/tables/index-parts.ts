@@ -132,10 +132,12 @@ export function conditionsOf(expr: Expr): readonly string[] {
 export function deparseIndexColumn(table: TableDescriptor, column: IndexColumn): string {
   const sql = column.expression?.sql;
   if (sql === undefined) return keyOfColumn(table, column);
-  return CALLS.has(parseExpression(sql).kind) ? sql : `(${sql})`;
+  return looksLikeCall(parseExpression(sql)) ? sql : `(${sql})`;
 }
 
-const CALLS = new Set(['function call', 'coalesce', 'nullif', 'greatest', 'least']);
+export function looksLikeCall({ kind }: Expr): boolean {
+  return ['function call', 'coalesce', 'nullif', 'greatest', 'least'].includes(kind);
+}
 
 /**
  * Checks whether an index expression or predicate may contain a literal. Statements on the table must then keep their

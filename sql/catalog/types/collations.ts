@@ -6,14 +6,14 @@ import type { FindCollation } from '../catalog-names.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { displayName } from '../../types/type-registry.ts';
 import ICU_LOCALES from '../data/icu-locales.json' with { type: 'json' };
-import { isCollatable } from '../../types/text/collation.ts';
+import { isCollatable, POSIX_OID } from '../../types/text/collation.ts';
 import { lazy } from '../../../base/lazy.ts';
 
 /** The OIDs of the collations that sort by code point. `default` comes first. */
 const BY_CODE_POINT = new Map([
   ['default', 100],
   ['C', 950],
-  ['POSIX', 951],
+  ['POSIX', POSIX_OID],
   ['ucs_basic', 12340],
 ]);
 const SAME_AS_C = /^(c|posix|c\.utf-?8)$/i;
@@ -49,7 +49,9 @@ export const systemCollations = lazy((): ReadonlyMap<string, Collation> => {
 });
 
 function systemCollation(name: string): Collation | undefined {
-  return systemCollations().get(SAME_AS_C.test(name) ? 'C' : name.replace(/\.UTF-8$/, '.utf8'));
+  return systemCollations().get(
+    name !== 'POSIX' && SAME_AS_C.test(name) ? 'C' : name.replace(/\.UTF-8$/, '.utf8'),
+  );
 }
 
 /** Whether a built-in collation hides user-defined ones of this name. Those that earlier releases lacked do not. */

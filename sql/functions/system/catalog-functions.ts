@@ -5,8 +5,6 @@
  */
 import { listArray } from '../../types/arrays/array.ts';
 import type { ArrayValue } from '../../types/datum.ts';
-import { parseExpression } from '../../parser/parse.ts';
-import { deparseExpression } from '../../parser/print/print-pretty.ts';
 import {
   ACLITEM,
   BOOL,
@@ -41,7 +39,6 @@ import { quoteIdentifier } from '../../parser/print/print.ts';
 import { simpleNameOfText } from '../../parser/names/relation-names.ts';
 import { PARTITION_FUNCTIONS } from './partition-functions.ts';
 import { ROUTINE_FUNCTIONS } from './routine-functions.ts';
-import type { FunctionCall } from '../../parser/ast/ast.ts';
 import type { Implementation, ParameterList, ResultOf } from '../signature.ts';
 import { optional } from '../signature.ts';
 import { PUBLICATION_FUNCTIONS } from './publication-functions.ts';
@@ -75,16 +72,6 @@ const ACCESS_METHOD_PROPERTIES: ReadonlyMap<number, readonly string[]> = new Map
 ]);
 const INDEX_PROPERTIES = new Set(['clusterable', 'index_scan', 'bitmap_scan', 'backward_scan']);
 
-/** Deparses a stored expression, or a comma-separated list of them, such as index expressions or parameter defaults. */
-function deparseList(sql: string, isPretty: boolean): string {
-  if (sql.startsWith('({QUERY ')) {
-    const message = 'input is a query, not an expression';
-    throw new SqlError(SQLSTATE.INVALID_PARAMETER_VALUE, message);
-  }
-  const { args } = parseExpression(`list(${sql})`) as FunctionCall;
-  return args.map((each) => deparseExpression(each, isPretty)).join(', ');
-}
-
 const DEFINITIONS: readonly FunctionEntry[] = [
   catalogFunction(
     'pg_get_expr',
@@ -93,25 +80,24 @@ const DEFINITIONS: readonly FunctionEntry[] = [
     (sql, table, isPretty, ctx) =>
       /^(FOR VALUES |DEFAULT$)/.test(sql)
         ? ctx.objectNames.partitions.bound(table, ctx)
-        : ctx.objectNames.unqualifiedSql(deparseList(sql, isPretty === true)),
+        : ctx.objectNames.expressionText(sql, table, { isPretty: isPretty === true, format: ctx }),
   ),
-  catalogFunction('pg_get_indexdef', [OID], TEXT, (index, { objectNames }) =>
-    objectNames.indexDefinition(index, 0, false),
+  catalogFunction('pg_get_indexdef', [OID], TEXT, (index, ctx) =>
+    ctx.objectNames.indexDefinition(index, 0, { isPretty: false, format: ctx }),
   ),
-  catalogFunction(
-    'pg_get_indexdef',
-    [OID, INT4, BOOL],
-    TEXT,
-    (index, column, isPretty, { objectNames }) =>
-      objectNames.indexDefinition(index, column, isPretty),
+  catalogFunction('pg_get_indexdef', [OID, INT4, BOOL], TEXT, (index, column, isPretty, ctx) =>
+    ctx.objectNames.indexDefinition(index, column, { isPretty, format: ctx }),
   ),
 
   catalogFunction(
     'pg_get_constraintdef',
     [OID, optional(BOOL)],
     TEXT,
-    (constraint, isPretty, { objectNames }) =>
-      objectNames.constraintDefinition(constraint, isPretty === true),
+    (constraint, isPretty, ctx) =>
+      ctx.objectNames.constraintDefinition(constraint, {
+        isPretty: isPretty === true,
+        format: ctx,
+      }),
   ),
   catalogFunction(
     'pg_get_viewdef',
@@ -383,7 +369,7 @@ const PROPERTIES: readonly FunctionEntry[] = [
     [REGCLASS, TEXT],
     BOOL,
     (index, property, { objectNames }) => {
-      const exists = objectNames.indexDefinition(index, 0, false) !== null;
+      const exists = objectNames.indexColumnHas(index, 1, 'orderable') !== null;
       return exists ? INDEX_PROPERTIES.has(property.toLowerCase()) || null : null;
     },
   ),

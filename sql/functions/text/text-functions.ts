@@ -198,7 +198,7 @@ function replace(value: string, what: string, by: string): string {
 }
 
 export function quoteIdent(name: string): string {
-  return /^[a-z_][a-z0-9_$]*$/.test(name) && !RESERVED.has(name)
+  return /^[a-z_][a-z0-9_]*$/.test(name) && !RESERVED.has(name)
     ? name
     : `"${escaped(name, /"+/g, doubled)}"`;
 }

@@ -186,6 +186,8 @@ function collateChangedKeys({ editor, builder, rewrite }: Alteration): void {
 function bindIndexesAgain({ ports }: SchemaEditor, builder: TableBuilder): void {
   if (builder.indexes.every(isPlainIndex)) return;
   const table = builder.finish();
+  const condition = (sql: string): string =>
+    withoutErrorPosition(() => ports.expressions.indexCondition(parseExpression(sql), table));
   builder.indexes = builder.indexes.map((index) => ({
     ...index,
     columns: index.columns.map((key) => {
@@ -194,11 +196,8 @@ function bindIndexesAgain({ ports }: SchemaEditor, builder: TableBuilder): void 
       const bound = withoutErrorPosition(() => ports.expressions.indexExpression(expr, table));
       return { ...key, expression: { ...key.expression, ...bound } };
     }),
+    where: index.where === undefined ? undefined : condition(index.where),
   }));
-  for (const { where } of builder.indexes) {
-    if (where === undefined) continue;
-    withoutErrorPosition(() => ports.expressions.indexCondition(parseExpression(where), table));
-  }
 }
 
 /**

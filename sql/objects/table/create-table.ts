@@ -469,6 +469,7 @@ export function* bindCheck(
   const sql = editor.ports.expressions.checkSql(
     qualified,
     withEmbeddedTypes(builder.finish(), types),
+    true,
   );
   return { sql, types };
 }

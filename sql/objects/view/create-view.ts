@@ -162,7 +162,6 @@ function columnsOf(statement: CreateView, found: readonly ViewColumn[]): readonl
     throw syntaxError('CREATE VIEW specifies more column names than columns');
   }
   const columns = found.map(({ name, type }, i) => ({ name: statement.columns[i] ?? name, type }));
-  if (columns.length === 0) throw invalid('view must have at least one column');
   const names = new Set<string>();
   for (const { name, type } of columns) {
     if (names.has(name)) {

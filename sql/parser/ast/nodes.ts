@@ -1,5 +1,5 @@
 /** Builds and inspects the syntax tree nodes that both the grammar and the binder need. */
-import type { Expr, FunctionCall } from './ast.ts';
+import type { Expr, FunctionCall, NumberLiteral } from './ast.ts';
 
 /** Builds a call with positional arguments and none of the clauses of aggregates and window functions. */
 export function plainCall(
@@ -34,4 +34,15 @@ export function literalOne(position: number): Expr {
 export function hasQuery(node: unknown): boolean {
   if (typeof node !== 'object' || node === null) return false;
   return ('kind' in node && node.kind === 'query') || Object.values(node).some(hasQuery);
+}
+
+/** Recognizes a number after any count of minus signs. The signs are part of the literal, and so affect its type. */
+export function signedNumber(
+  expr: Expr,
+): { readonly literal: NumberLiteral; readonly isNegative: boolean } | undefined {
+  let literal = expr;
+  let isNegative = false;
+  for (; literal.kind === 'unary' && literal.operator === '-'; literal = literal.operand)
+    isNegative = !isNegative;
+  return literal.kind === 'number' ? { literal, isNegative } : undefined;
 }

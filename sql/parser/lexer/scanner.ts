@@ -2,8 +2,6 @@
  * The lexer. It follows PostgreSQL's lexical rules (section 4.1 of its manual), in one linear pass over the character
  * codes. A lexical error is not thrown: scanning ends with an `Invalid` token that carries the error. The parser raises
  * the error when it reaches that token, so that an earlier syntax error takes precedence, as in PostgreSQL.
- *
- * `standard_conforming_strings` is always treated as on.
  */
 import type { TokenType } from 'chevrotain';
 import { errorPosition, syntaxErrorNear, SqlError } from '../../errors/sql-error.ts';
@@ -84,13 +82,14 @@ export function scan(text: string): SqlToken[] {
 
 /**
  * A version of `scan` that can yield. `onCut` is called with the full and the truncated name of each identifier that is
- * too long.
+ * too long. Without `hasStandardStrings`, backslashes are escapes in ordinary literals too.
  */
 export function* scanInParts(
   text: string,
   onCut: ((name: string, left: string) => void) | undefined,
+  hasStandardStrings = true,
 ): Work<SqlToken[]> {
-  const scanner = new Scanner(text, onCut);
+  const scanner = new Scanner(text, onCut, hasStandardStrings);
   while (scanner.scanSome()) yield STEP_TOKENS;
   requireHeap(scanner.tokens.length * PLANNING_BYTES);
   return scanner.tokens;
@@ -100,6 +99,7 @@ class Scanner {
   readonly tokens: SqlToken[] = [];
   readonly #text: string;
   readonly #onTruncate: ((name: string, left: string) => void) | undefined;
+  readonly #hasStandardStrings: boolean;
   #at = 0;
   /**
    * Caches the last run of operator characters that had none of `SPECIAL_OPERATOR_CODES`: its end offset, and the
@@ -108,8 +108,13 @@ class Scanner {
   #plainRunEnd = 0;
   #plainRunStop = 0;
 
-  constructor(text: string, onCut: ((name: string, left: string) => void) | undefined) {
+  constructor(
+    text: string,
+    onCut: ((name: string, left: string) => void) | undefined,
+    hasStandardStrings: boolean,
+  ) {
     this.#text = text;
+    this.#hasStandardStrings = hasStandardStrings;
     this.#onTruncate = onCut;
   }
 
@@ -183,7 +188,7 @@ class Scanner {
     if (charClass === OPERATOR) return this.#operator(start);
     switch (code) {
       case 39: // '
-        return this.#string(start, start + 1, T.StringLiteral, false);
+        return this.#string(start, start + 1, T.StringLiteral, !this.#hasStandardStrings);
       case 34: // "
         return this.#quotedIdentifier(start, start + 1);
       case 36: // $
@@ -277,7 +282,7 @@ class Scanner {
       case 101:
         return this.#string(start, end + 1, T.StringLiteral, true);
       case 110:
-        return this.#string(start, end + 1, T.StringLiteral, false);
+        return this.#string(start, end + 1, T.StringLiteral, !this.#hasStandardStrings);
       case 117:
         return this.#unicode(start, end + 1);
       default:

@@ -61,7 +61,7 @@ const TYPE_WORDS: ReadonlyMap<string, string> = new Map([
  */
 export function quoteIdentifier(name: string): string {
   const wordClass = KEYWORD_CLASSES.get(name as Keyword);
-  const isPlain = /^[a-z_][a-z0-9_$]*$/u.test(name);
+  const isPlain = /^[a-z_][a-z0-9_]*$/u.test(name);
   if (isPlain && (wordClass === undefined || wordClass === 'unreserved')) return name;
   return `"${name.replaceAll('"', '""')}"`;
 }
@@ -107,7 +107,7 @@ function printScalarType(type: TypeName): string {
 }
 
 /** Prints an expression as an operand. Adds parentheses unless the expression is atomic. */
-export function operand(expr: Expr): string {
+function operand(expr: Expr): string {
   switch (expr.kind) {
     case 'number':
     case 'string':
@@ -313,13 +313,13 @@ export function printSubscript({ isSlice, lower, upper }: Subscript): string {
   return isSlice ? `[${first}:${last}]` : `[${last}]`;
 }
 
-function printCase(expr: Case): string {
+export function printCase(expr: Case, print = printExpression): string {
   const parts = ['CASE'];
   if (expr.operand !== undefined) parts.push(operand(expr.operand));
   for (const { when, then } of expr.branches) {
-    parts.push(`WHEN ${printExpression(when)} THEN ${printExpression(then)}`);
+    parts.push(`WHEN ${print(when)} THEN ${print(then)}`);
   }
-  if (expr.otherwise !== undefined) parts.push(`ELSE ${printExpression(expr.otherwise)}`);
+  if (expr.otherwise !== undefined) parts.push(`ELSE ${print(expr.otherwise)}`);
   parts.push('END');
   return parts.join(' ');
 }
@@ -332,7 +332,7 @@ const JSON_PRINTERS = {
   name: quoteIdentifier,
 };
 
-function printCall(call: FunctionCall): string {
+export function printCall(call: FunctionCall, printArgument = printExpression): string {
   const order = call.orderBy.length === 0 ? '' : ` ORDER BY ${printSort(call.orderBy)}`;
   const filter = call.filter === undefined ? '' : ` FILTER (WHERE ${printExpression(call.filter)})`;
   const over = call.over === undefined ? '' : ` OVER ${printWindow(call.over)}`;
@@ -342,7 +342,7 @@ function printCall(call: FunctionCall): string {
     const name = call.argNames[i];
     const variadic = call.isVariadic && i === call.args.length - 1 ? 'VARIADIC ' : '';
     const prefix = name === undefined ? '' : `${quoteIdentifier(name)} => `;
-    return variadic + prefix + printExpression(arg);
+    return variadic + prefix + printArgument(arg);
   });
   const distinct = call.isDistinct ? 'DISTINCT ' : '';
   const within =

@@ -12,35 +12,34 @@ import type {
   CheckDescriptor,
 } from '../../catalog/descriptors.ts';
 import { allColumnsOf, isPrimary } from '../table-parts.ts';
-import { deparseIndexColumn } from '../../catalog/tables/index-parts.ts';
+import { looksLikeCall } from '../../catalog/tables/index-parts.ts';
 import type { SchemaSnapshot, TableConstraint, TableIndex } from '../schema-snapshot.ts';
 import { isShownAsUnique, isWrittenAsExclude } from '../../catalog/tables/exclusion.ts';
 import { isPartitioned } from '../../catalog/partitions/inheritance-tree.ts';
+import { explicitForm } from '../../compile/explicit-form.ts';
+import type { DeparseStyle } from '../../functions/catalog-lookups.ts';
 
 export function indexText(
   { table, index }: Pick<TableIndex, 'table' | 'index'>,
-  how: {
+  how: Style & {
     /** The index column to print, starting at 1, or 0 for the whole statement. */
     readonly column: number;
-    readonly isPretty: boolean;
     readonly tableName: string;
-    readonly collationName: (oid: number) => string;
-    readonly searchPath: readonly string[];
   },
 ): string {
-  const { column, isPretty, tableName } = how;
+  const { column, tableName } = how;
   if (column > 0) {
     const key = allColumnsOf(index)[column - 1];
-    return key === undefined ? '' : indexColumnText(table, key);
+    return key === undefined ? '' : indexColumnText(table, key, how);
   }
   const isUnique = isShownAsUnique(index);
   const name = quoteIdentifier(index.name);
-  const where = index.where === undefined ? '' : ` WHERE ${conditionText(index.where, isPretty)}`;
+  const where = index.where === undefined ? '' : ` WHERE ${conditionText(table, index.where, how)}`;
   const using = usingText(table, index, how, () => '');
   return `CREATE ${isUnique ? 'UNIQUE ' : ''}INDEX ${name} ON ${isPartitioned(table) ? 'ONLY ' : ''}${tableName} ${using}${where}`;
 }
 
-interface Naming {
+interface Style extends DeparseStyle {
   readonly collationName: (oid: number) => string;
   readonly searchPath: readonly string[];
 }
@@ -52,14 +51,14 @@ interface Naming {
 function usingText(
   table: TableDescriptor,
   index: IndexDescriptor,
-  { collationName, searchPath }: Naming,
+  how: Style,
   behind: (key: IndexColumn) => string,
 ): string {
   const columns = index.columns.map((key) => {
     const { collationId: id } = key;
-    const collate = id === undefined ? '' : ` COLLATE ${collationName(id)}`;
-    const ofClass = classText(key, searchPath);
-    return indexColumnText(table, key) + collate + ofClass + orderText(key) + behind(key);
+    const collate = id === undefined ? '' : ` COLLATE ${how.collationName(id)}`;
+    const ofClass = classText(key, how.searchPath);
+    return indexColumnText(table, key, how) + collate + ofClass + orderText(key) + behind(key);
   });
   const options =
     includeText(table, index) + nullsText(index) + parametersText(' WITH', index.parameters);
@@ -91,14 +90,19 @@ function parametersText(before: string, parameters: readonly string[] | undefine
   return texts === undefined ? '' : `${before} (${texts.join(', ')})`;
 }
 
-function conditionText(sql: string, isPretty: boolean): string {
-  return deparseExpression(parseExpression(sql), isPretty);
+function conditionText(table: TableDescriptor, sql: string, { isPretty, format }: Style): string {
+  return deparseExpression(explicitForm(table, parseExpression(sql), format), isPretty);
 }
 
-function indexColumnText(table: TableDescriptor, key: IndexColumn): string {
+function indexColumnText(
+  table: TableDescriptor,
+  key: IndexColumn,
+  { isPretty, format }: Style,
+): string {
   if (key.expression === undefined) return columnName(table, key.columnId);
-  const shown = deparseIndexColumn(table, key);
-  return shown.startsWith('(') ? `(${shown})` : shown;
+  const expr = explicitForm(table, parseExpression(key.expression.sql), format);
+  const text = deparseExpression(expr, isPretty);
+  return looksLikeCall(expr) ? text : `(${text})`;
 }
 
 function orderText({ isDescending, isNullsFirst }: IndexColumn): string {
@@ -132,7 +136,7 @@ export function columnProperty(
 export function constraintText(
   schema: SchemaSnapshot,
   { table, check, key, foreignKey, notNull }: TableConstraint,
-  how: Naming & { readonly isPretty: boolean; readonly shown: (relation: number) => string },
+  how: Style & { readonly shown: (relation: number) => string },
 ): string {
   const list = (owner: TableDescriptor, ids: readonly number[]): string => {
     const names = ids.map((id) => columnName(owner, id));
@@ -144,7 +148,7 @@ export function constraintText(
   if (check !== undefined) {
     const inheritance = check.noInherit === true ? ' NO INHERIT' : '';
     const validity = validityText(check);
-    return `CHECK (${conditionText(check.sql, how.isPretty)})${inheritance}${validity}`;
+    return `CHECK (${conditionText(table, check.sql, how)})${inheritance}${validity}`;
   }
   if (key !== undefined && isWrittenAsExclude(key)) {
     const using = usingText(
@@ -153,8 +157,7 @@ export function constraintText(
       how,
       ({ exclusion }) => ` WITH ${must(exclusion).operator}`,
     );
-    const where =
-      key.where === undefined ? '' : ` WHERE (${conditionText(key.where, how.isPretty)})`;
+    const where = key.where === undefined ? '' : ` WHERE (${conditionText(table, key.where, how)})`;
     return `EXCLUDE ${using}${where}${deparseTiming(key.timing)}`;
   }
   if (key !== undefined) {

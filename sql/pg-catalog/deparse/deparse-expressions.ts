@@ -2,18 +2,24 @@
  * Deparses defaults and domain checks in PostgreSQL's format. The format matters because clients infer a default's type
  * from its text.
  */
-import type { Expr } from '../../parser/ast/ast.ts';
+import type { Expr, FunctionCall } from '../../parser/ast/ast.ts';
 import { columnNames } from '../../parser/ast/column-names.ts';
 import { parseExpression } from '../../parser/parse.ts';
 import { printExpression, quoteLiteral } from '../../parser/print/print.ts';
 import type { SqlType, DomainCheck } from '../../types/sql-type.ts';
-import type { ColumnDescriptor } from '../../catalog/descriptors.ts';
+import type { ColumnDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
 import { writtenType } from '../../catalog/types/type-names.ts';
 import { deparseExpression } from '../../parser/print/print-pretty.ts';
 import { withoutDomain } from '../../types/sql-type.ts';
 import type { RoutineParameter } from '../../catalog/routines/routines.ts';
 import type { SchemaSnapshot } from '../schema-snapshot.ts';
 import { withCurrentNames } from './deparse-view.ts';
+import { explicitForm } from '../../compile/explicit-form.ts';
+import { withExplicitCasts } from '../../binder/expressions/explicit-casts.ts';
+import type { DeparseStyle } from '../../functions/catalog-lookups.ts';
+import { contextOf, domainBinder } from '../../compile/row-expressions.ts';
+import { SqlError } from '../../errors/sql-error.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
 
 const columns = new Map<string, ReadonlySet<string>>();
 const COLUMNS_MAX = 10_000;
@@ -65,16 +71,33 @@ export function deparseParameterDefault(
   return deparseDefaultSql(printExpression(expr), type);
 }
 
+/** Deparses a stored expression, or a comma-separated list of them, such as index expressions or parameter defaults. */
+export function deparseList(
+  sql: string,
+  table: TableDescriptor | undefined,
+  { isPretty, format }: DeparseStyle,
+): string {
+  if (sql.startsWith('({QUERY ')) {
+    const message = 'input is a query, not an expression';
+    throw new SqlError(SQLSTATE.INVALID_PARAMETER_VALUE, message);
+  }
+  const { args } = parseExpression(`list(${sql})`) as FunctionCall;
+  const shown = table === undefined ? args : args.map((each) => explicitForm(table, each, format));
+  return shown.map((each) => deparseExpression(each, isPretty)).join(', ');
+}
+
 /** Matches a string literal, a quoted identifier, or the keyword VALUE in a domain constraint. */
 const QUOTED_OR_VALUE = /'(?:[^']|'')*'|"(?:[^"]|"")*"|(?<![.:\w])value(?![\w(])/g;
 
 export function deparseDomainCheck(
-  { sql, isNotValidated }: DomainCheck,
-  isPretty: boolean,
+  base: SqlType,
+  { sql, types = [], isNotValidated }: DomainCheck,
+  { isPretty, format }: DeparseStyle,
 ): string {
-  const condition = deparseExpression(parseExpression(sql), isPretty).replaceAll(
-    QUOTED_OR_VALUE,
-    (word) => (word === 'value' ? 'VALUE' : word),
+  const { binder } = domainBinder(contextOf(sql, [base, ...types]), base);
+  const expr = withExplicitCasts(binder, parseExpression(sql), format);
+  const condition = deparseExpression(expr, isPretty).replaceAll(QUOTED_OR_VALUE, (word) =>
+    word === 'value' ? 'VALUE' : word,
   );
   return `CHECK (${condition})${isNotValidated === true ? ' NOT VALID' : ''}`;
 }

@@ -61,7 +61,10 @@ export function withCurrentNames<T>(
   const changesOf = (part: Expr | TableRef | TypeName): object | undefined => {
     const literal = regclassLiteral(part);
     if (literal !== undefined) {
-      const use = uses.find((each) => fullName(each) === literal.value);
+      // Earlier releases did not quote names that contain `$`.
+      const plain = (name: string): string =>
+        name.replaceAll(/"([a-z_][a-z\d_]*\$[a-z\d_$]*)"/gu, '$1');
+      const use = uses.find((each) => plain(fullName(each)) === plain(literal.value));
       const now = use && asRelation(find(use.relationId));
       return now && { operand: { ...literal, value: fullName(now) } };
     }

@@ -15,6 +15,7 @@ import type {
   ObjectAddress,
   ObjectIdentity,
   StoredSpans,
+  DeparseStyle,
 } from '../../functions/catalog-lookups.ts';
 import {
   REGCLASS,
@@ -43,7 +44,7 @@ import { permissionDenied } from '../../catalog/roles/denials.ts';
 import { privilegesOfRole, roleNamed, roleWithOid } from '../../catalog/roles/role-privileges.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { userTypeName, namedPart } from '../../types/user-types.ts';
-import { deparseDomainCheck } from '../deparse/deparse-expressions.ts';
+import { deparseDomainCheck, deparseList } from '../deparse/deparse-expressions.ts';
 import { LruCache } from '../../../base/lru-cache.ts';
 import { isSystemRelation } from '../../catalog/system/system-table.ts';
 import { columnProperty, constraintText, indexText } from '../deparse/definition-texts.ts';
@@ -276,14 +277,21 @@ export class CatalogObjectNames implements CatalogLookups {
     });
   }
 
-  indexDefinition(oid: number, column: number, isPretty: boolean): string | null {
+  expressionText(sql: string, oid: number, style: DeparseStyle): string {
+    const relation = this.#schema.relation(oid);
+    return this.unqualifiedSql(
+      deparseList(sql, relation?.kind === 'table' ? relation : undefined, style),
+    );
+  }
+
+  indexDefinition(oid: number, column: number, style: DeparseStyle): string | null {
     const relation = this.#schema.relation(oid);
     if (relation?.kind !== 'index') return null;
     const { table } = relation;
     const full = `${quoteIdentifier(table.schema)}.${quoteIdentifier(table.name)}`;
-    const tableName = isPretty ? this.relationDisplayName(table) : full;
+    const tableName = style.isPretty ? this.relationDisplayName(table) : full;
     const collationName = (id: number): string => this.nameOf(REGCOLLATION.oid, id);
-    const how = { column, isPretty, tableName, collationName, searchPath: this.#path };
+    const how = { ...style, column, tableName, collationName, searchPath: this.#path };
     return this.#unqualifyNames(indexText(relation, how));
   }
 
@@ -319,22 +327,23 @@ export class CatalogObjectNames implements CatalogLookups {
     };
   }
 
-  constraintDefinition(oid: number, isPretty: boolean): string | null {
+  constraintDefinition(oid: number, style: DeparseStyle): string | null {
     const found = this.#schema.constraint(oid);
     if (found === undefined) {
       const made = [...this.#schema.triggers].find(
         ({ trigger }) => trigger.constraint?.oid === oid,
       );
       if (made !== undefined) return triggerConstraintText(made.trigger);
-      const { check } = this.#schema.domainCheck(oid) ?? {};
-      return check === undefined ? null : this.unqualifiedSql(deparseDomainCheck(check, isPretty));
+      const { type, check } = this.#schema.domainCheck(oid) ?? {};
+      if (type?.domain === undefined || check === undefined) return null;
+      return this.unqualifiedSql(deparseDomainCheck(type.domain.base, check, style));
     }
     const shown = (id: number): string => {
       const relation = this.#schema.relation(id);
       return relation === undefined ? String(id) : this.relationDisplayName(relation);
     };
     const collationName = (id: number): string => this.nameOf(REGCOLLATION.oid, id);
-    const how = { isPretty, shown, collationName, searchPath: this.#path };
+    const how = { ...style, shown, collationName, searchPath: this.#path };
     return this.unqualifiedSql(constraintText(this.#schema, found, how));
   }
 

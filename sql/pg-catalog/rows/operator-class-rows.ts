@@ -20,8 +20,8 @@ import { OPERATOR_CLASSES, operatorClassOf } from '../../catalog/system/type-fac
 import type { SchemaSnapshot } from '../schema-snapshot.ts';
 import { indexMethodRows } from '../../catalog/system/built-in-rows.ts';
 
-function isListedElsewhere({ method, name }: OperatorClass): boolean {
-  return method === 'btree' && OPERATOR_CLASSES.some(([, other]) => other === name);
+function oidListedElsewhere({ method, name }: OperatorClass): number | undefined {
+  return method === 'btree' ? OPERATOR_CLASSES.find(([, other]) => other === name)?.[0] : undefined;
 }
 
 /**
@@ -32,7 +32,8 @@ function* classesIn(schema: SchemaSnapshot): Iterable<readonly [OperatorClass, s
   for (const each of OPERATOR_CLASS_LIST) {
     const { extension } = each;
     const home = extension && schema.extensions.find(({ name }) => name === extension)?.schema;
-    if (isListedElsewhere(each) || (extension !== undefined && home === undefined)) continue;
+    if (oidListedElsewhere(each) !== undefined || (extension !== undefined && home === undefined))
+      continue;
     yield [each, home ?? 'pg_catalog'];
   }
 }
@@ -74,8 +75,11 @@ export function classOidOf(
   index: IndexDescriptor,
   column: IndexColumn,
 ): number {
-  if (!usesDefaultBtreeClass(index, column)) return classOfColumn(table, index, column).oid;
+  if (!usesDefaultBtreeClass(index, column)) {
+    const named = classOfColumn(table, index, column);
+    return oidListedElsewhere(named) ?? named.oid;
+  }
   const type = indexedType(table, column);
   const own = defaultClassOf('btree', type);
-  return own?.type === type.oid ? own.oid : operatorClassOf(type);
+  return own === undefined ? operatorClassOf(type) : (oidListedElsewhere(own) ?? own.oid);
 }

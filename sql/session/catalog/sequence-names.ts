@@ -1,6 +1,6 @@
 /** The lookups and privilege checks of `nextval` and the other sequence functions. */
 import type { Steps } from '../../../base/steps.ts';
-import type { SequenceDescriptor } from '../../catalog/descriptors.ts';
+import type { SequenceDescriptor, RelationDescriptor } from '../../catalog/descriptors.ts';
 import { permissionDenied } from '../../catalog/roles/denials.ts';
 import { requirePrivilege } from '../../catalog/roles/relation-privileges.ts';
 import { privilegesOfRole } from '../../catalog/roles/role-privileges.ts';
@@ -18,6 +18,9 @@ import {
   requireSchemaUsage,
   withCatalog,
 } from './table-lookup.ts';
+import { columnsByName } from '../../catalog/descriptors.ts';
+import { allColumnsOf } from '../../pg-catalog/table-parts.ts';
+import { keyName } from '../../catalog/namespaces.ts';
 
 /** Returns the sequence lookups for `nextval` and related functions, which take SQL identifiers in a string. */
 export function sequenceNames(ctx: CatalogContext): SequenceNames {
@@ -83,20 +86,52 @@ function newSequenceNames(ctx: CatalogContext): SequenceNames {
     *serialSequence(table: string, column: string): Steps<string | null> {
       const { schema, name: relation } = relationOfText(table, isCurrent);
       const found = yield* findRelation(ctx, schema, relation);
-      if (found?.kind !== 'table') throw undefinedTable(plainName(table));
-      const owned = found.columns.find((c) => c.name === column && !c.isHidden);
-      if (owned === undefined) {
+      const names =
+        found === undefined ? yield* otherColumnNames(ctx, schema, relation) : columnNamesOf(found);
+      if (names === undefined) throw undefinedTable(plainName(table));
+      if (!names.includes(column)) {
         throw new SqlError(
           SQLSTATE.UNDEFINED_COLUMN,
           `column "${column}" of relation "${relation}" does not exist`,
         );
       }
-      const id = owned.ownedSequenceId;
+      if (found?.kind !== 'table') return null;
+      const id = found.columns.find((c) => c.name === column && !c.isHidden)?.ownedSequenceId;
       if (id === undefined) return null;
       const sequence = yield* withCatalog(ctx, (catalog) => catalog.byId(id));
       return sequence === undefined ? null : fullName(sequence);
     },
   };
+}
+
+function columnNamesOf(relation: RelationDescriptor): readonly string[] {
+  if (relation.kind === 'sequence') return ['last_value', 'log_cnt', 'is_called'];
+  return columnsByName(relation).map(({ name }) => name);
+}
+
+/** Returns the column names of an index or a composite type, which `findRelation` does not find. */
+function otherColumnNames(
+  ctx: CatalogContext,
+  schema: string | undefined,
+  name: string,
+): Steps<readonly string[] | undefined> {
+  const schemas = schema === undefined ? ctx.settings.config.searchPath : [schema];
+  return withCatalog(ctx, function* (catalog) {
+    for (const each of schemas) {
+      const entry = yield* catalog.nameInTxn(each, name);
+      const table = entry && (yield* catalog.byId(entry.id));
+      if (table?.kind !== 'table') continue;
+      const index = [table.primary, ...table.indexes].find((other) => other.name === name);
+      return (
+        index &&
+        allColumnsOf(index).map(
+          ({ columnId }) => table.columns.find(({ id }) => id === columnId)?.name ?? 'expr',
+        )
+      );
+    }
+    const type = yield* catalog.inPath(schemas, keyName('type', name));
+    return type?.kind === 'type' ? type.attributes?.map((attribute) => attribute.name) : undefined;
+  });
 }
 
 /** Throws the error for a schema that the user cannot use: permission denied if it exists, and 3F000 otherwise. */

@@ -11,11 +11,12 @@ import { typeWithOid } from '../catalog/table-lookup.ts';
 import { Portal } from './portal.ts';
 import type { BoundStatement, ResultSink } from '../session-api.ts';
 import type { SessionContext } from '../state/session-context.ts';
-import { parsedText } from './long-texts.ts';
+import { parsedText, inStages } from './long-texts.ts';
 import type { PreparedStatement } from './prepared-statement.ts';
 import { statementKind } from '../statements/statement-kinds.ts';
 import type { Runner } from '../statements/runner.ts';
 import { type BoundParameters, NO_PARAMETERS } from './bound-parameters.ts';
+import { withStandardStrings } from '../../parser/standard-strings.ts';
 
 interface ParseMessage {
   readonly name: string;
@@ -27,15 +28,18 @@ interface ParseMessage {
 export function* prepareStatement(runner: Runner, source: ParseMessage): Steps<void> {
   const { ctx } = runner;
   const preparing = preparedOf(runner, source);
-  if (source.name !== '') return yield* ctx.prepared.keep(source.name, preparing);
+  if (source.name !== '')
+    return yield* ctx.prepared.keep(source.name, preparing, ctx.time.statementMs);
   // The previous unnamed statement is discarded even if preparing the new one fails.
   ctx.prepared.delete('');
-  ctx.prepared.add('', yield* preparing, 0);
+  ctx.prepared.setUnnamed(yield* preparing);
 }
 
 export function* preparedOf(runner: Runner, source: ParseMessage): Steps<PreparedStatement> {
   const { ctx } = runner;
-  const { text } = source;
+  const text = ctx.settings.config.hasStandardStrings
+    ? source.text
+    : yield* inStages(ctx, source.text, withStandardStrings(source.text));
   const statements = yield* parsedText(ctx, text);
   if (source.sink !== undefined) ctx.reportTruncatedNames(source.sink, statements);
   if (statements.length > 1) {

@@ -52,7 +52,7 @@ import { rowsOfTag } from '../stats/statement-tracker.ts';
 import { NO_PARAMETERS } from './bound-parameters.ts';
 import type { Job, RunMode } from './job.ts';
 import { liftedValues } from './lifted-literals.ts';
-import { parsedText } from './long-texts.ts';
+import { parsedText, inStages } from './long-texts.ts';
 import { tryNewerSnapshot, wantsNewerSnapshot } from './newer-snapshot.ts';
 import { isReady, type ReadyPlan } from './plan-cache.ts';
 import { readyPlanFor } from './prepared-statement.ts';
@@ -66,6 +66,7 @@ import { finishPresuming, openPresumptions, throwEarlierViolation } from './pres
 import { expectSequences } from './expected-sequences.ts';
 import { cachedPartitionPlan } from './partition-plans.ts';
 import type { Plan } from '../../plan/statement-planner.ts';
+import { withStandardStrings } from '../../parser/standard-strings.ts';
 
 /** The only statement of a Query message, unparsed. It differs from an earlier row program only in its literals. */
 interface KnownText {
@@ -112,10 +113,15 @@ export class StatementLifecycle {
   /** Runs the statements of a Query message. */
   runText(text: string, sink: ResultSink): Steps<void> {
     const { kept, settings } = this.#ctx;
+    if (!settings.config.hasStandardStrings) return this.#rewriteAndRun(text, sink);
     const lifted = liftLiterals(text.endsWith(';') ? text.slice(0, -1) : text);
     const ready = lifted && kept.programTexts.find(lifted, settings);
     if (lifted === undefined || ready === undefined) return this.#parseAndRun(text, sink);
     return this.runMessage([{ text, lifted, ready }], sink, true, 0);
+  }
+
+  *#rewriteAndRun(text: string, sink: ResultSink): Steps<void> {
+    yield* this.#parseAndRun(yield* inStages(this.#ctx, text, withStandardStrings(text)), sink);
   }
 
   *#parseAndRun(text: string, sink: ResultSink): Steps<void> {

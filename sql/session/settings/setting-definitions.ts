@@ -13,7 +13,6 @@ import type { SettingDefinition } from './setting-kinds.ts';
 import {
   enumerated,
   exactSize,
-  fixed,
   integer,
   invalidValue,
   milliseconds,
@@ -68,7 +67,7 @@ const DEFINITIONS: readonly SettingDefinition[] = [
     isReported: true,
   },
   { name: 'TimeZone', defaultValue: 'UTC', isReported: true, parse: parseTimeZone },
-  { ...fixed('standard_conforming_strings', 'on'), isReported: true },
+  { ...bool('standard_conforming_strings', 'on'), isReported: true },
   enumerated('default_transaction_isolation', 'serializable', ISOLATION_LEVELS),
   enumerated('transaction_isolation', 'serializable', ISOLATION_LEVELS),
   { ...bool('default_transaction_read_only', 'off'), isReported: true },

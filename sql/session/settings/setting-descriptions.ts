@@ -70,7 +70,7 @@ export const SETTING_DESCRIPTIONS: Readonly<Record<string, string>> = {
   session_replication_role:
     'Selects the triggers that fire. The value replica disables ordinary triggers and foreign key checks.',
   standard_conforming_strings:
-    'Backslashes in ordinary string literals are not escapes. This cannot be turned off.',
+    'Backslashes in ordinary string literals are not escapes. Only a session can turn this off.',
   statement_timeout: 'Cancels a statement that runs for this long. 0 disables the timeout.',
   synchronous_commit: 'Has no effect. A commit always waits until it is durable on a quorum.',
   tcp_user_timeout:

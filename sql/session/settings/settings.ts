@@ -9,7 +9,7 @@ import {
   serverVersionOf,
   serverVersionText,
 } from '../../catalog/system/server-version.ts';
-import { SqlError } from '../../errors/sql-error.ts';
+import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { TextEncoding } from '../../types/text/encoding.ts';
 import { UTF8, textEncoding } from '../../types/text/encoding.ts';
@@ -54,6 +54,7 @@ export interface SettingsContext {
 /** Settings that the session itself reads, resolved once per change. */
 export interface SessionConfig {
   readonly serverVersion: ServerVersion;
+  readonly hasStandardStrings: boolean;
   readonly statementTimeoutMs: number;
   readonly transactionTimeoutMs: number;
   readonly lockTimeoutMs: number;
@@ -389,10 +390,17 @@ export class Settings {
     this.#config = undefined;
   }
 
-  /** Validates a change without applying it. Throws if `set` would reject the name or the value. */
+  /** Validates a value that is stored for a role, a database or a routine, without applying it. */
   check(name: string, text: string | undefined): void {
     this.#requireSetPrivilege(name);
-    this.#parse(name, text);
+    const value = this.#parse(name, text);
+    // A default would also apply to pg_dump, which would misread the literals in deparsed definitions.
+    if (value === 'off' && name.toLowerCase() === 'standard_conforming_strings') {
+      throw notSupported(
+        'standard_conforming_strings cannot be turned off for a role, a database or a routine',
+        'Use SET, or an option of the connection.',
+      );
+    }
   }
 
   /** Runs RESET ALL, which keeps `role`, `session_authorization` and the transaction modes. */
@@ -519,6 +527,7 @@ export class Settings {
       clientUser,
       serverVersion,
       sessionUser: login.oid === NO_ROLE ? clientUser : login,
+      hasStandardStrings: this.show('standard_conforming_strings') === 'on',
       statementTimeoutMs: durationMs(this.show('statement_timeout')),
       transactionTimeoutMs: durationMs(this.show('transaction_timeout')),
       lockTimeoutMs: durationMs(this.show('lock_timeout')),

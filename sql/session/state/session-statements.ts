@@ -9,11 +9,18 @@ import { sizedSteps } from '../../parser/statement-size.ts';
 const PREPARED_MAX = 10000;
 const STATEMENT_BYTES = 512;
 
+interface NamedStatement {
+  readonly prepared: PreparedStatement;
+  readonly preparedMs: number;
+  /** Bytes charged to the session's memory. */
+  readonly bytes: number;
+}
+
 export class SessionStatements {
   readonly #memory: SessionMemory;
   readonly #byName = new Map<string, PreparedStatement>();
-  /** Bytes charged for each named statement. The unnamed statement is not counted, because the next one replaces it. */
-  readonly #bytes = new Map<string, number>();
+  /** The unnamed statement is not counted, because the next one replaces it. */
+  readonly #named = new Map<string, NamedStatement>();
 
   constructor(memory: SessionMemory) {
     this.#memory = memory;
@@ -39,13 +46,14 @@ export class SessionStatements {
     );
   }
 
-  all(): IterableIterator<[string, PreparedStatement]> {
-    return this.#byName.entries();
+  named(): ReadonlyMap<string, NamedStatement> {
+    return this.#named;
   }
 
   /** Runs `preparing`, and stores the resulting statement under `name`, which is not empty. */
-  *keep(name: string, preparing: Steps<PreparedStatement>): Steps<void> {
-    const { value, bytes } = yield* sizedSteps(preparing);
+  *keep(name: string, preparing: Steps<PreparedStatement>, nowMs: number): Steps<void> {
+    // Anything that came from the node's caches is shared with other sessions and is not counted.
+    const { value: prepared, bytes: builtBytes } = yield* sizedSteps(preparing);
     if (this.#byName.has(name)) {
       throw new SqlError(
         SQLSTATE.DUPLICATE_PREPARED_STATEMENT,
@@ -57,27 +65,21 @@ export class SessionStatements {
         hint: 'Use DEALLOCATE to release prepared statements that are no longer needed.',
       });
     }
-    this.add(name, value, bytes);
+    const textLength = name.length + (prepared.source ?? prepared.text).length;
+    const bytes = STATEMENT_BYTES + 2 * textLength + builtBytes;
+    this.#memory.takeOrThrow(bytes, 'a prepared statement');
+    this.#named.set(name, { prepared, preparedMs: nowMs, bytes });
+    this.#byName.set(name, prepared);
   }
 
-  /**
-   * Adds a statement under a name that must be unused. `builtBytes` is the size of the syntax tree and plan built for
-   * it. Anything that came from the node's caches is shared with other sessions and is not counted.
-   */
-  add(name: string, prepared: PreparedStatement, builtBytes: number): void {
-    if (name !== '') {
-      const textLength = name.length + (prepared.source ?? prepared.text).length;
-      const bytes = STATEMENT_BYTES + 2 * textLength + builtBytes;
-      this.#memory.takeOrThrow(bytes, 'a prepared statement');
-      this.#bytes.set(name, bytes);
-    }
-    this.#byName.set(name, prepared);
+  setUnnamed(prepared: PreparedStatement): void {
+    this.#byName.set('', prepared);
   }
 
   delete(name: string): void {
     if (!this.#byName.delete(name) || name === '') return;
-    this.#memory.giveBack(this.#bytes.get(name) ?? 0);
-    this.#bytes.delete(name);
+    this.#memory.giveBack(this.#named.get(name)?.bytes ?? 0);
+    this.#named.delete(name);
   }
 
   clear(): void {

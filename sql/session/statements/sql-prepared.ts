@@ -27,7 +27,11 @@ const BYTES_PER_CHARACTER = 64;
 
 export function* prepareFromSql(runner: Runner, statement: Prepare, job: Job): Steps<string> {
   runner.ctx.effects.noteLasting('it ran PREPARE');
-  yield* runner.ctx.prepared.keep(statement.name, preparedOf(runner, statement, job));
+  yield* runner.ctx.prepared.keep(
+    statement.name,
+    preparedOf(runner, statement, job),
+    runner.ctx.time.statementMs,
+  );
   return 'PREPARE';
 }
 

@@ -18,6 +18,14 @@ export type { Collation, CollationDefinition, TypeCollation };
 
 export const DEFAULT_COLLATION_OID = 100;
 export const C_ORDER: Collation = { oid: 950, schema: 'pg_catalog', name: 'C' };
+export const POSIX_OID = 951;
+
+/** `POSIX` counts as `C`, because earlier releases stored `C` for both. */
+export function isSameCollation(a: Collation | undefined, b: Collation | undefined): boolean {
+  return (
+    a?.oid === b?.oid || [a?.oid, b?.oid].every((oid) => oid === C_ORDER.oid || oid === POSIX_OID)
+  );
+}
 
 const COLLATORS_MAX = 32;
 const STRINGS: ReadonlySet<string> = new Set([

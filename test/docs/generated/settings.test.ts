@@ -13,7 +13,7 @@ const READ_ONLY = ALL_SETTINGS.filter(({ fixed }) => fixed !== undefined);
 const CHANGEABLE = ALL_SETTINGS.filter(({ fixed }) => fixed === undefined);
 
 /** Settings that do nothing, although their descriptions do not begin with "Has no effect". */
-const ALSO_WITHOUT_EFFECT = ['default_transaction_deferrable', 'standard_conforming_strings'];
+const ALSO_WITHOUT_EFFECT = ['default_transaction_deferrable'];
 
 function hasEffect({ name, description }: SettingDefinition): boolean {
   if (description === undefined || ALSO_WITHOUT_EFFECT.includes(name)) return false;
@@ -93,7 +93,7 @@ it('settings.md describes the node and session settings', async () => {
         'Quorate validates, stores and shows these settings, so that PostgreSQL clients and dumps work. They have no ' +
           'effect. For example, `enable_seqscan = off` does not change a plan, and a commit is durable even with ' +
           '`synchronous_commit = off`. A value that would change query results in PostgreSQL, such as ' +
-          '`standard_conforming_strings = off`, is rejected with `0A000`.',
+          '`transform_null_equals = on`, is rejected with `0A000`.',
       ),
       ...settingBlocks(CHANGEABLE.filter((each) => !hasEffect(each))),
     ],

@@ -13,7 +13,7 @@ import { SqlError } from '../../../errors/sql-error.ts';
 import { SQLSTATE } from '../../../errors/sqlstate.ts';
 import type { Alteration } from '../alteration.ts';
 import { bindCheck } from '../create-table.ts';
-import { checkConflict, conditionOf } from './inheritance-rules.ts';
+import { checkConflict, isSameCondition } from './inheritance-rules.ts';
 import { textInIndex } from '../../../catalog/tables/index-parts.ts';
 
 /** Adds a parent's CHECK constraint to a child. Returns false if the child already has it. */
@@ -21,7 +21,7 @@ export function inheritCheck(alteration: Alteration, check: CheckDescriptor): bo
   const { name, isNotEnforced } = check;
   const isNotValidated = isNotEnforced ?? check.isNotValidated ?? false;
   const own = alteration.builder.checks.find((each) => each.name === name);
-  if (own !== undefined && conditionOf(own) === conditionOf(check)) {
+  if (own !== undefined && isSameCondition(alteration.builder.finish(), own, check)) {
     requireMergeable(alteration, own, { isNotValidated, isNotEnforced });
     return false;
   }
@@ -57,7 +57,8 @@ export function* makeCheckLocal(alteration: Alteration, given: CheckConstraint):
   const { editor, before, builder } = alteration;
   const own = builder.checks.find(({ name }) => name === given.name);
   if (own?.isInherited !== true || isPartition(before)) return false;
-  if (conditionOf(own) !== conditionOf(yield* bindCheck(editor, builder, given.expr))) return false;
+  const bound = yield* bindCheck(editor, builder, given.expr);
+  if (!isSameCondition(builder.finish(), own, bound)) return false;
   if (given.noInherit) throw checkConflict(own, 'inherited', `relation "${before.name}"`);
   const isNotEnforced = given.enforced === false || undefined;
   requireMergeable(alteration, own, { isNotValidated: given.notValid, isNotEnforced });

@@ -1,6 +1,10 @@
 /** CREATE TABLE with PARTITION BY, PARTITION OF or INHERITS. */
 import type { Steps } from '../../../../base/steps.ts';
-import type { ColumnDescriptor, TableDescriptor } from '../../../catalog/descriptors.ts';
+import type {
+  ColumnDescriptor,
+  TableDescriptor,
+  CheckDescriptor,
+} from '../../../catalog/descriptors.ts';
 import { isPartition, isPartitioned } from '../../../catalog/partitions/inheritance-tree.ts';
 import { rejectsNull, withNotNull } from '../../../catalog/tables/not-null.ts';
 import type { TableBuilder } from '../../../catalog/tables/table-builder.ts';
@@ -21,11 +25,11 @@ import { copyColumn } from '../copy-table.ts';
 import { collatedType, createTable } from '../create-table.ts';
 import { changeInheritance, changeTable, link, tableWithId } from './inheritance-links.ts';
 import {
-  conditionOf,
   isSameColumnType,
   mismatch,
   inheritableChecks,
   wrongTable,
+  isSameCondition,
 } from './inheritance-rules.ts';
 import { fenceNewChild } from './inheritance-fencing.ts';
 import type { Bound } from '../../../catalog/partitions/inheritance.ts';
@@ -34,6 +38,7 @@ import type { Place } from '../../../ddl/object-kind.ts';
 import { groupOfPartition, likelyGroupOf } from './likely-partitions.ts';
 import { boundOf, evaluateBound, partitionKeyOf } from './partition-bounds.ts';
 import type { SchemaEditor } from '../../../ddl/schema-editor.ts';
+import { isSameCollation } from '../../../types/text/collation.ts';
 
 export function* createTableWithInheritance(
   editor: SchemaEditor,
@@ -206,7 +211,7 @@ function checkMergedType(what: string, inherited: SqlType, own: SqlType): void {
     const detail = `${formatType(inherited)} versus ${formatType(own)}`;
     throw mismatch(`${what} has a type conflict`, detail);
   }
-  if (inherited.collation?.oid === own.collation?.oid) return;
+  if (isSameCollation(inherited.collation, own.collation)) return;
   const [a, b] = [inherited, own].map(({ collation }) => collation?.name ?? 'default');
   const detail = `"${a}" versus "${b}"`;
   throw new SqlError(SQLSTATE.COLLATION_MISMATCH, `${what} has a collation conflict`, { detail });
@@ -280,17 +285,17 @@ function noteMergedChecks(
   table: TableDescriptor,
   parents: readonly TableDescriptor[],
 ): void {
-  const inherited = new Map<string, string>();
+  const inherited = new Map<string, CheckDescriptor>();
   for (const check of parents.flatMap(inheritableChecks)) {
-    const condition = conditionOf(check);
-    if ((inherited.get(check.name) ?? condition) !== condition) {
+    if (!isSameCondition(table, inherited.get(check.name) ?? check, check)) {
       const message = `check constraint name "${check.name}" appears multiple times but with different expressions`;
       throw new SqlError(SQLSTATE.DUPLICATE_OBJECT, message);
     }
-    inherited.set(check.name, condition);
+    inherited.set(check.name, check);
   }
   for (const check of table.checks) {
-    if (inherited.get(check.name) !== conditionOf(check)) continue;
+    const other = inherited.get(check.name);
+    if (other === undefined || !isSameCondition(table, other, check)) continue;
     ports.notice('00000', `merging constraint "${check.name}" with inherited definition`);
   }
 }

@@ -226,7 +226,7 @@ function mergeColumn({ editor, builder }: Alteration, column: ColumnDescriptor):
   const own = columnNamed(builder, column.name);
   if (own === undefined) return false;
   requireSameType(builder.name, own, column);
-  requireSameGeneration(own, column);
+  requireSameGeneration(builder.finish(), own, column);
   const message = `merging definition of column "${column.name}" for child "${builder.name}"`;
   editor.ports.notice('00000', message);
   return true;

@@ -8,21 +8,20 @@ import type {
 } from '../../../catalog/descriptors.ts';
 import { namedIndexes } from '../../../catalog/descriptors.ts';
 import { isWrittenAsExclude } from '../../../catalog/tables/exclusion.ts';
-import { textInIndex, usesColumn } from '../../../catalog/tables/index-parts.ts';
+import { usesColumn } from '../../../catalog/tables/index-parts.ts';
 import { isPartitioned } from '../../../catalog/partitions/inheritance-tree.ts';
 import type { PartitionKey } from '../../../catalog/partitions/inheritance.ts';
 import { indexOfKey } from '../../../catalog/partitions/partition-map.ts';
 import { rejectsNull } from '../../../catalog/tables/not-null.ts';
 import { SqlError, notSupported } from '../../../errors/sql-error.ts';
 import { SQLSTATE } from '../../../errors/sqlstate.ts';
-import { parseExpression } from '../../../parser/parse.ts';
 import type { SqlType } from '../../../types/sql-type.ts';
 import { typeOid } from '../../../types/sql-type.ts';
 import { tableWithId } from './inheritance-links.ts';
 import type { SchemaEditor } from '../../../ddl/schema-editor.ts';
-import { equalityName } from '../../../types/text/collation.ts';
-import { comparableSql } from '../../../catalog/tables/comparable-sql.ts';
-import { typesEmbeddedIn } from '../../../catalog/types/embedded-types.ts';
+import { equalityName, isSameCollation } from '../../../types/text/collation.ts';
+import { withEmbeddedTypes } from '../../../catalog/types/embedded-types.ts';
+import { canonicalSql } from '../../../compile/explicit-form.ts';
 
 export function invalidTable(message: string, hint?: string): SqlError {
   return new SqlError(SQLSTATE.INVALID_TABLE_DEFINITION, message, { hint });
@@ -42,9 +41,13 @@ export function inheritableChecks({
   return checks.filter(({ noInherit }) => noInherit !== true);
 }
 
-/** Returns a CHECK condition without table qualifiers, so that it can be compared between tables. */
-export function conditionOf({ sql, types }: Pick<CheckDescriptor, 'sql' | 'types'>): string {
-  return comparableSql(textInIndex(parseExpression(sql)), types);
+type Condition = Pick<CheckDescriptor, 'sql' | 'types'>;
+
+/** Checks whether two CHECK conditions mean the same for the columns of `table`, however they are written. */
+export function isSameCondition(table: TableDescriptor, a: Condition, b: Condition): boolean {
+  const textOf = ({ sql, types }: Condition): string =>
+    canonicalSql(withEmbeddedTypes(table, types), sql);
+  return a.sql === b.sql || textOf(a) === textOf(b);
 }
 
 /**
@@ -183,10 +186,11 @@ export function requireCompatibleChild(parent: TableDescriptor, child: TableDesc
     const must = (what: string): SqlError => mismatch(`column "${name}" in child table ${what}`);
     if (isNotNull && !own.isNotNull) throw must('must be marked NOT NULL');
     if (rejectsNull(inherited) && !rejectsNull(own)) throw must('must be marked NOT NULL');
-    requireSameGeneration(own, inherited);
+    requireSameGeneration(child, own, inherited);
     if (generatedSql === undefined) continue;
-    const wanted = comparableSql(generatedSql, typesEmbeddedIn(parent));
-    if (comparableSql(own.generatedSql ?? '', typesEmbeddedIn(child)) === wanted) continue;
+    const wanted = canonicalSql(parent, generatedSql);
+    if (own.generatedSql !== undefined && canonicalSql(child, own.generatedSql) === wanted)
+      continue;
     const isGenerated = own.generatedSql !== undefined;
     throw must(
       isGenerated ? 'has a conflicting generation expression' : 'must be a generated column',
@@ -196,7 +200,7 @@ export function requireCompatibleChild(parent: TableDescriptor, child: TableDesc
     const own = child.checks.find(({ name }) => name === check.name);
     if (own === undefined) throw mismatch(`child table is missing constraint "${check.name}"`);
     const shown = `child table "${child.name}"`;
-    if (conditionOf(own) !== conditionOf(check)) {
+    if (!isSameCondition(child, own, check)) {
       throw mismatch(`${shown} has different definition for check constraint "${check.name}"`);
     }
     if (own.noInherit === true) throw checkConflict(own, 'non-inherited', shown);
@@ -208,7 +212,11 @@ export function requireCompatibleChild(parent: TableDescriptor, child: TableDesc
 }
 
 /** A scan of the parent evaluates the parent's expression, so a virtual column must be the same in the whole tree. */
-export function requireSameGeneration(own: ColumnDescriptor, inherited: ColumnDescriptor): void {
+export function requireSameGeneration(
+  child: TableDescriptor,
+  own: ColumnDescriptor,
+  inherited: ColumnDescriptor,
+): void {
   if (!own.isVirtual && !inherited.isVirtual) return;
   const column = `column "${own.name}"`;
   if (own.generatedSql === undefined)
@@ -217,7 +225,8 @@ export function requireSameGeneration(own: ColumnDescriptor, inherited: ColumnDe
     throw mismatch(`${column} in child table must not be a generated column`);
   if (own.isVirtual !== inherited.isVirtual)
     throw mismatch(`${column} inherits from generated column of different kind`);
-  if (own.generatedSql !== inherited.generatedSql) throw differentGeneration();
+  if (canonicalSql(child, own.generatedSql) !== canonicalSql(child, inherited.generatedSql))
+    throw differentGeneration();
 }
 
 export function differentGeneration(): SqlError {
@@ -240,7 +249,7 @@ export function requireSameType(
   const differs = (what: string): string =>
     `child table "${childName}" has different ${what} for column "${name}"`;
   if (!isSameColumnType(own.type, type)) throw mismatch(differs('type'));
-  if (own.type.collation?.oid !== type.collation?.oid) {
+  if (!isSameCollation(own.type.collation, type.collation)) {
     throw new SqlError(SQLSTATE.COLLATION_MISMATCH, differs('collation'));
   }
 }

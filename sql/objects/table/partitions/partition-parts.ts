@@ -16,11 +16,10 @@ import type { Alteration } from '../alteration.ts';
 import { withEnforcement } from '../constraints/foreign-keys.ts';
 import { copyIndex } from '../copy-table.ts';
 import type { Reference } from '../constraints/foreign-keys.ts';
-import { comparableSql } from '../../../catalog/tables/comparable-sql.ts';
-import { typesEmbeddedIn } from '../../../catalog/types/embedded-types.ts';
 import { routinesAmong } from '../../../catalog/routines/called-routines.ts';
 import { nativeRoutine } from '../../../extensions/all-extensions.ts';
 import type { Embedded } from '../../../types/sql-type.ts';
+import { canonicalSql } from '../../../compile/explicit-form.ts';
 
 /** The fields that do not affect what an index or foreign key does. They are ignored when testing for equivalence. */
 // prettier-ignore
@@ -42,7 +41,7 @@ function canonicalDefinitionOf(
     if (IGNORED_FIELDS.has(key) || value === false) return undefined;
     if (key === 'columnId') return nameOf(value);
     if ((key === 'sql' || key === 'where') && typeof value === 'string')
-      return comparableSql(value, typesEmbeddedIn(table));
+      return canonicalSql(table, value);
     if (key === 'types' || key === 'whereTypes') {
       // The text identifies everything but the overloads of user-defined routines.
       const own = routinesAmong((value ?? []) as Embedded[]).filter((each) => !nativeRoutine(each));

@@ -68,7 +68,7 @@ describe('settings', () => {
     ['extra_float_digits', '9', '22023'],
     ['timezone', 'Mars/Phobos', '22023'],
     ['client_encoding', 'big5', '0A000'],
-    ['standard_conforming_strings', 'off', '0A000'],
+    ['transform_null_equals', 'on', '0A000'],
     ['server_version', '9', '55P02'],
     ['nonsense', '1', '42704'],
   ])('%s = %s is %s', (name, text, sqlState) => {

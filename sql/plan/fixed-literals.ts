@@ -1,0 +1,100 @@
+/** Fixes the values of literals when an expression is stored, so that they do not depend on later sessions. */
+import type { BindContext } from '../binder/bind-context.ts';
+import { FIRST_OBJECT_ID } from '../catalog/store/catalog-keys.ts';
+import { SqlError } from '../errors/sql-error.ts';
+import { SQLSTATE } from '../errors/sqlstate.ts';
+import type { EvalContext } from '../functions/eval-context.ts';
+import type { Expr } from '../parser/ast/ast.ts';
+import { parseExpression } from '../parser/parse.ts';
+import { quoteLiteral } from '../parser/print/print.ts';
+import type { ArrayValue } from '../types/datum.ts';
+import type { SqlType } from '../types/sql-type.ts';
+import { decodeText, encodeText } from '../types/text-format.ts';
+import { displayName } from '../types/type-registry.ts';
+import { mapChildren } from './renamed-types.ts';
+import type { Scalar } from '../algebra/scalar.ts';
+import { rewriteScalar } from '../algebra/walk.ts';
+import { FOLD_CONTEXT } from '../compile/fold-context.ts';
+import { containsObjectNames } from '../types/sql-type.ts';
+
+/** In a default or a check, literals with these words are evaluated by each transaction. */
+export const RELATIVE_TIME = /now|today|tomorrow|yesterday/iu;
+
+/**
+ * Replaces the literals whose values depend on the session, such as `'today'` or a timestamp without an offset, with
+ * text that means the same value everywhere. `ctx` is the context that bound `expr`. Literals that match `kept` remain.
+ */
+export function withFixedLiterals(
+  expr: Expr,
+  ctx: BindContext,
+  evalContext: EvalContext,
+  kept?: RegExp,
+): Expr {
+  if (ctx.sessionLiterals === undefined) return expr;
+  const types = new Map(ctx.sessionLiterals.map(({ position, type }) => [position, type]));
+  const change = (node: unknown): unknown => {
+    if (typeof node !== 'object' || node === null) return node;
+    const part = node as Expr;
+    if (part.kind !== 'string') return mapChildren(node, change);
+    const type = types.get(part.position);
+    if (type === undefined || containsObjectNames(type) || kept?.test(part.value) === true)
+      return part;
+    return { ...part, value: fixedText(type, part.value, evalContext) };
+  };
+  return change(expr) as Expr;
+}
+
+function fixedText(type: SqlType, text: string, evalContext: EvalContext): string {
+  return encodeText(type, decodeText(type, text, evalContext), FOLD_CONTEXT);
+}
+
+/** Removes the casts of fixed literals, which count as mutable only because other text could depend on the session. */
+export function withoutLiteralCasts(scalar: Scalar): Scalar {
+  return rewriteScalar(scalar, (part) => {
+    if (part.kind !== 'cast' || containsObjectNames(part.type)) return undefined;
+    const { operand, type } = part;
+    if (operand.kind !== 'constant' || operand.type.name !== 'unknown') return undefined;
+    const { value } = operand;
+    return typeof value === 'string' && fixedText(type, value, FOLD_CONTEXT) === value
+      ? operand
+      : undefined;
+  });
+}
+
+/**
+ * Replaces literals such as `'int4'::regtype` with OIDs, because indexes, generated columns and partition keys are
+ * evaluated without the catalog. That is possible only for built-in objects: others get new OIDs when a database is
+ * copied or restored. `ctx` is the context that bound `expr`. May throw `EvaluationWait`.
+ */
+export function withBuiltInOids(expr: Expr, ctx: BindContext, evalContext: EvalContext): Expr {
+  const literals = ctx.sessionLiterals?.filter(({ type }) => (type.element ?? type).name === 'reg');
+  const types = new Map(literals?.map(({ position, type }) => [position, type]));
+  const change = (node: unknown): unknown => {
+    if (typeof node !== 'object' || node === null) return node;
+    const part = node as Expr;
+    const literal = part.kind === 'cast' ? part.operand : part;
+    const type = literal.kind === 'string' ? types.get(literal.position) : undefined;
+    if (literal.kind !== 'string' || type === undefined) return mapChildren(node, change);
+    const oids = oidSql(literal.value, type, evalContext);
+    return part.kind === 'cast'
+      ? { ...part, operand: parseExpression(oids) }
+      : parseExpression(`${oids}::${displayName(type)}`);
+  };
+  return change(expr) as Expr;
+}
+
+function oidSql(name: string, type: SqlType, evalContext: EvalContext): string {
+  const value = decodeText(type, name, evalContext);
+  const isArray = type.element !== undefined;
+  const oids = isArray ? (value as ArrayValue).elements : [value];
+  if (oids.some((oid) => Number(oid) >= FIRST_OBJECT_ID)) {
+    const message = `cannot use the ${displayName(type)} constant "${name}" in an index, a generated column or a partition key`;
+    throw new SqlError(SQLSTATE.INVALID_OBJECT_DEFINITION, message, {
+      detail: 'Only built-in objects keep their OIDs when a database is copied or restored.',
+      hint: "Store the object's name as text, and compare that.",
+    });
+  }
+  return isArray
+    ? `${quoteLiteral(`{${oids.map((oid) => (oid === null ? 'NULL' : Number(oid))).join()}}`)}::oid[]`
+    : `${Number(value)}::oid`;
+}
