@@ -6,6 +6,9 @@
  * `--applications` drives complete applications with concurrent users instead, `--count` times per operation. With
  * `--only TEXT`, an operation whose title lacks that text runs once per client, to create what later ones need.
  *
+ * `--suites` runs the test suites of Python libraries on PostgreSQL and on Quorate, and compares the outcomes. With
+ * `--failed`, only the tests that differed in the previous run are repeated.
+ *
  * `--url` runs the applications against another server, which shows whether a failure is the fault of the application
  * or of Quorate.
  *
@@ -28,6 +31,8 @@ import type { Requirements } from './packages.ts';
 import { FOLDER, installPackages, installedVersion } from './packages.ts';
 import type { Result } from './results.ts';
 import { writeResults } from './results.ts';
+import { compareSuite } from '../suites/compare.ts';
+import { DEBIAN_TOOLS, PYTHON, SUITES } from '../suites/suites.ts';
 
 const POSTGRES_PORT = 5432;
 const NODE_COUNT = 3;
@@ -38,8 +43,10 @@ const { values: options, positionals: names } = parseArgs({
     all: { type: 'boolean' },
     applications: { type: 'boolean' },
     count: { type: 'string', default: '100' },
+    failed: { type: 'boolean' },
     migration: { type: 'boolean' },
     only: { type: 'string', default: '' },
+    suites: { type: 'boolean' },
     url: { type: 'string' },
   },
 });
@@ -49,13 +56,13 @@ function print(text: string): void {
 }
 
 function choose(): { clients: readonly Client[]; applications: readonly Application[] } {
-  const known = [...CLIENTS, ...APPLICATIONS].map(({ name }) => name);
+  const known = [...CLIENTS, ...APPLICATIONS, ...SUITES].map(({ name }) => name);
   const unknown = names.find((name) => !known.includes(name));
   if (unknown !== undefined) {
     throw new Error(`there is no client "${unknown}"; there are ${known.join(', ')}`);
   }
   const { all = false, applications = false } = options;
-  if (names.length === 0 && !all && !applications)
+  if (names.length === 0 && !all && !applications && options.suites !== true)
     return { clients: NODE_CLIENTS, applications: [] };
   return {
     clients: CLIENTS.filter(({ name }) => all || names.includes(name)).filter(
@@ -134,6 +141,12 @@ if (options.migration === true) {
   process.exit(isPassed ? 0 : 1);
 }
 const chosen = choose();
+const suites = SUITES.filter(({ name }) => options.suites === true || names.includes(name));
+if (suites.length > 0) {
+  const [absent] = await installPackages([DEBIAN_TOOLS, PYTHON]);
+  if (absent !== undefined)
+    throw new Error(`the suites need ${absent[1].join(', ')} from ${absent[0].from}`);
+}
 const missing = await installPackages([
   ...chosen.clients,
   ...chosen.applications.flatMap(requirementsOf),
@@ -168,6 +181,11 @@ try {
       only: options.only,
     });
     print(`${application.name}: ${isPassed ? 'passes' : 'fails'}`);
+    if (!isPassed) process.exitCode = 1;
+  }
+  for (const suite of suites) {
+    const isPassed = await compareSuite(suite, url, options.failed === true);
+    print(`${suite.name}: ${isPassed ? 'passes' : 'fails'}`);
     if (!isPassed) process.exitCode = 1;
   }
 } finally {
