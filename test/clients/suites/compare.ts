@@ -16,7 +16,7 @@ import { unpackSource } from './debian-source.ts';
 import type { Suite } from './suites.ts';
 import { PYTHON } from './suites.ts';
 
-/** Of the tests that pass on PostgreSQL, this percentage must pass. */
+/** The required share of the tests that pass on PostgreSQL. */
 const REQUIRED_PERCENT = 99.5;
 
 /** Maps the name of a test to `passed`, `failed` or `skipped`. */

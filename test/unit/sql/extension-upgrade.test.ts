@@ -25,6 +25,6 @@ it('matches the expressions of an older release with new ones', async () => {
     ALTER TABLE p ATTACH PARTITION p1 DEFAULT;
     SELECT indexdef FROM pg_indexes WHERE tablename = 'p1'`;
   expect(await linesOf(session, after)).toEqual([
-    `CREATE INDEX i ON public.p1 USING btree (((h -> 'a')), digest(s, 'md5')) WHERE (h ? 'b')`,
+    `CREATE INDEX i ON public.p1 USING btree (((h -> 'a'::text)), digest(s, 'md5'::text)) WHERE (h ? 'b'::text)`,
   ]);
 });
