@@ -20,6 +20,7 @@ import { indexText } from '../../../../sql/pg-catalog/deparse/definition-texts.t
 import type { ClusterScans } from '../../../../sql/monitoring/cluster-scans.ts';
 import type { Amount, IndexSummary, Placement, TableSummary } from './data-types.ts';
 import type { VisibleDatabase } from './visible-databases.ts';
+import { DEFAULT_FORMAT } from '../../../../sql/types/format-context.ts';
 
 export interface TableIndex {
   readonly table: TableDescriptor;
@@ -142,7 +143,7 @@ export class Inventory {
     };
     const tableName = `${quoteIdentifier(table.schema)}.${quoteIdentifier(table.name)}`;
     const how = { column: 0, isPretty: true, tableName, collationName, searchPath: ['public'] };
-    return indexText({ table, index }, how);
+    return indexText({ table, index }, { ...how, format: DEFAULT_FORMAT });
   }
 }
 
