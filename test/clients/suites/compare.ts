@@ -52,7 +52,7 @@ export async function compareSuite(suite: Suite, url: string, isRerun: boolean):
   return percent >= REQUIRED_PERCENT;
 }
 
-export async function passedOnPostgres(suite: Suite, version: string): Promise<readonly string[]> {
+async function passedOnPostgres(suite: Suite, version: string): Promise<readonly string[]> {
   const definition = JSON.stringify([version, suite.setup, suite.args('')]);
   const hash = createHash('sha256').update(definition).digest('hex').slice(0, 8);
   const file = fileOf(suite, `postgres-${hash}.json`);
