@@ -11,7 +11,7 @@ import type { IndexColumn, IndexDescriptor } from '../catalog/descriptors.ts';
 import { isPlainIndex } from '../catalog/descriptors.ts';
 import { isSystemRelation } from '../catalog/system/system-table.ts';
 import { conjunctsOf } from './conditions.ts';
-import { EQUAL_FRACTION, defaultFraction, isFlag } from './default-selectivity.ts';
+import { EQUAL_FRACTION, countOf, defaultFraction, isFlag } from './default-selectivity.ts';
 import {
   TABLE_ROWS,
   correlationOf,
@@ -102,8 +102,6 @@ export const ENTRY_COST = 1.05;
  * parameters fits.
  */
 const COMBINATIONS_MAX = 65_536;
-/** For an array of unknown length, the element count assumed for costing. */
-const ARRAY_ELEMENTS = 10;
 
 /**
  * Chooses the cheapest access path for the conditions `others` and the scan's row security guard. `wanted` lists the
@@ -386,10 +384,6 @@ function fractionOfKey(scan: ScanRel, id: ColumnId, part: KeyPart): number {
   if (id < 0) return Math.min(1, countOf(part) * EQUAL_FRACTION);
   if (part.isArray) return countOf(part) / (distinctIn(scan, [id]) ?? 1);
   return Math.min(1, fractionOfValues(scan, id, part.values));
-}
-
-function countOf({ values, isArray }: KeyPart): number {
-  return isArray ? ARRAY_ELEMENTS : values.length;
 }
 
 function combinationsOf({ values, isArray }: KeyPart): number {

@@ -9,7 +9,7 @@ import { inputsOf } from '../algebra/walk.ts';
 import { isPlainIndex } from '../catalog/descriptors.ts';
 import { chooseAccess } from './access-path.ts';
 import { conjunctsOf, isEquality } from './conditions.ts';
-import { REFERENCE_DISTINCT, isReference } from './default-selectivity.ts';
+import { REFERENCE_DISTINCT, defaultFilterFraction, isReference } from './default-selectivity.ts';
 import { FILTER_FRACTION, distinctIn, fractionOf, isAnalyzed, tableRows } from './estimate.ts';
 
 /** Default row count for a relation with no better estimate. */
@@ -77,7 +77,8 @@ function passing(rel: Rel, conjuncts: readonly Scalar[]): number {
         return tableRows(rel) * fractionOf(rel, [...conjunctsOf(rel.guard), ...conjuncts]);
       }
       const { rows, covered } = chooseAccess(rel, conjuncts);
-      return rows * fractionOf(rel, [...conjuncts.filter((condition) => !covered.has(condition))]);
+      const filters = conjuncts.filter((condition) => !covered.has(condition));
+      return rows * filters.reduce((part, each) => part * defaultFilterFraction(rel, each), 1);
     }
     case 'filter':
       return passing(rel.input, [...conjunctsOf(rel.condition), ...conjuncts]);

@@ -3,10 +3,10 @@
  * newly installed application runs on these guesses until its tables are analyzed.
  */
 import type { ScanRel } from '../algebra/rel.ts';
-import type { ColumnId } from '../algebra/scalar.ts';
+import type { ColumnId, Scalar } from '../algebra/scalar.ts';
 import { isSystemRelation } from '../catalog/system/system-table.ts';
-import { TABLE_ROWS, distinctIn, tableRows } from './estimate.ts';
-import { isSingle, type KeyPart } from './index-conditions.ts';
+import { FILTER_FRACTION, TABLE_ROWS, distinctIn, tableRows } from './estimate.ts';
+import { conditionsByColumn, isSingle, type KeyPart } from './index-conditions.ts';
 
 export const EQUAL_FRACTION = 0.01;
 /** A referenced row, or an object in a system table, is assumed to have ten rows that belong to it. */
@@ -15,6 +15,8 @@ export const REFERENCE_DISTINCT = TABLE_ROWS / 10;
 const FLAG_FRACTION = 0.2;
 /** A column whose values repeat this often is assumed to gain no values as the table grows. */
 const REPEATS_MIN = 10;
+/** For an array of unknown length, the element count assumed for costing. */
+const ARRAY_ELEMENTS = 10;
 
 /** Returns true if the column belongs to a system table, or is the last column of a foreign key. */
 export function isReference({ table, columns }: ScanRel, id: ColumnId): boolean {
@@ -36,4 +38,19 @@ export function defaultFraction(scan: ScanRel, id: ColumnId, part: KeyPart): num
   if (distinct * REPEATS_MIN <= tableRows(scan))
     return isSingle(part) ? Math.min(FLAG_FRACTION, 1 / distinct) : EQUAL_FRACTION;
   return isReference(scan, id) ? 1 / REFERENCE_DISTINCT : EQUAL_FRACTION;
+}
+
+/** Returns the assumed fraction of the rows that pass a condition that no index serves. */
+export function defaultFilterFraction(scan: ScanRel, conjunct: Scalar): number {
+  if (scan.table.foreignKeys.length === 0) return FILTER_FRACTION;
+  for (const [id, conditions] of conditionsByColumn(scan, [conjunct])) {
+    const equality = conditions.find(({ kind }) => kind === 'equal');
+    if (equality !== undefined && isReference(scan, id))
+      return Math.min(FILTER_FRACTION, countOf(equality) * defaultFraction(scan, id, equality));
+  }
+  return FILTER_FRACTION;
+}
+
+export function countOf({ values, isArray }: KeyPart): number {
+  return isArray ? ARRAY_ELEMENTS : values.length;
 }

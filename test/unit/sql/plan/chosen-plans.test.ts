@@ -71,6 +71,12 @@ describe('without trusted statistics', () => {
     expect(plan).toContain(`level1_${column}_idx`);
   });
 
+  it('a foreign key is selective even if its partial index does not apply', async () => {
+    const plan = await ask(`EXPLAIN SELECT * FROM level2 b JOIN level1 a ON a.id = b.kind
+      WHERE b.parent IN ('a', 'b') AND a.deleted_at IS NULL`);
+    expect(plan).toMatch(/^Lookup Join/);
+  });
+
   it('a small sample shows which column has few values', async () => {
     await ask(`CREATE TABLE links (field text, post int); CREATE INDEX ON links (field); CREATE INDEX ON links (post);
       INSERT INTO links SELECT g % 2, g / 2 FROM generate_series(1, 60) g`);
