@@ -59,6 +59,17 @@ export function float64At(bytes: Uint8Array, at: number): number {
   return FLOAT.getFloat64(0);
 }
 
+/** Like `writeUInt32BE`, whose checks take six calls. Returns the offset after the number. */
+export function putUint32(bytes: Buffer, at: number, value: number): number {
+  if (value >>> 0 !== value || at < 0 || at + 4 > bytes.length)
+    return bytes.writeUInt32BE(value, at);
+  bytes[at] = value >>> 24;
+  bytes[at + 1] = value >>> 16;
+  bytes[at + 2] = value >>> 8;
+  bytes[at + 3] = value;
+  return at + 4;
+}
+
 /** Copies `source[from, to)` into `target` at offset `at`. Returns the offset after the copied bytes. */
 export function copyBytes(
   source: Buffer,
@@ -116,7 +127,7 @@ export class ByteWriter {
 
   u32(value: number): void {
     this.#reserve(4);
-    this.#length = this.#buffer.writeUInt32BE(value, this.#length);
+    this.#length = putUint32(this.#buffer, this.#length, value);
   }
 
   f64(value: number): void {
@@ -170,7 +181,7 @@ export class ByteWriter {
   }
 
   endSized(start: number): void {
-    this.#buffer.writeUInt32BE(this.#length - start, start - 4);
+    putUint32(this.#buffer, start - 4, this.#length - start);
   }
 
   /** Writes a varint length, followed by a binary string with one byte per character. */

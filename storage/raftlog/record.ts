@@ -8,7 +8,7 @@
  * and determine its batch. The checksum is seeded with the segment number, so that old records in a recycled file do
  * not verify. A length of zero marks the end of a segment.
  */
-import { ByteDecodeError, ByteReader, ByteWriter } from '../../base/bytes.ts';
+import { ByteDecodeError, ByteReader, ByteWriter, putUint32 } from '../../base/bytes.ts';
 import type { RangeId } from '../../base/ids.ts';
 import { rangeId } from '../../base/ids.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
@@ -157,8 +157,8 @@ export class RecordWriter {
   #endRecord(start: number): void {
     const bytes = this.#out.view();
     const body = start + RECORD_HEADER_BYTES;
-    bytes.writeUInt32BE(bytes.length - body, start);
-    bytes.writeUInt32BE(crc32(bytes, body, bytes.length, this.#segment), start + 4);
+    putUint32(bytes, start, bytes.length - body);
+    putUint32(bytes, start + 4, crc32(bytes, body, bytes.length, this.#segment));
   }
 }
 

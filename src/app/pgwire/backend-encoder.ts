@@ -11,7 +11,7 @@ import type { TextEncoding } from '../../../sql/types/text/encoding.ts';
 import { UTF8 } from '../../../sql/types/text/encoding.ts';
 import type { SqlType } from '../../../sql/types/sql-type.ts';
 import { typeLength } from '../../../sql/types/type-registry.ts';
-import { copyBytes } from '../../../base/bytes.ts';
+import { copyBytes, putUint32 } from '../../../base/bytes.ts';
 import type { Notification } from '../../../sql/notifications/notification-queue.ts';
 
 /** The properties of a result column that RowDescription reports. */
@@ -121,7 +121,7 @@ export class BackendEncoder {
   }
 
   end(): void {
-    this.#buffer.writeUInt32BE(this.#length - this.#messageStart, this.#messageStart);
+    putUint32(this.#buffer, this.#messageStart, this.#length - this.#messageStart);
     this.#messageStart = -1;
   }
 
@@ -154,7 +154,7 @@ export class BackendEncoder {
 
   uint32(value: number): void {
     this.#reserve(4);
-    this.#length = this.#buffer.writeUInt32BE(value, this.#length);
+    this.#length = putUint32(this.#buffer, this.#length, value);
   }
 
   raw(bytes: Uint8Array): void {
