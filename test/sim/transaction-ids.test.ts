@@ -125,3 +125,35 @@ it('xmin is the same at every node after a bulk write, a split and a restart', a
   const restarted = await at.world.settle(at.connect(node));
   expect(await at.all(restarted, [versions])).toEqual([`SELECT 2 ${before}`]);
 });
+
+it('writers that wait for one row get ids in their order, and store the snapshots that they read', async () => {
+  const { at, fast } = await start(6);
+  await fast(
+    'CREATE TABLE head (id int PRIMARY KEY, n int, counted int, seen pg_snapshot)',
+    "INSERT INTO head VALUES (1, 0, 0, '1:1:')",
+  );
+  const bump = 'UPDATE head SET n = n + 1 WHERE id = 1';
+  const append = 'INSERT INTO events SELECT n FROM head WHERE id = 1';
+  const count = `UPDATE head SET seen = pg_current_snapshot(),
+    counted = counted + (SELECT count(*) FROM events WHERE NOT pg_visible_in_snapshot(tx, seen))
+    WHERE pg_current_snapshot() IS NOT NULL`;
+  const script = [
+    `DO $$ BEGIN PERFORM txid_current(); ${bump}; ${append}; END $$`,
+    `WITH h AS (${bump} AND txid_current() > 0 RETURNING n) INSERT INTO events TABLE h`,
+    `SELECT txid_current() > 0; ${bump}; ${append}`,
+    count,
+    'BEGIN',
+    'SELECT txid_current() > 0',
+    bump,
+    append,
+    'COMMIT',
+  ];
+  const write = async (node: number): Promise<void> => {
+    const client = await at.connect(node);
+    for (const text of [...script, ...script])
+      expect(await client.run(text), text).not.toMatch(/^\d/);
+  };
+  await at.world.settle(Promise.all([at.leader, ...at.others, ...at.others].map(write)));
+  expect(await fast(READY)).toBe(Array.from({ length: 40 }, (_, i) => i + 1).join(' '));
+  expect(await fast(`${count} RETURNING counted`)).toBe('UPDATE 1 40');
+});

@@ -36,6 +36,7 @@ import { INTERRUPTED } from './statement-recorder.ts';
 import type { Runner } from '../statements/runner.ts';
 import type { BlockReplayer } from './block-replayer.ts';
 import { markSession, rewindSession } from '../state/session-mark.ts';
+import { OutdatedId } from './draw-order.ts';
 import { DrawChoice, type Renewal } from './draw-choice.ts';
 
 /**
@@ -80,7 +81,10 @@ export class Replayer implements BlockReplayer {
   accepts(error: unknown, ending: Portal | 'all' | undefined): error is KvError {
     const { block, recorder, settings, sink, signal } = this.#ctx;
     if (block === undefined || !isStaleSnapshot(error) || signal.aborted) return false;
-    if (sink !== undefined && this.unit?.canRetry(fromKv(error), sink) === true) return false;
+    // A retry would release its locks, and would again wait for them after it has taken its id (XID-4).
+    const needsLocks = error instanceof OutdatedId && recorder.response?.isEmpty !== false;
+    if (!needsLocks && sink !== undefined && this.unit?.canRetry(fromKv(error), sink) === true)
+      return false;
     const { log } = block;
     const isOff = !settings.config.isReplayOn;
     if (log === undefined && !isOff) return false;

@@ -201,9 +201,9 @@ export class StatementLifecycle {
     try {
       if (!traits.keepsBlockFresh && !traits.isAllowedInFailedBlock && wantsNewerSnapshot(ctx))
         yield* tryNewerSnapshot(must(ctx.block));
-      // An autocommit statement is retried instead of replayed, so it is not recorded.
+      // An autocommit statement is normally retried instead of replayed, so it is not recorded.
       let source: StatementSource | undefined;
-      if (!mode.isAlone || ctx.block !== undefined) {
+      if (!mode.isAlone || ctx.block !== undefined || this.replayer.unit?.needsReplay === true) {
         attachAdvisor(ctx, statement, traits, text, parsed);
         if (traits.dataStatement !== undefined)
           expectSequences(ctx, statement, parsed ? parsed.end - parsed.start : text.length);

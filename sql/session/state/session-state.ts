@@ -358,7 +358,8 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
         asOf,
         skipsRowLocks,
         mayBackdate,
-        mayPresume,
+        // A replay does not set presumed checks aside.
+        mayPresume: mayPresume === true && this.recorder.response === undefined,
         mayRunAgain: this.#mayRunAgain,
         hasSavepoints: this.#hasSavepoints,
         isInBlock: this.#isInBlock,
