@@ -4,6 +4,10 @@
  */
 import type { YieldingScheduler } from '../../base/run-queue.ts';
 import { SLICE_MS } from '../../base/run-queue.ts';
+import { stepsDone } from '../../base/work-budget.ts';
+
+/** This much work uses up a slice whatever the clock says. The clock of an in-process cluster can stand still. */
+const SLICE_STEPS_MAX = 200_000;
 
 interface SlicePorts {
   readonly clock: { monotonicMs(): number };
@@ -13,6 +17,7 @@ interface SlicePorts {
 export class TimeSlice {
   readonly #ports: SlicePorts;
   #startMs: number | undefined;
+  #endSteps = 0;
 
   constructor(ports: SlicePorts) {
     this.#ports = ports;
@@ -25,9 +30,10 @@ export class TimeSlice {
       // A slice that is not granted counts as spent.
       this.#startMs =
         scheduler.runQueue?.grantsSlice(nowMs) === false ? nowMs - 2 * SLICE_MS : nowMs;
+      this.#endSteps = stepsDone() + SLICE_STEPS_MAX;
       scheduler.defer(this.#end);
     }
-    return nowMs - this.#startMs;
+    return Math.max(nowMs - this.#startMs, stepsDone() < this.#endSteps ? 0 : SLICE_MS);
   }
 
   readonly #end = (): void => {

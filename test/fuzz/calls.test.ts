@@ -4,14 +4,16 @@ import { expect, it } from 'vitest';
 import { allCalls } from './calls/all-calls.ts';
 import { CallSweep } from './calls/call-sweep.ts';
 
-const COUNTS =
-  process.env['CALL_SWEEP'] === 'full'
-    ? { extremeCount: Infinity, smallCount: 100, largeCount: 50 }
-    : { extremeCount: 1, smallCount: 0, largeCount: 1 };
+const IS_FULL = process.env['CALL_SWEEP'] === 'full';
+/** These share their code with `=` and `<`. */
+const OTHER_COMPARISONS = / (<>|<=|>=|>) |_(ne|le|ge|gt)"/;
+const COUNTS = IS_FULL
+  ? { extremeCount: Infinity, smallCount: 100, largeCount: 50 }
+  : { extremeCount: 1, smallCount: 0, largeCount: 1 };
 
 it('no function, operator or cast fails internally or blocks its node', async () => {
   const sweep = await CallSweep.open({ ...COUNTS, cpuMsMax: 1000 });
-  const calls = [...allCalls()];
+  const calls = [...allCalls()].filter(({ sql }) => IS_FULL || !OTHER_COMPARISONS.test(sql));
   const failures: string[] = [];
   for (const call of calls) {
     const failure = await sweep.failureOf(call);

@@ -113,12 +113,17 @@ it.each([
 const HEX = `(SELECT string_agg(md5(g::text), '') FROM generate_series(1, 5000) g)`;
 const SLOW = `'[0-7].{200}x'`;
 
-it.each([`CREATE TEMP TABLE c (v text CHECK (v !~ ${SLOW})); INSERT INTO c SELECT ${HEX}`])(
-  'limits the work of a call that cannot be offloaded: %s',
-  async (sql) => {
-    expect(await outcomeOf(offloading, sql)).toMatchObject({ sqlState: '54000' });
-  },
-);
+it('limits the work of a call that cannot be offloaded', async () => {
+  const sql = `CREATE TEMP TABLE c (v text CHECK (v !~ ${SLOW})); INSERT INTO c SELECT ${HEX}`;
+  expect(await outcomeOf(offloading, sql)).toMatchObject({ sqlState: '54000' });
+});
+
+it('produces the matches in a long text one at a time', async () => {
+  calls.length = 0;
+  const sql = `SELECT length(regexp_split_to_table(${LONG} || ',,a', ','))`;
+  expect(await linesOf(offloading, sql)).toEqual(['270000', '0', '1']);
+  expect(calls).toEqual([]);
+});
 
 it('returns each packed row once if its filter waits in the middle of a page', async () => {
   const scan = Reflect.get(LocalTxn.prototype, 'scan');
