@@ -31,13 +31,18 @@ const DEFAULT_PROTOCOL: Partial<NodeSettings> = {
   groupCommit: DEFAULT_SETTINGS.groupCommit,
 };
 
+interface Outcome {
+  readonly failure: string | undefined;
+  readonly failedAtMs?: number | undefined;
+}
+
 export interface MutantSearch {
   readonly name: string;
   readonly rule: Rule;
   /** If undefined, any failure counts as a detection. */
   readonly violation: RegExp | undefined;
-  /** Returns the failure of the run, if any. */
-  readonly run: (seed: number, broken: Rule | undefined) => Promise<string | undefined>;
+  /** The run may end its faults at the virtual time `untilMs`. */
+  readonly run: (seed: number, broken: Rule | undefined, untilMs?: number) => Promise<Outcome>;
 }
 
 export function searchesFor(rule: Rule): MutantSearch[] {
@@ -45,8 +50,11 @@ export function searchesFor(rule: Rule): MutantSearch[] {
     name: rule,
     rule,
     violation: SEARCHES[rule]?.violation,
-    run: async (seed, broken) =>
-      (await withBroken(broken, () => simulate(optionsOf(rule, seed)))).failure,
+    run: (seed, broken, untilMs = Infinity) => {
+      const options = optionsOf(rule, seed);
+      const minutes = Math.min(options.minutes, untilMs / 60_000);
+      return withBroken(broken, () => simulate({ ...options, minutes }));
+    },
   };
   const theme = CHECKER_THEMES[rule];
   if (theme === undefined) return [inSimulator];
@@ -54,7 +62,9 @@ export function searchesFor(rule: Rule): MutantSearch[] {
     name: `${rule} (SQL checker)`,
     rule,
     violation: /no serial order gives the responses/,
-    run: (seed, broken) => checkSimulated({ seed, theme, broken, shrinksMax: 0 }),
+    run: async (seed, broken) => ({
+      failure: await checkSimulated({ seed, theme, broken, shrinksMax: 0 }),
+    }),
   };
   return [inSimulator, inChecker];
 }
@@ -96,10 +106,10 @@ export class DetectionRates {
     const { name, rule, violation, run } = tally.search;
     // A search needs consecutive seeds of its own, because some conditions of a run rotate with the seed.
     const ownSeed = Math.floor(seed / length) + (seed % length);
-    const failure = await run(ownSeed, rule);
+    const { failure, failedAtMs } = await run(ownSeed, rule);
     tally.runs++;
     if (failure === undefined) return undefined;
-    const control = await run(ownSeed, undefined);
+    const { failure: control } = await run(ownSeed, undefined, failedAtMs);
     if (control !== undefined)
       return `the search for ${name} fails with the rule intact:\n${control}`;
     if (violation?.test(failure) ?? true) tally.detected++;

@@ -5,7 +5,7 @@ import { DetectionRates } from '../soak/mutant-searches.ts';
 
 function search(name: string, ifBroken?: string, ifIntact?: string): MutantSearch {
   const run: MutantSearch['run'] = (_, broken) =>
-    Promise.resolve(broken === undefined ? ifIntact : ifBroken);
+    Promise.resolve({ failure: broken === undefined ? ifIntact : ifBroken });
   return { name, rule: 'TXN-7', violation: /skew/, run };
 }
 

@@ -1,6 +1,6 @@
 /**
  * The harness of the mutant scenarios: a simulated cluster with the default settings, in which a script holds back
- * messages and waits for events. Every message takes the same time, so no scenario depends on the seed.
+ * messages and waits for events. Every message takes the same time. A scenario must not depend on the seed.
  *
  * The table `t (id, n, pad)` begins with `n = 0` in these rows:
  *
