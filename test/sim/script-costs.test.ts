@@ -15,7 +15,10 @@ import { CollectingSink } from '../../src/app/sim/collecting-sink.ts';
 const CLIENTS = 15;
 const WARM_UP_RUNS = 6;
 const RUNS = 10;
-const ACCOUNTS = 100_000;
+/** At scale 1, the accounts would not fill one batch of a bulk load, which is when it considers a split. */
+const SCALE = 2;
+const TELLERS = 10 * SCALE;
+const ACCOUNTS = 100_000 * SCALE;
 
 /** Per run of a script, on all nodes. Commits are exact. Messages and log bytes have a margin, because batches vary. */
 type Bounds = readonly [script: string, commits: number, messages: number, logBytes: number];
@@ -23,7 +26,7 @@ type Bounds = readonly [script: string, commits: number, messages: number, logBy
 const PGBENCH_BOUNDS: readonly Bounds[] = [
   ['select-only', 0, 1.5, 0],
   ['simple-update', 1, 3.7, 190],
-  ['tpcb-like', 1, 4, 310],
+  ['tpcb-like', 1, 3.7, 270],
 ];
 
 const WEBAPP_BOUNDS: readonly Bounds[] = [
@@ -33,8 +36,8 @@ const WEBAPP_BOUNDS: readonly Bounds[] = [
   ['nested', 0, 1.5, 0],
   ['insert', 1, 2.4, 380],
   ['touch', 1, 2.1, 310],
-  ['comment', 1, 9.6, 990],
-  ['queue', 2, 9.5, 360],
+  ['comment', 1, 10.6, 940],
+  ['queue', 2, 9.8, 360],
 ];
 
 const TABLES = 'pgbench_accounts, pgbench_branches, pgbench_history, pgbench_tellers';
@@ -48,9 +51,12 @@ const PGBENCH_STEPS = [
   'create table pgbench_branches(bid int not null,bbalance int,filler char(88)) with (fillfactor=100)',
   'begin',
   `truncate table ${TABLES}`,
-  'insert into pgbench_branches(bid,bbalance) values(1,0)',
   ...Array.from(
-    { length: 10 },
+    { length: SCALE },
+    (_, i) => `insert into pgbench_branches(bid,bbalance) values(${i + 1},0)`,
+  ),
+  ...Array.from(
+    { length: TELLERS },
     (_, i) => `insert into pgbench_tellers(tid,bid,tbalance) values (${i + 1},1,0)`,
   ),
   'copy pgbench_accounts from stdin with (freeze on)',
@@ -62,8 +68,8 @@ const PGBENCH_STEPS = [
 ];
 
 const VARIABLES = `\\set aid random(1, ${ACCOUNTS})
-  \\set bid random(1, 1)
-  \\set tid random(1, 10)
+  \\set bid random(1, ${SCALE})
+  \\set tid random(1, ${TELLERS})
   \\set delta random(-5000, 5000)`;
 const SELECT = 'SELECT abalance FROM pgbench_accounts WHERE aid = :aid;';
 const HOT_UPDATES = `UPDATE pgbench_tellers SET tbalance = tbalance + :delta WHERE tid = :tid;
@@ -128,6 +134,8 @@ describe.each([
     simulated = await SimulatedCluster.start(1, 3);
     await simulated.run(initialize(simulated, steps));
     await simulated.run(simulated.sleep(3 * PERIOD_MS));
+    // Varying delays would reorder messages, and Raft would send some entries twice.
+    simulated.setLatency(0.5);
     for (const machine of simulated.cluster.machines) machine.syncDelayMs = () => 1;
     for (let i = 0; i < CLIENTS; i++) clients.push(await simulated.run(simulated.connect(i)));
   }, 300_000);
@@ -158,7 +166,8 @@ describe.each([
 
   it.each(scripts)('$name stays within its bounds', async ({ name, text }) => {
     const [, commits, messages, logBytes] = must(bounds.find(([script]) => script === name));
-    await drive(text, WARM_UP_RUNS, 1);
+    // Each node must first learn that both the branches and the tellers are contended.
+    await drive(text, (text === TPCB ? 3 : 1) * WARM_UP_RUNS, 1);
     const perRun = await drive(text, RUNS, 2);
     expect.soft(await simulated.run(must(clients[0]).sql('SHOW RANGES'))).toHaveLength(1);
     expect.soft(perRun('txnsTwoPhase'), 'two-phase commits').toBe(0);
