@@ -60,7 +60,6 @@ export class QuorateSession implements Session {
   readonly #runner: StatementRunner;
   readonly #statements: StatementLifecycle;
   readonly #transactionTimeout: TransactionTimeout;
-  #isRunning = false;
   #isClosed = false;
   #idleTimer: SessionTimer | undefined;
   #tokenCheck: SessionTimer | undefined;
@@ -76,12 +75,12 @@ export class QuorateSession implements Session {
     });
     ctx.replayer = this.#statements.replayer;
     this.#transactionTimeout = new TransactionTimeout(ctx, (error) =>
-      this.#isRunning ? ctx.abort(error) : this.#terminate(error),
+      this.#ctx.isRunning ? ctx.abort(error) : this.#terminate(error),
     );
     ctx.onTransactionEnd = () => {
       this.#transactionTimeout.stop();
       // A procedure continues in a new transaction.
-      if (ctx.routines.isRunning && this.#isRunning) this.#transactionTimeout.update();
+      if (ctx.routines.isRunning && this.#ctx.isRunning) this.#transactionTimeout.update();
     };
     this.#armIdleTimer();
   }
@@ -124,7 +123,7 @@ export class QuorateSession implements Session {
       startedMs,
       queryMs: time.statementMs,
       transactionMs: block?.startMs,
-      state: this.#isRunning ? 'active' : block === undefined ? 'idle' : inBlock,
+      state: this.#ctx.isRunning ? 'active' : block === undefined ? 'idle' : inBlock,
       applicationName: settings.show('application_name'),
       transaction: transaction && isCopying ? { ...transaction, uses: [] } : transaction,
       indexBuild,
@@ -301,7 +300,7 @@ export class QuorateSession implements Session {
   }
 
   cancel(): void {
-    if (this.#isRunning) this.#ctx.abort(queryCanceled());
+    if (this.#ctx.isRunning) this.#ctx.abort(queryCanceled());
   }
 
   onInputEnd(): void {
@@ -351,11 +350,11 @@ export class QuorateSession implements Session {
     if (this.#isClosed) throw new SqlError(SQLSTATE.ADMIN_SHUTDOWN, 'the session is closed');
     this.#stopIdleTimers();
     this.#transactionTimeout.update();
-    this.#isRunning = true;
+    this.#ctx.isRunning = true;
   }
 
   #end(): void {
-    this.#isRunning = false;
+    this.#ctx.isRunning = false;
     if (this.#ctx.block === undefined) this.#transactionTimeout.stop();
     else this.#transactionTimeout.update();
     this.#ctx.tracker.discard();

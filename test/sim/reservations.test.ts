@@ -112,6 +112,29 @@ describe('a read that no transaction has run before', () => {
     ]);
   });
 
+  it('keeps waiting for a first execution on another node that reaches further new reads', async () => {
+    const shop = await Shop.open();
+    await shop.run(0, 'begin', read(1));
+    await shop.at.world.run(50);
+    await shop.run(1, 'begin');
+    const waiting = await shop.start(1, read(1));
+    await shop.at.world.run(600);
+    await shop.run(0, 'select v from log');
+    expect(await shop.after(600, waiting)).toBeUndefined();
+    expect(await shop.after(600, waiting)).toBe('SELECT 1 0');
+  });
+
+  it('reserves its scan as soon as the first execution inserts into it', async () => {
+    const shop = await Shop.open();
+    const count = 'select count(*) from t where v = 7';
+    await shop.run(0, 'create index on t (v)', 'begin', count, 'insert into t values (10, 7)');
+    await shop.at.world.run(50);
+    await shop.run(1, 'begin');
+    const waiting = await shop.start(1, count);
+    await shop.run(0, 'commit');
+    expect(await shop.after(100, waiting)).toBe('SELECT 1 1');
+  });
+
   it('lets all waiters go when the first execution ends without a write', async () => {
     const shop = await begun();
     const [second, third] = [await shop.start(3, read(1)), await shop.start(6, read(1))];
@@ -400,6 +423,13 @@ describe('a reservation', () => {
       await shop.run(0, 'select 1');
       expect(await shop.after(400, waiting)).toBeUndefined();
     }
+  });
+
+  it('is kept by a holder that runs one long statement', async () => {
+    const shop = await reserved();
+    const waiting = await shop.start(1, read(1));
+    await shop.run(0, 'select pg_sleep(3)', write(1, 5), 'commit');
+    expect(await shop.after(100, waiting)).toBe('SELECT 1 5');
   });
 
   it('makes writers wait beyond their lock_timeout, and lets its holder go first', async () => {

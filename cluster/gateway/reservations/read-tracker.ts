@@ -11,6 +11,7 @@ import type { LockOptions, TableFence, TxnStatement } from '../../../base/kv/kv-
 import type { ReadConflict } from '../../../base/kv/kv-errors.ts';
 import { excludes } from '../../../base/kv/lock-strength.ts';
 import type { ReadAdvisor, ReservationMode } from '../../../base/kv/read-advisor.ts';
+import type { ReadFilter } from '../../../base/kv/read-filter.ts';
 
 /** Only the first reads of a transaction are tracked, and only the first keys and spans of each. */
 const READS_MAX = 256;
@@ -21,7 +22,7 @@ export interface TrackedRead {
   readonly advisor: ReadAdvisor;
   readonly tableId: number;
   readonly keys: Set<Key>;
-  readonly spans: Span[];
+  readonly spans: (Span & { readonly filter: ReadFilter | undefined })[];
   /** True once the advisor has been told of the read. */
   isStarted: boolean;
   /** False if the statement itself has locked or written rows of the table. Its row locks already make others queue. */
@@ -45,12 +46,19 @@ export class ReadTracker {
   readonly #reads: TrackedRead[] = [];
   readonly #contention: ContentionTracker;
   readonly #beganMs: number;
+  /** Called when the transaction first writes to what a plain read has read. */
+  readonly #onWritten: (read: TrackedRead) => void;
   /** True if a read had a conflict before it had learned to reserve. A replay may reserve it, but too late. */
   #isLearning = false;
 
-  constructor(contention: ContentionTracker, beganMs: number) {
+  constructor(
+    contention: ContentionTracker,
+    beganMs: number,
+    onWritten: (read: TrackedRead) => void,
+  ) {
     this.#contention = contention;
     this.#beganMs = beganMs;
+    this.#onWritten = onWritten;
   }
 
   /** Returns the record of a statement's reads in a table, or undefined if too many are tracked. */
@@ -85,12 +93,13 @@ export class ReadTracker {
     for (const key of keys.slice(0, KEYS_MAX - read.keys.size)) read.keys.add(key);
   }
 
-  noteSpan({ spans }: TrackedRead, span: Span): void {
+  noteSpan({ spans }: TrackedRead, span: Span, filter: ReadFilter | undefined): void {
     const last = spans.at(-1);
-    if (last?.end === span.start) spans[spans.length - 1] = { start: last.start, end: span.end };
+    if (last?.end === span.start)
+      spans[spans.length - 1] = { start: last.start, end: span.end, filter };
     else if (last?.start === span.end)
-      spans[spans.length - 1] = { start: span.start, end: last.end };
-    else if (spans.length < SPANS_MAX) spans.push(span);
+      spans[spans.length - 1] = { start: span.start, end: last.end, filter };
+    else if (spans.length < SPANS_MAX) spans.push({ start: span.start, end: span.end, filter });
   }
 
   /**
@@ -116,7 +125,9 @@ export class ReadTracker {
       read.isKeyWritten ||= read.isPlain && read.keys.has(key);
       if (read.isWritten) continue;
       read.isWritten = read.keys.has(key) || read.spans.some((span) => spanContains(span, key));
-      if (read.isWritten && read.isPlain) read.advisor.noteWrite(tableId);
+      if (!read.isWritten || !read.isPlain) continue;
+      read.advisor.noteWrite(tableId);
+      this.#onWritten(read);
     }
   }
 

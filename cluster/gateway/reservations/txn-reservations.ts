@@ -53,11 +53,13 @@ const KEYS_MAX = 64;
 const KEY_BYTES_MAX = 512;
 /** A larger filter is left out, so that the reservation covers all rows of its keys. */
 const FILTER_BYTES_MAX = 4096;
+/** A reservation that is taken after its scan covers at most this much of each span. */
+const LATE_SCAN = { limitRows: 1000, limitBytes: 512 << 10 };
 /** How often a reservation is routed again after a split or merge. */
 const MOVES_MAX = 3;
 /** Leaders are told that a holder makes progress after this part of its timeout. */
 const PROGRESS_SHARE = 0.25;
-/** The shortest interval between those reports while the holder waits in another range. */
+/** The shortest interval between those reports during one statement. */
 const REPORT_MIN_MS = 50;
 
 export interface ReservingTxn extends AnnouncingTxn {
@@ -104,11 +106,16 @@ export class TxnReservations {
   readonly #ranges = new Map<number, number>();
   #timeoutMs = 0;
   #requestCount = 0;
+  /** The advisor of the latest reservation. */
+  #advisor: ReadAdvisor | undefined;
+  #reportTimer: Timer | undefined;
 
   constructor(services: TxnServices, txn: ReservingTxn) {
     this.#services = services;
     this.#txn = txn;
-    this.tracker = new ReadTracker(services.contention, services.env.clock.wallMs());
+    this.tracker = new ReadTracker(services.contention, services.env.clock.wallMs(), (read) =>
+      this.#reserveLate(read),
+    );
   }
 
   /** Tracks a read of keys. Returns a promise if it has to reserve them first. */
@@ -162,18 +169,16 @@ export class TxnReservations {
   #start(read: TrackedRead): Promise<void> | undefined {
     if (read.isStarted) return undefined;
     read.isStarted = true;
-    const waiting = read.advisor.noteStart(read.tableId);
-    if (waiting === undefined) return undefined;
-    return waiting.finally(this.#keepReporting()).then(() => {
+    return read.advisor.noteStart(read.tableId)?.then(() => {
       this.#txn.live();
       if (this.#txn.cancellation().isCancelled) throw new KvError('cancelled', 'cancelled');
     });
   }
 
-  afterBatch({ advisor, tableId }: Reader, span: Span): void {
+  afterBatch({ advisor, tableId, filter }: Reader, span: Span): void {
     const read = this.tracker.readOf(advisor, tableId);
     if (read === undefined) return;
-    this.tracker.noteSpan(read, span);
+    this.tracker.noteSpan(read, span, filter);
     if (!read.wasWritten && this.#txn.hasWritesIn(span)) this.tracker.noteOwnWritesIn(read, span);
   }
 
@@ -315,13 +320,41 @@ export class TxnReservations {
     return true;
   }
 
+  /**
+   * Reserves the spans of a read that has only just learned to do so, without waiting. Other sessions now skip the
+   * first-run gate, and no row lock would keep them from missing the rows that this transaction inserts.
+   */
+  #reserveLate(read: TrackedRead): void {
+    const { ts } = this.#txn.snapshot;
+    if (read.isAdvised || ts === undefined) return;
+    const { router, self } = this.#services;
+    for (const { start, end, filter } of read.spans) {
+      const wanted = wantedBy(read, filter);
+      if (wanted?.advice.mode !== 'exclusive') return;
+      const range = router.find(start);
+      const span = intersectSpans({ start, end }, range);
+      if (span === undefined) continue;
+      const scan = { kind: 'scan', span, ts, reverse: false, fences: [], ...LATE_SCAN } as const;
+      if (!this.#isNeeded(scan, wanted)) continue;
+      const { rangeId, generation } = range;
+      const reservation = { ...this.#begin(range, wanted, true), isNoWait: true };
+      router.cast({ ...scan, rangeId, generation, openedBy: self, reservation });
+    }
+  }
+
   /** Records a request before it is sent, because the leader may grant it even if the reply is lost. */
-  #begin(range: RangeDescriptor, { advice, filter }: Wanted, hasSnapshot: boolean): Reservation {
+  #begin(
+    range: RangeDescriptor,
+    { read, advice, filter }: Wanted,
+    hasSnapshot: boolean,
+  ): Reservation {
     const { txnId, live } = this.#txn;
     live();
     const { mode, timeoutMs, isWholeTable, isNoWait } = advice;
     this.#timeoutMs = timeoutMs;
     this.#requestCount++;
+    this.#advisor = read.advisor;
+    this.#reportWhileBusy();
     this.#ranges.set(range.rangeId, this.#services.env.clock.monotonicMs());
     return { txnId, mode, timeoutMs, isWholeTable, isNoWait, hasSnapshot, filter };
   }
@@ -349,33 +382,29 @@ export class TxnReservations {
       this.#ranges.set(rangeId, now);
       this.#report(rangeId);
     }
+    if (this.#ranges.size > 0) this.#reportWhileBusy();
+  }
+
+  /** A transaction is not idle while its statement runs or waits, however long that takes. */
+  #reportWhileBusy(): void {
+    const pauseMs = Math.max(REPORT_MIN_MS, this.#timeoutMs * PROGRESS_SHARE);
+    this.#reportTimer ??= this.#services.env.scheduler.after(pauseMs, () => {
+      this.#reportTimer = undefined;
+      if (this.#advisor?.isSessionBusy === true) this.reportProgress();
+    });
   }
 
   /**
    * Awaits a read that may queue while the transaction holds other reservations or locks. The deadlock detector finds a
-   * cycle across ranges, and the leaders of the other reservations hear that the transaction is not idle.
+   * cycle across ranges.
    */
   async #watch(sent: MaybePromise<RangeReply>, range: RangeDescriptor): Promise<RangeReply> {
     const unwatch = this.#services.deadlocks.watch(this.#txn.txnId, range, () => undefined);
-    const stopReporting = this.#ranges.size > 1 ? this.#keepReporting() : undefined;
     try {
       return await sent;
     } finally {
       unwatch();
-      stopReporting?.();
     }
-  }
-
-  /** Reports progress during a bounded wait, until the returned function is called. */
-  #keepReporting(): () => void {
-    const { scheduler } = this.#services.env;
-    const reportLater = (): Timer =>
-      scheduler.after(Math.max(REPORT_MIN_MS, this.#timeoutMs * PROGRESS_SHARE), () => {
-        this.reportProgress();
-        timer = reportLater();
-      });
-    let timer = reportLater();
-    return () => timer.cancel();
   }
 
   /** A report travels as a read of no keys, which is the form that version 4 sends and expects. */
@@ -408,6 +437,7 @@ export class TxnReservations {
     const { router } = this.#services;
     for (const rangeId of this.#ranges.keys()) router.castRelease(rangeId, this.#txn.txnId);
     this.#ranges.clear();
+    this.#reportTimer?.cancel();
   }
 }
 

@@ -34,7 +34,6 @@ export interface FirstRunsQuestion {
 interface Run {
   /** Undefined if the execution is on another node. */
   readonly runner: RunningSession | undefined;
-  readonly beganMs: number;
   readonly waiters: Set<() => void>;
   /** The shortest timeout among the waiters so far. It applies to all, so that no session prolongs another's wait. */
   timeoutMs: number;
@@ -47,6 +46,8 @@ export class FirstRuns {
   readonly #env: Pick<SessionEnv, 'clock' | 'scheduler'>;
   readonly #sites = new LruCache<string, Run | 'done'>(SITES_MAX);
   #unsent: FirstRunsQuestion | undefined;
+  /** The Unix time in milliseconds at which another node last began a first execution. */
+  #remoteBeganMs = 0;
 
   constructor(
     kv: Pick<KvClient, 'peers' | 'contention'>,
@@ -103,6 +104,7 @@ export class FirstRuns {
 
   /** Records the first executions of another node. */
   merge({ begun, ended }: FirstRunsQuestion): void {
+    if (begun.length > 0) this.#remoteBeganMs = this.#env.clock.wallMs();
     for (const site of begun) if (this.#sites.get(site) === undefined) this.#begin(site, undefined);
     for (const site of ended) {
       const run = this.#sites.get(site);
@@ -111,9 +113,8 @@ export class FirstRuns {
   }
 
   #begin(site: string, runner: RunningSession | undefined): void {
-    const beganMs = this.#env.clock.wallMs();
     const limits = { timeoutMs: Infinity, deadlineMs: Infinity, timer: undefined };
-    this.#sites.set(site, { runner, beganMs, waiters: new Set(), ...limits });
+    this.#sites.set(site, { runner, waiters: new Set(), ...limits });
   }
 
   /** Returns the message that is sent after this event-loop iteration, and so after what the execution has learned. */
@@ -130,10 +131,10 @@ export class FirstRuns {
   /** Schedules the next check, or ends the wait and returns false. */
   #keepWaiting(site: string, run: Run): boolean {
     const { clock, scheduler } = this.#env;
-    // The progress of a session on another node is unknown, so it gets the whole timeout once.
+    // A session on another node shows progress only when it reaches further new sites, so it gets the whole timeout.
     const untilMs =
       run.runner === undefined
-        ? run.beganMs + run.timeoutMs
+        ? this.#remoteBeganMs + run.timeoutMs
         : run.runner.time.statementMs + run.timeoutMs * IDLE_SHARE;
     const leftMs = Math.min(untilMs - clock.wallMs(), run.deadlineMs - clock.monotonicMs());
     if (leftMs < 1) {

@@ -37,6 +37,7 @@ interface AdvisedSession extends RunningSession {
     Pick<SharedState, 'catalogCache' | 'kv' | 'firstRuns' | 'fingerprints'>;
   readonly clientPrivileges: RolePrivileges | undefined;
   readonly settings: Settings;
+  readonly isRunning: boolean;
   readonly block:
     | {
         readonly isExplicit: boolean;
@@ -105,6 +106,10 @@ export class StatementAdvisor implements PlanAwareAdvisor {
     this.#statement = statement;
     this.#text = text;
     this.#previous = previous;
+  }
+
+  get isSessionBusy(): boolean {
+    return this.#ctx.isRunning;
   }
 
   exempt(locking?: NoWaitLocking): void {

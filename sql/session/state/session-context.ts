@@ -132,6 +132,8 @@ export interface SessionContext {
 
   // -- the running statement ----------------------------------------------------------------------------------
 
+  /** False while the session waits for its client. */
+  readonly isRunning: boolean;
   /** Where results and notices go. Undefined if they must not be sent. */
   readonly sink: ResultSink | undefined;
   /** The SQL text that is running, or that ran last. */
@@ -205,6 +207,7 @@ type OfOneRun =
   | 'triggers'
   | 'recorder'
   | 'replayer'
+  | 'isRunning'
   | 'sink'
   | 'query'
   | 'statement'

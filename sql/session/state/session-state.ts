@@ -136,6 +136,7 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
   runner: SessionRoutines | undefined;
   replayer: BlockReplayer | undefined;
   onTransactionEnd: (() => void) | undefined;
+  isRunning = false;
   clientSink: ResultSink | undefined;
   clientQuery = '';
   statement: BlockStatement | undefined;
