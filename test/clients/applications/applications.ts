@@ -10,6 +10,7 @@ import { payload } from './payload.ts';
 import { prefect } from './prefect.ts';
 import type { Address } from './proxy.ts';
 import { redmine } from './redmine.ts';
+import { strapi } from './strapi.ts';
 import { tryton } from './tryton.ts';
 import { unleash } from './unleash.ts';
 import { vendure } from './vendure.ts';
@@ -21,6 +22,7 @@ export const APPLICATIONS: readonly Application[] = [
   payload,
   prefect,
   redmine,
+  strapi,
   tryton,
   unleash,
   vendure,

@@ -107,6 +107,7 @@ export class Harness {
   async measure<T>(
     title: string,
     operation: (index: number, client: number) => Promise<T>,
+    clientCount = CLIENT_COUNT,
   ): Promise<T[]> {
     const results: T[] = [];
     const reasons = new Map<string, number>();
@@ -124,7 +125,7 @@ export class Harness {
         }
       }
     };
-    await Promise.all(Array.from({ length: CLIENT_COUNT }, (_, client) => runClient(client)));
+    await Promise.all(Array.from({ length: clientCount }, (_, client) => runClient(client)));
     const errors = this.#takeSqlErrors();
     const aborts = errors.filter(({ sqlState }) => FAILURE_CLASSES.test(sqlState));
     const failed = Math.max(count - results.length, this.#isStrict ? aborts.length : 0);

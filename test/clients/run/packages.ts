@@ -27,6 +27,8 @@ export interface Requirements {
   readonly packages: readonly string[];
   /** Indirect `npm-prefix` dependencies that are replaced by an empty module. */
   readonly emptied?: readonly string[];
+  /** Further flags for the installation of `npm-prefix` packages. */
+  readonly npmFlags?: readonly string[];
 }
 
 /** Installs the npm dependencies of a folder in `test/clients` if they are missing or the lock file has changed. */
@@ -147,12 +149,12 @@ export async function installPackages(
 }
 
 async function installFromNpm(client: Requirements): Promise<void> {
-  const { packages, emptied = [] } = client;
+  const { packages, emptied = [], npmFlags = [] } = client;
   process.stdout.write(`installing ${packages.join(' ')}\n`);
   const cwd = prefixOf(client);
   fs.mkdirSync(cwd, { recursive: true });
   fs.writeFileSync(path.join(cwd, 'package.json'), '{ "private": true }');
-  await run('npm', ['install', ...NPM_FLAGS, ...packages], { cwd });
+  await run('npm', ['install', ...NPM_FLAGS, ...npmFlags, ...packages], { cwd });
   for (const name of emptied) {
     const folder = path.join(cwd, 'node_modules', name);
     fs.rmSync(folder, { recursive: true });
