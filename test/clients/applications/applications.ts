@@ -6,6 +6,7 @@ import { dbos } from './dbos.ts';
 import { directus } from './directus.ts';
 import type { Application, Runs } from './harness.ts';
 import { Harness } from './harness.ts';
+import { medusa } from './medusa.ts';
 import { payload } from './payload.ts';
 import { prefect } from './prefect.ts';
 import type { Address } from './proxy.ts';
@@ -19,6 +20,7 @@ export const APPLICATIONS: readonly Application[] = [
   airflow,
   dbos,
   directus,
+  medusa,
   payload,
   prefect,
   redmine,
