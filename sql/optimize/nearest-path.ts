@@ -8,9 +8,13 @@ import { isVolatile, mayWait, usesAny } from '../algebra/walk.ts';
 import type { IndexDescriptor } from '../catalog/descriptors.ts';
 import { isVectorIndex, metricOf } from '../catalog/tables/vector-indexes.ts';
 import { METRIC_OPERATORS } from '../extensions/vector/distances.ts';
-import { idOf } from './access-path.ts';
+import { type AccessPath, idOf, isBounded, pathByIndex } from './access-path.ts';
 import { conjunctsOf } from './conditions.ts';
+import { isAnalyzed } from './estimate.ts';
 import { virtualIndexFor } from './index-terms.ts';
+
+/** Reading keys from the primary index reads whole rows, so a range that is known to be longer is not tried. */
+const PRIMARY_ROWS_MAX = 2000;
 
 export interface NearestPath {
   readonly index: IndexDescriptor;
@@ -56,6 +60,22 @@ export function chooseNearest(
     );
   });
   return index && { index, distance, indexed, query };
+}
+
+/**
+ * Returns the narrowest path through an ordinary index that the conditions restrict. It may be expected to cost more
+ * than a table scan, because the search finds out how many rows it has for the actual parameters.
+ */
+export function narrowestPath(
+  scan: ScanRel,
+  conditions: readonly Scalar[],
+): AccessPath | undefined {
+  return [scan.table.primary, ...scan.table.indexes]
+    .filter((index) => !index.isBuilding && !index.isInverted)
+    .flatMap((index) => pathByIndex(scan, index, conditions) ?? [])
+    .filter((path) => isBounded(path) || path.isPresent || path.index.where !== undefined)
+    .filter(({ isPrimary, rows }) => !isPrimary || !isAnalyzed(scan) || rows <= PRIMARY_ROWS_MAX)
+    .sort((a, b) => a.rows - b.rows)[0];
 }
 
 /** Returns the conditions that are upper bounds on the distance, such as `distance < $1` and `1 - distance >= $1`. */

@@ -521,7 +521,7 @@ export class PlanBuilder {
       order: needs.order,
       limit: isKnown ? limit + offset : Infinity,
       limitOf: rel.ties === undefined ? limitOf : undefined,
-      goal: goalOfLimit(rel, limitOf),
+      goal: goalOfLimit(rel, limitOf, (frame) => rowCounts(counts, frame, undefined).offset),
     });
     this.found.countParameters.push(...countParametersOf(rel));
     const ties = rel.ties && compileSortKeys(rel.ties, this.env(input.columns));

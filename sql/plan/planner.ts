@@ -229,9 +229,12 @@ function* planQuery(
     columnUses: columnUsesOf(rel, ids, program !== undefined),
     noWaitLocking: noWaitLockingOf(rel),
     prefersCustomPlan: benefitsFromCustomPlan(scans),
-    countParameters: scans.some(({ path }) => path.rows > MANY_ROWS)
-      ? builder.found.countParameters
-      : [],
+    // All pages of a vector search must have the same plan.
+    countParameters:
+      scans.some(({ path }) => path.rows > MANY_ROWS) &&
+      !scans.some(({ isApproximate }) => isApproximate)
+        ? builder.found.countParameters
+        : [],
     program,
     ineligibility,
     partitions,

@@ -23,6 +23,8 @@ export interface RowGoal {
   readonly at: (frame: Frame) => number;
   /** True if the consumer never reads more rows than `at` returns. */
   readonly isExact: boolean;
+  /** Returns how many of those rows an OFFSET discards. */
+  readonly offsetAt?: (frame: Frame) => number;
 }
 
 export const FIRST_ROW: RowGoal = { rows: 1, at: () => 1, isExact: false };
@@ -38,13 +40,18 @@ function hasStableCounts({ limit, offset }: LimitRel): boolean {
 }
 
 /** Returns the goal for the input of a LIMIT. `countOf` evaluates the sum of LIMIT and OFFSET. */
-export function goalOfLimit(rel: LimitRel, countOf: (frame: Frame) => number): RowGoal | undefined {
+export function goalOfLimit(
+  rel: LimitRel,
+  countOf: (frame: Frame) => number,
+  offsetOf: (frame: Frame) => number,
+): RowGoal | undefined {
   const rows = expectedRows(rel);
   if (rows === undefined) return undefined;
   if (!hasStableCounts(rel)) return { rows, at: () => rows, isExact: false };
   // The Limit node reports an invalid count.
   const at = (frame: Frame): number => attempt(() => countOf(frame)) ?? Infinity;
-  return { rows, at, isExact: rel.ties === undefined };
+  const offsetAt = (frame: Frame): number => attempt(() => offsetOf(frame)) ?? 0;
+  return { rows, at, isExact: rel.ties === undefined, offsetAt };
 }
 
 /** Returns the goal for the input of a node that is expected to pass on `fraction` of its rows. */

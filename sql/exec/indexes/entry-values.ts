@@ -9,6 +9,7 @@
  */
 import { copyBytes } from '../../../base/bytes.ts';
 import { ROW_END } from '../../../base/kv/keyspace.ts';
+import type { PackedPart } from '../../../base/packed-rows.ts';
 import type { Key } from '../../../base/span.ts';
 import type { ColumnDescriptor } from '../../catalog/descriptors.ts';
 import { compileRowDecoder, compileRowEncoder } from '../../rowcodec/row-value.ts';
@@ -42,6 +43,27 @@ export function entryValueWith(pieces: string, rest: string): string {
 export function piecesIn(bytes: Buffer, start = 0, end = bytes.length): string {
   if (bytes[start] !== WITH_COLUMNS) return bytes.latin1Slice(start, end);
   return bytes.latin1Slice(start + HEAD_BYTES, endOfPieces(bytes, start));
+}
+
+/**
+ * Concatenates the pieces of some entries of a vector index, which is cheaper than a string for each. `starts` has the
+ * position of each in `text`, and then its length.
+ */
+export function joinedPieces({ rows, from, to }: PackedPart): {
+  readonly text: string;
+  readonly starts: readonly number[];
+} {
+  const { values, valueStarts } = rows;
+  let length = 0;
+  for (let row = from; row < to; row++) length += values.readUInt32BE((valueStarts[row] ?? 0) + 1);
+  const bytes = Buffer.allocUnsafe(length);
+  const starts = [0];
+  for (let row = from, at = 0; row < to; row++) {
+    const start = valueStarts[row] ?? 0;
+    at = copyBytes(values, start + HEAD_BYTES, endOfPieces(values, start), bytes, at);
+    starts.push(at);
+  }
+  return { text: bytes.latin1Slice(), starts };
 }
 
 const rowKey = Buffer.alloc(256);

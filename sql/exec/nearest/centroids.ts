@@ -83,7 +83,7 @@ export class Centroids {
   }
 
   /** Yields the lists by rising distance from the point, or by falling inner product with it. */
-  *ranked(point: Float32Array, byProduct: boolean): Iterable<number> {
+  *ranked(point: Float32Array, byProduct: boolean): IterableIterator<number> {
     const unit = loadDifference(point, byProduct ? newFloats(this.width) : this.#origin);
     const products = matrixProducts(this.#rows, this.width);
     const scores = this.#squares.map((square, list) => {

@@ -68,6 +68,7 @@ import { candidateSource } from '../../exec/operators/candidate-source.ts';
 import { CountedOperator } from '../../exec/operators/counted-operator.ts';
 import type { ScanSite } from '../../exec/scan-tally.ts';
 import { buildNearest } from './build-nearest.ts';
+import { EXACT_ROWS_MAX } from '../../exec/nearest/nearest-scan.ts';
 import { chooseNearest } from '../../optimize/nearest-path.ts';
 
 export interface ScanNeeds {
@@ -92,6 +93,8 @@ export interface ScanNode extends PlanNode {
   readonly readsMany: boolean;
   /** True if the consumer is expected to stop after a few of those rows, whatever the values of the parameters. */
   readonly stopsEarly: boolean;
+  /** True if the scan may search a vector index. */
+  readonly isApproximate?: boolean;
 }
 
 interface ScanBuilder {
@@ -107,9 +110,6 @@ interface ScanBuilder {
 const LATEST_SPARE_ROWS_MAX = 100;
 /** Maximum expected number of rows for which a latest read is attempted. */
 const LATEST_ROWS_MAX = 5000;
-
-/** An access path that finds at most this many rows gives the nearest ones as fast as a vector index, and exactly. */
-const EXACT_ROWS_MAX = 1000;
 
 export function buildScan(
   scan: ScanRel,
@@ -145,8 +145,8 @@ export function buildScan(
     columns: exact.columns,
     rows: exact.rows,
     path,
-    children: [],
     isOrdered: true,
+    isApproximate: true,
     byKey: undefined,
     isSingleRequest: false,
     readsMany: false,
@@ -159,6 +159,7 @@ export function buildScan(
       exactCost: path.rows * path.rowCost,
       goal: needs.goal,
       makeEnv: builder.makeEnv,
+      watched: builder.watched,
       sourceOf: (frame) => sourceOf(whole, frame),
       fetch: (pieces, frame) => openRows(whole, pieces, frame),
     }),

@@ -2,6 +2,7 @@
 import type { ProjectItem, Rel, SortRel } from '../../algebra/rel.ts';
 import { columnsIn } from '../../algebra/walk.ts';
 import { columnScalar } from '../../binder/bind-context.ts';
+import { sortPage } from '../../exec/nearest/page-sort.ts';
 import { SortOperator } from '../../exec/operators/sort-operator.ts';
 import { keepsOrder, approximateOrder } from '../../optimize/order-preservation.ts';
 import { comesInOrder } from './build-window.ts';
@@ -28,6 +29,8 @@ import type { RowGoal } from '../row-goal.ts';
  */
 const failedOrders = new WeakMap<SortRel, number>();
 const ORDER_ATTEMPTS_MAX = 4;
+/** A vector search is planned for this many rows whatever its limit, so that all of its pages have the same plan. */
+const NEAREST_PLANNED_ROWS = 10;
 
 export function buildSort(builder: PlanBuilder, rel: SortRel, needs: Needs): PlanNode {
   if (needs.lockCutoff !== undefined) return sorted(builder, rel, needs, needs.lockCutoff);
@@ -89,6 +92,10 @@ function sorted(
     open: (frame) => {
       const sortKeys = keys.map((key) => key(frame));
       const most = goal?.isExact === true ? goal.at(frame) : needs.limit;
+      if (nearest !== undefined) {
+        const page = { offset: goal?.offsetAt?.(frame) ?? 0, end: most };
+        return sortPage(extend(nearest.open(frame), frame), sortKeys, page, frame.execution);
+      }
       const pushed: PushedReduction | undefined =
         most === Infinity
           ? undefined
@@ -110,13 +117,12 @@ function nearestRows(
   goal: RowGoal | undefined,
 ): PlanNode | undefined {
   if (goal?.isExact !== true) return undefined;
-  const order = approximateOrder(rel.input, { keys: rel.keys, limit: goal.rows });
+  const order = approximateOrder(rel.input, { keys: rel.keys, limit: NEAREST_PLANNED_ROWS });
   if (order === undefined) return undefined;
   // Further sort keys decide among the rows that tie with the last one, and one more row shows where those end.
   const hasTies = rel.keys.length > 1;
-  const below = hasTies
-    ? { rows: goal.rows, at: (frame: Frame) => goal.at(frame) + 1, isExact: false }
-    : goal;
+  const at = hasTies ? (frame: Frame): number => goal.at(frame) + 1 : goal.at;
+  const below = { rows: NEAREST_PLANNED_ROWS, at, isExact: !hasTies };
   const known = builder.found.scans.length;
   const input = builder.buildFor(rel.input, { columns, order, limit: Infinity, goal: below });
   if (!input.isOrdered) {

@@ -86,6 +86,7 @@ export function buildPartialIndexScans(
     rows: first.rows,
     readsMany: first.readsMany,
     stopsEarly: first.stopsEarly,
+    isApproximate: scans.some(({ isApproximate }) => isApproximate),
     byKey: undefined,
     isSingleRequest: false,
     title: 'Choose Scan',

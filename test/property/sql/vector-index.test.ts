@@ -1,5 +1,6 @@
 /** Compares searches in trained vector indexes with exact searches, which `enable_indexscan = off` selects. */
-import { beforeAll, describe, expect, it } from 'vitest';
+import { beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { Centroids } from '../../../sql/exec/nearest/centroids.ts';
 import type { Session } from '../../../sql/session/session-api.ts';
 import { MemoryScratch } from '../../../src/app/sim/memory-scratch.ts';
 import { seededRandom } from '../../../src/app/sim/world.ts';
@@ -164,6 +165,81 @@ describe('a vector index', () => {
       const sql = `SELECT id FROM e ORDER BY v <-> '${query}', id LIMIT 4`;
       expect(await ask(sql)).toEqual(await exactly(sql));
     }
+  });
+});
+
+describe('a search in vectors without clusters', () => {
+  const point = () => `'[${noise().slice(0, 12).join()}]'`;
+  const LOW_EFFORT = 'BEGIN; SET LOCAL hnsw.ef_search = 1';
+
+  beforeAll(async () => {
+    // Every vector occurs twice, so that ties cross the borders of pages.
+    const values = Array.from({ length: 3000 }, (_, n) => `(${n}, ${point()})`).join();
+    await ask(`CREATE EXTENSION pg_trgm;
+      CREATE TABLE s (id int PRIMARY KEY, a int, b int, c int, meta jsonb, name text, v vector(12));
+      INSERT INTO s SELECT id, id % 300, greatest(id % 301, 299), id % 302, jsonb_build_object('k', id % 300, 'all', 1),
+        md5((id % 300)::text), v::vector FROM (VALUES ${values}) x (n, v), unnest(ARRAY[n, n + 3000]) id;
+      CREATE INDEX ON s USING hnsw (v vector_l2_ops); CREATE INDEX ON s USING gin (meta jsonb_path_ops);
+      CREATE INDEX ON s USING gin (left(name, 6) gin_trgm_ops); CREATE INDEX ON s (a); CREATE INDEX ON s (b);
+      CREATE INDEX ON s (name) WHERE c = 7; CREATE INDEX ON s ((id % 299))`);
+  });
+
+  it.each([10, 100, 1000])('reads no list twice if one row in %i passes', async (every) => {
+    const sql = `SELECT id FROM s WHERE id % ${every} = 0 ORDER BY v <-> ${point()} LIMIT 10`;
+    const passesOverLists = vi.spyOn(Centroids.prototype, 'ranked');
+    onTestFinished(() => passesOverLists.mockRestore());
+    expect(await rowsReadBy(sql)).toBeLessThan(6000 * 1.125);
+    expect(passesOverLists).toHaveBeenCalledOnce();
+  });
+
+  describe('with statistics', () => {
+    beforeAll(async () => {
+      await ask('ANALYZE s');
+    });
+
+    it.each([
+      `meta @> '{"k": 3}'`,
+      `left(name, 6) LIKE '%4ca42%'`,
+      'a = 1 OR b = 300',
+      `a = 1 OR meta @> '{"k": 3}'`,
+      'b = (SELECT 300)',
+      'c = 7',
+      'id % 299 = 5',
+    ])('uses the indexes of %s', async (filter) => {
+      const sql = `SELECT id FROM s WHERE ${filter} ORDER BY v <-> ${point()}, id LIMIT 10`;
+      expect(await ask(sql)).toEqual(await ask(sql.replace(/v <-> '.*'/u, '($&) + 0')));
+      expect(await rowsReadBy(sql)).toBeLessThan(100);
+    });
+
+    it.each([`meta @> '{"all": 1}'`, `meta @> '{}'`, 'b = 299'])(
+      'stays in the vector index for %s',
+      async (filter) => {
+        const query = () => `SELECT id FROM s WHERE ${filter} ORDER BY v <-> ${point()} LIMIT 10`;
+        await expectRecall(query);
+        expect(await rowsReadBy(query())).toBeLessThan(2000);
+      },
+    );
+
+    it.each([
+      ['s', ''],
+      ['s', ', id DESC'],
+      ['s WHERE id % 3 = 0', ''],
+      ['s JOIN label USING (id) WHERE n < 3', ''],
+    ])('shows each row on one page, and sorts each page: %s%s', async (from, ties) => {
+      const sql = `SELECT id, v <-> ${point()} AS d FROM ${from} ORDER BY d${ties}`;
+      const page = (start: number, end: number) =>
+        ask(`${LOW_EFFORT}; ${sql} LIMIT ${end - start} OFFSET ${start}; COMMIT`);
+      const all = await ask(sql);
+      const borders = [0, 7, 14, 45, 201, 1101, all.length - 5, all.length + 5];
+      const pages: string[][] = [];
+      for (let i = 1; i < borders.length; i++) pages.push(await page(borders[i - 1]!, borders[i]!));
+      const distances = (rows: string[]) => rows.map((row) => Number(/[\d.]+$/u.exec(row)![0]));
+      for (const each of pages.map(distances)) expect(each).toEqual(each.toSorted((a, b) => a - b));
+      expect(pages.flat().sort()).toEqual(all.toSorted());
+      expect(pages.slice(0, 4).flat()).toEqual(await page(0, 201));
+      // Without late rows, the test would prove nothing.
+      expect(distances(pages.flat())).not.toEqual(distances(all));
+    });
   });
 });
 
