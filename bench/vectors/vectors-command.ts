@@ -11,14 +11,18 @@ import { startPostgres } from '../peers/postgres.ts';
 import { spreadOf } from '../statistics.ts';
 import type { Session } from '../workload.ts';
 import { clusteredVectors } from './clustered-vectors.ts';
+import { wordVectors } from './word-vectors.ts';
 
 const RECALL_MIN = 0.95;
 const NEAREST = 10;
 const TIMED_QUERIES = 1000;
 const CHECKED_QUERIES = 100;
 const COPY_ROWS = 2000;
-const PLAIN = { name: 'plain', text: `SELECT id FROM items ORDER BY v <-> $1 LIMIT ${NEAREST}` };
-const FILTERED = { name: 'filtered', text: PLAIN.text.replace('ORDER', 'WHERE id % 20 = 0 ORDER') };
+const OPERATORS = new Map([
+  ['l2', '<->'],
+  ['cosine', '<=>'],
+  ['ip', '<#>'],
+]);
 
 const METHODS = {
   hnsw: { setting: 'hnsw.ef_search', values: [40, 60, 80, 120, 160, 240, 400, 1000] },
@@ -27,14 +31,26 @@ const METHODS = {
 
 type Answers = readonly (readonly unknown[])[];
 
-interface Workload {
+interface Statement {
+  readonly name: string;
+  readonly text: string;
+}
+
+interface Setup {
   readonly flags: VectorBenchFlags;
+  readonly dimensions: number;
   readonly draw: () => string;
+  readonly operatorClass: string;
+  readonly statements: { readonly plain: Statement; readonly filtered: Statement };
+}
+
+interface Workload extends Setup {
   readonly checked: readonly string[];
   readonly exact: { readonly plain: Answers; readonly filtered: Answers };
 }
 
 export async function runVectorsCommand(flags: VectorBenchFlags): Promise<number> {
+  const setup = setupOf(flags);
   const configuration = "maintenance_work_mem = '1GB'";
   const postgres = await startPostgres({
     port: flags['postgres-port'],
@@ -46,7 +62,7 @@ export async function runVectorsCommand(flags: VectorBenchFlags): Promise<number
     const cluster = await startCluster({ nodes: flags.nodes, ...portsOf(flags), flags: [] });
     try {
       await connected(cluster.target, (ours) =>
-        connected(postgres.target('PostgreSQL', ''), (theirs) => compare(flags, ours, theirs)),
+        connected(postgres.target('PostgreSQL', ''), (theirs) => compare(setup, ours, theirs)),
       );
       return 0;
     } finally {
@@ -55,6 +71,25 @@ export async function runVectorsCommand(flags: VectorBenchFlags): Promise<number
   } finally {
     await postgres.stop();
   }
+}
+
+function setupOf(flags: VectorBenchFlags): Setup {
+  const { distance = 'l2', embeddings, dimensions, rows } = flags;
+  const operator = OPERATORS.get(distance);
+  if (operator === undefined)
+    throw new Error(`--distance must be l2, cosine or ip, not "${distance}".`);
+  const order = `ORDER BY v ${operator} $1 LIMIT ${NEAREST}`;
+  return {
+    flags,
+    ...(embeddings === undefined
+      ? { dimensions, draw: clusteredVectors(flags) }
+      : wordVectors(embeddings, rows)),
+    operatorClass: `vector_${distance}_ops`,
+    statements: {
+      plain: { name: 'plain', text: `SELECT id FROM items ${order}` },
+      filtered: { name: 'filtered', text: `SELECT id FROM items WHERE id % 20 = 0 ${order}` },
+    },
+  };
 }
 
 async function connected(
@@ -72,16 +107,16 @@ async function connected(
 }
 
 async function compare(
-  flags: VectorBenchFlags,
+  setup: Setup,
   ours: readonly Session[],
   theirs: readonly Session[],
 ): Promise<void> {
-  const draw = clusteredVectors(flags);
+  const { flags, dimensions, draw, statements } = setup;
   const both = (run: (session: Session) => Promise<unknown>): Promise<unknown> =>
     Promise.all([ours, theirs].map(([first]) => run(must(first))));
   await both((each) =>
     each.query(
-      `CREATE EXTENSION vector; CREATE TABLE items (id int PRIMARY KEY, v vector(${flags.dimensions}))`,
+      `CREATE EXTENSION vector; CREATE TABLE items (id int PRIMARY KEY, v vector(${dimensions}))`,
     ),
   );
   for (let from = 0; from < flags.rows; from += COPY_ROWS) {
@@ -93,9 +128,9 @@ async function compare(
   }
   await both((each) => each.query('ANALYZE items'));
   const checked = Array.from({ length: CHECKED_QUERIES }, draw);
-  const plain = (await search(theirs, PLAIN, checked)).answers;
-  const filtered = (await search(theirs, FILTERED, checked)).answers;
-  const workload = { flags, draw, checked, exact: { plain, filtered } };
+  const plain = (await search(theirs, statements.plain, checked)).answers;
+  const filtered = (await search(theirs, statements.filtered, checked)).answers;
+  const workload = { ...setup, checked, exact: { plain, filtered } };
   printRow('index', ['build s', 'setting', 'recall', 'query ms', 'filtered recall', 'filtered ms']);
   printRow('Quorate', await measure(workload, ours, 'hnsw'));
   printRow('pgvector ivfflat', await measure(workload, theirs, 'ivfflat'));
@@ -103,7 +138,7 @@ async function compare(
 }
 
 async function measure(
-  { flags, draw, checked, exact }: Workload,
+  { flags, draw, operatorClass, statements, checked, exact }: Workload,
   sessions: readonly Session[],
   method: keyof typeof METHODS,
 ): Promise<string[]> {
@@ -113,21 +148,27 @@ async function measure(
   const options = method === 'ivfflat' ? `WITH (lists = ${Math.ceil(flags.rows / 1000)})` : '';
   await first.query('DROP INDEX IF EXISTS nearest');
   const startMs = performance.now();
-  await first.query(`CREATE INDEX nearest ON items USING ${method} (v vector_l2_ops) ${options}`);
+  await first.query(
+    `CREATE INDEX nearest ON items USING ${method} (v ${operatorClass}) ${options}`,
+  );
   const buildSeconds = (performance.now() - startMs) / 1000;
   let tuned = { value: 0, recall: 0 };
   for (const value of values) {
     for (const each of sessions) await each.query(`SET ${setting} = ${value}`);
     tuned = {
       value,
-      recall: recallOf((await search(sessions, PLAIN, checked)).answers, exact.plain),
+      recall: recallOf((await search(sessions, statements.plain, checked)).answers, exact.plain),
     };
     if (tuned.recall >= RECALL_MIN) break;
   }
   for (const endMs = performance.now() + flags.warmup * 1000; performance.now() < endMs;)
-    await search(sessions, PLAIN, Array.from({ length: CHECKED_QUERIES }, draw));
-  const timed = await search(sessions, PLAIN, Array.from({ length: TIMED_QUERIES }, draw));
-  const filtered = await search(sessions, FILTERED, checked);
+    await search(sessions, statements.plain, Array.from({ length: CHECKED_QUERIES }, draw));
+  const timed = await search(
+    sessions,
+    statements.plain,
+    Array.from({ length: TIMED_QUERIES }, draw),
+  );
+  const filtered = await search(sessions, statements.filtered, checked);
   return [
     buildSeconds.toFixed(1),
     String(tuned.value),
@@ -140,7 +181,7 @@ async function measure(
 
 async function search(
   sessions: readonly Session[],
-  statement: typeof PLAIN,
+  statement: Statement,
   queries: readonly string[],
 ): Promise<{ answers: Answers; medianMs: number }> {
   const answers: unknown[][] = [];
