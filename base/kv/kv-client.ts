@@ -89,6 +89,11 @@ export interface NewFence extends TableFence {
    * must keep in its read set all rows that the change depends on.
    */
   readonly skipsLock?: boolean;
+  /**
+   * Lets the table lock of an earlier change in this transaction serve for this one too. The snapshot then does not
+   * advance, so the change must depend only on data that the lock protects.
+   */
+  readonly reusesLock?: boolean;
 }
 
 export interface ScanOptions {

@@ -360,10 +360,11 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, ConstrainedTxn
   }
 
   async bumpFence(fence: NewFence, options: LockOptions): Promise<void> {
-    if (fence.isUnused === true || fence.skipsLock === true) {
+    if (this.fences.needsLock(fence)) await this.lockTable(fence.tableId, options);
+    else {
       await this.readTs();
       this.reads.addTable(fence.tableId);
-    } else await this.lockTable(fence.tableId, options);
+    }
     // The fence update gets its own write sequence number, so that ROLLBACK TO can undo it.
     this.fences.bump(fence, this.writes.takeSeq());
   }

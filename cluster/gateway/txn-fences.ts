@@ -13,6 +13,10 @@ interface Numbered extends TableFence {
 const NO_FENCES: readonly TableFence[] = [];
 const NO_BUMPS: readonly NewFence[] = [];
 
+function isLocking({ isUnused, skipsLock }: NewFence): boolean {
+  return isUnused !== true && skipsLock !== true;
+}
+
 export class TxnFences {
   #bumps: (Numbered & NewFence)[] = [];
   #planned: Numbered[] = [];
@@ -23,6 +27,15 @@ export class TxnFences {
 
   bump(fence: NewFence, seq: number): void {
     this.#bumps.push({ ...fence, seq });
+  }
+
+  /**
+   * Returns whether this bump must request the table lock. An earlier bump's lock lasts as long as that bump, and the
+   * snapshot has included all writes to the table since it was granted. COMMIT verifies the grant (TXN-6).
+   */
+  needsLock(fence: NewFence): boolean {
+    const isHeldBy = (bump: NewFence): boolean => bump.tableId === fence.tableId && isLocking(bump);
+    return isLocking(fence) && !(fence.reusesLock === true && this.#bumps.some(isHeldBy));
   }
 
   /** Returns the newest schema version that the transaction has set for each table. */

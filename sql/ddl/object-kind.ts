@@ -77,6 +77,8 @@ export interface PreparedWrite<D> {
   readonly keepsReads?: boolean;
   /** True if the change does not wait for the object's writers. */
   readonly skipsLock?: boolean;
+  /** True if the lock of an earlier change to the object protects all that this change reads. */
+  readonly reusesLock?: boolean;
 }
 
 /** The permanent descriptors of a database, as the consistency check has read them. */

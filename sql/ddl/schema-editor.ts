@@ -194,14 +194,19 @@ export class SchemaEditor extends SchemaNames implements ObjectSource {
 
   *#store<D extends Descriptor>(
     before: Descriptor | undefined,
-    { descriptor, keepsReads = false, skipsLock: isAsked = false }: PreparedWrite<D>,
+    {
+      descriptor,
+      keepsReads = false,
+      skipsLock: isAsked = false,
+      reusesLock = false,
+    }: PreparedWrite<D>,
   ): Steps<D> {
     const { catalog, txn, lock } = this.ports;
     const { id, version } = descriptor;
     const skipsLock = isAsked || (before === undefined && this.ports.createsMany === true);
     // The schema fence must be written before the descriptor. Writing the fence waits for other schema changes and
     // moves the snapshot past them.
-    yield* wait(txn.bumpFence({ tableId: id, version, keepsReads, skipsLock }, lock));
+    yield* wait(txn.bumpFence({ tableId: id, version, keepsReads, skipsLock, reusesLock }, lock));
     const after = yield* withNamedRelations(catalog, descriptor, before);
     yield* catalog.write(after);
     this.ports.journal?.writes.push({ before, after });

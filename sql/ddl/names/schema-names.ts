@@ -120,11 +120,16 @@ export class SchemaNames extends SchemaPrivileges {
    * Writes the catalog entry for an object's name. The name is locked first, so a concurrent transaction that wants the
    * same name waits and then finds it taken.
    */
-  *takeName(schema: string, name: string, entry: NameEntry): Steps<void> {
+  takeName(schema: string, name: string, entry: NameEntry): Steps<void> {
+    return this.takeNames(schema, new Map([[name, entry]]));
+  }
+
+  /** Like `takeName`, with one lock request for all names. */
+  *takeNames(schema: string, entries: ReadonlyMap<string, NameEntry>): Steps<void> {
     const { catalog, txn, lock } = this.ports;
-    const isShared = schema !== TEMPORARY_SCHEMA;
-    if (isShared) yield* wait(txn.lock([catalog.keys.name(schema, name)], undefined, lock));
-    yield* catalog.writeName(schema, name, entry);
+    const keys = Array.from(entries.keys(), (name) => catalog.keys.name(schema, name));
+    if (schema !== TEMPORARY_SCHEMA) yield* wait(txn.lock(keys, undefined, lock));
+    for (const [name, entry] of entries) yield* catalog.writeName(schema, name, entry);
   }
 
   *requireFreeName(schema: string, name: string): Steps<void> {

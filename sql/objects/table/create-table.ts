@@ -9,7 +9,8 @@ import type {
   IndexDescriptor,
   TableDescriptor,
 } from '../../catalog/descriptors.ts';
-import { collationOfDescriptor, namedIndexes } from '../../catalog/descriptors.ts';
+import { collationOfDescriptor } from '../../catalog/descriptors.ts';
+import { nameEntriesOf } from '../../catalog/namespaces.ts';
 import { withEmbeddedTypes } from '../../catalog/types/embedded-types.ts';
 import { TableBuilder } from '../../catalog/tables/table-builder.ts';
 import { NO_TYPES, resolveTypeName, serialType } from '../../catalog/types/type-names.ts';
@@ -154,11 +155,7 @@ export function* beginTable(
 }
 
 export function* storeNewTable(editor: SchemaEditor, table: TableDescriptor): Steps<void> {
-  const { schema } = table;
-  yield* editor.takeName(schema, table.name, { kind: 'table', id: table.id });
-  for (const indexName of namedIndexes(table).map((index) => index.name)) {
-    yield* editor.takeName(schema, indexName, { kind: 'index', id: table.id });
-  }
+  yield* editor.takeNames(table.schema, nameEntriesOf(table));
   yield* editor.write(table);
 }
 

@@ -46,7 +46,9 @@ export function* beforeTableWrite(
   if (skipsLock) yield* wait(txn.lock([catalog.keys.descriptor(table.id)], undefined, lock));
   // ANALYZE changes no definition, so it need not wait for the writers of all partitions.
   if (before.analyses?.count === table.analyses?.count) yield* lockIfPartitioned(editor, before);
-  return { descriptor: table, keepsReads: onlyAdds(before, table), skipsLock };
+  // A change in an inheritance tree may read the rows of other tables, which this table's lock does not protect.
+  const reusesLock = before.family === undefined && table.family === undefined;
+  return { descriptor: table, keepsReads: onlyAdds(before, table), skipsLock, reusesLock };
 }
 
 export function* afterTableWrite(
