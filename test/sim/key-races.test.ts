@@ -130,7 +130,7 @@ describe.each(LAYOUTS)('in %s', (_, settings, splitTables) => {
     expect(await at.all(one, ['COMMIT'])).toEqual(['COMMIT']);
   });
 
-  it.each([
+  it.each<Race>([
     [NEW_TAG, RENAME, '23505'],
     [NEW_TAG, "INSERT INTO tag VALUES (3, 'c'), (4, 'x')", '23505'],
     [DROP_SHELF, 'INSERT INTO book VALUES (8, 2), (9, 1)', '23503'],

@@ -180,6 +180,10 @@ class SerialRun implements Model<Txn, State> {
       status = reply.status;
       const tag = reply.responses.at(-1)?.tag;
       mayHaveCommitted = status === 'I' && tag !== undefined && tag !== 'ROLLBACK';
+      // The last statement of an implicit transaction commits it, and so can report an earlier one's key violation.
+      const [seen, expected] = [group.at(-1)?.response, reply.responses.at(-1)];
+      const isEarlier = reply.responses.length < group.length && isKeyViolation(seen);
+      if (isEarlier && seen?.error?.message === expected?.error?.message) break;
       for (const [i, step] of group.entries())
         difference ??= differenceOf(step, reply.responses[i]);
       // The statement failed and a savepoint recovered, so the oracle's block must fail too.
@@ -194,6 +198,10 @@ class SerialRun implements Model<Txn, State> {
     if (sql === 'COMMIT AND CHAIN') return 'COMMIT';
     return withLiterals(reference ?? withoutSkipped(step, txn, this.#history, this.#recording));
   }
+}
+
+function isKeyViolation(response: Response | undefined): boolean {
+  return response?.error?.code === '23505' || response?.error?.code === '23503';
 }
 
 function truncates({ hasEffect, steps }: Txn): boolean {
@@ -219,7 +227,7 @@ function checkedSteps({ outcome, steps, isBlock }: Txn, { requests }: Recording)
       isInterrupted(response) ||
       (mayLosePrivilege && response.error?.message.startsWith('permission denied') === true) ||
       // A replay has found a key violation, in a later state than the one that the statements have read.
-      (statement.sql.startsWith('COMMIT') && /^2350[35]$/.test(response.error?.code ?? '')) ||
+      (statement.sql.startsWith('COMMIT') && isKeyViolation(response)) ||
       statement.storesDraw === true ||
       (isBlock && DEFERRABLE.test(statement.sql) && response.tag?.endsWith(' 1')),
   );
