@@ -165,7 +165,7 @@ export class LockWaiters {
 
   /** Asks the leader to end the waiter's wait for the reservations that lead into its `reservationCycle`. */
   leaveCycle(waiter: Waiter): void {
-    const [victim, next = must(victim)] = must(waiter.reservationCycle);
+    const next = must(waiter.reservationCycle)[1] ?? waiter.txnId;
     waiter.holders = undefined;
     void this.#requestBlockers(waiter, { inCycleWith: next });
   }
