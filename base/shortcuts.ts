@@ -40,6 +40,8 @@ export const SHORTCUTS = [
   'skipped-heartbeats',
   /** Entries that no client waits for are batched for longer while replication is slow. */
   'adaptive-delays',
+  /** The schema changes of one transaction request a table's lock only once. */
+  'reused-table-locks',
 ] as const;
 
 export type Shortcut = (typeof SHORTCUTS)[number];

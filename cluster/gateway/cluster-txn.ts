@@ -360,7 +360,8 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, ConstrainedTxn
   }
 
   async bumpFence(fence: NewFence, options: LockOptions): Promise<void> {
-    if (this.fences.needsLock(fence)) await this.lockTable(fence.tableId, options);
+    const mayReuse = this.services.shortcuts['reused-table-locks'];
+    if (this.fences.needsLock(fence, mayReuse)) await this.lockTable(fence.tableId, options);
     else {
       await this.readTs();
       this.reads.addTable(fence.tableId);

@@ -33,9 +33,11 @@ export class TxnFences {
    * Returns whether this bump must request the table lock. An earlier bump's lock lasts as long as that bump, and the
    * snapshot has included all writes to the table since it was granted. COMMIT verifies the grant (TXN-6).
    */
-  needsLock(fence: NewFence): boolean {
+  needsLock(fence: NewFence, mayReuse: boolean): boolean {
     const isHeldBy = (bump: NewFence): boolean => bump.tableId === fence.tableId && isLocking(bump);
-    return isLocking(fence) && !(fence.reusesLock === true && this.#bumps.some(isHeldBy));
+    return (
+      isLocking(fence) && !(mayReuse && fence.reusesLock === true && this.#bumps.some(isHeldBy))
+    );
   }
 
   /** Returns the newest schema version that the transaction has set for each table. */

@@ -1,5 +1,7 @@
 /** The round trips of the schema changes in a migration, and the table lock that they share. */
 import { beforeAll, expect, it } from 'vitest';
+import type { Shortcut } from '../../base/shortcuts.ts';
+import { seededRandom } from '../../src/app/sim/world.ts';
 import { type Client, Setting } from './setting.ts';
 
 const ONE_WAY_MS = 10;
@@ -47,4 +49,46 @@ it('locks the table again after ROLLBACK TO has released it, and only then', asy
     'COMMIT',
     'SELECT 1 1',
   ]);
+});
+
+const STEPS = [
+  'create index on t (n)',
+  'create unique index on t (n)',
+  'alter table t add check (n < 30)',
+  'alter table t add foreign key (n) references parent',
+  'alter table t alter n type bigint',
+  'update t set n = n + 1 where id = 0',
+  'savepoint s',
+  'rollback to s',
+];
+
+/** Runs random migrations, while another session tries to insert a row after each of their statements. */
+async function randomMigrations(shortcutsOff: readonly Shortcut[]): Promise<string[]> {
+  const at = await Setting.start(1, { shortcutsOff });
+  const migrator = await at.world.settle(at.connect(at.others[0]));
+  const inserter = await at.world.settle(at.connect(at.leader));
+  const random = seededRandom(1);
+  const output = await at.all(inserter, [
+    "set lock_timeout = '50ms'",
+    'create table parent (id int primary key)',
+    'insert into parent select generate_series(0, 35)',
+  ]);
+  for (let round = 0; round < 12; round++) {
+    const create = 'create table t (id int primary key, n int); insert into t values (0, 0)';
+    await at.all(migrator, [create, 'begin', 'savepoint s']);
+    for (let id = 1; id <= 6; id++) {
+      output.push(...(await at.all(migrator, [STEPS[random.int(0, STEPS.length - 1)]!])));
+      output.push(
+        ...(await at.all(inserter, [`insert into t values (${id}, ${random.int(0, 40)})`])),
+      );
+    }
+    output.push(...(await at.all(migrator, ['commit', 'table t order by n, id', 'drop table t'])));
+  }
+  return output;
+}
+
+it('gives the results of requesting the lock for each change', async () => {
+  const output = await randomMigrations([]);
+  expect(output).toEqual(expect.arrayContaining(['COMMIT', 'INSERT 0 1', '55P03']));
+  expect(output).toEqual(await randomMigrations(['reused-table-locks']));
 });
