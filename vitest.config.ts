@@ -1,6 +1,7 @@
 /**
  * The test tiers (docs/internals/testing.md). Every test file is in exactly one. Tests with real
- * processes run last and leave a core free; all others give the same result however busy the machine is.
+ * processes run last, and at least two at a time because they often wait.
+ * All others give the same result however busy the machine is.
  */
 import { availableParallelism } from 'node:os';
 import { configDefaults, defineConfig } from 'vitest/config';
@@ -38,6 +39,16 @@ const QUICK = [
 const SLOW = [...TOO_SLOW, 'test/{property,fuzz}/**/*.test.ts'];
 const SIM = ['test/sim/**/*.test.ts'];
 
+/**
+ * By default, every 64 MB of buffers cause a full garbage collection, which makes tests with large rows several times
+ * slower. The last flag does what `late-optimization.ts` does on Node.js 20.
+ */
+const NODE_24_FLAGS = [
+  '--external-memory-accounted-in-global-limit',
+  '--initial-old-space-size=1024',
+  '--invocation-count-for-turbofan=20000',
+];
+
 // These options are repeated in each project because `--maxWorkers` does not reach a project that uses `extends`.
 const SHARED = {
   testTimeout: 120_000,
@@ -58,6 +69,7 @@ const SHARED = {
     '--max-semi-space-size=32',
     '--heap-growing-percent=200',
     '--no-flush-bytecode',
+    ...(process.versions.node.startsWith('24.') ? NODE_24_FLAGS : []),
   ],
   restoreMocks: true,
   unstubEnvs: true,
@@ -74,11 +86,12 @@ function tier(name: string, include: string[], exclude: string[]) {
   return { ...SHARED, name, include, exclude: [...configDefaults.exclude, ...exclude] };
 }
 
+const LONG = /\/test\/golden\/|scripts|simulation|sql-checker|console-page|e2e\/replication|fuzz/;
+
 /** Starts long-running tests first. Vitest orders files by size, which would run these small files last. */
 class LongFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
-    const rank = ({ moduleId }: TestSpecification): number =>
-      /\/test\/golden\/|scripts|simulation|mutants/.test(moduleId) ? 0 : 1;
+    const rank = ({ moduleId }: TestSpecification): number => (LONG.test(moduleId) ? 0 : 1);
     const sorted = await super.sort(files);
     // The files of a project stay together, so that its workers are reused.
     return sorted.sort((a, b) => a.project.name.localeCompare(b.project.name) || rank(a) - rank(b));
@@ -98,7 +111,7 @@ export default defineConfig({
       {
         test: {
           ...tier('e2e', ['test/**/*.test.ts'], [...QUICK, ...SLOW, ...SIM]),
-          maxWorkers: Math.max(1, availableParallelism() - 1),
+          maxWorkers: Math.max(2, availableParallelism() - 1),
           sequence: { groupOrder: 2 },
           benchmark: { include: ['bench/micro/**/*.bench.ts'] },
         },
