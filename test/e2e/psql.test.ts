@@ -1,5 +1,5 @@
 /**
- * Runs psql against every node of a real cluster, and compares the output of the scripts `psql/*.sql` with
+ * Runs psql against a real cluster, and compares the output of the scripts `psql/*.sql` with
  * PostgreSQL's. The `.out` files were recorded from PostgreSQL 15 with `psql -X -a < x.sql > x.out 2>&1`. The LOCATION
  * lines, which point into PostgreSQL's source, were removed. After changing a script, record its output again.
  *
@@ -34,7 +34,14 @@ describe.skipIf(!hasPsql)(hasPsql ? 'psql' : 'psql: skipped, it is not installed
   const ask = async (node: number, script: string): Promise<string> =>
     (await psql(cluster.node(node), script, { args: ['-A', '-t', '-q'] })).output;
 
-  describe.each([1, 2, 3])('node %i', (id) => {
+  // Only the leader of the single range differs from the other nodes.
+  describe.each(['the leader', 'a follower'])('at %s', (role) => {
+    let id = 0;
+    beforeAll(async () => {
+      const leader = await cluster.leaderOf(1);
+      id = role === 'the leader' ? leader : (leader % 3) + 1;
+    });
+
     it.each(['basics', 'transactions', 'errors', 'copy', 'describe', 'policies', 'publications'])(
       '%s: output matches PostgreSQL',
       async (name) => {

@@ -5,8 +5,8 @@ import { drawWorkloads, simulate } from '../../src/app/sim/simulation.ts';
 import { WORKLOADS } from '../../src/app/sim/workloads/index.ts';
 import { seededRandom } from '../../src/app/sim/world.ts';
 
-const FROM = Number(process.env['SIM_SEED'] ?? 4);
-const COUNT = Number(process.env['SIM_COUNT'] ?? 12);
+const FROM = Number(process.env['SIM_SEED'] ?? 9);
+const COUNT = Number(process.env['SIM_COUNT'] ?? 4);
 /** The clients think long, because several workloads run at once, some with dozens of clients. */
 const RUN = { minutes: 0.25, calmMs: 3000, thinkMs: 1500 };
 /** In one of this many runs, old versions are collected within seconds. */

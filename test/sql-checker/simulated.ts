@@ -27,6 +27,8 @@ export interface SimulatedOptions {
   readonly theme?: string | undefined;
   readonly broken?: Rule | undefined;
   readonly shrinksMax?: number | undefined;
+  /** The fraction of a whole run's virtual time to simulate. */
+  readonly length?: number;
 }
 
 /** Players run at the same time, each in its own schema, so that a fault meets several rounds. */
@@ -48,7 +50,7 @@ export async function checkSimulated(
   coverage = new Coverage(),
 ): Promise<string | undefined> {
   const conditions = conditionsOf(options);
-  const { seed, broken, shrinksMax = SHRINKS_MAX } = options;
+  const { seed, broken, length, shrinksMax = SHRINKS_MAX } = options;
   const players = Array.from({ length: PLAYERS }, (_, i) =>
     drawRounds(seededRandom(seed * PLAYERS + i), conditions),
   );
@@ -57,7 +59,7 @@ export async function checkSimulated(
     number = 0,
     crash,
     story,
-  } = await run({ seed, broken, conditions, players }, coverage);
+  } = await run({ seed, broken, conditions, players, length }, coverage);
   if (failure === undefined) return crash && `${story}\n${crash}`;
   let tries = 0;
   const reproduceWith = (hasFaults: boolean) => async (round: Round) => {
@@ -78,6 +80,7 @@ interface Run {
   readonly conditions: Conditions;
   /** The rounds of each player. */
   readonly players: readonly Iterator<Round>[];
+  readonly length?: number | undefined;
 }
 
 interface Result {
@@ -90,7 +93,7 @@ interface Result {
 }
 
 async function run(
-  { seed, broken, conditions, players }: Run,
+  { seed, broken, conditions, players, length = 1 }: Run,
   coverage = new Coverage(),
 ): Promise<Result> {
   const recordings: Recording[] = [];
@@ -102,8 +105,9 @@ async function run(
     cluster.onStarted.add(({ process }) => process && counters.push(process.env.counters));
     return { onTransaction: () => undefined, onFailure: () => undefined };
   };
+  const simulation = simulationOf(seed, conditions);
   const report = await withBroken(broken, () =>
-    simulate({ ...simulationOf(seed, conditions), workloads, watcher }),
+    simulate({ ...simulation, minutes: simulation.minutes * length, workloads, watcher }),
   );
   coverage.addProbes(report.reached);
   for (const each of counters) coverage.addCounters(each);

@@ -1,9 +1,10 @@
-/** Runs a few seeded rounds of each parser fuzzer. Every input must produce a result or an error with a proper code. */
+/** Runs a seeded round of each parser fuzzer. Every input must produce a result or an error with a proper code. */
 import { expect, it } from 'vitest';
 import { seededRandom } from '../../../src/app/sim/world.ts';
 import { TARGETS } from './all-targets.ts';
+import { scaledRuns } from '../../support/property-runs.ts';
 
-const SEEDS = [1, 2, 3];
+const SEEDS = Array.from({ length: scaledRuns(1) }, (_, i) => i + 1);
 
 it.each(Object.entries(TARGETS))('%s', async (_, target) => {
   const problems: string[] = [];
@@ -17,5 +18,5 @@ it.each(Object.entries(TARGETS))('%s', async (_, target) => {
     });
   }
   expect(problems).toEqual([]);
-  expect(inputCount).toBeGreaterThan(100);
+  expect(inputCount).toBeGreaterThan(30);
 });

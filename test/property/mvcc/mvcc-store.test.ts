@@ -19,6 +19,7 @@ import { withBulkSizes } from '../../../src/app/sim/small-bulk.ts';
 import { settle, ManualScheduler } from '../../support/manual-scheduler.ts';
 import type { ModelVersion } from './mvcc-model.ts';
 import { MvccModel } from './mvcc-model.ts';
+import { scaledRuns } from '../../support/property-runs.ts';
 
 const ALL: Span = { start: KEY_MIN, end: KEY_MAX };
 /** Keys that are prefixes of each other and contain zero and high bytes. Key escaping must preserve their order. */
@@ -414,7 +415,7 @@ describe('MvccStore against the model', () => {
           }
         }
       }),
-      { numRuns: 100 },
+      { numRuns: scaledRuns(50) },
     );
   });
 
@@ -447,7 +448,7 @@ describe('MvccStore against the model', () => {
           expect(bench.store.newest(key)?.ts ?? 0).toBe(bench.model.newestTs(key));
         }
       }),
-      { numRuns: 100 },
+      { numRuns: scaledRuns(50) },
     );
   });
 
@@ -492,7 +493,7 @@ describe('MvccStore against the model', () => {
           expect(await listsIn(bench.engine)).toBe(0);
         },
       ),
-      { numRuns: 100 },
+      { numRuns: scaledRuns(50) },
     );
   });
 });

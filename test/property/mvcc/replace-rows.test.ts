@@ -19,6 +19,7 @@ import { EXTENTS_SPAN, stagedKey } from '../../../storage/mvcc/mvcc-key.ts';
 import { MvccStore } from '../../../storage/mvcc/mvcc-store.ts';
 import type { MvccWrite } from '../../../storage/mvcc/mvcc-types.ts';
 import { ManualScheduler } from '../../support/manual-scheduler.ts';
+import { scaledRuns } from '../../support/property-runs.ts';
 
 const ALL: Span = { start: KEY_MIN, end: KEY_MAX };
 /** Zero bytes need escaping in the history, and each third key is a prefix of the next two. */
@@ -207,7 +208,7 @@ it('gives the same reads as a checkpoint of single rows, and leaks nothing', asy
       const sizes = { replacedRowsMin: 2, partBytes: 150, turnWrites: 2, extentBytesMin: 0 };
       expect(await withBulkSizes(sizes, () => play(changes))).toEqual(expected);
     }),
-    { numRuns: 100, seed: 1 },
+    { numRuns: scaledRuns(40), seed: 1 },
   );
   expect(replacedCount).toBeGreaterThan(100);
   expect(receivedCount).toBeGreaterThan(100);

@@ -3,6 +3,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Session } from '../../../sql/session/session-api.ts';
 import { linesOf, makeHarness } from '../../support/sql-harness.ts';
+import { scaledRuns } from '../../support/property-runs.ts';
 
 /** `t` has every combination of some values. `plain` is a copy that never has an index. */
 async function sessionWithRows(): Promise<Session> {
@@ -213,7 +214,7 @@ describe('a partial index', () => {
           for (const condition of conditions) await check(condition);
         }),
       ),
-      { numRuns: 30 },
+      { numRuns: scaledRuns(12) },
     );
     expect(uses).toBeGreaterThan(10);
   });

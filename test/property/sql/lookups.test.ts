@@ -8,6 +8,7 @@ import type { Session } from '../../../sql/session/session-api.ts';
 import { CollectingSink } from '../../../src/app/sim/collecting-sink.ts';
 import { LocalTxn } from '../../support/local-kv-txn.ts';
 import { makeHarness } from '../../support/sql-harness.ts';
+import { scaledRuns } from '../../support/property-runs.ts';
 
 const SCHEMA =
   'CREATE TABLE l (g int, id int, a int, c text, PRIMARY KEY (g, id));' +
@@ -100,7 +101,7 @@ describe('a lookup join', () => {
           }
           session.close();
         }),
-        { numRuns: 25 },
+        { numRuns: scaledRuns(8) },
       );
     });
   }

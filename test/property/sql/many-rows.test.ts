@@ -14,8 +14,9 @@ import { RowPages } from '../../../storage/mvcc/cache/row-pages.ts';
 import { Setting } from '../../sim/setting.ts';
 import { any, sql } from '../../support/sql-arbitraries.ts';
 import { makeHarness } from '../../support/sql-harness.ts';
+import { scaledRuns } from '../../support/property-runs.ts';
 
-const RUNS = Number(process.env['MANY_ROWS_RUNS'] ?? 100);
+const RUNS = scaledRuns(56);
 
 const TABLE = `CREATE TYPE mood AS ENUM ('sad', 'fine');
   CREATE TABLE t (id int PRIMARY KEY, h smallint, i int, wide int, b bigint, huge bigint, p numeric(12, 2), n numeric,

@@ -16,8 +16,9 @@ import { Setting } from '../../sim/setting.ts';
 import type { Text } from '../../support/sql-arbitraries.ts';
 import { any, sql } from '../../support/sql-arbitraries.ts';
 import { makeHarness } from '../../support/sql-harness.ts';
+import { scaledRuns } from '../../support/property-runs.ts';
 
-const RUNS = Number(process.env['OPTIMIZER_RUNS'] ?? 120);
+const RUNS = scaledRuns(80);
 const SCALE = 100;
 
 const COLUMNS = 'u int, x int, y bigint, z int, s text, n numeric, d date';

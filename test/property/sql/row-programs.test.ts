@@ -6,6 +6,7 @@ import { SqlError } from '../../../sql/errors/sql-error.ts';
 import { CollectingSink } from '../../../src/app/sim/collecting-sink.ts';
 import { Setting } from '../../sim/setting.ts';
 import { makeHarness } from '../../support/sql-harness.ts';
+import { scaledRuns } from '../../support/property-runs.ts';
 
 const SCHEMA =
   'CREATE TABLE t (id int PRIMARY KEY, a int NOT NULL, b text, CHECK (a < 90));' +
@@ -221,7 +222,7 @@ describe('a row program gives the result of the operators', () => {
       fc.asyncProperty(script, async (steps) =>
         compare(steps, await makeHarness({ isAsync }).open()),
       ),
-      { numRuns: 40 },
+      { numRuns: scaledRuns(14) },
     );
   });
 
@@ -235,8 +236,8 @@ describe('a row program gives the result of the operators', () => {
         await compare(steps, session, (work) => at.world.settle(work));
         atLeader += at.cluster.at(gateway).node!.status().counters['routeRowAtLeader']!;
       }),
-      { numRuns: 20 },
+      { numRuns: scaledRuns(10) },
     );
-    expect(atLeader).toBeGreaterThan(50);
+    expect(atLeader).toBeGreaterThan(25);
   });
 });

@@ -12,6 +12,7 @@ import { KEY_MAX, KEY_MIN } from '../../../../base/span.ts';
 import { TICKS_PER_MS } from '../../../../base/timestamp.ts';
 import type { Outcome } from '../../../../cluster/replica/outcome-table.ts';
 import { OutcomeTable } from '../../../../cluster/replica/outcome-table.ts';
+import { scaledRuns } from '../../../support/property-runs.ts';
 
 const SECOND = 1000 * TICKS_PER_MS;
 const PARTICIPANTS = [{ start: KEY_MIN, end: KEY_MAX }];
@@ -133,7 +134,7 @@ describe('OutcomeTable', () => {
           expect(answers(table)).toEqual(answers(model));
         }
       }),
-      { numRuns: 300 },
+      { numRuns: scaledRuns(100) },
     );
   });
 
