@@ -183,8 +183,9 @@ class SerialRun implements Model<Txn, State> {
       // The last statement of an implicit transaction commits it, and so can report an earlier one's key violation.
       const [seen, expected] = [group.at(-1)?.response, reply.responses.at(-1)];
       const isEarlier = reply.responses.length < group.length && isKeyViolation(seen);
-      if (isEarlier && seen?.error?.message === expected?.error?.message) break;
-      for (const [i, step] of group.entries())
+      const isSame = isEarlier && seen?.error?.message === expected?.error?.message;
+      const compared = isSame ? group.slice(0, reply.responses.length - 1) : group;
+      for (const [i, step] of compared.entries())
         difference ??= differenceOf(step, reply.responses[i]);
       // The statement failed and a savepoint recovered, so the oracle's block must fail too.
       if (isInterrupted(group[0]?.response)) await this.#oracle.query(txn.session, 'SELECT 1 / 0');
