@@ -73,6 +73,7 @@ const CATCHING_LOCKS_MAX = 10_000;
 export class ClusterTxn extends ReadingTxn implements SessionTxn, ConstrainedTxn {
   readonly #options: BeginOptions;
   readonly grants: Grants;
+  hasReleasedLocks = false;
   readonly presumptions: PresumedChecks | undefined;
   readonly beganMs: number;
   readonly sightingsAtBegin: number;
@@ -185,6 +186,9 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, ConstrainedTxn
   }
 
   confirmLocks(): MaybePromise<void> {
+    // An advisory lock waits under its own id. The census links that wait to this transaction's reservations.
+    if (this.reservations !== undefined && !this.isEnded)
+      this.services.census.enter(this.txnId, this.grants);
     return this.#createdLocks?.confirmBefore([]);
   }
 
@@ -210,6 +214,10 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, ConstrainedTxn
 
   protected get optimisticLocks(): OptimisticLocks {
     return this.#locks.optimistic;
+  }
+
+  protected get lockGroup(): BeginOptions['group'] {
+    return this.grants.group;
   }
 
   get upcomingLocks(): TxnStatement['upcomingLocks'] {
@@ -417,6 +425,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, ConstrainedTxn
     this.#parentLocks?.rollbackTo(mark.parentCount ?? 0, mark.lockCount);
     if (mark.lockCount >= this.grants.count) return;
     this.grants.releaseSince(mark.lockCount, this.services.router, this.txnId);
+    this.hasReleasedLocks = true;
     this.#locks.optimistic.dropReleased();
     this.#constraintLocks?.dropReleased();
   }
@@ -751,6 +760,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, ConstrainedTxn
     this.writes.close();
     if (this.#keySets !== undefined) for (const keys of this.#keySets) keys.close();
     this.snapshot.close(this.#outcome);
-    if (this.grants.release(router, this.txnId, isAwaited)) census.leave(this.txnId);
+    if (this.grants.release(router, this.txnId, isAwaited) || this.reservations !== undefined)
+      census.leave(this.txnId);
   }
 }

@@ -414,6 +414,7 @@ export abstract class ReadingTxn {
       reads: this.#followerReads,
       cancellation: () => this.cancellation,
       live: () => this.checkActive(),
+      group: this.lockGroup,
       optimistic: () => this.optimisticLocks,
       hasWritesIn: (span) => !this.writes.isEmpty && this.writes.touches(span),
       findConflict: async (from, to) => {
@@ -597,6 +598,8 @@ export abstract class ReadingTxn {
   }
 
   protected abstract get optimisticLocks(): OptimisticLocks;
+
+  protected abstract get lockGroup(): BeginOptions['group'];
 
   /** Runs the deferred programs of a table as ordinary statements (TXN-17). */
   protected abstract flush(table: TableFence | 'any' | undefined): MaybePromise<void>;

@@ -102,6 +102,8 @@ export interface Decision extends RowEffects {
 export interface ChangeSession {
   /** Locks the row to update or delete. */
   lockRow(key: Key): MaybePromise<LockedRow | undefined>;
+  /** Returns whether the foreign key is deferred now, which SET CONSTRAINTS can change. */
+  isDeferred(link: ForeignKeyLink): boolean;
   /** Checks the row's foreign keys again, and reports a violation or defers it. */
   checkReferences(row: Row, before: Row | undefined): Steps<void>;
 }
@@ -168,7 +170,7 @@ export class CompiledChange {
     const result = yield* wait(this.returning.valuesOf(row, args.frame));
     for (const { indexOid, link, key } of present) {
       args.countScans(indexOid, 1);
-      const isDeferred = link.key.timing === 'deferred';
+      const isDeferred = link.key.timing !== undefined && session?.isDeferred(link) !== false;
       const locking = link.lockKeys(txn, [key], {
         strength: 'key share',
         timeoutMs: lock.timeoutMs,

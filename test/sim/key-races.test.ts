@@ -9,6 +9,7 @@ const SCHEMA = `
   CREATE TABLE shelf (id int PRIMARY KEY, code text UNIQUE, n int);
   CREATE TABLE book (id int PRIMARY KEY, shelf int REFERENCES shelf, code text REFERENCES shelf (code));
   CREATE TABLE label (shelf int REFERENCES shelf ON DELETE CASCADE);
+  CREATE TABLE loan (shelf int REFERENCES shelf INITIALLY DEFERRED);
   CREATE TABLE tag (id int PRIMARY KEY, name text UNIQUE);
   CREATE TABLE seat (id int PRIMARY KEY, place int UNIQUE DEFERRABLE);
   CREATE TABLE wide (id int PRIMARY KEY, n int UNIQUE);
@@ -22,7 +23,7 @@ const SCHEMA = `
   EXCEPTION WHEN unique_violation OR foreign_key_violation THEN RETURN SQLSTATE;
   END $$`;
 const RESET = `
-  DELETE FROM book; DELETE FROM shelf; DELETE FROM tag; DELETE FROM seat; DELETE FROM wide WHERE id = 0;
+  DELETE FROM loan; DELETE FROM book; DELETE FROM shelf; DELETE FROM tag; DELETE FROM seat; DELETE FROM wide WHERE id = 0;
   INSERT INTO shelf VALUES (1, 'a', 0), (2, 'b', 0);
   INSERT INTO book VALUES (1, 2, NULL);
   INSERT INTO tag VALUES (1, 'a'), (2, 'b')`;
@@ -79,11 +80,13 @@ describe.each(LAYOUTS)('in %s', (_, settings, splitTables) => {
   let at: Setting;
   let one: Client;
   let rival: Client;
+  let third: Client;
 
   beforeAll(async () => {
     at = await Setting.start(5, settings);
     one = await at.world.settle(at.connect(at.others[0]));
     rival = await at.world.settle(at.connect(at.others[1]));
+    third = await at.world.settle(at.connect(at.leader));
     const splits = splitTables.map((table) => `ALTER TABLE ${table} SPLIT AT VALUES (0)`);
     await succeed(one, [SCHEMA, ...splits]);
   });
@@ -158,6 +161,50 @@ describe.each(LAYOUTS)('in %s', (_, settings, splitTables) => {
     const ending = ['UPDATE shelf SET n = 7 WHERE id = 1', 'COMMIT'];
     expect(await waiting(`${DROP_SHELF} RETURNING n`, ending)).toBe('DELETE 1 7');
     expect(await at.all(one, ['COMMIT', 'TABLE label'])).toEqual(['COMMIT', 'SELECT 0']);
+  });
+
+  it.each<Race>([
+    ...bothOrders('INSERT INTO loan VALUES (1)', DROP_SHELF, '23503'),
+    [`SAVEPOINT r; ${RENAME}; ROLLBACK TO r; RELEASE r; ${NEW_BOOK}`, DROP_SHELF, '23503'],
+  ])('%s makes %s wait with immediate constraints', async (first, second, state) => {
+    await reset();
+    await succeed(rival, ['BEGIN', 'SET CONSTRAINTS ALL IMMEDIATE', first]);
+    await succeed(one, [...OPEN, 'SET CONSTRAINTS ALL IMMEDIATE', 'SAVEPOINT s']);
+    expect(await waiting(second)).toBe(state);
+  });
+
+  it.each([
+    ['is open', 'SELECT'],
+    ['has committed', 'COMMIT'],
+  ])('a waiting deletion lets a second child pass when the first %s', async (_name, step) => {
+    await reset();
+    await succeed(rival, ['BEGIN', NEW_BOOK]);
+    await succeed(one, [...OPEN, 'SAVEPOINT s']);
+    const deleting = one.run(DROP_SHELF);
+    await at.world.run(60);
+    await succeed(third, [
+      "BEGIN; SET LOCAL lock_timeout = '20ms'",
+      'UPDATE shelf SET n = 1 WHERE id = 1',
+    ]);
+    await succeed(rival, [step]);
+    await at.world.run(60);
+    await succeed(third, ['INSERT INTO book VALUES (8, 1)', 'COMMIT']);
+    await succeed(rival, ['COMMIT']);
+    expect(await at.world.settle(deleting)).toBe('23503');
+  });
+
+  it.each([
+    ['SELECT FROM job WHERE id = 1', 'SELECT 0'],
+    ['INSERT INTO job VALUES (1)', 'INSERT 0 1'],
+  ])('%s passes a reservation whose holder waits for its advisory lock', async (text, tag) => {
+    await reset();
+    const lock = 'SELECT pg_advisory_xact_lock(1)';
+    await succeed(rival, ['DROP TABLE IF EXISTS job', 'CREATE TABLE job (id int PRIMARY KEY)']);
+    await succeed(rival, ["BEGIN; SET LOCAL statement_timeout = '800ms'", lock]);
+    await succeed(one, ['BEGIN', 'SELECT id FROM job WHERE id = 1']);
+    const locking = one.run(lock);
+    expect(await at.all(rival, [text, 'COMMIT'])).toEqual([tag, 'COMMIT']);
+    expect(await at.world.settle(locking)).toMatch(/^SELECT 1/);
   });
 
   it('a child blocks neither other children nor writers that keep the key', async () => {

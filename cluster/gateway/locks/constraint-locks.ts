@@ -21,7 +21,7 @@ import type { LockStrength } from '../../../base/kv/lock-strength.ts';
 import { includes } from '../../../base/kv/lock-strength.ts';
 import type { RowLock } from '../../protocol/requests.ts';
 import type { TxnServices } from '../txn-services.ts';
-import { MOVED_PAUSE_MS } from '../txn-services.ts';
+import { MOVED_PAUSE_MS, REQUEST_TIMEOUT_MS } from '../txn-services.ts';
 import type { WantedLocks } from './lock-client.ts';
 import type { LockingTxn, TxnLocks } from './txn-locks.ts';
 import { unlock } from './unlock.ts';
@@ -30,8 +30,12 @@ import { unlock } from './unlock.ts';
 const LOCKS_MAX = 256;
 /** With more reads, only a wait advances the snapshot. A loop of deletions would otherwise take quadratic time. */
 const REVALIDATED_READS_MAX = 500;
+/** How often a removal releases its constraint locks to wait for a row. Two removals could otherwise swap forever. */
+const BACK_OFFS_MAX = 3;
 
 export interface ConstrainedTxn extends LockingTxn {
+  /** True once a rollback to a savepoint has released locks. Their leaders then ignore cast requests. */
+  readonly hasReleasedLocks: boolean;
   isInBlock(): boolean;
   /** Returns the keys that the current statement has newly locked. */
   statementLocks(): readonly Key[];
@@ -98,7 +102,8 @@ export class ConstraintLocks {
   /** A shared lock is nearly always available, even in a contended table. */
   #isOptimistic({ tableId }: TableFence, strength: LockStrength): boolean {
     const { shortcuts, contention } = this.#services;
-    if (strength === 'key share') return shortcuts['optimistic-locks'];
+    if (strength === 'key share')
+      return shortcuts['optimistic-locks'] && !this.#txn.hasReleasedLocks;
     return contention.locksOptimistically(tableId) && this.#locks.optimistic.isAllowed;
   }
 
@@ -148,35 +153,74 @@ export class ConstraintLocks {
 
   /** Resolves to whether it had to wait. */
   async #lockExclusively(lockKeys: readonly Key[], timeoutMs: number): Promise<boolean> {
-    try {
-      await this.#request(lockKeys, { strength: 'update', timeoutMs, wait: 'nowait' });
-      return false;
-    } catch (error) {
-      if (!(error instanceof KvError) || error.code !== 'lock_not_available') throw error;
-    }
+    if (await this.#tryExclusively(lockKeys, timeoutMs)) return false;
     await this.#locks.confirmBefore([]);
     await this.#waitWithout(this.#txn.statementLocks(), lockKeys, timeoutMs);
     return true;
   }
 
+  async #tryExclusively(lockKeys: readonly Key[], timeoutMs: number): Promise<boolean> {
+    try {
+      await this.#request(lockKeys, { strength: 'update', timeoutMs, wait: 'nowait' });
+      return true;
+    } catch (error) {
+      if (!(error instanceof KvError) || error.code !== 'lock_not_available') throw error;
+      return false;
+    }
+  }
+
   /**
    * Waits for exclusive locks, and meanwhile releases those of the `rows` that the transaction has changed. A holder
    * often updates the row that it has referenced, which would otherwise be a deadlock. The rows stay in the read set.
+   * A transaction that locks such a row meanwhile may reference it next, so that wait releases the constraint locks.
    */
   async #waitWithout(
     rows: readonly Key[],
     lockKeys: readonly Key[],
     timeoutMs: number,
   ): Promise<void> {
-    const { txnId, writes, grants } = this.#txn;
+    const { writes, grants } = this.#txn;
     const options = { strength: 'update', timeoutMs, wait: 'block' } as const;
     const keys = rows.filter(
       (key) => writes.get(key) !== undefined && grants.locks.get(key) === 'update',
     );
     this.#locks.optimistic.stop();
-    await unlock(this.#services.router, txnId, { keys, weakened: [], fences: [], spans: [] });
-    await this.#request(lockKeys, options);
-    await this.#request(keys, options);
+    for (let backOffs = 0; ; backOffs++) {
+      await this.#unlock(keys);
+      await this.#request(lockKeys, options);
+      const keepsLocks = backOffs === BACK_OFFS_MAX || (await this.#tryRows(keys));
+      if (!keepsLocks) await this.#unlock(lockKeys);
+      await this.#request(keys, options);
+      if (keepsLocks || (await this.#tryExclusively(lockKeys, timeoutMs))) return;
+    }
+  }
+
+  #unlock(keys: readonly Key[]): MaybePromise<void> {
+    return unlock(this.#services.router, this.#txn.txnId, {
+      keys,
+      weakened: [],
+      fences: [],
+      spans: [],
+    });
+  }
+
+  /** Locks released rows again if they are free. A refused NOWAIT request could end the lock epoch (TXN-6). */
+  async #tryRows(keys: readonly Key[]): Promise<boolean> {
+    const { router } = this.#services;
+    const { txnId, cancellation } = this.#txn;
+    for (const range of new Set(keys.map((key) => router.find(key)))) {
+      this.#txn.checkActive();
+      const locks = keys
+        .filter((key) => spanContains(range, key))
+        .map((key): RowLock => ({ key, strength: 'update' }));
+      const request = { kind: 'tryLock', txnId, locks, isAwaited: true } as const;
+      const reply = await router.send(range, request, {
+        timeoutMs: REQUEST_TIMEOUT_MS,
+        cancellation,
+      });
+      if (reply.kind !== 'locked') return false;
+    }
+    return true;
   }
 
   /**

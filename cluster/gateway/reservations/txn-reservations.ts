@@ -25,8 +25,10 @@ import {
 } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import { TS_ZERO } from '../../../base/timestamp.ts';
+import { SINCE } from '../../../base/version.ts';
 import type { Timer } from '../../../base/env/env.ts';
 import { tableSpan } from '../../../base/kv/keyspace.ts';
+import type { LockGroup } from '../../../base/kv/kv-advisory-lock.ts';
 import type { TableFence } from '../../../base/kv/kv-client.ts';
 import { KvError, ReadConflict } from '../../../base/kv/kv-errors.ts';
 import type {
@@ -64,6 +66,7 @@ const REPORT_MIN_MS = 50;
 
 export interface ReservingTxn extends AnnouncingTxn {
   readonly txnId: TxnId;
+  readonly group: LockGroup | undefined;
   readonly cancellation: () => Cancellation;
   /** Throws if the transaction has ended. */
   readonly live: () => void;
@@ -327,7 +330,9 @@ export class TxnReservations {
   #reserveLate(read: TrackedRead): void {
     const { ts } = this.#txn.snapshot;
     if (read.isAdvised || ts === undefined) return;
-    const { router, self } = this.#services;
+    const { router, self, version } = this.#services;
+    // An older leader would queue the request, and could grant it after the transaction has ended.
+    if (version.current < SINCE.optimisticLocks) return;
     for (const { start, end, filter } of read.spans) {
       const wanted = wantedBy(read, filter);
       if (wanted?.advice.mode !== 'exclusive') return;
@@ -396,14 +401,17 @@ export class TxnReservations {
 
   /**
    * Awaits a read that may queue while the transaction holds other reservations or locks. The deadlock detector finds a
-   * cycle across ranges.
+   * cycle across ranges, or through the session's advisory locks.
    */
   async #watch(sent: MaybePromise<RangeReply>, range: RangeDescriptor): Promise<RangeReply> {
-    const unwatch = this.#services.deadlocks.watch(this.#txn.txnId, range, () => undefined);
+    const { txnId, group } = this.#txn;
+    if (group !== undefined) group.waiting = txnId;
+    const unwatch = this.#services.deadlocks.watch(txnId, range, () => undefined);
     try {
       return await sent;
     } finally {
       unwatch();
+      if (group?.waiting === txnId) group.waiting = undefined;
     }
   }
 

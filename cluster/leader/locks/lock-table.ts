@@ -10,8 +10,9 @@
  *   key ──> Lock { holders: txn id → strength, queue: [waiting requests in order] }
  *
  * Invariants: the holders of a lock have compatible strengths (lock-strength.ts). A request is granted only if no
- * earlier request of another transaction waits for the key, except that a holder's upgrade goes ahead of the queue. All
- * methods are synchronous, and a grant's callback runs as soon as the lock becomes free.
+ * earlier request of another transaction waits for the key, except that a holder's upgrade goes ahead of the queue. So
+ * does a shared constraint lock, because references to one key must not wait for each other. All methods are
+ * synchronous, and a grant's callback runs as soon as the lock becomes free.
  *
  * A large transaction asks for span locks (span-locks.ts). When the first request has to wait for a key, each span lock
  * on that key becomes a row lock of its owner. So all holders of a key with a queue are in its `Lock`, and span locks
@@ -192,7 +193,8 @@ export class LockTable {
     if (this.#isInOthersSpan(key, txnId, strength)) return false;
     const [first] = lock.queue;
     const isNext = held !== undefined || first === undefined || isPlaceOf(first, txnId);
-    return isNext && compatible(lock, txnId, strength);
+    const mayOvertake = strength === 'key share' && isConstraintLockKey(key);
+    return (isNext || mayOvertake) && compatible(lock, txnId, strength);
   }
 
   /** Returns whether a span lock of another transaction conflicts with this lock. */

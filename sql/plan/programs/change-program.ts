@@ -140,6 +140,7 @@ export class ChangeProgram {
           if (tally !== undefined && row?.value !== undefined) tally.rows++;
           return row;
         }),
+      isDeferred: ({ key }) => frame.execution.related.deferred.isDeferred(key),
       checkReferences: (row, before) => checkReferences(this.compiled, row, before, frame),
     });
   }
