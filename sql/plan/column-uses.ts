@@ -4,7 +4,7 @@
  */
 import { stepsOfChange } from '../algebra/change-parts.ts';
 import type { Rel, ScanRel } from '../algebra/rel.ts';
-import type { ColumnId } from '../algebra/scalar.ts';
+import type { ColumnId, Scalar } from '../algebra/scalar.ts';
 import { relsIn } from '../algebra/walk.ts';
 import type { ColumnDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
 import type { Member } from '../catalog/partitions/inheritance-tree.ts';
@@ -64,11 +64,32 @@ export function columnUsesOf(
       if (step.kind === 'insert')
         return writesOf('insert', target, (i) => lineage.originsOf(step.values[i]));
       if (step.kind !== 'update') return [];
-      const set = new Map(step.set.map(({ ordinal, expr }) => [ordinal, lineage.originsOf(expr)]));
-      const others = target.table.triggers === undefined ? undefined : BY_TRIGGER;
-      return writesOf('update', target, (i) => set.get(i) ?? others);
+      const set = new Map(step.set.map(({ ordinal, expr }) => [ordinal, expr]));
+      const others = tablesOf(target).some(hasBeforeUpdateTrigger) ? BY_TRIGGER : undefined;
+      return writesOf('update', target, (i) => {
+        const expr = set.get(i);
+        if (expr === undefined) return others;
+        const origins = lineage.originsOf(expr);
+        return origins.size === 0 && isIncrement(expr, target.columns[i]?.id) ? undefined : origins;
+      });
     });
   });
+}
+
+function hasBeforeUpdateTrigger({ triggers = [] }: TableDescriptor): boolean {
+  return triggers.some(({ timing, events }) => timing === 'before' && events.includes('update'));
+}
+
+/** An assignment such as `stock = stock - $1` copies no drawn value, although its result may equal one. */
+function isIncrement(expr: Scalar, column: ColumnId | undefined): boolean {
+  const sum = withoutCasts(expr);
+  if (sum.kind !== 'binary' || !['+', '-'].includes(sum.operator.symbol)) return false;
+  const left = withoutCasts(sum.left);
+  return left.kind === 'column' && left.id === column;
+}
+
+function withoutCasts(expr: Scalar): Scalar {
+  return expr.kind === 'cast' ? withoutCasts(expr.operand) : expr;
 }
 
 export function insertUsesOf(target: Target): ColumnUse[] {

@@ -57,6 +57,7 @@ export class UsedColumns {
   /** Returns the scans to check, each with the timestamp since which it must be unchanged. */
   *scansToCheck(draws: Draws, txn: SessionTxn): Steps<(readonly [Timestamp, ReadSelector])[]> {
     const byDraw = new Map<Timestamp, Set<ColumnReads>>();
+    const withLookups = new Set<ColumnReads>();
     const note = (ts: Timestamp, reads: readonly ColumnReads[]): void => {
       if (ts === TS_MAX) return;
       for (const read of reads) byDraw.set(ts, (byDraw.get(ts) ?? new Set()).add(read));
@@ -67,10 +68,14 @@ export class UsedColumns {
       const ordering = overlap.reads.filter(
         ({ columns }) => columns.get(overlap.column.name) !== 'value',
       );
+      // An update need not change the entries of the scanned index, so the fetched rows must be checked too.
+      const { write, origins } = overlap;
+      if (write.how === 'update' && (origins.has('sequence') || origins.has('clock')))
+        for (const read of ordering) withLookups.add(read);
       if (ordering.length > 0 && ts > draws.firstTs)
         note(yield* this.#copiedAt(overlap, draws, txn), ordering);
     }
-    return Array.from(byDraw, ([ts, reads]) => [ts, this.#selectorOf([...reads])]);
+    return Array.from(byDraw, ([ts, reads]) => [ts, this.#selectorOf([...reads], withLookups)]);
   }
 
   #overlaps(): Overlap[] {
@@ -87,13 +92,16 @@ export class UsedColumns {
     });
   }
 
-  #selectorOf(reads: readonly ColumnReads[]): ReadSelector {
+  #selectorOf(reads: readonly ColumnReads[], withLookups: ReadonlySet<ColumnReads>): ReadSelector {
     return (tableId, isScan, statement) => {
       const own = statement instanceof BlockStatement ? statement.columnUses : undefined;
       const isOfStatement = (key: string): boolean =>
         this.#unattributed?.has(key) === true || own?.some((use) => use.key === key) !== false;
-      return (
-        isScan && reads.some(({ key, tableIds }) => tableIds.has(tableId) && isOfStatement(key))
+      return reads.some(
+        (read) =>
+          (isScan || withLookups.has(read)) &&
+          read.tableIds.has(tableId) &&
+          isOfStatement(read.key),
       );
     };
   }

@@ -182,3 +182,35 @@ it('a block that uses its serial keys only to identify rows is replayed', async 
   await b(...publish(2));
   expect(await a('COMMIT', 'SELECT post FROM links ORDER BY rank')).toBe('2,1');
 });
+
+it.each(["nextval('s')", 'extract(epoch FROM clock_timestamp())'])(
+  'an update with %s stays in order with the rows that an index scan fetches',
+  async (draw) => {
+    const { a, b } = await start(`CREATE SEQUENCE s START 10;
+      CREATE TABLE slots (id int PRIMARY KEY, account int, position numeric, balance int);
+      CREATE INDEX ON slots (account); INSERT INTO slots VALUES (1, 1, 1, 0), (2, 1, 2, 0)`);
+    const deposit = (id: number): string => `UPDATE slots SET position = ${draw},
+      balance = 1 + (SELECT balance FROM slots WHERE account = 1 ORDER BY position DESC LIMIT 1)
+      WHERE id = ${id} RETURNING position`;
+    await a('BEGIN', deposit(1));
+    await b(deposit(2));
+    expect(await a('COMMIT')).toBe('40001');
+  },
+);
+
+it.each(['int', 'numeric(8, 0)'])(
+  'a counter of type %s is not taken for a copy of a key or of the time in an audit trigger',
+  async (type) => {
+    const { a, b } =
+      await start(`CREATE TABLE orders (id serial); CREATE TABLE audit (tx bigint, at timestamptz);
+      CREATE TABLE stock (n ${type}, price int); INSERT INTO stock VALUES (3, 50);
+      CREATE FUNCTION audit() RETURNS trigger LANGUAGE plpgsql AS $$ DECLARE t timestamptz := clock_timestamp();
+        BEGIN INSERT INTO audit VALUES (txid_current(), t); RETURN NULL; END $$;
+      CREATE TRIGGER audit AFTER INSERT ON orders FOR EACH ROW EXECUTE FUNCTION audit();
+      CREATE TRIGGER audit AFTER UPDATE ON stock FOR EACH ROW EXECUTE FUNCTION audit()`);
+    const take = 'UPDATE stock SET n = n - 1 WHERE n > 0 AND price < 100';
+    await a('BEGIN', 'INSERT INTO orders DEFAULT VALUES RETURNING id');
+    await b(take);
+    expect(await a(take, 'COMMIT', 'SELECT n FROM stock')).toBe('1');
+  },
+);
