@@ -60,7 +60,7 @@ it.each([
     'SET read_reservations = off',
     'BEGIN',
     `INSERT INTO rules VALUES (1, 'test', 'a') RETURNING at`,
-    `SELECT count(at) > 0 FROM rules WHERE stage = 'test' AND flag = 'a'`,
+    `SELECT max(at) > '2000-01-01' FROM rules WHERE stage = 'test' AND flag = 'a'`,
   ]);
   await at.all(other, [`INSERT INTO rules VALUES (2, 'test', '${flag}')`, add(1)]);
   // The lock moves the snapshot past the new entry.
