@@ -18,7 +18,7 @@ import {
 const ATOMS: ReadonlySet<Expr['kind']> = new Set([
   'number', 'string', 'bit string', 'boolean', 'null', 'parameter', 'column ref', 'function call', 'coalesce',
   'nullif', 'greatest', 'least', 'array', 'row', 'scalar subquery', 'array subquery', 'sql value function',
-  'case', 'cast', 'subscript', 'field',
+  'case', 'cast', 'subscript', 'field', 'star ref',
 ]);
 
 export function deparseExpression(expr: Expr, isPretty: boolean): string {
