@@ -1,31 +1,33 @@
 /**
- * Counts the commits of a workload's clients, and decides when the clients pause. They run at full speed while a test
- * waits for their progress, and shortly afterwards, so the next fault interrupts transactions at every node. While a
- * node is recovering or the test does something else, a light load is enough and leaves CPU time for other tests.
+ * Counts the commits of a workload's clients, and decides when the clients pause. A node's clients run at full speed
+ * while a test waits for their commits. All clients do so around the end of that wait, so the next fault interrupts
+ * transactions at every node. Otherwise a light load is enough, and leaves CPU time for other tests.
  */
 import { setTimeout as pause } from 'node:timers/promises';
 
-const THINK_MS = 600;
+const THINK_MS = 1000;
 const POLL_MS = 25;
 /** How long full speed continues after a wait has ended. */
 const LINGER_MS = 300;
 
 export class WorkloadPace {
-  readonly #commits = new Map<number, number>();
-  /** The nodes that the test waits for, and that have not committed since the wait began. */
-  readonly #recovering = new Set<number>();
+  /** The commits that the current wait still needs from each node. */
+  readonly #missing = new Map<number, number>();
   #busyUntilMs = 0;
 
   committed(node: number): void {
-    this.#commits.set(node, this.#commitsAt(node) + 1);
-    if (this.#recovering.delete(node) && this.#recovering.size === 0) this.#busyUntilMs = Infinity;
+    const missing = this.#missing.get(node);
+    if (missing === undefined) return;
+    if (missing > 1) this.#missing.set(node, missing - 1);
+    else this.#missing.delete(node);
+    if (Math.max(...this.#missing.values()) <= 1) this.#busyUntilMs = Infinity;
   }
 
   /** Pauses a client of the node between two transactions, unless it should run at full speed. */
   async think(node: number): Promise<void> {
     const endMs = performance.now() + THINK_MS;
     for (let now = performance.now(); now < endMs; now = performance.now()) {
-      if (now < this.#busyUntilMs || this.#recovering.has(node)) return;
+      if (now < this.#busyUntilMs || this.#missing.has(node)) return;
       await pause(POLL_MS);
     }
   }
@@ -39,17 +41,12 @@ export class WorkloadPace {
     nodes: readonly number[],
     wait: (isReached: () => boolean) => Promise<unknown>,
   ): Promise<void> {
-    const marks = nodes.map((node) => ({ node, commits: this.#commitsAt(node) + count }));
-    for (const node of nodes) this.#recovering.add(node);
+    for (const node of nodes) this.#missing.set(node, count);
     try {
-      await wait(() => marks.every(({ node, commits }) => this.#commitsAt(node) >= commits));
+      await wait(() => this.#missing.size === 0);
     } finally {
-      this.#recovering.clear();
+      this.#missing.clear();
       this.#busyUntilMs = performance.now() + LINGER_MS;
     }
-  }
-
-  #commitsAt(node: number): number {
-    return this.#commits.get(node) ?? 0;
   }
 }

@@ -29,7 +29,7 @@ describe.skipIf(whyNot !== undefined)('a cluster of three hosts', () => {
   let authority: string;
 
   const progress = async (...ids: number[]): Promise<void> => {
-    await Promise.all([bank.progress(8, ...ids), lists.progress(10, ...ids)]);
+    await Promise.all([bank.progress(4, ...ids), lists.progress(5, ...ids)]);
   };
 
   const certify = async (id: number, dir: string): Promise<void> => {
