@@ -73,7 +73,8 @@ export class ColumnLineage {
   #define(rel: Rel, named: Map<string, readonly RelColumn[]>): void {
     switch (rel.kind) {
       case 'project':
-        return this.#defineItems(rel.items);
+        this.#defineItems(rel.items);
+        return;
       case 'aggregate':
         this.#defineItems(rel.groupBy);
         for (const { column, args, aggregate } of rel.calls) {
@@ -99,18 +100,22 @@ export class ColumnLineage {
           this.#inputs.set(id, rel.samples ?? rel.rows.flatMap((row) => row[i] ?? []));
         return;
       case 'set operation':
-        return this.#defineByPosition(rel.columns, rel.inputs.map(outputColumns));
+        this.#defineByPosition(rel.columns, rel.inputs.map(outputColumns));
+        return;
       case 'recursion':
         named.set(`working ${rel.id}`, rel.columns);
-        return this.#defineByPosition(rel.columns, [rel.start, rel.step].map(outputColumns));
+        this.#defineByPosition(rel.columns, [rel.start, rel.step].map(outputColumns));
+        return;
       case 'with':
         for (const { id, columns } of rel.queries) named.set(`shared ${id}`, columns);
         return;
       case 'shared':
       case 'working':
-        return this.#defineByPosition(rel.columns, [named.get(`${rel.kind} ${rel.id}`) ?? []]);
+        this.#defineByPosition(rel.columns, [named.get(`${rel.kind} ${rel.id}`) ?? []]);
+        return;
       case 'change':
-        return this.#defineChange(rel.change);
+        this.#defineChange(rel.change);
+        return;
       default:
     }
   }

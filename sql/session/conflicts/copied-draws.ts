@@ -9,6 +9,7 @@ import { prefixSpan, keyAfter } from '../../../base/span.ts';
 import { type Steps, wait } from '../../../base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { codecOf } from '../../exec/tables/table-codec.ts';
+import { UNIX_EPOCH_DAYS, daysFromCivil } from '../../types/datetime/calendar.ts';
 import { DEFAULT_FORMAT } from '../../types/format-context.ts';
 import { textEncoderFor } from '../../types/text-format.ts';
 import type { SequenceDraws } from './draws.ts';
@@ -69,7 +70,8 @@ export function hasTime(text: string, fromMs: number, toMs: number): boolean {
   if ([...text.matchAll(UUID)].some(([, version]) => version !== '4')) return true;
   const rest = text.replaceAll(UUID, '');
   for (const [, year, month, day] of rest.matchAll(DATE_AND_TIME)) {
-    const dayMs = Date.UTC(Number(year), Number(month) - 1, Number(day));
+    const dayMs =
+      (daysFromCivil(Number(year), Number(month), Number(day)) + UNIX_EPOCH_DAYS) * DAY_MS;
     if (dayMs > fromMs - 2 * DAY_MS && dayMs < toMs + DAY_MS) return true;
   }
   return !ISO_DATE.test(rest) && OTHER_TIME.test(rest);

@@ -38,7 +38,7 @@ const OFFLOADED: CallOutcome = { kind: 'error', sqlState: '57014', message: '', 
 /** Formats only small rows, which is enough to notice a value outside the range of its type. */
 class SmallRowSink extends CollectingSink {
   override row(values: readonly Datum[]): void {
-    if (rowBytes(values) < LARGE_BYTES) void super.row(values);
+    if (rowBytes(values) < LARGE_BYTES) super.row(values);
   }
 }
 
