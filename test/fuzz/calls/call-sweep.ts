@@ -33,6 +33,9 @@ interface Sample {
 }
 
 const LARGE_BYTES = 5000;
+/** The function forms of these matches are not offloaded. Their own step limit stops them after almost a second. */
+const PATH_MATCH = /"(lquery|ltxtquery)"/;
+const PATH_MATCH_FACTOR = 5;
 const OFFLOADED: CallOutcome = { kind: 'error', sqlState: '57014', message: '', fields: {} };
 
 /** Formats only small rows, which is enough to notice a value outside the range of its type. */
@@ -104,15 +107,16 @@ export class CallSweep {
     if (lists.some(({ length }) => length === 0)) return `${sql}: a type has no samples`;
     const invalid = await this.#errorOf(() => this.#session.parse('', `SELECT ${sql} LIMIT 3`, []));
     if (invalid !== undefined) return `${sql}: cannot be prepared: ${invalid.message}`;
+    const msMax = this.#limits.cpuMsMax * (PATH_MATCH.test(sql) ? PATH_MATCH_FACTOR : 1);
     for (const args of argumentsOf(lists, this.#limits)) {
       // The first execution may also pay for loading tables, or for a garbage collection.
-      const failure = (await this.#execute(args)) && (await this.#execute(args));
+      const failure = (await this.#execute(args, msMax)) && (await this.#execute(args, msMax));
       if (failure) return `${sql} with ${args.map(({ label }) => label).join(', ')}: ${failure}`;
     }
     return undefined;
   }
 
-  async #execute(args: readonly Sample[]): Promise<string | undefined> {
+  async #execute(args: readonly Sample[], msMax: number): Promise<string | undefined> {
     const session = this.#session;
     const start = process.cpuUsage();
     const error = await this.#errorOf(async () => {
@@ -126,7 +130,7 @@ export class CallSweep {
     });
     if (error !== undefined && (error.sqlState ?? 'XX000') === 'XX000') return error.message;
     const ms = process.cpuUsage(start).user / 1000;
-    return ms > this.#limits.cpuMsMax ? `blocked for ${Math.round(ms)} ms` : undefined;
+    return ms > msMax ? `blocked for ${Math.round(ms)} ms` : undefined;
   }
 
   async #errorOf(request: () => unknown): Promise<Partial<SqlError> | undefined> {
