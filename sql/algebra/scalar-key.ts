@@ -13,8 +13,12 @@ import type { ColumnId, Scalar } from './scalar.ts';
 import { inputsOf, operandsOf, scalarsOf } from './walk.ts';
 import { identityKey } from '../types/identity.ts';
 import { shapeOf } from '../types/records/mixed-records.ts';
-import { caseRulesOf, equalityName } from '../types/text/collation.ts';
-import type { BinaryOperator } from '../functions/function-types.ts';
+import { caseRulesOf, equalityName, orderName } from '../types/text/collation.ts';
+import type {
+  BinaryOperator,
+  ResolvedFunction,
+  ResolvedSetFunction,
+} from '../functions/function-types.ts';
 
 /** Position of each column defined by the enclosing subqueries, in order of definition. */
 type ColumnPositions = Map<ColumnId, number>;
@@ -52,10 +56,8 @@ function headOf(scalar: Scalar, places: ColumnPositions): string {
       return `binary ${operatorKey(scalar.operator)}`;
     case 'chain':
       return `chain ${scalar.steps.map((step) => step.operator.symbol).join(' ')}`;
-    case 'call': {
-      const { name, options = '', isCollated, argTypes } = scalar.fn;
-      return `call ${name}${options}${isCollated === true ? collationKey(argTypes[0]) : ''}`;
-    }
+    case 'call':
+      return `call ${functionKey(scalar.fn)}`;
     case 'quantified':
       return `${operatorKey(scalar.operator)} ${scalar.quantifier}`;
     case 'is null':
@@ -71,7 +73,7 @@ function headOf(scalar: Scalar, places: ColumnPositions): string {
       const query = relKey(scalar.query, inner);
       const results = [
         ...(scalar.column === undefined ? [] : [keyWithin(scalar.column, inner)]),
-        ...scalar.comparisons.map((c) => `${c.operator.symbol} ${keyWithin(c.right, inner)}`),
+        ...scalar.comparisons.map((c) => `${operatorKey(c.operator)} ${keyWithin(c.right, inner)}`),
       ];
       return `${scalar.mode} ${query} ${results.join()}`;
     }
@@ -164,7 +166,7 @@ function setsDetail(sets: GroupingSetsRel | undefined): string {
 }
 
 function setCallDetail({ fn, args }: SetCallRel): string {
-  return `${fn.name}${fn.options ?? ''} ${args.length}`;
+  return `${functionKey(fn)} ${args.length}`;
 }
 
 function sortDetail({ isDescending, isNullsFirst }: SortKeyRel): string {
@@ -174,6 +176,14 @@ function sortDetail({ isDescending, isNullsFirst }: SortKeyRel): string {
 /** The operands of a comparison have `collate` nodes, but those of LIKE and of functions may not. */
 function operatorKey({ symbol, isCollated, leftType }: BinaryOperator): string {
   return isCollated === true && symbol.includes('~~') ? symbol + collationKey(leftType) : symbol;
+}
+
+function functionKey(fn: ResolvedFunction | ResolvedSetFunction): string {
+  const { name, options = '', isCollated, argTypes } = fn;
+  if (isCollated !== true) return name + options;
+  // Only functions of arrays, such as `array_sort`, can depend on the order.
+  const order = orderName(argTypes.find((type) => type.name === 'array')?.collation);
+  return name + options + collationKey(argTypes[0]) + order;
 }
 
 function collationKey(type: SqlType | undefined): string {
