@@ -18,13 +18,14 @@ import type { KvRow, KvTxn } from '../../../base/kv/kv-client.ts';
 import { SchemaMismatch } from '../../../base/kv/kv-errors.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { newestById } from '../../catalog/store/catalog-reads.ts';
-import type { DetailContext } from '../constraints/constraint-details.ts';
 import { uniqueIndexBuildFailure } from '../constraints/constraint-details.ts';
 import { visitEntries } from './index-entries.ts';
 import { Yielder } from '../operator.ts';
 import { eachPart } from '../tables/packed-parts.ts';
 import type { FillPorts } from './sorted-fill.ts';
 import { fillSorted, isRetryableAbort } from './sorted-fill.ts';
+import type { Row } from '../../types/datum.ts';
+import type { IndexEntry } from '../tables/table-codec.ts';
 import { IndexCodec, codecOf } from '../tables/table-codec.ts';
 import { asBuffer } from '../../../base/bytes.ts';
 import { piecesIn } from './entry-values.ts';
@@ -143,15 +144,15 @@ interface Filled {
   readonly last: Key | undefined;
 }
 
-function* fillBatch({ kv, signal, format }: FillPorts, batch: FillBatch): Steps<Filled> {
-  const txn = kv.begin({ txnMaxBytes: TXN_BYTES, signal });
+function* fillBatch(ports: FillPorts, batch: FillBatch): Steps<Filled> {
+  const txn = ports.kv.begin({ txnMaxBytes: TXN_BYTES, signal: ports.signal });
   try {
     const { table, span } = batch;
     const cursor = txn.scan(span, codecOf(table).fence, { limit: batch.rows });
     let last: Key | undefined;
     let count = 0;
     for (let rows = yield* wait(cursor.next()); rows; rows = yield* wait(cursor.next())) {
-      yield* writeEntries(txn, batch, rows, format);
+      yield* writeEntries(txn, batch, rows, ports);
       last = rows.at(-1)?.key;
       count += rows.length;
     }
@@ -162,22 +163,30 @@ function* fillBatch({ kv, signal, format }: FillPorts, batch: FillBatch): Steps<
   }
 }
 
+interface RowEntry extends IndexEntry {
+  readonly row: Row;
+  readonly pieces: string;
+  readonly isExclusive: boolean;
+}
+
 function* writeEntries(
   txn: KvTxn,
   { table, index, rest }: FillBatch,
   rows: readonly KvRow[],
-  format: DetailContext,
+  ports: FillPorts,
 ): Steps<void> {
   const codec = codecOf(table);
-  const entries = rows.flatMap((kvRow) => {
+  const yielder = new Yielder(ports);
+  const entries: RowEntry[] = [];
+  for (const kvRow of rows) {
     const row = codec.readRow(kvRow);
     const pieces = codec.piecesOfKey(kvRow.key);
     const isExclusive = index.isExclusive(row);
-    return index
-      .entries(row, pieces)
-      .filter(({ key }) => key >= rest)
-      .map(({ key, value }) => ({ row, pieces, isExclusive, key, value }));
-  });
+    for (const { key, value } of index.entries(row, pieces))
+      if (key >= rest) entries.push({ row, pieces, isExclusive, key, value });
+    // Cheap rows do not yield, because a longer transaction is more likely to conflict.
+    if (yielder.isDue(0)) yield* yielder.yieldNow();
+  }
   const exclusive = entries.filter((entry) => entry.isExclusive);
   const keys = exclusive.map((entry) => entry.key);
   const there = keys.length === 0 ? [] : yield* wait(txn.getMany(keys, codec.fence));
@@ -186,7 +195,7 @@ function* writeEntries(
     const value = there[i];
     const owner = owners.get(key) ?? (value === undefined ? pieces : piecesIn(asBuffer(value)));
     if (owner !== pieces) {
-      throw uniqueIndexBuildFailure(table, index.index, row, format);
+      throw uniqueIndexBuildFailure(table, index.index, row, ports.format);
     }
     owners.set(key, pieces);
   }

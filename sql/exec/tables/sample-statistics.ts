@@ -64,14 +64,18 @@ export function* describeColumn(
 }
 
 /** Estimates the number of distinct value combinations of several columns. */
-export function distinctRows(
+export function* distinctRows(
   types: readonly SqlType[],
   sample: readonly Row[],
   rows: number,
-): number {
+): Work<number> {
   const keyOf = rowKeyFor(types);
   const met = new Map<RowKey, number>();
-  for (const key of sample.map(keyOf)) met.set(key, (met.get(key) ?? 0) + 1);
+  for (const row of sample) {
+    const key = keyOf(row);
+    met.set(key, (met.get(key) ?? 0) + 1);
+    yield 0;
+  }
   const once = [...met.values()].filter((count) => count === 1).length;
   return distinctOf({ present: rows, sampled: sample.length, found: met.size, once });
 }

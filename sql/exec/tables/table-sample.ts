@@ -78,7 +78,8 @@ export function* statisticsOf(
   for (const columnIds of keysOf(table)) {
     const read = codec.narrowReaderOf(columnIds.map((id) => ordinalOf(table, id)));
     const types = columnIds.map((id) => columnById(table, id).type);
-    keys.push({ columnIds, distinct: distinctRows(types, rows.map(read), count) });
+    const distinct = yield* yielder.through(distinctRows(types, rows.map(read), count));
+    keys.push({ columnIds, distinct });
     yield* yieldIfDue(ports, rows.length);
   }
   return { rows: count, columns, keys };

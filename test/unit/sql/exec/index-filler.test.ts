@@ -1,5 +1,7 @@
 /** Tests CREATE INDEX on a large table, with other sessions' statements interleaved at chosen points. */
-import { beforeEach, expect, it } from 'vitest';
+import { beforeEach, expect, it, vi } from 'vitest';
+import { Yielder } from '../../../../sql/exec/operator.ts';
+import { IndexCodec } from '../../../../sql/exec/tables/table-codec.ts';
 import type { Session } from '../../../../sql/session/session-api.ts';
 import { CollectingSink } from '../../../../src/app/sim/collecting-sink.ts';
 import type { Harness } from '../../../support/sql-harness.ts';
@@ -91,4 +93,18 @@ it('indexes such a duplicate if the original is deleted while rows are indexed o
   await run(creator, 'CREATE UNIQUE INDEX t_u ON t (u)');
   expect(left).toEqual([]);
   await expectComplete();
+});
+
+it('yields between expensive rows while it indexes them one by one', async () => {
+  const left = interleave(['ALTER TABLE t ADD x int', '', '']);
+  const entries = vi.spyOn(IndexCodec.prototype, 'entries');
+  const rowsAtYields = new Set<number>();
+  const yieldNow = Reflect.get(Yielder.prototype, 'yieldNow');
+  vi.spyOn(Yielder.prototype, 'yieldNow').mockImplementation(function (this: Yielder) {
+    rowsAtYields.add(entries.mock.calls.length);
+    return yieldNow.call(this);
+  });
+  await run(creator, `CREATE INDEX ON t (ascii(repeat('a', (u <= 50)::int * 100000)))`);
+  expect(left).toEqual([]);
+  expect([...rowsAtYields].filter((rows) => rows > 0 && rows < 50)).not.toEqual([]);
 });

@@ -3,13 +3,12 @@
  * worker process is started.
  */
 import v8 from 'node:v8';
-import { beforeAll, expect, it, onTestFinished, vi } from 'vitest';
+import { beforeAll, expect, it } from 'vitest';
 import type { SqlError } from '../../../../sql/errors/sql-error.ts';
 import type { CallOutcome, OffloadedCall } from '../../../../sql/functions/offloaded-call.ts';
 import { evaluateOffloaded } from '../../../../sql/functions/offloaded-call.ts';
 import type { Session } from '../../../../sql/session/session-api.ts';
-import { allOf, packRows } from '../../../../base/packed-rows.ts';
-import { LocalTxn } from '../../../support/local-kv-txn.ts';
+import { packScans } from '../../../support/packed-scans.ts';
 import { VirtualTime, linesOf, sessionWith, virtualEnv } from '../../../support/sql-harness.ts';
 
 const copyOf = <T>(value: T): T => v8.deserialize(v8.serialize(value)) as T;
@@ -126,21 +125,7 @@ it('produces the matches in a long text one at a time', async () => {
 });
 
 it('returns each packed row once if its filter waits in the middle of a page', async () => {
-  const scan = Reflect.get(LocalTxn.prototype, 'scan');
-  const spy = vi.spyOn(LocalTxn.prototype, 'scan');
-  spy.mockImplementation(function (this: LocalTxn, ...args) {
-    const cursor = scan.apply(this, args);
-    const batches = [[]];
-    return {
-      next: () => batches.pop(),
-      nextPacked: async () => {
-        const rows = await cursor.next();
-        return rows && [allOf(packRows(rows))];
-      },
-      close: () => cursor.close(),
-    };
-  });
-  onTestFinished(() => spy.mockRestore());
+  packScans();
   const sql = `BEGIN; SELECT id FROM t WHERE reverse(v) <> clock_timestamp()::text; COMMIT`;
   expect(await linesOf(offloading, sql)).toEqual(['1', '2', '3']);
 });

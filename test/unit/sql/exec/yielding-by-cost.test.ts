@@ -9,6 +9,7 @@ import { comparatorFor, groupKeyFor } from '../../../../sql/types/compare.ts';
 import { decodeText } from '../../../../sql/types/text-format.ts';
 import { typeByName } from '../../../../sql/types/type-registry.ts';
 import { samplesOf } from '../../../fuzz/calls/sample-values.ts';
+import { packScans } from '../../../support/packed-scans.ts';
 import { VirtualTime, linesOf, sessionWith, virtualEnv } from '../../../support/sql-harness.ts';
 
 const STEPS_PER_MS = 10_000;
@@ -52,7 +53,7 @@ beforeAll(async () => {
 
 const COSTLY = `ascii(repeat('a', n))`;
 
-it.each([
+const STATEMENTS = [
   `SELECT count(*) FROM t WHERE s > lower(s)`,
   `SELECT ${COSTLY} FROM t`,
   `SELECT sum(${COSTLY}) FROM t`,
@@ -81,16 +82,35 @@ it.each([
   `ANALYZE t`,
   `DO $$ DECLARE v text := (SELECT s FROM t WHERE id = 601);
    BEGIN FOR i IN 1..900 LOOP EXIT WHEN i > 600 AND v = lower(v) COLLATE loose; END LOOP; END $$`,
-])('%s yields, and obeys statement_timeout', async (sql) => {
+];
+
+async function expectTimeout(sql: string): Promise<void> {
   endTurn();
   longestMs = 0;
   const done = linesOf(session, `SET LOCAL statement_timeout = 60; ${sql}`);
   await expect(done).rejects.toMatchObject({ sqlState: '57014' });
   endTurn();
   expect(longestMs).toBeLessThan(25);
+}
+
+it.each(STATEMENTS)('%s yields, and obeys statement_timeout', expectTimeout);
+
+it.each(STATEMENTS.filter((sql) => sql.startsWith('SELECT')))('%s yields in packed rows', (sql) => {
+  packScans();
+  return expectTimeout(sql);
 });
 
-it('an interrupted scan, aggregate or sort loses and repeats no row', async () => {
+it('ANALYZE yields while it counts the combinations of two columns', async () => {
+  await linesOf(session, 'CREATE STATISTICS pairs ON s, n FROM t');
+  endTurn();
+  longestMs = 0;
+  await linesOf(session, 'ANALYZE t');
+  endTurn();
+  expect(longestMs).toBeLessThan(25);
+});
+
+it.each(['plain', 'packed'])('yielding loses and repeats no %s row', async (form) => {
+  if (form === 'packed') packScans();
   const rows = await linesOf(
     session,
     `SELECT count(*), sum(id), sum(${COSTLY}) FROM t WHERE ${COSTLY} > 0 AND ${COSTLY} + id > 707;
