@@ -74,3 +74,15 @@ export function withinBudget<A, B, Result>(
 export function lastSpentSteps(): number {
   return spentSteps;
 }
+
+const cacheClearers: (() => void)[] = [];
+
+/** Registers a process-wide cache whose hits save counted work, and therefore change where a statement yields. */
+export function registerWorkCache(clear: () => void): void {
+  cacheClearers.push(clear);
+}
+
+/** Called before a deterministic run, which must not depend on what the process has run before. */
+export function clearWorkCaches(): void {
+  for (const clear of cacheClearers) clear();
+}

@@ -5,7 +5,7 @@
  */
 import type { Alphabet } from './char-set.ts';
 import type { Direction, Program } from './program.ts';
-import { spend } from '../../base/work-budget.ts';
+import { registerWorkCache, spend } from '../../base/work-budget.ts';
 
 /** The text to match, with the zero-width assertions that are true at each position. */
 export interface Subject {
@@ -41,6 +41,7 @@ const ENTRIES_MAX = 200_000;
 const CHARACTERS_PER_STEP = 8;
 
 let newWeight = 0;
+registerWorkCache(() => (newWeight = 0));
 
 /** Returns how much all automata have grown since the last call, in units of roughly 100 bytes. */
 export function takeAutomatonWeight(): number {

@@ -3,6 +3,7 @@
  * storage of all nodes at one instant, as a power failure would leave it. Images are copy-on-write, so taking one
  * copies no data. Faults take effect immediately, and `settle` waits until the nodes have reacted to them.
  */
+import { clearWorkCaches } from '../../base/work-budget.ts';
 import { MemoryStores } from '../app/sim/memory-stores.ts';
 import { must } from '../../base/assert.ts';
 import type { Random } from '../../base/env/env.ts';
@@ -70,6 +71,7 @@ export class ClusterRuntime {
       this.close();
     };
     this.#origin = image;
+    if (pace === 'driven') clearWorkCaches();
     this.timeline = new Timeline(pace, wallMs, onFatal);
     this.nodes = image.storages.map((_, i) => i + 1);
     this.network = new ClusterNetwork(this.timeline, this.nodes);

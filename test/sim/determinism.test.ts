@@ -1,5 +1,9 @@
 /** Runs a short simulation twice, to check that it passes and that the seed determines the whole run. */
 import { expect, it } from 'vitest';
+import { stepsDone } from '../../base/work-budget.ts';
+import { SimClient } from '../../src/app/sim/client.ts';
+import { EmbeddedCluster } from '../../src/app/sim/cluster.ts';
+import { SimWorld } from '../../src/app/sim/world.ts';
 import { simulate } from '../../src/app/sim/simulation.ts';
 import { WORKLOADS } from '../../src/app/sim/workloads/index.ts';
 
@@ -15,4 +19,19 @@ it('the simulator produces the same trace for the same seed', async () => {
   const second = await run();
   expect(second.traceHash).toBe(first.traceHash);
   expect(second.transactions).toEqual(first.transactions);
+});
+
+it('a run does not depend on the patterns and numbers that earlier runs have cached', async () => {
+  const trace = async (): Promise<object> => {
+    const world = new SimWorld(1);
+    const before = stepsDone();
+    const cluster = new EmbeddedCluster(world, { size: 1 });
+    await cluster.start();
+    const client = await world.settle(SimClient.connect(world, cluster, 1));
+    for (const value of [`v ~ '(a|b){200}c'`, `v LIKE repeat(v, 41000)`, `log(length(v) + 1e-77)`])
+      await world.settle(client.query(`SELECT ${value} FROM unnest('{a,a}'::text[]) v`));
+    await world.run(1000);
+    return { hash: world.traceHash, steps: stepsDone() - before };
+  };
+  expect(await trace()).toEqual(await trace());
 });

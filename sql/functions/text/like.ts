@@ -6,14 +6,16 @@ import { SqlError } from '../../errors/sql-error.ts';
 import { PatternCache } from './pattern-cache.ts';
 import { mapPieces } from '../../types/text/characters.ts';
 import { requireHeap } from '../../errors/out-of-memory.ts';
-import { spend } from '../../../base/work-budget.ts';
+import { registerWorkCache, spend } from '../../../base/work-budget.ts';
 import { findText } from '../../types/text/find-text.ts';
 
 type Matcher = (text: string) => boolean;
 
 const matcherCache = new PatternCache<Matcher>();
+const EMPTY_PATTERN = { pattern: '', isFolded: false, escape: '', matches: plainMatcher(['']) };
 /** The most recently used pattern. Consecutive rows usually share it, which saves the cache lookup. */
-let latest = { pattern: '', isFolded: false, escape: '', matches: plainMatcher(['']) };
+let latest = EMPTY_PATTERN;
+registerWorkCache(() => (latest = EMPTY_PATTERN));
 
 /**
  * Returns true if the text matches the pattern. `isFolded` selects ILIKE. `escape` is one character, or empty to

@@ -3,7 +3,7 @@
  * rows, so a full cache is simply cleared.
  */
 import { requireHeap } from '../../errors/out-of-memory.ts';
-import { spend } from '../../../base/work-budget.ts';
+import { registerWorkCache, spend } from '../../../base/work-budget.ts';
 
 const ENTRIES_MAX = 512;
 /** Limit on the total weight of the cache. One unit is the memory of one compiled pattern character. */
@@ -17,6 +17,10 @@ const INLINE_LENGTH_MAX = 40_000;
 export class PatternCache<T> {
   readonly #entries = new Map<string, T>();
   #weight = 0;
+
+  constructor() {
+    registerWorkCache(() => this.#clear());
+  }
 
   get(text: string): T | undefined {
     return this.#entries.get(text);

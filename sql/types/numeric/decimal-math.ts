@@ -33,7 +33,7 @@ import {
   numericOverflow,
 } from './decimal.ts';
 import type { Decimal } from './decimal.ts';
-import { spend } from '../../../base/work-budget.ts';
+import { registerWorkCache, spend } from '../../../base/work-budget.ts';
 
 const GUARD_DIGITS = 12;
 /**
@@ -291,6 +291,7 @@ function lnFixed(x: bigint, working: number): bigint {
 }
 
 const lnTenCache = new Map<number, bigint>();
+registerWorkCache(() => lnTenCache.clear());
 
 function lnTen(working: number): bigint {
   const known = lnTenCache.get(working);

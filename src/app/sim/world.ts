@@ -10,6 +10,7 @@ import { Counters } from '../../../base/counters.ts';
 import { EPOCH_UNIX_MS } from '../../../base/timestamp.ts';
 import type { Clock, Env, Logger, Random, Scheduler, Timer } from '../../../base/env/env.ts';
 import { ResponsiveClock } from '../../../base/responsive-clock.ts';
+import { clearWorkCaches } from '../../../base/work-budget.ts';
 
 export function seededRandom(seed: number): Random {
   let state = seed >>> 0 || 1;
@@ -73,6 +74,7 @@ export class SimWorld {
 
   constructor(seed: number) {
     this.random = seededRandom(seed);
+    clearWorkCaches();
   }
 
   after(delayMs: number, fn: () => void): Event {
