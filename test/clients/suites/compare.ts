@@ -45,6 +45,9 @@ export async function compareSuite(suite: Suite, url: string, isRerun: boolean):
   const percent = (100 * passed) / expected.length;
   const lines = [
     `${suite.name} ${version}: ${passed} of the ${expected.length} tests that pass on PostgreSQL (${percent.toFixed(2)} %)`,
+    ...(selection === undefined
+      ? []
+      : [`  only ${selection.length} tests were repeated; the others passed in earlier runs`]),
     ...failed.map((test) => `  ${outcomes[test] ?? 'not run'}: ${test}`),
     `  log: ${fileOf(suite, 'quorate.log')}`,
   ];
