@@ -141,10 +141,13 @@ function structureOf(scalar: Scalar, wanted: boolean, valueOf: ValueOf): Formula
       const array = valueIn(right, valueOf);
       const domain = domainOfOperator(operator);
       const symbol = wanted ? operator.symbol : negatorOf(operator.symbol);
-      if (array === undefined || symbol === undefined) return undefined;
+      if (symbol === undefined) return undefined;
       if (array === null) return NEVER;
-      const values = array === SUITABLE ? ([SUITABLE] as const) : (array as ArrayValue).elements;
-      if (values.length > LIST_VALUES_MAX) return undefined;
+      const values =
+        array === SUITABLE
+          ? ([SUITABLE] as const)
+          : ((array as ArrayValue | undefined)?.elements ?? constantsIn(right));
+      if (values === undefined || values.length > LIST_VALUES_MAX) return undefined;
       const isAny = (quantifier === 'any') === wanted;
       return listOf(isAny, values, (value) => withValue(left, symbol, value, domain));
     }
@@ -157,6 +160,16 @@ function valueIn(scalar: Scalar, valueOf: ValueOf): Value | undefined {
   if (scalar.kind === 'constant') return scalar.value;
   const isSame = scalar.kind === 'collate' || (scalar.kind === 'cast' && scalar.cast.isRelabel);
   return isSame ? valueIn(scalar.operand, valueOf) : valueOf(scalar);
+}
+
+/** Returns the elements of `ARRAY[...]`. ON CONFLICT needs its proof before constants are folded. */
+function constantsIn(scalar: Scalar): readonly (Value | undefined)[] | undefined {
+  if (scalar.kind === 'collate') return constantsIn(scalar.operand);
+  if (scalar.kind !== 'call' || scalar.fn.name !== 'array' || scalar.fn.routine !== undefined)
+    return undefined;
+  return scalar.args.map((each) =>
+    each.type.element === undefined ? valueIn(each, NOTHING_KNOWN) : undefined,
+  );
 }
 
 function orNull(formula: Formula, left: Scalar): Formula {

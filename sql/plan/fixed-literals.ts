@@ -1,5 +1,6 @@
 /** Fixes the values of literals when an expression is stored, so that they do not depend on later sessions. */
 import type { BindContext } from '../binder/bind-context.ts';
+import { isFixedText } from '../binder/expressions/coerce.ts';
 import { FIRST_OBJECT_ID } from '../catalog/store/catalog-keys.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
@@ -8,6 +9,7 @@ import type { Expr } from '../parser/ast/ast.ts';
 import { parseExpression } from '../parser/parse.ts';
 import { quoteLiteral } from '../parser/print/print.ts';
 import type { ArrayValue } from '../types/datum.ts';
+import { DEFAULT_FORMAT } from '../types/format-context.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { decodeText, encodeText } from '../types/text-format.ts';
 import { displayName } from '../types/type-registry.ts';
@@ -44,8 +46,19 @@ export function withFixedLiterals(
   return change(expr) as Expr;
 }
 
+/** Matches an offset of 16 hours or more, which a session can have but a literal cannot. */
+const LARGE_OFFSET = /:[\d.]+[+-](?:1[6-9]|[2-9]\d|\d{3})/u;
+
+/**
+ * Keeps the session's local time where possible. The stored literal has no type, so it is read as a date or a timestamp
+ * without time zone if its column later gets that type.
+ */
 function fixedText(type: SqlType, text: string, evalContext: EvalContext): string {
-  return encodeText(type, decodeText(type, text, evalContext), FOLD_CONTEXT);
+  const value = decodeText(type, text, evalContext);
+  const universal = encodeText(type, value, FOLD_CONTEXT);
+  if ((type.element ?? type).name !== 'timestamptz') return universal;
+  const local = encodeText(type, value, { ...DEFAULT_FORMAT, timeZone: evalContext.timeZone });
+  return isFixedText(type, local) && !LARGE_OFFSET.test(local) ? local : universal;
 }
 
 /** Removes the casts of fixed literals, which count as mutable only because other text could depend on the session. */

@@ -480,13 +480,12 @@ function arbitersOf(
       const needed = where === undefined ? [] : conditionsOf(parseExpression(where));
       const isSame = columns.length === wanted.size && columns.every(isWantedKey);
       if (!isSame || needed.every((condition) => given.has(condition))) return isSame;
+      if (target.where === undefined) return false;
+      const binder = new ExpressionBinder(ctx, scope.in('index predicates'));
+      const predicate = parseExpression(must(where));
       return (
-        target.where !== undefined &&
-        isImplied(
-          new ExpressionBinder(ctx, scope.in('index predicates')),
-          explicit(target.where),
-          explicit(parseExpression(must(where))),
-        )
+        isImplied(binder, target.where, predicate) ||
+        isImplied(binder, explicit(target.where), explicit(predicate))
       );
     };
     const late = deferrable.find((index) => !isExclusion(index) && isWanted(index));

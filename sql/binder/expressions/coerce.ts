@@ -217,7 +217,7 @@ function coerceUnknown(
  * depends on the interval style only if a leading minus could apply to later fields. An array or range is fixed if all
  * its elements or bounds are.
  */
-function isFixedText(type: SqlType, value: Datum): boolean {
+export function isFixedText(type: SqlType, value: Datum): boolean {
   if (typeof value !== 'string') return false;
   const part = type.element ?? type.subtype;
   if (part !== undefined && part.name !== 'reg' && part.domain === undefined) {

@@ -100,7 +100,10 @@ function indexColumnText(
   { isPretty, format }: Style,
 ): string {
   if (key.expression === undefined) return columnName(table, key.columnId);
-  const expr = explicitForm(table, parseExpression(key.expression.sql), format);
+  const stored = parseExpression(key.expression.sql);
+  const explicit = explicitForm(table, stored, format);
+  // Without its redundant cast, the key would be restored as a column, which ON CONFLICT ((a::text)) does not match.
+  const expr = explicit.kind === 'column ref' ? stored : explicit;
   const text = deparseExpression(expr, isPretty);
   return looksLikeCall(expr) ? text : `(${text})`;
 }

@@ -11,6 +11,7 @@ import type { ColumnDescriptor, TableDescriptor } from '../../catalog/descriptor
 import { writtenType } from '../../catalog/types/type-names.ts';
 import { deparseExpression } from '../../parser/print/print-pretty.ts';
 import { withoutDomain } from '../../types/sql-type.ts';
+import { formatType } from '../../types/type-registry.ts';
 import type { RoutineParameter } from '../../catalog/routines/routines.ts';
 import type { SchemaSnapshot } from '../schema-snapshot.ts';
 import { withCurrentNames } from './deparse-view.ts';
@@ -105,7 +106,8 @@ export function deparseDomainCheck(
 function deparse(expr: Expr, type: SqlType): string {
   switch (expr.kind) {
     case 'string':
-      return `${quoteLiteral(expr.value)}::${writtenType(type)}`;
+      // The fields of an interval type decide what its literals mean: '1' can be a year or a second.
+      return `${quoteLiteral(expr.value)}::${type.name === 'interval' ? formatType(type) : writtenType(type)}`;
     case 'unary':
       return expr.operator === '-' && expr.operand.kind === 'number'
         ? `'-${expr.operand.text}'::${expr.operand.isInteger ? 'integer' : 'numeric'}`
