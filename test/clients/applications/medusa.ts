@@ -13,6 +13,7 @@ export const medusa: Application = {
   name: 'medusa',
   from: 'npm-prefix',
   packages: ['medusa', 'framework', 'cli', 'admin-sdk'].map((name) => `@medusajs/${name}@2.21.2`),
+  npmFlags: ['--legacy-peer-deps'],
   isStrict: true,
   drive,
 };
