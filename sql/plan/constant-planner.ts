@@ -15,7 +15,7 @@ import {
 import type { BindContext } from '../binder/bind-context.ts';
 import { bindTarget } from '../binder/queries/from.ts';
 import { bindTime } from '../binder/queries/as-of.ts';
-import { coerceToColumn, tryCoerce } from '../binder/expressions/coerce.ts';
+import { RELATIVE_TIME, coerceToColumn, tryCoerce } from '../binder/expressions/coerce.ts';
 import { ExpressionBinder } from '../binder/expressions/expression-binder.ts';
 import { bindTopQuery } from '../binder/queries/query.ts';
 import { QueryNotes } from '../binder/queries/query-notes.ts';
@@ -66,12 +66,7 @@ import { typesAfter } from './domain-expressions.ts';
 import { bindGenerated } from '../compile/generated-values.ts';
 import { bindTriggerCondition } from '../binder/trigger-conditions.ts';
 import { requireRunnableWithoutSession } from './stored-rules.ts';
-import {
-  withBuiltInOids,
-  withFixedLiterals,
-  withoutLiteralCasts,
-  RELATIVE_TIME,
-} from './fixed-literals.ts';
+import { withBuiltInOids, withFixedLiterals, withoutLiteralCasts } from './fixed-literals.ts';
 import { resolveBody } from './standard-body.ts';
 import { storedRowFilter } from './publication-filter.ts';
 import type { Collation } from '../types/text/collation.ts';

@@ -19,9 +19,6 @@ import { rewriteScalar } from '../algebra/walk.ts';
 import { FOLD_CONTEXT } from '../compile/fold-context.ts';
 import { containsObjectNames } from '../types/sql-type.ts';
 
-/** In a default or a check, literals with these words are evaluated by each transaction. */
-export const RELATIVE_TIME = /now|today|tomorrow|yesterday/iu;
-
 /**
  * Replaces the literals whose values depend on the session, such as `'today'` or a timestamp without an offset, with
  * text that means the same value everywhere. `ctx` is the context that bound `expr`. Literals that match `kept` remain.

@@ -232,6 +232,9 @@ export function isFixedText(type: SqlType, value: Datum): boolean {
   return (type.name === 'date' || type.name === 'timestamp') && FIXED_DATE.test(value);
 }
 
+/** In a default or a check, literals with these words are evaluated by each transaction. */
+export const RELATIVE_TIME = /now|today|tomorrow|yesterday/iu;
+
 const FIXED_DATE = /^(?:\d{4}-\d\d-\d\d|(?:-?infinity|epoch)$)/i;
 const FIXED_INSTANT =
   /^(?:\d{4}-\d\d-\d\d[ T]\d\d:[\d:.]+ ?(?:Z|UTC|[+-][\d:]+)|-?infinity|epoch)$/i;

@@ -3,6 +3,7 @@
  * written out: `name = 'x'` becomes `name::text = 'x'::text`. BETWEEN, IN and LIKE become operators. The result has the
  * same meaning, so it also serves to compare a definition with one that has passed through a dump.
  */
+import { RELATIVE_TIME } from './coerce.ts';
 import { must } from '../../../base/assert.ts';
 import type { Scalar } from '../../algebra/scalar.ts';
 import { writtenType } from '../../catalog/types/type-names.ts';
@@ -151,7 +152,8 @@ class CastWriter {
   #literal(literal: StringLiteral, type: SqlType): Expr {
     const typed = castTo(literal, type);
     if (containsObjectNames(type)) return typed;
-    if (this.#format !== undefined && this.#binder.bind(typed).kind !== 'constant') return typed;
+    const keepsText = this.#format !== undefined || RELATIVE_TIME.test(literal.value);
+    if (keepsText && this.#binder.bind(typed).kind !== 'constant') return typed;
     const value = decodeText(withModifier(type, -1), literal.value, this.#binder.ctx.evalContext);
     return constantOf(encodeText(type, value, this.#format ?? DEFAULT_FORMAT), type);
   }
