@@ -24,6 +24,7 @@ import type { Target } from './target.ts';
 
 const INPUTS_PER_ROUND = 200;
 const DEPTH_MAX = 4;
+const TURNS_MAX = 10_000;
 const m = etcdMessages();
 const encoder = new ProtobufEncoder();
 
@@ -286,7 +287,11 @@ export const http2: Target = async (random, attempt) => {
         const output = exchange(random, wire, input);
         let end = 0;
         while (end < output.length) end += 9 + output.readUIntBE(end, 3);
-        await new Promise(setImmediate);
+        // A call that has yielded, or is loading the roles, ends in a later turn.
+        for (let turn = 0; turn < TURNS_MAX; turn++) {
+          await new Promise(setImmediate);
+          if (wire.local.counters.etcdCallsOpenNow === 0) break;
+        }
         const { calls, streams, connections, outputBytes, unchargedOutputBytes } = wire.memory;
         const heldBytes =
           calls.bytes + streams.bytes + connections.bytes - (outputBytes - unchargedOutputBytes);

@@ -8,7 +8,6 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { RawClient } from '../../e2e/raw-client.ts';
 import type { LocalServer } from '../../support/local-server.ts';
 import { startLocalServer } from '../../support/local-server.ts';
-import { scaledRuns } from '../../support/property-runs.ts';
 
 const STATEMENTS: Readonly<Record<string, string>> = {
   insert: 'INSERT INTO t VALUES ($1, $2)',
@@ -135,7 +134,7 @@ describe('pipelined statements', () => {
           expect(together).toEqual(alone);
         },
       ),
-      { numRuns: scaledRuns(40) },
+      { numRuns: 80 },
     );
     expect(server.counters.sqlPipelined).toBeGreaterThan(100);
   });

@@ -160,12 +160,13 @@ export const ISOLATION = {
     play: onStage(async (stage) => {
       const query = 'SELECT count(*) FROM t WHERE id BETWEEN 1 AND 9 AND n = 1';
       const ben = await stage.connect(2, 'BEGIN', read(2));
-      const ann = await stage.connect(3, 'BEGIN', query, increment(2));
+      const ann = await stage.connect(3, 'BEGIN', query);
       await ben.run(increment(1));
       stage.holdRaft(LEFT, ({ kind }) => kind === 'append');
       const first = ben.send('COMMIT');
       await stage.untilBlocked();
-      return stage.finish(Promise.all([first, ann.send('COMMIT')]));
+      // An earlier write would reserve the query's rows, and Ben would wait.
+      return stage.finish(Promise.all([first, ann.send(increment(2), 'COMMIT')]));
     }),
     intact: ['COMMIT', '40001'],
     broken: ['COMMIT', 'COMMIT'],
