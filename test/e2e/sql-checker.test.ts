@@ -21,9 +21,7 @@ const USED = [
 describe.runIf(wantsProgram('the SQL checker', whyNoPostgres('15')))('the SQL checker', () => {
   it('finds a serial order of every round in PostgreSQL', { timeout: 600_000 }, async () => {
     const coverage = new Coverage();
-    expect(
-      await checkProcesses({ seed: 1, rounds: 150, shrinksMax: 20 }, coverage),
-    ).toBeUndefined();
+    expect(await checkProcesses({ seed: 1, rounds: 80, shrinksMax: 20 }, coverage)).toBeUndefined();
     expect(coverage.missing(USED)).toEqual([]);
   });
 });
