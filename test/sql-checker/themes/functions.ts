@@ -93,7 +93,10 @@ export const FUNCTIONS: Theme = {
   dump: [
     'SELECT n FROM counter',
     'SELECT sales.n, pg_visible_in_snapshot(tx, seen) FROM sales, counter',
+    'SELECT n FROM sales',
   ],
+  // Without this, the search would notice a wrong order of the counts only at the end of a round.
+  appendOnly: [2],
   splits: ['counter SPLIT AT VALUES (1)'],
   moves: {
     ...Object.fromEntries(
