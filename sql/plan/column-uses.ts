@@ -70,7 +70,7 @@ export function columnUsesOf(
         const expr = set.get(i);
         if (expr === undefined) return others;
         const origins = lineage.originsOf(expr);
-        return origins.size === 0 && isIncrement(expr, target.columns[i]?.id) ? undefined : origins;
+        return origins.size === 0 && isIncrement(expr, target.columns[i]?.id) ? others : origins;
       });
     });
   });

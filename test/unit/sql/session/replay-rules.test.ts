@@ -198,6 +198,18 @@ it.each(["nextval('s')", 'extract(epoch FROM clock_timestamp())'])(
   },
 );
 
+it('an increment stays in order if a trigger replaces it with a sequence number', async () => {
+  const { a, b } = await start(`CREATE SEQUENCE s START 10;
+    CREATE TABLE slots (id int PRIMARY KEY, version bigint, balance text);
+    INSERT INTO slots VALUES (1, 1, ''), (2, 2, '');
+    CREATE FUNCTION stamp() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN NEW.version := nextval('s'); RETURN NEW; END $$;
+    CREATE TRIGGER stamp BEFORE UPDATE ON slots FOR EACH ROW EXECUTE FUNCTION stamp()`);
+  const deposit = (id: number): string => `UPDATE slots SET version = version + 1,
+    balance = (SELECT balance FROM slots ORDER BY version DESC LIMIT 1) || 'x' WHERE id = ${id} RETURNING version`;
+  expect([await a('BEGIN', deposit(1)), await b(deposit(2))]).toEqual(['10', '11']);
+  expect(await a('COMMIT')).toBe('40001');
+});
+
 it.each(['int', 'numeric(8, 0)'])(
   'a counter of type %s is not taken for a copy of a key or of the time in an audit trigger',
   async (type) => {
