@@ -73,7 +73,6 @@ const CATCHING_LOCKS_MAX = 10_000;
 export class ClusterTxn extends ReadingTxn implements SessionTxn, ConstrainedTxn {
   readonly #options: BeginOptions;
   readonly grants: Grants;
-  hasReleasedLocks = false;
   readonly presumptions: PresumedChecks | undefined;
   readonly beganMs: number;
   readonly sightingsAtBegin: number;
@@ -425,7 +424,6 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, ConstrainedTxn
     this.#parentLocks?.rollbackTo(mark.parentCount ?? 0, mark.lockCount);
     if (mark.lockCount >= this.grants.count) return;
     this.grants.releaseSince(mark.lockCount, this.services.router, this.txnId);
-    this.hasReleasedLocks = true;
     this.#locks.optimistic.dropReleased();
     this.#constraintLocks?.dropReleased();
   }

@@ -193,6 +193,19 @@ describe.each(LAYOUTS)('in %s', (_, settings, splitTables) => {
     expect(await at.world.settle(deleting)).toBe('23503');
   });
 
+  it('a child blocks a deletion after its transaction has released locks for a wait', async () => {
+    await reset();
+    await succeed(third, ['INSERT INTO shelf VALUES (3)', 'BEGIN', NEW_BOOK]);
+    await succeed(rival, ['BEGIN', 'SAVEPOINT s']);
+    const deleting = rival.run(DROP_SHELF);
+    await at.world.run(60);
+    await succeed(third, ['ROLLBACK']);
+    expect(await at.world.settle(deleting)).toBe('DELETE 1');
+    await succeed(rival, ['RELEASE s', 'INSERT INTO book VALUES (8, 3)']);
+    await succeed(one, ['BEGIN', 'SAVEPOINT s']);
+    expect(await waiting('DELETE FROM shelf WHERE id = 3')).toBe('23503');
+  });
+
   it.each([
     ['SELECT FROM job WHERE id = 1', 'SELECT 0'],
     ['INSERT INTO job VALUES (1)', 'INSERT 0 1'],

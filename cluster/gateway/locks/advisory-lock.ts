@@ -27,7 +27,6 @@ import { advisoryLockKey } from './advisory-lock-records.ts';
 import type { AdvisoryLockMonitor } from './advisory-lock-monitor.ts';
 import { partitionedError } from './advisory-lock-monitor.ts';
 import { LockClient } from './lock-client.ts';
-import { unlock } from './unlock.ts';
 import type { TxnServices } from '../txn-services.ts';
 import { MOVED_PAUSE_MS } from '../txn-services.ts';
 
@@ -183,7 +182,7 @@ export class ClusterAdvisoryLock implements KvAdvisoryLock {
     await this.#removeRecord('update');
     const { router } = this.#services;
     const weakened = [{ key: this.#key, strength: 'share' }] as const;
-    await unlock(router, this.#txnId, { keys: [], weakened, fences: [], spans: [] });
+    await this.#grants.unlock(router, this.#txnId, { keys: [], weakened, fences: [], spans: [] });
   }
 
   async release(): Promise<void> {

@@ -24,18 +24,18 @@ import type { TxnServices } from '../txn-services.ts';
 import { MOVED_PAUSE_MS, REQUEST_TIMEOUT_MS } from '../txn-services.ts';
 import type { WantedLocks } from './lock-client.ts';
 import type { LockingTxn, TxnLocks } from './txn-locks.ts';
-import { unlock } from './unlock.ts';
 
 /** The limit on a transaction's constraint locks, unless a savepoint could catch the error. */
 const LOCKS_MAX = 256;
 /** With more reads, only a wait advances the snapshot. A loop of deletions would otherwise take quadratic time. */
 const REVALIDATED_READS_MAX = 500;
-/** How often a removal releases its constraint locks to wait for a row. Two removals could otherwise swap forever. */
+/**
+ * The maximum number of times that `#waitWithout` releases its constraint locks. It prevents a livelock between two
+ * transactions that delete the same row, where each keeps releasing the lock that the other waits for.
+ */
 const BACK_OFFS_MAX = 3;
 
 export interface ConstrainedTxn extends LockingTxn {
-  /** True once a rollback to a savepoint has released locks. Their leaders then ignore cast requests. */
-  readonly hasReleasedLocks: boolean;
   isInBlock(): boolean;
   /** Returns the keys that the current statement has newly locked. */
   statementLocks(): readonly Key[];
@@ -103,7 +103,7 @@ export class ConstraintLocks {
   #isOptimistic({ tableId }: TableFence, strength: LockStrength): boolean {
     const { shortcuts, contention } = this.#services;
     if (strength === 'key share')
-      return shortcuts['optimistic-locks'] && !this.#txn.hasReleasedLocks;
+      return shortcuts['optimistic-locks'] && !this.#txn.grants.hasReleasedLocks;
     return contention.locksOptimistically(tableId) && this.#locks.optimistic.isAllowed;
   }
 
@@ -170,9 +170,13 @@ export class ConstraintLocks {
   }
 
   /**
-   * Waits for exclusive locks, and meanwhile releases those of the `rows` that the transaction has changed. A holder
-   * often updates the row that it has referenced, which would otherwise be a deadlock. The rows stay in the read set.
-   * A transaction that locks such a row meanwhile may reference it next, so that wait releases the constraint locks.
+   * Acquires exclusive constraint locks for a statement that has already locked and changed `rows`. It avoids two
+   * deadlocks:
+   *
+   * - Another transaction has inserted a child row, and updates the parent next. So the row locks are released during
+   *   the wait for the constraint locks. The rows stay in the read set, so validation detects a change to them.
+   * - Another transaction has meanwhile locked the parent, and inserts a child next. So the constraint locks are
+   *   released during a wait for the row locks.
    */
   async #waitWithout(
     rows: readonly Key[],
@@ -184,7 +188,6 @@ export class ConstraintLocks {
     const keys = rows.filter(
       (key) => writes.get(key) !== undefined && grants.locks.get(key) === 'update',
     );
-    this.#locks.optimistic.stop();
     for (let backOffs = 0; ; backOffs++) {
       await this.#unlock(keys);
       await this.#request(lockKeys, options);
@@ -196,7 +199,7 @@ export class ConstraintLocks {
   }
 
   #unlock(keys: readonly Key[]): MaybePromise<void> {
-    return unlock(this.#services.router, this.#txn.txnId, {
+    return this.#txn.grants.unlock(this.#services.router, this.#txn.txnId, {
       keys,
       weakened: [],
       fences: [],

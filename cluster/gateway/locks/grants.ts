@@ -38,7 +38,7 @@ import { LeaderChange } from '../../../base/kv/kv-errors.ts';
 import { TABLES_SPAN, tableSpan } from '../../../base/kv/keyspace.ts';
 import type { RangeRouter, SendOptions } from '../routing/range-router.ts';
 import type { LockGrant, LockRequest, UnlockRequest } from '../../protocol/requests.ts';
-import type { FenceUnlock } from './unlock.ts';
+import type { FenceUnlock, Unlocked } from './unlock.ts';
 import { unlock } from './unlock.ts';
 
 /**
@@ -97,6 +97,7 @@ export class Grants {
   #lastRequest: RequestedLocks | undefined;
   /** Whether a lock request has ended without a reply. */
   #hasUnanswered = false;
+  #hasReleasedLocks = false;
   /** Resolves when the leaders have handled the releases that are in flight. */
   #unlocking: Promise<void> | undefined;
 
@@ -218,12 +219,23 @@ export class Grants {
     if (this.#ranges !== NO_RANGES && !this.#ranges.includes(rangeId)) this.#ranges.push(rangeId);
   }
 
+  /** True after `unlock`. A leader then ignores the transaction's cast lock requests, so it must await them (TXN-34). */
+  get hasReleasedLocks(): boolean {
+    return this.#hasReleasedLocks;
+  }
+
+  /** Releases or downgrades locks at their leaders, but keeps their records. Every partial release must use this. */
+  unlock(router: RangeRouter, txnId: TxnId, unlocked: Unlocked): MaybePromise<void> {
+    this.#hasReleasedLocks = true;
+    return unlock(router, txnId, unlocked);
+  }
+
   /** Releases keys of the last request that turned out not to be needed. Keys under a span lock stay locked. */
   giveBack(unwanted: readonly Key[], router: RangeRouter, txnId: TxnId): void {
     const last = this.#requests.at(-1);
     if (last === undefined || unwanted.length === 0 || this.#lastRequest?.inSpans === true) return;
     const taken = this.#removeFromRequest(last, new Set(unwanted));
-    this.noteUnlocking(unlock(router, txnId, { ...taken, fences: [], spans: [] }));
+    this.noteUnlocking(this.unlock(router, txnId, { ...taken, fences: [], spans: [] }));
   }
 
   /**
@@ -347,7 +359,7 @@ export class Grants {
     for (const kept of fences.length > 0 ? this.#grants : []) {
       kept.fences = kept.fences.filter((tableId) => before.has(tableId));
     }
-    this.noteUnlocking(unlock(router, txnId, { keys, weakened, fences, spans }));
+    this.noteUnlocking(this.unlock(router, txnId, { keys, weakened, fences, spans }));
   }
 
   /**

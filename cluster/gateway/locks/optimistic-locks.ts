@@ -30,7 +30,6 @@ import type { TxnSnapshot } from '../reads/txn-snapshot.ts';
 import type { TxnServices } from '../txn-services.ts';
 import { REQUEST_TIMEOUT_MS } from '../txn-services.ts';
 import type { Grants } from './grants.ts';
-import { unlock } from './unlock.ts';
 
 /** The limit on a transaction's unconfirmed locks. It keeps the prepare small, and the leader's check short. */
 const OPTIMISTIC_LOCKS_MAX = 256;
@@ -116,9 +115,9 @@ export class OptimisticLocks {
   /** Whether the transaction may continue without waiting for a lock or a reservation, in a table that allows it. */
   get isAllowed(): boolean {
     const { shortcuts, version, env } = this.#services;
-    const { snapshot, beganMs } = this.#txn;
+    const { snapshot, beganMs, grants } = this.#txn;
     if (!shortcuts['optimistic-locks'] || version.current < SINCE.optimisticLocks) return false;
-    if (this.#isStopped || snapshot.isPinned) return false;
+    if (this.#isStopped || grants.hasReleasedLocks || snapshot.isPinned) return false;
     return env.clock.monotonicMs() - beganMs <= OPTIMISTIC_AGE_MAX_MS && this.#txn.mayRunAgain();
   }
 
@@ -239,15 +238,19 @@ export class OptimisticLocks {
   async confirm(waitFor: WaitForLock): Promise<Key | undefined> {
     const tables = new Map(this.#unconfirmed);
     const replies = await this.#tryUnconfirmed();
-    const { snapshot, txnId } = this.#txn;
+    const { snapshot, txnId, grants } = this.#txn;
     const newer = replies.find(({ newestTs }) => newestTs > must(snapshot.ts));
     let changedKey = newer?.changedKey;
     const left = [...(this.#unconfirmed?.values() ?? [])];
     if (left.length > 0) {
       reached('lock: an optimistic lock was not available');
-      this.stop();
       const keys = left.map(({ key }) => key);
-      await unlock(this.#services.router, txnId, { keys, weakened: [], fences: [], spans: [] });
+      await grants.unlock(this.#services.router, txnId, {
+        keys,
+        weakened: [],
+        fences: [],
+        spans: [],
+      });
     }
     for (const lock of left) {
       if (!(await waitFor(lock, lock.table))) changedKey ??= lock.key;
@@ -326,14 +329,13 @@ export class OptimisticLocks {
     if (this.#unconfirmed?.size === 0) this.#unconfirmed = undefined;
   }
 
-  /** Takes no further optimistic locks. A leader ignores them once it has released any lock of the transaction. */
+  /** Takes no further optimistic locks. */
   stop(): void {
     this.#isStopped = true;
   }
 
   /** Forgets the locks that a rollback to a savepoint has released. */
   dropReleased(): void {
-    this.stop();
     for (const key of this.#unconfirmed?.keys() ?? []) {
       if (!this.#txn.grants.locks.has(key)) this.#remove(key);
     }

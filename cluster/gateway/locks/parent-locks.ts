@@ -27,7 +27,6 @@ import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { RangeRouter } from '../routing/range-router.ts';
 import type { GatewayLockPorts } from './deadlock.ts';
 import type { Grants } from './grants.ts';
-import { unlock } from './unlock.ts';
 
 /** An announcement prevents probes for this long, unless it is confirmed. By then its request is in the queue. */
 const ANNOUNCED_MS = 2000;
@@ -232,7 +231,7 @@ export class TxnParentLocks {
 
   #unlockMoved(tableId: number): MaybePromise<void> {
     const unlocked = { keys: [keyOf(tableId)], weakened: [], fences: [], spans: [] };
-    return unlock(this.#node.ports.router, this.txnId, unlocked);
+    return this.#txn.grants.unlock(this.#node.ports.router, this.txnId, unlocked);
   }
 
   /** Forgets the locks after the first `count`, and those among the lock requests after the first `lockCount`. */
