@@ -76,17 +76,32 @@ const PARSING_FACTOR = 8;
 /** A cast to or from one of these types processes each element. */
 const STRUCTURED_TYPES = namesOf('json jsonb jsonpath array record module multirange');
 
+/** Checks for a pattern operator of ltree. The prefix `?` returns the first match, and `^` avoids indexes. */
+function isPathMatch(symbol: string, types: readonly SqlType[]): boolean {
+  return (
+    /^[?^]?[~?@]$/.test(symbol) &&
+    types.some((type) => (type.element ?? type).enumeration?.name === 'ltree')
+  );
+}
+
+/** A worker has no catalog in which to find a function such as `ltq_regex`, so it evaluates the equivalent operator. */
+function pathOperatorOf({
+  operatorSymbol: name,
+  argTypes: types,
+}: Pick<ResolvedSetFunction, 'operatorSymbol' | 'argTypes'>): Callee | undefined {
+  return name !== undefined && isPathMatch(name, types)
+    ? { kind: 'operator', name, types }
+    : undefined;
+}
+
 function isPatternCall(name: string, types: readonly SqlType[]): boolean {
   const isSubstring = name === 'substring' && types[1]?.name === 'text';
   const isCitextSearch =
     types[0]?.name === 'citext' && (name === 'replace' || name === 'split_part');
-  const isPathMatch =
-    /^(\?~?|\??@)$/.test(name) &&
-    types.some((type) => (type.element ?? type).enumeration?.name === 'ltree');
   return (
     isSubstring ||
     isCitextSearch ||
-    isPathMatch ||
+    isPathMatch(name, types) ||
     (PATTERN_CALLS.test(name) && types.some(mayBeLarge))
   );
 }
@@ -154,7 +169,7 @@ function calleeOf(scalar: Scalar): Callee | undefined {
         scalar.fn;
       const isPure = volatility !== 'volatile' && !YIELDING_CALLS.test(name);
       if ((impl !== builtInImpl && isCollated !== true) || !isPure || asksForNames === true)
-        return undefined;
+        return pathOperatorOf(scalar.fn);
       return { kind: 'function', name, options, types: argTypes, isCollated };
     }
     case 'binary':
@@ -285,6 +300,21 @@ export function rowsFunctionOf(
   scalars: readonly Scalar[],
 ): (args: readonly Datum[], ctx: EvalContext) => Iterable<Datum> {
   const { name, options, argTypes: types, routine, isCollated } = fn;
+  const limited = (call: CostlyCall, impl: ScalarImpl): ScalarImpl =>
+    areRepeatable(scalars) ? offloading(call, impl, sessionOffloader) : bounded(call, impl);
+  const operator = pathOperatorOf(fn);
+  if (operator !== undefined) {
+    const target = {
+      ...operator,
+      types: types.map(withoutDomain),
+      memoryFactor: factorOf(operator.name, types),
+    };
+    const match = limited(
+      { target, inlineBytesMax: DEFAULT_BYTES_MAX },
+      (args, ctx) => [...fn.rows(args, ctx)][0] ?? null,
+    );
+    return (args, ctx) => [args.includes(null) ? null : match(args, ctx)];
+  }
   const isRegex = isPatternCall(name, types);
   if (routine !== undefined || !(isRegex || JSONB_SEARCHES.test(name) || isCollated === true)) {
     return (args, ctx) => guardedRows(fn, args, ctx);
@@ -301,9 +331,7 @@ export function rowsFunctionOf(
     inlineBytesMax: Infinity,
   };
   const inline: ScalarImpl = (args, ctx) => listArray([...guardedRows(fn, args, ctx)]);
-  const all = areRepeatable(scalars)
-    ? offloading(costly, inline, sessionOffloader)
-    : bounded(costly, inline);
+  const all = limited(costly, inline);
   return (args, ctx) =>
     isRegex && sumOfBytes(args) > LISTED_BYTES_MAX
       ? boundedRows(costly, fn, args, ctx)

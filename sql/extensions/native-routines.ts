@@ -91,6 +91,9 @@ export function namedOperators(byName: Readonly<Record<string, InfixOperator>>):
   operators: InfixOperator[];
   functions: FunctionEntry[];
 } {
-  const functions = Object.entries(byName).map(([name, each]) => functionOfOperator(name, each));
+  const functions = Object.entries(byName).map(([name, each]) => ({
+    ...functionOfOperator(name, each),
+    operatorSymbol: each.symbol,
+  }));
   return { operators: Object.values(byName), functions };
 }

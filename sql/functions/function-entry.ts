@@ -20,6 +20,8 @@ export interface FunctionEntry extends Declaration {
   /** True if the implementation uses `EvalContext.objectNames`. */
   readonly asksForNames: boolean | undefined;
   readonly implFor: (argTypes: readonly SqlType[]) => ScalarImpl;
+  /** The operator that gives the same result for the same arguments. */
+  readonly operatorSymbol?: string;
 }
 
 type Call<Result> = (args: readonly Datum[], ctx: EvalContext) => Result;

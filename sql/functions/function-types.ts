@@ -86,6 +86,8 @@ export interface ResolvedFunction {
   readonly impl: ScalarImpl;
   /** Equals `impl` if `resolveFunction` finds this implementation by `name` and `argTypes`. */
   readonly builtInImpl?: ScalarImpl | undefined;
+  /** For a function of an extension, the operator that gives the same result for the same arguments. */
+  readonly operatorSymbol?: string | undefined;
   /** True if `impl` is the built-in function in the collation of its first argument type (collated-calls.ts). */
   readonly isCollated?: boolean;
 }
@@ -94,6 +96,7 @@ export interface ResolvedFunction {
 export interface ResolvedSetFunction {
   readonly name: string;
   readonly options?: ResolvedFunction['options'];
+  readonly operatorSymbol?: ResolvedFunction['operatorSymbol'];
   readonly isCollated?: boolean;
   readonly routine?: CalledRoutine | undefined;
   readonly argTypes: readonly SqlType[];

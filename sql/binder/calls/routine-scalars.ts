@@ -45,6 +45,7 @@ export function signatureOf(
     // The name is schema-qualified, so that it cannot be mistaken for the name of a built-in function.
     name: `${schema}.${name}`,
     routine: call.routine,
+    operatorSymbol: nativeRoutine(call.routine)?.scalar?.operatorSymbol,
     argTypes: args.map(({ type }) => type),
     resultType: call.result,
     volatility,

@@ -33,9 +33,6 @@ interface Sample {
 }
 
 const LARGE_BYTES = 5000;
-/** The function forms of these matches are not offloaded. Their own step limit stops them after almost a second. */
-const PATH_MATCH = /"(lquery|ltxtquery)"/;
-const PATH_MATCH_FACTOR = 5;
 const OFFLOADED: CallOutcome = { kind: 'error', sqlState: '57014', message: '', fields: {} };
 
 /** Formats only small rows, which is enough to notice a value outside the range of its type. */
@@ -107,7 +104,7 @@ export class CallSweep {
     if (lists.some(({ length }) => length === 0)) return `${sql}: a type has no samples`;
     const invalid = await this.#errorOf(() => this.#session.parse('', `SELECT ${sql} LIMIT 3`, []));
     if (invalid !== undefined) return `${sql}: cannot be prepared: ${invalid.message}`;
-    const msMax = this.#limits.cpuMsMax * (PATH_MATCH.test(sql) ? PATH_MATCH_FACTOR : 1);
+    const msMax = this.#limits.cpuMsMax;
     for (const args of argumentsOf(lists, this.#limits)) {
       // The first execution may also pay for loading tables, or for a garbage collection.
       const failure = (await this.#execute(args, msMax)) && (await this.#execute(args, msMax));

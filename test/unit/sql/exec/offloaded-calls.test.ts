@@ -26,8 +26,11 @@ const callRunner = {
 const SETUP = `CREATE TABLE t (id int PRIMARY KEY, v text);
   INSERT INTO t VALUES (1, 'a'), (2, repeat('ab ', 90000)), (3, 'c');
   CREATE COLLATION ci (provider = icu, locale = 'und-u-ks-level2', deterministic = false);
-  CREATE SEQUENCE s; SET TIME ZONE 'Asia/Tokyo'`;
+  CREATE EXTENSION ltree; CREATE SEQUENCE s; SET TIME ZONE 'Asia/Tokyo'`;
 const LONG = `repeat('x', 270000)`;
+const PATH = `(repeat('a.', 900) || 'a')::ltree`;
+const LQUERY = `(repeat('*.a.', 200) || 'a')::lquery`;
+const LTXTQUERY = `(repeat('b* | ', 30) || 'a')::ltxtquery`;
 
 let offloading: Session;
 let inline: Session;
@@ -73,10 +76,14 @@ it.each<[sql: string, call: string]>([
     `SELECT count(*) FROM jsonb_path_query('{"a":1}', '$${'.keyvalue()'.repeat(8)}')`,
     'jsonb_path_query value',
   ],
-  [
-    `CREATE EXTENSION ltree; SELECT (repeat('a.', 900) || 'a')::ltree ~ (repeat('*.a.', 200) || 'a')::lquery`,
-    '~ value',
-  ],
+  [`SELECT ${PATH} ~ ${LQUERY}`, '~ value'],
+  [`SELECT ${PATH} ^~ ${LQUERY}`, '^~ value'],
+  [`SELECT ${PATH} ^? ARRAY[${LQUERY}]`, '^? value'],
+  [`SELECT ${PATH} ^@ ${LTXTQUERY}`, '^@ value'],
+  [`SELECT ltq_regex(${PATH}, ${LQUERY})`, '~ value'],
+  [`SELECT * FROM ltq_regex(${PATH}, ${LQUERY})`, '~ value'],
+  [`SELECT _lt_q_rregex(ARRAY[${LQUERY}], ARRAY[${PATH}])`, '? value'],
+  [`SELECT _ltxtq_extract_exec(ARRAY[${PATH}], ${LTXTQUERY})`, '?@ value'],
   [`SELECT v IS JSON FROM t`, 'IS_JSON value'],
   [
     `SELECT json_value('{"a":1}', '$${'.keyvalue()'.repeat(8)}' DEFAULT nextval('s') ON ERROR)`,
