@@ -4,6 +4,7 @@
  */
 import { randomInt } from 'node:crypto';
 import process from 'node:process';
+import { crc32 } from 'node:zlib';
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { SEED_MAX } from '../../src/app/console/replay.ts';
 import type { SimulationOptions } from '../../src/app/sim/simulation.ts';
@@ -64,8 +65,11 @@ const flags = new Command('npm run soak --')
 
 const coverage = new Coverage();
 const { theme, break: broken } = flags;
+// A short soak runs only adjacent searches. Mixing them makes that a fair sample of the rules.
 const detections = new DetectionRates(
-  (broken === undefined ? RULES : [broken]).flatMap(searchesFor),
+  (broken === undefined ? RULES : [broken])
+    .flatMap(searchesFor)
+    .sort((a, b) => crc32(a.name) - crc32(b.name)),
 );
 
 /** Each part returns the report of its failure, if any. */

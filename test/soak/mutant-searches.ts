@@ -126,7 +126,7 @@ export class DetectionRates {
     const missed = tried.filter(({ detected }) => detected === 0).map(({ search }) => search.name);
     return [
       'runs that detected each mutant:',
-      ...lines,
+      ...lines.toSorted(),
       `never detected: ${missed.join(', ') || 'none'}`,
       `not tried: ${this.#tallies.length - tried.length} of ${this.#tallies.length} searches`,
     ].join('\n');

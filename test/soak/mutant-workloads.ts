@@ -220,6 +220,9 @@ export const SEARCHES: Partial<Record<Rule, Search>> = {
   'TXN-22': { ...PREDICATES, violation: NO_SERIAL_ORDER },
   'TXN-23': { ...TALLIES, violation: /^tallies: tally/ },
   'TXN-24': { ...TALLIES, violation: /^tallies: tally/ },
+  'TXN-35': { workloads: ['inserts'], faults: [], ...BRIEF, violation: /^inserts: / },
+  'TXN-37': { workloads: ['inserts'], thinkMs: 100, violation: /^inserts: the sequence/ },
+  'XID-1': { workloads: ['outbox'], thinkMs: 100, violation: /^outbox: / },
 };
 
 /** The mutants that the SQL checker searches for too, each with a theme. */
