@@ -4,7 +4,7 @@ import os from 'node:os';
 import path from 'node:path';
 import { performance } from 'node:perf_hooks';
 import process from 'node:process';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { NodeDisk } from '../../../base/env/node/disk/node-disk.ts';
 
 let dir = '';
@@ -61,6 +61,28 @@ describe('files', () => {
     expect(text.replace(/\0+/g, ' ')).toBe(' made idle busy ');
     await file.close();
   });
+
+  it.runIf(process.platform === 'linux')(
+    'finish a short write before they are closed',
+    async () => {
+      const disk = NodeDisk.inBackground(dir);
+      await (await disk.create('log-1', 8)).close();
+      const file = await disk.open('log-1');
+      const { write } = fs;
+      const oneByte = (
+        fd: number,
+        bytes: Buffer,
+        from: number,
+        _: number,
+        at: number,
+        done: () => void,
+      ) => write(fd, bytes, from, 1, at, done);
+      const spy = vi.spyOn(fs, 'write').mockImplementation(oneByte as typeof write);
+      await Promise.all([file.writeDurably(2, Buffer.from('short')), file.close()]);
+      expect(spy).toHaveBeenCalledTimes(5);
+      expect(fs.readFileSync(path.join(dir, 'log-1'), 'latin1')).toBe('\0\0short\0');
+    },
+  );
 
   it.runIf(process.platform === 'linux')('report the cause of a failed write', async () => {
     const disk = new NodeDisk(dir);

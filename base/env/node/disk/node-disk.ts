@@ -161,6 +161,8 @@ class NodeDiskFile implements DiskFile {
   readonly #handle: fs.promises.FileHandle;
   readonly #hasDsync: boolean;
   readonly #mode: Mode;
+  /** The calls in the thread pool that use the descriptor without its handle. `close` must wait for them. */
+  readonly #running: Promise<void>[] = [];
 
   constructor(
     name: string,
@@ -217,7 +219,7 @@ class NodeDiskFile implements DiskFile {
   }
 
   #sync(): Promise<void> {
-    if (!this.#mode.next()) return fdatasync(this.#handle.fd);
+    if (!this.#mode.next()) return this.#inPool(fdatasync(this.#handle.fd));
     this.#timed(() => fs.fdatasyncSync(this.#handle.fd));
     return Promise.resolve();
   }
@@ -231,9 +233,16 @@ class NodeDiskFile implements DiskFile {
       this.#write(offset, bytes);
       return this.#sync();
     }
-    if (!this.#mode.next()) return writeFully(this.#handle, bytes, offset);
+    if (!this.#mode.next()) return this.#inPool(writeFully(this.#handle, bytes, offset));
     this.#timed(() => this.#write(offset, bytes));
     return Promise.resolve();
+  }
+
+  #inPool(call: Promise<void>): Promise<void> {
+    const forget = (): void => void this.#running.splice(this.#running.indexOf(call), 1);
+    this.#running.push(call);
+    call.then(forget, forget);
+    return call;
   }
 
   #timed(sync: () => void): void {
@@ -242,21 +251,21 @@ class NodeDiskFile implements DiskFile {
     this.#mode.note(performance.now() - startMs);
   }
 
-  close(): Promise<void> {
+  async close(): Promise<void> {
+    while (this.#running.length > 0) await Promise.allSettled(this.#running);
     return attempt(`close ${this.name}`, () => this.#handle.close());
   }
 }
 
-async function writeFully(
-  handle: fs.promises.FileHandle,
-  bytes: Uint8Array,
-  at: number,
-): Promise<void> {
-  let written = 0;
-  while (written < bytes.length) {
-    const result = await handle.write(bytes, written, bytes.length - written, at + written);
-    written += result.bytesWritten;
-  }
+/** `FileHandle.write` would allocate two typed arrays outside the heap for every call. */
+function writeFully(handle: fs.promises.FileHandle, bytes: Uint8Array, at: number): Promise<void> {
+  return new Promise((resolve, reject) => {
+    fs.write(handle.fd, bytes, 0, bytes.length, at, (error, written) => {
+      if (error !== null) reject(error);
+      else if (written === bytes.length) resolve();
+      else resolve(writeFully(handle, bytes.subarray(written), at + written));
+    });
+  });
 }
 
 async function attempt<T>(what: string, action: () => Promise<T>): Promise<T> {

@@ -6,11 +6,22 @@
 import { writeSync } from 'node:fs';
 import type net from 'node:net';
 
+/** Reading `fd` calls into C++. A handle keeps its descriptor, and a socket drops its handle when it closes. */
+const descriptors = new WeakMap<object, number>();
+
+function descriptorOf(socket: net.Socket): number {
+  const handle = (socket as { _handle?: { fd?: number } | null })._handle;
+  if (handle === undefined || handle === null) return -1;
+  let fd = descriptors.get(handle);
+  if (fd === undefined) descriptors.set(handle, (fd = handle.fd ?? -1));
+  return fd;
+}
+
 /** Behaves like `socket.write` on a connected socket. */
 export function writeDirectly(socket: net.Socket, bytes: Uint8Array): boolean {
   if (socket.writableLength > 0 || !socket.writable || 'encrypted' in socket)
     return socket.write(bytes);
-  const fd = (socket as { _handle?: { fd?: number } | null })._handle?.fd ?? -1;
+  const fd = descriptorOf(socket);
   let written = 0;
   try {
     if (fd >= 0) written = writeSync(fd, bytes);
