@@ -499,7 +499,8 @@ function readPrepare(
   acceptsEarlyReply: true | undefined,
 ): PrepareRequest {
   const flags = reader.u8();
-  const request: PrepareRequest = {
+  // The request is completed in place, because each copy with added fields would get a new hidden class.
+  const request: { -readonly [Field in keyof PrepareRequest]: PrepareRequest[Field] } = {
     kind: 'prepare',
     rangeId,
     generation,
@@ -522,14 +523,15 @@ function readPrepare(
     span: readSpan(reader),
     acceptsEarlyReply,
   };
-  if ((flags & (HAS_MORE_GRANTS | HAS_FILTERS | MAY_BACKDATE)) === 0) return request;
-  const more = (flags & HAS_MORE_GRANTS) === 0 ? [] : readList(reader, readGrant);
-  const reads = (flags & HAS_FILTERS) === 0 ? request.reads : readFilters(reader, request.reads);
-  const whole = { ...request, grants: [...request.grants, ...more], reads };
-  if ((flags & MAY_BACKDATE) === 0) return whole;
+  if ((flags & HAS_MORE_GRANTS) !== 0)
+    request.grants = [...request.grants, ...readList(reader, readGrant)];
+  if ((flags & HAS_FILTERS) !== 0) request.reads = readFilters(reader, request.reads);
+  if ((flags & MAY_BACKDATE) === 0) return request;
   const ts = readTs(reader);
-  const commitAt = ts === 0 ? undefined : ts;
-  return { ...whole, mayBackdate: true, commitAt, generation: reader.varint() };
+  request.mayBackdate = true;
+  request.commitAt = ts === 0 ? undefined : ts;
+  request.generation = reader.varint();
+  return request;
 }
 
 function writeDeferred(out: ByteWriter, deferred: readonly DeferredProgram[]): void {

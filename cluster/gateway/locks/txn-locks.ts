@@ -296,9 +296,9 @@ export class TxnLocks {
     const request = (): MaybePromise<LockedReply | undefined> =>
       this.request(descriptor, {
         keys,
-        fences: [table, ...extra.map((each) => each.table)].flatMap((each) =>
-          this.#txn.fences.fencesToCheck(each),
-        ),
+        fences: this.#txn.fences
+          .fencesToCheck(table)
+          .concat(...extra.map((each) => this.#txn.fences.fencesToCheck(each.table))),
         options:
           extra.length === 0 ? options : { ...options, alsoRead: extra.map(({ key }) => key) },
         opening: reading,

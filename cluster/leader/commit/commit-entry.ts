@@ -83,7 +83,13 @@ export function proposeCommit(
     if (onePhase) replica.host.clock.publishAhead(ts);
     else replica.host.announcePrepare(attemptId, ts);
   }
-  return new Promise((resolve) => {
+  return new Promise((settle) => {
+    // An early reply is followed by the ordinary one, and Node.js is slow to resolve a promise a second time.
+    let isSettled = false;
+    const resolve = (reply: RangeReply): void => {
+      if (!isSettled) settle(reply);
+      isSettled = true;
+    };
     if (isBroken('TXN-9') && onePhase) resolve({ kind: 'committed', ts });
     const done = (isApplied: boolean): void => {
       resolve(isApplied ? answerApplied(replica, attemptId, result) : { kind: 'lost' });

@@ -146,6 +146,8 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
   #ctids: CtidNumbers | undefined;
   #ownSequences: SequenceAllocator | undefined;
   #abort = new AbortController();
+  /** Every signal has its own hidden class, so `signal.aborted` is too slow to read after each message. */
+  #isAborted = false;
   readonly #closing = new AbortController();
   #followerRead: { readonly statementMs: number; readonly micros: bigint } | undefined;
   /** The most recently cached roles. */
@@ -278,6 +280,7 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
   }
 
   abort(reason: unknown): void {
+    this.#isAborted = true;
     this.#abort.abort(reason);
   }
 
@@ -295,7 +298,8 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
 
   /** Replaces an aborted signal with a new one. Call this after the aborted work has ended. */
   renewSignal(): void {
-    if (!this.#abort.signal.aborted) return;
+    if (!this.#isAborted) return;
+    this.#isAborted = false;
     this.#abort = new AbortController();
     this.block?.txn.listenTo(this.signal);
   }
