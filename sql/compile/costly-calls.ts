@@ -315,9 +315,10 @@ export function rowsFunctionOf(
     );
     return (args, ctx) => [args.includes(null) ? null : match(args, ctx)];
   }
+  const rows = guardedRows(fn);
   const isRegex = isPatternCall(name, types);
   if (routine !== undefined || !(isRegex || JSONB_SEARCHES.test(name) || isCollated === true)) {
-    return (args, ctx) => guardedRows(fn, args, ctx);
+    return rows;
   }
   const costly: CostlyCall = {
     target: {
@@ -330,7 +331,7 @@ export function rowsFunctionOf(
     },
     inlineBytesMax: Infinity,
   };
-  const inline: ScalarImpl = (args, ctx) => listArray([...guardedRows(fn, args, ctx)]);
+  const inline: ScalarImpl = (args, ctx) => listArray([...rows(args, ctx)]);
   const all = limited(costly, inline);
   return (args, ctx) =>
     isRegex && sumOfBytes(args) > LISTED_BYTES_MAX
@@ -350,7 +351,7 @@ function* boundedRows(
 ): Iterable<Datum> {
   let rows: Iterator<Datum> | undefined;
   const nextRows = bounded(costly, () => {
-    const next = (rows ??= guardedRows(fn, args, ctx)[Symbol.iterator]()).next();
+    const next = (rows ??= guardedRows(fn)(args, ctx)[Symbol.iterator]()).next();
     return listArray(next.done === true ? [] : [next.value]);
   });
   for (;;) {

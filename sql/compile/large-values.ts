@@ -142,14 +142,12 @@ export function guardedCall({
   };
 }
 
-export function guardedRows(
-  fn: ResolvedSetFunction,
-  values: readonly Datum[],
-  ctx: EvalContext,
-): Iterable<Datum> {
+export function guardedRows(fn: ResolvedSetFunction): ResolvedSetFunction['rows'] {
   const factor = fn.routine === undefined ? factorOf(fn.name, fn.argTypes) : 0;
-  if (factor > 0) reserve(sumOfBytes(values), factor);
-  return fn.rows(values, ctx);
+  return (values, ctx) => {
+    if (factor > 0) reserve(sumOfBytes(values), factor);
+    return fn.rows(values, ctx);
+  };
 }
 
 export function guardedBinary({ symbol, leftType, rightType, impl }: BinaryOperator): BinaryImpl {
