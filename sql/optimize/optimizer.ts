@@ -8,6 +8,7 @@ import type { EvalContext } from '../functions/eval-context.ts';
 import { foldConstants } from '../compile/fold.ts';
 import { rowsOf } from './cardinality.ts';
 import { flattenCatalogJoins } from './catalog-joins.ts';
+import { pruneCatalogQuery } from './catalog-pruning.ts';
 import { orderJoins } from './join-order.ts';
 import { pushFilters } from './push-filters.ts';
 import { makeSemiJoins } from './semi-joins.ts';
@@ -50,7 +51,8 @@ export type StatisticsOf = (table: TableDescriptor) => TableStatistics | undefin
 export const STAGE_ROWS = 32;
 
 export function* optimize(rel: Rel, ctx: EvalContext, statisticsOf?: StatisticsOf): Work<Rel> {
-  let result = statisticsOf === undefined ? rel : withStatistics(rel, statisticsOf);
+  let result = pruneCatalogQuery(rel);
+  if (statisticsOf !== undefined) result = withStatistics(result, statisticsOf);
   for (const pass of [...STATEMENT_PASSES, ...QUERY_PASSES]) {
     yield STAGE_ROWS;
     result = pass.run(result, ctx);

@@ -5,22 +5,39 @@
 import { assert } from '../../base/assert.ts';
 import type { Counters } from '../../base/counters.ts';
 import type { MaybePromise } from '../../base/maybe-promise.ts';
+import { lazy } from '../../base/lazy.ts';
+import { type Span, prefixSpan, spanCovers } from '../../base/span.ts';
 import type { Steps } from '../../base/steps.ts';
 import { run } from '../../base/steps.ts';
 import type { LongWork } from '../../base/long-work.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
 import type { SchemaSnapshot } from './schema-snapshot.ts';
 import type { SortedRows } from './sorted-rows.ts';
-import { isSystemRelation } from '../catalog/system/system-table.ts';
+import { isSystemRelation, systemRelation } from '../catalog/system/system-table.ts';
 import type { BuiltTable } from './system-table-rows.ts';
 import { SystemTableRows } from './system-table-rows.ts';
-import type { SystemRow } from '../catalog/system/system-row.ts';
+import { type SystemRow, rowMaker } from '../catalog/system/system-row.ts';
+import { FIRST_OBJECT_ID } from '../catalog/store/catalog-keys.ts';
+import { codecOf } from '../exec/tables/table-codec.ts';
 
 /**
  * A table that is not read again keeps an old snapshot in memory. It is dropped once descriptors of this total encoded
  * size have been replaced since it was built.
  */
 const OUTDATED_BYTES_MAX = 4 * 1024 * 1024;
+
+const PG_ATTRIBUTE = 1249;
+/** The id under which `pg_attribute` is kept without the 2,000 columns of the system relations, which few queries read. */
+const USER_ATTRIBUTES = -PG_ATTRIBUTE;
+
+/** The primary keys of `USER_ATTRIBUTES`. They begin with `attrelid`, and are the same in all server versions. */
+const userAttributeSpan = lazy((): Span => {
+  const table = systemRelation('pg_catalog', 'pg_attribute');
+  assert(table?.kind === 'table', 'pg_attribute is not a table');
+  const codec = codecOf(table);
+  const lastSystemRow = rowMaker(table)({ attrelid: FIRST_OBJECT_ID - 1, attnum: 2 ** 15 - 1 });
+  return { start: codec.primaryKey(lastSystemRow), end: prefixSpan(codec.prefix).end };
+});
 
 export class SystemCatalog {
   readonly schema: SchemaSnapshot;
@@ -39,7 +56,10 @@ export class SystemCatalog {
     this.#tables = tables;
   }
 
-  rows(tableId: number): MaybePromise<SortedRows> {
+  /** Returns the rows of a table. With `span`, rows outside it may be missing. */
+  rows(tableId: number, span?: Span): MaybePromise<SortedRows> {
+    if (tableId === PG_ATTRIBUTE && span !== undefined && spanCovers(userAttributeSpan(), span))
+      return this.rows(USER_ATTRIBUTES);
     const known = this.#rows.get(tableId);
     if (known !== undefined) return known;
     const found = run(this.#find(tableId));
@@ -70,7 +90,9 @@ export class LatestTables {
   }
 
   *rows(id: number, schema: SchemaSnapshot): Steps<SortedRows> {
-    const table = yield* this.builders.of(id, schema).in(schema, this.#built.get(id)?.table);
+    const [tableId, firstId] = id === USER_ATTRIBUTES ? [PG_ATTRIBUTE, FIRST_OBJECT_ID] : [id, 0];
+    const builder = this.builders.of(tableId, schema);
+    const table = yield* builder.in(schema, this.#built.get(id)?.table, firstId);
     this.#built.set(id, { table, atBytes: this.#replacedBytes });
     return table.rows;
   }

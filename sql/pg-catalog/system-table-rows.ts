@@ -58,12 +58,12 @@ export class SystemTableRows {
     this.#rowIdAt = table.columns.findIndex((column) => column.isHidden);
   }
 
-  /** Builds the table for `schema` by changing `from`, its contents in any other snapshot. */
-  *in(schema: SchemaSnapshot, from: BuiltTable | undefined): Steps<BuiltTable> {
+  /** Builds the table for `schema` by changing `from`, its contents in any other snapshot with the same `firstId`. */
+  *in(schema: SchemaSnapshot, from: BuiltTable | undefined, firstId: number): Steps<BuiltTable> {
     const { rows = new SortedRows(), parts = new LayeredMap<number, EncodedPart>() } = from ?? {};
     const changed = new Map<number, EncodedPart | undefined>();
     const changes = new Map<Key, KvRow | undefined>();
-    for (const [id, part] of changedParts(this.#table.name, schema, from?.schema)) {
+    for (const [id, part] of changedParts(this.#table.name, schema, from?.schema, firstId)) {
       yield* this.#work.yieldNow();
       this.#counters.catalogPartsChecked++;
       const [before, after] = [parts.get(id), part && this.#encoded(id, part)];

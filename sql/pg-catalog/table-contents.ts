@@ -70,12 +70,13 @@ const COMMON_ROWS: Introspection['rows'] = {
 /**
  * Yields the parts of a system table that may differ from those in the snapshot `since`, or all parts if that is
  * undefined. Each comes with its id, which is the object's id, or a negative number for a shared part. The part of a
- * dropped object is undefined.
+ * dropped object is undefined. Objects with an id below `firstId` are left out.
  */
 export function* changedParts(
   table: string,
   schema: SchemaSnapshot,
   since: SchemaSnapshot | undefined,
+  firstId: number,
 ): Iterable<readonly [number, TablePart | undefined]> {
   const all = [...introspectionsOf(schema.kinds).map(({ rows }) => rows), COMMON_ROWS];
   const sources = all.flatMap((rows) => rows[table] ?? []);
@@ -85,6 +86,7 @@ export function* changedParts(
   const perObject = sources.filter((each) => 'perObject' in each);
   if (perObject.length === 0) return;
   for (const id of schema.idsAffectedSince(since)) {
+    if (id < firstId) continue;
     const of = schema.descriptor(id);
     yield [id, of && joined(perObject.flatMap((each) => each.perObject(schema, of) ?? []))];
   }

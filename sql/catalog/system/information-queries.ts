@@ -12,6 +12,7 @@ import {
 import type { ViewQuery } from './view-query.ts';
 import { DOMAIN_NAME, TYPE_QUERIES, joinType, typeColumns } from './information-types.ts';
 import { ROUTINE_QUERIES, hasInsteadOf } from './information-routines.ts';
+import { DEFAULT_COLLATION_OID } from '../../types/text/collation.ts';
 
 const DATABASE = 'current_database()';
 const USER_SCHEMAS = `n.nspname <> 'pg_toast'`;
@@ -124,15 +125,17 @@ export const INFORMATION_QUERIES: Readonly<Record<string, ViewQuery>> = {
         `c.relkind IN ('r', 'p') OR (c.relkind = 'v' AND pg_column_is_updatable(c.oid, a.attnum, false))`,
       ),
     },
+    // A NULL join key needs no lookup, so ordinary columns do not make the node build pg_depend and pg_collation.
     from: `${RELATIONS}
       JOIN pg_catalog.pg_attribute a ON a.attrelid = c.oid
       ${joinType('a.atttypid')}
       LEFT JOIN pg_catalog.pg_attrdef d ON d.adrelid = a.attrelid AND d.adnum = a.attnum
       LEFT JOIN pg_catalog.pg_depend p
-        ON a.attidentity IN ('a', 'd') AND p.deptype = 'i'
-          AND p.refclassid = 1259 AND p.refobjid = c.oid AND p.refobjsubid = a.attnum
+        ON p.deptype = 'i' AND p.refclassid = 1259 AND p.refobjsubid = a.attnum
+          AND p.refobjid = CASE WHEN a.attidentity IN ('a', 'd') THEN a.attrelid END
       LEFT JOIN pg_catalog.pg_sequence s ON s.seqrelid = p.objid
-      LEFT JOIN pg_catalog.pg_collation o ON o.oid = a.attcollation AND o.collname <> 'default'
+      LEFT JOIN pg_catalog.pg_collation o
+        ON o.oid = CASE WHEN a.attcollation NOT IN (0, ${DEFAULT_COLLATION_OID}) THEN a.attcollation END
       WHERE a.attnum > 0 AND NOT a.attisdropped AND c.relkind IN ('r', 'v', 'p')
         AND (${OWNS_RELATION}
           OR has_column_privilege(c.oid, a.attnum, 'SELECT, INSERT, UPDATE, REFERENCES'))`,

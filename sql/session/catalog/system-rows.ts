@@ -1,5 +1,6 @@
 /** Serves the rows of system tables to a session, from the version of the catalog that it sees. */
 import { must } from '../../../base/assert.ts';
+import type { Span } from '../../../base/span.ts';
 import { run } from '../../../base/steps.ts';
 import type { Steps } from '../../../base/steps.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
@@ -53,15 +54,16 @@ export function openSystemRows(
     );
   let catalog: MaybePromise<SystemCatalog> | undefined;
   let subscribed: MaybePromise<SortedRows> | undefined;
-  const rowsOf = (found: SystemCatalog, tableId: number): MaybePromise<SortedRows> => {
+  const rowsOf = (found: SystemCatalog, tableId: number, span?: Span): MaybePromise<SortedRows> => {
     if (tableId === PG_AUTH_MEMBERS) guardMembershipDump(ctx.query, found.schema);
     return tableId === PG_SUBSCRIPTION_REL
       ? (subscribed ??= run(subscribedTables(ctx, found)))
-      : found.rows(tableId);
+      : found.rows(tableId, span);
   };
   const use = <T>(
     table: TableFence | undefined,
     read: (rows: SystemRows) => MaybePromise<T>,
+    span?: Span,
   ): MaybePromise<T> => {
     const { tableId, version } = must(table, 'the system table does not exist');
     // Historical statistics contain column values that current privileges cannot protect, so only superusers see them.
@@ -71,7 +73,7 @@ export function openSystemRows(
     // The rows must have the layout that the plan expects, even if the session has changed its version since.
     catalog ??= find(version === 18 ? 18 : 15);
     const rows = thenMaybe(catalog, (found) =>
-      thenMaybe(rowsOf(found, tableId), (own) =>
+      thenMaybe(rowsOf(found, tableId, span), (own) =>
         withLargeObjects(found, tableId, own, { reads, block: ctx.block }),
       ),
     );
@@ -83,7 +85,7 @@ export function openSystemRows(
     scan: (span, table, options) => {
       let cursor: KvCursor | undefined;
       return {
-        next: () => use(table, (rows) => (cursor ??= rows.scan(span, options)).next()),
+        next: () => use(table, (rows) => (cursor ??= rows.scan(span, options)).next(), span),
         close: () => cursor?.close(),
       };
     },

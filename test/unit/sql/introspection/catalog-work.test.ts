@@ -116,3 +116,31 @@ it.each([
 ])('reads only the rows of the named table: %s', async (sql) => {
   expect(await rowsReadBy(sql)).toBeLessThan(TABLES);
 });
+
+it('builds few system rows for the first query about the columns of a table', async () => {
+  const fresh = await makeHarness().open();
+  await linesOf(fresh, 'CREATE TABLE t1 (id serial PRIMARY KEY, name text)');
+  const built = vi.spyOn(SortedRows.prototype, 'with');
+  expect(await linesOf(fresh, COLUMNS.replace('column_name', '*'))).toHaveLength(2);
+  expect(built.mock.calls.flat(2).length).toBeLessThan(3000);
+});
+
+it.each([
+  [COLUMNS, 2],
+  ['SELECT relname FROM pg_class c LEFT JOIN pg_type t ON t.oid = reltype', 0],
+  ['SELECT relname FROM pg_class c LEFT JOIN pg_type t ON t.oid = reltype ORDER BY typname', 1],
+  ['SELECT (SELECT typname) FROM pg_class c LEFT JOIN pg_type t ON t.oid = reltype', 1],
+  [
+    'SELECT n FROM pg_class c LEFT JOIN pg_type t ON t.oid = reltype, generate_series(1, typlen) n',
+    1,
+  ],
+  [
+    'SELECT FROM (SELECT DISTINCT typlen FROM pg_class LEFT JOIN pg_type t ON t.oid = reltype) d',
+    1,
+  ],
+  ['SELECT relname FROM pg_class c LEFT JOIN pg_type t ON t.oid = typrelid', 1],
+  ['SELECT relname FROM pg_class c LEFT JOIN pg_attribute ON attrelid = c.oid', 1],
+])('keeps only the outer joins that can change the result: %s', async (sql, count) => {
+  const plan = await linesOf(session, `EXPLAIN ${sql}`);
+  expect(plan.filter((line) => /(Left|Right) Join/.test(line))).toHaveLength(count);
+});
