@@ -10,12 +10,12 @@
  * - `applications`: a second database with routines, triggers, partitions, user-defined types of all kinds and GIN
  *   indexes.
  * - `members`: three nodes whose replicas moved to a fourth node, and back when that node was decommissioned.
+ *
+ * The preallocated log files are mostly zeros. Archive them with `fallocate --dig-holes` and `tar --sparse`.
  */
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
+import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
-import { pipeline } from 'node:stream/promises';
 import zlib from 'node:zlib';
 import { afterEach, expect, it } from 'vitest';
 import { RELEASE_VERSION } from '../../base/version.ts';
@@ -89,22 +89,11 @@ async function rowsOf(client: WireClient, query: string): Promise<string> {
     .join('\n');
 }
 
-/** An archive is streamed, because its preallocated log files take hundreds of megabytes. */
-async function unpack(name: string, ...options: string[]): Promise<Launch> {
-  // With `--ignore-zeros`, tar reads to the end of the stream instead of closing the pipe early.
-  const tar = spawn('tar', ['-x', '--ignore-zeros', ...options], {
-    stdio: ['pipe', 'ignore', 'inherit'],
-  });
-  const [[exitCode]] = await Promise.all([
-    once(tar, 'exit'),
-    pipeline(
-      fs.createReadStream(path.join(FIXTURES, `${name}.tar.br`)),
-      zlib.createBrotliDecompress({ chunkSize: 1 << 20 }),
-      tar.stdin,
-    ),
-  ]);
-  expect(exitCode).toBe(0);
-  return { prefix: [] };
+function unpack(name: string, ...options: string[]): Promise<Launch> {
+  const input = zlib.brotliDecompressSync(fs.readFileSync(path.join(FIXTURES, `${name}.tar.br`)));
+  // With `--ignore-zeros`, tar reads to the end of its input instead of closing the pipe early.
+  execFileSync('tar', ['-x', '--ignore-zeros', ...options], { input });
+  return Promise.resolve({ prefix: [] });
 }
 
 function open(name: string): Promise<ProcessCluster> {
