@@ -31,7 +31,7 @@ const WORK = `
   UPDATE ledger SET amount = amount + 1 WHERE id = 1;
   DELETE FROM ledger WHERE id = currval('ledger_id_seq');
   CALL app.place(7)`;
-const WORK_PAUSE_MS = 20;
+const WORK_PAUSE_MS = 100;
 
 let dir = '';
 let minio: Minio;

@@ -21,7 +21,9 @@ const ACCOUNTS = 40;
 const BALANCE = 1000;
 const IDS_PER_WORKER = 1_000_000;
 const WORKERS_PER_NODE = 3;
-const RECONNECT_MS = 50;
+const RECONNECT_MS = 150;
+/** Reads never wait for each other, so a paced observer needs a pause to leave CPU time for the transfers. */
+const READ_PAUSE_MS = 50;
 const CONNECT_MAX_MS = 20_000;
 /** Errors that a cluster may return while nodes are failing. Any other error is a bug. */
 const EXPECTED_ERRORS = new Set(['40001', '40P01', '40003', '58000', '57P01', '57P03']);
@@ -226,6 +228,7 @@ export class BankWorkload {
         this.#checkError(error, `a read at node ${nodeId}`);
         client = await this.#afterError(client, sqlStateOf(error));
       }
+      if (this.#isPaced) await pause(READ_PAUSE_MS);
     }
     client?.close();
   }

@@ -17,6 +17,7 @@ import { WorkloadPace } from './workload-pace.ts';
 const KEYS = 12;
 const CLIENTS_PER_NODE = 3;
 const VALUES_MAX = 100;
+const RECONNECT_MS = 150;
 
 export class ListWorkload {
   readonly #cluster: ProcessCluster;
@@ -71,7 +72,7 @@ export class ListWorkload {
       try {
         client ??= await this.#cluster.connect(node);
       } catch {
-        await new Promise((resolve) => setTimeout(resolve, 50));
+        await new Promise((resolve) => setTimeout(resolve, RECONNECT_MS));
         continue;
       }
       if (!(await this.#transaction(client, node))) {

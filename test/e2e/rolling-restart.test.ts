@@ -4,6 +4,7 @@
  */
 import { execFile } from 'node:child_process';
 import process from 'node:process';
+import { setTimeout as pause } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { WireClient } from '../../src/app/client/wire-client.ts';
@@ -12,8 +13,11 @@ import { MAIN, ProcessCluster } from '../support/process-cluster.ts';
 const NODES = [1, 2, 3];
 const CLIENTS = 6;
 const ROWS_EACH = 3;
+/** The pause within each transaction, while no node is being drained. */
+const THINK_MS = 150;
 
 let cluster: ProcessCluster;
+let isDraining = false;
 
 beforeAll(async () => {
   cluster = await ProcessCluster.start();
@@ -67,6 +71,7 @@ class Counting {
         await client.query(`SELECT n FROM counter WHERE ${where}`);
         await client.query(`UPDATE counter SET n = n + 1 WHERE ${where}`);
       }
+      if (!isDraining) await pause(THINK_MS);
       await client.query('COMMIT');
       this.committed++;
     } catch (error) {
@@ -94,12 +99,14 @@ it('aborts no transaction', async () => {
   const isMoving = async (): Promise<void> => {
     const before = clients.map(({ committed }) => committed);
     await cluster.until('progress of every client', () =>
-      clients.every(({ committed }, i) => committed > (before[i] ?? 0) + 5),
+      clients.every(({ committed }, i) => committed > (before[i] ?? 0) + 2),
     );
   };
   for (const id of NODES) {
     await isMoving();
+    isDraining = true;
     await stop(id);
+    isDraining = false;
     await isMoving();
     cluster.startNode(id);
     await cluster.whenReady(id);

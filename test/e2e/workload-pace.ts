@@ -5,9 +5,9 @@
  */
 import { setTimeout as pause } from 'node:timers/promises';
 
-const THINK_MS = 1000;
+const THINK_MS = 2000;
 const POLL_MS = 25;
-/** How long full speed continues after a wait has ended. */
+/** How long full speed continues after the last commits of a wait, and after its end. */
 const LINGER_MS = 300;
 
 export class WorkloadPace {
@@ -20,7 +20,7 @@ export class WorkloadPace {
     if (missing === undefined) return;
     if (missing > 1) this.#missing.set(node, missing - 1);
     else this.#missing.delete(node);
-    if (Math.max(...this.#missing.values()) <= 1) this.#busyUntilMs = Infinity;
+    if (Math.max(...this.#missing.values()) <= 1) this.#busyUntilMs = performance.now() + LINGER_MS;
   }
 
   /** Pauses a client of the node between two transactions, unless it should run at full speed. */

@@ -14,7 +14,7 @@ const SCHEMA = `CREATE TABLE accounts (id int PRIMARY KEY, balance int NOT NULL)
                 CREATE TABLE ledger (transfer int, account int, amount int)`;
 const ACCOUNTS = 10;
 /** The pause between transfers. It leaves CPU time for the recovery. */
-const PACE_MS = 15;
+const PACE_MS = 60;
 
 /** Commits transfers on a publisher until it is stopped. A transfer fails while its server is down. */
 class Load {

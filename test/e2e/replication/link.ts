@@ -3,6 +3,9 @@ import { expect } from 'vitest';
 import type { PostgresVersion } from '../../support/real-postgres.ts';
 import type { Database, Rows, ServerName, Servers } from './servers.ts';
 
+/** The error counts are collected from all nodes, so a wait reads them rarely, and once at its end. */
+const POLLS_PER_ERROR_CHECK = 10;
+
 export interface Direction {
   readonly from: ServerName;
   readonly to: ServerName;
@@ -155,16 +158,18 @@ export class Link {
     this.subscriber.disconnect();
   }
 
-  /** Waits for a condition on the subscriber. Fails as soon as the subscription reports an error. */
+  /** Waits for a condition on the subscriber. Fails if the subscription reports an error. */
   async #until(condition: string): Promise<void> {
     const { servers } = this.subscriber;
     const errors = `SELECT apply_error_count + sync_error_count FROM pg_stat_subscription_stats
                     WHERE subname = '${this.name}'`;
+    let polls = 0;
     await servers.until(`${condition} in ${this.name}`, async () => {
-      if ((await this.subscriber.value(condition)) === 't') return true;
+      const isMet = (await this.subscriber.value(condition)) === 't';
+      if (!isMet && ++polls % POLLS_PER_ERROR_CHECK !== 0) return false;
       if (Number(await this.subscriber.value(errors)) > 0)
         throw new Error(`the subscription ${this.name} has failed${servers.logs()}`);
-      return false;
+      return isMet;
     });
   }
 }

@@ -9,7 +9,8 @@ import { SECURED } from './servers.ts';
 import { CREATE_SAMPLES, insertSamples } from './type-samples.ts';
 
 const NAME = 'moving';
-const WRITE_INTERVAL_MS = 20;
+/** The pause between writes. It is short from the first cut-over on, so that writes race with the fence. */
+const WRITE_INTERVAL_MS = { copying: 200, moving: 20 };
 
 const SCHEMA = `
   CREATE ROLE moving_app LOGIN PASSWORD 'apple-pie-3';
@@ -44,6 +45,7 @@ class Writer {
   readonly #running: Promise<void>;
   /** Stands for the application's configuration. */
   database: Database;
+  intervalMs: number = WRITE_INTERVAL_MS.copying;
 
   constructor(database: Database) {
     this.database = database;
@@ -56,7 +58,7 @@ class Writer {
         .value('INSERT INTO orders DEFAULT VALUES RETURNING id')
         .catch((error: unknown) => void this.errors.add((error as { code?: string }).code));
       if (typeof id === 'string') this.acknowledged.push(id);
-      await pause(WRITE_INTERVAL_MS);
+      await pause(this.intervalMs);
     }
   }
 
@@ -117,6 +119,7 @@ export function testMigration(shared: () => Servers, versions: readonly Postgres
     const verifier = "SELECT rolpassword FROM pg_authid WHERE rolname = 'moving_app'";
     expect(await target.value(verifier)).toBe(await old.value(verifier));
 
+    writer.intervalMs = WRITE_INTERVAL_MS.moving;
     // A mismatch in the pause undoes the cut-over.
     await target.query(`INSERT INTO "Tags" VALUES ('b')`);
     const undone = await migrate(
