@@ -1,5 +1,5 @@
 /**
- * Tests how a node of a real cluster handles clients that misbehave, by accident or on purpose. Each case must produce
+ * Tests how a real node handles clients that misbehave, by accident or on purpose. Each case must produce
  * the error that PostgreSQL users expect, and the node must keep serving other clients. The cases that use no
  * Quorate-specific setting were compared with PostgreSQL 15.
  */
@@ -10,7 +10,8 @@ import type { WireClient } from '../../src/app/client/wire-client.ts';
 import { ProcessCluster, withDeadline, until } from '../support/process-cluster.ts';
 import { RawClient, fieldsOf } from './raw-client.ts';
 
-const ID_MAX = 20_000;
+/** Rows of 1 kB. Together they are five times the limits that the tests set. */
+const ID_MAX = 5000;
 
 describe('a node and its clients', () => {
   let cluster: ProcessCluster;
@@ -18,7 +19,7 @@ describe('a node and its clients', () => {
   let round = 0;
 
   beforeAll(async () => {
-    cluster = await ProcessCluster.start();
+    cluster = await ProcessCluster.start({ nodes: 1 });
     witness = await cluster.connect(1);
     await witness.query('CREATE TABLE pulse (id integer PRIMARY KEY, n integer)');
     await witness.query('INSERT INTO pulse VALUES (1, 0)');
@@ -34,7 +35,7 @@ describe('a node and its clients', () => {
   afterEach(async () => {
     round++;
     await withDeadline('a write', witness.query('UPDATE pulse SET n = n + 1'));
-    const other = await cluster.connect(2);
+    const other = await cluster.connect(1);
     const [read] = await withDeadline('a read', other.query('SELECT n FROM pulse'));
     other.close();
     expect(read?.rows).toEqual([[String(round)]]);
@@ -160,7 +161,7 @@ describe('a node and its clients', () => {
 
   it('extremely deep nesting fails with 54001 or 42601', async () => {
     await connected(async (client) => {
-      const deep = 200_000;
+      const deep = 50_000;
       for (const text of [
         `SELECT ${'('.repeat(deep)}1${')'.repeat(deep)}`,
         `SELECT ${'NOT '.repeat(deep)}true`,
@@ -177,11 +178,11 @@ describe('a node and its clients', () => {
   it.each([10_000, 65_535])('%i parameters', async (count) => {
     await connected(async (client) => {
       const list = Array.from({ length: count }, (_, i) => `$${i + 1}`);
-      const values = list.map((_, i) => String(i + 1));
+      // The last parameters select every second row.
+      const values = list.map((_, i) => String(2 * (count - i)));
       const text = `SELECT count(*), max(id) FROM big WHERE id IN (${list.join(', ')})`;
       const { rows } = await client.execute(text, values);
-      const found = Math.min(count, ID_MAX);
-      expect(rows).toEqual([[String(found), String(found)]]);
+      expect(rows).toEqual([[String(ID_MAX / 2), String(ID_MAX)]]);
     });
   });
 

@@ -54,7 +54,8 @@ describe.skipIf(!wantsChromium())('the console in a browser', () => {
 
   it("in a partition only the majority commits, and the minority's log turns green after healing", async () => {
     await tab.page.emulateMedia({ reducedMotion: 'no-preference' });
-    onTestFinished(() => tab.page.emulateMedia({ reducedMotion: 'reduce' }));
+    const stopAnimations = () => tab.page.emulateMedia({ reducedMotion: 'reduce' });
+    onTestFinished(stopAnimations);
     await choose('pets');
     const logs = tab.panel('Raft logs');
     const alone = Number(await logs.locator('tr.leader').getAttribute('data-node'));
@@ -66,6 +67,7 @@ describe.skipIf(!wantsChromium())('the console in a browser', () => {
 
     await tab.press('isolate', tab.page.getByRole('group', { name: `Node ${alone}` }));
     await waitForText(`Node ${alone} has no quorum (1 of 3 nodes) and cannot accept writes.`);
+    await stopAnimations();
     const taken = await tab.ask("UPDATE pets SET name = 'Bo' WHERE id = 1", other);
     expect(await taken.innerText()).toContain('UPDATE 1');
     const refused = await tab.ask("UPDATE pets SET name = 'Lost' WHERE id = 1", alone);
@@ -165,7 +167,10 @@ describe.skipIf(!wantsChromium())('the console in a browser', () => {
   });
 
   it('fits a phone screen, and sends no requests while the page is hidden', async () => {
-    const phone = await demo.open({ viewport: { width: 360, height: 700 } });
+    const phone = await demo.open({
+      viewport: { width: 360, height: 700 },
+      reducedMotion: 'reduce',
+    });
     const { page } = phone;
     await page.clock.install();
     await page.reload();
@@ -206,12 +211,15 @@ describe.skipIf(!wantsChromium())('the console in a browser', () => {
 it.runIf(wantsChromium())(
   'outside a demo, asks for a password and offers no fault injection',
   async () => {
-    const [cluster, browser] = await Promise.all([ProcessCluster.start(), launchChromium()]);
+    const [cluster, browser] = await Promise.all([
+      ProcessCluster.start({ nodes: 1 }),
+      launchChromium(),
+    ]);
     onTestFinished(() => cluster.stop());
     onTestFinished(() => browser.close());
     await (await cluster.connect(1)).query("CREATE ROLE ann LOGIN PASSWORD 'x'");
     const origin = `http://127.0.0.1:${cluster.first.httpPort}`;
-    const tab = new ConsolePage(await browser.newPage(), origin);
+    const tab = new ConsolePage(await browser.newPage({ reducedMotion: 'reduce' }), origin);
     const { page } = tab;
     await page.goto(`${origin}/#live`);
     const input = page.getByRole('textbox', { name: 'SQL' });

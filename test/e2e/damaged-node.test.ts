@@ -32,9 +32,10 @@ async function run(id: number, text: string): Promise<unknown> {
 function flipBit(node: string): void {
   const file = path.join(node, 'raft', 'log-0000000001');
   const bytes = fs.readFileSync(file);
-  const end = bytes.findLastIndex((byte) => byte !== 0);
+  // The rest of the preallocated file is zeros.
+  const end = bytes.indexOf(Buffer.alloc(1 << 16));
   bytes[end >> 1] = (bytes[end >> 1] ?? 0) ^ 16;
-  fs.writeFileSync(file, bytes);
+  fs.writeFileSync(file, bytes.subarray(0, end), { flag: 'r+' });
 }
 
 let ports: readonly string[];

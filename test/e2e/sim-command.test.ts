@@ -7,6 +7,7 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { quorate } from '../support/command-line.ts';
 import { Command } from '../support/command.ts';
 
 const COMMAND = path.resolve('dist/src/bin/quorate.js');
@@ -23,7 +24,17 @@ afterAll(() => {
   fs.rmSync(directory, { recursive: true });
 });
 
-function sim(...args: string[]): Promise<{ readonly code: number; readonly output: string }> {
+interface Outcome {
+  readonly code: number;
+  readonly output: string;
+}
+
+async function sim(...args: string[]): Promise<Outcome> {
+  const { code, stdout, stderr } = await quorate('sim', ...args);
+  return { code, output: stdout + stderr };
+}
+
+function simProcess(...args: string[]): Promise<Outcome> {
   return new Promise((resolve) => {
     execFile(process.execPath, [COMMAND, 'sim', ...args], (error, stdout, stderr) => {
       resolve({ code: error === null ? 0 : Number(error.code), output: stdout + stderr });
@@ -42,7 +53,7 @@ function workloadFile(name: string, change: (text: string) => string): string {
 describe('quorate sim', () => {
   it('produces the same trace for a seed in separate processes', async () => {
     const args = ['--seed', '9', '--workload', 'bank,lists', '--minutes', '0.1', ...LIGHT];
-    const [first, second] = await Promise.all([sim(...args), sim(...args)]);
+    const [first, second] = await Promise.all([simProcess(...args), simProcess(...args)]);
     const trace = (text: string): string | undefined => /trace ([0-9a-f]+)/.exec(text)?.[1];
     expect(first.output).toContain('seed 9: ok');
     expect(trace(first.output)).toBeDefined();
@@ -54,7 +65,7 @@ describe('quorate sim', () => {
     const fine = await sim('--workload', good, '--minutes', '0.1', ...LIGHT);
     expect(fine).toMatchObject({ code: 0 });
     const bad = workloadFile('bad.mjs', (text) => text.replace('Number(n) + 1', 'Number(n)'));
-    const found = await sim('--seed', '3', '--workload', bad, '--minutes', '0.1', ...LIGHT);
+    const found = await simProcess('--seed', '3', '--workload', bad, '--minutes', '0.1', ...LIGHT);
     expect(found.code).toBe(1);
     expect(found.output).toMatch(/increments were acknowledged, but the counter is 0/);
     expect(found.output).toContain(`again: quorate sim --seed 3 --workload ${bad}`);
@@ -66,10 +77,8 @@ describe('quorate sim', () => {
       const { output } = await sim(...mix, '--minutes', '0.01');
       return output.split('\n')[0];
     };
-    const [former, current] = await Promise.all([
-      run('late news', 'tills'),
-      run('slow inbound links', 'deferred-updates'),
-    ]);
+    const former = await run('late news', 'tills');
+    const current = await run('slow inbound links', 'deferred-updates');
     expect(former).toContain('seed 1: ok');
     expect(former).toBe(current);
   });

@@ -11,7 +11,7 @@ import { explain } from '../../src/app/check/check-history.ts';
 import { WireClient } from '../../src/app/client/wire-client.ts';
 import { BankWorkload } from '../e2e/bank-workload.ts';
 import { ListWorkload } from '../e2e/list-workload.ts';
-import { Command } from '../support/command.ts';
+import { quorate } from '../support/command-line.ts';
 import { ProcessCluster } from '../support/process-cluster.ts';
 import { findProgram } from '../support/psql.ts';
 import { HostNetwork } from './host-network.ts';
@@ -34,8 +34,7 @@ describe.skipIf(whyNot !== undefined)('a cluster of three hosts', () => {
 
   const certify = async (id: number, dir: string): Promise<void> => {
     const certs = ['--certs', path.join(dir, 'certs'), '--ca', authority, '--overwrite'];
-    const command = new Command(['cert', 'node', network.address(id), ...certs]);
-    expect([await command.exit, command.output]).toEqual([0, expect.any(String)]);
+    expect(await quorate('cert', 'node', network.address(id), ...certs)).toMatchObject({ code: 0 });
   };
 
   const logHas = (id: number, text: string): Promise<true> =>
@@ -47,7 +46,7 @@ describe.skipIf(whyNot !== undefined)('a cluster of three hosts', () => {
   beforeAll(async () => {
     network = new HostNetwork(NODES.length);
     authority = fs.mkdtempSync('/tmp/quorate-authority-');
-    await new Command(['cert', 'ca', '--certs', authority]).exit;
+    await quorate('cert', 'ca', '--certs', authority);
     cluster = await ProcessCluster.start({
       isJoined: true,
       hosts: NODES.map((id) => network.address(id)),

@@ -10,6 +10,8 @@ import process from 'node:process';
 
 const RUN_MAX_MS = 90_000;
 const VERSION_MIN = 15;
+/** On Debian, the programs on the PATH are Perl wrappers, which take several times as long as a short run of psql. */
+const PATH = `/usr/lib/postgresql/${VERSION_MIN}/bin${path.delimiter}${process.env.PATH ?? ''}`;
 
 export interface Address {
   readonly host: string;
@@ -75,7 +77,7 @@ async function runProgram(
         cwd: options.cwd ?? dir,
         timeout: RUN_MAX_MS,
         killSignal: 'SIGKILL',
-        env: { PATH: process.env.PATH, LC_ALL: 'C', PGSSLMODE: 'disable', PGTZ: 'UTC' },
+        env: { PATH, LC_ALL: 'C', PGSSLMODE: 'disable', PGTZ: 'UTC' },
       });
       child.once('error', reject);
       child.once('exit', (exitCode) => resolve(exitCode));
