@@ -116,7 +116,7 @@ export class RaftCluster {
   readonly #first: Configuration;
   readonly #readsLog: boolean;
   readonly #options: RaftOptions;
-  readonly #trace: (line: string) => void;
+  readonly #trace: ClusterOptions['trace'];
   readonly #randomOf: (id: NodeId) => Random;
   readonly #firstEntryOf: (id: NodeId) => string;
   /** History for the safety checks: the leader of each term, and the entry that any node has applied at each index. */
@@ -129,7 +129,7 @@ export class RaftCluster {
     this.#options = { ...OPTIONS, ...options.raft };
     this.#randomOf = options.randomOf ?? ((): Random => random);
     this.#firstEntryOf = options.firstEntryOf ?? ((): string => 'noop');
-    this.#trace = options.trace ?? ((): void => undefined);
+    this.#trace = options.trace;
     this.#ids = Array.from({ length: options.size }, (_, i) => nodeId(i + 1));
     this.#first = { voters: this.#ids.slice(0, options.voters), outgoing: [], learners: [] };
     for (const id of this.#ids) {
@@ -210,7 +210,7 @@ export class RaftCluster {
         });
       }
       for (const entry of ready.committed) {
-        this.#trace(`${id} applies ${formatEntry(entry)}`);
+        this.#trace?.(`${id} applies ${formatEntry(entry)}`);
         this.#checkApplied(entry);
         member.applied.push(textOf(entry));
         member.node.applied(entry.index);
@@ -303,7 +303,7 @@ export class RaftCluster {
       disk.entries = entries;
       this.crash(to);
       this.seen.snapshots++;
-      this.#trace(`${to} installs a snapshot up to ${index}@${term} from ${from}`);
+      this.#trace?.(`${to} installs a snapshot up to ${index}@${term} from ${from}`);
       this.collect(to);
     }
     this.at(from).node.reportSnapshot(to, isLost ? undefined : index);
@@ -315,11 +315,11 @@ export class RaftCluster {
   deliver(index: number, isKept = false): void {
     const [message] = isKept ? [this.wire[index]] : this.wire.splice(index, 1);
     if (message === undefined) return;
-    if (this.cut.has(`${message.from}>${message.to}`)) {
-      this.#trace(formatMessage(message, '-x'));
+    if (this.cut.size > 0 && this.cut.has(`${message.from}>${message.to}`)) {
+      this.#trace?.(formatMessage(message, '-x'));
       return;
     }
-    this.#trace(formatMessage(message, '->'));
+    this.#trace?.(formatMessage(message, '->'));
     if (message.kind === 'timeoutNow') this.seen.transfers++;
     this.at(message.to).node.step(message);
     this.collect(message.to);
@@ -368,14 +368,15 @@ export class RaftCluster {
     if (softState !== undefined) {
       const { role, term, leader } = softState;
       const whose = role === 'follower' ? leaderSuffix(leader) : '';
-      this.#trace(`${id} is ${role}${whose}, term ${term}`);
+      this.#trace?.(`${id} is ${role}${whose}, term ${term}`);
     }
     for (const { peer, from } of logReads)
-      this.#trace(`${id} reads its log from ${from} for ${peer}`);
-    for (const peer of snapshotsFor) this.#trace(`${id} starts a snapshot for ${peer}`);
+      this.#trace?.(`${id} reads its log from ${from} for ${peer}`);
+    for (const peer of snapshotsFor) this.#trace?.(`${id} starts a snapshot for ${peer}`);
   }
 
   #traceSync(id: number, { hardState, truncateFrom, entries }: Ready): void {
+    if (this.#trace === undefined) return;
     const parts: string[] = [];
     if (hardState !== undefined) parts.push(`term ${hardState.term} vote ${hardState.vote}`);
     if (truncateFrom !== undefined) parts.push(`truncation from ${truncateFrom}`);
