@@ -55,7 +55,7 @@ const SHARED = {
   hookTimeout: 120_000,
   setupFiles: [
     'test/support/child-environment.ts',
-    'test/support/equal-bytes.ts',
+    'test/support/equal-data.ts',
     'test/support/late-optimization.ts',
     'test/support/property-seed.ts',
     'test/support/bundle/load-bundle.ts',
@@ -86,12 +86,29 @@ function tier(name: string, include: string[], exclude: string[]) {
   return { ...SHARED, name, include, exclude: [...configDefaults.exclude, ...exclude] };
 }
 
+/**
+ * Vitest starts new workers for each project, and V8 needs more than a minute to optimize the product in each worker.
+ * `MERGE_TIERS=1` therefore replaces these three projects with one.
+ */
+const DETERMINISTIC_TIERS =
+  process.env['MERGE_TIERS'] === '1'
+    ? [{ ...tier('merged', [...QUICK, ...SLOW, ...SIM], []), ...LOW_PRIORITY }]
+    : [
+        tier('quick', QUICK, TOO_SLOW),
+        { ...tier('slow', SLOW, []), ...LOW_PRIORITY },
+        { ...tier('sim', SIM, []), ...LOW_PRIORITY },
+      ];
+
 const LONG = /\/test\/golden\/|scripts|simulation|sql-checker|console-page|e2e\/replication|fuzz/;
 
-/** Starts long-running tests first. Vitest orders files by size, which would run these small files last. */
+/**
+ * Starts long-running tests first. Vitest orders files by size, which would run these small files last. Simulated
+ * clusters precede the other files of a project, whose test doubles make the product's call sites polymorphic.
+ */
 class LongFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
-    const rank = ({ moduleId }: TestSpecification): number => (LONG.test(moduleId) ? 0 : 1);
+    const rank = ({ moduleId }: TestSpecification): number =>
+      (moduleId.includes('/test/sim/') ? 0 : 2) + (LONG.test(moduleId) ? 0 : 1);
     const sorted = await super.sort(files);
     // The files of a project stay together, so that its workers are reused.
     return sorted.sort((a, b) => a.project.name.localeCompare(b.project.name) || rank(a) - rank(b));
@@ -105,9 +122,7 @@ export default defineConfig({
     maxWorkers: '100%',
     sequence: { sequencer: LongFirst },
     projects: [
-      { test: tier('quick', QUICK, TOO_SLOW) },
-      { test: { ...tier('slow', SLOW, []), ...LOW_PRIORITY } },
-      { test: { ...tier('sim', SIM, []), ...LOW_PRIORITY } },
+      ...DETERMINISTIC_TIERS.map((test) => ({ test })),
       {
         test: {
           ...tier('e2e', ['test/**/*.test.ts'], [...QUICK, ...SLOW, ...SIM]),

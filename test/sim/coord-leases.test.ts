@@ -287,7 +287,9 @@ describe('the expiry of leases', () => {
     await world.run(BOUND_MS + 500);
     expect(await client.ask(LEASES)).toBe('0');
     // Other background work wakes the range now and then, so the test does not look at one fixed moment.
-    await world.run(15_000, () => coord.total('rangesAwakeNow') === 0);
+    await world.run(15_000, () =>
+      coord.setting.cluster.alive().every(({ node }) => node?.store.quiet.awakeCount === 0),
+    );
     expect([coord.total('rangesAwakeNow'), coord.warnings]).toEqual([0, []]);
   });
 });

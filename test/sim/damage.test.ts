@@ -171,7 +171,7 @@ it('is detected by placement, in the schema fence that shows whether a table exi
   await flush(at);
   await damage(at, 1, RIGHT, 0);
   must(at.replica(1, RIGHT)).replica.fences.clear();
-  await at.until(() => found(at)[0] === 1);
+  await at.until(() => at.node(1).env.counters.replicasDamaged === 1);
   await expectWhole(at);
   expect(await at.sql(1, SUM)).toBe('SELECT 1 110 110');
 });

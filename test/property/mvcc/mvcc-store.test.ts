@@ -511,12 +511,16 @@ async function collect(bench: Bench, thresholds: Thresholds): Promise<void> {
 /** Checks every key against the model, at timestamps from its GC threshold up to the present. */
 async function expectReadable(bench: Bench, thresholds: Thresholds): Promise<void> {
   for (const key of KEYS) {
+    const found: unknown[] = [];
+    const expected: unknown[] = [];
     for (let ts: number = thresholds.of(key); ts <= bench.now + 1; ts += 3) {
       const { rows } = await bench.store.scan(pointSpan(key), ts as Timestamp);
-      const expected = bench.model.rows(pointSpan(key), ts as Timestamp);
-      expect(rows.map((row) => ({ key: row.key, value: text(row.value) }))).toEqual(expected);
-      expect(text(await bench.store.get(key, ts as Timestamp))).toBe(expected[0]?.value);
+      const modelRows = bench.model.rows(pointSpan(key), ts as Timestamp);
+      const value = text(await bench.store.get(key, ts as Timestamp));
+      found.push([ts, rows.map((row) => ({ key: row.key, value: text(row.value) })), value]);
+      expected.push([ts, modelRows, modelRows[0]?.value]);
     }
+    expect(found).toEqual(expected);
   }
 }
 

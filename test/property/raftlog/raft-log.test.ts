@@ -146,12 +146,10 @@ async function checkRead(
     const read = await store.read(range, { from, to, bytesMax });
     const hasAny = from <= last && from < to;
     expect(read.length > 0, `seed ${seed}: range ${range} from ${from} to ${to}`).toBe(hasAny);
-    let bytes = 0;
-    read.forEach(({ index, data }, i) => {
-      expect(index).toBe(from + i);
-      expect(data.toString()).toBe(model.entries.get(index));
-      bytes += data.length;
-    });
+    const bytes = read.reduce((sum, { data }) => sum + data.length, 0);
+    expect(read.map(({ index, data }) => [index, data.toString()])).toEqual(
+      read.map((_, i) => [from + i, model.entries.get(from + i)]),
+    );
     const end = from + read.length;
     if (hasAny) expect(end > last || end >= to || bytes >= bytesMax).toBe(true);
   }
@@ -203,9 +201,10 @@ function matchModels(
  * then its entries one by one.
  */
 function prefixesOf(base: Model, steps: readonly LogAppend[]): Model[] {
-  const states = [structuredClone(base)];
+  const states = [base];
   const advance = (append: LogAppend): void => {
-    const model = structuredClone(states.at(-1)!);
+    const last = states.at(-1)!;
+    const model = { ...last, entries: new Map(last.entries) };
     applyTo(model, append);
     states.push(model);
   };
