@@ -36,6 +36,7 @@ const QUICK = [
   'test/tidy.test.ts',
   'test/e2e/smoke.test.ts',
 ];
+const QUICK_SCRIPTS = 'test/golden/sql/local-{even,odd}.test.ts';
 const SLOW = [...TOO_SLOW, 'test/{property,fuzz}/**/*.test.ts'];
 const SIM = ['test/sim/**/*.test.ts'];
 
@@ -88,11 +89,12 @@ function tier(name: string, include: string[], exclude: string[]) {
 
 /**
  * Vitest starts new workers for each project, and V8 needs more than a minute to optimize the product in each worker.
- * `MERGE_TIERS=1` therefore replaces these three projects with one.
+ * `MERGE_TIERS=1` therefore replaces these three projects with one. CI runs it after `npm test`, so it leaves out the
+ * quick tier's SQL scripts. `--exclude` cannot do that, because it does not reach projects.
  */
 const DETERMINISTIC_TIERS =
   process.env['MERGE_TIERS'] === '1'
-    ? [{ ...tier('merged', [...QUICK, ...SLOW, ...SIM], []), ...LOW_PRIORITY }]
+    ? [{ ...tier('merged', [...QUICK, ...SLOW, ...SIM], [QUICK_SCRIPTS]), ...LOW_PRIORITY }]
     : [
         tier('quick', QUICK, TOO_SLOW),
         { ...tier('slow', SLOW, []), ...LOW_PRIORITY },
