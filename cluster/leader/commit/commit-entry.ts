@@ -86,7 +86,7 @@ export function proposeCommit(
   return new Promise((settle) => {
     // An early reply is followed by the ordinary one, and Node.js is slow to resolve a promise a second time.
     let isSettled = false;
-    const resolve = (reply: RangeReply): void => {
+    const resolve = (reply: MaybePromise<RangeReply>): void => {
       if (!isSettled) settle(reply);
       isSettled = true;
     };
