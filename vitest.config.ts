@@ -88,7 +88,7 @@ function tier(name: string, include: string[], exclude: string[]) {
 }
 
 /**
- * Vitest starts new workers for each project, and V8 needs more than a minute to optimize the product in each worker.
+ * Vitest starts new workers for each project, and V8 optimizes the product again in each worker.
  * `MERGE_TIERS=1` therefore replaces these three projects with one. CI runs it after `npm test`, so it leaves out the
  * quick tier's SQL scripts. `--exclude` cannot do that, because it does not reach projects.
  */

@@ -1,5 +1,5 @@
 /**
- * Tests that `quorate import` into a real node resumes after the import process is killed, and after the node that
+ * Tests that `quorate import` into a real cluster resumes after the import process is killed, and after the node that
  * it writes to is killed.
  */
 import fs from 'node:fs';
@@ -16,8 +16,8 @@ let client: WireClient;
 let file = '';
 
 beforeAll(async () => {
-  cluster = await ProcessCluster.start({ nodes: 1 });
-  client = await cluster.connect(1);
+  cluster = await ProcessCluster.start();
+  client = await cluster.connect(2);
   file = path.join(cluster.dir, 'orders.csv');
   const rows = Array.from(
     { length: ROWS },
@@ -75,7 +75,6 @@ it('reconnects after its node restarts', async () => {
     0,
     expect.stringContaining('Done: 100000'),
   ]);
-  client = await cluster.connect(1);
   await expectAll('cut_off');
   expect((await client.query(`SELECT to_regclass('quorate_imports')`))[0]?.rows).toEqual([[null]]);
 });

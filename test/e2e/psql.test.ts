@@ -42,9 +42,7 @@ describe.skipIf(!hasPsql)(hasPsql ? 'psql' : 'psql: skipped, it is not installed
       id = role === 'the leader' ? leader : (leader % 3) + 1;
     });
 
-    // These scripts are about the system catalogs, which every node computes in the same way.
-    const ofCatalogs = role === 'a follower' ? ['describe', 'publications'] : [];
-    it.each(['basics', 'transactions', 'errors', 'copy', 'policies', ...ofCatalogs])(
+    it.each(['basics', 'transactions', 'errors', 'copy', 'describe', 'policies', 'publications'])(
       '%s: output matches PostgreSQL',
       async (name) => {
         const script = fs.readFileSync(path.join(SCRIPTS, `${name}.sql`), 'utf8');
