@@ -30,9 +30,10 @@ export const SESSIONS: Theme = {
     'SELECT level FROM audit',
     'SELECT * FROM customer',
     'SELECT * FROM handled',
-    'SELECT lo_get(body) FROM document',
+    // One row per byte, so that an append only adds rows.
+    'SELECT i, get_byte(lo_get(body), i) FROM document, generate_series(0, length(lo_get(body)) - 1) i',
   ],
-  appendOnly: [1, 2, 4],
+  appendOnly: [1, 2, 4, 5],
   splits: ['orders SPLIT AT VALUES (0)', 'customer SPLIT AT VALUES (2)'],
   recover:
     'CLOSE ALL; DISCARD SEQUENCES; DECLARE items CURSOR WITH HOLD FOR SELECT generate_series(1, 50)',

@@ -12,6 +12,7 @@ import type { Fixture, Round, Statement } from '../../sql-checker/script.ts';
 import { control, statementsOf, withLiterals } from '../../sql-checker/script.ts';
 import { shrink } from '../../sql-checker/shrink.ts';
 import { SKIPPED } from '../../sql-checker/skipped-rows.ts';
+import { SESSIONS } from '../../sql-checker/themes/sessions.ts';
 import { Dice, read, write } from '../../sql-checker/themes/theme.ts';
 
 const FIXTURE: Fixture = {
@@ -159,6 +160,35 @@ describe('the SQL checker', () => {
     expect(await verdictOf([unknown, sees(1, 1, 2), sees(2, 1)], true)).toContain(
       'no serial order',
     );
+  });
+
+  it('rules out wrong orders of concurrent appends to a large object early', async () => {
+    const digits = [1, 2, 3, 4, 5, 6, 7, 8];
+    const request = (session: number, sql: string[], rows: string[][][], times: number[]) => ({
+      session,
+      form: 'simple' as const,
+      statements: sql.map((each) => (session === digits.length ? read(each) : write(each))),
+      reply: {
+        responses: rows.map((each) => ({ rows: each, notices: [], tag: `SELECT ${each.length}` })),
+        status: 'I',
+      },
+      sent: times[0]!,
+      received: times[1]!,
+    });
+    // The appends are acknowledged in the reverse of their serial order, which the search therefore tries last.
+    const appends = digits.map((digit, i) => {
+      const sql = `SELECT lo_put(body, length(lo_get(body)), '${digit}') FROM document`;
+      return request(i, [sql], [[['']]], [i, 100 - i]);
+    });
+    const customers = [1, 2].map((id) => [String(id), '0']);
+    const bytes = digits.map((digit, i) => [String(i), String(48 + digit)]);
+    const dump = [[['0']], [], [], customers, [], bytes];
+    const requests = [...appends, request(digits.length, [...SESSIONS.dump], dump, [101, 102])];
+    const sessions = digits.map(() => ({ node: 1, tuning: [], programs: [] }));
+    const oracle = new Oracle(referenceEndpoint());
+    const round = { fixture: SESSIONS, sessions };
+    const verdict = oracle.check({ round, hasFaults: false, requests });
+    expect(await verdict.finally(() => oracle.close())).toBeUndefined();
   });
 
   it('rejects an internal error, and an unknown outcome without a fault', async () => {
