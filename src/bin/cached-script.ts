@@ -36,7 +36,7 @@ type Modules = Readonly<Record<string, unknown>>;
  */
 const CHECKSUM_BYTES = 8;
 const WARM_UP_MAX_MS = 30_000;
-const HEAP_FLAG = /--max[-_](old|semi)[-_]space[-_]size=\d+/g;
+const HEAP_FLAG = /--max[-_](old|semi)[-_]space[-_]size=\d+|--no-memory-reducer\b/g;
 
 /**
  * Runs a script, which must be one function expression that wraps a CommonJS module. It must be ASCII, which decodes
@@ -129,8 +129,8 @@ function readCache(file: string, checksumOf: (bytecode: Buffer) => number): Buff
 }
 
 /**
- * Runs `run` with the heap size flags temporarily reset. V8 rejects bytecode that was created under different flags,
- * even though heap sizes do not affect bytecode. V8 reads these flags only at startup, so resetting them is harmless. A
+ * Runs `run` with the heap flags temporarily reset. V8 rejects bytecode that was created under different flags,
+ * even though these do not affect bytecode. V8 reads these flags only at startup, so resetting them is harmless. A
  * worker thread must not do it, because flags are process-wide.
  */
 function withoutHeapFlags<Result>(require: NodeJS.Require, run: () => Result): Result {
@@ -139,7 +139,7 @@ function withoutHeapFlags<Result>(require: NodeJS.Require, run: () => Result): R
     return run();
   }
   const v8 = require('node:v8') as typeof V8;
-  for (const flag of flags) v8.setFlagsFromString(flag.replace(/\d+$/, '0'));
+  for (const flag of flags) v8.setFlagsFromString(flag.replace(/\d+$/, '0').replace('--no-', '--'));
   try {
     return run();
   } finally {

@@ -196,9 +196,8 @@ it('starts from the bytecode that its first use or its script has cached, for an
       const file = ${JSON.stringify(path.join(dir, PACKAGE, 'dist/src/'))} + name;
       console.log(runScript(file, { 'quorate:errors': errors }).isFromCache);
     }`;
-  expect(runModule(script, '--max-old-space-size=900', '--max-semi-space-size=8')).toBe(
-    'true\ntrue\n',
-  );
+  const flags = ['--max-old-space-size=900', '--max-semi-space-size=8', '--no-memory-reducer'];
+  expect(runModule(script, ...flags)).toBe('true\ntrue\n');
 });
 
 it.each([

@@ -180,6 +180,12 @@ export function sumOf(shares: MemoryShares): number {
 }
 
 /**
+ * After a few quiet seconds, V8's memory reducer frees the hidden classes of short-lived objects, and so discards the
+ * optimized code of every statement. V8 reads this flag only at startup, and `NODE_OPTIONS` does not accept it.
+ */
+export const KEEP_COMPILED_CODE = '--no-memory-reducer';
+
+/**
  * Returns the Node.js flags that limit the heap to its share. V8 reads them only at startup, so the parent process must
  * pass them. Without a budget, V8 chooses the size of the old space.
  */

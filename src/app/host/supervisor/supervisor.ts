@@ -55,7 +55,7 @@ import { ConfigError } from '../../node/config.ts';
 import type { ListenConfig } from '../../node/listen-addresses.ts';
 import { listenAddressesOf, nearestAddressOf } from '../../node/listen-addresses.ts';
 import { addressOf } from '../../node/members.ts';
-import { allocatorSettings, heapFlags } from '../../node/memory-shares.ts';
+import { KEEP_COMPILED_CODE, allocatorSettings, heapFlags } from '../../node/memory-shares.ts';
 import { NODES_ON_HOST, containerBudget } from '../process/container-memory.ts';
 import { DATA_DIR, WAITS_FOR_HEADER } from '../../node/wait-reason.ts';
 
@@ -405,6 +405,7 @@ class Supervisor {
       process.execPath,
       [
         ...heapFlags(budgetBytes),
+        KEEP_COMPILED_CODE,
         // Later flags take precedence, so the user's flags override the heap flags.
         ...process.execArgv,
         programPath(),
