@@ -2,7 +2,7 @@
  * Release versions. One number names a release, its stored format and its protocol between nodes. The manual lists the
  * releases. Raise it with the first change after a release that the previous one would misread or not understand.
  */
-export const RELEASE_VERSION = 5;
+export const RELEASE_VERSION = 6;
 
 /** The oldest release that can be in a cluster with this one. The cluster version is never below it. */
 export const OLDEST_PEER_VERSION = 4;
