@@ -83,6 +83,10 @@ export const COUNTER_DESCRIPTIONS = {
     txnsOnePhase: 'Transactions that committed in one range, with one log entry.',
     txnsTwoPhase: 'Transactions that committed in several ranges.',
     txnsReadOnly: 'Transactions that committed without writing.',
+    readLeaseCommits:
+      'Commits that needed no vote from a range, because a read lease covered their reads there.',
+    readLeaseCacheHits:
+      'Point reads that this gateway answered from the rows that it caches under a read lease.',
     txnsAborted: 'Transactions that ended without a known commit, including rollbacks.',
     txnRetries:
       'Automatic retries after a serialization conflict or deadlock. The client does not see them.',

@@ -46,6 +46,8 @@ export class Counters implements AllDescribed<Counters> {
   latestReads = 0;
   txnRetries = 0;
   txnsBackdated = 0;
+  readLeaseCommits = 0;
+  readLeaseCacheHits = 0;
   txnReplays = 0;
   txnsReplayed = 0;
   statementRestarts = 0;

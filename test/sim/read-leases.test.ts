@@ -50,7 +50,11 @@ async function order(test: Reshaping, client: Client, forMs: number): Promise<bo
 }
 
 it('a table that is only read makes no commit two-phase', async () => {
-  expect(await order(...(await start()), 200)).toBe(true);
+  const [test, client] = await start();
+  const { counters } = test.node(GATEWAY).env;
+  const before = counters.readLeaseCommits;
+  expect(await order(test, client, 200)).toBe(true);
+  expect(counters.readLeaseCommits).toBe(before + 1);
   expect(await order(...(await start({ shortcutsOff: ['read-leases'] })), 200)).toBe(false);
 });
 
@@ -88,6 +92,7 @@ it('a gateway without a replica caches leased rows until they are written', asyn
     return [results[0], counts['rangeReadsRemote']];
   };
   for (let i = 0; i < 6; i++) await price();
+  expect(test.node(4).env.counters.readLeaseCacheHits).toBeGreaterThan(0);
   expect(await price()).toEqual(['SELECT 1 10', 0]);
   await test.sql(1, 'update product set price = 11');
   expect(await price()).toEqual(['SELECT 1 11', 1]);

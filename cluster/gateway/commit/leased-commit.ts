@@ -37,6 +37,7 @@ export function commitWithLeases<Result>(
     try {
       const result = await commit(services, { ...input, leased, onAborting });
       reached('read lease: spared a vote');
+      services.env.counters.readLeaseCommits++;
       return result;
     } catch (error) {
       if (!(error instanceof ReadLeaseEnded)) throw error;

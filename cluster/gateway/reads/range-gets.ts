@@ -42,7 +42,10 @@ export function getKeys(
   const { readLeases } = services;
   const leased = isVersioned ? undefined : readLeases.leasedRead(descriptor, keys, gets);
   const cached = leased && readLeases.rows.find(leased);
-  if (cached !== undefined) return cached;
+  if (cached !== undefined) {
+    services.env.counters.readLeaseCacheHits++;
+    return cached;
+  }
   const reply = reads.send(descriptor, { kind: 'get', keys, ts, fences, isVersioned }, options);
   return thenMaybe(reply, (answer) => {
     check(answer);
