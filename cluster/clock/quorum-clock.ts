@@ -197,6 +197,11 @@ export class QuorumClock {
     return this.#lastFinished;
   }
 
+  /** The number of the oldest round that still waits for a majority, if there is one. */
+  get oldestOpenRound(): number | undefined {
+    return this.#inFlight[0]?.number;
+  }
+
   /** The time after which a reply of an acceptor is overdue. */
   get slowMs(): number {
     return Math.min(SLOW_MAX_MS, Math.max(SLOW_MIN_MS, 2 * this.#roundTripMs));

@@ -36,7 +36,7 @@ groups:
         labels: { condition: node-not-ready, severity: warning }
         annotations:
           summary: |-
-            {{ $labels.instance }} does not accept SQL clients.
+            {{ $labels.instance }} cannot serve SQL clients.
       - alert: QuorateNoQuorum
         expr: |
           quorate_ranges_stuck > 0

@@ -84,7 +84,7 @@ export class NodeRun {
 
   /** Whether the node accepts clients. */
   get isReady(): boolean {
-    return this.#node?.isReady === true;
+    return this.#node?.acceptsClients === true;
   }
 
   /** Returns the leader of each of the node's ranges, as far as this node knows. */

@@ -184,6 +184,23 @@ it('passes over a paused node, and uses it again when it resumes', async () => {
   await untilServedBy(3);
 });
 
+it('gives clients to a node without a majority only while no node is ready', async () => {
+  const paused = [node(2).pid, node(3).pid];
+  const readiness = async (): Promise<string> =>
+    (await fetch(`http://${HOST}:${node(1).httpPort}/ready`)).text();
+  await connect(node(1).sqlPort);
+  for (const pid of paused) process.kill(pid, 'SIGSTOP');
+  try {
+    await until('the outage', async () =>
+      (await readiness()).includes('a majority of the cluster'),
+    );
+    expect(await nodesFor(3)).toEqual([1]);
+  } finally {
+    for (const pid of paused) process.kill(pid, 'SIGCONT');
+  }
+  await until('the end of the outage', async () => (await readiness()) === 'ready\n');
+});
+
 it('loses no new connection to a killed node, and uses its next process', async () => {
   const { pid } = node(3);
   process.kill(pid, 'SIGKILL');

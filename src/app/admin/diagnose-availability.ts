@@ -34,9 +34,10 @@ export function availabilityFindings(asked: readonly QueriedNode[]): readonly Fi
       return { id: 'node-down', severity, node, text };
     }),
     ...redundancy,
-    ...nodes.flatMap(({ nodeId, isReady, waitsFor = 'not ready for clients yet: see its log' }) =>
-      isReady ? [] : aboutNode(nodeId, 'node-not-ready', waitsFor, severity),
-    ),
+    ...nodes.flatMap(({ nodeId, isReady, whyNotReady, waitsFor }) => {
+      const text = whyNotReady ?? waitsFor ?? 'not ready for clients yet: see its log';
+      return isReady ? [] : aboutNode(nodeId, 'node-not-ready', text, severity);
+    }),
     ...nodes.flatMap(replicaFindings),
     ...hostFindings(nodes),
   ];

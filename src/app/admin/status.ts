@@ -31,8 +31,11 @@ export interface NodeStatus {
   /** The node's release, and the lowest release of any member. Version 3 and older report neither. */
   readonly version?: number;
   readonly clusterVersion?: number;
-  /** True if the node knows a leader for each of its ranges and accepts SQL clients. */
+  /** True from the end of the node's startup on. Version 5 and older omit this and `whyNotReady`. */
+  readonly hasStarted?: boolean;
+  /** True if the node can serve a new SQL client now. Otherwise `whyNotReady` has the reason, as a sentence. */
   readonly isReady: boolean;
+  readonly whyNotReady?: string | undefined;
   /** A sentence that explains why the node is not a voting member yet, or absent if it is one. */
   readonly waitsFor: string | undefined;
   /** Problems that need an operator's attention, one sentence each. */

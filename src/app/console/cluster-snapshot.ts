@@ -43,9 +43,9 @@ export type NodeState = 'up' | 'paused' | 'down' | 'unknown';
 export interface NodeDetail {
   readonly id: number;
   readonly state: NodeState;
-  /** True if the node accepts SQL clients. */
+  /** True if the node can serve SQL now. */
   readonly isReady: boolean;
-  /** If the node is not a voting member yet, a sentence that explains what it is waiting for. */
+  /** A sentence that explains what the node is waiting for, such as the reason why it is not ready. */
   readonly waitsFor?: string | undefined;
   /** The peers that this node is connected to. Empty unless the node is up. */
   readonly hears: readonly number[];

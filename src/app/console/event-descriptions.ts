@@ -156,9 +156,7 @@ function describeNode(
     );
   }
   if (state === 'up' && !isReady) {
-    texts.push(
-      `is not accepting clients yet: ${waitsFor ?? 'it is waiting for its ranges to elect leaders'}`,
-    );
+    texts.push(`is not ready: ${waitsFor ?? 'it is waiting for its ranges to elect leaders'}`);
   }
   if (clockOffsetMs > 0) {
     const ahead = `has a clock that is ${formatDuration(clockOffsetMs)} ahead`;

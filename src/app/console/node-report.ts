@@ -57,7 +57,7 @@ export class NodeReporter {
   }
 
   part(look: RangeSelection): NodeReport {
-    const { id, env, store, transport, membership, isReady, waitsFor } = this.#node;
+    const { id, env, store, transport, membership, isReady, whyNotReady, waitsFor } = this.#node;
     const groups = store.inKeyOrder().slice(0, RANGES_MAX + 1);
     const looked =
       look.length === 0
@@ -67,7 +67,7 @@ export class NodeReporter {
       id,
       members: membership.current.nodes.map((node) => node.id),
       isReady,
-      waitsFor,
+      waitsFor: whyNotReady ?? waitsFor,
       hears: transport.peersUp().sort((a, b) => a - b),
       wallMs: env.clock.wallMs(),
       replicaCount: store.inKeyOrder().length,

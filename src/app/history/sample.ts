@@ -35,7 +35,7 @@ const GAUGES = {
   leaders: (status) => status.ranges.filter(({ isLeader }) => isLeader).length,
   short: (status) => status.counters.rangesShortNow,
   // A node that is starting has not reached its peers yet.
-  stuck: (status) => (status.isReady ? status.counters.rangesStuckNow : 0),
+  stuck: (status) => (status.hasStarted === false ? 0 : status.counters.rangesStuckNow),
 } satisfies Record<string, (status: NodeStatus) => number | undefined>;
 
 /**

@@ -79,6 +79,7 @@ interface GatewayParts {
 
 export interface Gateway {
   readonly kv: ClusterKvClient;
+  readonly router: RangeRouter;
   /** Range leaders use `recovery` to resolve abandoned prepare records, and `census` to find abandoned locks. */
   readonly recovery: Recovery;
   readonly census: LockCensus;
@@ -182,7 +183,7 @@ export function makeGateway(parts: GatewayParts): Gateway {
     isUsed: services.shortcuts.gossip,
   });
   const kv = new ClusterKvClient(services, holdWatch, parts.whole);
-  return { kv, recovery, census, notices, hints };
+  return { kv, router, recovery, census, notices, hints };
 }
 
 function makeOpeningRounds(

@@ -64,6 +64,7 @@ import type { Gateway } from './gateway.ts';
 import { makeGateway } from './gateway.ts';
 import { Membership } from './membership.ts';
 import type { Admission, NodePorts } from './node-ports.ts';
+import { OutageDetector } from './outage-detector.ts';
 import { leaseMsOf, raftOptionsOf } from './raft-settings.ts';
 import { Rebuild } from './rebuild.ts';
 import { MESSAGES } from '../../../cluster/protocol/peer-messages.ts';
@@ -571,6 +572,17 @@ export abstract class KvNode {
     this.#gateway.hints.start();
     this.#maintenance.start();
     this.placement.start();
+  }
+
+  protected makeOutageDetector(): OutageDetector {
+    return new OutageDetector({
+      env: this.env,
+      majority: this.#majority,
+      clock: this.clock,
+      store: this.store,
+      gateway: this.#gateway,
+      isUp: (node) => this.#isUp(node),
+    });
   }
 
   /** Runs the periodic checks of the parts. */

@@ -25,7 +25,7 @@ export const STATUS_GAUGES: readonly Gauge[] = [
     'Always 1. The labels "node" and "cluster" identify this node.',
     (s) => [[{ node: s.nodeId, cluster: s.clusterId }, 1]],
   ],
-  ['quorate_ready', '1 if the node accepts SQL clients, otherwise 0.', (s) => Number(s.isReady)],
+  ['quorate_ready', '1 if the node can serve SQL now, otherwise 0.', (s) => Number(s.isReady)],
   [
     'quorate_warnings',
     'Problems that need an operator. "quorate status" shows them.',

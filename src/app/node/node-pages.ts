@@ -18,7 +18,7 @@ import { WAITS_FOR_HEADER } from './wait-reason.ts';
 
 export interface PagePorts {
   readonly log: Logger;
-  readonly node: Pick<QuorateNode, 'isReady' | 'waitsFor' | 'waitReason' | 'measurePeers'>;
+  readonly node: Pick<QuorateNode, 'whyNotReady' | 'waitsFor' | 'waitReason' | 'measurePeers'>;
   readonly status: () => NodeStatus;
   readonly checkCatalogs: () => Promise<readonly CatalogProblem[]>;
   readonly logIn: (client: PasswordClient) => Promise<PasswordVerdict>;
@@ -83,8 +83,10 @@ export class NodePages {
           headers: { [WAITS_FOR_HEADER]: waitReason ?? waitsFor },
         };
       }
-      case '/ready':
-        return node.isReady ? text(200, 'ready') : text(503, 'not ready');
+      case '/ready': {
+        const why = node.whyNotReady;
+        return why === undefined ? text(200, 'ready') : text(503, `not ready: ${why}`);
+      }
       case '/status':
         node.measurePeers();
         return { status: 200, type: 'application/json', body: JSON.stringify(status()) };

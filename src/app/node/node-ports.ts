@@ -48,7 +48,7 @@ export interface NodePorts {
   /** Creates the SQL layer on top of this node's key-value client. */
   readonly makeSessions: (
     kv: KvClient,
-    isReady: () => boolean,
+    acceptsClients: () => boolean,
     backups: Backups | undefined,
   ) => SessionFactory;
   /** Writes the pending responses of servers outside the node, whenever the node does so for its SQL clients. */

@@ -34,7 +34,8 @@ import { RELEASE_VERSION } from '../../../base/version.ts';
 export interface NodeParts {
   readonly config: NodeConfig;
   readonly clusterVersion: number;
-  readonly isReady: boolean;
+  readonly hasStarted: boolean;
+  readonly whyNotReady: string | undefined;
   readonly waitsFor: string | undefined;
   readonly sqlPort: number;
   readonly clientCount: number;
@@ -64,7 +65,9 @@ export function statusOf(node: NodeParts): NodeStatus {
     clusterId: config.clusterId,
     version: RELEASE_VERSION,
     clusterVersion: node.clusterVersion,
-    isReady: node.isReady,
+    hasStarted: node.hasStarted,
+    isReady: node.whyNotReady === undefined,
+    whyNotReady: node.whyNotReady,
     waitsFor: node.waitsFor,
     warnings: [...network.warnings, ...node.store.damaged.warnings, ...node.protections.warnings],
     certificatesExpireMs: network.certificatesExpireMs,

@@ -3,7 +3,8 @@
  *
  * At startup, the node opens the MVCC store, recovers the Raft log, resumes the clock from its durable ceiling,
  * connects to its peers, and starts its ranges. It accepts SQL clients once the system range is available and the other
- * ranges have leaders. Until then clients get 57P03.
+ * ranges have leaders. Until then clients get 57P03. From then on the node `hasStarted`, and it `isReady` whenever it can
+ * serve. A node that is not ready still accepts clients, so that an operator can connect to it.
  *
  * At shutdown, it stops clients, then ranges, takes a checkpoint, and closes the log. Any failure that puts a guarantee
  * in doubt terminates the node.
@@ -31,6 +32,7 @@ import { openDurableState } from './durable-state.ts';
 import { untilReplayed } from './log-replay.ts';
 import type { NodePorts } from './node-ports.ts';
 import { statusOf } from './node-status.ts';
+import type { OutageDetector } from './outage-detector.ts';
 import { limitsOf, withDefaults } from './session-defaults.ts';
 import { KvNode } from './kv-node.ts';
 
@@ -40,13 +42,15 @@ const STALL_MS = 500;
 const READY_RETRY_MS = 50;
 /** How long startup waits for all ranges to have a leader, once the system range is available. */
 const LEADER_WAIT_MAX_MS = 5000;
+const STARTING = 'it is waiting for its ranges to elect leaders and to replay their logs';
 
 export class QuorateNode extends KvNode {
   /** Undefined if the node has no ports for backups. */
   readonly backups: BackupService | undefined;
   readonly #sessions: SessionFactory;
   readonly #sql: SqlServer;
-  #isReady = false;
+  readonly #outages: OutageDetector;
+  #hasStarted = false;
   #isDraining = false;
   #isStopping = false;
 
@@ -78,7 +82,8 @@ export class QuorateNode extends KvNode {
         sizes: ports.backupSizes,
         memory: new JobMemory(ports.sqlBudget),
       });
-    this.#sessions = ports.makeSessions(this.kv, () => this.isReady, this.backups);
+    this.#outages = this.makeOutageDetector();
+    this.#sessions = ports.makeSessions(this.kv, () => this.acceptsClients, this.backups);
     this.#sql = new SqlServer(env, withDefaults(this.#sessions, limitsOf(config.settings)), {
       listen: listenAddressesOf(config),
       connectionsMax: config.settings.connectionsMax,
@@ -94,18 +99,19 @@ export class QuorateNode extends KvNode {
 
   /**
    * Connects to the peers and starts the ranges. Resolves once the SQL port is listening, which may be before the node
-   * `isReady`.
+   * `hasStarted`.
    */
   async start(): Promise<void> {
     await this.startRanges();
     await this.#sql.listen(this.ports.sockets);
-    void this.#untilReady();
+    void this.#untilStarted();
     this.#monitor();
   }
 
   #monitor(): void {
     if (this.#isStopping) return;
     this.poll();
+    if (this.#hasStarted) this.#outages.check();
     const { clock, scheduler } = this.env;
     const dueMs = clock.monotonicMs() + MONITOR_MS;
     scheduler.after(MONITOR_MS, () => {
@@ -115,7 +121,7 @@ export class QuorateNode extends KvNode {
   }
 
   #noteDelay(lateMs: number): void {
-    if (lateMs < STALL_MS || !this.#isReady) return;
+    if (lateMs < STALL_MS || !this.#hasStarted) return;
     this.env.counters.loopStallMs += lateMs;
     this.env.log.warn(
       { lateMs: Math.round(lateMs) },
@@ -124,20 +130,20 @@ export class QuorateNode extends KvNode {
   }
 
   /**
-   * Sets the node to ready once it is a voting member, has read the system range through its leader, and has replayed
+   * Ends the startup once the node is a voting member, has read the system range through its leader, and has replayed
    * its log.
    */
-  async #untilReady(): Promise<void> {
+  async #untilStarted(): Promise<void> {
     while (!this.#isStopping && !this.ownMembership.isVotingMember) {
       await this.env.scheduler.sleep(READY_RETRY_MS);
     }
-    while (!this.#isStopping && !this.#isReady) {
+    while (!this.#isStopping && !this.#hasStarted) {
       const txn = this.kv.begin({ txnMaxBytes: 1, signal: new AbortController().signal });
       try {
         await txn.get(SYSTEM_SPAN.start, undefined);
         await this.#waitForLeaders();
         await untilReplayed(this.env, () => (this.#isStopping ? [] : this.store.groups()));
-        this.#isReady = true;
+        this.#hasStarted = true;
         this.backups?.start();
         this.space.follower.start();
         this.env.log.info({}, 'node: ready');
@@ -193,8 +199,26 @@ export class QuorateNode extends KvNode {
     return this.#sql.socketCount;
   }
 
+  /** True from the end of the startup on, even during an outage or a drain. */
+  get hasStarted(): boolean {
+    return this.#hasStarted;
+  }
+
+  /** True if clients may log in. Their statements may still fail, unless the node `isReady`. */
+  get acceptsClients(): boolean {
+    return this.#hasStarted && !this.isClosed;
+  }
+
+  /** True if the node can serve a new client now. */
   get isReady(): boolean {
-    return this.#isReady && !this.isClosed;
+    return this.whyNotReady === undefined;
+  }
+
+  /** A sentence for the operator, or undefined if the node is ready. It is public, so it must name no user data. */
+  get whyNotReady(): string | undefined {
+    if (this.acceptsClients && this.ownMembership.isVotingMember) return this.#outages.outage;
+    if (this.#isStopping) return 'this node is stopping';
+    return this.waitsFor ?? `this node is starting: ${this.#outages.outage ?? STARTING}`;
   }
 
   /** True once the node is draining or stopping, and so accepts no more clients. */
@@ -242,7 +266,8 @@ export class QuorateNode extends KvNode {
     return statusOf({
       config: { ...this.config, members: this.membership.current.nodes },
       clusterVersion: this.version.current,
-      isReady: this.isReady,
+      hasStarted: this.#hasStarted,
+      whyNotReady: this.whyNotReady,
       waitsFor: this.waitsFor,
       sqlPort: this.#sql.port,
       clientCount: this.#sql.connectionCount,

@@ -86,7 +86,7 @@ export class Reshaper {
   async #join(): Promise<void> {
     const { machines } = this.#cluster;
     const alive = this.#cluster.alive();
-    const at = this.#pick(alive.filter(({ node }) => node?.isReady === true));
+    const at = this.#pick(alive.filter(({ node }) => node?.acceptsClients === true));
     const isWanted = this.#world.random.next() < (alive.length < 5 ? 0.8 : 0.1);
     if (at === undefined || machines.length >= MACHINES_MAX || !isWanted) return;
     const id = await this.#cluster.join(at.id).catch(ignoreRejection);

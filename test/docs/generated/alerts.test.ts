@@ -71,7 +71,7 @@ const SLOW_RESPONSES = `5 % of the requests take longer than ${DURATION}. See th
 const RULES: readonly Rule[] = [
   ['node-down', 'warning', 'up == 0 and on (job, instance) max_over_time(quorate_ready[1d])', '1m', `${NODE} does not answer.`],
   ['node-down', 'critical', 'max by (job) (up) == 0 and on (job) max_over_time(quorate_ready[1d])', '1m', 'No node answers.'],
-  ['node-not-ready', 'warning', 'quorate_ready == 0', '2m', `${NODE} does not accept SQL clients.`],
+  ['node-not-ready', 'warning', 'quorate_ready == 0', '2m', `${NODE} cannot serve SQL clients.`],
   ['no-quorum', 'critical', 'quorate_ranges_stuck > 0', '1m', `${NODE} has no quorum for {{ $value }} of its ranges.`],
   ['under-replicated', 'warning', 'quorate_ranges_short > 0 unless quorate_ranges_stuck > 0', '2m', `Replicas are missing for {{ $value }} of the ranges that ${NODE} leads.`],
   ['partition', 'warning', 'quorate_peer_up == 0 and on (job, node) quorate_node_info', '1m', `${NODE} cannot reach ${PEER}, which is running.`],

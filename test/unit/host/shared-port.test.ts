@@ -114,6 +114,19 @@ it('waits for a late node rather than use a starting one', async () => {
   expect(starting.requests).toEqual([]);
 });
 
+it.each([
+  ['ready', 'unready'],
+  ['unready', 'starting'],
+] as const)('prefers a busy node that is %s to an idle one that is %s', async (better, worse) => {
+  const idle = new ScriptedNode(1, { state: worse, connections: 0 });
+  const busy = new ScriptedNode(2, { state: better, connections: 9 });
+  const ended = connect();
+  await busy.answer('probe', better);
+  await busy.answer('connection', better);
+  await ended;
+  expect(idle.requests).toEqual([]);
+});
+
 it('refuses a client with 57P03 if no node answers', async () => {
   const node = ready(1, 0);
   const ended = connect();

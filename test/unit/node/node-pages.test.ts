@@ -58,7 +58,7 @@ afterAll(async () => {
 });
 
 const node = {
-  isReady: true,
+  whyNotReady: undefined,
   waitsFor: undefined,
   waitReason: undefined,
   measurePeers: () => undefined,
@@ -157,6 +157,13 @@ describe('requests from other machines', () => {
       text: 'alive; rebuilding; 1 of 2\n',
       headers: { 'quorate-waits-for': 'rebuilding' },
     });
+  });
+
+  it('/ready says why the node is not ready', async () => {
+    Object.assign(node, { whyNotReady: 'this node is stopping' });
+    const answer = await ask({ from: elsewhere(), path: '/ready' });
+    Object.assign(node, { whyNotReady: undefined });
+    expect(answer).toMatchObject({ status: 503, text: 'not ready: this node is stopping\n' });
   });
 
   it.each(['/health', '/ready'])('%s needs no login', async (path) => {

@@ -6,8 +6,11 @@ export const SHARED_PORT_TOPIC = 'shared-port';
 export const HAS_SHARED_PORT = 'QUORATE_HAS_SHARED_PORT';
 
 export interface NodeLoad {
-  /** A starting node rejects logins with 57P03. A closed one is draining or stopping, and takes no connection. */
-  readonly state: 'starting' | 'ready' | 'closed';
+  /**
+   * A starting node rejects logins with 57P03. An unready one has started, but cannot serve now. A closed one is
+   * draining or stopping, and takes no connection.
+   */
+  readonly state: 'starting' | 'ready' | 'unready' | 'closed';
   /** The node's SQL connections through any port, including those that have not logged in. */
   readonly connections: number;
 }

@@ -82,8 +82,9 @@ class NodeEnd {
   }
 
   #load(): NodeLoad {
-    const { isClosed, isReady, socketCount: connections } = this.#node;
+    const { isClosed, hasStarted, isReady, socketCount: connections } = this.#node;
     if (isClosed) return { state: 'closed', connections };
-    return { state: isReady ? 'ready' : 'starting', connections };
+    if (!hasStarted) return { state: 'starting', connections };
+    return { state: isReady ? 'ready' : 'unready', connections };
   }
 }

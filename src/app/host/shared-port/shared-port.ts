@@ -5,8 +5,9 @@
  * on the supervisor afterward.
  *
  * A connection goes to the ready node with the fewest connections, among those that answer promptly (node-link.ts). If
- * no node is ready, it goes to a starting one, which rejects the login as on its own port. While no node is listening,
- * the port is closed, because a refused connection is what makes every driver try its next host.
+ * no node is ready, it goes to one that has started, so that an operator can still connect. The last choice is a
+ * starting node, which rejects the login as on its own port. While no node is listening, the port is closed, because a
+ * refused connection is what makes every driver try its next host.
  *
  * A cancel request arrives on a new connection, and so at any node. That node forwards it through the supervisor.
  */
@@ -25,6 +26,7 @@ const WAITING_MAX = 4096;
 /** Limit on the cancel requests that are being forwarded. Further ones are dropped. */
 const CANCELS_MAX = 1024;
 const LISTEN_RETRY_MS = 1000;
+const STATES_BY_PREFERENCE = ['ready', 'unready', 'starting'] as const;
 
 export class SharedPort {
   readonly #addresses: readonly ListenAddress[];
@@ -94,9 +96,8 @@ export class SharedPort {
   #assign(client: WaitingClient): boolean {
     const inState = (state: NodeLink['state']): [number, NodeLink][] =>
       [...this.#links].filter(([, link]) => link.state === state);
-    const ready = inState('ready');
-    const suitable = ready.length > 0 ? ready : inState('starting');
-    if (suitable.length === 0) {
+    const suitable = STATES_BY_PREFERENCE.map(inState).find((links) => links.length > 0);
+    if (suitable === undefined) {
       client.refuse();
       return true;
     }

@@ -188,7 +188,8 @@ export class BackupChecker {
 
   #startSweepers(): void {
     for (const { node, process } of this.#cluster.alive()) {
-      if (node?.isReady !== true || process === undefined || this.#sweepers.has(process)) continue;
+      if (node?.acceptsClients !== true || process === undefined || this.#sweepers.has(process))
+        continue;
       const sweeper = new GarbageSweeper(node.kv, process.env);
       this.#sweepers.set(process, sweeper);
       sweeper.start();

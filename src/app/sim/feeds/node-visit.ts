@@ -24,7 +24,12 @@ export class NodeVisit {
     work: (visit: NodeVisit) => Promise<void>,
   ): Promise<void> {
     const { node, process, sessions } = machine ?? {};
-    if (!machine || node?.isReady !== true || process === undefined || sessions === undefined)
+    if (
+      !machine ||
+      node?.acceptsClients !== true ||
+      process === undefined ||
+      sessions === undefined
+    )
       return;
     const visit = new NodeVisit(world, machine, node.kv, process);
     const end = (): void => visit.#ending.abort();

@@ -94,7 +94,7 @@ export function subscription(): Workload {
       const lsn = must((await client.query('SELECT pg_current_wal_lsn()'))[0]?.[0] ?? undefined);
       await atSubscriber(client, context, async (subscriber) => {
         // Membership changes can replace every node that the subscription knows.
-        if (publishers.every(({ node }) => node?.isReady !== true)) {
+        if (publishers.every(({ node }) => node?.acceptsClients !== true)) {
           const connection = connectionTo(context.cluster.alive());
           await subscriber.query(`ALTER SUBSCRIPTION books CONNECTION '${connection}'`);
         }

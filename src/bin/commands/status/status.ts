@@ -73,7 +73,7 @@ function nodeLines({ address, host: knownHost, status, problem }: SurveyedNode):
       ? undefined
       : `etcd ${host}:${etcdPort}  connections ${connections}  watches ${watches}`,
     status.locality === undefined ? undefined : `locality ${status.locality}`,
-    status.waitsFor,
+    status.whyNotReady ?? status.waitsFor,
     certificatesExpireMs === undefined
       ? undefined
       : `certificates until ${formatTime(certificatesExpireMs)}`,
@@ -134,6 +134,7 @@ function nodeJson({ address, host, nodeId, status, problem }: SurveyedNode): obj
     nodeId: status.nodeId,
     address,
     isReady,
+    whyNotReady: status.whyNotReady,
     waitsFor,
     host: host ?? status.host,
     sqlPort,
