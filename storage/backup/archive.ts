@@ -38,6 +38,8 @@ export interface Archive {
   readonly randomBytes: (count: number) => Uint8Array;
   /** Counts the memory of listings and of the buffers for whole files, until the operation ends. */
   readonly reserve?: ReserveMemory | undefined;
+  /** Set for a restore, which must not store what only a release above the cluster version can read. */
+  readonly clusterVersion?: number;
   /** Yields to the event loop. */
   readonly pause: () => Promise<void>;
 }

@@ -134,6 +134,15 @@ export async function readHeader(archive: Archive, file: ManifestFile): Promise<
   return (await readChecked(archive, file)).header;
 }
 
+function checkRestorable({ store, clusterVersion }: Archive, { name, release }: Header): void {
+  if (clusterVersion === undefined || release <= clusterVersion) return;
+  throw new BackupError(
+    'newer_format',
+    `backup file "${name}" in "${store.location}" needs cluster version ${release}, but the cluster version is ${clusterVersion}`,
+    'Upgrade every node, and run "quorate upgrade finalize".',
+  );
+}
+
 /** Reads whole manifests, and loads each key once. */
 export class ManifestReader {
   readonly #archive: Archive;
@@ -149,6 +158,7 @@ export class ManifestReader {
   async read(file: ManifestFile): Promise<Manifest> {
     const archive = this.#archive;
     const { header, line, sealed } = await readChecked(archive, file);
+    checkRestorable(archive, header);
     const dataKey = header.key && (await this.#unwrap(header.key));
     const plain = new FileCipher(dataKey, file.name).open(0, sealed, line);
     if (plain === undefined)

@@ -103,6 +103,15 @@ it('a backup during a rolling upgrade is readable by the previous release', asyn
   expect(releases().at(-1)).toBe(RELEASE_VERSION);
 });
 
+it('a backup of a higher cluster version is not restored during an upgrade', async () => {
+  const { kv, backUp, restored } = await start(1);
+  await backUp();
+  const version = vi.spyOn(kv, 'clusterVersion').mockReturnValue(RELEASE_VERSION - 1);
+  expect(await restored()).toBe('0A000');
+  version.mockRestore();
+  expect(await restored()).toBe('SELECT 1 10');
+});
+
 it('a node that does not see the marker leaves the job alone', async () => {
   const { world, cluster, stores, gateway, job, backUp } = await start(3);
   await backUp('WITH (continuous)');

@@ -124,7 +124,8 @@ export class BackupService implements Backups {
         if (lost !== undefined) throw lost;
       }
       const point = chooseRestorePoint(archive, chains, asOf, source);
-      const snapshot = await Snapshot.open(archive, point, key);
+      const clusterVersion = this.#host.kv.clusterVersion();
+      const snapshot = await Snapshot.open({ ...archive, clusterVersion }, point, key);
       if (snapshot.full.key === undefined)
         await warnOfPlaintext(archive, chains, [point], { own: chainKeysOf(job), onWarning });
       const endTs = endOfHistory(chains, point, this.#host.kv.now());
