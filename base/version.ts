@@ -4,10 +4,16 @@
  */
 export const RELEASE_VERSION = 6;
 
+/**
+ * The release to which a node can return until the upgrade is finalized. Until then, a node must store nothing that
+ * this release cannot read.
+ */
+export const PREVIOUS_VERSION = RELEASE_VERSION - 1;
+
 /** The oldest release that can be in a cluster with this one. The cluster version is never below it. */
 export const OLDEST_PEER_VERSION = 4;
 
-/** The cluster version from which each feature may be used. The cluster version is the lowest release of any member. */
+/** The cluster version from which each feature may be used. No member runs a release below that version. */
 export const SINCE = {
   /** An older node answers no opening round, and rejects a read that is sent beside one. */
   openingRounds: 5,

@@ -42,6 +42,8 @@ export interface MembershipChanges {
   decommission(id: number, options: { readonly isReplaced: boolean }): Promise<void>;
   recommission(id: number): Promise<void>;
   setCopies(copies: number): Promise<void>;
+  /** Raises the cluster version to this release. Every member must be up and run it. */
+  finalizeUpgrade(): Promise<void>;
 }
 
 export interface ClusterAdmin {

@@ -2,7 +2,9 @@
  * Tracks the cluster version: a release that every member runs at least, now and in future. Features that an older node
  * would misread are gated on it. Three rules keep it true:
  *
- * - A release marks its data directory before it announces itself, and older releases refuse that directory.
+ * - The version rises to this release only when the upgrade is finalized (`upgrade-finalizer.ts`). It rises to the
+ *   previous release once every member has announced that one or a newer one. A node marks its directory with at least
+ *   that format before it announces itself, and older releases refuse the directory.
  * - A member admits no node that is older than itself. It may have admitted one before its upgrade, so its announcement
  *   counts only once this node has a membership record that is as new as the member's.
  * - The network refuses peers below the cluster version, such as an old program on an empty directory.
@@ -14,20 +16,33 @@
  * heard from a peer or found in the membership record. Nodes may therefore see a rise at different times.
  */
 import type { NodeId } from '../../base/ids.ts';
-import { OLDEST_PEER_VERSION, RELEASE_VERSION } from '../../base/version.ts';
+import { OLDEST_PEER_VERSION, PREVIOUS_VERSION, RELEASE_VERSION } from '../../base/version.ts';
 import type { AnnouncedVersions } from '../protocol/bodies/members.ts';
 import type { MembershipManager } from './membership-manager.ts';
 
 export type MembershipView = Pick<MembershipManager, 'current' | 'peers'>;
 
+interface Announcement extends AnnouncedVersions {
+  readonly epoch: number | undefined;
+}
+
 export class ClusterVersion {
   readonly #membership: MembershipView;
-  readonly #announced = new Map<NodeId, AnnouncedVersions>();
+  readonly #epochOf: (peer: NodeId) => number | undefined;
+  readonly #announced = new Map<NodeId, Announcement>();
   #known: number;
 
-  /** `stored` is the value of `current` that this node has last saved. */
-  constructor(membership: MembershipView, stored = OLDEST_PEER_VERSION) {
+  /**
+   * `epochOf` identifies the process that has sent a peer's latest frame. `stored` is the value of `current` that this
+   * node has last saved.
+   */
+  constructor(
+    membership: MembershipView,
+    epochOf: (peer: NodeId) => number | undefined,
+    stored = OLDEST_PEER_VERSION,
+  ) {
     this.#membership = membership;
+    this.#epochOf = epochOf;
     this.#known = Math.max(stored, OLDEST_PEER_VERSION);
   }
 
@@ -44,33 +59,48 @@ export class ClusterVersion {
     };
   }
 
-  /** Returns the release that a peer runs at least. */
+  /** Returns the release that a peer runs at least. It can fall, because a restarted peer may run an older release. */
   of(peer: NodeId): number {
-    return Math.max(this.current, this.#announced.get(peer)?.release ?? 0);
+    const release =
+      this.releaseOf(peer) ?? Math.min(this.#announced.get(peer)?.release ?? 0, PREVIOUS_VERSION);
+    return Math.max(this.current, release);
+  }
+
+  /** Returns the release of the peer's latest known process, or undefined until that process has announced it. */
+  releaseOf(peer: NodeId): number | undefined {
+    const announced = this.#announced.get(peer);
+    return announced?.epoch === this.#epochOf(peer) ? announced?.release : undefined;
   }
 
   note(peer: NodeId, announced: AnnouncedVersions): void {
-    this.#announced.set(peer, announced);
-    this.#known = Math.max(this.#known, announced.cluster);
+    this.#announced.set(peer, { ...announced, epoch: this.#epochOf(peer) });
+    this.raise(announced.cluster);
   }
 
-  /** Raises the version to the lowest release of any member. A member that has not announced one holds it back. */
+  raise(version: number): void {
+    this.#known = Math.max(this.#known, version);
+  }
+
+  /**
+   * Raises the version to the lowest release of any member, but not above the previous release. A member that has not
+   * announced one holds it back.
+   */
   advance(): void {
-    this.#raiseToLowestOf(this.#membership.peers);
+    this.raise(Math.min(PREVIOUS_VERSION, this.#lowestOf(this.#membership.peers)));
   }
 
   /** Sets the version of a new cluster. A member that has not been heard from has no data, and is ignored. */
   bootstrap(): void {
-    this.#raiseToLowestOf([...this.#announced.keys()]);
+    this.raise(this.#lowestOf([...this.#announced.keys()]));
   }
 
-  #raiseToLowestOf(peers: readonly NodeId[]): void {
+  #lowestOf(peers: readonly NodeId[]): number {
     const releases = peers.map((peer) => {
       const announced = this.#announced.get(peer);
       const counts =
         announced !== undefined && announced.record <= this.#membership.current.version;
       return counts ? announced.release : OLDEST_PEER_VERSION;
     });
-    this.#known = Math.max(this.#known, Math.min(RELEASE_VERSION, ...releases));
+    return Math.min(RELEASE_VERSION, ...releases);
   }
 }

@@ -27,6 +27,7 @@ import {
   isBootstrapVersion,
 } from './membership-record.ts';
 import type { ClusterVersion } from './cluster-version.ts';
+import type { UpgradeFinalizer } from './upgrade-finalizer.ts';
 
 export interface MembershipAdminPorts {
   readonly kv: Pick<KvClient, 'begin'>;
@@ -34,6 +35,7 @@ export interface MembershipAdminPorts {
   readonly clock: QuorumClock;
   readonly hlc: Hlc;
   readonly version: ClusterVersion;
+  readonly upgrade: UpgradeFinalizer;
 }
 
 const TXN_BYTES_MAX = 1 << 20;
@@ -65,6 +67,10 @@ export class MembershipAdmin {
 
   async setCopies(copies: number): Promise<void> {
     await this.#change((membership) => withCopies(membership, copies));
+  }
+
+  finalizeUpgrade(): Promise<void> {
+    return this.#ports.upgrade.finalize();
   }
 
   /**

@@ -30,7 +30,13 @@ import type {
   Relayed,
   SentReport,
 } from './bodies/locks.ts';
-import type { MarkAnswer, MarkRequest, MemberAnnouncement } from './bodies/members.ts';
+import type {
+  MarkAnswer,
+  MarkRequest,
+  MemberAnnouncement,
+  UpgradeRequest,
+  UpgradeState,
+} from './bodies/members.ts';
 import type { OpeningReply, OpeningRequest } from './bodies/opening-rounds.ts';
 import { OPENING_REPLY_CODEC, OPENING_REQUEST_CODEC } from './bodies/opening-rounds.ts';
 import type {
@@ -301,6 +307,13 @@ export const MESSAGES = {
     timeoutMs: 2000,
     route: 'node to leader',
     purpose: 'Confirm that a rebuilt node has no replica of a range.',
+  }),
+  memberUpgrade: call<UpgradeRequest, UpgradeState>({
+    name: 'member.upgrade',
+    since: 6,
+    timeoutMs: 5000,
+    route: 'node to all',
+    purpose: 'Check or prepare the finalization of an upgrade.',
   }),
   membershipRecord: call<MembershipRecord, boolean>({
     name: 'roster.tell',

@@ -36,7 +36,8 @@ import {
   poisonedValue,
   withoutHeader,
 } from './sealed-value.ts';
-import { FORMAT_VERSION, readStateMark, writeStateMark } from './state-mark.ts';
+import type { StoredFormat } from './state-mark.ts';
+import { StateMark } from './state-mark.ts';
 
 /** Prefix of the batch marker keys. It sorts after all other keys in the engine. */
 const MARKS = '\xffbatch';
@@ -57,7 +58,7 @@ export interface CheckedEngineOptions {
 
 export class CheckedEngine implements Engine {
   readonly #engine: Engine;
-  readonly #disk: Disk;
+  readonly #mark: StateMark;
   readonly #onDamage: (error: unknown) => void;
   readonly #canRepair: ((key: string) => boolean) | undefined;
   /** Number of batches written in the lifetime of the database. */
@@ -66,9 +67,13 @@ export class CheckedEngine implements Engine {
 
   constructor(engine: Engine, { disk, onDamage, scheduleRepair }: CheckedEngineOptions) {
     this.#engine = engine;
-    this.#disk = disk;
+    this.#mark = new StateMark(disk);
     this.#onDamage = onDamage;
     this.#canRepair = scheduleRepair;
+  }
+
+  get format(): StoredFormat {
+    return this.#mark;
   }
 
   /**
@@ -76,8 +81,7 @@ export class CheckedEngine implements Engine {
    * release wrote the data.
    */
   async open(): Promise<void> {
-    const mark = await readStateMark(this.#disk);
-    const known = mark?.batches;
+    const known = await this.#mark.read();
     await this.#engine.open();
     const marks = await this.#readMarks();
     const [last = 0] = marks;
@@ -92,8 +96,7 @@ export class CheckedEngine implements Engine {
     // Write an initial marker, which the first batch deletes. If that batch is lost, the marker reveals it.
     if (known === undefined)
       await this.#engine.batch([{ key: markKey(0), value: NO_VALUE }], { sync: true });
-    // Record the format version before writing any data that an older release would misread.
-    if (mark?.version !== FORMAT_VERSION) await writeStateMark(this.#disk, known ?? 0);
+    await this.#mark.raiseToWrittenFormat();
   }
 
   close(): Promise<void> {
@@ -126,7 +129,7 @@ export class CheckedEngine implements Engine {
     sealed.push({ key: markKey(number - 1), value: undefined });
     try {
       await this.#engine.batch(sealed, options);
-      if (options.isReliedOn === true) await writeStateMark(this.#disk, number);
+      if (options.isReliedOn === true) await this.#mark.setBatches(number);
     } catch (error) {
       // No batch may follow a failed one, so the node must stop even if the caller handles the error.
       if (error instanceof DiskError) this.#onDamage(error);

@@ -8,22 +8,72 @@
 import type { Disk } from '../../base/env/disk.ts';
 import { crc32Text } from '../../base/checksum.ts';
 import { EngineError } from './engine.ts';
-import { RELEASE_VERSION } from '../../base/version.ts';
+import { PREVIOUS_VERSION, RELEASE_VERSION } from '../../base/version.ts';
 
-/**
- * Every release marks the data as its own before it connects to a peer, and older releases then refuse it. So a member
- * never goes back to a release below the one it has announced, which the cluster version relies on.
- */
-export const FORMAT_VERSION = RELEASE_VERSION;
 const FILE = 'state-mark';
+
+/** The format number of a data directory. A release refuses a directory whose number is above its own. */
+export interface StoredFormat {
+  readonly version: number;
+  /** Resolves when the number is durable. Calls take effect in order. */
+  setVersion(version: number): Promise<void>;
+}
+
+interface Mark {
+  readonly version: number;
+  readonly batches: number;
+}
+
+export class StateMark implements StoredFormat {
+  readonly #disk: Disk;
+  /** Undefined until the file exists. */
+  #stored: Mark | undefined;
+  #written: Promise<void> = Promise.resolve();
+
+  constructor(disk: Disk) {
+    this.#disk = disk;
+  }
+
+  /** Reads the file, and returns its batch number if it exists. */
+  async read(): Promise<number | undefined> {
+    this.#stored = await readStateMark(this.#disk);
+    return this.#stored?.batches;
+  }
+
+  get version(): number {
+    return this.#stored?.version ?? RELEASE_VERSION;
+  }
+
+  /** Must precede the first write to the engine, because a node writes at least the previous release's format. */
+  raiseToWrittenFormat(): Promise<void> {
+    return this.setVersion(Math.max(this.version, PREVIOUS_VERSION));
+  }
+
+  setVersion(version: number): Promise<void> {
+    return this.#update({ version });
+  }
+
+  setBatches(batches: number): Promise<void> {
+    return this.#update({ batches });
+  }
+
+  #update(change: Partial<Mark>): Promise<void> {
+    this.#written = this.#written.then(async () => {
+      const stored = this.#stored;
+      const mark = { version: this.version, batches: stored?.batches ?? 0, ...change };
+      if (mark.version === stored?.version && mark.batches === stored.batches) return;
+      await writeStateMark(this.#disk, mark);
+      this.#stored = mark;
+    });
+    return this.#written;
+  }
+}
 
 /**
  * Reads the state mark, or returns undefined if the file does not exist. Rejects if it is damaged or from a newer
  * format version.
  */
-export async function readStateMark(
-  disk: Disk,
-): Promise<{ readonly version: number; readonly batches: number } | undefined> {
+async function readStateMark(disk: Disk): Promise<Mark | undefined> {
   const text = (await disk.readAll(FILE))?.toString('latin1');
   if (text === undefined) return undefined;
   const match = /^(format (\d+), batches (\d+), checksum )(\d+)\n$/.exec(text);
@@ -34,10 +84,10 @@ export async function readStateMark(
     );
   }
   const version = Number(match[2]);
-  if (version > FORMAT_VERSION) {
+  if (version > RELEASE_VERSION) {
     throw new EngineError(
       'engine_version',
-      `the data has format version ${version}, but this program supports only up to ${FORMAT_VERSION}: ` +
+      `the data has format version ${version}, but this program supports only up to ${RELEASE_VERSION}: ` +
         'run the version that wrote the data, or a newer one',
     );
   }
@@ -45,7 +95,7 @@ export async function readStateMark(
 }
 
 /** Replaces the state mark. It is durable when the promise resolves. */
-export function writeStateMark(disk: Disk, batches: number): Promise<void> {
-  const text = `format ${FORMAT_VERSION}, batches ${batches}, checksum `;
+function writeStateMark(disk: Disk, { version, batches }: Mark): Promise<void> {
+  const text = `format ${version}, batches ${batches}, checksum `;
   return disk.replace(FILE, Buffer.from(`${text}${crc32Text(text)}\n`));
 }

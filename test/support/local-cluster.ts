@@ -25,7 +25,12 @@ export function localCluster(
     return size;
   };
   return {
-    membership: { decommission: refuse, recommission: refuse, setCopies: refuse },
+    membership: {
+      decommission: refuse,
+      recommission: refuse,
+      setCopies: refuse,
+      finalizeUpgrade: refuse,
+    },
     async showNodes() {
       const all = { start: KEY_MIN, end: KEY_MAX };
       const { length } = await kv.listRanges(all, new AbortController().signal);

@@ -41,10 +41,26 @@ export interface MarkAnswer {
   readonly mark: LogPosition | undefined;
   readonly isTaken: boolean;
 }
+
 export interface AnnouncedVersions {
   readonly release: number;
   /** The cluster version, as far as the sender knows. */
   readonly cluster: number;
   /** The version of the sender's membership record. */
+  readonly record: number;
+}
+
+export interface UpgradeRequest {
+  /** If true, the receiver first raises its format number durably. */
+  readonly shouldPrepare: boolean;
+}
+
+export interface UpgradeState {
+  readonly isVotingMember: boolean;
+  /** True if the node holds back automatic finalization. */
+  readonly isHeld: boolean;
+  /** True if the node is coordinating a finalization, or knows that one has committed. */
+  readonly mayCommit: boolean;
+  /** The version of the node's membership record. */
   readonly record: number;
 }

@@ -609,6 +609,11 @@ export interface AlterCluster {
   readonly parameters: readonly StorageParameter[];
   readonly position: number;
 }
+/** `ALTER CLUSTER FINALIZE UPGRADE` */
+export interface FinalizeUpgrade {
+  readonly kind: 'finalize upgrade';
+  readonly position: number;
+}
 export interface ShowNodes {
   readonly kind: 'show nodes';
   readonly position: number;

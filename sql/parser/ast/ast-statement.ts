@@ -13,6 +13,7 @@ import type { AsOf, Expr, Identifier, QualifiedName, Query, TypeName } from './a
 import type {
   AlterIndexSplit,
   AlterCluster,
+  FinalizeUpgrade,
   AlterNode,
   AlterRangeTransfer,
   AlterSequence,
@@ -77,6 +78,7 @@ export type Statement =
   | AlterRangeTransfer
   | AlterNode
   | AlterCluster
+  | FinalizeUpgrade
   | BackupStatement
   | ShowNodes
   | ShowClusterStatus

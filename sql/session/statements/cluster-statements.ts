@@ -4,7 +4,7 @@
  */
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
-import type { AlterCluster, AlterNode } from '../../parser/ast/ast-schema.ts';
+import type { AlterCluster, AlterNode, FinalizeUpgrade } from '../../parser/ast/ast-schema.ts';
 import { clusterReplicaCountOf } from '../../objects/table/storage-parameters.ts';
 import { BOOL, INT4, TEXT } from '../../types/sql-type.ts';
 import type { ResultColumn } from '../../types/result-column.ts';
@@ -34,18 +34,23 @@ export function* showNodes(ctx: SessionWith<'shared.kv'>, sink: ResultSink): Ste
 
 export function* alterCluster(
   ctx: PrivilegeContext & SessionWith<'block' | 'shared.kv'>,
-  statement: AlterNode | AlterCluster,
+  statement: AlterNode | AlterCluster | FinalizeUpgrade,
 ): Steps<string> {
   requireSuperuser(ctx);
-  requireNoTransactionBlock(ctx, statement.kind.toUpperCase());
+  const tag = statement.kind === 'alter node' ? 'ALTER NODE' : 'ALTER CLUSTER';
+  requireNoTransactionBlock(ctx, tag);
   const { membership } = ctx.shared.kv.cluster;
+  if (statement.kind === 'finalize upgrade') {
+    yield* wait(membership.finalizeUpgrade());
+    return tag;
+  }
   if (statement.kind === 'alter cluster') {
     yield* wait(membership.setCopies(clusterReplicaCountOf(statement.parameters)));
-    return 'ALTER CLUSTER';
+    return tag;
   }
   const { nodeId, isLeaving, isReplaced } = statement;
   yield* wait(
     isLeaving ? membership.decommission(nodeId, { isReplaced }) : membership.recommission(nodeId),
   );
-  return 'ALTER NODE';
+  return tag;
 }

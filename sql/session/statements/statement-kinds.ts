@@ -13,7 +13,7 @@ import {
 } from '../../objects/event-trigger/event-triggers.ts';
 import { truncate } from '../../objects/table/truncate.ts';
 import type { DatabaseStatement } from '../../parser/ast/ast-databases.ts';
-import type { AlterCluster, AlterNode } from '../../parser/ast/ast-schema.ts';
+import type { AlterCluster, AlterNode, FinalizeUpgrade } from '../../parser/ast/ast-schema.ts';
 import type { Statement } from '../../parser/ast/ast-statement.ts';
 import type { PlannedStatement } from '../../parser/planned-statement.ts';
 import { plannedOf } from '../../parser/planned-statement.ts';
@@ -191,7 +191,7 @@ const CHANGE = define({ ...QUERY, dataStatement: 'with effects', isReadOnly: fal
 const DATABASE = define<DatabaseStatement>({
   run: ({ ctx }, statement, job, mode) => runDatabaseStatement(ctx, job, statement, mode),
 });
-const MEMBERSHIP = define<AlterNode | AlterCluster>({
+const MEMBERSHIP = define<AlterNode | AlterCluster | FinalizeUpgrade>({
   run: ({ ctx }, statement) => alterCluster(ctx, statement),
 });
 const ALTER_TABLE = ddl(alterTableWithDescendants, ({ objectType }) => `alter ${objectType}`);
@@ -479,6 +479,7 @@ const STATEMENT_KINDS: { readonly [K in Kind]: StatementKind<StatementsByKind[K]
   }),
   'alter node': MEMBERSHIP,
   'alter cluster': MEMBERSHIP,
+  'finalize upgrade': MEMBERSHIP,
   'alter range transfer': define({ run: ({ ctx }, statement) => transferLeader(ctx, statement) }),
 
   // Statements that are parsed only to be refused

@@ -28,9 +28,13 @@ export interface RangeStatus {
 export interface NodeStatus {
   readonly nodeId: number;
   readonly clusterId: string;
-  /** The node's release, and the lowest release of any member. Version 3 and older report neither. */
+  /** The node's release, and the oldest release that a member may run. Version 3 and older report neither. */
   readonly version?: number;
   readonly clusterVersion?: number;
+  /** The oldest release that can open the node's directory. Absent in version 5 and older. */
+  readonly storedFormat?: number;
+  /** The value of `--auto-finalize`. Absent in version 5 and older. */
+  readonly autoFinalize?: boolean;
   /** True from the end of the node's startup on. Version 5 and older omit this and `whyNotReady`. */
   readonly hasStarted?: boolean;
   /** True if the node can serve a new SQL client now. Otherwise `whyNotReady` has the reason, as a sentence. */

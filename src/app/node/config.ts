@@ -83,6 +83,8 @@ export interface NodeSettings extends MemoryShares, BackupSettings {
   readonly autovacuum: boolean;
   /** If false, a node that finds corrupt data exits, and must be repaired with `quorate rebuild`. */
   readonly selfRepair: boolean;
+  /** If false on any member, only the operator finalizes an upgrade. */
+  readonly autoFinalize: boolean;
   /**
    * Access to the console's SQL prompt. `password` requires one even from local clients, `trust` applies only the HBA
    * rules, and `off` disables the prompt. Defaults to `password`, or to `trust` in a demo.
@@ -164,6 +166,7 @@ export const DEFAULT_SETTINGS: NodeSettings = {
   groupCommit: true,
   autovacuum: true,
   selfRepair: true,
+  autoFinalize: true,
   reads: 'lease',
   connectionsMax: 1000,
   isNetworkInsecure: false,

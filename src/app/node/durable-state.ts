@@ -10,6 +10,7 @@ import { segmentBytesOn } from '../../../cluster/space/disk-shares.ts';
 import type { GroupLog } from '../../../cluster/store/raft-group.ts';
 import { checkpointedIndexes } from '../../../cluster/store/checkpoints.ts';
 import { CheckedEngine } from '../../../storage/engine/checked-engine.ts';
+import type { StoredFormat } from '../../../storage/engine/state-mark.ts';
 import { isRowDataKey } from '../../../storage/mvcc/mvcc-key.ts';
 import { MvccStore } from '../../../storage/mvcc/mvcc-store.ts';
 import { RaftLogStore } from '../../../storage/raftlog/raft-log-store.ts';
@@ -26,6 +27,7 @@ export interface DurableState {
   readonly floor: Timestamp;
   readonly recovered: Map<RangeId, GroupLog>;
   readonly record: MemberRecord;
+  readonly format: StoredFormat;
 }
 
 /** A checkpoint starts at a random fill level within this last fraction of the memtable's capacity. */
@@ -77,5 +79,5 @@ export async function openDurableState(
   // them.
   const known = maxTimestamp(log.clockCeiling, mvcc.highestTs());
   const floor = isBroken('CLOCK-1') ? TS_ZERO : known;
-  return { mvcc, log: log.store, floor, recovered: log.ranges, record };
+  return { mvcc, log: log.store, floor, recovered: log.ranges, record, format: engine.format };
 }

@@ -7,7 +7,7 @@ import type { NodeId, RangeId } from '../../../base/ids.ts';
 import { nodeId } from '../../../base/ids.ts';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import { TS_ZERO } from '../../../base/timestamp.ts';
-import { SINCE } from '../../../base/version.ts';
+import { RELEASE_VERSION, SINCE } from '../../../base/version.ts';
 import type { Env } from '../../../base/env/env.ts';
 import type { NodeInfo } from '../../../base/kv/kv-client.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
@@ -69,6 +69,7 @@ import { leaseMsOf, raftOptionsOf } from './raft-settings.ts';
 import { Rebuild } from './rebuild.ts';
 import { MESSAGES } from '../../../cluster/protocol/peer-messages.ts';
 import { ClusterVersion } from '../../../cluster/membership/cluster-version.ts';
+import { UpgradeFinalizer } from '../../../cluster/membership/upgrade-finalizer.ts';
 import { shortcutsWithout } from '../../../base/shortcuts.ts';
 import type { RangeReply, RangeRequest } from '../../../cluster/protocol/requests.ts';
 import type { CallContext } from '../../../cluster/transport/transport.ts';
@@ -93,6 +94,7 @@ export abstract class KvNode {
   readonly gossip: Gossip;
   readonly membership: MembershipManager;
   readonly version: ClusterVersion;
+  protected readonly upgrade: UpgradeFinalizer;
   readonly admin: MembershipAdmin;
   readonly changes: RangeChanges;
   readonly #locator: RangeLocator;
@@ -147,7 +149,11 @@ export abstract class KvNode {
     this.echo = new PeerEcho(this.transport, env.clock);
     const { transport } = this;
     this.membership = this.#makeMembership(membership);
-    this.version = new ClusterVersion(this.membership, durable.record.clusterVersion);
+    this.version = new ClusterVersion(
+      this.membership,
+      (peer) => transport.senders.of(peer)?.epoch,
+      durable.record.clusterVersion,
+    );
     const peers = (): readonly NodeId[] => this.membership.peers;
     this.gossip = this.#makeGossip();
     this.ownMembership = new Membership(
@@ -176,6 +182,7 @@ export abstract class KvNode {
         locality: config.settings.locality,
       },
     );
+    this.upgrade = this.#makeUpgrade(durable);
     this.#majority = new MajorityMonitor(env.responsive, () =>
       isQuorum(this.membership.current.acceptors, (node) => this.#isUp(node)),
     );
@@ -252,6 +259,21 @@ export abstract class KvNode {
     );
   }
 
+  #makeUpgrade({ format }: DurableState): UpgradeFinalizer {
+    return new UpgradeFinalizer({
+      self: this.#self,
+      log: this.env.log,
+      transport: this.transport,
+      membership: this.membership,
+      version: this.version,
+      format,
+      isHeld: !this.config.settings.autoFinalize,
+      isVotingMember: () => this.ownMembership.isVotingMember,
+      commit: () => this.ownMembership.commitVersion(RELEASE_VERSION),
+      onFatal: this.#onFatal,
+    });
+  }
+
   #makeGossip(): Gossip {
     const { env, hlc, transport } = this;
     const { gossipNeighbors = NEIGHBORS_MAX, shortcutsOff } = this.config.settings;
@@ -292,6 +314,7 @@ export abstract class KvNode {
       clock,
       hlc,
       version: this.version,
+      upgrade: this.upgrade,
     });
   }
 
@@ -589,6 +612,7 @@ export abstract class KvNode {
   protected poll(): void {
     this.raftLog.sealIfIdle().catch(this.#onFatal);
     this.#fitness.check();
+    this.upgrade.poll();
     this.#disks.forgetSilent();
     this.space.reclaimer.poll();
     this.space.monitor.poll();

@@ -313,9 +313,17 @@ export class Membership {
     this.#advanceVersion();
   }
 
+  /** Raises the cluster version. It is durable before it takes effect, so a crash cannot undo what a peer has seen. */
+  async commitVersion(clusterVersion: number): Promise<void> {
+    await this.#save((record) => ({ ...record, clusterVersion }));
+    this.#ports.version.raise(clusterVersion);
+    this.#advanceVersion();
+    this.#spreadVersion(clusterVersion);
+  }
+
   /** Recomputes the cluster version, and applies, stores and spreads a rise. */
   #advanceVersion(): void {
-    const { version, onVersion, env } = this.#ports;
+    const { version, onVersion } = this.#ports;
     // The membership record of a node that does not vote may be that of a lost or outdated directory.
     if (this.isVotingMember) version.advance();
     const clusterVersion = version.current;
@@ -323,8 +331,12 @@ export class Membership {
     this.#appliedVersion = clusterVersion;
     const stored = this.#record.clusterVersion ?? 0;
     if (!this.isVotingMember || clusterVersion <= stored) return;
-    env.log.info({ clusterVersion }, 'member: the cluster version was raised');
     this.#saveLater({ clusterVersion });
+    this.#spreadVersion(clusterVersion);
+  }
+
+  #spreadVersion(clusterVersion: number): void {
+    this.#ports.env.log.info({ clusterVersion }, 'member: the cluster version was raised');
     for (const peer of this.#others()) this.#announce(peer, false);
   }
 

@@ -36,6 +36,7 @@ export interface NodeParts {
   readonly clusterVersion: number;
   readonly hasStarted: boolean;
   readonly whyNotReady: string | undefined;
+  readonly storedFormat: number;
   readonly waitsFor: string | undefined;
   readonly sqlPort: number;
   readonly clientCount: number;
@@ -68,6 +69,8 @@ export function statusOf(node: NodeParts): NodeStatus {
     hasStarted: node.hasStarted,
     isReady: node.whyNotReady === undefined,
     whyNotReady: node.whyNotReady,
+    storedFormat: node.storedFormat,
+    autoFinalize: config.settings.autoFinalize,
     waitsFor: node.waitsFor,
     warnings: [...network.warnings, ...node.store.damaged.warnings, ...node.protections.warnings],
     certificatesExpireMs: network.certificatesExpireMs,

@@ -268,6 +268,7 @@ export class QuorateNode extends KvNode {
       clusterVersion: this.version.current,
       hasStarted: this.#hasStarted,
       whyNotReady: this.whyNotReady,
+      storedFormat: this.upgrade.storedFormat,
       waitsFor: this.waitsFor,
       sqlPort: this.#sql.port,
       clientCount: this.#sql.connectionCount,

@@ -118,7 +118,7 @@ export const IMPORT: CommandDefinition = command({
     (await import('../commands/import.ts')).runImport(file, flags),
 });
 
-const DOCTOR_FLAGS = {
+export const DOCTOR_FLAGS = {
   json: { description: 'Print one JSON object.' },
   ...CLUSTER_FLAGS,
   http: {

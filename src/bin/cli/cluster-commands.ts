@@ -1,4 +1,5 @@
-/** Defines the commands that administer a cluster: membership, certificates and recovery. */
+/** Defines the commands that administer a cluster: membership, upgrades, certificates and recovery. */
+import { DOCTOR_FLAGS } from './client-commands.ts';
 import { CA_DAYS, CERTIFICATE_DAYS } from './defaults.ts';
 import type { CommandDefinition, FlagValues, Flags } from './definition.ts';
 import { command } from './definition.ts';
@@ -131,6 +132,32 @@ export const NODE: CommandDefinition = {
         'If `--data` names a running demo or supervisor, the command also adds the new node.',
       operands: NODE_ID,
       examples: ['node replace 2'],
+    }),
+  ],
+};
+
+export const UPGRADE: CommandDefinition = {
+  name: 'upgrade',
+  summary: 'Show or finalize an upgrade of the cluster',
+  examples: ['upgrade status', 'upgrade finalize --data /var/lib/quorate'],
+  subcommands: [
+    command({
+      name: 'status',
+      summary: "Show each node's version, and whether it can return to the previous one",
+      details: 'It asks the same nodes as `quorate status`.',
+      examples: ['upgrade status --url postgres://watcher@db1 --ca ca.crt'],
+      flags: DOCTOR_FLAGS,
+      run: async ({ flags }) => (await import('../commands/upgrade.ts')).runUpgradeStatus(flags),
+    }),
+    command({
+      name: 'finalize',
+      summary: 'End the upgrade, and enable the features of the new version',
+      details:
+        'Afterwards no node can return to the previous version. The command needs a superuser, and fails unless ' +
+        'every member is up and runs the new version. It is safe to repeat.',
+      examples: ['upgrade finalize --data /var/lib/quorate'],
+      flags: CLUSTER_FLAGS,
+      run: async ({ flags }) => (await import('../commands/upgrade.ts')).runUpgradeFinalize(flags),
     }),
   ],
 };

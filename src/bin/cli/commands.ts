@@ -2,7 +2,16 @@
 import { BACKUP, RESTORE } from './backup-commands.ts';
 import { BENCH } from './bench-commands.ts';
 import { DOCTOR, IMPORT, SQL, STATUS } from './client-commands.ts';
-import { ACCEPT_LOSS, CERT, DRAIN, INIT, NODE, REBUILD, RECOVER } from './cluster-commands.ts';
+import {
+  ACCEPT_LOSS,
+  CERT,
+  DRAIN,
+  INIT,
+  NODE,
+  REBUILD,
+  RECOVER,
+  UPGRADE,
+} from './cluster-commands.ts';
 import type { CommandDefinition } from './definition.ts';
 import { MIGRATE } from './migrate-commands.ts';
 import { DEMO, START } from './server-commands.ts';
@@ -36,6 +45,7 @@ export const QUORATE: CommandDefinition = {
     RESTORE,
     INIT,
     NODE,
+    UPGRADE,
     CERT,
     DRAIN,
     REBUILD,

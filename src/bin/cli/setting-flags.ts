@@ -97,6 +97,13 @@ export const SETTING_FLAGS = {
       'Rebuild damaged data from the other nodes automatically. With `off`, the node exits and needs `quorate rebuild`.',
     shownDefault: onOff(DEFAULT_SETTINGS.selfRepair),
   },
+  'auto-finalize': {
+    value: 'on|off',
+    description:
+      'Finalize an upgrade once all nodes run the new version. With `off` on any node, nodes can return to the ' +
+      'previous version until you run `quorate upgrade finalize`.',
+    shownDefault: onOff(DEFAULT_SETTINGS.autoFinalize),
+  },
   'auto-split': {
     value: 'on|off',
     description: 'Split and merge ranges automatically.',
@@ -173,6 +180,7 @@ export function settingsOf(values: SettingValues): Partial<NodeSettings> {
   const groupCommit = switchOf(values, 'group-commit');
   const autovacuum = switchOf(values, 'autovacuum');
   const selfRepair = switchOf(values, 'self-repair');
+  const autoFinalize = switchOf(values, 'auto-finalize');
   const isDeferring = switchOf(values, 'defer-updates');
   const deferAfterWaits = isDeferring === true ? DEFAULT_SETTINGS.deferAfterWaits : DEFER_NEVER;
   const retentionMs = millisecondsOf(values, 'retention', 1);
@@ -185,6 +193,7 @@ export function settingsOf(values: SettingValues): Partial<NodeSettings> {
     ...(groupCommit === undefined ? {} : { groupCommit }),
     ...(autovacuum === undefined ? {} : { autovacuum }),
     ...(selfRepair === undefined ? {} : { selfRepair }),
+    ...(autoFinalize === undefined ? {} : { autoFinalize }),
     ...(isDeferring === undefined ? {} : { deferAfterWaits }),
     ...(retentionMs === undefined ? {} : { retentionMs }),
     ...(historyMs === undefined ? {} : { historyMs }),

@@ -10,12 +10,13 @@ const runs = (release: number, record = 0, cluster = 4) => ({ release, cluster, 
 function start(stored?: number) {
   const founders = [1, 2, 3].map((id) => ({ id, host: 'h', peerPort: id }));
   const membership = { current: bootstrapMembership(founders), peers: [B, C] };
-  const version = new ClusterVersion(membership, stored);
+  const epochs = new Map([[B, 1]]);
+  const version = new ClusterVersion(membership, (peer) => epochs.get(peer), stored);
   const advanced = (): number => {
     version.advance();
     return version.current;
   };
-  return { membership, version, advanced };
+  return { membership, version, advanced, epochs };
 }
 
 it('is the lowest release of any member', () => {
@@ -26,6 +27,22 @@ it('is the lowest release of any member', () => {
   expect(advanced()).toBe(4);
   version.note(C, runs(5));
   expect(advanced()).toBe(5);
+});
+
+it('does not rise to this release without a finalization', () => {
+  const { version, advanced } = start();
+  for (const peer of [B, C]) version.note(peer, runs(6));
+  expect(advanced()).toBe(5);
+});
+
+it('assumes that a restarted peer has returned to the previous release, until it announces itself', () => {
+  const { version, epochs } = start(5);
+  version.note(B, runs(6));
+  expect([version.of(B), version.releaseOf(B)]).toEqual([6, 6]);
+  epochs.set(B, 2);
+  expect([version.of(B), version.releaseOf(B)]).toEqual([5, undefined]);
+  version.note(B, runs(5));
+  expect([version.of(B), version.releaseOf(B)]).toEqual([5, 5]);
 });
 
 it('is announced as 4 at least, so that peers of version 4 refuse older members', () => {
@@ -65,11 +82,11 @@ it('is learned from a peer or from the record, and never falls', () => {
 });
 
 it('starts at the lowest release among the nodes that bootstrap', () => {
-  const versions = [5, 4].map((release) => {
+  const versions = [6, 5, 4].map((release) => {
     const { version } = start();
     version.note(B, runs(release));
     version.bootstrap();
     return version.current;
   });
-  expect(versions).toEqual([5, 4]);
+  expect(versions).toEqual([6, 5, 4]);
 });

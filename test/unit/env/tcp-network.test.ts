@@ -102,18 +102,18 @@ describe('peers', () => {
   it('with another protocol version are rejected, and the fix is logged once', async () => {
     const a = await startEndpoint(A, await ports());
     const first = framed(Buffer.from('quorate1\none\n2'));
-    for (const bytes of [first, first, hello('one', 2, 3), hello('one', 2, 6, 6)]) {
+    for (const bytes of [first, first, hello('one', 2, 3), hello('one', 2, 99, 99)]) {
       const socket = await connect(a.network.port);
       socket.write(bytes);
       await closed(socket);
     }
     const rest =
-      'which cannot run beside version 5 of node 1: stop all nodes, then start them all with version 5; ' +
+      `which cannot run beside version ${RELEASE_VERSION} of node 1: stop all nodes, then start them all with version ${RELEASE_VERSION}; ` +
       'or upgrade node 2 to version 4 first';
     expect(a.logLines).toEqual([
       `network: refused 127.0.0.1: node 2 runs version 1, ${rest}`,
       `network: refused 127.0.0.1: node 2 runs version 3, ${rest}`,
-      'network: refused 127.0.0.1: node 1 runs version 5, but the cluster needs version 6: upgrade node 1',
+      `network: refused 127.0.0.1: node 1 runs version ${RELEASE_VERSION}, but the cluster needs version 99: upgrade node 1`,
     ]);
   });
 

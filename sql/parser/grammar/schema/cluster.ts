@@ -31,15 +31,26 @@ export function clusterGrammar($: Parser): void {
       return { kind: 'alter node', nodeId, isLeaving, isReplaced: aim !== undefined, position };
     },
 
-    /** `ALTER CLUSTER SET (replicas = 5)` */
+    /** `ALTER CLUSTER SET (replicas = 5)`, `ALTER CLUSTER FINALIZE UPGRADE` */
     alterCluster: (position: number): Statement => {
       $.CONSUME(K.cluster);
-      $.CONSUME(K.set);
-      return {
-        kind: 'alter cluster',
-        parameters: $.SUBRULE(optionRules.storageParameters),
-        position,
-      };
+      return $.OR<Statement>([
+        {
+          ALT: () => {
+            $.CONSUME(K.set);
+            const parameters = $.SUBRULE(optionRules.storageParameters);
+            return { kind: 'alter cluster', parameters, position };
+          },
+        },
+        {
+          ALT: () => {
+            $.CONSUME(K.finalize);
+            const noun = $.CONSUME(T.Identifier);
+            if (!$.RECORDING_PHASE && valueOf(noun) !== 'upgrade') throw $.syntaxErrorAt(noun);
+            return { kind: 'finalize upgrade', position };
+          },
+        },
+      ]);
     },
 
     /** `ALTER RANGE 7 TRANSFER LEADER TO 2` */

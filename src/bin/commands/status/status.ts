@@ -5,6 +5,7 @@
 import process from 'node:process';
 import type { Finding } from '../../../app/admin/findings.ts';
 import type { NodeStatus } from '../../../app/admin/status.ts';
+import { upgradeProgressOf } from '../../../app/admin/upgrade-progress.ts';
 import { formatSize } from '../../../app/node/memory-shares.ts';
 import { formatTime } from '../../../../base/env/node/net/certificate-files.ts';
 import type { STATUS_FLAGS } from '../../cli/client-commands.ts';
@@ -50,6 +51,7 @@ export function runStatus(flags: Flags): Promise<number> {
       printLines([
         verdictLine(assessment),
         ...findings.filter((each) => !isShownWithNode(each, nodes)).map(findingLine),
+        ...upgradeLines(nodes),
         ...nodes.flatMap(nodeLines),
         ...(flags.why ? whyLines(ranges) : rangeSection(ranges, names, flags)),
       ]);
@@ -61,6 +63,15 @@ export function runStatus(flags: Flags): Promise<number> {
 function isShownWithNode({ id, text }: Finding, nodes: readonly SurveyedNode[]): boolean {
   if (id === 'node-warning' || id === 'node-not-ready') return true;
   return id === 'node-down' && nodes.some(({ address }) => text.startsWith(`${address} `));
+}
+
+function upgradeLines(nodes: readonly SurveyedNode[]): readonly string[] {
+  const progress = upgradeProgressOf(nodes);
+  if (progress === undefined || progress.phase === 'finalized') return [];
+  const returns = progress.nodes.flatMap(({ nodeId, canReturnTo }) =>
+    canReturnTo === null ? [] : `  node ${nodeId} can return to version ${canReturnTo}`,
+  );
+  return [progress.summary, ...returns];
 }
 
 function nodeLines({ address, host: knownHost, status, problem }: SurveyedNode): readonly string[] {
@@ -141,6 +152,7 @@ function nodeJson({ address, host, nodeId, status, problem }: SurveyedNode): obj
     locality,
     version,
     clusterVersion,
+    storedFormat: status.storedFormat,
     clientCount,
     rangeCount: status.ranges.length,
     leaderCount: leaderCount(status),

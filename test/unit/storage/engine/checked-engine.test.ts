@@ -78,7 +78,7 @@ describe('a checked engine', () => {
     expect(reported).toEqual([full]);
   });
 
-  it('upgrades the format version on open, before any write', async () => {
+  it('raises the format version to the previous release on open, before any write', async () => {
     const { disk, stored } = await written();
     const older = 'format 2, batches 6, checksum ';
     await disk.replace('state-mark', Buffer.from(`${older}${crc32Text(older)}\n`));
@@ -86,11 +86,29 @@ describe('a checked engine', () => {
     expect((await disk.readAll('state-mark'))?.toString()).toMatch(/^format 5, batches 6, /);
   });
 
+  it('keeps a format version that was set, also across batches and restarts', async () => {
+    const { disk, stored } = await written();
+    const open = async (): Promise<CheckedEngine> => {
+      const checked = new CheckedEngine(stored, { disk, onDamage: () => undefined });
+      await checked.open();
+      return checked;
+    };
+    for (const version of [5, 6]) {
+      const checked = await open();
+      await Promise.all([
+        checked.batch([], { sync: true, isReliedOn: true }),
+        checked.format.setVersion(version),
+      ]);
+      expect((await open()).format.version).toBe(version);
+    }
+    expect((await disk.readAll('state-mark'))?.toString()).toMatch(/^format 6, batches 8, /);
+  });
+
   it('refuses to open data in a newer format', async () => {
     const { disk, stored } = await written();
     const text = (await disk.readAll('state-mark'))?.toString() ?? '';
-    expect(text).toMatch(/^format 5, batches 6, /);
-    const newer = 'format 6, batches 6, checksum ';
+    expect(text).toMatch(/^format 6, batches 6, /);
+    const newer = 'format 7, batches 6, checksum ';
     await disk.replace('state-mark', Buffer.from(`${newer}${crc32Text(newer)}\n`));
     const checked = new CheckedEngine(stored, { disk, onDamage: () => undefined });
     await expect(checked.open()).rejects.toMatchObject({

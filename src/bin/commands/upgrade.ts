@@ -1,0 +1,39 @@
+/** `quorate upgrade status | finalize`: shows where an upgrade stands, and ends it. */
+import { upgradeProgressOf } from '../../app/admin/upgrade-progress.ts';
+import { ConfigError } from '../../app/node/config.ts';
+import type { StatusFlags } from '../cli/client-commands.ts';
+import type { CLUSTER_FLAGS } from '../cli/cluster-flags.ts';
+import type { FlagValues } from '../cli/definition.ts';
+import { codeOf } from './connect/connect-error.ts';
+import { Connector } from './connect/connector.ts';
+import { MemberSql } from './member-sql.ts';
+import { printJson, printLines, withStatusSource } from './status/verdict.ts';
+
+const SYNTAX_ERROR = '42601';
+
+export function runUpgradeStatus(flags: StatusFlags): Promise<number> {
+  return withStatusSource(flags, async (source) => {
+    const progress = upgradeProgressOf((await source.survey()).nodes);
+    if (progress === undefined)
+      throw new ConfigError('no node has reported its version: run "quorate doctor"');
+    if (flags.json) printJson(progress);
+    else printLines([progress.summary, ...progress.nodes.map(({ summary }) => summary)]);
+    return 0;
+  });
+}
+
+export async function runUpgradeFinalize(flags: FlagValues<typeof CLUSTER_FLAGS>): Promise<number> {
+  const sql = new MemberSql(Connector.of(flags, { prefersDemo: true }));
+  try {
+    await sql.queryWithRetries('ALTER CLUSTER FINALIZE UPGRADE');
+  } catch (error) {
+    if (codeOf(error) !== SYNTAX_ERROR) throw error;
+    throw new ConfigError(
+      'cannot finalize the upgrade: the connected node runs an older version; upgrade every node first',
+    );
+  } finally {
+    sql.close();
+  }
+  printLines(['quorate: the upgrade is finalized']);
+  return 0;
+}
