@@ -136,7 +136,7 @@ function* dropDatabase(
   statement: DropDatabase,
 ): Steps<void> {
   const { catalog } = editor.ports;
-  const database = checkDropDatabase(editor, yield* catalog.roles(), statement);
+  const database = checkDropDatabase(editor, yield* editor.newestRoles(), statement);
   if (database === undefined) return;
   const { oid, name } = database;
   yield* requireNoOtherSessions(ports, oid, `database "${name}"`, statement.isForced);

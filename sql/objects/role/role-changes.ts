@@ -292,6 +292,7 @@ export function* dropRole(editor: SchemaEditor, statement: DropRole): Steps<void
   const { ports } = editor;
   const { user } = ports;
   const privileges = yield* editor.userPrivileges();
+  const cached = yield* editor.roles();
   let roles = yield* editor.newestRoles();
   // A statement that drops nothing depends only on the absence of its roles.
   const names = statement.roles.map(({ name }) => name);
@@ -300,6 +301,10 @@ export function* dropRole(editor: SchemaEditor, statement: DropRole): Steps<void
   if (!createsRoles(privileges, roles)) throw denied('permission denied to drop role');
   if (!editor.dependOn(roles, `absent ${JSON.stringify(names)}`, dropsNothing))
     roles = yield* editor.lockedRoles();
+  else if (!dropsNothing(cached)) {
+    // An earlier attempt has committed without invalidating the caches, so other nodes may still accept the role.
+    yield* editor.writeRoles(yield* editor.lockedRoles());
+  }
   for (const spec of statement.roles) {
     if (spec.who !== undefined || spec.name === 'public') {
       const message = 'cannot use special role specifier in DROP ROLE';

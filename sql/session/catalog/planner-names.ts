@@ -357,7 +357,11 @@ export class StatementNames implements CatalogNames, PrivilegesPort {
       case 'named': {
         const { schema, name } = entry;
         const schemas = schema === undefined ? this.#ctx.settings.config.searchPath : [schema];
+        const cached = schemas.map((each) => this.#ctx.shared.catalogCache.byName(each, name));
         const found = yield* this.#with((catalog) => catalog.inPath(schemas, name));
+        // The search through the path may have ended at a cached descriptor, which can be stale.
+        if (found !== undefined && this.#catalog?.isPrivate !== true && cached.includes(found))
+          this.#fromCache.add(found);
         this.#found.set(`${schema ?? ''}\0${name}`, found);
       }
     }
