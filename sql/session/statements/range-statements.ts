@@ -117,7 +117,9 @@ export function* transferLeader(
   yield* wait(ctx.shared.kv.transferLeader(range, node, ctx.signal));
   const [place] = (yield* leaderPreferences(ctx)).get(tableIdOf(found.start) ?? 0) ?? [];
   const there = ctx.shared.kv.nodes().find(({ nodeId }) => nodeId === node);
-  if (place !== undefined && there !== undefined && !isAt(there, place)) {
+  if (there?.isUp === false)
+    ctx.warn(SQLSTATE.WARNING, `node ${node} does not answer, so it may not become the leader`);
+  else if (place !== undefined && there !== undefined && !isAt(there, place)) {
     const message = `the table of range ${range} has leader preference '${place}', so leadership will soon move back`;
     ctx.warn(SQLSTATE.WARNING, message);
   }
