@@ -33,6 +33,8 @@ export interface ActingUser {
 /** An index that is to be backfilled, with its name for messages. */
 export interface NamedBuild extends IndexBuild {
   readonly name: string;
+  /** Unlike the index id, the OID stays the same if another statement rebuilds the index. */
+  readonly oid: number;
 }
 
 export interface SchemaPorts {

@@ -146,13 +146,14 @@ describe('an index of a large table', () => {
     cluster.crash(other);
     await world.run(5000);
     client = await connect(setting.leader);
-    expect(await run('CREATE INDEX t_lost ON t (n)')).toBe('42P07');
+    const listed = "SELECT FROM pg_class WHERE relname = 't_lost'";
+    expect(await run(listed)).toBe('SELECT 1');
     const sweeper = new GarbageSweeper(must(cluster.kv(setting.leader)), {
       scheduler: { after: () => ({ cancel: () => undefined }) },
     });
     await world.settle(sweeper.sweep());
     await world.settle(sweeper.sweep());
-    expect(await run('CREATE INDEX t_lost ON t (n)')).toBe('CREATE INDEX');
+    expect(await run(listed)).toBe('SELECT 0');
   });
 });
 

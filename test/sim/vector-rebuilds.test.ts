@@ -66,7 +66,8 @@ async function expectTrained() {
   expect(await run(search)).toBe('SELECT 1 10');
   expect(await run(`EXPLAIN ${search}`)).toContain('Lists: 10');
   expect(
-    await run(`SELECT count(*) FROM pg_indexes WHERE tablename = 't' AND indexdef ~ 'ivfflat'`),
+    await run(`SELECT count(*) FROM pg_index
+      WHERE indrelid = 't'::regclass AND pg_get_indexdef(indexrelid) ~ 'ivfflat'`),
   ).toBe('SELECT 1 1');
   expect(await run('SELECT * FROM quorate_check_catalog()')).toBe('SELECT 0');
 }

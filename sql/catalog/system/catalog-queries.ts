@@ -268,7 +268,8 @@ export const CATALOG_QUERIES: Readonly<Record<string, ViewQuery>> = {
       indexname: 'i.relname',
       indexdef: 'pg_get_indexdef(i.oid)',
     },
-    from: `${NAMED_INDEX} WHERE c.relkind IN ('r', 'm', 'p')`,
+    // Migrations skip the indexes that this view lists, so it omits those whose build may still fail.
+    from: `${NAMED_INDEX} WHERE c.relkind IN ('r', 'm', 'p') AND (x.indisvalid OR c.relkind = 'p')`,
   },
   pg_views: {
     columns: {

@@ -26,7 +26,7 @@ function* isComplete(
 ): Steps<boolean> {
   const table = yield* newestById(shared.kv, build.tableId, signal);
   const index =
-    table?.kind === 'table' ? table.indexes.find(({ name }) => name === build.name) : undefined;
+    table?.kind === 'table' ? table.indexes.find(({ oid }) => oid === build.oid) : undefined;
   return index !== undefined && index.isBuilding !== true;
 }
 
@@ -38,10 +38,12 @@ export function* completeIndex(ctx: SessionContext, build: NamedBuild): Steps<vo
   const { kv } = ctx.shared;
   const { signal } = ctx;
   const hold = new BuildLock(kv, signal, buildKey(build.tableId, build.indexId));
+  let isCommitted = false;
   try {
-    yield* commitBlock(ctx);
-    // It is safe to take the build lock only now, because the sweeper never treats a new build as abandoned.
+    // The lock precedes the commit, so that another CREATE INDEX never finds the new build unlocked.
     yield* wait(hold.renew());
+    yield* commitBlock(ctx);
+    isCommitted = true;
     const format = new SessionEvalContext(ctx);
     const { clock } = ctx.shared.env;
     let renewedMs = clock.monotonicMs();
@@ -50,20 +52,21 @@ export function* completeIndex(ctx: SessionContext, build: NamedBuild): Steps<vo
       renewedMs = clock.monotonicMs();
       return hold.renew().then(ctx.pause);
     };
-    const onProgress = ({ index: { oid } }: IndexCodec, rowCount: number): void => {
-      ctx.reportProgress({ tableId: build.tableId, indexOid: oid ?? 0, rowCount });
+    const onProgress = (_: IndexCodec, rowCount: number): void => {
+      ctx.reportProgress({ tableId: build.tableId, indexOid: build.oid, rowCount });
     };
     const isFilled = yield* fillIndex({ ...execPorts(ctx), kv, format, pause, onProgress }, build);
     if (isFilled && (yield* wait(publishIndex(kv, build)))) return;
-    // A concurrent TRUNCATE or table rewrite may have completed the index.
+    // A concurrent TRUNCATE, REINDEX or table rewrite may have completed the index.
     if (yield* isComplete(ctx, build)) return;
     throw new SqlError(
       SQLSTATE.OBJECT_NOT_IN_PREREQUISITE_STATE,
-      'the index or its table was changed while the index was being built',
-      { hint: 'If the index does not exist, create it again.' },
+      `index "${build.name}" was dropped or replaced while it was being built`,
+      { hint: 'Repeat the statement with IF NOT EXISTS.' },
     );
   } catch (error) {
-    yield* wait(abandonIndex(kv, build).catch(() => false));
+    // After a failed commit, the index id may belong to another transaction's index.
+    if (isCommitted) yield* wait(abandonIndex(kv, build).catch(() => false));
     throw error;
   } finally {
     ctx.reportProgress(undefined);

@@ -1,8 +1,10 @@
 /** CREATE INDEX and CREATE SCHEMA. */
+import { must } from '../../../../base/assert.ts';
 import type { Steps } from '../../../../base/steps.ts';
 import { CLASS } from '../../../catalog/system/oids.ts';
 import type { CreateIndex, CreateSchema } from '../../../parser/ast/ast-schema.ts';
-import { noteBuild } from './index-build.ts';
+import { tableWithId } from '../partitions/inheritance-links.ts';
+import { dropWhenAbandoned, noteBuild } from './index-build.ts';
 import { indexConditionOf, indexColumnsOf, namesOfElements } from './index-columns.ts';
 import { requireFreeSchemaName } from '../../schema/rename-schema.ts';
 import { newOwner } from '../../../ddl/names/role-names.ts';
@@ -17,7 +19,7 @@ import { requireExecuteOnIndex } from '../../../ddl/execute-privileges.ts';
 import { isVectorIndex } from '../../../catalog/tables/vector-indexes.ts';
 
 export function* createIndex(editor: SchemaEditor, statement: CreateIndex): Steps<void> {
-  const table = yield* editor.requireTableOrMaterializedView(statement.table);
+  let table = yield* editor.requireTableOrMaterializedView(statement.table);
   const method = methodOf(statement);
   yield* editor.requireOwner(table);
   if (isVectorIndex(statement)) yield* checkVectorMethod(editor, statement);
@@ -26,6 +28,8 @@ export function* createIndex(editor: SchemaEditor, statement: CreateIndex): Step
     throw notSupported(`cannot create index on partitioned table "${table.name}" concurrently`);
   }
   const { schema } = table;
+  if (statement.name !== undefined && (yield* dropUnfinishedIndex(editor, schema, statement.name)))
+    table = yield* tableWithId(editor, table.id);
   if (statement.name !== undefined && (yield* editor.isRelationNameTaken(schema, statement.name))) {
     if (!statement.ifNotExists) yield* editor.requireFreeName(schema, statement.name);
     editor.ports.notice('42P07', `relation "${statement.name}" already exists, skipping`);
@@ -65,8 +69,25 @@ export function* createIndex(editor: SchemaEditor, statement: CreateIndex): Step
   else {
     const build = { tableId: table.id, indexId: index.id };
     yield* noteBuild(editor, build);
-    buildLater({ ...build, name });
+    const { indexes } = yield* tableWithId(editor, table.id);
+    buildLater({ ...build, name, oid: must(indexes.find(({ id }) => id === index.id)?.oid) });
   }
+}
+
+/**
+ * Frees the name if an unfinished index has it, and returns true in that case. Such an index may never become valid, so
+ * it must not satisfy IF NOT EXISTS.
+ */
+function* dropUnfinishedIndex(editor: SchemaEditor, schema: string, name: string): Steps<boolean> {
+  const entry = yield* editor.catalog.nameInTxn(schema, name);
+  if (entry?.kind !== 'index') return false;
+  const table = yield* tableWithId(editor, entry.id);
+  const index = table.indexes.find((each) => each.name === name);
+  if (index?.isBuilding !== true) return false;
+  yield* editor.requireOwner(table, { kind: 'index', name });
+  yield* dropWhenAbandoned(editor, table, index);
+  editor.ports.notice('00000', `replacing index "${name}", whose build was interrupted`);
+  return true;
 }
 
 /** Creates a schema. Does not run the schema elements that the statement may contain. */

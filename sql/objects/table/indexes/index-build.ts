@@ -4,10 +4,10 @@
  *
  * The backfill consists of many small transactions (see sql/exec/indexes/index-filler.ts), so a failure does not roll it back.
  * Instead, the session that runs it keeps the index's *build key* locked throughout. An unfinished index whose build
- * key is unlocked has been abandoned. It is dropped by the leader of the catalog's range, or by the next statement that
- * needs its name.
+ * key is unlocked has been abandoned. It is dropped by the next CREATE INDEX with its name, or by the garbage sweeper.
  *
- * The leader drops an index only if its build key was unlocked at two checks a minute apart.
+ * A builder can lose its lock without noticing, for example while its node is paused. That is safe, because it writes,
+ * publishes and drops only its own index id, and a committed id is never reused.
  */
 import type { KvClient, KvTxn, LockOptions, SessionTxn } from '../../../../base/kv/kv-client.ts';
 import { KvError, isAbort } from '../../../../base/kv/kv-errors.ts';
@@ -81,7 +81,10 @@ export class BuildLock {
     for (let tries = 1; ; tries++) {
       this.#txn ??= this.#kv.begin({ txnMaxBytes: TXN_BYTES, signal: this.#signal });
       try {
-        await tryLockBuild(this.#txn, this.#key);
+        const txn = this.#txn;
+        await tryLockBuild(txn, this.#key);
+        // The build record may be written later. A conflict with that write would release the lock.
+        txn.forgetReads({ readCount: 0 });
         return;
       } catch (error) {
         this.release();
@@ -125,6 +128,25 @@ export function* dropIndex(
   yield* editor.ports.catalog.removeName(table.schema, index.name);
   yield* editor.write(builder.finish());
   yield* editor.discard(table, [index]);
+}
+
+/**
+ * Waits for the builder of an unfinished index, and then drops the index in the editor's transaction. If the builder
+ * has published or dropped the index meanwhile, the snapshot moves and the statement restarts instead.
+ */
+export function* dropWhenAbandoned(
+  editor: SchemaEditor,
+  table: TableDescriptor,
+  index: IndexDescriptor,
+): Steps<void> {
+  const { txn, lock, buildLater } = editor.ports;
+  // A larger transaction keeps its timeout. The builder may be waiting for its locks, which deadlock detection misses.
+  const isUnlimited =
+    buildLater !== undefined && editor.ports.currentSetting('lock_timeout') === '0';
+  const key = buildKey(table.id, index.id);
+  yield* wait(txn.lock([key], undefined, isUnlimited ? { ...lock, timeoutMs: 0 } : lock));
+  yield* wait(txn.delete(key, undefined));
+  yield* dropIndex(editor, table, index);
 }
 
 /** Returns the unfinished indexes, both those being filled and those that were abandoned. */

@@ -90,15 +90,19 @@ export function* rebuildIndexes(
   table: TableDescriptor,
   isSelected: (index: IndexDescriptor) => boolean,
 ): Steps<void> {
-  const old = table.indexes.filter((index) => isSelected(index) && index.isBuilding !== true);
+  // An unfinished index is completed, unless it is only the replacement of a vector index.
+  const old = table.indexes.filter(
+    (index) => isSelected(index) && !(index.isBuilding && index.replacesOid !== undefined),
+  );
   if (old.length === 0) return;
   editor.requireNotInUse(table, 'REINDEX');
   const builder = TableBuilder.change(table);
   const renewed: IndexDescriptor[] = [];
-  for (const index of old) {
+  for (const before of old) {
+    const index = { ...before, isBuilding: undefined };
     const training = isVectorIndex(index) ? yield* trainingOf(editor, table, index) : undefined;
     renewed.push(
-      builder.changeIndex(index.name, (each) => ({ ...each, id: builder.newIndexId(), training })),
+      builder.changeIndex(index.name, () => ({ ...index, id: builder.newIndexId(), training })),
     );
   }
   const after = builder.finish();

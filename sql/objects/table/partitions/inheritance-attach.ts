@@ -216,6 +216,7 @@ function indexAttachError(whole: IndexOf, part: IndexOf): SqlError | undefined {
       `Index "${part.index.name}" is not an index on any partition of table "${whole.table.name}".`,
     );
   }
+  if (part.index.isBuilding === true) return notYet(`Index "${part.index.name}" is not valid yet.`);
   if (!isSameIndex(whole, part)) return unlike('The index definitions do not match.');
   if (!whole.index.isConstraint || part.index.isConstraint) return undefined;
   return unlike(
