@@ -33,6 +33,8 @@ export const COUNTER_DESCRIPTIONS = {
     netMessagesReceived: 'Messages received from other nodes.',
     netBytesSent: 'Bytes sent to other nodes.',
     netBytesReceived: 'Bytes received from other nodes.',
+    netFramesRelayed: 'Frames that this node has forwarded between two nodes whose link is broken.',
+    netLinksTimedOut: 'Connections to peers that this node has closed because they were silent.',
     netPeersSuspected:
       'Silent gossip neighbors that this node has reported, in a cluster of eight or more nodes.',
     clockRounds:

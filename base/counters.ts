@@ -26,6 +26,8 @@ export class Counters implements AllDescribed<Counters> {
   netBytesSent = 0;
   netBytesReceived = 0;
   netPeersSuspected = 0;
+  netFramesRelayed = 0;
+  netLinksTimedOut = 0;
 
   rangeReadsLocal = 0;
   rangeReadsRemote = 0;

@@ -23,6 +23,8 @@ interface EndpointOptions {
   readonly certificates?: PeerCertificates;
   readonly introduction?: Introduction;
   readonly reception?: JoinHandler;
+  /** The clock for the deadlines of connections. By default it stands still. */
+  readonly nowMs?: () => number;
 }
 
 const EMPTY_INTRODUCTION: Introduction = { own: () => '', refusalOf: () => undefined };
@@ -40,6 +42,7 @@ export async function startEndpoint(
     certificates,
     introduction = EMPTY_INTRODUCTION,
     reception,
+    nowMs = () => 0,
   }: EndpointOptions = {},
 ): Promise<Endpoint> {
   const peers = [...ports].map(([id, port]) => ({ id, host: LOOPBACK, port }));
@@ -57,6 +60,8 @@ export async function startEndpoint(
       port,
       peers,
       queuesBytesMax: 1 << 28,
+      clock: { nowMs },
+      onTimeout: () => note('timeout'),
       onRemoved: () => note('struck off'),
       ...(reception === undefined ? {} : { reception }),
     },

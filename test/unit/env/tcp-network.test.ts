@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import net from 'node:net';
 import pg from 'pg';
-import { afterEach, describe, expect, it } from 'vitest';
+import { afterEach, describe, expect, it, onTestFinished } from 'vitest';
 import type { NodeId } from '../../../base/ids.ts';
 import { nodeId } from '../../../base/ids.ts';
 import { httpRequest } from '../../support/http-client.ts';
@@ -315,4 +315,80 @@ it('a port that is in use fails with port_taken', async () => {
   const at = await ports();
   await startEndpoint(A, at);
   await expect(startEndpoint(A, at)).rejects.toMatchObject({ code: 'port_taken' });
+});
+
+describe('a silent connection', () => {
+  /** Forwards connections to a port. `forget` drops the bytes of all that are open, as a firewall would. */
+  async function firewall(port: number): Promise<{ port: number; forget: () => void }> {
+    const sockets: net.Socket[] = [];
+    const server = net.createServer((near) => {
+      const far = net.connect({ host: LOOPBACK, port });
+      for (const socket of [near, far]) sockets.push(socket.on('error', () => near.destroy()));
+      near.pipe(far).pipe(near);
+    });
+    onTestFinished(() => {
+      server.close();
+      for (const socket of sockets) socket.destroy();
+    });
+    await once(server.listen(0, LOOPBACK), 'listening');
+    const forget = (): void => sockets.forEach((socket) => socket.unpipe());
+    return { port: (server.address() as net.AddressInfo).port, forget };
+  }
+
+  /** Runs through the deadline in about two ticks of the network. */
+  const fastClock = (): number => 5 * performance.now();
+
+  it('is replaced, and the peer is reported as down in between', async () => {
+    const at = await ports();
+    const b = await startEndpoint(B, at);
+    const wall = await firewall(at.get(B)!);
+    let nowMs = (): number => 0;
+    const a = await startEndpoint(A, new Map(at).set(B, wall.port), { nowMs: () => nowMs() });
+    await until(a, () => a.events.includes('up 2'));
+    wall.forget();
+    // An acknowledgement that is in flight covers the frames before it, so keep sending as a node does.
+    const pings = setInterval(() => a.network.send(B, Buffer.from('ping')), 20);
+    onTestFinished(() => clearInterval(pings));
+    nowMs = fastClock;
+    await until(a, () => a.events.includes('timeout'));
+    const frozenMs = fastClock();
+    nowMs = () => frozenMs;
+    await until(b, () => b.frames.length > 0);
+    expect(a.events).toEqual(['up 2', 'timeout', 'down 2', 'up 2']);
+  });
+
+  it('is not replaced by one that only the kernel of a paused peer has accepted', async () => {
+    const at = await ports();
+    const accepted: net.Socket[] = [];
+    const paused = net.createServer((socket) => accepted.push(socket.on('error', () => undefined)));
+    await once(paused.listen(at.get(B), LOOPBACK), 'listening');
+    onTestFinished(() => {
+      paused.close();
+      for (const socket of accepted) socket.destroy();
+    });
+    let nowMs = (): number => 0;
+    const a = await startEndpoint(A, at, { nowMs: () => nowMs() });
+    const inbound = await connect(a.network.port);
+    accepted.push(inbound);
+    inbound.write(hello('one', 2));
+    await until(a, () => a.events.includes('up 2'));
+    nowMs = fastClock;
+    while (accepted.length < 4) await once(paused, 'connection');
+    expect(a.events).toEqual(['up 2', 'timeout', 'down 2']);
+  });
+
+  it('is prevented by acknowledging a frame before it is complete', async () => {
+    const a = await startEndpoint(A, await ports());
+    const socket = await connect(a.network.port);
+    let bytes = 0;
+    socket.on('data', (chunk: Buffer) => (bytes += chunk.length));
+    socket.write(hello('one', 2));
+    const frame = framed(Buffer.alloc(100));
+    // The hello is acknowledged twice.
+    while (bytes < 8) await once(socket, 'data');
+    socket.write(frame.subarray(0, 50));
+    await once(socket, 'data');
+    expect([bytes, a.frames.length]).toEqual([12, 0]);
+    socket.destroy();
+  });
 });

@@ -1,6 +1,10 @@
 /**
  * The outgoing connection to one peer, on which this node sends its frames. It reconnects with exponential backoff
  * whenever it is lost.
+ *
+ * TCP alone would wait about 15 minutes on a connection that a firewall has forgotten, and after a partition it resumes
+ * only at its next retransmission. So the peer acknowledges the bytes that it receives, and a connection that stays
+ * without an acknowledgement for `ANSWER_MAX_MS` is replaced. A large frame on a slow link is acknowledged in parts.
  */
 import net from 'node:net';
 import { performance } from 'node:perf_hooks';
@@ -37,11 +41,19 @@ const RECONNECT_MIN_MS = 50;
 const RECONNECT_MAX_MS = 500;
 /** A connection that lasted this long counts as healthy, and resets the reconnect backoff. */
 const STEADY_MS = 1000;
-const HANDSHAKE_MAX_MS = 5000;
+/** The longest wait for a TCP connection, for its TLS handshake, and for an acknowledgement. */
+const ANSWER_MAX_MS = 2000;
+/** The empty frame that the peer sends back when it has received more bytes. */
+export const ACKNOWLEDGEMENT = withLength(new Uint8Array(0));
 
 /** The services and callbacks that the network provides to a link. */
 interface LinkHost {
   readonly refusals: RefusalLog;
+  /** Responsive time, so that a stall of this node is not the peer's silence. */
+  readonly nowMs: () => number;
+  /** False if the peer's release is unknown, or sends no acknowledgements. */
+  readonly isAcknowledging: () => boolean;
+  readonly onTimeout: () => void;
   readonly protocol: () => number;
   readonly introduction: () => string;
   readonly onChange: () => void;
@@ -53,7 +65,11 @@ export class PeerLink {
   readonly #options: LinkOptions;
   readonly #host: LinkHost;
   #socket: net.Socket | undefined;
-  #isUp = false;
+  #isConnected = false;
+  /** Since when an answer has been due. Undefined if none is. */
+  #awaitedMs: number | undefined;
+  /** Set from a timeout until the next acknowledgement, because the kernel of a paused peer still accepts connections. */
+  #wasSilent = false;
   #isClosed = false;
   #upSinceMs = 0;
   #delayMs = RECONNECT_MIN_MS;
@@ -65,7 +81,17 @@ export class PeerLink {
   }
 
   get isUp(): boolean {
-    return this.#isUp;
+    return this.#isConnected && !(this.#wasSilent && this.#host.isAcknowledging());
+  }
+
+  /** Closes the connection if an answer is overdue. It is then opened again. */
+  check(): void {
+    if (this.#awaitedMs === undefined || this.#host.nowMs() - this.#awaitedMs < ANSWER_MAX_MS)
+      return;
+    if (this.#isConnected && !this.#host.isAcknowledging()) return;
+    if (this.isUp) this.#host.onTimeout();
+    this.#wasSilent = true;
+    this.#socket?.destroy();
   }
 
   connect(): void {
@@ -78,7 +104,7 @@ export class PeerLink {
       this.#watch(socket);
     } else {
       const socket = connectSecurely(certificates, { host, port });
-      socket.setTimeout(HANDSHAKE_MAX_MS, () => socket.destroy());
+      socket.on('connect', () => this.#awaitAnswer());
       socket.on('secureConnect', () => this.#onSecure(socket));
       this.#watch(socket);
     }
@@ -86,11 +112,18 @@ export class PeerLink {
 
   #watch(socket: net.Socket): void {
     this.#socket = socket;
-    // The only message that a peer ever sends back on this connection is a refusal.
+    // The resolver has its own timeouts, which may be longer.
+    if (net.isIP(this.#peer.host) === 0) socket.on('lookup', () => this.#awaitAnswer());
+    else this.#awaitAnswer();
+    // A peer sends back only acknowledgements, or a refusal.
     const splitter = new FrameSplitter();
     socket.on('data', (chunk: Buffer) => {
       splitter.push(chunk);
-      const answer = splitter.next(HELLO_BYTES_MAX);
+      let answer = splitter.next(HELLO_BYTES_MAX);
+      while (answer !== undefined && answer !== 'bad' && answer.length === 0) {
+        this.#onAcknowledged();
+        answer = splitter.next(HELLO_BYTES_MAX);
+      }
       if (answer === undefined) return;
       const reason = answer === 'bad' ? undefined : decodeRefusal(answer);
       socket.destroy();
@@ -108,6 +141,17 @@ export class PeerLink {
     socket.on('close', () => this.#onClose());
   }
 
+  #awaitAnswer(): void {
+    this.#awaitedMs = this.#host.nowMs();
+  }
+
+  #onAcknowledged(): void {
+    this.#awaitedMs = undefined;
+    if (!this.#wasSilent) return;
+    this.#wasSilent = false;
+    this.#host.onChange();
+  }
+
   #onSecure(socket: tls.TLSSocket): void {
     const { id, host } = this.#peer;
     const problem = certificateProblem(socket, {
@@ -116,7 +160,6 @@ export class PeerLink {
       host,
     });
     if (problem === undefined) {
-      socket.setTimeout(0);
       this.#onConnected(socket);
       return;
     }
@@ -126,7 +169,8 @@ export class PeerLink {
 
   #onConnected(socket: net.Socket): void {
     const { self: from, clusterId } = this.#options;
-    this.#isUp = true;
+    this.#isConnected = true;
+    this.#awaitAnswer();
     this.#upSinceMs = performance.now();
     const introduction = this.#host.introduction();
     const protocol = this.#host.protocol();
@@ -149,7 +193,8 @@ export class PeerLink {
    */
   send(frame: Uint8Array, queueBytesMax: number): boolean {
     const socket = this.#socket;
-    if (!this.#isUp || socket === undefined) return true;
+    if (!this.isUp || socket === undefined) return true;
+    this.#awaitedMs ??= this.#host.nowMs();
     const isSmall = frame.length <= COPY_BYTES_MAX;
     if (socket.writableLength > queueBytesMax + (isSmall ? RESERVE_BYTES : 0)) return false;
     if (isSmall) {
@@ -171,9 +216,10 @@ export class PeerLink {
   }
 
   #onClose(): void {
-    const wasUp = this.#isUp;
-    this.#isUp = false;
-    if (wasUp) {
+    const wasConnected = this.#isConnected;
+    this.#isConnected = false;
+    this.#awaitedMs = undefined;
+    if (wasConnected) {
       if (performance.now() - this.#upSinceMs >= STEADY_MS) {
         this.#delayMs = RECONNECT_MIN_MS;
         this.#host.refusals.forget(`to node ${this.#peer.id}`);

@@ -6,12 +6,14 @@
  * Delivery is best effort: a frame is dropped if its peer is not connected or the peer's queue is full. A peer counts
  * as up only while both connections exist, because a request on one is answered on the other. Frames on one connection
  * arrive in order, and a peer's new connection closes its old one. An oversized frame or an invalid hello closes only
- * that connection. The set of peers follows the cluster's membership record.
+ * that connection. The dialing node replaces a silent connection (peer-link.ts). The set of peers follows the cluster's
+ * membership record.
  */
 import net from 'node:net';
 import tls from 'node:tls';
 import { QuorateError } from '../../../errors.ts';
 import type { NodeId } from '../../../ids.ts';
+import type { ResponsiveClock } from '../../../responsive-clock.ts';
 import { protocolOf } from '../../../wrong-port.ts';
 import type { Logger, Network, NetworkHandlers, PeerMembership } from '../../env.ts';
 import type { JoinHandler, ReceivedJoinRequest } from './join-protocol.ts';
@@ -33,8 +35,9 @@ import {
 } from './peer-hello.ts';
 import type { Hello } from './peer-hello.ts';
 import type { LinkOptions, PeerAddress } from './peer-link.ts';
-import { PeerLink } from './peer-link.ts';
+import { ACKNOWLEDGEMENT, PeerLink } from './peer-link.ts';
 import { TLS_HANDSHAKE, certificateProblem, tlsAcceptor } from './peer-tls.ts';
+import { writeDirectly } from '../net/direct-write.ts';
 import { RefusalLog } from '../net/refusal-log.ts';
 import { SERVER_OPTIONS, withSharedReads } from '../net/shared-reads.ts';
 import { rejectWrongPort } from '../net/wrong-port.ts';
@@ -47,7 +50,11 @@ export interface TcpNetworkOptions extends LinkOptions {
   readonly peers: readonly PeerAddress[];
   /** Limit on the bytes queued for all peers, divided equally among them. Frames beyond a peer's share are dropped. */
   readonly queuesBytesMax: number;
+  /** The clock that judges a peer's silence. */
+  readonly clock: Pick<ResponsiveClock, 'nowMs'>;
   readonly onDropped?: () => void;
+  /** Called when a silent connection is replaced. */
+  readonly onTimeout?: () => void;
   /** Handles requests from nodes that are not peers yet. If omitted, they are rejected. */
   readonly reception?: JoinHandler;
   /** Called when a member reports that this node was removed from the cluster. */
@@ -56,6 +63,10 @@ export interface TcpNetworkOptions extends LinkOptions {
 
 const FRAME_BYTES_MAX = 256 * 1024 * 1024;
 const HIGH_WATER_BYTES = 1 << 20;
+/** The interval at which received bytes are acknowledged, and links are checked. */
+const TICK_MS = 250;
+/** The first release that sends and accepts acknowledgements. */
+const ACKNOWLEDGING_RELEASE = 6;
 const ONLY_NODES =
   'this port is for the other nodes of the cluster: connect SQL clients to the port set by --sql-port ' +
   '(7432 by default), and HTTP clients to the port set by --http-port';
@@ -68,6 +79,8 @@ export class TcpNetwork implements Network {
   readonly #sockets = new Set<net.Socket>();
   readonly #pendingHandshakes = new PendingHandshakes();
   readonly #inbound = new Map<NodeId, net.Socket>();
+  /** The peers that have sent bytes since their last acknowledgement. */
+  readonly #unacknowledged = new Set<NodeId>();
   readonly #up = new Set<NodeId>();
   /** The release of each peer, from the hello of its latest connection. */
   readonly #releases = new Map<NodeId, number>();
@@ -75,6 +88,7 @@ export class TcpNetwork implements Network {
   #peers: readonly PeerAddress[];
   /** The membership record. Undefined as long as membership has never changed. */
   #membership: PeerMembership | undefined;
+  #ticker: NodeJS.Timeout | undefined;
   #server: net.Server | undefined;
   #handlers: NetworkHandlers | undefined;
 
@@ -88,6 +102,7 @@ export class TcpNetwork implements Network {
   async start(handlers: NetworkHandlers): Promise<void> {
     this.#handlers = handlers;
     await this.#listen();
+    this.#ticker = setInterval(() => this.#tick(), TICK_MS).unref();
     this.#updateLinks(handlers);
   }
 
@@ -112,6 +127,22 @@ export class TcpNetwork implements Network {
       this.#updateLinks(this.#handlers);
   }
 
+  #tick(): void {
+    for (const peer of this.#unacknowledged) this.#acknowledge(peer);
+    this.#unacknowledged.clear();
+    for (const link of this.#links.values()) link.check();
+  }
+
+  #acknowledge(peer: NodeId): void {
+    const socket = this.#inbound.get(peer);
+    if (socket?.writableLength === 0 && this.#isAcknowledging(peer))
+      writeDirectly(socket, ACKNOWLEDGEMENT);
+  }
+
+  #isAcknowledging(peer: NodeId): boolean {
+    return (this.#releases.get(peer) ?? this.#clusterVersion) >= ACKNOWLEDGING_RELEASE;
+  }
+
   #disconnect(peer: NodeId): void {
     const link = this.#links.get(peer);
     this.#links.delete(peer);
@@ -127,6 +158,7 @@ export class TcpNetwork implements Network {
 
   /** Closes all connections, and resolves when the port is free again. */
   stop(): Promise<void> {
+    clearInterval(this.#ticker);
     for (const link of this.#links.values()) link.close();
     for (const socket of this.#sockets) socket.destroy();
     const server = this.#server;
@@ -143,7 +175,7 @@ export class TcpNetwork implements Network {
 
   /** Opens a link to each current peer, and closes the connections to former peers. */
   #updateLinks(handlers: NetworkHandlers): void {
-    const { self, onRemoved } = this.#options;
+    const { self, clock, onRemoved, onTimeout } = this.#options;
     for (const id of this.#links.keys()) {
       if (!this.#peers.some((peer) => peer.id === id)) this.#disconnect(id);
     }
@@ -151,6 +183,12 @@ export class TcpNetwork implements Network {
       if (peer.id === self || this.#links.has(peer.id)) continue;
       const link = new PeerLink(peer, this.#options, {
         refusals: this.#refusals,
+        nowMs: () => clock.nowMs(),
+        isAcknowledging: () => this.#isAcknowledging(peer.id),
+        onTimeout: () => {
+          this.#log.info({ peer: peer.id }, 'network: replacing a silent connection to a peer');
+          onTimeout?.();
+        },
         protocol: () => this.#clusterVersion,
         introduction: () => handlers.introduction.own(),
         onChange: () => this.#onChange(peer.id),
@@ -236,6 +274,7 @@ export class TcpNetwork implements Network {
         rejectWrongPort(socket, chunk, { protocol, text: ONLY_NODES });
         return;
       }
+      if (from !== undefined) this.#unacknowledged.add(from);
       splitter.push(chunk);
       // A handler may close the connection, and any frames still buffered must then be ignored.
       while (!socket.destroyed) {
@@ -277,6 +316,8 @@ export class TcpNetwork implements Network {
       this.#onChange(from);
     }
     this.#inbound.set(from, socket);
+    this.#unacknowledged.add(from);
+    this.#acknowledge(from);
     this.#onChange(from);
   }
 

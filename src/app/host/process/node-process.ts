@@ -336,7 +336,9 @@ async function openNode(
     reception,
     onRemoved,
     queuesBytesMax: peerQueuesBytes,
+    clock: env.responsive,
     onDropped: () => env.counters.netFramesDropped++,
+    onTimeout: () => env.counters.netLinksTimedOut++,
   };
   const stateDir = path.join(dir, 'state');
   const scratch = new NodeScratchFiles(path.join(dir, 'scratch'));
