@@ -139,6 +139,7 @@ export const PROBES = [
   'subscription: a large transaction was applied in segments',
   'subscription: an interrupted copy was undone',
   'subscription: an ambiguous commit had taken effect',
+  'transport: frames were relayed around a broken link',
   'transport: frames from two incarnations of a peer were interleaved',
   'vote: an abort was recorded for an unprepared attempt',
 ] as const;

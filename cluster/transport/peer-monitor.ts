@@ -1,6 +1,6 @@
 /**
- * A heartbeat failure detector. A peer is up if it is connected, does not leave this node waiting for `SILENT_MS`, and
- * reports that it hears this node.
+ * A heartbeat failure detector. A peer is up if it is connected, directly or through a relay, does not leave this node
+ * waiting for `SILENT_MS`, and reports that it hears this node.
  *
  * A paused process or a vanished machine keeps its TCP connections open for minutes, and callers should try another
  * node long before that. So a node pings its *neighbors* continuously, and a neighbor that is silent for `SILENT_MS`
@@ -10,7 +10,7 @@
  *
  * A ping reports whether the sender hears the receiver. With a one-way partition, both sides therefore treat each other
  * as down, since neither would get a response. A ping also reports how many peers the sender can reach, so that
- * leadership can move to better-connected nodes.
+ * leadership can move to better-connected nodes where no relay helps, as beside an older release.
  *
  * The result is only a hint for routing and for giving up on calls. Safety does not depend on it.
  */
@@ -49,6 +49,8 @@ export interface PeerMonitorPorts {
   /** Sends the ping of a cluster without gossip, which cannot ask for a reply. */
   ping(peer: NodeId, ping: Ping): void;
   onChange(peer: NodeId, isUp: boolean): void;
+  /** Called after each round of pings. */
+  onTick?(): void;
 }
 
 /** The detector's view of the gossip overlay. */
@@ -154,6 +156,11 @@ export class PeerMonitor {
     this.#setUp(peer, false);
   }
 
+  /** Counts a peer as down until it is heard from again. */
+  giveUp(peer: NodeId): void {
+    this.#setUp(peer, false);
+  }
+
   /**
    * Handles a ping, which reports whether the peer hears this node. `onHeard` has already been called for its frame.
    */
@@ -210,6 +217,7 @@ export class PeerMonitor {
       const isBetter = this.#up.has(peer) && this.#reachOf(peer) > this.#up.size;
       state.betterSinceMs = isBetter ? (state.betterSinceMs ?? now) : undefined;
     }
+    this.#ports.onTick?.();
   }
 
   #watch(peer: NodeId, state: PeerState, silentMs: number): void {

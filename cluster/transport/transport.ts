@@ -1,6 +1,7 @@
 /**
  * The RPC layer between nodes, on top of the `Network` port. It carries Raft messages, casts (one-way messages) and
- * calls (request and response). All messages to a peer in one event-loop iteration are batched into one frame.
+ * calls (request and response). All messages to a peer in one event-loop iteration are batched into one frame. If
+ * the link to the peer is broken, other nodes forward the frame (see `Relay`).
  *
  *   frame    stamp (HLC, wall clock for CLOCK-4, sender's epoch, sequence number), then messages
  *   message  kind, fields, body (encoded by the message's codec, or by Raft)
@@ -29,11 +30,13 @@ import type { BodyCodec } from './body-codec.ts';
 import { writeSized } from './body-codec.ts';
 import type { Deadline } from './deadlines.ts';
 import { Deadlines } from './deadlines.ts';
+import { ENVELOPE_MARK } from './envelope.ts';
 import { FrameSenders } from './frame-senders.ts';
 import { FrameWindow } from './frame-window.ts';
 import type { Ping } from './peer-monitor.ts';
 import { PeerMonitor } from './peer-monitor.ts';
 import type { PeerCall, PeerMessage } from './peer-message.ts';
+import { Relay } from './relay.ts';
 import { must } from '../../base/assert.ts';
 
 export type TransportErrorCode =
@@ -70,6 +73,8 @@ export interface CallOptions {
 
 export interface TransportPorts {
   readonly self: NodeId;
+  /** Returns the other members. */
+  peers(): readonly NodeId[];
   /** Returns the release that the peer is known to run at least. */
   versionOf(peer: NodeId): number;
   /** Returns the HLC value for a frame that is about to be sent. */
@@ -140,6 +145,7 @@ export class Transport {
    */
   readonly #serving = new Map<NodeId, ChurnMap<number, Cancellation>>();
   readonly #peerMonitor: PeerMonitor;
+  readonly #relay: Relay;
   readonly #deadlines: Deadlines;
   /** Random id of this process. Within an epoch, the frames to each peer are numbered from 1. */
   readonly #epoch: number;
@@ -171,15 +177,27 @@ export class Transport {
     this.#peerMonitor = new PeerMonitor(env, {
       ping: (peer, ping) => this.#ping(peer, ping),
       onChange: (peer, isUp) => this.#onPeer(peer, isUp),
+      onTick: () => this.#relay.onTick(),
+    });
+    this.#relay = new Relay({
+      env,
+      network,
+      monitor: this.#peerMonitor,
+      self: ports.self,
+      epoch: this.#epoch,
+      peers: () => ports.peers(),
+      versionOf: (peer) => ports.versionOf(peer),
+      introduction: () => this.introduction,
+      onFrame: (from, frame) => this.#onFrame(from, frame, true),
     });
   }
 
   async start(): Promise<void> {
     await this.#network.start({
       introduction: this.introduction,
-      onFrame: (from, frame) => this.#onFrame(from, frame),
-      onPeerUp: (peer) => this.#peerMonitor.onConnected(peer),
-      onPeerDown: (peer) => this.#peerMonitor.onLost(peer),
+      onFrame: (from, frame) => this.#onFrame(from, frame, false),
+      onPeerUp: (peer) => this.#relay.onConnected(peer),
+      onPeerDown: (peer) => this.#relay.onDisconnected(peer),
     });
     this.#peerMonitor.start();
   }
@@ -196,6 +214,11 @@ export class Transport {
 
   isUp(peer: NodeId): boolean {
     return this.#peerMonitor.isUp(peer);
+  }
+
+  /** Returns the node that forwards this node's frames to a peer, or undefined if none does. */
+  viaOf(peer: NodeId): NodeId | undefined {
+    return this.#relay.viaOf(peer);
   }
 
   peersUp(): NodeId[] {
@@ -434,7 +457,7 @@ export class Transport {
     const bytes = isLarge ? frame.view() : frame.copy();
     this.#env.counters.netFramesSent++;
     this.#env.counters.netBytesSent += bytes.length;
-    this.#network.send(to, bytes);
+    this.#relay.send(to, bytes);
     if (isLarge) this.#frames.delete(to);
     else frame.reset();
   }
@@ -444,6 +467,7 @@ export class Transport {
   #onPeer(peer: NodeId, isUp: boolean): void {
     if (!isUp) {
       this.#env.log.info({ peer }, 'transport: lost contact with a peer');
+      this.#relay.onDown(peer);
       for (const [id, call] of [...this.#outstanding]) {
         if (call.to !== peer) continue;
         this.#take(id)?.reject(
@@ -457,12 +481,16 @@ export class Transport {
     for (const watch of this.#peerWatchers) watch(peer, isUp);
   }
 
-  #onFrame(from: NodeId, frame: Uint8Array): void {
+  #onFrame(from: NodeId, frame: Uint8Array, isRelayed: boolean): void {
     try {
-      this.#env.counters.netFramesReceived++;
-      this.#env.counters.netBytesReceived += frame.length;
       const reader = new ByteReader(frame);
       const hlc = reader.f64() as Timestamp;
+      if (hlc === ENVELOPE_MARK && !isRelayed) {
+        this.#relay.onEnvelope(from, reader);
+        return;
+      }
+      this.#env.counters.netFramesReceived++;
+      this.#env.counters.netBytesReceived += frame.length;
       const wallMs = reader.f64();
       const epoch = reader.f64();
       const seq = reader.f64();

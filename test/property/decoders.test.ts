@@ -22,6 +22,8 @@ import {
 } from '../../base/env/node/peers/peer-hello.ts';
 import { SimSwitch } from '../../src/app/sim/switch.ts';
 import { SimClock, SimProcess, SimWorld } from '../../src/app/sim/world.ts';
+import { RELEASE_VERSION } from '../../base/version.ts';
+import { encodeEnvelope, encodeGreeting } from '../../cluster/transport/envelope.ts';
 import { Transport } from '../../cluster/transport/transport.ts';
 import { CUTS, mutationsOf, piecesOf } from '../support/mutations.ts';
 import { call } from '../../cluster/transport/peer-message.ts';
@@ -118,7 +120,8 @@ describe('between nodes', () => {
       const { env } = new SimProcess(world, new SimClock(world, { skewMs: 0, rate: 1 }));
       const transport = new Transport(env, network, {
         self: id,
-        versionOf: () => 1,
+        peers: () => [id === A ? B : A],
+        versionOf: () => RELEASE_VERSION,
         readHlc: () => 1000 as Timestamp,
         onStamp: () => undefined,
       });
@@ -134,7 +137,12 @@ describe('between nodes', () => {
     a!.cast(B, ECHO, body);
     a!.sendRaft(B, rangeId(7), Buffer.from('entries'));
     await world.run(5);
-    const samples = [...sent];
+    const greeting = encodeGreeting({ session: 1, introduction: '' });
+    const samples = [
+      ...sent,
+      Buffer.from(encodeEnvelope({ kind: 'frame', to: B, path: [A], body: sent[0]! })),
+      Buffer.from(encodeEnvelope({ kind: 'probe', to: B, path: [A], body: greeting })),
+    ];
     fc.assert(
       fc.property(mutationsOf(samples), (frame) => handlers[1]!.onFrame(A, frame)),
       { seed: SEED, numRuns: 2000 },

@@ -1,6 +1,6 @@
 /**
- * Delivers deadlock detection messages between gateways. If two gateways cannot reach each other, a third node relays
- * the message.
+ * Delivers deadlock detection messages between gateways. Beside older releases, which do not relay frames, two gateways
+ * may be unable to reach each other. A third node then forwards the message.
  */
 import type { NodeId, TxnId } from '../../../base/ids.ts';
 import { makeAttemptId, txnNode } from '../../../base/ids.ts';

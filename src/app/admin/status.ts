@@ -150,6 +150,8 @@ export interface PeerStatus {
   readonly nodeId: number;
   readonly host: string;
   readonly isUp: boolean;
+  /** The node that relays the frames to the peer while their direct link is broken. */
+  readonly via?: number | undefined;
   readonly locality?: string | undefined;
   /** Round-trip time from the last completed measurement, which an earlier status request may have started. */
   readonly roundTripMs?: number | undefined;

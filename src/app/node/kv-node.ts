@@ -136,6 +136,7 @@ export abstract class KvNode {
     );
     this.transport = new Transport(env, network, {
       self: this.#self,
+      peers: () => this.membership.peers,
       versionOf: (peer) => this.version.of(peer),
       readHlc: () => this.hlc.read(),
       onStamp: (from, hlc, wallMs) => {

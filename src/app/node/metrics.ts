@@ -42,8 +42,8 @@ export const STATUS_GAUGES: readonly Gauge[] = [
   ],
   [
     'quorate_peer_up',
-    '1 if the peer in the label "node" is reachable, otherwise 0.',
-    perPeer(({ isUp }) => Number(isUp)),
+    '1 if the peer in the label "node" is reachable without a relay, otherwise 0.',
+    perPeer(({ isUp, via }) => Number(isUp && via === undefined)),
   ],
   [
     'quorate_peer_round_trip_seconds',

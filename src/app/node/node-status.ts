@@ -123,7 +123,8 @@ function peerStatus(
   const peer = nodeId(id);
   const isUp = transport.isUp(peer);
   const locality = membership.localityOf(peer);
-  return { nodeId: id, host, isUp, locality, ...(isUp ? echo.distanceTo(peer) : {}) };
+  const via = transport.viaOf(peer);
+  return { nodeId: id, host, isUp, via, locality, ...(isUp ? echo.distanceTo(peer) : {}) };
 }
 
 function rangeStatus({ state, raft }: RaftGroup, why: string | undefined): RangeStatus {

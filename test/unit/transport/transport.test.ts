@@ -42,6 +42,7 @@ function makeEnd(world: SimWorld, lines: SimSwitch, id: NodeId): End {
   const stamps: End['stamps'] = [];
   const transport = new Transport(process.env, network, {
     self: id,
+    peers: () => [id === A ? B : A],
     versionOf: () => 3,
     readHlc: () => end.hlc as Timestamp,
     onStamp: (from, hlc, wallMs) => void stamps.push({ from, hlc, wallMs }),
