@@ -25,8 +25,11 @@ export function availabilityFindings(asked: readonly QueriedNode[]): readonly Fi
   const severity = isServing ? 'warning' : 'critical';
   return [
     ...silent.map(({ address, nodeId: node, problem = NO_RESPONSE }): Finding => {
-      const remedy =
-        problem === NO_RESPONSE ? ': start the node, or check the address and the network' : '';
+      const advice =
+        node !== undefined && isHeard(node)
+          ? ', although its peers reach it: check its CPU load, the address and the network from here'
+          : ': start the node, or check the address and the network';
+      const remedy = problem === NO_RESPONSE ? advice : '';
       return { id: 'node-down', severity, node, text: `${address} ${problem}${remedy}` };
     }),
     ...unreachable.map((node): Finding => {

@@ -67,28 +67,38 @@ function lagFindings(nodes: readonly NodeStatus[]): readonly Finding[] {
  * these: a round trip waits for both event loops, and a clock offset is uncertain by half a round trip.
  */
 function networkFindings(nodes: readonly NodeStatus[]): readonly Finding[] {
-  return nodes.flatMap(({ nodeId, peers }) =>
-    peers.flatMap(({ nodeId: peer, roundTripMs = 0, clockAheadMs = 0, isUp }) => {
-      const pair = `nodes ${Math.min(nodeId, peer)} and ${Math.max(nodeId, peer)}`;
-      const isQueried = nodes.some((each) => each.nodeId === peer);
-      const findings: Finding[] = [];
-      if (!isUp && isQueried) {
-        const text = `${pair} cannot reach each other: check the network between them`;
-        findings.push({ id: 'partition', severity: 'warning', text });
-      }
-      if (peer < nodeId && isQueried) return findings;
-      if (Math.abs(clockAheadMs) - roundTripMs / 2 > THRESHOLDS.clockOffsetMs) {
-        const [ahead, behind] = clockAheadMs > 0 ? [peer, nodeId] : [nodeId, peer];
-        const text = `the clock of node ${ahead} is ${formatDuration(Math.abs(clockAheadMs))} ahead of the clock of node ${behind}: synchronize both hosts with NTP`;
-        findings.push({ id: 'clock-offset', severity: 'warning', text });
-      }
-      const ends = nodes.filter((each) => each.nodeId === nodeId || each.nodeId === peer);
-      const waitMs = totalOf(ends.map((each) => each.recent?.loopDelayMs ?? 0));
-      if (roundTripMs - waitMs > THRESHOLDS.roundTripMs) {
-        const text = `a round trip between ${pair} takes ${formatDuration(roundTripMs)}, and a delay of one second triggers an election: place the nodes closer together`;
-        findings.push({ id: 'slow-network', severity: 'warning', text });
-      }
-      return findings;
-    }),
+  return nodes.flatMap(({ nodeId, host, peers }) =>
+    peers.flatMap(
+      ({ nodeId: peer, host: peerHost, roundTripMs = 0, clockAheadMs = 0, isUp, via }) => {
+        const pair = `nodes ${Math.min(nodeId, peer)} and ${Math.max(nodeId, peer)}`;
+        const isQueried = nodes.some((each) => each.nodeId === peer);
+        const findings: Finding[] = [];
+        if (!isUp && isQueried) {
+          const text = `${pair} cannot reach each other: check the network between them`;
+          findings.push({ id: 'partition', severity: 'warning', text });
+        }
+        if (via !== undefined) {
+          const text = `${pair} cannot reach each other directly, so other nodes relay their messages: check the network between them`;
+          findings.push({ id: 'partition', severity: 'warning', text });
+        }
+        if (peer < nodeId && isQueried) return findings;
+        if (Math.abs(clockAheadMs) - roundTripMs / 2 > THRESHOLDS.clockOffsetMs) {
+          const [ahead, behind] = clockAheadMs > 0 ? [peer, nodeId] : [nodeId, peer];
+          const text = `the clock of node ${ahead} is ${formatDuration(Math.abs(clockAheadMs))} ahead of the clock of node ${behind}: synchronize both hosts with NTP`;
+          findings.push({ id: 'clock-offset', severity: 'warning', text });
+        }
+        const ends = nodes.filter((each) => each.nodeId === nodeId || each.nodeId === peer);
+        const waitMs = totalOf(ends.map((each) => each.recent?.loopDelayMs ?? 0));
+        if (roundTripMs - waitMs > THRESHOLDS.roundTripMs) {
+          const causes =
+            host === peerHost
+              ? 'check the CPU load of their host'
+              : 'check for packet loss, a saturated link and CPU load; if the distance is the cause, place the nodes closer together';
+          const text = `a round trip between ${pair} takes ${formatDuration(roundTripMs)}, and a delay of one second triggers an election: ${causes}`;
+          findings.push({ id: 'slow-network', severity: 'warning', text });
+        }
+        return findings;
+      },
+    ),
   );
 }

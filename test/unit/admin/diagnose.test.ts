@@ -85,9 +85,18 @@ it.each([
   ],
   [{ peers: far({ roundTripMs: 180 }) }, ['a round trip between nodes 2 and 3 takes 180 ms']],
   [{ peers: far({ isUp: false }) }, ['nodes 2 and 3 cannot reach each other']],
+  [{ peers: far({ via: 1 }) }, ['nodes 2 and 3 cannot reach each other directly']],
+  [{ peers: far({ roundTripMs: 180, host: 'b' }) }, ['check the CPU load of their host']],
 ])('%j', (changes, expected) => {
   const found = findings(changes);
   expect(found).toEqual(expected.map((text) => expect.stringContaining(text) as string));
+});
+
+it('does not advise starting a silent node that its peers reach', () => {
+  const answers = [1, 3].map((id) => ({ address: '', status: node(id) }));
+  expect(textsOf([...answers, { address: 'b:7480', nodeId: 2 }])).toEqual([
+    expect.stringContaining('b:7480 does not answer, although its peers reach it'),
+  ]);
 });
 
 it('names a host whose loss would cost the cluster its majority', () => {
