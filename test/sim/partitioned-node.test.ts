@@ -74,34 +74,37 @@ it.each([1, 2, 3])(
 it.each([
   ['do not hear each other', [1, 2], [2, 1]],
   ['hear each other one way only', [1, 2]],
-])('when two nodes %s, all keep serving', async (_how, ...cuts) => {
-  const world = new SimWorld(5);
-  const cluster = new EmbeddedCluster(world, { size: 3 });
-  await cluster.start();
-  const open = (id: number): Promise<SimClient> =>
-    world.settle(SimClient.connect(world, cluster, id));
-  const setUp = await open(3);
-  for (const text of [
-    'CREATE TABLE t (id int PRIMARY KEY, n int)',
-    'INSERT INTO t VALUES (1, 0), (5, 0), (9, 0)',
-    'ALTER TABLE t SPLIT AT VALUES (5), (9)',
-  ]) {
-    await world.settle(setUp.query(text));
-  }
-  for (const [i, to] of [1, 2, 3].entries()) {
-    await world.settle(setUp.query(`ALTER RANGE ${i + 1} TRANSFER LEADER TO ${to}`));
-  }
-  await world.run(1000);
-  const clients = [await open(1), await open(2), setUp];
-  for (const [from = 0, to = 0] of cuts as number[][]) {
-    cluster.net.cut(cluster.at(from).id, cluster.at(to).id);
-  }
-  await world.run(4000);
-  for (const client of clients) {
-    expect(await answerMs(world, client, 'UPDATE t SET n = n + 1')).toBeLessThan(100);
-  }
-  expect(await world.settle(setUp.query('SELECT n FROM t WHERE id = 1'))).toEqual([['3']]);
-});
+])(
+  'when two nodes %s and have no relay, the third becomes the leader and all keep serving',
+  async (_how, ...cuts) => {
+    const world = new SimWorld(5);
+    const cluster = new EmbeddedCluster(world, { size: 3 });
+    await cluster.start();
+    const open = (id: number): Promise<SimClient> =>
+      world.settle(SimClient.connect(world, cluster, id));
+    const setUp = await open(3);
+    for (const text of [
+      'CREATE TABLE t (id int PRIMARY KEY, n int)',
+      'INSERT INTO t VALUES (1, 0), (5, 0), (9, 0)',
+      'ALTER TABLE t SPLIT AT VALUES (5), (9)',
+    ]) {
+      await world.settle(setUp.query(text));
+    }
+    for (const [i, to] of [1, 2, 3].entries()) {
+      await world.settle(setUp.query(`ALTER RANGE ${i + 1} TRANSFER LEADER TO ${to}`));
+    }
+    await world.run(1000);
+    const clients = [await open(1), await open(2), setUp];
+    for (const [from = 0, to = 0] of cuts as number[][]) {
+      cluster.net.cut(cluster.at(from).id, cluster.at(to).id);
+    }
+    await world.run(4000);
+    for (const client of clients) {
+      expect(await answerMs(world, client, 'UPDATE t SET n = n + 1')).toBeLessThan(100);
+    }
+    expect(await world.settle(setUp.query('SELECT n FROM t WHERE id = 1'))).toEqual([['3']]);
+  },
+);
 
 it('detects a deadlock between clients of two nodes that are partitioned from each other', async () => {
   const world = new SimWorld(6);

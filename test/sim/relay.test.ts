@@ -14,7 +14,7 @@ const idsTo = (count: number) => Array.from({ length: count }, (_, i) => nodeId(
 
 function cutWhere(net: SimSwitch, size: number, isCut: (a: number, b: number) => boolean): void {
   for (const a of idsTo(size))
-    for (const b of idsTo(size)) if (a !== b && isCut(a, b)) net.cut(a, b);
+    for (const b of idsTo(size)) if (a !== b && isCut(a, b)) net.breakLink(a, b);
 }
 
 /** Starts bare transports that answer `peerEcho` with their id, and record when a peer goes up or down. */
@@ -127,6 +127,7 @@ it('does not relay between nodes that would refuse each other', async () => {
 });
 
 it.each<[string, number, (a: number, b: number) => boolean]>([
+  ['a one-way cut', 3, (a, b) => a === 1 && b === 2],
   ['two groups and a bridge', 5, (a, b) => (a - 3) * (b - 3) < 0],
   ['a chain', 5, (a, b) => Math.abs(a - b) > 1],
   ['two groups and a bridge in a sparse overlay', 9, (a, b) => (a - 5) * (b - 5) < 0],

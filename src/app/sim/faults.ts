@@ -189,12 +189,15 @@ export class FaultInjector {
         return;
       case 'one-way cut':
         this.#note(kind, `messages from node ${id} to node ${other.id} are dropped`);
-        net.cut(id, other.id);
+        // Half of the pairs get no relay, like the nodes of an older release.
+        if (id < other.id) net.breakLink(id, other.id);
+        else net.cut(id, other.id);
         return;
       case 'pair cut':
         this.#note(kind, `nodes ${id} and ${other.id} are partitioned from each other`);
-        net.cut(id, other.id);
-        net.cut(other.id, id);
+        net.breakLink(id, other.id);
+        if (id < other.id) net.breakLink(other.id, id);
+        else net.cut(other.id, id);
         return;
       case 'lost frames':
         this.#links(kind, { lossRate: 0.02 + random.next() * 0.08 });

@@ -4,6 +4,8 @@
  */
 import type { NodeId } from '../../../base/ids.ts';
 import type { NetworkHandlers } from '../../../base/env/env.ts';
+import { ByteReader } from '../../../base/bytes.ts';
+import { ENVELOPE_MARK, decodeEnvelope } from '../../../cluster/transport/envelope.ts';
 import { MemoryNetwork, linkOf } from './memory-network.ts';
 import type { SimWorld } from './world.ts';
 
@@ -29,6 +31,8 @@ export const CALM_LINKS: Readonly<LinkFaults> = {
 export class SimSwitch extends MemoryNetwork {
   readonly #world: SimWorld;
   readonly #cut = new Set<string>();
+  /** The pairs of nodes between which no other node may relay frames, in both directions. */
+  readonly #unrelayed = new Set<string>();
   /** Extra delay in milliseconds for each clogged link. */
   readonly #clogged = new Map<string, number>();
   /** The deliveries that wait on each held link. */
@@ -47,9 +51,15 @@ export class SimSwitch extends MemoryNetwork {
     this.#world = world;
   }
 
-  /** Drops all frames in the direction `from` → `to` until `heal` is called. */
-  cut(from: NodeId, to: NodeId): void {
+  /** Drops all frames on the link `from` → `to` until `heal` is called. Other nodes may relay them. */
+  breakLink(from: NodeId, to: NodeId): void {
     this.#cut.add(linkOf(from, to));
+  }
+
+  /** Breaks the link, and also prevents a relay between the two nodes, as if the other nodes ran an older release. */
+  cut(from: NodeId, to: NodeId): void {
+    this.breakLink(from, to);
+    this.#unrelayed.add(linkOf(from, to)).add(linkOf(to, from));
   }
 
   isCut(from: NodeId, to: NodeId): boolean {
@@ -80,6 +90,7 @@ export class SimSwitch extends MemoryNetwork {
 
   heal(): void {
     this.#cut.clear();
+    this.#unrelayed.clear();
     this.#clogged.clear();
     for (const deliver of [...this.#held.values()].flat()) this.#world.after(0, deliver);
     this.#held.clear();
@@ -109,6 +120,17 @@ export class SimSwitch extends MemoryNetwork {
     });
   }
 
+  #isUnrelayed(frame: Uint8Array): boolean {
+    if (this.#unrelayed.size === 0) return false;
+    const reader = new ByteReader(frame);
+    if (reader.remaining < 8 || reader.f64() !== ENVELOPE_MARK) return false;
+    const {
+      path: [origin],
+      to,
+    } = decodeEnvelope(reader);
+    return origin !== undefined && this.#unrelayed.has(linkOf(origin, to));
+  }
+
   protected notice(notify: () => void): void {
     this.#world.after(NOTICE_MS, notify);
   }
@@ -119,6 +141,7 @@ export class SimSwitch extends MemoryNetwork {
     frame: Uint8Array,
     receiver: () => NetworkHandlers | undefined,
   ): void {
+    if (this.#isUnrelayed(frame)) return;
     const { random } = this.#world;
     const { lossRate, duplicateRate, delayMinMs, delayMaxMs } = this.faults;
     const copies = random.next() < lossRate ? 0 : random.next() < duplicateRate ? 2 : 1;
