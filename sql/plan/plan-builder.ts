@@ -34,6 +34,7 @@ import {
   IterableOperator,
   OneByOneOperator,
   ProjectOperator,
+  RowsOperator,
   SlowStartOperator,
 } from '../exec/operators/row-operators.ts';
 import { pushFilterBelowProjection } from '../exec/vectors/row-tests.ts';
@@ -463,6 +464,10 @@ export class PlanBuilder {
     const rows = compileRows(rel, env);
     const values = scalarsOf(rel);
     const batchRows = values.some((expr) => this.#seesInserted(expr)) ? 1 : undefined;
+    // Every SELECT without FROM reads one empty row, which needs no evaluation.
+    const emptyRows = rel.rows.every((row) => row.length === 0)
+      ? rel.rows.map(() => [])
+      : undefined;
     return {
       columns: rel.columns.map((column) => column.id),
       rows: rel.rows.length,
@@ -470,7 +475,10 @@ export class PlanBuilder {
       children: [],
       title: rel.columns.length === 0 ? 'Result' : 'Values Scan',
       details: [],
-      open: (frame) => new IterableOperator(new ValueRows(rows, frame), frame.execution, batchRows),
+      open: (frame) =>
+        emptyRows === undefined
+          ? new IterableOperator(new ValueRows(rows, frame), frame.execution, batchRows)
+          : new RowsOperator(emptyRows),
     };
   }
 

@@ -27,7 +27,7 @@ import type { RequestedOrder } from '../../optimize/access-path.ts';
 import { buildInput } from './build-keyed.ts';
 import { subplanFrames } from './build-subquery.ts';
 import type { EquiKey } from './equi-keys.ts';
-import { equiKey, keyOfRow } from './equi-keys.ts';
+import { compileKey, equiKey } from './equi-keys.ts';
 import type { Compiled } from '../../compile/frame.ts';
 import type { Frame } from '../frame.ts';
 import { lookUpIn } from './look-up.ts';
@@ -318,9 +318,8 @@ function hashOrLoopJoin(
   const alternatives = keys.length === 0 ? alternativesIn(rest, ids) : undefined;
   if (alternatives !== undefined) {
     const each = alternatives.map(({ left: ofLeft, right: ofRight, type }) => ({
-      left: builder.env(left.columns).compile(ofLeft),
-      right: builder.env(right.columns).compile(ofRight),
-      type,
+      left: compileKey([builder.env(left.columns).compile(ofLeft)], [type]),
+      right: compileKey([builder.env(right.columns).compile(ofRight)], [type]),
     }));
     const hashed = alternatives.map(formatJoinKey);
     return {
@@ -329,10 +328,7 @@ function hashOrLoopJoin(
       cost: hashJoinCost,
       details: [`Hash Cond: ${hashed.join(' OR ')}`, ...details],
       open: (frame) => {
-        const found = each.map((key) => ({
-          left: keyOfRow([key.left], [key.type], frame),
-          right: keyOfRow([key.right], [key.type], frame),
-        }));
+        const found = each.map((key) => ({ left: key.left(frame), right: key.right(frame) }));
         const inputs = openSides(frame);
         const index = new AlternativesIndex(found);
         return new LoopJoinOperator(inputs, shapeIn(shape, frame), frame.execution, index);
@@ -351,9 +347,10 @@ function hashOrLoopJoin(
   }
   const leftEnv = builder.env(left.columns);
   const rightEnv = builder.env(right.columns);
-  const leftKeys = keys.map((key) => leftEnv.compile(key.left));
-  const rightKeys = keys.map((key) => rightEnv.compile(key.right));
   const types = keys.map((key) => key.type);
+  const leftValues = keys.map((key) => leftEnv.compile(key.left));
+  const rightValues = keys.map((key) => rightEnv.compile(key.right));
+  const [leftKeyIn, rightKeyIn] = [compileKey(leftValues, types), compileKey(rightValues, types)];
   const shown = keys.map(formatJoinKey);
   const slots = keys.map((key) =>
     key.left.kind === 'column' ? left.columns.indexOf(key.left.id) : -1,
@@ -373,7 +370,7 @@ function hashOrLoopJoin(
           left: counted.left(sides.left, frame),
           right: counted.right(sides.right, frame),
         },
-        { left: keyOfRow(leftKeys, types, frame), right: keyOfRow(rightKeys, types, frame) },
+        { left: leftKeyIn(frame), right: rightKeyIn(frame) },
         shapeIn(shape, frame),
         frame.execution,
       );

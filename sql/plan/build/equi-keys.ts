@@ -5,7 +5,7 @@ import { mayWait, usesAny } from '../../algebra/walk.ts';
 import type { JoinKeyOf } from '../../exec/operators/join-operators.ts';
 import { type RowKey, rowKeyFor, valueKeyFor } from '../../exec/row-keys.ts';
 import { isEquality } from '../../optimize/conditions.ts';
-import type { Datum, Row } from '../../types/datum.ts';
+import type { Datum } from '../../types/datum.ts';
 import { FLOAT8, INT8, isIntegerType, type SqlType } from '../../types/sql-type.ts';
 import type { Compiled } from '../../compile/frame.ts';
 import type { Frame } from '../frame.ts';
@@ -58,33 +58,28 @@ export function matchKeyFor(
   return (values) => (values.includes(null) ? undefined : (keyOf(values) ?? undefined));
 }
 
-/** Returns a function that computes a row's hash key in the given frame. */
-export function keyOfRow(
-  compiled: readonly Compiled[],
-  types: readonly SqlType[],
-  frame: Frame,
-): JoinKeyOf {
-  const keyOf = compileKey(compiled, types);
-  return (row) => keyOf(row, frame);
-}
-
-/** Returns a function that computes the hash key for a row and a frame. The key is undefined if any value is NULL. */
+/**
+ * Compiles a hash key. The result gives the key function for one execution. The key is undefined if any value is NULL.
+ * The types are resolved here, because a join in a subquery or routine may be opened once for each outer row.
+ */
 export function compileKey(
   compiled: readonly Compiled[],
   types: readonly SqlType[],
-): (row: Row, frame: Frame) => RowKey | undefined {
+): (frame: Frame) => JoinKeyOf {
   const [only] = compiled;
   if (only !== undefined && compiled.length === 1) {
     const keyOfValue = valueKeyFor(must(types[0]));
-    return (row, frame) => {
+    return (frame) => (row) => {
       const value = only(row, frame);
       return value === null ? undefined : keyOfValue(value);
     };
   }
   const keyOf = matchKeyFor(types);
-  const values = new Array<Datum>(compiled.length).fill(null);
-  return (row, frame) => {
-    for (let i = 0; i < values.length; i++) values[i] = must(compiled[i])(row, frame);
-    return keyOf(values);
+  return (frame) => {
+    const values = new Array<Datum>(compiled.length).fill(null);
+    return (row) => {
+      for (let i = 0; i < values.length; i++) values[i] = must(compiled[i])(row, frame);
+      return keyOf(values);
+    };
   };
 }

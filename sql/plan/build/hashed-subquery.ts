@@ -18,7 +18,7 @@ import { Yielder, visitRows } from '../../exec/operator.ts';
 import type { JoinKeyOf } from '../../exec/operators/join-operators.ts';
 import type { Row } from '../../types/datum.ts';
 import type { EquiKey } from './equi-keys.ts';
-import { compileKey, keyOfRow } from './equi-keys.ts';
+import { compileKey } from './equi-keys.ts';
 import type { JoinValues } from '../filters/join-values.ts';
 import { cacheFrame, joinValuesIn } from '../filters/join-values.ts';
 import type { Narrowing } from '../filters/narrowing.ts';
@@ -91,6 +91,7 @@ export function hashedResults<T>(
   const types = plan.keys.map(({ type }) => type);
   const outer = plan.keys.map(({ left }) => compileScalar(left, env));
   const inner = plan.keys.map(({ right }) => compileScalar(right, plan.env));
+  const [outerKeyIn, innerKeyIn] = [compileKey(outer, types), compileKey(inner, types)];
   const resultOf = forOne((frame) => {
     let known = frame.memo.get(plan) as State<T> | undefined;
     if (known === undefined)
@@ -99,16 +100,15 @@ export function hashedResults<T>(
     if (state.isTried || state.runs++ < plan.afterRuns) return;
     state.isTried = true;
     throw new EvaluationWait(() =>
-      runOnce(plan, { state, gather, keyOf: keyOfRow(inner, types, frame) }, frame),
+      runOnce(plan, { state, gather, keyOf: innerKeyIn(frame) }, frame),
     );
   });
-  const keyOf = compileKey(outer, types);
   return (row, frame) => {
     const results = (frame.memo.get(plan) as State<T> | undefined)?.results;
     if (results === undefined || results.joinValues?.add(row, frame) === false) {
       return resultOf(row, frame);
     }
-    const key = keyOf(row, frame);
+    const key = outerKeyIn(frame)(row);
     const number = key === undefined ? ABSENT : results.keys.find(key);
     if (number !== ABSENT) return results.values[number] as T;
     results.ofNone ??= { value: resultOf(row, frame) };
