@@ -2,6 +2,15 @@
  * Removes unused columns and left joins from a query that reads only system tables. For example,
  * `information_schema.columns` computes 44 columns from 11 tables, and most queries need a few of them. Later passes
  * then have less to visit, and the node does not build the system tables of the removed joins.
+ *
+ * The result is unchanged for these reasons:
+ * - The walk goes from the root down, and keeps every column that an enclosing relation, a subquery or a lateral join
+ *   names. Below a relation that may use its input's columns without naming them, it keeps all of them.
+ * - The plan builder would not evaluate an unused column either, unless it is volatile. Volatile columns stay.
+ * - A removed join returns each left row once (`isRemovable`). This relies on the unique keys of the system tables,
+ *   which nothing enforces. Privileges were checked before the optimizer runs.
+ *
+ * `system-catalogs.test.ts` checks those keys, and compares random queries with the optimizer on and off.
  */
 import type { JoinRel, Rel } from '../algebra/rel.ts';
 import { outputIds } from '../algebra/rel.ts';

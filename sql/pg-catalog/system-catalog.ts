@@ -27,7 +27,11 @@ import { codecOf } from '../exec/tables/table-codec.ts';
 const OUTDATED_BYTES_MAX = 4 * 1024 * 1024;
 
 const PG_ATTRIBUTE = 1249;
-/** The id under which `pg_attribute` is kept without the 2,000 columns of the system relations, which few queries read. */
+/**
+ * The id under which `pg_attribute` is kept without the 2,000 columns of the system relations, which few queries read.
+ * System relations and their indexes have OIDs below `FIRST_OBJECT_ID`, so no omitted row lies in `userAttributeSpan`.
+ * Only scans within that span use this table. `system-catalogs.test.ts` compares it with the whole one.
+ */
 const USER_ATTRIBUTES = -PG_ATTRIBUTE;
 
 /** The primary keys of `USER_ATTRIBUTES`. They begin with `attrelid`, and are the same in all server versions. */

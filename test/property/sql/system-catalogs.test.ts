@@ -1,16 +1,21 @@
 /**
  * Runs random schema changes, and compares the incrementally maintained system catalogs with those that a freshly
- * started node builds. A change that fails is skipped.
+ * started node builds. A change that fails is skipped. Random catalog queries must also return the same rows on a node
+ * that does not optimize them and that always builds the whole of `pg_attribute`.
  */
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { SqlError } from '../../../sql/errors/sql-error.ts';
+import * as optimizer from '../../../sql/optimize/optimizer.ts';
+import { SystemCatalog } from '../../../sql/pg-catalog/system-catalog.ts';
 import type { Session } from '../../../sql/session/session-api.ts';
 import { must } from '../../../base/assert.ts';
 import { seededRandom } from '../../../src/app/sim/world.ts';
 import { harnessOver, linesOf, makeHarness } from '../../support/sql-harness.ts';
+import { DUPLICATE_KEYS, randomCatalogQuery } from './catalog-queries.ts';
 
 const ROUNDS = 4;
 const CHANGES_PER_ROUND = 50;
+const QUERIES_PER_ROUND = 20;
 
 /** Each `$x` stands for a random choice from `NAMES`. */
 const NAMES: Readonly<Record<string, readonly string[]>> = {
@@ -96,6 +101,32 @@ async function succeeds(session: Session, sql: string): Promise<boolean> {
   }
 }
 
+async function sortedAnswers(session: Session, queries: readonly string[]): Promise<object> {
+  const answers: Record<string, string[]> = {};
+  for (const query of queries) answers[query] = (await linesOf(session, query)).sort();
+  return answers;
+}
+
+async function withoutShortcuts<T>(work: () => Promise<T>): Promise<T> {
+  const asWritten = vi.spyOn(optimizer, 'optimize').mockImplementation(function* (rel) {
+    yield 0;
+    return rel;
+  });
+  const rows = Reflect.get(SystemCatalog.prototype, 'rows');
+  const wholeTables = vi.spyOn(SystemCatalog.prototype, 'rows');
+  wholeTables.mockImplementation(function (this: SystemCatalog, tableId) {
+    return rows.call(this, tableId);
+  });
+  try {
+    const result = await work();
+    expect(asWritten).toHaveBeenCalled();
+    return result;
+  } finally {
+    asWritten.mockRestore();
+    wholeTables.mockRestore();
+  }
+}
+
 const SEEDS = (process.env.CATALOG_SEEDS ?? '1 2').split(' ').map(Number);
 
 it.each(SEEDS)('equals a rebuild after random schema changes (seed %i)', async (seed) => {
@@ -116,8 +147,11 @@ it.each(SEEDS)('equals a rebuild after random schema changes (seed %i)', async (
     await open(),
   ];
   const remote = await open(harnessOver(kv, time));
+  // This session has its own node, so that it shares no plan with the others.
+  const reference = await open(harnessOver(kv, time));
   await linesOf(writer, SETUP);
-  await linesOf(temporary, 'CREATE TEMPORARY TABLE a (n serial PRIMARY KEY)');
+  for (const session of [temporary, reference])
+    await linesOf(session, 'CREATE TEMPORARY TABLE a (n serial PRIMARY KEY)');
   let rebuilt = await catalogsOf(reader);
 
   for (let round = 0; round < ROUNDS; round++) {
@@ -148,5 +182,10 @@ it.each(SEEDS)('equals a rebuild after random schema changes (seed %i)', async (
     expect(uncommitted).toEqual(rebuilt);
     expect(await catalogsOf(reader)).toEqual(rebuilt);
     expect(await catalogsOf(remote)).toEqual(rebuilt);
+
+    const queries = Array.from({ length: QUERIES_PER_ROUND }, () => randomCatalogQuery(pick));
+    const expected = await withoutShortcuts(() => sortedAnswers(reference, queries));
+    expect(await sortedAnswers(temporary, queries)).toEqual(expected);
   }
+  expect(await withoutShortcuts(() => linesOf(reference, DUPLICATE_KEYS))).toEqual([]);
 });
