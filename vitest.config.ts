@@ -25,7 +25,7 @@ const TOO_SLOW = [
   'test/unit/sql/plan/{complexity,correlated,rows-read}.test.ts',
   'test/unit/sql-checker/oracle.test.ts',
   'test/unit/sql/session/{access-matrix,large-statements,long-texts,privileges}.test.ts',
-  'test/unit/sql/{backup/restore,monitoring/index-suggestions}.test.ts',
+  'test/unit/sql/{additions,backup/restore,monitoring/index-suggestions}.test.ts',
   'test/unit/storage/mvcc/{live-size,memtable,mvcc-level,version-rows}.test.ts',
   'test/unit/storage/raftlog/raft-log-recovery.test.ts',
   'test/unit/testing/{cluster,explore}.test.ts',

@@ -40,6 +40,6 @@ export const SINCE = {
   gossip: 5,
   /** An older node would stream a copied table as truncated, and would take its load record for that of a restore. */
   onlineCopies: 5,
-  /** An older node would misread the catalog objects and index entries of the features that call `requireUpgraded`. */
+  /** The SQL features of release 5 that are not stored in a descriptor. sql/catalog/releases lists the others. */
   newerSql: 5,
 } as const;

@@ -44,6 +44,7 @@ import type { FieldSite, FieldUse, QueryNotes } from './queries/query-notes.ts';
 import type { Scope, ScopeColumn } from './scope.ts';
 import type { Variables } from './variables.ts';
 import type { Collation } from '../types/text/collation.ts';
+import type { BuiltInObserver } from './built-in-observer.ts';
 
 /** A bound query, as seen by the enclosing part of the statement. */
 export interface BoundQuery {
@@ -158,6 +159,8 @@ export class BindContext {
   readonly evalContext: EvalContext;
   readonly checkerOf: CheckerOf;
   readonly notes: QueryNotes | undefined;
+  /** Set only while a definition is checked during an upgrade. */
+  observer: BuiltInObserver | undefined;
   readonly top: TopWith | undefined;
   readonly longLists: BindOptions['longLists'];
   readonly repeated = new RepeatedOperands();
@@ -208,6 +211,7 @@ export class BindContext {
     this.#statement = statement;
     this.checkerOf = options.checkerOf;
     this.notes = options.notes;
+    this.observer = options.notes?.observer;
     this.top = options.top;
     this.longLists = options.longLists;
     this.variables = options.variables;
@@ -445,6 +449,7 @@ export class BindContext {
    * inside a view.
    */
   calls({ name, argTypes }: Callee, kind: 'function' | 'aggregate' = 'function'): void {
+    this.observer?.call('function', name, argTypes);
     if (name === 'pg_get_acl') this.noteRoutineCall('stable');
     if (runsQueries(name) || takesSqlQuery({ name, argTypes })) this.noteRoutineCall('stable');
     if (LARGE_OBJECT_NAMES.has(name)) {

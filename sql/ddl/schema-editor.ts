@@ -32,7 +32,7 @@ import { SQLSTATE } from '../errors/sqlstate.ts';
 import { SchemaNames } from './names/schema-names.ts';
 import { hasParentLock } from '../catalog/partitions/partition-groups.ts';
 import type { GroupNames } from './object-ids.ts';
-import { requireKnownSnapshotTypes } from './snapshot-types.ts';
+import { storableDescriptor } from './upgrade/storable-descriptor.ts';
 import type { Collation } from '../types/text/collation.ts';
 import { isSameBehavior } from '../types/text/collation.ts';
 import { defaultCollationIn } from '../catalog/roles/database-locale.ts';
@@ -111,6 +111,7 @@ export class SchemaEditor extends SchemaNames implements ObjectSource {
   /** Replaces the result of `rolesInTxn`, and locks the roles descriptor until the transaction ends. */
   *writeRoles(roles: RolesDescriptor): Steps<void> {
     const { roleDependencies } = this.catalog;
+    yield* storableDescriptor(this, yield* this.catalog.roles(), roles);
     if (roleDependencies.hasPendingConditions) roleDependencies.replayOn(yield* this.lockedRoles());
     yield* this.#writeLocked(roles);
   }
@@ -119,7 +120,7 @@ export class SchemaEditor extends SchemaNames implements ObjectSource {
   *editRoles(edit: RolesEdit): Steps<void> {
     const { catalog } = this.ports;
     const roles = yield* this.roles();
-    const edited = edit(roles);
+    const edited = yield* storableDescriptor(this, roles, edit(roles));
     if (edited === roles) {
       this.dependOn(roles, `unchanged ${this.ports.uniqueInt()}`, (now) => edit(now) === now);
       return;
@@ -180,7 +181,6 @@ export class SchemaEditor extends SchemaNames implements ObjectSource {
   *write(given: Exclude<Descriptor, RolesDescriptor>): Steps<void> {
     const { kinds, catalog } = this.ports;
     yield* this.ports.yieldIfDue();
-    requireKnownSnapshotTypes(this.ports.clusterVersion(), given);
     const stored = yield* catalog.descriptorInTxn(given.id);
     if (!isOwnable(given)) {
       yield* this.#store(stored, { descriptor: given });
@@ -207,7 +207,8 @@ export class SchemaEditor extends SchemaNames implements ObjectSource {
     // The schema fence must be written before the descriptor. Writing the fence waits for other schema changes and
     // moves the snapshot past them.
     yield* wait(txn.bumpFence({ tableId: id, version, keepsReads, skipsLock, reusesLock }, lock));
-    const after = yield* withNamedRelations(catalog, descriptor, before);
+    const storable = yield* storableDescriptor(this, before, descriptor);
+    const after = yield* withNamedRelations(catalog, storable, before);
     yield* catalog.write(after);
     this.ports.journal?.writes.push({ before, after });
     yield* updateGraph(this, before, after);

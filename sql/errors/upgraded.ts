@@ -1,14 +1,23 @@
-/** Keeps new SQL features out of the stored data until a rolling upgrade has finished. */
-import { SINCE } from '../../base/version.ts';
+/** Keeps new SQL features out of the stored data until an upgrade is finalized. */
 import { SqlError } from './sql-error.ts';
 import { SQLSTATE } from './sqlstate.ts';
 
-/** Fails while the cluster has a node of the previous release, which would misread what `feature` stores. */
-export function requireUpgraded(clusterVersion: number, feature: string): void {
-  if (clusterVersion >= SINCE.newerSql) return;
+/** A feature that the releases before `since` would misread or reject. */
+export interface Addition {
+  /** Completes the message "cannot use ...". */
+  readonly what: string;
+  readonly since: number;
+}
+
+/** Throws 0A000 if the cluster version is below that of the addition. */
+export function requireUpgraded(clusterVersion: number, addition: Addition | undefined): void {
+  if (addition === undefined || clusterVersion >= addition.since) return;
   throw new SqlError(
     SQLSTATE.FEATURE_NOT_SUPPORTED,
-    `cannot use ${feature} while a node runs an older release`,
-    { hint: 'Finish the upgrade of all nodes first.' },
+    `cannot use ${addition.what} while a node may run an older release`,
+    {
+      detail: `It needs cluster version ${addition.since}, and the cluster version is ${clusterVersion}.`,
+      hint: 'Upgrade all nodes, and then run "quorate upgrade finalize".',
+    },
   );
 }

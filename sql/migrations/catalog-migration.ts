@@ -18,7 +18,8 @@ import { bindInTxn } from '../ddl/names/names-in-txn.ts';
 import type { NameLookup } from '../ddl/names/relation-literals.ts';
 import { withNamedRelations } from '../ddl/names/relation-literals.ts';
 import type { SchemaEditor } from '../ddl/schema-editor.ts';
-import { mapStoredSql, tryBind, withGroupingKeys } from '../objects/stored-sql.ts';
+import { withGroupingKeys } from '../objects/stored-sql.ts';
+import { mapStoredSql, tryBind } from '../plan/stored-texts.ts';
 import { resolveStoredNames } from './routine-names.ts';
 
 export function* migrateCatalog(editor: SchemaEditor): Steps<void> {

@@ -15,6 +15,7 @@ export function programHost({
 }: SharedState): ProgramHost {
   const { signal } = new AbortController();
   return {
+    clusterVersion: () => kv.clusterVersion(),
     cached: (id) => databases.cachedStateWith(id)?.catalogCache.byId(id),
     load: async (id) => {
       const found = await run(newestAnywhere(kv, id, signal));

@@ -22,7 +22,7 @@ import { typesEmbeddedIn } from '../catalog/types/embedded-types.ts';
 import type { ConfigurationDescriptor } from '../catalog/types/search-objects.ts';
 import { bindDomainCondition, bindValue, contextOf } from '../compile/row-expressions.ts';
 import { callsIn, typeNamesIn } from '../ddl/names/named-types.ts';
-import { withoutInheritance } from './stored-sql.ts';
+import { withoutInheritance } from '../plan/stored-texts.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import type { Expr } from '../parser/ast/ast.ts';
 import { parseExpression } from '../parser/parse.ts';

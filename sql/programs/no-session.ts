@@ -34,8 +34,10 @@ class ClockContext implements ProgramClock {
   readonly statementMicros: bigint;
   readonly timeZone: TimeZone;
   readonly offloader: Offloader | undefined;
+  readonly clusterVersion: number;
 
-  constructor(clock: ProgramClock, offloader: Offloader | undefined) {
+  constructor(clock: ProgramClock, offloader: Offloader | undefined, clusterVersion: number) {
+    this.clusterVersion = clusterVersion;
     this.transactionMicros = clock.transactionMicros;
     this.statementMicros = clock.statementMicros;
     this.timeZone = clock.timeZone;
@@ -50,9 +52,14 @@ const REFUSING_OFFLOADER = leaderContext().offloader;
  * Returns the evaluation context of a row program, with a copy of `clock`. If sessions offload costly calls, such a
  * call fails the program.
  */
-export function programContext(clock: ProgramClock, offloads: boolean): EvalContext {
+export function programContext(
+  clock: ProgramClock,
+  offloads: boolean,
+  clusterVersion: number,
+): EvalContext {
   return new ClockContext(
     clock,
     offloads ? REFUSING_OFFLOADER : undefined,
+    clusterVersion,
   ) as ProgramClock as EvalContext;
 }

@@ -40,6 +40,7 @@ export interface ProgramHost {
   readonly countScans: ChangeArguments['countScans'];
   /** True if sessions offload costly calls. Such a call then makes a program fail here. */
   readonly offloads: boolean;
+  clusterVersion(): number;
 }
 
 /** Stops a program that needs another version of a table than the node has cached. */
@@ -94,7 +95,7 @@ export class ProgramServer {
     if (clock === undefined) return false;
     const compiled = this.#changes.get(hash) ?? this.#compile(received);
     const { table, change } = compiled;
-    const ctx = programContext(clock, this.#host.offloads);
+    const ctx = programContext(clock, this.#host.offloads, this.#host.clusterVersion());
     const row = yield* compiled.run(txn, {
       frame: { execution: undefined, parameters, ctx, outer: NO_ROW, memo: NO_MEMO },
       key: received.key,

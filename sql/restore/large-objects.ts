@@ -1,6 +1,5 @@
 /** Restores the owners and privileges of large objects. These are stored in rows, and name roles by their OIDs. */
 import { isLargeObjectTable } from '../catalog/tables/large-object-tables.ts';
-import { requireUpgraded } from '../errors/upgraded.ts';
 import { objectOfRow, rolesOf, rowOfObject } from '../objects/large-object/store.ts';
 import { largeObjectTablesOf } from '../objects/large-object/tables.ts';
 import type { TableLoad } from './restore-plan.ts';
@@ -10,11 +9,9 @@ import type { RoleMap } from './role-map.ts';
 export function withLargeObjectRoles(
   loads: readonly TableLoad[],
   roleMap: RoleMap,
-  clusterVersion: number,
 ): readonly TableLoad[] {
   const hidden = loads.map(({ after }) => after).filter(isLargeObjectTable);
   if (hidden.length === 0) return loads;
-  requireUpgraded(clusterVersion, 'large objects');
   const { objects, roles } = largeObjectTablesOf(hidden);
   const rewrite: TableLoad['rewrite'] = (row) => {
     const object = roleMap.owned(objectOfRow(row));

@@ -110,7 +110,7 @@ export function* planContents(
     const before = must(stored[i]);
     return before.kind === 'table' && after.kind === 'table' ? { before, after, database } : [];
   });
-  const tables = withLargeObjectRoles(loads, roles, editor.ports.clusterVersion());
+  const tables = withLargeObjectRoles(loads, roles);
   return { source, descriptors, parts: roles.parts(parts, ids.of), tables };
 }
 

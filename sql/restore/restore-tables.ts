@@ -41,7 +41,7 @@ import type { SqlType } from '../types/sql-type.ts';
 import { typeReplacer } from '../types/user-types.ts';
 import type { BackupDatabase } from './backup-catalog.ts';
 import { convertValue, needsConversion } from './converted-values.ts';
-import { mapNodes } from './descriptor-nodes.ts';
+import { mapNodes } from '../catalog/store/descriptor-nodes.ts';
 import { withMappedValues } from './descriptor-values.ts';
 import { LiveForeignKeys } from './live-foreign-keys.ts';
 import { LiveObjects } from './live-objects.ts';

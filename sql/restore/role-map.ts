@@ -20,7 +20,7 @@ import { BOOTSTRAP } from '../catalog/roles/roles-descriptor.ts';
 import { FIRST_OBJECT_ID } from '../catalog/store/catalog-keys.ts';
 import type { IdMap } from '../ddl/object-kind.ts';
 import type { LocalDescriptor } from '../objects/database/contents.ts';
-import { mapNodes } from './descriptor-nodes.ts';
+import { mapNodes } from '../catalog/store/descriptor-nodes.ts';
 import type { Restore } from './restore-plan.ts';
 
 /**

@@ -32,7 +32,8 @@ export async function releasedProgram(commit: string): Promise<string | undefine
   return main;
 }
 
-function sourceOf(commit: string): Buffer | undefined {
+/** Returns a tar archive of the commit's product, or undefined if the clone does not contain the commit. */
+export function sourceOf(commit: string): Buffer | undefined {
   try {
     return execFileSync('git', ['-C', ROOT, 'archive', commit, ':!test', ':!docs'], {
       maxBuffer: 1 << 30,

@@ -43,6 +43,7 @@ export function resolveOperator(
     ctx.notes?.operator(position, routine);
     return binaryOperatorOf({ routine, types: choice.argTypes, result: routine.result }, given);
   }
+  ctx.observer?.call('operator', symbol, [found.leftType, found.rightType]);
   if (ctx.notes !== undefined) noteOperator(ctx, found, position);
   return found;
 }

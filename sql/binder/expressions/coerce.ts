@@ -190,6 +190,7 @@ function coerceUnknown(
   const cast = findCast(UNKNOWN, to, context);
   if (cast === undefined) throw datatypeMismatch(`cannot convert to ${formatType(to)}`);
   const value = scalar.kind === 'constant' ? scalar.value : null;
+  if (typeof value === 'string') ctx.observer?.literal(to, value);
   if (to.oid === REGCLASS.oid && typeof value === 'string') {
     const relation = relationOfLiteral(ctx, value, position);
     if (relation !== undefined) return constant(to, relation.id);
@@ -240,6 +241,7 @@ const FIXED_INSTANT =
   /^(?:\d{4}-\d\d-\d\d[ T]\d\d:[\d:.]+ ?(?:Z|UTC|[+-][\d:]+)|-?infinity|epoch)$/i;
 
 function applyCast(ctx: BindContext, scalar: Scalar, cast: Cast): Scalar {
+  ctx.observer?.cast(cast);
   if (scalar.kind === 'constant' && scalar.value !== null && cast.isImmutable) {
     // Fold the cast if it succeeds. A failure is left to execution, which may never evaluate this expression.
     try {

@@ -260,7 +260,10 @@ function matchingCollation(
   args: readonly Scalar[],
 ): Collation | undefined {
   if (!isMatcher(name) || args[0]?.type.name === 'citext') return undefined;
-  return equalityCollation(ctx, args) ?? merge(ctx, args).collation ?? ctx.defaultCollation;
+  const collation =
+    equalityCollation(ctx, args) ?? merge(ctx, args).collation ?? ctx.defaultCollation;
+  ctx.observer?.matcher(collation);
+  return collation;
 }
 
 /** Builds the call of a set-returning function, whose column has the collation of the arguments. */
@@ -272,6 +275,7 @@ export function collatedSetCall(
 ): SetCallRel {
   const column = ctx.newColumn(name, withCollationOf(ctx, fn.resultType, args));
   const collation = fn.name === 'string_to_table' ? equalityCollation(ctx, args) : undefined;
+  ctx.observer?.matcher(collation);
   if (collation?.isNondeterministic === true)
     return { column, fn: setFunctionInCollation(fn, collation), args };
   const rows = fn.routine === undefined ? refusal(ctx, fn.name, args) : undefined;

@@ -266,6 +266,7 @@ export class ExpressionBinder implements ExprBinder {
     if (signed !== undefined) return numberConstant(ctx, signed.literal, signed.isNegative);
     const operand = this.placed(expr.operand);
     const operator = ctx.at(expr.position, () => resolveUnary(expr.operator, operand.scalar.type));
+    ctx.observer?.call('operator', expr.operator, [operator.argType]);
     return {
       kind: 'unary',
       type: operator.resultType,

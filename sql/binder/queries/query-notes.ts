@@ -36,6 +36,7 @@ import type { RoutineDescriptor } from '../../catalog/routines/routines.ts';
 import type { ConfigurationDescriptor } from '../../catalog/types/search-objects.ts';
 import type { Scope, ScopeColumn } from '../scope.ts';
 import { keyName } from '../../catalog/namespaces.ts';
+import type { BuiltInObserver } from '../built-in-observer.ts';
 
 /** A field of a user-defined row type that an expression reads. */
 export interface FieldUse {
@@ -84,8 +85,10 @@ export class QueryNotes {
 
   /** The name that qualifies parameters, if the text is a routine's body. */
   readonly #label: string | undefined;
+  readonly observer: BuiltInObserver | undefined;
 
-  constructor(label?: string) {
+  constructor(label?: string, observer?: BuiltInObserver) {
+    this.observer = observer;
     this.#label = label;
   }
 
@@ -309,6 +312,18 @@ export class QueryNotes {
       });
     }
     return [...uses.values(), ...types, ...fields.values()];
+  }
+
+  /** Returns the system relations that the text reads, with the names of the columns that it needs. */
+  systemReads(): { readonly relation: RelationDescriptor; readonly columns: readonly string[] }[] {
+    return this.#relations
+      .filter(({ relation }) => isSystemRelation(relation))
+      .map(({ relation, columns }) => ({
+        relation,
+        columns: columnsByName(relation)
+          .filter((_, i) => this.#needed.has(must(columns[i]).id))
+          .map(({ name }) => name),
+      }));
   }
 
   #namedBy(expr: Expr): RelationDescriptor | undefined {

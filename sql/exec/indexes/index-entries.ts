@@ -4,7 +4,7 @@ import type { PackedPart, PackedRows } from '../../../base/packed-rows.ts';
 import type { Key } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
-import type { KvReads } from '../../../base/kv/kv-client.ts';
+import type { KvClient, KvReads } from '../../../base/kv/kv-client.ts';
 import type { SqlError } from '../../errors/sql-error.ts';
 import type { DetailContext } from '../constraints/constraint-details.ts';
 import { uniqueIndexBuildFailure } from '../constraints/constraint-details.ts';
@@ -16,8 +16,11 @@ import type { IndexEntry } from '../tables/table-codec.ts';
 import { type IndexCodec, codecOf } from '../tables/table-codec.ts';
 import { emptyRow } from '../tables/table-writer.ts';
 import { BULK_STEPS, noteSteps, stepsDone } from '../../../base/work-budget.ts';
+import { storableKeyCheck } from '../tables/storable-rows.ts';
+import type { RowCheck } from '../tables/storable-rows.ts';
 
 export interface EntryPorts extends ExecPorts {
+  readonly kv: KvClient;
   readonly format: DetailContext;
   /** Reports how many table rows have been scanned so far. */
   readonly onProgress?: (index: IndexCodec, rowCount: number) => void;
@@ -39,13 +42,13 @@ export function* eachSortedEntries(
   const { span, fence } = codecOf(index.table);
   const sorter = new EntrySorter(index.prefix, ports);
   const yielder = new Yielder(ports);
+  const check = storableKeyCheck(index, ports.kv.clusterVersion());
+  const add = (rest: string, value: string): void => sorter.add(rest, value);
   try {
     let rowCount = 0;
     yield* eachPart(reads.scan(span, fence), function* (part): Steps<void> {
       for (let { from } = part; from < part.to;) {
-        const to = visitEntries(index, { rows: part.rows, from, to: part.to }, (rest, value) =>
-          sorter.add(rest, value),
-        );
+        const to = visitEntries(index, { rows: part.rows, from, to: part.to }, add, check);
         yield* sorter.spillIfFull();
         yield* yielder.after(to - from);
         from = to;
@@ -73,6 +76,7 @@ export function visitEntries(
   index: IndexCodec,
   { rows, from, to }: PackedPart,
   visit: (rest: string, value: string) => void,
+  check?: RowCheck,
 ): number {
   const codec = codecOf(index.table);
   const { readPacked } = codec.readerOf(index.ordinals);
@@ -81,6 +85,7 @@ export function visitEntries(
   let i = from;
   for (; i < to && stepsDone() < endSteps; i++) {
     readPacked(rows, i, row);
+    check?.(row);
     const pieces = codec.piecesOfPacked(rows, i);
     const value = index.entryValue(row, pieces);
     for (const rest of index.keySuffixes(row, pieces)) {

@@ -22,13 +22,14 @@ import { uniqueIndexBuildFailure } from '../constraints/constraint-details.ts';
 import { visitEntries } from './index-entries.ts';
 import { Yielder } from '../operator.ts';
 import { eachPart } from '../tables/packed-parts.ts';
-import type { FillPorts } from './sorted-fill.ts';
+import type { EntryPorts } from './index-entries.ts';
 import { fillSorted, isRetryableAbort } from './sorted-fill.ts';
 import type { Row } from '../../types/datum.ts';
 import type { IndexEntry } from '../tables/table-codec.ts';
 import { IndexCodec, codecOf } from '../tables/table-codec.ts';
 import { asBuffer } from '../../../base/bytes.ts';
 import { piecesIn } from './entry-values.ts';
+import { storableKeyCheck } from '../tables/storable-rows.ts';
 
 const BATCH_ROWS_MAX = 4000;
 const TXN_BYTES = 64 << 20;
@@ -40,7 +41,7 @@ export interface IndexBuild {
 }
 
 /** Backfills the index. Returns false if it has been dropped. Throws 23505 if a unique index has a duplicate key. */
-export function* fillIndex(ports: FillPorts, build: IndexBuild): Steps<boolean> {
+export function* fillIndex(ports: EntryPorts, build: IndexBuild): Steps<boolean> {
   const known = yield* findIndex(ports, build);
   if (known === undefined) return false;
   const { index } = known;
@@ -59,7 +60,7 @@ export function* fillIndex(ports: FillPorts, build: IndexBuild): Steps<boolean> 
  * and deleting the first row then removes the entry of the second. An entry never exists without its row, so comparing
  * the counts is enough.
  */
-function* hasAllRows(ports: FillPorts, build: IndexBuild): Steps<boolean> {
+function* hasAllRows(ports: EntryPorts, build: IndexBuild): Steps<boolean> {
   const known = yield* findIndex(ports, build);
   if (known === undefined) return false;
   const { span, fence } = codecOf(known.table);
@@ -89,7 +90,7 @@ function* hasAllRows(ports: FillPorts, build: IndexBuild): Steps<boolean> {
  * Scans the table and writes the index entries whose keys are at or above `rest`. Returns false if the index was
  * dropped.
  */
-function* fillRest(ports: FillPorts, build: IndexBuild, rest: Key): Steps<boolean> {
+function* fillRest(ports: EntryPorts, build: IndexBuild, rest: Key): Steps<boolean> {
   reached('index: the remaining entries were backfilled row by row');
   let known = yield* findIndex(ports, build);
   let from: Key | undefined;
@@ -125,7 +126,10 @@ interface IndexVersion {
   readonly index: IndexCodec;
 }
 
-function* findIndex({ kv, signal }: FillPorts, build: IndexBuild): Steps<IndexVersion | undefined> {
+function* findIndex(
+  { kv, signal }: EntryPorts,
+  build: IndexBuild,
+): Steps<IndexVersion | undefined> {
   const table = yield* newestById(kv, build.tableId, signal);
   if (table?.kind !== 'table') return undefined;
   const index = table.indexes.find(({ id }) => id === build.indexId);
@@ -144,7 +148,7 @@ interface Filled {
   readonly last: Key | undefined;
 }
 
-function* fillBatch(ports: FillPorts, batch: FillBatch): Steps<Filled> {
+function* fillBatch(ports: EntryPorts, batch: FillBatch): Steps<Filled> {
   const txn = ports.kv.begin({ txnMaxBytes: TXN_BYTES, signal: ports.signal });
   try {
     const { table, span } = batch;
@@ -173,13 +177,15 @@ function* writeEntries(
   txn: KvTxn,
   { table, index, rest }: FillBatch,
   rows: readonly KvRow[],
-  ports: FillPorts,
+  ports: EntryPorts,
 ): Steps<void> {
   const codec = codecOf(table);
   const yielder = new Yielder(ports);
+  const check = storableKeyCheck(index, ports.kv.clusterVersion());
   const entries: RowEntry[] = [];
   for (const kvRow of rows) {
     const row = codec.readRow(kvRow);
+    check?.(row);
     const pieces = codec.piecesOfKey(kvRow.key);
     const isExclusive = index.isExclusive(row);
     for (const { key, value } of index.entries(row, pieces))

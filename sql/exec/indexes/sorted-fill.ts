@@ -19,7 +19,7 @@ import type { Key } from '../../../base/span.ts';
 import { keyAfter } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
-import type { KvClient, SessionTxn } from '../../../base/kv/kv-client.ts';
+import type { SessionTxn } from '../../../base/kv/kv-client.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { EntryPorts } from './index-entries.ts';
 import { eachSortedEntries } from './index-entries.ts';
@@ -38,10 +38,6 @@ const CONFLICTS_MAX = 16;
 /** Factor by which the batch size grows after a successful commit. */
 const GROWTH = 1.25;
 
-export interface FillPorts extends EntryPorts {
-  readonly kv: KvClient;
-}
-
 export interface SortedFill {
   /** The index key from which entries still have to be written. Undefined if the whole index has been filled. */
   readonly rest: Key | undefined;
@@ -49,7 +45,7 @@ export interface SortedFill {
   readonly hasLeftOut: boolean;
 }
 
-export function* fillSorted(ports: FillPorts, index: IndexCodec): Steps<SortedFill> {
+export function* fillSorted(ports: EntryPorts, index: IndexCodec): Steps<SortedFill> {
   const reads = ports.kv.begin({ txnMaxBytes: 0, signal: ports.signal });
   const batches = new Batches(ports, reads, index);
   try {
@@ -85,7 +81,7 @@ class Batches {
   /** All entries below this key have been committed or deliberately omitted. */
   rest: Key;
   hasLeftOut = false;
-  readonly #ports: FillPorts;
+  readonly #ports: EntryPorts;
   readonly #reads: SessionTxn;
   readonly #index: IndexCodec;
   #gathered: PackedPart[] = [];
@@ -95,7 +91,7 @@ class Batches {
   readonly #sent: Sent[] = [];
   #isClosed = false;
 
-  constructor(ports: FillPorts, reads: SessionTxn, index: IndexCodec) {
+  constructor(ports: EntryPorts, reads: SessionTxn, index: IndexCodec) {
     this.rest = index.prefix;
     this.#ports = ports;
     this.#reads = reads;

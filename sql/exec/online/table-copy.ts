@@ -28,6 +28,7 @@ import { emptyRow } from '../tables/table-writer.ts';
 import type { Copy, CopyPorts, Fill, FillPlace } from './copy-ports.ts';
 import { RowPipeline } from './row-pipeline.ts';
 import type { TableWork } from './row-work.ts';
+import { storableRowCheck } from '../tables/storable-rows.ts';
 
 export interface CopyTarget {
   /** The table as it will be published. Its primary index is that of the source, unless the rows are rewritten. */
@@ -176,6 +177,7 @@ export class TableCopy implements Copy {
 
   *#convertPart(part: PackedPart): Steps<{ readonly rows: Row[]; readonly pieces: string[] }> {
     const reader = this.#reader;
+    const checkStorable = storableRowCheck(this.#writer.table, this.#ports.kv.clusterVersion());
     const blank = emptyRow(reader.table);
     const rows: Row[] = [];
     const pieces: string[] = [];
@@ -185,6 +187,7 @@ export class TableCopy implements Copy {
       const before = blank.slice();
       reader.readRow.readPacked(part.rows, place, before);
       const row = this.#pipeline.apply(before);
+      checkStorable?.(row);
       pieces.push(
         this.#hasNewKeys
           ? this.#writer.primaryPieces(row)

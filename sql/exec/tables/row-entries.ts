@@ -26,6 +26,8 @@ import type { IndexCodec, TableCodec } from './table-codec.ts';
 import type { KvTxn, TableFence } from '../../../base/kv/kv-client.ts';
 import { eachMaybe, type MaybePromise } from '../../../base/maybe-promise.ts';
 import { codecOf } from './table-codec.ts';
+import { storableRowCheck } from './storable-rows.ts';
+import type { EvalContext } from '../../functions/eval-context.ts';
 
 export interface CompiledCheck {
   readonly name: string;
@@ -70,12 +72,17 @@ export function compiledChecks(
       });
 }
 
-/** Checks NOT NULL, CHECK and partition constraints. If a check may call a routine, call it within `evaluating`. */
+export type WriteContext = DetailContext & Pick<EvalContext, 'clusterVersion'>;
+
+/**
+ * Checks NOT NULL, CHECK and partition constraints, and that all nodes can read the row. If a check may call a routine,
+ * call it within `evaluating`.
+ */
 export function checkRow(
   table: TableDescriptor,
   row: Row,
   checks: readonly CompiledCheck[],
-  format: DetailContext,
+  format: WriteContext,
   shape: RowShape | undefined,
 ): void {
   const { columns } = table;
@@ -93,6 +100,7 @@ export function checkRow(
       : checkViolation(table, check.name, detail);
   }
   if (table.family !== undefined) checkDirectRow(table, row, format, shape);
+  storableRowCheck(table, format.clusterVersion)?.(row);
 }
 
 /**

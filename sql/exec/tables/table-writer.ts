@@ -19,7 +19,7 @@ import type { FencedKey, KvRow, KvTxn, LockOptions } from '../../../base/kv/kv-c
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import type { Datum, Row } from '../../types/datum.ts';
-import type { DetailContext, RowShapes } from '../constraints/constraint-details.ts';
+import type { RowShapes } from '../constraints/constraint-details.ts';
 import type { RowKeySet } from '../spill/row-key-set.ts';
 import type { GuardedWrites, LockGuard, RowWrites } from './lock-guard.ts';
 import { guardedWrites } from './lock-guard.ts';
@@ -33,7 +33,7 @@ import { isExclusion } from '../../catalog/tables/exclusion.ts';
 import { exclusionOf } from '../constraints/exclusion.ts';
 import { EvaluationWait, evaluating, evaluatingEach } from '../evaluation-wait.ts';
 import { requireNotRefused } from '../../catalog/tables/replica-identity.ts';
-import type { CompiledCheck, RowConflict } from './row-entries.ts';
+import type { CompiledCheck, RowConflict, WriteContext } from './row-entries.ts';
 import {
   applyWrites,
   checkRow,
@@ -105,7 +105,7 @@ export interface WriterPorts {
   /** If absent, every write to a `fenced_by` table is refused. */
   readonly lockGuard?: LockGuard | undefined;
   readonly lock: LockOptions;
-  readonly format: DetailContext;
+  readonly format: WriteContext;
   /**
    * Determines how errors display a row. If absent, they use the layout of the row's own table, and no column counts as
    * supplied by the user.

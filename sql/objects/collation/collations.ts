@@ -17,7 +17,7 @@ import type {
 } from '../../parser/ast/ast-schema.ts';
 import type { QualifiedName } from '../../parser/ast/ast.ts';
 import { checkLocale, definitionOfCollation } from '../../types/text/collation.ts';
-import { findCollation, requireKnownToAllNodes } from './find-collation.ts';
+import { findCollation } from './find-collation.ts';
 import { ownedByUser } from '../role/owners.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import { writtenName } from '../../ddl/names/schema-names.ts';
@@ -44,7 +44,6 @@ export function* createCollation(editor: SchemaEditor, statement: CreateCollatio
   const { name } = statement.name;
   const schema = yield* editor.creationSchema(statement.name);
   const definition = yield* definitionOf(editor, statement);
-  requireKnownToAllNodes(editor, definition);
   if (yield* editor.isNameTaken(schema, keyName('collation', name))) {
     const message = `collation "${name}" already exists`;
     if (!statement.ifNotExists) throw new SqlError(SQLSTATE.DUPLICATE_OBJECT, message);

@@ -16,7 +16,6 @@ import { requireSortKeys, isSameBehavior } from '../../types/text/collation.ts';
 import { storedIn } from './contents.ts';
 import type { DatabaseOptions } from './options.ts';
 import { defaultCollationOf, INITIAL_LOCALE } from '../../catalog/roles/database-locale.ts';
-import { requireUpgraded } from '../../errors/upgraded.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 
@@ -59,8 +58,6 @@ export function* alteredLocale(
   database: Database,
 ): Steps<DatabaseLocale | undefined> {
   const locale = chosenLocale(editor, options, database.locale);
-  if (locale !== database.locale)
-    requireUpgraded(editor.ports.clusterVersion(), 'a database locale');
   if (yield* fitsContents(editor, database, locale)) return locale;
   throw new SqlError(
     SQLSTATE.OBJECT_NOT_IN_PREREQUISITE_STATE,

@@ -12,7 +12,6 @@ import { writtenName } from '../../ddl/names/schema-names.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import { SqlError, notSupported, syntaxError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import { requireUpgraded } from '../../errors/upgraded.ts';
 import type { CreateEventTrigger, AlterEventTrigger } from '../../parser/ast/ast-event-trigger.ts';
 import type { QualifiedName } from '../../parser/ast/ast.ts';
 import { owned } from '../role/owners.ts';
@@ -35,7 +34,6 @@ export function* createEventTrigger(
       },
     );
   }
-  requireUpgraded(editor.ports.clusterVersion(), 'event triggers');
   const condition = conditionOf(statement);
   yield* requireFreeEventTriggerName(editor, name);
   const routineId = yield* functionOf(editor, statement.routine);

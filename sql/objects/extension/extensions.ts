@@ -25,6 +25,7 @@ import { installStatStatements, PG_STAT_STATEMENTS } from './stat-statements-ext
 import { checkCoordInstall, installCoord, setHasCoord } from './coord-extension.ts';
 import { createTypeOfExtension } from '../type/user-types.ts';
 import { schemasIn } from '../schema/kind.ts';
+import { additionOf } from '../../catalog/releases/additions.ts';
 
 /** The extension that always counts as installed, as in PostgreSQL. */
 export const ALWAYS_INSTALLED = 'plpgsql';
@@ -53,7 +54,7 @@ export function* createExtension(editor: SchemaEditor, statement: CreateExtensio
       { hint: `The built-in version is ${known.version}.` },
     );
   }
-  if (!known.isBuiltIn) requireUpgraded(editor.ports.clusterVersion(), `extension "${name}"`);
+  requireUpgraded(editor.ports.clusterVersion(), additionOf('extension', name));
   for (const required of known.requires ?? []) yield* requireExtension(editor, required, statement);
   yield* checkInstallPrivilege(editor, known);
   if (name === COORD) yield* checkCoordInstall(editor, schema);

@@ -23,6 +23,7 @@ import type { Identifier, QualifiedName } from '../../parser/ast/ast.ts';
 import { schemaAddress } from '../schema/kind.ts';
 import { descendantsOf } from '../table/partitions/inheritance-links.ts';
 import { VIA_ROOT } from './options.ts';
+import { SINCE } from '../../../base/version.ts';
 
 /** Every change rewrites the whole list, so its size is limited. */
 const LISTED_TABLES_MAX = 10_000;
@@ -194,7 +195,10 @@ function columnIdsOf(
       throw new SqlError(SQLSTATE.INVALID_COLUMN_REFERENCE, message);
     }
     if (column.generatedSql !== undefined)
-      requireUpgraded(ports.clusterVersion(), `generated ${inList}`);
+      requireUpgraded(ports.clusterVersion(), {
+        what: `generated ${inList}`,
+        since: SINCE.newerSql,
+      });
     if (ids.has(column.id)) throw new SqlError(SQLSTATE.DUPLICATE_OBJECT, `duplicate ${inList}`);
     ids.add(column.id);
   }

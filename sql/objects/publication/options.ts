@@ -3,7 +3,6 @@ import type { PublicationDescriptor, PublishedOperation } from '../../catalog/pu
 import { PUBLISHED_OPERATIONS } from '../../catalog/publications.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import { syntaxError } from '../../errors/sql-error.ts';
-import { requireUpgraded } from '../../errors/upgraded.ts';
 import type { StorageParameter } from '../../parser/ast/ast-schema.ts';
 import { splitNames } from '../../parser/names/name-lists.ts';
 
@@ -32,8 +31,7 @@ export function optionsOf({ ports }: SchemaEditor, given: readonly StorageParame
       options = { ...options, isViaRoot };
     } else if (name === 'publish_generated_columns') {
       const sendsGenerated = value?.toLowerCase() === 'stored';
-      if (sendsGenerated) requireUpgraded(ports.clusterVersion(), name);
-      else if (value?.toLowerCase() !== 'none') {
+      if (!sendsGenerated && value?.toLowerCase() !== 'none') {
         const message = `invalid value for publication parameter "${name}": "${value ?? ''}"`;
         throw syntaxError(message).with({ detail: 'Valid values are "none" and "stored".' });
       }

@@ -10,7 +10,6 @@ import { lettersOf, withoutMaintain } from './grants.ts';
 import { DEFAULT_KINDS } from './owners.ts';
 import { granteeOid, requireRole } from '../../ddl/names/role-names.ts';
 import type { DefaultPrivileges, RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
-import { requireUpgraded } from '../../errors/upgraded.ts';
 
 const KINDS: Readonly<Record<string, DefaultPrivileges['kind']>> = {
   table: 'r',
@@ -44,7 +43,6 @@ export function* alterDefaultPrivileges(
     const message = 'permission denied to change default privileges';
     throw new SqlError(SQLSTATE.INSUFFICIENT_PRIVILEGE, message);
   }
-  if (kind === 'L') requireUpgraded(editor.ports.clusterVersion(), 'large objects');
   if ((kind === 'n' || kind === 'L') && statement.schemas.length > 0) {
     const message = `cannot use IN SCHEMA clause when using GRANT/REVOKE ON ${noun.toUpperCase()}S`;
     throw new SqlError(SQLSTATE.INVALID_GRANT_OPERATION, message);

@@ -9,7 +9,6 @@ import { BOOTSTRAP, DATABASE_OWNER, PREDEFINED } from '../../catalog/roles/roles
 import { dropAll } from '../../ddl/drop.ts';
 import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import { requireUpgraded } from '../../errors/upgraded.ts';
 import type {
   AlterRole,
   CreateRole,
@@ -436,7 +435,6 @@ function withMember(
   const known = roles.members.find(isSame);
   const { grantor, options } = change;
   const made = withMembershipOptions(
-    editor,
     { role: outer, member: inner, isAdmin: false, ...known, grantor },
     options,
   );
@@ -467,18 +465,12 @@ function withoutMember(
   }
   const left =
     Object.keys(change.options).length > 0
-      ? members.with(at, withMembershipOptions(editor, known, change.options))
+      ? members.with(at, withMembershipOptions(known, change.options))
       : members.toSpliced(at, 1);
   return { ...roles, members: left };
 }
 
-function withMembershipOptions(
-  { ports }: SchemaEditor,
-  before: Membership,
-  options: MembershipOptions,
-): Membership {
-  if ((options.inherit ?? options.set) !== undefined)
-    requireUpgraded(ports.clusterVersion(), 'the options INHERIT and SET of a membership');
+function withMembershipOptions(before: Membership, options: MembershipOptions): Membership {
   const { admin = before.isAdmin, inherit = before.inherits, set = before.canSet } = options;
   return { ...before, isAdmin: admin, inherits: inherit, canSet: set };
 }

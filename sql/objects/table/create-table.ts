@@ -55,7 +55,6 @@ import { onCommitOf, schemaOfNew } from '../../ddl/temporary-objects.ts';
 import { columnsOfType } from './typed-tables.ts';
 import type { GroupNames } from '../../ddl/object-ids.ts';
 import type { Place } from '../../ddl/object-kind.ts';
-import { requireKnownToAllNodes } from '../collation/find-collation.ts';
 import { isDefaultCollation } from '../../types/text/collation.ts';
 import { collatedKey } from './indexes/collated-keys.ts';
 
@@ -256,7 +255,6 @@ export function* collatedType(
   const collation = editor.ports.at(name.position, () => {
     return collationFor(name.name, type, made && collationOfDescriptor(made));
   });
-  requireKnownToAllNodes(editor, collation, type);
   return isDefaultCollation(collation) ? withoutCollation(type) : { ...type, collation };
 }
 

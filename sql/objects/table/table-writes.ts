@@ -6,9 +6,7 @@ import type {
   IndexDescriptor,
   TableDescriptor,
 } from '../../catalog/descriptors.ts';
-import { newerFeatureOf } from '../../catalog/tables/newer-features.ts';
 import { withOids } from '../../catalog/tables/part-oids.ts';
-import { requireUpgraded } from '../../errors/upgraded.ts';
 import { isScriptMember, withMembership } from '../extension/members.ts';
 import { checkFencedTable } from './fenced-tables.ts';
 import type { PreparedWrite } from '../../ddl/object-kind.ts';
@@ -33,8 +31,6 @@ export function* beforeTableWrite(
   given: TableDescriptor,
 ): Steps<PreparedWrite<TableDescriptor>> {
   const { catalog, txn, lock } = editor.ports;
-  const feature = newerFeatureOf(given);
-  if (feature !== undefined) requireUpgraded(editor.ports.clusterVersion(), feature);
   const numbered = yield* withOids(given, () => editor.newObjectId(given.schema));
   const table = withDefinition(editor, before, withMembership(editor, before, numbered));
   if (before === undefined) return { descriptor: table };

@@ -10,8 +10,9 @@ import type {
 } from '../../catalog/types/search-objects.ts';
 import { descriptorsReferring } from '../../ddl/dependency-graph.ts';
 import type { DescriptorKind } from '../../ddl/object-kind.ts';
-import type { StoredText } from '../stored-sql.ts';
-import { mapStoredSql, replaceStoredSql } from '../stored-sql.ts';
+import type { StoredText } from '../../plan/stored-texts.ts';
+import { mapStoredSql } from '../../plan/stored-texts.ts';
+import { replaceStoredSql } from '../stored-sql.ts';
 import type { Expr } from '../../parser/ast/ast.ts';
 import { fullName } from '../../parser/names/relation-names.ts';
 import { mapChildren } from '../../plan/renamed-types.ts';

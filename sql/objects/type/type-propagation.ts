@@ -36,8 +36,9 @@ import {
 import { descriptorsEmbedding, descriptorsReferring } from '../../ddl/dependency-graph.ts';
 import { bindInTxn } from '../../ddl/names/names-in-txn.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
-import type { StoredText } from '../stored-sql.ts';
-import { mapStoredSql, replaceStoredSql, tryBind, withoutInheritance } from '../stored-sql.ts';
+import type { StoredText } from '../../plan/stored-texts.ts';
+import { mapStoredSql, tryBind, withoutInheritance } from '../../plan/stored-texts.ts';
+import { replaceStoredSql } from '../stored-sql.ts';
 import { isSameColumnType } from '../table/partitions/inheritance-rules.ts';
 
 /**

@@ -127,6 +127,10 @@ export class SessionEvalContext implements EvalContext {
     this.beginStatement();
   }
 
+  get clusterVersion(): number {
+    return this.#ctx.shared.kv.clusterVersion();
+  }
+
   get versionText(): string {
     return `PostgreSQL ${this.#ctx.settings.show('server_version')} on node, strictly serializable, 64-bit`;
   }

@@ -179,7 +179,11 @@ export function committed(
 /** A deferred change runs at the commit, when the session's state may differ. It therefore gets only its clock. */
 function tryDefer(ctx: SessionContext, program: ChangeProgram, args: ChangeArguments): boolean {
   const { frame } = args;
-  const clock = programContext(frame.ctx, frame.ctx.offloader !== undefined);
+  const clock = programContext(
+    frame.ctx,
+    frame.ctx.offloader !== undefined,
+    frame.ctx.clusterVersion,
+  );
   const later = { ...args, frame: { ...frame, execution: undefined, ctx: clock } };
   return must(ctx.block).txn.tryDefer(
     new BoundChange(program.compiled, later, senderOf(ctx, program)),

@@ -63,7 +63,10 @@ export function programTriggers(
     ctx.settings.setDefaults(new Map([['search_path', path]]));
     byPath.set(path, ctx);
   }
-  return new ProgramTriggers(ctx, programContext(clock, shared.callRunner !== undefined));
+  return new ProgramTriggers(
+    ctx,
+    programContext(clock, shared.callRunner !== undefined, shared.kv.clusterVersion()),
+  );
 }
 
 class ProgramTriggers implements RowTriggerHost, RoutineHost {

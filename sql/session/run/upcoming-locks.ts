@@ -45,7 +45,11 @@ export function* upcomingLocks(
       if (plan.isReadOnly) continue;
       reading ??= new SessionEvalContext(ctx);
       parameters ??= upcoming.parameters(description, reading);
-      const evalContext = programContext(reading, reading.offloader !== undefined);
+      const evalContext = programContext(
+        reading,
+        reading.offloader !== undefined,
+        reading.clusterVersion,
+      );
       lock = plan.program?.upcomingLock(
         programFrame(executionOf(ctx, { parameters, evalContext })),
       );

@@ -12,7 +12,6 @@ import { propagateToChildren } from '../../objects/table/partitions/inheritance-
 import { noParameter } from '../../parser/parse.ts';
 import { sequenceNames } from '../catalog/sequence-names.ts';
 import type { Job, RunMode } from '../run/job.ts';
-import { requireStorableJson } from '../../ddl/sql-json-upgrade.ts';
 import { restarting } from '../run/statement-restart.ts';
 import type { SessionContext } from '../state/session-context.ts';
 import { requireNoTransactionBlock } from './block-checks.ts';
@@ -123,7 +122,6 @@ function* applyChange(
       note: (notice) => notices.push(notice),
     });
     if (!block.isReadOnly) yield* migrateCatalog(editor);
-    yield* requireStorableJson(editor, job.parsed.statement);
     yield* ctx.routines.around([], applyOrRestart(editor));
     yield* propagateToChildren(editor);
     yield* updateWriteRefusals(editor);

@@ -14,6 +14,7 @@ import type { SessionContext } from '../state/session-context.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
 import { BlockVersions } from './block-versions.ts';
 import { alignedSnapshotAt, nextAlignedSnapshot, snapshotAt } from './id-numbers.ts';
+import { SINCE } from '../../../base/version.ts';
 
 /** `readsPast` tells whether the statement has an AS OF SYSTEM TIME clause. */
 export function versionHooks(ctx: SessionContext, readsPast: () => boolean): VersionHooks {
@@ -29,7 +30,10 @@ export function versionHooks(ctx: SessionContext, readsPast: () => boolean): Ver
     isIdAssigned: () =>
       ctx.block?.outermost.versions?.id !== undefined || ctx.block?.txn.hasWrites === true,
     statusOf: (id) => {
-      requireUpgraded(kv.clusterVersion(), 'transaction status functions');
+      requireUpgraded(kv.clusterVersion(), {
+        what: 'transaction status functions',
+        since: SINCE.newerSql,
+      });
       return once('pg_xact_status', () => wait(transactionIds.statusOf(id, ctx.signal)));
     },
     snapshot: () => {
@@ -59,7 +63,10 @@ function currentSnapshot(ctx: SessionContext): Uint8Array {
 async function readSnapshot(ctx: SessionContext): Promise<void> {
   const { kv, transactionIds } = ctx.shared;
   // An older node does not register its ids.
-  requireUpgraded(kv.clusterVersion(), 'snapshots of transaction ids');
+  requireUpgraded(kv.clusterVersion(), {
+    what: 'snapshots of transaction ids',
+    since: SINCE.newerSql,
+  });
   const [block, versions] = [ctx.ensureBlock(), versionsOf(ctx)];
   const isForStream = await mayBeComparedWithStream(ctx, block);
   const ts = await (isForStream ? alignSnapshot(ctx, block) : block.txn.takeSnapshot());

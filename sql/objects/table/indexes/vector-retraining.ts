@@ -19,7 +19,7 @@ import { buildKey } from '../../../catalog/store/catalog-keys.ts';
 import { TableBuilder } from '../../../catalog/tables/table-builder.ts';
 import type { SchemaEditor } from '../../../ddl/schema-editor.ts';
 import { fillIndex } from '../../../exec/indexes/index-filler.ts';
-import type { FillPorts } from '../../../exec/indexes/sorted-fill.ts';
+import type { EntryPorts } from '../../../exec/indexes/index-entries.ts';
 import { TRAINING_ROWS_MIN, train, typicalSize } from '../../../exec/nearest/training.ts';
 import { LIST_MARK_BYTES } from '../../../exec/nearest/vector-lists.ts';
 import { Yielder } from '../../../exec/operator.ts';
@@ -35,7 +35,7 @@ const LOCK_TRIES_MAX = 30;
 /** The build lock is renewed at every so many pauses, in case a leader failure has lost it. */
 const PAUSES_PER_RENEWAL = 200;
 
-export interface RetrainingPorts extends FillPorts {
+export interface RetrainingPorts extends EntryPorts {
   sleep(ms: number): Promise<void>;
   /** Called after each change of the table's descriptor, which this node's cache does not learn of otherwise. */
   onChange(): void;

@@ -35,6 +35,7 @@ import { findCollation } from '../../collation/find-collation.ts';
 import { ownCollation, requireSortKeys } from '../../../types/text/collation.ts';
 import { keyCollation } from '../../../catalog/tables/key-collations.ts';
 import { requireUpgraded } from '../../../errors/upgraded.ts';
+import { SINCE } from '../../../../base/version.ts';
 
 const { INVALID_OBJECT_DEFINITION, INVALID_TABLE_DEFINITION } = SQLSTATE;
 
@@ -79,7 +80,10 @@ export function* partitionKeyOf(
     )
       continue;
     requireSortKeys(collation, 'range partitioning');
-    requireUpgraded(editor.ports.clusterVersion(), 'range partitioning by a locale');
+    requireUpgraded(editor.ports.clusterVersion(), {
+      what: 'range partitioning by a locale',
+      since: SINCE.newerSql,
+    });
   }
   return key;
 }

@@ -1,0 +1,106 @@
+/** Finds the additions in the structure of a descriptor: its fields, types, collations, settings and values. */
+import type { Descriptor, IndexColumn, TableDescriptor } from '../../catalog/descriptors.ts';
+import type { Bound, PartitionKey } from '../../catalog/partitions/inheritance.ts';
+import { decodeBoundValue, typesOfKey } from '../../catalog/partitions/partition-map.ts';
+import { addedValueFinder } from '../../catalog/releases/added-values.ts';
+import { additionOf, fieldAdditions, visitObjects } from '../../catalog/releases/additions.ts';
+import type { RoleSettings } from '../../catalog/roles/roles-descriptor.ts';
+import type { RoutineDescriptor } from '../../catalog/routines/routines.ts';
+import { functionWithOid } from '../../catalog/system/function-rows.ts';
+import { isExclusion } from '../../catalog/tables/exclusion.ts';
+import { definitionOf } from '../../catalog/tables/table-kinds.ts';
+import { systemCollations } from '../../catalog/types/collations.ts';
+import type { Addition } from '../../errors/upgraded.ts';
+import type { SqlType } from '../../types/sql-type.ts';
+import { hasTypeDefinition } from '../../types/sql-type.ts';
+import { catalogNameOf, typeOfOid } from '../../types/type-registry.ts';
+import { collationAddition, namedCallAddition, overloadAddition } from './built-in-additions.ts';
+
+type Found = (Addition | undefined)[];
+
+const EMPTY_VIEW: Addition = { what: 'a view without columns', since: 6 };
+const PARTITIONED_EXCLUSION: Addition = {
+  what: 'exclusion constraints on partitioned tables',
+  since: 5,
+};
+
+export function descriptorAdditions(descriptor: Descriptor, clusterVersion: number): Addition[] {
+  const found = ofKind(descriptor, clusterVersion);
+  visitObjects(descriptor, (node, holder) => {
+    found.push(...fieldAdditions('field', node, holder));
+    if ('oid' in node && 'modifier' in node) found.push(...ofType(node as SqlType));
+    else if ('collationId' in node) found.push(ofKeyColumn(node as IndexColumn));
+    else if ('isOfDatabase' in node) found.push(...(node as RoleSettings).values.map(ofSetting));
+  });
+  return found.filter((each) => each !== undefined);
+}
+
+function ofKind(descriptor: Descriptor, clusterVersion: number): Found {
+  switch (descriptor.kind) {
+    case 'table':
+      return ofTable(descriptor, clusterVersion);
+    case 'view':
+      return descriptor.columns.length === 0 ? [EMPTY_VIEW] : [];
+    case 'collation':
+      return [collationAddition(descriptor)];
+    case 'routine':
+      return ofRoutine(descriptor);
+    default:
+      return [];
+  }
+}
+
+function ofType(type: SqlType): Found {
+  return [
+    hasTypeDefinition(type) ? undefined : additionOf('type', catalogNameOf(type)),
+    type.collation && collationAddition(type.collation, type),
+  ];
+}
+
+function ofKeyColumn({ collationId }: IndexColumn): Addition | undefined {
+  if (collationId === undefined) return undefined;
+  const collation = [...systemCollations().values()].find(({ oid }) => oid === collationId);
+  return collation && collationAddition(collation);
+}
+
+/** `setting` has the form `name=value`. */
+function ofSetting(setting: string): Addition | undefined {
+  return additionOf('setting', setting.replace(/=.*/s, ''));
+}
+
+function ofRoutine({ settings, aggregate, operator, cast }: RoutineDescriptor): Found {
+  const callees = [aggregate?.step, aggregate?.final, operator, cast?.by].map((callee) => {
+    const builtIn = callee?.name === undefined ? undefined : functionWithOid(callee.oid);
+    if (builtIn === undefined) return undefined;
+    const types = builtIn.argTypes.flatMap((oid) => typeOfOid(oid) ?? []);
+    return (
+      namedCallAddition(builtIn.name, builtIn.argTypes.length) ??
+      overloadAddition('function', builtIn.name, types)
+    );
+  });
+  return [...callees, ...settings.map(([name]) => additionOf('setting', name))];
+}
+
+function ofTable(table: TableDescriptor, clusterVersion: number): Found {
+  const { columns, indexes, family } = table;
+  const ofBound = (key: PartitionKey | undefined, bound: Bound | undefined): Found => {
+    if (key === undefined || bound === undefined) return [];
+    return typesOfKey(table, key).flatMap((type, i) => {
+      const find = addedValueFinder(type, clusterVersion);
+      return find ? valuesOf(bound, i).map((each) => find(decodeBoundValue(type, each))) : [];
+    });
+  };
+  return [
+    ...columns.map(({ type, missing }) => addedValueFinder(type, clusterVersion)?.(missing)),
+    ...(family?.children ?? []).flatMap(({ bound }) => ofBound(family?.key, bound)),
+    family?.key !== undefined && indexes.some(isExclusion) ? PARTITIONED_EXCLUSION : undefined,
+    definitionOf(table)?.columns.length === 0 ? EMPTY_VIEW : undefined,
+  ];
+}
+
+/** Returns the encoded values that a bound has for one column of the key. */
+function valuesOf(bound: Bound, column: number): readonly string[] {
+  if (bound.kind === 'list') return bound.values;
+  const ends = bound.kind === 'range' ? [bound.from[column], bound.to[column]] : [];
+  return ends.flatMap((end) => (typeof end === 'object' ? end.value : []));
+}

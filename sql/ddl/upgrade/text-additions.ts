@@ -1,0 +1,208 @@
+/**
+ * Finds the additions in the SQL texts of a descriptor. Each text is parsed and, where possible, bound. Binding stops at
+ * a name that does not resolve, which a routine's body may have. The syntax tree is then the only evidence.
+ */
+import type { Steps } from '../../../base/steps.ts';
+import type { BuiltInObserver } from '../../binder/built-in-observer.ts';
+import { statementsOf } from '../../binder/calls/inlining.ts';
+import { tryCoerce } from '../../binder/expressions/coerce.ts';
+import { ExpressionBinder } from '../../binder/expressions/expression-binder.ts';
+import { QueryNotes } from '../../binder/queries/query-notes.ts';
+import { Scope } from '../../binder/scope.ts';
+import type { CatalogNames } from '../../catalog/catalog-names.ts';
+import type { Descriptor, TableDescriptor } from '../../catalog/descriptors.ts';
+import { isOwnable } from '../../catalog/descriptors.ts';
+import { NUMBER_SPELLING, isSpelledNumber } from '../../catalog/releases/added-values.ts';
+import { additionOf } from '../../catalog/releases/additions.ts';
+import type { RoutineDescriptor } from '../../catalog/routines/routines.ts';
+import { resolvedBodyOf } from '../../catalog/routines/routines.ts';
+import { contextOf, domainBinder, rowBinder } from '../../compile/row-expressions.ts';
+import { SqlError } from '../../errors/sql-error.ts';
+import { scan } from '../../parser/lexer/scanner.ts';
+import { DecimalLiteral, IntegerLiteral } from '../../parser/lexer/tokens.ts';
+import { parseExpression } from '../../parser/parse.ts';
+import { bindBody } from '../../plan/standard-body.ts';
+import { mapStoredSql, withoutInheritance } from '../../plan/stored-texts.ts';
+import { bodyOf } from '../../routines/compile-plpgsql.ts';
+import type { Embedded, SqlType } from '../../types/sql-type.ts';
+import { bindInTxn } from '../names/names-in-txn.ts';
+import { routinesNamed } from '../names/overloads.ts';
+import type { SchemaEditor } from '../schema-editor.ts';
+import type { Finding } from './built-in-additions.ts';
+import { BuiltInAdditions } from './built-in-additions.ts';
+import { syntaxAdditions } from './syntax-additions.ts';
+
+interface Text {
+  readonly sql: string;
+  /** True for an expression whose results are stored. */
+  readonly isStored?: boolean;
+  /** Set for a routine's body as it was written, which may call user-defined routines without their schema. */
+  readonly bodyOf?: RoutineDescriptor;
+  parse(): object;
+  bind?(names: CatalogNames, notes: QueryNotes): unknown;
+}
+
+/** Skips the texts that have the same meaning in `other`, which is another version of the descriptor. */
+export function* textAdditions(
+  editor: SchemaEditor,
+  descriptor: Descriptor,
+  other: Descriptor | undefined,
+): Steps<Finding[]> {
+  const keyOf = ({ sql, isStored = false }: Text): string => `${isStored} ${sql}`;
+  const isComparable = other !== undefined && keepsColumnTypes(descriptor, other);
+  const known = isComparable ? (yield* textsOf(editor, other)).map(keyOf) : [];
+  const found: (Finding | undefined)[] = [];
+  for (const text of yield* textsOf(editor, descriptor)) {
+    const at = known.indexOf(keyOf(text));
+    if (at >= 0) {
+      known.splice(at, 1);
+      continue;
+    }
+    yield* editor.ports.yieldIfDue();
+    found.push(...(yield* ofSyntax(editor, text)), ...(yield* ofBinding(editor, text)));
+  }
+  return found.filter((each) => each !== undefined);
+}
+
+function keepsColumnTypes(a: Descriptor, b: Descriptor): boolean {
+  if (a.kind !== 'table' || b.kind !== 'table') return true;
+  const types = new Map(b.columns.map(({ name, type }) => [name, type]));
+  return a.columns.every(({ name, type }) => {
+    const { oid, collation } = types.get(name) ?? type;
+    return oid === type.oid && collation?.oid === type.collation?.oid;
+  });
+}
+
+/** Returns undefined for an invalid text, such as a body that was stored without being checked. */
+function unlessInvalid<T>(work: () => T): T | undefined {
+  try {
+    return work();
+  } catch (error) {
+    if (error instanceof SqlError) return undefined;
+    throw error;
+  }
+}
+
+function* ofSyntax(editor: SchemaEditor, text: Text): Steps<Finding[]> {
+  const all = syntaxAdditions(unlessInvalid(() => text.parse()) ?? {});
+  if (text.bodyOf === undefined) return all;
+  const found: Finding[] = [];
+  for (const each of all) {
+    const name = each.unlessRoutine;
+    const isOwn =
+      name !== undefined &&
+      (name === text.bodyOf.name || (yield* routinesNamed(editor, undefined, name)).length > 0);
+    if (!isOwn) found.push(each);
+  }
+  const numbers = (unlessInvalid(() => scan(text.sql)) ?? []).filter(
+    ({ tokenType }) => tokenType === IntegerLiteral || tokenType === DecimalLiteral,
+  );
+  return numbers.some(({ image }) => isSpelledNumber(image)) ? [...found, NUMBER_SPELLING] : found;
+}
+
+function* ofBinding(editor: SchemaEditor, text: Text): Steps<(Finding | undefined)[]> {
+  if (text.bind === undefined) return [];
+  const { bound } = yield* bindInTxn(editor, (names) => {
+    const observer = new BuiltInAdditions(text.isStored);
+    const notes = new QueryNotes(undefined, observer);
+    unlessInvalid(() => text.bind?.(names, notes));
+    const ofRelations = notes
+      .systemReads()
+      .flatMap(({ relation: { schema, name }, columns }) => [
+        additionOf('relation', `${schema}.${name}`),
+        ...columns.map((column) => additionOf('column', `${name}.${column}`)),
+      ]);
+    return [...observer.found, ...ofRelations];
+  });
+  return bound;
+}
+
+function* textsOf(editor: SchemaEditor, descriptor: Descriptor): Steps<Text[]> {
+  if (!isOwnable(descriptor)) return [];
+  const texts: Text[] = [];
+  mapStoredSql(descriptor, (text) => {
+    texts.push(text);
+    return {};
+  });
+  switch (descriptor.kind) {
+    case 'table':
+      return [...texts, ...textsOfTable(withoutInheritance(descriptor), descriptor)];
+    case 'view':
+      return [...texts, ...descriptor.columns.flatMap(defaultOf)];
+    case 'routine':
+      return [...texts, ...writtenBodyOf(descriptor)];
+    case 'type': {
+      const { domain } = descriptor;
+      if (domain === undefined) return [];
+      const checks = domain.checks.map(({ sql, types = [], collation }) =>
+        expression(sql, () => {
+          const ctx = contextOf(sql, [domain.base, ...types], [], undefined, collation);
+          return domainBinder(ctx, domain.base).binder;
+        }),
+      );
+      return [...checks, ...defaultOf({ ...domain, type: domain.base })];
+    }
+    case 'publication':
+      for (const { tableId, filter } of descriptor.tables) {
+        const table = filter && (yield* editor.descriptor(tableId));
+        if (filter && table?.kind === 'table')
+          texts.push(overRow(withoutInheritance(table), filter.sql));
+      }
+      return texts;
+    default:
+      return texts;
+  }
+}
+
+/** `table` is the descriptor without its inheritance. */
+function textsOfTable(table: TableDescriptor, { family }: TableDescriptor): Text[] {
+  const { columns, checks, indexes } = table;
+  const stored = (sql: string | undefined, type?: SqlType): Text[] =>
+    sql === undefined ? [] : [{ ...overRow(table, sql, type), isStored: true }];
+  const keys = [...indexes.flatMap((index) => index.columns), ...(family?.key?.columns ?? [])];
+  return [
+    ...columns.flatMap((column) => [
+      ...defaultOf(column),
+      ...stored(column.generatedSql, column.type),
+    ]),
+    ...checks.map(({ sql }) => overRow(table, sql)),
+    ...keys.flatMap((key) => stored(key.expression?.sql)),
+    ...indexes.flatMap(({ where }) => stored(where)),
+  ];
+}
+
+function defaultOf(column: {
+  readonly type: SqlType;
+  readonly defaultSql?: string | undefined;
+  readonly defaultTypes?: readonly Embedded[] | undefined;
+}): Text[] {
+  const { type, defaultSql: sql, defaultTypes = [] } = column;
+  if (sql === undefined) return [];
+  const binder = (): ExpressionBinder =>
+    new ExpressionBinder(contextOf(sql, [type, ...defaultTypes]), new Scope());
+  return [expression(sql, binder, type)];
+}
+
+function overRow(table: TableDescriptor, sql: string, type?: SqlType): Text {
+  return expression(sql, () => rowBinder(table, sql, 'check constraints').binder, type);
+}
+
+/** An expression that is bound without the catalog. Its value is assigned to `type`, if that is given. */
+function expression(sql: string, newBinder: () => ExpressionBinder, type?: SqlType): Text {
+  const bind = (observer: BuiltInObserver | undefined): void => {
+    const binder = newBinder();
+    binder.ctx.observer = observer;
+    const value = binder.placed(parseExpression(sql));
+    if (type !== undefined) tryCoerce(binder.ctx, value, type, 'assignment');
+  };
+  return { sql, parse: () => parseExpression(sql), bind: (_, notes) => bind(notes.observer) };
+}
+
+function writtenBodyOf(routine: RoutineDescriptor): Text[] {
+  const { word, language, body: sql } = routine;
+  const hasText = language !== 'internal' && (word === 'function' || word === 'procedure');
+  if (!hasText || resolvedBodyOf(routine) !== undefined) return [];
+  if (language === 'plpgsql') return [{ sql, bodyOf: routine, parse: () => bodyOf(routine) }];
+  const bind: Text['bind'] = (names, notes) => bindBody(routine, names, notes);
+  return [{ sql, bodyOf: routine, parse: () => statementsOf(routine), bind }];
+}

@@ -1,0 +1,77 @@
+/**
+ * `npm run releases` regenerates data/registries.json from the history: what each release that may run beside this one
+ * has in its registries and its stored types. test/unit/sql/additions.test.ts compares this tree with it.
+ */
+import { execFileSync } from 'node:child_process';
+import fs from 'node:fs';
+import path from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { build } from 'rolldown';
+import { must } from '../../base/assert.ts';
+import { writeFormatted } from '../support/formatted-file.ts';
+import { ROOT } from '../support/project-root.ts';
+import { sourceOf } from '../support/released-program.ts';
+import type { Registries } from './registries.ts';
+import { builtInsOf } from './registries.ts';
+import { storedFieldsOf } from './stored-fields.ts';
+
+/** Each release from `OLDEST_PEER_VERSION` on, with the module that lists its extensions. */
+const RELEASES = [
+  { version: 4, commit: '5eff1fb8', extensions: 'objects/extension/extensions' },
+  { version: 5, commit: 'de3ea9ad0', extensions: 'extensions/all-extensions' },
+];
+
+const MODULES = [
+  'catalog/system/system-table',
+  'compile/fold-context',
+  'functions/aggregates/aggregates',
+  'functions/operators/operator-table',
+  'functions/scalar-functions',
+  'functions/windows/window-functions',
+  'session/settings/setting-definitions',
+  'types/casts/casts',
+  'types/text-format',
+  'types/type-registry',
+];
+
+async function namesIn(commit: string, extensions: string): Promise<Record<string, string[]>> {
+  // Below `node_modules`, the sources find the current dependencies.
+  const dir = fs.mkdtempSync(path.join(ROOT, 'node_modules', 'release-'));
+  try {
+    const source = must(sourceOf(commit), `the clone does not contain commit ${commit}`);
+    execFileSync('tar', ['-x', '-C', dir], { input: source });
+    const lines = [...MODULES, extensions].map((name) => `export * from './sql/${name}.ts';`);
+    fs.writeFileSync(path.join(dir, 'registries.ts'), lines.join('\n'));
+    const file = path.join(dir, 'registries.mjs');
+    await build({
+      cwd: dir,
+      input: 'registries.ts',
+      platform: 'node',
+      logLevel: 'silent',
+      external: (name, importer) => importer !== undefined && /^[^./]/.test(name),
+      output: { file },
+    });
+    const registries = (await import(pathToFileURL(file).href)) as Registries;
+    const fieldsOf = storedFieldsOf(dir);
+    return { ...builtInsOf(registries), field: fieldsOf('field'), syntax: fieldsOf('syntax') };
+  } finally {
+    fs.rmSync(dir, { recursive: true, force: true });
+  }
+}
+
+const releases = [];
+let previous: Record<string, string[]> = {};
+for (const { version, commit, extensions } of RELEASES) {
+  const all = await namesIn(commit, extensions);
+  const added = Object.entries(all).map(([kind, names]) => {
+    const known = new Set(previous[kind]);
+    return [kind, [...new Set(names)].filter((name) => !known.has(name)).sort()] as const;
+  });
+  releases.push({ version, commit, added: Object.fromEntries(added) });
+  previous = all;
+}
+const about = 'The names in the registries of each release that the release before it lacks.';
+writeFormatted(
+  path.join(ROOT, 'test/releases/data/registries.json'),
+  JSON.stringify({ about, regenerate: 'npm run releases', releases }, null, 2),
+);

@@ -1,0 +1,234 @@
+/** Checks that nothing which an older release would misread is stored before an upgrade is finalized. */
+import { describe, expect, it, vi } from 'vitest';
+import { RELEASE_VERSION } from '../../../base/version.ts';
+import { LocalKv } from '../../support/local-kv.ts';
+import { VirtualTime, linesOf, sessionWith, virtualEnv } from '../../support/sql-harness.ts';
+
+function setClusterVersion(version: number): void {
+  vi.spyOn(LocalKv.prototype, 'clusterVersion').mockReturnValue(version);
+}
+
+async function openAt(version: number, setup: string) {
+  setClusterVersion(version);
+  const session = await sessionWith(virtualEnv(new VirtualTime()), {});
+  const run = (sql: string): Promise<string[]> => linesOf(session, sql);
+  await run(setup);
+  return run;
+}
+
+/** Returns the statements that have another outcome than `expected`, each with its outcome. Each is rolled back. */
+async function exceptions(
+  run: (sql: string) => Promise<unknown>,
+  statements: readonly string[],
+  expected: 'refused' | 'accepted',
+): Promise<string[]> {
+  const found: string[] = [];
+  for (const sql of statements) {
+    const outcome = await run(`BEGIN; ${sql}`).then(
+      () => 'accepted',
+      (error: unknown) => (/older release/.test(String(error)) ? 'refused' : String(error)),
+    );
+    await run('ROLLBACK');
+    if (outcome !== expected) found.push(`${sql}: ${outcome}`);
+  }
+  return found;
+}
+
+async function expectGated(since: number, setup: string, statements: readonly string[]) {
+  const run = await openAt(since - 1, setup);
+  expect(await exceptions(run, statements, 'refused')).toEqual([]);
+  setClusterVersion(since);
+  expect(await exceptions(run, statements, 'accepted')).toEqual([]);
+}
+
+const TABLE = `CREATE ROLE ann;
+  CREATE TABLE t (a int CONSTRAINT has_a NOT NULL UNIQUE, b int REFERENCES t (a), s text, y bytea, z timestamptz,
+    k int4range, r int4range, g int GENERATED ALWAYS AS (a) STORED);
+  CREATE VIEW v AS SELECT a FROM t;
+  CREATE FUNCTION noop() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NEW; END'`;
+
+const plpgsql = (body: string): string =>
+  `CREATE FUNCTION f() RETURNS void LANGUAGE plpgsql AS $$ BEGIN ${body}; END $$`;
+
+/** The places that store a condition. `%` is the condition, which names no column. */
+const PLACES = [
+  'ALTER TABLE t ADD CHECK (%)',
+  'ALTER TABLE t ADD c bool DEFAULT (%)',
+  'ALTER TABLE t ADD c bool GENERATED ALWAYS AS (%) STORED',
+  'CREATE INDEX ON t ((a > 0 AND %))',
+  'CREATE INDEX ON t (a) WHERE %',
+  'CREATE TABLE p (a int) PARTITION BY LIST ((a > 0 AND %))',
+  'CREATE VIEW w AS SELECT a FROM t WHERE EXISTS (SELECT WHERE %)',
+  'CREATE MATERIALIZED VIEW w AS SELECT % AS c',
+  'ALTER VIEW v ALTER a SET DEFAULT (%)::int',
+  'CREATE POLICY p ON t USING (%)',
+  'CREATE TRIGGER g BEFORE INSERT ON t FOR EACH ROW WHEN (%) EXECUTE FUNCTION noop()',
+  'CREATE DOMAIN d int CHECK (%)',
+  'CREATE DOMAIN d bool DEFAULT (%)',
+  'CREATE PUBLICATION p FOR TABLE t WHERE (%)',
+  'CREATE FUNCTION f() RETURNS bool RETURN %',
+  'CREATE FUNCTION f(x bool DEFAULT (%)) RETURNS bool RETURN x',
+  'CREATE FUNCTION f() RETURNS bool LANGUAGE sql AS $$ SELECT % $$',
+];
+
+const inEveryPlace = (condition: string): string[] =>
+  PLACES.map((place) => place.replace('%', () => condition));
+
+describe('definitions', () => {
+  it.each([
+    `casefold('A') = 'a'`,
+    `reverse('a'::bytea) = 'a'`,
+    `1::bytea = 'a'`,
+    `interval '1 day' < 'infinity'`,
+    `1 < '0x1F'`,
+    `'1' IS JSON`,
+    `'a' < 'b' COLLATE "en_US"`,
+  ])('cannot use %s beside release 4', (condition) =>
+    expectGated(5, TABLE, inEveryPlace(condition)),
+  );
+
+  it('cannot use the other additions of release 5 beside release 4', () =>
+    expectGated(5, TABLE, [
+      'ALTER TABLE t ADD v int GENERATED ALWAYS AS (a)',
+      'ALTER TABLE t ADD UNIQUE (k, r WITHOUT OVERLAPS)',
+      'ALTER TABLE t ADD NOT NULL b NOT VALID',
+      'ALTER TABLE t ADD CHECK (a > 0) NOT ENFORCED',
+      'ALTER TABLE t ALTER CONSTRAINT t_b_fkey NOT ENFORCED',
+      'ALTER TABLE t ADD u uuid DEFAULT uuidv7()',
+      'ALTER TABLE t ADD u pg_snapshot[]',
+      'CREATE INDEX ON t (s COLLATE "en_US")',
+      'CREATE INDEX ON t (reverse(s)); ALTER TABLE t ALTER s TYPE bytea USING s::bytea',
+      'CREATE TABLE p (a int, EXCLUDE (a WITH =)) PARTITION BY LIST (a)',
+      'CREATE VIEW w AS SELECT min(y) FROM t',
+      'CREATE VIEW w AS SELECT any_value(a) OVER () FROM t',
+      `CREATE VIEW w AS SELECT * FROM generate_series(now(), now(), '1 day', 'UTC')`,
+      `CREATE VIEW w AS SELECT json_object('a': 1)`,
+      'CREATE VIEW w AS SELECT json_array(1)',
+      'CREATE VIEW w AS SELECT system_user AS u',
+      'CREATE VIEW w AS SELECT cause FROM pg_stat_conflicts',
+      `CREATE VIEW w AS SELECT regexp_count('a', pattern => 'a')`,
+      `CREATE VIEW w AS SELECT to_number('V', 'RN')`,
+      'CREATE AGGREGATE last(float8) (sfunc = float8larger, stype = float8, finalfunc = erf)',
+      plpgsql('PERFORM uuidv7()'),
+      plpgsql('PERFORM now() AT LOCAL'),
+      plpgsql('PERFORM 1_000'),
+      plpgsql('PERFORM FROM (SELECT 1)'),
+      plpgsql('MERGE INTO t USING v ON true WHEN NOT MATCHED BY SOURCE THEN DELETE'),
+      'CREATE PUBLICATION p FOR TABLE t (a, g)',
+      'CREATE PUBLICATION p WITH (publish_generated_columns = stored)',
+      'GRANT pg_monitor TO ann WITH SET FALSE',
+      'ALTER ROLE ann SET row_programs = off',
+      'ALTER DEFAULT PRIVILEGES GRANT SELECT ON LARGE OBJECTS TO ann',
+      'CREATE EXTENSION ltree',
+      `CREATE FUNCTION e() RETURNS event_trigger LANGUAGE plpgsql AS 'BEGIN END';
+       CREATE EVENT TRIGGER e ON sql_drop EXECUTE FUNCTION e()`,
+    ]));
+
+  it('cannot use the additions of release 6 beside release 5', () =>
+    expectGated(
+      6,
+      `${TABLE}; CREATE COLLATION any_case (provider = icu, locale = 'und-u-ks-level2', deterministic = false);
+       ALTER TABLE t ADD n text COLLATE any_case`,
+      [
+        `CREATE INDEX ON t (a) WHERE z > '2026-01-01 00:00+00'`,
+        `CREATE INDEX ON t ((z > '2026-01-01'))`,
+        `CREATE INDEX ON t (a) WHERE z <@ '[2026-01-01,)'::tstzrange`,
+        `ALTER TABLE t ADD c bool GENERATED ALWAYS AS (z < 'infinity') STORED`,
+        `ALTER TABLE t ADD CHECK (n LIKE 'a%')`,
+        `CREATE VIEW w AS SELECT strpos(n, 'a') FROM t`,
+        'CREATE VIEW w AS SELECT',
+      ],
+    ));
+
+  it.each([4, 5])('can use what release %i has', async (version) => {
+    const run = await openAt(version, TABLE);
+    const statements = [
+      ...inEveryPlace(`reverse('a') = lower('A') AND date '2026-01-01' + 1 < '2027-01-01'`),
+      `ALTER TABLE t ADD CHECK (z > '2026-01-01'), ALTER z SET DEFAULT 'infinity'`,
+      'CREATE VIEW w AS SELECT 1_000 FROM (SELECT 1)',
+      'ALTER ROLE ann SET standard_conforming_strings = on',
+      'CREATE EXTENSION citext; CREATE EXTENSION hstore; CREATE EXTENSION coord',
+      'CREATE TEMP TABLE own (u uuid DEFAULT uuidv7())',
+      `SELECT casefold('A'), '1' IS JSON, interval 'infinity'`,
+      `CREATE FUNCTION json_array(int) RETURNS int RETURN 7; CREATE VIEW w AS SELECT json_array(1), json('2')`,
+      `CREATE FUNCTION uuidv7() RETURNS uuid RETURN gen_random_uuid(); ALTER TABLE t ADD u uuid DEFAULT uuidv7();
+       CREATE VIEW w AS SELECT uuidv7(); ${plpgsql('PERFORM uuidv7()')}`,
+    ];
+    expect(await exceptions(run, statements, 'accepted')).toEqual([]);
+  });
+
+  it('keep an addition that they already have, but gain no second one', async () => {
+    const run = await openAt(RELEASE_VERSION, `${TABLE}; CREATE INDEX i ON t (crc32(y))`);
+    setClusterVersion(4);
+    const changes = ['ALTER TABLE t RENAME y TO x', 'ALTER TABLE t ADD c int', 'DROP INDEX i'];
+    expect(await exceptions(run, changes, 'accepted')).toEqual([]);
+    expect(await exceptions(run, ['CREATE INDEX ON t (crc32(y))'], 'refused')).toEqual([]);
+  });
+
+  it('store POSIX as C beside release 5', async () => {
+    const run = await openAt(5, 'CREATE TABLE t (old text COLLATE "POSIX")');
+    setClusterVersion(6);
+    await run('ALTER TABLE t ADD new text COLLATE "POSIX"');
+    const collations = `SELECT attcollation FROM pg_attribute WHERE attrelid = 't'::regclass AND attnum > 0`;
+    expect(await run(`${collations} ORDER BY attnum`)).toEqual(['950', '951']);
+  });
+
+  it('are refused with the way to finish the upgrade', async () => {
+    const run = await openAt(4, TABLE);
+    await expect(run('CREATE INDEX ON t (casefold(s))')).rejects.toMatchObject({
+      sqlState: '0A000',
+      message: 'cannot use function casefold while a node may run an older release',
+    });
+  });
+});
+
+describe('values', () => {
+  const FOREVER = `(timestamp 'infinity' - timestamp '2026-01-01')`;
+  const SETUP = `CREATE DOMAIN span interval; CREATE TYPE pair AS (n int, i span[]);
+    CREATE TYPE spans AS RANGE (subtype = interval);
+    CREATE TABLE t (k int PRIMARY KEY, ends timestamp, i interval, a interval[], d span, p pair, r spans,
+      m spans_multirange, j jsonpath);
+    INSERT INTO t (k, ends) VALUES (1, 'infinity');
+    CREATE TABLE keyed (ends timestamp); CREATE INDEX ON keyed ((ends - timestamp '2026-01-01'));
+    CREATE TABLE computed (ends timestamp, i interval GENERATED ALWAYS AS (ends - timestamp '2026-01-01') STORED);
+    CREATE TABLE parts (i interval) PARTITION BY RANGE (i); CREATE TABLE rest PARTITION OF parts DEFAULT`;
+
+  it.each(['off', 'always'])('stay readable by release 4 with row_programs = %s', (mode) =>
+    expectGated(5, `${SETUP}; SET row_programs = ${mode}`, [
+      `INSERT INTO t (k, i) VALUES (2, '-infinity')`,
+      `INSERT INTO t (k, i) SELECT n, ${FOREVER} FROM generate_series(2, 300) n`,
+      `INSERT INTO t (k) VALUES (1) ON CONFLICT (k) DO UPDATE SET i = 'infinity'`,
+      `UPDATE t SET i = ends - timestamp '2026-01-01' WHERE k = 1`,
+      `UPDATE t SET a = '{{1 day,NULL},{1 day,infinity}}'`,
+      `UPDATE t SET d = 'infinity'`,
+      `UPDATE t SET p = (1, ARRAY['infinity']::span[])`,
+      `UPDATE t SET r = '[1 day,infinity]'`,
+      `UPDATE t SET m = '{[1 day,infinity]}'`,
+      `UPDATE t SET j = '$.a.bigint()'`,
+      `MERGE INTO t USING (SELECT 1) s ON true WHEN MATCHED THEN UPDATE SET i = 'infinity'`,
+      `INSERT INTO keyed VALUES ('infinity')`,
+      `INSERT INTO computed VALUES ('infinity')`,
+      `INSERT INTO parts VALUES ('infinity')`,
+      `CREATE TABLE copied AS SELECT ${FOREVER}`,
+      `CREATE MATERIALIZED VIEW copied AS SELECT ends - timestamp '2026-01-01' FROM t`,
+      `CREATE INDEX ON t ((ends - timestamp '2026-01-01'))`,
+      `ALTER TABLE t ALTER ends TYPE interval USING ends - timestamp '2026-01-01'`,
+      `ALTER TABLE t ADD c interval DEFAULT ${FOREVER}`,
+      `ALTER TABLE t ADD c interval GENERATED ALWAYS AS (ends - timestamp '2026-01-01') STORED`,
+      `CREATE TABLE long PARTITION OF parts FOR VALUES FROM ('1 year') TO (${FOREVER})`,
+    ]),
+  );
+
+  it.each(['off', 'always'])('are checked outside a block with row_programs = %s', async (mode) => {
+    const run = await openAt(4, `${SETUP}; SET row_programs = ${mode}`);
+    for (const sql of [
+      `INSERT INTO t (k, i) VALUES (2, 'infinity')`,
+      `UPDATE t SET i = 'infinity' WHERE k = 1`,
+      `CREATE INDEX CONCURRENTLY ON t ((ends - timestamp '2026-01-01'))`,
+    ])
+      await expect(run(sql), sql).rejects.toThrow('an infinite interval');
+    await run(
+      `UPDATE t SET i = '178956970 years', r = '[1 day,)', j = '$."a.bigint()"' WHERE k = 1`,
+    );
+  });
+});
