@@ -201,6 +201,7 @@ const WAITING_FUNCTIONS = new Set([
   'pg_get_acl',
   'pg_blocking_pids',
   'pg_cancel_backend',
+  'pg_reload_conf',
   'pg_stat_reset_conflicts',
   'pg_stat_reset_queries',
   'pg_stat_statements_reset',

@@ -177,7 +177,7 @@ export interface ServerContext {
    * no such session.
    */
   signalBackend(pid: number, signal: BackendSignal): boolean;
-  /** Makes the node reload its client authentication rules, for `pg_reload_conf()`. */
+  /** Makes the nodes of this host reload their client authentication rules, for `pg_reload_conf()`. */
   reloadRules(): void;
   /** Returns the approximate size of the live rows in the spans. */
   bytesIn(spans: readonly Span[]): number;

@@ -351,8 +351,8 @@ export interface NodeStatusReport {
 export interface ClientRules {
   /** Returns the rules as currently written, with any errors. They may differ from the rules in effect. */
   written(): readonly WrittenRule[];
-  /** Puts the written rules into effect. If they have errors, the old rules stay and the problem is logged. */
-  reload(): void;
+  /** Puts the written rules into effect on all nodes of the host. Rejects with a `SqlError` if any keeps its old ones. */
+  reload(): Promise<void>;
 }
 
 /** One rule, as `pg_hba_file_rules` shows it. */

@@ -31,13 +31,14 @@ async function main(): Promise<number> {
 }
 
 /**
- * Ignores a closed output pipe, as in `quorate … | head`, so that a command is not left half done. Only the simulator
- * exits, because printing is all that it does.
+ * Ignores a closed output pipe, as in `quorate … | head`, and a closed terminal, so that a command is not left half
+ * done. Only the simulator exits, because printing is all that it does.
  */
 function ignoreBrokenPipes(name: string): void {
   for (const stream of [process.stdout, process.stderr]) {
     stream.on('error', (error: NodeJS.ErrnoException) => {
-      if (error.code !== 'EPIPE') throw error;
+      const isHungUp = error.code === 'EIO' && stream.isTTY;
+      if (error.code !== 'EPIPE' && !isHungUp) throw error;
       if (name === 'sim') process.exit(SIGPIPE_EXIT_CODE);
     });
   }

@@ -13,6 +13,7 @@ import { nodeOfProcess } from '../../src/app/pgwire/process-ids.ts';
 import type { ListedNode } from '../support/command.ts';
 import { Command, nodesIn, statusOf } from '../support/command.ts';
 import { freePorts } from '../support/free-ports.ts';
+import { HAS_SYSTEMD_NOTIFY, NotifySocket } from '../support/notify-socket.ts';
 import { until } from '../support/process-cluster.ts';
 
 const HOST = '127.0.0.1';
@@ -216,6 +217,73 @@ it('passes over a draining node', async () => {
   await until('the drain', async () => (await statusOf(node(2)))?.isReady === false);
   expect(await nodesFor(12)).not.toContain(2);
   await client.query('COMMIT');
+});
+
+/** Returns the nodes that admit the role on their own ports. */
+async function nodesAdmitting(user: string): Promise<number[]> {
+  const tries = nodesIn(data).map(({ id, sqlPort }) =>
+    connect(sqlPort, user).then(
+      () => [id],
+      (error: unknown) => {
+        expect(error).toMatchObject({ code: '28000' });
+        return [];
+      },
+    ),
+  );
+  return (await Promise.all(tries)).flat();
+}
+
+it('reloads the rules of all nodes, by SQL and by SIGHUP, or fails and names the nodes', async () => {
+  for (const id of [2, 3]) await untilServedBy(id);
+  const client = await connect(node(1).sqlPort);
+  const reload = (): Promise<unknown> => client.query('SELECT pg_reload_conf()');
+  const setRule = (method: string): void =>
+    fs.writeFileSync(at('hba.conf'), `host all clerk all ${method}${RULES}`);
+  await client.query('CREATE ROLE clerk LOGIN');
+  setRule('reject');
+  await reload();
+  expect(await nodesAdmitting('clerk')).toEqual([]);
+  setRule('guess');
+  await expect(reload()).rejects.toMatchObject({
+    code: 'F0000',
+    message: expect.stringContaining(`node 1, node 2, node 3: ${at('hba.conf')}:1: `),
+  });
+  expect(await nodesAdmitting('clerk')).toEqual([]);
+  setRule('trust');
+  supervisor.child.kill('SIGHUP');
+  await until('the reload', async () => (await nodesAdmitting('clerk')).length === 3);
+  setRule('reject');
+  process.kill(node(2).pid, 'SIGHUP');
+  await until('the reload', async () => (await nodesAdmitting('clerk')).length === 0);
+});
+
+it('returns when a new supervisor takes over the nodes of a killed one', async () => {
+  const before = nodesIn(data).map(({ pid }) => pid);
+  const client = await connect(node(1).sqlPort);
+  supervisor.child.kill('SIGKILL');
+  await supervisor.exit;
+  await expect(client.query('SELECT pg_reload_conf()')).rejects.toMatchObject({
+    code: '55000',
+    message: expect.stringContaining('the supervisor of node 1 is not running'),
+  });
+  expect((await statusOf(node(1)))?.warnings.join()).toContain('its supervisor is not running');
+
+  const systemd = HAS_SYSTEMD_NOTIFY ? await NotifySocket.open(at('notify')) : undefined;
+  if (systemd !== undefined) open.push(systemd);
+  const environment = systemd === undefined ? [] : ['env', `NOTIFY_SOCKET=${at('notify')}`];
+  supervisor = new Command(['start', '--data', data, '--nodes-per-host', '3'], environment);
+  await until(
+    'the greeting',
+    () => supervisor.output.includes('Ctrl-C'),
+    () => supervisor.output,
+  );
+  for (const { pid } of nodesIn(data)) expect(before).not.toContain(pid);
+  await (await untilServedBy(1)).query('SELECT pg_reload_conf()');
+  expect((await statusOf(node(1)))?.warnings.join()).not.toContain('supervisor');
+  if (systemd === undefined) return;
+  await systemd.received('READY=1');
+  await systemd.received('STATUS=3 of 3 nodes are ready');
+  expect(fs.readFileSync(`/proc/${node(1).pid}/environ`, 'utf8')).not.toContain('NOTIFY_SOCKET');
 });
 
 it('keeps its port and its nodes with auto, and finishes an interrupted first start', async () => {

@@ -2,6 +2,7 @@
  * What SQL functions can ask of the session: clocks, names, settings and sequences. A context is created or reset at
  * the start of each statement. Anything expensive is looked up on first use.
  */
+import { untilAborted } from '../../../base/cancellation.ts';
 import type { Key, Span } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
@@ -423,7 +424,10 @@ export class SessionEvalContext implements EvalContext {
 
   reloadRules(): void {
     requireExecutePrivilege(this.#ctx, 'pg_reload_conf', []);
-    this.#ctx.shared.clientRules?.reload();
+    const { shared, signal } = this.#ctx;
+    once('pg_reload_conf', () =>
+      wait(untilAborted(Promise.resolve(shared.clientRules?.reload()), signal)),
+    );
   }
 
   changeSetting(name: string, value: string | null, isLocal: boolean): string {

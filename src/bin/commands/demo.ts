@@ -11,16 +11,19 @@ import {
 import { SETTING_FLAGS, argumentsOf, settingsOf } from '../cli/setting-flags.ts';
 import { checkBackupSettings } from '../../app/host/stores/check-settings.ts';
 import { withEtcdPorts } from '../../app/host/supervisor/etcd-ports.ts';
-import type { HostOptions } from '../../app/host/supervisor/supervisor.ts';
-import { intOf, runHost, sharedPortOf } from '../../app/host/supervisor/supervisor.ts';
+import type { HostOptions } from '../../app/host/supervisor/host-options.ts';
+import { intOf, sharedPortOf } from '../../app/host/supervisor/host-options.ts';
+import { runHost } from '../../app/host/supervisor/supervisor.ts';
+import { ServiceNotifier } from '../../app/host/process/service-notifier.ts';
 import { RESTART_AFTER_MAX_S } from '../cli/defaults.ts';
 import { delayArguments, delaysOf } from '../cli/delay-flags.ts';
 import type { DemoFlags } from '../cli/server-commands.ts';
 
 export async function runDemo(flags: DemoFlags): Promise<number> {
+  const service = ServiceNotifier.ofProcess();
   const options = hostOptionsOf(flags);
   await checkBackupSettings(settingsOf(flags), knownNodes(options.dataDir)[0]?.settings);
-  return runHost(options);
+  return runHost(options, service);
 }
 
 function hostOptionsOf(values: DemoFlags): HostOptions {

@@ -42,8 +42,10 @@ import { readRules } from '../../app/host/process/client-rules.ts';
 import { SETTING_FLAGS, argumentsOf, settingsOf } from '../cli/setting-flags.ts';
 import { checkBackupSettings } from '../../app/host/stores/check-settings.ts';
 import { withEtcdPorts } from '../../app/host/supervisor/etcd-ports.ts';
-import type { HostOptions } from '../../app/host/supervisor/supervisor.ts';
-import { intOf, runHost, sharedPortOf } from '../../app/host/supervisor/supervisor.ts';
+import type { HostOptions } from '../../app/host/supervisor/host-options.ts';
+import { intOf, sharedPortOf } from '../../app/host/supervisor/host-options.ts';
+import { runHost } from '../../app/host/supervisor/supervisor.ts';
+import type { ServiceNotifier } from '../../app/host/process/service-notifier.ts';
 import type { StartFlags } from '../cli/server-commands.ts';
 import { RESTART_AFTER_MAX_S, RESTART_AFTER_S } from '../cli/defaults.ts';
 
@@ -54,11 +56,11 @@ const PORT_MAX = 65535;
 /** A host that plans more nodes founds its cluster with this many, because each founding member adds a replica. */
 const PLANNED_FOUNDERS = 3;
 
-export async function runStartHost(values: StartFlags): Promise<number> {
+export async function runStartHost(values: StartFlags, service: ServiceNotifier): Promise<number> {
   checkFlags(values);
   await checkBackupSettings(settingsOf(values), knownNodes(path.resolve(values.data))[0]?.settings);
   if (values.join !== undefined) await joinAll(values, values.join);
-  return runHost(hostOptionsOf(values));
+  return runHost(hostOptionsOf(values), service);
 }
 
 /**

@@ -33,13 +33,17 @@ import {
   saveConfig,
 } from '../../app/host/directory/node-file.ts';
 import { checkBackupSettings } from '../../app/host/stores/check-settings.ts';
+import { ServiceNotifier } from '../../app/host/process/service-notifier.ts';
 import { runStartHost } from './start-host.ts';
 import { settingsOf } from '../cli/setting-flags.ts';
 import { withContainerBudget } from '../../app/host/process/container-memory.ts';
 import type { StartFlags } from '../cli/server-commands.ts';
 
 export async function runStart(values: StartFlags): Promise<number> {
-  if (values['nodes-per-host'] !== undefined) return runStartHost(values);
+  const service = ServiceNotifier.ofProcess();
+  // An early reload must not end the process. It has nothing to do, because the files are read later.
+  process.on('SIGHUP', () => undefined);
+  if (values['nodes-per-host'] !== undefined) return runStartHost(values, service);
   for (const flag of ['restart-after', 'shared-port'] as const) {
     if (values[flag] !== undefined) throw new ConfigError(`--${flag} requires --nodes-per-host`);
   }
@@ -51,9 +55,14 @@ export async function runStart(values: StartFlags): Promise<number> {
     return STOPPED;
   }
   const join = values.join === undefined ? [] : parseAddresses(values.join);
+  if (known === undefined && join.length > 0) {
+    const text = 'waiting to join a cluster, or for "quorate init" to create one';
+    service.follow(() => ({ isReady: false, text }));
+  }
   const { config, admission } = await configure(values, dir, known);
-  const { rules } = readRules(dir, config);
-  // This reports an invalid combination of flags before it is saved.
+  service.follow(() => ({ isReady: false, text: 'opening the data directory' }));
+  // These report invalid rules and an invalid combination of flags before the configuration is saved.
+  readRules(dir, config);
   etcdAddressesOf(config);
   makeDataDirectory(dir);
   checkDiskNotFull(dir);
@@ -74,7 +83,7 @@ export async function runStart(values: StartFlags): Promise<number> {
     config: started,
     dir,
     lockedMs,
-    rules,
+    service,
     admission,
     join,
     latency,

@@ -93,13 +93,13 @@ export class NodeCertificates {
     this.#timer = undefined;
   }
 
-  /** Reloads the files, and switches to them if they are valid. */
-  async reload(): Promise<void> {
+  /** Reloads the files, and switches to them if they are valid. Otherwise returns why they are not. */
+  async reload(): Promise<string | undefined> {
     try {
       const nowMs = this.#ports.clock.wallMs();
       const files = await readCertificates(this.#dir, { nowMs, host: this.#host });
       this.#problem = undefined;
-      if (isSame(files, this.#files)) return;
+      if (isSame(files, this.#files)) return undefined;
       this.#contexts = contextsOf(files);
       this.#files = files;
       const until = formatTime(files.expiresMs);
@@ -108,6 +108,7 @@ export class NodeCertificates {
       if (!(error instanceof CertificateError)) throw error;
       this.#problem = error.message;
     }
+    return this.#problem;
   }
 
   #warnAndScheduleReload(): void {

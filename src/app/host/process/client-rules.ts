@@ -55,6 +55,12 @@ export function writtenRules(dir: string, config: ListenConfig): readonly Writte
   ].sort((a, b) => a.line - b.line);
 }
 
+/** Returns the path of the directory's rules file if it has one. A symlink counts even if its target is missing. */
+export function rulesFileIn(dir: string): string | undefined {
+  const file = path.join(dir, HBA_FILE);
+  return fs.lstatSync(file, { throwIfNoEntry: false }) === undefined ? undefined : file;
+}
+
 interface Examined extends ReadRules {
   readonly faults: readonly HbaFault[];
 }
@@ -67,7 +73,7 @@ function examine(dir: string, config: ListenConfig): Examined {
     text = fs.readFileSync(file, 'utf8');
   } catch (cause) {
     const { code } = cause as NodeJS.ErrnoException;
-    if (code !== 'ENOENT' || hbaFile !== undefined) {
+    if (code !== 'ENOENT' || (hbaFile ?? rulesFileIn(dir)) !== undefined) {
       throw new ConfigError(
         `cannot read the client authentication rules in ${file} (${String(code)})`,
       );

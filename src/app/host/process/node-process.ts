@@ -64,7 +64,6 @@ import { NodeConsole } from '../../console/node-console.ts';
 import { whyNoPrompt } from '../../console/prompt/prompt-access.ts';
 import { MetricsRecorder } from '../../history/metrics-recorder.ts';
 import type { NodeConfig } from '../../node/config.ts';
-import { ConfigError } from '../../node/config.ts';
 import { listenAddressesOf } from '../../node/listen-addresses.ts';
 import { membersOf } from '../../node/members.ts';
 import {
@@ -78,7 +77,6 @@ import { networkWarnings } from '../../node/network-trust.ts';
 import { NodePages } from '../../node/node-pages.ts';
 import type { Admission, NodePorts } from '../../node/node-ports.ts';
 import { QuorateNode } from '../../node/quorate-node.ts';
-import type { AccessRules } from '../../pgwire/login/access-rules.ts';
 import { verifyPassword, logInToMonitor } from '../../pgwire/login/password-login.ts';
 import { RESERVED_CONNECTIONS } from '../../pgwire/server.ts';
 import { DemoNode } from '../demo/demo-node.ts';
@@ -90,13 +88,14 @@ import { SelfRepair, keepDamagedData } from '../recovery/self-repair.ts';
 import { joinSharedPort } from '../shared-port/node-end.ts';
 import { NodeBackupPorts } from '../stores/node-backup-ports.ts';
 import { CallPool } from '../workers/call-pool.ts';
-import { readRules, writtenRules } from './client-rules.ts';
 import { consoleFile } from './console-files.ts';
 import type { EtcdPort } from './etcd-port.ts';
 import { openEtcdPort } from './etcd-port.ts';
 import { FATAL_ERROR, RESTART_TO_REPAIR, STOPPED } from './exit-codes.ts';
+import { NodeControl } from './node-control.ts';
 import { makeReplay } from './replay-process.ts';
 import { SavedMembership } from './saved-membership.ts';
+import type { ServiceNotifier } from './service-notifier.ts';
 import { ResponsiveClock } from '../../../../base/responsive-clock.ts';
 
 /** Shorter than the 10 s that `docker stop` waits before it kills, with time left for the rest of the shutdown. */
@@ -108,8 +107,7 @@ export interface NodeProcess {
   readonly dir: string;
   /** When the directory was locked, on the monotonic clock. */
   readonly lockedMs: number;
-  /** The client authentication rules at startup. SIGHUP reloads them. */
-  readonly rules: AccessRules;
+  readonly service: ServiceNotifier;
   /** Set only if this very process was admitted as a new member. */
   readonly admission: Admission | undefined;
   /** The addresses from `--join`. They may include members that are missing from the node's membership record. */
@@ -121,11 +119,13 @@ export interface NodeProcess {
 /** Runs the node, and resolves with the exit code after shutdown. */
 export async function runNode(started: NodeProcess): Promise<number> {
   letHeapGrow();
-  const { config, dir } = started;
+  const { config, dir, service } = started;
   const budgetBytes = config.settings.memoryBytes ?? config.settings.containerBytes;
   installHeapGauge(new V8HeapGauge(heapLimitsOf(budgetBytes, heapLimitBytes())));
   const counters = new Counters();
   const log = pinoLogger(path.join(dir, 'log'), { node: config.nodeId }, counters);
+  const servers: { node?: QuorateNode; etcd?: EtcdPort | undefined } = {};
+  const control = new NodeControl(dir, config, log, () => servers.node?.isReady === true);
   warnOfHeap(config, log);
   for (const warning of networkWarnings(membersOf(config), config.settings)) {
     log.warn({}, `node: ${warning}`);
@@ -142,12 +142,12 @@ export async function runNode(started: NodeProcess): Promise<number> {
   process.on('uncaughtException', onFatal);
   process.on('unhandledRejection', onFatal);
   const demo = await DemoNode.ofProcess(config.nodeId);
-  const servers: { etcd?: EtcdPort | undefined } = {};
   const opened = await openNode(
     started,
     { log, counters },
     {
       certificates,
+      control,
       known,
       repair,
       onFatal,
@@ -164,6 +164,8 @@ export async function runNode(started: NodeProcess): Promise<number> {
   });
   if (opened === undefined) return FATAL_ERROR;
   const { node, sessions, recorder } = opened;
+  servers.node = node;
+  control.reloader.attach(node, certificates);
   const passwords = new PasswordStretcher(nodeClock);
   const stretch: StretchPassword = (...hashed) => passwords.stretch(...hashed);
   const { consoleSql = demo === undefined ? 'password' : 'trust' } = config.settings;
@@ -213,9 +215,14 @@ export async function runNode(started: NodeProcess): Promise<number> {
   sessions.subscriptions.start(log);
   const { sqlPort, httpPort, etcdPort } = config;
   log.info({ sqlPort, httpPort, etcdPort }, 'node: started');
-  process.on('SIGHUP', () => reloadRules(node, started, log));
+  service.follow(() => {
+    const why = node.whyNotReady;
+    const state = why === undefined ? 'ready' : `not ready: ${why}`;
+    return { isReady: why === undefined, text: [state, ...control.warnings].join('; ') };
+  });
   const why = await Promise.race([nextSignal(), waitForRequest(dir, 'drain'), known.whenRemoved]);
   log.info({ why: why ?? 'drain' }, 'node: stopping');
+  service.reportStopping();
   sweeper.stop();
   autoAnalyze.stop();
   learnedReads.stop();
@@ -268,24 +275,10 @@ async function openCertificates(
   return NodeCertificates.open(settings.certs, host, ports);
 }
 
-/** Reloads the client authentication rules. If the file is invalid, the old rules stay in effect. */
-function reloadRules(node: QuorateNode, { dir, config }: NodeProcess, log: Logger): void {
-  try {
-    const { rules } = readRules(dir, config);
-    node.useRules(rules);
-    log.info({ count: rules.rules.length }, 'sql: reloaded the client authentication rules');
-  } catch (error) {
-    if (!(error instanceof ConfigError)) throw error;
-    log.error(
-      { error: error.message },
-      'sql: invalid client authentication rules: keeping the previous ones',
-    );
-  }
-}
-
 /** The process-level services that a node uses. */
 interface ProcessServices {
   readonly certificates: NodeCertificates | undefined;
+  readonly control: NodeControl;
   readonly known: SavedMembership;
   readonly repair: SelfRepair;
   /** The fault-injecting ports. Set only in a demo. */
@@ -305,9 +298,9 @@ async function openNode(
   watched: { readonly log: Logger; readonly counters: Counters },
   services: ProcessServices,
 ): Promise<OpenedNode> {
-  const { certificates, known, repair, onFatal, faulty } = services;
+  const { certificates, control, known, repair, onFatal, faulty } = services;
   await repair.begin();
-  const { config, dir, lockedMs, rules, admission } = started;
+  const { config, dir, lockedMs, admission } = started;
   const { log } = watched;
   const opened: Partial<OpenedNode> = {};
   const clock = faulty?.clock(nodeClock) ?? nodeClock;
@@ -362,7 +355,7 @@ async function openNode(
     env,
     ...withDelays(real, started.latency, faulty, watched.counters),
     sockets: clientSockets(certificates),
-    rules,
+    rules: control.reloader.rules,
     engine,
     scratch,
     backup: new NodeBackupPorts({ ...config.settings, backupDir }, dir),
@@ -393,10 +386,8 @@ async function openNode(
           return status && { nodeId: status.nodeId, json: JSON.stringify(status) };
         },
         clientRules: {
-          written: () => writtenRules(dir, config),
-          reload: () => {
-            if (opened.node !== undefined) reloadRules(opened.node, started, log);
-          },
+          written: () => control.reloader.written(),
+          reload: () => control.reloadHost(),
         },
         serverSettings: new Map([
           ['autovacuum', config.settings.autovacuum ? 'on' : 'off'],
@@ -457,7 +448,7 @@ function withDelays(
   return { network: faulty.network(network, ports), disk: faulty.disk(disk, ports) };
 }
 
-function networkStatusOf({ certificates, known, repair }: ProcessServices): NetworkStatus {
+function networkStatusOf({ certificates, control, known, repair }: ProcessServices): NetworkStatus {
   const { expiresMs, warning } = certificates?.status ?? {};
   return {
     certificatesExpireMs: expiresMs,
@@ -465,6 +456,7 @@ function networkStatusOf({ certificates, known, repair }: ProcessServices): Netw
       ...networkWarnings(membersOf(known.config), known.config.settings),
       ...(warning === undefined ? [] : [`certificates: ${warning}`]),
       ...repair.warnings,
+      ...control.warnings,
     ],
   };
 }

@@ -1,7 +1,7 @@
 /** Applies `--etcd-port` to the nodes of a supervisor. */
 import type { HostNode } from '../directory/host-nodes.ts';
 import { knownNodes, listedNodes } from '../directory/host-nodes.ts';
-import { intOf } from './supervisor.ts';
+import { intOf } from './host-options.ts';
 
 /**
  * Gives the nodes consecutive ports from `flag` on, or their saved ports if the flag is omitted. A node that already

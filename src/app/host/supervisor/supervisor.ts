@@ -5,103 +5,55 @@
  *
  * A node that exits is reported and restarted after a delay. It stays down if it exited with code 2, or with code 1
  * before the cluster was first ready. Such a node is restarted once `quorate rebuild` has run on it, or once its full
- * disk has free space again. SIGINT, SIGTERM and SIGHUP stop all nodes cleanly. The supervisor exits when no node is
- * left.
+ * disk has free space again. SIGINT, SIGTERM and the closing of the terminal stop all nodes cleanly, and SIGHUP
+ * reloads them. The supervisor exits when no node is left. If it is killed, its nodes keep running, and the next
+ * supervisor takes them over (takeover.ts).
  *
  * The supervisor follows membership changes (host-nodes.ts): it starts a process for a new node directory, and forgets
  * a node that was removed from the cluster. If the host is to have more nodes than it has founding members, it adds the
  * others once the cluster is ready. It can also offer one SQL port for all its nodes (shared-port.ts).
  */
 import type { ChildProcess } from 'node:child_process';
-import { spawn } from 'node:child_process';
-import { randomUUID } from 'node:crypto';
-import fs from 'node:fs';
 import path from 'node:path';
 import process from 'node:process';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { DemoConsole } from '../demo/demo-console.ts';
-import { IN_DEMO } from '../demo/demo-channel.ts';
-import { makeDataDirectory } from '../directory/data-directory.ts';
-import { isLocked, lockDirectory } from '../directory/directory-lock.ts';
-import { FATAL_ERROR, COULD_NOT_START, RESTART_TO_REPAIR } from '../process/exit-codes.ts';
-import { portProblem } from '../join/free-port.ts';
-import type { HostSettings } from '../directory/host-file.ts';
-import { saveHostSettings } from '../directory/host-file.ts';
-import type { HostNode, CurrentMembership } from '../directory/host-nodes.ts';
-import {
-  clusterFileOf,
-  knownNodes,
-  nodeDirOf,
-  currentMembershipIn,
-} from '../directory/host-nodes.ts';
-import type { NodeFailure, OutputStart } from '../process/node-failure.ts';
-import {
-  failureOf,
-  hasFreeSpaceAgain,
-  lastErrorOf,
-  outputStartOf,
-} from '../process/node-failure.ts';
-import { removalNotice, readConfig } from '../directory/node-file.ts';
-import { hasData, rebuildAdvice, rebuildCommand } from '../recovery/rebuild.ts';
-import { takeRequest } from '../directory/operator-requests.ts';
-import { queryNode } from '../../admin/query-node.ts';
-import { programPath } from '../package.ts';
-import { HAS_SHARED_PORT } from '../shared-port/messages.ts';
-import { SharedPort } from '../shared-port/shared-port.ts';
-import type { ListenAddress } from '../../../../base/env/sockets.ts';
+import { nodeClock } from '../../../../base/env/node/node-clock.ts';
 import { QuorateError } from '../../../../base/errors.ts';
 import { withPort } from '../../../../base/ip-address.ts';
+import { queryStatus } from '../../admin/query-node.ts';
 import { ConfigError } from '../../node/config.ts';
-import type { ListenConfig } from '../../node/listen-addresses.ts';
-import { listenAddressesOf, nearestAddressOf } from '../../node/listen-addresses.ts';
-import { addressOf } from '../../node/members.ts';
-import { KEEP_COMPILED_CODE, allocatorSettings, heapFlags } from '../../node/memory-shares.ts';
-import { NODES_ON_HOST, containerBudget } from '../process/container-memory.ts';
-import { DATA_DIR, WAITS_FOR_HEADER } from '../../node/wait-reason.ts';
+import type { DemoConsole } from '../demo/demo-console.ts';
+import { makeDataDirectory } from '../directory/data-directory.ts';
+import { lockDirectory } from '../directory/directory-lock.ts';
+import { saveHostSettings } from '../directory/host-file.ts';
+import type { HostNode, CurrentMembership } from '../directory/host-nodes.ts';
+import { knownNodes, nodeDirOf, currentMembershipIn } from '../directory/host-nodes.ts';
+import { removalNotice } from '../directory/node-file.ts';
+import { takeRequest } from '../directory/operator-requests.ts';
+import { FATAL_ERROR, COULD_NOT_START, RESTART_TO_REPAIR } from '../process/exit-codes.ts';
+import type { NodeFailure, OutputStart } from '../process/node-failure.ts';
+import { failureOf, hasFreeSpaceAgain, lastErrorOf } from '../process/node-failure.ts';
+import type { ServiceNotifier, ServiceState } from '../process/service-notifier.ts';
+import { hasData, rebuildAdvice, rebuildCommand } from '../recovery/rebuild.ts';
+import { SharedPort } from '../shared-port/shared-port.ts';
+import { checkPorts } from './check-ports.ts';
+import { handleHangUp } from './hang-up.ts';
+import type { HostOptions } from './host-options.ts';
+import { sharedAddressesOf } from './host-options.ts';
+import { NodeControls } from './node-controls.ts';
+import type { Orphan } from './orphan.ts';
+import { findOrphans, isInUse } from './orphan.ts';
+import { print, printConnectionInfo, writeClusterFile } from './output.ts';
+import { clusterIdOf, spawnNode } from './spawn-node.ts';
+import { STOP_MAX_MS, Takeover } from './takeover.ts';
+import { whenReady } from './when-ready.ts';
 
-export interface HostOptions extends HostSettings {
-  readonly dataDir: string;
-  /**
-   * The host and the settings that decide where the nodes listen for SQL clients. The shared port listens there too.
-   */
-  readonly listening: Omit<ListenConfig, 'sqlPort'>;
-  /** Delay before restarting a node that has exited. 0 means that the node stays down. */
-  readonly restartAfterMs: number;
-  /** The nodes that run on this host. */
-  readonly nodes: readonly HostNode[];
-  /** The cluster's founding members, in the format of `--init-nodes`. */
-  readonly members: string;
-  /** If undefined, the id stored in the data directory is used. It is generated at the first start. */
-  readonly clusterId: string | undefined;
-  /** Command-line arguments passed to every node. */
-  readonly passOn: readonly string[];
-  /** The value of `--memory`. If undefined, each node keeps its saved setting or the default. */
-  readonly memoryBytes: number | undefined;
-  /**
-   * If true, the supervisor stops when no node is ready within a minute. If false, it keeps waiting, because other
-   * hosts may be down.
-   */
-  readonly isGivingUp: boolean;
-  /** Messages printed once, before the nodes are started. */
-  readonly notes: readonly string[];
-  /**
-   * The address of the demo's web console, where port 0 means any free port. Faults can be injected only if this is
-   * set.
-   */
-  readonly console?: { readonly host: string; readonly port: number };
-}
-
-/** Timeouts for the nodes to become ready, and to stop. */
-const READY_MAX_MS = 60_000;
-const STOP_MAX_MS = 15_000;
-/** After this long, the supervisor prints what each node that is not ready is waiting for. */
-const REASONS_AFTER_MS = 10_000;
 /** How often to check whether a node that stays down can be restarted. */
 const REBUILD_POLL_MS = 500;
 const MEMBERS_POLL_MS = 250;
 
 /** Runs until a signal arrives or no node is left. Returns the exit code. */
-export async function runHost(options: HostOptions): Promise<number> {
+export async function runHost(options: HostOptions, service: ServiceNotifier): Promise<number> {
   if (options.nodes.length === 0) {
     print(
       `all nodes in ${options.dataDir} have been removed from the cluster: the directory can be deleted`,
@@ -114,75 +66,22 @@ export async function runHost(options: HostOptions): Promise<number> {
     throw new ConfigError(`another cluster is running on ${options.dataDir}`);
   }
   try {
-    const portProblems = await checkPorts(options);
+    const orphans = await findOrphans(options.dataDir, options.nodes);
+    const portProblems = await checkPorts(options, orphans);
     await SharedPort.check(sharedAddressesOf(options));
     const { sharedPort, plannedNodes } = options;
     saveHostSettings(options.dataDir, { sharedPort, plannedNodes });
-    return await new Supervisor(options).run(portProblems);
+    return await new Supervisor(options, service, orphans).run(portProblems);
   } finally {
     await lock.release();
   }
 }
 
-function sharedAddressesOf({ sharedPort, listening }: HostOptions): readonly ListenAddress[] {
-  return typeof sharedPort === 'number'
-    ? listenAddressesOf({ ...listening, sqlPort: sharedPort })
-    : [];
-}
-
-/**
- * Returns why a node cannot listen, by node id. Throws instead if no node can listen, if a node of an earlier
- * supervisor is still running, or at the first start, when other ports can still be chosen.
- */
-async function checkPorts(options: HostOptions): Promise<ReadonlyMap<number, string>> {
-  const given = new Set<string>();
-  if (options.console !== undefined && options.console.port > 0) {
-    given.add(`${options.console.host}:${options.console.port}`);
-  }
-  const problems = new Map<number, string>();
-  for (const { id, host, sqlPort, httpPort, etcdPort, peerPort } of options.nodes) {
-    for (const port of [sqlPort, httpPort, etcdPort, peerPort]) {
-      if (port === undefined) continue;
-      const address = `${host}:${port}`;
-      if (port === options.sharedPort) {
-        throw new ConfigError(`--shared-port ${port} is also a port of node ${id}: choose another`);
-      }
-      if (given.has(address)) throw new ConfigError(`port ${port} on ${host} is given twice`);
-      given.add(address);
-      const problem = problems.has(id) ? undefined : await portProblem(host, port);
-      if (problem !== undefined) problems.set(id, problem.text);
-    }
-  }
-  for (const [id, problem] of problems) {
-    const dir = nodeDirOf(options.dataDir, id);
-    if (hasData(dir) && (await isLocked(dir).catch(() => false))) {
-      throw new ConfigError(`${problem}: node ${id} is still running, stop it first`);
-    }
-  }
-  const [first] = problems.values();
-  const stopsAll =
-    problems.size === options.nodes.length || knownNodes(options.dataDir).length === 0;
-  if (first !== undefined && stopsAll) throw new ConfigError(first);
-  return problems;
-}
-
-export function intOf(name: string, text: string, min: number, max: number): number {
-  const value = Number(text);
-  if (Number.isSafeInteger(value) && value >= min && value <= max) return value;
-  throw new ConfigError(`--${name} takes a whole number from ${min} to ${max}, not "${text}"`);
-}
-
-/** Parses `--shared-port`. An omitted flag keeps its saved value. */
-export function sharedPortOf(
-  flag: string | undefined,
-  saved: HostSettings,
-): HostSettings['sharedPort'] {
-  if (flag === undefined) return saved.sharedPort;
-  return flag === 'off' ? flag : intOf('shared-port', flag, 1, 65535);
-}
-
 class Supervisor {
   readonly #options: HostOptions;
+  readonly #service: ServiceNotifier;
+  readonly #controls: NodeControls;
+  readonly #takeover: Takeover;
   readonly #clusterId: string;
   readonly #nodes: Map<number, HostNode>;
   #membership: CurrentMembership | undefined;
@@ -201,8 +100,21 @@ class Supervisor {
   #exitCode = 0;
   #stopped: (() => void) | undefined;
 
-  constructor(options: HostOptions) {
+  constructor(options: HostOptions, service: ServiceNotifier, orphans: readonly Orphan[]) {
     this.#options = options;
+    this.#service = service;
+    const { dataDir } = options;
+    this.#controls = new NodeControls({ dataDir, unsupervised: () => this.#unsupervised(), print });
+    for (const { node, pid } of orphans) this.#pids.set(node.id, pid);
+    this.#takeover = new Takeover(orphans, {
+      clock: nodeClock,
+      sleep,
+      stopping: this.#stopping.signal,
+      nodes: () => [...this.#nodes.values()],
+      statusOf: async (node) => (await queryStatus(node)).status,
+      start: (id) => this.#startNow(id),
+      print,
+    });
     this.#nodes = new Map(options.nodes.map((node) => [node.id, node]));
     this.#membership = currentMembershipIn(options.dataDir);
     this.#clusterId = options.clusterId ?? clusterIdOf(options.dataDir);
@@ -217,11 +129,13 @@ class Supervisor {
     const stop = (): void => void this.#stop();
     process.on('SIGINT', stop);
     process.on('SIGTERM', stop);
-    process.on('SIGHUP', stop);
+    handleHangUp({ reload: () => void this.#controls.reload(), terminalClosed: stop });
+    this.#service.follow(() => this.#serviceState());
     print(`starting ${nodes.length} node${nodes.length === 1 ? '' : 's'} in ${dataDir} ...`);
     for (const note of notes) print(note);
     const hasRunBefore = knownNodes(dataDir).length > 0;
     for (const node of nodes) {
+      if (this.#takeover.ids.includes(node.id)) continue;
       const problem = portProblems.get(node.id);
       if (problem !== undefined) {
         this.#onStartFailed(node, problem);
@@ -236,10 +150,12 @@ class Supervisor {
     }
     this.#writeClusterFile();
     setInterval(() => this.#followMembers(), MEMBERS_POLL_MS).unref();
+    await this.#takeover.run();
     if (await this.#whenReady()) {
       this.#hasServed = true;
       await this.#addPlannedNodes();
-      if (!this.#isStopping) this.#printConnectionInfo();
+      if (!this.#isStopping)
+        printConnectionInfo(this.#options, this.#expectedNodes, this.#consoleUrl);
     } else if (!this.#isStopping) {
       print(
         `the cluster did not become ready; see the logs in ${path.join(dataDir, 'node*', 'log')}`,
@@ -295,6 +211,7 @@ class Supervisor {
   #startNow(id: number): void {
     const node = this.#nodes.get(id);
     if (node === undefined || this.#isStopping || this.#children.has(id)) return;
+    if (this.#takeover.ids.includes(id)) return;
     clearTimeout(this.#restartTimers.get(id));
     this.#restartTimers.delete(id);
     this.#down.delete(id);
@@ -339,16 +256,6 @@ class Supervisor {
     if (this.#nodes.size === 0) void this.#stop();
   }
 
-  /**
-   * Returns the `--join` arguments that list the current members. A node without a saved configuration also needs its
-   * peer port to find itself in the list.
-   */
-  #joinArguments(node: HostNode, isKnown: boolean): readonly string[] {
-    if (this.#membership === undefined) return [];
-    const join = ['--join', this.#membership.members.map(addressOf).join(',')];
-    return isKnown ? join : [...join, '--peer-port', String(node.peerPort)];
-  }
-
   get #isStopping(): boolean {
     return this.#stopping.signal.aborted;
   }
@@ -384,60 +291,19 @@ class Supervisor {
   }
 
   #startProcess(node: HostNode): void {
-    const { members, memoryBytes, passOn } = this.#options;
-    const dir = this.#nodeDir(node);
-    makeDataDirectory(dir);
-    takeRequest(dir, 'rebuilt');
-    const known = readConfig(dir);
-    const nodeCount = Math.max(this.#options.nodes.length, this.#options.plannedNodes ?? 0);
-    const budgetBytes = memoryBytes ?? known?.settings.memoryBytes ?? containerBudget(nodeCount);
-    const env = {
-      ...allocatorSettings(budgetBytes),
-      ...process.env,
-      [NODES_ON_HOST]: String(nodeCount),
-      ...(this.#console === undefined ? {} : { [IN_DEMO]: '1' }),
-      ...(this.#sharedPort === undefined ? {} : { [HAS_SHARED_PORT]: '1' }),
-    };
-    const hasChannel = this.#console !== undefined || this.#sharedPort !== undefined;
-    const outputStart = outputStartOf(dir);
-    const output = fs.openSync(path.join(dir, 'stderr'), 'a');
-    const child = spawn(
-      process.execPath,
-      [
-        ...heapFlags(budgetBytes),
-        KEEP_COMPILED_CODE,
-        // Later flags take precedence, so the user's flags override the heap flags.
-        ...process.execArgv,
-        programPath(),
-        'start',
-        '--data',
-        dir,
-        '--id',
-        String(node.id),
-        '--host',
-        node.host,
-        '--sql-port',
-        String(node.sqlPort),
-        '--http-port',
-        String(node.httpPort),
-        `--etcd-port=${node.etcdPort ?? 'off'}`,
-        '--init-nodes',
-        members,
-        '--cluster-id',
-        this.#clusterId,
-        ...this.#joinArguments(node, known !== undefined),
-        ...passOn,
-      ],
-      // Each node gets its own process group, so that Ctrl-C reaches only the supervisor, which then stops the nodes
-      // cleanly.
-      { stdio: ['ignore', output, output, hasChannel ? 'ipc' : 'ignore'], detached: true, env },
-    );
-    fs.closeSync(output);
+    const { child, outputStart } = spawnNode(node, this.#options, {
+      clusterId: this.#clusterId,
+      members: this.#membership?.members,
+      rulesFile: this.#controls.rulesFileOf(node.id),
+    });
     this.#pids.set(node.id, child.pid ?? 0);
     this.#children.set(node.id, child);
+    this.#controls.onSpawned(node.id, child);
     child.once('exit', (code, signal) => this.#onExit(node, code, signal, outputStart));
     this.#console?.onSpawned(node.id, child);
     this.#sharedPort?.onSpawned(node.id, child);
+    if (this.#service.isEnabled)
+      void this.#controls.watch(node.id, child, this.#service.watchdogMs);
   }
 
   #onExit(node: HostNode, code: number | null, signal: string | null, start: OutputStart): void {
@@ -484,7 +350,7 @@ class Supervisor {
 
   #stopIfHopeless(): void {
     const isAnyLeft =
-      this.#children.size > 0 ||
+      this.#children.size + this.#takeover.ids.length > 0 ||
       this.#restartTimers.size > this.#down.size ||
       this.#console?.keepsAnyDown === true;
     const lacksMajority = this.#down.size * 2 >= this.#memberCount;
@@ -526,87 +392,42 @@ class Supervisor {
     this.#restartTimers.set(node.id, setTimeout(look, REBUILD_POLL_MS));
   }
 
-  /**
-   * Waits until all nodes are ready, except those that stay down. After the timeout, one ready node is enough. Returns
-   * false if the supervisor gives up or is stopping.
-   */
-  async #whenReady(): Promise<boolean> {
-    const { isGivingUp, dataDir } = this.#options;
-    const begun = performance.now();
-    const deadline = begun + READY_MAX_MS;
-    const printed = new Set<string>();
-    let hasPrintedLogs = false;
-    while (!this.#isStopping) {
-      const pending = [...this.#nodes.values()].filter(({ id }) => !this.#down.has(id));
-      const descriptions = await Promise.all(
-        pending.map((node) => healthOf(node, this.#nodeDir(node))),
-      );
-      const waiting = descriptions.filter((each) => each !== 'ready');
-      if (pending.length > 0 && waiting.length === 0) return true;
-      const reasons = waiting.filter((each) => each !== undefined);
-      if (performance.now() > begun + REASONS_AFTER_MS) {
-        for (const reason of reasons) if (!printed.has(reason)) print(reason);
-        for (const reason of reasons) printed.add(reason);
-      }
-      if (performance.now() > deadline) {
-        if (waiting.length < pending.length) return true;
-        // Keep waiting if a node reports what it is waiting for, because stopping it would not help.
-        if (isGivingUp && reasons.length === 0) return false;
-        if (!hasPrintedLogs)
-          print(`still waiting; the logs are in ${path.join(dataDir, 'node*', 'log')}`);
-        hasPrintedLogs = true;
-      }
-      await sleep(50);
-    }
-    return false;
+  #whenReady(): Promise<boolean> {
+    return whenReady(this.#options, () => this.#expectedNodes, this.#stopping.signal);
+  }
+
+  /** The nodes that do not stay down. */
+  get #expectedNodes(): readonly HostNode[] {
+    return [...this.#nodes.values()].filter(({ id }) => !this.#down.has(id));
   }
 
   #writeClusterFile(): void {
-    const file = clusterFileOf(this.#options.dataDir);
-    const nodes = [...this.#nodes.values()].map(({ id, ...node }) => ({
-      id,
-      pid: this.#pids.get(id) ?? 0,
-      ...node,
-    }));
-    const sharedPort = this.#sharedPort === undefined ? undefined : this.#options.sharedPort;
-    try {
-      fs.writeFileSync(`${file}.new`, JSON.stringify({ nodes, sharedPort }, undefined, 2) + '\n');
-      fs.renameSync(`${file}.new`, file);
-    } catch (error) {
-      print(`could not update ${file}: ${String(error)}`);
-    }
+    writeClusterFile(this.#options, [...this.#nodes.values()], this.#pids);
   }
 
-  #printConnectionInfo(): void {
-    const { dataDir, sharedPort, listening } = this.#options;
-    print('the cluster serves. Connect to any node:');
+  #serviceState(): ServiceState {
+    const { readyCount, reloadProblem } = this.#controls;
+    const text = `${readyCount} of ${this.#nodes.size} nodes are ready`;
+    return {
+      isReady: this.#hasServed,
+      text: reloadProblem === undefined ? text : `${text}; ${reloadProblem}`,
+    };
+  }
+
+  async #unsupervised(): Promise<readonly number[]> {
+    const ids = [...this.#takeover.ids];
     for (const node of this.#nodes.values()) {
-      if (this.#down.has(node.id)) continue;
-      process.stdout.write(`  psql -h ${node.host} -p ${node.sqlPort} -U quorate quorate\n`);
-      if (node.etcdPort === undefined) continue;
-      process.stdout.write(`  etcdctl --endpoints ${node.host}:${node.etcdPort} member list\n`);
+      if (this.#children.has(node.id) || ids.includes(node.id)) continue;
+      if ((await isInUse(this.#nodeDir(node))) && !this.#children.has(node.id)) ids.push(node.id);
     }
-    if (typeof sharedPort === 'number') {
-      const { host } = nearestAddressOf({ ...listening, sqlPort: sharedPort });
-      process.stdout.write(
-        `or to the shared port, which chooses a node:\n  psql -h ${host} -p ${sharedPort} -U quorate quorate\n`,
-      );
-    }
-    if (this.#consoleUrl !== undefined) {
-      process.stdout.write(
-        `watch the cluster and inject faults in a browser: ${this.#consoleUrl}\n`,
-      );
-    }
-    process.stdout.write(
-      `data and logs: ${dataDir}   process ids and ports: cluster.json in that directory\n`,
-    );
-    process.stdout.write('Ctrl-C stops all nodes.\n');
+    return ids;
   }
 
   async #stop(): Promise<void> {
     if (this.#isStopping) return;
     this.#stopping.abort();
     print('stopping ...');
+    this.#service.reportStopping();
     this.#sharedPort?.close();
     for (const pause of this.#restartTimers.values()) clearTimeout(pause);
     await this.#console?.close();
@@ -618,23 +439,4 @@ class Supervisor {
     while (this.#children.size > 0 && performance.now() < deadline) await sleep(20);
     for (const child of this.#children.values()) child.kill('SIGKILL');
   }
-}
-
-/** Returns the cluster id shared by all nodes under this directory, and generates it on first use. */
-function clusterIdOf(dataDir: string): string {
-  const file = path.join(dataDir, 'cluster-id');
-  if (!fs.existsSync(file)) fs.writeFileSync(file, randomUUID() + '\n');
-  return fs.readFileSync(file, 'utf8').trim();
-}
-
-/** Returns 'ready', or what the node is waiting for, or undefined if it does not report a reason. */
-async function healthOf(node: HostNode, dir: string): Promise<string | undefined> {
-  if ((await queryNode(node, '/ready')).isOk) return 'ready';
-  const reason = (await queryNode(node, '/health')).response?.headers[WAITS_FOR_HEADER];
-  if (typeof reason !== 'string') return undefined;
-  return `node ${node.id}: ${reason.replace(DATA_DIR, () => dir)}`;
-}
-
-function print(text: string): void {
-  process.stdout.write(`quorate: ${text}\n`);
 }

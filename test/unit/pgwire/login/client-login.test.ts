@@ -179,7 +179,7 @@ it('a superuser can view and reload the rules', async () => {
     { line: 2, error: 'what is wrong' },
   ];
   const server = await startLocalServer({
-    clientRules: { written: () => written, reload: () => (reloads += 1) },
+    clientRules: { written: () => written, reload: () => Promise.resolve(void (reloads += 1)) },
   });
   const client = new pg.Client({ host: '127.0.0.1', port: server.port, user: 'postgres' });
   await client.connect();
