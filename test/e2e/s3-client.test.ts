@@ -24,7 +24,14 @@ let dir: string;
 let s3: MockS3;
 let endpoint: { origin: string; port: number };
 /** Stands for STS and both metadata services. */
-let aws: { origin: string; port: number; paths: string[]; issued: number; isDown: boolean };
+let aws: {
+  origin: string;
+  port: number;
+  paths: string[];
+  issued: number;
+  isDown: boolean;
+  signature?: string | undefined;
+};
 
 function fileWith(name: string, text: string): string {
   fs.writeFileSync(path.join(dir, name), text);
@@ -87,6 +94,7 @@ beforeEach(async () => {
   s3 = new MockS3();
   endpoint = await serve(s3.handle);
   const { origin, port } = await serve((request, response) => {
+    aws.signature = request.headers.authorization;
     void request.toArray().then((chunks) => answerAsAws(request, response, chunks.join('')));
   });
   aws = { origin, port, paths: [], issued: 0, isDown: false };
@@ -390,10 +398,54 @@ describe('credentials of the AWS SDK', () => {
     vi.useFakeTimers({ toFake: ['Date'], now: Date.now() + HOUR_MS - 60_000 });
     expect(await keyOf(store)).toBe('ROLE1');
     vi.setSystemTime(Date.now() + HOUR_MS);
+    // S3 accepts the keys of an instance for some time after their expiry.
+    expect([await keyOf(store), await keyOf(store)]).toEqual(['ROLE1', 'ROLE1']);
+    s3.intercept = (_, response) => s3.lastKey === 'ROLE1' && refuse(response, 400, 'ExpiredToken');
     const late = keyOf(store);
     await until('many attempts', () => aws.paths.length > 30);
     aws.isDown = false;
     expect(await late).toBe('ROLE2');
+  });
+
+  it('keep the identity of a profile whose process fails', async () => {
+    const issue = (AccessKeyId: string): string => {
+      const Expiration = new Date(Date.now() + HOUR_MS).toISOString();
+      const fields = { Version: 1, AccessKeyId, SecretAccessKey: 'secret', Expiration };
+      return fileWith('issued', JSON.stringify(fields));
+    };
+    const profile = `[default]\ncredential_process = cat ${path.join(dir, 'issued')}`;
+    fileWith('config', profile);
+    const store = awsStore();
+    await expect(keyOf(store)).rejects.toMatchObject({ code: 'store_denied' });
+    issue('FIRST');
+    expect(await keyOf(store)).toBe('FIRST');
+    fileWith('config', '');
+    vi.useFakeTimers({ toFake: ['Date'], now: Date.now() + 2 * HOUR_MS });
+    expect(await keyOf(store)).toBe('FIRST');
+    fileWith('config', profile);
+    issue('SECOND');
+    await until('the renewal', async () => (await keyOf(store)) === 'SECOND');
+    expect(aws.paths).toEqual([]);
+  });
+
+  it('keep the role of the instance when a profile appears', async () => {
+    const store = awsStore();
+    await keyOf(store);
+    fileWith('credentials', `[default]\n${keysOf('PROFILE')}`);
+    vi.useFakeTimers({ toFake: ['Date'], now: Date.now() + 2 * HOUR_MS });
+    expect(await keyOf(store)).toBe('ROLE2');
+  });
+
+  it.for([
+    ['eu-central-1', '', ''],
+    ['eu-west-1', 'eu-west-1', ''],
+    ['eu-north-1', '', 'region = eu-north-1'],
+  ])('are requested from STS in %s', async ([region, AWS_REGION = '', setting]) => {
+    stubEnv({ AWS_REGION });
+    const role = `role_arn = arn:aws:iam::1:role/backup\nsource_profile = base\n${setting}`;
+    fileWith('config', `[default]\n${role}\n[profile base]\n${keysOf('BASE')}`);
+    await keyOf(awsStore({ backupS3Region: 'eu-central-1' }));
+    expect(aws.signature).toContain(`/${region}/sts/`);
   });
 
   it('report why STS has refused them, and are not replaced by the role of the instance', async () => {
@@ -413,6 +465,9 @@ describe('credentials of the AWS SDK', () => {
       'ROLE2',
       [`POST ${aws.origin}/`],
     ]);
+    const token = `web_identity_token_file = ${path.join(dir, 'token')}`;
+    fileWith('config', `[default]\nrole_arn = arn:aws:iam::1:role/backup\n${token}`);
+    expect([await keyOf(awsStore(settings)), proxy.seen.length]).toEqual(['ROLE3', 2]);
   });
 });
 

@@ -2,10 +2,18 @@
  * S3 credentials from the AWS SDK's default chain: the environment, the shared files, a web identity, and the role of a
  * container or an instance. Only `--backup-s3-credential-source aws` creates this source.
  *
- * The cache is kept here, so that a failed renewal does not matter while the old credentials are valid.
+ * The node keeps one identity. The SDK's chain passes over a profile that fails, so a profile that names credentials is
+ * used alone. The source that first succeeds stays until the node restarts.
+ *
+ * The cache is kept here, and each renewal gets a new provider, because the SDK's cache would wait forever for a call
+ * that hangs. If a renewal fails, the old credentials are used until S3 rejects them.
  */
 import { createRequire } from 'node:module';
+import os from 'node:os';
+import type * as IniSdk from '@aws-sdk/credential-provider-ini';
 import type * as Sdk from '@aws-sdk/credential-provider-node';
+import type * as ConfigSdk from '@smithy/core/config';
+import type { AwsCredentialIdentity } from '@smithy/types';
 import { untilAborted } from '../../../../base/cancellation.ts';
 import { exchange } from './http-exchange.ts';
 import type { HttpRoutes } from './http-routes.ts';
@@ -17,6 +25,18 @@ import type { S3Credentials } from './secret-files.ts';
 const RENEW_AHEAD_MS = 300_000;
 const RENEW_PAUSE_MS = 10_000;
 const REPLY_BYTES_MAX = 1 << 20;
+/** A profile with one of these settings names a source of credentials. */
+const SOURCE_SETTINGS = [
+  'aws_access_key_id',
+  'credential_process',
+  'credential_source',
+  'login_session',
+  'source_profile',
+  'sso_session',
+  'sso_start_url',
+  'web_identity_token_file',
+];
+const WITHOUT_PROFILES = { filepath: os.devNull, configFilepath: os.devNull };
 
 interface Cached {
   readonly credentials: S3Credentials;
@@ -38,21 +58,28 @@ interface SdkRequest {
 
 export class AwsCredentials implements CredentialSource {
   readonly #routes: HttpRoutes;
+  readonly #region: string;
   readonly #idleMs: number;
   #cached: Cached | undefined;
   #loading: Promise<S3Credentials> | undefined;
   #renewedAtMs = -Infinity;
-  #hasSucceeded = false;
+  /** Undefined until credentials have been found. */
+  #usesProfile: boolean | undefined;
+  #isFailing = false;
 
-  constructor(routes: HttpRoutes, idleMs: number) {
+  /** `region` is where STS is called, unless `AWS_REGION` or the profile names one. */
+  constructor(routes: HttpRoutes, region: string, idleMs: number) {
     this.#routes = routes;
+    this.#region = region;
     this.#idleMs = idleMs;
   }
 
   async get(): Promise<S3Credentials> {
     const cached = this.#cached;
     const nowMs = Date.now();
-    if (cached === undefined || nowMs >= cached.expiresAtMs) return this.#load();
+    if (cached === undefined) return this.#load();
+    if (nowMs >= cached.expiresAtMs && !this.#isFailing)
+      return this.#load().catch(() => cached.credentials);
     if (
       nowMs >= Math.max(cached.expiresAtMs - RENEW_AHEAD_MS, this.#renewedAtMs + RENEW_PAUSE_MS)
     ) {
@@ -71,36 +98,55 @@ export class AwsCredentials implements CredentialSource {
   }
 
   async #askSdk(): Promise<S3Credentials> {
-    // The library is loaded here, because most nodes never need it.
-    const sdk = createRequire(import.meta.url)('@aws-sdk/credential-provider-node') as typeof Sdk;
     const signal = AbortSignal.timeout(2 * this.#idleMs);
-    const provider = sdk.defaultProvider({
-      ignoreCache: true,
-      clientConfig: {
-        requestHandler: { handle: (request: SdkRequest) => this.#send(request, signal) },
-      },
-    });
     try {
-      const { accessKeyId, secretAccessKey, sessionToken, expiration } = await untilAborted(
-        provider(),
-        signal,
-      );
+      const { identity, usesProfile } = await untilAborted(this.#resolve(signal), signal);
+      const { accessKeyId, secretAccessKey, sessionToken, expiration } = identity;
       const token = sessionToken === undefined || sessionToken === '' ? {} : { sessionToken };
       const credentials = { accessKeyId, secretAccessKey, ...token };
       // The error of an invalid header would quote the secret.
       if (!Object.values(credentials).every((value) => /^[ -~]+$/.test(value)))
         throw new Error('they contain a character that is not printable ASCII');
       this.#cached = { credentials, expiresAtMs: expiration?.getTime() ?? Infinity };
-      this.#hasSucceeded = true;
+      this.#usesProfile = usesProfile;
+      this.#isFailing = false;
       return credentials;
     } catch (error) {
+      this.#isFailing = true;
       const reason = `could not get credentials from the AWS SDK: ${printableReason((error as Error).message)}`;
       const hint =
         "Check the node's AWS_* environment variables, its AWS profile, or the role of its container or instance.";
       // A source that has worked before is probably having an outage.
-      if (this.#hasSucceeded) throw new S3Failure('store_unavailable', reason, hint, 'patiently');
+      if (this.#usesProfile !== undefined)
+        throw new S3Failure('store_unavailable', reason, hint, 'patiently');
       throw new S3Failure('store_denied', reason, hint);
     }
+  }
+
+  async #resolve(
+    signal: AbortSignal,
+  ): Promise<{ identity: AwsCredentialIdentity; usesProfile: boolean }> {
+    // The libraries are loaded here, because most nodes never need them.
+    const load = createRequire(import.meta.url);
+    const { getProfileName, parseKnownFiles } = load('@smithy/core/config') as typeof ConfigSdk;
+    const { fromIni } = load('@aws-sdk/credential-provider-ini') as typeof IniSdk;
+    const { defaultProvider } = load('@aws-sdk/credential-provider-node') as typeof Sdk;
+    const profile = (await parseKnownFiles({ ignoreCache: true }))[getProfileName({})] ?? {};
+    const { AWS_PROFILE, AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION } = process.env;
+    const usesVariables = !AWS_PROFILE && Boolean(AWS_ACCESS_KEY_ID && AWS_SECRET_ACCESS_KEY);
+    const usesProfile =
+      this.#usesProfile ?? (!usesVariables && SOURCE_SETTINGS.some((name) => name in profile));
+    const requestHandler = { handle: (request: SdkRequest) => this.#send(request, signal) };
+    const options = {
+      ignoreCache: true,
+      clientConfig: { requestHandler },
+      // A web identity in a profile gets only this configuration.
+      parentClientConfig: { requestHandler, region: AWS_REGION || profile.region || this.#region },
+    };
+    const provider = usesProfile
+      ? fromIni(options)
+      : defaultProvider({ ...options, ...WITHOUT_PROFILES });
+    return { identity: await provider(), usesProfile };
   }
 
   /** Calls of STS and SSO take the same proxy as S3. The SDK contacts metadata services directly. */

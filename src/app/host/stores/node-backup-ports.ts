@@ -77,16 +77,16 @@ export class NodeBackupPorts implements BackupPorts {
       region,
       isVirtualHosted: this.#settings.backupS3Addressing === 'virtual',
       routes,
-      credentials: this.#credentialSource(routes, location),
+      credentials: this.#credentialSource(routes, region, location),
       ca: async () => (ca === undefined ? ca : this.#read('--backup-s3-ca', ca, parseCertificates)),
       timeouts: this.#timeouts,
     });
   }
 
   /** `location` is for the error message. */
-  #credentialSource(routes: HttpRoutes, location: string): CredentialSource {
+  #credentialSource(routes: HttpRoutes, region: string, location: string): CredentialSource {
     const { backupS3CredentialSource: source, backupS3Credentials: file } = this.#settings;
-    if (source === 'aws') return new AwsCredentials(routes, this.#timeouts.idleMs);
+    if (source === 'aws') return new AwsCredentials(routes, region, this.#timeouts.idleMs);
     if (file !== undefined)
       return { get: () => this.#read('--backup-s3-credentials', file, parseCredentials) };
     const credentials = environmentCredentials(location);
