@@ -28,6 +28,20 @@ interface Socket {
   readonly bytesRead?: number;
 }
 
+interface ClientOptions {
+  readonly password?: unknown;
+  readonly connectionTimeoutMillis?: number | undefined;
+}
+
+/** The members of a `pg.Pool` with which it opens a connection. */
+export interface Opener {
+  Client?: new (options: ClientOptions) => PoolClient & {
+    connect(): Promise<unknown>;
+    end(): Promise<unknown>;
+  };
+  readonly options?: ClientOptions;
+}
+
 const guardedPools = new WeakSet<Pool>();
 
 export class Connection {
@@ -219,11 +233,29 @@ function poolEnded(cause?: unknown): CoordError {
   return new CoordError(SQLSTATE.CONNECTION_CLOSED, 'the pool has been ended', cause);
 }
 
-/** A pool reports the loss of an idle connection as an 'error' event, which ends the process if it has no listener. */
+/** Prepares a pool for failures of the network. */
 function guard(pool: Pool): void {
   if (guardedPools.has(pool)) return;
   if (typeof pool.connect !== 'function' || 'connectionParameters' in pool)
     throw new TypeError('the first argument must be a pg.Pool');
   guardedPools.add(pool);
+  // A pool reports the loss of an idle connection as an 'error' event, which ends the process if it has no listener.
   pool.on?.('error', () => undefined);
+  limitConnectTime(pool as Opener);
+}
+
+/**
+ * Attempts that hang would fill the pool for good. The limit is given to the pool's clients, because the pool's own
+ * option would also limit the wait for a free connection.
+ */
+function limitConnectTime(pool: Opener): void {
+  const { Client, options } = pool;
+  if (Client === undefined || options?.connectionTimeoutMillis !== undefined) return;
+  pool.Client = class extends Client {
+    constructor(given: ClientOptions) {
+      // The pool hides the password from a copy.
+      const { password, connectionTimeoutMillis = REPLY_TIMEOUT_MS } = given;
+      super({ ...given, password, connectionTimeoutMillis });
+    }
+  };
 }

@@ -3,7 +3,7 @@
  * While one gets no data, the monitor asks on another connection whether its session is active. A wrong verdict is
  * safe: it only aborts an attempt that has not sent its COMMIT.
  */
-import { withConnection, type Connection } from './connection.ts';
+import { withConnection, type Connection, type Opener } from './connection.ts';
 import { CoordError, fromDriver, SQLSTATE } from './errors.ts';
 import type { NamedTransaction } from './outcome.ts';
 import type { Pool, PoolClient } from './types.ts';
@@ -27,15 +27,6 @@ interface Pending {
   /** The connection's received bytes at the last check. */
   received: number | undefined;
   misses: number;
-}
-
-/** The members of a `pg.Pool` with which it opens a connection. */
-interface Opener {
-  readonly Client?: new (options: object) => PoolClient & {
-    connect(): Promise<unknown>;
-    end(): Promise<unknown>;
-  };
-  readonly options?: { readonly password?: unknown };
 }
 
 const monitors = new WeakMap<Pool, SilenceMonitor>();
