@@ -32,7 +32,7 @@ export interface DialHandlers {
 }
 
 export interface Dialer {
-  /** Connects to a TCP port or a Unix socket. A connection whose server has vanished closes within two minutes. */
+  /** Connects to a TCP port or a Unix socket. The connection closes if the server's machine vanishes. */
   dial(
     address: { readonly host: string; readonly port: number } | { readonly path: string },
     handlers: DialHandlers,

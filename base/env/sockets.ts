@@ -47,6 +47,11 @@ export interface StreamSocket {
   /** Closes the connection immediately, without flushing. */
   destroy(): void;
   setHandlers(handlers: SocketHandlers): void;
+  /**
+   * Sets how soon the connection closes if the client's machine vanishes: the idle time before keepalive probes, and
+   * the time for which output may stay unacknowledged, or 0 for the default. Only network sockets have this method.
+   */
+  setSilenceLimits?(keepaliveIdleMs: number, unacknowledgedMs: number): void;
   readonly canEncrypt: boolean;
   /**
    * Upgrades the connection to TLS and keeps the same handlers. `received` holds any handshake bytes that were already

@@ -30,6 +30,9 @@ export interface KnownSession {
   readonly renewUser: () => void;
 }
 
+/** The `wait_event` of a statement that waits for input from its client, or for the client to read its output. */
+export type ClientWait = 'ClientRead' | 'ClientWrite';
+
 /** A session's activity, as `pg_stat_activity` shows it. Times are Unix milliseconds. */
 export interface SessionActivity {
   readonly state: 'active' | 'idle' | 'idle in transaction' | 'idle in transaction (aborted)';
@@ -42,6 +45,7 @@ export interface SessionActivity {
   readonly transaction: ReportedTransaction | undefined;
   /** The progress of any online schema change. Release 4 sends it under this name. */
   readonly indexBuild: SchemaProgress | undefined;
+  readonly clientWait?: ClientWait | undefined;
   readonly isReplication?: boolean | undefined;
   /** The snapshot that CREATE_REPLICATION_SLOT has exported. */
   readonly slotSnapshot?: ExportedSnapshot | undefined;

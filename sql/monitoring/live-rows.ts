@@ -114,7 +114,7 @@ async function activityRows(
   return nodes
     .flatMap((node) => node.sessions)
     .map((session) => {
-      const wait_event = locks.waitsFor(session.pid);
+      const lockWait = locks.waitsFor(session.pid);
       const { pid, user, role, remote, state, query, applicationName } = session;
       const id = { datid: session.database ?? FIRST_DATABASE, pid, usesysid: role, usename: user };
       if (!isSeen(role)) return { ...id, query: '<insufficient privilege>' };
@@ -128,8 +128,8 @@ async function activityRows(
         backend_type: session.isReplication === true ? 'walsender' : 'client backend',
         client_addr: inetOfHost(client?.host),
         client_port: client?.port,
-        wait_event,
-        wait_event_type: wait_event === undefined ? null : 'Lock',
+        wait_event: lockWait ?? session.clientWait,
+        wait_event_type: lockWait === undefined ? session.clientWait && 'Client' : 'Lock',
         ...encryptionOf(session.encryption),
         gss_auth: false,
         gss_enc: false,

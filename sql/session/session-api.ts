@@ -15,7 +15,7 @@ import type { FormatContext, ReadContext } from '../types/format-context.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import type { SubscriptionStatus } from '../../base/subscription-status.ts';
 import type { ReplicationChannel } from './replication-channel.ts';
-import type { SessionEncryption } from '../activity/known-session.ts';
+import type { ClientWait, SessionEncryption } from '../activity/known-session.ts';
 import type { Notification } from '../notifications/notification-queue.ts';
 
 /** The status in ReadyForQuery: 'I' outside a transaction block, 'T' inside one, and 'E' inside a failed one. */
@@ -131,8 +131,13 @@ export interface SessionOptions {
 
 /** Timeouts that the connection applies to its client, in milliseconds. */
 export interface ClientTimeouts {
-  /** How long the client may take to read pending output (`tcp_user_timeout`). 0 selects the server's default. */
+  /**
+   * How long the client may take to acknowledge or read pending output (`tcp_user_timeout`). 0 selects the server's
+   * defaults.
+   */
   readonly takeMs: number;
+  /** The idle time before TCP keepalive probes (`tcp_keepalives_idle`). */
+  readonly keepaliveIdleMs: number;
   /**
    * How long a statement keeps running after the client has closed its side (`client_connection_check_interval`). With
    * 0, it runs to completion.
@@ -216,6 +221,8 @@ export interface Session {
   upcoming: (() => Iterable<UpcomingStatement>) | undefined;
   /** Set by the connection while a request waits for admission. The session then does not count as idle. */
   isQueued: boolean;
+  /** Set by the connection. Returns what a running statement is waiting for its client to do, if anything. */
+  clientWait: (() => ClientWait | undefined) | undefined;
   closeStatement(name: string): void;
   closePortal(name: string): void;
   /** Handles a Sync message: commits the implicit transaction, or rolls it back after an error. */

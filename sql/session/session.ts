@@ -56,6 +56,7 @@ const NO_NOTIFICATIONS: readonly Notification[] = [];
 export class QuorateSession implements Session {
   upcoming: (() => Iterable<UpcomingStatement>) | undefined;
   isQueued = false;
+  clientWait: Session['clientWait'];
   readonly #ctx: SessionState;
   readonly #runner: StatementRunner;
   readonly #statements: StatementLifecycle;
@@ -127,6 +128,7 @@ export class QuorateSession implements Session {
       applicationName: settings.show('application_name'),
       transaction: transaction && isCopying ? { ...transaction, uses: [] } : transaction,
       indexBuild,
+      clientWait: this.#ctx.isRunning ? this.clientWait?.() : undefined,
       isReplication: this.#ctx.options.isReplication,
       slotSnapshot: this.#ctx.replication.exported(),
     };

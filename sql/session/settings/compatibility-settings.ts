@@ -169,10 +169,8 @@ const ENUMERATED: readonly (readonly [name: string, value: string, values: reado
   ['xmloption', 'content', ['content', 'document']],
 ];
 
-/**
- * Defines a TCP setting that cannot be changed per connection. The value 0 is accepted and selects the system's value.
- */
-function fixedTcpSetting(name: string, value: string, unit?: BaseUnit): SettingDefinition {
+/** Defines a keepalive setting. As in PostgreSQL, it is shown without a unit, and 0 selects the default. */
+function tcpSetting(name: string, value: string, unit?: BaseUnit): SettingDefinition {
   const kind = integer(name, value, 0, INT_MAX);
   const parse: SettingDefinition['parse'] = (text, ...rest) => {
     const wanted = kind.parse(
@@ -181,7 +179,7 @@ function fixedTcpSetting(name: string, value: string, unit?: BaseUnit): SettingD
     );
     return wanted === '0' ? value : wanted;
   };
-  return fixed(name, value, { ...kind, parse });
+  return { ...kind, parse };
 }
 
 /** Defines a duration that keeps fractions of a millisecond. */
@@ -219,8 +217,8 @@ export const COMPATIBILITY_SETTINGS: readonly SettingDefinition[] = [
   fixed('quote_all_identifiers', 'off'),
   fixed('timezone_abbreviations', 'Default', text('timezone_abbreviations', 'Default')),
   fixed('transform_null_equals', 'off'),
-  // These match the values that base/env/node/net/tcp-sockets.ts uses for all connections.
-  fixedTcpSetting('tcp_keepalives_idle', '60', 's'),
-  fixedTcpSetting('tcp_keepalives_interval', '1', 's'),
-  fixedTcpSetting('tcp_keepalives_count', '10'),
+  // These match base/env/node/net/tcp-watchdog.ts. Node.js can change only the first.
+  tcpSetting('tcp_keepalives_idle', '20', 's'),
+  fixed('tcp_keepalives_interval', '1', tcpSetting('tcp_keepalives_interval', '1', 's')),
+  fixed('tcp_keepalives_count', '10', tcpSetting('tcp_keepalives_count', '10')),
 ];

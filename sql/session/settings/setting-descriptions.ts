@@ -73,8 +73,12 @@ export const SETTING_DESCRIPTIONS: Readonly<Record<string, string>> = {
     'Backslashes in ordinary string literals are not escapes. Only a session can turn this off.',
   statement_timeout: 'Cancels a statement that runs for this long. 0 disables the timeout.',
   synchronous_commit: 'Has no effect. A commit always waits until it is durable on a quorum.',
+  tcp_keepalives_count: 'Unanswered TCP keepalive probes after which the connection closes.',
+  tcp_keepalives_idle:
+    'Seconds without traffic before the node sends TCP keepalive probes. 0 selects the default.',
+  tcp_keepalives_interval: 'Seconds between TCP keepalive probes.',
   tcp_user_timeout:
-    'Closes the connection if the client does not read pending output for this long. Large output gets more time. 0 selects the server default.',
+    'Closes the connection if the client does not acknowledge or read pending output for this long. Reading large output gets more time. 0 selects the server defaults.',
   TimeZone: 'Time zone in which timestamps with time zone are displayed and interpreted.',
   transaction_deferrable: 'Has no effect. It records the DEFERRABLE mode of the transaction.',
   transaction_isolation:
@@ -86,6 +90,8 @@ export const SETTING_DESCRIPTIONS: Readonly<Record<string, string>> = {
     'Terminates a session whose transaction lasts this long, as in PostgreSQL 17. 0 disables the timeout. Replication connections ignore it.',
   txn_max_bytes:
     'Maximum size of the writes of one transaction. A larger transaction fails with 54000. The default scales with --memory.',
+  wal_sender_timeout:
+    'Ends a replication stream whose consumer has sent nothing for this long. 0 disables the timeout.',
   work_mem:
     'Memory that each sort, hash table or similar operator may use before it spills to disk. The default scales with --memory.',
 };

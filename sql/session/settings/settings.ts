@@ -537,6 +537,7 @@ export class Settings {
       idleSessionTimeoutMs: durationMs(this.show('idle_session_timeout')),
       timeouts: {
         takeMs: durationMs(this.show('tcp_user_timeout')),
+        keepaliveIdleMs: Number(this.show('tcp_keepalives_idle')) * 1000,
         checkMs: durationMs(this.show('client_connection_check_interval')),
       },
       txnMaxBytes: sizeBytes(this.show('txn_max_bytes')),

@@ -21,7 +21,7 @@ import type { Counters } from '../../../base/counters.ts';
 import type { Logger, Timer } from '../../../base/env/env.ts';
 import type { StreamSocket } from '../../../base/env/sockets.ts';
 import { SqlError } from '../../../sql/errors/sql-error.ts';
-import type { Session, SessionFactory } from '../../../sql/session/session-api.ts';
+import type { ClientTimeouts, Session, SessionFactory } from '../../../sql/session/session-api.ts';
 import { UTF8, textEncoding } from '../../../sql/types/text/encoding.ts';
 import type { ErrorFields } from './backend-encoder.ts';
 import { BackendEncoder } from './backend-encoder.ts';
@@ -89,6 +89,8 @@ export class Connection {
   readonly #login: ClientLogin;
   #session: Session | undefined;
   #extended: ExtendedProtocol | undefined;
+  /** The session's timeouts that the socket was last given. */
+  #timeouts: ClientTimeouts | undefined;
   #isHandling = false;
   #isPaused = false;
   /** True while the message being handled, such as a `COPY`, is waiting for more input. */
@@ -473,6 +475,10 @@ export class Connection {
     }
     this.#host.onOpened();
     this.#session = session;
+    session.clientWait = () => {
+      if (this.#writeTimer !== undefined) return 'ClientWrite';
+      return this.#isInputWanted ? 'ClientRead' : undefined;
+    };
     this.#extended = new ExtendedProtocol({
       session,
       sink: this.#sink,
@@ -527,6 +533,7 @@ export class Connection {
   #flush(): boolean {
     this.#isFlushDue = false;
     if (this.#isClosed || this.#encoder.length === 0) return true;
+    this.#applyTimeouts();
     const bytes = this.#encoder.take();
     if (!this.#isHandling && !Number.isNaN(this.#requestStartMs)) this.#countAnswer();
     this.#host.counters.sqlFlushes++;
@@ -535,6 +542,13 @@ export class Connection {
     if (!isRoom) this.#waitForClient();
     if (this.#socket.bufferedBytes() === 0) this.#encoder.giveBack();
     return isRoom;
+  }
+
+  #applyTimeouts(): void {
+    const timeouts = this.#session?.timeouts;
+    if (timeouts === undefined || timeouts === this.#timeouts) return;
+    this.#timeouts = timeouts;
+    this.#socket.setSilenceLimits?.(timeouts.keepaliveIdleMs, timeouts.takeMs);
   }
 
   #countAnswer(): void {

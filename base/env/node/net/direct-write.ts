@@ -9,11 +9,13 @@ import type net from 'node:net';
 /** Reading `fd` calls into C++. A handle keeps its descriptor, and a socket drops its handle when it closes. */
 const descriptors = new WeakMap<object, number>();
 
-function descriptorOf(socket: net.Socket): number {
+/** Returns -1 if the socket has no descriptor. */
+export function descriptorOf(socket: net.Socket): number {
   const handle = (socket as { _handle?: { fd?: number } | null })._handle;
   if (handle === undefined || handle === null) return -1;
   let fd = descriptors.get(handle);
-  if (fd === undefined) descriptors.set(handle, (fd = handle.fd ?? -1));
+  // A socket that is still resolving its host name gets its descriptor later.
+  if (fd === undefined && (fd = handle.fd ?? -1) >= 0) descriptors.set(handle, fd);
   return fd;
 }
 

@@ -5,10 +5,9 @@ import net from 'node:net';
 import tls from 'node:tls';
 import type { ClientTls, DialedSocket, Dialer, DialHandlers } from '../../dialer.ts';
 import { withoutNodeAdvice } from './node-advice.ts';
+import { KEEPALIVE_OPTIONS, TcpWatchdog } from './tcp-watchdog.ts';
 import { bindingOf } from './tls-upgrade.ts';
 
-/** TCP keepalive probes start after this much idle time. Node.js then sends ten probes, one per second. */
-const KEEPALIVE_IDLE_MS = 30_000;
 const PEM_BYTES_MAX = 4 << 20;
 
 export const tcpDialer: Dialer = {
@@ -49,26 +48,25 @@ export class TcpClientSocket implements DialedSocket {
   #socket: net.Socket;
   readonly #host: string;
   readonly #handlers: DialHandlers;
+  readonly #watchdog: TcpWatchdog;
   #isClosed = false;
 
   constructor(address: Parameters<Dialer['dial']>[0], handlers: DialHandlers) {
     this.#host = 'host' in address ? address.host : '';
     this.#handlers = handlers;
-    this.#socket = net.connect({
-      ...address,
-      noDelay: true,
-      keepAlive: true,
-      keepAliveInitialDelay: KEEPALIVE_IDLE_MS,
-    });
+    this.#socket = net.connect({ ...address, noDelay: true, ...KEEPALIVE_OPTIONS });
+    this.#watchdog = new TcpWatchdog(this.#socket);
     this.#listen();
   }
 
   write(bytes: Uint8Array): void {
+    this.#watchdog.hasOutput = true;
     if (this.#socket.writable) this.#socket.write(bytes);
   }
 
   /** Like `write`, but waits until the system has taken the bytes. Resolves to the error if that fails. */
   send(bytes: Uint8Array): Promise<Error | null | undefined> {
+    this.#watchdog.hasOutput = true;
     return new Promise((resolve) => this.#socket.write(bytes, resolve));
   }
 
@@ -98,7 +96,7 @@ export class TcpClientSocket implements DialedSocket {
     return new Promise((resolve, reject) => {
       this.#socket.removeAllListeners('data');
       const socket = startTls(this.#socket, this.#host, security);
-      this.#socket = socket;
+      this.#socket = this.#watchdog.stream = socket;
       socket.once('error', reject).once('close', () => reject(new Error(CLOSED)));
       socket.once('secureConnect', () => resolve(bindingOf(socket.getPeerCertificate())));
       this.#listen();
@@ -107,7 +105,10 @@ export class TcpClientSocket implements DialedSocket {
 
   #listen(): void {
     this.#socket
-      .on('data', (bytes: Buffer) => this.#handlers.onData(bytes))
+      .on('data', (bytes: Buffer) => {
+        this.#watchdog.hasInput = true;
+        this.#handlers.onData(bytes);
+      })
       // The error for a name with several addresses has a code but no message.
       .on('error', (error: NodeJS.ErrnoException) =>
         this.#onClose(error.message || error.code, error),

@@ -20,6 +20,7 @@ import { SERVER_OPTIONS, socketOn, withSharedReads } from './shared-reads.ts';
 import type { ServerCertificates } from './tls-upgrade.ts';
 import { beginTls, encryptionOf } from './tls-upgrade.ts';
 import { writeDirectly } from './direct-write.ts';
+import { KEEPALIVE_OPTIONS, TcpWatchdog } from './tcp-watchdog.ts';
 
 const HIGH_WATER_BYTES = 256 * 1024;
 const BACKLOG = 511;
@@ -28,17 +29,14 @@ const SQL_PROTOCOLS: readonly string[] = ['postgresql'];
 const FLUSH_TIMEOUT_MS = 60_000;
 /** After the output is flushed, how long the client may keep its side of the connection open. */
 const PEER_END_MAX_MS = 10_000;
-/**
- * TCP keepalive probes start after this much idle time. Node.js then sends ten probes, one per second, which is not
- * configurable.
- */
-const KEEPALIVE_IDLE_MS = 60_000;
 
 class TcpSocket implements StreamSocket {
   /** The TCP socket, replaced by the TLS socket on top of it once encryption starts. */
   #socket: net.Socket;
   readonly #certificates: ServerCertificates | undefined;
   readonly #protocols: readonly string[];
+  /** Undefined for a Unix socket, which the kernel closes when the client's process ends. */
+  readonly #watchdog: TcpWatchdog | undefined;
   #handlers: SocketHandlers | undefined;
   /** Detaches the handlers from the current socket. */
   #release: () => void = () => undefined;
@@ -58,10 +56,16 @@ class TcpSocket implements StreamSocket {
     this.address = unmapIpv4(socket.remoteAddress);
     this.remote = withPort(this.address, socket.remotePort);
     this.local = withPort(unmapIpv4(socket.localAddress), socket.localPort);
+    this.#watchdog = this.address === undefined ? undefined : new TcpWatchdog(socket);
+  }
+
+  setSilenceLimits(keepaliveIdleMs: number, unacknowledgedMs: number): void {
+    this.#watchdog?.setLimits(keepaliveIdleMs, unacknowledgedMs);
   }
 
   write(bytes: Uint8Array): boolean {
     if (this.#socket.destroyed || this.#socket.writableEnded) return true;
+    if (this.#watchdog !== undefined) this.#watchdog.hasOutput = true;
     return writeDirectly(this.#socket, bytes);
   }
 
@@ -101,7 +105,10 @@ class TcpSocket implements StreamSocket {
     this.#handlers = handlers;
     const socket = this.#socket;
     const listeners = {
-      data: (bytes: Buffer) => handlers.onData(bytes),
+      data: (bytes: Buffer) => {
+        if (this.#watchdog !== undefined) this.#watchdog.hasInput = true;
+        handlers.onData(bytes);
+      },
       drain: () => handlers.onDrain(),
       end: () => handlers.onEnd(),
       close: () => handlers.onClose(),
@@ -126,6 +133,7 @@ class TcpSocket implements StreamSocket {
     this.#release();
     const socket = beginTls(this.#socket, received, forClients, this.#protocols);
     this.#socket = socket;
+    if (this.#watchdog !== undefined) this.#watchdog.stream = socket;
     this.#isShakingHands = true;
     return new Promise((resolve, reject) => {
       let cause: (Error & { reason?: string }) | undefined;
@@ -265,8 +273,7 @@ function newServer(onAccepted: OnAccepted): { server: net.Server; close: () => P
     {
       ...SERVER_OPTIONS,
       noDelay: true,
-      keepAlive: true,
-      keepAliveInitialDelay: KEEPALIVE_IDLE_MS,
+      ...KEEPALIVE_OPTIONS,
       highWaterMark: HIGH_WATER_BYTES,
       allowHalfOpen: true,
     },
