@@ -49,8 +49,9 @@ export interface PublisherConnection {
   /** The publisher's major version, such as 15. */
   readonly version: number;
   /**
-   * Runs a simple query and returns the rows of all its statements. It fails after a minute of silence, unless
-   * `mayBlock` is set. Creating a slot, for example, waits for the publisher's open transactions.
+   * Runs a simple query and returns the rows of all its statements. It fails after a minute of silence. With
+   * `mayBlock`, it waits for as long as the publisher is working on it. Creating a slot, for example, waits for the
+   * publisher's open transactions.
    */
   query(text: string, options?: { readonly mayBlock: boolean }): Promise<readonly PublisherRow[]>;
   /** Runs `COPY TO STDOUT` and yields its data in pieces of whole rows. Stopping early closes the connection. */

@@ -78,6 +78,8 @@ const LONG_TYPES = new Set(Buffer.from('dDTtENA'));
 const SHORT_BYTES_MAX = 30_000;
 /** PostgreSQL reports about 15 settings. Further names are ignored. */
 const PARAMETERS_MAX = 1000;
+/** The input of a COPY that can be on its way in the buffers of kernels and proxies. */
+const BUFFERED_BYTES_MAX = 16 << 20;
 const NO_FIELDS: readonly Field[] = [];
 const DESCRIBE_PORTAL = serialize.describe({ type: 'P' });
 const EXECUTE = serialize.execute();
@@ -112,6 +114,12 @@ export class ClientConnection<Socket extends PlainSocket = DialedSocket> {
   secretKey = 0;
   /** From the last ReadyForQuery: `I` if idle, `T` in a transaction block, and `E` in a failed one. */
   status = 'I';
+  /** Increases whenever data arrives, or the socket takes input of a COPY. */
+  progress = 0;
+  /** The bytes that have been sent since data last arrived, and that may not have reached the server yet. */
+  unansweredBytes = 0;
+  /** True while a COPY waits for its own input, and not for the server. */
+  isReadingInput = false;
   readonly #hooks: ConnectionHooks;
   readonly #parser = new Parser();
   /** The start of a message whose end has not arrived. */
@@ -229,14 +237,22 @@ export class ClientConnection<Socket extends PlainSocket = DialedSocket> {
   ): Promise<void> {
     const [request] = this.#requests;
     try {
+      this.isReadingInput = true;
       for await (const bytes of input) {
         if (this.#failure !== undefined) return;
-        if (request?.error === undefined) await this.socket.send(serialize.copyData(bytes));
+        if (request?.error !== undefined) continue;
+        this.isReadingInput = false;
+        this.unansweredBytes = Math.min(this.unansweredBytes, BUFFERED_BYTES_MAX) + bytes.length;
+        await this.socket.send(serialize.copyData(bytes));
+        this.progress++;
+        this.isReadingInput = true;
       }
       this.write(serialize.copyDone());
     } catch (error) {
       this.write(serialize.copyFail(explain(error)));
       throw error;
+    } finally {
+      this.isReadingInput = false;
     }
   }
 
@@ -244,6 +260,7 @@ export class ClientConnection<Socket extends PlainSocket = DialedSocket> {
   write(bytes: Buffer): void {
     const { deferWrite } = this.#hooks;
     if (this.#failure !== undefined) return;
+    this.unansweredBytes += bytes.length;
     if (deferWrite === undefined) this.socket.write(bytes);
     else if (this.#outbox.push(bytes) === 1) deferWrite(this.#flush);
   }
@@ -272,6 +289,8 @@ export class ClientConnection<Socket extends PlainSocket = DialedSocket> {
 
   #onData(chunk: Buffer): void {
     if (this.#failure !== undefined) return;
+    this.progress++;
+    this.unansweredBytes = 0;
     if (this.#inspect?.(chunk.toString('latin1', 0, 2)) === false) return;
     const partial = this.#partial;
     const isContinued = partial.length > 0;

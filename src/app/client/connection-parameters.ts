@@ -83,6 +83,7 @@ export function connectOptionsOf(
     // As in libpq, a Unix socket is never encrypted.
     tls: host.startsWith('/') ? undefined : tlsOf(parameters),
     timeoutMs: timeoutOf(parameters.connect_timeout),
+    monitorsReplies: true,
     settings: {
       ...(application && { application_name: application.value }),
       ...(options && { options: options.value }),

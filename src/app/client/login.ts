@@ -24,6 +24,8 @@ export interface ConnectOptions {
   readonly tls?: TlsOptions | undefined;
   /** Time limit for connecting and logging in. */
   readonly timeoutMs?: number | undefined;
+  /** Gives up a connection that stays silent although the server is not working on its statement. */
+  readonly monitorsReplies?: boolean;
   /** Settings sent in the startup message. They become the session's defaults, which `RESET` restores. */
   readonly settings?: Readonly<Record<string, string>>;
 }
@@ -34,7 +36,11 @@ export interface TlsOptions extends ClientTls {
 }
 
 export type TcpConnection = ClientConnection<TcpClientSocket>;
-type Hooks = Omit<ConnectionHooks, 'lost'>;
+
+interface Hooks extends Omit<ConnectionHooks, 'lost'> {
+  /** Gets each connection before its login, so that the caller can close it. */
+  readonly onDial?: (connection: TcpConnection) => void;
+}
 
 export const CLOSED = 'the connection was closed';
 
@@ -85,6 +91,7 @@ async function connect(
     lost: (_, cause) =>
       cause ?? (hasStarted ? new Error(CLOSED) : new ClientError('closed', CLOSED)),
   });
+  hooks.onDial?.(connection);
   const expire = (): void =>
     connection.close(new ClientError('timeout', `no answer within ${timeoutMs} ms`));
   const timer = timeoutMs === undefined ? undefined : setTimeout(expire, timeoutMs);

@@ -4,10 +4,13 @@
  */
 import type { DatabaseError } from 'pg-protocol';
 import { serialize } from 'pg-protocol';
+import { nodeScheduler } from '../../../base/env/node/node-scheduler.ts';
 import type { Answer, Reader, TextResult } from './client-connection.ts';
 import { collect, emptyResult } from './client-connection.ts';
 import type { ConnectOptions, TcpConnection } from './login.ts';
 import { cancelQuery, CLOSED, logIn } from './login.ts';
+import type { MonitorPorts } from './reply-monitor.ts';
+import { ReplyMonitor, SILENT_SERVER } from './reply-monitor.ts';
 
 export interface QueryResult {
   readonly columns: readonly string[];
@@ -31,30 +34,39 @@ export interface QueryStream {
 
 export class WireClient {
   readonly options: ConnectOptions;
-  readonly parameters: ReadonlyMap<string, string>;
-  readonly processId: number;
-  readonly secretKey: number;
   /** Receives notices and warnings, which have the fields of an error. */
   onNotice: ((notice: DatabaseError) => void) | undefined;
-  readonly #connection: TcpConnection;
+  #connection!: TcpConnection;
 
-  private constructor(connection: TcpConnection, options: ConnectOptions) {
-    this.#connection = connection;
+  private constructor(options: ConnectOptions) {
     this.options = options;
-    this.parameters = connection.parameters;
-    this.processId = connection.processId;
-    this.secretKey = connection.secretKey;
   }
 
   static async connect(options: ConnectOptions): Promise<WireClient> {
-    let client: WireClient | undefined = undefined;
-    const connection = await logIn(options, {
-      onMessage(message) {
-        if (message.name === 'notice') client?.onNotice?.(message);
+    const client = new WireClient(options);
+    await client.openSession();
+    return client;
+  }
+
+  /** Connects and logs in. Call it again only after the connection has closed. */
+  async openSession(): Promise<void> {
+    this.#connection = await logIn(this.options, {
+      onMessage: (message) => {
+        if (message.name === 'notice') this.onNotice?.(message);
       },
     });
-    client = new WireClient(connection, options);
-    return client;
+  }
+
+  get parameters(): ReadonlyMap<string, string> {
+    return this.#connection.parameters;
+  }
+
+  get processId(): number {
+    return this.#connection.processId;
+  }
+
+  get secretKey(): number {
+    return this.#connection.secretKey;
   }
 
   /** `I` if idle, `T` in a transaction block, and `E` in a failed one. */
@@ -122,6 +134,8 @@ export class WireClient {
   close(): void {
     this.#connection.write(serialize.end());
     this.#connection.socket.end();
+    // A server that has stopped answering must not keep the process from exiting.
+    this.#connection.socket.unref();
   }
 
   /** Closes the socket without a Terminate message, like a client that crashes. A running query fails with `error`. */
@@ -160,8 +174,20 @@ export class WireClient {
   async #ask(send: () => Promise<Answer>): Promise<void> {
     if (this.#connection.isBusy)
       throw new Error('another query is already running on this connection');
-    const { error } = await send();
+    const monitor = this.options.monitorsReplies === true ? this.#monitor() : undefined;
+    const { error } = await send().finally(() => monitor?.cancel());
     if (error !== undefined) throw error;
+  }
+
+  #monitor(): ReplyMonitor {
+    const ports: MonitorPorts = {
+      scheduler: nodeScheduler,
+      connect: (onDial) => {
+        const settings = { ...this.options.settings, replication: 'false' };
+        return logIn({ ...this.options, settings, timeoutMs: undefined }, { onDial });
+      },
+    };
+    return new ReplyMonitor(this.#connection, ports, () => this.destroy(new Error(SILENT_SERVER)));
   }
 }
 

@@ -117,7 +117,8 @@ async function subscribe(
       encrypt: () => Promise.resolve(undefined),
     };
   };
-  const ports = { dialer: { dial } as Dialer, scheduler: nodeScheduler };
+  const connect = (): Promise<never> => Promise.reject(new Error('a sample has one connection'));
+  const ports = { dialer: { dial } as Dialer, scheduler: nodeScheduler, connect };
   const session = new PublisherSession(ports, { path: 'sample' }, new AbortController().signal);
   const decode = (change: SourceChange): void => {
     result.changes++;

@@ -6,9 +6,10 @@ import type {
   Publishers,
 } from '../../../../base/publishers.ts';
 import { PublisherError } from '../../../../base/publishers.ts';
-import type { ClientConnection } from '../client-connection.ts';
+import { ClientConnection } from '../client-connection.ts';
 import type { Address } from '../connection-parameters.ts';
 import { socketPathOf } from '../login.ts';
+import type { MonitorPorts } from '../reply-monitor.ts';
 import type { PublisherPorts } from './publisher-session.ts';
 import {
   CONNECTION_FAILURE,
@@ -112,17 +113,27 @@ export class PublisherClient implements Publishers {
   async #attempt(address: Address, login: Login, attempt: Attempt): Promise<PublisherConnection> {
     const { timeoutMs, target } = login.settings;
     const place = address.host.startsWith('/') ? { path: socketPathOf(address) } : address;
-    const session = new PublisherSession(this.#ports, place, login.options.signal);
+    const { dialer, scheduler } = this.#ports;
+    const connect: MonitorPorts['connect'] = async (onDial) => {
+      const other = new ClientConnection((handlers) => dialer.dial(place, handlers), {
+        lost: failure,
+      });
+      onDial(other);
+      await logIn(other, login, { ...attempt }, 'false');
+      return other;
+    };
+    const session = new PublisherSession(
+      { dialer, scheduler, connect },
+      place,
+      login.options.signal,
+    );
     const { connection } = session;
     const timer =
       timeoutMs === undefined
         ? undefined
-        : this.#ports.scheduler.after(timeoutMs, () => session.abort(silence(timeoutMs)));
+        : scheduler.after(timeoutMs, () => session.abort(silence(timeoutMs)));
     try {
-      const binding = attempt.asksForTls
-        ? await negotiateTls(connection, login, attempt)
-        : undefined;
-      await logIn(connection, login, binding);
+      await logIn(connection, login, attempt, 'database');
       checkTarget(target, connection.parameters);
       const { version } = session;
       if (!(version >= VERSION_MIN))
@@ -183,9 +194,12 @@ async function negotiateTls(
 
 async function logIn(
   connection: ClientConnection,
-  { settings, options }: Login,
-  binding: Uint8Array | undefined,
+  login: Login,
+  attempt: Attempt,
+  replication: 'database' | 'false',
 ): Promise<void> {
+  const binding = attempt.asksForTls ? await negotiateTls(connection, login, attempt) : undefined;
+  const { settings, options } = login;
   const { values, channelBinding } = settings;
   const user = values.user ?? options.user;
   const credentials = {
@@ -197,7 +211,7 @@ async function logIn(
   };
   const { error } = await connection.logIn(credentials, {
     database: values.dbname ?? user,
-    replication: 'database',
+    replication,
     application_name: values.application_name ?? options.applicationName,
     ...(values.options !== undefined && { options: values.options }),
   });

@@ -4,7 +4,7 @@
  */
 import { DatabaseError, serialize } from 'pg-protocol';
 import type { Dialer } from '../../../../base/env/dialer.ts';
-import type { Scheduler } from '../../../../base/env/env.ts';
+import type { Scheduler, Timer } from '../../../../base/env/env.ts';
 import type {
   PublisherConnection,
   PublisherRow,
@@ -13,6 +13,8 @@ import type {
 import { PublisherError } from '../../../../base/publishers.ts';
 import type { Answer } from '../client-connection.ts';
 import { ClientConnection } from '../client-connection.ts';
+import type { MonitorPorts } from '../reply-monitor.ts';
+import { ReplyMonitor, SILENT_SERVER } from '../reply-monitor.ts';
 import type { ServerMessage } from '../server-messages.ts';
 import { ClientError, WRONG_PROTOCOL } from '../server-messages.ts';
 
@@ -41,7 +43,7 @@ interface Command {
 
 export class PublisherSession implements PublisherConnection {
   readonly connection: ClientConnection;
-  readonly #scheduler: PublisherPorts['scheduler'];
+  readonly #ports: MonitorPorts;
   readonly #signal: AbortSignal;
   /** The contents of CopyData messages. A failure of the connection is reported after them. */
   #unread: Buffer[] = [];
@@ -50,9 +52,13 @@ export class PublisherSession implements PublisherConnection {
   #isPaused = false;
   #wake: (() => void) | undefined;
 
-  constructor(ports: PublisherPorts, address: Parameters<Dialer['dial']>[0], signal: AbortSignal) {
+  constructor(
+    ports: PublisherPorts & MonitorPorts,
+    address: Parameters<Dialer['dial']>[0],
+    signal: AbortSignal,
+  ) {
     signal.throwIfAborted();
-    this.#scheduler = ports.scheduler;
+    this.#ports = ports;
     this.#signal = signal;
     this.connection = new ClientConnection(
       (handlers) =>
@@ -172,12 +178,19 @@ export class PublisherSession implements PublisherConnection {
     if (answer?.error !== undefined) throw publisherErrorOf(answer.error);
     this.#resume();
     if (answer !== undefined) return false;
-    const expire = (): void => void this.abort(silence(RECEIVE_TIMEOUT_MS));
-    const timer =
-      mayBlock && !hasFailed ? undefined : this.#scheduler.after(RECEIVE_TIMEOUT_MS, expire);
+    const timer = this.#limitSilence(mayBlock && !hasFailed);
     await new Promise<void>((resolve) => (this.#wake = resolve));
-    timer?.cancel();
+    timer.cancel();
     return true;
+  }
+
+  #limitSilence(mayBlock: boolean): Timer {
+    if (mayBlock)
+      return new ReplyMonitor(this.connection, this.#ports, () =>
+        this.abort(failure(SILENT_SERVER)),
+      );
+    const expire = (): void => void this.abort(silence(RECEIVE_TIMEOUT_MS));
+    return this.#ports.scheduler.after(RECEIVE_TIMEOUT_MS, expire);
   }
 
   #take(): Buffer[] {

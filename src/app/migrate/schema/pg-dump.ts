@@ -11,6 +11,9 @@ import { MigrationError } from '../server.ts';
 
 const DUMP_MAX_BYTES = 256 << 20;
 const LOCK_WAIT_MS = 60_000;
+/** By default, libpq takes two hours to notice that the server's machine has vanished. */
+const CONNECTION_LIMITS =
+  'connect_timeout=15 keepalives_idle=20 keepalives_interval=1 keepalives_count=10';
 
 /** Directories with one installation for each version, as Debian, Red Hat, Homebrew and Postgres.app create them. */
 const INSTALLATIONS: readonly (readonly [parent: string, name: RegExp])[] = [
@@ -76,6 +79,7 @@ export async function dumpSchema(
     '--no-publications',
     '--no-subscriptions',
     '--no-password',
+    `--dbname=${CONNECTION_LIMITS}`,
     `--lock-wait-timeout=${LOCK_WAIT_MS}`,
   ]);
   const pgRestore = pgDump.replace(/pg_dump(?=[^/\\]*$)/, 'pg_restore');

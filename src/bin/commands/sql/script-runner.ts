@@ -30,6 +30,7 @@ export interface RunnerOptions {
 }
 
 const COPY_FROM_STDIN = /^(?:\/\*.*?\*\/\s*)?copy\s[^';]*\sfrom\s+stdin\b/is;
+const BEGINS_TRANSACTION = /\b(?:begin|start)\b/i;
 
 export class ScriptRunner {
   /** Set once a statement or a script has failed. */
@@ -106,6 +107,29 @@ export class ScriptRunner {
     if (COPY_FROM_STDIN.test(text)) await script.reader.skipCopyData();
   }
 
+  /**
+   * On a terminal, opens a new session without repeating the statement. It does not if the next lines may belong to a
+   * transaction, because each of them would then commit separately.
+   */
+  async #onLost(text: string, script: Script): Promise<void> {
+    const client = this.#client;
+    const problem =
+      'the connection was lost. If the statement was committing, it may have taken effect.';
+    const isInTransaction = client.transactionStatus !== 'I' || BEGINS_TRANSACTION.test(text);
+    const isOpen =
+      script.isInteractive === true &&
+      !isInTransaction &&
+      (await client.openSession().then(
+        () => true,
+        () => false,
+      ));
+    if (!isOpen) this.#stop('', problem);
+    else
+      process.stderr.write(
+        `${problem}\nConnected again. The new session has the default settings.\n`,
+      );
+  }
+
   /** Returns whether the statement has read `COPY` data from the script. */
   async #send(
     text: string,
@@ -139,12 +163,7 @@ export class ScriptRunner {
       report(withEncodingHint(error, bytes));
       this.hasFailed = true;
       if (this.stopsOnError && script.isInteractive !== true) this.isStopped = true;
-      if (!client.isOpen) {
-        this.#stop(
-          '',
-          'the connection was lost. If the statement was committing, it may have taken effect.',
-        );
-      }
+      if (!client.isOpen) await this.#onLost(text, script);
     } finally {
       this.isBusy = false;
     }
