@@ -1,6 +1,7 @@
 /** What a session shows of itself to other sessions, on this node and on others. */
 import type { Timestamp } from '../../base/timestamp.ts';
 import type { TableUse } from '../../base/kv/lock-queue.ts';
+import type { CopyCounts } from '../exec/copy/copy-counts.ts';
 import type { CopyProgress } from '../exec/online/copy-ports.ts';
 
 /** The TLS details that `pg_stat_ssl` shows. */
@@ -49,6 +50,8 @@ export interface SessionActivity {
   readonly isReplication?: boolean | undefined;
   /** The snapshot that CREATE_REPLICATION_SLOT has exported. */
   readonly slotSnapshot?: ExportedSnapshot | undefined;
+  /** Releases before 6 do not send it. */
+  readonly copy?: Readonly<CopyCounts> | undefined;
 }
 
 /** Progress of a schema change that runs concurrently with writers. */

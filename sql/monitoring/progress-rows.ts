@@ -3,9 +3,10 @@
  * (catalog-queries.ts). An online rewrite or copy of a database counts as CLUSTER, with codes of its own for the
  * command and for catching up.
  */
-import type { SchemaProgress } from '../activity/known-session.ts';
+import type { SchemaProgress, SessionActivity } from '../activity/known-session.ts';
 import { allNodes } from '../activity/peer-sessions.ts';
 import type { SystemRow } from '../catalog/system/system-row.ts';
+import type { CopyCounts } from '../exec/copy/copy-counts.ts';
 import { FIRST_DATABASE } from '../functions/system/databases.ts';
 import type { SessionWith } from '../session/state/session-context.ts';
 import type { Datum } from '../types/datum.ts';
@@ -32,18 +33,38 @@ export async function progressRows(
   view: Datum | undefined,
   isSeen: (role: number) => boolean,
 ): Promise<Iterable<SystemRow>> {
-  if (view !== 'CLUSTER' && view !== 'CREATE INDEX') return [];
+  if (view !== 'CLUSTER' && view !== 'CREATE INDEX' && view !== 'COPY') return [];
   const sessions = (await allNodes(ctx.shared)).flatMap((node) => node.sessions);
-  return sessions.flatMap(
-    ({ pid, role, indexBuild: progress, database: datid = FIRST_DATABASE }) => {
-      if (progress === undefined || (progress.writesRows === true) !== (view === 'CLUSTER'))
-        return [];
-      if (!isSeen(role)) return { pid, datid };
-      const parameters =
-        view === 'CLUSTER' ? clusterParameters(progress) : indexParameters(progress);
-      return { pid, datid, relid: progress.tableId, ...parameters };
-    },
-  );
+  return sessions.flatMap((session) => {
+    const { pid, role, database: datid = FIRST_DATABASE } = session;
+    const details = detailsIn(view, session);
+    if (details === undefined) return [];
+    return isSeen(role) ? { pid, datid, ...details } : { pid, datid };
+  });
+}
+
+/** Returns undefined if the session runs no command of this view. */
+function detailsIn(
+  view: string,
+  { indexBuild: progress, copy }: SessionActivity,
+): SystemRow | undefined {
+  if (view === 'COPY') return copy && { relid: copy.tableId, ...copyParameters(copy) };
+  if (progress === undefined || (progress.writesRows === true) !== (view === 'CLUSTER'))
+    return undefined;
+  const parameters = view === 'CLUSTER' ? clusterParameters(progress) : indexParameters(progress);
+  return { relid: progress.tableId, ...parameters };
+}
+
+function copyParameters(copy: Readonly<CopyCounts>): SystemRow {
+  return {
+    param1: BigInt(copy.bytes),
+    param2: 0n,
+    param3: BigInt(copy.rows),
+    param4: BigInt(copy.excludedRows),
+    param5: copy.direction === 'from' ? 1n : 2n,
+    param6: 3n,
+    param7: BigInt(copy.skippedRows),
+  };
 }
 
 function indexParameters(progress: SchemaProgress): SystemRow {

@@ -131,6 +131,7 @@ export class QuorateSession implements Session {
       clientWait: this.#ctx.isRunning ? this.clientWait?.() : undefined,
       isReplication: this.#ctx.options.isReplication,
       slotSnapshot: this.#ctx.replication.exported(),
+      copy: this.#ctx.copy,
     };
   }
 

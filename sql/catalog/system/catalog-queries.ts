@@ -153,6 +153,23 @@ export const CATALOG_QUERIES: Readonly<Record<string, ViewQuery>> = {
     from: `FROM pg_catalog.pg_stat_get_progress_info('CLUSTER') s
       LEFT JOIN pg_catalog.pg_database d ON s.datid = d.oid`,
   },
+  pg_stat_progress_copy: {
+    columns: {
+      pid: 's.pid',
+      datid: 's.datid',
+      datname: 'd.datname',
+      relid: 's.relid',
+      command: `CASE s.param5 WHEN 1 THEN 'COPY FROM' WHEN 2 THEN 'COPY TO' END`,
+      type: `CASE s.param6 WHEN 3 THEN 'PIPE' END`,
+      bytes_processed: 's.param1',
+      bytes_total: 's.param2',
+      tuples_processed: 's.param3',
+      tuples_excluded: 's.param4',
+      tuples_skipped: 's.param7',
+    },
+    from: `FROM pg_catalog.pg_stat_get_progress_info('COPY') s
+      LEFT JOIN pg_catalog.pg_database d ON s.datid = d.oid`,
+  },
   pg_stat_progress_create_index: {
     columns: {
       pid: 's.pid',

@@ -11,6 +11,7 @@ import { SqlError } from '../../errors/sql-error.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import type { ReadContext } from '../../types/format-context.ts';
 import { BinaryCopyInput } from './copy-binary.ts';
+import type { CopyCounts } from './copy-counts.ts';
 import type { CopyInput, CopyRow, CopySource } from './copy-input.ts';
 import type { CopyFormat } from './copy-options.ts';
 import { TextCopyInput } from './copy-text-input.ts';
@@ -36,6 +37,7 @@ export interface CopyTarget {
   readonly skipper?: RowSkipper | undefined;
   readonly where: Predicate | undefined;
   readonly triggers: Pick<TriggerHost, 'unwritten'>;
+  readonly counts: CopyCounts;
   /** Receives the primary key of each inserted row. */
   readonly onInserted?: ((key: Key) => void) | undefined;
 }
@@ -71,7 +73,10 @@ export function* copyFrom(
     for (;;) {
       const chunk = yield* nextChunk(chunks, input);
       if (chunk.done === true) input.finish();
-      else input.push(chunk.value);
+      else {
+        target.counts.bytes += chunk.value.length;
+        input.push(chunk.value);
+      }
       yield* insertRows(inserter, yielder);
       if (chunk.done === true) break;
       yield* yielder.after(1);
@@ -97,6 +102,8 @@ class Inserter {
   #lines: number[] = [];
   /** The input of those rows that may be skipped or have a DEFAULT marker. */
   readonly #inputs = new WeakMap<Row, CopyRow>();
+  /** True if a row may be left out. The progress then counts a row when it is kept, and not as soon as it is read. */
+  readonly #isFiltered: boolean;
   count = 0;
 
   constructor(target: CopyTarget, input: CopyInput, yielder: Yielder) {
@@ -104,6 +111,7 @@ class Inserter {
     this.#target = target;
     this.#input = input;
     this.#empty = emptyRow(target.writer.table);
+    this.#isFiltered = (target.where ?? target.skipper ?? target.writer.approver) !== undefined;
   }
 
   /** Reads rows until the batch is full. Returns false if the input runs out first. */
@@ -118,6 +126,7 @@ class Inserter {
         this.#meter.add(read.record.fields);
       }
       this.#lines.push(read.line);
+      if (!this.#isFiltered) this.#target.counts.rows++;
     }
     return true;
   }
@@ -136,11 +145,8 @@ class Inserter {
     this.#meter.reset();
     this.#rows = [];
     this.#lines = [];
-    const { defaults, where, writer, triggers, skipper, markerDefaults } = this.#target;
-    if (
-      defaults.length === 0 &&
-      (where ?? writer.approver ?? skipper ?? markerDefaults) === undefined
-    ) {
+    const { defaults, writer, triggers, markerDefaults, counts } = this.#target;
+    if (defaults.length === 0 && !this.#isFiltered && markerDefaults === undefined) {
       const rows: Row[] = [];
       yield* evaluatingEach(read, (row) => rows.push(writer.completed(row)), this.#yielder);
       return yield* this.#write(rows, lines);
@@ -150,6 +156,7 @@ class Inserter {
     const keep = (row: Row, at: number): void => {
       made.rows.push(writer.completed(row));
       made.lines.push(lines[at] ?? 0);
+      if (this.#isFiltered) counts.rows++;
     };
     yield* withBufferedInserts(triggers, { flush }, this.#prepareRows(read, keep));
     yield* flush();
@@ -157,18 +164,23 @@ class Inserter {
 
   /** Applies defaults, the WHERE clause and BEFORE triggers to the rows, and passes the remaining ones to `keep`. */
   *#prepareRows(read: readonly Datum[][], keep: (row: Row, at: number) => void): Steps<void> {
-    const { defaults, where, writer, ordinals, skipper, markerDefaults } = this.#target;
+    const { defaults, where, writer, ordinals, skipper, markerDefaults, counts } = this.#target;
     const isWanted = (row: Datum[]): boolean => {
       const input = (skipper ?? markerDefaults) && this.#inputs.get(row);
       if (input !== undefined) {
-        if (skipper?.skips(input) === true) return false;
+        if (skipper?.skips(input) === true) {
+          counts.skippedRows++;
+          return false;
+        }
         for (const i of input.record?.marked ?? []) {
           const ordinal = ordinals[i];
           if (ordinal !== undefined) row[ordinal] = markerDefaults?.[i]?.() ?? null;
         }
       }
       for (const { ordinal, evaluate } of defaults) row[ordinal] = evaluate();
-      return where === undefined || where(row);
+      if (where === undefined || where(row)) return true;
+      counts.excludedRows++;
+      return false;
     };
     const { approver } = writer;
     if (approver === undefined) {

@@ -14,6 +14,7 @@ import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { tablesOf } from '../../catalog/partitions/inheritance-tree.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { type SqlState, SQLSTATE } from '../../errors/sqlstate.ts';
+import { newCopyCounts } from '../../exec/copy/copy-counts.ts';
 import { copyFrom } from '../../exec/copy/copy-from.ts';
 import { resolveCopyOptions } from '../../exec/copy/copy-options.ts';
 import { ROWS_PER_WRITE, Yielder } from '../../exec/operator.ts';
@@ -159,6 +160,7 @@ export class TableCopier {
         defaults,
         where: undefined,
         triggers: ctx.triggers,
+        counts: newCopyCounts('from'),
         onInserted,
       };
       return yield* copyFrom(

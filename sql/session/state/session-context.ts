@@ -36,6 +36,7 @@ import type { SessionStatements } from './session-statements.ts';
 import type { CtidNumbers } from '../evaluation/ctid-numbers.ts';
 import type { BlockReplayer } from '../conflicts/block-replayer.ts';
 import type { SchemaProgress } from '../../activity/known-session.ts';
+import type { CopyCounts } from '../../exec/copy/copy-counts.ts';
 import type { Meter } from '../../../base/kv/meter.ts';
 import type { Offloader } from '../../functions/eval-context.ts';
 import type { SessionRoutines, SessionTriggers } from '../routines/session-routines.ts';
@@ -161,6 +162,8 @@ export interface SessionContext {
   ): void;
   /** Shows an online schema change to other sessions. Undefined means that it has ended. */
   reportProgress(progress: SchemaProgress | undefined): void;
+  /** Shows a COPY to other sessions. Undefined means that it has ended. */
+  reportCopy(counts: CopyCounts | undefined): void;
 
   // -- execution ----------------------------------------------------------------------------------------------
 
@@ -224,6 +227,7 @@ type Unobservable =
   | 'scratch'
   | 'measure'
   | 'reportProgress'
+  | 'reportCopy'
   | 'ctids';
 /** Services and operations that keep no state of their own that a statement could change. */
 type Stateless =

@@ -54,6 +54,7 @@ import { SessionOffloader } from '../evaluation/session-offloader.ts';
 import { CtidNumbers } from '../evaluation/ctid-numbers.ts';
 import type { BlockReplayer } from '../conflicts/block-replayer.ts';
 import type { SchemaProgress } from '../../activity/known-session.ts';
+import type { CopyCounts } from '../../exec/copy/copy-counts.ts';
 import type { Meter } from '../../../base/kv/meter.ts';
 import type {
   NestedSession,
@@ -111,6 +112,7 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
     uniqueInt: () => this.recorder.draw('row id', () => this.shared.kv.uniqueInt()),
   };
   indexBuild: SchemaProgress | undefined;
+  copy: CopyCounts | undefined;
   lastCommitTs: Timestamp | undefined;
   readonly startedMs: number;
   readonly random = new SessionRandom();
@@ -405,6 +407,10 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
 
   reportProgress(progress: SchemaProgress | undefined): void {
     this.indexBuild = progress;
+  }
+
+  reportCopy(counts: CopyCounts | undefined): void {
+    this.copy = counts;
   }
 
   measure(meter: Meter): () => void {

@@ -1,5 +1,6 @@
 /** COPY between a table or query and the client. */
 import { must } from '../../../base/assert.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
 import type { Descriptor, TableDescriptor, ColumnDescriptor } from '../../catalog/descriptors.ts';
@@ -7,6 +8,7 @@ import { SqlError, internalError, notSupported } from '../../errors/sql-error.ts
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { SchemaMismatch } from '../../../base/kv/kv-errors.ts';
 import { BinaryCopyWriter } from '../../exec/copy/copy-binary.ts';
+import { newCopyCounts, type CopyCounts } from '../../exec/copy/copy-counts.ts';
 import { copyFrom } from '../../exec/copy/copy-from.ts';
 import type { CopyFormat } from '../../exec/copy/copy-options.ts';
 import { resolveCopyOptions } from '../../exec/copy/copy-options.ts';
@@ -61,13 +63,24 @@ interface CopyCall {
   readonly job: Job;
   readonly statement: Copy;
   readonly mode: RunMode;
+  readonly counts: CopyCounts;
 }
 
 export function* runCopy(
   ctx: SessionContext,
   planned: PlannedRunner,
-  call: CopyCall,
+  call: Omit<CopyCall, 'counts'>,
 ): Steps<string> {
+  const counts = newCopyCounts(call.statement.direction);
+  ctx.reportCopy(counts);
+  try {
+    return yield* copy(ctx, planned, { ...call, counts });
+  } finally {
+    ctx.reportCopy(undefined);
+  }
+}
+
+function* copy(ctx: SessionContext, planned: PlannedRunner, call: CopyCall): Steps<string> {
   const { statement } = call;
   if (statement.target !== 'stdio') {
     throw notSupported(
@@ -105,6 +118,7 @@ function* copyToTable(
     () => currentTargetTable(ctx, name, references),
     () => true,
   );
+  call.counts.tableId = table.id;
   ctx.block?.drawOrder.uses.add(insertUsesOf({ table, tree }));
   try {
     return yield* copyIn(ctx, call, { table, tree, references }, format);
@@ -247,6 +261,7 @@ function* copyIn(
     skipper,
     where,
     triggers: ctx.triggers,
+    counts: call.counts,
   };
   const count = yield* copyFrom(target, input, format, ports);
   scope.end();
@@ -335,34 +350,39 @@ function* copyTo(ctx: SessionContext, call: OutputCall, format: CopyFormat): Ste
     format.format === 'binary'
       ? new BinaryCopyWriter(types, format.encoding)
       : new TextCopyWriter({ names, types }, format, evalContext, ctx.settings.config.encoding);
-  let count = 0;
+  const { counts } = call;
+  const send = (data: string | Uint8Array): MaybePromise<void> => {
+    counts.bytes += Buffer.byteLength(data);
+    return sink.copyData(data);
+  };
   try {
     sink.copyOut(format.format, names.length);
     const header = output.header();
-    if (header !== undefined) yield* wait(sink.copyData(header));
+    if (header !== undefined) yield* wait(send(header));
     for (let batch = first; batch !== undefined; batch = yield* rows.next()) {
       for (const row of batch) {
-        const isFull = sink.copyData(output.row(row));
+        const isFull = send(output.row(row));
+        counts.rows++;
         if (isFull !== undefined) yield* wait(isFull);
       }
-      count += batch.length;
     }
     const end = output.end();
-    if (end !== undefined) yield* wait(sink.copyData(end));
+    if (end !== undefined) yield* wait(send(end));
   } finally {
     rows.close();
   }
   sink.copyDone();
-  return `COPY ${count}`;
+  return `COPY ${counts.rows}`;
 }
 
 function* copySource(
   ctx: SessionContext,
-  { statement, job, planned, past }: OutputCall,
+  { statement, job, planned, past, counts }: OutputCall,
   evalContext: SessionEvalContext,
 ): Steps<CopySource> {
   if (statement.table !== undefined) {
     const table = yield* tableToCopy(ctx, statement.table, 'from');
+    counts.tableId = table.id;
     const ordinals = copyOrdinals(table, statement);
     requireCopyPrivilege(ctx, table, 'to', ordinals);
     if (isPartitioned(table)) {
