@@ -1,8 +1,9 @@
 /** Tests `TcpNetwork`, which carries frames between nodes, over real connections on the loopback interface. */
 import { once } from 'node:events';
 import net from 'node:net';
+import { setImmediate } from 'node:timers/promises';
 import pg from 'pg';
-import { afterEach, describe, expect, it, onTestFinished } from 'vitest';
+import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { NodeId } from '../../../base/ids.ts';
 import { nodeId } from '../../../base/ids.ts';
 import { httpRequest } from '../../support/http-client.ts';
@@ -315,6 +316,17 @@ it('a port that is in use fails with port_taken', async () => {
   const at = await ports();
   await startEndpoint(A, at);
   await expect(startEndpoint(A, at)).rejects.toMatchObject({ code: 'port_taken' });
+});
+
+it('dials a peer that has connected without waiting for the backoff', async () => {
+  const at = await ports();
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+  onTestFinished(() => void vi.useRealTimers());
+  const a = await startEndpoint(A, at);
+  while (vi.getTimerCount() === 0) await setImmediate();
+  await startEndpoint(B, at);
+  await until(a, () => a.events.length > 0);
+  expect(a.events).toEqual(['up 2']);
 });
 
 describe('a silent connection', () => {

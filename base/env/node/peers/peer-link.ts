@@ -73,6 +73,8 @@ export class PeerLink {
   #isClosed = false;
   #upSinceMs = 0;
   #delayMs = RECONNECT_MIN_MS;
+  /** Set while the link waits to connect again. */
+  #backoff: NodeJS.Timeout | undefined;
 
   constructor(peer: PeerAddress, options: LinkOptions, host: LinkHost) {
     this.#peer = peer;
@@ -94,7 +96,14 @@ export class PeerLink {
     this.#socket?.destroy();
   }
 
+  /** Connects now if the link is waiting to do so. */
+  skipBackoff(): void {
+    if (this.#backoff !== undefined) this.connect();
+  }
+
   connect(): void {
+    clearTimeout(this.#backoff);
+    this.#backoff = undefined;
     if (this.#isClosed) return;
     const { host, port } = this.#peer;
     const { certificates } = this.#options;
@@ -228,7 +237,7 @@ export class PeerLink {
     }
     if (this.#isClosed) return;
     const delayMs = this.#delayMs * (0.5 + Math.random() / 2);
-    setTimeout(() => this.connect(), delayMs).unref();
+    this.#backoff = setTimeout(() => this.connect(), delayMs).unref();
     this.#delayMs = Math.min(this.#delayMs * 2, RECONNECT_MAX_MS);
   }
 }

@@ -318,6 +318,8 @@ export class TcpNetwork implements Network {
     this.#inbound.set(from, socket);
     this.#unacknowledged.add(from);
     this.#acknowledge(from);
+    // Otherwise a restarted peer gets its links at different times, and the later ones are taken for broken.
+    this.#links.get(from)?.skipBackoff();
     this.#onChange(from);
   }
 
