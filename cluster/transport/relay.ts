@@ -116,6 +116,8 @@ export class Relay {
     const envelope = decodeEnvelope(reader);
     const [origin] = envelope.path;
     if (origin === undefined || !this.#ports.peers().includes(origin)) return;
+    // On a slow link, the pings of the hop wait behind the frames that it forwards.
+    if (envelope.kind === 'frame') monitor.onHeard(hop);
     if (envelope.to !== self) {
       this.#forward(envelope);
       return;

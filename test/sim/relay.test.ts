@@ -1,9 +1,12 @@
 /** Checks that nodes relay each other's frames, so that a partial partition stops no node that reaches a majority. */
 import { expect, it } from 'vitest';
+import { ByteReader } from '../../base/bytes.ts';
+import type { Network } from '../../base/env/env.ts';
 import { nodeId } from '../../base/ids.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
 import { RELEASE_VERSION } from '../../base/version.ts';
 import { MESSAGES } from '../../cluster/protocol/peer-messages.ts';
+import { ENVELOPE_MARK } from '../../cluster/transport/envelope.ts';
 import { Transport } from '../../cluster/transport/transport.ts';
 import { SimClient } from '../../src/app/sim/client.ts';
 import { EmbeddedCluster } from '../../src/app/sim/cluster.ts';
@@ -20,7 +23,11 @@ function cutWhere(net: SimSwitch, size: number, isCut: (a: number, b: number) =>
 /** Starts bare transports that answer `peerEcho` with their id, and record when a peer goes up or down. */
 async function mesh(
   size: number,
-  { seed = 1, versionOf = (_id: number): number => RELEASE_VERSION } = {},
+  {
+    seed = 1,
+    versionOf = (_id: number): number => RELEASE_VERSION,
+    isStuck = (_from: number, _to: number, _frame: Uint8Array): boolean => false,
+  } = {},
 ) {
   const world = new SimWorld(seed);
   const net = new SimSwitch(world);
@@ -29,7 +36,15 @@ async function mesh(
   const start = async (id: number): Promise<void> => {
     const self = nodeId(id);
     const { env } = new SimProcess(world, new SimClock(world, { skewMs: 0, rate: 1 }));
-    const transport = new Transport(env, net.network(self), {
+    const direct = net.network(self);
+    const network: Network = {
+      start: (handlers) => direct.start(handlers),
+      stop: () => direct.stop(),
+      send: (to, frame) => {
+        if (!isStuck(id, to, frame)) direct.send(to, frame);
+      },
+    };
+    const transport = new Transport(env, network, {
       self,
       peers: () => idsTo(size).filter((each) => each !== self),
       versionOf,
@@ -108,6 +123,20 @@ it.each(['through the relay', 'directly'])(
     expect(await reaches(1, 2)).toBe(true);
   },
 );
+
+it('keeps a relaying node up while its own frames wait behind those that it forwards', async () => {
+  let isBusy = false;
+  const { world, net, events } = await mesh(3, {
+    isStuck: (from, to, frame) =>
+      isBusy && from === 3 && to === 2 && new ByteReader(frame).f64() !== ENVELOPE_MARK,
+  });
+  cutWhere(net, 3, (a, b) => a + b === 3);
+  await world.run(2500);
+  events.length = 0;
+  isBusy = true;
+  await world.run(3000);
+  expect(events).toEqual([]);
+});
 
 it('sends no envelope to an older release', async () => {
   const versionOf = (id: number) => (id === 3 ? 5 : RELEASE_VERSION);
