@@ -8,6 +8,7 @@ import { RELEASE_VERSION } from '../../base/version.ts';
 import { MESSAGES } from '../../cluster/protocol/peer-messages.ts';
 import { ENVELOPE_MARK } from '../../cluster/transport/envelope.ts';
 import { Transport } from '../../cluster/transport/transport.ts';
+import { NodeReporter } from '../../src/app/console/node-report.ts';
 import { SimClient } from '../../src/app/sim/client.ts';
 import { EmbeddedCluster } from '../../src/app/sim/cluster.ts';
 import { CALM_LINKS, SimSwitch } from '../../src/app/sim/switch.ts';
@@ -177,6 +178,8 @@ it.each<[string, number, (a: number, b: number) => boolean]>([
   await world.run(20_000);
   cutWhere(cluster.net, size, isCut);
   await world.run(5000);
+  const { hears } = new NodeReporter(cluster.at(1).node!).part([]);
+  expect(hears).toEqual(idsTo(size).filter((id) => id !== 1 && !isCut(1, id)));
   const from = world.nowMs;
   for (const client of clients) await world.settle(client.query('UPDATE t SET n = n + 1'));
   expect(world.nowMs - from).toBeLessThan(1000);

@@ -47,7 +47,7 @@ export interface NodeDetail {
   readonly isReady: boolean;
   /** A sentence that explains what the node is waiting for, such as the reason why it is not ready. */
   readonly waitsFor?: string | undefined;
-  /** The peers that this node is connected to. Empty unless the node is up. */
+  /** The peers that this node reaches without a relay. Empty unless the node is up. */
   readonly hears: readonly number[];
   /** The known offset of the node's wall clock: positive if it is ahead, negative if it is behind. */
   readonly clockOffsetMs: number;

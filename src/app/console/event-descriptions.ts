@@ -127,7 +127,7 @@ function describeLinks(
     up.flatMap((b) => {
       const isOneSide = sides.some((side) => side.includes(a.id) && side.includes(b.id));
       if (a.id >= b.id || !isOneSide || areConnected(a, b, seen)) return [];
-      const text = `Nodes ${a.id} and ${b.id} cannot reach each other: a node that can reach both relays their messages.`;
+      const text = `Nodes ${a.id} and ${b.id} cannot reach each other directly: other nodes relay their messages.`;
       return [described('note', [a.id, b.id], text)];
     }),
   );

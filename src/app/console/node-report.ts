@@ -68,7 +68,10 @@ export class NodeReporter {
       members: membership.current.nodes.map((node) => node.id),
       isReady,
       waitsFor: whyNotReady ?? waitsFor,
-      hears: transport.peersUp().sort((a, b) => a - b),
+      hears: transport
+        .peersUp()
+        .filter((peer) => transport.viaOf(peer) === undefined)
+        .sort((a, b) => a - b),
       wallMs: env.clock.wallMs(),
       replicaCount: store.inKeyOrder().length,
       ranges: [...new Set([...groups, ...looked])].map((group) => this.#brief(group)),

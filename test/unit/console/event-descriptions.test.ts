@@ -101,7 +101,7 @@ describe('the event descriptions', () => {
 
   it('for one broken network link', () => {
     expect(describeChanges(whole, after(THREE, { kind: 'cut', a: 3, b: 2 }))).toEqual([
-      'Nodes 2 and 3 cannot reach each other: a node that can reach both relays their messages.',
+      'Nodes 2 and 3 cannot reach each other directly: other nodes relay their messages.',
     ]);
   });
 
