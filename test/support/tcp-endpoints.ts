@@ -20,6 +20,8 @@ export interface Endpoint {
 
 interface EndpointOptions {
   readonly clusterId?: string;
+  /** The name under which the peers are dialed. */
+  readonly peerHost?: string;
   readonly certificates?: PeerCertificates;
   readonly introduction?: Introduction;
   readonly reception?: JoinHandler;
@@ -39,13 +41,14 @@ export async function startEndpoint(
   ports: ReadonlyMap<NodeId, number>,
   {
     clusterId = 'one',
+    peerHost = LOOPBACK,
     certificates,
     introduction = EMPTY_INTRODUCTION,
     reception,
     nowMs = () => 0,
   }: EndpointOptions = {},
 ): Promise<Endpoint> {
-  const peers = [...ports].map(([id, port]) => ({ id, host: LOOPBACK, port }));
+  const peers = [...ports].map(([id, port]) => ({ id, host: peerHost, port }));
   const port = ports.get(self) ?? 0;
   const identity = { self, clusterId, certificates };
   const logLines: string[] = [];

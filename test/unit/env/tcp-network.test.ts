@@ -1,4 +1,5 @@
 /** Tests `TcpNetwork`, which carries frames between nodes, over real connections on the loopback interface. */
+import dns from 'node:dns/promises';
 import { once } from 'node:events';
 import net from 'node:net';
 import { setImmediate } from 'node:timers/promises';
@@ -327,6 +328,24 @@ it('dials a peer that has connected without waiting for the backoff', async () =
   await startEndpoint(B, at);
   await until(a, () => a.events.length > 0);
   expect(a.events).toEqual(['up 2']);
+});
+
+it('dials the previous address of a peer while the name server does not answer', async () => {
+  const lookup = vi
+    .spyOn(dns, 'lookup')
+    .mockResolvedValueOnce([{ address: LOOPBACK, family: 4 }] as never)
+    .mockReturnValue(new Promise<never>(() => undefined));
+  onTestFinished(() => lookup.mockRestore());
+  const at = await ports();
+  let b = await startEndpoint(B, at);
+  const a = await startEndpoint(A, at, { peerHost: 'localhost' });
+  for (const ups of [1, 2]) {
+    await until(a, () => a.events.filter((event) => event === 'up 2').length >= ups);
+    await b.network.stop();
+    b = await startEndpoint(B, at);
+  }
+  await until(b, () => b.events.includes('up 1'));
+  expect(lookup).toHaveBeenCalledTimes(2);
 });
 
 describe('a silent connection', () => {

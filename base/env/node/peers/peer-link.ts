@@ -12,6 +12,7 @@ import type tls from 'node:tls';
 import type { NodeId } from '../../../ids.ts';
 import { FrameSplitter, withLength } from './frame-splitter.ts';
 import { HELLO_BYTES_MAX, decodeRefusal, encodeHello, encodeRefusal } from './peer-hello.ts';
+import { peerResolver } from './peer-resolver.ts';
 import type { PeerCertificates } from './peer-tls.ts';
 import { certificateProblem, connectSecurely } from './peer-tls.ts';
 import type { RefusalLog } from '../net/refusal-log.ts';
@@ -64,6 +65,7 @@ export class PeerLink {
   readonly #peer: PeerAddress;
   readonly #options: LinkOptions;
   readonly #host: LinkHost;
+  readonly #lookup = peerResolver();
   #socket: net.Socket | undefined;
   #isConnected = false;
   /** Since when an answer has been due. Undefined if none is. */
@@ -105,14 +107,14 @@ export class PeerLink {
     clearTimeout(this.#backoff);
     this.#backoff = undefined;
     if (this.#isClosed) return;
-    const { host, port } = this.#peer;
+    const target = { host: this.#peer.host, port: this.#peer.port, lookup: this.#lookup };
     const { certificates } = this.#options;
     if (certificates === undefined) {
-      const socket = net.connect({ host, port, noDelay: true, keepAlive: true });
+      const socket = net.connect({ ...target, noDelay: true, keepAlive: true });
       socket.on('connect', () => this.#onConnected(socket));
       this.#watch(socket);
     } else {
-      const socket = connectSecurely(certificates, { host, port });
+      const socket = connectSecurely(certificates, target);
       socket.on('connect', () => this.#awaitAnswer());
       socket.on('secureConnect', () => this.#onSecure(socket));
       this.#watch(socket);

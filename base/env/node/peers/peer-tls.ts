@@ -63,9 +63,9 @@ export function tlsAcceptor(
 /** Opens a TLS connection. After 'secureConnect', the caller must still verify the peer with `certificateProblem`. */
 export function connectSecurely(
   { forPeers }: PeerCertificates,
-  { host, port }: { readonly host: string; readonly port: number },
+  target: Pick<tls.ConnectionOptions, 'host' | 'port' | 'lookup'>,
 ): tls.TLSSocket {
-  const socket = tls.connect({ ...forPeers, ...CHECKED_LATER, host, port });
+  const socket = tls.connect({ ...forPeers, ...CHECKED_LATER, ...target });
   return socket.setNoDelay(true).setKeepAlive(true);
 }
 
