@@ -10,7 +10,8 @@ import type { HistoryEvent, Operation } from '../../src/app/check/history.ts';
 import type { Random } from '../../base/env/env.ts';
 import type { Sql, Value } from '../../bench/driver/database.ts';
 import { REAL_CLOCK } from '../../bench/driver/database.ts';
-import { evenLeaders, placeLeaders, setReplicas } from '../../bench/layouts/layouts.ts';
+import type { RangePlace } from '../../bench/layouts/layouts.ts';
+import { evenLeaders, placeLeaders, rangesOf, setReplicas } from '../../bench/layouts/layouts.ts';
 import type { ClusterNode, ProcessCluster } from '../support/process-cluster.ts';
 import type { Availability } from './availability.ts';
 
@@ -23,9 +24,10 @@ const CLIENTS_PER_NODE = 3;
 const PROBES_PER_NODE = 8;
 const PROBE_EVERY_MS = 500;
 const RECONNECT_MS = 50;
-const CONNECT_MAX_MS = 5000;
+/** On a busy machine, logins that time out and start again would take all the CPU time. */
+const CONNECT_MAX_MS = 30_000;
 /** SQLSTATEs that a cluster may return during a fault. Any other error is a bug. */
-const EXPECTED = new Set(['40001', '40P01', '40003', '53100', '58000', '57P01', '57P03']);
+export const EXPECTED = new Set(['40001', '40P01', '40003', '53100', '58000', '57P01', '57P03']);
 /** SQLSTATEs after which the COMMIT may still have taken effect. */
 const AMBIGUOUS = new Set(['40003', '57P01']);
 
@@ -37,7 +39,7 @@ const APPEND = {
 const READ = { name: 'read', text: 'SELECT items FROM lists WHERE key = $1' };
 
 /** Returns the SQLSTATE of a server error, or undefined if the connection failed without one. */
-function sqlStateOf(error: unknown): string | undefined {
+export function sqlStateOf(error: unknown): string | undefined {
   return error instanceof pg.DatabaseError ? error.code : undefined;
 }
 
@@ -74,7 +76,7 @@ export class ChaosClients {
   }
 
   async setUp(): Promise<void> {
-    const client = await connect(this.#cluster.node(1));
+    const client = await connect(this.#cluster);
     await client.query('CREATE TABLE lists (key bigint PRIMARY KEY, items text NOT NULL)');
     const step = (BUCKETS / TABLE_RANGES) * BUCKET_KEYS;
     const bounds = Array.from({ length: TABLE_RANGES - 1 }, (_, i) => `(${(i + 1) * step})`);
@@ -94,7 +96,7 @@ export class ChaosClients {
   async stop(): Promise<void> {
     this.#isOver = true;
     await Promise.all(this.#runs);
-    const client = await connect(this.#cluster.first);
+    const client = await connect(this.#cluster);
     for (const [bucket, last] of this.#generations.entries()) {
       for (let generation = 0; generation <= last; generation++) {
         const key = bucket * BUCKET_KEYS + generation;
@@ -108,24 +110,22 @@ export class ChaosClients {
   /** Maps each leader's node ID to the indexes of the table's ranges that it leads. */
   async led(): Promise<Map<number, Set<number>>> {
     const led = new Map<number, Set<number>>();
-    const running = this.#cluster.nodes.filter(({ id }) => this.#cluster.isRunning(id));
-    const client = await connect(running[0] ?? this.#cluster.node(1));
-    const { rows } = await client.query<unknown[]>({
-      text: 'SHOW RANGES FROM TABLE lists',
-      rowMode: 'array',
-    });
-    await client.end();
-    for (const [range, row] of rows.entries()) {
-      const leader = Number(row[3]);
+    for (const [range, { leader = 0 }] of (await this.ranges('lists')).entries())
       led.set(leader, (led.get(leader) ?? new Set()).add(range));
-    }
     return led;
+  }
+
+  /** Returns the ranges of the cluster or of one table, in key order. */
+  async ranges(table?: string): Promise<readonly RangePlace[]> {
+    const running = this.#cluster.nodes.find(({ id }) => this.#cluster.isRunning(id));
+    const client = await connect(this.#cluster, running?.id);
+    return rangesOf(sqlOf(client), table).finally(() => client.end());
   }
 
   /** Gives every range `replicas` replicas, if that is defined, and spreads the leaders over the nodes. */
   async spreadRanges(replicas?: number): Promise<void> {
-    const client = await connect(this.#cluster.first);
-    const sql: Sql = async (text) => (await client.query<Value[]>({ text, rowMode: 'array' })).rows;
+    const client = await connect(this.#cluster);
+    const sql = sqlOf(client);
     const nodes = this.#cluster.nodes.length;
     const spreadLeaders = (): Promise<void> =>
       placeLeaders(REAL_CLOCK, sql, (ranges) => evenLeaders(ranges, nodes));
@@ -140,9 +140,7 @@ export class ChaosClients {
 
   /** Opens connections to a node before it is paused, so that `probe` can send reads during the pause. */
   async openProbes(node: number): Promise<void> {
-    const opening = Array.from({ length: PROBES_PER_NODE }, () =>
-      connect(this.#cluster.node(node)),
-    );
+    const opening = Array.from({ length: PROBES_PER_NODE }, () => connect(this.#cluster, node));
     this.#probes.set(node, await Promise.all(opening));
   }
 
@@ -164,7 +162,7 @@ export class ChaosClients {
     let client: pg.Client | undefined;
     while (!this.#isOver && this.#cluster.nodes.includes(node)) {
       try {
-        client ??= await connect(node);
+        client ??= await connect(this.#cluster, node.id);
         await this.#transaction(client, node.id);
         if (this.#thinkMs > 0) await pause(this.#thinkMs);
       } catch (error) {
@@ -260,11 +258,21 @@ function rangeOf(key: string): number {
   return Math.floor(Number(key) / BUCKET_KEYS / (BUCKETS / TABLE_RANGES));
 }
 
-export async function connect({ host, sqlPort: port }: ClusterNode): Promise<pg.Client> {
+/** Returns a key in the given range of the table that no list uses. Nearby numbers give different keys. */
+export function spareKey(range: number, number: number): number {
+  const half = BUCKET_KEYS / 2;
+  return range * (BUCKETS / TABLE_RANGES) * BUCKET_KEYS + half + (number % half);
+}
+
+export async function connect(cluster: ProcessCluster, id = cluster.first.id): Promise<pg.Client> {
+  const { host, sqlPort: port } = cluster.node(id);
+  const { user, password, tls } = cluster.login;
   const client = new pg.Client({
     host,
     port,
-    user: 'quorate',
+    user,
+    password,
+    ssl: tls === undefined ? false : { ca: tls.ca, host },
     database: 'quorate',
     connectionTimeoutMillis: CONNECT_MAX_MS,
   });
@@ -272,6 +280,10 @@ export async function connect({ host, sqlPort: port }: ClusterNode): Promise<pg.
   client.on('error', ignore);
   await client.connect();
   return client;
+}
+
+function sqlOf(client: pg.Client): Sql {
+  return async (text) => (await client.query<Value[]>({ text, rowMode: 'array' })).rows;
 }
 
 async function execute(client: pg.Client, op: Operation): Promise<Operation> {

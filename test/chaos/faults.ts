@@ -159,7 +159,7 @@ function jumpClock({ clocks, random }: Room, victim: number): Hit | undefined {
 
 /** Creates the table that the `full disk` fault writes to. */
 export async function setUpBallast(cluster: ProcessCluster): Promise<void> {
-  const client = await connect(cluster.node(1));
+  const client = await connect(cluster);
   await client.query('CREATE TABLE ballast (id integer PRIMARY KEY, data text NOT NULL)');
   await client.end();
 }
@@ -168,7 +168,7 @@ async function fillDisk({ cluster, disk }: Room): Promise<Hit | undefined> {
   if (disk === undefined) return undefined;
   disk.disk.fill();
   // A node notices a full disk only when it needs new space, so write enough to force that.
-  const writer = await connect(cluster.node((disk.node % cluster.nodes.length) + 1));
+  const writer = await connect(cluster, (disk.node % cluster.nodes.length) + 1);
   const text =
     'INSERT INTO ballast VALUES ($1, $2) ON CONFLICT (id) DO UPDATE SET data = excluded.data';
   for (let id = 0; id < BALLAST_ROWS && cluster.isRunning(disk.node); id++) {

@@ -4,7 +4,7 @@
  * that this machine cannot produce.
  *
  * The exit code is 0 if the history is strictly serializable, no acknowledged write is lost, and pgbench's balances
- * agree. Recovery times are reported but do not fail the run.
+ * agree. Recovery times fail the run only in the scenarios `network` and `members`.
  */
 import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
@@ -12,43 +12,39 @@ import os from 'node:os';
 import path from 'node:path';
 import process from 'node:process';
 import { setTimeout as pause } from 'node:timers/promises';
-import { parseArgs } from 'node:util';
 import type { Random } from '../../base/env/env.ts';
 import { seededRandom } from '../../src/app/sim/world.ts';
+import { startOnHosts } from '../hosts/host-cluster.ts';
+import { HostNetwork } from '../hosts/host-network.ts';
 import { MAIN, ProcessCluster } from '../support/process-cluster.ts';
+import { releasedProgram } from '../support/released-program.ts';
 import { Availability, quantile } from './availability.ts';
 import { ChaosClients } from './clients.ts';
 import { FakeClock, findFakeTime } from './fake-clock.ts';
 import type { Fault, Hit, Room } from './faults.ts';
 import { FAULTS, begin, heal, setUpBallast } from './faults.ts';
 import { MEMBER_FLAGS, MemberChanges } from './members.ts';
-import { PgbenchLoad, hasPgbench } from './pgbench-load.ts';
+import { NETWORK_SCENARIO_FAULTS } from './network-faults.ts';
+import { NetworkScenario } from './network.ts';
+import type { Options } from './options.ts';
+import { readOptions } from './options.ts';
+import { PgbenchLoad } from './pgbench-load.ts';
+import { inPrivateNetwork } from './private-network.ts';
+import { shuffled } from './random-choice.ts';
 import type { Round } from './report.ts';
 import { lineOf, summary } from './report.ts';
 import { SmallDisk } from './small-disk.ts';
+import type { Stage } from './stage.ts';
+import { PREVIOUS_RELEASE } from './upgrade.ts';
 
-const SCENARIOS = ['faults', 'members', 'growth'] as const;
 const DISK_BYTES = 1 << 30;
 const CALM_MS = 2500;
 const SETTLE_MS = 4000;
 
-interface Options {
-  readonly scenario: (typeof SCENARIOS)[number];
-  readonly minutes: number;
-  readonly seed: number;
-  readonly nodes: number;
-  /** The number of replicas of each range. If undefined, every node has one. */
-  readonly replicas: number | undefined;
-  readonly faults: readonly Fault[];
-  readonly hasPgbench: boolean;
-  /** The pause of a list client between its transactions. */
-  readonly thinkMs: number;
-  /** Directory in which the history and the nodes' logs are kept. */
-  readonly dir: string;
-}
-
 class Chaos {
   readonly #options: Options;
+  readonly #dir: string;
+  readonly #historyFile: string;
   readonly #random: Random;
   readonly #availability = new Availability();
   readonly #clocks = new Map<number, FakeClock>();
@@ -57,55 +53,100 @@ class Chaos {
 
   constructor(options: Options) {
     this.#options = options;
+    this.#dir = options.dir ?? fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-chaos-'));
+    this.#historyFile = path.join(this.#dir, 'history.jsonl');
     this.#random = seededRandom(options.seed);
   }
 
   async run(): Promise<number> {
-    const { nodes, dir } = this.#options;
-    fs.mkdirSync(dir, { recursive: true });
-    const historyFile = path.join(dir, 'history.jsonl');
-    const isOfMembers = this.#options.scenario !== 'faults';
-    const cluster = await ProcessCluster.start(
-      isOfMembers
-        ? { flags: MEMBER_FLAGS }
-        : { nodes, hasRelays: true, prepare: (node) => this.#prepare(node.id, node.dir) },
-    );
+    fs.mkdirSync(this.#dir, { recursive: true });
+    switch (this.#options.scenario) {
+      case 'faults':
+        return this.#runFaults();
+      case 'network':
+        return this.#runNetwork();
+      case 'members':
+        return this.#using(await ProcessCluster.start({ flags: MEMBER_FLAGS }), async (stage) =>
+          this.#judge(await new MemberChanges(stage).play()),
+        );
+      case 'growth':
+        return this.#using(await ProcessCluster.start({ flags: MEMBER_FLAGS }), async (stage) => {
+          await new MemberChanges(stage).compareThroughput();
+          return 0;
+        });
+    }
+  }
+
+  async #runFaults(): Promise<number> {
+    const cluster = await ProcessCluster.start({
+      nodes: this.#options.nodes,
+      hasRelays: true,
+      prepare: (node) => this.#prepare(node.id, node.dir),
+    });
+    return this.#using(cluster, async ({ clients }) => {
+      const pgbench = this.#options.hasPgbench ? new PgbenchLoad(cluster) : undefined;
+      const problems = await this.#play(cluster, clients, pgbench);
+      print(summary(this.#rounds));
+      return this.#judge(problems);
+    });
+  }
+
+  async #runNetwork(): Promise<number> {
+    const { nodes, minutes, isShort, replicas = 3 } = this.#options;
+    const faults = this.#chosenOf(NETWORK_SCENARIO_FAULTS);
+    const { commit } = PREVIOUS_RELEASE;
+    const previous = faults.includes('upgrade') ? await releasedProgram(commit) : undefined;
+    if (faults.includes('upgrade') && previous === undefined)
+      print(`skipping the fault "upgrade", because this clone lacks commit ${commit}`);
+    const network = await HostNetwork.create(nodes);
+    try {
+      return await this.#using(
+        await startOnHosts(network, { program: previous }),
+        async (stage) => {
+          const options = { minutes, replicas, faults, isShort, previous };
+          return this.#judge(await new NetworkScenario({ ...stage, network }, options).play());
+        },
+      );
+    } finally {
+      network.remove();
+    }
+  }
+
+  /** Runs a scenario, then keeps the nodes' logs and stops the cluster. */
+  async #using(cluster: ProcessCluster, play: (stage: Stage) => Promise<number>): Promise<number> {
+    const random = this.#random;
+    const availability = this.#availability;
     try {
       const clients = new ChaosClients(cluster, {
-        random: this.#random,
-        availability: this.#availability,
-        historyFile,
+        random,
+        availability,
+        historyFile: this.#historyFile,
         thinkMs: this.#options.thinkMs,
       });
-      const pgbench = this.#options.hasPgbench ? new PgbenchLoad(cluster) : undefined;
-      const stage = {
-        cluster,
-        clients,
-        availability: this.#availability,
-        random: this.#random,
-        print,
-      };
-      if (this.#options.scenario === 'growth') {
-        await new MemberChanges(stage).compareThroughput();
-        return 0;
-      }
-      const problems = isOfMembers
-        ? [...(await new MemberChanges(stage).play())]
-        : await this.#play(cluster, clients, pgbench);
-      const check = spawnSync(process.execPath, [MAIN, 'check', historyFile], { encoding: 'utf8' });
-      print(check.stdout.trim());
-      if (check.status !== 0)
-        problems.push(`the history in ${historyFile} failed the strict serializability check`);
-      if (!isOfMembers) print(summary(this.#rounds));
-      for (const problem of problems) print(`WRONG: ${problem}`);
-      print(`the history and the node logs are in ${dir}`);
-      print(problems.length === 0 ? 'everything held' : 'something did not hold');
-      return problems.length === 0 ? 0 : 1;
+      return await play({ cluster, clients, availability, random, print });
     } finally {
-      keepLogs(cluster, this.#disk, dir);
+      keepLogs(cluster, this.#disk, this.#dir);
       await cluster.stop();
       this.#disk?.disk.close();
     }
+  }
+
+  /** Checks the history, prints the verdict, and returns the exit code. */
+  #judge(found: readonly string[]): number {
+    const file = this.#historyFile;
+    const problems = [...found];
+    const check = spawnSync(process.execPath, [MAIN, 'check', file], { encoding: 'utf8' });
+    print(check.stdout.trim());
+    if (check.status !== 0)
+      problems.push(`the history in ${file} failed the strict serializability check`);
+    for (const problem of problems) print(`WRONG: ${problem}`);
+    print(`the history and the node logs are in ${this.#dir}`);
+    print(problems.length === 0 ? 'everything held' : 'something did not hold');
+    return problems.length === 0 ? 0 : 1;
+  }
+
+  #chosenOf<T extends string>(known: readonly T[]): T[] {
+    return this.#options.faults.flatMap((name) => known.filter((fault) => fault === name));
   }
 
   async #prepare(
@@ -164,19 +205,17 @@ class Chaos {
 
   /** Returns the faults that this machine can produce, shuffled by the seed. */
   #possible(): Fault[] {
-    const { faults } = this.#options;
+    const faults = this.#chosenOf(FAULTS);
     const missing = new Set<Fault>();
     if (this.#clocks.size === 0) missing.add('clock jump');
     if (this.#disk === undefined) missing.add('full disk');
     for (const fault of faults)
       if (missing.has(fault))
         print(`skipping the fault "${fault}", which this machine cannot produce`);
-    const kinds = faults.filter((fault) => !missing.has(fault));
-    for (let i = kinds.length - 1; i > 0; i--) {
-      const j = this.#random.int(0, i);
-      [kinds[i], kinds[j]] = [kinds[j] as Fault, kinds[i] as Fault];
-    }
-    return kinds;
+    return shuffled(
+      this.#random,
+      faults.filter((fault) => !missing.has(fault)),
+    );
   }
 
   async #round(fault: Fault, cluster: ProcessCluster, clients: ChaosClients): Promise<void> {
@@ -256,56 +295,6 @@ function print(text: string): void {
   process.stdout.write(`${text}\n`);
 }
 
-function usage(text: string): never {
-  process.stderr.write(`chaos: ${text}\n`);
-  process.exit(1);
-}
-
-function readOptions(): Options {
-  const { values } = parseArgs({
-    options: {
-      scenario: { type: 'string', default: 'faults' },
-      minutes: { type: 'string', default: '5' },
-      seed: { type: 'string', default: '1' },
-      nodes: { type: 'string', default: '3' },
-      replicas: { type: 'string' },
-      faults: { type: 'string', default: FAULTS.join(',') },
-      pgbench: { type: 'string', default: 'auto' },
-      think: { type: 'string', default: '0' },
-      dir: { type: 'string' },
-    },
-  });
-  const numberOf = (
-    name: 'minutes' | 'seed' | 'nodes' | 'think',
-    min: number,
-    max: number,
-  ): number => {
-    const value = Number(values[name]);
-    return value >= min && value <= max
-      ? value
-      : usage(`--${name} must be a number from ${min} to ${max}`);
-  };
-  const faults = values.faults.split(',').map((name) => {
-    const fault = FAULTS.find((each) => each === name.trim());
-    return fault ?? usage(`unknown fault "${name}"; choose from: ${FAULTS.join(', ')}`);
-  });
-  const scenario =
-    SCENARIOS.find((each) => each === values.scenario) ??
-    usage(`--scenario must be one of ${SCENARIOS.join(', ')}`);
-  const replicas = values.replicas === undefined ? undefined : Number(values.replicas);
-  if (replicas !== undefined && ![3, 5, 7].includes(replicas))
-    usage('--replicas must be 3, 5 or 7');
-  return {
-    replicas,
-    scenario,
-    faults,
-    minutes: numberOf('minutes', 0, 10_000),
-    nodes: numberOf('nodes', 3, 7),
-    seed: numberOf('seed', 1, 0xffffffff),
-    hasPgbench: values.pgbench !== 'off' && hasPgbench(),
-    thinkMs: numberOf('think', 0, 60_000),
-    dir: values.dir ?? fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-chaos-')),
-  };
-}
-
-process.exitCode = await new Chaos(readOptions()).run();
+const options = readOptions();
+const play = (): Promise<number> => new Chaos(options).run();
+process.exitCode = await (options.scenario === 'network' ? inPrivateNetwork(play) : play());

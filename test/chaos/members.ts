@@ -7,15 +7,12 @@
  * `--scenario growth` measures the throughput gained from two more nodes.
  */
 import { setTimeout as pause } from 'node:timers/promises';
-import type { Random } from '../../base/env/env.ts';
 import { BankWorkload } from '../e2e/bank-workload.ts';
 import { Command } from '../support/command.ts';
-import type { ProcessCluster } from '../support/process-cluster.ts';
-import type { Availability } from './availability.ts';
-import type { ChaosClients } from './clients.ts';
 import { connect } from './clients.ts';
 import { seconds } from './report.ts';
 import { measureSingleRows, setUpSingleRows } from './single-rows.ts';
+import type { Stage } from './stage.ts';
 
 /** Flags for `quorate start`. The `--dead-after` time is longer than a killed node takes to restart. */
 export const MEMBER_FLAGS = ['--dead-after', '6'];
@@ -24,14 +21,6 @@ const COPIES = 3;
 const GAP_MAX_MS = 3000;
 const DOWN_MS = 1000;
 const LOOK_MS = 250;
-
-interface Stage {
-  readonly cluster: ProcessCluster;
-  readonly clients: ChaosClients;
-  readonly availability: Availability;
-  readonly random: Random;
-  readonly print: (text: string) => void;
-}
 
 export class MemberChanges {
   readonly #stage: Stage;
@@ -141,7 +130,7 @@ export class MemberChanges {
   async #voters(): Promise<readonly (readonly number[])[]> {
     await pause(LOOK_MS);
     const { cluster } = this.#stage;
-    const client = await connect(cluster.first);
+    const client = await connect(cluster);
     const shown = await client.query<{ replicas: unknown }>('SHOW RANGES').catch(() => undefined);
     await client.end();
     return (shown?.rows ?? []).map(({ replicas }) =>

@@ -49,7 +49,7 @@ export class PgbenchLoad {
   async setUp(): Promise<void> {
     const args = [...this.#target(this.#cluster.node(1)), '-i', '-s', String(SCALE), '-q'];
     await promisify(execFile)('pgbench', args);
-    const client = await connect(this.#cluster.node(1));
+    const client = await connect(this.#cluster);
     for (const [table, middle] of Object.entries(MIDDLE_KEYS))
       await client.query(`ALTER TABLE ${table} SPLIT AT VALUES (${middle})`);
     await client.end();
@@ -70,7 +70,7 @@ export class PgbenchLoad {
 
   /** Checks that the balances agree. Returns any mismatch and the number of committed transfers. */
   async audit(): Promise<{ readonly problem: string | undefined; readonly transfers: number }> {
-    const client = await connect(this.#cluster.node(1));
+    const client = await connect(this.#cluster);
     const { rows } = await client.query<Record<string, string>>(BOOKS);
     await client.end();
     const { transfers, ...sums } = rows[0] ?? {};

@@ -12,7 +12,7 @@ const MEASURE_MS = 8000;
 const UPDATE = { name: 'update', text: 'UPDATE single SET n = n + 1 WHERE id = $1' };
 
 export async function setUpSingleRows(cluster: ProcessCluster): Promise<void> {
-  const client = await connect(cluster.first);
+  const client = await connect(cluster);
   await client.query('CREATE TABLE single (id integer PRIMARY KEY, n integer NOT NULL)');
   await client.query(`INSERT INTO single SELECT i, 0 FROM generate_series(0, ${ROWS - 1}) AS i`);
   const bounds = Array.from({ length: RANGES - 1 }, (_, i) => `(${((i + 1) * ROWS) / RANGES})`);
@@ -23,7 +23,7 @@ export async function setUpSingleRows(cluster: ProcessCluster): Promise<void> {
 export async function measureSingleRows(cluster: ProcessCluster): Promise<number> {
   const run = { isOver: false, count: 0 };
   const work = async (first: number): Promise<void> => {
-    const client = await connect(cluster.nodes[first % cluster.nodes.length] ?? cluster.first);
+    const client = await connect(cluster, cluster.nodes[first % cluster.nodes.length]?.id);
     // With this stride, clients never share a row, and each client visits all ranges.
     for (let id = first; !run.isOver; id = (id + 7 * CLIENTS) % ROWS) {
       await client.query({ ...UPDATE, values: [id] });

@@ -1,5 +1,5 @@
 /**
- * A short run of `npm run chaos`: faults are injected and healed, and the clients' history must be strictly
+ * Short runs of `npm run chaos`: faults are injected and healed, and the clients' history must be strictly
  * serializable.
  */
 import { execFile } from 'node:child_process';
@@ -7,38 +7,53 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { promisify } from 'node:util';
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
+import { NO_NAMESPACES, privateNetworkCommand } from '../hosts/host-network.ts';
 import { ROOT } from '../support/project-root.ts';
 
 const MAIN = path.join(ROOT, 'dist/test/chaos/main.js');
 
-it('survives a network partition, a killed leader and a clock jump, and reports the results', async () => {
+const hasNamespaces = privateNetworkCommand() !== undefined;
+if (!hasNamespaces) console.log(`chaos: skipping the network scenario: ${NO_NAMESPACES}`);
+
+/** Returns the output of a run in which everything held. */
+async function chaos(...args: readonly string[]): Promise<string> {
   const dir = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-chaos-test-'));
-  const faults = 'leader killed,one-way cut,clock jump';
-  const args = [
-    MAIN,
-    '--minutes',
-    '0',
-    '--seed',
-    '2',
-    '--pgbench',
-    'off',
-    '--think',
-    '200',
-    '--faults',
-    faults,
-    '--dir',
-    dir,
-  ];
-  const { stdout } = await promisify(execFile)(process.execPath, args);
-  expect(stdout).toMatch(/node \d \(leader of \d ranges\) killed: nothing committed for/);
-  expect(stdout).toMatch(/messages from node \d to node \d dropped/);
+  const { stdout, stderr } = await new Promise<{ stdout: string; stderr: string }>((resolve) => {
+    const child = execFile(process.execPath, [MAIN, ...args, '--dir', dir], (_, stdout, stderr) =>
+      resolve({ stdout, stderr }),
+    );
+    onTestFinished(() => void child.kill());
+  });
+  expect(stdout + stderr).toMatch(/\neverything held\n/);
   expect(stdout).toContain('\nstrictly serializable\n');
-  expect(stdout).toContain('commits resume after kill -9 of a leader');
-  expect(stdout.trim().endsWith('everything held')).toBe(true);
   expect(fs.readdirSync(dir)).toContain('history.jsonl');
   fs.rmSync(dir, { recursive: true });
+  return stdout;
+}
+
+it('survives a killed leader and a clock jump, and reports the results', async () => {
+  const light = ['--minutes', '0', '--pgbench', 'off', '--think', '200'];
+  const output = await chaos(...light, '--seed', '2', '--faults', 'leader killed,clock jump');
+  expect(output).toMatch(/node \d \(leader of \d ranges\) killed: nothing committed for/);
+  expect(output).toContain('commits resume after kill -9 of a leader');
 });
+
+it.skipIf(!hasNamespaces)(
+  'serves and recovers when packets are dropped, and when a node is killed in a schema change',
+  { timeout: 600_000 },
+  async () => {
+    const faults = [
+      'leader isolated',
+      'one-way link',
+      'bridge',
+      'connections forgotten',
+      'killed in schema change',
+    ];
+    const output = await chaos('--scenario', 'network', '--short', '--faults', faults.join(','));
+    for (const fault of faults) expect(output).toMatch(new RegExp(`^\\| ${fault} +\\| 1 `, 'm'));
+  },
+);
 
 it('rejects an unknown fault name', async () => {
   const run = promisify(execFile)(process.execPath, [MAIN, '--faults', 'flood']);

@@ -1,73 +1,87 @@
 /**
- * Emulates several hosts on one machine. Each host is a network namespace with its own address, connected to a bridge
- * in another namespace. The test process acts as an outside client, through an interface on the same network
- * (198.18.0.0/15, which is reserved for testing). A link can be cut in one or both directions. Packets are then dropped
- * silently, as by a broken switch.
+ * Emulates several hosts on one machine. Each host is a network namespace with its own address in 198.18.0.0/15, which
+ * is reserved for testing. All packets pass through a router in another namespace, whose nftables rules can silently
+ * drop those between hosts. The calling process is an outside client, and always reaches every host.
  *
- * Requires root and the `ip` command of iproute2.
+ * The namespaces have no names. Each is kept alive by a child process that exits with this one, so the kernel removes
+ * them with their interfaces and rules even after `kill -9`. The caller's own namespace gets one interface and no rule.
+ *
+ * Requires iproute2, nftables and util-linux, and either root or a namespace from `privateNetworkCommand`.
  */
-import { execFileSync } from 'node:child_process';
+import type { ChildProcess } from 'node:child_process';
+import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import process from 'node:process';
 
+const ROUTER = 253;
 const CLIENT = 254;
-/** A MAC address that no interface has, so packets sent to it are lost. */
-const NOWHERE = '02:00:00:00:00:01';
+/** `ip` and `nft` are not on an ordinary user's PATH. */
+const ENVIRONMENT = { ...process.env, PATH: `${process.env.PATH ?? ''}:/usr/sbin:/sbin` };
+const ENABLE_FORWARDING = 'echo 1 > /proc/sys/net/ipv4/ip_forward';
+/** Uses every kernel feature that a `HostNetwork` needs. */
+const TRIAL = `ip link add name one type veth peer name two && ${ENABLE_FORWARDING} && nsenter -V &&
+  nft 'table ip t { chain c { type filter hook forward priority 0; ct mark 1 numgen random mod 2 0 drop; }; }'`;
+const AS_ROOT = ['unshare', '--net'];
+const AS_USER = ['unshare', '--user', '--map-root-user', '--net'];
+
+export const NO_NAMESPACES =
+  'this machine allows no network namespaces, or lacks iproute2 or nftables';
+
+/** Selects packets that some hosts send to others. */
+export interface Packets {
+  readonly from: readonly number[];
+  readonly to: readonly number[];
+  /** The destination port. By default, all ports. */
+  readonly port?: number;
+  /** The share of the packets, chosen at random. By default, all of them. */
+  readonly percent?: number;
+}
+
+/** Selects the packets in both directions between two groups of hosts. */
+export function between(some: readonly number[], others: readonly number[]): Packets[] {
+  return [
+    { from: some, to: others },
+    { from: others, to: some },
+  ];
+}
+
+/**
+ * Returns a prefix that runs a command in an empty network namespace in which it can create a `HostNetwork`, or
+ * undefined if this machine does not allow that.
+ */
+export function privateNetworkCommand(): readonly string[] | undefined {
+  return [AS_ROOT, AS_USER].find(passesTrial);
+}
 
 export class HostNetwork {
-  readonly #name: string;
-  readonly #subnet: string;
-  readonly #ids: readonly number[];
+  readonly #subnet = `198.${18 + (process.pid % 2)}.${(process.pid >> 1) % 256}`;
+  readonly #uplink = `quorate${process.pid}`;
+  readonly ids: readonly number[];
+  /** The process that keeps each namespace alive, by the last byte of its address. */
+  readonly #holders = new Map<number, ChildProcess>();
+  #dropped: readonly Packets[] = [];
+  /** The router marks each new connection with this number, and drops the packets of connections with a lower one. */
+  #generation = 0;
 
-  /** Returns why this machine cannot create a host network, or undefined if it can. */
+  /** Returns why this process cannot create a host network in its own namespace, or undefined if it can. */
   static whyNot(): string | undefined {
-    if (process.getuid?.() !== 0) return 'network namespaces are made by root only';
-    const name = `quorate-${process.pid}`;
-    try {
-      ip('netns', 'add', name);
-      ip('link', 'add', 'bridge', 'netns', name, 'type', 'bridge');
-      return undefined;
-    } catch {
-      return 'this machine allows no network namespaces with bridges, or has no iproute2';
-    } finally {
-      tryIp('netns', 'del', name);
-    }
+    if (process.getuid?.() !== 0) return 'only root can connect to network namespaces';
+    return passesTrial(AS_ROOT) ? undefined : NO_NAMESPACES;
   }
 
-  constructor(count: number) {
-    this.#name = `quorate${process.pid}`;
-    this.#subnet = `198.${18 + (process.pid % 2)}.${(process.pid >> 1) % 256}`;
-    this.#ids = Array.from({ length: count }, (_, i) => i + 1);
-    const hub = this.#space('hub');
+  /** Creates the hosts 1 to `count`. */
+  static async create(count: number): Promise<HostNetwork> {
+    const network = new HostNetwork(count);
     try {
-      ip('netns', 'add', hub);
-      ip('link', 'add', 'bridge', 'netns', hub, 'type', 'bridge');
-      ip('-n', hub, 'link', 'set', 'bridge', 'up');
-      for (const id of this.#ids) {
-        const space = this.#space(id);
-        ip('netns', 'add', space);
-        ip('-n', space, 'link', 'set', 'lo', 'up');
-        ip(
-          'link',
-          'add',
-          'eth0',
-          'netns',
-          space,
-          'type',
-          'veth',
-          'peer',
-          'name',
-          `host${id}`,
-          'netns',
-          hub,
-        );
-        this.#join(['-n', space], 'eth0', id);
-      }
-      ip('link', 'add', this.#name, 'type', 'veth', 'peer', 'name', `host${CLIENT}`, 'netns', hub);
-      this.#join([], this.#name, CLIENT);
+      await network.#build();
     } catch (error) {
-      this.remove();
+      network.remove();
       throw error;
     }
+    return network;
+  }
+
+  private constructor(count: number) {
+    this.ids = Array.from({ length: count }, (_, i) => i + 1);
   }
 
   address(id: number): string {
@@ -76,61 +90,103 @@ export class HostNetwork {
 
   /** Returns the prefix that makes a command run on the given host. */
   on(id: number): readonly string[] {
-    return ['ip', 'netns', 'exec', this.#space(id)];
+    return ['nsenter', '--target', String(this.#holders.get(id)?.pid), '--net'];
   }
 
-  /** Drops all packets from host `from` to host `to`, until `heal` is called. */
-  cut(from: number, to: number): void {
-    ip(
-      '-n',
-      this.#space(from),
-      'neigh',
-      'replace',
-      this.address(to),
-      'lladdr',
-      NOWHERE,
-      'dev',
-      'eth0',
-    );
+  /** Drops these packets until `heal` is called. All of them begin to be dropped at the same instant. */
+  drop(dropped: readonly Packets[]): void {
+    this.#dropped = dropped;
+    this.#loadRules();
   }
 
-  /** Disconnects a host from all other hosts and from clients. */
-  cutOff(id: number): void {
-    ip('-n', this.#space('hub'), 'link', 'set', `host${id}`, 'down');
+  /** Permanently drops the connections that are open between hosts, as a restarted firewall does. New ones work. */
+  forgetConnections(): void {
+    this.#generation++;
+    this.#loadRules();
   }
 
   heal(): void {
-    for (const id of this.#ids) {
-      ip('-n', this.#space('hub'), 'link', 'set', `host${id}`, 'up');
-      ip('-n', this.#space(id), 'neigh', 'flush', 'dev', 'eth0', 'nud', 'permanent');
-    }
+    this.drop([]);
   }
 
+  /** Releases the namespaces. A host's namespace remains until the programs that run on it have exited. */
   remove(): void {
-    tryIp('link', 'del', this.#name);
-    for (const id of ['hub', ...this.#ids]) tryIp('netns', 'del', this.#space(id));
+    for (const holder of this.#holders.values()) holder.kill('SIGKILL');
   }
 
-  #space(id: number | string): string {
-    return `${this.#name}-${id}`;
+  async #build(): Promise<void> {
+    for (const id of [ROUTER, ...this.ids]) this.#holders.set(id, await holdNamespace());
+    run([...this.on(ROUTER), 'sh', '-c', ENABLE_FORWARDING]);
+    for (const id of this.ids) this.#attach(id, this.on(id), 'eth0');
+    this.#attach(CLIENT, [], this.#uplink);
+    this.#loadRules();
   }
 
-  #join(where: readonly string[], link: string, id: number): void {
-    const hub = this.#space('hub');
-    ip('-n', hub, 'link', 'set', `host${id}`, 'master', 'bridge', 'up');
-    ip(...where, 'address', 'add', `${this.address(id)}/24`, 'dev', link);
-    ip(...where, 'link', 'set', link, 'up');
+  /** Connects a namespace to the router. `prefix` runs a command in that namespace. */
+  #attach(id: number, prefix: readonly string[], link: string): void {
+    const own = this.address(id);
+    const router = this.address(ROUTER);
+    run(
+      [...prefix, 'ip', '-batch', '-'],
+      `link add name ${link} type veth peer name host${id} netns ${this.#holders.get(ROUTER)?.pid}
+       address add ${own} peer ${router} dev ${link}
+       link set lo up
+       link set ${link} up
+       route add ${this.#subnet}.0/24 via ${router}`,
+    );
+    run(
+      [...this.on(ROUTER), 'ip', '-batch', '-'],
+      `address add ${router} peer ${own} dev host${id}
+       link set host${id} up`,
+    );
+  }
+
+  #loadRules(): void {
+    const peers = this.#match({ from: this.ids, to: this.ids });
+    run(
+      [...this.on(ROUTER), 'nft', '-f', '-'],
+      `flush ruleset
+       table ip faults {
+         chain forward {
+           type filter hook forward priority 0;
+           ${peers} tcp flags & (syn | ack) == syn ct mark set ${this.#generation}
+           ${peers} ct mark != ${this.#generation} drop
+           ${this.#dropped.map((packets) => `${this.#match(packets)} drop`).join('\n')}
+         }
+       }`,
+    );
+  }
+
+  #match({ from, to, port, percent }: Packets): string {
+    const setOf = (ids: readonly number[]): string => ids.map((id) => this.address(id)).join(', ');
+    return [
+      `ip saddr { ${setOf(from)} } ip daddr { ${setOf(to)} }`,
+      port === undefined ? '' : `tcp dport ${port}`,
+      percent === undefined ? '' : `numgen random mod 100 < ${percent}`,
+    ].join(' ');
   }
 }
 
-function ip(...args: readonly string[]): void {
-  execFileSync('ip', args, { stdio: ['ignore', 'ignore', 'pipe'] });
+function passesTrial([command = '', ...args]: readonly string[]): boolean {
+  return spawnSync(command, [...args, 'sh', '-c', TRIAL], { env: ENVIRONMENT }).status === 0;
 }
 
-function tryIp(...args: readonly string[]): void {
-  try {
-    ip(...args);
-  } catch {
-    // The object to delete was never created.
-  }
+/** Starts a process in a new network namespace. The process exits when its standard input closes. */
+function holdNamespace(): Promise<ChildProcess> {
+  const holder = spawn('unshare', ['--net', 'sh', '-c', 'echo created && exec cat'], {
+    stdio: ['pipe', 'pipe', 'inherit'],
+  });
+  return new Promise((resolve, reject) => {
+    holder.once('error', reject);
+    holder.once('exit', () => reject(new Error('could not create a network namespace')));
+    holder.stdout.once('data', () => resolve(holder));
+  });
+}
+
+function run([command = '', ...args]: readonly string[], input = ''): void {
+  execFileSync(command, args, {
+    input: input === '' ? undefined : `${input}\n`,
+    env: ENVIRONMENT,
+    stdio: ['pipe', 'ignore', 'pipe'],
+  });
 }

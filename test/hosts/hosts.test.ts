@@ -1,19 +1,18 @@
 /**
  * Tests a cluster on three emulated hosts, each with its own address and certificate. Outside clients know only a
- * password and the CA certificate. Through operator actions and network faults, no data may be lost and the clients'
- * history must be strictly serializable.
+ * password and the CA certificate. Through the operator's actions, no data may be lost and the clients' history must be
+ * strictly serializable. `test/e2e/chaos.test.ts` covers network faults.
  */
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { explain } from '../../src/app/check/check-history.ts';
-import { WireClient } from '../../src/app/client/wire-client.ts';
 import { BankWorkload } from '../e2e/bank-workload.ts';
 import { ListWorkload } from '../e2e/list-workload.ts';
-import { quorate } from '../support/command-line.ts';
-import { ProcessCluster } from '../support/process-cluster.ts';
+import type { ProcessCluster } from '../support/process-cluster.ts';
 import { findProgram } from '../support/psql.ts';
+import { LOGIN, caFileOf, certify, startOnHosts } from './host-cluster.ts';
 import { HostNetwork } from './host-network.ts';
 
 const NODES = [1, 2, 3];
@@ -26,15 +25,9 @@ describe.skipIf(whyNot !== undefined)('a cluster of three hosts', () => {
   let cluster: ProcessCluster;
   let bank: BankWorkload;
   let lists: ListWorkload;
-  let authority: string;
 
   const progress = async (...ids: number[]): Promise<void> => {
     await Promise.all([bank.progress(4, ...ids), lists.progress(5, ...ids)]);
-  };
-
-  const certify = async (id: number, dir: string): Promise<void> => {
-    const certs = ['--certs', path.join(dir, 'certs'), '--ca', authority, '--overwrite'];
-    expect(await quorate('cert', 'node', network.address(id), ...certs)).toMatchObject({ code: 0 });
   };
 
   const logHas = (id: number, text: string): Promise<true> =>
@@ -44,24 +37,8 @@ describe.skipIf(whyNot !== undefined)('a cluster of three hosts', () => {
     });
 
   beforeAll(async () => {
-    network = new HostNetwork(NODES.length);
-    authority = fs.mkdtempSync('/tmp/quorate-authority-');
-    await quorate('cert', 'ca', '--certs', authority);
-    cluster = await ProcessCluster.start({
-      isJoined: true,
-      hosts: NODES.map((id) => network.address(id)),
-      prepare: async ({ id, dir }) => {
-        await certify(id, dir);
-        const flags = ['--certs', path.join(dir, 'certs'), '--listen', `*,${dir}`];
-        return { prefix: network.on(id), flags };
-      },
-    });
-    const { dir: host, sqlPort: port } = cluster.node(1);
-    const local = await WireClient.connect({ host, port, user: 'quorate', database: 'quorate' });
-    await local.query("CREATE ROLE app SUPERUSER LOGIN PASSWORD 'from outside'");
-    local.close();
-    const ca = fs.readFileSync(path.join(authority, 'ca.crt'), 'utf8');
-    cluster.login = { user: 'app', password: 'from outside', tls: { ca } };
+    network = await HostNetwork.create(NODES.length);
+    cluster = await startOnHosts(network, { isJoined: true });
     bank = new BankWorkload(cluster);
     await bank.setUp();
     bank.start();
@@ -72,7 +49,6 @@ describe.skipIf(whyNot !== undefined)('a cluster of three hosts', () => {
   afterAll(async () => {
     await cluster.stop();
     network.remove();
-    fs.rmSync(authority, { recursive: true, force: true });
   });
 
   it.skipIf(!findProgram('psql'))(
@@ -82,8 +58,8 @@ describe.skipIf(whyNot !== undefined)('a cluster of three hosts', () => {
       await cluster.kill(1);
       const hosts = NODES.map((id) => network.address(id)).join(',');
       const ports = NODES.map((id) => cluster.node(id).sqlPort).join(',');
-      const [ip = '', ...rest] = network.on(3);
-      const settings = `host=${hosts} port=${ports} user=app dbname=quorate target_session_attrs=read-write`;
+      const [command = '', ...rest] = network.on(3);
+      const settings = `host=${hosts} port=${ports} user=${LOGIN.user} dbname=quorate target_session_attrs=read-write`;
       const psql = [
         'psql',
         settings,
@@ -92,35 +68,19 @@ describe.skipIf(whyNot !== undefined)('a cluster of three hosts', () => {
       ];
       const env = {
         ...process.env,
-        PGPASSWORD: 'from outside',
+        PGPASSWORD: LOGIN.password,
         PGSSLMODE: 'verify-full',
-        PGSSLROOTCERT: path.join(authority, 'ca.crt'),
+        PGSSLROOTCERT: caFileOf(cluster),
       };
-      const output = execFileSync(ip, [...rest, ...psql], { env, encoding: 'utf8' });
+      const output = execFileSync(command, [...rest, ...psql], { env, encoding: 'utf8' });
       expect(output).toBe(`${network.address(2)}|40000\n`);
       cluster.startNode(1);
       await progress(...NODES);
     },
   );
 
-  it('continues while a host is partitioned, and after it rejoins', async () => {
-    for (const id of NODES) {
-      network.cutOff(id);
-      await progress(...others(id));
-      network.heal();
-      await progress(...NODES);
-    }
-  });
-
-  it('continues during a one-way partition between two hosts', async () => {
-    network.cut(1, 2);
-    await progress(...NODES);
-    network.heal();
-    await progress(...NODES);
-  });
-
   it('reloads certificates while running', async () => {
-    for (const id of NODES) await certify(id, cluster.node(id).dir);
+    for (const id of NODES) await certify(cluster.node(id));
     for (const id of NODES) await logHas(id, 'loaded the new certificate files');
     await progress(...NODES);
   });

@@ -212,12 +212,16 @@ export class ProcessCluster {
     return this.#relays;
   }
 
+  peerPortOf(id: number): number {
+    return this.#peerPorts.get(id) ?? 0;
+  }
+
   isRunning(id: number): boolean {
     return this.#running.has(id);
   }
 
   /** Starts a node's process, without waiting for it to serve. */
-  startNode(id: number, program = MAIN): void {
+  startNode(id: number, program = MAIN, moreFlags: readonly string[] = []): void {
     if (this.#running.has(id)) throw new Error(`node ${id} is running`);
     const node = this.node(id);
     const { prefix = [], environment, flags = [] } = this.#launches.get(id) ?? {};
@@ -236,6 +240,7 @@ export class ProcessCluster {
       String(node.httpPort),
       ...this.#flags,
       ...flags,
+      ...moreFlags,
     ];
     const child = spawn(command, args, {
       stdio: ['ignore', output, output],

@@ -1,0 +1,116 @@
+/** Judges and formats the rounds of the network scenario. */
+import { quantile } from './availability.ts';
+import type { Write } from './probe-log.ts';
+import type { Measured } from './rounds.ts';
+import { RECOVERY_MAX_MS, describeRoutes } from './rounds.ts';
+
+const HEAD = [
+  'fault',
+  'rounds',
+  'write pause',
+  'errors on serving nodes',
+  'errors on lost nodes',
+  '/ready 503 after',
+  'recovery',
+];
+
+/** Returns the promises that a round has broken. The short form does not judge times. */
+export function problemsOf(round: Measured, isShort: boolean): string[] {
+  const { injection, unserved, unreadyMs, recoveryMs, relapseMs } = round;
+  const isTimed = !isShort && injection.kind === 'network';
+  return [
+    unserved.length > 0 && `no write during the fault ${describeRoutes(unserved)}`,
+    unreadyMs === Infinity && 'a node without a majority stayed ready',
+    isTimed && recoveryMs > RECOVERY_MAX_MS && `the recovery took ${seconds(recoveryMs)}`,
+    isTimed && relapseMs > RECOVERY_MAX_MS && `writes paused again for ${seconds(relapseMs)}`,
+  ].flatMap((problem) => (problem === false ? [] : `${injection.name}: ${problem}`));
+}
+
+export function lineOf(round: Measured): string {
+  const { injection, pauseMs, servingFailures, lostFailures, unreadyMs } = round;
+  const { name, words, lostRanges = [] } = injection;
+  const parts = [
+    `${name}: ${words}`,
+    lostRanges.length > 0 && `ranges without a majority: ${lostRanges.join(', ')}`,
+    pauseMs !== undefined && `write pause ${seconds(pauseMs)}`,
+    servingFailures.length > 0 && `errors on serving nodes: ${countsOf(servingFailures)}`,
+    lostFailures.length > 0 && `errors on lost nodes: ${countsOf(lostFailures)}`,
+    unreadyMs !== undefined && `/ready 503 after ${seconds(unreadyMs)}`,
+    `recovery ${seconds(round.recoveryMs)}`,
+    `longest pause afterwards ${seconds(round.relapseMs)}`,
+  ];
+  return parts.filter((part) => part !== false).join('; ');
+}
+
+/** Returns a Markdown table with a row for each name that has a round, and its legend. */
+export function tableOf(
+  names: readonly string[],
+  rounds: readonly Measured[],
+  probeMs: number,
+): string {
+  const rows = names.flatMap((name) => {
+    const own = rounds.filter(({ injection }) => injection.name === name);
+    return own.length === 0 ? [] : [rowOf(name, own)];
+  });
+  const widths = HEAD.map((head, i) => Math.max(head.length, ...rows.map((row) => row[i]!.length)));
+  const lines = [HEAD, widths.map((width) => '-'.repeat(width)), ...rows].map(
+    (row) => `| ${row.map((cell, i) => cell.padEnd(widths[i]!)).join(' | ')} |`,
+  );
+  return `
+${lines.join('\n')}
+
+Times are the median and the maximum of the rounds. They include up to ${2 * probeMs} ms between probes.
+Serving nodes reach a majority, directly or through another node. Lost nodes are cut off, killed or paused.
+The write pause is the longest time during the fault in which a serving node committed nothing on some range.
+Ranges that have most of their replicas on lost nodes are left out of it.
+Errors are those of single-row writes and their logins, with the longest wait for an SQLSTATE.
+"No answer" is a write that waited for 6 s.
+Recovery lasts from the end of the fault until a new write has committed on every range through every node.
+Forgotten connections never work again, so their recovery counts from the moment at which they are forgotten.
+A kill ends when the new process is spawned, so its recovery includes the startup. A pause ends with SIGCONT.
+Only the recovery from a network fault must stay within ${seconds(RECOVERY_MAX_MS)}.
+`;
+}
+
+function rowOf(name: string, rounds: readonly Measured[]): string[] {
+  return [
+    name,
+    String(rounds.length),
+    spreadOf(rounds.map(({ pauseMs }) => pauseMs)),
+    errorsOf(rounds.flatMap(({ servingFailures }) => servingFailures)),
+    errorsOf(rounds.flatMap(({ lostFailures }) => lostFailures)),
+    spreadOf(rounds.map(({ unreadyMs }) => unreadyMs)),
+    spreadOf(rounds.map(({ recoveryMs }) => recoveryMs)),
+  ];
+}
+
+function spreadOf(times: readonly (number | undefined)[]): string {
+  const sorted = times.filter((ms) => ms !== undefined).sort((a, b) => a - b);
+  if (sorted.length === 0) return '-';
+  return `${seconds(quantile(sorted, 0.5))} / ${seconds(quantile(sorted, 1))}`;
+}
+
+function errorsOf(failures: readonly Write[]): string {
+  if (failures.length === 0) return '-';
+  const waits = failures
+    .filter(({ error = '' }) => /^\d/.test(error))
+    .map(({ startMs, endMs }) => endMs - startMs);
+  const kinds = kindsOf(failures).join(', ');
+  return waits.length === 0
+    ? kinds
+    : `${kinds} (${seconds(waits.reduce((a, b) => Math.max(a, b)))})`;
+}
+
+function countsOf(failures: readonly Write[]): string {
+  return kindsOf(failures)
+    .map((kind) => `${failures.filter(({ error }) => error === kind).length} x ${kind}`)
+    .join(', ');
+}
+
+function kindsOf(failures: readonly Write[]): string[] {
+  return [...new Set(failures.flatMap(({ error }) => error ?? []))].sort();
+}
+
+function seconds(ms: number): string {
+  return ms === Infinity ? 'never' : `${(ms / 1000).toFixed(1)} s`;
+}

@@ -1,0 +1,32 @@
+/** The faults of the network scenario that end or pause a node's process. */
+import type { ProcessCluster } from '../support/process-cluster.ts';
+import { HOLD_MS } from './network-faults.ts';
+import type { UnnamedInjection } from './rounds.ts';
+
+/** Ends a node's process. The fault is over when `restart` has spawned the next one. */
+export function killing(
+  cluster: ProcessCluster,
+  id: number,
+  signal: 'SIGKILL' | 'SIGTERM' = 'SIGKILL',
+  restart = (): void => cluster.startNode(id),
+): UnnamedInjection {
+  return {
+    words: `node ${id} ${signal === 'SIGKILL' ? 'killed' : 'shut down'}`,
+    kind: 'process',
+    lost: [id],
+    holdMs: HOLD_MS,
+    begin: () => cluster.kill(id, signal),
+    end: restart,
+  };
+}
+
+export function pausing(cluster: ProcessCluster, id: number): UnnamedInjection {
+  return {
+    words: `node ${id} paused`,
+    kind: 'process',
+    lost: [id],
+    holdMs: HOLD_MS,
+    begin: () => cluster.signal(id, 'SIGSTOP'),
+    end: () => cluster.signal(id, 'SIGCONT'),
+  };
+}

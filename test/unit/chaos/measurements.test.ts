@@ -1,0 +1,48 @@
+/** Tests how the network scenario of the chaos test measures and judges a fault. */
+import { expect, it } from 'vitest';
+import { problemsOf } from '../../chaos/network-report.ts';
+import type { Route } from '../../chaos/probe-log.ts';
+import { ProbeLog } from '../../chaos/probe-log.ts';
+import type { Measured } from '../../chaos/rounds.ts';
+
+const FAST: Route = { node: 1, range: 0 };
+const SLOW: Route = { node: 2, range: 0 };
+
+function logOf(...writes: [Route, startMs: number, endMs: number, error?: string][]): ProbeLog {
+  const log = new ProbeLog();
+  for (const [route, startMs, endMs, error] of writes)
+    log.wrote({ ...route, startMs, endMs, error });
+  return log;
+}
+
+it('ends a recovery when the slowest route commits a write that began after the fault', () => {
+  const log = logOf([FAST, 100, 110], [SLOW, 90, 120], [SLOW, 100, 130, '58000'], [SLOW, 140, 170]);
+  expect(log.resumedMs([FAST, SLOW], 100)).toBe(70);
+  expect(log.resumedMs([FAST, SLOW], 120)).toBe(Infinity);
+  expect(log.stalled([FAST, SLOW], 120)).toEqual([FAST]);
+});
+
+it('measures the pause of each route, up to the end of the fault', () => {
+  const log = logOf([FAST, 0, 30], [SLOW, 0, 10], [FAST, 50, 60], [SLOW, 50, 60, '40003']);
+  expect(log.longestPauseMs([FAST], 0, 100)).toBe(40);
+  expect(log.longestPauseMs([FAST, SLOW], 0, 100)).toBe(90);
+});
+
+it('judges times only for network faults of the full run, and service always', () => {
+  const slow = (kind: 'network' | 'process'): Measured => ({
+    injection: { name: 'cut', words: '', kind, lost: [], holdMs: 1, begin() {}, end() {} },
+    pauseMs: 0,
+    unserved: [],
+    servingFailures: [],
+    lostFailures: [],
+    unreadyMs: undefined,
+    recoveryMs: 5100,
+    relapseMs: 0,
+  });
+  expect(problemsOf(slow('network'), false)).toEqual(['cut: the recovery took 5.1 s']);
+  expect(problemsOf(slow('process'), false)).toEqual([]);
+  expect(problemsOf({ ...slow('network'), unserved: [SLOW], unreadyMs: Infinity }, true)).toEqual([
+    'cut: no write during the fault through node 2 on ranges 0',
+    'cut: a node without a majority stayed ready',
+  ]);
+});
