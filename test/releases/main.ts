@@ -40,7 +40,8 @@ async function namesIn(commit: string, extensions: string): Promise<Record<strin
   try {
     const source = must(sourceOf(commit), `the clone does not contain commit ${commit}`);
     execFileSync('tar', ['-x', '-C', dir], { input: source });
-    const lines = [...MODULES, extensions].map((name) => `export * from './sql/${name}.ts';`);
+    const paths = [...MODULES, extensions].map((name) => `./sql/${name}.ts`);
+    const lines = paths.map((each) => `export * from '${each}';`);
     fs.writeFileSync(path.join(dir, 'registries.ts'), lines.join('\n'));
     const file = path.join(dir, 'registries.mjs');
     await build({
