@@ -24,7 +24,7 @@ import type { Launch } from '../support/process-cluster.ts';
 import { ProcessCluster } from '../support/process-cluster.ts';
 
 const FIXTURES = path.resolve(import.meta.dirname, '../fixtures');
-const VERSIONS = [1, 2, 3, 4, 5];
+const VERSIONS = [1, 2, 3, 4, 5, 6];
 const QUERIES = [
   'SELECT * FROM kinds ORDER BY id',
   'SELECT count(*), min(id), max(id), sum(id), sum(age) FROM people',
