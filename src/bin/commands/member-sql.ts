@@ -8,7 +8,7 @@ import { ConfigError } from '../../app/node/config.ts';
 import { must } from '../../../base/assert.ts';
 import { QuorateError } from '../../../base/errors.ts';
 import type { NodeAddress } from './connect/cluster-name.ts';
-import { ConnectError, isAboutLogin } from './connect/connect-error.ts';
+import { ConnectError, codeOf, isAboutLogin } from './connect/connect-error.ts';
 import type { Connector } from './connect/connector.ts';
 import { describeError } from '../../app/terminal/error-report.ts';
 
@@ -27,6 +27,16 @@ const TRANSIENT_CODES: readonly unknown[] = ['40001', '40003', '57P01', '57P03',
 const ATTEMPTS_MAX = 10;
 const ATTEMPT_MS = 300;
 const STALL_REASONS_MAX = 5;
+
+/** The failure of a statement, described for the terminal. */
+export class StatementError extends ConfigError {
+  readonly sqlState: string;
+
+  constructor(error: unknown) {
+    super(describeError(error));
+    this.sqlState = codeOf(error);
+  }
+}
 
 export class MemberSql {
   readonly #connector: Connector;
@@ -49,7 +59,7 @@ export class MemberSql {
       } catch (error) {
         this.close();
         if (!isTransient(error) || attempt === ATTEMPTS_MAX) {
-          throw error instanceof QuorateError ? error : new ConfigError(describeError(error));
+          throw error instanceof QuorateError ? error : new StatementError(error);
         }
       }
       await sleep(ATTEMPT_MS);

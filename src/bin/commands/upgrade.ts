@@ -4,9 +4,8 @@ import { ConfigError } from '../../app/node/config.ts';
 import type { StatusFlags } from '../cli/client-commands.ts';
 import type { CLUSTER_FLAGS } from '../cli/cluster-flags.ts';
 import type { FlagValues } from '../cli/definition.ts';
-import { codeOf } from './connect/connect-error.ts';
 import { Connector } from './connect/connector.ts';
-import { MemberSql } from './member-sql.ts';
+import { MemberSql, StatementError } from './member-sql.ts';
 import { printJson, printLines, withStatusSource } from './status/verdict.ts';
 
 const SYNTAX_ERROR = '42601';
@@ -27,7 +26,7 @@ export async function runUpgradeFinalize(flags: FlagValues<typeof CLUSTER_FLAGS>
   try {
     await sql.queryWithRetries('ALTER CLUSTER FINALIZE UPGRADE');
   } catch (error) {
-    if (codeOf(error) !== SYNTAX_ERROR) throw error;
+    if (!(error instanceof StatementError) || error.sqlState !== SYNTAX_ERROR) throw error;
     throw new ConfigError(
       'cannot finalize the upgrade: the connected node runs an older version; upgrade every node first',
     );
