@@ -39,6 +39,11 @@ export class FrameWindow {
     return true;
   }
 
+  /** Returns whether the frame that was recorded last had been overtaken by a later one. */
+  isOvertaken(seq: number): boolean {
+    return seq < (this.#last?.newest ?? 0);
+  }
+
   #begin(epoch: number): Epoch {
     const begun = { epoch, newest: 0, seen: new Float64Array(WINDOW) };
     if (this.#epochs.push(begun) > EPOCHS) this.#epochs.shift();

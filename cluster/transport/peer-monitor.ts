@@ -77,6 +77,8 @@ interface PeerState {
   isSuspected: boolean;
   /** False while the peer reports that it does not hear this node. */
   isReceiving: boolean;
+  /** True if a later frame of the peer had arrived before its current one. */
+  isOvertaken: boolean;
   /** The number of peers that its last ping reported, and since when its number has exceeded this node's. */
   reach: number;
   betterSinceMs: number | undefined;
@@ -145,6 +147,7 @@ export class PeerMonitor {
       pingedMs: -Infinity,
       isSuspected: false,
       isReceiving: true,
+      isOvertaken: false,
       reach: 0,
       betterSinceMs: undefined,
     });
@@ -166,15 +169,17 @@ export class PeerMonitor {
    */
   onPing(peer: NodeId, { isHeard, reach }: Omit<Ping, 'wantsReply'>): void {
     const state = this.#peers.get(peer);
-    if (state === undefined) return;
+    // A link that recovers can deliver pings from before the relay was found.
+    if (state === undefined || state.isOvertaken) return;
     state.reach = reach;
     state.isReceiving = isHeard;
     this.#setUp(peer, isHeard);
   }
 
-  onHeard(peer: NodeId): void {
+  onHeard(peer: NodeId, isOvertaken = false): void {
     const state = this.#peers.get(peer);
     if (state === undefined) return;
+    state.isOvertaken = isOvertaken;
     state.heardMs = this.#env.responsive.nowMs();
     state.awaitedMs = undefined;
     state.isSuspected = false;

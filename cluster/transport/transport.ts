@@ -498,8 +498,9 @@ export class Transport {
       if (!isStamp || !Number.isSafeInteger(epoch) || !Number.isSafeInteger(seq) || seq < 1) {
         throw new ByteDecodeError('invalid frame header');
       }
-      const isNew = this.#windowOf(from).takeNew(epoch, seq);
-      this.#peerMonitor.onHeard(from);
+      const window = this.#windowOf(from);
+      const isNew = window.takeNew(epoch, seq);
+      this.#peerMonitor.onHeard(from, window.isOvertaken(seq));
       this.senders.note(from, epoch, hlc);
       this.#ports.onStamp(from, hlc, wallMs);
       while (reader.remaining > 0) this.#onMessage(from, reader, isNew);

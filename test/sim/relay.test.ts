@@ -97,16 +97,20 @@ it.each([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12])(
   },
 );
 
-it('returns to the direct link without losing the peer', async () => {
-  const { world, net, events, at } = await mesh(3);
-  cutWhere(net, 3, (a, b) => a + b === 3);
-  await world.run(2500);
-  expect(at(1).viaOf(nodeId(2))).toBe(3);
-  events.length = 0;
-  net.heal();
-  await world.run(2000);
-  expect([at(1).viaOf(nodeId(2)), events]).toEqual([undefined, []]);
-});
+it.each(['breakLink', 'hold'] as const)(
+  'returns to the direct link after %s, without losing the peer',
+  async (fault) => {
+    const { world, net, events, at } = await mesh(3);
+    net[fault](nodeId(1), nodeId(2));
+    net[fault](nodeId(2), nodeId(1));
+    await world.run(2500);
+    expect(at(1).viaOf(nodeId(2))).toBe(3);
+    events.length = 0;
+    net.heal();
+    await world.run(2000);
+    expect([at(1).viaOf(nodeId(2)), events]).toEqual([undefined, []]);
+  },
+);
 
 it.each(['through the relay', 'directly'])(
   'reports a relayed peer as down when it restarts and returns %s',
