@@ -118,6 +118,8 @@ describe('a supervisor', () => {
     ]);
     expect(controls.reloadProblem).toContain('node 2: line 3 is wrong; node 3: it did not respond');
     expect(controls.rulesFileOf(5)).toBe('/host/hba.conf');
+    new ScriptedNode(3, undefined).emit('exit');
+    expect(controls.reloadProblem).not.toContain('node 3');
   });
 
   it('kills a hung node under a watchdog, and gives a starting one more time', async () => {

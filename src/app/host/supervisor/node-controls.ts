@@ -43,8 +43,8 @@ export class NodeControls {
   readonly #rulesFiles = new Map<number, string | undefined>();
   #reloading: Promise<unknown> = Promise.resolve();
   #nextReload: Promise<readonly ReloadFailure[]> | undefined;
-  /** Why the last reload failed, if it did. */
-  reloadProblem: string | undefined;
+  /** The failures of the last reload, without the nodes that have restarted since. */
+  #failures: readonly ReloadFailure[] = [];
 
   constructor(host: ControlsHost) {
     this.#host = host;
@@ -54,6 +54,7 @@ export class NodeControls {
     const channel = new IpcChannel<ToNode, ToSupervisor>(child, SUPERVISOR_TOPIC, (question) => {
       if (question.kind === 'reload') return this.reload();
       link.hasStarted = true;
+      this.#failures = this.#failures.filter(({ node }) => node !== id);
       this.#rulesFiles.set(id, question.rulesFile);
       return undefined;
     });
@@ -81,6 +82,10 @@ export class NodeControls {
     return this.#nextReload;
   }
 
+  get reloadProblem(): string | undefined {
+    return this.#failures.length === 0 ? undefined : describeFailures(this.#failures);
+  }
+
   async #reloadAll(): Promise<readonly ReloadFailure[]> {
     const cause = 'its process was not started by this supervisor, and must be restarted first';
     const unsupervised = await this.#host.unsupervised();
@@ -89,7 +94,7 @@ export class NodeControls {
       ...unsupervised.map((node): ReloadFailure => ({ node, kind: 'unreachable', cause })),
       ...asked.flatMap((failure) => failure ?? []),
     ].sort((a, b) => a.node - b.node);
-    this.reloadProblem = failures.length === 0 ? undefined : describeFailures(failures);
+    this.#failures = failures;
     this.#host.print(this.reloadProblem ?? 'reloaded the configuration of all running nodes');
     return failures;
   }

@@ -35,6 +35,8 @@ export const STOP_MAX_MS = 15_000;
 const SILENCE_MAX_MS = 10_000;
 /** How long the next orphan waits for a restarted node that no majority needs. */
 const RESTART_WAIT_MS = 10_000;
+/** After this long without a restart, the supervisor prints what it is waiting for. */
+const EXPLAIN_AFTER_MS = 20_000;
 const POLL_MS = 100;
 const FIRST_RANGE = 1;
 
@@ -130,7 +132,7 @@ export class Takeover {
       each.killAtMs = nowMs + STOP_MAX_MS;
       return;
     }
-    if (nowMs - this.#steppedMs < RESTART_WAIT_MS) return;
+    if (nowMs - this.#steppedMs < EXPLAIN_AFTER_MS) return;
     for (const [id, { orphan }] of this.#left) {
       if (views.get(id) === undefined) continue;
       this.#printOnce(
