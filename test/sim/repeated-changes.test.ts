@@ -261,6 +261,30 @@ it('the wait for a build gives up after 10 seconds only in a transaction block',
   ]);
 });
 
+it('a builder whose first commit fails leaves the build that has taken its index id alone', async () => {
+  let proceed: (() => void) | undefined;
+  vi.spyOn(BuildLock.prototype, 'renew').mockImplementationOnce(
+    () => new Promise<void>((resolve) => (proceed = resolve)),
+  );
+  const { result } = await begin({ text: CREATE, effects: {} }, 0);
+  await at.world.run(1000, () => proceed !== undefined);
+  const resume = FAULTS.pause();
+  const successor = await connect(at.leader);
+  // The successor stops after its first commit.
+  let finish: (() => void) | undefined;
+  vi.spyOn(SchemaInvalidations.prototype, 'broadcast').mockImplementationOnce(
+    () => new Promise<void>((resolve) => (finish = resolve)),
+  );
+  const creating = successor.run('CREATE INDEX other ON t (id, u)');
+  await at.world.run(20_000, () => finish !== undefined);
+  await resume();
+  must(proceed)();
+  await at.world.settle(result);
+  must(finish)();
+  expect(await at.world.settle(creating)).toBe('CREATE INDEX');
+  vi.restoreAllMocks();
+});
+
 describe('an abandoned index', () => {
   it.each([
     ['REINDEX INDEX i', 'REINDEX'],
