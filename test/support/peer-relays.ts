@@ -150,8 +150,8 @@ class Pair {
   #connect(): net.Socket {
     const far = net.connect({ port: this.#target, host: HOST, noDelay: true });
     this.#watch(far);
-    // The receiver sends no data, but the socket must be read to notice when it closes.
-    far.resume();
+    // The receiver sends only its part of a TLS handshake.
+    far.pipe(this.#near, { end: false });
     return far;
   }
 

@@ -89,6 +89,7 @@ export class QuorateNode extends KvNode {
       connectionsMax: config.settings.connectionsMax,
       rules: ports.rules,
       nodeId: config.nodeId,
+      peers: { questions: this.kv.peers, ids: () => this.membership.peers },
     });
   }
 

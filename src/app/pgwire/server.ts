@@ -12,6 +12,8 @@ import type { Env } from '../../../base/env/env.ts';
 import type { ListenAddress, Listener, Sockets, StreamSocket } from '../../../base/env/sockets.ts';
 import { SqlError } from '../../../sql/errors/sql-error.ts';
 import type { SessionFactory } from '../../../sql/session/session-api.ts';
+import type { ClusterPeers } from './cancel-forwarder.ts';
+import { CancelForwarder } from './cancel-forwarder.ts';
 import { ClientStatistics } from './client-statistics.ts';
 import { Connection } from './connection.ts';
 import type { AccessRules } from './login/access-rules.ts';
@@ -29,6 +31,7 @@ export interface SqlServerOptions {
   readonly rules?: AccessRules | undefined;
   /** Makes process ids unique across the cluster. May be omitted if there are no other nodes. */
   readonly nodeId?: number;
+  readonly peers?: ClusterPeers;
 }
 
 /** What a server needs if its node shares a port with the other nodes of its host. */
@@ -67,6 +70,7 @@ export class SqlServer {
   readonly login: LoginHost;
   readonly statistics: ClientStatistics;
   readonly #requests: RequestQueue;
+  readonly #cancels: CancelForwarder | undefined;
   readonly #listeners: Listener[] = [];
   #isClosing = false;
   #sockets: Sockets | undefined;
@@ -79,6 +83,8 @@ export class SqlServer {
     this.#rules = options.rules ?? BUILT_IN_RULES;
     this.statistics = new ClientStatistics(env);
     this.#requests = new RequestQueue(env);
+    this.#cancels =
+      options.peers && new CancelForwarder(options.peers, (id, key) => this.#cancel(id, key));
     this.login = {
       env,
       sessions,
@@ -88,7 +94,7 @@ export class SqlServer {
       ownNetworks: () => this.#ownNetworks(),
       onCancelRequest: (id, key) => this.#cancel(id, key),
       forwardCancel: (id, key) =>
-        nodeOfProcess(id) === options.nodeId ? undefined : this.sharing?.forwardCancel(id, key),
+        nodeOfProcess(id) === (options.nodeId ?? 0) ? undefined : this.#forwardCancel(id, key),
     };
   }
 
@@ -235,6 +241,13 @@ export class SqlServer {
       const processId = processIdOf(nodeId, this.#nextSerial++);
       if (!this.#connections.has(processId)) return processId;
     }
+  }
+
+  /** The supervisor also reaches the nodes of its host that are cut off, or that run an older version. */
+  async #forwardCancel(processId: number, secret: Uint8Array): Promise<void> {
+    if (secret.length !== SECRET_BYTES) return;
+    const isHandled = (await this.#cancels?.forward(processId, secret)) === true;
+    if (!isHandled) await this.sharing?.forwardCancel(processId, secret);
   }
 
   #cancel(processId: number, secret: Uint8Array): void {

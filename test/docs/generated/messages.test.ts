@@ -6,6 +6,7 @@ import { QUESTIONS } from '../../../sql/session/questions.ts';
 import { BACKUP_QUESTIONS } from '../../../src/app/backup/questions.ts';
 import { CONSOLE_MESSAGES } from '../../../src/app/console/console-messages.ts';
 import { ETCD_QUESTIONS } from '../../../src/app/etcd/server/members.ts';
+import { CANCEL_QUESTION } from '../../../src/app/pgwire/cancel-forwarder.ts';
 import { SESSION_QUESTIONS } from '../../../sql/activity/peer-sessions.ts';
 import { REPLICATION_QUESTIONS } from '../../../sql/replication/questions.ts';
 import { SEQUENCE_QUESTIONS } from '../../../sql/sequences/sequence-questions.ts';
@@ -18,6 +19,7 @@ const ALL_QUESTIONS = [
   ...Object.values(SEQUENCE_QUESTIONS),
   ...Object.values(BACKUP_QUESTIONS),
   ...Object.values(ETCD_QUESTIONS),
+  CANCEL_QUESTION,
 ];
 
 function duration(ms: number): string {

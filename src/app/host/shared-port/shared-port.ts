@@ -9,7 +9,8 @@
  * starting node, which rejects the login as on its own port. While no node is listening, the port is closed, because a
  * refused connection is what makes every driver try its next host.
  *
- * A cancel request arrives on a new connection, and so at any node. That node forwards it through the supervisor.
+ * A cancel request arrives on a new connection, and so at any node. That node forwards it through the supervisor
+ * if it cannot ask the session's node itself.
  */
 import type { ChildProcess } from 'node:child_process';
 import type net from 'node:net';
