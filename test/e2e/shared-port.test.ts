@@ -200,6 +200,7 @@ it('gives clients to a node without a majority only while no node is ready', asy
     for (const pid of paused) process.kill(pid, 'SIGCONT');
   }
   await until('the end of the outage', async () => (await readiness()) === 'ready\n');
+  for (const id of [2, 3, 1]) await untilServedBy(id);
 });
 
 it('loses no new connection to a killed node, and uses its next process', async () => {

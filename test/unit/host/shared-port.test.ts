@@ -127,6 +127,21 @@ it.each([
   expect(idle.requests).toEqual([]);
 });
 
+it('waits only a short time for a paused node, and then uses one that is not ready', async () => {
+  const [paused, unready] = [
+    ready(1, 0),
+    new ScriptedNode(2, { state: 'unready', connections: 0 }),
+  ];
+  const ended = connect();
+  await paused.asked('probe');
+  await vi.advanceTimersByTimeAsync(1000);
+  expect(unready.requests).toEqual([]);
+  await vi.advanceTimersByTimeAsync(1000);
+  await unready.answer('probe', 'unready');
+  await unready.answer('connection', 'unready');
+  expect(await ended).toBe('');
+});
+
 it('refuses a client with 57P03 if no node answers', async () => {
   const node = ready(1, 0);
   const ended = connect();

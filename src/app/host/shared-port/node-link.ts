@@ -13,6 +13,8 @@ import type { WaitingClient } from './waiting-client.ts';
 
 /** A node that takes longer to answer is late. It gets no clients until it has answered. */
 const LATE_MS = 250;
+/** A node that has not answered for this long no longer counts as ready, so that clients stop waiting for it. */
+const UNRESPONSIVE_MS = 2000;
 /** A connection whose handover is not confirmed in this time is closed. */
 const HANDOVER_MAX_MS = 10_000;
 
@@ -103,8 +105,13 @@ export class NodeLink {
       this.isLate = true;
       this.#changed();
     }, LATE_MS);
+    const longTimer = setTimeout(() => {
+      if (this.#load.state === 'ready') this.#load = { ...this.#load, state: 'unready' };
+      this.#changed();
+    }, UNRESPONSIVE_MS);
     const load = await this.#channel.sendCall<NodeLoad>(question, maxMs, handle);
     clearTimeout(timer);
+    clearTimeout(longTimer);
     if (load === undefined) return undefined;
     this.#load = load;
     this.isLate = false;
