@@ -3,6 +3,7 @@ import { describe, expect, it, vi } from 'vitest';
 import { RELEASE_VERSION } from '../../../base/version.ts';
 import { LocalKv } from '../../support/local-kv.ts';
 import { VirtualTime, linesOf, sessionWith, virtualEnv } from '../../support/sql-harness.ts';
+import { CollectingSink } from '../../../src/app/sim/collecting-sink.ts';
 
 function setClusterVersion(version: number): void {
   vi.spyOn(LocalKv.prototype, 'clusterVersion').mockReturnValue(version);
@@ -14,6 +15,16 @@ async function openAt(version: number, setup: string) {
   const run = (sql: string): Promise<string[]> => linesOf(session, sql);
   await run(setup);
   return run;
+}
+
+/** Runs a text in a new session, and returns the messages of its notices. */
+async function noticesAt(version: number, sql: string, copyInput = ''): Promise<string[]> {
+  setClusterVersion(version);
+  const session = await sessionWith(virtualEnv(new VirtualTime()), {});
+  const sink = new CollectingSink(() => session.format());
+  sink.copyInput = [Buffer.from(copyInput)];
+  await session.simpleQuery(sql, sink);
+  return sink.notices.map(({ message }) => message);
 }
 
 /** Returns the statements that have another outcome than `expected`, each with its outcome. Each is rolled back. */
@@ -173,6 +184,14 @@ describe('definitions', () => {
     expect(await run(`${collations} ORDER BY attnum`)).toEqual(['950', '951']);
   });
 
+  it('get a warning if an index uses a corrected function', async () => {
+    const sql = 'CREATE TABLE t (s text CHECK (s = initcap(s))); CREATE INDEX ON t (initcap(s))';
+    expect(await noticesAt(5, sql)).toEqual([
+      'nodes of an older release compute other results of initcap() for some values',
+    ]);
+    expect(await noticesAt(6, sql)).toEqual([]);
+  });
+
   it('are refused with the way to finish the upgrade', async () => {
     const run = await openAt(4, TABLE);
     await expect(run('CREATE INDEX ON t (casefold(s))')).rejects.toMatchObject({
@@ -218,6 +237,15 @@ describe('values', () => {
       `CREATE TABLE long PARTITION OF parts FOR VALUES FROM ('1 year') TO (${FOREVER})`,
     ]),
   );
+
+  it('are checked in COPY', async () => {
+    const copied = noticesAt(
+      4,
+      'CREATE TABLE t (i interval); COPY t FROM STDIN',
+      '1 day\ninfinity\n',
+    );
+    await expect(copied).rejects.toThrow('an infinite interval');
+  });
 
   it.each(['off', 'always'])('are checked outside a block with row_programs = %s', async (mode) => {
     const run = await openAt(4, `${SETUP}; SET row_programs = ${mode}`);
