@@ -1,6 +1,6 @@
 /**
- * Tests a rolling upgrade from the previous release to the current build, while clients at every node transfer money. The
- * two versions must work together throughout.
+ * Tests rolling upgrades while clients at every node transfer money. The current build runs beside both older releases,
+ * every node returns to the previous release with its data, and a second upgrade is finalized.
  */
 import fs from 'node:fs';
 import path from 'node:path';
@@ -8,10 +8,14 @@ import { afterEach, expect, it } from 'vitest';
 import { MAIN, ProcessCluster, until } from '../support/process-cluster.ts';
 import { releasedProgram } from '../support/released-program.ts';
 import { BankWorkload } from './bank-workload.ts';
-import { OLDEST_PEER_VERSION, RELEASE_VERSION } from '../../base/version.ts';
+import { PREVIOUS_VERSION, RELEASE_VERSION } from '../../base/version.ts';
+import type { Printed } from '../support/command-line.ts';
+import { quorate } from '../support/command-line.ts';
 
-/** The commit of version `OLDEST_PEER_VERSION`. */
-const PREVIOUS_RELEASE = '5eff1fb8';
+/** The commits of `OLDEST_PEER_VERSION` and `PREVIOUS_VERSION`. */
+const OLDEST_RELEASE = '5eff1fb8';
+const PREVIOUS_RELEASE = 'de3ea9ad0';
+const HOLD = ['--auto-finalize', 'off'];
 const NODES = [1, 2, 3];
 
 let cluster: ProcessCluster | undefined;
@@ -56,15 +60,26 @@ async function breaksDeadlock(cluster: ProcessCluster): Promise<void> {
   for (const client of clients) client.close();
 }
 
-async function untilClusterVersion(
-  cluster: ProcessCluster,
-  id: number,
-  version: number,
-): Promise<void> {
-  await until(
-    `cluster version ${version} at node ${id}`,
-    async () => (await cluster.status(id))?.clusterVersion === version,
-  );
+async function untilClusterVersion(cluster: ProcessCluster, version: number): Promise<void> {
+  for (const id of NODES) {
+    await cluster.until(
+      `cluster version ${version} at node ${id}`,
+      async () => (await cluster.status(id))?.clusterVersion === version,
+    );
+  }
+}
+
+/** Runs a command against the SQL port of a node. */
+function commandAt(cluster: ProcessCluster, id: number, ...args: string[]): Promise<Printed> {
+  const { host, sqlPort } = cluster.node(id);
+  return quorate(...args, '--url', `postgres://tester@${host}:${sqlPort}/quorate`);
+}
+
+async function queryAt(cluster: ProcessCluster, id: number, text: string): Promise<unknown> {
+  const client = await cluster.connect(id);
+  const [result] = await client.query(text);
+  client.close();
+  return result?.rows;
 }
 
 function logOf(cluster: ProcessCluster, id: number): string {
@@ -72,12 +87,15 @@ function logOf(cluster: ProcessCluster, id: number): string {
   return files.map((file) => (fs.existsSync(file) ? fs.readFileSync(file, 'utf8') : '')).join('');
 }
 
-/** Checks that the old program on an empty directory is refused, and that the node returns when it is upgraded. */
+/** Checks that the old program is refused with its data and without, and that the node returns when it is upgraded. */
 async function refusesOldProgram(
   cluster: ProcessCluster,
   program: string | undefined,
 ): Promise<void> {
   await cluster.kill(3);
+  cluster.startNode(3, program);
+  await cluster.until('the exit of the old program', () => !cluster.isRunning(3));
+  expect(logOf(cluster, 3)).toContain(`the data has format version ${RELEASE_VERSION}`);
   cluster.loseData(3);
   cluster.startNode(3, program);
   await until('the refusal', () =>
@@ -90,9 +108,10 @@ async function refusesOldProgram(
 }
 
 /** Checks that each release sees the dependencies that the other one creates. */
-async function alternatesSchemaChanges(cluster: ProcessCluster): Promise<void> {
-  const newer = await cluster.connect(1);
-  const older = await cluster.connect(2);
+async function alternatesSchemaChanges(cluster: ProcessCluster, database: string): Promise<void> {
+  await queryAt(cluster, 2, `CREATE DATABASE ${database}`);
+  const newer = await cluster.connect(1, undefined, database);
+  const older = await cluster.connect(2, undefined, database);
   const clients = [newer, older];
   for (const [i, maker] of [...clients, ...clients].entries()) {
     const other = maker === newer ? older : newer;
@@ -122,30 +141,71 @@ async function alternatesSchemaChanges(cluster: ProcessCluster): Promise<void> {
   }
 }
 
-it('is upgraded node by node without losing data', { timeout: 300_000 }, async ({ skip }) => {
-  const program = await releasedProgram(PREVIOUS_RELEASE);
-  if (program === undefined) skip('this clone has no history back to that release');
-  cluster = await ProcessCluster.start({ program });
-  const bank = new BankWorkload(cluster);
-  await bank.setUp();
-  bank.start();
-  await bank.progress(10, ...NODES);
-  for (const id of NODES) {
-    await cluster.kill(id, 'SIGTERM');
-    await bank.progress(5, ...NODES.filter((other) => other !== id));
-    cluster.startNode(id, MAIN);
+it(
+  'is upgraded, taken back and upgraded again without losing data',
+  { timeout: 400_000 },
+  async ({ skip }) => {
+    const oldest = await releasedProgram(OLDEST_RELEASE);
+    const previous = await releasedProgram(PREVIOUS_RELEASE);
+    if (oldest === undefined) skip('this clone has no history back to that release');
+    const running = (cluster = await ProcessCluster.start({
+      program: oldest,
+      prepare: ({ dir }) =>
+        Promise.resolve({ prefix: [], flags: ['--backup-dir', path.join(dir, '../backups')] }),
+    }));
+    const bank = new BankWorkload(running);
+    const restart = async (
+      id: number,
+      program: string | undefined,
+      { flags = [], signal = 'SIGTERM' }: { flags?: string[]; signal?: NodeJS.Signals } = {},
+    ): Promise<void> => {
+      await running.kill(id, signal);
+      await bank.progress(2, ...NODES.filter((other) => other !== id));
+      running.startNode(id, program, flags);
+      await bank.progress(5, ...NODES);
+    };
+    const finalizeAt = (id: number): Promise<Printed> =>
+      commandAt(running, id, 'upgrade', 'finalize');
+    await bank.setUp();
+    bank.start();
     await bank.progress(10, ...NODES);
-    if (id === 1) {
-      await alternatesWrites(cluster);
-      await breaksDeadlock(cluster);
-      await alternatesSchemaChanges(cluster);
-    }
-    await untilClusterVersion(cluster, id, id === 3 ? RELEASE_VERSION : OLDEST_PEER_VERSION);
-  }
-  await bank.stop();
-  await untilClusterVersion(cluster, 1, RELEASE_VERSION);
-  await refusesOldProgram(cluster, program);
-  expect(bank.violations).toEqual([]);
-  const nothing = { lost: [], doubled: [], uncommitted: [], wrongAccounts: [] };
-  for (const id of NODES) expect(await bank.verify(id)).toEqual(nothing);
-});
+
+    await restart(1, MAIN, { flags: HOLD });
+    await alternatesWrites(running);
+    await breaksDeadlock(running);
+    await alternatesSchemaChanges(running, 'beside_oldest');
+    for (const id of [2, 3]) await restart(id, previous);
+    await untilClusterVersion(running, PREVIOUS_VERSION);
+    await breaksDeadlock(running);
+    await alternatesSchemaChanges(running, 'beside_previous');
+
+    for (const id of [2, 3]) await restart(id, MAIN);
+    const held = (await commandAt(running, 2, 'upgrade', 'status')).stdout;
+    expect(held).toContain('run "quorate upgrade finalize"');
+    expect(held.match(/can return to version 5/g)).toHaveLength(3);
+    await queryAt(running, 2, "BACKUP TO 'file:held'");
+
+    // After SIGKILL the previous release replays the new one's log. After SIGTERM it reads the new one's checkpoint.
+    await restart(3, previous, { signal: 'SIGKILL' });
+    expect((await finalizeAt(1)).stderr).toContain('node 3 runs version 5');
+    expect((await finalizeAt(3)).stderr).toContain('the connected node runs an older version');
+    for (const id of [2, 1]) await restart(id, previous);
+    expect(await queryAt(running, 1, 'SELECT * FROM quorate_check_catalog()')).toEqual([]);
+    await queryAt(running, 1, "RESTORE TABLE account AS restored FROM 'file:held'");
+    expect(await queryAt(running, 1, 'SELECT sum(balance) FROM restored')).toEqual([['40000']]);
+
+    // The previous release has kept the hold in the settings of node 1.
+    for (const id of NODES) await restart(id, MAIN);
+    expect((await commandAt(running, 3, 'status')).stdout).toContain(
+      'run "quorate upgrade finalize"',
+    );
+    for (const id of [2, 3]) expect(await finalizeAt(id)).toMatchObject({ code: 0, stderr: '' });
+    await untilClusterVersion(running, RELEASE_VERSION);
+    await bank.progress(10, ...NODES);
+    await bank.stop();
+    await refusesOldProgram(running, previous);
+    expect(bank.violations).toEqual([]);
+    const nothing = { lost: [], doubled: [], uncommitted: [], wrongAccounts: [] };
+    for (const id of NODES) expect(await bank.verify(id)).toEqual(nothing);
+  },
+);
