@@ -7,7 +7,7 @@
  * then retransmits for about 15 minutes, and Node.js cannot set TCP_USER_TIMEOUT. So the watchdog looks up quiet
  * connections in Linux's table of sockets, which counts unanswered retransmissions. Other systems have only keepalive.
  */
-import { fstatSync } from 'node:fs';
+import { fstatSync, writeSync } from 'node:fs';
 import fs from 'node:fs/promises';
 import type net from 'node:net';
 import { descriptorOf } from './direct-write.ts';
@@ -30,6 +30,7 @@ const TABLES = ['/proc/self/net/tcp', '/proc/self/net/tcp6'];
  * retransmissions, unanswered probes and inode.
  */
 const SENDING_SOCKET = / ([\dA-F]{8}):[\dA-F]{8} 0[14]:[\dA-F]+ ([\dA-F]{8}) +\d+ +(\d+) (\d+) /g;
+const FAILURES = new Set<unknown>(['ETIMEDOUT', 'ECONNRESET', 'EPIPE']);
 const EMPTY = Buffer.alloc(0);
 
 /** The options that turn on keepalive for `net.connect` and `net.createServer`. */
@@ -102,11 +103,20 @@ export class TcpWatchdog {
       this.#stalledChecks = 0;
       return false;
     }
-    // A socket that is not being read learns only from a write that keepalive has failed.
-    if (stream.isPaused() && stream.writable && stream.writableLength === 0) stream.write(EMPTY);
+    if (stream.isPaused() && stream.writable) this.#closeIfFailed();
     const isSending = this.hasOutput || this.#backlog !== undefined || stream.writableLength > 0;
     this.hasOutput = false;
     return isSending;
+  }
+
+  /** A socket that is not being read learns of a failure only from a write. TLS would ignore that of an empty one. */
+  #closeIfFailed(): void {
+    const descriptor = descriptorOf(this.#tcp);
+    try {
+      if (descriptor >= 0) writeSync(descriptor, EMPTY);
+    } catch (error) {
+      if (FAILURES.has((error as NodeJS.ErrnoException).code)) this.stream.destroy(error as Error);
+    }
   }
 
   #endCheck(backlogs: ReadonlyMap<number, Backlog>): void {
