@@ -4,11 +4,13 @@
  * monitor asks the server on a second connection whether the session is working.
  *
  * A check is a miss if the server sends nothing on that connection either, or reports that the session is gone or is
- * waiting for its client. Any other outcome, such as a refused login, counts in favor of the connection.
+ * waiting for its client. So is the refusal of a shared port, which answers for nodes that have stalled. Any other
+ * outcome, such as a refused login, counts in favor of the connection.
  */
 import { serialize } from 'pg-protocol';
 import type { Scheduler, Timer } from '../../../base/env/env.ts';
 import type { ClientConnection } from './client-connection.ts';
+import { NO_NODE_ACCEPTS } from './server-messages.ts';
 
 const CHECK_MS = 10_000;
 /** One miss is not enough: a reply may be on its way, and a busy node may be missing from `pg_stat_activity`. */
@@ -66,7 +68,7 @@ export class ReplyMonitor implements Timer {
     if (isUnfinished && this.#count(isUnanswered)) return;
     const check = (this.#check = { connection: undefined, isOver: false });
     void this.#isSessionStuck(check)
-      .catch(() => false)
+      .catch((error: unknown) => String(error).includes(NO_NODE_ACCEPTS))
       .then((isMiss) => {
         if (this.#check !== check) return;
         this.#endCheck();

@@ -46,6 +46,9 @@ export class ClientError extends QuorateError<ClientErrorCode> {
   override readonly name = 'ClientError';
 }
 
+/** Begins the message with which a shared port refuses a connection that none of its nodes has taken. */
+export const NO_NODE_ACCEPTS = 'no node on this host accepts connections';
+
 export const WRONG_PROTOCOL = "the server does not speak PostgreSQL's protocol";
 
 export function malformed(cause: unknown): ClientError {

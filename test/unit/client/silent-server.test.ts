@@ -9,6 +9,7 @@ import { nodeScheduler } from '../../../base/env/node/node-scheduler.ts';
 import { PublisherClient } from '../../../src/app/client/publisher/publisher-client.ts';
 import { SILENT_SERVER } from '../../../src/app/client/reply-monitor.ts';
 import { WireClient } from '../../../src/app/client/wire-client.ts';
+import { WaitingClient } from '../../../src/app/host/shared-port/waiting-client.ts';
 import { ScriptReader } from '../../../src/bin/commands/sql/script-reader.ts';
 import { ScriptRunner } from '../../../src/bin/commands/sql/script-runner.ts';
 import { transaction } from '../../../src/coord/index.ts';
@@ -171,6 +172,18 @@ it('gives up a server that answers no connection', async () => {
   const failure = client.query('SELECT 1').catch(String);
   await runChecks(3);
   vi.advanceTimersByTime(CHECK_MS);
+  expect(await failure).toContain(SILENT_SERVER);
+});
+
+it('gives up a stalled node for which its shared port answers', async () => {
+  const client = await connect();
+  holdReplies();
+  proxy.removeAllListeners('connection').on('connection', (socket) => {
+    links.push([socket, socket]);
+    new WaitingClient(socket).refuse();
+  });
+  const failure = client.query('SELECT pg_sleep(100)').catch(String);
+  await runChecks(3);
   expect(await failure).toContain(SILENT_SERVER);
 });
 

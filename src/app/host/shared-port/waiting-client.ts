@@ -1,6 +1,7 @@
 /** A connection that the supervisor has accepted, and that no node has yet. Only a refusal reads from its socket. */
 import type net from 'node:net';
 import { rejectWrongPort } from '../../../../base/env/node/net/wrong-port.ts';
+import { NO_NODE_ACCEPTS } from '../../client/server-messages.ts';
 
 /** How long a client waits for a node, and then how long it has to read the refusal. */
 const WAIT_MAX_MS = 5000;
@@ -8,7 +9,7 @@ const WAIT_MAX_MS = 5000;
 const REFUSAL = {
   protocol: 'sql',
   sqlState: '57P03',
-  text: 'no node on this host accepts connections: run "quorate status" on the host for the reason',
+  text: `${NO_NODE_ACCEPTS}: run "quorate status" on the host for the reason`,
 } as const;
 
 export class WaitingClient {
