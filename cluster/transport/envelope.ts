@@ -11,7 +11,7 @@ export const ENVELOPE_MARK = -1;
 
 /**
  * The body of `frame` is an ordinary frame. `probe` looks for a route, and `probeReply` confirms it. `check` and
- * `checkReply` test a direct link. The body of these four is a `Greeting`.
+ * `checkReply` test a direct link. The body of `check` is padding, and that of the other three is a `Greeting`.
  */
 const KINDS = ['frame', 'probe', 'probeReply', 'check', 'checkReply'] as const;
 

@@ -24,6 +24,8 @@ import type { PeerMonitor } from './peer-monitor.ts';
 const PROBES_MAX = 4;
 /** The consecutive ticks in which a direct link must answer before it replaces a route. */
 const STEADY_TICKS = 4;
+/** A check is larger than a jumbo frame, so that a link that drops only large packets does not pass it. */
+const PADDING = new Uint8Array(10_000);
 /** The first release that understands envelopes. */
 const RELAY_RELEASE = 6;
 
@@ -175,7 +177,7 @@ export class Relay {
     if (route.steadyTicks === STEADY_TICKS) {
       this.#routes.delete(peer);
       this.#ports.env.log.info({ peer }, 'transport: direct contact with a peer is restored');
-    } else if (isConnected) this.#greet('check', peer, peer);
+    } else if (isConnected) this.#post(peer, { kind: 'check', to: peer, path: [], body: PADDING });
   }
 
   #onCheckReply(peer: NodeId, { body }: Envelope): void {
@@ -193,7 +195,7 @@ export class Relay {
     return canRelay && monitor.isUp(peer) && !this.#routes.has(peer);
   }
 
-  #greet(kind: Exclude<Envelope['kind'], 'frame'>, to: NodeId, via: NodeId): void {
+  #greet(kind: Exclude<Envelope['kind'], 'frame' | 'check'>, to: NodeId, via: NodeId): void {
     const session = this.#ports.epoch + (this.#losses.get(to) ?? 0);
     const body = encodeGreeting({ session, introduction: this.#ports.introduction().own() });
     this.#post(via, { kind, to, path: [], body });

@@ -143,6 +143,17 @@ it('keeps a relaying node up while its own frames wait behind those that it forw
   expect(events).toEqual([]);
 });
 
+it('keeps the relay while the direct link drops large packets', async () => {
+  const { world, net, at } = await mesh(3, {
+    isStuck: (from, to, frame) => from + to === 3 && frame.length > 9000,
+  });
+  cutWhere(net, 3, (a, b) => a + b === 3);
+  await world.run(2500);
+  net.heal();
+  await world.run(5000);
+  expect(at(1).viaOf(nodeId(2))).toBe(3);
+});
+
 it('sends no envelope to an older release', async () => {
   const versionOf = (id: number) => (id === 3 ? 5 : RELEASE_VERSION);
   const { world, net, reaches } = await mesh(3, { versionOf });
