@@ -9,6 +9,7 @@ import type { DerivedTable, Expr, FunctionCall, TypeName } from '../../parser/as
 import { isSqlJsonCall } from '../../parser/ast/json-calls.ts';
 import { typeByName } from '../../types/type-registry.ts';
 import { collationAddition, literalAddition, namedCallAddition } from './built-in-additions.ts';
+import { signedNumber } from '../../parser/ast/nodes.ts';
 
 export interface SyntaxFinding extends Addition {
   /** Set if the finding is a call without a schema, which may also mean a user-defined routine of this name. */
@@ -54,6 +55,12 @@ function ofNode(node: Expr | DerivedTable): SyntaxFinding | undefined {
       const { collation: name } = node;
       const collation = isSystem(name) ? systemCollations().get(name.name) : undefined;
       return collation && collationAddition(collation);
+    }
+    case 'unary': {
+      // Release 5 applies only the innermost sign to the literal, so `- -2147483648` overflows there.
+      const text = node.operand.kind === 'unary' ? signedNumber(node)?.literal.text : undefined;
+      const isAtLimit = text === '2147483648' || text === '9223372036854775808';
+      return isAtLimit ? { what: `several signs before ${text}`, since: 6 } : undefined;
     }
     case 'derived table':
       return node.alias === undefined ? inRelease5('a subquery without an alias') : undefined;

@@ -148,6 +148,7 @@ describe('definitions', () => {
         `ALTER TABLE t ADD CHECK (n LIKE 'a%')`,
         `CREATE VIEW w AS SELECT strpos(n, 'a') FROM t`,
         'CREATE VIEW w AS SELECT',
+        'ALTER TABLE t ADD CHECK (a < - -2147483648)',
       ],
     ));
 
