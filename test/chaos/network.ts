@@ -77,7 +77,7 @@ export class NetworkScenario {
 
   /** Runs the upgrade once, and then the other faults in turn until the time is over. */
   async #inject(rounds: Rounds): Promise<void> {
-    const { clients, random } = this.#stage;
+    const { clients, random, print } = this.#stage;
     const { minutes, faults, isShort, previous } = this.#options;
     const endMs = performance.now() + minutes * 60_000;
     await rounds.whenServing();
@@ -89,8 +89,8 @@ export class NetworkScenario {
     for (let at = 0; at < kinds.length || performance.now() < endMs; at++) {
       const fault = kinds[at % kinds.length];
       if (fault === undefined) break;
-      // Faults move leaders. Spreading them again makes the rounds comparable.
-      if (!isShort) await clients.spreadRanges();
+      // Faults move leaders. Spreading them again makes the rounds comparable, but the balancer may undo it.
+      if (!isShort) await clients.spreadRanges().catch((error: unknown) => print(String(error)));
       await rounds.whenServing();
       await rounds.run({ ...(await this.#prepare(fault)), name: fault });
       await withDeadline(

@@ -44,7 +44,7 @@ export class SchemaChange {
   readonly #table: string;
   readonly #change: Change;
   readonly #problems: string[];
-  #attempts: Promise<unknown>[] = [];
+  readonly #attempts: Promise<unknown>[] = [];
 
   /** Successive numbers give different kinds of change. Violations are added to `problems`. */
   constructor(cluster: ProcessCluster, number: number, problems: string[]) {
@@ -73,7 +73,7 @@ export class SchemaChange {
     const attempt = this.#attempt(node, async (client) => {
       await client.query(this.text).finally(() => (statement.hasEnded = true));
     });
-    this.#attempts.push(
+    this.#track(
       attempt.then(async (isDone) => {
         statement.hasEnded = true;
         if (isDone) await this.verify(node);
@@ -87,11 +87,7 @@ export class SchemaChange {
   /** Repeats the statement in the background until it succeeds, and then checks its effect. */
   repeat(node: number): void {
     const repeated = this.#retry(node, (client) => client.query(this.text));
-    this.#attempts.push(
-      repeated
-        .then(() => this.verify(node))
-        .catch((error: unknown) => this.#problems.push(String(error))),
-    );
+    this.#track(repeated.then(() => this.verify(node)));
   }
 
   /** Waits until the first statement and its repetition have ended. */
@@ -117,6 +113,10 @@ export class SchemaChange {
         if (sqlStateOf(error) !== refused.state) throw error;
       }
     });
+  }
+
+  #track(attempt: Promise<void>): void {
+    this.#attempts.push(attempt.catch((error: unknown) => this.#problems.push(String(error))));
   }
 
   async #retry(node: number, work: (client: pg.Client) => Promise<unknown>): Promise<void> {
