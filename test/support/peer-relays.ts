@@ -150,7 +150,7 @@ class Pair {
   #connect(): net.Socket {
     const far = net.connect({ port: this.#target, host: HOST, noDelay: true });
     this.#watch(far);
-    // The receiver sends only its part of a TLS handshake.
+    // The receiver sends only acknowledgements, and its part of a TLS handshake.
     far.pipe(this.#near, { end: false });
     return far;
   }
