@@ -108,9 +108,10 @@ function isImmutableIn5(type: SqlType, text: string): boolean {
   if (findCast(UNKNOWN, type, 'explicit')?.isImmutable !== false) return true;
   const part = type.element ?? type.subtype;
   if (part !== undefined) {
-    const items = text.split(/[{}[\]()",]/).filter((item) => item.trim() !== '');
-    return items.every(
-      (item) => /^(null|empty)$/i.test(item.trim()) || isImmutableIn5(part, item.trim()),
+    // Release 5 does not take `NULL` or `empty` for a constant here.
+    const items = text.split(/[{}[\]()",]/).map((item) => item.trim());
+    return (
+      part.domain === undefined && items.every((item) => item === '' || isImmutableIn5(part, item))
     );
   }
   if (type.name === 'interval') return !/^\s*-/.test(text);

@@ -144,6 +144,8 @@ describe('definitions', () => {
         `CREATE INDEX ON t (a) WHERE z > '2026-01-01 00:00+00'`,
         `CREATE INDEX ON t ((z > '2026-01-01'))`,
         `CREATE INDEX ON t (a) WHERE z <@ '[2026-01-01,)'::tstzrange`,
+        `CREATE INDEX ON t (a) WHERE daterange(NULL, NULL) <> 'empty'`,
+        `CREATE INDEX ON t (a) WHERE date '2026-01-01' + a = ANY ('{2026-01-02,NULL}')`,
         `ALTER TABLE t ADD c bool GENERATED ALWAYS AS (z < 'infinity') STORED`,
         `ALTER TABLE t ADD CHECK (n LIKE 'a%')`,
         `CREATE VIEW w AS SELECT strpos(n, 'a') FROM t`,
