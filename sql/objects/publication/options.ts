@@ -35,7 +35,8 @@ export function optionsOf({ ports }: SchemaEditor, given: readonly StorageParame
         const message = `invalid value for publication parameter "${name}": "${value ?? ''}"`;
         throw syntaxError(message).with({ detail: 'Valid values are "none" and "stored".' });
       }
-      options = { ...options, sendsGenerated };
+      // The default is stored as an absent field, which every release can read.
+      options = { ...options, sendsGenerated: sendsGenerated || undefined };
     } else throw syntaxError(`unrecognized publication parameter: "${name}"`);
   }
   return options;

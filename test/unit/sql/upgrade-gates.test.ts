@@ -159,6 +159,8 @@ describe('definitions', () => {
     const statements = [
       ...inEveryPlace(`reverse('a') = lower('A') AND date '2026-01-01' + 1 < '2027-01-01'`),
       `ALTER TABLE t ADD CHECK (z > '2026-01-01'), ALTER z SET DEFAULT 'infinity'`,
+      `CREATE INDEX ON t (a) WHERE date '2026-01-01' + a <@ '{[2026-01-02,)}'::datemultirange`,
+      'CREATE PUBLICATION p WITH (publish_generated_columns = none)',
       'CREATE VIEW w AS SELECT 1_000 FROM (SELECT 1)',
       'ALTER ROLE ann SET standard_conforming_strings = on',
       'CREATE EXTENSION citext; CREATE EXTENSION hstore; CREATE EXTENSION coord',
