@@ -9,6 +9,8 @@ import { EXPECTED, connect, sqlStateOf } from './clients.ts';
 
 /** More rows than a statement changes in one transaction. */
 const ROWS = 10_000;
+/** The error of a statement that resumes after a pause, and finds that its repetition has replaced its work. */
+const REPLACED = '55000';
 const IS_RUNNING = `SELECT FROM pg_stat_progress_create_index UNION ALL SELECT FROM pg_stat_progress_cluster`;
 
 interface Change {
@@ -70,9 +72,9 @@ export class SchemaChange {
   async start(node: number): Promise<boolean> {
     const observer = await connect(this.#cluster, node);
     const statement = { hasEnded: false };
-    const attempt = this.#attempt(node, async (client) => {
-      await client.query(this.text).finally(() => (statement.hasEnded = true));
-    });
+    const send = (client: pg.Client): Promise<unknown> =>
+      client.query(this.text).finally(() => (statement.hasEnded = true));
+    const attempt = this.#attempt(node, send, REPLACED);
     this.#track(
       attempt.then(async (isDone) => {
         statement.hasEnded = true;
@@ -124,7 +126,11 @@ export class SchemaChange {
   }
 
   /** Returns false after an error that a fault explains. Any other error is a violation. */
-  async #attempt(node: number, work: (client: pg.Client) => Promise<unknown>): Promise<boolean> {
+  async #attempt(
+    node: number,
+    work: (client: pg.Client) => Promise<unknown>,
+    alsoExpected?: string,
+  ): Promise<boolean> {
     let client: pg.Client | undefined;
     try {
       client = await connect(this.#cluster, node);
@@ -132,7 +138,7 @@ export class SchemaChange {
       return true;
     } catch (error) {
       const state = sqlStateOf(error);
-      if (state !== undefined && !EXPECTED.has(state))
+      if (state !== undefined && state !== alsoExpected && !EXPECTED.has(state))
         this.#problems.push(`"${this.text}" through node ${node}: ${state} ${String(error)}`);
       return false;
     } finally {
