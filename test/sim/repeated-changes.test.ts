@@ -78,8 +78,8 @@ interface Change {
   readonly cleanup?: string;
   /** The outputs of statements once the change has taken effect. */
   readonly effects: Readonly<Record<string, string>>;
-  /** The error of a repetition after the first attempt has taken effect. */
-  readonly duplicate?: string;
+  /** The possible errors of a repetition after the first attempt has taken effect. */
+  readonly duplicates?: readonly string[];
 }
 
 async function sweep(): Promise<void> {
@@ -103,7 +103,7 @@ async function begin({ text, setup = TABLE, cleanup = DROP }: Change, events: nu
 }
 
 async function interruptAndRepeat(change: Change, points: number) {
-  const { text, effects, duplicate, cleanup = DROP } = change;
+  const { text, effects, duplicates = [], cleanup = DROP } = change;
   const { count } = await begin(change, Infinity);
   const expectEffects = async (where: string): Promise<void> =>
     expect(await at.all(second, Object.keys(effects)), where).toEqual(Object.values(effects));
@@ -113,10 +113,13 @@ async function interruptAndRepeat(change: Change, points: number) {
     const where = `${fault} after ${events} of ${count} events`;
     const { result } = await begin(change, events);
     const end = FAULTS[fault]();
-    const output = await run(text);
-    if (output !== duplicate) expect(output, where).toMatch(/^[A-Z]{4}/);
-    await expectEffects(where);
-    await end();
+    try {
+      const output = await run(text);
+      if (!duplicates.includes(output)) expect(output, where).toMatch(/^[A-Z]{4}/);
+      await expectEffects(where);
+    } finally {
+      await end();
+    }
     if (fault !== 'crash') await at.world.settle(result);
     await sweep();
     await expectEffects(where);
@@ -132,7 +135,7 @@ describe('a repeated statement has its effect', () => {
     {
       text: 'CREATE UNIQUE INDEX CONCURRENTLY i ON t (u)',
       effects: UNIQUE_INDEX,
-      duplicate: '42P07',
+      duplicates: ['42P07'],
     },
     { text: CREATE, setup: PARTITIONED, effects: UNIQUE_INDEX },
     {
@@ -149,13 +152,14 @@ describe('a repeated statement has its effect', () => {
     {
       text: 'ALTER TABLE t ADD CONSTRAINT i UNIQUE (u)',
       effects: UNIQUE_INDEX,
-      duplicate: '42P07',
+      duplicates: ['42P07'],
     },
     {
       text: 'ALTER TABLE t ADD CONSTRAINT i PRIMARY KEY (u)',
       setup: `CREATE TABLE t (id int, u int); INSERT INTO t ${ROWS}`,
       effects: UNIQUE_INDEX,
-      duplicate: '42P16',
+      // The statement may see the first attempt's index name before it sees the primary key.
+      duplicates: ['42P16', '42P07'],
     },
     {
       text: 'ALTER TABLE t ADD IF NOT EXISTS s serial, ALTER u SET NOT NULL, VALIDATE CONSTRAINT c',
