@@ -154,6 +154,23 @@ it('keeps the relay while the direct link drops large packets', async () => {
   expect(at(1).viaOf(nodeId(2))).toBe(3);
 });
 
+it('tells a peer that sends directly when the route to it is lost', async () => {
+  // Only node 2 finds the healed link reliable.
+  const { world, net, events, at, reaches } = await mesh(3, {
+    isStuck: (from, to, frame) => from === 1 && to === 2 && frame.length > 9000,
+  });
+  cutWhere(net, 3, (a, b) => a + b === 3);
+  await world.run(2500);
+  net.heal();
+  await world.run(2500);
+  expect([at(1).viaOf(nodeId(2)), at(2).viaOf(nodeId(1))]).toEqual([3, undefined]);
+  events.length = 0;
+  await at(3).stop();
+  await world.run(3000);
+  expect(events.filter((event) => event.startsWith('2: 1'))).toEqual(['2: 1 down', '2: 1 up']);
+  expect(await reaches(2, 1)).toBe(true);
+});
+
 it('sends no envelope to an older release', async () => {
   const versionOf = (id: number) => (id === 3 ? 5 : RELEASE_VERSION);
   const { world, net, reaches } = await mesh(3, { versionOf });
