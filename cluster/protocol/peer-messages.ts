@@ -321,6 +321,20 @@ export const MESSAGES = {
     route: 'node to all',
     purpose: 'Distribute the membership record, and learn whether the receiver is a voting member.',
   }),
+  checkCalls: cast<readonly number[]>({
+    name: 'calls.check',
+    since: 6,
+    route: 'node to node',
+    purpose: 'List the calls that have waited another second for a reply.',
+  }),
+  lostCalls: cast<readonly number[]>({
+    name: 'calls.lost',
+    since: 6,
+    isUnanswered: true,
+    route: 'node to node',
+    purpose:
+      'Name those of them that are not in progress, because the request or the reply was lost.',
+  }),
   peerEcho: call<null, number>({
     name: 'peer.echo',
     timeoutMs: 2000,

@@ -164,13 +164,6 @@ export class PeerMonitor {
     this.#setUp(peer, false);
   }
 
-  /** Makes a peer count this node as down for a moment, so that it gives up the calls that will get no reply. */
-  reportLoss(peer: NodeId): void {
-    const state = this.#peers.get(peer);
-    if (state === undefined) return;
-    for (const isHeard of [false, true]) this.#ping(peer, state, { isHeard, wantsReply: false });
-  }
-
   /**
    * Handles a ping, which reports whether the peer hears this node. `onHeard` has already been called for its frame.
    */

@@ -60,8 +60,6 @@ export class Relay {
   readonly #routes = new Map<NodeId, Route>();
   /** How often each peer has gone down. */
   readonly #losses = new Map<NodeId, number>();
-  /** The peers whose route was lost, perhaps with replies on it, and that may not have noticed. */
-  readonly #unaware = new Set<NodeId>();
   #rotation = 0;
 
   constructor(ports: RelayPorts) {
@@ -92,10 +90,7 @@ export class Relay {
   /** Must be called when the failure detector finds that a peer is down. */
   onDown(peer: NodeId): void {
     this.#losses.set(peer, (this.#losses.get(peer) ?? 0) + 1);
-    if (this.#routes.delete(peer)) {
-      this.#unaware.add(peer);
-      if (!this.#connected.has(peer)) this.#ports.monitor.onLost(peer);
-    }
+    if (this.#routes.delete(peer) && !this.#connected.has(peer)) this.#ports.monitor.onLost(peer);
     for (const [other, { via }] of this.#routes) {
       if (via === peer) this.#ports.monitor.giveUp(other);
     }
@@ -107,12 +102,6 @@ export class Relay {
     for (const [peer, route] of this.#routes) {
       if (peers.includes(peer)) this.#checkLink(peer, route);
       else monitor.giveUp(peer);
-    }
-    for (const peer of this.#unaware) {
-      if (!monitor.isUp(peer)) continue;
-      this.#unaware.delete(peer);
-      // On a new route, the greetings have already told the peer.
-      if (!this.#routes.has(peer)) monitor.reportLoss(peer);
     }
     const missing = peers.filter((peer) => !monitor.isUp(peer));
     if (missing.length === 0) return;

@@ -10,6 +10,9 @@
  *
  * A call ends with its response, a timeout, cancellation by the caller (which is forwarded to the peer), or the loss of
  * the peer (see `PeerMonitor`). After a failure, `maybeDelivered` reports whether the peer may have handled the call.
+ * A frame can also be lost while its peer stays up, at a relay or in a full queue. So a caller asks about its slow calls
+ * every second, and gives up those that the peer is not handling.
+ *
  * Undecodable input is logged, and the rest of its frame is dropped. A message is never sent to a peer whose release is
  * too old to handle it: the cast is dropped, or the call fails.
  *
@@ -26,6 +29,7 @@ import type { MaybePromise } from '../../base/maybe-promise.ts';
 import { isPromise } from '../../base/maybe-promise.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
 import type { Env, Introduction, Network } from '../../base/env/env.ts';
+import { MESSAGES } from '../protocol/peer-messages.ts';
 import type { BodyCodec } from './body-codec.ts';
 import { writeSized } from './body-codec.ts';
 import type { Deadline } from './deadlines.ts';
@@ -33,6 +37,7 @@ import { Deadlines } from './deadlines.ts';
 import { ENVELOPE_MARK } from './envelope.ts';
 import { FrameSenders } from './frame-senders.ts';
 import { FrameWindow } from './frame-window.ts';
+import { IncomingCalls } from './incoming-calls.ts';
 import type { Ping } from './peer-monitor.ts';
 import { PeerMonitor } from './peer-monitor.ts';
 import type { PeerCall, PeerMessage } from './peer-message.ts';
@@ -42,6 +47,7 @@ import { must } from '../../base/assert.ts';
 export type TransportErrorCode =
   | 'peer_down'
   | 'timeout'
+  | 'lost'
   | 'remote'
   | 'aborted'
   | 'overloaded'
@@ -109,6 +115,8 @@ const KIND_PING = 7;
 const KIND_GENERATION = 8;
 
 const OUTSTANDING_MAX = 100_000;
+/** The interval at which an unanswered call is checked, in ticks of the failure detector. */
+const CHECK_TICKS = 4;
 /** A frame that reaches this size is sent at once, without waiting for the end of the event-loop iteration. */
 const FRAME_BYTES_HIGH = 1 << 20;
 /** Space for the frame header: HLC, wall clock, epoch and sequence number, eight bytes each. */
@@ -129,6 +137,7 @@ interface Outstanding extends Deadline {
   readonly reject: (error: TransportError) => void;
   readonly cancellation: Cancellation | undefined;
   readonly onCancel: () => void;
+  waitedTicks: number;
 }
 
 export class Transport {
@@ -139,11 +148,7 @@ export class Transport {
   readonly #methods = new Map<string, Method>();
   readonly #frames = new Map<NodeId, ByteWriter>();
   readonly #outstanding = new ChurnMap<number, Outstanding>();
-  /**
-   * Cancellations of incoming calls, by calling node and call id. A call is listed only if its handler has asked for
-   * one.
-   */
-  readonly #serving = new Map<NodeId, ChurnMap<number, Cancellation>>();
+  readonly #incoming = new IncomingCalls();
   readonly #peerMonitor: PeerMonitor;
   readonly #relay: Relay;
   readonly #deadlines: Deadlines;
@@ -177,7 +182,10 @@ export class Transport {
     this.#peerMonitor = new PeerMonitor(env, {
       ping: (peer, ping) => this.#ping(peer, ping),
       onChange: (peer, isUp) => this.#onPeer(peer, isUp),
-      onTick: () => this.#relay.onTick(),
+      onTick: () => {
+        this.#relay.onTick();
+        this.#checkSlowCalls();
+      },
     });
     this.#relay = new Relay({
       env,
@@ -189,6 +197,14 @@ export class Transport {
       versionOf: (peer) => ports.versionOf(peer),
       introduction: () => this.introduction,
       onFrame: (from, frame) => this.#onFrame(from, frame, true),
+    });
+    this.register(MESSAGES.checkCalls, (ids, { from }) => {
+      const lost = ids.filter((id) => !this.#incoming.has(from, id));
+      if (lost.length > 0) this.cast(from, MESSAGES.lostCalls, lost);
+    });
+    this.register(MESSAGES.lostCalls, (ids, { from }) => {
+      const error = new TransportError('lost', `a message to or from node ${from} was lost`, true);
+      for (const id of ids) this.#giveUp(id, error);
     });
   }
 
@@ -335,6 +351,7 @@ export class Transport {
         reject,
         cancellation,
         onCancel: () => this.#giveUp(id, new TransportError('aborted', 'cancelled', true)),
+        waitedTicks: 0,
         deadlineMs: 0,
         slot: -1,
         onExpired: () =>
@@ -382,6 +399,18 @@ export class Transport {
 
   #isKnownAt(peer: NodeId, { since }: PeerMessage<unknown, unknown>): boolean {
     return since === undefined || since <= this.#ports.versionOf(peer);
+  }
+
+  #checkSlowCalls(): void {
+    if (this.#outstanding.size === 0) return;
+    const due = new Map<NodeId, number[]>();
+    for (const [id, call] of this.#outstanding) {
+      if (++call.waitedTicks % CHECK_TICKS !== 0) continue;
+      const ids = due.get(call.to);
+      if (ids === undefined) due.set(call.to, [id]);
+      else ids.push(id);
+    }
+    for (const [to, ids] of due) this.cast(to, MESSAGES.checkCalls, ids);
   }
 
   #giveUp(id: number, error: TransportError): void {
@@ -474,9 +503,7 @@ export class Transport {
           new TransportError('peer_down', `lost contact with node ${peer}`, true),
         );
       }
-      for (const cancellation of [...(this.#serving.get(peer)?.values() ?? [])]) {
-        cancellation.cancel();
-      }
+      this.#incoming.cancelAll(peer);
     }
     for (const watch of this.#peerWatchers) watch(peer, isUp);
   }
@@ -574,7 +601,7 @@ export class Transport {
       }
       case KIND_CANCEL: {
         const id = reader.varint();
-        this.#serving.get(from)?.get(id)?.cancel();
+        this.#incoming.cancel(from, id);
         return;
       }
       default:
@@ -585,41 +612,28 @@ export class Transport {
   #serve(from: NodeId, id: number, { handler, message }: Method, body: unknown): void {
     let answer: MaybePromise<unknown>;
     try {
-      answer = handler(body, { from, cancellation: () => this.#cancellationOf(from, id) });
+      answer = handler(body, { from, cancellation: () => this.#incoming.cancellationOf(from, id) });
     } catch (error) {
-      this.#serving.get(from)?.delete(id);
+      this.#incoming.delete(from, id);
       this.#fail(from, id, String(error));
       return;
     }
     if (!isPromise(answer)) {
-      this.#serving.get(from)?.delete(id);
+      this.#incoming.delete(from, id);
       this.#answer(from, id, message, answer);
       return;
     }
+    this.#incoming.add(from, id);
     answer.then(
       (value) => {
-        this.#serving.get(from)?.delete(id);
+        this.#incoming.delete(from, id);
         this.#answer(from, id, message, value);
       },
       (error: unknown) => {
-        this.#serving.get(from)?.delete(id);
+        this.#incoming.delete(from, id);
         this.#fail(from, id, String(error));
       },
     );
-  }
-
-  #cancellationOf(from: NodeId, id: number): Cancellation {
-    let calls = this.#serving.get(from);
-    if (calls === undefined) {
-      calls = new ChurnMap();
-      this.#serving.set(from, calls);
-    }
-    let cancellation = calls.get(id);
-    if (cancellation === undefined) {
-      cancellation = new Cancellation();
-      calls.set(id, cancellation);
-    }
-    return cancellation;
   }
 
   #answer(to: NodeId, id: number, message: Method['message'], body: unknown): void {

@@ -154,21 +154,29 @@ it('keeps the relay while the direct link drops large packets', async () => {
   expect(at(1).viaOf(nodeId(2))).toBe(3);
 });
 
-it('tells a peer that sends directly when the route to it is lost', async () => {
-  // Only node 2 finds the healed link reliable.
-  const { world, net, events, at, reaches } = await mesh(3, {
-    isStuck: (from, to, frame) => from === 1 && to === 2 && frame.length > 9000,
+it.each([
+  { lost: 'request', from: 3, to: 2 },
+  { lost: 'reply', from: 3, to: 1 },
+])('gives up a call whose $lost a relay has dropped, and keeps a slow one', async (link) => {
+  let isDropping = false;
+  const { world, net, events, at } = await mesh(3, {
+    isStuck: (from, to) => isDropping && from === link.from && to === link.to,
   });
   cutWhere(net, 3, (a, b) => a + b === 3);
   await world.run(2500);
-  net.heal();
-  await world.run(2500);
-  expect([at(1).viaOf(nodeId(2)), at(2).viaOf(nodeId(1))]).toEqual([3, undefined]);
   events.length = 0;
-  await at(3).stop();
-  await world.run(3000);
-  expect(events.filter((event) => event.startsWith('2: 1'))).toEqual(['2: 1 down', '2: 1 up']);
-  expect(await reaches(2, 1)).toBe(true);
+  const call = () => at(1).call(nodeId(2), MESSAGES.peerEcho, null, { timeoutMs: 60_000 });
+  at(2).register(MESSAGES.peerEcho, () => new Promise((done) => world.after(5000, () => done(7))));
+  const slow = call();
+  await world.run(10);
+  at(2).register(MESSAGES.peerEcho, () => 2);
+  isDropping = true;
+  const dropped = call().catch((error: unknown) => error);
+  await world.run(10);
+  isDropping = false;
+  expect(await world.settle(dropped, 1100)).toMatchObject({ code: 'lost', maybeDelivered: true });
+  expect(await world.settle(slow)).toBe(7);
+  expect(events).toEqual([]);
 });
 
 it('sends no envelope to an older release', async () => {
