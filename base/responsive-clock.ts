@@ -26,8 +26,12 @@ interface Timers {
 export const TICK_MS = 100;
 const STALL_MS = 2 * TICK_MS;
 /** The stretch is the second longest tick delay of the last `STALL_WINDOW_MS`, in ticks, and at most `STRETCH_MAX`. */
-export const STALL_WINDOW_MS = 20_000;
+const STALL_WINDOW_MS = 20_000;
 export const STRETCH_MAX = 5;
+/** A node that has run this long without a stall is not starved, and has no stretch until its next stall. */
+export const CALM_MS = 3000;
+/** A longer stall is a pause of the process. It says nothing about the peers, and no stretch would outlast it. */
+const PAUSE_MS = 5000;
 /** A real timer can fire this much before its time. */
 const TIMER_TOLERANCE_MS = 2;
 
@@ -93,7 +97,8 @@ export class ResponsiveClock {
     this.#tickedMs = nowMs;
     this.#lagMs += discountMs;
     this.#read(nowMs - this.#lagMs);
-    if (elapsedMs > STALL_MS) this.#stalls.push({ endMs: nowMs, lateMs: elapsedMs - TICK_MS });
+    if (elapsedMs > STALL_MS && elapsedMs < PAUSE_MS)
+      this.#stalls.push({ endMs: nowMs, lateMs: elapsedMs - TICK_MS });
     if (this.#stalls.length > 0) this.#updateStretch(nowMs);
     this.#uncountedMs += elapsedMs - discountMs;
     if (this.#stretch > 1 && this.#uncountedMs < TICK_MS) return false;
@@ -119,6 +124,7 @@ export class ResponsiveClock {
   #updateStretch(nowMs: number): void {
     this.#stalls = this.#stalls.filter(({ endMs }) => nowMs - endMs < STALL_WINDOW_MS);
     const [, secondMs = 0] = this.#stalls.map(({ lateMs }) => lateMs).sort((a, b) => b - a);
-    this.#stretch = Math.min(STRETCH_MAX, Math.max(1, secondMs / TICK_MS));
+    const isCalm = nowMs - (this.#stalls.at(-1)?.endMs ?? -Infinity) >= CALM_MS;
+    this.#stretch = isCalm ? 1 : Math.min(STRETCH_MAX, Math.max(1, secondMs / TICK_MS));
   }
 }

@@ -1,7 +1,7 @@
 /** Tests a cluster whose nodes run only in short bursts, as on a machine with many more busy processes than cores. */
 import { expect, it } from 'vitest';
 import { must } from '../../base/assert.ts';
-import { STALL_WINDOW_MS, STRETCH_MAX } from '../../base/responsive-clock.ts';
+import { CALM_MS, STRETCH_MAX } from '../../base/responsive-clock.ts';
 import { withBroken } from '../../src/app/sim/mutants.ts';
 import { seededRandom } from '../../src/app/sim/world.ts';
 import { Setting } from './setting.ts';
@@ -100,8 +100,8 @@ it('replaces a killed leader as fast as ever, and a hung one within the stretche
   expect(await failoverMs(killed, (id) => killed.cluster.crash(id))).toBeLessThan(2000);
   const hung = await stretched();
   const hungMs = await failoverMs(hung, (id) => hung.cluster.at(id).process?.pause());
-  expect(hungMs).toBeGreaterThan(4000);
-  expect(hungMs).toBeLessThan(2000 * STRETCH_MAX);
+  expect(hungMs).toBeGreaterThan(CALM_MS - 500);
+  expect(hungMs).toBeLessThan(CALM_MS + 2000);
 });
 
 it('returns to the usual timeouts once the stalls have ended', async () => {
@@ -109,9 +109,24 @@ it('returns to the usual timeouts once the stalls have ended', async () => {
   const end = starve(at, ALL);
   await at.world.run(10_000);
   end();
-  await at.world.run(STALL_WINDOW_MS + 5000);
+  await at.world.run(CALM_MS + 5000);
   expect(stretches(at)).toEqual([1, 1, 1]);
   expect(await failoverMs(at, (id) => at.cluster.at(id).process?.pause())).toBeLessThan(2000);
+});
+
+it.each([
+  { stallsMs: [12_000, 700], withinMs: 3200 },
+  { stallsMs: [700, 700], withinMs: 3200 + CALM_MS },
+])('is not ready soon after stalls of $stallsMs ms and a cut', async ({ stallsMs, withinMs }) => {
+  const at = await Setting.start(1);
+  const { id, node } = at.cluster.at(must(at.others[0]));
+  for (const ms of stallsMs) {
+    await pauseFor(at, [id], ms);
+    await at.world.run(500);
+  }
+  expect(must(node).isReady).toBe(true);
+  at.cluster.net.isolate(id);
+  expect(await at.world.run(withinMs, () => !must(node).isReady)).toBe(true);
 });
 
 it('NODE-3: counts a stall against the lease of the stalled leader', async () => {
