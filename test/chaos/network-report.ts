@@ -17,12 +17,11 @@ const HEAD = [
 /** Returns the promises that a round has broken. The short form does not judge times. */
 export function problemsOf(round: Measured, isShort: boolean): string[] {
   const { injection, unserved, unreadyMs, recoveryMs, relapseMs } = round;
-  const isTimed = !isShort && injection.kind === 'network';
   return [
     unserved.length > 0 && `no write during the fault ${describeRoutes(unserved)}`,
     unreadyMs === Infinity && 'a node without a majority stayed ready',
-    isTimed && recoveryMs > RECOVERY_MAX_MS && `the recovery took ${seconds(recoveryMs)}`,
-    isTimed && relapseMs > RECOVERY_MAX_MS && `writes paused again for ${seconds(relapseMs)}`,
+    !isShort && recoveryMs > RECOVERY_MAX_MS && `the recovery took ${seconds(recoveryMs)}`,
+    !isShort && relapseMs > RECOVERY_MAX_MS && `writes paused again for ${seconds(relapseMs)}`,
   ].flatMap((problem) => (problem === false ? [] : `${injection.name}: ${problem}`));
 }
 
@@ -68,7 +67,7 @@ Errors are those of single-row writes and their logins, with the longest wait fo
 Recovery lasts from the end of the fault until a new write has committed on every range through every node.
 Forgotten connections never work again, so their recovery counts from the moment at which they are forgotten.
 A kill ends when the new process is spawned, so its recovery includes the startup. A pause ends with SIGCONT.
-Only the recovery from a network fault must stay within ${seconds(RECOVERY_MAX_MS)}.
+Every recovery must stay within ${seconds(RECOVERY_MAX_MS)}.
 `;
 }
 

@@ -6,7 +6,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import type { Route, Write } from './probe-log.ts';
 import type { Probes } from './probes.ts';
 
-/** The target for a recovery from a network fault. */
+/** The target for every recovery. */
 export const RECOVERY_MAX_MS = 5000;
 /** A node serves during a fault if it commits on every range within this last part of the fault. */
 const SERVING_WINDOW_MS = 5000;
@@ -19,7 +19,7 @@ export interface Injection {
   /** The row of the report. */
   readonly name: string;
   readonly words: string;
-  /** Only the recovery from a network fault has a target. */
+  /** After a network fault, the lost nodes still run, and must report that they are not ready. */
   readonly kind: 'network' | 'process';
   /** The nodes that cannot serve, because they are cut off, killed or paused. */
   readonly lost: readonly number[];

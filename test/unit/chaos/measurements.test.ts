@@ -28,7 +28,7 @@ it('measures the pause of each route, up to the end of the fault', () => {
   expect(log.longestPauseMs([FAST, SLOW], 0, 100)).toBe(90);
 });
 
-it('judges times only for network faults of the full run, and service always', () => {
+it('judges times only in the full run, and service always', () => {
   const slow = (kind: 'network' | 'process'): Measured => ({
     injection: { name: 'cut', words: '', kind, lost: [], holdMs: 1, begin() {}, end() {} },
     pauseMs: 0,
@@ -40,7 +40,7 @@ it('judges times only for network faults of the full run, and service always', (
     relapseMs: 0,
   });
   expect(problemsOf(slow('network'), false)).toEqual(['cut: the recovery took 5.1 s']);
-  expect(problemsOf(slow('process'), false)).toEqual([]);
+  expect(problemsOf(slow('process'), false)).toEqual(['cut: the recovery took 5.1 s']);
   expect(problemsOf({ ...slow('network'), unserved: [SLOW], unreadyMs: Infinity }, true)).toEqual([
     'cut: no write during the fault through node 2 on ranges 0',
     'cut: a node without a majority stayed ready',
