@@ -344,8 +344,13 @@ export class Scope {
     }
     ctx.checkDatabase(database, shown, position);
     const found = this.#findTable(ctx, { alias, schema }, position);
-    if (found !== undefined) return found;
-    throw missingTable(ctx, { alias, schema }, this.#known(), position);
+    if (found === undefined) throw missingTable(ctx, { alias, schema }, this.#known(), position);
+    if (ctx.observer !== undefined && found.columns[0]?.version !== undefined) {
+      // A row variable of the same name takes precedence.
+      if (ctx.variables?.named(qualifier)?.type.fields === undefined)
+        ctx.observer.returnedVersion();
+    }
+    return found;
   }
 
   /** Returns the visible and hidden tables of this scope and its ancestors, innermost first, for error hints. */

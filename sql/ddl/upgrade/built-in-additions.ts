@@ -28,12 +28,16 @@ export class BuiltInAdditions implements BuiltInObserver {
   readonly found: (Finding | undefined)[] = [];
   /** True for an expression whose results are stored: that of an index, a generated column or a partition key. */
   readonly #isStored: boolean;
+  /** The routine whose body is bound. It is not in the catalog yet, so a recursive call can resolve to a built-in. */
+  readonly #ownName: string | undefined;
 
-  constructor(isStored = false) {
+  constructor(isStored = false, ownName?: string) {
+    this.#ownName = ownName;
     this.#isStored = isStored;
   }
 
   call(registry: 'function' | 'operator', name: string, argTypes: readonly SqlType[]): void {
+    if (name === this.#ownName) return;
     this.found.push(overloadAddition(registry, name, argTypes));
     if (this.#isStored && CORRECTED.has(name))
       this.found.push({ what: `${name}()`, since: 6, isCorrection: true });
@@ -51,6 +55,15 @@ export class BuiltInAdditions implements BuiltInObserver {
       const what = `the literal '${text}' in an index, a generated column or a partition key`;
       this.found.push({ what, since: 6 });
     }
+  }
+
+  collate(type: SqlType, collation: Collation): void {
+    if (type.element !== undefined) this.found.push({ what: 'COLLATE on an array', since: 5 });
+    else this.found.push(collationAddition(collation, type));
+  }
+
+  returnedVersion(): void {
+    this.found.push({ what: 'OLD and NEW in RETURNING', since: 5 });
   }
 
   matcher(collation: Collation | undefined): void {

@@ -26,9 +26,12 @@ const PARTITIONED_EXCLUSION: Addition = {
 
 export function descriptorAdditions(descriptor: Descriptor, clusterVersion: number): Addition[] {
   const found = ofKind(descriptor, clusterVersion);
+  const isDerived =
+    descriptor.kind === 'view' ||
+    (descriptor.kind === 'table' && definitionOf(descriptor) !== undefined);
   visitObjects(descriptor, (node, holder) => {
     found.push(...fieldAdditions('field', node, holder));
-    if ('oid' in node && 'modifier' in node) found.push(...ofType(node as SqlType));
+    if ('oid' in node && 'modifier' in node) found.push(...ofType(node as SqlType, isDerived));
     else if ('collationId' in node) found.push(ofKeyColumn(node as IndexColumn));
     else if ('isOfDatabase' in node) found.push(...(node as RoleSettings).values.map(ofSetting));
   });
@@ -50,10 +53,11 @@ function ofKind(descriptor: Descriptor, clusterVersion: number): Found {
   }
 }
 
-function ofType(type: SqlType): Found {
+/** `isDerived` is true for a type in a view. Release 4 derives an array's collation, but cannot declare one. */
+function ofType(type: SqlType, isDerived: boolean): Found {
   return [
     hasTypeDefinition(type) ? undefined : additionOf('type', catalogNameOf(type)),
-    type.collation && collationAddition(type.collation, type),
+    type.collation && collationAddition(type.collation, isDerived ? (type.element ?? type) : type),
   ];
 }
 

@@ -1,5 +1,5 @@
 /**
- * Finds the additions that the syntax tree of stored SQL shows without being bound. For a PL/pgSQL body, which is bound
+ * Finds the additions that the syntax tree of stored SQL shows without being bound. For a statement that can be bound
  * only when it runs, this is the only check.
  */
 import { additionOf, fieldAdditions, visitObjects } from '../../catalog/releases/additions.ts';

@@ -10,24 +10,24 @@ import { ExpressionBinder } from '../../binder/expressions/expression-binder.ts'
 import { QueryNotes } from '../../binder/queries/query-notes.ts';
 import { Scope } from '../../binder/scope.ts';
 import type { CatalogNames } from '../../catalog/catalog-names.ts';
-import type { Descriptor, TableDescriptor } from '../../catalog/descriptors.ts';
+import type { Descriptor, TableDescriptor, ViewDescriptor } from '../../catalog/descriptors.ts';
 import { isOwnable } from '../../catalog/descriptors.ts';
 import { NUMBER_SPELLING, isSpelledNumber } from '../../catalog/releases/added-values.ts';
 import { additionOf } from '../../catalog/releases/additions.ts';
 import type { RoutineDescriptor } from '../../catalog/routines/routines.ts';
 import { resolvedBodyOf } from '../../catalog/routines/routines.ts';
+import { rowTypeOf } from '../../catalog/types/row-types.ts';
 import { contextOf, domainBinder, rowBinder } from '../../compile/row-expressions.ts';
-import { SqlError } from '../../errors/sql-error.ts';
 import { scan } from '../../parser/lexer/scanner.ts';
 import { DecimalLiteral, IntegerLiteral } from '../../parser/lexer/tokens.ts';
 import { parseExpression } from '../../parser/parse.ts';
-import { bindBody } from '../../plan/standard-body.ts';
 import { mapStoredSql, withoutInheritance } from '../../plan/stored-texts.ts';
 import { bodyOf } from '../../routines/compile-plpgsql.ts';
 import type { Embedded, SqlType } from '../../types/sql-type.ts';
 import { bindInTxn } from '../names/names-in-txn.ts';
 import { routinesNamed } from '../names/overloads.ts';
 import type { SchemaEditor } from '../schema-editor.ts';
+import { BodyBinder, unlessInvalid } from './body-binder.ts';
 import type { Finding } from './built-in-additions.ts';
 import { BuiltInAdditions } from './built-in-additions.ts';
 import { syntaxAdditions } from './syntax-additions.ts';
@@ -39,7 +39,7 @@ interface Text {
   /** Set for a routine's body as it was written, which may call user-defined routines without their schema. */
   readonly bodyOf?: RoutineDescriptor;
   parse(): object;
-  bind?(names: CatalogNames, notes: QueryNotes): unknown;
+  bind?(names: CatalogNames, newNotes: () => QueryNotes): unknown;
 }
 
 /** Skips the texts that have the same meaning in `other`, which is another version of the descriptor. */
@@ -73,16 +73,6 @@ function keepsColumnTypes(a: Descriptor, b: Descriptor): boolean {
   });
 }
 
-/** Returns undefined for an invalid text, such as a body that was stored without being checked. */
-function unlessInvalid<T>(work: () => T): T | undefined {
-  try {
-    return work();
-  } catch (error) {
-    if (error instanceof SqlError) return undefined;
-    throw error;
-  }
-}
-
 function* ofSyntax(editor: SchemaEditor, text: Text): Steps<Finding[]> {
   const all = syntaxAdditions(unlessInvalid(() => text.parse()) ?? {});
   if (text.bodyOf === undefined) return all;
@@ -103,11 +93,16 @@ function* ofSyntax(editor: SchemaEditor, text: Text): Steps<Finding[]> {
 function* ofBinding(editor: SchemaEditor, text: Text): Steps<(Finding | undefined)[]> {
   if (text.bind === undefined) return [];
   const { bound } = yield* bindInTxn(editor, (names) => {
-    const observer = new BuiltInAdditions(text.isStored);
-    const notes = new QueryNotes(undefined, observer);
-    unlessInvalid(() => text.bind?.(names, notes));
-    const ofRelations = notes
-      .systemReads()
+    const observer = new BuiltInAdditions(text.isStored, text.bodyOf?.name);
+    const all: QueryNotes[] = [];
+    const newNotes = (): QueryNotes => {
+      const notes = new QueryNotes(undefined, observer);
+      all.push(notes);
+      return notes;
+    };
+    unlessInvalid(() => text.bind?.(names, newNotes));
+    const ofRelations = all
+      .flatMap((notes) => notes.systemReads())
       .flatMap(({ relation: { schema, name }, columns }) => [
         additionOf('relation', `${schema}.${name}`),
         ...columns.map((column) => additionOf('column', `${name}.${column}`)),
@@ -121,9 +116,11 @@ function* textsOf(editor: SchemaEditor, descriptor: Descriptor): Steps<Text[]> {
   if (!isOwnable(descriptor)) return [];
   const texts: Text[] = [];
   mapStoredSql(descriptor, (text) => {
-    texts.push(text);
+    texts.push({ ...text, bind: (names, newNotes) => text.bind(names, newNotes()) });
     return {};
   });
+  if (descriptor.kind === 'table' || descriptor.kind === 'view')
+    texts.push(...(yield* triggerBodiesOf(editor, descriptor)));
   switch (descriptor.kind) {
     case 'table':
       return [...texts, ...textsOfTable(withoutInheritance(descriptor), descriptor)];
@@ -195,14 +192,37 @@ function expression(sql: string, newBinder: () => ExpressionBinder, type?: SqlTy
     const value = binder.placed(parseExpression(sql));
     if (type !== undefined) tryCoerce(binder.ctx, value, type, 'assignment');
   };
-  return { sql, parse: () => parseExpression(sql), bind: (_, notes) => bind(notes.observer) };
+  return {
+    sql,
+    parse: () => parseExpression(sql),
+    bind: (_, newNotes) => bind(newNotes().observer),
+  };
 }
 
 function writtenBodyOf(routine: RoutineDescriptor): Text[] {
   const { word, language, body: sql } = routine;
   const hasText = language !== 'internal' && (word === 'function' || word === 'procedure');
   if (!hasText || resolvedBodyOf(routine) !== undefined) return [];
-  if (language === 'plpgsql') return [{ sql, bodyOf: routine, parse: () => bodyOf(routine) }];
-  const bind: Text['bind'] = (names, notes) => bindBody(routine, names, notes);
-  return [{ sql, bodyOf: routine, parse: () => statementsOf(routine), bind }];
+  const parse = (): object => (language === 'plpgsql' ? bodyOf(routine) : statementsOf(routine));
+  const bind: Text['bind'] = (names, newNotes) => new BodyBinder(routine, names, newNotes).bind();
+  return [{ sql, bodyOf: routine, parse, bind }];
+}
+
+/** Only a trigger gives NEW and OLD a type. The syntax of its function is checked with the function. */
+function* triggerBodiesOf(
+  editor: SchemaEditor,
+  relation: TableDescriptor | ViewDescriptor,
+): Steps<Text[]> {
+  const texts: Text[] = [];
+  for (const trigger of relation.triggers ?? []) {
+    if (typeof trigger.routine !== 'number') continue;
+    const routine = yield* editor.descriptor(trigger.routine);
+    if (routine?.kind !== 'routine' || routine.language !== 'plpgsql') continue;
+    // Replacing a function rewrites its triggers. The new body must not count as one that they already had.
+    if (routine.version !== trigger.routineVersion) continue;
+    const bind: Text['bind'] = (names, newNotes) =>
+      new BodyBinder(routine, names, newNotes).bind({ trigger, row: rowTypeOf(relation) });
+    texts.push({ sql: routine.body, parse: () => ({}), bind });
+  }
+  return texts;
 }

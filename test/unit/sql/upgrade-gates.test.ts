@@ -206,6 +206,83 @@ describe('definitions', () => {
   });
 });
 
+describe('routine bodies', () => {
+  const inSql = (body: string): string =>
+    `CREATE FUNCTION f() RETURNS void LANGUAGE sql AS $$ ${body} $$`;
+  const replaced = (body: string): string =>
+    `CREATE OR REPLACE FUNCTION noop() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN ${body}; END $$`;
+  const TRIGGER = `CREATE TRIGGER g AFTER INSERT ON t REFERENCING NEW TABLE added
+    FOR EACH ROW EXECUTE FUNCTION noop()`;
+  const reversing = (type: string, column: string): string[] => [
+    ...[
+      `PERFORM FROM missing; PERFORM min(${column}) FROM t`,
+      `DECLARE x ${type}; w x%TYPE; BEGIN IF found AND reverse(w) = '' THEN END IF; END`,
+      `DECLARE x t.${column}%TYPE; w text := reverse(x); BEGIN END`,
+      `DECLARE x t%ROWTYPE; BEGIN EXCEPTION WHEN others THEN PERFORM sqlerrm, reverse(x.${column}); END`,
+      `DECLARE x record; BEGIN FOR x IN SELECT * FROM t LOOP RAISE '%', reverse(x.${column}); END LOOP; END`,
+      `DECLARE x record; BEGIN DELETE FROM t RETURNING * INTO x; EXECUTE '' USING reverse(x.${column}); END`,
+      `DECLARE c CURSOR (p ${type}) FOR SELECT p; BEGIN FOR x IN c('') LOOP PERFORM reverse(x.p); END LOOP; END`,
+      `DECLARE c refcursor; x record; BEGIN OPEN c FOR TABLE t; FETCH c INTO x; CALL p(reverse(x.${column})); END`,
+      `DECLARE x ${type}[]; BEGIN FOR i IN 1..2 LOOP x[length(reverse(x[i]))] := ''; END LOOP; END`,
+    ].map(plpgsql),
+    `CREATE FUNCTION f(${type}) RETURNS text LANGUAGE plpgsql AS 'BEGIN RETURN reverse($1); END'`,
+    inSql(`TRUNCATE t; SELECT reverse(${column}) FROM t`),
+    `${replaced(`PERFORM tg_op, reverse(NEW.${column})`)}; ${TRIGGER}`,
+    `${TRIGGER}; ${replaced(`PERFORM reverse(${column}) FROM added`)}`,
+  ];
+
+  it('cannot use a new overload', () => expectGated(5, TABLE, reversing('bytea', 'y')));
+
+  it('cannot use the old and new rows of RETURNING beside release 4', () =>
+    expectGated(
+      5,
+      TABLE,
+      ['old.a', 'new.a', 'new.*', 'old', '(SELECT old.a)'].flatMap((item) => {
+        const update = `UPDATE t SET a = 1 RETURNING ${item}`;
+        return [
+          inSql(update),
+          plpgsql(`DECLARE x record; BEGIN ${update} INTO x; END`),
+          `CREATE PROCEDURE p() BEGIN ATOMIC ${update}; END`,
+        ];
+      }),
+    ));
+
+  it('can use the same names with their older meanings', async () => {
+    const statements = [
+      ...reversing('text', 's'),
+      inSql('DELETE FROM t AS old RETURNING old.a'),
+      `CREATE FUNCTION f(old t) RETURNS int LANGUAGE sql AS 'DELETE FROM t RETURNING old.a'`,
+      `${replaced('DELETE FROM t RETURNING old.a INTO NEW.a')}; ${TRIGGER}`,
+      plpgsql(
+        `DECLARE x record; BEGIN SELECT y INTO x FROM t; EXECUTE '' INTO x; PERFORM reverse(x.y); END`,
+      ),
+      plpgsql('DECLARE old t; BEGIN DELETE FROM t RETURNING old.* INTO old; END'),
+      `CREATE FUNCTION f(x anyelement) RETURNS text LANGUAGE plpgsql AS 'BEGIN RETURN min(x); END'`,
+      `CREATE FUNCTION gamma(x float8) RETURNS float8 LANGUAGE plpgsql AS 'BEGIN RETURN gamma(x - 1); END'`,
+    ];
+    expect(await exceptions(await openAt(4, TABLE), statements, 'accepted')).toEqual([]);
+  });
+});
+
+describe('an array with an ICU collation beside release 4', () => {
+  const SETUP = 'CREATE TABLE t (s text COLLATE "de-x-icu", a text[])';
+
+  it('can be derived by a view', async () => {
+    const statements = [
+      'CREATE VIEW w AS SELECT array_agg(s) FROM t',
+      'CREATE MATERIALIZED VIEW w AS SELECT ARRAY[s] FROM t',
+    ];
+    expect(await exceptions(await openAt(4, SETUP), statements, 'accepted')).toEqual([]);
+  });
+
+  it('cannot be declared', () =>
+    expectGated(5, SETUP, [
+      'ALTER TABLE t ADD b text[] COLLATE "de-x-icu"',
+      'CREATE VIEW w AS SELECT a COLLATE "de-x-icu" FROM t',
+      'CREATE VIEW w AS SELECT s FROM t ORDER BY a COLLATE "de-x-icu"',
+    ]));
+});
+
 describe('values', () => {
   const FOREVER = `(timestamp 'infinity' - timestamp '2026-01-01')`;
   const SETUP = `CREATE DOMAIN span interval; CREATE TYPE pair AS (n int, i span[]);
