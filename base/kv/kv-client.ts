@@ -577,7 +577,7 @@ export interface SessionTxn extends KvTxn {
   lockParent(tableId: number, options: LockOptions): Promise<() => Promise<boolean>>;
 }
 
-export type SchemaListener = (table: TableFence | undefined) => Promise<void>;
+export type SchemaListener = (table: TableFence | 'in doubt' | undefined) => Promise<void>;
 
 /**
  * Runs an encoded scan program over a cursor and returns its encoded result, or undefined if it cannot run the program.
@@ -703,7 +703,7 @@ export interface KvClient {
   /**
    * Registers a listener for cache invalidation. It is called with the new version (0 if dropped) when another node
    * changes a table's schema, and that node waits for it to finish. It is called with undefined when invalidations may
-   * have been missed.
+   * have been missed, and with `in doubt` when a change may also still commit without an invalidation.
    */
   onSchemaChange(listener: SchemaListener): void;
   /**

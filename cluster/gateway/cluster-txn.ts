@@ -562,6 +562,8 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, ConstrainedTxn
       },
       (error: unknown) => {
         if (error instanceof KvError && error.code === 'conflict') this.#outcome = 'aborted';
+        if (error instanceof KvError && error.code === 'ambiguous' && this.fences.hasBumps)
+          this.services.schemaInvalidations.broadcastDoubt();
         this.reservations?.noteFailure(error);
         if (!mayReplay || !isStaleSnapshot(error)) this.#end(true);
         throw error;

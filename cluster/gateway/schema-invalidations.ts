@@ -5,6 +5,9 @@
  * This only spares clients errors and retries. Correctness rests on the schema fences, through which an unreachable
  * node detects the change later. Some changes involve no existing fence, such as a newly created name. To cover these,
  * a node invalidates its whole catalog cache when a peer reconnects.
+ *
+ * A change can also commit without a broadcast: its gateway dies, or does not learn the outcome. The listeners are told
+ * that the schema is *in doubt* in both cases. Gossip makes every node notice a dead peer, not only its neighbors.
  */
 import type { NodeId } from '../../base/ids.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
@@ -27,13 +30,14 @@ export class SchemaInvalidations {
     this.#now = now;
     this.#transport = transport;
     this.#peers = peers;
-    transport.register(MESSAGES.schemaChanged, async ({ tables }): Promise<true> => {
+    transport.register(MESSAGES.schemaChanged, async ({ tables, isInDoubt }): Promise<true> => {
+      if (isInDoubt === true) await this.#notifyListeners('in doubt');
       this.#remember(tables);
       await Promise.all(tables.map((table) => this.#notifyListeners(table)));
       return true;
     });
     transport.onPeerChange((_, isUp) => {
-      if (isUp) void this.#notifyListeners(undefined);
+      void this.#notifyListeners(isUp ? undefined : 'in doubt');
     });
   }
 
@@ -59,7 +63,7 @@ export class SchemaInvalidations {
     }
   }
 
-  async #notifyListeners(table: TableFence | undefined): Promise<void> {
+  async #notifyListeners(table: Parameters<SchemaListener>[0]): Promise<void> {
     await Promise.all(this.#listeners.map((listener) => listener(table)));
   }
 
@@ -69,5 +73,14 @@ export class SchemaInvalidations {
   async broadcast(tables: readonly TableFence[]): Promise<void> {
     this.#remember(tables);
     await this.#transport.askAll(this.#peers(), MESSAGES.schemaChanged, { tables });
+  }
+
+  /** Tells all nodes, including this one, that the outcome of a schema change is unknown. */
+  broadcastDoubt(): void {
+    void this.#notifyListeners('in doubt');
+    void this.#transport.askAll(this.#peers(), MESSAGES.schemaChanged, {
+      tables: [],
+      isInDoubt: true,
+    });
   }
 }

@@ -256,7 +256,7 @@ export const MESSAGES = {
     route: 'gateway to all',
     purpose: 'Announce new notifications for `LISTEN`.',
   }),
-  schemaChanged: call<{ readonly tables: readonly TableFence[] }, true>({
+  schemaChanged: call<{ readonly tables: readonly TableFence[]; readonly isInDoubt?: true }, true>({
     name: 'schema.changed',
     timeoutMs: 1000,
     route: 'gateway to all',

@@ -117,6 +117,7 @@ export class SqlSessionFactory implements SessionFactory {
   readonly subscriptions: SubscriptionScheduler;
   readonly #replication: ReplicationService;
   readonly #databases: NodeDatabases;
+  readonly #invalidator: CatalogInvalidator;
   /** The state of the first database. */
   readonly #shared: SharedState;
   readonly #options: SessionFactoryOptions;
@@ -209,8 +210,8 @@ export class SqlSessionFactory implements SessionFactory {
       this.coord.onRoles(roles);
       this.subscriptions.onRoles(roles);
     };
-    const invalidator = new CatalogInvalidator(kv, () => this.#databases.caches());
-    kv.onSchemaChange((table) => invalidator.invalidate(table));
+    this.#invalidator = new CatalogInvalidator(kv, env.scheduler, () => this.#databases.caches());
+    kv.onSchemaChange((table) => this.#invalidator.invalidate(table));
     answerPeers(this.#shared);
     kv.onProgram(new ProgramServer(programHost(this.#shared)).run);
     kv.onScanProgram(scanRunner(this.#shared));
@@ -247,6 +248,7 @@ export class SqlSessionFactory implements SessionFactory {
   async stop(): Promise<void> {
     const stopped = this.subscriptions.stop();
     this.coord.stop();
+    this.#invalidator.stop();
     this.#shared.watchFeeds.close();
     await Promise.all([
       stopped,

@@ -3,22 +3,42 @@
  * changes a schema notifies all nodes and waits for them before it answers its client. The client therefore never
  * reaches a gateway that has not seen the change. A node that misses a notification must have lost its connection to
  * the sender, so a node clears its caches whenever a peer reconnects.
+ *
+ * A sender that dies may never reconnect, so a node also refreshes its caches when the schema is in doubt. The reads
+ * that refill them wait for the recovery of a prepared change.
  */
+import type { Scheduler, Timer } from '../../../base/env/env.ts';
 import { run } from '../../../base/steps.ts';
-import type { KvClient, TableFence } from '../../../base/kv/kv-client.ts';
-import { KvError } from '../../../base/kv/kv-errors.ts';
+import type { KvClient, SchemaListener, TableFence } from '../../../base/kv/kv-client.ts';
+import { KvError, ignoreKvError } from '../../../base/kv/kv-errors.ts';
 import type { CatalogCache } from './catalog-cache.ts';
 import { ROLES_ID } from '../roles/roles-descriptor.ts';
 import { newestAnywhere, newestIn } from './catalog-reads.ts';
 import { isFixedOid } from '../../types/enumeration.ts';
+
+/**
+ * The delay before each refresh of a schema in doubt. A prepare can reach its leader after a refresh, so the last one
+ * follows the outcome horizon of 60 s, after which leaders reject the prepare (TXN-12).
+ */
+const REFRESH_DELAYS_MS = [0, 2000, 8000, 60_000];
+const RETRY_MS = 1000;
 
 export class CatalogInvalidator {
   readonly #kv: KvClient;
   /** Returns the caches of the databases that the node currently uses. */
   readonly #caches: () => readonly CatalogCache[];
   readonly #signal = new AbortController().signal;
+  readonly #scheduler: Pick<Scheduler, 'after'>;
+  /** The timer of the next or the running refresh. A new doubt replaces it, and starts the series again. */
+  #timer: Timer | undefined;
+  #isStopped = false;
 
-  constructor(kv: KvClient, caches: () => readonly CatalogCache[]) {
+  constructor(
+    kv: KvClient,
+    scheduler: Pick<Scheduler, 'after'>,
+    caches: () => readonly CatalogCache[],
+  ) {
+    this.#scheduler = scheduler;
     this.#kv = kv;
     this.#caches = caches;
   }
@@ -27,7 +47,11 @@ export class CatalogInvalidator {
    * Handles an invalidation. `table` is an object's id and new version, which is 0 if it was dropped. Undefined means
    * that anything may have changed.
    */
-  async invalidate(table: TableFence | undefined): Promise<void> {
+  async invalidate(table: Parameters<SchemaListener>[0]): Promise<void> {
+    if (table === 'in doubt') {
+      this.#scheduleRefresh(0);
+      return;
+    }
     if (table === undefined) {
       for (const cache of this.#caches()) cache.clear();
       // Reload the roles immediately, because sessions are notified of role changes instead of looking them up.
@@ -41,6 +65,39 @@ export class CatalogInvalidator {
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
       for (const cache of this.#caches()) cache.clear();
+    }
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#timer?.cancel();
+  }
+
+  #scheduleRefresh(step: number, delayMs = REFRESH_DELAYS_MS[step]): void {
+    this.#timer?.cancel();
+    if (delayMs === undefined || this.#isStopped) return;
+    const timer = this.#scheduler.after(delayMs, () => {
+      void this.#tryRefresh().then((isDone) => {
+        if (this.#timer !== timer) return;
+        if (isDone) this.#scheduleRefresh(step + 1);
+        else this.#scheduleRefresh(step, RETRY_MS);
+      });
+    });
+    this.#timer = timer;
+  }
+
+  /** Keeps the caches while the catalog is unavailable, because statements on other ranges can still run with them. */
+  async #tryRefresh(): Promise<boolean> {
+    const roles = { tableId: ROLES_ID, version: -1 };
+    try {
+      await this.#reload(roles);
+      if (this.#isStopped) return true;
+      for (const cache of this.#caches()) cache.clear();
+      await this.#reload(roles);
+      return true;
+    } catch (error) {
+      ignoreKvError(error);
+      return false;
     }
   }
 
