@@ -16,12 +16,16 @@ const HEAD = [
 
 /** Returns the promises that a round has broken. The short form does not judge times. */
 export function problemsOf(round: Measured, isShort: boolean): string[] {
-  const { injection, unserved, unreadyMs, recoveryMs, relapseMs } = round;
+  const { injection, unserved, unreadyMs, pauseMs = 0, recoveryMs, relapseMs } = round;
+  const isSlow = (ms: number): boolean => !isShort && ms > RECOVERY_MAX_MS;
   return [
     unserved.length > 0 && `no write during the fault ${describeRoutes(unserved)}`,
     unreadyMs === Infinity && 'a node without a majority stayed ready',
-    !isShort && recoveryMs > RECOVERY_MAX_MS && `the recovery took ${seconds(recoveryMs)}`,
-    !isShort && relapseMs > RECOVERY_MAX_MS && `writes paused again for ${seconds(relapseMs)}`,
+    isSlow(pauseMs) && `the other nodes paused for ${seconds(pauseMs)}`,
+    injection.kind !== 'restart' &&
+      isSlow(recoveryMs) &&
+      `the recovery took ${seconds(recoveryMs)}`,
+    isSlow(relapseMs) && `writes paused again for ${seconds(relapseMs)}`,
   ].flatMap((problem) => (problem === false ? [] : `${injection.name}: ${problem}`));
 }
 
@@ -67,7 +71,7 @@ Errors are those of single-row writes and their logins, with the longest wait fo
 Recovery lasts from the end of the fault until a new write has committed on every range through every node.
 Forgotten connections never work again, so their recovery counts from the moment at which they are forgotten.
 A kill ends when the new process is spawned, so its recovery includes the startup. A pause ends with SIGCONT.
-Every recovery must stay within ${seconds(RECOVERY_MAX_MS)}.
+Every write pause, and every recovery without a startup, must stay within ${seconds(RECOVERY_MAX_MS)}.
 `;
 }
 

@@ -12,7 +12,7 @@ export function killing(
 ): UnnamedInjection {
   return {
     words: `node ${id} ${signal === 'SIGKILL' ? 'killed' : 'shut down'}`,
-    kind: 'process',
+    kind: 'restart',
     lost: [id],
     holdMs: HOLD_MS,
     begin: () => cluster.kill(id, signal),
@@ -23,7 +23,7 @@ export function killing(
 export function pausing(cluster: ProcessCluster, id: number): UnnamedInjection {
   return {
     words: `node ${id} paused`,
-    kind: 'process',
+    kind: 'pause',
     lost: [id],
     holdMs: HOLD_MS,
     begin: () => cluster.signal(id, 'SIGSTOP'),

@@ -6,7 +6,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import type { Route, Write } from './probe-log.ts';
 import type { Probes } from './probes.ts';
 
-/** The target for every recovery. */
+/** The target for a write pause, and for a recovery. */
 export const RECOVERY_MAX_MS = 5000;
 /** A node serves during a fault if it commits on every range within this last part of the fault. */
 const SERVING_WINDOW_MS = 5000;
@@ -19,8 +19,8 @@ export interface Injection {
   /** The row of the report. */
   readonly name: string;
   readonly words: string;
-  /** After a network fault, the lost nodes still run, and must report that they are not ready. */
-  readonly kind: 'network' | 'process';
+  /** The recovery from a restart has no target, because it depends on how much of the log the node must replay. */
+  readonly kind: 'network' | 'pause' | 'restart';
   /** The nodes that cannot serve, because they are cut off, killed or paused. */
   readonly lost: readonly number[];
   /** The ranges that have no majority without the lost nodes. */

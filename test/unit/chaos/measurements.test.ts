@@ -29,7 +29,7 @@ it('measures the pause of each route, up to the end of the fault', () => {
 });
 
 it('judges times only in the full run, and service always', () => {
-  const slow = (kind: 'network' | 'process'): Measured => ({
+  const slow = (kind: Measured['injection']['kind']): Measured => ({
     injection: { name: 'cut', words: '', kind, lost: [], holdMs: 1, begin() {}, end() {} },
     pauseMs: 0,
     unserved: [],
@@ -40,7 +40,10 @@ it('judges times only in the full run, and service always', () => {
     relapseMs: 0,
   });
   expect(problemsOf(slow('network'), false)).toEqual(['cut: the recovery took 5.1 s']);
-  expect(problemsOf(slow('process'), false)).toEqual(['cut: the recovery took 5.1 s']);
+  expect(problemsOf(slow('pause'), false)).toEqual(['cut: the recovery took 5.1 s']);
+  expect(problemsOf({ ...slow('restart'), pauseMs: 5200 }, false)).toEqual([
+    'cut: the other nodes paused for 5.2 s',
+  ]);
   expect(problemsOf({ ...slow('network'), unserved: [SLOW], unreadyMs: Infinity }, true)).toEqual([
     'cut: no write during the fault through node 2 on ranges 0',
     'cut: a node without a majority stayed ready',
