@@ -1,7 +1,7 @@
 /**
- * The shortcuts of the transaction protocol. Each saves round trips or messages, and none changes a result. A node can
- * switch any of them off (`--shortcuts-off`), so that tests and benchmarks can compare both ways. The nodes of a
- * cluster need not agree.
+ * The shortcuts of the transaction protocol. Each saves round trips or messages (ADR 0050), and none weakens isolation.
+ * Optimistic locks can move a wait or an error to COMMIT. A node can switch any of them off (`--shortcuts-off`), so that
+ * tests and benchmarks can compare both ways. The nodes of a cluster need not agree.
  */
 export const SHORTCUTS = [
   /** One round takes the snapshot, and lets the gateway's replicas serve the reads (TXN-29 to TXN-31, TXN-39). */
@@ -18,8 +18,6 @@ export const SHORTCUTS = [
   'covered-reads',
   /** A node of a large cluster pings only a few neighbors, and routes by gossiped hints (NODE-2, LEASE-7). */
   'gossip',
-  /** The requests that a gateway sends to one node in one step travel as one message. Each is handled alone. */
-  'batched-requests',
   /** A commit decision waits briefly for its range's next entry, and outcomes are freed in batches (TXN-12). */
   'batched-decisions',
   /** A range does not vote on a commit that only reads tables which it has promised not to write (TXN-38). */
@@ -32,7 +30,7 @@ export const SHORTCUTS = [
   'partition-fences',
   /** Placement brings together the leaders of ranges that commit together, and moves leaders to their gateways. */
   'gathered-leaders',
-  /** A write to an uncontended table does not wait for its lock or its reservation (TXN-34, TXN-40). */
+  /** A write to an uncontended table does not wait for its lock (TXN-34). */
   'optimistic-locks',
   /** After a conflict in a secondary index, a scan is validated by its conditions on the table's rows (TXN-20). */
   'predicate-reads',
@@ -44,10 +42,13 @@ export const SHORTCUTS = [
   'reused-table-locks',
 ] as const;
 
-export type Shortcut = (typeof SHORTCUTS)[number];
+/** Earlier releases had these too. The flag still accepts them. */
+export const REMOVED_SHORTCUTS = ['batched-requests'] as const;
+
+export type Shortcut = (typeof SHORTCUTS | typeof REMOVED_SHORTCUTS)[number];
 
 /** Whether each shortcut is on. */
-export type Shortcuts = Readonly<Record<Shortcut, boolean>>;
+export type Shortcuts = Readonly<Record<(typeof SHORTCUTS)[number], boolean>>;
 
 export function shortcutsWithout(off: readonly Shortcut[] = []): Shortcuts {
   return Object.fromEntries(SHORTCUTS.map((name) => [name, !off.includes(name)])) as Shortcuts;

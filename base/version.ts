@@ -15,6 +15,10 @@ export const OLDEST_PEER_VERSION = 4;
 
 /** The cluster version from which each feature may be used. No member runs a release below that version. */
 export const SINCE = {
+  /** An older node cannot decode the range requests and replies of range-codec.ts. */
+  rangeCodec: 6,
+  /** An older replica would forget the outcome of a participant that votes last (TXN-12). */
+  lastVotes: 6,
   /** An older node answers no opening round, and rejects a read that is sent beside one. */
   openingRounds: 5,
   /** An older leader expects a statement's text, and cannot run a row program. */

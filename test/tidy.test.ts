@@ -177,6 +177,15 @@ describe('tidy', () => {
     expect(wrong).toEqual([]);
   });
 
+  it('the coordinator follows splits, repeats a commit and sets the snapshot in one place each', () => {
+    const gateway = sources.filter((file) => file.startsWith('cluster/gateway'));
+    const placesOf = (code: RegExp): string[] =>
+      gateway.flatMap((file) => (read(file).match(code) ?? []).map(() => path.basename(file)));
+    expect(placesOf(/const MOVE\w*_MAX\b|let moves\b/g)).toEqual(['by-range.ts']);
+    expect(placesOf(/(?<!function )attemptCommit\(/g)).toEqual(['commit.ts']);
+    expect(read('cluster/gateway/reads/txn-snapshot.ts').match(/#ts = /g)).toHaveLength(1);
+  });
+
   it('comments name their subject', () => {
     const wrong = [...sources, ...tests].flatMap((file) =>
       (read(file).match(NO_SUBJECT) ?? []).map((comment) => `${file}: ${comment}`),

@@ -25,5 +25,5 @@ export interface Presumptions {
    * Makes the checks in the ordinary way, at the transaction's snapshot, and throws the failure of the first wrong one.
    * The unused keys come first. With `'unused'`, the other checks stay presumed.
    */
-  confirm(which: 'unused' | 'all'): Promise<void>;
+  check(which: 'unused' | 'all'): Promise<void>;
 }

@@ -126,7 +126,6 @@ export const PROBES = [
   'replica: discarded',
   'reservation: a cycle dropped it',
   'reservation: a request waited',
-  'opening round: a reservation was not awaited',
   'reservation: an idle holder lost it',
   'reservation: the snapshot was advanced',
   'router: a guessed descriptor was redirected to a new neighbor',

@@ -60,7 +60,6 @@ const requests: Readonly<Record<string, RangeRequest>> = {
     anchor: key,
     participants: undefined,
     span: pointSpan(key),
-    isFirstSend: true,
   },
 };
 

@@ -34,6 +34,7 @@ import type {
 import { KvError, SchemaMismatch } from '../../base/kv/kv-errors.ts';
 import type { LockQueue } from '../../base/kv/lock-queue.ts';
 import type { SpaceAdmin } from '../../base/kv/space-admin.ts';
+import { atKey, describeAt, unlessMoved } from './routing/by-range.ts';
 import type { SendResult } from './routing/range-router.ts';
 import type { RangeReply, ScanRequest, Unrouted } from '../protocol/requests.ts';
 import { ClusterAdvisoryLock } from './locks/advisory-lock.ts';
@@ -64,7 +65,6 @@ import type { KeyLease } from '../../base/kv/key-lease.ts';
 const LATEST_ROWS = 1000;
 const LATEST_BYTES = 512 * 1024;
 const SYSTEM_TXN_BYTES = 1 << 20;
-const ADMIN_TRIES = 50;
 /** How far the closed timestamp is assumed to lag behind the clock until the real one is known. */
 const ASSUMED_CLOSED_LAG_MS = 5000;
 
@@ -121,7 +121,7 @@ export class ClusterKvClient implements KvClient {
     signal: AbortSignal,
   ): Promise<boolean> {
     const options = { timeoutMs: REQUEST_TIMEOUT_MS, cancellation: cancellationOf(signal) };
-    return areSpansUnchanged(this.#services, spans, { from, to, options });
+    return areSpansUnchanged(this.#services, spans, from, to, options);
   }
 
   leaderOf(k: Key): NodeId | undefined {
@@ -389,20 +389,9 @@ export class ClusterKvClient implements KvClient {
   }
 
   async #describeAt(at: Key, signal: AbortSignal): Promise<RangeInfo> {
-    for (let tries = 0; tries < ADMIN_TRIES; tries++) {
-      const { router, env } = this.#services;
-      const options = { timeoutMs: REQUEST_TIMEOUT_MS, cancellation: cancellationOf(signal) };
-      const reply = await router.send(router.find(at), { kind: 'describe' }, options);
-      if (reply.kind === 'described') {
-        const { descriptor } = reply;
-        router.learn([descriptor, ...reply.neighbours]);
-        if (descriptor.start <= at && at < descriptor.end) {
-          return { ...descriptor, leader: reply.leader, sizeBytes: reply.sizeBytes };
-        }
-      }
-      await env.scheduler.sleep(20);
-    }
-    throw new KvError('unavailable', 'the range could not be found');
+    const options = { timeoutMs: REQUEST_TIMEOUT_MS, cancellation: cancellationOf(signal) };
+    const { descriptor, leader, sizeBytes } = await describeAt(this.#services, at, options);
+    return { ...descriptor, leader, sizeBytes };
   }
 
   async transferLeader(range: RangeId, to: NodeId, signal: AbortSignal): Promise<void> {
@@ -421,16 +410,10 @@ export class ClusterKvClient implements KvClient {
   }
 
   async #admin(at: Key, request: Unrouted, signal: AbortSignal): Promise<RangeReply> {
-    for (let tries = 0; tries < ADMIN_TRIES; tries++) {
-      const { router, env } = this.#services;
-      const options = { timeoutMs: REQUEST_TIMEOUT_MS, cancellation: cancellationOf(signal) };
-      const reply = await router.send(router.find(at), request, options);
-      if (reply.kind !== 'moved') return reply;
-      await env.scheduler.sleep(20);
-    }
-    throw new KvError(
-      'unavailable',
-      'the range was split, merged or moved too often during the request',
+    const { router } = this.#services;
+    const options = { timeoutMs: REQUEST_TIMEOUT_MS, cancellation: cancellationOf(signal) };
+    return atKey(router, at, async (range) =>
+      unlessMoved(await router.send(range, request, options)),
     );
   }
 }

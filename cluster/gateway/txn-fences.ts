@@ -3,7 +3,8 @@
  * with which its writes were planned. The commit verifies the planned versions. Both kinds carry a write sequence
  * number, so that ROLLBACK TO can drop them.
  */
-import type { NewFence, TableFence } from '../../base/kv/kv-client.ts';
+import type { NewFence, TableFence, FencedKey } from '../../base/kv/kv-client.ts';
+import type { Key } from '../../base/span.ts';
 
 interface Numbered extends TableFence {
   readonly seq: number;
@@ -104,4 +105,18 @@ export class TxnFences {
     this.#bumps = this.#bumps.filter(({ seq }) => seq <= writeSeq);
     this.#planned = this.#planned.filter(({ seq }) => seq < writeSeq);
   }
+}
+
+/** Groups keys by their table and its schema version. */
+export function byTable<Item extends FencedKey>(
+  items: readonly Item[],
+): Iterable<{ keys: Key[]; first: Item }> {
+  const groups = new Map<string, { keys: Key[]; first: Item }>();
+  for (const item of items) {
+    const name = `${item.table.tableId} ${item.table.version}`;
+    const group = groups.get(name);
+    if (group === undefined) groups.set(name, { keys: [item.key], first: item });
+    else group.keys.push(item.key);
+  }
+  return groups.values();
 }

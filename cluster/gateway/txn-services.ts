@@ -104,9 +104,5 @@ export class IdSource {
   }
 }
 
-/** How many `moved` replies a request tolerates before it fails, and the pause before each retry. */
-export const MOVES_MAX = 50;
-export const MOVED_PAUSE_MS = 5;
-
 /** The timeout for a range request that may wait for replication, but not for a lock. */
 export const REQUEST_TIMEOUT_MS = MESSAGES.range.timeoutMs;

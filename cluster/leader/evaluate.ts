@@ -91,6 +91,9 @@ function dispatch(
       return forgetOutcome(replica, leader, request);
     case 'release':
       return releaseLocks(leader, request);
+    case 'progress':
+      leader.reservations.noteProgress(request.txnId);
+      return { kind: 'done' };
     case 'recordReads':
       return recordReads(replica, leader, request);
     case 'unlock':

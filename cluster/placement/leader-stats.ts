@@ -7,6 +7,7 @@
 import type { NodeId } from '../../base/ids.ts';
 import type { Span } from '../../base/span.ts';
 import type { RangeRequest, Write } from '../protocol/requests.ts';
+import { isOnlyParticipant } from '../protocol/requests.ts';
 import { KeySamples } from './key-samples.ts';
 import type { Traffic } from './split-choice.ts';
 import { REQUEST_TRAITS } from '../protocol/request-traits.ts';
@@ -53,9 +54,8 @@ export class LeaderStats {
     if (role === 'other') return;
     if (role === 'commit') this.#commits++;
     if (request.kind === 'prepare') {
-      if (!request.onePhase) this.#shared++;
-      if (!request.onePhase && request.participants)
-        this.partners.note(request.span, request.participants);
+      if (!isOnlyParticipant(request)) this.#shared++;
+      if (request.participants) this.partners.note(request.span, request.participants);
     } else if (request.kind === 'get' || request.kind === 'lock') {
       if (this.#readKeys.isDue()) this.#readKeys.note(request.keys.slice(0, SAMPLED_ROWS_MAX));
     } else if (request.kind === 'scan' && this.#readKeys.isDue()) {

@@ -6,7 +6,7 @@ import { type ByteReader, type ByteWriter, ByteDecodeError } from '../../base/by
 import { type NodeId, NODE_ID_MAX, nodeId } from '../../base/ids.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
 import type { NewFence } from '../../base/kv/kv-client.ts';
-import type { LockGrant, LogPosition, RangeRequest, Write } from './requests.ts';
+import type { LogPosition, Write } from './requests.ts';
 import {
   readList,
   writeFences,
@@ -14,11 +14,6 @@ import {
   writeValue,
   readValue,
 } from '../../base/kv/field-codec.ts';
-
-export function writeRoute(out: ByteWriter, request: RangeRequest): void {
-  out.varint(request.rangeId);
-  out.varint(request.generation);
-}
 
 /** Log indexes start at 1, so index 0 encodes an undefined position. */
 export function writePosition(out: ByteWriter, position: LogPosition | undefined): void {
@@ -52,22 +47,6 @@ export function readNewFences(reader: ByteReader): NewFence[] {
   return readFences(reader).map((fence) => ({ ...fence, keepsReads: reader.u8() === 1 }));
 }
 
-export function writeGrant(out: ByteWriter, grant: LockGrant): void {
-  out.varint(grant.rangeId);
-  out.varint(grant.generation);
-  out.varint(grant.term);
-  out.varint(grant.epoch);
-}
-
-export function readGrant(reader: ByteReader): LockGrant {
-  return {
-    rangeId: reader.varint(),
-    generation: reader.varint(),
-    term: reader.varint(),
-    epoch: reader.varint(),
-  };
-}
-
 export function writeWrites(out: ByteWriter, writes: readonly Write[]): void {
   out.varint(writes.length);
   for (const { key, value } of writes) {
@@ -81,10 +60,4 @@ export const readWrites = (reader: ByteReader): Write[] => readList(reader, read
 export function readWrite(reader: ByteReader): Write {
   const key = reader.key();
   return { key, value: readValue(reader) ?? null };
-}
-
-export function oneOf<T>(all: readonly T[], index: number): T {
-  const value = all[index];
-  if (value === undefined) throw new ByteDecodeError('enum index out of range');
-  return value;
 }

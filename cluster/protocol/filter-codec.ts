@@ -1,5 +1,5 @@
 /**
- * Encodes the filters of a request's reads (TXN-20). They come last, and are omitted if no read has one.
+ * Encodes the filters of a request's reads (TXN-20).
  *
  * Each read has a filter number, or 0 for no filter. A filter's bytes follow the first use of its number.
  */

@@ -59,36 +59,22 @@ import type {
   SnapshotRequest,
   SnapshotStaged,
 } from './bodies/snapshots.ts';
+import { REPLY, REQUEST } from './range-codec.ts';
 import type { RangeDescriptor } from './range-descriptor.ts';
-import { readReply, writeReply } from './reply-codec.ts';
-import { readRequest, writeRequest } from './request-codec.ts';
 import type { RangeReply, RangeRequest } from './requests.ts';
 import { SINCE } from '../../base/version.ts';
-import { listOf } from '../transport/body-codec.ts';
 
 /** A scan step may be blocked by an undecided transaction or a stalled node. */
 const SCAN_STEP_TIMEOUT_MS = 2000;
-
-const REQUEST_CODEC = { write: writeRequest, read: readRequest };
-const REPLY_CODEC = { write: writeReply, read: readReply };
 
 export const MESSAGES = {
   range: call<RangeRequest, RangeReply>({
     name: 'range',
     timeoutMs: 8000,
-    request: REQUEST_CODEC,
-    reply: REPLY_CODEC,
+    request: REQUEST,
+    reply: REPLY,
     route: 'gateway to leader',
     purpose: 'Read, lock or commit in a range. The timeout depends on the request.',
-  }),
-  ranges: call<readonly RangeRequest[], readonly RangeReply[]>({
-    name: 'ranges',
-    since: SINCE.batches,
-    timeoutMs: 8000,
-    request: listOf(REQUEST_CODEC),
-    reply: listOf(REPLY_CODEC),
-    route: 'gateway to leader',
-    purpose: 'Carry several `range` requests. The reply waits for all of them.',
   }),
   openSnapshot: call<OpeningRequest, OpeningReply | undefined>({
     name: 'snapshot.open',

@@ -17,30 +17,26 @@ import type { RangeDescriptor } from './range-descriptor.ts';
 import type { BoundProgram } from '../../base/kv/row-programs.ts';
 import type { CommitObstacle } from '../../base/kv/kv-errors.ts';
 
-interface Routed {
+export interface Routed {
   readonly rangeId: number;
   readonly generation: number;
 }
 
-/**
- * Asks the leader to reserve what a read covers before it reads (TXN-22). The request must have `openedBy`, because
- * the reservation is encoded after that field.
- */
+/** Asks the leader to reserve what a read covers before it reads (TXN-22). The read must have `openedBy` or `isEarly`. */
 export interface Reservation {
   readonly txnId: TxnId;
-  /** The mode `active` reserves and reads nothing. It reports that the transaction is not idle. */
-  readonly mode: ReservationMode | 'active';
+  readonly mode: ReservationMode;
   readonly timeoutMs: number;
   readonly isWholeTable: boolean;
-  /** Grants the reservation at once. Version 4 may ignore this, and wait for a bounded time. */
+  /** Grants the reservation at once. */
   readonly isNoWait: boolean;
   /**
    * True if `ts` is the transaction's snapshot. `openedAt` in the reply is then above it only if the data has changed.
    */
   readonly hasSnapshot: boolean;
   /**
-   * The read's filter (`ReservedRows`). Rows that it excludes are not reserved. With `isRestricted`, which version 4
-   * may ignore, neither are rows that the leader cannot test.
+   * The read's filter (`ReservedRows`). Rows that it excludes are not reserved. With `isRestricted`,
+   * neither are rows that the leader cannot test.
    */
   readonly filter:
     | { readonly id: string; readonly bytes: Uint8Array; readonly isRestricted: boolean }
@@ -207,8 +203,8 @@ export interface DeferredProgram {
 }
 
 /**
- * Asks a participant to validate a transaction and vote on its commit (TXN-7, TXN-8). With `onePhase`, the range is the
- * only participant, and a single log entry commits the transaction.
+ * Asks a participant to validate a transaction and vote on its commit (TXN-7, TXN-8). With `onePhase`, the range votes
+ * alone or last, and a single log entry commits the transaction.
  */
 export interface PrepareRequest extends Routed {
   readonly kind: 'prepare';
@@ -251,25 +247,18 @@ export interface PrepareRequest extends Routed {
   readonly stagedParts: number;
   /** A key in the anchor range, the participant whose prepare record lists all participants. */
   readonly anchor: Key;
-  /** The spans of all participants. Set only in the request to the anchor range. */
+  /** The spans of all participants. Set only in the request to the anchor range, and only if there are several. */
   readonly participants: readonly Span[] | undefined;
   /** The part of the key space that this participant votes for. */
   readonly span: Span;
-  /**
-   * True if this prepare has not been sent before. A refusal is final only in that case (TXN-11). Gateways currently
-   * always set it, and leaders do not read it.
-   */
-  readonly isFirstSend: boolean;
-  /** Asks for `RefusedReply.backdateTo` if a read is no longer valid (TXN-24). Version 4 may ignore this field. */
+  /** Set for a participant that votes last: the highest timestamp of the others, which have all prepared. */
+  readonly othersTs?: Timestamp | undefined;
+  /** Asks for `RefusedReply.backdateTo` if a read is no longer valid (TXN-24). */
   readonly mayBackdate?: boolean | undefined;
-  /**
-   * The timestamp of a backdated attempt, at which every participant must prepare. It requires `mayBackdate`. Version 4
-   * may refuse such a request as `moved`.
-   */
+  /** The timestamp of a backdated attempt, at which every participant must prepare. It requires `mayBackdate`. */
   readonly commitAt?: Timestamp | undefined;
-  /** Allows an `EarlyReply` (TXN-32). It needs `SINCE.earlyReplies`. */
+  /** Allows an `EarlyReply` (TXN-32). */
   readonly acceptsEarlyReply?: boolean | undefined;
-  /** Requires `SINCE.presumedChecks`. */
   readonly presumed?: PresumedPart | undefined;
 }
 
@@ -316,8 +305,6 @@ export interface RunRequest extends Routed {
  */
 export interface StageRequest extends Routed {
   readonly kind: 'stage';
-  /** True if the sender handles the refusal `splitDue`. Version 4 does not. */
-  readonly waitsForSplit?: boolean;
   readonly attemptId: AttemptId;
   /** Sequence number of the part within this range, starting at 0. */
   readonly part: number;
@@ -355,7 +342,7 @@ export interface VoteRequest extends Routed {
 export interface ForgetRequest extends Routed {
   readonly kind: 'forget';
   readonly attemptId: AttemptId;
-  /** More attempts of which the same is true. Version 4 sends none. */
+  /** More attempts of which the same is true. */
   readonly others?: readonly AttemptId[];
   readonly span: Span;
 }
@@ -375,9 +362,15 @@ export interface ReleaseRequest extends Routed {
   readonly txnId: TxnId;
 }
 
+/** Reports that a transaction with reservations in this range is not idle (TXN-22). */
+interface ProgressRequest extends Routed {
+  readonly kind: 'progress';
+  readonly txnId: TxnId;
+}
+
 /**
  * Asks the leader to record reads, because the transaction may have to be backdated (TXN-24). `spans` are what it has
- * scanned in this range at `readTs`. The request may have no effect in version 4.
+ * scanned in this range at `readTs`.
  */
 export interface RecordReadsRequest extends Routed {
   readonly kind: 'recordReads';
@@ -449,6 +442,7 @@ export type RangeRequest =
   | VoteRequest
   | ForgetRequest
   | ReleaseRequest
+  | ProgressRequest
   | RecordReadsRequest
   | UnlockRequest
   | CheckGrantRequest
@@ -511,7 +505,7 @@ export interface ValuesReply {
   readonly openedAt?: Timestamp | undefined;
   /** How long a read with a reservation has waited for it. */
   readonly waitedMs?: number | undefined;
-  /** Set with `openedAt` if a transaction of another gateway holds row locks here (TXN-34). Version 4 omits this. */
+  /** Set with `openedAt` if a transaction of another gateway holds row locks here (TXN-34). */
   readonly hasWriters?: boolean | undefined;
 }
 export interface RowsReply {
@@ -537,7 +531,7 @@ export interface PackedReply extends Pick<
 export interface LockedValue {
   readonly value: Uint8Array | undefined;
   readonly isGranted: boolean;
-  /** Set if SKIP LOCKED passed over a free row that is newer than the snapshot. Version 4 may omit it. */
+  /** Set if SKIP LOCKED passed over a free row that is newer than the snapshot. */
   readonly isChanged?: boolean;
 }
 export interface LockedReply {
@@ -555,11 +549,11 @@ export interface LockedReply {
   readonly isGather: boolean;
   /** True if the request waited in a lock queue or for a pending write. */
   readonly hasWaited: boolean;
-  /** True if it waited for a transaction that had not begun to commit. Version 4 omits this. */
+  /** True if it waited for a transaction that had not begun to commit. */
   readonly hasCollided?: boolean | undefined;
-  /** True if such a transaction of another gateway holds any row locks in the range. Version 4 omits this. */
+  /** True if such a transaction of another gateway holds any row locks in the range. */
   readonly hasOverlap?: boolean | undefined;
-  /** True if no previous lock holder in the range has committed above `readTs`. Version 4 omits this. */
+  /** True if no previous lock holder in the range has committed above `readTs`. */
   readonly hasNoLaterCommit?: boolean | undefined;
   /** A key inside a read that is no longer valid, if the leader found one. */
   readonly changedKey?: Key | undefined;
@@ -642,8 +636,8 @@ export interface RefusedReply {
   readonly obstacle?: CommitObstacle | undefined;
   /** The undecided attempt that has caused a `conflict`. Its gateway may know that it is aborted. */
   readonly blockedBy?: AttemptId;
-  /** The highest timestamp at which the range would accept the commit (TXN-24). Version 4 may omit it. */
-  readonly backdateTo?: Timestamp;
+  /** The highest timestamp at which the range would accept the commit (TXN-24). */
+  readonly backdateTo?: Timestamp | undefined;
 }
 /**
  * The request was proposed, but leadership was lost before it was applied, so it may or may not take effect. The sender
@@ -730,4 +724,12 @@ export type ReadReply = ValuesReply | RowsReply | PackedReply;
 
 export function isRead(reply: RangeReply): reply is ReadReply {
   return reply.kind === 'values' || reply.kind === 'rows' || reply.kind === 'packed';
+}
+
+/** False if the attempt has prepare records, here or in other ranges, which block their keys while it waits. */
+export function isOnlyParticipant({
+  onePhase,
+  othersTs,
+}: Pick<PrepareRequest, 'onePhase' | 'othersTs'>): boolean {
+  return onePhase && othersTs === undefined;
 }

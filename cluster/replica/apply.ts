@@ -10,6 +10,7 @@ import type { MaybePromise } from '../../base/maybe-promise.ts';
 import { thenMaybe } from '../../base/maybe-promise.ts';
 import type { AttemptId } from '../../base/ids.ts';
 import { rangeId } from '../../base/ids.ts';
+import { isBroken } from '../../base/sim-hooks/mutant.ts';
 import type { Key, Span } from '../../base/span.ts';
 import { pointSpan, spanContains } from '../../base/span.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
@@ -130,10 +131,12 @@ function abortIfPartsAreGone(
 }
 
 function applyCommit(state: RangeState, mvcc: Mvcc, command: CommitCommand): MaybePromise<Applied> {
-  const { attemptId, ts } = command;
+  const { attemptId, ts, participants } = command;
   abortIfPartsAreGone(state, command);
   if (state.outcomes.has(attemptId)) return NOTHING;
-  const outcome = { commitTs: ts, isFree: true, participants: undefined };
+  // TXN-12: other participants learn the outcome from here, so it is kept until all have confirmed it.
+  const isFree = participants === undefined || isBroken('TXN-12 last vote');
+  const outcome = { commitTs: ts, isFree, participants };
   mvcc.apply(command.writes, ts, attemptId);
   if (command.stagedParts === 0) {
     state.decide(attemptId, outcome);

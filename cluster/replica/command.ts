@@ -36,6 +36,8 @@ export interface CommitCommand {
   readonly writes: readonly Write[];
   /** Number of parts staged earlier for this attempt. They commit together with `writes`. */
   readonly stagedParts: number;
+  /** The spans of all participants, if the others have prepared and this entry decides for them (`SINCE.lastVotes`). */
+  readonly participants?: readonly Span[] | undefined;
 }
 /**
  * TXN-7: the prepare record, which is a participant's "yes" vote in two-phase commit. It holds the writes and the read
@@ -246,6 +248,7 @@ function encodeFields(out: ByteWriter, command: Command): void {
       out.key(command.attemptId);
       writeWrites(out, command.writes);
       out.varint(command.stagedParts);
+      if (command.participants !== undefined) writeSpans(out, command.participants);
       return;
     case 'prepare':
       encodePrepare(out, command);
@@ -292,7 +295,9 @@ function decodeFields(reader: ByteReader, kind: Command['kind'], ts: Timestamp):
     case 'commit': {
       const attemptId = reader.key() as string as AttemptId;
       const writes = readWrites(reader);
-      return { kind, ts, attemptId, writes, stagedParts: reader.varint() };
+      const stagedParts = reader.varint();
+      const participants = reader.remaining > 0 ? readSpans(reader) : undefined;
+      return { kind, ts, attemptId, writes, stagedParts, participants };
     }
     case 'prepare':
       return decodePrepare(reader, ts);

@@ -17,6 +17,7 @@ import type { MaybePromise } from '../../base/maybe-promise.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
 import { TICKS_PER_MS } from '../../base/timestamp.ts';
 import type { RangeReply, RangeRequest } from '../protocol/requests.ts';
+import { isOnlyParticipant } from '../protocol/requests.ts';
 import type { RaftGroup } from './raft-group.ts';
 
 const WAIT_MAX_MS = 2000;
@@ -119,7 +120,7 @@ export class FlowControl {
   }
 
   #waitMaxMs(request: RangeRequest): number {
-    if (request.kind === 'prepare' && !request.onePhase) return SHORT_WAIT_MAX_MS;
+    if (request.kind === 'prepare' && !isOnlyParticipant(request)) return SHORT_WAIT_MAX_MS;
     if (request.kind !== 'stage') return WAIT_MAX_MS;
     const ageMs = (this.#ports.readHlc() - attemptTime(request.attemptId)) / TICKS_PER_MS;
     return Math.abs(ageMs) > LONG_ATTEMPT_MS ? SHORT_WAIT_MAX_MS : WAIT_MAX_MS;

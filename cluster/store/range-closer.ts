@@ -29,7 +29,7 @@ export interface RangeCloserPorts {
   readonly store: Pick<Store, 'group' | 'inKeyOrder'>;
   /** Returns whether this node accepts Raft and clock messages from the peer. */
   readonly accepts: (peer: NodeId) => boolean;
-  readonly contention: { readonly openWriters: number; noteAnnouncement(): void };
+  readonly contention: { readonly openWriters: number };
 }
 
 export class RangeCloser {
@@ -55,7 +55,6 @@ export class RangeCloser {
   #answer(from: NodeId, request: OpeningRequest): OpeningReply | undefined {
     const { hlc, clock, store, accepts, contention } = this.#ports;
     hlc.forward(request.ts);
-    if (request.isAnnouncement === true) contention.noteAnnouncement();
     const ts = accepts(from) ? clock.reading() : undefined;
     if (ts === undefined) return undefined;
     const { highestSeen } = hlc;

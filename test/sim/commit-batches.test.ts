@@ -1,4 +1,4 @@
-/** Tests that commits across ranges pay for messages by node, and for `forget` entries by batch. */
+/** Tests that commits across ranges pay for `forget` entries by batch. */
 import { afterEach, expect, it, vi } from 'vitest';
 import { must } from '../../base/assert.ts';
 import type { Shortcut } from '../../base/shortcuts.ts';
@@ -42,12 +42,12 @@ async function measure(shortcutsOff: readonly Shortcut[]): Promise<Record<string
   return counts;
 }
 
-it('sends one message for all ranges of a node, and frees outcomes in batches', async () => {
-  expect(await measure([])).toEqual({ prepare: 5, resolve: 5, forget: 1, forgetEntries: 2 });
+it('frees outcomes in batches', async () => {
+  expect(await measure([])).toEqual({ prepare: 10, resolve: 10, forget: 2, forgetEntries: 2 });
 });
 
-it('sends every request alone without the shortcuts', async () => {
-  const counts = await measure(['batched-requests', 'batched-decisions']);
+it('frees each outcome alone without the shortcut', async () => {
+  const counts = await measure(['batched-decisions']);
   expect(counts).toEqual({ prepare: 10, resolve: 10, forget: 10, forgetEntries: 10 });
 });
 

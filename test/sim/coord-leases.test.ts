@@ -178,12 +178,14 @@ describe('the expiry of leases', () => {
     const commit = must(Object.getOwnPropertyDescriptor(ClusterTxn.prototype, 'commit'));
     let abortsLeft = 4;
     vi.spyOn(ClusterTxn.prototype, 'commit').mockImplementation(function (this: ClusterTxn) {
-      if (abortsLeft === 0 || !this.reads.tables.includes(tableId))
+      if (abortsLeft === 0 || !this.footprint.reads.tables.includes(tableId))
         return (commit.value as ClusterTxn['commit']).call(this);
       abortsLeft--;
       if (cause === 'leader changes') throw new LeaderChange('a row lock was lost');
-      const renewal = this.reads.spans().find(({ start }) => tableIdOf(start) === renewalsId);
-      throw this.reads.conflictAt(must(renewal).start);
+      const renewal = this.footprint.reads
+        .spans()
+        .find(({ start }) => tableIdOf(start) === renewalsId);
+      throw this.footprint.reads.conflictAt(must(renewal).start);
     });
     await coord.setting.world.run(BOUND_MS + 22_000);
     expect([abortsLeft, coord.warnings, await client.ask(LEASES)]).toEqual([0, [], '0']);

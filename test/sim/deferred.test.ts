@@ -267,7 +267,7 @@ describe('a deferred update of a contended row', () => {
     expect(output).toEqual(['COMMIT', '40P01']);
   });
 
-  it('is run before the commit of a transaction over two ranges', async () => {
+  it('stays deferred only in the last of two ranges with such updates', async () => {
     const { at, clients } = await start(8);
     const [here, one] = clients;
     await at.all(here, ['ALTER TABLE t SPLIT AT VALUES (2)']);
@@ -275,7 +275,12 @@ describe('a deferred update of a contended row', () => {
     await at.all(one, [add(3, 0), add(3, 0)]);
     const texts = ['BEGIN', add(1, 1), add(2, 2), 'COMMIT'];
     const counted = await at.counted(at.others[0], () => at.all(one, texts));
-    expect(counted).toMatchObject({ changesDeferred: 2, deferralsUndone: 1, txnsTwoPhase: 1 });
+    expect(counted).toMatchObject({
+      changesDeferred: 2,
+      rangeLocksRemote: 1,
+      deferralsUndone: 0,
+      txnsTwoPhase: 1,
+    });
     expect(await at.all(here, [read(1), read(2)])).toEqual(['SELECT 1 1', 'SELECT 1 2']);
   });
 

@@ -1,4 +1,4 @@
-/** What travels beside a transaction's opening round: its first lock (TXN-39), and its announcement (TXN-40). */
+/** What travels beside a transaction's opening round: its first lock (TXN-39), and its first reservation. */
 import { describe, expect, it } from 'vitest';
 import { nodeId } from '../../base/ids.ts';
 import type { Rule } from '../../base/sim-hooks/mutant.ts';
@@ -94,31 +94,21 @@ describe('a first lock', () => {
 describe('a block that reads rows and writes them back', () => {
   const BLOCK = [read(1), read(10), set(10, 1), read(150), set(150, 1)];
 
-  it('waits for no reservation if it is the only writer', async () => {
-    const trips = [];
-    for (const shortcutsOff of [[], ['optimistic-locks']] as const) {
-      const { client, warmTrips } = await start(3, { shortcutsOff });
-      trips.push(await warmTrips(client, BLOCK));
-    }
-    expect(trips).toEqual([1, 5]);
-  });
-
   /** Two blocks read one row, and each adds one to it. Returns how they end, and the row. */
-  const twoIncrements = (otherNode: number, broken?: Rule): Promise<string[]> =>
-    withBroken(broken, async () => {
-      const { at, all, client, warmTrips } = await start();
-      const other = await at.connect(otherNode);
-      for (const each of [other, client]) await warmTrips(each, BLOCK);
-      const increment = async (each: Client): Promise<string> => {
-        const n = Number((await each.run(read(10))).split(' ').at(-1));
-        await new Promise((resolve) => at.world.after(50, () => resolve(undefined)));
-        await each.run(set(10, n + 1));
-        return each.run('commit');
-      };
-      for (const each of [client, other]) await all(each, ['begin', read(1)]);
-      const ends = await at.world.settle(Promise.all([other, client].map(increment)));
-      return [...ends.sort(), ...(await all(client, [read(10)]))];
-    });
+  const twoIncrements = async (otherNode: number): Promise<string[]> => {
+    const { at, all, client, warmTrips } = await start();
+    const other = await at.connect(otherNode);
+    for (const each of [other, client]) await warmTrips(each, BLOCK);
+    const increment = async (each: Client): Promise<string> => {
+      const n = Number((await each.run(read(10))).split(' ').at(-1));
+      await new Promise((resolve) => at.world.after(50, () => resolve(undefined)));
+      await each.run(set(10, n + 1));
+      return each.run('commit');
+    };
+    for (const each of [client, other]) await all(each, ['begin', read(1)]);
+    const ends = await at.world.settle(Promise.all([other, client].map(increment)));
+    return [...ends.sort(), ...(await all(client, [read(10)]))];
+  };
 
   it.each([1, 2, 3])('waits for another such block on node %i', async (node) => {
     expect(await twoIncrements(node)).toEqual(['COMMIT', 'COMMIT', 'SELECT 1 3']);
@@ -131,10 +121,6 @@ describe('a block that reads rows and writes them back', () => {
     await all(holder, ['begin', read(150), set(151, 2)]);
     at.world.after(100, () => void holder.run('commit'));
     expect((await all(client, ['begin', read(150), read(151)])).at(-1)).toBe('SELECT 1 2');
-  });
-
-  it('fails if it ignores that block', async () => {
-    expect((await twoIncrements(2, 'TXN-40')).at(-1)).toBe('SELECT 1 2');
   });
 });
 

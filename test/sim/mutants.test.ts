@@ -38,6 +38,8 @@ const DIRECTED_TESTS: Readonly<Record<Rule, Scenario | `${string}.test.ts`>> = {
   'RANGE-7': 'partition-groups.test.ts',
   'RANGE-8 move': 'parent-locks.test.ts',
   'RANGE-8': 'parent-locks.test.ts',
+  'TXN-8 last vote': 'last-vote.test.ts',
+  'TXN-12 last vote': 'last-vote.test.ts',
   'TXN-24': 'backdated-commits.test.ts',
   'TXN-29': 'opening-rounds.test.ts',
   'TXN-30 in flight': 'opening-rounds.test.ts',
@@ -57,7 +59,6 @@ const DIRECTED_TESTS: Readonly<Record<Rule, Scenario | `${string}.test.ts`>> = {
   'TXN-38': 'read-leases.test.ts',
   'TXN-39 holders': 'first-round.test.ts',
   'TXN-39': 'first-round.test.ts',
-  'TXN-40': 'first-round.test.ts',
   'XID-1': 'transaction-ids.test.ts',
 };
 

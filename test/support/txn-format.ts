@@ -160,6 +160,7 @@ export function requestWords(
       return 'unlock all';
     case 'unlock':
       return `unlock ${list(request.keys.map(itemOf))}`;
+    case 'progress':
     case 'stage':
     case 'forget':
     case 'blockers':
@@ -181,7 +182,7 @@ export function replyWords(request: RangeRequest, reply: RangeReply): string | u
     case 'packed':
       return list(reply.parts.flatMap(unpacked).map(({ key, value }) => rowWord(key, value)));
     case 'locked': {
-      if (request.kind !== 'lock') return undefined;
+      if (request.kind !== 'lock') return 'locked';
       const rows = list(request.keys.map((key, i) => rowWord(key, reply.rows[i]?.value)));
       const isNew = request.isOpening ? reply.isGather : reply.newestTs > request.readTs;
       return `${rows}, locked${isNew ? `; snapshot ${timeWord(reply.hlc)}` : ''}`;

@@ -5,6 +5,7 @@
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import type { WaitReport } from '../../cluster/protocol/bodies/locks.ts';
+import type { OpeningReply } from '../../cluster/protocol/bodies/opening-rounds.ts';
 import type { RaftGroup } from '../../cluster/store/raft-group.ts';
 import type { PrepareRequest, RangeReply, RangeRequest } from '../../cluster/protocol/requests.ts';
 import { decodeCommand } from '../../cluster/replica/command.ts';
@@ -99,6 +100,8 @@ export class TxnTrace {
     transport.call = (to, method, body, options) => {
       const answer = call(to, method, body, options);
       if (method.name === 'range') this.#follow(id, body as RangeRequest, answer);
+      if (method.name === 'snapshot.open')
+        this.#followOpening(id, to, answer as Promise<OpeningReply | undefined>);
       return answer;
     };
     const cast = transport.cast.bind(transport);
@@ -174,6 +177,18 @@ export class TxnTrace {
       if (code === 'aborted') this.print(`${party} cancels the request to ${range}`);
       else this.print(`${party} gets no reply from ${range}: ${message}`);
     });
+  }
+
+  #followOpening(from: number, to: number, answer: Promise<OpeningReply | undefined>): void {
+    this.print(`node ${from} -> node ${to}: read your clock, and close your ranges`);
+    const print = (reply: OpeningReply | undefined): void => {
+      if (reply === undefined) return;
+      const closed = reply.closed.map(({ rangeId }) => this.#nameOf(rangeId)).join(', ');
+      this.print(
+        `node ${to} -> node ${from}: has seen ${timeWord(reply.highestSeen)}; ${closed || 'nothing'} is closed at ${timeWord(reply.ts)}`,
+      );
+    };
+    answer.then(print, () => undefined);
   }
 
   #reportWaits(from: number, { waits }: WaitReport): void {

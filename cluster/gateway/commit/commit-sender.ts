@@ -13,7 +13,6 @@ import { isPromise } from '../../../base/maybe-promise.ts';
 import type { Shortcuts } from '../../../base/shortcuts.ts';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
-import { SINCE } from '../../../base/version.ts';
 import type { QuorumClock } from '../../clock/quorum-clock.ts';
 import type { RelayedGathers } from '../../clock/relayed-gathers.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
@@ -47,7 +46,6 @@ export interface CommitSenderPorts {
   readonly clock: QuorumClock;
   readonly relays: RelayedGathers;
   readonly shortcuts: Shortcuts;
-  readonly version: { readonly current: number };
   readonly logOf: (range: RangeId) => LocalLog | undefined;
 }
 
@@ -63,10 +61,10 @@ export class CommitSender {
 
   /** Returns the value for the request field of the same name. */
   acceptsEarlyReply({ rangeId }: RangeDescriptor): boolean {
-    const { shortcuts, version, env, router, clock } = this.#ports;
+    const { shortcuts, env, router, clock } = this.#ports;
     const leader = router.leaderOf(rangeId);
     if (leader === undefined || !clock.isMajorityWith(leader)) return false;
-    if (!shortcuts['early-reply'] || version.current < SINCE.earlyReplies) return false;
+    if (!shortcuts['early-reply']) return false;
     return env.clock.monotonicMs() >= this.#pausedUntilMs;
   }
 

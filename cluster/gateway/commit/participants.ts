@@ -1,260 +1,133 @@
-/**
- * Determines the participants of a commit: groups a transaction's reads, writes and locks by range, and builds the
- * prepare request for each range.
- */
-import type { TxnId } from '../../../base/ids.ts';
-import type { Key, Span } from '../../../base/span.ts';
-import {
-  KEY_MAX,
-  KEY_MIN,
-  existenceCheckOf,
-  spanContains,
-  spansOverlap,
-} from '../../../base/span.ts';
-import type { Timestamp } from '../../../base/timestamp.ts';
-import type { NewFence, TableFence } from '../../../base/kv/kv-client.ts';
+/** Builds the prepare requests of one commit attempt: one for each range that the footprint touches. */
 import { isConstraintLockKey, tableSpan } from '../../../base/kv/keyspace.ts';
-import { filteredWithin } from '../../../base/kv/read-filter.ts';
-import type { LockStrength } from '../../../base/kv/lock-strength.ts';
-import { excludes } from '../../../base/kv/lock-strength.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import { KEY_MAX, KEY_MIN, spanContains, spansOverlap } from '../../../base/span.ts';
+import { TS_MAX, TS_ZERO, minTimestamp } from '../../../base/timestamp.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
-import type {
-  DeferredProgram,
-  PrepareRequest,
-  PresumedPart,
-  RowLock,
-  Unrouted,
-  Write,
-} from '../../protocol/requests.ts';
-import type { Grants } from '../locks/grants.ts';
-import type { ReadSet } from '../reads/read-set.ts';
-import type { RangeRouter } from '../routing/range-router.ts';
-import type { WriteBuffer } from '../writes/write-buffer.ts';
-import type { Meter } from '../../../base/kv/meter.ts';
-import type { Leased } from '../reads/read-leases.ts';
-import type { Presumption } from '../../../base/kv/presumptions.ts';
+import type { PrepareRequest, RowLock, Unrouted } from '../../protocol/requests.ts';
+import { placeSpan } from '../routing/by-range.ts';
+import type { Txn } from '../txn.ts';
 
-export interface CommitInput {
-  readonly txnId: TxnId;
-  readonly readTs: Timestamp;
-  readonly meter?: Meter | undefined;
-  readonly reads: ReadSet;
-  readonly writes: WriteBuffer;
-  /** Row programs that run as part of the commit (TXN-17). Allowed only if the commit has a single participant. */
-  readonly deferred: readonly DeferredProgram[];
-  /** The transaction's row locks. A lock that conflicts with FOR SHARE counts as a write in the prepare record. */
-  readonly locks: ReadonlyMap<Key, LockStrength>;
-  readonly grants: Grants;
-  /** The row locks and constraint locks that the transaction has not waited for (TXN-34). */
-  readonly optimisticLocks: readonly RowLock[] | undefined;
-  /** Throws if the transaction has ended, because its client has disconnected. */
-  readonly checkActive: () => void;
-  /** The new schema versions that the transaction writes. */
-  readonly fenceWrites: readonly NewFence[];
-  /**
-   * Called when the commit releases the transaction's locks in a range, which then needs no release request.
-   */
-  readonly onReleased: (rangeId: number) => void;
-  /** Called when a two-phase attempt was refused. The promise resolves when its prepare records are gone. */
-  readonly onAborting: (aborting: Promise<void>) => void;
-  /** The schema versions with which the writes were planned, except for the tables in `fenceWrites`. */
-  readonly planned: readonly TableFence[];
-  /** Whether the commit may be backdated (TXN-24), and the timestamp once an attempt is. */
-  readonly mayBackdate: boolean;
-  readonly commitAt?: Timestamp;
-  /** The reads that need no vote (TXN-38). */
-  readonly leased?: Leased;
-  readonly presumed?: PresumedCommit | undefined;
-}
+type Writable<T> = T extends readonly (infer Item)[] ? Item[] : T;
 
-export interface PresumedCommit {
-  /** The checks that the leaders must verify (TXN-35). */
-  readonly checks: readonly Presumption[];
-  /** The snapshot, or the gateway's clock if the transaction has none. */
-  readonly readTs: Timestamp;
-  /**
-   * Set if the transaction has not gathered, so that one participant must (TXN-36). Returns the round trips after which
-   * this range's leader would have done so.
-   */
-  readonly gatherCost: ((range: RangeDescriptor) => number) | undefined;
-}
-
-/** The part of a transaction that falls into one range. */
 export interface Participant {
-  readonly descriptor: RangeDescriptor;
-  readonly reads: Span[];
-  writes: Write[];
-  readonly deferred: DeferredProgram[];
-  readonly lockedKeys: Key[];
-  readonly fences: number[];
-  readonly planned: TableFence[];
-  readonly fenceWrites: NewFence[];
-  stagedParts: number;
-  presumed: PresumedPart | undefined;
-}
-
-/**
- * Returns the participants in key order. A span whose range the router does not know becomes a separate participant,
- * with the id of a neighboring range.
- */
-export function participantsOf(router: RangeRouter, input: CommitInput): Participant[] {
-  const participants: Participant[] = [];
-  const byStart = new Map<Key, Participant>();
-  const at = (descriptor: RangeDescriptor): Participant => {
-    // Most transactions have one participant, so the first one bypasses the map.
-    const first = participants[0];
-    if (first?.descriptor === descriptor) return first;
-    let participant = first === undefined ? undefined : byStart.get(descriptor.start);
-    if (participant === undefined) {
-      participant = newParticipant(descriptor);
-      if (first !== undefined) byStart.set(descriptor.start, participant);
-      participants.push(participant);
-    }
-    return participant;
-  };
-  if (input.writes.isLarge) {
-    for (const descriptor of router.covering({ start: KEY_MIN, end: KEY_MAX })) {
-      if (input.writes.touches(descriptor)) at(descriptor);
-    }
-  } else {
-    let last: Participant | undefined;
-    for (const write of input.writes.list()) {
-      if (last === undefined || !spanContains(last.descriptor, write.key)) {
-        last = at(router.find(write.key));
-      }
-      last.writes.push(write);
-    }
-  }
-  for (const program of input.deferred) at(router.find(program.key)).deferred.push(program);
-  for (const span of input.reads.spans()) addRead(router.find(span.start), span);
-  for (const [key, strength] of input.locks) {
-    if (!excludes(strength, 'share')) continue;
-    const isWritten =
-      input.writes.get(key) !== undefined || input.deferred.some((program) => program.key === key);
-    if (!isWritten && !isConstraintLockKey(key)) at(router.find(key)).lockedKeys.push(key);
-  }
-  for (const fence of input.fenceWrites) {
-    for (const descriptor of router.covering(tableSpan(fence.tableId))) {
-      at(descriptor).fenceWrites.push(fence);
-    }
-  }
-  if (input.presumed !== undefined)
-    for (const { key } of input.presumed.checks) at(router.find(key));
-  for (const { descriptor, fences, planned } of participants) {
-    for (const tableId of input.reads.tables) {
-      if (spansOverlap(tableSpan(tableId), descriptor)) fences.push(tableId);
-    }
-    for (const fence of input.planned) {
-      if (spansOverlap(tableSpan(fence.tableId), descriptor)) planned.push(fence);
-    }
-  }
-  if (input.presumed !== undefined) addPresumed(participants, input.presumed);
-  return participants.length === 1
-    ? participants
-    : participants.sort((a, b) => (a.descriptor.start < b.descriptor.start ? -1 : 1));
-
-  function addRead(first: RangeDescriptor, span: Span): void {
-    if (span.end <= first.end) {
-      if (!isLeased(span)) at(first).reads.push(span);
-      return;
-    }
-    for (const descriptor of router.covering(span)) {
-      const part = filteredWithin(span, descriptor);
-      if (part !== undefined && !isLeased(part)) at(descriptor).reads.push(part);
-    }
-  }
-
-  function isLeased(read: Span): boolean {
-    const covers = (span: Span): boolean => spanContains(span, read.start) && read.end <= span.end;
-    return input.leased?.spans.some(covers) === true;
-  }
-}
-
-/** Gives each participant its presumed checks, and the schema versions that their keys were computed with. */
-function addPresumed(
-  participants: readonly Participant[],
-  { checks, gatherCost }: PresumedCommit,
-): void {
-  // The commit timestamp is the highest of all, so one gather is enough.
-  const gathering =
-    gatherCost &&
-    participants.reduce((best, each) =>
-      gatherCost(each.descriptor) < gatherCost(best.descriptor) ? each : best,
-    );
-  for (const participant of participants) {
-    const { descriptor, reads, fences, planned } = participant;
-    const unused: Key[] = [];
-    for (const { key, table, expects } of checks) {
-      if (!spanContains(descriptor, key)) continue;
-      if (expects === 'unused') unused.push(key);
-      else reads.push(existenceCheckOf(key));
-      const { tableId, version } = table;
-      if (!fences.includes(tableId)) fences.push(tableId);
-      if (!planned.some((each) => each.tableId === tableId && each.version === version))
-        planned.push(table);
-    }
-    participant.presumed = { unused, needsGather: participant === gathering };
-  }
-}
-
-function newParticipant(descriptor: RangeDescriptor): Participant {
-  return {
-    descriptor,
-    reads: [],
-    writes: [],
-    deferred: [],
-    lockedKeys: [],
-    fences: [],
-    planned: [],
-    fenceWrites: [],
-    stagedParts: 0,
-    presumed: undefined,
+  readonly range: RangeDescriptor;
+  /** It is completed in place until it is sent. */
+  readonly prepare: {
+    -readonly [F in keyof Unrouted<PrepareRequest>]: Writable<PrepareRequest[F]>;
   };
 }
 
-export function prepareOf(
-  input: CommitInput,
-  participant: Participant,
-  attempt: Pick<
-    PrepareRequest,
-    'attemptId' | 'anchor' | 'onePhase' | 'participants' | 'span' | 'acceptsEarlyReply'
-  >,
-): Unrouted<PrepareRequest> {
-  const { descriptor, reads, writes, deferred, fences, planned, fenceWrites } = participant;
-  const { lockedKeys, stagedParts } = participant;
-  const optimisticLocks = input.optimisticLocks?.filter(({ key }) => spanContains(descriptor, key));
-  return {
-    kind: 'prepare',
-    attemptId: attempt.attemptId,
-    anchor: attempt.anchor,
-    onePhase: attempt.onePhase,
-    participants: attempt.participants,
-    span: attempt.span,
-    txnId: input.txnId,
-    readTs: input.readTs,
-    reads,
-    fences,
-    planned,
-    writes,
-    deferred,
-    fenceWrites,
-    lockedKeys,
-    stagedParts,
-    grants: input.grants.of(descriptor),
-    optimisticLocks,
-    isFirstSend: true,
-    mayBackdate: input.mayBackdate,
-    commitAt: input.commitAt,
-    notAfter: input.leased?.until,
-    presumed: participant.presumed,
-    acceptsEarlyReply: attempt.acceptsEarlyReply,
-  };
+/** What the commit loop chooses for each attempt. */
+export interface AttemptPlan extends Pick<
+  PrepareRequest,
+  'attemptId' | 'mayBackdate' | 'commitAt'
+> {
+  /** The result of `Footprint.unwrittenLocks`. */
+  readonly lockedKeys: readonly Key[];
+  readonly mayUseLeases: boolean;
 }
 
-export function firstKeyWritten(input: CommitInput, participant: Participant): Key {
-  const { writes, deferred, lockedKeys } = participant;
-  const first = writes[0]?.key ?? deferred[0]?.key ?? lockedKeys[0];
-  if (first !== undefined) return first;
-  for (const { key } of input.writes.iterate(participant.descriptor)) return key;
-  return participant.descriptor.start;
+export class Participants {
+  /** In key order. A span whose range the router does not know is listed with the id of a neighboring range. */
+  list: Participant[] = [];
+  readonly #txn: Txn;
+  readonly #plan: AttemptPlan;
+  readonly #byRange = new Map<RangeDescriptor, Participant>();
+
+  constructor(txn: Txn, plan: AttemptPlan) {
+    this.#txn = txn;
+    this.#plan = plan;
+    const { router } = txn.services;
+    const { writes, reads, fences, assumptions } = txn.footprint;
+    if (writes.isLarge) {
+      for (const range of router.covering({ start: KEY_MIN, end: KEY_MAX }))
+        if (writes.touches(range)) this.#of(range);
+    } else for (const write of writes.list()) this.at(write.key).writes.push(write);
+    const addRead = (range: RangeDescriptor, read: Span): void =>
+      void this.#of(range).reads.push(read);
+    for (const read of reads.spans()) placeSpan(router, read, addRead);
+    for (const key of plan.lockedKeys) this.at(key).lockedKeys.push(key);
+    for (const fence of fences.bumps())
+      for (const range of router.covering(tableSpan(fence.tableId)))
+        this.#of(range).fenceWrites.push(fence);
+    for (const each of assumptions) each.addTo(this);
+    if (this.list.length === 1) return;
+    this.list.sort((a, b) => (a.range.start < b.range.start ? -1 : 1));
+    // A fencing check (COORD-3) and a schema change rely on the order of commits, so they keep every vote.
+    if (plan.mayUseLeases && !reads.hasKeptChecks && !fences.hasBumps && !writes.isLarge)
+      this.#useLeases();
+  }
+
+  /** Returns the prepare for the range of a key, which becomes a participant. */
+  at(key: Key): Participant['prepare'] {
+    const last = this.list.at(-1);
+    if (last !== undefined && spanContains(last.range, key)) return last.prepare;
+    return this.#of(this.#txn.services.router.find(key));
+  }
+
+  /** Makes each participant check the locks in its range. A lock alone adds no participant. */
+  addLocks(locks: readonly RowLock[]): void {
+    for (const { range, prepare } of this.list)
+      (prepare.optimisticLocks ??= []).push(...locks.filter(({ key }) => spanContains(range, key)));
+  }
+
+  #of(range: RangeDescriptor): Participant['prepare'] {
+    const known = this.#byRange.get(range);
+    if (known !== undefined) return known.prepare;
+    const { txnId, snapshot, footprint, services } = this.#txn;
+    const isHere = (tableId: number): boolean => spansOverlap(tableSpan(tableId), range);
+    const prepare: Required<Participant['prepare']> = {
+      kind: 'prepare',
+      attemptId: this.#plan.attemptId,
+      txnId,
+      span: { start: range.start, end: range.end },
+      anchor: range.start,
+      participants: undefined,
+      onePhase: false,
+      othersTs: undefined,
+      acceptsEarlyReply: services.commits.acceptsEarlyReply(range),
+      readTs: snapshot.ts ?? TS_ZERO,
+      reads: [],
+      fences: footprint.reads.tables.filter(isHere),
+      planned: footprint.fences.planned().filter(({ tableId }) => isHere(tableId)),
+      writes: [],
+      stagedParts: 0,
+      fenceWrites: [],
+      lockedKeys: [],
+      grants: footprint.grants.of(range),
+      mayBackdate: this.#plan.mayBackdate,
+      commitAt: this.#plan.commitAt,
+      optimisticLocks: undefined,
+      presumed: undefined,
+      deferred: [],
+      notAfter: undefined,
+    };
+    const participant = { range, prepare };
+    this.#byRange.set(range, participant);
+    this.list.push(participant);
+    return prepare;
+  }
+
+  /** TXN-38: leaves out the ranges whose reads lie under read leases. The others refuse a timestamp after their end. */
+  #useLeases(): void {
+    if (this.list.every(onlyReads)) return;
+    let notAfter = TS_MAX;
+    this.list = this.list.filter((each) => {
+      const until = onlyReads(each)
+        ? this.#txn.services.readLeases.validUntil(each.range, each.prepare)
+        : undefined;
+      notAfter = minTimestamp(notAfter, until ?? TS_MAX);
+      return until === undefined;
+    });
+    if (notAfter < TS_MAX) for (const { prepare } of this.list) prepare.notAfter = notAfter;
+  }
+}
+
+function onlyReads({ prepare }: Participant): boolean {
+  const { writes, deferred, lockedKeys, grants, presumed, optimisticLocks = [] } = prepare;
+  // Nothing has read the keys of presumed checks, so only a vote verifies them (TXN-35).
+  if (presumed !== undefined || optimisticLocks.some(({ key }) => !isConstraintLockKey(key)))
+    return false;
+  return writes.length + deferred.length + lockedKeys.length + grants.length === 0;
 }

@@ -60,14 +60,10 @@ export class PrepareNotices {
   }
 
   /** On the gateway, starts to collect an attempt's notices. The caller must call `forget` when it has the votes. */
-  expect(
-    attemptId: AttemptId,
-    participants: readonly { readonly descriptor: RangeDescriptor }[],
-  ): void {
+  expect(attemptId: AttemptId, participants: readonly { readonly range: RangeDescriptor }[]): void {
     const { clock } = this.#ports;
     let missing = 0;
-    for (const { descriptor } of participants)
-      if (!clock.hasAcceptors(descriptor.replicas)) missing++;
+    for (const { range } of participants) if (!clock.hasAcceptors(range.replicas)) missing++;
     if (missing > 0) this.#expected.set(attemptId, { missing, highest: TS_ZERO });
   }
 

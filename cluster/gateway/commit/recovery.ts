@@ -1,27 +1,37 @@
 /**
  * Transaction recovery: determines the outcome of a commit attempt that is in doubt (TXN-10, TXN-11).
  *
- * 1. Ask the anchor range. If it knows the outcome, that is the result.
+ * 1. Ask the anchor range. If it knows the outcome, that is the result. Without a prepare record, it aborts.
  * 2. Otherwise ask every range that now overlaps a participant's span for its vote. A range without a prepare record
  *    first makes an abort durable, so that a delayed prepare cannot succeed.
  * 3. If all ranges are prepared, the attempt is committed at the highest prepare timestamp. Otherwise it is aborted.
  * 4. Propose that decision at the anchor. The outcome is what the anchor *applies*, so concurrent recoveries cannot
  *    disagree.
  *
- * `resolveInBackground` sends a decision to the participants. Once all have confirmed a commit, it allows them to forget
+ * `resolveAndForget` sends a decision to the participants. Once all have confirmed a commit, it allows them to forget
  * the outcome (TXN-12). No other code sends `forget`.
  */
 import { type AttemptId, formatAttemptId } from '../../../base/ids.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
-import { type Key, type Span, intersectSpans, pointSpan } from '../../../base/span.ts';
+import { type Key, type Span, pointSpan } from '../../../base/span.ts';
 import { type Timestamp, TS_ZERO } from '../../../base/timestamp.ts';
 import type { Env } from '../../../base/env/env.ts';
 import { KvError, ignoreKvError } from '../../../base/kv/kv-errors.ts';
 import type { QuorumClock } from '../../clock/quorum-clock.ts';
+import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
+import { byRange, placeSpan } from '../routing/by-range.ts';
 import type { RangeRouter } from '../routing/range-router.ts';
 import type { RangeReply, Unrouted, VoteReply } from '../../protocol/requests.ts';
 import { ForgetQueue, type Forgettable } from './forget-queue.ts';
 import { LruCache } from '../../../base/lru-cache.ts';
+
+export interface Attempt {
+  readonly attemptId: AttemptId;
+  /** A key in the anchor range. */
+  readonly anchor: Key;
+  /** The spans of all participants. */
+  readonly spans: readonly Span[];
+}
 
 export type RecoveryResult =
   | { readonly kind: 'committed'; readonly ts: Timestamp }
@@ -33,7 +43,7 @@ export type RecoveryResult =
   | { readonly kind: 'forgotten' }
   | { readonly kind: 'unknown' };
 
-const TIMEOUT_MS = 8000;
+const OPTIONS = { timeoutMs: 8000 };
 const RUNNING_MAX = 1000;
 const ABORTED_MAX = 1000;
 
@@ -43,12 +53,10 @@ export class Recovery {
   readonly #clock: QuorumClock;
   readonly #running = new Map<AttemptId, Promise<RecoveryResult>>();
   readonly #aborted = new LruCache<AttemptId, true>(ABORTED_MAX);
-  readonly #mayBatch: () => boolean;
+  readonly #mayBatch: boolean;
   readonly #forgets: ForgetQueue;
-  /** Decisions that wait for the other commits of this step, to share their messages. */
-  #decisions: Parameters<Recovery['resolveAndForget']>[] = [];
 
-  constructor(env: Env, router: RangeRouter, clock: QuorumClock, mayBatch: () => boolean) {
+  constructor(env: Env, router: RangeRouter, clock: QuorumClock, mayBatch: boolean) {
     this.#mayBatch = mayBatch;
     this.#forgets = new ForgetQueue(env.scheduler, (batches) => this.#forget(batches));
     this.#env = env;
@@ -92,7 +100,7 @@ export class Recovery {
   }
 
   async #recover(attemptId: AttemptId, anchor: Key): Promise<RecoveryResult> {
-    const [first] = await this.#votes(attemptId, anchor, pointSpan(anchor));
+    const [first] = await this.#votes(attemptId, anchor, [pointSpan(anchor)]);
     if (first === undefined) return { kind: 'unknown' };
     if (first.vote === 'forgotten') {
       reached('recovery: the anchor range had forgotten the outcome');
@@ -108,7 +116,7 @@ export class Recovery {
       'txn: recovered the outcome of a transaction',
     );
     reached(decided === 0 ? 'recovery: aborted' : 'recovery: committed');
-    this.resolveInBackground(attemptId, anchor, spans, decided);
+    void this.resolveAndForget({ attemptId, anchor, spans }, decided);
     return outcome;
   }
 
@@ -117,9 +125,7 @@ export class Recovery {
    * the anchor applied, or 0 for an abort.
    */
   async #decide(attemptId: AttemptId, anchor: Key, spans: readonly Span[]): Promise<Timestamp> {
-    const votes = (
-      await Promise.all(spans.map((span) => this.#votes(attemptId, anchor, span)))
-    ).flat();
+    const votes = await this.#votes(attemptId, anchor, spans);
     const committed = votes.find((vote) => vote.vote === 'committed');
     let ts = TS_ZERO;
     if (committed !== undefined) ts = committed.ts;
@@ -128,14 +134,7 @@ export class Recovery {
     }
     // TXN-9: the commit timestamp must be published before a resolve makes the writes visible.
     if (ts > 0) await this.#clock.tryPublish(ts);
-    const replies = await this.#cover(pointSpan(anchor), (span) => ({
-      kind: 'resolve',
-      attemptId,
-      anchor,
-      span,
-      commitTs: ts,
-    }));
-    const applied = replies[0];
+    const [applied] = await this.#resolve(attemptId, anchor, [pointSpan(anchor)], ts);
     if (applied?.kind === 'committed') return applied.ts;
     if (applied?.kind === 'aborted') return TS_ZERO;
     throw new KvError(
@@ -144,65 +143,32 @@ export class Recovery {
     );
   }
 
-  async #votes(attemptId: AttemptId, anchor: Key, span: Span): Promise<VoteReply[]> {
-    const replies = await this.#cover(span, (part) => ({
-      kind: 'vote',
-      attemptId,
-      anchor,
-      span: part,
-    }));
-    return replies.filter((reply): reply is VoteReply => reply.kind === 'vote');
+  async #votes(attemptId: AttemptId, anchor: Key, spans: readonly Span[]): Promise<VoteReply[]> {
+    const replies = await this.#cover(spans, (span) => ({ kind: 'vote', attemptId, anchor, span }));
+    return replies.filter((reply) => reply.kind === 'vote');
   }
 
-  /** Sends a request to each range that overlaps the span, one after another, and returns the replies. */
-  async #cover(span: Span, make: (part: Span) => Unrouted): Promise<RangeReply[]> {
+  /** Sends a request to each range that now overlaps one of the spans, and returns the replies. */
+  async #cover(spans: readonly Span[], make: (part: Span) => Unrouted): Promise<RangeReply[]> {
     const replies: RangeReply[] = [];
-    let at = span.start;
-    while (at < span.end) {
-      const descriptor = this.#router.find(at);
-      const part = intersectSpans({ start: at, end: span.end }, descriptor);
-      if (part === undefined) break;
-      const options = { timeoutMs: TIMEOUT_MS };
-      const reply = await this.#router.send(descriptor, make(part), options);
-      if (reply.kind === 'moved') {
-        // The router has taken the new descriptors from the reply. Pause before the retry, in case they were stale too.
-        await this.#env.scheduler.sleep(5);
-        continue;
+    const visit = async (range: RangeDescriptor, parts: readonly Span[]): Promise<boolean> => {
+      for (const part of parts) {
+        const reply = await this.#router.send(range, make(part), OPTIONS);
+        if (reply.kind === 'moved') return false;
+        replies.push(reply);
       }
-      replies.push(reply);
-      at = part.end;
-    }
+      return true;
+    };
+    await byRange(this.#router, spans, placeSpan, visit, Infinity);
     return replies;
   }
 
   /**
-   * Sends the decision to the participants in the background. `spans` must cover all participants. A `commitTs` of 0
-   * means abort.
-   */
-  resolveInBackground(
-    attemptId: AttemptId,
-    anchor: Key,
-    spans: readonly Span[],
-    commitTs: Timestamp,
-  ): void {
-    if (this.#decisions.push([attemptId, anchor, spans, commitTs]) > 1) return;
-    void Promise.resolve().then(() => {
-      const decisions = this.#decisions;
-      this.#decisions = [];
-      this.#router.together(() => {
-        for (const decision of decisions) void this.resolveAndForget(...decision);
-      });
-    });
-  }
-
-  /**
-   * Sends the decision to the participants and waits for them. After a commit, it then lets them forget the outcome.
+   * Sends the decision to the participants, with 0 for an abort. After a commit, it lets them forget the outcome.
    * Failures are ignored, because a participant that misses the decision starts recovery itself.
    */
   async resolveAndForget(
-    attemptId: AttemptId,
-    anchor: Key,
-    spans: readonly Span[],
+    { attemptId, anchor, spans }: Attempt,
     commitTs: Timestamp,
   ): Promise<void> {
     if (commitTs === 0) this.#aborted.set(attemptId, true);
@@ -214,7 +180,7 @@ export class Recovery {
     }
     if (commitTs === 0) return;
     this.#forgets.add(attemptId, spans);
-    if (!this.#mayBatch()) this.#forgets.flush();
+    if (!this.#mayBatch) this.#forgets.flush();
   }
 
   /** Sends the queued `forget` requests now, because the node is about to stop. */
@@ -223,12 +189,10 @@ export class Recovery {
   }
 
   #forget(batches: readonly Forgettable[]): void {
-    this.#router.together(() => {
-      for (const batch of batches) {
-        const request = (span: Span): Unrouted => ({ ...batch, kind: 'forget', span });
-        this.#cover(batch.span, request).catch(ignoreKvError);
-      }
-    });
+    for (const batch of batches) {
+      const request = (span: Span): Unrouted => ({ ...batch, kind: 'forget', span });
+      this.#cover([batch.span], request).catch(ignoreKvError);
+    }
   }
 
   #resolve(
@@ -236,16 +200,7 @@ export class Recovery {
     anchor: Key,
     spans: readonly Span[],
     commitTs: Timestamp,
-  ): Promise<unknown> {
-    const request = (span: Span): Unrouted => ({
-      kind: 'resolve',
-      attemptId,
-      anchor,
-      span,
-      commitTs,
-    });
-    return Promise.all(
-      this.#router.together(() => spans.map((span) => this.#cover(span, request))),
-    );
+  ): Promise<RangeReply[]> {
+    return this.#cover(spans, (span) => ({ kind: 'resolve', attemptId, anchor, span, commitTs }));
   }
 }

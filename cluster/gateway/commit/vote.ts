@@ -1,63 +1,126 @@
 /**
- * Interprets a leader's reply to a commit request, as a participant's vote or as the result of a one-phase commit.
+ * Sends a prepare to one participant, and interprets the reply as its vote.
  *
  * TXN-11: a request that may have been handled is neither resent nor treated as refused. Recovery determines its
  * outcome before the client gets a reply.
  */
 import type { AttemptId } from '../../../base/ids.ts';
+import { meterOf } from '../../../base/kv/meter.ts';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
 import type { Key } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
-import { TS_ZERO } from '../../../base/timestamp.ts';
-import { KvError, SchemaMismatch } from '../../../base/kv/kv-errors.ts';
-import type { CommittedReply } from '../../protocol/requests.ts';
+import { TS_ZERO, TS_MAX, minTimestamp } from '../../../base/timestamp.ts';
+import { KvError, SchemaMismatch, LeaderChange } from '../../../base/kv/kv-errors.ts';
+import type { CommittedReply, PreparedReply, RefusedReply } from '../../protocol/requests.ts';
+import { MOVED_TOO_OFTEN } from '../routing/by-range.ts';
 import type { SendResult } from '../routing/range-router.ts';
+import { FIND_LEADER_MS } from '../routing/range-router.ts';
 import type { TxnServices } from '../txn-services.ts';
-import type { CommitObstacle } from '../../../base/kv/kv-errors.ts';
 import { LOCKS_LOST } from '../locks/grants.ts';
+import { REQUEST_TIMEOUT_MS } from '../txn-services.ts';
+import type { Txn } from '../txn.ts';
+import type { Participant } from './participants.ts';
 
-/** An attempt was refused, because its timestamp would have been above a read lease on which it relied (TXN-38). */
-export class ReadLeaseEnded extends KvError {
-  override readonly name = 'ReadLeaseEnded';
+const RETRY_MS = 20;
+const RETRY_MAX_MS = 200;
+/** The time allowed for applying one staged part on a busy disk. A one-phase commit replies after applying them all. */
+const APPLY_PART_MS = 1000;
 
-  constructor() {
-    super('conflict', 'a read lease ended before the commit');
+/** The reasons for a no vote. If participants give different ones, the first in this list counts. */
+const REASONS = [
+  /** Locks were lost, or a schema has changed. */
+  'invalid',
+  /** A read is no longer valid, or a condition on `key` does not hold. */
+  'conflict',
+  /** The timestamp would be above a read lease on which the attempt relies (TXN-38). */
+  'lease',
+  /** The row programs cannot run at the leader. */
+  'program',
+  'moved',
+  /** Nothing was sent, because the gateway first had to look up a range. */
+  'lookup',
+  'unavailable',
+  /** Only this attempt has failed, as after a timeout. */
+  'aborted',
+  /** See `RefusedReply.isBlocked`. */
+  'blocked',
+] as const;
+
+/** A final no vote. */
+export interface Refusal extends Pick<RefusedReply, 'obstacle' | 'backdateTo'> {
+  readonly kind: 'refused';
+  readonly reason: (typeof REASONS)[number];
+  /** The client's error if there is no remedy. Undefined for a conflict at `key`. */
+  readonly error?: KvError | undefined;
+  readonly key?: Key | undefined;
+}
+
+export type YesVote = PreparedReply | CommittedReply;
+export type Vote = YesVote | Refusal | { readonly kind: 'unknown' };
+
+export function isYes(vote: Vote): vote is YesVote {
+  return vote.kind === 'prepared' || vote.kind === 'committed';
+}
+
+export function refusal(reason: Refusal['reason'], error?: KvError): Refusal {
+  return { kind: 'refused', reason, error };
+}
+
+export function rangeMoved(): Refusal {
+  return refusal('moved', new LeaderChange(MOVED_TOO_OFTEN));
+}
+
+export function aborted(
+  why = 'the commit was aborted because the leader of a range failed or did not answer in time',
+): Refusal {
+  return refusal('aborted', new LeaderChange(why));
+}
+
+/** Returns the refusal that decides the remedy, or undefined if no participant has refused. */
+export function mainRefusal(votes: readonly Vote[]): Refusal | undefined {
+  const all = votes.filter((vote) => vote.kind === 'refused');
+  const [main] = all.sort((a, b) => REASONS.indexOf(a.reason) - REASONS.indexOf(b.reason));
+  if (main === undefined) return undefined;
+  // Beside a silent participant, a repetition would only wait for its timeout again.
+  const isAnswered = votes.every(({ kind }) => kind !== 'unknown');
+  const reason = main.reason === 'blocked' && !isAnswered ? 'conflict' : main.reason;
+  // TXN-24: a backdated attempt needs a timestamp that every refusing range would accept.
+  const ts = all.reduce((low, { backdateTo = TS_ZERO }) => minTimestamp(low, backdateTo), TS_MAX);
+  const mayBackdate = reason === 'conflict' && isAnswered && ts > TS_ZERO;
+  return { ...main, reason, backdateTo: mayBackdate ? ts : undefined };
+}
+
+/** The prepare is resent at once if a reply names another leader, and otherwise after a pause. */
+export async function requestVote(
+  { services, cancellation }: Txn,
+  { range, prepare }: Participant,
+): Promise<Vote> {
+  const { env, router, commits } = services;
+  const timeoutMs = REQUEST_TIMEOUT_MS + prepare.stagedParts * APPLY_PART_MS;
+  const options = { timeoutMs, meter: meterOf(cancellation) };
+  const deadlineMs = env.responsive.nowMs() + FIND_LEADER_MS;
+  for (let tries = 0; ; tries++) {
+    const sent = await commits.send(range, prepare, options, tries);
+    const vote = voteOf(services, sent);
+    if (vote !== undefined) return vote;
+    const isHinted = router.noteFailure(range, sent);
+    if (router.hasGivenUp(deadlineMs)) {
+      const why = 'a range of this transaction is unavailable; nothing was committed';
+      return refusal('unavailable', new KvError('unavailable', why));
+    }
+    if (!isHinted) await env.scheduler.sleep(Math.min(RETRY_MAX_MS, RETRY_MS * (tries + 1)));
   }
 }
 
-export type Vote =
-  | { readonly kind: 'prepared'; readonly ts: Timestamp; readonly isPublished: boolean }
-  | CommittedReply
-  | {
-      readonly kind: 'refused';
-      readonly why: string;
-      readonly cause?: SchemaMismatch | ReadLeaseEnded | undefined;
-      /** True if only this attempt has failed, and the transaction may still be valid. */
-      readonly isTransient?: boolean;
-      readonly isReadConflict?: boolean;
-      readonly changedKey?: Key | undefined;
-      readonly obstacle?: CommitObstacle | undefined;
-      readonly isBlocked?: boolean | undefined;
-      readonly backdateTo?: Timestamp | undefined;
-    }
-  | { readonly kind: 'moved' }
-  /** The leader could not run the request's row programs. Nothing has happened. */
-  | { readonly kind: 'elsewhere'; readonly needsBody: boolean }
-  | { readonly kind: 'unavailable' }
-  | { readonly kind: 'unknown' };
-
-/**
- * Converts the result of one send into a vote. Returns undefined if the request was certainly not handled, and so may
- * be resent.
- */
-export function voteOf(services: TxnServices, attempted: SendResult): Vote | undefined {
-  if (attempted.kind === 'unsent') return undefined;
-  if (attempted.kind === 'unknown') {
+/** Returns undefined if the request was certainly not handled, and so may be resent. */
+export function voteOf(services: TxnServices, sent: SendResult): Vote | undefined {
+  if (sent.kind === 'unsent') return undefined;
+  if (sent.kind === 'unknown') {
     if (isBroken('TXN-8')) return { kind: 'prepared', ts: TS_ZERO, isPublished: true };
-    return isBroken('TXN-11') ? { kind: 'refused', why: REASONS.conflict } : { kind: 'unknown' };
+    return isBroken('TXN-11') ? aborted() : sent;
   }
-  const { reply } = attempted;
+  const { reply } = sent;
   switch (reply.kind) {
     case 'notLeader':
     case 'unavailable':
@@ -65,54 +128,45 @@ export function voteOf(services: TxnServices, attempted: SendResult): Vote | und
     case 'prepared':
     case 'committed':
       return reply;
-    case 'schemaMismatch': {
-      const cause = new SchemaMismatch(reply.tableId, reply.foundVersion);
-      return { kind: 'refused', why: cause.message, cause };
-    }
+    case 'schemaMismatch':
+      return refusal('invalid', new SchemaMismatch(reply.tableId, reply.foundVersion));
     case 'aborted':
-      return { kind: 'refused', why: ABORTED_BY_RECOVERY, isTransient: true };
+      return aborted();
     case 'refused':
-      if (reply.reason === 'elsewhere' || reply.reason === 'needsBody')
-        return { kind: 'elsewhere', needsBody: reply.reason === 'needsBody' };
-      if (reply.reason === 'late') {
-        const cause = new ReadLeaseEnded();
-        return { kind: 'refused', why: cause.message, cause };
-      }
-      if (reply.reason !== 'moved') {
-        const { reason, changedKey, isBlocked, backdateTo, blockedBy } = reply;
-        const isLeftover = blockedBy !== undefined && services.recovery.hasAborted(blockedBy);
-        const isReadConflict = reason === 'conflict';
-        return {
-          kind: 'refused',
-          why: REASONS[reason],
-          isTransient: reason === 'stagedLost' || reason === 'unknown',
-          isReadConflict,
-          changedKey,
-          obstacle: isLeftover ? 'earlierCommit' : reply.obstacle,
-          isBlocked,
-          backdateTo,
-        };
-      }
-      services.router.learn(reply.descriptors);
-      return { kind: 'moved' };
+      return refusalOf(services, reply);
     case 'moved':
-      services.router.learn(reply.descriptors);
-      return { kind: 'moved' };
+      return rangeMoved();
     default:
       return { kind: 'unknown' };
   }
 }
 
-export const ABORTED_BY_RECOVERY =
-  'the commit was aborted because the leader of a range failed or did not answer in time';
-
-const REASONS = {
-  conflict: 'another transaction changed data that this transaction read',
-  lockLost: LOCKS_LOST,
-  unknown: 'the commit took too long to reach the leader of a range',
-  stagedLost: 'a range lost part of the staged writes of this large transaction',
-  splitDue: 'a range was about to split',
-} as const;
+function refusalOf({ router, recovery }: TxnServices, reply: RefusedReply): Refusal {
+  switch (reply.reason) {
+    case 'conflict': {
+      const { changedKey: key, isBlocked, backdateTo, blockedBy } = reply;
+      const isLeftover = blockedBy !== undefined && recovery.hasAborted(blockedBy);
+      const obstacle = isLeftover ? 'earlierCommit' : reply.obstacle;
+      const reason = isBlocked === true ? 'blocked' : 'conflict';
+      return { kind: 'refused', reason, key, obstacle, backdateTo };
+    }
+    case 'moved':
+      router.learn(reply.descriptors);
+      return rangeMoved();
+    case 'elsewhere':
+    case 'needsBody':
+      return refusal('program');
+    case 'late':
+      return refusal('lease');
+    case 'lockLost':
+      return refusal('invalid', new LeaderChange(LOCKS_LOST));
+    case 'unknown':
+      return aborted('the commit took too long to reach the leader of a range');
+    case 'stagedLost':
+    case 'splitDue':
+      return aborted('a range lost part of the staged writes of this large transaction');
+  }
+}
 
 /**
  * Determines an attempt's outcome through recovery. Returns the commit timestamp, or undefined if it was aborted.

@@ -21,6 +21,7 @@ import type {
   KvAdvisoryLock,
 } from '../../../base/kv/kv-advisory-lock.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
+import { atKey } from '../routing/by-range.ts';
 import { Grants } from './grants.ts';
 import type { AdvisoryLockRecords } from './advisory-lock-records.ts';
 import { advisoryLockKey } from './advisory-lock-records.ts';
@@ -28,7 +29,6 @@ import type { AdvisoryLockMonitor } from './advisory-lock-monitor.ts';
 import { partitionedError } from './advisory-lock-monitor.ts';
 import { LockClient } from './lock-client.ts';
 import type { TxnServices } from '../txn-services.ts';
-import { MOVED_PAUSE_MS } from '../txn-services.ts';
 
 /** The pause before a retry, which gives the lock's owner time to restore its entry in the lock table. */
 const RETRY_MS = 100;
@@ -125,7 +125,7 @@ export class ClusterAdvisoryLock implements KvAdvisoryLock {
     strength: AdvisoryLockStrength,
     { wait, timeoutMs, signal }: AdvisoryLockWait,
   ): Promise<void> {
-    const { router, env } = this.#services;
+    const { router } = this.#services;
     const cancellation = cancellationOf(signal);
     const asker = new LockClient(this.#services, {
       txnId: this.#txnId,
@@ -141,13 +141,8 @@ export class ClusterAdvisoryLock implements KvAdvisoryLock {
     });
     const before = this.#grants.count;
     try {
-      for (;;) {
-        const options = { strength, wait, timeoutMs };
-        const wanted = { keys: [this.#key], fences: [], options };
-        const answer = await asker.lock(router.find(this.#key), wanted);
-        if (answer !== undefined) return;
-        await env.scheduler.sleep(MOVED_PAUSE_MS);
-      }
+      const wanted = { keys: [this.#key], fences: [], options: { strength, wait, timeoutMs } };
+      await atKey(router, this.#key, (range) => asker.lock(range, wanted));
     } catch (error) {
       this.#grants.releaseSince(before, router, this.#txnId);
       throw error;

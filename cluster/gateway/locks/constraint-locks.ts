@@ -15,15 +15,19 @@ import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import type { Key } from '../../../base/span.ts';
 import { spanContains } from '../../../base/span.ts';
 import { constraintLockKey } from '../../../base/kv/keyspace.ts';
-import type { ConstraintLockOptions, TableFence } from '../../../base/kv/kv-client.ts';
+import type { ConstraintLockOptions, TableFence, KvMark } from '../../../base/kv/kv-client.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { LockStrength } from '../../../base/kv/lock-strength.ts';
 import { includes } from '../../../base/kv/lock-strength.ts';
 import type { RowLock } from '../../protocol/requests.ts';
+import type { Assumptions } from '../commit/assumptions.ts';
+import type { Participants } from '../commit/participants.ts';
+import type { Refusal } from '../commit/vote.ts';
+import { byRange, groupByRange, placeByKey, placeKey } from '../routing/by-range.ts';
 import type { TxnServices } from '../txn-services.ts';
-import { MOVED_PAUSE_MS, REQUEST_TIMEOUT_MS } from '../txn-services.ts';
+import type { Txn } from '../txn.ts';
 import type { WantedLocks } from './lock-client.ts';
-import type { LockingTxn, TxnLocks } from './txn-locks.ts';
+import type { TxnLocks } from './txn-locks.ts';
 
 /** The limit on a transaction's constraint locks, unless a savepoint could catch the error. */
 const LOCKS_MAX = 256;
@@ -35,40 +39,32 @@ const REVALIDATED_READS_MAX = 500;
  */
 const BACK_OFFS_MAX = 3;
 
-export interface ConstrainedTxn extends LockingTxn {
-  isInBlock(): boolean;
-  /** Returns the keys that the current statement has newly locked. */
-  statementLocks(): readonly Key[];
-  /** Advances the snapshot to the present, and throws like `lock`. Without `isNeeded`, it may leave the snapshot. */
-  catchUp(isNeeded: boolean): Promise<void>;
-}
-
 interface Unconfirmed extends RowLock {
   readonly timeoutMs: number;
 }
 
-export class ConstraintLocks {
+export class ConstraintLocks implements Assumptions {
   /** Whether COMMIT has had to wait for a lock that its statement did not wait for. */
   hasMissedWait = false;
   readonly #services: TxnServices;
-  readonly #txn: ConstrainedTxn;
+  readonly #txn: Txn;
   readonly #locks: TxnLocks;
   readonly #unconfirmed = new Map<Key, Unconfirmed>();
   readonly #granted = new Map<Key, LockStrength>();
 
-  constructor(services: TxnServices, txn: ConstrainedTxn, locks: TxnLocks) {
-    this.#services = services;
+  constructor(txn: Txn, locks: TxnLocks) {
+    txn.footprint.assumptions.push(this);
+    this.#services = txn.services;
     this.#txn = txn;
     this.#locks = locks;
   }
 
-  /** The locks that the prepare must check. */
-  get unconfirmed(): Iterable<RowLock> {
-    return this.#unconfirmed.values();
+  addTo(participants: Participants): void {
+    participants.addLocks([...this.#unconfirmed.values()]);
   }
 
-  isUnconfirmed(lockKey: Key): boolean {
-    return this.#unconfirmed.has(lockKey);
+  mayHaveCaused({ key }: Refusal): boolean {
+    return key !== undefined && this.#unconfirmed.has(key);
   }
 
   /** Implements `KvTxn.lockConstraintKeys`. */
@@ -81,14 +77,14 @@ export class ConstraintLocks {
     const { strength, timeoutMs, isDeferred } = options;
     const isCaught = !isDeferred && txn.mayCatchErrors();
     const isFull = this.#unconfirmed.size + this.#granted.size + keys.length > LOCKS_MAX;
-    if ((isFull && !isCaught) || txn.grants.needsSpans(keys)) return false;
+    if ((isFull && !isCaught) || txn.footprint.grants.needsSpans(keys)) return false;
     const wanted = keys.filter((key) => {
       // The transaction's own row lock already blocks a deletion.
-      if (strength === 'key share' && txn.writes.get(key) !== undefined) return false;
+      if (strength === 'key share' && txn.footprint.writes.get(key) !== undefined) return false;
       return !includes(this.#granted.get(constraintLockKey(key)), strength);
     });
     if (wanted.length === 0) return true;
-    const isRequested = !isDeferred && txn.isInBlock();
+    const isRequested = !isDeferred && txn.options.isInBlock?.() === true;
     if (isCaught || (isRequested && !this.#isOptimistic(table, strength)))
       return this.#lockAndCatchUp(wanted, table, options).then(() => true);
     const locks = wanted
@@ -103,25 +99,29 @@ export class ConstraintLocks {
   #isOptimistic({ tableId }: TableFence, strength: LockStrength): boolean {
     const { shortcuts, contention } = this.#services;
     if (strength === 'key share')
-      return shortcuts['optimistic-locks'] && !this.#txn.grants.hasReleasedLocks;
+      return shortcuts['optimistic-locks'] && !this.#txn.footprint.grants.hasReleasedLocks;
     return contention.locksOptimistically(tableId) && this.#locks.optimistic.isAllowed;
   }
 
   /** Waits for a lock because of which a prepare was refused. */
-  async confirm(lockKey: Key): Promise<void> {
+  async confirm({ key }: Refusal): Promise<void> {
+    const lockKey = must(key);
+    // The last statement cannot be restarted, so a change to what it read must be reported as a conflict.
+    this.#txn.footprint.mark();
     const { strength, timeoutMs } = must(this.#unconfirmed.get(lockKey));
     this.#unconfirmed.delete(lockKey);
     this.hasMissedWait = true;
     await this.#locks.confirmBefore([]);
     // The client of a block relies on the row locks of its finished statements.
-    if (strength === 'update' && !this.#txn.isInBlock())
-      await this.#waitWithout([...this.#txn.grants.locks.keys()], [lockKey], timeoutMs);
+    if (strength === 'update' && this.#txn.options.isInBlock?.() !== true)
+      await this.#waitWithout([...this.#txn.footprint.grants.locks.keys()], [lockKey], timeoutMs);
     else await this.#request([lockKey], { strength, timeoutMs, wait: 'block' });
   }
 
   /** Forgets the locks that a rollback to a savepoint has released or downgraded. */
-  dropReleased(): void {
-    const { locks } = this.#txn.grants;
+  rollbackTo(_: KvMark, hasReleasedLocks: boolean): void {
+    if (!hasReleasedLocks) return;
+    const { locks } = this.#txn.footprint.grants;
     for (const [key, strength] of this.#granted)
       if (!includes(locks.get(key), strength)) this.#granted.delete(key);
   }
@@ -138,7 +138,7 @@ export class ConstraintLocks {
     if (strength === 'update') {
       const hasWaited = await this.#lockExclusively(lockKeys, timeoutMs);
       // The referencing rows may lie in any range, so the reply cannot tell whether there are new ones.
-      if (hasWaited || (txn.mayCatchErrors() && txn.reads.count <= REVALIDATED_READS_MAX))
+      if (hasWaited || (txn.mayCatchErrors() && txn.footprint.reads.count <= REVALIDATED_READS_MAX))
         await txn.catchUp(hasWaited);
     } else {
       await this.#locks.confirmBefore([]);
@@ -155,7 +155,8 @@ export class ConstraintLocks {
   async #lockExclusively(lockKeys: readonly Key[], timeoutMs: number): Promise<boolean> {
     if (await this.#tryExclusively(lockKeys, timeoutMs)) return false;
     await this.#locks.confirmBefore([]);
-    await this.#waitWithout(this.#txn.statementLocks(), lockKeys, timeoutMs);
+    const { grants, lastMark } = this.#txn.footprint;
+    await this.#waitWithout(grants.keysSince(lastMark.lockCount), lockKeys, timeoutMs);
     return true;
   }
 
@@ -183,7 +184,7 @@ export class ConstraintLocks {
     lockKeys: readonly Key[],
     timeoutMs: number,
   ): Promise<void> {
-    const { writes, grants } = this.#txn;
+    const { writes, grants } = this.#txn.footprint;
     const options = { strength: 'update', timeoutMs, wait: 'block' } as const;
     const keys = rows.filter(
       (key) => writes.get(key) !== undefined && grants.locks.get(key) === 'update',
@@ -199,28 +200,17 @@ export class ConstraintLocks {
   }
 
   #unlock(keys: readonly Key[]): MaybePromise<void> {
-    return this.#txn.grants.unlock(this.#services.router, this.#txn.txnId, {
-      keys,
-      weakened: [],
-      fences: [],
-      spans: [],
-    });
+    return this.#txn.footprint.grants.unlock(this.#services.router, this.#txn.txnId, { keys });
   }
 
   /** Locks released rows again if they are free. A refused NOWAIT request could end the lock epoch (TXN-6). */
   async #tryRows(keys: readonly Key[]): Promise<boolean> {
     const { router } = this.#services;
-    const { txnId, cancellation } = this.#txn;
-    for (const range of new Set(keys.map((key) => router.find(key)))) {
+    const all = keys.map((key): RowLock => ({ key, strength: 'update' }));
+    for (const [range, locks] of groupByRange(router, all, placeByKey)) {
       this.#txn.checkActive();
-      const locks = keys
-        .filter((key) => spanContains(range, key))
-        .map((key): RowLock => ({ key, strength: 'update' }));
-      const request = { kind: 'tryLock', txnId, locks, isAwaited: true } as const;
-      const reply = await router.send(range, request, {
-        timeoutMs: REQUEST_TIMEOUT_MS,
-        cancellation,
-      });
+      const request = { kind: 'tryLock', txnId: this.#txn.txnId, locks, isAwaited: true } as const;
+      const reply = await router.send(range, request, this.#txn.sendOptions());
       if (reply.kind !== 'locked') return false;
     }
     return true;
@@ -234,25 +224,22 @@ export class ConstraintLocks {
     lockKeys: readonly Key[],
     options: WantedLocks['options'],
   ): Promise<ReadonlyMap<Key, boolean>> {
-    const { router, env } = this.#services;
     const newer = new Map<Key, boolean>();
-    let left = [...new Set(lockKeys)].sort();
-    for (let first = left[0]; first !== undefined; first = left[0]) {
-      const range = router.find(first);
-      const keys = left.filter((key) => spanContains(range, key));
-      const alsoRead = options.alsoRead?.filter((key) => spanContains(range, key)) ?? [];
-      const wanted = { keys, fences: [], options: { ...options, alsoRead } };
-      const reply = await this.#locks.request(range, wanted);
-      if (reply === undefined) {
-        await env.scheduler.sleep(MOVED_PAUSE_MS);
-        continue;
-      }
-      left = left.slice(keys.length);
-      if (reply.newestTs <= must(this.#txn.snapshot.ts)) continue;
-      alsoRead.forEach((key, i) =>
-        newer.set(key, reply.rows[keys.length + i]?.value !== undefined),
-      );
-    }
+    await byRange(
+      this.#services.router,
+      [...new Set(lockKeys)].sort(),
+      placeKey,
+      async (range, keys) => {
+        const alsoRead = options.alsoRead?.filter((key) => spanContains(range, key)) ?? [];
+        const wanted = { keys, fences: [], options: { ...options, alsoRead } };
+        const reply = await this.#locks.request(range, wanted);
+        if (reply !== undefined && reply.newestTs > must(this.#txn.snapshot.ts))
+          alsoRead.forEach((key, i) =>
+            newer.set(key, reply.rows[keys.length + i]?.value !== undefined),
+          );
+        return reply !== undefined;
+      },
+    );
     return newer;
   }
 }

@@ -36,6 +36,7 @@ import { includes } from '../../../base/kv/lock-strength.ts';
 import type { KvError } from '../../../base/kv/kv-errors.ts';
 import { LeaderChange } from '../../../base/kv/kv-errors.ts';
 import { TABLES_SPAN, tableSpan } from '../../../base/kv/keyspace.ts';
+import { byRange, placeSpan } from '../routing/by-range.ts';
 import type { RangeRouter, SendOptions } from '../routing/range-router.ts';
 import type { LockGrant, LockRequest, UnlockRequest } from '../../protocol/requests.ts';
 import type { FenceUnlock, Unlocked } from './unlock.ts';
@@ -114,7 +115,7 @@ export class Grants {
    * Returns the grants that cover the transaction's locks in a range, newest first. After a split or merge they include
    * grants from the range's predecessors.
    */
-  of(range: Span): readonly LockGrant[] {
+  of(range: Span): LockGrant[] {
     const found: LockGrant[] = [];
     for (const kept of this.#grants) if (this.#hasLocksIn(kept, range)) found.push(kept.grant);
     return found.reverse();
@@ -235,7 +236,7 @@ export class Grants {
     const last = this.#requests.at(-1);
     if (last === undefined || unwanted.length === 0 || this.#lastRequest?.inSpans === true) return;
     const taken = this.#removeFromRequest(last, new Set(unwanted));
-    this.noteUnlocking(this.unlock(router, txnId, { ...taken, fences: [], spans: [] }));
+    this.noteUnlocking(this.unlock(router, txnId, taken));
   }
 
   /**
@@ -315,18 +316,13 @@ export class Grants {
   /** Verifies with the leaders that all grants are still valid. Throws `conflict`, `unavailable` or `cancelled`. */
   async check(router: RangeRouter, txnId: TxnId, options: SendOptions): Promise<void> {
     for (const kept of this.#grants) {
-      const { grant, origin } = kept;
-      for (let at = origin.start; at < origin.end;) {
-        const range = router.find(at);
-        if (this.#hasLocksIn(kept, range)) {
-          const request = { kind: 'checkGrant', txnId, grant } as const;
-          const reply = await router.send(range, request, options);
-          // The range has split or merged. The router has the new descriptors by now, so retry at the same key.
-          if (reply.kind === 'moved') continue;
-          if (reply.kind !== 'done') throw lostLocks();
-        }
-        at = range.end;
-      }
+      await byRange(router, [kept.origin], placeSpan, async (range) => {
+        if (!this.#hasLocksIn(kept, range)) return true;
+        const request = { kind: 'checkGrant', txnId, grant: kept.grant } as const;
+        const { kind } = await router.send(range, request, options);
+        if (kind !== 'done' && kind !== 'moved') throw lostLocks();
+        return kind === 'done';
+      });
     }
   }
 

@@ -11,25 +11,24 @@
  * This class also reports to the contention tracker, which decides which tables are uncontended (contention-policy.ts).
  */
 import { must } from '../../../base/assert.ts';
-import type { Cancellation } from '../../../base/cancellation.ts';
-import type { TxnId } from '../../../base/ids.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { allEnded, isPromise } from '../../../base/maybe-promise.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
 import type { Key } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
-import { SINCE } from '../../../base/version.ts';
-import type { LockOptions, TableFence } from '../../../base/kv/kv-client.ts';
+import type { LockOptions, TableFence, KvMark } from '../../../base/kv/kv-client.ts';
 import type { LockStrength } from '../../../base/kv/lock-strength.ts';
 import { includes } from '../../../base/kv/lock-strength.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { LockedReply, RowLock, TryLockRequest } from '../../protocol/requests.ts';
+import type { Assumptions } from '../commit/assumptions.ts';
+import type { Participants } from '../commit/participants.ts';
+import type { Refusal } from '../commit/vote.ts';
 import type { TxnEnd } from '../contention-gate.ts';
-import type { ReadSet } from '../reads/read-set.ts';
-import type { TxnSnapshot } from '../reads/txn-snapshot.ts';
+import { groupByRange, placeByKey } from '../routing/by-range.ts';
 import type { TxnServices } from '../txn-services.ts';
 import { REQUEST_TIMEOUT_MS } from '../txn-services.ts';
-import type { Grants } from './grants.ts';
+import type { Txn } from '../txn.ts';
 
 /** The limit on a transaction's unconfirmed locks. It keeps the prepare small, and the leader's check short. */
 const OPTIMISTIC_LOCKS_MAX = 256;
@@ -37,26 +36,8 @@ const OPTIMISTIC_LOCKS_MAX = 256;
  * An older transaction waits for its locks. Its snapshot is more likely to be outdated, a round trip adds little to its
  * duration, and its client may be a person who expects to see the wait.
  */
-export const OPTIMISTIC_AGE_MAX_MS = 1000;
+const OPTIMISTIC_AGE_MAX_MS = 1000;
 const NO_TABLES: readonly number[] = [];
-
-export interface OptimisticTxn {
-  readonly txnId: TxnId;
-  readonly snapshot: TxnSnapshot;
-  readonly grants: Grants;
-  readonly reads: ReadSet;
-  readonly cancellation: Cancellation;
-  /** The monotonic time at which the transaction began. */
-  readonly beganMs: number;
-  /** The contention tracker's `remoteWriterSightings` at that time. */
-  readonly sightingsAtBegin: number;
-  /** Returns whether a serialization conflict would lead to a retry or a replay, and not to an error at once. */
-  mayRunAgain(): boolean;
-  /** See `KvTxn.mayCatchErrors`. */
-  mayCatchErrors(): boolean;
-  /** Throws `cancelled` if the transaction has ended. */
-  checkActive(): void;
-}
 
 /** Waits for a lock with an ordinary request. Resolves to false if its row or table has changed since the snapshot. */
 export type WaitForLock = (lock: RowLock, table: TableFence) => Promise<boolean>;
@@ -66,9 +47,10 @@ interface Unconfirmed extends RowLock {
   readonly isClaim: boolean;
 }
 
-export class OptimisticLocks {
+export class OptimisticLocks implements Assumptions {
   readonly #services: TxnServices;
-  readonly #txn: OptimisticTxn;
+  readonly #txn: Txn;
+  readonly #waitFor: WaitForLock;
   /** In the order in which they were requested. */
   #unconfirmed: Map<Key, Unconfirmed> | undefined;
   /** The tables in which the transaction has requested implicit locks of either kind. */
@@ -80,21 +62,34 @@ export class OptimisticLocks {
   /** Whether a request has been sent without waiting for its reply. */
   #hasCast = false;
   #isStopped = false;
-  #isCounted = false;
 
-  constructor(services: TxnServices, txn: OptimisticTxn) {
-    this.#services = services;
+  constructor(txn: Txn, waitFor: WaitForLock) {
+    txn.footprint.assumptions.push(this);
+    this.#waitFor = waitFor;
+    this.#services = txn.services;
     this.#txn = txn;
   }
 
-  get isEmpty(): boolean {
-    return this.#unconfirmed === undefined;
+  /** An empty list still makes a leader ignore the requests that the prepare has overtaken. */
+  addTo(participants: Participants): void {
+    if (this.#unconfirmed !== undefined || this.#hasCast)
+      participants.addLocks([...(this.#unconfirmed?.values() ?? [])]);
   }
 
-  /** The list may be empty. It then only makes a leader ignore the requests that the prepare has overtaken. */
-  get unconfirmed(): readonly RowLock[] | undefined {
-    if (this.#unconfirmed === undefined) return this.#hasCast ? [] : undefined;
-    return [...this.#unconfirmed.values()];
+  mayHaveCaused({ key }: Refusal): boolean {
+    return key !== undefined && this.has(key);
+  }
+
+  async confirm({ key }: Refusal): Promise<void> {
+    this.#noteFailure(must(this.#unconfirmed?.get(must(key))).table.tableId);
+    const changedKey = await this.takeAll();
+    if (changedKey !== undefined) throw this.#txn.footprint.reads.conflictAt(changedKey);
+  }
+
+  rollbackTo(_: KvMark, hasReleasedLocks: boolean): void {
+    if (!hasReleasedLocks) return;
+    for (const key of this.#unconfirmed?.keys() ?? [])
+      if (!this.#txn.footprint.grants.locks.has(key)) this.#remove(key);
   }
 
   get hasFailed(): boolean {
@@ -112,18 +107,20 @@ export class OptimisticLocks {
     return keys.every((key) => includes(unconfirmed.get(key)?.strength, strength));
   }
 
-  /** Whether the transaction may continue without waiting for a lock or a reservation, in a table that allows it. */
+  /** Whether the transaction may continue without waiting for a lock, in a table that allows it. */
   get isAllowed(): boolean {
-    const { shortcuts, version, env } = this.#services;
-    const { snapshot, beganMs, grants } = this.#txn;
-    if (!shortcuts['optimistic-locks'] || version.current < SINCE.optimisticLocks) return false;
-    if (this.#isStopped || grants.hasReleasedLocks || snapshot.isPinned) return false;
-    return env.clock.monotonicMs() - beganMs <= OPTIMISTIC_AGE_MAX_MS && this.#txn.mayRunAgain();
+    const { shortcuts, env } = this.#services;
+    const { snapshot, beganMs, footprint, options } = this.#txn;
+    if (!shortcuts['optimistic-locks'] || this.#isStopped) return false;
+    if (footprint.grants.hasReleasedLocks || snapshot.isPinned) return false;
+    // The locks that confirm refused presumptions must wait, because a retry would only presume again (TXN-35).
+    if (footprint.presumed?.isEmpty === false || options.mayRunAgain?.() !== true) return false;
+    return env.clock.monotonicMs() - beganMs <= OPTIMISTIC_AGE_MAX_MS;
   }
 
   /** Returns whether these keys of the table may get optimistic locks. */
   mayAdd(keys: readonly Key[], tableId: number, options: LockOptions): boolean {
-    const { grants } = this.#txn;
+    const { grants } = this.#txn.footprint;
     // A session with a `lock_timeout` expects the error from the statement that would wait.
     if (options.wait !== 'block' || options.timeoutMs > 0) return false;
     // Likewise, a client that wraps a write in a savepoint expects a duplicate key to fail that statement.
@@ -155,7 +152,6 @@ export class OptimisticLocks {
    */
   add(keys: readonly Key[], table: TableFence, options: LockOptions, ts: Timestamp): boolean {
     const { router, replicas, self, env } = this.#services;
-    const { txnId } = this.#txn;
     const { strength, isClaim = false } = options;
     const fresh = keys.filter((key) => !this.has(key));
     const groups = this.#byRange(fresh.map((key) => ({ key, strength, table, isClaim })));
@@ -163,19 +159,10 @@ export class OptimisticLocks {
       if (locks.some(({ key }) => replicas.hasNewerLocal(rangeId, key, ts))) return false;
     }
     for (const [range, locks] of groups) {
-      const { rangeId, generation } = range;
-      this.#record(range, locks);
+      const request = this.#requestFor(range, locks, false);
       for (const lock of locks) (this.#unconfirmed ??= new Map()).set(lock.key, lock);
       env.counters.locksOptimistic += locks.length;
-      const request = {
-        kind: 'tryLock',
-        rangeId,
-        generation,
-        txnId,
-        locks,
-        isAwaited: false,
-      } as const;
-      if (router.leaderOf(rangeId) !== self) {
+      if (router.leaderOf(range.rangeId) !== self) {
         this.#hasCast = true;
         router.cast(request);
       } else if (!this.#tryHere(range, request)) return this.#giveUp(fresh, groups.size);
@@ -185,19 +172,8 @@ export class OptimisticLocks {
 
   /** Requests locks without waiting. The caller must pass them to the prepare. */
   cast(all: readonly RowLock[]): void {
-    const { txnId } = this.#txn;
-    for (const [range, locks] of this.#byRange(all)) {
-      const { rangeId, generation } = range;
-      this.#record(range, locks);
-      this.#services.router.cast({
-        kind: 'tryLock',
-        rangeId,
-        generation,
-        txnId,
-        locks,
-        isAwaited: false,
-      });
-    }
+    for (const [range, locks] of this.#byRange(all))
+      this.#services.router.cast(this.#requestFor(range, locks, false));
   }
 
   /**
@@ -235,28 +211,24 @@ export class OptimisticLocks {
    * Turns the optimistic locks into ordinary ones, and waits for those that are not available. Resolves to a key that
    * the transaction has read and that has changed since the snapshot, if it finds one.
    */
-  async confirm(waitFor: WaitForLock): Promise<Key | undefined> {
+  async takeAll(): Promise<Key | undefined> {
+    if (this.#unconfirmed === undefined) return undefined;
     const tables = new Map(this.#unconfirmed);
     const replies = await this.#tryUnconfirmed();
-    const { snapshot, txnId, grants } = this.#txn;
+    const { snapshot, txnId } = this.#txn;
     const newer = replies.find(({ newestTs }) => newestTs > must(snapshot.ts));
     let changedKey = newer?.changedKey;
     const left = [...(this.#unconfirmed?.values() ?? [])];
     if (left.length > 0) {
       reached('lock: an optimistic lock was not available');
       const keys = left.map(({ key }) => key);
-      await grants.unlock(this.#services.router, txnId, {
-        keys,
-        weakened: [],
-        fences: [],
-        spans: [],
-      });
+      await this.#txn.footprint.grants.unlock(this.#services.router, txnId, { keys });
     }
     for (const lock of left) {
-      if (!(await waitFor(lock, lock.table))) changedKey ??= lock.key;
+      if (!(await this.#waitFor(lock, lock.table))) changedKey ??= lock.key;
       this.#remove(lock.key);
     }
-    if (changedKey === undefined || !this.#txn.reads.has(changedKey)) return undefined;
+    if (changedKey === undefined || !this.#txn.footprint.reads.has(changedKey)) return undefined;
     this.#noteFailure(must(tables.get(changedKey)).table.tableId);
     return changedKey;
   }
@@ -264,23 +236,20 @@ export class OptimisticLocks {
   /** Asks all leaders at once, and confirms the locks that precede the first one that is not available. */
   async #tryUnconfirmed(): Promise<readonly LockedReply[]> {
     const { router } = this.#services;
-    const { txnId, grants, cancellation } = this.#txn;
+    const { grants } = this.#txn.footprint;
     const all = [...(this.#unconfirmed?.values() ?? [])];
     const groups = [...this.#byRange(all)];
-    const options = { timeoutMs: REQUEST_TIMEOUT_MS, cancellation };
-    const replies = await router.together(() =>
-      allEnded(
-        groups.map(async ([range, locks]) => {
-          this.#record(range, locks);
-          try {
-            const request = { kind: 'tryLock', txnId, locks, isAwaited: true } as const;
-            return await router.send(range, request, options);
-          } catch (error) {
-            grants.noteUnanswered();
-            throw error;
-          }
-        }),
-      ),
+    const options = this.#txn.sendOptions();
+    const replies = await allEnded(
+      groups.map(async ([range, locks]) => {
+        const request = this.#requestFor(range, locks, true);
+        try {
+          return await router.send(range, request, options);
+        } catch (error) {
+          grants.noteUnanswered();
+          throw error;
+        }
+      }),
     );
     this.#txn.checkActive();
     const granted = new Map<Key, readonly [RangeDescriptor, LockedReply]>();
@@ -300,19 +269,17 @@ export class OptimisticLocks {
   #byRange<Lock extends RowLock>(
     locks: readonly Lock[],
   ): ReadonlyMap<RangeDescriptor, readonly Lock[]> {
-    const groups = new Map<RangeDescriptor, Lock[]>();
-    for (const lock of locks) {
-      const range = this.#services.router.find(lock.key);
-      const group = groups.get(range);
-      if (group === undefined) groups.set(range, [lock]);
-      else group.push(lock);
-    }
-    return groups;
+    return groupByRange(this.#services.router, locks, placeByKey);
   }
 
   /** Records the locks before they are requested, so that the end of the transaction releases them. */
-  #record({ rangeId }: RangeDescriptor, locks: readonly RowLock[]): void {
-    const { txnId, grants } = this.#txn;
+  #requestFor(
+    { rangeId, generation }: RangeDescriptor,
+    locks: readonly RowLock[],
+    isAwaited: boolean,
+  ): TryLockRequest {
+    const { txnId } = this.#txn;
+    const { grants } = this.#txn.footprint;
     this.#txn.checkActive();
     for (const { key, strength } of locks) {
       const isFirst = grants.recordRequest(rangeId, {
@@ -322,6 +289,7 @@ export class OptimisticLocks {
       });
       if (isFirst) this.#services.census.enter(txnId, grants);
     }
+    return { kind: 'tryLock', rangeId, generation, txnId, locks, isAwaited };
   }
 
   #remove(key: Key): void {
@@ -334,13 +302,6 @@ export class OptimisticLocks {
     this.#isStopped = true;
   }
 
-  /** Forgets the locks that a rollback to a savepoint has released. */
-  dropReleased(): void {
-    for (const key of this.#unconfirmed?.keys() ?? []) {
-      if (!this.#txn.grants.locks.has(key)) this.#remove(key);
-    }
-  }
-
   /* ---------- reports to the contention tracker ---------- */
 
   /**
@@ -350,17 +311,12 @@ export class OptimisticLocks {
   noteRequest(tableId: number, isImplicit: boolean): MaybePromise<void> {
     const { contention } = this.#services;
     if (!isImplicit) return contention.noteLocking(tableId, 'explicit');
-    this.countAsWriter();
+    this.#txn.checkActive();
+    if (this.#tables.length === 0) contention.openWriters++;
     if (!this.#tables.includes(tableId)) this.#tables.push(tableId);
     this.#hasOverlap ||=
       contention.openWriters > 1 || contention.remoteWriterSightings > this.#txn.sightingsAtBegin;
     return this.#hasOverlap ? contention.noteLocking(tableId, 'overlap') : undefined;
-  }
-
-  countAsWriter(): void {
-    this.#txn.checkActive();
-    if (!this.#isCounted) this.#services.contention.openWriters++;
-    this.#isCounted = true;
   }
 
   /** Reports what an ordinary request has found. Returns a promise like `noteRequest`. */
@@ -373,11 +329,6 @@ export class OptimisticLocks {
     return contention.noteLocking(tableId, 'overlap');
   }
 
-  /** Reports that a commit was refused because of the optimistic lock on `key`. */
-  noteRefusal(key: Key): void {
-    this.#noteFailure(must(this.#unconfirmed?.get(key)).table.tableId);
-  }
-
   #noteFailure(tableId: number): void {
     if (this.#failedTable === undefined) this.#services.env.counters.txnsOptimisticFailed++;
     this.#failedTable = tableId;
@@ -387,7 +338,7 @@ export class OptimisticLocks {
 
   noteEnd(outcome: TxnEnd): void {
     const { contention } = this.#services;
-    if (this.#isCounted) contention.openWriters--;
+    if (this.#tables.length > 0) contention.openWriters--;
     if (outcome === 'committed') for (const id of this.#tables) contention.noteLocksFree(id);
     else if (outcome === 'aborted' && this.#failedTable !== undefined)
       void contention.noteLocking(this.#failedTable, 'abort');

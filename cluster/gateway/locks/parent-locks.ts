@@ -24,6 +24,7 @@ import type { Key } from '../../../base/span.ts';
 import type { ParentLockNotice } from '../../protocol/bodies/locks.ts';
 import { MESSAGES } from '../../protocol/peer-messages.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
+import { atKey } from '../routing/by-range.ts';
 import type { RangeRouter } from '../routing/range-router.ts';
 import type { GatewayLockPorts } from './deadlock.ts';
 import type { Grants } from './grants.ts';
@@ -31,8 +32,6 @@ import type { Grants } from './grants.ts';
 /** An announcement prevents probes for this long, unless it is confirmed. By then its request is in the queue. */
 const ANNOUNCED_MS = 2000;
 const TRY_OPTIONS = { timeoutMs: MESSAGES.parentLock.timeoutMs };
-/** How many times a request is rerouted after a split or merge. */
-const MOVES_MAX = 3;
 /** With this many parents, a gateway forgets those that need no more than a new probe. */
 const PARENTS_MAX = 10_000;
 
@@ -131,7 +130,7 @@ interface ParentLock {
 
 interface ParentLockingTxn {
   readonly txnId: TxnId;
-  readonly grants: Grants;
+  readonly footprint: { readonly grants: Grants };
   checkActive(): void;
   lockTable(tableId: number, options: LockOptions): Promise<void>;
   /** Like `lockTable`, but changes neither the snapshot nor the read set. */
@@ -187,7 +186,7 @@ export class TxnParentLocks {
     const isOpen = await this.#node.tryOpen([tableId]);
     this.#txn.checkActive();
     if (isOpen) return;
-    const lockCount = this.#txn.grants.count;
+    const lockCount = this.#txn.footprint.grants.count;
     await this.#txn.waitForTable(tableId, { strength: 'share', wait: 'block', timeoutMs });
     this.#locks.push({ tableId, strength: 'share', isMoved: false, lockCount });
   }
@@ -201,7 +200,7 @@ export class TxnParentLocks {
     let confirmed = held?.isConfirmed;
     if (!includes(held?.strength, options.strength)) {
       if (held === undefined) await this.#node.notify({ tableId, txnId, isGranted: false });
-      const lockCount = this.#txn.grants.count;
+      const lockCount = this.#txn.footprint.grants.count;
       await this.#txn.lockTable(tableId, options);
       confirmed ??= this.#node.notify({ tableId, txnId, isGranted: true });
       const { strength } = options;
@@ -218,7 +217,8 @@ export class TxnParentLocks {
     const lock = this.#locks.find((each) => each.tableId === tableId);
     if (lock?.strength !== 'share' || isBroken('RANGE-8 move')) return;
     const { router, census } = this.#node.ports;
-    const { txnId, grants } = this.#txn;
+    const { txnId } = this;
+    const { grants } = this.#txn.footprint;
     lock.isMoved = true;
     const { range } = await tryShare(router, txnId, tableId);
     if (!this.#node.holders.has(txnId)) {
@@ -230,8 +230,8 @@ export class TxnParentLocks {
   }
 
   #unlockMoved(tableId: number): MaybePromise<void> {
-    const unlocked = { keys: [keyOf(tableId)], weakened: [], fences: [], spans: [] };
-    return this.#txn.grants.unlock(this.#node.ports.router, this.txnId, unlocked);
+    const unlocked = { keys: [keyOf(tableId)] };
+    return this.#txn.footprint.grants.unlock(this.#node.ports.router, this.txnId, unlocked);
   }
 
   /** Forgets the locks after the first `count`, and those among the lock requests after the first `lockCount`. */
@@ -240,7 +240,7 @@ export class TxnParentLocks {
       lock.lockCount === undefined ? i < count : lock.lockCount < lockCount;
     for (const [i, lock] of this.#locks.entries()) {
       if (lock.isMoved && !isKept(lock, i))
-        this.#txn.grants.noteUnlocking(this.#unlockMoved(lock.tableId));
+        this.#txn.footprint.grants.noteUnlocking(this.#unlockMoved(lock.tableId));
     }
     this.#locks = this.#locks.filter(isKept);
   }
@@ -264,12 +264,10 @@ async function tryShare(
   const key = keyOf(tableId);
   const locks = [{ key, strength: 'key share' }] as const;
   const request = { kind: 'tryLock', txnId, locks, isAwaited: true } as const;
-  for (let moves = 0; ; moves++) {
-    const range = router.find(key);
+  return atKey(router, key, async (range) => {
     const reply = await (async () => router.send(range, request, TRY_OPTIONS))().catch(
       ignoreKvError,
     );
-    if (reply?.kind !== 'moved' || moves === MOVES_MAX)
-      return { isGranted: reply?.kind === 'locked', range };
-  }
+    return reply?.kind === 'moved' ? undefined : { isGranted: reply?.kind === 'locked', range };
+  });
 }

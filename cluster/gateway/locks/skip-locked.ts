@@ -6,6 +6,7 @@
  * it already. The result depends on the new value either way, so the snapshot advances (TXN-13). If the row still
  * qualifies, the request is repeated from that row on.
  */
+import { must } from '../../../base/assert.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
 import type { Key } from '../../../base/span.ts';
@@ -13,12 +14,13 @@ import { spanContains } from '../../../base/span.ts';
 import type { SkipLockedOptions, SkipLockedResult } from '../../../base/kv/kv-client.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
+import { atKey } from '../routing/by-range.ts';
 import type { RangeRouter } from '../routing/range-router.ts';
 import type { LockedReply } from '../../protocol/requests.ts';
 
 /** The operations that `lockFreeRows` needs from the transaction. */
 export interface SkipLockedPorts {
-  readonly router: Pick<RangeRouter, 'find'>;
+  readonly router: RangeRouter;
   /** Requests locks in one range. Returns undefined if the range has split or merged. */
   lock(
     descriptor: RangeDescriptor,
@@ -32,7 +34,6 @@ export interface SkipLockedPorts {
   ownValue(key: Key): Uint8Array | null | undefined;
   /** Called for each row that was locked and accepted, to add it to the read set. `value` is its committed value. */
   onRow(key: Key, value: Uint8Array | undefined): void;
-  pause(): Promise<void>;
 }
 
 export async function lockFreeRows(
@@ -44,16 +45,20 @@ export async function lockFreeRows(
   const skipped: number[] = [];
   let tried = 0;
   while (tried < keys.length && taken.length < limit) {
-    const descriptor = ports.router.find(keys[tried] as Key);
-    const here = keysIn(descriptor, keys, tried);
-    const left = limit - taken.length;
-    const limitRows = left < here.length ? left : 0;
-    const reply = await ports.lock(descriptor, { keys: here, limitRows });
-    if (reply === undefined) {
-      await ports.pause();
-      continue;
-    }
     const from = tried;
+    const left = limit - taken.length;
+    const { descriptor, here, reply } = await atKey(
+      ports.router,
+      must(keys[from]),
+      async (range) => {
+        const run = keysIn(range, keys, from);
+        const locked = await ports.lock(range, {
+          keys: run,
+          limitRows: left < run.length ? left : 0,
+        });
+        return locked && { descriptor: range, here: run, reply: locked };
+      },
+    );
     const chosen = choose(ports, here, reply, (i, value) => accepts?.(from + i, value) ?? true);
     ports.giveBack(chosen.unwanted);
     tried += chosen.tried;

@@ -5,17 +5,17 @@
  */
 import type { TxnId } from '../../../base/ids.ts';
 import { type MaybePromise, isPromise, thenMaybe } from '../../../base/maybe-promise.ts';
-import { type Span, intersectSpans } from '../../../base/span.ts';
+import { type Span } from '../../../base/span.ts';
 import { ignoreKvError } from '../../../base/kv/kv-errors.ts';
 import { fenceKey, tableSpan } from '../../../base/kv/keyspace.ts';
 import type { LockStrength } from '../../../base/kv/lock-strength.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { UnlockRequest, Unrouted } from '../../protocol/requests.ts';
+import type { Place } from '../routing/by-range.ts';
+import { byRange, placeSpan } from '../routing/by-range.ts';
 import type { RangeRouter } from '../routing/range-router.ts';
 
 const OPTIONS = { timeoutMs: 1000 };
-/** How many times an unlock request is rerouted after a split or merge. */
-const MOVES_MAX = 10;
 
 export interface FenceUnlock {
   readonly tableId: number;
@@ -23,58 +23,44 @@ export interface FenceUnlock {
   readonly left: LockStrength | undefined;
 }
 
-export interface Unlocked extends Pick<UnlockRequest, 'keys' | 'weakened'> {
-  readonly fences: readonly FenceUnlock[];
+export interface Unlocked extends Partial<Pick<UnlockRequest, 'keys' | 'weakened'>> {
+  readonly fences?: readonly FenceUnlock[];
   /** The span that covers the span locks, if they are to be released. */
-  readonly spans: readonly Span[];
+  readonly spans?: readonly Span[];
 }
-
-type Part = { -readonly [P in keyof Unlocked]: Unlocked[P][number][] };
 
 /** Sends the unlock requests. Resolves when the leaders have handled them, or are unreachable. */
-export function unlock(
-  router: RangeRouter,
-  txnId: TxnId,
-  unlocked: Unlocked,
-  moves = 0,
-): MaybePromise<void> {
-  const sent = Array.from(byRange(router, unlocked), ([range, part]) =>
-    thenMaybe(router.send(range, requestOf(txnId, range, part), OPTIONS), (reply) => {
-      if (reply.kind !== 'moved' || moves >= MOVES_MAX) return undefined;
-      return unlock(router, txnId, part, moves + 1);
-    }),
-  );
-  const waits = sent.filter(isPromise).map((wait) => wait.catch(ignoreKvError));
-  return waits.length === 0 ? undefined : Promise.all(waits).then(() => undefined);
+export function unlock(router: RangeRouter, txnId: TxnId, unlocked: Unlocked): MaybePromise<void> {
+  const visit = (range: RangeDescriptor, parts: readonly Unlocked[]): MaybePromise<boolean> =>
+    thenMaybe(
+      router.send(range, requestOf(txnId, range, parts), OPTIONS),
+      ({ kind }) => kind !== 'moved',
+    );
+  const sent = byRange(router, [unlocked], place, visit, Infinity);
+  return isPromise(sent) ? sent.catch(ignoreKvError) : undefined;
 }
 
-function requestOf(txnId: TxnId, { start }: RangeDescriptor, part: Part): Unrouted<UnlockRequest> {
-  const weakened = [...part.weakened];
+const place: Place<Unlocked> = (router, unlocked, add) => {
+  for (const key of unlocked.keys ?? []) add(router.find(key), { keys: [key] });
+  for (const each of unlocked.weakened ?? []) add(router.find(each.key), { weakened: [each] });
+  for (const fence of unlocked.fences ?? [])
+    placeSpan(router, tableSpan(fence.tableId), (range) => add(range, { fences: [fence] }));
+  for (const span of unlocked.spans ?? [])
+    placeSpan(router, span, (range, part) => add(range, { spans: [part] }));
+};
+
+function requestOf(
+  txnId: TxnId,
+  { start }: Span,
+  parts: readonly Unlocked[],
+): Unrouted<UnlockRequest> {
+  const keys = parts.flatMap((part) => part.keys ?? []);
+  const weakened = parts.flatMap((part) => part.weakened ?? []);
   const fences: number[] = [];
-  for (const { tableId, left } of part.fences) {
+  for (const { tableId, left } of parts.flatMap((part) => part.fences ?? [])) {
     if (left === undefined) fences.push(tableId);
     else weakened.push({ key: fenceKey(tableId, start), strength: left });
   }
-  const request = { kind: 'unlock', txnId, keys: part.keys, weakened, fences } as const;
-  return part.spans.length === 0 ? request : { ...request, endsSpans: true };
-}
-
-function byRange(router: RangeRouter, unlocked: Unlocked): ReadonlyMap<RangeDescriptor, Part> {
-  const parts = new Map<RangeDescriptor, Part>();
-  const partOf = (range: RangeDescriptor): Part => {
-    const part = parts.get(range) ?? { keys: [], weakened: [], fences: [], spans: [] };
-    parts.set(range, part);
-    return part;
-  };
-  for (const key of unlocked.keys) partOf(router.find(key)).keys.push(key);
-  for (const each of unlocked.weakened) partOf(router.find(each.key)).weakened.push(each);
-  for (const fence of unlocked.fences) {
-    for (const range of router.covering(tableSpan(fence.tableId))) partOf(range).fences.push(fence);
-  }
-  for (const span of unlocked.spans) {
-    for (const range of router.covering(span)) {
-      partOf(range).spans.push(intersectSpans(range, span) ?? span);
-    }
-  }
-  return parts;
+  const endsSpans = parts.some((part) => part.spans !== undefined);
+  return { kind: 'unlock', txnId, keys, weakened, fences, endsSpans };
 }

@@ -9,20 +9,24 @@
  * statements.
  *
  * Updates of uncontended tables are not deferred, because some applications rely on an UPDATE blocking other writers.
- * Commutative increments (escrow: O'Neil, TODS 1986) would also work across ranges, but for only one kind of statement.
+ * In a transaction that spans ranges, the range of the programs votes last (attempt.ts).
  *
  * Locking any other row also flushes, so locks are requested in statement order. Inserting a new row needs no flush,
  * because no other transaction waits for that row.
  */
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
-import { isPromise, thenMaybe } from '../../../base/maybe-promise.ts';
+import { thenMaybe } from '../../../base/maybe-promise.ts';
 import type { Key } from '../../../base/span.ts';
-import type { TableFence } from '../../../base/kv/kv-client.ts';
-import type { DeferrableProgram, RowTxn } from '../../../base/kv/row-programs.ts';
+import type { TableFence, KvMark } from '../../../base/kv/kv-client.ts';
+import type { DeferrableProgram } from '../../../base/kv/row-programs.ts';
 import { must } from '../../../base/assert.ts';
 import { KvError, SchemaMismatch } from '../../../base/kv/kv-errors.ts';
+import { spanContains } from '../../../base/span.ts';
 import type { DeferredProgram } from '../../protocol/requests.ts';
-import type { TxnServices } from '../txn-services.ts';
+import type { Assumptions } from '../commit/assumptions.ts';
+import type { Participants } from '../commit/participants.ts';
+import type { Refusal } from '../commit/vote.ts';
+import type { Txn } from '../txn.ts';
 
 /**
  * Limits on the number of deferred programs per transaction, and on the size of each. They keep the commit request
@@ -46,17 +50,15 @@ interface Flushed {
 /** A shared empty list that saves an allocation. It must never be modified. */
 const NONE: readonly Deferred[] = [];
 
-type Services = Pick<TxnServices, 'env' | 'router' | 'replicas' | 'contention'>;
-
-export class DeferredPrograms {
-  readonly #services: Services;
+export class DeferredPrograms implements Assumptions {
+  readonly #txn: Txn;
   #list = NONE;
   #flushed: Flushed[] | undefined;
   /** True during a flush, so that the programs' own reads and writes do not start another flush. */
   #isFlushing = false;
 
-  constructor(services: Services) {
-    this.#services = services;
+  constructor(txn: Txn) {
+    this.#txn = txn;
   }
 
   get isEmpty(): boolean {
@@ -85,7 +87,7 @@ export class DeferredPrograms {
     keys: readonly Key[],
     ask: (others: readonly Key[]) => MaybePromise<readonly boolean[]>,
   ): MaybePromise<readonly boolean[]> {
-    const areKnown = keys.map((key) => this.#list.some((each) => each.key === key));
+    const areKnown = keys.map((key) => this.has(key));
     if (!areKnown.includes(true)) return ask(keys);
     return thenMaybe(ask(keys.filter((_, i) => areKnown[i] === false)), (found) => {
       let next = 0;
@@ -93,25 +95,58 @@ export class DeferredPrograms {
     });
   }
 
-  mayAdd({ tableId }: TableFence): boolean {
-    return this.#list.length < PROGRAMS_MAX && this.#services.contention.defersUpdates(tableId);
+  has(key: Key): boolean {
+    return this.#list.some((each) => each.key === key);
   }
 
-  /**
-   * Defers the program as write number `seq`. Returns false if its result cannot be predicted. `isKnown` identifies
-   * rows that the transaction has already read or written, whose updates are never deferred.
-   */
-  tryAdd(program: DeferrableProgram, seq: number, isKnown: (row: Key) => boolean): boolean {
-    const { router, replicas, env } = this.#services;
+  mayAdd({ tableId }: TableFence): boolean {
+    return this.#list.length < PROGRAMS_MAX && this.#txn.services.contention.defersUpdates(tableId);
+  }
+
+  /** Returns false if the program's result cannot be predicted, or the transaction has read or written its row. */
+  tryAdd(program: DeferrableProgram): boolean {
+    const { router, replicas, env } = this.#txn.services;
+    const { reads, writes, fences } = this.#txn.footprint;
     const key = must(program.keys[0]);
+    if (writes.get(key) !== undefined || reads.has(key)) return false;
     const { rangeId } = router.find(key);
-    const value = isKnown(key) ? undefined : replicas.newestLocal(rangeId, key);
+    const value = replicas.newestLocal(rangeId, key);
     if (value === undefined || !program.wouldChange(value)) return false;
     const bytes = program.encode(router.leaderOf(rangeId));
     if (bytes === undefined || bytes.length > PROGRAM_BYTES_MAX) return false;
+    if (fences.notePlanned(program.table, writes.seq)) reads.addTable(program.table.tableId);
+    const seq = writes.takeSeq();
     this.#list = [...this.#list, { key, seq, program, run: (txn) => program.run(txn), bytes }];
     env.counters.changesDeferred++;
     return true;
+  }
+
+  addTo(participants: Participants): void {
+    for (const each of this.#list) participants.at(each.key).deferred.push(each);
+  }
+
+  /** While the programs wait at their leader, another participant may start recovery, which aborts the attempt. */
+  mayHaveCaused({ reason }: Refusal): boolean {
+    return !this.isEmpty && (reason === 'program' || reason === 'aborted');
+  }
+
+  /** If the programs lie in several ranges, those at the end that share a range stay deferred. */
+  async confirm(): Promise<void> {
+    const { router, env } = this.#txn.services;
+    const list = this.#list;
+    const range = router.find(must(list.at(-1)).key);
+    const first = list.slice(0, list.findLastIndex(({ key }) => !spanContains(range, key)) + 1);
+    // A row must not be both written and deferred.
+    const isSplit =
+      first.length > 0 &&
+      !list.slice(first.length).some(({ key }) => first.some((each) => each.key === key));
+    if (!isSplit) {
+      this.noteSent(false);
+      env.counters.deferralsUndone++;
+    }
+    // The last statement cannot be restarted. After this mark, a change to what it read is reported as a conflict.
+    this.#txn.footprint.mark();
+    await this.#run(isSplit ? first : list);
   }
 
   /** Reports whether the leader has run the programs. If it has not, it may have lacked one of their bodies. */
@@ -119,57 +154,36 @@ export class DeferredPrograms {
     for (const { program } of this.#list) program.noteBodyKnown?.(hasRun);
   }
 
-  /**
-   * Drops the programs that were deferred after write number `seq`. A program that was deferred before that point and
-   * flushed after it becomes deferred again.
-   */
-  rollbackTo(seq: number): void {
+  /** A program that was deferred before the mark and flushed after it becomes deferred again. */
+  rollbackTo({ writeSeq }: KvMark): void {
     if (this.#list.length === 0 && this.#flushed === undefined) return;
-    const undone = this.#flushed?.filter((each) => each.seq > seq) ?? [];
-    this.#flushed = this.#flushed?.filter((each) => each.seq <= seq);
+    const undone = this.#flushed?.filter(({ seq }) => seq > writeSeq) ?? [];
+    this.#flushed = this.#flushed?.filter(({ seq }) => seq <= writeSeq);
     const all = [...undone.map(({ deferred }) => deferred), ...this.#list];
-    this.#list = all.filter((each) => each.seq <= seq).sort((a, b) => a.seq - b.seq);
+    this.#list = all.filter(({ seq }) => seq <= writeSeq).sort((a, b) => a.seq - b.seq);
   }
 
-  /**
-   * Runs the deferred programs of one table, or of all tables, as ordinary statements. If one fails, it and the later
-   * ones stay deferred. Rethrows lock errors, and throws `conflict` if a program does not behave as predicted. `seq`
-   * returns the sequence number of the transaction's newest write.
-   */
-  flush(txn: RowTxn, seq: () => number, table: TableFence | 'any' | undefined): MaybePromise<void> {
+  /** Runs the deferred programs of one table, or of all tables, as ordinary statements. */
+  flush(table: TableFence | 'any' | undefined): Promise<void> | undefined {
     if (!this.needsFlush(table)) return undefined;
-    this.#isFlushing = true;
-    const end = (): void => {
-      this.#isFlushing = false;
-    };
-    try {
-      const flushing = this.#flush(txn, seq, table);
-      if (isPromise(flushing)) return flushing.finally(end);
-    } catch (error) {
-      end();
-      throw error;
-    }
-    end();
-    return undefined;
+    return this.#run(this.#list.filter((each) => isOnTable(each, table)));
   }
 
-  #flush(
-    txn: RowTxn,
-    seq: () => number,
-    table: TableFence | 'any' | undefined,
-  ): MaybePromise<void> {
-    const next = this.#list.find((each) => isOnTable(each, table));
-    if (next === undefined) return undefined;
-    return thenMaybe(runFlushed(next.program, txn), (isDone) => {
-      if (!isDone)
-        throw new KvError(
-          'conflict',
-          'another transaction changed the row of a deferred statement',
-        );
-      this.#list = this.#list.filter((each) => each !== next);
-      (this.#flushed ??= []).push({ deferred: next, seq: seq() });
-      return this.#flush(txn, seq, table);
-    });
+  /** If a program fails, it and the later ones stay deferred. Throws `conflict` if one does not behave as predicted. */
+  async #run(programs: readonly Deferred[]): Promise<void> {
+    this.#isFlushing = true;
+    try {
+      for (const next of programs) {
+        if (!(await next.program.run(this.#txn))) throw mispredicted();
+        this.#list = this.#list.filter((each) => each !== next);
+        (this.#flushed ??= []).push({ deferred: next, seq: this.#txn.footprint.writes.seq });
+      }
+    } catch (error) {
+      // The statement has ended and cannot be planned again, so a change of the schema is a conflict.
+      throw error instanceof SchemaMismatch ? mispredicted() : error;
+    } finally {
+      this.#isFlushing = false;
+    }
   }
 }
 
@@ -177,16 +191,6 @@ function isOnTable({ program }: Deferred, table: TableFence | 'any' | undefined)
   return table === 'any' || program.table.tableId === table?.tableId;
 }
 
-/** The statement has ended and cannot be planned again, so a change of the schema is a conflict. */
-function runFlushed(program: DeferrableProgram, txn: RowTxn): MaybePromise<boolean> {
-  const failed = (error: unknown): false => {
-    if (error instanceof SchemaMismatch) return false;
-    throw error;
-  };
-  try {
-    const isDone = program.run(txn);
-    return isPromise(isDone) ? isDone.catch(failed) : isDone;
-  } catch (error) {
-    return failed(error);
-  }
+function mispredicted(): KvError {
+  return new KvError('conflict', 'another transaction changed the row of a deferred statement');
 }

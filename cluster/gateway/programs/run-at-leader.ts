@@ -140,7 +140,8 @@ function outcomeOf(
   attempted: SendResult,
 ): MaybePromise<ProgramCommit | undefined> {
   const { services, descriptor, program } = attempt;
-  if (attempted.kind === 'reply' && attempted.reply.kind === 'lockRefused') {
+  const reply = attempted.kind === 'reply' ? attempted.reply : undefined;
+  if (reply?.kind === 'lockRefused') {
     throw new KvError('lock_timeout', 'canceling statement due to lock timeout');
   }
   const vote = voteOf(services, attempted);
@@ -151,15 +152,12 @@ function outcomeOf(
       // The request was not handled. It is not resent, because the fallback transaction will find the leader.
       services.router.noteFailure(descriptor, attempted);
       return notDone(attempt);
-    case 'elsewhere': {
-      if (!vote.needsBody) return notDone(attempt);
+    case 'refused': {
+      if (reply?.kind !== 'refused' || reply.reason !== 'needsBody') return notDone(attempt);
       program.noteBodyKnown?.(false);
       const again = attempt.mayResend && attemptOf(services, program, attempt.signal, undefined);
       return again ? send(again) : notDone(attempt);
     }
-    case 'refused':
-    case 'moved':
-      return notDone(attempt);
     default:
       return learn(attempt);
   }

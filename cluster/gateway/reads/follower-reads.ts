@@ -19,7 +19,7 @@ import type { Timestamp } from '../../../base/timestamp.ts';
 import { TS_ZERO } from '../../../base/timestamp.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { SendOptions } from '../routing/range-router.ts';
-import type { GetRequest, LogPosition, RangeReply, ReadReply } from '../../protocol/requests.ts';
+import type { LogPosition, RangeReply, ReadReply } from '../../protocol/requests.ts';
 import { isRead } from '../../protocol/requests.ts';
 import type { ClosedAt, SnapshotRead } from '../../replica/closed-read.ts';
 import type { LockQueue } from '../../../base/kv/lock-queue.ts';
@@ -55,35 +55,10 @@ interface ClosedPosition extends ClosedAt, LogPosition {
   isAwaited: boolean;
 }
 
-interface EarlyValues {
-  readonly values: readonly (Uint8Array | undefined)[];
-  readonly since: Timestamp;
-  readonly until: Timestamp;
-}
-
-interface ReadingOwner {
-  /** Makes the node report the transaction as a writer. Returns false if it cannot take reservations. */
-  countAsWriter(): boolean;
-}
-
 const FIRST_BYTES = 16 << 10;
 
-type Services = Pick<
-  TxnServices,
-  | 'self'
-  | 'env'
-  | 'hlc'
-  | 'clock'
-  | 'router'
-  | 'replicas'
-  | 'closedTimes'
-  | 'openingRounds'
-  | 'contention'
->;
-
 export class FollowerReads {
-  readonly #services: Services;
-  readonly #owner: ReadingOwner;
+  readonly #services: TxnServices;
   /** For each range, the log position at which its leader closed the snapshot. Created on first use. */
   #closedPositions: Map<RangeId, ClosedPosition> | undefined;
   /** The ranges whose remote leader has already received a scan from this transaction. */
@@ -97,8 +72,7 @@ export class FollowerReads {
   #rounds: TxnRounds | undefined;
   mayJoinFurtherRounds = true;
 
-  constructor(services: Services, owner: ReadingOwner) {
-    this.#owner = owner;
+  constructor(services: TxnServices) {
     this.#services = services;
   }
 
@@ -200,26 +174,6 @@ export class FollowerReads {
       this.#opening = { request, reply: { ...reply, openedAt: ts } };
     } else reached('read: an early read had to be repeated');
     return ts;
-  }
-
-  /**
-   * Reads keys before the snapshot is known (TXN-31). Resolves to their values with the snapshots at which they are
-   * valid, or to undefined. The caller takes the snapshot meanwhile.
-   */
-  async getEarly(
-    range: RangeDescriptor,
-    { keys, fences }: Pick<GetRequest, 'keys' | 'fences'>,
-    options: SendOptions,
-  ): Promise<EarlyValues | undefined> {
-    const { hlc, router } = this.#services;
-    const ts = hlc.read();
-    const reply = await router.send(
-      range,
-      { kind: 'get', keys, fences, ts, isEarly: true },
-      options,
-    );
-    if (reply.kind !== 'values' || reply.openedAt === undefined) return undefined;
-    return { values: reply.values, since: ts, until: reply.openedAt };
   }
 
   /** Sends the first read so that it doubles as the gather, and saves its reply. */
@@ -332,20 +286,7 @@ export class FollowerReads {
 
   #roundsFrom(firstRange: RangeId | undefined): TxnRounds {
     const { openingRounds, self } = this.#services;
-    if (this.#rounds !== undefined) return this.#rounds;
-    const rounds = (this.#rounds = new TxnRounds(openingRounds, self, firstRange));
-    if (openingRounds.announcesAhead(() => this.#owner.countAsWriter())) void rounds.announce();
-    return rounds;
-  }
-
-  /**
-   * Announces the transaction to all nodes, and resolves to whether all have replied (TXN-40). That costs no round trip
-   * if recent transactions have done so too. It must already count as a writer.
-   */
-  announce(range: RangeDescriptor): Promise<boolean> {
-    const rounds = this.#roundsFrom(range.rangeId);
-    this.#services.openingRounds.noteAnnouncementNeeded();
-    return rounds.announce();
+    return (this.#rounds ??= new TxnRounds(openingRounds, self, firstRange));
   }
 
   /** Returns the position at which a read's reply or an opening round has closed the range at `ts`. */

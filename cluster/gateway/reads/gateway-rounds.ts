@@ -5,7 +5,6 @@
  */
 import type { NodeId, RangeId } from '../../../base/ids.ts';
 import type { Shortcuts } from '../../../base/shortcuts.ts';
-import { SINCE } from '../../../base/version.ts';
 import type { LeaderForecast } from './leader-forecast.ts';
 import { FirstLockForecast } from './first-lock-forecast.ts';
 import { LeaderForecasts } from './leader-forecast.ts';
@@ -23,14 +22,9 @@ const REFUSED_MS = 1000;
 const REFUSED_RANGES_MAX = 1024;
 /** How long a cluster with one range uses rounds after a read has left that range open. */
 const LEFT_OPEN_MS = 2000;
-/** After a transaction has needed an announcement (TXN-40), this many blocks make one in advance. */
-const ANNOUNCING_BLOCKS = 16;
-/** A node makes no announcement for this long after one has gone unanswered. Waiting for a reservation is faster. */
-const UNANSWERED_MS = 10_000;
 
 interface Ports extends RoundPorts {
   readonly shortcuts: Shortcuts;
-  readonly version: { readonly current: number };
 }
 
 export class OpeningRounds {
@@ -43,18 +37,12 @@ export class OpeningRounds {
   readonly #refusedMs = new Map<RangeId, number>();
   #next: OpeningRound | undefined;
   #leftOpenMs = Number.NEGATIVE_INFINITY;
-  #announcingBlocks = 0;
-  #unansweredMs = Number.NEGATIVE_INFINITY;
   readonly #owner: RoundOwner = {
     times: new ReplyTimes(),
     onSend: () => {
       this.#next = undefined;
       const { localRanges } = this.#ports.closer;
       return this.#hasManyRanges ? this.#recent : localRanges.map(({ rangeId }) => rangeId);
-    },
-    onUnanswered: () => {
-      this.#unansweredMs = this.#ports.env.clock.monotonicMs();
-      this.#announcingBlocks = 0;
     },
     onRefused: (range) => {
       if (this.#refusedMs.size >= REFUSED_RANGES_MAX) this.#refusedMs.clear();
@@ -67,8 +55,7 @@ export class OpeningRounds {
   }
 
   get isEnabled(): boolean {
-    const { shortcuts, version } = this.#ports;
-    return shortcuts['opening-round'] && version.current >= SINCE.openingRounds;
+    return this.#ports.shortcuts['opening-round'];
   }
 
   /** Returns the leader of the range, or undefined if a round cannot make the local replica serve its reads. */
@@ -78,23 +65,6 @@ export class OpeningRounds {
     if (refusedMs !== undefined && env.clock.monotonicMs() < refusedMs + REFUSED_MS)
       return undefined;
     return closer.closerOf(range);
-  }
-
-  get mayAnnounce(): boolean {
-    return this.#ports.env.clock.monotonicMs() >= this.#unansweredMs + UNANSWERED_MS;
-  }
-
-  noteAnnouncementNeeded(): void {
-    this.#announcingBlocks = ANNOUNCING_BLOCKS;
-  }
-
-  /**
-   * Returns whether a transaction should announce itself in its first round. `isBlock` is called only if it matters.
-   */
-  announcesAhead(isBlock: () => boolean): boolean {
-    if (this.#announcingBlocks === 0 || !isBlock()) return false;
-    this.#announcingBlocks--;
-    return true;
   }
 
   /** Records that a leader has answered a snapshot read without closing its range, as it does under write load. */

@@ -3,8 +3,8 @@
  * row that an earlier statement has locked, or inserts a reference to a row that one has read. It then needs no further
  * request to read, check or lock that row.
  *
- * A value is used only at the snapshot and schema version at which it was read, so it is what a snapshot read would
- * return. COMMIT still validates the read, and verifies that a lock was not lost (TXN-6).
+ * Each value has the interval of snapshots for which its reply is valid, and its schema version. It is used only within
+ * both, so it is what a snapshot read would return. COMMIT still validates the read, and verifies the lock (TXN-6).
  */
 import { must } from '../../../base/assert.ts';
 import type { Key } from '../../../base/span.ts';
@@ -12,39 +12,47 @@ import type { Timestamp } from '../../../base/timestamp.ts';
 import type { TableFence } from '../../../base/kv/kv-client.ts';
 import type { LockStrength } from '../../../base/kv/lock-strength.ts';
 import { includes } from '../../../base/kv/lock-strength.ts';
+import type { Values } from '../txn.ts';
 
 /** The limits on the rows that one transaction keeps. The oldest rows are dropped first. */
 const ROWS_MAX = 128;
 const BYTES_MAX = 64 << 10;
+/** The rows of a larger request are not kept, because they would displace the others. */
+export const KEPT_KEYS_MAX = 64;
 
 interface KnownRow {
-  readonly key: Key;
   /** The committed value, without the transaction's own writes. */
   readonly value: Uint8Array | undefined;
+  readonly table: TableFence;
+  readonly since: Timestamp;
+  readonly until: Timestamp;
   /** Undefined if the row was read without a lock. */
   readonly strength: LockStrength | undefined;
-  readonly table: TableFence;
 }
 
 export class KnownRows {
-  #rows: KnownRow[] = [];
+  #rows: Map<Key, KnownRow> | undefined;
   #bytes = 0;
-  #ts: Timestamp | undefined;
 
-  /** Records the row's value at the snapshot `ts`. */
-  add(row: KnownRow, ts: Timestamp): void {
-    const bytes = bytesOf(row);
-    if (bytes > BYTES_MAX) return;
-    if (ts !== this.#ts) {
-      this.#rows = [];
-      this.#bytes = 0;
-      this.#ts = ts;
-    }
-    while (this.#rows.length >= ROWS_MAX || this.#bytes + bytes > BYTES_MAX) {
-      this.#bytes -= bytesOf(must(this.#rows.shift()));
-    }
-    this.#rows.push(row);
-    this.#bytes += bytes;
+  add(
+    keys: readonly Key[],
+    values: Values,
+    table: TableFence,
+    since: Timestamp,
+    until = since,
+    strength?: LockStrength,
+  ): void {
+    if (keys.length > KEPT_KEYS_MAX) return;
+    const rows = (this.#rows ??= new Map<Key, KnownRow>());
+    keys.forEach((key, i) => {
+      const value = values[i];
+      if (bytesOf(key, value) > BYTES_MAX) return;
+      this.#delete(key);
+      rows.set(key, { value, table, since, until, strength });
+      this.#bytes += bytesOf(key, value);
+    });
+    while (rows.size > ROWS_MAX || this.#bytes > BYTES_MAX)
+      this.#delete(must(rows.keys().next().value));
   }
 
   /**
@@ -56,19 +64,32 @@ export class KnownRows {
     { tableId, version }: TableFence,
     ts: Timestamp | undefined,
     strength?: LockStrength,
-  ): (Uint8Array | undefined)[] | undefined {
-    if (ts !== this.#ts || keys.length > this.#rows.length) return undefined;
+  ): Values | undefined {
+    if (this.#rows === undefined || ts === undefined) return undefined;
     const values: (Uint8Array | undefined)[] = [];
     for (const key of keys) {
-      const row = this.#rows.findLast((each) => each.key === key);
+      const row = this.#rows.get(key);
       if (row?.table.tableId !== tableId || row.table.version !== version) return undefined;
+      if (ts < row.since || ts > row.until) return undefined;
       if (strength !== undefined && !includes(row.strength, strength)) return undefined;
       values.push(row.value);
     }
     return values;
   }
+
+  clear(): void {
+    this.#rows = undefined;
+    this.#bytes = 0;
+  }
+
+  #delete(key: Key): void {
+    const row = this.#rows?.get(key);
+    if (row === undefined) return;
+    this.#bytes -= bytesOf(key, row.value);
+    this.#rows?.delete(key);
+  }
 }
 
-function bytesOf({ key, value }: KnownRow): number {
+function bytesOf(key: Key, value: Uint8Array | undefined): number {
   return key.length + (value?.length ?? 0);
 }

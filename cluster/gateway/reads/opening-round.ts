@@ -24,7 +24,6 @@ import type { Transport } from '../../transport/transport.ts';
 import type { RangeRouter } from '../routing/range-router.ts';
 import type { LeaderForecast } from './leader-forecast.ts';
 import type { ReplyTimes } from './reply-times.ts';
-import { MARGIN_MS } from './reply-times.ts';
 
 /** The most ranges that transactions may add to one round. Further ranges are read at their leaders. */
 const NEEDED_RANGES_MAX = 64;
@@ -46,8 +45,6 @@ export interface RoundOwner {
   onSend(): Iterable<RangeId>;
   /** Called when a leader has replied without closing a range that a transaction was about to read. */
   onRefused(range: RangeId): void;
-  /** Called when a node has not replied to an announcement in time. */
-  onUnanswered(): void;
 }
 
 /** The ranges to name to one node. */
@@ -82,8 +79,6 @@ export class OpeningRound {
   #waiter: { resolve(): void; reject(error: unknown): void } | undefined;
   #fallbackTimer: Timer | undefined;
   #hasFallenBack = false;
-  #announced: Promise<boolean> | undefined;
-  #announcement: { resolve(isHeard: boolean): void } | undefined;
   /** Resolves when the requests have been sent. Undefined from then on. */
   #sent: Promise<void> | undefined;
 
@@ -112,11 +107,6 @@ export class OpeningRound {
     return (this.#gathered ??= new Promise((resolve, reject) => {
       this.#waiter = { resolve, reject };
     }));
-  }
-
-  /** Makes the round ask every acceptor (TXN-40). Resolves to whether all have replied in time. */
-  announce(): Promise<boolean> {
-    return (this.#announced ??= new Promise((resolve) => (this.#announcement = { resolve })));
   }
 
   /* ---------- results ---------- */
@@ -161,8 +151,6 @@ export class OpeningRound {
     this.#sentMs = env.clock.monotonicMs();
     this.#acceptors = clock.acceptors;
     const wanted = new Map<NodeId, Wanted>();
-    for (const node of this.#announced === undefined ? [] : clock.acceptors.members)
-      if (node !== self) wanted.set(node, { needed: [], likely: [] });
     const own = this.#addLeaders(wanted, candidates);
     if (this.#waiter !== undefined) {
       this.#addAcceptors(wanted);
@@ -173,25 +161,8 @@ export class OpeningRound {
         this.#fallBack();
       });
     }
-    const replies = Array.from(wanted, ([node, ranges]) => this.#ask(node, ranges, own));
+    for (const [node, ranges] of wanted) this.#ask(node, ranges, own);
     if (reading !== undefined) this.#count(self, reading);
-    if (this.#announced !== undefined) void this.#awaitAll(replies, [...wanted.keys()]);
-  }
-
-  /** A node that is much slower than the first one ends the announcement. */
-  async #awaitAll(replies: readonly Promise<void>[], nodes: readonly NodeId[]): Promise<void> {
-    const { clock, scheduler } = this.#ports.env;
-    if (replies.length > 0) await Promise.race(replies);
-    await new Promise<void>((resolve) => {
-      const timer = scheduler.after(clock.monotonicMs() - this.#sentMs + MARGIN_MS, resolve);
-      void Promise.all(replies).then(() => {
-        timer.cancel();
-        resolve();
-      });
-    });
-    const isAnswered = nodes.every((node) => this.#votes.some((vote) => vote.node === node));
-    if (!isAnswered) this.#owner.onUnanswered();
-    this.#announcement?.resolve(isAnswered);
   }
 
   /** Adds the leaders that are needed or likely, and returns the ranges that this node leads. */
@@ -238,10 +209,9 @@ export class OpeningRound {
     }
   }
 
-  #ask(node: NodeId, { needed, likely }: Wanted, own: readonly RangeId[]): Promise<void> {
+  #ask(node: NodeId, { needed, likely }: Wanted, own: readonly RangeId[]): void {
     const ranges = needed.concat(likely);
-    const isAnnouncement = this.#announced !== undefined;
-    const request = { ts: this.#sentTs, needed, likely: likely.concat(own), isAnnouncement };
+    const request = { ts: this.#sentTs, needed, likely: likely.concat(own) };
     const answered = this.#ports.transport
       .ask(node, MESSAGES.openSnapshot, request)
       .then((reply) => {
@@ -253,7 +223,6 @@ export class OpeningRound {
       this.#closings.set(range, closing);
       return closing;
     });
-    return answered;
   }
 
   #onReply(node: NodeId, reply: OpeningReply | undefined, needed: readonly RangeId[]): void {

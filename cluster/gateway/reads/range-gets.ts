@@ -6,96 +6,57 @@ import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { thenMaybe } from '../../../base/maybe-promise.ts';
 import type { Key } from '../../../base/span.ts';
 import { spanHasAll } from '../../../base/span.ts';
-import type { Timestamp } from '../../../base/timestamp.ts';
-import type { TableFence } from '../../../base/kv/kv-client.ts';
-import { KvError } from '../../../base/kv/kv-errors.ts';
-import type { RangeRouter, SendOptions } from '../routing/range-router.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
-import type { RangeReply } from '../../protocol/requests.ts';
-import type { FollowerReads } from './follower-reads.ts';
-import type { TxnServices } from '../txn-services.ts';
-import { MOVED_PAUSE_MS, MOVES_MAX } from '../txn-services.ts';
+import type { GetRequest } from '../../protocol/requests.ts';
+import { PARALLEL_RANGES_MAX, byRange, placeKey } from '../routing/by-range.ts';
+import type { Txn, Values } from '../txn.ts';
 
-const PARALLEL_RANGES_MAX = 32;
-
-export interface RangeGets {
-  readonly ts: Timestamp;
-  readonly fences: readonly TableFence[];
-  readonly isVersioned: boolean;
-  readonly options: SendOptions;
-  readonly reads: FollowerReads;
-  /** Throws if the reply is an error, such as a schema mismatch or a snapshot that is too old. */
-  readonly check: (reply: RangeReply) => void;
-}
+type RangeGets = Pick<GetRequest, 'ts' | 'fences' | 'isVersioned'>;
 
 /** Returns the values in the order of `keys`, with undefined for a key that has no row. */
-export function getKeys(
-  services: Pick<TxnServices, 'router' | 'env' | 'readLeases'>,
-  keys: readonly Key[],
-  gets: RangeGets,
-): MaybePromise<readonly (Uint8Array | undefined)[]> {
+export function getKeys(txn: Txn, keys: readonly Key[], gets: RangeGets): MaybePromise<Values> {
   const first = keys[0];
   if (first === undefined) return [];
-  const descriptor = services.router.find(first);
-  if (!spanHasAll(descriptor, keys)) return getAcrossRanges(services, keys, gets);
-  const { ts, fences, isVersioned, options, reads, check } = gets;
-  const { readLeases } = services;
-  const leased = isVersioned ? undefined : readLeases.leasedRead(descriptor, keys, gets);
+  const range = txn.services.router.find(first);
+  const values = spanHasAll(range, keys) ? getInRange(txn, range, keys, gets) : undefined;
+  return thenMaybe(values, (found) => found ?? getAcrossRanges(txn, keys, gets));
+}
+
+/** Returns undefined if the range has split or merged. */
+function getInRange(
+  txn: Txn,
+  range: RangeDescriptor,
+  keys: readonly Key[],
+  gets: RangeGets,
+): MaybePromise<Values | undefined> {
+  const { ts, fences, isVersioned } = gets;
+  const { readLeases, env } = txn.services;
+  const leased = isVersioned ? undefined : readLeases.leasedRead(range, keys, gets);
   const cached = leased && readLeases.rows.find(leased);
   if (cached !== undefined) {
-    services.env.counters.readLeaseCacheHits++;
+    env.counters.readLeaseCacheHits++;
     return cached;
   }
-  const reply = reads.send(descriptor, { kind: 'get', keys, ts, fences, isVersioned }, options);
-  return thenMaybe(reply, (answer) => {
-    check(answer);
-    if (answer.kind !== 'values') return getAcrossRanges(services, keys, gets);
-    if (leased !== undefined) readLeases.rows.keep(leased, answer.values);
-    return answer.values;
+  const sent = txn.followerReads.send(
+    range,
+    { kind: 'get', keys, ts, fences, isVersioned },
+    txn.sendOptions(),
+  );
+  return thenMaybe(sent, (reply) => {
+    txn.check(reply);
+    if (reply.kind !== 'values') return undefined;
+    if (leased !== undefined) readLeases.rows.keep(leased, reply.values);
+    return reply.values;
   });
 }
 
-async function getAcrossRanges(
-  { router, env }: Pick<TxnServices, 'router' | 'env'>,
-  keys: readonly Key[],
-  { ts, fences, isVersioned, options, reads, check }: RangeGets,
-): Promise<(Uint8Array | undefined)[]> {
+async function getAcrossRanges(txn: Txn, keys: readonly Key[], gets: RangeGets): Promise<Values> {
   const found = new Map<Key, Uint8Array | undefined>();
-  let left = [...new Set(keys)];
-  for (let moves = 0; left.length > 0;) {
-    const groups = [...groupByRange(router, left)];
-    const answers = await Promise.all(
-      router.together(() =>
-        groups.map(async ([descriptor, here]) => {
-          const request = { kind: 'get', keys: here, ts, fences, isVersioned } as const;
-          return { here, answer: await reads.send(descriptor, request, options) };
-        }),
-      ),
-    );
-    for (const { here, answer } of answers) {
-      check(answer);
-      if (answer.kind === 'values') here.forEach((key, i) => found.set(key, answer.values[i]));
-    }
-    left = left.filter((key) => !found.has(key));
-    if (answers.every(({ answer }) => answer.kind === 'values')) continue;
-    if (++moves > MOVES_MAX)
-      throw new KvError(
-        'unavailable',
-        'ranges were split, merged or moved too often during the request',
-      );
-    await env.scheduler.sleep(MOVED_PAUSE_MS);
-  }
+  const visit = async (range: RangeDescriptor, here: readonly Key[]): Promise<boolean> => {
+    const values = await getInRange(txn, range, here, gets);
+    if (values !== undefined) here.forEach((key, i) => found.set(key, values[i]));
+    return values !== undefined;
+  };
+  await byRange(txn.services.router, new Set(keys), placeKey, visit, PARALLEL_RANGES_MAX);
   return keys.map((key) => found.get(key));
-}
-
-/** Groups the keys of the first `PARALLEL_RANGES_MAX` ranges, and leaves out the others. */
-function groupByRange(router: RangeRouter, keys: readonly Key[]): Map<RangeDescriptor, Key[]> {
-  const groups = new Map<RangeDescriptor, Key[]>();
-  for (const key of keys) {
-    const descriptor = router.find(key);
-    const group = groups.get(descriptor);
-    if (group !== undefined) group.push(key);
-    else if (groups.size < PARALLEL_RANGES_MAX) groups.set(descriptor, [key]);
-  }
-  return groups;
 }

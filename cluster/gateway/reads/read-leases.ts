@@ -9,17 +9,17 @@
  * A gateway asks for a lease in the background when transactions keep reading a table, and renews it only while they
  * do.
  */
-import { must } from '../../../base/assert.ts';
 import type { Env } from '../../../base/env/env.ts';
 import { tableIdOf, tableSpan } from '../../../base/kv/keyspace.ts';
 import { LruCache } from '../../../base/lru-cache.ts';
-import type { Key, Span } from '../../../base/span.ts';
-import { intersectSpans, spanCovers, spanHasAll } from '../../../base/span.ts';
+import type { Key } from '../../../base/span.ts';
+import { spanCovers, spanHasAll } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import { TS_MAX, TS_ZERO, addMs, minTimestamp } from '../../../base/timestamp.ts';
 import type { Hlc } from '../../clock/hlc.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import { READ_LEASE_MS } from '../../protocol/requests.ts';
+import type { PrepareRequest } from '../../protocol/requests.ts';
 import type { RangeRouter } from '../routing/range-router.ts';
 import type { NodeId } from '../../../base/ids.ts';
 import type { TableFence } from '../../../base/kv/kv-client.ts';
@@ -33,27 +33,12 @@ const REQUEST_PAUSE_MS = 200;
 /** The most pairs of a range and a table for which a gateway keeps a read lease, or waits for one. */
 const READ_LEASES_MAX = 10_000;
 
+/** The range's part of the table, with its schema fence, has no version above `since` and at or below `until`. */
 interface ReadLease {
-  /** The range's part of the table, with its schema fence. It has no version above `since` and at or below `until`. */
-  readonly span: Span;
   since: Timestamp;
   until: Timestamp;
   lastUseMs: number;
   nextRequestMs: number;
-}
-
-/** The spans whose reads are valid from a snapshot up to `until`, without validation. */
-export interface Leased {
-  readonly spans: readonly Span[];
-  readonly until: Timestamp;
-}
-
-/** What a commit has read in a range where it neither writes nor locks. */
-export interface RangeReads {
-  readonly descriptor: RangeDescriptor;
-  readonly reads: readonly Span[];
-  /** The tables whose schema it has relied on. */
-  readonly fences: readonly number[];
 }
 
 interface LeasePorts {
@@ -61,7 +46,7 @@ interface LeasePorts {
   readonly env: Env;
   readonly hlc: Hlc;
   readonly router: RangeRouter;
-  readonly isEnabled: () => boolean;
+  readonly isEnabled: boolean;
   /** The memory for cached rows. */
   readonly rowBytesMax: number;
 }
@@ -84,7 +69,7 @@ export class ReadLeases {
   ): LeasedRead | undefined {
     const { self, isEnabled } = this.#ports;
     const fence = fences.length === 1 ? fences[0] : undefined;
-    if (fence === undefined || descriptor.replicas.includes(self) || !isEnabled()) return undefined;
+    if (fence === undefined || descriptor.replicas.includes(self) || !isEnabled) return undefined;
     if (!spanHasAll(tableSpan(fence.tableId), keys)) return undefined;
     const { since, until } = this.#use(descriptor, fence.tableId);
     return since <= ts && ts <= until
@@ -92,30 +77,26 @@ export class ReadLeases {
       : undefined;
   }
 
-  /** Returns the leases that make the votes of some of these ranges unnecessary, or undefined if there are none. */
-  cover(ranges: readonly RangeReads[], readTs: Timestamp): Leased | undefined {
-    if (!this.#ports.isEnabled()) return undefined;
-    const soon = addMs(this.#ports.hlc.read(), MARGIN_MS);
-    const usable = ranges.flatMap((range) => {
-      const leases = this.#leasesOf(range);
-      return leases.every(({ since, until }) => since <= readTs && soon < until) ? leases : [];
-    });
-    if (usable.length === 0) return undefined;
-    return {
-      spans: usable.map(({ span }) => span),
-      until: usable.reduce((lowest, { until }) => minTimestamp(lowest, until), TS_MAX),
-    };
-  }
-
-  /** Returns the leases that the reads need, valid or not. Returns none if a read lies outside a single table. */
-  #leasesOf({ descriptor, reads, fences }: RangeReads): ReadLease[] {
+  /**
+   * Returns the timestamp up to which a prepare's reads are valid without its vote. Returns undefined if one of them
+   * lies under no lease.
+   */
+  validUntil(
+    range: RangeDescriptor,
+    { reads, fences, readTs }: Pick<PrepareRequest, 'reads' | 'fences' | 'readTs'>,
+  ): Timestamp | undefined {
+    if (!this.#ports.isEnabled) return undefined;
     const tables = new Set(fences);
     for (const read of reads) {
       const tableId = tableIdOf(read.start);
-      if (tableId === undefined || !spanCovers(tableSpan(tableId), read)) return [];
+      if (tableId === undefined || !spanCovers(tableSpan(tableId), read)) return undefined;
       tables.add(tableId);
     }
-    return Array.from(tables, (tableId) => this.#use(descriptor, tableId));
+    const leases = Array.from(tables, (tableId) => this.#use(range, tableId));
+    const soon = addMs(this.#ports.hlc.read(), MARGIN_MS);
+    if (leases.length === 0 || leases.some(({ since, until }) => since > readTs || until <= soon))
+      return undefined;
+    return leases.reduce((lowest, { until }) => minTimestamp(lowest, until), TS_MAX);
   }
 
   #use(descriptor: RangeDescriptor, tableId: number): ReadLease {
@@ -124,8 +105,7 @@ export class ReadLeases {
     const name = `${descriptor.rangeId}/${descriptor.generation}/${tableId}`;
     let lease = this.#leases.get(name);
     if (lease === undefined) {
-      const span = must(intersectSpans(tableSpan(tableId), descriptor));
-      lease = { span, since: TS_MAX, until: TS_ZERO, lastUseMs: -Infinity, nextRequestMs: 0 };
+      lease = { since: TS_MAX, until: TS_ZERO, lastUseMs: -Infinity, nextRequestMs: 0 };
       this.#leases.set(name, lease);
     }
     const isBusy = nowMs - lease.lastUseMs < RENEW_MS;

@@ -7,7 +7,7 @@ import type { Acceptors } from '../../clock/acceptors.ts';
 import { allAcceptors } from '../../clock/acceptors.ts';
 
 /** A reply is late if it takes this much longer than twice the last gather. */
-export const MARGIN_MS = 20;
+const MARGIN_MS = 20;
 
 export class ReplyTimes {
   #gatherMs = 0;

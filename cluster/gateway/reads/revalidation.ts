@@ -1,26 +1,17 @@
-/**
- * Checks, one range at a time, that a transaction's reads are still valid at a later timestamp, so that its snapshot
- * can advance (TXN-13).
- */
+/** Checks that a transaction's reads are still valid at a later timestamp, so that its snapshot can advance (TXN-13). */
+import type { ReadSelector } from '../../../base/kv/kv-client.ts';
 import type { Key, Span } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
-import { spanContains } from '../../../base/span.ts';
-import { filteredOutside, filteredWithin } from '../../../base/kv/read-filter.ts';
+import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
+import { PARALLEL_RANGES_MAX, byRange, placeSpan } from '../routing/by-range.ts';
 import type { SendOptions } from '../routing/range-router.ts';
 import type { RangeReply } from '../../protocol/requests.ts';
 import type { TxnServices } from '../txn-services.ts';
-import { MOVED_PAUSE_MS, MOVES_MAX } from '../txn-services.ts';
+import type { Txn } from '../txn.ts';
 
-export interface Revalidation {
-  readonly from: Timestamp;
-  readonly to: Timestamp;
-  /** See `RevalidateRequest.looksBack`. */
-  readonly looksBack?: boolean | undefined;
-  readonly options: SendOptions;
-  /** Throws if the reply is an error, such as a snapshot that is too old. */
-  readonly check: (reply: RangeReply) => void;
-}
+/** How often one validation is repeated with predicate reads. */
+const PREDICATE_ROUNDS_MAX = 16;
 
 /** A change that has invalidated a read. `key` lies in that read, and is undefined if the leader did not report one. */
 export interface Change {
@@ -29,47 +20,78 @@ export interface Change {
 
 /** Returns undefined if nothing in the spans has changed between the timestamps `from` and `to`. */
 export async function revalidate(
-  { router, env }: Pick<TxnServices, 'router' | 'env'>,
+  txn: Pick<Txn, 'services' | 'sendOptions' | 'check'>,
   spans: readonly Span[],
-  { from, to, looksBack, options, check }: Revalidation,
+  from: Timestamp,
+  to: Timestamp,
+  looksBack?: boolean,
 ): Promise<Change | undefined> {
-  let left = [...spans];
-  for (let moves = 0; left.length > 0;) {
-    const first = left[0];
-    if (first === undefined) break;
-    const descriptor = router.find(first.start);
-    // Each schema change revalidates its transaction's reads, which can be thousands of catalog keys in one range.
-    const isAll = left.every(
-      (span) => spanContains(descriptor, span.start) && span.end <= descriptor.end,
-    );
-    const here = isAll ? left : left.flatMap((span) => filteredWithin(span, descriptor) ?? []);
+  const { router } = txn.services;
+  let change: Change | undefined;
+  const visit = async (range: RangeDescriptor, here: readonly Span[]): Promise<boolean> => {
+    if (change !== undefined) return true;
     const request = { kind: 'revalidate', spans: here, fromTs: from, toTs: to, looksBack } as const;
-    const reply = await router.send(descriptor, request, options);
-    check(reply);
-    if (reply.kind === 'revalidated') {
-      if (!reply.isUnchanged) return { key: reply.changedKey };
-      left = isAll ? [] : left.flatMap((span) => filteredOutside(span, descriptor));
-    } else if (++moves > MOVES_MAX)
-      throw new KvError(
-        'unavailable',
-        'ranges were split, merged or moved too often during the request',
-      );
-    else await env.scheduler.sleep(MOVED_PAUSE_MS);
+    const reply = await router.send(range, request, txn.sendOptions());
+    txn.check(reply);
+    if (reply.kind === 'revalidated' && !reply.isUnchanged) change = { key: reply.changedKey };
+    return reply.kind === 'revalidated';
+  };
+  await byRange(router, spans, placeSpan, visit, PARALLEL_RANGES_MAX);
+  return change;
+}
+
+/** Revalidates the read set. With `selects`, it checks only those reads, and looks back from the snapshot (TXN-27). */
+export async function revalidateReads(
+  txn: Txn,
+  from: Timestamp,
+  to: Timestamp,
+  selects?: ReadSelector,
+): Promise<Change | undefined> {
+  const { reads } = txn.footprint;
+  for (let round = 0; ; round++) {
+    const spans = selects ? reads.selected(selects) : reads.spans();
+    const change = await revalidate(txn, spans, from, to, selects && true);
+    if (change === undefined || round === PREDICATE_ROUNDS_MAX) return change;
+    if (!(await tryPredicateReads(txn, change.key, from))) return change;
   }
-  return undefined;
+}
+
+/**
+ * Switches the scans that conflict at `key` to their predicate reads, unless those have changed since `from` too
+ * (TXN-20). Returns whether it did. The caller must then validate again.
+ */
+export async function tryPredicateReads(
+  txn: Txn,
+  key: Key | undefined,
+  from = txn.snapshot.ts,
+): Promise<boolean> {
+  const { reads } = txn.footprint;
+  const wanted = txn.services.shortcuts['predicate-reads'] ? reads.predicateReadsAt(key) : [];
+  if (wanted.length === 0 || from === undefined) return false;
+  // The transaction's own prepare records would count as changes.
+  await txn.aborting;
+  // A leader also reports the changes above the second timestamp.
+  if ((await revalidate(txn, wanted, from, from)) !== undefined) return false;
+  reads.usePredicateReads(wanted);
+  return true;
 }
 
 /** Like `revalidate`, outside a transaction. Spans whose history has been collected count as changed. */
 export async function areSpansUnchanged(
-  services: Pick<TxnServices, 'router' | 'env'>,
+  services: TxnServices,
   spans: readonly Span[],
-  between: Omit<Revalidation, 'check'>,
+  from: Timestamp,
+  to: Timestamp,
+  options: SendOptions,
 ): Promise<boolean> {
   const check = (reply: RangeReply): void => {
     if (reply.kind === 'tooOld') throw new KvError('too_old', 'the snapshot is too old');
   };
   try {
-    return (await revalidate(services, spans, { ...between, check })) === undefined;
+    return (
+      (await revalidate({ services, check, sendOptions: () => options }, spans, from, to)) ===
+      undefined
+    );
   } catch (error) {
     if (error instanceof KvError && error.code === 'too_old') return false;
     throw error;

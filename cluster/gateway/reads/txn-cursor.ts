@@ -3,7 +3,7 @@
  * transaction's own writes before it applies the row limit. The span that each batch covers is added to the read set.
  * Large scans get their rows packed, in the format in which the replica holds them.
  */
-import type { Cancellation } from '../../../base/cancellation.ts';
+import { must } from '../../../base/assert.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { thenMaybe } from '../../../base/maybe-promise.ts';
 import type { DecodedColumns, PackedPart } from '../../../base/packed-rows.ts';
@@ -15,44 +15,31 @@ import { TS_ZERO } from '../../../base/timestamp.ts';
 import type { KvCursor, KvRow, ScanOptions, TableFence } from '../../../base/kv/kv-client.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
-import type { RangeRouter, SendOptions } from '../routing/range-router.ts';
 import type { RangeReply, ScanRequest, Unrouted, Write } from '../../protocol/requests.ts';
 import { coveredPart } from '../../protocol/reservations.ts';
 import type { NextRead } from '../reservations/txn-reservations.ts';
+import { atKey, unlessMoved } from '../routing/by-range.ts';
+import type { Txn } from '../txn.ts';
 import { ReadAhead } from './read-ahead.ts';
-import type { FollowerReads } from './follower-reads.ts';
-import { REQUEST_TIMEOUT_MS } from '../txn-services.ts';
 import type { WriteBuffer } from '../writes/write-buffer.ts';
 
 const BATCH_ROWS = 1000;
 const BATCH_BYTES = 512 * 1024;
 /** After a small first batch, each batch may be this many times as large as the one before. */
 const BATCH_GROWTH = 4;
-const MOVES_MAX = 200;
 
 type Batch = readonly KvRow[] | { readonly parts: readonly PackedPart[] };
 
 export interface CursorPorts {
-  readonly router: RangeRouter;
-  readonly reads: FollowerReads;
+  readonly table: TableFence | undefined;
   readonly writes: () => WriteBuffer;
-  /** Returns the cancellation of the transaction's current call. */
-  readonly cancellation: () => Cancellation;
-  /**
-   * Returns the snapshot timestamp, and takes the snapshot if there is none yet. `byRead` sends a first read whose
-   * reply may supply the snapshot. `next` returns the coming read, in case it needs a reservation.
-   */
-  readTs(
-    byRead: () => MaybePromise<Timestamp | undefined>,
-    next: () => NextRead | undefined,
-  ): MaybePromise<Timestamp>;
-  fences(): readonly TableFence[];
+  /** Runs before each batch. `next` returns the coming read, in case it needs a reservation. */
+  beforeRead(next: () => NextRead | undefined): MaybePromise<void>;
   onRead(part: Span): void;
-  /** Throws if the reply is an error that ends the scan. */
-  check(reply: RangeReply): void;
 }
 
 export class TxnCursor implements KvCursor {
+  readonly #txn: Txn;
   readonly #ports: CursorPorts;
   readonly #isReverse: boolean;
   /** The span that remains to be read. */
@@ -63,9 +50,9 @@ export class TxnCursor implements KvCursor {
   #isPacked = false;
   #decodedOf: DecodedColumns | undefined;
   readonly #ahead = new ReadAhead();
-  #moves = 0;
 
-  constructor(ports: CursorPorts, span: Span, options: ScanOptions) {
+  constructor(txn: Txn, ports: CursorPorts, span: Span, options: ScanOptions) {
+    this.#txn = txn;
     this.#ports = ports;
     this.#remaining = span;
     this.#isReverse = options.reverse ?? false;
@@ -91,10 +78,8 @@ export class TxnCursor implements KvCursor {
 
   #next(): MaybePromise<Batch | undefined> {
     if (this.#remaining.start >= this.#remaining.end || this.#limit <= 0) return undefined;
-    const ts = this.#ports.readTs(
-      () => this.#open(),
-      () => this.#nextRead(),
-    );
+    const ready = this.#ports.beforeRead(() => this.#nextRead());
+    const ts = thenMaybe(ready, () => this.#txn.snapshot.read(() => this.#open()));
     return thenMaybe(ts, (readTs) => this.#fetch(readTs));
   }
 
@@ -105,7 +90,7 @@ export class TxnCursor implements KvCursor {
 
   #open(): MaybePromise<Timestamp | undefined> {
     const next = this.#nextRead();
-    return next && this.#ports.reads.open(next.range, next.request, this.#sendOptions());
+    return next && this.#txn.followerReads.open(next.range, next.request, this.#txn.sendOptions());
   }
 
   #nextRead(): NextRead | undefined {
@@ -123,7 +108,24 @@ export class TxnCursor implements KvCursor {
       const partAfter = (part: Span): Span | undefined => this.#partOf(this.#remainderAfter(part));
       this.#ahead.prefetch(span, ts, partAfter, (part) => this.#send(part, ts));
     }
-    return thenMaybe(reply, (answer) => this.#take(span, answer, ts));
+    return thenMaybe(reply, (answer) =>
+      answer.kind === 'moved' ? this.#fetchMoved(ts) : this.#take(span, answer, ts),
+    );
+  }
+
+  /** After a split or merge, the next batch has other bounds. */
+  async #fetchMoved(ts: Timestamp): Promise<Batch | undefined> {
+    this.#ahead.clear();
+    const { span, reply } = await atKey(
+      this.#txn.services.router,
+      this.#remaining.start,
+      async () => {
+        const part = must(this.#partOf(this.#remaining));
+        const answer = unlessMoved(await this.#send(part, ts));
+        return answer && { span: part, reply: answer };
+      },
+    );
+    return this.#take(span, reply, ts);
   }
 
   /**
@@ -137,7 +139,7 @@ export class TxnCursor implements KvCursor {
   }
 
   #rangeOf(span: Span): RangeDescriptor {
-    const { router } = this.#ports;
+    const { router } = this.#txn.services;
     return this.#isReverse ? router.findBefore(span.end) : router.find(span.start);
   }
 
@@ -150,7 +152,7 @@ export class TxnCursor implements KvCursor {
 
   #send(span: Span, ts: Timestamp): MaybePromise<RangeReply> {
     const request = this.#request(span, ts);
-    return this.#ports.reads.send(this.#rangeOf(span), request, this.#sendOptions());
+    return this.#txn.followerReads.send(this.#rangeOf(span), request, this.#txn.sendOptions());
   }
 
   #request(span: Span, ts: Timestamp): Unrouted<ScanRequest> {
@@ -163,7 +165,7 @@ export class TxnCursor implements KvCursor {
       // The transaction's own deletions may hide some rows, so request a few extra.
       limitRows: Math.min(this.#batchRows, this.#limit + (hasWrites ? 16 : 0)),
       limitBytes: BATCH_BYTES,
-      fences: this.#ports.fences(),
+      fences: this.#txn.footprint.fences.fencesToCheck(this.#ports.table),
       isPacked: this.#isPacked,
       // A first read overwrites this field in a copy, which is much faster than adding it.
       openedBy: undefined,
@@ -171,21 +173,8 @@ export class TxnCursor implements KvCursor {
     };
   }
 
-  #sendOptions(): SendOptions {
-    return { timeoutMs: REQUEST_TIMEOUT_MS, cancellation: this.#ports.cancellation() };
-  }
-
   #take(span: Span, reply: RangeReply, ts: Timestamp): MaybePromise<Batch | undefined> {
-    this.#ports.check(reply);
-    if (reply.kind === 'moved') {
-      if (++this.#moves > MOVES_MAX)
-        throw new KvError(
-          'unavailable',
-          'ranges were split, merged or moved too often during the request',
-        );
-      this.#ahead.clear();
-      return Promise.resolve().then(() => this.#fetch(ts));
-    }
+    this.#txn.check(reply);
     if (reply.kind !== 'rows' && reply.kind !== 'packed') {
       throw new KvError('unavailable', 'unexpected reply to a scan request');
     }

@@ -25,7 +25,6 @@ export class TxnRounds {
   #ts = TS_ZERO;
   /** The ranges for which a further round was joined. */
   #missed: RangeId[] = [];
-  #announced: Promise<boolean> | undefined;
 
   constructor(all: OpeningRounds, self: NodeId, firstRange: RangeId | undefined) {
     this.#all = all;
@@ -44,14 +43,6 @@ export class TxnRounds {
     await round.gather();
     if (answered !== undefined) await untilCancelled(answered, cancellation);
     return (this.#ts = round.snapshot);
-  }
-
-  /** Lets the next round ask all nodes, unless an earlier one has. Resolves to whether all have replied (TXN-40). */
-  announce(): Promise<boolean> {
-    if (this.#announced !== undefined) return this.#announced;
-    const round = this.#all.join(this.forecast);
-    this.#rounds.unshift(round);
-    return (this.#announced = round.announce());
   }
 
   /** Records for later transactions that this one reads the range. */

@@ -1,20 +1,24 @@
 /**
- * The snapshot of one transaction. It is taken lazily, by a gather at the first read or lock (TXN-1). That first
- * request can often double as the gather. If the session has had a recent conflict, the transaction must pass admission
- * control first (contention-gate.ts). The versions that the snapshot can see are protected from garbage collection
- * until it is closed.
+ * The snapshot of one transaction. `read` takes it on first use, by a gather (TXN-1). The transaction's first request
+ * can double as that gather, or travel beside it. `advance` moves it to a later timestamp at which all reads are still
+ * valid (TXN-13).
+ *
+ * If the session has had a recent conflict, the transaction must pass admission control first (contention-gate.ts).
+ * The versions that the snapshot can see are protected from garbage collection until it is closed.
  */
-import type { Cancellation } from '../../../base/cancellation.ts';
+import { must } from '../../../base/assert.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { isPromise, thenMaybe } from '../../../base/maybe-promise.ts';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import type { Admission, TxnEnd } from '../contention-gate.ts';
+import type { Txn } from '../txn.ts';
 import type { SnapshotRegistration } from './open-snapshots.ts';
-import type { TxnServices } from '../txn-services.ts';
 import { meterOf } from '../../../base/kv/meter.ts';
 import { meterRound } from '../routing/metering.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
+import type { Change } from './revalidation.ts';
+import { revalidateReads } from './revalidation.ts';
 
 /**
  * How long an exported snapshot stays protected after its transaction has ended. That gives the node of a transaction
@@ -22,21 +26,13 @@ import { KvError } from '../../../base/kv/kv-errors.ts';
  */
 const HANDOVER_MS = 5000;
 
-export interface SnapshotOwner {
-  readonly isGated: boolean;
-  /** Returns the cancellation of the transaction's current call. */
-  readonly cancellation: () => Cancellation;
-  /** Tries to take the snapshot with an opening round, when there is no read to begin with. */
-  readonly open: () => MaybePromise<Timestamp | undefined>;
-  /** Throws if the transaction has ended. */
-  readonly live: () => void;
-}
+/** Sends a transaction's first request. Returns a gather at which its reply is valid, or undefined if it has none. */
+export type Opener = () => MaybePromise<Timestamp | undefined>;
 
 export class TxnSnapshot {
   /** See `SessionTxn.holdSnapshot`. */
   isHeld = false;
-  readonly #services: Pick<TxnServices, 'clock' | 'hlc' | 'snapshots' | 'gate' | 'env'>;
-  readonly #owner: SnapshotOwner;
+  readonly #txn: Txn;
   #ts: Timestamp | undefined;
   #registration: SnapshotRegistration | undefined;
   #gathering: Promise<Timestamp> | undefined;
@@ -46,12 +42,13 @@ export class TxnSnapshot {
   /** Why the snapshot cannot advance. */
   #pinnedBy: 'historical' | 'exported' | undefined;
 
-  constructor(
-    services: Pick<TxnServices, 'clock' | 'hlc' | 'snapshots' | 'gate' | 'env'>,
-    owner: SnapshotOwner,
-  ) {
-    this.#services = services;
-    this.#owner = owner;
+  constructor(txn: Txn) {
+    this.#txn = txn;
+    const { asOf } = txn.options;
+    if (asOf === undefined) return;
+    this.#registration = txn.services.snapshots.enter();
+    this.#set(asOf);
+    this.#pinnedBy = 'historical';
   }
 
   /** The snapshot timestamp, or undefined if the snapshot has not been taken yet. */
@@ -59,71 +56,75 @@ export class TxnSnapshot {
     return this.#ts;
   }
 
-  get isGathering(): boolean {
-    return this.#gathering !== undefined;
+  /** Garbage collection stays held back at the first timestamp. */
+  #set(ts: Timestamp): Timestamp {
+    if (this.#ts === undefined) this.#registration?.move(ts);
+    return (this.#ts = ts);
   }
 
-  /**
-   * Returns the snapshot timestamp, and takes the snapshot if there is none yet. `byRead` sends a first read whose
-   * reply may supply the snapshot, which saves a clock round.
-   */
-  read(byRead?: () => MaybePromise<Timestamp | undefined>): MaybePromise<Timestamp> {
-    return this.#ts ?? this.#gathering ?? this.#gather(byRead);
+  /** Returns the snapshot, and takes it if there is none yet. Concurrent callers share the first one's result. */
+  read(open?: Opener): MaybePromise<Timestamp> {
+    return this.#ts ?? this.#gathering ?? this.#take(open);
   }
 
-  /** Takes the snapshot by a gather (TXN-1). Concurrent callers share the result. */
-  #gather(byRead?: () => MaybePromise<Timestamp | undefined>): MaybePromise<Timestamp> {
-    this.#owner.live();
-    const gathering = thenMaybe(this.enter(), () => this.#take(byRead));
-    if (!isPromise(gathering)) return this.open(gathering);
-    this.#gathering = gathering.then(
-      (ts) => {
-        this.#gathering = undefined;
-        return this.#ts ?? this.open(ts);
-      },
+  #take(open: Opener | undefined): MaybePromise<Timestamp> {
+    this.#txn.checkActive();
+    const gathering = thenMaybe(this.enter(), () => this.#gather(open));
+    if (!isPromise(gathering)) return this.#set(gathering);
+    return (this.#gathering = gathering.then(
+      (ts) => this.#set(ts),
       (error: unknown) => {
         this.#gathering = undefined;
         throw error;
       },
-    );
-    return this.#gathering;
+    ));
   }
 
-  #take(byRead?: () => MaybePromise<Timestamp | undefined>): MaybePromise<Timestamp> {
-    const { clock, hlc } = this.#services;
-    this.register();
+  #gather(open: Opener | undefined): MaybePromise<Timestamp> {
+    const txn = this.#txn;
+    const { clock, hlc, snapshots } = txn.services;
+    // Garbage collection must be held back before the gather begins.
+    if (!this.#isClosed) this.#registration ??= snapshots.enter();
     if (isBroken('TXN-1')) return hlc.read();
-    const meter = meterOf(this.#owner.cancellation());
+    const opened =
+      open === undefined ? txn.followerReads.openWithoutRead(undefined, txn.sendOptions()) : open();
     return thenMaybe(
-      (byRead ?? this.#owner.open)(),
-      (ts) => ts ?? meterRound(meter, clock.tryGather()),
+      opened,
+      (ts) => ts ?? meterRound(meterOf(txn.cancellation), clock.tryGather()),
     );
+  }
+
+  /**
+   * Moves the snapshot to `to`, or returns the change that prevents it. With `isValidated`, a leader has already checked
+   * all reads. Throws if the snapshot is pinned.
+   */
+  advance(to: Timestamp, isValidated = false): MaybePromise<Change | undefined> {
+    this.requireMovable();
+    // TXN-41: a result describes the present snapshot.
+    if (this.isHeld) return { key: undefined };
+    const checked = isValidated ? undefined : revalidateReads(this.#txn, must(this.#ts), to);
+    return thenMaybe(checked, (change) => {
+      if (change === undefined) this.#set(to);
+      return change;
+    });
+  }
+
+  /** Only a replay may call this, because it replaces the reads too. */
+  replace(ts: Timestamp, isHeld: boolean): void {
+    this.#set(ts);
+    this.isHeld = isHeld;
   }
 
   /** Waits for admission by the contention gate, if the transaction is subject to it. */
   enter(): MaybePromise<void> {
-    const { isGated, cancellation, live } = this.#owner;
+    const { services, options, cancellation } = this.#txn;
+    const isGated = options.hasRecentConflict === true && !services.contention.isOff('admission');
     if (!isGated || this.#admission !== undefined) return undefined;
-    return thenMaybe(this.#services.gate.enter(cancellation()), (admission) => {
+    return thenMaybe(services.gate.enter(cancellation), (admission) => {
       if (this.#isClosed) admission.end('abandoned');
-      live();
+      this.#txn.checkActive();
       this.#admission = admission;
     });
-  }
-
-  /** Holds back garbage collection for the coming snapshot. Must be called before the gather begins. */
-  register(): void {
-    if (!this.#isClosed) this.#registration ??= this.#services.snapshots.enter();
-  }
-
-  /**
-   * Sets the snapshot to a timestamp that the client chose, without a gather. It is protected from garbage collection
-   * at once, and not just from the first read.
-   */
-  choose(ts: Timestamp): void {
-    this.register();
-    this.open(ts);
-    this.#pinnedBy = 'historical';
   }
 
   /** Takes the snapshot if there is none yet, and keeps it from advancing. */
@@ -147,20 +148,10 @@ export class TxnSnapshot {
     throw new KvError('conflict', `${subject} cannot advance to a newer snapshot`);
   }
 
-  open(ts: Timestamp): Timestamp {
-    this.#registration?.move(ts);
-    return (this.#ts = ts);
-  }
-
-  /** Advances the snapshot (TXN-13). Garbage collection stays held back at the original timestamp. */
-  move(ts: Timestamp): void {
-    this.#ts = ts;
-  }
-
   close(outcome: TxnEnd): void {
     this.#isClosed = true;
     if (this.#pinnedBy !== 'exported') this.#registration?.close();
-    else this.#services.env.scheduler.after(HANDOVER_MS, () => this.#registration?.close());
+    else this.#txn.services.env.scheduler.after(HANDOVER_MS, () => this.#registration?.close());
     this.#admission?.end(outcome);
   }
 }

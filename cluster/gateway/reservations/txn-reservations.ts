@@ -6,12 +6,7 @@
  * there first, provided that the earlier reads are still valid (TXN-13). If they are not, the session may replay the
  * block (TXN-21). Failing that, the ordinary path reads again at the old snapshot. So a reservation never causes an
  * error.
- *
- * The only writer in the cluster just sends its reservation, and reads from its own replica (lone-writer.ts).
  */
-import { must } from '../../../base/assert.ts';
-import type { Cancellation } from '../../../base/cancellation.ts';
-import type { TxnId } from '../../../base/ids.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
 import type { Key, Span } from '../../../base/span.ts';
@@ -21,14 +16,11 @@ import {
   pointSpan,
   spanContains,
   spanCovers,
-  spanHasAll,
+  KEY_MIN,
 } from '../../../base/span.ts';
-import type { Timestamp } from '../../../base/timestamp.ts';
 import { TS_ZERO } from '../../../base/timestamp.ts';
-import { SINCE } from '../../../base/version.ts';
 import type { Timer } from '../../../base/env/env.ts';
 import { tableSpan } from '../../../base/kv/keyspace.ts';
-import type { LockGroup } from '../../../base/kv/kv-advisory-lock.ts';
 import type { TableFence } from '../../../base/kv/kv-client.ts';
 import { KvError, ReadConflict } from '../../../base/kv/kv-errors.ts';
 import type {
@@ -42,10 +34,10 @@ import type { RangeReply, ReadReply, Reservation } from '../../protocol/requests
 import { isRead } from '../../protocol/requests.ts';
 import { WAIT_MAX_MS, coveredPart } from '../../protocol/reservations.ts';
 import type { SnapshotRead } from '../../replica/closed-read.ts';
+import { byRange, placeKey } from '../routing/by-range.ts';
 import type { TxnServices } from '../txn-services.ts';
 import { REQUEST_TIMEOUT_MS } from '../txn-services.ts';
-import type { AnnouncingTxn } from './lone-writer.ts';
-import { isLoneWriter, mayHaveLoneWriter } from './lone-writer.ts';
+import type { Txn, Values } from '../txn.ts';
 import type { TrackedRead } from './read-tracker.ts';
 import { ReadTracker } from './read-tracker.ts';
 
@@ -57,23 +49,10 @@ const KEY_BYTES_MAX = 512;
 const FILTER_BYTES_MAX = 4096;
 /** A reservation that is taken after its scan covers at most this much of each span. */
 const LATE_SCAN = { limitRows: 1000, limitBytes: 512 << 10 };
-/** How often a reservation is routed again after a split or merge. */
-const MOVES_MAX = 3;
 /** Leaders are told that a holder makes progress after this part of its timeout. */
 const PROGRESS_SHARE = 0.25;
 /** The shortest interval between those reports during one statement. */
 const REPORT_MIN_MS = 50;
-
-export interface ReservingTxn extends AnnouncingTxn {
-  readonly txnId: TxnId;
-  readonly group: LockGroup | undefined;
-  readonly cancellation: () => Cancellation;
-  /** Throws if the transaction has ended. */
-  readonly live: () => void;
-  readonly hasWritesIn: (span: Span) => boolean;
-  /** Returns undefined if everything that the transaction has read is unchanged between the two timestamps. */
-  readonly findConflict: (from: Timestamp, to: Timestamp) => Promise<ReadConflict | undefined>;
-}
 
 /** The request that the ordinary read path is about to send. Its `ts` is not set yet. */
 export interface NextRead {
@@ -84,6 +63,7 @@ export interface NextRead {
 /** The reads of one statement in one table, with their filter. */
 export interface Reader {
   readonly advisor: ReadAdvisor;
+  readonly table: TableFence;
   readonly tableId: number;
   readonly filter: ReadFilter | undefined;
 }
@@ -103,7 +83,7 @@ interface Held {
 export class TxnReservations {
   readonly tracker: ReadTracker;
   readonly #services: TxnServices;
-  readonly #txn: ReservingTxn;
+  readonly #txn: Txn;
   #held: Held[] = [];
   /** The ranges that may have reservations of the transaction, each with the time when its leader last heard of it. */
   readonly #ranges = new Map<number, number>();
@@ -113,7 +93,8 @@ export class TxnReservations {
   #advisor: ReadAdvisor | undefined;
   #reportTimer: Timer | undefined;
 
-  constructor(services: TxnServices, txn: ReservingTxn) {
+  constructor(txn: Txn) {
+    const { services } = txn;
     this.#services = services;
     this.#txn = txn;
     this.tracker = new ReadTracker(services.contention, services.env.clock.wallMs(), (read) =>
@@ -122,18 +103,14 @@ export class TxnReservations {
   }
 
   /** Tracks a read of keys. Returns a promise if it has to reserve them first. */
-  beforeGet(
-    reader: Reader,
-    keys: readonly Key[],
-    fences: readonly TableFence[],
-  ): Promise<void> | undefined {
+  beforeGet(reader: Reader, keys: readonly Key[]): Promise<void> | undefined {
     const read = this.tracker.readOf(reader.advisor, reader.tableId);
     if (read === undefined) return undefined;
     const starting = this.#start(read);
-    if (starting !== undefined) return starting.then(() => this.beforeGet(reader, keys, fences));
+    if (starting !== undefined) return starting.then(() => this.beforeGet(reader, keys));
     this.tracker.noteKeys(read, keys);
     const wanted = keys.length > KEYS_MAX ? undefined : wantedBy(read, reader.filter);
-    return wanted && this.#reserveKeys(wanted, keys, fences);
+    return wanted && this.#reserveKeys(wanted, keys, reader.table);
   }
 
   /**
@@ -141,18 +118,17 @@ export class TxnReservations {
    * look it up again with `lookUp`. The key must not be in the read set yet, because the snapshot may have to move.
    */
   afterMiss(
-    { advisor, tableId, filter }: Reader,
+    { advisor, table, tableId, filter }: Reader,
     key: Key,
-    fences: readonly TableFence[],
-    lookUp: () => MaybePromise<readonly (Uint8Array | undefined)[]>,
-  ): Promise<readonly (Uint8Array | undefined)[]> | undefined {
+    lookUp: () => MaybePromise<Values>,
+  ): Promise<Values> | undefined {
     const read = this.tracker.readOf(advisor, tableId);
     if (read === undefined || read.hasMissed || !read.isPlain) return undefined;
     read.hasMissed = true;
     const advice = read.reserved === 'exclusive' ? undefined : advisor.adviceForMiss(tableId);
     const wanted = advice && wantedBy(read, filter, advice);
     if (wanted === undefined) return undefined;
-    return this.#reserveKeys(wanted, [key], fences).then(async () => {
+    return this.#reserveKeys(wanted, [key], table).then(async () => {
       const values = await lookUp();
       read.hasMissed = values[0] === undefined;
       return values;
@@ -166,15 +142,21 @@ export class TxnReservations {
     const starting = this.#start(read);
     if (starting !== undefined) return starting.then(() => this.beforeBatch(reader, next));
     const wanted = wantedBy(read, reader.filter);
-    return wanted && this.#reserve(wanted, next);
+    if (wanted === undefined) return undefined;
+    const visit = (): MaybePromise<boolean> => {
+      const batch = next();
+      return batch === undefined || this.#reserve(wanted, batch);
+    };
+    // After a split or merge, `next` has the new bounds of the batch.
+    return Promise.resolve(byRange(this.#services.router, [KEY_MIN], placeKey, visit));
   }
 
   #start(read: TrackedRead): Promise<void> | undefined {
     if (read.isStarted) return undefined;
     read.isStarted = true;
     return read.advisor.noteStart(read.tableId)?.then(() => {
-      this.#txn.live();
-      if (this.#txn.cancellation().isCancelled) throw new KvError('cancelled', 'cancelled');
+      this.#txn.checkActive();
+      if (this.#txn.cancellation.isCancelled) throw new KvError('cancelled', 'cancelled');
     });
   }
 
@@ -182,7 +164,9 @@ export class TxnReservations {
     const read = this.tracker.readOf(advisor, tableId);
     if (read === undefined) return;
     this.tracker.noteSpan(read, span, filter);
-    if (!read.wasWritten && this.#txn.hasWritesIn(span)) this.tracker.noteOwnWritesIn(read, span);
+    const { writes } = this.#txn.footprint;
+    if (!read.wasWritten && !writes.isEmpty && writes.touches(span))
+      this.tracker.noteOwnWritesIn(read, span);
   }
 
   /**
@@ -195,41 +179,32 @@ export class TxnReservations {
   }
 
   /** Reserves keys in the order of their ranges. */
-  async #reserveKeys(
-    wanted: Wanted,
-    keys: readonly Key[],
-    fences: readonly TableFence[],
-  ): Promise<void> {
-    const { router } = this.#services;
-    let left = [...keys].sort();
-    for (let first = left[0]; first !== undefined; first = left[0]) {
-      const start = first;
-      await this.#reserve(wanted, () => {
-        const range = router.find(start);
-        const here = spanHasAll(range, keys)
-          ? keys
-          : keys.filter((key) => spanContains(range, key));
-        return { range, request: { kind: 'get', keys: here, ts: TS_ZERO, fences } };
+  async #reserveKeys(wanted: Wanted, keys: readonly Key[], table: TableFence): Promise<void> {
+    const fences = this.#txn.footprint.fences.fencesToCheck(table);
+    await byRange(this.#services.router, [...keys].sort(), placeKey, (range, some) => {
+      const here = some.length === keys.length ? keys : some;
+      return this.#reserve(wanted, {
+        range,
+        request: { kind: 'get', keys: here, ts: TS_ZERO, fences },
       });
-      const { end } = router.find(start);
-      left = left.filter((key) => key >= end);
-    }
+    });
   }
 
-  /** Reserves what the next read covers, unless the transaction has done so already or has reached its limit. */
-  async #reserve(wanted: Wanted, nextRead: () => NextRead | undefined): Promise<void> {
+  /**
+   * Reserves what the next read covers, unless the transaction has done so already or has reached its limit. Returns
+   * false if the range has split or merged.
+   */
+  async #reserve(wanted: Wanted, next: NextRead): Promise<boolean> {
     wanted.read.isAdvised = true;
     try {
-      if (wanted.advice.isWholeTable) await this.#reserveFirstRange(wanted, nextRead());
-      for (let moves = 0; moves <= MOVES_MAX; moves++) {
-        const next = nextRead();
-        if (next === undefined || !this.#isNeeded(next.request, wanted)) return;
-        wanted.read.reserved = wanted.advice.mode;
-        if (await this.#send(wanted, next)) return;
-      }
+      if (wanted.advice.isWholeTable) await this.#reserveFirstRange(wanted, next);
+      if (!this.#isNeeded(next.request, wanted)) return true;
+      wanted.read.reserved = wanted.advice.mode;
+      return await this.#send(wanted, next);
     } catch (error) {
       // The ordinary read reports this error, if it applies there too.
       if (!(error instanceof KvError) || error.code !== 'too_old') throw error;
+      return true;
     }
   }
 
@@ -237,9 +212,9 @@ export class TxnReservations {
    * A table is reserved one range at a time, so its readers could still form a cycle across ranges. They therefore all
    * queue in its first range, with a read of a key that has no row.
    */
-  async #reserveFirstRange(wanted: Wanted, next: NextRead | undefined): Promise<void> {
+  async #reserveFirstRange(wanted: Wanted, next: NextRead): Promise<void> {
     const key = keyAfter(tableSpan(wanted.read.tableId).start);
-    if (next === undefined || spanContains(next.range, key)) return;
+    if (spanContains(next.range, key)) return;
     const request = { kind: 'get', keys: [key], ts: TS_ZERO, fences: next.request.fences } as const;
     if (!this.#isNeeded(request, wanted)) return;
     await this.#send(wanted, { range: this.#services.router.find(key), request });
@@ -260,28 +235,18 @@ export class TxnReservations {
   /** Returns false if the range has split or merged. */
   async #send(wanted: Wanted, next: NextRead): Promise<boolean> {
     const { range, request } = next;
-    const { snapshot, reads, live } = this.#txn;
+    const { snapshot, followerReads: reads } = this.#txn;
     const options = {
       timeoutMs: WAIT_MAX_MS + REQUEST_TIMEOUT_MS,
-      cancellation: this.#txn.cancellation(),
+      cancellation: this.#txn.cancellation,
     };
     const { tableId } = wanted.read;
-    if (mayHaveLoneWriter(this.#services, range, tableId)) {
-      const { mode, isWholeTable, isNoWait } = wanted.advice;
-      const read = {
-        range,
-        tableId,
-        mayGoAhead: mode === 'exclusive' && !isWholeTable && !isNoWait,
-      };
-      const isAlone = await isLoneWriter(this.#services, this.#txn, read, options);
-      if (isAlone && this.#trySendAhead(wanted, next)) return true;
-    }
     const ts = await snapshot.read(() => {
       const reservation = this.#begin(range, wanted, false);
       const mayWait = !this.#services.contention.isUncontended(tableId);
       return reads.open(range, { ...request, reservation }, options, mayWait);
     });
-    live();
+    this.#txn.checkActive();
     const opened = reads.savedReply(request, ts);
     if (opened !== undefined) {
       this.#keep(wanted, next, opened);
@@ -290,36 +255,19 @@ export class TxnReservations {
     const reservation = this.#begin(range, wanted, true);
     const sent = reads.sendAhead(range, { ...request, ts, reservation }, options);
     const reply = await this.#watch(sent, range);
-    live();
+    this.#txn.checkActive();
     if (!isRead(reply)) return reply.kind !== 'moved';
     this.#keep(wanted, next, reply);
     const { openedAt = ts } = reply;
     if (openedAt <= ts || snapshot.isPinned || snapshot.isHeld) return true;
-    const conflict = await this.#txn.findConflict(ts, openedAt);
-    if (conflict === undefined) {
+    const change = await snapshot.advance(openedAt);
+    if (change === undefined) {
       reached('reservation: the snapshot was advanced');
-      snapshot.move(openedAt);
       return true;
     }
+    const conflict = this.#txn.footprint.reads.conflictAt(change.key);
     this.tracker.noteConflict(conflict);
     if (wanted.read.advisor.offerReplay(conflict)) throw conflict;
-    return true;
-  }
-
-  /** Sends the reservation without waiting (TXN-40). Returns false if the local replica lacks current rows. */
-  #trySendAhead(wanted: Wanted, { range, request }: NextRead): boolean {
-    const { router, replicas, self } = this.#services;
-    const { rangeId, generation } = range;
-    const ts = must(this.#txn.snapshot.ts);
-    const keys = request.kind === 'get' ? request.keys : [];
-    if (!this.#txn.reads.isLocal(range, ts)) return false;
-    if (keys.some((key) => replicas.hasNewerLocal(rangeId, key, ts))) return false;
-    reached('opening round: a reservation was not awaited');
-    const reservation = { ...this.#begin(range, wanted, true), isNoWait: true };
-    router.cast({ ...request, rangeId, generation, ts, openedBy: self, reservation });
-    // Only the leader knows how far a scan's reservation reaches.
-    const spans = keys.map(pointSpan);
-    this.#held.push({ mode: wanted.advice.mode, spans, filterId: wanted.filter?.id });
     return true;
   }
 
@@ -330,9 +278,7 @@ export class TxnReservations {
   #reserveLate(read: TrackedRead): void {
     const { ts } = this.#txn.snapshot;
     if (read.isAdvised || ts === undefined) return;
-    const { router, self, version } = this.#services;
-    // An older leader would queue the request, and could grant it after the transaction has ended.
-    if (version.current < SINCE.optimisticLocks) return;
+    const { router, self } = this.#services;
     for (const { start, end, filter } of read.spans) {
       const wanted = wantedBy(read, filter);
       if (wanted?.advice.mode !== 'exclusive') return;
@@ -353,8 +299,8 @@ export class TxnReservations {
     { read, advice, filter }: Wanted,
     hasSnapshot: boolean,
   ): Reservation {
-    const { txnId, live } = this.#txn;
-    live();
+    const { txnId } = this.#txn;
+    this.#txn.checkActive();
     const { mode, timeoutMs, isWholeTable, isNoWait } = advice;
     this.#timeoutMs = timeoutMs;
     this.#requestCount++;
@@ -371,6 +317,9 @@ export class TxnReservations {
       read.advisor.noteWait(read.tableId);
       read.hasQueued ||= !isWholeTable;
     }
+    const [table] = request.fences;
+    if (request.kind === 'get' && reply.kind === 'values' && table && reply.openedAt !== undefined)
+      this.#txn.footprint.rows.add(request.keys, reply.values, table, reply.openedAt);
     let spans = spansOf(request);
     if (isWholeTable) spans = [intersectSpans(tableSpan(read.tableId), range) ?? range];
     else if (request.kind === 'scan' && reply.kind !== 'values') {
@@ -385,7 +334,12 @@ export class TxnReservations {
     for (const [rangeId, contactMs] of this.#ranges) {
       if (now - contactMs < this.#timeoutMs * PROGRESS_SHARE) continue;
       this.#ranges.set(rangeId, now);
-      this.#report(rangeId);
+      this.#services.router.cast({
+        kind: 'progress',
+        rangeId,
+        generation: this.#services.router.byId(rangeId)?.generation ?? 0,
+        txnId: this.#txn.txnId,
+      });
     }
     if (this.#ranges.size > 0) this.#reportWhileBusy();
   }
@@ -404,7 +358,8 @@ export class TxnReservations {
    * cycle across ranges, or through the session's advisory locks.
    */
   async #watch(sent: MaybePromise<RangeReply>, range: RangeDescriptor): Promise<RangeReply> {
-    const { txnId, group } = this.#txn;
+    const { txnId } = this.#txn;
+    const { group } = this.#txn.options;
     if (group !== undefined) group.waiting = txnId;
     const unwatch = this.#services.deadlocks.watch(txnId, range, () => undefined);
     try {
@@ -413,25 +368,6 @@ export class TxnReservations {
       unwatch();
       if (group?.waiting === txnId) group.waiting = undefined;
     }
-  }
-
-  /** A report travels as a read of no keys, which is the form that version 4 sends and expects. */
-  #report(rangeId: number): void {
-    const { router, sender, self, hlc } = this.#services;
-    const leader = router.leaderOf(rangeId);
-    const generation = router.byId(rangeId)?.generation;
-    if (leader === undefined || generation === undefined) return;
-    const reservation: Reservation = {
-      txnId: this.#txn.txnId,
-      mode: 'active',
-      timeoutMs: this.#timeoutMs,
-      isWholeTable: false,
-      isNoWait: false,
-      hasSnapshot: true,
-      filter: undefined,
-    };
-    const read = { kind: 'get', keys: [], fences: [], ts: hlc.read(), openedBy: self } as const;
-    sender.cast(leader, { ...read, rangeId, generation, reservation });
   }
 
   /** Records that a one-phase commit has released the reservations in its range. */

@@ -18,6 +18,7 @@ import type { Key, Span } from '../../../base/span.ts';
 import { KEY_MAX, KEY_MIN } from '../../../base/span.ts';
 import type { Env } from '../../../base/env/env.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
+import { routed } from '../../protocol/range-codec.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import { RangeDirectory } from './range-directory.ts';
 import type {
@@ -26,10 +27,6 @@ import type {
   RangeRequest,
   ReleaseRequest,
   Unrouted,
-  GetRequest,
-  PrepareRequest,
-  RunRequest,
-  ScanRequest,
 } from '../../protocol/requests.ts';
 import type { RangeSender } from './range-sender.ts';
 import type { Meter } from '../../../base/kv/meter.ts';
@@ -110,11 +107,6 @@ export class RangeRouter {
     return this.#directory.byId(range);
   }
 
-  /** Runs `send`, and sends its requests in one message for each node (`request-batch.ts`). */
-  together<T>(send: () => T): T {
-    return this.#sender.together(send);
-  }
-
   /** Releases a transaction's locks in a range, without waiting for a reply. */
   castRelease(range: number, txnId: TxnId): void {
     this.cast({ kind: 'release', rangeId: range, generation: 0, txnId });
@@ -134,15 +126,17 @@ export class RangeRouter {
       this.castRelease(range, request.txnId);
       return undefined;
     }
-    const routed = { ...request, rangeId: range, generation: 0 };
     const options = { timeoutMs: LEADER_ANSWERS_MS };
-    return thenMaybe(this.#sender.send(leader, routed, options), (attempted) => {
-      const hasTransferred = attempted.kind === 'reply' && attempted.reply.kind === 'notLeader';
-      const descriptor = this.byId(range);
-      if (!hasTransferred || descriptor === undefined) return;
-      // A leadership transfer may have passed the locks on, so release them at the new leader in the background.
-      Promise.resolve(this.send(descriptor, request, options)).catch(() => undefined);
-    });
+    return thenMaybe(
+      this.#sender.send(leader, routed(request, { rangeId: range, generation: 0 }), options),
+      (attempted) => {
+        const hasTransferred = attempted.kind === 'reply' && attempted.reply.kind === 'notLeader';
+        const descriptor = this.byId(range);
+        if (!hasTransferred || descriptor === undefined) return;
+        // A leadership transfer may have passed the locks on, so release them at the new leader in the background.
+        Promise.resolve(this.send(descriptor, request, options)).catch(() => undefined);
+      },
+    );
   }
 
   /** Returns the cached descriptors of the ranges that overlap the span, in key order. */
@@ -200,7 +194,7 @@ export class RangeRouter {
     // `lock_timeout` is the client's limit, so stalls count toward it.
     const beganMs = request.kind === 'lock' ? this.#env.clock.monotonicMs() : 0;
     const node = this.#chooseNode(descriptor, 0);
-    return thenMaybe(this.#tryAt(node, descriptor, request, options), (attempted) => {
+    return thenMaybe(this.#sender.send(node, routed(request, descriptor), options), (attempted) => {
       const noted = this.#noteSuccess(node, descriptor, attempted);
       if (noted.kind === 'reply' && isAnswer(noted.reply)) return noted.reply;
       return this.#sendSlow(descriptor, request, options, { askedMs, beganMs, attempted: noted });
@@ -227,7 +221,7 @@ export class RangeRouter {
       const isLate = attempted.kind === 'unknown' && tookMs >= options.timeoutMs - RETRY_MAX_MS;
       const isApplying = isLate && (await this.#isApplying(descriptor, tries - 1));
       if (isApplying || isBusyReply(attempted)) deadline = responsive.nowMs() + FIND_LEADER_MS;
-      const isHinted = isApplying || this.#noteFailure(descriptor, attempted);
+      const isHinted = isApplying || this.noteFailure(descriptor, attempted);
       if (this.hasGivenUp(deadline)) throw this.#unavailable(descriptor, attempted);
       if (!isHinted) {
         await this.#env.scheduler.sleep(Math.min(RETRY_MAX_MS, RETRY_MS * tries));
@@ -257,7 +251,7 @@ export class RangeRouter {
     tries = 0,
   ): MaybePromise<SendResult> {
     const node = this.#chooseNode(descriptor, tries);
-    return thenMaybe(this.#tryAt(node, descriptor, request, options), (attempted) =>
+    return thenMaybe(this.#sender.send(node, routed(request, descriptor), options), (attempted) =>
       this.#noteSuccess(node, descriptor, attempted),
     );
   }
@@ -272,10 +266,6 @@ export class RangeRouter {
    * caller can retry at once.
    */
   noteFailure(descriptor: RangeDescriptor, attempted: SendResult): boolean {
-    return this.#noteFailure(descriptor, attempted);
-  }
-
-  #noteFailure(descriptor: RangeDescriptor, attempted: SendResult): boolean {
     if (attempted.kind === 'reply' && attempted.reply.kind === 'notLeader') {
       const before = this.#leaders.get(descriptor.rangeId);
       this.noteLeader(descriptor.rangeId, attempted.reply.leader);
@@ -333,15 +323,6 @@ export class RangeRouter {
     return must(replicas[(own + tries) % replicas.length]);
   }
 
-  #tryAt(
-    node: NodeId,
-    descriptor: RangeDescriptor,
-    request: Unrouted,
-    options: SendOptions,
-  ): MaybePromise<SendResult> {
-    return this.#sender.send(node, routed(request, descriptor), options);
-  }
-
   #noteSuccess(node: NodeId, descriptor: RangeDescriptor, attempted: SendResult): SendResult {
     if (attempted.kind !== 'reply' || !isAnswer(attempted.reply)) return attempted;
     if (descriptor.generation === 0 && mayLackKeys(attempted.reply)) this.#locate(descriptor);
@@ -349,7 +330,7 @@ export class RangeRouter {
       this.learn(attempted.reply.descriptors);
       // The reply had no newer descriptor, so that node has a stale replica or none. Try another node.
       if (this.#directory.has(descriptor)) {
-        this.#noteFailure(descriptor, STALE_REPLICA);
+        this.noteFailure(descriptor, STALE_REPLICA);
         return STALE_REPLICA;
       }
     }
@@ -357,117 +338,6 @@ export class RangeRouter {
       this.#leaders.set(descriptor.rangeId, node);
     }
     return attempted;
-  }
-}
-
-/**
- * Returns the request with the range's id and generation added. Frequent request kinds are copied field by field. An
- * object spread is several times slower in V8, and its many hidden classes would also slow down the code that reads the
- * request. `Required` makes the compiler reject a copy that omits an optional field.
- */
-function routed(request: Unrouted, { rangeId, generation }: RangeDescriptor): RangeRequest {
-  switch (request.kind) {
-    case 'get': {
-      const { kind, keys, ts, fences, openedBy, reservation, isNonTransactional, isVersioned } =
-        request;
-      return {
-        kind,
-        rangeId,
-        generation,
-        ts,
-        keys,
-        fences,
-        openedBy,
-        isEarly: request.isEarly,
-        reservation,
-        isNonTransactional,
-        isVersioned,
-      } satisfies Required<GetRequest>;
-    }
-    case 'scan':
-      return {
-        kind: request.kind,
-        rangeId,
-        generation,
-        span: request.span,
-        ts: request.ts,
-        reverse: request.reverse,
-        limitRows: request.limitRows,
-        limitBytes: request.limitBytes,
-        fences: request.fences,
-        openedBy: request.openedBy,
-        isEarly: request.isEarly,
-        reservation: request.reservation,
-        isPacked: request.isPacked,
-        decodedOf: request.decodedOf,
-      } satisfies Required<ScanRequest>;
-    case 'lock':
-      return {
-        kind: request.kind,
-        rangeId,
-        generation,
-        txnId: request.txnId,
-        keys: request.keys,
-        strength: request.strength,
-        wait: request.wait,
-        limitRows: request.limitRows,
-        timeoutMs: request.timeoutMs,
-        readTs: request.readTs,
-        isOpening: request.isOpening,
-        revalidate: request.revalidate,
-        fences: request.fences,
-        fenceLocks: request.fenceLocks,
-        alsoRead: request.alsoRead,
-        inSpans: request.inSpans,
-        isAhead: request.isAhead,
-        skipsValues: request.skipsValues,
-      } satisfies Required<LockRequest>;
-    case 'prepare':
-      return {
-        kind: request.kind,
-        rangeId,
-        generation,
-        notAfter: request.notAfter,
-        onePhase: request.onePhase,
-        isFirstSend: request.isFirstSend,
-        mayBackdate: request.mayBackdate,
-        commitAt: request.commitAt,
-        presumed: request.presumed,
-        attemptId: request.attemptId,
-        txnId: request.txnId,
-        readTs: request.readTs,
-        reads: request.reads,
-        fences: request.fences,
-        planned: request.planned,
-        writes: request.writes,
-        deferred: request.deferred,
-        fenceWrites: request.fenceWrites,
-        lockedKeys: request.lockedKeys,
-        grants: request.grants,
-        optimisticLocks: request.optimisticLocks,
-        stagedParts: request.stagedParts,
-        anchor: request.anchor,
-        participants: request.participants,
-        span: request.span,
-        acceptsEarlyReply: request.acceptsEarlyReply,
-      } satisfies Required<PrepareRequest>;
-    case 'run':
-      return {
-        kind: request.kind,
-        rangeId,
-        generation,
-        attemptId: request.attemptId,
-        after: request.after,
-        txnId: request.txnId,
-        anchor: request.anchor,
-        readTs: request.readTs,
-        timeoutMs: request.timeoutMs,
-        program: request.program,
-        ticket: request.ticket,
-        acceptsEarlyReply: request.acceptsEarlyReply,
-      } satisfies Required<RunRequest>;
-    default:
-      return { ...request, rangeId, generation };
   }
 }
 

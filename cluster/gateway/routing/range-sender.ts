@@ -18,9 +18,8 @@ import type { RangeReply, RangeRequest } from '../../protocol/requests.ts';
 import { meterOf } from '../../../base/kv/meter.ts';
 import { meterRequest, meterRound } from './metering.ts';
 import type { Span } from '../../../base/span.ts';
-import { MESSAGES } from '../../protocol/peer-messages.ts';
+import type { MESSAGES } from '../../protocol/peer-messages.ts';
 import { REQUEST_TRAITS, waitsForLocks } from '../../protocol/request-traits.ts';
-import { RequestBatch } from './request-batch.ts';
 
 export interface LocalRanges {
   /** Returns the descriptors of the local replicas that overlap the span. */
@@ -31,8 +30,7 @@ export interface LocalRanges {
 interface SenderPorts {
   readonly local: LocalRanges;
   readonly transport: Transport;
-  /** Returns whether several requests may travel in one message. */
-  readonly mayBatch: () => boolean;
+  readonly message: typeof MESSAGES.range;
 }
 
 export class RangeSender {
@@ -42,12 +40,10 @@ export class RangeSender {
   readonly #deadlines: Deadlines;
   readonly #local: LocalRanges;
   readonly #transport: Transport;
-  readonly #mayBatch: () => boolean;
-  /** Set while `together` runs. */
-  #batch: RequestBatch | undefined;
+  readonly #message: typeof MESSAGES.range;
 
-  constructor(env: Env, self: NodeId, { local, transport, mayBatch }: SenderPorts) {
-    this.#mayBatch = mayBatch;
+  constructor(env: Env, self: NodeId, { local, transport, message }: SenderPorts) {
+    this.#message = message;
     this.#clock = env.clock;
     this.#counters = env.counters;
     this.#deadlines = new Deadlines(env);
@@ -59,22 +55,6 @@ export class RangeSender {
   /** Returns the descriptors of this node's replicas that overlap the span. */
   localDescriptors(span: Span): readonly RangeDescriptor[] {
     return this.#local.descriptorsIn(span);
-  }
-
-  /**
-   * Runs `send`. The requests that it sends before it returns travel in one message for each node, and their replies
-   * arrive together.
-   */
-  together<T>(send: () => T): T {
-    if (this.#batch !== undefined || !this.#mayBatch()) return send();
-    const batch = new RequestBatch(this.#transport);
-    this.#batch = batch;
-    try {
-      return send();
-    } finally {
-      this.#batch = undefined;
-      batch.send();
-    }
   }
 
   send(to: NodeId, request: RangeRequest, options: SendOptions): MaybePromise<SendResult> {
@@ -92,22 +72,12 @@ export class RangeSender {
 
   #send(to: NodeId, request: RangeRequest, options: SendOptions): MaybePromise<SendResult> {
     count(this.#counters, request.kind, to === this.self);
-    if (to !== this.self) return this.#sendRemote(to, request, options);
+    if (to !== this.self)
+      return this.#transport.call(to, this.#message, request, options).then(onAnswer, onFailure);
     const ending = waitsForLocks(request) ? new Cancellation() : undefined;
-    const reply = this.#handleLocally(request, ending);
+    const reply = this.#local.handle(request, ending);
     if (isPromise(reply)) return this.#bounded(reply, options, ending);
     return { kind: 'reply', reply };
-  }
-
-  /** A request that the local leader sends meanwhile, as for recovery, must not wait for the caller's batch. */
-  #handleLocally(request: RangeRequest, ending?: Cancellation): MaybePromise<RangeReply> {
-    const batch = this.#batch;
-    this.#batch = undefined;
-    try {
-      return this.#local.handle(request, ending);
-    } finally {
-      this.#batch = batch;
-    }
   }
 
   /** Applies the timeout and the caller's cancellation to a local request, so that it behaves like a remote call. */
@@ -146,16 +116,8 @@ export class RangeSender {
   /** Sends a request without waiting for a reply. */
   cast(to: NodeId, request: RangeRequest): void {
     count(this.#counters, request.kind, to === this.self);
-    if (to === this.self) void this.#handleLocally(request);
-    else if (this.#batch !== undefined) this.#batch.cast(to, request);
-    else this.#transport.cast(to, MESSAGES.range, request);
-  }
-
-  #sendRemote(to: NodeId, request: RangeRequest, options: SendOptions): Promise<SendResult> {
-    const reply =
-      this.#batch?.call(to, request, options) ??
-      this.#transport.call(to, MESSAGES.range, request, options);
-    return reply.then(onAnswer, onFailure);
+    if (to === this.self) void this.#local.handle(request, undefined);
+    else this.#transport.cast(to, this.#message, request);
   }
 }
 

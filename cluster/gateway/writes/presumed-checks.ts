@@ -6,38 +6,32 @@
  */
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import type { Key } from '../../../base/span.ts';
-import type { KvTxn, TableFence } from '../../../base/kv/kv-client.ts';
+import type { TableFence, KvMark } from '../../../base/kv/kv-client.ts';
 import type { Presumption, Presumptions } from '../../../base/kv/presumptions.ts';
-import type { WriteBuffer } from './write-buffer.ts';
+import { existenceCheckOf, spanContains } from '../../../base/span.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
-import type { TxnServices } from '../txn-services.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
-import type { PresumedCommit } from '../commit/participants.ts';
+import type { Assumptions } from '../commit/assumptions.ts';
+import type { Participants } from '../commit/participants.ts';
+import type { Refusal } from '../commit/vote.ts';
+import { byTable } from '../txn-fences.ts';
+import type { Txn } from '../txn.ts';
 
 /** Further checks are made by reading, so that the leader's synchronous step stays short. */
 const PRESUMED_MAX = 500;
 
-interface PresumingTxn extends Pick<KvTxn, 'lock' | 'haveRows'> {
-  readonly writes: WriteBuffer;
-  readonly snapshotTs: Timestamp | undefined;
-  getStored(
-    keys: readonly Key[],
-    table: TableFence,
-  ): MaybePromise<readonly (Uint8Array | undefined)[]>;
-}
-
-export class PresumedChecks implements Presumptions {
-  readonly #services: TxnServices;
-  readonly #txn: PresumingTxn;
+export class PresumedChecks implements Presumptions, Assumptions {
+  readonly #txn: Txn;
   #checks: Presumption[] = [];
   /** False after the first refusal, so that every presumed check precedes the ordinary ones of its kind. */
   #isOpen = true;
   /** Resolves to whether the gather of `gatherAhead` has succeeded. */
   #gathering: Promise<boolean> | undefined;
+  /** Set for an attempt without a snapshot: the gateway's clock, and whether that has been gathered (TXN-36). */
+  #clock: { readonly ts: Timestamp; readonly isGathered: boolean } | undefined;
 
-  constructor(services: TxnServices, txn: PresumingTxn) {
-    this.#services = services;
+  constructor(txn: Txn) {
     this.#txn = txn;
   }
 
@@ -46,7 +40,7 @@ export class PresumedChecks implements Presumptions {
   }
 
   tryAdd(checks: readonly Presumption[]): boolean {
-    const { writes } = this.#txn;
+    const { writes } = this.#txn.footprint;
     this.#isOpen &&=
       this.#checks.length + checks.length <= PRESUMED_MAX &&
       checks.every(({ key, expects }) => expects === 'row' || writes.get(key) === undefined);
@@ -55,8 +49,8 @@ export class PresumedChecks implements Presumptions {
   }
 
   gatherAhead(): void {
-    if (this.#gathering !== undefined || this.#txn.snapshotTs !== undefined) return;
-    const { clock, nodes } = this.#services;
+    if (this.#gathering !== undefined || this.#txn.snapshot.ts !== undefined) return;
+    const { clock, nodes } = this.#txn.services;
     // Any two of three nodes are a majority, so a remote prepare will be a gather by itself.
     if (nodes().length <= 3) return;
     this.#gathering = Promise.resolve(clock.tryGather()).then(
@@ -68,41 +62,77 @@ export class PresumedChecks implements Presumptions {
     );
   }
 
-  /**
-   * Called when the writes after number `seq` are dropped. A restarted statement may have a plan that must not presume.
-   */
-  rollbackTo(seq: number): void {
+  /** A restarted statement may have a plan that must not presume. */
+  rollbackTo({ writeSeq }: KvMark): void {
     this.#isOpen = false;
-    if (seq === 0) this.#checks = [];
+    if (writeSeq === 0) this.#checks = [];
   }
 
-  /** Returns what the first commit attempt needs, or undefined if the leaders cannot verify all the checks. */
-  async forCommit(): Promise<PresumedCommit | undefined> {
-    const { writes, snapshotTs } = this.#txn;
-    if (writes.isLarge) return undefined;
-    const checks: Presumption[] = [];
-    for (const check of this.#checks) {
-      const own = writes.get(check.key);
-      // Only its write protects an unused key until the decision. A row that the transaction has put needs no check.
-      if (check.expects === 'unused' ? own === undefined : own === null) return undefined;
-      if (check.expects === 'unused' || own === undefined) checks.push(check);
-    }
-    if (snapshotTs !== undefined) return { checks, readTs: snapshotTs, gatherCost: undefined };
+  /** Confirms the checks if the leaders could not verify them all. */
+  async beforeAttempt(): Promise<void> {
+    const { snapshot, footprint, services } = this.#txn;
+    // Only its write protects an unused key until the decision.
+    const isVerifiable = ({ key, expects }: Presumption): boolean =>
+      footprint.writes.get(key) !== (expects === 'unused' ? undefined : null);
+    if (footprint.writes.isLarge || !this.#checks.every(isVerifiable)) await this.confirm();
+    this.#clock = undefined;
+    if (snapshot.ts !== undefined) return;
     const isGathered = (await this.#gathering) === true;
-    const readTs = this.#services.clock.reading();
-    const gatherCost = isGathered ? undefined : (range: RangeDescriptor) => this.#gatherCost(range);
-    return readTs === undefined ? undefined : { checks, readTs, gatherCost };
+    const ts = services.clock.reading();
+    if (ts === undefined) await this.confirm();
+    else this.#clock = { ts, isGathered };
+  }
+
+  /** Each check comes with the schema version that its key was computed with. */
+  addTo(participants: Participants): void {
+    const clock = this.#clock;
+    if (this.isEmpty && clock === undefined) return;
+    const unused: Key[] = [];
+    for (const { key, table, expects } of this.#checks) {
+      // A row that the transaction has put needs no check.
+      if (expects === 'row' && this.#txn.footprint.writes.get(key) !== undefined) continue;
+      const { reads, fences, planned } = participants.at(key);
+      if (expects === 'unused') unused.push(key);
+      else reads.push(existenceCheckOf(key));
+      const { tableId, version } = table;
+      if (!fences.includes(tableId)) fences.push(tableId);
+      if (!planned.some((each) => each.tableId === tableId && each.version === version))
+        planned.push(table);
+    }
+    // The commit timestamp is the highest of all, so one gather is enough.
+    const gatherer = participants.list.reduce((a, b) =>
+      this.#gatherCost(b.range) < this.#gatherCost(a.range) ? b : a,
+    );
+    for (const { range, prepare } of participants.list) {
+      const needsGather = clock?.isGathered === false && range === gatherer.range;
+      const ticket = needsGather ? this.#txn.services.commits.ticketFor(range) : undefined;
+      prepare.presumed = {
+        unused: unused.filter((key) => spanContains(range, key)),
+        needsGather,
+        ticket,
+      };
+      if (clock !== undefined) prepare.readTs = clock.ts;
+    }
+  }
+
+  mayHaveCaused({ error }: Refusal): boolean {
+    return error === undefined && (!this.isEmpty || this.#clock !== undefined);
+  }
+
+  async confirm(): Promise<void> {
+    await this.check('all');
+    await this.#txn.snapshot.read();
   }
 
   /** The prepare is a gather by itself if this node and the leader are a majority. A local leader starts at once. */
   #gatherCost({ rangeId }: RangeDescriptor): number {
-    const { self, router, clock } = this.#services;
+    const { self, router, clock } = this.#txn.services;
     const leader = router.leaderOf(rangeId);
     if (leader === self) return 1;
     return leader !== undefined && clock.isMajorityWith(leader) ? 0.5 : 1.5;
   }
 
-  async confirm(which: 'unused' | 'all'): Promise<void> {
+  async check(which: 'unused' | 'all'): Promise<void> {
     const txn = this.#txn;
     const unused = this.#checks.filter(({ expects }) => expects === 'unused');
     const rows = this.#checks.filter(({ expects }) => expects === 'row');
@@ -133,15 +163,4 @@ async function throwFirstWrong(
   const failed = checks.filter(({ key }) => wrong.has(key));
   const first = failed.find(({ isDeferred }) => isDeferred !== true) ?? failed[0];
   if (first !== undefined) throw first.failure();
-}
-
-function byTable(checks: readonly Presumption[]): Iterable<{ keys: Key[]; first: Presumption }> {
-  const groups = new Map<string, { keys: Key[]; first: Presumption }>();
-  for (const check of checks) {
-    const name = `${check.table.tableId} ${check.table.version}`;
-    const group = groups.get(name);
-    if (group === undefined) groups.set(name, { keys: [check.key], first: check });
-    else group.keys.push(check.key);
-  }
-  return groups.values();
 }

@@ -13,7 +13,7 @@ import type { RangeReply, Write } from '../../protocol/requests.ts';
 import type { Command } from '../../replica/command.ts';
 import { isPublishedByAppends } from '../../replica/publication.ts';
 import type { Replica } from '../../replica/replica.ts';
-import type { CommitJob, Footprint } from './commit-job.ts';
+import type { CommitJob, CommitKeys } from './commit-job.ts';
 import type { PendingCommit } from './pending-writes.ts';
 import { deletesOf, holderKeys } from './pending-writes.ts';
 import { TS_MAX } from '../../../base/timestamp.ts';
@@ -25,7 +25,7 @@ import { refused } from '../replies.ts';
  */
 export function proposeCommit(
   job: CommitJob,
-  { reads, stagedSpans }: Footprint,
+  { reads, stagedSpans }: CommitKeys,
   writes: readonly Write[],
 ): Promise<RangeReply> {
   const { replica, leader, commit, result } = job;
@@ -64,7 +64,7 @@ export function proposeCommit(
   }
   const { anchor, span, participants } = commit;
   const command: Command = onePhase
-    ? { kind: 'commit', ts, attemptId, writes, stagedParts }
+    ? { kind: 'commit', ts, attemptId, writes, stagedParts, participants }
     : {
         kind: 'prepare',
         ts,
@@ -131,6 +131,7 @@ function timestampOf({ replica, leader, commit, snapshot }: CommitJob): Timestam
     return commit.commitAt;
   }
   if (snapshot !== undefined) hlc.forward(snapshot);
+  if (commit.othersTs !== undefined) hlc.forward(commit.othersTs);
   if (leader.recentReads !== undefined) {
     leader.recentReads.cover(leader.guard.coveredCount, hlc.read());
     // Leave a timestamp free between all earlier reads and this write, for a commit that is backdated (TXN-24).

@@ -20,10 +20,7 @@ import type { Claim } from '../reservations/reservation-claims.ts';
  * The fields of a prepare request that both kinds of commit share. The snapshot and the row programs are in
  * `CommitJob`.
  */
-export type CommitRequest = Omit<
-  PrepareRequest,
-  'kind' | 'rangeId' | 'readTs' | 'deferred' | 'isFirstSend'
->;
+export type CommitRequest = Omit<PrepareRequest, 'kind' | 'rangeId' | 'readTs' | 'deferred'>;
 
 /** A row program of a commit: a function (`run`) if the gateway is in this process, and otherwise encoded `bytes`. */
 export interface CommitProgram {
@@ -80,7 +77,7 @@ export interface CommitJob {
 /**
  * The keys that a commit reads and writes, including schema fences. The writes of its row programs are not included.
  */
-export interface Footprint {
+export interface CommitKeys {
   readonly writes: readonly Write[];
   readonly reads: readonly Span[];
   readonly stagedSpans: readonly Span[];

@@ -8,7 +8,8 @@ import { reached } from '../../../base/sim-hooks/probe.ts';
 import type { Key } from '../../../base/span.ts';
 import { TS_MAX, TS_ZERO } from '../../../base/timestamp.ts';
 import type { RangeReply, RefusedReply } from '../../protocol/requests.ts';
-import type { CommitJob, CommitWait, Footprint } from './commit-job.ts';
+import { isOnlyParticipant } from '../../protocol/requests.ts';
+import type { CommitJob, CommitWait, CommitKeys } from './commit-job.ts';
 import { waitUntil } from './commit-job.ts';
 import { waitInQueue } from '../locks/eval-lock.ts';
 import type { PendingCommit } from './pending-writes.ts';
@@ -22,7 +23,7 @@ const SCHEMA_WAIT_MS = 500;
 
 export function findObstacle(
   job: CommitJob,
-  { writes, reads, stagedSpans }: Footprint,
+  { writes, reads, stagedSpans }: CommitKeys,
 ): RefusedReply | CommitWait | undefined {
   const { replica, leader, commit } = job;
   const { pending, locks } = leader;
@@ -95,9 +96,9 @@ async function waitForSchema(job: CommitJob, fence: Key): Promise<RangeReply | u
   reached('prepare: waited for a schema change');
   const { replica, leader } = job;
   const deadlineMs = replica.host.env.responsive.toMonotonicMs(job.deadlineMs);
-  const { txnId, onePhase } = job.commit;
+  const { txnId } = job.commit;
   const { locks } = leader;
-  const holdsLocks = !onePhase || locks.heldCount(txnId) > 0;
+  const holdsLocks = !isOnlyParticipant(job.commit) || locks.heldCount(txnId) > 0;
   const now = replica.host.env.clock.monotonicMs();
   const untilMs = holdsLocks ? Math.min(deadlineMs, now + SCHEMA_WAIT_MS) : deadlineMs;
   const wanted = { key: fence, txnId, strength: 'share' } as const;
@@ -109,17 +110,17 @@ async function waitForSchema(job: CommitJob, fence: Key): Promise<RangeReply | u
 
 /**
  * Waits for a conflicting transaction, or refuses the commit if waiting could deadlock (TXN-14). This is the wait-die
- * rule: a prepare waits for another prepare only if that one is younger or decided. A one-phase commit may always wait and be
- * waited for, because it blocks no keys until it is proposed and waits for no transaction afterwards.
+ * rule: a prepare waits for another prepare only if that one is younger or decided. An only participant may always
+ * wait, because it blocks no keys until it is proposed. A one-phase commit waits for no transaction afterwards.
  */
 export function waitOrRefuse(
   job: CommitJob,
   holder: PendingCommit,
   mayRepeat = false,
 ): RefusedReply | CommitWait {
-  const { onePhase, attemptId } = job.commit;
   const mayBeWaiting = holder.isPrepare && !job.leader.deciding.has(holder.attemptId);
-  const mayWait = onePhase || !mayBeWaiting || holder.attemptId > attemptId;
+  const mayWait =
+    isOnlyParticipant(job.commit) || !mayBeWaiting || holder.attemptId > job.commit.attemptId;
   if (mayWait || isBroken('TXN-14')) return waitForHolder(job, holder);
   const refusal = dueTo(job, holder, refused('conflict'));
   return mayRepeat ? { ...refusal, isBlocked: true } : refusal;

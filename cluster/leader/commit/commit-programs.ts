@@ -14,13 +14,14 @@ import { must } from '../../../base/assert.ts';
 import { abandon, isPromise } from '../../../base/maybe-promise.ts';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
+import type { Key } from '../../../base/span.ts';
 import type { RangeReply, Write } from '../../protocol/requests.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { ProgramRunner } from '../../../base/kv/row-programs.ts';
 import type { CommitJob, CommitProgram, CommitWait } from './commit-job.ts';
 import { waitUntil } from './commit-job.ts';
 import { waitInQueue } from '../locks/eval-lock.ts';
-import type { Obstacle } from './leader-txn.ts';
+import { waitOrRefuse } from './commit-obstacles.ts';
 import { LeaderTxn } from './leader-txn.ts';
 import { refused } from '../replies.ts';
 import { bulkSizes } from '../../../base/bulk-sizes.ts';
@@ -43,7 +44,12 @@ export function runPrograms(job: CommitJob): readonly Write[] | CommitWait | Ran
       return waitUntil(outcome.then(() => undefined));
     }
     if (isBroken('TXN-17')) continue;
-    if (txn.obstacle !== undefined) return waitUntil(waitForTurn(job, txn.obstacle));
+    if (txn.obstacle?.holder !== undefined) {
+      reached('row program: waited for a pending write');
+      const step = waitOrRefuse(job, txn.obstacle.holder);
+      return step.kind === 'wait' ? step : refused('elsewhere');
+    }
+    if (txn.obstacle !== undefined) return waitUntil(waitForTurn(job, txn.obstacle.key));
     const hasWritten = key === undefined ? txn.hasWrites : txn.hasWritten(key);
     if (outcome === false || !hasWritten) return refused('elsewhere');
     if (outcome !== true) job.result = outcome;
@@ -80,20 +86,9 @@ function runOne(
   return false;
 }
 
-/**
- * Waits for the prepare record or the row lock that blocks a row program. A row lock obtained here is held until
- * `leaveQueue`.
- */
-async function waitForTurn(
-  job: CommitJob,
-  { key, holder }: Obstacle,
-): Promise<RangeReply | undefined> {
+/** Waits for the row lock that blocks a row program, and holds it until `leaveQueue`. */
+async function waitForTurn(job: CommitJob, key: Key): Promise<RangeReply | undefined> {
   const { replica, leader, commit, cancellation } = job;
-  if (holder !== undefined) {
-    reached('row program: waited for a pending write');
-    await replica.waitForHolder(holder);
-    return undefined;
-  }
   leaveQueue(job);
   const wanted = { key, txnId: commit.txnId, strength: 'update' } as const;
   const deadlineMs = replica.host.env.responsive.toMonotonicMs(job.deadlineMs);

@@ -5,14 +5,14 @@
  *
  * 1. If the range already knows the attempt, reply with what it knows (TXN-11).
  * 2. Check the preconditions. The range is the one that the request names. The attempt is not below the outcome
- *    horizon. Its lock grants are still valid, its optimistic locks are available (TXN-34), and its schema versions are
- *   current. A pipelined statement's predecessor is in this log (TXN-15).
- * 3. Run the row programs, which must behave as predicted (TXN-17, commit-programs.ts).
+ *    horizon. Its lock grants are still valid, and its schema versions are current. A pipelined statement's
+ *    predecessor is in this log (TXN-15).
+ * 3. Check what the gateway has assumed, and run the row programs (conditions.ts).
  * 4. Check for conflicts. No other transaction has a pending write to a key that the commit reads or writes, and no
  *    prepare record has read a key that it writes (commit-obstacles.ts). Nothing that it read has a newer version. Rows
  *    under an existence check still exist, and have no pending deletion (TXN-18). Writes that a read's filter
  *    excludes do not count (TXN-20, filtered-reads.ts). A backdated attempt is validated at its own timestamp instead
- *    (TXN-24, backdated-commit.ts). The checks that the gateway has presumed must hold (TXN-35, presumed-keys.ts).
+ *    (TXN-24, backdated-commit.ts).
  * 5. Wait for other transactions' reservations of the written keys (TXN-22), and check that a gather began after the
  *    last latest read of those keys (TXN-5, latest-read-guard.ts).
  * 6. Assign the timestamp and propose the entry (commit-entry.ts).
@@ -37,23 +37,22 @@ import { horizonAt } from '../../replica/range-state.ts';
 import type { Replica } from '../../replica/replica.ts';
 import { isValidAt, keepRecordOfReads, withBackdateHint } from './backdated-commit.ts';
 import { proposeCommit } from './commit-entry.ts';
-import type { CommitJob, CommitStep, CommitWait, Footprint } from './commit-job.ts';
+import type { CommitJob, CommitStep, CommitWait, CommitKeys } from './commit-job.ts';
 import { isWait, waitUntil } from './commit-job.ts';
 import { findObstacle, waitForPlannedFence } from './commit-obstacles.ts';
-import { leaveQueue, runPrograms } from './commit-programs.ts';
+import { leaveQueue } from './commit-programs.ts';
 import { isGrantValid } from '../locks/eval-lock.ts';
-import { checkOptimisticLocks } from '../locks/eval-try-lock.ts';
 import {
   areStillUnchanged,
   areUnchanged,
   changedKeyOf,
   memtablesHaveAllSince,
 } from '../reads/eval-read.ts';
+import { checkConditions } from './conditions.ts';
 import { unsettledReads } from './filtered-reads.ts';
 import type { LeaderState } from '../leader-state.ts';
 import { WAIT_MAX_MS, blocked, moved, readConflict, refused } from '../replies.ts';
 import { leaveReservations, waitForReservations } from '../reservations/reservation-waits.ts';
-import { checkPresumed, isBehindTableLock } from './presumed-keys.ts';
 
 /**
  * How long a deferred program waits for a row lock. The lock's holder may be waiting for a lock of this transaction,
@@ -150,17 +149,14 @@ function tryCommit(job: CommitJob, diskFreezes: number | undefined): CommitStep 
   if (refusal !== undefined) return waitForPlannedFence(job, refusal) ?? refusal;
   const footprint = footprintOf(job);
   if (footprint === undefined) return refused('stagedLost');
-  const changes = runPrograms(job);
+  const changes = checkConditions(job);
   if ('kind' in changes) return changes;
   const filtered = applyFilters(job, footprint);
   if (filtered === undefined) return readConflict(undefined);
   const { reads, checked, kept } = filtered;
-  if (job.commit.presumed !== undefined && isBehindTableLock(job)) return readConflict(undefined);
   const obstacle = findObstacle(job, checked);
   if (obstacle !== undefined)
     return obstacle.kind === 'wait' ? obstacle : withBackdateHint(job, obstacle);
-  const unverified = job.commit.presumed && checkPresumed(job, job.commit.presumed);
-  if (unverified !== undefined) return unverified;
   const { mvcc } = job.replica.host;
   const isDiskChecked = diskFreezes !== undefined && memtablesHaveAllSince(mvcc, diskFreezes);
   const holds = isDiskChecked ? revalidateInMemory(job) : validateReads(job, reads);
@@ -178,7 +174,8 @@ function tryCommit(job: CommitJob, diskFreezes: number | undefined): CommitStep 
   if (queued !== undefined) {
     // The holder of the reservation may need the row lock that a row program has queued for.
     leaveQueue(job);
-    return queued;
+    // It may also need keys that the other participants have prepared, so a last vote does not wait.
+    return job.commit.othersTs === undefined ? queued : waitUntil(Promise.resolve(ELSEWHERE));
   }
   if (job.guarded !== undefined) {
     // If the programs now write keys that were not guarded during the gather, give up. Gathering again might never
@@ -260,8 +257,6 @@ function checkPreconditions({
     reached('lock: a grant was lost');
     return refused('lockLost');
   }
-  const notAvailable = checkOptimisticLocks(replica, leader, commit);
-  if (notAvailable !== undefined) return notAvailable;
   for (const { tableId, version } of commit.planned) {
     const foundVersion = replica.fences.newest(tableId);
     if (foundVersion !== version) return { kind: 'schemaMismatch', tableId, foundVersion };
@@ -285,7 +280,7 @@ function isAlreadyInLog(replica: Replica, leader: LeaderState, attemptId: Attemp
  * Returns what the commit reads and writes, including schema fences. Returns undefined if some of its staged parts are
  * missing.
  */
-function footprintOf({ replica, commit }: CommitJob): Footprint | undefined {
+function footprintOf({ replica, commit }: CommitJob): CommitKeys | undefined {
   const stagedSpans = replica.state.staged.get(commit.attemptId)?.spans ?? [];
   if (stagedSpans.length !== commit.stagedParts) return undefined;
   let { writes, reads } = commit;
@@ -318,13 +313,13 @@ interface Filtered {
   /** The reads that are left to validate. */
   readonly reads: readonly Span[];
   /** The footprint with only those reads and the schema fences. */
-  readonly checked: Footprint;
+  readonly checked: CommitKeys;
   /** The footprint that a prepare record protects: the whole spans, and every row that a filter has judged. */
-  readonly kept: Footprint;
+  readonly kept: CommitKeys;
 }
 
 /** The reads of a backdated attempt are all validated here. Returns undefined if such an attempt is invalid. */
-function applyFilters(job: CommitJob, footprint: Footprint): Filtered | undefined {
+function applyFilters(job: CommitJob, footprint: CommitKeys): Filtered | undefined {
   const { replica, leader, commit, snapshot } = job;
   const { commitAt } = commit;
   if (snapshot === undefined || (commitAt === undefined && !hasFilters(commit.reads))) {
@@ -372,7 +367,7 @@ function revalidateInMemory({ replica, commit, snapshot }: CommitJob): boolean {
 /** Returns whether every latest read of the written keys is covered by a gather (TXN-5, TXN-33). */
 function areReadsCovered(
   { replica: { host }, leader, commit }: CommitJob,
-  { stagedSpans }: Footprint,
+  { stagedSpans }: CommitKeys,
   writes: readonly Write[],
 ): boolean {
   if (leader.guard.tryCover(host.clock)) return true;
@@ -392,7 +387,7 @@ function areReadsCovered(
  */
 function gatherGuarded(
   job: CommitJob,
-  { stagedSpans }: Footprint,
+  { stagedSpans }: CommitKeys,
   writes: readonly Write[],
 ): Promise<RangeReply | undefined> {
   reached('latest reads: blocked while a write gathered the clock');

@@ -173,8 +173,7 @@ export function stagePart(
   if (!spanCovers(state.descriptor, chunkSpan(chunk))) return moved(replica);
   if (state.outcomes.has(attemptId)) return { kind: 'aborted' };
   if (attemptTime(attemptId) < state.horizon) return refused('unknown');
-  if (leader.isSplitDue && request.waitsForSplit === true && !state.staged.has(attemptId))
-    return refused('splitDue');
+  if (leader.isSplitDue && !state.staged.has(attemptId)) return refused('splitDue');
   if (state.stagedBytes > STAGED_BYTES_MAX) {
     return {
       kind: 'unavailable',

@@ -28,7 +28,7 @@ import type { PendingCommit } from './pending-writes.ts';
 import type { Replica } from '../../replica/replica.ts';
 
 /** What blocks a row program: the pending commit `holder`, or the row lock on `key` if `holder` is undefined. */
-export interface Obstacle {
+interface Obstacle {
   readonly key: Key;
   readonly holder: PendingCommit | undefined;
 }

@@ -15,15 +15,10 @@ import type { Key } from '../../../base/span.ts';
 import { pointSpan } from '../../../base/span.ts';
 import { TS_MAX, TS_ZERO, maxTimestamp } from '../../../base/timestamp.ts';
 import { isConstraintLockKey, tableIdOf } from '../../../base/kv/keyspace.ts';
-import type {
-  PrepareRequest,
-  RangeReply,
-  RowLock,
-  TryLockRequest,
-} from '../../protocol/requests.ts';
+import type { RangeReply, RowLock, TryLockRequest } from '../../protocol/requests.ts';
 import type { Replica } from '../../replica/replica.ts';
 import type { LeaderState } from '../leader-state.ts';
-import { moved, readConflict } from '../replies.ts';
+import { moved } from '../replies.ts';
 import { isReserved } from '../reservations/reservation-waits.ts';
 import { grantOf } from './eval-lock.ts';
 
@@ -80,21 +75,13 @@ export function tryLock(
   };
 }
 
-/** Returns the refusal of a prepare, if one of its optimistic locks is not available. */
-export function checkOptimisticLocks(
+/** Returns whether the transaction holds the lock, or an ordinary request would get it without waiting. */
+export function isAvailable(
   replica: Replica,
   leader: LeaderState,
-  { txnId, optimisticLocks }: Pick<PrepareRequest, 'txnId' | 'optimisticLocks'>,
-): RangeReply | undefined {
-  if (optimisticLocks === undefined) return undefined;
-  leader.closeToLateLocks(txnId);
-  if (isBroken('TXN-34')) return undefined;
-  const taken = optimisticLocks.find((lock) => !isAvailable(replica, leader, txnId, lock));
-  return taken === undefined ? undefined : readConflict(taken.key);
-}
-
-/** Returns whether the transaction holds the lock, or an ordinary request would get it without waiting. */
-function isAvailable(replica: Replica, leader: LeaderState, txnId: TxnId, lock: RowLock): boolean {
+  txnId: TxnId,
+  lock: RowLock,
+): boolean {
   const { locks } = leader;
   const fence = claimedFenceOf(replica, leader, lock.key);
   if (fence !== undefined && !locks.isFree(fence, txnId, 'share')) return false;

@@ -37,10 +37,6 @@ export async function reserveAndRead(
   const reservation = must(request.reservation);
   const { txnId, mode, timeoutMs, hasSnapshot } = reservation;
   const { reservations } = leader;
-  if (mode === 'active') {
-    reservations.noteProgress(txnId);
-    return { kind: 'done' };
-  }
   const spans = request.kind === 'get' ? request.keys.map(pointSpan) : [request.span];
   if (!spans.every((span) => spanCovers(replica.state.descriptor, span))) return moved(replica);
   const { span, keys, filter } = keysOf(replica, request, reservation);

@@ -22,8 +22,6 @@ export interface OpeningRequest {
   readonly needed: readonly RangeId[];
   /** The ranges that a transaction may read later, including those that the gateway leads. */
   readonly likely: readonly RangeId[];
-  /** Set if a transaction of this round will not wait for its reservations, unless it hears of a writer (TXN-40). */
-  readonly isAnnouncement?: boolean | undefined;
 }
 
 /** The keys of the writes that have a timestamp, but are neither prepare records nor applied and published. */
@@ -58,17 +56,15 @@ export interface OpeningReply {
 }
 
 export const OPENING_REQUEST_CODEC: BodyCodec<OpeningRequest> = {
-  write: (out, { ts, needed, likely, isAnnouncement }) => {
+  write: (out, { ts, needed, likely }) => {
     out.f64(ts);
     writeNumbers(out, needed);
     writeNumbers(out, likely);
-    if (isAnnouncement === true) out.u8(1);
   },
   read: (reader) => ({
     ts: readTs(reader),
     needed: readNumbers(reader) as RangeId[],
     likely: readNumbers(reader) as RangeId[],
-    isAnnouncement: (reader.remaining > 0 && reader.u8() === 1) || undefined,
   }),
 };
 

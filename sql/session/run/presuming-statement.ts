@@ -19,7 +19,7 @@ export function openPresumptions({
 export function* throwEarlierViolation(presumptions: Presumptions, error: unknown): Steps<void> {
   if (!(error instanceof SqlError) || !isStatementError(error)) return;
   const isLast = error.sqlState === SQLSTATE.FOREIGN_KEY_VIOLATION;
-  yield* wait(presumptions.confirm(isLast ? 'all' : 'unused'));
+  yield* wait(presumptions.check(isLast ? 'all' : 'unused'));
 }
 
 /** Commits the statement, or only confirms its checks if its portal is suspended. A violation withdraws its rows. */
@@ -31,7 +31,7 @@ export function* finishPresuming(
 ): Steps<void> {
   try {
     // A deferred check that is still open has failed once, and would be reported before the presumed ones.
-    if (!isComplete || ctx.block?.hasUnchecked === true) yield* wait(presumptions.confirm('all'));
+    if (!isComplete || ctx.block?.hasUnchecked === true) yield* wait(presumptions.check('all'));
     if (isComplete) yield* commitBlock(ctx);
   } catch (error) {
     if (isStatementError(error) && !sink.hasSentResults()) sink.discardResults();

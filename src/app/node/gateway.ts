@@ -29,6 +29,7 @@ import type { RangeLocator } from '../../../cluster/membership/range-locator.ts'
 import type { MembershipManager } from '../../../cluster/membership/membership-manager.ts';
 import { isBootstrapVersion } from '../../../cluster/membership/membership-record.ts';
 import type { Placement } from '../../../cluster/placement/placement.ts';
+import { rangeMessages } from '../../../cluster/protocol/version-5.ts';
 import type { DiskMonitor } from '../../../cluster/space/disk-monitor.ts';
 import type { ClosedTimestamps } from '../../../cluster/store/closed-timestamps.ts';
 import { RangeCloser } from '../../../cluster/store/range-closer.ts';
@@ -44,7 +45,6 @@ import type { NodePorts } from './node-ports.ts';
 import type { ClusterVersion } from '../../../cluster/membership/cluster-version.ts';
 import type { Shortcuts } from '../../../base/shortcuts.ts';
 import { shortcutsWithout } from '../../../base/shortcuts.ts';
-import { SINCE } from '../../../base/version.ts';
 import { ReadLeases } from '../../../cluster/gateway/reads/read-leases.ts';
 import { ParentLocks } from '../../../cluster/gateway/locks/parent-locks.ts';
 import { BulkWindow } from '../../../cluster/gateway/commit/bulk-window.ts';
@@ -90,19 +90,13 @@ export interface Gateway {
 export function makeGateway(parts: GatewayParts): Gateway {
   const { self, env, settings, hlc, clock, transport, membership, store } = parts;
   const shortcuts = shortcutsWithout(settings.shortcutsOff);
-  const hasBatches = (): boolean => parts.version.current >= SINCE.batches;
   const sender = new RangeSender(env, self, {
     local: store,
     transport,
-    mayBatch: () => shortcuts['batched-requests'] && hasBatches(),
+    message: rangeMessages(() => parts.version.current).range,
   });
   const router = makeRouter(parts, sender);
-  const recovery = new Recovery(
-    env,
-    router,
-    clock,
-    () => shortcuts['batched-decisions'] && hasBatches(),
-  );
+  const recovery = new Recovery(env, router, clock, shortcuts['batched-decisions']);
   const contention = new ContentionTracker(env, settings);
   const census = new LockCensus({ self, sender, router, transport });
   const notices = new PrepareNotices({ self, scheduler: env.scheduler, transport, clock });
@@ -125,7 +119,7 @@ export function makeGateway(parts: GatewayParts): Gateway {
       env,
       hlc,
       router,
-      isEnabled: () => shortcuts['read-leases'] && parts.version.current >= SINCE.readLeases,
+      isEnabled: shortcuts['read-leases'],
     }),
     commits: new CommitSender({
       env,
@@ -133,7 +127,6 @@ export function makeGateway(parts: GatewayParts): Gateway {
       clock,
       relays: parts.relays,
       shortcuts,
-      version: parts.version,
       logOf: (range) => store.group(range),
     }),
     notices,
@@ -192,7 +185,7 @@ function makeOpeningRounds(
   shortcuts: Shortcuts,
   contention: ContentionTracker,
 ): OpeningRounds {
-  const { self, env, hlc, clock, transport, store, version, accepts } = parts;
+  const { self, env, hlc, clock, transport, store, accepts } = parts;
   const closer = new RangeCloser({ self, hlc, clock, store, accepts, contention }, transport);
   return new OpeningRounds({
     self,
@@ -203,7 +196,6 @@ function makeOpeningRounds(
     router,
     closer,
     contention,
-    version,
     shortcuts,
   });
 }

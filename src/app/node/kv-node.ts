@@ -20,6 +20,7 @@ import { QuorumClock } from '../../../cluster/clock/quorum-clock.ts';
 import { RelayedGathers } from '../../../cluster/clock/relayed-gathers.ts';
 import { SuspendDetector } from '../../../cluster/clock/suspend-detector.ts';
 import { waitsForLocks } from '../../../cluster/protocol/request-traits.ts';
+import { rangeMessages } from '../../../cluster/protocol/version-5.ts';
 import type { GroupLog } from '../../../cluster/store/raft-group.ts';
 import { SnapshotTransfer } from '../../../cluster/store/snapshot-transfer.ts';
 import { VersionAges } from '../../../cluster/replica/age-marks.ts';
@@ -506,8 +507,9 @@ export abstract class KvNode {
       const cancellation = waitsForLocks(request) ? context.cancellation() : undefined;
       return store.handle(request, cancellation, context.from);
     };
-    transport.register(MESSAGES.range, handle);
-    transport.register(MESSAGES.ranges, (requests, context) =>
+    const messages = rangeMessages(() => this.version.current);
+    transport.register(messages.range, handle);
+    transport.register(messages.ranges, (requests, context) =>
       allMaybe(requests.map((request) => handle(request, context))),
     );
     transport.onPeerChange((peer, isUp) => {

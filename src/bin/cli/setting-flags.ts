@@ -23,7 +23,7 @@ import {
 import type { BackupStoreValues } from './backup-flags.ts';
 import { BACKUP_STORE_FLAGS, backupSettingsOf } from './backup-flags.ts';
 import type { Flags } from './definition.ts';
-import { SHORTCUTS } from '../../../base/shortcuts.ts';
+import { REMOVED_SHORTCUTS, SHORTCUTS } from '../../../base/shortcuts.ts';
 
 const onOff = (isOn: boolean): string => (isOn ? 'on' : 'off');
 const inSeconds = (ms: number): string => String(ms / 1000);
@@ -280,7 +280,9 @@ function switchedOff(values: SettingValues): Partial<NodeSettings> {
       : { contentionOff: namesOf('--contention-off', contention, MECHANISMS) }),
     ...(shortcuts === undefined
       ? {}
-      : { shortcutsOff: namesOf('--shortcuts-off', shortcuts, SHORTCUTS) }),
+      : {
+          shortcutsOff: namesOf('--shortcuts-off', shortcuts, [...SHORTCUTS, ...REMOVED_SHORTCUTS]),
+        }),
   };
 }
 

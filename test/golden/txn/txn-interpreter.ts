@@ -7,6 +7,7 @@
  * command such as `ann: connect 1` precedes its first statement.
  *
  *   cluster defer=0           like `cluster`, but every table counts as contended
+ *   [default] cluster         like `cluster`, with all shortcuts, as a node runs by default
  *   [fast] cluster            like `cluster`, with the shortcuts in `COMMIT_SHORTCUTS`
  *   ann:> SQL                 run a statement until it is answered and its follow-up work is done,
  *                             or until it is blocked and only a later command can unblock it
@@ -63,8 +64,8 @@ const AHEAD_MS = 5;
 const COMMIT_SHORTCUTS: readonly Shortcut[] = ['early-reply', 'covered-reads'];
 
 export const TXN_SCRIPTS: ScriptOptions = { namesActors: true, finish: nameTimestamps };
-/** The scripts show every request and entry on its own. */
-const PLAIN = ['batched-requests', 'batched-decisions', 'skipped-heartbeats', 'adaptive-delays', 'opening-round', 'presumed-checks', 'optimistic-locks'] as const;
+/** Without these, a script shows every request and entry on its own. */
+const PLAIN = ['batched-decisions', 'skipped-heartbeats', 'adaptive-delays', 'opening-round', 'presumed-checks', 'optimistic-locks'] as const;
 
 export function txnInterpreter(): Interpreter {
   const made: { script?: TxnScript } = {};
@@ -95,7 +96,7 @@ class TxnScript {
 
   static async start(command: Command): Promise<TxnScript> {
     const deferAfterWaits = command.number('defer', 16);
-    const shortcutsOff = [...PLAIN, ...(command.tag('fast') ? [] : COMMIT_SHORTCUTS)];
+    const shortcutsOff = command.tag('default') ? [] : [...PLAIN, ...(command.tag('fast') ? [] : COMMIT_SHORTCUTS)];
     const setting = await Setting.start(1, { deferAfterWaits, shortcutsOff });
     const { world, cluster } = setting;
     const clients = await Promise.all(

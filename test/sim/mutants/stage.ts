@@ -79,10 +79,16 @@ export class Stage {
     this.cluster = at.cluster;
   }
 
-  static async start(nodes: number): Promise<Stage> {
+  static async start(nodes: number, settings = {}): Promise<Stage> {
     const founders = Math.min(nodes, 3);
     const seed = Number(process.env['SIM_SEED'] ?? 1);
-    const at = await Reshaping.start({ seed, founders, joining: nodes - founders, rows: 0 });
+    const at = await Reshaping.start({
+      seed,
+      founders,
+      joining: nodes - founders,
+      rows: 0,
+      settings,
+    });
     at.cluster.net.faults = { ...CALM_LINKS, delayMinMs: ONE_WAY_MS, delayMaxMs: ONE_WAY_MS };
     const stage = new Stage(at);
     await stage.sql(1, `INSERT INTO t SELECT unnest(ARRAY[-1, 1, 2, 101, 102]), 0, 'x'`);

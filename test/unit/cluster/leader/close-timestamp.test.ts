@@ -37,7 +37,6 @@ async function prepare(bench: ReplicaBench): Promise<AttemptId> {
     anchor: KEY,
     participants: undefined,
     span: SPAN,
-    isFirstSend: true,
   });
   await bench.settle();
   return attemptId;

@@ -90,7 +90,6 @@ function prepare(over: Partial<PrepareRequest>): Promise<RangeReply> {
     stagedParts: 0,
     anchor: a,
     participants: [span],
-    isFirstSend: true,
     ...over,
   });
 }

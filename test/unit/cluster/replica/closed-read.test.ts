@@ -79,7 +79,6 @@ class Pair {
       anchor: k,
       participants: undefined,
       span: SPAN,
-      isFirstSend: true,
     });
     void reply.then((answer) => {
       if (answer.kind === 'prepared') this.#undecided.push({ attemptId, ts: answer.ts });

@@ -53,7 +53,6 @@ function prepare(over: Partial<PrepareRequest>): Promise<RangeReply> {
     anchor: a,
     participants: undefined,
     span: { start: KEY_MIN, end: KEY_MAX },
-    isFirstSend: true,
     ...over,
   });
 }

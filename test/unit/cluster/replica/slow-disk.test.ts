@@ -36,7 +36,6 @@ async function write(keys: readonly Key[], onePhase = true): Promise<void> {
     anchor: LOW,
     participants: undefined,
     span: { start: KEY_MIN, end: KEY_MAX },
-    isFirstSend: true,
   });
   await bench.settle();
   await bench.commit();

@@ -1,0 +1,172 @@
+/**
+ * One attempt to commit: two-phase commit without a coordinator record (TXN-7 to TXN-11).
+ *
+ * 1. The gateway sends a prepare to every participant at once. Each leader validates its part, and replicates a prepare
+ *    record as its yes vote (leader/commit/eval-commit.ts). The record of the *anchor* lists all participants.
+ * 2. The transaction is committed as soon as the last record is durable, at the highest prepare timestamp (TXN-8). The
+ *    gateway publishes that timestamp (TXN-9), and answers the client.
+ * 3. The decision reaches the participants in the background (recovery.ts).
+ *
+ * One no vote aborts the attempt. If a vote is unknown, recovery determines the outcome before the client gets a reply.
+ *
+ * A participant that votes alone, or after all others, can decide by itself. It commits in *one phase*, with one log
+ * entry and no prepare record. The range of a hot row votes last for that reason (TXN-17).
+ */
+import { must } from '../../../base/assert.ts';
+import type { Counters } from '../../../base/counters.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
+import { meterOf } from '../../../base/kv/meter.ts';
+import { isBroken } from '../../../base/sim-hooks/mutant.ts';
+import { reached } from '../../../base/sim-hooks/probe.ts';
+import type { Key } from '../../../base/span.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
+import { TS_ZERO } from '../../../base/timestamp.ts';
+import { SINCE } from '../../../base/version.ts';
+import { describeAt } from '../routing/by-range.ts';
+import { meterRound } from '../routing/metering.ts';
+import type { Txn } from '../txn.ts';
+import type { AttemptPlan, Participant } from './participants.ts';
+import { Participants } from './participants.ts';
+import type { Attempt } from './recovery.ts';
+import { stageWrites } from './staging.ts';
+import type { Refusal, Vote, YesVote } from './vote.ts';
+import {
+  aborted,
+  isYes,
+  learnOutcome,
+  mainRefusal,
+  rangeMoved,
+  refusal,
+  requestVote,
+} from './vote.ts';
+
+/** Resolves to the commit timestamp, or to the reason why this attempt can never commit. Throws `ambiguous`. */
+export async function attemptCommit(txn: Txn, plan: AttemptPlan): Promise<Timestamp | Refusal> {
+  const { services, footprint } = txn;
+  const { list } = new Participants(txn, plan);
+  if (!areDistinct(list)) return findRanges(txn, list);
+  if (!mayRunPrograms(txn, list)) return refusal('program');
+
+  const last = list.length === 1 ? list[0] : list.find(hasPrograms);
+  const first = list.filter((each) => each !== last);
+  const anchor = last ?? list.find(({ range }) => footprint.writes.touches(range)) ?? must(list[0]);
+  const attempt = {
+    attemptId: plan.attemptId,
+    anchor: firstKeyOf(txn, anchor),
+    spans: list.map(({ prepare }) => prepare.span),
+  };
+  for (const { prepare } of list) prepare.anchor = attempt.anchor;
+  if (list.length > 1) anchor.prepare.participants = attempt.spans;
+
+  const unstaged = footprint.writes.isLarge ? await stageWrites(txn, list) : undefined;
+  if (unstaged !== undefined) return abort(txn, attempt, unstaged);
+
+  let votes = first.length === 0 ? [] : await prepareAll(txn, first, last === undefined);
+  if (last !== undefined && (votes.every(isYes) || isBroken('TXN-8 last vote'))) {
+    last.prepare.onePhase = true;
+    last.prepare.othersTs = votes.some(isYes) ? highestOf(votes.filter(isYes)).ts : undefined;
+    votes = [await requestVote(txn, last)];
+  }
+
+  // TXN-8: an unknown vote is not a yes. One final no decides even beside unknown votes.
+  if (!votes.every(isYes)) {
+    const no = mainRefusal(votes);
+    if (no !== undefined) return abort(txn, attempt, no);
+    const ts = await learnOutcome(services, attempt.attemptId, attempt.anchor);
+    return ts ?? abort(txn, attempt, aborted());
+  }
+
+  const highest = highestOf(votes);
+  if (highest.kind === 'prepared' && !highest.isPublished) await publish(txn, highest.ts);
+  if (list.length > 1) void services.recovery.resolveAndForget(attempt, highest.ts);
+  // The commit or its decision releases the locks.
+  for (const { range } of list) txn.noteReleased(range.rangeId);
+  count(services.env.counters, anchor);
+  return highest.ts;
+}
+
+/** If these are all the votes, their highest timestamp is published while the records are replicated (CLOCK-6). */
+async function prepareAll(
+  txn: Txn,
+  list: readonly Participant[],
+  areAll: boolean,
+): Promise<Vote[]> {
+  const { notices, shortcuts } = txn.services;
+  const { attemptId } = must(list[0]).prepare;
+  if (areAll && shortcuts['early-publish']) notices.expect(attemptId, list);
+  const votes = await Promise.all(list.map((each) => requestVote(txn, each)));
+  notices.forget(attemptId);
+  return votes;
+}
+
+/** A range that has committed knows the commit timestamp, and has published it. */
+function highestOf(votes: readonly YesVote[]): YesVote {
+  return (
+    votes.find(({ kind }) => kind === 'committed') ?? votes.reduce((a, b) => (b.ts > a.ts ? b : a))
+  );
+}
+
+async function publish({ services, cancellation }: Txn, ts: Timestamp): Promise<void> {
+  try {
+    await meterRound(meterOf(cancellation), services.clock.whenPublished(ts, true));
+  } catch (error) {
+    // The transaction is committed, but the client must not learn that before the timestamp is published (TXN-9).
+    if (!(error instanceof KvError) || error.code !== 'unavailable') throw error;
+    throw new KvError('ambiguous', error.message);
+  }
+}
+
+/** Starts to remove the attempt's prepare records and staged parts. A small one-phase commit has left neither. */
+function abort(txn: Txn, attempt: Attempt, why: Refusal): Refusal {
+  if (attempt.spans.length > 1 || txn.footprint.writes.isLarge)
+    txn.aborting = txn.services.recovery.resolveAndForget(attempt, TS_ZERO);
+  return why;
+}
+
+/**
+ * The router addresses an unknown span to a neighboring range. A range votes only once per attempt, so its vote for its
+ * own keys would wrongly count for that span too.
+ */
+function areDistinct(list: readonly Participant[]): boolean {
+  return list.length === 1 || new Set(list.map(({ range }) => range.rangeId)).size === list.length;
+}
+
+async function findRanges(txn: Txn, list: readonly Participant[]): Promise<Refusal> {
+  reached('commit: the descriptor of a participant had to be fetched');
+  for (const each of list)
+    if (each.range.generation === 0)
+      await describeAt(txn.services, firstKeyOf(txn, each), txn.sendOptions());
+  return { ...rangeMoved(), reason: 'lookup' };
+}
+
+function hasPrograms({ prepare }: Participant): boolean {
+  return prepare.deferred.length > 0;
+}
+
+/** Deferred programs run only in a small one-phase commit, and only one participant can vote last. */
+function mayRunPrograms({ footprint, services }: Txn, list: readonly Participant[]): boolean {
+  if (footprint.deferred.isEmpty) return true;
+  if (footprint.writes.isLarge || footprint.fences.hasBumps) return false;
+  if (list.length > 1 && services.version.current < SINCE.lastVotes) return false;
+  return list.filter(hasPrograms).length === 1;
+}
+
+function firstKeyOf({ footprint }: Txn, { range, prepare }: Participant): Key {
+  const first = prepare.writes[0]?.key ?? prepare.deferred[0]?.key ?? prepare.lockedKeys[0];
+  if (first !== undefined) return first;
+  for (const { key } of footprint.writes.iterate(range)) return key;
+  return prepare.reads[0]?.start ?? range.start;
+}
+
+function count(counters: Counters, { prepare }: Participant): void {
+  if (prepare.participants === undefined) counters.txnsOnePhase++;
+  else counters.txnsTwoPhase++;
+  if (prepare.notAfter !== undefined) {
+    reached('read lease: spared a vote');
+    counters.readLeaseCommits++;
+  }
+  if (prepare.commitAt !== undefined) {
+    reached('commit: was backdated');
+    counters.txnsBackdated++;
+  }
+}

@@ -1,0 +1,72 @@
+/**
+ * Checks what a gateway has assumed (gateway/commit/assumptions.ts), in the step that proposes the vote. A refusal makes
+ * the gateway do the work in the ordinary way, so a commit never passes a lock for which that work would wait.
+ */
+import { isBroken } from '../../../base/sim-hooks/mutant.ts';
+import { reached } from '../../../base/sim-hooks/probe.ts';
+import { isExistenceCheck } from '../../../base/span.ts';
+import { TS_MAX } from '../../../base/timestamp.ts';
+import type {
+  PresumedPart,
+  RefusedReply,
+  RangeReply,
+  RowLock,
+  Write,
+} from '../../protocol/requests.ts';
+import { isAvailable } from '../locks/eval-try-lock.ts';
+import { readConflict } from '../replies.ts';
+import type { CommitJob, CommitWait } from './commit-job.ts';
+import { waitOrRefuse } from './commit-obstacles.ts';
+import { runPrograms } from './commit-programs.ts';
+
+/** Returns the writes of the row programs if all conditions hold, and otherwise a wait or the refusal. */
+export function checkConditions(job: CommitJob): readonly Write[] | CommitWait | RangeReply {
+  const { optimisticLocks, presumed } = job.commit;
+  return (
+    (optimisticLocks && checkLocks(job, optimisticLocks)) ??
+    (presumed && checkPresumed(job, presumed)) ??
+    runPrograms(job)
+  );
+}
+
+/** TXN-34: the transaction must hold each lock, or be able to get it without waiting. */
+function checkLocks(
+  { replica, leader, commit: { txnId } }: CommitJob,
+  locks: readonly RowLock[],
+): RefusedReply | undefined {
+  leader.closeToLateLocks(txnId);
+  if (isBroken('TXN-34')) return undefined;
+  const taken = locks.find((lock) => !isAvailable(replica, leader, txnId, lock));
+  return taken && readConflict(taken.key);
+}
+
+/**
+ * TXN-35: an unused key is also written, so the commit goes on only if it has no pending write either. A presumed row
+ * arrives as an existence check, and is validated like any other (TXN-18).
+ */
+function checkPresumed(
+  job: CommitJob,
+  { unused }: PresumedPart,
+): RefusedReply | CommitWait | undefined {
+  const { replica, leader, commit } = job;
+  const { mvcc } = replica.host;
+  const { locks, pending } = leader;
+  // The ordinary checks decide how long to wait for a table lock, because they know the session's `lock_timeout`.
+  for (const { tableId } of commit.planned)
+    if (!locks.isFree(replica.fences.keyOf(tableId), commit.txnId, 'share'))
+      return readConflict(undefined);
+  for (const key of unused) {
+    const isUsed = mvcc.newest(key)?.value !== undefined && !isBroken('TXN-35');
+    if (!isUsed && locks.isFree(key, commit.txnId, 'update')) continue;
+    reached('prepare: a key that was presumed unused was used or locked');
+    return readConflict(key);
+  }
+  if (pending.size === 0) return undefined;
+  // A client often inserts a row, and at once another that references it. The first may not be resolved yet.
+  for (const { start: key } of commit.reads.filter(isExistenceCheck)) {
+    const writer = pending.writerOfKey(key, TS_MAX, commit.attemptId);
+    if (writer !== undefined && mvcc.newest(key)?.value === undefined)
+      return waitOrRefuse(job, writer);
+  }
+  return undefined;
+}

@@ -1,0 +1,268 @@
+/**
+ * The wire format of range requests and replies (requests.ts): a tag, and then the fields in the order of these tables.
+ * Any change to a released table needs an entry in `SINCE`.
+ */
+import {
+  readFences,
+  readNumbers,
+  readSpans,
+  writeFences,
+  writeNumbers,
+  writeSpans,
+} from '../../base/kv/field-codec.ts';
+import type { NewFence, TableFence } from '../../base/kv/kv-client.ts';
+import type { LockStrength } from '../../base/kv/lock-strength.ts';
+import type { FilteredRead } from '../../base/kv/read-filter.ts';
+import {
+  readNewFences,
+  readPosition,
+  readWrites,
+  writeNewFences,
+  writePosition,
+  writeWrites,
+} from './codec-parts.ts';
+import type { Field } from './fields.ts';
+import {
+  ATTEMPT_ID,
+  BOOL,
+  BYTES,
+  FLOAT,
+  KEY,
+  KEYS,
+  LOCAL,
+  MILLISECONDS,
+  NODE,
+  SPAN,
+  SPANS,
+  TEXT,
+  TS,
+  TXN_ID,
+  UINT,
+  VALUE,
+  choice,
+  list,
+  optional,
+  plain,
+  record,
+  union,
+} from './fields.ts';
+import { hasFilters, readFilters, writeFilters } from './filter-codec.ts';
+import type {
+  DeferredProgram,
+  EarlyReply,
+  LockGrant,
+  LockRequest,
+  LockedValue,
+  LogPosition,
+  PresumedPart,
+  RangeReply,
+  RangeRequest,
+  Reservation,
+  Routed,
+  RowLock,
+  Unrouted,
+  Write,
+} from './requests.ts';
+import { PACKED_PART, ROWS } from './row-fields.ts';
+
+/** Lower tags belong to version 5. */
+export const FIRST_TAG = 64;
+
+export const STRENGTH = choice<LockStrength>('update', 'share', 'no key update', 'key share');
+export const WAIT = choice<LockRequest['wait']>('block', 'nowait', 'skip');
+export const TABLE_IDS: Field<readonly number[]> = { write: writeNumbers, read: readNumbers };
+export const FENCES: Field<readonly TableFence[]> = { write: writeFences, read: readFences };
+export const NEW_FENCES: Field<readonly NewFence[]> = {
+  write: writeNewFences,
+  read: readNewFences,
+};
+export const WRITES: Field<readonly Write[]> = { write: writeWrites, read: readWrites };
+export const ROW_LOCKS = list(record<RowLock>({ key: KEY, strength: STRENGTH }));
+export const GRANT = record<LockGrant>({
+  rangeId: UINT,
+  generation: UINT,
+  term: UINT,
+  epoch: UINT,
+});
+export const DEFERRED = list(record<DeferredProgram>({ key: KEY, run: LOCAL, bytes: BYTES }));
+/** A program for another node is always encoded. */
+export const PROGRAM = record<{ readonly bytes: Uint8Array }>({ bytes: BYTES });
+export const POSITION: Field<LogPosition | undefined> = {
+  write: writePosition,
+  read: readPosition,
+};
+
+const READS: Field<readonly FilteredRead[]> = {
+  write(out, reads) {
+    writeSpans(out, reads);
+    const isFiltered = hasFilters(reads);
+    BOOL.write(out, isFiltered);
+    if (isFiltered) writeFilters(out, reads);
+  },
+  read(reader) {
+    const spans = readSpans(reader);
+    return BOOL.read(reader) ? readFilters(reader, spans) : spans;
+  },
+};
+
+const RESERVATION = record<Reservation>({
+  txnId: TXN_ID,
+  mode: choice('shared', 'exclusive'),
+  timeoutMs: UINT,
+  isWholeTable: BOOL,
+  isNoWait: BOOL,
+  hasSnapshot: BOOL,
+  filter: optional(
+    record<NonNullable<Reservation['filter']>>({ id: TEXT, bytes: BYTES, isRestricted: BOOL }),
+  ),
+});
+
+const ROUTE = { rangeId: UINT, generation: UINT };
+const OF_TXN = { ...ROUTE, txnId: TXN_ID };
+const OF_ATTEMPT = { ...ROUTE, attemptId: ATTEMPT_ID };
+const READ = {
+  ...ROUTE,
+  ts: TS,
+  fences: FENCES,
+  openedBy: optional(NODE),
+  isEarly: BOOL,
+  reservation: optional(RESERVATION),
+};
+const COMMIT = { ...OF_ATTEMPT, txnId: TXN_ID, anchor: KEY, readTs: TS, acceptsEarlyReply: BOOL };
+
+export const REQUEST = union<RangeRequest>(FIRST_TAG, {
+  get: { ...READ, keys: KEYS, isVersioned: BOOL, isNonTransactional: LOCAL },
+  scan: {
+    ...READ,
+    span: SPAN,
+    reverse: BOOL,
+    limitRows: UINT,
+    limitBytes: UINT,
+    isPacked: BOOL,
+    decodedOf: LOCAL,
+  },
+  lock: {
+    ...OF_TXN,
+    keys: KEYS,
+    strength: STRENGTH,
+    wait: WAIT,
+    limitRows: UINT,
+    timeoutMs: MILLISECONDS,
+    readTs: TS,
+    isOpening: BOOL,
+    revalidate: READS,
+    fences: FENCES,
+    fenceLocks: TABLE_IDS,
+    alsoRead: KEYS,
+    inSpans: BOOL,
+    isAhead: BOOL,
+    skipsValues: BOOL,
+  },
+  tryLock: { ...OF_TXN, locks: ROW_LOCKS, isAwaited: BOOL },
+  revalidate: { ...ROUTE, spans: READS, fromTs: TS, toTs: TS, looksBack: BOOL },
+  prepare: {
+    ...COMMIT,
+    span: SPAN,
+    participants: optional(SPANS),
+    onePhase: BOOL,
+    othersTs: optional(TS),
+    reads: READS,
+    fences: TABLE_IDS,
+    planned: FENCES,
+    writes: WRITES,
+    stagedParts: UINT,
+    fenceWrites: NEW_FENCES,
+    lockedKeys: KEYS,
+    grants: list(GRANT),
+    mayBackdate: BOOL,
+    commitAt: optional(TS),
+    optimisticLocks: optional(ROW_LOCKS),
+    presumed: optional(
+      record<PresumedPart>({ unused: KEYS, needsGather: BOOL, ticket: optional(FLOAT) }),
+    ),
+    deferred: DEFERRED,
+    notAfter: optional(TS),
+  },
+  run: {
+    ...COMMIT,
+    after: optional(ATTEMPT_ID),
+    timeoutMs: MILLISECONDS,
+    program: PROGRAM,
+    ticket: optional(FLOAT),
+  },
+  stage: { ...OF_ATTEMPT, part: UINT, chunk: BYTES },
+  resolve: { ...OF_ATTEMPT, anchor: KEY, span: SPAN, commitTs: TS },
+  vote: { ...OF_ATTEMPT, anchor: KEY, span: SPAN },
+  forget: { ...OF_ATTEMPT, others: optional(list(ATTEMPT_ID)), span: SPAN },
+  release: OF_TXN,
+  progress: OF_TXN,
+  recordReads: { ...OF_TXN, spans: SPANS, readTs: TS },
+  unlock: { ...OF_TXN, keys: KEYS, weakened: ROW_LOCKS, fences: TABLE_IDS, endsSpans: BOOL },
+  checkGrant: { ...OF_TXN, grant: GRANT },
+  blockers: { ...OF_TXN, all: optional(list(TXN_ID)), inCycleWith: optional(TXN_ID) },
+  split: { ...ROUTE, at: KEY, rightId: UINT },
+  transfer: { ...ROUTE, to: NODE },
+  readLease: { ...ROUTE, tableId: UINT },
+  describe: ROUTE,
+});
+
+/** Adds a range's id and generation to a request. It is several times faster than an object spread. */
+export const routed: (request: Unrouted, route: Routed) => RangeRequest = REQUEST.copy;
+
+const READ_REPLY = {
+  closedBehind: POSITION,
+  openedAt: optional(TS),
+  waitedMs: optional(UINT),
+  hasWriters: BOOL,
+};
+const YES_VOTES = { prepared: { ts: TS, isPublished: BOOL }, committed: { ts: TS, result: VALUE } };
+
+export const REPLY = union<RangeReply>(FIRST_TAG, {
+  done: {},
+  moved: { descriptors: plain() },
+  notLeader: { leader: optional(NODE) },
+  unavailable: { reason: TEXT, isBusy: BOOL },
+  lost: {},
+  schemaMismatch: { tableId: UINT, foundVersion: UINT },
+  tooOld: {},
+  values: { ...READ_REPLY, values: list(VALUE) },
+  rows: { ...READ_REPLY, resume: optional(KEY), rows: ROWS },
+  packed: { ...READ_REPLY, resume: optional(KEY), parts: list(PACKED_PART) },
+  locked: {
+    rows: list(record<LockedValue>({ value: VALUE, isGranted: BOOL, isChanged: BOOL })),
+    grant: GRANT,
+    newestTs: TS,
+    hlc: TS,
+    isRevalidated: BOOL,
+    isGather: BOOL,
+    hasWaited: BOOL,
+    hasCollided: BOOL,
+    hasOverlap: BOOL,
+    hasNoLaterCommit: BOOL,
+    changedKey: optional(KEY),
+  },
+  lockRefused: { reason: plain() },
+  revalidated: { isUnchanged: BOOL, changedKey: optional(KEY) },
+  ...YES_VOTES,
+  early: { leader: NODE, index: UINT, term: UINT, reply: union<EarlyReply['reply']>(0, YES_VOTES) },
+  aborted: {},
+  refused: {
+    reason: plain(),
+    descriptors: plain(),
+    changedKey: optional(KEY),
+    isBlocked: BOOL,
+    obstacle: optional(plain()),
+    blockedBy: optional(ATTEMPT_ID),
+    backdateTo: optional(TS),
+  },
+  vote: { vote: plain(), ts: TS, spans: optional(SPANS) },
+  blockers: { blockers: list(TXN_ID), all: optional(plain()) },
+  readLease: { since: TS, until: TS, retryMs: FLOAT },
+  described: {
+    descriptor: plain(),
+    neighbours: plain(),
+    leader: optional(NODE),
+    sizeBytes: FLOAT,
+    isApplying: BOOL,
+  },
+});

@@ -1,0 +1,104 @@
+/** A hot row in a transaction that spans ranges. Its range votes last, and decides with one entry (TXN-8, TXN-17). */
+import { expect, it } from 'vitest';
+import type { Rule } from '../../base/sim-hooks/mutant.ts';
+import { withBroken } from '../../src/app/sim/mutants.ts';
+import { seededRandom } from '../../src/app/sim/world.ts';
+import { Stage, increment, read } from './mutants/stage.ts';
+import { LEFT, RIGHT } from './reshaping.ts';
+
+const insert = (id: number): string => `INSERT INTO t VALUES (${id}, 1, 'x')`;
+/** Writes a new row in `RIGHT`, and the hot row in `LEFT`. */
+const block = (id = 150): string[] => ['BEGIN', insert(id), increment(1)];
+
+async function start(): Promise<Stage> {
+  const stage = await Stage.start(3, { deferAfterWaits: 0 });
+  for (const node of [1, 2, 3]) await stage.sql(node, increment(2), increment(2));
+  return stage;
+}
+
+const countersOf = (stage: Stage, node: number) => stage.at.node(node).env.counters;
+
+it('commits many updates of one row in the time of one', async () => {
+  const stage = await start();
+  const clients = [];
+  for (let i = 0; i < 16; i++) clients.push(await stage.connect(3, ...block(150 + i)));
+  const fromMs = stage.world.nowMs;
+  const ends = await stage.world.settle(Promise.all(clients.map((each) => each.send('COMMIT'))));
+  // A round trip takes 2 ms. With a lock, each commit would need at least one of its own.
+  expect(stage.world.nowMs - fromMs).toBeLessThan(16);
+  expect(new Set(ends)).toEqual(new Set(['COMMIT']));
+  expect(countersOf(stage, 3)).toMatchObject({ changesDeferred: 16, deferralsUndone: 0 });
+  expect(await stage.sql(2, read(1, 165))).toBe('16 1');
+});
+
+it('does not ask for the last vote after a refusal', async () => {
+  const play = async (broken?: Rule): Promise<string[]> => {
+    const stage = await start();
+    const client = await stage.connect(3, 'BEGIN', read(101), increment(1));
+    await stage.sql(2, increment(101));
+    return [await withBroken(broken, () => client.run('COMMIT')), await stage.sql(1, read(1))];
+  };
+  expect(await play()).toEqual(['40001', '0']);
+  expect(await play('TXN-8 last vote')).toEqual(['COMMIT', '1']);
+});
+
+it('keeps the outcome until the other participant has learned it', async () => {
+  const play = async (): Promise<string> => {
+    const stage = await start();
+    stage.holdCommitDecisions(RIGHT);
+    const allowRecovery = stage.holdRequests(({ kind }) => kind === 'vote');
+    const client = await stage.connect(3, ...block(), 'COMMIT');
+    const rows = client.send(read(1, 150));
+    await stage.world.run(2000);
+    stage.leap(1, 120_000);
+    await stage.sql(1, increment(2));
+    allowRecovery();
+    return stage.finish(rows);
+  };
+  expect(await play()).toBe('1 1');
+  expect(await withBroken('TXN-12 last vote', play)).toBe('1');
+});
+
+it.each([
+  { gateway: 'dies', rows: '0' },
+  { gateway: 'survives', rows: '1 1' },
+])(
+  'rejects a last vote that recovery has overtaken, if the gateway $gateway',
+  async ({ gateway, rows }) => {
+    const stage = await start();
+    const client = await stage.connect(3, ...block());
+    stage.holdPrepares(LEFT);
+    void client.send('COMMIT');
+    await stage.untilBlocked();
+    if (gateway === 'dies') stage.cluster.crash(3);
+    expect(await stage.sql(2, read(150))).toBe('');
+    stage.heal();
+    await stage.world.run(3000);
+    expect(await stage.sql(1, read(1, 150))).toBe(rows);
+  },
+);
+
+it.each([1, 2, 3])('shows only whole transactions while leaders move (seed %i)', async (seed) => {
+  const stage = await start();
+  const random = seededRandom(seed);
+  const difference = 'SELECT sum(CASE WHEN id = 1 THEN n WHEN id > 100 THEN -n END) FROM t';
+  const seen = new Set<string>();
+  let [next, commits] = [200, 0];
+  const clients = [];
+  for (const node of [1, 2, 3, 1, 2, 3]) clients.push(await stage.connect(node));
+  const work = Promise.all(
+    clients.map(async (client) => {
+      for (let i = 0; i < 15; i++) {
+        const other = random.next() < 0.5 ? insert(next++) : increment(101);
+        const hot = random.next() < 0.2 ? `${increment(1)} RETURNING 0` : increment(1);
+        if ((await client.send('BEGIN', other, hot, 'COMMIT')) === 'COMMIT') commits++;
+        seen.add(await client.send('ROLLBACK', difference));
+      }
+    }),
+  );
+  for (const range of [LEFT, RIGHT, LEFT]) await stage.at.lead(range, random.int(1, 3));
+  await stage.world.settle(work);
+  expect([...seen]).toEqual(['0']);
+  expect(await stage.sql(1, read(1))).toBe(String(commits));
+  expect(commits).toBeGreaterThan(80);
+});
