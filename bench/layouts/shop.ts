@@ -102,6 +102,22 @@ function transactionsOf(rows: number): readonly Transaction[] {
           await sql('UPDATE products SET stock = stock - 1 WHERE id = $1', product);
       }),
     },
+    {
+      name: 'basket',
+      title: 'order with `id = ANY($1)`',
+      run: block(async (sql, draw) => {
+        const products = [draw.row(), draw.row()];
+        const ids = `{${products.join()}}`;
+        await found(sql('SELECT id, price, stock FROM products WHERE id = ANY($1)', ids));
+        const [order] = await found(sql(NEW_ORDER, draw.row()));
+        await sql(
+          'INSERT INTO order_lines (order_id, product_id, quantity) VALUES ($1, $2, 1), ($1, $3, 1)',
+          order,
+          ...products,
+        );
+        await sql('UPDATE products SET stock = stock - 1 WHERE id = ANY($1)', ids);
+      }),
+    },
   ];
 }
 

@@ -9,12 +9,13 @@ import { must } from '../../base/assert.ts';
 import type { Connection, Database } from '../driver/database.ts';
 import type { Draw, Schema, Transaction } from '../layouts/schema.ts';
 import { shopOf } from '../layouts/shop.ts';
+import { tpcbOf } from '../layouts/tpcb.ts';
 import { trackerOf } from '../layouts/tracker.ts';
 
 /** Enough rows that the planner uses indexes, and that no two runs of a transaction share a row. */
 const ROWS = 600;
 
-export const SCHEMAS: readonly Schema[] = [shopOf(ROWS), trackerOf(ROWS)];
+export const SCHEMAS: readonly Schema[] = [shopOf(ROWS), trackerOf(ROWS), tpcbOf(ROWS)];
 
 /** Returns whether a run's n-th row is in the upper half of its table. */
 type Halves = (n: number) => boolean;

@@ -395,7 +395,7 @@ export type InsertsFlags = FlagValues<typeof INSERTS_FLAGS>;
 const ROUND_TRIPS_FLAGS = {
   schema: {
     value: 'name,...',
-    description: 'Schemas to measure: `plain`, `shop` or `tracker`.',
+    description: 'Schemas to measure: `plain`, `shop`, `tracker` or `tpcb`.',
     shownDefault: 'all schemas',
   },
   layout: {
