@@ -428,6 +428,32 @@ const ROUND_TRIPS_FLAGS = {
 
 export type RoundTripsFlags = FlagValues<typeof ROUND_TRIPS_FLAGS>;
 
+const SHORTCUTS_FLAGS = {
+  only: {
+    value: 'name,...',
+    description: 'Shortcuts to measure.',
+    shownDefault: 'all shortcuts',
+  },
+  workload: {
+    value: 'name,...',
+    description: 'Workloads to run for each of these shortcuts.',
+    shownDefault: 'those in which the shortcut can matter',
+  },
+  layout: {
+    value: 'name,...',
+    description: 'Layouts to measure: `one-range`, `3-split`, `6-split` or `24-split`.',
+    shownDefault: 'those in which the shortcut can matter',
+  },
+  seed: {
+    value: 'n',
+    range: [1, 1_000_000],
+    description: 'Seed of the simulator and the clients.',
+    default: 1,
+  },
+} as const satisfies Flags;
+
+export type ShortcutsFlags = FlagValues<typeof SHORTCUTS_FLAGS>;
+
 const SCALE_FLAGS = {
   nodes: {
     value: 'n,...',
@@ -682,6 +708,19 @@ export const BENCH: CommandDefinition = {
       flags: SCALE_FLAGS,
       run: async ({ flags }) =>
         (await import('../../../bench/scale/scale-command.ts')).runScaleCommand(flags),
+    }),
+    command({
+      name: 'shortcuts',
+      summary: 'Measure each protocol shortcut on and off',
+      details:
+        'Counts round trips, messages, log entries and function calls per transaction in the simulator, with 1 and ' +
+        '16 clients.',
+      examples: ['bench shortcuts', 'bench shortcuts --only early-reply --layout 3-split'],
+      flags: SHORTCUTS_FLAGS,
+      run: async ({ flags }) =>
+        (await import('../../../bench/round-trips/shortcuts-command.ts')).runShortcutsCommand(
+          flags,
+        ),
     }),
     command({
       name: 'round-trips',

@@ -1,0 +1,172 @@
+/**
+ * Counts the costs of a workload on a new simulated cluster, first with one client and then with 16. The counts include
+ * periodic traffic, because some shortcuts save only that. ADR 0050 describes the method.
+ */
+import { Session } from 'node:inspector';
+import { must } from '../../base/assert.ts';
+import type { Shortcut } from '../../base/shortcuts.ts';
+import type { Sql } from '../driver/database.ts';
+import { sqlStateOf } from '../driver/database.ts';
+import { SeededRandom } from '../driver/random.ts';
+import type { Layout } from '../layouts/layouts.ts';
+import { evenLeaders, placeLeaders } from '../layouts/layouts.ts';
+import type { Draw } from '../layouts/schema.ts';
+import { loadSchema } from '../layouts/schema.ts';
+import { SimulatedCluster } from '../layouts/simulated-cluster.ts';
+import { RUNS_PER_GATEWAY, SETTLE_MS, TransactionRunner } from './by-layout.ts';
+import type { Workload } from './shortcut-workloads.ts';
+import { CLIENTS } from './shortcut-workloads.ts';
+import { meanTrips } from './simulated-layout.ts';
+
+/** At this latency, 16 clients commit several hundred transactions per second, as they do on real processes. */
+const RTT_MS = 10;
+const RUNS = 10 * CLIENTS;
+/** Concurrent writers lock optimistically only after 50 of them have committed on their node. */
+const WARM_UP_RUNS_PER_NODE = 55;
+const ATTEMPTS_MAX = 100;
+/** Placement needs lasting traffic. With a low `busyRequests`, a few transactions per second are enough. */
+const PLACEMENT = { ms: 60_000, pauseMs: 200, busyRequests: 100 };
+
+export const METRICS = ['trips', 'messages', 'entries', 'calls'] as const;
+
+/** Means per committed transaction, summed over all nodes. */
+export type Cost = Readonly<Record<(typeof METRICS)[number], number>>;
+
+export interface Measurement {
+  readonly alone: Cost;
+  /** The round trips of the single client through each node. */
+  readonly tripsByGateway: readonly number[];
+  readonly concurrent: Cost;
+}
+
+/** Counts function calls with V8's precise coverage, which disables the optimizing compiler until `close`. */
+export class CallCounter {
+  readonly #session = new Session();
+
+  constructor() {
+    this.#session.connect();
+    this.#session.post('Profiler.enable');
+    this.#session.post('Profiler.startPreciseCoverage', { callCount: true, detailed: false });
+  }
+
+  /** Returns the calls outside Node.js's own modules since the last `take`. The inspector replies synchronously. */
+  take(): number {
+    let calls = 0;
+    this.#session.post('Profiler.takePreciseCoverage', (_error, { result }) => {
+      for (const { functions } of result.filter(({ url }) => !url.startsWith('node:')))
+        for (const { ranges } of functions) calls += must(ranges[0]).count;
+    });
+    return calls;
+  }
+
+  close(): void {
+    this.#session.disconnect();
+  }
+}
+
+export interface Trial {
+  readonly workload: Workload;
+  readonly layout: Layout;
+  readonly seed: number;
+  readonly calls: Pick<CallCounter, 'take'>;
+}
+
+export async function measureTrial(
+  trial: Trial,
+  shortcutsOff: readonly Shortcut[],
+): Promise<Measurement> {
+  const {
+    workload,
+    layout: { nodes, isSplit },
+  } = trial;
+  const { busyRequests } = PLACEMENT;
+  const settings = { autovacuum: false, autoSplit: false, busyRequests, shortcutsOff };
+  const simulated = await SimulatedCluster.start(trial.seed, nodes, settings);
+  if (workload.usesPlacement !== true) simulated.stopPlacement();
+  const measure = async (): Promise<Measurement> => {
+    const { sql } = await simulated.connect(0);
+    await loadSchema(sql, workload.schema, isSplit);
+    await simulated.spreadReplicas(sql);
+    await placeLeaders(simulated, sql, (ranges) => evenLeaders(ranges, nodes));
+    simulated.setLatency(RTT_MS / 2);
+    const alone = await runAlone(simulated, trial);
+    return { ...alone, concurrent: await runConcurrently(simulated, trial) };
+  };
+  return simulated.run(measure());
+}
+
+async function runAlone(
+  simulated: SimulatedCluster,
+  { workload, layout: { nodes }, calls }: Trial,
+): Promise<Omit<Measurement, 'concurrent'>> {
+  const { schema } = workload;
+  const runner = await TransactionRunner.connect(simulated, { schema, nodes, rttMs: RTT_MS });
+  await runner.measure(workload);
+  // A table gets read leases only after it has stayed unwritten for this long.
+  await simulated.sleep(SETTLE_MS);
+  const placedMs = simulated.nowMs() + (workload.usesPlacement === true ? PLACEMENT.ms : 0);
+  while (simulated.nowMs() < placedMs) await runner.measure(workload, PLACEMENT.pauseMs);
+  simulated.stopPlacement();
+  await runner.measure(workload);
+  const stop = startCounting(simulated, calls);
+  const trips = await runner.measure(workload);
+  const alone = stop(nodes * RUNS_PER_GATEWAY, meanTrips({ trips }));
+  runner.close();
+  return { alone, tripsByGateway: trips };
+}
+
+/** The clients run before and after the measured window, so background work crosses both of its ends alike. */
+async function runConcurrently(
+  simulated: SimulatedCluster,
+  { workload, layout, seed, calls }: Trial,
+): Promise<Cost> {
+  const runs = workload.runs ?? RUNS;
+  const warmUpRuns = workload.runs ?? WARM_UP_RUNS_PER_NODE * Math.min(layout.nodes, CLIENTS);
+  let [committed, totalMs, lastUnique] = [0, 0, 10_000];
+  const window: { stop?: StopCounting; cost?: Cost } = {};
+  const runClient = async (client: number): Promise<void> => {
+    const connection = await simulated.connect(client);
+    const random = new SeededRandom(seed, client);
+    const row = (): number =>
+      1 + client + CLIENTS * random.between(0, workload.schema.rows / CLIENTS - 1);
+    while (window.cost === undefined) {
+      // Without a pause, the clients would run in lockstep and share all their messages.
+      await simulated.sleep(random.next() * RTT_MS);
+      const startMs = simulated.nowMs();
+      await runUntilCommitted(workload, connection.sql, { row, unique: () => ++lastUnique });
+      if (++committed > warmUpRuns) totalMs += simulated.nowMs() - startMs;
+      if (committed === warmUpRuns) window.stop = startCounting(simulated, calls);
+      if (committed === warmUpRuns + runs)
+        window.cost = must(window.stop)(runs, totalMs / runs / RTT_MS);
+    }
+    connection.close();
+  };
+  await Promise.all(Array.from({ length: CLIENTS }, (_, client) => runClient(client)));
+  return must(window.cost);
+}
+
+async function runUntilCommitted(workload: Workload, sql: Sql, draw: Draw): Promise<unknown> {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await workload.run(sql, draw);
+    } catch (error) {
+      if (sqlStateOf(error) !== '40001' || attempt === ATTEMPTS_MAX) throw error;
+      await sql('ROLLBACK');
+    }
+  }
+}
+
+type StopCounting = (runs: number, trips: number) => Cost;
+
+function startCounting({ cluster }: SimulatedCluster, calls: Trial['calls']): StopCounting {
+  const total = (name: 'netMessagesSent' | 'raftProposed'): number =>
+    cluster.machines.reduce((sum, { node }) => sum + must(node).env.counters[name], 0);
+  const [messages, entries] = [total('netMessagesSent'), total('raftProposed')];
+  calls.take();
+  return (runs, trips) => ({
+    trips,
+    calls: calls.take() / runs,
+    messages: (total('netMessagesSent') - messages) / runs,
+    entries: (total('raftProposed') - entries) / runs,
+  });
+}

@@ -1,0 +1,122 @@
+/** The workloads of `quorate bench shortcuts`, and the workloads and layouts in which each shortcut can matter. */
+import type { Shortcut } from '../../base/shortcuts.ts';
+import type { Schema, Transaction } from '../layouts/schema.ts';
+import { block, found } from '../layouts/schema.ts';
+import { shopOf } from '../layouts/shop.ts';
+import { tpcbOf } from '../layouts/tpcb.ts';
+import { createPartitions } from '../workloads/partitions.ts';
+
+export const CLIENTS = 16;
+/** Each client has six rows of its own in each half of a table. */
+const ROWS = 12 * CLIENTS;
+
+export interface Workload extends Transaction {
+  readonly schema: Schema;
+  /** The number of concurrent transactions to measure, if the default would take too long. */
+  readonly runs?: number;
+  /** If true, placement may move the leaders before the measurement. */
+  readonly usesPlacement?: boolean;
+}
+
+function workloadOf(
+  name: string,
+  setUp: readonly string[],
+  splits: Schema['splits'],
+  run: Transaction['run'],
+): Workload {
+  const transaction = { name, title: name, run };
+  return {
+    ...transaction,
+    schema: { name, rows: ROWS, setUp, splits, transactions: [transaction] },
+  };
+}
+
+const SHOP = shopOf(ROWS);
+const STANDARD: readonly Workload[] = [SHOP, tpcbOf(ROWS)].flatMap((schema) =>
+  schema.transactions.map((transaction) => ({ ...transaction, schema })),
+);
+
+const READ_UPDATE = workloadOf('read-update', SHOP.setUp, SHOP.splits, async (sql, draw) => {
+  await found(sql('SELECT price FROM products WHERE id = $1', draw.row()));
+  await sql('UPDATE products SET price = price + 1 WHERE id = $1', draw.row());
+});
+
+const TENANT = workloadOf(
+  'tenant',
+  [
+    'CREATE TABLE notes (tenant int, id int, PRIMARY KEY (tenant, id)) PARTITION BY LIST (tenant)',
+    ...createPartitions(['notes'], 2),
+  ],
+  { notes_1: '(0)', notes_2: '(0)' },
+  (sql, draw) =>
+    sql('INSERT INTO notes VALUES ($1, $2)', draw.row() > ROWS / 2 ? 2 : 1, draw.unique()),
+);
+
+/** Clients scan and extend the same part of an index, but no client's row matches another client's query. */
+const BOOKING = workloadOf(
+  'booking',
+  [
+    'CREATE TABLE bookings (id int PRIMARY KEY, room int, guest int)',
+    'CREATE INDEX ON bookings (room)',
+  ],
+  { bookings: '(0), (1000000000)' },
+  block(async (sql, draw) => {
+    const guest = draw.row();
+    const room = Math.ceil(guest / CLIENTS);
+    await sql('SELECT count(*) FROM bookings WHERE room = $1 AND guest = $2', room, guest);
+    await sql('INSERT INTO bookings VALUES ($1, $2, $3)', draw.unique(), room, guest);
+  }),
+);
+
+const MIGRATION = workloadOf(
+  'migration',
+  Array.from({ length: CLIENTS }, (_, i) => `CREATE TABLE t${i} (id int PRIMARY KEY)`),
+  { t0: '(0)', t8: '(0)' },
+  block(async (sql, draw) => {
+    const [table, column] = [`t${draw.row() % CLIENTS}`, `c${draw.unique()}`];
+    await sql(`ALTER TABLE ${table} ADD ${column} int`);
+    await sql(`ALTER TABLE ${table} ALTER ${column} SET DEFAULT 0`);
+    await sql(`ALTER TABLE ${table} ALTER ${column} SET NOT NULL`);
+  }),
+);
+
+export const WORKLOADS: readonly Workload[] = [
+  ...STANDARD,
+  ...STANDARD.filter(({ name }) => name === 'transfer' || name === 'order').map((each) => ({
+    ...each,
+    name: `placed-${each.name}`,
+    usesPlacement: true,
+  })),
+  READ_UPDATE,
+  TENANT,
+  BOOKING,
+  { ...MIGRATION, runs: 2 * CLIENTS },
+];
+
+const SIX = ['6-split'];
+const SPLIT = ['3-split', ...SIX];
+const ALL = ['one-range', ...SPLIT];
+
+type Cases = readonly [workloads: readonly string[], layouts: readonly string[]];
+
+export const CASES: Readonly<Record<Shortcut, Cases>> = {
+  'opening-round': [['reads'], ALL],
+  'early-reply': [['update'], ALL],
+  'early-publish': [['update', 'insert'], SIX],
+  'overlapping-rounds': [['update', 'insert'], SPLIT],
+  'relayed-gather': [['update', 'insert'], SIX],
+  'covered-reads': [['read-update'], ALL],
+  gossip: [['key'], [...SIX, '24-split']],
+  'batched-requests': [['order', 'placed-order'], ['3-split']],
+  'batched-decisions': [['insert'], SPLIT],
+  'read-leases': [['reads'], SIX],
+  'presumed-checks': [['insert'], ALL],
+  'sequence-loans': [['order'], ALL],
+  'partition-fences': [['tenant'], ALL],
+  'gathered-leaders': [['placed-transfer', 'placed-order'], ['3-split']],
+  'optimistic-locks': [['order'], ALL],
+  'predicate-reads': [['booking'], ['one-range', '3-split']],
+  'skipped-heartbeats': [['update'], ALL],
+  'adaptive-delays': [['insert'], ALL],
+  'reused-table-locks': [['migration'], ALL],
+};
