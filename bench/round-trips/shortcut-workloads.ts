@@ -107,7 +107,6 @@ export const CASES: Readonly<Record<Shortcut, Cases>> = {
   'relayed-gather': [['update', 'insert'], SIX],
   'covered-reads': [['read-update'], ALL],
   gossip: [['key'], [...SIX, '24-split']],
-  'batched-requests': [['order', 'placed-order'], ['3-split']],
   'batched-decisions': [['insert'], SPLIT],
   'read-leases': [['reads'], SIX],
   'presumed-checks': [['insert'], ALL],
@@ -116,7 +115,7 @@ export const CASES: Readonly<Record<Shortcut, Cases>> = {
   'gathered-leaders': [['placed-transfer', 'placed-order'], ['3-split']],
   'optimistic-locks': [['order'], ALL],
   'predicate-reads': [['booking'], ['one-range', '3-split']],
-  'skipped-heartbeats': [['update'], ALL],
-  'adaptive-delays': [['insert'], ALL],
+  'skipped-heartbeats': [['key', 'order'], SIX],
+  'adaptive-delays': [['order'], SIX],
   'reused-table-locks': [['migration'], ALL],
 };
