@@ -11,7 +11,7 @@ export const RELEASE_VERSION = 6;
 export const PREVIOUS_VERSION = RELEASE_VERSION - 1;
 
 /** The oldest release that can be in a cluster with this one. The cluster version is never below it. */
-export const OLDEST_PEER_VERSION = 4;
+export const OLDEST_PEER_VERSION = 5;
 
 /** The cluster version from which each feature may be used. No member runs a release below that version. */
 export const SINCE = {
@@ -21,29 +21,13 @@ export const SINCE = {
   lastVotes: 6,
   /** An older node answers no opening round, and rejects a read that is sent beside one. */
   openingRounds: 5,
-  /** An older leader expects a statement's text, and cannot run a row program. */
-  rowPrograms: 5,
   /** Several range requests in one message, several attempts in one `forget`, and no `release` after a decision. */
   batches: 5,
   readLeases: 5,
   /** An older leader cannot decode a prepare with presumed checks. */
   presumedChecks: 5,
-  /** An older node lends no sequence values. */
-  sequenceLoans: 5,
   /** An older leader cannot decode a commit request that accepts an early reply. */
   earlyReplies: 5,
-  /** A leader would wait in vain for the clock of an older acceptor. */
-  relayedGathers: 5,
-  /** An older node would change a partitioned table without changing the fences of its partitions (RANGE-7). */
-  partitionFences: 5,
-  /** An older placement controller would separate the leaders of ranges that commit together. */
-  commitPartners: 5,
   /** An older leader does not know `tryLock`, or a prepare with optimistic locks. */
   optimisticLocks: 5,
-  /** An older node expects pings, reports and closed timestamps directly from every peer. */
-  gossip: 5,
-  /** An older node would stream a copied table as truncated, and would take its load record for that of a restore. */
-  onlineCopies: 5,
-  /** The SQL features of release 5 that are not stored in a descriptor. sql/catalog/releases lists the others. */
-  newerSql: 5,
 } as const;

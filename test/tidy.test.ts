@@ -162,14 +162,13 @@ describe('tidy', () => {
 
   it('generic DDL names no kind of object', () => {
     const registry = read('sql/objects/all-kinds.ts').matchAll(/^ {2}'?([a-z ]+)'?: \{/gm);
-    // Columns belong to the address of every object. object-kind.ts maps addresses to kinds, and uses-keys.ts writes
-    // a released format.
+    // Columns belong to the address of every object. object-kind.ts maps addresses to kinds.
     const kinds = [...registry].map(([, kind]) => kind).filter((kind) => kind !== 'column');
     expect(kinds).toContain('publication');
     const kind = `'(?:${kinds.join('|')}|[a-zA-Z])'`;
     const named = new RegExp(`(?:kind [!=]== |case |\\[(?='\\w+',))${kind}`, 'g');
     const generic = sources.filter(
-      (file) => path.dirname(file) === 'sql/ddl' && !/object-kind|uses-keys/.test(file),
+      (file) => path.dirname(file) === 'sql/ddl' && !file.includes('object-kind'),
     );
     const wrong = [...generic, 'sql/objects/role/owned-objects.ts'].flatMap((file) =>
       (read(file).match(named) ?? []).map((text) => `${file}: ${text}`),

@@ -72,5 +72,5 @@ export type ProgramRunner = (
   txn: RowTxn,
 ) => boolean | Uint8Array | 'needs body' | Promise<void>;
 
-/** The first byte of an encoded program. Version 4 also sends programs as SQL text, which begins with a higher byte. */
+/** The first byte of an encoded program. */
 export const PROGRAM_TAG = { effects: 0, etcd: 1, change: 2 } as const;

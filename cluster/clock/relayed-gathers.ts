@@ -35,7 +35,7 @@ export interface RelayPorts {
   /** Returns whether this node accepts clock messages from the peer. */
   readonly accepts: (peer: NodeId) => boolean;
   /** Returns whether this node may ask for relays. */
-  readonly isEnabled: () => boolean;
+  readonly isEnabled: boolean;
 }
 
 interface Arrivals {
@@ -73,7 +73,7 @@ export class RelayedGathers {
   /** Returns the ticket for a request that is about to go to `leader`, or undefined if there will be no relay. */
   ask(leader: NodeId): number | undefined {
     const { self, env, clock, isEnabled } = this.#ports;
-    if (leader === self || clock.isMajorityWith(leader) || !isEnabled()) return undefined;
+    if (leader === self || clock.isMajorityWith(leader) || !isEnabled) return undefined;
     if (clock.majorityWith(leader).length === 0 || clock.reading() === undefined) return undefined;
     if (this.#unsent.size === 0) {
       const previousMs = this.#wantedMs;

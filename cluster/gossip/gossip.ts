@@ -2,13 +2,10 @@
  * Spreads small items of state to all nodes, with a number of messages per node that does not depend on the size of the
  * cluster. The items travel in the pings of the failure detector, from neighbor to neighbor (`overlay.ts`), so a hop
  * takes up to `PING_MS`. The topics are declared in `gossip-topics.ts`.
- *
- * Before cluster version `SINCE.gossip`, nothing is sent, and each component uses its older messages to all nodes.
  */
 import { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import type { Env } from '../../base/env/env.ts';
 import type { NodeId } from '../../base/ids.ts';
-import { SINCE } from '../../base/version.ts';
 import type { Hlc } from '../clock/hlc.ts';
 import type { GossipItem, ItemBatch, ItemVersion } from '../protocol/bodies/gossip.ts';
 import type { Topic } from '../protocol/gossip-topics.ts';
@@ -19,7 +16,6 @@ export interface GossipPorts {
   readonly self: NodeId;
   readonly hlc: Pick<Hlc, 'read'>;
   readonly peers: () => readonly NodeId[];
-  readonly clusterVersion: () => number;
   /** The number of neighbors. With no more peers than this, every peer is a neighbor. */
   readonly neighborsMax: number;
 }
@@ -36,6 +32,7 @@ interface Subscription {
 }
 
 export class Gossip {
+  readonly isEnabled: boolean = true;
   readonly #ports: GossipPorts;
   readonly #epoch: number;
   readonly #log: ItemLog;
@@ -49,13 +46,9 @@ export class Gossip {
     this.#log = new ItemLog(this.#epoch);
   }
 
-  get isEnabled(): boolean {
-    return this.#ports.clusterVersion() >= SINCE.gossip;
-  }
-
   /** True if the cluster is so large that only some peers are neighbors. */
   get isSparse(): boolean {
-    return this.#ports.peers().length > this.#ports.neighborsMax && this.isEnabled;
+    return this.#ports.peers().length > this.#ports.neighborsMax;
   }
 
   get neighborsMax(): number {

@@ -81,7 +81,6 @@ export class Overlay implements MonitorOverlay {
 
   onTick(): void {
     const { gossip, self } = this.#ports;
-    if (!gossip.isEnabled) return;
     this.#chooseNeighbors();
     this.#reportConnectivity();
     if (++this.#ticks % PRUNE_TICKS === 0) gossip.prune();
@@ -91,11 +90,9 @@ export class Overlay implements MonitorOverlay {
     if (peer !== undefined) this.#monitor.check(peer, 0);
   }
 
-  ping(peer: NodeId, ping: Ping): boolean {
-    if (!this.#ports.gossip.isEnabled) return false;
+  ping(peer: NodeId, ping: Ping): void {
     // A peer that is down acknowledges nothing, so every ping would repeat the same items.
     this.#send(peer, ping, this.isNeighbor(peer) && this.#monitor.isUp(peer));
-    return true;
   }
 
   onSuspect(node: NodeId, silentMs: number): void {

@@ -2,9 +2,8 @@
  * Tracks the cluster version: a release that every member runs at least, now and in future. Features that an older node
  * would misread are gated on it. Three rules keep it true:
  *
- * - The version rises to this release only when the upgrade is finalized (`upgrade-finalizer.ts`). It rises to the
- *   previous release once every member has announced that one or a newer one. A node marks its directory with at least
- *   that format before it announces itself, and older releases refuse the directory.
+ * - The version rises to this release only when the upgrade is finalized (`upgrade-finalizer.ts`). Every
+ *   member has marked its directory by then, and older releases refuse the directory.
  * - A member admits no node that is older than itself. It may have admitted one before its upgrade, so its announcement
  *   counts only once this node has a membership record that is as new as the member's.
  * - The network refuses peers below the cluster version, such as an old program on an empty directory.
@@ -81,26 +80,11 @@ export class ClusterVersion {
     this.#known = Math.max(this.#known, version);
   }
 
-  /**
-   * Raises the version to the lowest release of any member, but not above the previous release. A member that has not
-   * announced one holds it back.
-   */
-  advance(): void {
-    this.raise(Math.min(PREVIOUS_VERSION, this.#lowestOf(this.#membership.peers)));
-  }
-
   /** Sets the version of a new cluster. A member that has not been heard from has no data, and is ignored. */
   bootstrap(): void {
-    this.raise(this.#lowestOf([...this.#announced.keys()]));
-  }
-
-  #lowestOf(peers: readonly NodeId[]): number {
-    const releases = peers.map((peer) => {
-      const announced = this.#announced.get(peer);
-      const counts =
-        announced !== undefined && announced.record <= this.#membership.current.version;
-      return counts ? announced.release : OLDEST_PEER_VERSION;
-    });
-    return Math.min(RELEASE_VERSION, ...releases);
+    const releases = Array.from(this.#announced.values(), ({ record, release }) =>
+      record <= this.#membership.current.version ? release : OLDEST_PEER_VERSION,
+    );
+    this.raise(Math.min(RELEASE_VERSION, ...releases));
   }
 }

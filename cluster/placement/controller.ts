@@ -72,7 +72,9 @@ export class Controller {
     this.#ended = this.#ended.slice(ended);
     const ranges = this.#survey.ranges();
     const nodes = knowledge.nodesBy(answers);
-    this.#nodes = bulletinOf(knowledge.toList(nodes), ranges);
+    // The nodes that are up report about themselves by gossip.
+    const absent = nodes.filter(({ health }) => health !== 'up');
+    this.#nodes = bulletinOf(absent, ranges);
     if (!isLeading()) return;
     // Remove leaving nodes only if every reply was based on the current membership record. A leader that did not yet
     // know that a node is leaving may have given it a replica after replying.

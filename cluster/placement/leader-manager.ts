@@ -33,7 +33,7 @@ export interface LeaderManagerPorts {
   readonly rules: () => RangeRules;
   readonly splitAt: (key: Key) => Promise<void>;
   readonly distances: Distances;
-  readonly reportsPartners: () => boolean;
+  readonly reportsPartners: boolean;
   /** Returns whether some members have no replica of the range. */
   readonly hasSpareNodes: (group: RaftGroup) => boolean;
 }
@@ -123,11 +123,11 @@ export class LeaderManager {
     const { env, self, reportsPartners, hasSpareNodes } = this.#ports;
     const counts = group.replica.leaderState?.watch.last;
     if (counts === undefined || countOf(counts) < REQUESTS_MIN) return undefined;
-    if (!reportsPartners() && counts.shared > counts.commits / 2) return [];
+    if (!reportsPartners && counts.shared > counts.commits / 2) return [];
     const able = this.#eligibleFollowers(group, env.clock.monotonicMs());
     const range = this.#rangeAs(group, [...able, self]);
     const through = (node: NodeId): number => counts.requests.get(node) ?? 0;
-    const isFree = reportsPartners() && hasSpareNodes(group) && this.mainGatewayOf(group) !== self;
+    const isFree = reportsPartners && hasSpareNodes(group) && this.mainGatewayOf(group) !== self;
     return able.filter((leader) => {
       const isNear = isFree || through(leader) >= through(self) / 2;
       return isNear && betterLeader({ ...range, leader }) === undefined;

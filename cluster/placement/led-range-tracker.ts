@@ -38,8 +38,8 @@ export interface LedRangeTrackerPorts {
   /** Returns the nodes that could lead the range equally well, or undefined if the range has little traffic. */
   readonly transferTargetsOf: (group: RaftGroup) => readonly NodeId[] | undefined;
   readonly mainGatewayOf: (group: RaftGroup) => NodeId | undefined;
-  /** Returns whether the controller is told which ranges commit together, and which gateway uses them. */
-  readonly reportsPartners: () => boolean;
+  /** Whether the controller is told which ranges commit together, and which gateway uses them. */
+  readonly reportsPartners: boolean;
   readonly hasSpareNodes: (group: RaftGroup) => boolean;
   readonly memberIds: () => readonly NodeId[];
   /** Returns the total requests per second to the ranges that `node` leads, or undefined if that is unknown. */
@@ -208,7 +208,7 @@ export class LedRangeTracker {
     const seconds = Math.max(1, now - known.periodSinceMs) / 1000;
     const load = Math.round(count / seconds);
     const partners = leader.watch.partners.take(traffic.commits.count, seconds);
-    const isReported = this.#ports.reportsPartners();
+    const isReported = this.#ports.reportsPartners;
     known.periodSinceMs = now;
     known.splits.noteTraffic(traffic, load, now);
     if (known.size === undefined) return;

@@ -73,14 +73,9 @@ export class NodeKnowledge {
     const { gossip, self } = this.#ports;
     const last = this.#loads.get(self);
     const isSame = last !== undefined && isClose(last[0], load) && isClose(last[1], roomBytes);
-    if (isSame || !gossip.isEnabled) return;
+    if (isSame) return;
     this.#loads.set(self, [load, roomBytes]);
     gossip.report(TOPICS.load, [load, roomBytes]);
-  }
-
-  /** Returns the nodes that a bulletin must list. With gossip, these are only the nodes that are not up. */
-  toList(nodes: readonly NodeView[]): readonly NodeView[] {
-    return this.#ports.gossip.isEnabled ? nodes.filter(({ health }) => health !== 'up') : nodes;
   }
 
   noteBulletin(bulletin: Bulletin): void {

@@ -41,7 +41,6 @@ import { SurveyResponder } from './survey.ts';
 import type { RaftGroup } from '../store/raft-group.ts';
 import type { RangeFacts } from './range-facts.ts';
 import { MESSAGES } from '../protocol/peer-messages.ts';
-import { SINCE } from '../../base/version.ts';
 
 export interface PlacementPorts extends Omit<KnowledgePorts, 'clock' | 'deadAfterMs'> {
   readonly env: Env;
@@ -84,8 +83,7 @@ export class Placement implements ClusterAdmin {
     const { deadAfterMs } = settings;
     const knowledge = new NodeKnowledge({ ...ports, clock: env.responsive, deadAfterMs });
     this.#knowledge = knowledge;
-    const reportsPartners = (): boolean =>
-      kv.shortcuts['gathered-leaders'] && kv.clusterVersion() >= SINCE.commitPartners;
+    const reportsPartners = kv.shortcuts['gathered-leaders'];
     const hasSpareNodes = ({ state }: RaftGroup): boolean =>
       knowledge.memberIds().length > state.descriptor.replicas.length;
     this.leaders = new LeaderManager({

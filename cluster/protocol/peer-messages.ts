@@ -41,7 +41,6 @@ import type { OpeningReply, OpeningRequest } from './bodies/opening-rounds.ts';
 import { OPENING_REPLY_CODEC, OPENING_REQUEST_CODEC } from './bodies/opening-rounds.ts';
 import type {
   ChangeRequest,
-  DistanceReport,
   LeaderTransfer,
   LocatedReplica,
   MeasuredPart,
@@ -78,7 +77,6 @@ export const MESSAGES = {
   }),
   openSnapshot: call<OpeningRequest, OpeningReply | undefined>({
     name: 'snapshot.open',
-    since: SINCE.openingRounds,
     timeoutMs: 1000,
     request: OPENING_REQUEST_CODEC,
     reply: OPENING_REPLY_CODEC,
@@ -112,21 +110,18 @@ export const MESSAGES = {
   }),
   clockRelay: cast<Relay>({
     name: 'clock.relay',
-    since: 5,
     request: RELAY_CODEC,
     route: 'gateway to acceptors',
     purpose: "Ask for the acceptor's clock to be sent to a leader.",
   }),
   clockRelayed: cast<Relay>({
     name: 'clock.relayed',
-    since: 5,
     request: RELAY_CODEC,
     route: 'acceptor to leader',
     purpose: 'Deliver that clock.',
   }),
   prepareNotices: cast<readonly PrepareNotice[]>({
     name: 'clock.prepared',
-    since: 5,
     request: NOTICES_CODEC,
     route: 'leader to gateway',
     purpose: 'Announce prepare timestamps, so that they are published during replication.',
@@ -211,7 +206,6 @@ export const MESSAGES = {
   }),
   parentLock: call<ParentLockNotice, boolean>({
     name: 'lock.parent',
-    since: SINCE.partitionFences,
     timeoutMs: 1000,
     route: 'gateway to all',
     purpose: 'Announce or confirm a lock on a partitioned table.',
@@ -264,7 +258,6 @@ export const MESSAGES = {
 
   gossipPing: cast<GossipPing>({
     name: 'gossip',
-    since: SINCE.gossip,
     isUnanswered: true,
     request: GOSSIP_PING_CODEC,
     route: 'node to neighbors',
@@ -272,7 +265,6 @@ export const MESSAGES = {
   }),
   gossipSuspect: cast<Suspicion>({
     name: 'gossip.suspect',
-    since: SINCE.gossip,
     isUnanswered: true,
     route: 'node to all',
     purpose: 'Report a silent neighbor, so that every node pings it.',
@@ -326,11 +318,6 @@ export const MESSAGES = {
     timeoutMs: 2000,
     route: 'node to all',
     purpose: 'Measure the round-trip time and the clock offset.',
-  }),
-  peerDistances: cast<DistanceReport>({
-    name: 'peer.distances',
-    route: 'node to all',
-    purpose: 'Share round-trip times, until the cluster uses gossip.',
   }),
 
   /* ---------- placement ---------- */

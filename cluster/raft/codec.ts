@@ -22,7 +22,7 @@ const KINDS = [
 /** Bit flags in append and heartbeat replies. */
 const IS_OK = 1;
 const IS_NON_VOTING = 2;
-/** An optional last byte of those replies, which release 4 ignores. */
+/** An optional last byte of those replies. */
 const IS_CONGESTED = 1;
 
 const writer = new ByteWriter(64 * 1024);

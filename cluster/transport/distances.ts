@@ -11,7 +11,6 @@ import { TOPICS } from '../protocol/gossip-topics.ts';
 import type { PeerDistance, PeerEcho } from './peer-echo.ts';
 import type { Transport } from './transport.ts';
 import type { DistanceReport } from '../protocol/bodies/placement.ts';
-import { MESSAGES } from '../protocol/peer-messages.ts';
 
 export interface DistancePorts {
   readonly transport: Transport;
@@ -36,9 +35,6 @@ export class Distances {
 
   constructor(ports: DistancePorts) {
     this.#ports = ports;
-    ports.transport.register(MESSAGES.peerDistances, (body, { from }) => {
-      this.#reported.set(from, new Map(body));
-    });
     ports.gossip.onReport(TOPICS.distances, (node, body) => {
       this.#reported.set(node, new Map(body));
     });
@@ -58,8 +54,7 @@ export class Distances {
       return [[peer, Math.min(...last.map(({ roundTripMs }) => roundTripMs))] as const];
     });
     this.#reported.set(self, new Map(own));
-    if (gossip.isEnabled) this.#gossip(own);
-    else for (const peer of peers) transport.cast(peer, MESSAGES.peerDistances, own);
+    this.#gossip(own);
     echo.measure(gossip.isSparse ? this.#nextOf(peers) : peers);
   }
 

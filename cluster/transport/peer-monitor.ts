@@ -46,7 +46,7 @@ export interface Ping {
 }
 
 export interface PeerMonitorPorts {
-  /** Sends the ping of a cluster without gossip, which cannot ask for a reply. */
+  /** Sends a ping if there is no overlay. Such a ping cannot ask for a reply. */
   ping(peer: NodeId, ping: Ping): void;
   onChange(peer: NodeId, isUp: boolean): void;
   /** Called after each round of pings. */
@@ -62,8 +62,7 @@ export interface MonitorOverlay {
   reachOf(peer: NodeId): number;
   /** Called before each round of pings. */
   onTick(): void;
-  /** Sends a ping. Returns false if the cluster does not use gossip yet. */
-  ping(peer: NodeId, ping: Ping): boolean;
+  ping(peer: NodeId, ping: Ping): void;
   /** Called once when a neighbor has been silent for `SUSPECT_MS`. */
   onSuspect(peer: NodeId, silentMs: number): void;
 }
@@ -239,7 +238,7 @@ export class PeerMonitor {
   #ping(peer: NodeId, state: PeerState, { isHeard, wantsReply }: Omit<Ping, 'reach'>): void {
     const ping = { isHeard, reach: this.#up.size, wantsReply };
     state.pingedMs = this.#env.responsive.nowMs();
-    if (this.overlay?.ping(peer, ping) !== true) this.#ports.ping(peer, ping);
+    (this.overlay ?? this.#ports).ping(peer, ping);
   }
 
   #isNeighbor(peer: NodeId): boolean {

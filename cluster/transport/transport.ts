@@ -111,6 +111,7 @@ const KIND_ANSWER = 3;
 const KIND_FAILURE = 4;
 const KIND_CAST = 5;
 const KIND_CANCEL = 6;
+/** A ping without gossip. Version 5 sends it until it learns that the cluster version is above 4. */
 const KIND_PING = 7;
 const KIND_GENERATION = 8;
 

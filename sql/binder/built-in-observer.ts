@@ -10,8 +10,4 @@ export interface BuiltInObserver {
   literal(type: SqlType, text: string): void;
   /** A pattern match or a substring search. */
   matcher(collation: Collation | undefined): void;
-  /** A COLLATE clause on a value of `type`. */
-  collate(type: SqlType, collation: Collation): void;
-  /** A reference to the old or the new row in RETURNING. */
-  returnedVersion(): void;
 }

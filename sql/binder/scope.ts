@@ -345,11 +345,6 @@ export class Scope {
     ctx.checkDatabase(database, shown, position);
     const found = this.#findTable(ctx, { alias, schema }, position);
     if (found === undefined) throw missingTable(ctx, { alias, schema }, this.#known(), position);
-    if (ctx.observer !== undefined && found.columns[0]?.version !== undefined) {
-      // A row variable of the same name takes precedence.
-      if (ctx.variables?.named(qualifier)?.type.fields === undefined)
-        ctx.observer.returnedVersion();
-    }
     return found;
   }
 

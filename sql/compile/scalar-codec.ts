@@ -161,7 +161,6 @@ export class ScalarCodec {
     const { collation } = type;
     if (isBuiltIn || type.oid === CITEXT.oid) {
       if (collation?.locale === undefined) return [type.oid, type.modifier];
-      // The previous release would ignore the collation. It cannot be running once a database has a locale.
       if (isDefaultCollation(collation)) return [type.oid, type.modifier, collation];
     }
     if (collation?.isOrder === true) fail();

@@ -21,8 +21,6 @@ export function* catalogProblems(kinds: ObjectKinds, catalog: TxnCatalog): Steps
   // The edges of an older database are missing or wrong until the next DDL statement migrates it.
   const hasGraph = yield* catalog.hasGraph();
   const { keys } = catalog;
-  // The next release will not maintain the `uses` keys.
-  const isEdgeKey = (key: Key): boolean => key.startsWith(keys.key('dependencies'));
   const edges = hasGraph ? yield* storedGraphRows(catalog) : new Map<Key, string>();
   const names = new Map(
     (yield* catalog.rowsOfPart('names')).map(({ key, value }) => [key, decodeName(value)]),
@@ -43,7 +41,7 @@ export function* catalogProblems(kinds: ObjectKinds, catalog: TxnCatalog): Steps
       else found.push(`lacks the name entry "${parseKeyName(key).name}"`);
     }
     for (const [key, text] of hasGraph ? graphRowsOf(kinds, keys, descriptor) : []) {
-      if (isEdgeKey(key) && edges.get(key) !== text)
+      if (edges.get(key) !== text)
         found.push(`has missing or wrong edges to object ${keys.idsOf(key)[0]}`);
       edges.delete(key);
     }
@@ -64,7 +62,7 @@ export function* catalogProblems(kinds: ObjectKinds, catalog: TxnCatalog): Steps
       `name entry ${JSON.stringify(keys.nameOf(key))} leads to object ${id}, which does not have that name`,
     );
   }
-  for (const key of [...edges.keys()].filter(isEdgeKey)) {
+  for (const key of edges.keys()) {
     const [to, from] = keys.idsOf(key);
     problems.push(
       `edges from object ${from} to object ${to} are stored, but no descriptor declares them`,

@@ -26,7 +26,6 @@ import { internalError } from '../errors/sql-error.ts';
 import type { SchemaEditor } from './schema-editor.ts';
 import type { CatalogObject, ObjectKinds } from './object-kind.ts';
 import { referencesOf } from './object-kind.ts';
-import { idsUsedBy } from './uses-keys.ts';
 
 /** Returns the keys and values that a descriptor contributes to the graph, except for edges with `skipped` ids. */
 export function graphRowsOf(
@@ -40,10 +39,8 @@ export function graphRowsOf(
   const { id } = descriptor;
   for (const [other, shared] of edgesByOtherEnd(kinds, descriptor)) {
     if (skipped?.has(other) !== true)
-      rows.set(keys.dependency('dependencies', other, id), encodeDependencies(shared));
+      rows.set(keys.dependency(other, id), encodeDependencies(shared));
   }
-  for (const other of idsUsedBy(descriptor, referencesOf(kinds, descriptor)))
-    rows.set(keys.dependency('uses', other, id), String(id));
   return rows;
 }
 
@@ -73,10 +70,7 @@ function unchangedEnds(kinds: ObjectKinds, before: Descriptor, after: Descriptor
 }
 
 export function* storedGraphRows(catalog: TxnCatalog): Steps<Map<Key, string>> {
-  const rows = [
-    ...(yield* catalog.rowsOfPart('dependencies')),
-    ...(yield* catalog.rowsOfPart('uses')),
-  ];
+  const rows = yield* catalog.rowsOfPart('dependencies');
   return new Map(rows.map(({ key, value }) => [key, textOf(value)]));
 }
 

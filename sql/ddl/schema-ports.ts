@@ -60,8 +60,8 @@ export interface SchemaPorts {
   readonly journal?: DdlJournal | undefined;
   /** Set if the statement runs several times, and must give its new objects the same ids each time. */
   readonly repeatedIds?: RepeatedIds | undefined;
-  /** Returns whether a partitioned table may start to version its definition. An older node would not maintain that. */
-  readonly versionsDefinitions?: () => boolean;
+  /** Whether a partitioned table may start to version its definition (RANGE-7). */
+  readonly versionsDefinitions?: boolean;
   readonly clusterVersion: () => number;
   /** New objects then get no table lock. Each would cost a round trip, and no other transaction knows their ids. */
   readonly createsMany?: boolean;

@@ -15,7 +15,6 @@ import { abandon, isPromise, type MaybePromise } from '../../base/maybe-promise.
 import { prefixSpan, type Key, type Span } from '../../base/span.ts';
 import { run, wait, type Steps } from '../../base/steps.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
-import { SINCE } from '../../base/version.ts';
 import { NO_ROW } from '../compile/frame.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { EvaluationWait } from '../exec/evaluation-wait.ts';
@@ -32,7 +31,7 @@ export interface LeaderWrite extends BoundProgram {
 }
 
 export interface Sender {
-  readonly kv: Pick<KvClient, 'begin' | 'clusterVersion'>;
+  readonly kv: Pick<KvClient, 'begin'>;
   readonly encoder: () => ChangeEncoder;
   /** Resolves the names in the change's triggers. */
   readonly searchPath: readonly string[];
@@ -150,8 +149,7 @@ export class BoundChange implements LeaderWrite, DeferrableProgram {
   }
 
   encode(leader: NodeId | undefined): Uint8Array | undefined {
-    const { kv, encoder, searchPath } = this.#sender;
-    if (kv.clusterVersion() < SINCE.rowPrograms) return undefined;
+    const { encoder, searchPath } = this.#sender;
     this.#leader = leader;
     return encoder().encode(this.#args, this.#args.triggers ? searchPath : NONE, leader);
   }

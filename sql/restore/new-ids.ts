@@ -110,8 +110,7 @@ export class NewIds {
     for (const descriptor of descriptors) {
       yield* ports.yieldIfDue();
       const copy = mapped(descriptor, ids, this.ofValue);
-      // During a rolling upgrade, an older node would not maintain the backup's definition versions (RANGE-7).
-      const after = ports.versionsDefinitions?.() === true ? copy : withoutDefinition(copy);
+      const after = ports.versionsDefinitions === true ? copy : withoutDefinition(copy);
       // The version of a table must be above `LOADING_VERSION`.
       renumbered.push(after.kind === 'table' ? { ...after, version: after.version + 1 } : after);
     }

@@ -108,7 +108,7 @@ export function* planTables(
   const tables: TableLoad[] = [];
   for (const before of selected.tables.values()) {
     let planned = must(objects.get(ids.of(before.id))) as TableDescriptor;
-    planned = inLocale(editor, planned, yield* editor.defaultCollation());
+    planned = inLocale(planned, yield* editor.defaultCollation());
     if (needsConversion(before, planned)) planned = withMappedValues(before, planned, convertValue);
     yield* editor.requireNoTypeNamed(planned.schema, planned.name);
     const after = yield* keys.resolve({ before, after: planned }, from);

@@ -2,7 +2,6 @@
 import { someScalar } from '../algebra/walk.ts';
 import type { IndexColumn, TableDescriptor } from '../catalog/descriptors.ts';
 import { bindValue } from '../compile/row-expressions.ts';
-import type { SchemaEditor } from '../ddl/schema-editor.ts';
 import { collatedKey } from '../objects/table/indexes/collated-keys.ts';
 import { parseExpression } from '../parser/parse.ts';
 import type { Collation } from '../types/text/collation.ts';
@@ -18,7 +17,6 @@ import { notSupported } from '../errors/sql-error.ts';
 
 /** Throws 0A000 if the locale could change which rows are valid, or where they belong. */
 export function inLocale(
-  editor: SchemaEditor,
   stored: TableDescriptor,
   collation: Collation | undefined,
 ): TableDescriptor {
@@ -30,9 +28,9 @@ export function inLocale(
   ): T => ({
     ...key,
     columns: key.columns.map((column) => {
-      if (column.collationId === undefined) return collatedKey(editor, table, column, method);
+      if (column.collationId === undefined) return collatedKey(table, column, method);
       return column.collationId === DEFAULT_COLLATION_OID
-        ? collatedKey(editor, table, column, method, collation ?? C_ORDER)
+        ? collatedKey(table, column, method, collation ?? C_ORDER)
         : column;
     }),
   });

@@ -13,7 +13,6 @@ import { isBroken } from '../../base/sim-hooks/mutant.ts';
 import { reached } from '../../base/sim-hooks/probe.ts';
 import type { Key } from '../../base/span.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
-import { SINCE } from '../../base/version.ts';
 import type { SequenceDescriptor } from '../catalog/descriptors.ts';
 import type { SessionEnv, SessionTimer } from '../exec/session-env.ts';
 import type { TakenNumbers } from './sequence-numbers.ts';
@@ -158,7 +157,7 @@ export class SequenceBorrower {
 
   #request(demands: readonly Demand[]): void {
     const kv = this.#kv;
-    if (!kv.shortcuts['sequence-loans'] || kv.clusterVersion() < SINCE.sequenceLoans) return;
+    if (!kv.shortcuts['sequence-loans']) return;
     const asked = { ts: kv.now(), ...this.#now() };
     const loans: Loan[] = [];
     for (const demand of demands) {

@@ -13,7 +13,6 @@ import type { TakenNumbers, UnusedNumbers } from './sequence-numbers.ts';
 import { numbersAfter } from './sequence-numbers.ts';
 import { question } from '../../base/kv/peer-question.ts';
 import type { Key } from '../../base/span.ts';
-import { SINCE } from '../../base/version.ts';
 
 export interface NumbersQuestion extends Pick<SequenceDescriptor, 'id' | 'version' | 'stateId'> {
   /** OID of the sequence's database. */
@@ -85,17 +84,14 @@ export const SEQUENCE_QUESTIONS = {
   }),
   borrow: question<BorrowQuestion, readonly LoanAnswer[]>({
     kind: 'borrow sequences',
-    since: SINCE.sequenceLoans,
     purpose: 'Get the exclusive right to hand out the next values of sequences.',
   }),
   returnLoans: question<{ readonly loans: readonly (LoanUse & { readonly key: Key })[] }, unknown>({
     kind: 'return sequences',
-    since: SINCE.sequenceLoans,
     purpose: 'End loans of sequences, and report how many values were used.',
   }),
   recall: question<{ readonly id: string }, LoanUse>({
     kind: 'recall sequence',
-    since: SINCE.sequenceLoans,
     purpose: 'End the loan of a sequence, because another node needs it.',
   }),
 };

@@ -46,7 +46,6 @@ export const QUESTIONS = {
   }),
   openTransactions: question<object, readonly Key[]>({
     kind: 'open transactions',
-    since: 5,
     purpose: 'Report the running transactions that have an id.',
   }),
   firstRuns: question<FirstRunsQuestion, true>({

@@ -1,10 +1,11 @@
 /**
- * Tests rolling upgrades while clients at every node transfer money. The current build runs beside both older releases,
- * every node returns to the previous release with its data, and a second upgrade is finalized.
+ * Tests rolling upgrades while clients at every node transfer money. The current build runs beside the previous
+ * release, every node returns to that release with its data, and a second upgrade is finalized. A cluster of version 4
+ * is upgraded with a full stop, or in two steps.
  */
 import fs from 'node:fs';
 import path from 'node:path';
-import { afterEach, expect, it } from 'vitest';
+import { afterEach, describe, expect, it } from 'vitest';
 import { MAIN, ProcessCluster, until } from '../support/process-cluster.ts';
 import { releasedProgram } from '../support/released-program.ts';
 import { BankWorkload } from './bank-workload.ts';
@@ -12,8 +13,9 @@ import { PREVIOUS_VERSION, RELEASE_VERSION } from '../../base/version.ts';
 import type { Printed } from '../support/command-line.ts';
 import { quorate } from '../support/command-line.ts';
 
-/** The commits of `OLDEST_PEER_VERSION` and `PREVIOUS_VERSION`. */
-const OLDEST_RELEASE = '5eff1fb8';
+/** The commit of the last release below `OLDEST_PEER_VERSION`. */
+const REFUSED_RELEASE = '5eff1fb8';
+/** The commit of `PREVIOUS_VERSION`. */
 const PREVIOUS_RELEASE = 'de3ea9ad0';
 const HOLD = ['--auto-finalize', 'off'];
 const NODES = [1, 2, 3];
@@ -141,15 +143,51 @@ async function alternatesSchemaChanges(cluster: ProcessCluster, database: string
   }
 }
 
+async function expectIntact(bank: BankWorkload): Promise<void> {
+  expect(bank.violations).toEqual([]);
+  const nothing = { lost: [], doubled: [], uncommitted: [], wrongAccounts: [] };
+  for (const id of NODES) expect(await bank.verify(id)).toEqual(nothing);
+}
+
+const COLUMNS = `id int, h hstore, s text, g text GENERATED ALWAYS AS (h -> 'a') STORED,
+  CONSTRAINT c CHECK (h ? 'a' AND digest(s, 'md5') <> '')`;
+const INDEX = `((h -> 'a'), digest(s, 'md5')) WHERE h ? 'b'`;
+/** In version 4, extensions had no member functions, and all index keys were in code point order. */
+const SCHEMA_OF_VERSION_4 = `CREATE EXTENSION hstore; CREATE EXTENSION pgcrypto;
+  CREATE TABLE p (${COLUMNS}) PARTITION BY LIST (id); CREATE INDEX ON p ${INDEX};
+  CREATE TABLE u (s text); CREATE UNIQUE INDEX ON u (digest(s, 'md5')); CREATE VIEW v AS TABLE u;
+  CREATE TABLE words (k text COLLATE "en-x-icu" PRIMARY KEY); INSERT INTO words VALUES ('a'), ('B'), ('c')`;
+
+/** Checks that the stored expressions match new ones, and that the index is not taken to be in a locale's order. */
+async function usesSchemaOfVersion4(cluster: ProcessCluster): Promise<void> {
+  const query = (text: string): Promise<unknown> => queryAt(cluster, 1, text);
+  await query(`ALTER EXTENSION hstore UPDATE; ALTER EXTENSION pgcrypto UPDATE;
+    CREATE INDEX ON u (digest(s, 'sha1')); DROP VIEW v;
+    INSERT INTO u VALUES ('a'), ('a') ON CONFLICT (digest(s, 'md5')) DO NOTHING;
+    CREATE EXTENSION pg_trgm; CREATE PUBLICATION alike FOR TABLE u WHERE (s <-> 'a' < 1);
+    CREATE TABLE p1 (${COLUMNS}); CREATE INDEX i ON p1 ${INDEX};
+    ALTER TABLE p ATTACH PARTITION p1 DEFAULT`);
+  expect(await query(`SELECT indexdef FROM pg_indexes WHERE tablename = 'p1'`)).toEqual([
+    [
+      `CREATE INDEX i ON public.p1 USING btree (((h -> 'a'::text)), digest(s, 'md5'::text)) WHERE (h ? 'b'::text)`,
+    ],
+  ]);
+  expect(await query(`SELECT k FROM words WHERE k < 'C' ORDER BY k`)).toEqual([
+    ['a'],
+    ['B'],
+    ['c'],
+  ]);
+  expect(await query('SELECT * FROM quorate_check_catalog()')).toEqual([]);
+}
+
 it(
   'is upgraded, taken back and upgraded again without losing data',
   { timeout: 400_000 },
   async ({ skip }) => {
-    const oldest = await releasedProgram(OLDEST_RELEASE);
     const previous = await releasedProgram(PREVIOUS_RELEASE);
-    if (oldest === undefined) skip('this clone has no history back to that release');
+    if (previous === undefined) skip('this clone has no history back to that release');
     const running = (cluster = await ProcessCluster.start({
-      program: oldest,
+      program: previous,
       prepare: ({ dir }) =>
         Promise.resolve({ prefix: [], flags: ['--backup-dir', path.join(dir, '../backups')] }),
     }));
@@ -172,10 +210,6 @@ it(
 
     await restart(1, MAIN, { flags: HOLD });
     await alternatesWrites(running);
-    await breaksDeadlock(running);
-    await alternatesSchemaChanges(running, 'beside_oldest');
-    for (const id of [2, 3]) await restart(id, previous);
-    await untilClusterVersion(running, PREVIOUS_VERSION);
     await breaksDeadlock(running);
     await alternatesSchemaChanges(running, 'beside_previous');
 
@@ -204,8 +238,54 @@ it(
     await bank.progress(10, ...NODES);
     await bank.stop();
     await refusesOldProgram(running, previous);
-    expect(bank.violations).toEqual([]);
-    const nothing = { lost: [], doubled: [], uncommitted: [], wrongAccounts: [] };
-    for (const id of NODES) expect(await bank.verify(id)).toEqual(nothing);
+    await expectIntact(bank);
   },
 );
+
+describe('a cluster of version 4', { timeout: 400_000 }, () => {
+  async function startWithBank(skip: (note: string) => void) {
+    const program = await releasedProgram(REFUSED_RELEASE);
+    if (program === undefined) skip('this clone has no history back to that release');
+    const running = (cluster = await ProcessCluster.start({ program }));
+    const bank = new BankWorkload(running);
+    await bank.setUp();
+    bank.start();
+    await bank.progress(10, ...NODES);
+    return { running, bank };
+  }
+
+  it('is refused as a peer, and starts on this release after a full stop', async ({ skip }) => {
+    const { running, bank } = await startWithBank(skip);
+    await queryAt(running, 1, SCHEMA_OF_VERSION_4);
+    await running.kill(1, 'SIGTERM');
+    running.startNode(1, MAIN);
+    const refusal = /runs version 4, which cannot run beside version \d+ of node 1: stop all nodes/;
+    await until('the refusal', () => NODES.every((id) => refusal.test(logOf(running, id))));
+    await bank.progress(5, 2, 3);
+
+    // After SIGKILL, this release replays the logs of version 4 and recovers its transactions.
+    await Promise.all(NODES.map((id) => running.kill(id)));
+    for (const id of NODES) running.startNode(id, MAIN);
+    await untilClusterVersion(running, RELEASE_VERSION);
+    await bank.progress(10, ...NODES);
+    await bank.stop();
+    await expectIntact(bank);
+    await usesSchemaOfVersion4(running);
+  });
+
+  it('is upgraded through version 5, whose cluster version may still be 4', async ({ skip }) => {
+    const previous = await releasedProgram(PREVIOUS_RELEASE);
+    const { running, bank } = await startWithBank(skip);
+    for (const id of NODES) {
+      await running.kill(id, 'SIGTERM');
+      if (id === 3)
+        expect(await running.status(1)).toMatchObject({ version: 5, clusterVersion: 4 });
+      running.startNode(id, id === 3 ? MAIN : previous);
+      await bank.progress(5, ...NODES);
+    }
+    await untilClusterVersion(running, PREVIOUS_VERSION);
+    await bank.stop();
+    await expectIntact(bank);
+    expect(logOf(running, 3)).not.toContain('cannot be decoded');
+  });
+});

@@ -15,15 +15,13 @@ import type { Registries } from './registries.ts';
 import { builtInsOf } from './registries.ts';
 import { storedFieldsOf } from './stored-fields.ts';
 
-/** Each release from `OLDEST_PEER_VERSION` on, with the module that lists its extensions. */
-const RELEASES = [
-  { version: 4, commit: '5eff1fb8', extensions: 'objects/extension/extensions' },
-  { version: 5, commit: 'de3ea9ad0', extensions: 'extensions/all-extensions' },
-];
+/** Each release from `OLDEST_PEER_VERSION` on. */
+const RELEASES = [{ version: 5, commit: 'de3ea9ad0' }];
 
 const MODULES = [
   'catalog/system/system-table',
   'compile/fold-context',
+  'extensions/all-extensions',
   'functions/aggregates/aggregates',
   'functions/operators/operator-table',
   'functions/scalar-functions',
@@ -34,13 +32,13 @@ const MODULES = [
   'types/type-registry',
 ];
 
-async function namesIn(commit: string, extensions: string): Promise<Record<string, string[]>> {
+async function namesIn(commit: string): Promise<Record<string, string[]>> {
   // Below `node_modules`, the sources find the current dependencies.
   const dir = fs.mkdtempSync(path.join(ROOT, 'node_modules', 'release-'));
   try {
     const source = must(sourceOf(commit), `the clone does not contain commit ${commit}`);
     execFileSync('tar', ['-x', '-C', dir], { input: source });
-    const paths = [...MODULES, extensions].map((name) => `./sql/${name}.ts`);
+    const paths = MODULES.map((name) => `./sql/${name}.ts`);
     const lines = paths.map((each) => `export * from '${each}';`);
     fs.writeFileSync(path.join(dir, 'registries.ts'), lines.join('\n'));
     const file = path.join(dir, 'registries.mjs');
@@ -62,8 +60,8 @@ async function namesIn(commit: string, extensions: string): Promise<Record<strin
 
 const releases = [];
 let previous: Record<string, string[]> = {};
-for (const { version, commit, extensions } of RELEASES) {
-  const all = await namesIn(commit, extensions);
+for (const { version, commit } of RELEASES) {
+  const all = await namesIn(commit);
   const added = Object.entries(all).map(([kind, names]) => {
     const known = new Set(previous[kind]);
     return [kind, [...new Set(names)].filter((name) => !known.has(name)).sort()] as const;

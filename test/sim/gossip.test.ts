@@ -4,7 +4,6 @@ import { must } from '../../base/assert.ts';
 import type { NodeId } from '../../base/ids.ts';
 import { nodeId } from '../../base/ids.ts';
 import { unixMsOf } from '../../base/timestamp.ts';
-import { ClusterVersion } from '../../cluster/membership/cluster-version.ts';
 import { MESSAGES } from '../../cluster/protocol/peer-messages.ts';
 import type { RangeReply } from '../../cluster/protocol/requests.ts';
 import { DiskMonitor } from '../../cluster/space/disk-monitor.ts';
@@ -295,34 +294,4 @@ it('every node learns all round-trip times, which each measures for a few peers 
   await at.world.run(10_000);
   const measured = calls.calls.filter(([, message]) => message === MESSAGES.peerEcho);
   expect(new Set(measured.map(([to]) => to)).size).toBe(2);
-});
-
-it('nodes use gossip only from cluster version 5, and may see that version at different times', async () => {
-  const upgraded = new Set<ClusterVersion>();
-  vi.spyOn(ClusterVersion.prototype, 'current', 'get').mockImplementation(function (
-    this: ClusterVersion,
-  ) {
-    return upgraded.has(this) ? 5 : 4;
-  });
-  const at = await startRing();
-  const namesSent = async (): Promise<Set<string>> => {
-    const spy = vi.spyOn(at.node(5).transport, 'cast').mockClear();
-    await at.world.run(1000);
-    return new Set(spy.mock.calls.map(([, { name }]) => name));
-  };
-  const always = ['quiet.beat', 'quiet.answer'];
-  expect(await namesSent()).toEqual(
-    new Set([...always, 'ranges.closed', 'snapshots.oldest', 'clock.round']),
-  );
-  const lost: NodeId[] = [];
-  for (const id of at.ids) at.node(id).transport.onPeerChange((peer) => lost.push(peer));
-  const terms = at.terms();
-  for (const id of at.ids) {
-    upgraded.add(at.node(id).version);
-    await at.world.run(100);
-  }
-  await at.world.run(3000);
-  expect(await namesSent()).toEqual(new Set([...always, 'gossip']));
-  expect([lost, at.terms()]).toEqual([[], terms]);
-  expect(closedLagMs(at, 5)).toBeLessThan(2500);
 });

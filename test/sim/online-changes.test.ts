@@ -6,7 +6,6 @@ import type { SessionTxn } from '../../base/kv/kv-client.ts';
 import { KvError } from '../../base/kv/kv-errors.ts';
 import type { Probe } from '../../base/sim-hooks/probe.ts';
 import type { Steps } from '../../base/steps.ts';
-import { SINCE } from '../../base/version.ts';
 import { GARBAGE_SPAN } from '../../sql/catalog/store/catalog-keys.ts';
 import { GarbageSweeper } from '../../sql/objects/table/indexes/garbage-sweeper.ts';
 import { loadsIn } from '../../sql/objects/table/indexes/load-records.ts';
@@ -250,28 +249,6 @@ describe('an online rewrite', () => {
       PUBLISHED,
     );
     expect(await run('SELECT sum(n) FROM calls')).toBe(`SELECT 1 ${SUM}`);
-  });
-
-  it('runs as one transaction while a node has the previous release', async () => {
-    await createTable();
-    const spy = vi
-      .spyOn(must(setting.cluster.kv(setting.others[0])), 'clusterVersion')
-      .mockReturnValue(SINCE.onlineCopies - 1);
-    const begin = vi.spyOn(CopySteps.prototype, 'begin');
-    const outputs = await setting.all(client, [
-      INCREMENT,
-      'SELECT sum(n) FROM t',
-      'REINDEX TABLE t',
-      "SET txn_max_bytes = '64kB'",
-      WIDEN,
-    ]);
-    spy.mockRestore();
-    expect(outputs).toEqual(['ALTER TABLE', `SELECT 1 ${SUM + ROWS}`, 'REINDEX', 'SET', '54000']);
-    // The sweeper of an older node would take a load record for that of a restore.
-    expect(begin).not.toHaveBeenCalled();
-    begin.mockRestore();
-    expect((await probed(WIDEN)).probes).toContain(PUBLISHED);
-    await run('RESET txn_max_bytes');
   });
 
   it('keeps the history, and bypasses a replication slot only if it exceeds txn_max_bytes', async () => {

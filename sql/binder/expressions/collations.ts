@@ -169,7 +169,6 @@ export function withExplicitCollation(
   position: number,
 ): Scalar {
   const collation = isDefaultCollation(named) ? (ctx.defaultCollation ?? named) : named;
-  ctx.observer?.collate(operand.type, collation);
   const type = orderedType(operand.type, { ...collation, isExplicit: true, position });
   const hasLocale =
     (collation.locale ?? (derive(ctx, operand).collation ?? ctx.defaultCollation)?.locale) !==

@@ -34,79 +34,13 @@ interface Release {
 
 export type Registry = keyof Release;
 
-const RELEASE_5: Release = {
-  function: `age(xid) any_value array_reverse array_sample array_shuffle array_sort casefold crc32 crc32c date_add
-    date_subtract erf erfc gamma generate_series(timestamptz,timestamptz,interval,text) has_largeobject_privilege
-    icu_unicode_version json_agg_strict json_object_agg_strict json_object_agg_unique json_object_agg_unique_strict
-    json_strip_nulls(json,bool) jsonb_agg_strict jsonb_object_agg_strict jsonb_object_agg_unique
-    jsonb_object_agg_unique_strict jsonb_populate_record_valid jsonb_strip_nulls(jsonb,bool) lgamma lo_close lo_creat
-    lo_create lo_export lo_from_bytea lo_get lo_import lo_lseek lo_lseek64 lo_open lo_put lo_tell lo_tell64 lo_truncate
-    lo_truncate64 lo_unlink loread lowrite max(bytea) max(record) min(bytea) min(record) pg_backup_start(text,bool)
-    pg_basetype pg_control_checkpoint pg_control_system pg_current_snapshot pg_event_trigger_ddl_commands
-    pg_event_trigger_dropped_objects pg_event_trigger_table_rewrite_oid pg_event_trigger_table_rewrite_reason pg_get_acl
-    pg_get_sequence_data pg_input_error_info pg_input_is_valid
-    pg_logical_emit_message(bool,text,bytea,bool) pg_logical_emit_message(bool,text,text,bool) pg_snapshot_xip pg_snapshot_xmax
-    pg_snapshot_xmin pg_visible_in_snapshot pg_xact_status quorate_timestamp random(int4,int4) random(int8,int8)
-    random(numeric,numeric) random_normal reverse(bytea) system_user timezone(timestamp) timezone(timestamptz)
-    timezone(timetz) to_bin to_oct to_regtypemod txid_current_snapshot txid_snapshot_xip txid_snapshot_xmax
-    txid_snapshot_xmin txid_status txid_visible_in_snapshot unicode_assigned unicode_version uuid_extract_timestamp
-    uuid_extract_version uuidv4 uuidv7 xid xmltext`,
-  cast: 'bytea::int2 bytea::int4 bytea::int8 int2::bytea int4::bytea int8::bytea xid8::xid',
-  type: 'pg_snapshot txid_snapshot',
-  column: 'pg_stat_conflicts.cause',
-  setting: 'backdate_commits event_triggers row_programs',
-  extension: 'cube earthdistance fuzzystrmatch intarray ltree vector',
-  field: {
-    'L.kind': 'large objects',
-    'checks.collation': 'a database locale',
-    'checks.isNotEnforced': 'NOT ENFORCED constraints',
-    'collation.isNondeterministic': 'this collation',
-    'collation.provider': 'this collation',
-    'columns.collation': 'index keys in the order of a locale',
-    'columns.isVirtual': 'virtual generated columns',
-    'databases.locale': 'a database locale',
-    'event trigger.kind': 'event triggers',
-    'family.definition': 'versioned definitions of partitioned tables',
-    'foreignKeys.hasPeriod': 'foreign keys with PERIOD',
-    'foreignKeys.isNotEnforced': 'NOT ENFORCED constraints',
-    'indexes.isTemporal': 'keys with WITHOUT OVERLAPS',
-    'indexes.method=hnsw': 'vector indexes',
-    'indexes.method=ivfflat': 'vector indexes',
-    'indexes.replacesOid': 'vector indexes',
-    'indexes.training': 'vector indexes',
-    'members.canSet': 'the option SET of a membership',
-    'members.inherits': 'the option INHERIT of a membership',
-    'notNull.isNotValidated': 'NOT NULL constraints with NOT VALID',
-    'places.definition': 'versioned definitions of partitioned tables',
-    'publication.sendsGenerated': 'publish_generated_columns',
-    'table.collation': 'a database locale',
-    'table.hasCopiedRows': 'online table rewrites',
-    'table.storesLargeObjects': 'large objects',
-  },
-  syntax: {
-    'array of.kind': 'arrays of %TYPE or %ROWTYPE',
-    'cases.match=not matched by source': 'WHEN NOT MATCHED BY SOURCE',
-    'delete.returningAliases': 'RETURNING WITH',
-    'function call.json': 'SQL/JSON',
-    'insert.returningAliases': 'RETURNING WITH',
-    'is json.kind': 'SQL/JSON',
-    'json format.kind': 'SQL/JSON',
-    'merge.returning': 'MERGE with RETURNING',
-    'merge.returningAliases': 'RETURNING WITH',
-    'update.returningAliases': 'RETURNING WITH',
-  },
-};
-
 /** Its additions are no entries of a registry. They are rules in sql/ddl/upgrade. */
 const RELEASE_6: Release = {};
 
 /** The additions to each registry, by name. */
 export const additions = lazy(() => {
   const all = new Map<Registry, Map<string, Addition>>();
-  for (const [since, release] of [
-    [5, RELEASE_5],
-    [6, RELEASE_6],
-  ] as const) {
+  for (const [since, release] of [[6, RELEASE_6]] as const) {
     for (const [registry, listed] of Object.entries(release) as [Registry, Names | Fields][]) {
       const byName = all.get(registry) ?? new Map<string, Addition>();
       const entries =

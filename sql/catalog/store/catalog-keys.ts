@@ -5,7 +5,7 @@
  *   0x02 'n' <schema> 0x00 <name>       name entry; tables, indexes, sequences and views share one namespace
  *   0x02 'n' <schema> 0x00 0x00 <name>  name entry of a type
  *   0x02 'p' <object> <descriptor>      the dependency edges between an object and a descriptor that refers to it
- *   0x02 'u' <object> <descriptor>      a dependency as version 3 read it (uses-keys.ts)
+ *   0x02 'u' <object> <descriptor>      an obsolete form of a dependency, which versions up to 5 wrote
  *   0x02 's' <name>                     the OID of a schema, except for the built-in schemas
  *   0x02 'e' <name>                     the OID and schema of an installed extension
  *   0x02 'c' <catalog> <object>         the comment on a system object or an extension
@@ -54,6 +54,7 @@ export const PARTS = {
   descriptors: 'd',
   names: 'n',
   dependencies: 'p',
+  /** Never read or written. It is listed so that DROP DATABASE deletes the keys of older versions. */
   uses: 'u',
   schemas: 's',
   extensions: 'e',
@@ -131,8 +132,8 @@ export class DatabaseKeys {
     return this.key('sequences', stateId);
   }
 
-  dependency(part: 'dependencies' | 'uses', objectId: number, descriptorId: number): Key {
-    return this.key(part, encodeId(objectId) + encodeId(descriptorId));
+  dependency(objectId: number, descriptorId: number): Key {
+    return this.key('dependencies', encodeId(objectId) + encodeId(descriptorId));
   }
 
   /** Returns the span of the edges that other descriptors have with an object. */

@@ -2,7 +2,7 @@
 import type { BuiltInObserver } from '../../binder/built-in-observer.ts';
 import { systemOverloads } from '../../binder/calls/system-overloads.ts';
 import { castName, signatureName } from '../../catalog/releases/addition-names.ts';
-import { addedValueFinder, spellingAddition } from '../../catalog/releases/added-values.ts';
+import { addedValueFinder } from '../../catalog/releases/added-values.ts';
 import { additionOf } from '../../catalog/releases/additions.ts';
 import { FOLD_CONTEXT } from '../../compile/fold-context.ts';
 import { SqlError } from '../../errors/sql-error.ts';
@@ -10,9 +10,8 @@ import type { Addition } from '../../errors/upgraded.ts';
 import { chooseOverload } from '../../functions/resolve-overload.ts';
 import type { Cast } from '../../types/casts/casts.ts';
 import { findCast } from '../../types/casts/casts.ts';
-import { nodeCollator } from '../../types/collation/locale-rules.ts';
-import type { Collation, CollationDefinition, SqlType } from '../../types/sql-type.ts';
-import { TEXT, UNKNOWN } from '../../types/sql-type.ts';
+import type { Collation, SqlType } from '../../types/sql-type.ts';
+import { UNKNOWN } from '../../types/sql-type.ts';
 import { decodeText } from '../../types/text-format.ts';
 import { OLDEST_PEER_VERSION } from '../../../base/version.ts';
 
@@ -57,15 +56,6 @@ export class BuiltInAdditions implements BuiltInObserver {
     }
   }
 
-  collate(type: SqlType, collation: Collation): void {
-    if (type.element !== undefined) this.found.push({ what: 'COLLATE on an array', since: 5 });
-    else this.found.push(collationAddition(collation, type));
-  }
-
-  returnedVersion(): void {
-    this.found.push({ what: 'OLD and NEW in RETURNING', since: 5 });
-  }
-
   matcher(collation: Collation | undefined): void {
     if (collation?.isNondeterministic === true)
       this.found.push({ what: 'pattern matching with a nondeterministic collation', since: 6 });
@@ -98,22 +88,11 @@ export function namedCallAddition(name: string, argCount: number): Addition | un
 export function literalAddition(type: SqlType, text: string): Addition | undefined {
   try {
     const find = addedValueFinder(type, OLDEST_PEER_VERSION);
-    return find?.(decodeText(type, text, FOLD_CONTEXT)) ?? spellingAddition(type, text);
+    return find?.(decodeText(type, text, FOLD_CONTEXT));
   } catch (error) {
     if (error instanceof SqlError) return undefined;
     throw error;
   }
-}
-
-/** Release 4 has only deterministic ICU collations with the attributes of `Intl`, on plain strings. */
-export function collationAddition(
-  { provider, isNondeterministic, locale }: CollationDefinition,
-  type: SqlType = TEXT,
-): Addition | undefined {
-  const isPlain = type.name !== 'citext' && type.element === undefined;
-  const isKnown = locale === undefined || (isPlain && nodeCollator(locale) !== undefined);
-  if (isKnown && provider === undefined && isNondeterministic !== true) return undefined;
-  return { what: 'this collation', since: 5 };
 }
 
 /** Whether release 5 takes a literal for a constant. It reads any other in a session, which an index does not have. */

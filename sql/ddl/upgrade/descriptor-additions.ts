@@ -1,5 +1,5 @@
-/** Finds the additions in the structure of a descriptor: its fields, types, collations, settings and values. */
-import type { Descriptor, IndexColumn, TableDescriptor } from '../../catalog/descriptors.ts';
+/** Finds the additions in the structure of a descriptor: its fields, types, settings and values. */
+import type { Descriptor, TableDescriptor } from '../../catalog/descriptors.ts';
 import type { Bound, PartitionKey } from '../../catalog/partitions/inheritance.ts';
 import { decodeBoundValue, typesOfKey } from '../../catalog/partitions/partition-map.ts';
 import { addedValueFinder } from '../../catalog/releases/added-values.ts';
@@ -7,32 +7,22 @@ import { additionOf, fieldAdditions, visitObjects } from '../../catalog/releases
 import type { RoleSettings } from '../../catalog/roles/roles-descriptor.ts';
 import type { RoutineDescriptor } from '../../catalog/routines/routines.ts';
 import { functionWithOid } from '../../catalog/system/function-rows.ts';
-import { isExclusion } from '../../catalog/tables/exclusion.ts';
 import { definitionOf } from '../../catalog/tables/table-kinds.ts';
-import { systemCollations } from '../../catalog/types/collations.ts';
 import type { Addition } from '../../errors/upgraded.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { hasTypeDefinition } from '../../types/sql-type.ts';
 import { catalogNameOf, typeOfOid } from '../../types/type-registry.ts';
-import { collationAddition, namedCallAddition, overloadAddition } from './built-in-additions.ts';
+import { namedCallAddition, overloadAddition } from './built-in-additions.ts';
 
 type Found = (Addition | undefined)[];
 
 const EMPTY_VIEW: Addition = { what: 'a view without columns', since: 6 };
-const PARTITIONED_EXCLUSION: Addition = {
-  what: 'exclusion constraints on partitioned tables',
-  since: 5,
-};
 
 export function descriptorAdditions(descriptor: Descriptor, clusterVersion: number): Addition[] {
   const found = ofKind(descriptor, clusterVersion);
-  const isDerived =
-    descriptor.kind === 'view' ||
-    (descriptor.kind === 'table' && definitionOf(descriptor) !== undefined);
   visitObjects(descriptor, (node, holder) => {
     found.push(...fieldAdditions('field', node, holder));
-    if ('oid' in node && 'modifier' in node) found.push(...ofType(node as SqlType, isDerived));
-    else if ('collationId' in node) found.push(ofKeyColumn(node as IndexColumn));
+    if ('oid' in node && 'modifier' in node) found.push(ofType(node as SqlType));
     else if ('isOfDatabase' in node) found.push(...(node as RoleSettings).values.map(ofSetting));
   });
   return found.filter((each) => each !== undefined);
@@ -44,8 +34,6 @@ function ofKind(descriptor: Descriptor, clusterVersion: number): Found {
       return ofTable(descriptor, clusterVersion);
     case 'view':
       return descriptor.columns.length === 0 ? [EMPTY_VIEW] : [];
-    case 'collation':
-      return [collationAddition(descriptor)];
     case 'routine':
       return ofRoutine(descriptor);
     default:
@@ -53,18 +41,8 @@ function ofKind(descriptor: Descriptor, clusterVersion: number): Found {
   }
 }
 
-/** `isDerived` is true for a type in a view. Release 4 derives an array's collation, but cannot declare one. */
-function ofType(type: SqlType, isDerived: boolean): Found {
-  return [
-    hasTypeDefinition(type) ? undefined : additionOf('type', catalogNameOf(type)),
-    type.collation && collationAddition(type.collation, isDerived ? (type.element ?? type) : type),
-  ];
-}
-
-function ofKeyColumn({ collationId }: IndexColumn): Addition | undefined {
-  if (collationId === undefined) return undefined;
-  const collation = [...systemCollations().values()].find(({ oid }) => oid === collationId);
-  return collation && collationAddition(collation);
+function ofType(type: SqlType): Addition | undefined {
+  return hasTypeDefinition(type) ? undefined : additionOf('type', catalogNameOf(type));
 }
 
 /** `setting` has the form `name=value`. */
@@ -86,7 +64,7 @@ function ofRoutine({ settings, aggregate, operator, cast }: RoutineDescriptor): 
 }
 
 function ofTable(table: TableDescriptor, clusterVersion: number): Found {
-  const { columns, indexes, family } = table;
+  const { columns, family } = table;
   const ofBound = (key: PartitionKey | undefined, bound: Bound | undefined): Found => {
     if (key === undefined || bound === undefined) return [];
     return typesOfKey(table, key).flatMap((type, i) => {
@@ -97,7 +75,6 @@ function ofTable(table: TableDescriptor, clusterVersion: number): Found {
   return [
     ...columns.map(({ type, missing }) => addedValueFinder(type, clusterVersion)?.(missing)),
     ...(family?.children ?? []).flatMap(({ bound }) => ofBound(family?.key, bound)),
-    family?.key !== undefined && indexes.some(isExclusion) ? PARTITIONED_EXCLUSION : undefined,
     definitionOf(table)?.columns.length === 0 ? EMPTY_VIEW : undefined,
   ];
 }

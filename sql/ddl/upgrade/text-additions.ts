@@ -12,14 +12,11 @@ import { Scope } from '../../binder/scope.ts';
 import type { CatalogNames } from '../../catalog/catalog-names.ts';
 import type { Descriptor, TableDescriptor, ViewDescriptor } from '../../catalog/descriptors.ts';
 import { isOwnable } from '../../catalog/descriptors.ts';
-import { NUMBER_SPELLING, isSpelledNumber } from '../../catalog/releases/added-values.ts';
 import { additionOf } from '../../catalog/releases/additions.ts';
 import type { RoutineDescriptor } from '../../catalog/routines/routines.ts';
 import { resolvedBodyOf } from '../../catalog/routines/routines.ts';
 import { rowTypeOf } from '../../catalog/types/row-types.ts';
 import { contextOf, domainBinder, rowBinder } from '../../compile/row-expressions.ts';
-import { scan } from '../../parser/lexer/scanner.ts';
-import { DecimalLiteral, IntegerLiteral } from '../../parser/lexer/tokens.ts';
 import { parseExpression } from '../../parser/parse.ts';
 import { mapStoredSql, withoutInheritance } from '../../plan/stored-texts.ts';
 import { bodyOf } from '../../routines/compile-plpgsql.ts';
@@ -84,10 +81,7 @@ function* ofSyntax(editor: SchemaEditor, text: Text): Steps<Finding[]> {
       (name === text.bodyOf.name || (yield* routinesNamed(editor, undefined, name)).length > 0);
     if (!isOwn) found.push(each);
   }
-  const numbers = (unlessInvalid(() => scan(text.sql)) ?? []).filter(
-    ({ tokenType }) => tokenType === IntegerLiteral || tokenType === DecimalLiteral,
-  );
-  return numbers.some(({ image }) => isSpelledNumber(image)) ? [...found, NUMBER_SPELLING] : found;
+  return found;
 }
 
 function* ofBinding(editor: SchemaEditor, text: Text): Steps<(Finding | undefined)[]> {

@@ -1,6 +1,5 @@
 /** The locale options of CREATE DATABASE. Quorate also accepts them in ALTER DATABASE, while a database is empty. */
 import type { Steps } from '../../../base/steps.ts';
-import { SINCE } from '../../../base/version.ts';
 import { isScriptMember } from '../extension/members.ts';
 import type { Database, DatabaseLocale } from '../../catalog/roles/roles-descriptor.ts';
 import { DatabaseKeys } from '../../catalog/store/catalog-keys.ts';
@@ -32,12 +31,6 @@ export function* localeOfCopy(
 ): Steps<DatabaseLocale | undefined> {
   const locale = chosenLocale(editor, options, template.locale);
   const nameOf = ({ name, collate } = INITIAL_LOCALE): string => name ?? collate;
-  // The nodes of the previous release accept this statement with a warning, so it must not fail here.
-  if (template.locale === undefined && editor.ports.clusterVersion() < SINCE.newerSql) {
-    if (defaultCollationOf(locale) !== undefined)
-      warnIgnored(editor, nameOf(locale), 'Finish the upgrade of all nodes first.');
-    return undefined;
-  }
   if (yield* fitsContents(editor, template, locale)) return locale;
   const hint = 'Use the same collation as in the template database, or use template0 as template.';
   // An earlier release has ignored the locale with which such a template was created.

@@ -11,7 +11,6 @@ import { asSqlType, nativeRoutinesOf } from '../../extensions/native-routines.ts
 import type { DeclaredType } from '../../functions/polymorphic-types.ts';
 import { RECORD } from '../../types/sql-type.ts';
 import { privilegesOfBuiltIn } from './built-in-members.ts';
-import { SINCE } from '../../../base/version.ts';
 import { parseStatements } from '../../parser/parse.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { withExtensionSchema } from '../../types/user-types.ts';
@@ -22,13 +21,12 @@ import { addRoutine, findSameSignature } from '../routine/stored-routines.ts';
 import { createType } from '../type/user-types.ts';
 import { keyName } from '../../catalog/namespaces.ts';
 
-/** A built-in extension skips the routines that exist, and gets none while the cluster has an older release. */
+/** A built-in extension skips the routines that exist. */
 export function* installMembers(
   asked: SchemaEditor,
   extension: Extension,
   { oid, schema }: ExtensionEntry,
 ): Steps<void> {
-  if (asked.ports.clusterVersion() < SINCE.newerSql) return;
   const required = (yield* asked.catalog.extensions()).filter(({ name }) =>
     extension.requires?.includes(name),
   );

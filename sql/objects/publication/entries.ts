@@ -17,13 +17,11 @@ import { bindInTxn } from '../../ddl/names/names-in-txn.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import { SqlError, syntaxError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import { requireUpgraded } from '../../errors/upgraded.ts';
 import type { ObjectsChange, PublicationTableSpec } from '../../parser/ast/ast-publication.ts';
 import type { Identifier, QualifiedName } from '../../parser/ast/ast.ts';
 import { schemaAddress } from '../schema/kind.ts';
 import { descendantsOf } from '../table/partitions/inheritance-links.ts';
 import { VIA_ROOT } from './options.ts';
-import { SINCE } from '../../../base/version.ts';
 
 /** Every change rewrites the whole list, so its size is limited. */
 const LISTED_TABLES_MAX = 10_000;
@@ -70,7 +68,7 @@ export function* withEntries(
     yield* editor.requireOwner(relation);
     if (listingOf(kept, relation.id) !== undefined) throw isMember('relation', relation, before);
     const table = requirePublishable(relation);
-    const columnIds = columns && columnIdsOf(editor, table, columns);
+    const columnIds = columns && columnIdsOf(table, columns);
     const entry = { tableId: table.id, columnIds, filter: filters[i] };
     const old = listingOf(before, table.id);
     const isSame = old !== undefined && definitionOf(old) === definitionOf(entry);
@@ -176,11 +174,7 @@ function checkColumnLists(
   }
 }
 
-function columnIdsOf(
-  { ports }: SchemaEditor,
-  table: TableDescriptor,
-  names: readonly Identifier[],
-): number[] {
+function columnIdsOf(table: TableDescriptor, names: readonly Identifier[]): number[] {
   const columns = new Map(table.columns.filter((c) => !c.isHidden).map((c) => [c.name, c]));
   const ids = new Set<number>();
   for (const { name } of names) {
@@ -194,11 +188,6 @@ function columnIdsOf(
       const message = `cannot use ${column === undefined ? 'system' : 'virtual generated'} ${inList}`;
       throw new SqlError(SQLSTATE.INVALID_COLUMN_REFERENCE, message);
     }
-    if (column.generatedSql !== undefined)
-      requireUpgraded(ports.clusterVersion(), {
-        what: `generated ${inList}`,
-        since: SINCE.newerSql,
-      });
     if (ids.has(column.id)) throw new SqlError(SQLSTATE.DUPLICATE_OBJECT, `duplicate ${inList}`);
     ids.add(column.id);
   }

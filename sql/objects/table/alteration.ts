@@ -166,7 +166,7 @@ function checksOf(
 }
 
 /** Gives the keys over rewritten columns the collations of their new types, unless they have a COLLATE clause. */
-function collateChangedKeys({ editor, builder, rewrite }: Alteration): void {
+function collateChangedKeys({ builder, rewrite }: Alteration): void {
   const changed = builder.columns.filter(({ id }) => rewrite?.has(id) === true);
   if (changed.length === 0) return;
   const collated = (index: IndexDescriptor): IndexDescriptor => ({
@@ -174,7 +174,7 @@ function collateChangedKeys({ editor, builder, rewrite }: Alteration): void {
     columns: index.columns.map((key) => {
       const isChanged = changed.some((column) => usesColumn({ ...index, columns: [key] }, column));
       return isChanged && key.collationId === undefined
-        ? collatedKey(editor, builder, key, index.method)
+        ? collatedKey(builder, key, index.method)
         : key;
     }),
   });

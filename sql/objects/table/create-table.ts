@@ -397,7 +397,7 @@ function* addKey(
   const what = constraint.isPrimaryKey ? 'primary key' : 'unique';
   const { at } = editor.ports;
   const columns = at(constraint.position, () => builder.keyColumns(names, what)).map((key) =>
-    collatedKey(editor, builder, key),
+    collatedKey(builder, key),
   );
   const options = at(constraint.position, () => indexOptionsOf(builder, constraint));
   const included = constraint.include.map((column) => column.name);

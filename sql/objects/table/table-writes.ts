@@ -77,8 +77,7 @@ function withDefinition(
     });
     const readableFrom = keepsReads ? old.readableFrom : version;
     definition = hasSameDefinition(before, table) ? old : { version, readableFrom };
-  } else if (ports.versionsDefinitions?.() === true)
-    definition = { version, readableFrom: version };
+  } else if (ports.versionsDefinitions === true) definition = { version, readableFrom: version };
   return { ...table, family: { ...family, definition } };
 }
 

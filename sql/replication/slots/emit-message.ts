@@ -7,17 +7,11 @@ import { lsnOf } from '../../catalog/replication/lsn.ts';
 import { encodeMessageRow } from '../../catalog/replication/message-rows.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import { requireUpgraded } from '../../errors/upgraded.ts';
 import type { LogicalMessage } from '../../functions/session-hooks.ts';
 import type { SessionContext } from '../../session/state/session-context.ts';
-import { SINCE } from '../../../base/version.ts';
 
 export function* emitMessage(ctx: SessionContext, message: LogicalMessage): Steps<bigint> {
   const { kv, catalogCache } = ctx.shared;
-  requireUpgraded(kv.clusterVersion(), {
-    what: 'logical decoding messages',
-    since: SINCE.newerSql,
-  });
   const row = encodeMessageRow(catalogCache.database, kv.uniqueInt(), message);
   return lsnOf(yield* message.isTransactional ? addToTransaction(ctx, row) : commitAlone(ctx, row));
 }

@@ -6,7 +6,6 @@ import { run, wait, type Steps } from '../../../base/steps.ts';
 import { TxnCatalog } from '../../catalog/store/txn-catalog.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import { requireUpgraded } from '../../errors/upgraded.ts';
 import { LargeObjectStore } from '../../objects/large-object/store.ts';
 import {
   createTables,
@@ -17,7 +16,6 @@ import {
 import { lockOptions, schemaLockOptions } from '../run/execution.ts';
 import type { SessionContext } from '../state/session-context.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
-import { SINCE } from '../../../base/version.ts';
 
 const CREATION_BYTES = 1 << 20;
 /** The range of the OIDs that are chosen automatically. Some clients keep an OID in a signed 32-bit integer. */
@@ -55,7 +53,6 @@ export function* ensureStore(ctx: SessionContext): Steps<LargeObjectStore> {
   const { kv, objectIds, catalogCache } = ctx.shared;
   const { txn, catalog } = block;
   const lock = schemaLockOptions(ctx);
-  requireUpgraded(kv.clusterVersion(), { what: 'large objects', since: SINCE.newerSql });
   if (catalog.hasChanged || block.hasSeenNoLargeObjects) {
     // The block has the catalog in its read set, so it would conflict with a separate transaction.
     // That remains so after a rollback to a savepoint.

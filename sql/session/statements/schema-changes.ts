@@ -1,7 +1,6 @@
 /** Runs a catalog change in a session: sets up its transaction, and restarts it when the snapshot moves. */
 import { must } from '../../../base/assert.ts';
 import type { Steps } from '../../../base/steps.ts';
-import { SINCE } from '../../../base/version.ts';
 import { migrateCatalog } from '../../migrations/catalog-migration.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import type { NamedBuild } from '../../ddl/schema-ports.ts';
@@ -82,7 +81,7 @@ export function* runSchemaChange(
       const mayBuildLater = isAlone && events?.journal === undefined;
       return { rowsOf, buildLater: mayBuildLater ? (build) => builds.push(build) : undefined };
     });
-  const { notices } = yield* mayRunOnline && ctx.shared.kv.clusterVersion() >= SINCE.onlineCopies
+  const { notices } = yield* mayRunOnline
     ? applyAtAnySize(ctx, { tag, text: job.text, events, run, inTransaction })
     : inTransaction();
   for (const notice of notices) ctx.notice(mode.sink, notice);

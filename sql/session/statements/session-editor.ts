@@ -22,7 +22,6 @@ import type { SessionContext } from '../state/session-context.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
 import { withReferentialWork } from './deferred-checks.ts';
 import { settingOf } from './setting-statements.ts';
-import { SINCE } from '../../../base/version.ts';
 
 /** Work on one object of the catalog counts as this many rows, so that the clock is read after every few objects. */
 export const ROWS_PER_OBJECT = 64;
@@ -99,8 +98,7 @@ export function makeEditor(
     objectIds: ctx.shared.objectIds,
     journal,
     repeatedIds,
-    versionsDefinitions: () =>
-      kv.clusterVersion() >= SINCE.partitionFences && kv.shortcuts['partition-fences'],
+    versionsDefinitions: kv.shortcuts['partition-fences'],
     clusterVersion: () => kv.clusterVersion(),
     unsettled: new Map(),
     republished: new Map(),

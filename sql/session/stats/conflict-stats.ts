@@ -23,8 +23,7 @@ export interface ConflictStatsEntry {
   readonly tableId: number | undefined;
   readonly schema: string | undefined;
   readonly table: string | undefined;
-  /** Absent if the node runs version 4. */
-  readonly cause?: ConflictCause | undefined;
+  readonly cause: ConflictCause;
   readonly counts: Readonly<Partial<Record<ConflictEvent, number>>>;
   /** Time of the last event, in Unix milliseconds. */
   readonly lastMs: number;
@@ -51,7 +50,7 @@ export class ConflictStats {
 }
 
 function keyOf({ user, database, id, tableId, cause }: ConflictStatsEntry): string {
-  return `${user} ${database} ${id} ${tableId ?? ''} ${cause ?? ''}`;
+  return `${user} ${database} ${id} ${tableId ?? ''} ${cause}`;
 }
 
 /** Adds an entry's counts to its sum in `sums`, and moves that sum to the end of the map. */

@@ -5,7 +5,6 @@ import { wait } from '../../../base/steps.ts';
 import { TICKS_PER_MS, type Timestamp } from '../../../base/timestamp.ts';
 import { slotDefinitions } from '../../catalog/replication/slot-rows.ts';
 import { notSupported } from '../../errors/sql-error.ts';
-import { requireUpgraded } from '../../errors/upgraded.ts';
 import { once, suspend } from '../../exec/evaluation-wait.ts';
 import type { VersionHooks } from '../../functions/session-hooks.ts';
 import { encodeSnapshot } from '../../types/modules/id-snapshots.ts';
@@ -14,11 +13,10 @@ import type { SessionContext } from '../state/session-context.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
 import { BlockVersions } from './block-versions.ts';
 import { alignedSnapshotAt, nextAlignedSnapshot, snapshotAt } from './id-numbers.ts';
-import { SINCE } from '../../../base/version.ts';
 
 /** `readsPast` tells whether the statement has an AS OF SYSTEM TIME clause. */
 export function versionHooks(ctx: SessionContext, readsPast: () => boolean): VersionHooks {
-  const { transactionIds, env, kv } = ctx.shared;
+  const { transactionIds, env } = ctx.shared;
   return {
     transactionId: () => {
       const versions = versionsOf(ctx);
@@ -29,13 +27,7 @@ export function versionHooks(ctx: SessionContext, readsPast: () => boolean): Ver
     },
     isIdAssigned: () =>
       ctx.block?.outermost.versions?.id !== undefined || ctx.block?.txn.hasWrites === true,
-    statusOf: (id) => {
-      requireUpgraded(kv.clusterVersion(), {
-        what: 'transaction status functions',
-        since: SINCE.newerSql,
-      });
-      return once('pg_xact_status', () => wait(transactionIds.statusOf(id, ctx.signal)));
-    },
+    statusOf: (id) => once('pg_xact_status', () => wait(transactionIds.statusOf(id, ctx.signal))),
     snapshot: () => {
       if (!readsPast()) return currentSnapshot(ctx);
       throw notSupported(
@@ -62,11 +54,6 @@ function currentSnapshot(ctx: SessionContext): Uint8Array {
 
 async function readSnapshot(ctx: SessionContext): Promise<void> {
   const { kv, transactionIds } = ctx.shared;
-  // An older node does not register its ids.
-  requireUpgraded(kv.clusterVersion(), {
-    what: 'snapshots of transaction ids',
-    since: SINCE.newerSql,
-  });
   const [block, versions] = [ctx.ensureBlock(), versionsOf(ctx)];
   const isForStream = await mayBeComparedWithStream(ctx, block);
   const ts = await (isForStream ? alignSnapshot(ctx, block) : block.txn.takeSnapshot());

@@ -116,7 +116,7 @@ export function chainKeysOf(job: Job | undefined): OwnChains {
   return keys;
 }
 
-/** Returns the retention that a superuser last set. Not every node of version 4 maintains `lastKeepMs`. */
+/** Returns the retention that a superuser last set. In a row of version 4, `lastKeepMs` can be absent or stale. */
 export function lastKeepOf({ kind, keepMs, lastKeepMs }: JobSettings): number | undefined {
   return kind === 'continuous' ? keepMs : (lastKeepMs ?? keepMs);
 }

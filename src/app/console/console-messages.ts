@@ -35,8 +35,7 @@ export const CONSOLE_MESSAGES = {
     name: 'console.feeds',
     purpose: "List the node's open change feeds.",
   }),
-  /** A node of version 4 omits the end keys unless the request is this text. */
-  ranges: call<'with ends', readonly LedRange[]>({
+  ranges: call<null, readonly LedRange[]>({
     ...COMMON,
     name: 'console.ranges',
     purpose: 'List the busiest and largest ranges that the node leads.',

@@ -161,7 +161,7 @@ export class NodeConsole {
 
   async #notableRanges(): Promise<readonly LedRange[]> {
     const { transport } = this.#ports.node;
-    const all = await transport.askAll(this.#members(), CONSOLE_MESSAGES.ranges, 'with ends');
+    const all = await transport.askAll(this.#members(), CONSOLE_MESSAGES.ranges, null);
     return notable(all.flatMap((ranges) => ranges ?? []));
   }
 

@@ -7,7 +7,7 @@ import type { NodeId, RangeId } from '../../../base/ids.ts';
 import { nodeId } from '../../../base/ids.ts';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import { TS_ZERO } from '../../../base/timestamp.ts';
-import { RELEASE_VERSION, SINCE } from '../../../base/version.ts';
+import { RELEASE_VERSION } from '../../../base/version.ts';
 import type { Env } from '../../../base/env/env.ts';
 import type { NodeInfo } from '../../../base/kv/kv-client.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
@@ -285,7 +285,6 @@ export abstract class KvNode {
       self: this.#self,
       hlc,
       peers,
-      clusterVersion: () => this.version.current,
       neighborsMax: shortcutsWithout(shortcutsOff).gossip ? gossipNeighbors : Infinity,
     });
     transport.monitor.overlay = new Overlay({
@@ -429,14 +428,13 @@ export abstract class KvNode {
   }
 
   #makeRelays(): RelayedGathers {
-    const isOn = shortcutsWithout(this.config.settings.shortcutsOff)['relayed-gather'];
     return new RelayedGathers({
       self: this.#self,
       env: this.env,
       clock: this.clock,
       transport: this.transport,
       accepts: (peer) => this.ownMembership.accepts(peer),
-      isEnabled: () => isOn && this.version.current >= SINCE.relayedGathers,
+      isEnabled: shortcutsWithout(this.config.settings.shortcutsOff)['relayed-gather'],
     });
   }
 

@@ -138,13 +138,13 @@ export class Membership {
   }
 
   start(): void {
-    this.#ports.membership.onChange(() => this.#advanceVersion());
+    this.#ports.membership.onChange(() => this.#applyVersion());
     // A peer that was unreachable may have missed a rise of the cluster version.
     this.#ports.transport.onPeerChange((peer, isUp) => {
       const known = this.#announcements.get(peer)?.versions.cluster;
       if (isUp && known !== undefined && known < this.#appliedVersion) this.#announce(peer, false);
     });
-    this.#advanceVersion();
+    this.#applyVersion();
     // The two loops must be independent. A rebuild step may wait for peers whose messages are ignored until they have
     // answered an announcement.
     Promise.all([this.#announceLoop(), this.#advanceLoop()]).catch((error: unknown) =>
@@ -310,22 +310,20 @@ export class Membership {
       return { ...record, state, founders, life: { ...life, number }, clusterVersion };
     });
     this.#ports.env.log.info({ state }, 'member: state changed');
-    this.#advanceVersion();
+    this.#applyVersion();
   }
 
   /** Raises the cluster version. It is durable before it takes effect, so a crash cannot undo what a peer has seen. */
   async commitVersion(clusterVersion: number): Promise<void> {
     await this.#save((record) => ({ ...record, clusterVersion }));
     this.#ports.version.raise(clusterVersion);
-    this.#advanceVersion();
+    this.#applyVersion();
     this.#spreadVersion(clusterVersion);
   }
 
-  /** Recomputes the cluster version, and applies, stores and spreads a rise. */
-  #advanceVersion(): void {
+  /** Applies, stores and spreads a rise of the cluster version. */
+  #applyVersion(): void {
     const { version, onVersion } = this.#ports;
-    // The membership record of a node that does not vote may be that of a lost or outdated directory.
-    if (this.isVotingMember) version.advance();
     const clusterVersion = version.current;
     if (clusterVersion > this.#appliedVersion) onVersion(clusterVersion);
     this.#appliedVersion = clusterVersion;
@@ -389,7 +387,7 @@ export class Membership {
       this.#saveLater({ state: 'rebuilding' });
       this.#ports.onOlder();
     }
-    this.#advanceVersion();
+    this.#applyVersion();
     if (heard.isAsking) this.#announce(from, false);
   }
 

@@ -11,7 +11,7 @@ const FINAL = { ...PREPARED, clusterVersion: 6 };
 it.each([
   ['before the upgrade', [OLD, OLD], 'finalized', [null, null]],
   ['beside an old node', [NEW, OLD], 'mixed', [5, null]],
-  ['beside version 4', [{ ...NEW, clusterVersion: 4 }, { version: 4 }], 'mixed', [5, null]],
+  ['beside a refused node of version 4', [NEW, { version: 4 }], 'mixed', [5, null]],
   ['with a hold', [NEW, { ...NEW, autoFinalize: false }], 'held', [5, 5]],
   ['with a member that is down', [NEW], 'pending', [5, null]],
   ['with a prepared node', [NEW, PREPARED], 'pending', [5, null]],

@@ -154,7 +154,7 @@ describe('connections that are not from a member', () => {
     await once(socket, 'secureConnect');
     return socket;
   }
-  const hello = Buffer.from('\0\0\0\x13quorate4\none\n2\n1\n\n4');
+  const hello = Buffer.from('\0\0\0\x13quorate5\none\n2\n1\n\n5');
 
   it('with a client certificate, or none, are not accepted as a node', async () => {
     const a = await startEndpoint(A, await ports(), { certificates: shown(good) });

@@ -104,17 +104,17 @@ describe('peers', () => {
   it('with another protocol version are rejected, and the fix is logged once', async () => {
     const a = await startEndpoint(A, await ports());
     const first = framed(Buffer.from('quorate1\none\n2'));
-    for (const bytes of [first, first, hello('one', 2, 3), hello('one', 2, 99, 99)]) {
+    for (const bytes of [first, first, hello('one', 2, 4), hello('one', 2, 99, 99)]) {
       const socket = await connect(a.network.port);
       socket.write(bytes);
       await closed(socket);
     }
     const rest =
       `which cannot run beside version ${RELEASE_VERSION} of node 1: stop all nodes, then start them all with version ${RELEASE_VERSION}; ` +
-      'or upgrade node 2 to version 4 first';
+      'or upgrade all older nodes to version 5 first';
     expect(a.logLines).toEqual([
       `network: refused 127.0.0.1: node 2 runs version 1, ${rest}`,
-      `network: refused 127.0.0.1: node 2 runs version 3, ${rest}`,
+      `network: refused 127.0.0.1: node 2 runs version 4, ${rest}`,
       `network: refused 127.0.0.1: node 1 runs version ${RELEASE_VERSION}, but the cluster needs version 99: upgrade node 1`,
     ]);
   });
@@ -244,16 +244,16 @@ describe('membership changes', () => {
       text: '9',
     });
     const older = await connect(a.network.port);
-    older.write(Buffer.concat([hello('one', 2, 4), framed(Buffer.from('here'))]));
+    older.write(Buffer.concat([hello('one', 2, 5, 4), framed(Buffer.from('here'))]));
     await until(a, () => a.frames.length === 1);
     expect((await requestJoin(member, undefined, application)).kind).toBe('admitted');
-    a.network.setClusterVersion(5);
+    a.network.setClusterVersion(6);
     await closed(older);
     const again = await connect(a.network.port);
-    again.write(hello('one', 2, 4));
+    again.write(hello('one', 2, 5, 4));
     const [answer] = (await once(again, 'data')) as [Buffer];
     expect(answer.toString()).toContain(
-      'node 2 runs version 4, but the cluster needs version 5: upgrade node 2',
+      'node 2 runs version 5, but the cluster needs version 6: upgrade node 2',
     );
     again.destroy();
   });

@@ -27,18 +27,8 @@ import { ROOT } from '../../support/project-root.ts';
 
 /** The additions that need no gate, each after the reason. */
 const HARMLESS = [
-  // An older node ignores these, and loses only a name, a comment or a gap in `attnum`.
-  /^field (columns\.notNull|notNull\.(name|comment)|traits\.droppedNumbers)$/,
-  // An older node ignores these too. Release 4 already linked its extension types by their names.
-  /^field type\.(extensionOid|initialAcl)$/,
-  // It is set only together with `provider`.
-  /^field collation\.ctype$/,
-  // A primary index is always a plain btree.
-  /^field (primary\.(method=.*|training|replacesOid|isTemporal)|training\..*)$/,
-  // The field replaces `isMatched`, and the SQL is the same.
-  /^syntax cases\.match(=(not )?matched)?$/,
-  // Every release accepts any setting with a dot in its name, and a read-only one is never stored.
-  /^setting (.*\..*|role_oid)$/,
+  // Every release accepts any setting with a dot in its name.
+  /^setting .*\./,
 ];
 
 const builtIns = lazy(() =>

@@ -1,9 +1,50 @@
 /** Checks that nothing which an older release would misread is stored before an upgrade is finalized. */
-import { describe, expect, it, vi } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { RELEASE_VERSION } from '../../../base/version.ts';
 import { LocalKv } from '../../support/local-kv.ts';
 import { VirtualTime, linesOf, sessionWith, virtualEnv } from '../../support/sql-harness.ts';
 import { CollectingSink } from '../../../src/app/sim/collecting-sink.ts';
+import { ADDED_VALUES } from '../../../sql/catalog/releases/added-values.ts';
+import type { Registry } from '../../../sql/catalog/releases/additions.ts';
+import { additions } from '../../../sql/catalog/releases/additions.ts';
+import type { Interval } from '../../../sql/types/datum.ts';
+import { infiniteSign } from '../../../sql/types/intervals/interval.ts';
+
+/** A release need not add to every registry, so these tests also list some older features as additions of release 6. */
+const SAMPLES: readonly (readonly [Registry, ...string[]])[] = [
+  ['function', 'any_value', 'casefold', 'crc32', 'erf', 'gamma', 'uuidv7'],
+  ['function', 'min(bytea)', 'reverse(bytea)', 'timezone(timestamptz)'],
+  ['function', 'generate_series(timestamptz,timestamptz,interval,text)'],
+  ['cast', 'int4::bytea'],
+  ['type', 'pg_snapshot'],
+  ['column', 'pg_stat_conflicts.cause'],
+  ['setting', 'row_programs'],
+  ['extension', 'ltree'],
+  ['field', 'columns.isVirtual', 'event trigger.kind', 'members.canSet'],
+  ['field', 'publication.sendsGenerated'],
+  ['syntax', 'is json.kind', 'cases.match=not matched by source'],
+];
+const LISTED = new Map(additions());
+
+beforeAll(() => {
+  for (const [registry, ...names] of SAMPLES) {
+    const byName = new Map(additions().get(registry));
+    for (const name of names) byName.set(name, { what: `${registry} ${name}`, since: 6 });
+    additions().set(registry, byName);
+  }
+  ADDED_VALUES.push({
+    what: 'an infinite interval',
+    since: 6,
+    type: 'interval',
+    matches: (value) => infiniteSign(value as Interval) !== 0,
+  });
+});
+
+afterAll(() => {
+  additions().clear();
+  for (const [registry, byName] of LISTED) additions().set(registry, byName);
+  ADDED_VALUES.pop();
+});
 
 function setClusterVersion(version: number): void {
   vi.spyOn(LocalKv.prototype, 'clusterVersion').mockReturnValue(version);
@@ -54,7 +95,7 @@ async function expectGated(since: number, setup: string, statements: readonly st
 
 const TABLE = `CREATE ROLE ann;
   CREATE TABLE t (a int CONSTRAINT has_a NOT NULL UNIQUE, b int REFERENCES t (a), s text, y bytea, z timestamptz,
-    k int4range, r int4range, g int GENERATED ALWAYS AS (a) STORED);
+    g int GENERATED ALWAYS AS (a) STORED);
   CREATE VIEW v AS SELECT a FROM t;
   CREATE FUNCTION noop() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NEW; END'`;
 
@@ -91,45 +132,28 @@ describe('definitions', () => {
     `reverse('a'::bytea) = 'a'`,
     `1::bytea = 'a'`,
     `interval '1 day' < 'infinity'`,
-    `1 < '0x1F'`,
     `'1' IS JSON`,
-    `'a' < 'b' COLLATE "en_US"`,
-  ])('cannot use %s beside release 4', (condition) =>
-    expectGated(5, TABLE, inEveryPlace(condition)),
+  ])('cannot use the addition in %s', (condition) =>
+    expectGated(6, TABLE, inEveryPlace(condition)),
   );
 
-  it('cannot use the other additions of release 5 beside release 4', () =>
-    expectGated(5, TABLE, [
+  it('cannot use the other kinds of additions', () =>
+    expectGated(6, TABLE, [
       'ALTER TABLE t ADD v int GENERATED ALWAYS AS (a)',
-      'ALTER TABLE t ADD UNIQUE (k, r WITHOUT OVERLAPS)',
-      'ALTER TABLE t ADD NOT NULL b NOT VALID',
-      'ALTER TABLE t ADD CHECK (a > 0) NOT ENFORCED',
-      'ALTER TABLE t ALTER CONSTRAINT t_b_fkey NOT ENFORCED',
       'ALTER TABLE t ADD u uuid DEFAULT uuidv7()',
       'ALTER TABLE t ADD u pg_snapshot[]',
-      'CREATE INDEX ON t (s COLLATE "en_US")',
       'CREATE INDEX ON t (reverse(s)); ALTER TABLE t ALTER s TYPE bytea USING s::bytea',
-      'CREATE TABLE p (a int, EXCLUDE (a WITH =)) PARTITION BY LIST (a)',
       'CREATE VIEW w AS SELECT min(y) FROM t',
       'CREATE VIEW w AS SELECT any_value(a) OVER () FROM t',
       `CREATE VIEW w AS SELECT * FROM generate_series(now(), now(), '1 day', 'UTC')`,
-      `CREATE VIEW w AS SELECT json_object('a': 1)`,
-      'CREATE VIEW w AS SELECT json_array(1)',
-      'CREATE VIEW w AS SELECT system_user AS u',
       'CREATE VIEW w AS SELECT cause FROM pg_stat_conflicts',
-      `CREATE VIEW w AS SELECT regexp_count('a', pattern => 'a')`,
-      `CREATE VIEW w AS SELECT to_number('V', 'RN')`,
       'CREATE AGGREGATE last(float8) (sfunc = float8larger, stype = float8, finalfunc = erf)',
       plpgsql('PERFORM uuidv7()'),
       plpgsql('PERFORM now() AT LOCAL'),
-      plpgsql('PERFORM 1_000'),
-      plpgsql('PERFORM FROM (SELECT 1)'),
       plpgsql('MERGE INTO t USING v ON true WHEN NOT MATCHED BY SOURCE THEN DELETE'),
-      'CREATE PUBLICATION p FOR TABLE t (a, g)',
       'CREATE PUBLICATION p WITH (publish_generated_columns = stored)',
       'GRANT pg_monitor TO ann WITH SET FALSE',
       'ALTER ROLE ann SET row_programs = off',
-      'ALTER DEFAULT PRIVILEGES GRANT SELECT ON LARGE OBJECTS TO ann',
       'CREATE EXTENSION ltree',
       `CREATE FUNCTION e() RETURNS event_trigger LANGUAGE plpgsql AS 'BEGIN END';
        CREATE EVENT TRIGGER e ON sql_drop EXECUTE FUNCTION e()`,
@@ -149,24 +173,23 @@ describe('definitions', () => {
         `ALTER TABLE t ADD c bool GENERATED ALWAYS AS (z < 'infinity') STORED`,
         `ALTER TABLE t ADD CHECK (n LIKE 'a%')`,
         `CREATE VIEW w AS SELECT strpos(n, 'a') FROM t`,
+        plpgsql(`PERFORM FROM t WHERE n LIKE 'a%'`),
         'CREATE VIEW w AS SELECT',
         'ALTER TABLE t ADD CHECK (a < - -2147483648)',
       ],
     ));
 
-  it.each([4, 5])('can use what release %i has', async (version) => {
-    const run = await openAt(version, TABLE);
+  it('can use what the older release has', async () => {
+    const run = await openAt(5, TABLE);
     const statements = [
       ...inEveryPlace(`reverse('a') = lower('A') AND date '2026-01-01' + 1 < '2027-01-01'`),
       `ALTER TABLE t ADD CHECK (z > '2026-01-01'), ALTER z SET DEFAULT 'infinity'`,
       `CREATE INDEX ON t (a) WHERE date '2026-01-01' + a <@ '{[2026-01-02,)}'::datemultirange`,
       'CREATE PUBLICATION p WITH (publish_generated_columns = none)',
-      'CREATE VIEW w AS SELECT 1_000 FROM (SELECT 1)',
       'ALTER ROLE ann SET standard_conforming_strings = on',
       'CREATE EXTENSION citext; CREATE EXTENSION hstore; CREATE EXTENSION coord',
       'CREATE TEMP TABLE own (u uuid DEFAULT uuidv7())',
       `SELECT casefold('A'), '1' IS JSON, interval 'infinity'`,
-      `CREATE FUNCTION json_array(int) RETURNS int RETURN 7; CREATE VIEW w AS SELECT json_array(1), json('2')`,
       `CREATE FUNCTION uuidv7() RETURNS uuid RETURN gen_random_uuid(); ALTER TABLE t ADD u uuid DEFAULT uuidv7();
        CREATE VIEW w AS SELECT uuidv7(); ${plpgsql('PERFORM uuidv7()')}`,
     ];
@@ -175,7 +198,7 @@ describe('definitions', () => {
 
   it('keep an addition that they already have, but gain no second one', async () => {
     const run = await openAt(RELEASE_VERSION, `${TABLE}; CREATE INDEX i ON t (crc32(y))`);
-    setClusterVersion(4);
+    setClusterVersion(5);
     const changes = ['ALTER TABLE t RENAME y TO x', 'ALTER TABLE t ADD c int', 'DROP INDEX i'];
     expect(await exceptions(run, changes, 'accepted')).toEqual([]);
     expect(await exceptions(run, ['CREATE INDEX ON t (crc32(y))'], 'refused')).toEqual([]);
@@ -198,7 +221,7 @@ describe('definitions', () => {
   });
 
   it('are refused with the way to finish the upgrade', async () => {
-    const run = await openAt(4, TABLE);
+    const run = await openAt(5, TABLE);
     await expect(run('CREATE INDEX ON t (casefold(s))')).rejects.toMatchObject({
       sqlState: '0A000',
       message: 'cannot use function casefold while a node may run an older release',
@@ -231,56 +254,19 @@ describe('routine bodies', () => {
     `${TRIGGER}; ${replaced(`PERFORM reverse(${column}) FROM added`)}`,
   ];
 
-  it('cannot use a new overload', () => expectGated(5, TABLE, reversing('bytea', 'y')));
-
-  it('cannot use the old and new rows of RETURNING beside release 4', () =>
-    expectGated(
-      5,
-      TABLE,
-      ['old.a', 'new.a', 'new.*', 'old', '(SELECT old.a)'].flatMap((item) => {
-        const update = `UPDATE t SET a = 1 RETURNING ${item}`;
-        return [
-          inSql(update),
-          plpgsql(`DECLARE x record; BEGIN ${update} INTO x; END`),
-          `CREATE PROCEDURE p() BEGIN ATOMIC ${update}; END`,
-        ];
-      }),
-    ));
+  it('cannot use a new overload', () => expectGated(6, TABLE, reversing('bytea', 'y')));
 
   it('can use the same names with their older meanings', async () => {
     const statements = [
       ...reversing('text', 's'),
-      inSql('DELETE FROM t AS old RETURNING old.a'),
-      `CREATE FUNCTION f(old t) RETURNS int LANGUAGE sql AS 'DELETE FROM t RETURNING old.a'`,
-      `${replaced('DELETE FROM t RETURNING old.a INTO NEW.a')}; ${TRIGGER}`,
       plpgsql(
         `DECLARE x record; BEGIN SELECT y INTO x FROM t; EXECUTE '' INTO x; PERFORM reverse(x.y); END`,
       ),
-      plpgsql('DECLARE old t; BEGIN DELETE FROM t RETURNING old.* INTO old; END'),
       `CREATE FUNCTION f(x anyelement) RETURNS text LANGUAGE plpgsql AS 'BEGIN RETURN min(x); END'`,
       `CREATE FUNCTION gamma(x float8) RETURNS float8 LANGUAGE plpgsql AS 'BEGIN RETURN gamma(x - 1); END'`,
     ];
-    expect(await exceptions(await openAt(4, TABLE), statements, 'accepted')).toEqual([]);
+    expect(await exceptions(await openAt(5, TABLE), statements, 'accepted')).toEqual([]);
   });
-});
-
-describe('an array with an ICU collation beside release 4', () => {
-  const SETUP = 'CREATE TABLE t (s text COLLATE "de-x-icu", a text[])';
-
-  it('can be derived by a view', async () => {
-    const statements = [
-      'CREATE VIEW w AS SELECT array_agg(s) FROM t',
-      'CREATE MATERIALIZED VIEW w AS SELECT ARRAY[s] FROM t',
-    ];
-    expect(await exceptions(await openAt(4, SETUP), statements, 'accepted')).toEqual([]);
-  });
-
-  it('cannot be declared', () =>
-    expectGated(5, SETUP, [
-      'ALTER TABLE t ADD b text[] COLLATE "de-x-icu"',
-      'CREATE VIEW w AS SELECT a COLLATE "de-x-icu" FROM t',
-      'CREATE VIEW w AS SELECT s FROM t ORDER BY a COLLATE "de-x-icu"',
-    ]));
 });
 
 describe('values', () => {
@@ -288,14 +274,14 @@ describe('values', () => {
   const SETUP = `CREATE DOMAIN span interval; CREATE TYPE pair AS (n int, i span[]);
     CREATE TYPE spans AS RANGE (subtype = interval);
     CREATE TABLE t (k int PRIMARY KEY, ends timestamp, i interval, a interval[], d span, p pair, r spans,
-      m spans_multirange, j jsonpath);
+      m spans_multirange);
     INSERT INTO t (k, ends) VALUES (1, 'infinity');
     CREATE TABLE keyed (ends timestamp); CREATE INDEX ON keyed ((ends - timestamp '2026-01-01'));
     CREATE TABLE computed (ends timestamp, i interval GENERATED ALWAYS AS (ends - timestamp '2026-01-01') STORED);
     CREATE TABLE parts (i interval) PARTITION BY RANGE (i); CREATE TABLE rest PARTITION OF parts DEFAULT`;
 
-  it.each(['off', 'always'])('stay readable by release 4 with row_programs = %s', (mode) =>
-    expectGated(5, `${SETUP}; SET row_programs = ${mode}`, [
+  it.each(['off', 'always'])('stay readable by the older release with row_programs = %s', (mode) =>
+    expectGated(6, `${SETUP}; SET row_programs = ${mode}`, [
       `INSERT INTO t (k, i) VALUES (2, '-infinity')`,
       `INSERT INTO t (k, i) SELECT n, ${FOREVER} FROM generate_series(2, 300) n`,
       `INSERT INTO t (k) VALUES (1) ON CONFLICT (k) DO UPDATE SET i = 'infinity'`,
@@ -305,7 +291,6 @@ describe('values', () => {
       `UPDATE t SET p = (1, ARRAY['infinity']::span[])`,
       `UPDATE t SET r = '[1 day,infinity]'`,
       `UPDATE t SET m = '{[1 day,infinity]}'`,
-      `UPDATE t SET j = '$.a.bigint()'`,
       `MERGE INTO t USING (SELECT 1) s ON true WHEN MATCHED THEN UPDATE SET i = 'infinity'`,
       `INSERT INTO keyed VALUES ('infinity')`,
       `INSERT INTO computed VALUES ('infinity')`,
@@ -322,7 +307,7 @@ describe('values', () => {
 
   it('are checked in COPY', async () => {
     const copied = noticesAt(
-      4,
+      5,
       'CREATE TABLE t (i interval); COPY t FROM STDIN',
       '1 day\ninfinity\n',
     );
@@ -330,15 +315,13 @@ describe('values', () => {
   });
 
   it.each(['off', 'always'])('are checked outside a block with row_programs = %s', async (mode) => {
-    const run = await openAt(4, `${SETUP}; SET row_programs = ${mode}`);
+    const run = await openAt(5, `${SETUP}; SET row_programs = ${mode}`);
     for (const sql of [
       `INSERT INTO t (k, i) VALUES (2, 'infinity')`,
       `UPDATE t SET i = 'infinity' WHERE k = 1`,
       `CREATE INDEX CONCURRENTLY ON t ((ends - timestamp '2026-01-01'))`,
     ])
       await expect(run(sql), sql).rejects.toThrow('an infinite interval');
-    await run(
-      `UPDATE t SET i = '178956970 years', r = '[1 day,)', j = '$."a.bigint()"' WHERE k = 1`,
-    );
+    await run(`UPDATE t SET i = '178956970 years', r = '[1 day,)' WHERE k = 1`);
   });
 });

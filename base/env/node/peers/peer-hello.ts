@@ -82,7 +82,7 @@ export function helloProblem(
   if (newest < OLDEST_PEER_VERSION) {
     return (
       `node ${from} runs version ${newest}, which cannot run beside version ${RELEASE_VERSION} of node ${self}: ` +
-      `stop all nodes, then start them all with version ${RELEASE_VERSION}; or upgrade node ${from} to version ${OLDEST_PEER_VERSION} first`
+      `stop all nodes, then start them all with version ${RELEASE_VERSION}; or upgrade all older nodes to version ${OLDEST_PEER_VERSION} first`
     );
   }
   if (protocol > RELEASE_VERSION) return outdatedNodeReason(self, RELEASE_VERSION, protocol);

@@ -1,6 +1,5 @@
 /** The columns of tables, views and composite types, and their defaults, as catalog objects. */
 import type { Steps } from '../../../../base/steps.ts';
-import { SINCE } from '../../../../base/version.ts';
 import type { Address, Dependency, DependencyType } from '../../../catalog/dependencies.ts';
 import { addressAt, dependency } from '../../../catalog/dependencies.ts';
 import type {
@@ -109,11 +108,9 @@ export const COLUMN_KIND: ObjectKind<Part<Column>> = {
       const position = builder.columns
         .filter(({ isHidden }) => !isHidden)
         .findIndex((each) => each.id === id);
-      // A node of an older release would number the columns without gaps.
-      if (editor.ports.clusterVersion() >= SINCE.newerSql)
-        builder.setTraits({
-          droppedNumbers: gapsAfterDrop(position, builder.traits?.droppedNumbers),
-        });
+      builder.setTraits({
+        droppedNumbers: gapsAfterDrop(position, builder.traits?.droppedNumbers),
+      });
       builder.columns = builder.columns.filter((each) => each.id !== id);
     });
   },

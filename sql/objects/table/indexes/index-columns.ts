@@ -47,7 +47,7 @@ export function* indexColumnsOf(
       collationId: isOfValue ? undefined : collation?.oid,
       operatorClass: yield* operatorClassOf(editor, method, element, type),
     };
-    columns.push(collatedKey(editor, table, key, method, collation));
+    columns.push(collatedKey(table, key, method, collation));
   }
   return columns;
 }

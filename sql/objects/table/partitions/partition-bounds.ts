@@ -34,8 +34,6 @@ import { requireExecuteOnExpression } from '../../../ddl/execute-privileges.ts';
 import { findCollation } from '../../collation/find-collation.ts';
 import { ownCollation, requireSortKeys } from '../../../types/text/collation.ts';
 import { keyCollation } from '../../../catalog/tables/key-collations.ts';
-import { requireUpgraded } from '../../../errors/upgraded.ts';
-import { SINCE } from '../../../../base/version.ts';
 
 const { INVALID_OBJECT_DEFINITION, INVALID_TABLE_DEFINITION } = SQLSTATE;
 
@@ -80,10 +78,6 @@ export function* partitionKeyOf(
     )
       continue;
     requireSortKeys(collation, 'range partitioning');
-    requireUpgraded(editor.ports.clusterVersion(), {
-      what: 'range partitioning by a locale',
-      since: SINCE.newerSql,
-    });
   }
   return key;
 }

@@ -98,7 +98,6 @@ export interface TableConflicts {
   readonly database: string;
   /** Empty if the table is unknown, or is a system catalog. */
   readonly table: string;
-  /** The column `cause`. Empty for the counts of an older release. */
   readonly cause: string;
   readonly failures: number;
   /** Automatic retries and replays. */

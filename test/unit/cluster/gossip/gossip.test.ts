@@ -57,7 +57,6 @@ describe('gossip', () => {
         self,
         hlc: { read: () => 0 as Timestamp },
         peers: () => this.#all.filter((id) => id !== self),
-        clusterVersion: () => 5,
         neighborsMax: 6,
       });
       const seen = new Map<number, number>();

@@ -244,7 +244,7 @@ it('a node evicts the conflict statistics with the oldest event', () => {
   const place = { user: 10, database: 5, tableId: undefined, schema: undefined, table: undefined };
   for (let i = 0; i < 1500; i++) {
     for (const id of ['hot', String(i)])
-      stats.add({ ...place, id, text: '', counts: { retries: 1 }, lastMs: i });
+      stats.add({ ...place, id, text: '', cause: 'data', counts: { retries: 1 }, lastMs: i });
   }
   expect(stats.all()).toHaveLength(1000);
   expect(stats.all().find(({ id }) => id === 'hot')?.counts.retries).toBe(1500);
