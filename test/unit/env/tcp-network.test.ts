@@ -142,7 +142,7 @@ describe('peers', () => {
     await startEndpoint(B, at, { introduction });
     await until(a, () => a.events.includes('up 2'));
     const socket = await connect(a.network.port);
-    socket.write(framed(Buffer.from('quorate2\none\n2\n1\ntheirs\n4')));
+    socket.write(framed(Buffer.from('quorate2\none\n2\n1\ntheirs\n5')));
     const [answer] = (await once(socket, 'data')) as [Buffer];
     expect(answer.subarray(4).toString()).toBe('refused\nnot "theirs"');
     await closed(socket);
