@@ -1,52 +1,52 @@
 /**
- * Decides what a node does about contention. contention-tracker.ts keeps one record for each table, and `policyOf`
- * turns that record into decisions. This file has no state and reads no clock. Only the numbers of waits and aborts
- * depend on it, and serializability does not. ADR 0039 shows what each rule gains.
+ * The concurrency modes of a table, and the rule that chooses one if the user has not (ADR 0039). This file has no state
+ * and reads no clock. Only the numbers of waits and aborts depend on it, and serializability does not.
  */
 import type { ReservationMode } from '../kv/read-advisor.ts';
 
 /**
- * The reasons to reserve a read (TXN-22), or not to. A read site has `write` if its transaction went on to write what
- * it had read, and a `ConflictRole` if it caused a conflict. A table has `contention` if any read of it conflicted or
- * waited, and `suspension` if some node has found that its reservations do not help.
+ * - `optimistic`: writers do not wait for their locks (TXN-34).
+ * - `locking`: writers wait for their locks.
+ * - `reserving`: the reads of writing blocks also take reservations (TXN-22).
+ * - `serial`: blocks take turns (turns.ts). Only a user chooses this mode.
  */
-export type ReadEvidence = 'write' | 'writer' | 'reader' | 'order' | 'contention' | 'suspension';
+export const MODES = ['optimistic', 'locking', 'reserving', 'serial'] as const;
+export type Mode = (typeof MODES)[number];
 
-/**
- * The reasons against optimistic locks in a table (TXN-34):
- *
- * - `overlap`: a writer of the table was open at the same time as another writer.
- * - `collision`: a lock was held by another open transaction, or its row had changed since the snapshot.
- * - `abort`: a transaction aborted after that had happened to an optimistic lock.
- * - `explicit`: a locking clause or LOCK TABLE was used.
- */
-export type LockEvidence = 'overlap' | 'collision' | 'abort' | 'explicit';
+const HOUR_MS = 3_600_000;
+/** How long a remedy lasts that hides whether it is still needed: deferral, suspension or a whole-table reservation. */
+export const REMEDY_MS = 120_000;
+/** How long a state lasts after the transactions that keep reporting it have stopped. */
+const ONGOING_MS = 10_000;
 
-/**
- * A table has `free` once a few of its writers have committed without such a reason, and `queues` if many of its recent
- * writers have waited for a reservation.
- */
-export type Evidence = ReadEvidence | LockEvidence | 'free' | 'queues';
+/** What nodes tell each other, and for how long it counts. The names are sent and stored. */
+export const LASTS_MS = {
+  /** A read of the table conflicted or waited. */
+  contention: HOUR_MS,
+  /** A writer of the table found its row locked or changed, or a client locked explicitly. */
+  collision: HOUR_MS,
+  /** Writers of the table have committed without either. */
+  free: HOUR_MS,
+  /** Several writers are open at once. */
+  overlap: ONGOING_MS,
+  /** The table's reservations do not help. A node that stopped reserving alone would lose every conflict. */
+  suspension: ONGOING_MS,
+  /** A site's read was followed by a write, or conflicted. The expiry only removes statements that are out of use. */
+  write: 7 * 24 * HOUR_MS,
+  /** A site's transactions reserve rows in opposite orders. */
+  order: REMEDY_MS,
+} as const;
+export type Evidence = keyof typeof LASTS_MS;
 
 /** For each kind of evidence, the Unix time in milliseconds at which it expires. */
 export type Expiries = Partial<Record<Evidence, number>>;
 
-/** How about the last `AVERAGED_RUNS` transactions of some kind have ended. Older ones have less weight. */
-export interface Outcomes {
-  readonly commits: number;
-  readonly aborts: number;
-  readonly lastEndMs: number;
-}
-
 export interface TableRecord {
   readonly until: Expiries;
-  /** When the latest run of row lock waits stops deferring the table's updates (TXN-17). */
-  deferredUntilMs: number;
-  /** The writers of the table that have committed on this node in a row while it had `overlap`, and no other reason. */
-  freeOverlaps: number;
-  /** The writing transactions that read the table with reservations, and those that read it during a suspension. */
-  reserved: Outcomes;
-  suspended: Outcomes;
+  /** The mode that the user has set. */
+  setting: Mode | undefined;
+  /** The writers that have committed on this node since the last collision, or since writers began to overlap. */
+  freeCommits: number;
 }
 
 /** A *read site* is a statement in its context (statement-advisor.ts), together with a table that it reads. */
@@ -57,26 +57,80 @@ export interface SiteRecord {
   writing: number;
 }
 
-export interface Policy {
-  readonly defersUpdates: boolean;
-  /** How the read reserves, where `table` stands for an exclusive reservation of the whole table. */
-  readonly reservation: ReservationMode | 'table' | undefined;
-  /**
-   * Whether to start or renew a suspension on all nodes. If only one node stopped reserving, its transactions would
-   * abort in every conflict with the others.
-   */
-  readonly asksForSuspension: boolean;
+export interface ExplainedMode {
+  readonly mode: Mode;
+  readonly reason: string;
+}
+
+const AUTOMATIC = {
+  suspension: { mode: 'locking', reason: 'reservations did not prevent conflicts' },
+  contention: { mode: 'reserving', reason: 'a read conflicted or waited in the last hour' },
+  collision: { mode: 'locking', reason: 'writers collided or locked explicitly in the last hour' },
+  unproven: { mode: 'locking', reason: 'too few recent writers to judge' },
+  free: { mode: 'optimistic', reason: 'recent writers did not collide' },
+} as const;
+
+/** The commits without a collision that make a table optimistic, if its writers run one at a time or overlap. */
+export const FREE_COMMITS = 2;
+const FREE_OVERLAPS = 50;
+/** The share of executions that must write for a site to reserve, and that for a known site of a reserving table. */
+const USUAL_SHARE = 0.5;
+const RARE_SHARE = 0.02;
+
+export function automaticMode(table: TableRecord | undefined, nowMs: number): ExplainedMode {
+  if (table === undefined) return AUTOMATIC.unproven;
+  if (has(table, 'suspension', nowMs)) return AUTOMATIC.suspension;
+  if (has(table, 'contention', nowMs)) return AUTOMATIC.contention;
+  if (has(table, 'collision', nowMs)) return AUTOMATIC.collision;
+  const isProven = table.freeCommits >= FREE_OVERLAPS || !has(table, 'overlap', nowMs);
+  return isProven && has(table, 'free', nowMs) ? AUTOMATIC.free : AUTOMATIC.unproven;
+}
+
+export function mayReserve(table: TableRecord, nowMs: number): boolean {
+  return table.setting === undefined
+    ? !has(table, 'suspension', nowMs)
+    : table.setting !== 'serial';
+}
+
+/** `table` stands for an exclusive reservation of the whole table. */
+export type ReadReservation = ReservationMode | 'table' | undefined;
+
+/** `site` is the record of the read that asks, if it has one. `isLocking` says that the read takes row locks anyway. */
+export function reservationOf(
+  table: TableRecord,
+  site: SiteRecord | undefined,
+  isLocking: boolean,
+  nowMs: number,
+): ReadReservation {
+  if (!mayReserve(table, nowMs)) return undefined;
+  const { written = 0, writing = 1 } = site ?? {};
+  if (site !== undefined && has(site, 'order', nowMs) && writing >= USUAL_SHARE) return 'table';
+  if (table.setting === 'reserving') return 'exclusive';
+  const isReserving = table.setting === undefined && has(table, 'contention', nowMs);
+  const isKnown = site !== undefined && has(site, 'write', nowMs);
+  const share = isReserving && isKnown ? RARE_SHARE : USUAL_SHARE;
+  if (isKnown && written >= share) return 'exclusive';
+  // Unknown sites reserve too. Otherwise each of an ORM's many statements would have to fail once.
+  return isReserving && writing >= share && (isKnown || !isLocking) ? 'shared' : undefined;
+}
+
+export function has(
+  { until }: { readonly until: Expiries },
+  evidence: Evidence,
+  nowMs: number,
+): boolean {
+  return (until[evidence] ?? 0) > nowMs;
+}
+
+/** How about the last `AVERAGED_RUNS` transactions of some kind have ended. Older ones have less weight. */
+export interface Outcomes {
+  readonly commits: number;
+  readonly aborts: number;
+  readonly lastEndMs: number;
 }
 
 export const AVERAGED_RUNS = 64;
 export const NO_OUTCOMES: Outcomes = { commits: 0, aborts: 0, lastEndMs: 0 };
-/** Outcomes are forgotten after this time without a new one. A suspension thus ends, and both ways are tried again. */
-const OUTCOMES_LAST_MS = 10 * 60_000;
-/** The share of executions that must write for a site to reserve: without any conflict, and after one. */
-const USUAL_SHARE = 0.5;
-const CONFLICTED_SHARE = 0.02;
-/** A new site stops reserving missed keys after three misses without a write. */
-const MISSES_WRITTEN_MIN = 0.3;
 /** Reservations are failing if this share of transactions aborts in spite of them, and more than two have. */
 const FAILING_SHARE = 0.15;
 const FAILING_ABORTS = 2;
@@ -84,79 +138,13 @@ const FAILING_ABORTS = 2;
 const BENEFIT_MIN = 4;
 /** The aborts per commit at which admission control lets in only one transaction at a time. */
 const SERIAL_ABORTS_PER_COMMIT = 0.5;
-/** Concurrent writers wait for their locks until this many have committed on the node without a collision. */
-const FREE_OVERLAPS_MIN = 50;
 
-/** `site` is the record of the read that asks, if it has one. `isLocking` says that the read takes row locks anyway. */
-export function policyOf(
-  table: TableRecord,
-  site: SiteRecord | undefined,
-  isLocking: boolean,
-  nowMs: number,
-): Policy {
-  const reserved = recent(table.reserved, nowMs);
-  const suspended = recent(table.suspended, nowMs);
-  // If transactions read some hot rows and then write others at random, their reservations keep forming cycles and are
-  // dropped. The transactions then wait and still abort.
-  const { commits, aborts } = reserved;
+/** Transactions that read some hot rows and then write others at random wait for reservations, and still abort. */
+export function needsSuspension(reserved: Outcomes, suspended: Outcomes, nowMs: number): boolean {
+  const { commits, aborts } = recent(reserved, nowMs);
+  const without = recent(suspended, nowMs);
   const isFailing = aborts > FAILING_ABORTS && aborts >= FAILING_SHARE * (commits + aborts);
-  const isBetter = suspended.aborts * commits > BENEFIT_MIN * aborts * suspended.commits;
-  return {
-    defersUpdates: nowMs < table.deferredUntilMs,
-    reservation: reservationOf(table, site, isLocking, nowMs),
-    asksForSuspension: isFailing && !isBetter,
-  };
-}
-
-/**
- * Returns whether a lookup reserves a unique key that has no row. `written` is the share of the site's misses after
- * which the transaction wrote that key. It starts at 1, because even the first race to create a row should queue.
- */
-export function reservesMissedKey(
-  table: TableRecord | undefined,
-  written: number,
-  nowMs: number,
-): boolean {
-  return written >= MISSES_WRITTEN_MIN && (table === undefined || !has(table, 'suspension', nowMs));
-}
-
-/** Returns whether a write to the table may continue before its lock is granted (TXN-34). */
-export function locksOptimistically(table: TableRecord, nowMs: number): boolean {
-  if (!has(table, 'free', nowMs) || needsLockWaits(table, nowMs)) return false;
-  return table.freeOverlaps >= FREE_OVERLAPS_MIN || !has(table, 'overlap', nowMs);
-}
-
-/** Returns whether a read of the table may continue before its reservation is granted (TXN-40). */
-export function reservesOptimistically(table: TableRecord, nowMs: number): boolean {
-  return !has(table, 'overlap', nowMs) && locksOptimistically(table, nowMs);
-}
-
-export function needsLockWaits(table: TableRecord, nowMs: number): boolean {
-  return (
-    nowMs < table.deferredUntilMs ||
-    has(table, 'contention', nowMs) ||
-    has(table, 'collision', nowMs) ||
-    has(table, 'abort', nowMs) ||
-    has(table, 'explicit', nowMs)
-  );
-}
-
-function reservationOf(
-  table: TableRecord,
-  site: SiteRecord | undefined,
-  isLocking: boolean,
-  nowMs: number,
-): Policy['reservation'] {
-  if (has(table, 'suspension', nowMs)) return undefined;
-  if (site !== undefined) {
-    if (has(site, 'order', nowMs) && site.writing >= USUAL_SHARE) return 'table';
-    if (has(site, 'write', nowMs) && site.written >= USUAL_SHARE) return 'exclusive';
-    if (has(site, 'writer', nowMs) && site.written >= CONFLICTED_SHARE) return 'exclusive';
-    if (has(site, 'reader', nowMs) && site.writing >= CONFLICTED_SHARE) return 'shared';
-    if (site.writing < USUAL_SHARE) return undefined;
-  }
-  // Without this rule, each of an ORM's many statements would have to fail once.
-  return !isLocking && has(table, 'contention', nowMs) ? 'shared' : undefined;
+  return isFailing && without.aborts * commits <= BENEFIT_MIN * aborts * without.commits;
 }
 
 /**
@@ -170,14 +158,6 @@ export function admissionLimitOf(admitted: Outcomes, nowMs: number): number {
   return Math.max(1, Math.floor((SERIAL_ABORTS_PER_COMMIT / abortsPerCommit) ** 2));
 }
 
-export function has(
-  { until }: { readonly until: Expiries },
-  evidence: Evidence,
-  nowMs: number,
-): boolean {
-  return (until[evidence] ?? 0) > nowMs;
-}
-
 export function withOutcome(outcomes: Outcomes, isAborted: boolean, nowMs: number): Outcomes {
   const { commits, aborts } = recent(outcomes, nowMs);
   const weight = 1 - 1 / AVERAGED_RUNS;
@@ -189,5 +169,5 @@ export function withOutcome(outcomes: Outcomes, isAborted: boolean, nowMs: numbe
 }
 
 function recent(outcomes: Outcomes, nowMs: number): Outcomes {
-  return nowMs - outcomes.lastEndMs < OUTCOMES_LAST_MS ? outcomes : NO_OUTCOMES;
+  return nowMs - outcomes.lastEndMs < REMEDY_MS ? outcomes : NO_OUTCOMES;
 }

@@ -12,56 +12,46 @@ import type { ConflictRole, ReadOutcome } from '../kv/read-advisor.ts';
 import { LruCache } from '../lru-cache.ts';
 import type {
   Evidence,
-  LockEvidence,
-  Policy,
-  ReadEvidence,
+  ExplainedMode,
+  Mode,
+  Outcomes,
+  ReadReservation,
   SiteRecord,
   TableRecord,
 } from './contention-policy.ts';
 import {
   AVERAGED_RUNS,
+  FREE_COMMITS,
+  LASTS_MS,
   NO_OUTCOMES,
+  REMEDY_MS,
+  automaticMode,
   has,
-  locksOptimistically,
-  needsLockWaits,
-  policyOf,
-  reservesMissedKey,
-  reservesOptimistically,
+  mayReserve,
+  needsSuspension,
+  reservationOf,
   withOutcome,
 } from './contention-policy.ts';
 import type { Mechanism } from './mechanisms.ts';
 
 /** The limit on the sites, and also on the tables. The least recently used is forgotten. */
 export const SITES_MAX = 4096;
-const MINUTE_MS = 60_000;
-const DAY_MS = 24 * 60 * MINUTE_MS;
-const LASTS_MS: Record<Evidence, number> = {
-  write: 7 * DAY_MS,
-  writer: DAY_MS,
-  reader: DAY_MS,
-  contention: 60 * MINUTE_MS,
-  order: 2 * MINUTE_MS,
-  queues: 10 * MINUTE_MS,
-  suspension: 10_000,
-  free: 60 * MINUTE_MS,
-  overlap: 10_000,
-  collision: MINUTE_MS,
-  abort: 60 * MINUTE_MS,
-  explicit: 10 * MINUTE_MS,
+/** The kinds of evidence that release 5 tells apart, each with the kind that it counts as. */
+const OLDER_EVIDENCE: Readonly<Record<string, Evidence>> = {
+  writer: 'write',
+  reader: 'write',
+  abort: 'collision',
+  explicit: 'collision',
 };
-/** A table gets the evidence `free` after this many of its writers have committed on one node. */
-const FREE_COMMITS = 2;
-/** A table gets the evidence `queues` if this share of its recent writers on one node waited, and more than one. */
-const QUEUED_SHARE = 0.2;
+/** A new site stops reserving missed keys after three misses without a write. */
+const MISSES_WRITTEN_MIN = 0.3;
 /**
  * Conflicts in spite of reservations make a site reserve its whole table, if there are two within about this many
  * executions, or one within the first so many.
  */
 const ORDER_RUNS = 100;
-/** The window in which lock waits are counted, and the shortest and longest time for which they cause deferral. */
+const QUEUED_SHARE = 0.2;
 const WAITS_WINDOW_MS = 1000;
-const DEFERRED_MIN_MS = 10_000;
-const DEFERRED_MAX_MS = 32 * DEFERRED_MIN_MS;
 
 /** A table's own evidence is sent and stored as a site with this statement. */
 const ANY_STATEMENT = '*';
@@ -81,12 +71,14 @@ interface Site extends ReadSite {
 interface Table extends TableRecord, ReadSite {
   waits: number;
   waitsSinceMs: number;
-  deferredForMs: number;
+  deferredUntilMs: number;
+  /** The writing transactions that read the table with reservations, and those that read it during a suspension. */
+  reserved: Outcomes;
+  suspended: Outcomes;
   lastAbortMs: number;
-  freeCommits: number;
-  /** Decaying counts of the writers that took reservations, and of those that waited for one. */
+  /** The writers that took reservations, and the share of the recent ones that waited. */
   writers: number;
-  queuedWriters: number;
+  queued: number;
   /** Resolves when the other nodes have learned that the table's writers must wait for their locks. */
   withdrawal: Promise<void> | undefined;
 }
@@ -145,28 +137,44 @@ export class ContentionTracker {
     return table !== undefined && has(table, 'suspension', this.#env.clock.wallMs());
   }
 
+  /** Records the mode that the user has set. A statement calls this before it uses the table. */
+  noteSetting(tableId: number, setting: Mode | undefined): void {
+    if (setting !== undefined || this.hasTable(tableId)) this.#table(tableId).setting = setting;
+  }
+
+  automaticMode(tableId: number): ExplainedMode {
+    return automaticMode(this.#tables.get(tableId), this.#env.clock.wallMs());
+  }
+
   defersUpdates(tableId: number): boolean {
-    if (this.isOff('deferral')) return false;
+    const table = this.#tables.get(tableId);
+    if (this.isOff('deferral') || table?.setting !== undefined) return false;
     if (this.#settings.deferAfterWaits === 0) return true;
-    return this.#policyOf(tableId, undefined, false)?.defersUpdates === true;
+    return table !== undefined && this.#env.clock.wallMs() < table.deferredUntilMs;
   }
 
   locksOptimistically(tableId: number): boolean {
-    if (this.isOff('lock-history')) return true;
     const table = this.#tables.get(tableId);
-    return table !== undefined && locksOptimistically(table, this.#env.clock.wallMs());
+    // A block that has its turn finds the rows unlocked.
+    if (table?.setting !== undefined)
+      return table.setting === 'optimistic' || table.setting === 'serial';
+    return (
+      this.isOff('lock-history') ||
+      automaticMode(table, this.#env.clock.wallMs()).mode === 'optimistic'
+    );
   }
 
   reservesOptimistically(tableId: number): boolean {
-    if (this.isOff('lock-history')) return true;
-    const table = this.#tables.get(tableId);
-    return table !== undefined && reservesOptimistically(table, this.#env.clock.wallMs());
+    return (
+      this.locksOptimistically(tableId) &&
+      !has(this.#table(tableId), 'overlap', this.#env.clock.wallMs())
+    );
   }
 
   /** Returns whether there is no sign that the table's transactions wait for each other. */
   isUncontended(tableId: number): boolean {
     const table = this.#tables.get(tableId);
-    return table === undefined || !needsLockWaits(table, this.#env.clock.wallMs());
+    return table === undefined || !isContended(table, this.#env.clock.wallMs());
   }
 
   noteAnnouncement(): void {
@@ -177,16 +185,20 @@ export class ContentionTracker {
    * Records a reason against optimistic locks. If other nodes may be taking them in the table, returns a promise that
    * resolves when they have learned the reason.
    */
-  noteLocking(tableId: number, evidence: LockEvidence): Promise<void> | undefined {
+  noteLocking(
+    tableId: number,
+    cause: 'overlap' | 'collision' | 'abort' | 'explicit',
+  ): Promise<void> | undefined {
     if (this.isOff('lock-history')) return undefined;
     const table = this.#table(tableId);
     const now = this.#env.clock.wallMs();
-    const wasWaiting = needsLockWaits(table, now);
+    const evidence = cause === 'overlap' ? cause : 'collision';
+    const wasWaiting = isContended(table, now);
     if (wasWaiting && evidence === 'overlap') return table.withdrawal;
     const isNew = !has(table, evidence, now);
     this.#share(table, evidence);
     if (isNew && !wasWaiting && has(table, 'free', now)) {
-      table.freeOverlaps = 0;
+      table.freeCommits = 0;
       const withdrawal: Promise<void> = this.#sending.then(() => {
         if (table.withdrawal === withdrawal) table.withdrawal = undefined;
       });
@@ -199,22 +211,23 @@ export class ContentionTracker {
   noteLocksFree(tableId: number): void {
     if (this.isOff('lock-history')) return;
     const table = this.#table(tableId);
-    const now = this.#env.clock.wallMs();
-    const isWaiting = needsLockWaits(table, now);
-    table.freeOverlaps = !isWaiting && has(table, 'overlap', now) ? table.freeOverlaps + 1 : 0;
-    table.freeCommits = isWaiting ? 0 : table.freeCommits + 1;
+    table.freeCommits = isContended(table, this.#env.clock.wallMs()) ? 0 : table.freeCommits + 1;
     if (table.freeCommits >= FREE_COMMITS) this.#share(table, 'free');
   }
 
-  reservationOf(statement: string, tableId: number, isLocking = false): Policy['reservation'] {
+  reservationOf(statement: string, tableId: number, isLocking = false): ReadReservation {
+    const table = this.#tables.get(tableId);
     const site = this.#sites.get(keyOf(statement, tableId));
-    return this.#policyOf(tableId, site, isLocking)?.reservation;
+    return table && reservationOf(table, site, isLocking, this.#env.clock.wallMs());
   }
 
+  /** A new site reserves a unique key that has no row, because even the first race to create that row should queue. */
   reservesMissedKey(statement: string, tableId: number): boolean {
     if (this.isOff('missed-keys')) return false;
+    const table = this.#tables.get(tableId);
+    if (table !== undefined && !mayReserve(table, this.#env.clock.wallMs())) return false;
     const written = this.#misses.get(keyOf(statement, tableId))?.written ?? 1;
-    return reservesMissedKey(this.#tables.get(tableId), written, this.#env.clock.wallMs());
+    return written >= MISSES_WRITTEN_MIN;
   }
 
   noteMissEnd(statement: string, tableId: number, isWritten: boolean): void {
@@ -225,44 +238,30 @@ export class ContentionTracker {
     this.#misses.set(key, misses);
   }
 
-  #policyOf(tableId: number, site: Site | undefined, isLocking: boolean): Policy | undefined {
-    const table = this.#tables.get(tableId);
-    return table && policyOf(table, site, isLocking, this.#env.clock.wallMs());
-  }
-
-  /**
-   * Deferred updates do not wait for locks, so they hide the contention. Deferral therefore ends after a while, and the
-   * waits are counted again. That is costly, so the time doubles whenever the table is still contended.
-   */
+  /** Many lock waits defer the table's updates (TXN-17). */
   noteLockWait(tableId: number): void {
     const table = this.#table(tableId);
     const now = this.#env.clock.wallMs();
     if (now - table.waitsSinceMs > WAITS_WINDOW_MS) [table.waits, table.waitsSinceMs] = [0, now];
     if (++table.waits < this.#settings.deferAfterWaits) return;
-    const pauseMs = now - table.deferredUntilMs;
-    if (pauseMs >= table.deferredForMs) table.deferredForMs = DEFERRED_MIN_MS;
-    else if (pauseMs >= 0) table.deferredForMs = Math.min(2 * table.deferredForMs, DEFERRED_MAX_MS);
-    table.deferredUntilMs = now + table.deferredForMs;
+    table.deferredUntilMs = now + REMEDY_MS;
+    void this.noteLocking(tableId, 'collision');
   }
 
   /** Records that a read of the table has caused a conflict, or has waited for a reservation. */
   noteContention(tableId: number): void {
-    this.#addEvidence(this.#table(tableId), 'contention');
+    if (!this.isOff('contention') && this.#share(this.#table(tableId), 'contention'))
+      this.onLearned();
   }
 
   /** Records whether a writing transaction has waited for a reservation of some of the table's rows. */
   noteQueueing(tableId: number, hasQueued: boolean): void {
     const table = this.#table(tableId);
-    const weight = 1 - 1 / AVERAGED_RUNS;
-    table.writers = weight * table.writers + 1;
-    table.queuedWriters = weight * table.queuedWriters + (hasQueued ? 1 : 0);
-    if (hasQueued && table.queuedWriters > Math.max(1, QUEUED_SHARE * table.writers))
-      this.#share(table, 'queues');
+    table.queued += (Number(hasQueued) - table.queued) / Math.min(++table.writers, AVERAGED_RUNS);
   }
 
   hasQueues(tableId: number): boolean {
-    const table = this.#tables.get(tableId);
-    return table !== undefined && has(table, 'queues', this.#env.clock.wallMs());
+    return !this.isUncontended(tableId) && this.#table(tableId).queued > QUEUED_SHARE;
   }
 
   learn(statement: string, tableId: number, evidence: 'write' | ConflictRole): void {
@@ -272,7 +271,7 @@ export class ContentionTracker {
     if (evidence === 'order' && !isFrequent(site)) return;
     // A site that was only being scored starts afresh, like a new one.
     if (Object.keys(site.until).length === 0) site.written = written;
-    this.#addEvidence(site, evidence);
+    if (this.#share(site, evidence === 'order' ? evidence : 'write')) this.onLearned();
   }
 
   noteReadEnd(statement: string, tableId: number, outcome: ReadOutcome): void {
@@ -297,8 +296,8 @@ export class ContentionTracker {
     if (isAborted) table.lastAbortMs = now;
     const kind = has(table, 'suspension', now) ? 'suspended' : 'reserved';
     table[kind] = withOutcome(table[kind], isAborted, now);
-    if (policyOf(table, undefined, false, now).asksForSuspension)
-      this.#addEvidence(table, 'suspension');
+    if (!this.isOff('suspension') && needsSuspension(table.reserved, table.suspended, now))
+      this.#share(table, 'suspension');
   }
 
   /** Adds the evidence of another node, or that which was stored. Known sites keep this node's scores. */
@@ -309,8 +308,8 @@ export class ContentionTracker {
           ? this.#table(table)
           : this.#site(statement, table, written, writing);
       if (Object.keys(own.until).length === 0) own.written = written;
-      for (const evidence of Object.keys(LASTS_MS) as Evidence[]) {
-        const untilMs = until[evidence] ?? 0;
+      for (const [name, untilMs] of Object.entries(until)) {
+        const evidence = OLDER_EVIDENCE[name] ?? (name as Evidence);
         if (untilMs > (own.until[evidence] ?? 0)) own.until[evidence] = untilMs;
       }
     }
@@ -322,11 +321,6 @@ export class ContentionTracker {
     return [...this.#tables.values(), ...this.#sites.values()]
       .filter(({ until }) => Object.values(until).some((ms) => ms > now))
       .map(sharedPartOf);
-  }
-
-  #addEvidence(record: ReadSite, evidence: ReadEvidence): void {
-    if (this.isOff(evidence) || !this.#share(record, evidence)) return;
-    if (evidence !== 'suspension') this.onLearned();
   }
 
   /** Records the evidence, and sends it to the other nodes. Returns false if it was known already. */
@@ -359,15 +353,14 @@ export class ContentionTracker {
       writing: 1,
       waits: 0,
       waitsSinceMs: 0,
-      deferredForMs: 0,
       deferredUntilMs: 0,
       reserved: NO_OUTCOMES,
       suspended: NO_OUTCOMES,
       lastAbortMs: 0,
       freeCommits: 0,
       writers: 0,
-      queuedWriters: 0,
-      freeOverlaps: 0,
+      queued: 0,
+      setting: undefined,
       withdrawal: undefined,
     };
     this.#tables.set(tableId, table);
@@ -391,6 +384,10 @@ export class ContentionTracker {
     this.#sites.set(keyOf(statement, table), site);
     return site;
   }
+}
+
+function isContended(table: TableRecord, nowMs: number): boolean {
+  return has(table, 'contention', nowMs) || has(table, 'collision', nowMs);
 }
 
 function keyOf(statement: string, tableId: number): string {

@@ -1,6 +1,6 @@
 /**
  * The mechanisms against contention that `--contention-off` can switch off, so that a benchmark can measure what each
- * one gains (ADR 0039). The last five are the kinds of evidence that make a read take a reservation. Without
+ * one gains (ADR 0039). The last five are the events that make a read take a reservation. Without
  * `lock-history`, every table gets optimistic locks (TXN-34), however contended it is.
  */
 export const MECHANISMS = [

@@ -299,7 +299,7 @@ describe('a deferred update of a contended row', () => {
     expect(await round()).toMatchObject({ changesDeferred: 0 });
     await round();
     expect(await round()).toMatchObject({ changesDeferred: 12, rangeLocksRemote: 0 });
-    await at.world.run(11_000);
+    await at.world.run(121_000);
     expect(await round()).toMatchObject({ changesDeferred: 0 });
     expect(await at.all(first, [read(1)])).toEqual(['SELECT 1 48']);
   });

@@ -2,29 +2,23 @@ import { describe, expect, it } from 'vitest';
 import type {
   Expiries,
   Outcomes,
-  SiteRecord,
   TableRecord,
 } from '../../../../base/contention/contention-policy.ts';
 import {
   NO_OUTCOMES,
   admissionLimitOf,
-  policyOf,
+  automaticMode,
+  needsSuspension,
+  reservationOf,
   withOutcome,
 } from '../../../../base/contention/contention-policy.ts';
 
 const NOW = 1e9;
 const LATER = NOW + 1;
-const TEN_MINUTES = 600_000;
+const TWO_MINUTES = 120_000;
 
-function tableWith(fields: Partial<TableRecord>): TableRecord {
-  return {
-    until: {},
-    deferredUntilMs: 0,
-    freeOverlaps: 0,
-    reserved: NO_OUTCOMES,
-    suspended: NO_OUTCOMES,
-    ...fields,
-  };
+function tableWith(until: Expiries, setting?: TableRecord['setting']): TableRecord {
+  return { until, setting, freeCommits: 0 };
 }
 
 const outcomes = (aborts: number, commits: number): Outcomes => ({
@@ -34,42 +28,42 @@ const outcomes = (aborts: number, commits: number): Outcomes => ({
 });
 
 describe('the contention policy', () => {
-  it.each<[Expiries, number, number, string | undefined]>([
-    [{}, 1, 1, undefined],
-    [{ write: LATER }, 0.5, 1, 'exclusive'],
-    [{ write: LATER }, 0.4, 1, undefined],
-    [{ write: NOW }, 1, 1, undefined],
-    [{ writer: LATER }, 0.02, 0.02, 'exclusive'],
-    [{ writer: LATER }, 0.01, 1, undefined],
-    [{ reader: LATER }, 0, 0.02, 'shared'],
-    [{ reader: LATER }, 0, 0.01, undefined],
-    [{ reader: LATER, writer: LATER }, 0.1, 1, 'exclusive'],
-    [{ order: LATER, write: LATER }, 1, 1, 'table'],
-    [{ order: LATER, writer: LATER }, 0.4, 0.4, 'exclusive'],
+  it.each<[Expiries, string]>([
+    [{}, 'locking'],
+    [{ free: LATER }, 'optimistic'],
+    [{ free: LATER, overlap: LATER }, 'locking'],
+    [{ free: LATER, collision: LATER }, 'locking'],
+    [{ free: LATER, collision: NOW, contention: NOW }, 'optimistic'],
+    [{ collision: LATER, contention: LATER }, 'reserving'],
+    [{ contention: LATER, suspension: LATER }, 'locking'],
+  ])('with the evidence %j chooses %s', (until, mode) => {
+    expect(automaticMode(tableWith(until), NOW).mode).toBe(mode);
+  });
+
+  it.each<[Expiries, number, number, string, string]>([
+    [{}, 1, 0.5, 'nothing', 'shared'],
+    [{}, 0, 0.4, 'nothing', 'nothing'],
+    [{ write: LATER }, 0.5, 1, 'exclusive', 'exclusive'],
+    [{ write: LATER }, 0.02, 0.02, 'nothing', 'exclusive'],
+    [{ write: LATER }, 0.01, 0.02, 'nothing', 'shared'],
+    [{ write: LATER }, 0, 0.01, 'nothing', 'nothing'],
+    [{ order: LATER, write: LATER }, 1, 1, 'table', 'table'],
+    [{ order: LATER, write: LATER }, 0.4, 0.4, 'nothing', 'exclusive'],
   ])(
-    'with the evidence %j and the shares %d and %d reserves %s',
-    (until, written, writing, expected) => {
-      const site = { until, written, writing };
-      expect(policyOf(tableWith({}), site, false, NOW).reservation).toBe(expected);
-      const suspended = tableWith({ until: { suspension: LATER, contention: LATER } });
-      expect(policyOf(suspended, site, false, NOW).reservation).toBeUndefined();
+    'a site with %j and the shares %d and %d reserves %s, or %s after a conflict',
+    (until, written, writing, usual, contended) => {
+      const inTable = (...table: Parameters<typeof tableWith>): string =>
+        reservationOf(tableWith(...table), { until, written, writing }, false, NOW) ?? 'nothing';
+      expect(inTable({})).toBe(usual);
+      expect(inTable({ contention: LATER })).toBe(contended);
+      expect(inTable({ contention: LATER }, 'locking')).toBe(usual);
+      expect(inTable({ contention: LATER }, 'serial')).toBe('nothing');
+      expect(inTable({ contention: LATER, suspension: LATER })).toBe('nothing');
     },
   );
 
-  it('shares the other reads of a contended table, unless they lock or their blocks seldom write', () => {
-    const table = tableWith({ until: { contention: LATER } });
-    const site = (writing: number): SiteRecord => ({ until: {}, written: 0, writing });
-    expect(policyOf(table, undefined, false, NOW).reservation).toBe('shared');
-    expect(policyOf(table, site(0.5), false, NOW).reservation).toBe('shared');
-    expect(policyOf(table, site(0.4), false, NOW).reservation).toBeUndefined();
-    expect(policyOf(table, undefined, true, NOW).reservation).toBeUndefined();
-    expect(policyOf(table, undefined, false, LATER).reservation).toBeUndefined();
-  });
-
-  it('defers updates until the recorded time', () => {
-    const table = tableWith({ deferredUntilMs: LATER });
-    const defers = [NOW, LATER].map((ms) => policyOf(table, undefined, false, ms).defersUpdates);
-    expect(defers).toEqual([true, false]);
+  it('does not reserve for an unknown statement that locks its rows', () => {
+    expect(reservationOf(tableWith({ contention: LATER }), undefined, true, NOW)).toBeUndefined();
   });
 
   it.each<[string, Outcomes, Outcomes, boolean]>([
@@ -82,18 +76,17 @@ describe('the contention policy', () => {
     [
       'that was long ago',
       outcomes(3, 12),
-      { ...outcomes(34, 30), lastEndMs: NOW - TEN_MINUTES },
+      { ...outcomes(34, 30), lastEndMs: NOW - TWO_MINUTES },
       true,
     ],
     [
       'many aborted long ago',
-      { ...outcomes(3, 12), lastEndMs: NOW - TEN_MINUTES },
+      { ...outcomes(3, 12), lastEndMs: NOW - TWO_MINUTES },
       NO_OUTCOMES,
       false,
     ],
   ])('decides on a suspension if %s', (_, reserved, suspended, expected) => {
-    const policy = policyOf(tableWith({ reserved, suspended }), undefined, false, NOW);
-    expect(policy.asksForSuspension).toBe(expected);
+    expect(needsSuspension(reserved, suspended, NOW)).toBe(expected);
   });
 
   it('admits fewer transactions as more of them abort', () => {
@@ -101,7 +94,7 @@ describe('the contention policy', () => {
       admissionLimitOf(outcomes(aborts, 64 - aborts), NOW),
     );
     expect(limits).toEqual([1225, 11, 3, 1, 1]);
-    expect(admissionLimitOf(outcomes(64, 0), NOW + TEN_MINUTES)).toBe(9);
+    expect(admissionLimitOf(outcomes(64, 0), NOW + TWO_MINUTES)).toBe(9);
   });
 
   it('gives old outcomes less weight', () => {

@@ -26,7 +26,7 @@ function run({ tracker, time }: Node, count: number, aborts: number): number {
 }
 
 describe('a suspension', () => {
-  it('begins after a few aborts on all nodes, and lasts for ten minutes', async () => {
+  it('begins after a few aborts on all nodes, and lasts for two minutes', async () => {
     const node = start();
     const peer = start({}, node.time);
     node.tracker.onEvidence = (sites) => peer.tracker.merge(sites);
@@ -39,7 +39,7 @@ describe('a suspension', () => {
     node.time.ms += 1500;
     expect(peer.tracker.reservationOf('s', 1)).toBe('shared');
     run(node, 1, 10);
-    expect(run(node, 11_900, 4)).toBe(11_900);
+    expect(run(node, 2300, 4)).toBe(2300);
     run(node, 400, 0);
     expect(node.tracker.isSuspended(1)).toBe(false);
   });
@@ -76,17 +76,13 @@ describe('deferral', () => {
     expect([1, 2].map((id) => node.tracker.defersUpdates(id))).toEqual([true, false]);
   });
 
-  it('lasts twice as long on each recurrence, up to about five minutes', () => {
+  it('lasts for two minutes', () => {
     const node = start();
-    const seconds = (): number => {
-      wait(node, 1, 4, 0);
-      let count = 0;
-      for (; node.tracker.defersUpdates(1); count++) node.time.ms += 1000;
-      return count;
-    };
-    expect(Array.from({ length: 7 }, seconds)).toEqual([10, 20, 40, 80, 160, 320, 320]);
-    node.time.ms += 320_000;
-    expect(seconds()).toBe(10);
+    wait(node, 1, 4, 0);
+    node.time.ms += 119_999;
+    expect(node.tracker.defersUpdates(1)).toBe(true);
+    node.time.ms++;
+    expect(node.tracker.defersUpdates(1)).toBe(false);
   });
 
   it('applies to every table if the threshold is 0, unless it is switched off', () => {
@@ -100,9 +96,9 @@ describe('deferral', () => {
 describe('read sites', () => {
   it('expire', () => {
     const { tracker, time } = start();
-    tracker.learn('s', 1, 'reader');
-    expect(tracker.reservationOf('s', 1)).toBe('shared');
-    time.ms += 25 * HOUR_MS;
+    tracker.learn('s', 1, 'write');
+    expect(tracker.reservationOf('s', 1)).toBe('exclusive');
+    time.ms += 7 * 24 * HOUR_MS;
     expect([tracker.reservationOf('s', 1), tracker.all()]).toEqual([undefined, []]);
   });
 
@@ -111,7 +107,7 @@ describe('read sites', () => {
     tracker.learn('s', 1, 'write');
     for (let i = 0; i < 50; i++) tracker.noteReadEnd('s', 1, i % 5 === 0 ? 'written' : 'read only');
     expect(tracker.reservationOf('s', 1)).toBeUndefined();
-    tracker.learn('s', 1, 'writer');
+    tracker.noteContention(1);
     expect(tracker.reservationOf('s', 1)).toBe('exclusive');
   });
 
@@ -143,6 +139,19 @@ describe('read sites', () => {
     expect(tracker.all()).toEqual(sites);
   });
 
+  it('accept the kinds of evidence of release 5', () => {
+    const { tracker, time } = start();
+    const sites = Object.entries({ '*': 'explicit', s: 'writer' }).map(([statement, kind]) => ({
+      statement,
+      table: 1,
+      until: { [kind]: time.ms + 1 },
+      written: 1,
+      writing: 1,
+    }));
+    tracker.merge(sites);
+    expect([tracker.isUncontended(1), tracker.reservationOf('s', 1)]).toEqual([false, 'exclusive']);
+  });
+
   it('are bounded', () => {
     const { tracker } = start();
     for (let table = 0; table <= SITES_MAX; table++) tracker.learn('s', table, 'write');
@@ -168,8 +177,8 @@ describe('optimistic locks', () => {
   });
 
   it.each([
-    ['collision', HOUR_MS / 60],
-    ['explicit', HOUR_MS / 6],
+    ['collision', HOUR_MS],
+    ['explicit', HOUR_MS],
     ['abort', HOUR_MS],
   ] as const)('stop on all nodes after the evidence %s', async (evidence, ms) => {
     const node = start();
