@@ -53,6 +53,8 @@ import { progressRows } from './progress-rows.ts';
 import { isSlotLock } from '../catalog/replication/slot-lock.ts';
 import type { SessionEncryption } from '../activity/known-session.ts';
 import type { ServerRows } from '../session/node/features.ts';
+import { explainMode, modeSetting } from '../catalog/tables/concurrency-mode.ts';
+import { isLargeObjectTable } from '../catalog/tables/large-object-tables.ts';
 
 const INTERVAL_ZERO = { months: 0, days: 0 };
 const MICROS_PER_SECOND = 1_000_000n;
@@ -167,6 +169,23 @@ async function maintenanceRows(
       autoanalyze_count: BigInt(maintenance.analyses?.count ?? 0),
     };
   });
+}
+
+/** Returns the rows of `quorate_table_modes`, as this node sees them. */
+async function modeRows(ctx: CatalogContext): Promise<Iterable<SystemRow>> {
+  const { contention } = ctx.shared.kv;
+  const all = await run(withCatalog(ctx, (catalog) => catalog.withoutReadSet(catalog.all())));
+  return all
+    .filter((each) => each.kind === 'table')
+    .filter((table) => !isTemporary(table) && !isLargeObjectTable(table))
+    .map((table) => ({
+      relid: table.id,
+      schemaname: table.schema,
+      relname: table.name,
+      ...explainMode(table, ctx.roles, contention.automaticMode(table.id)),
+      defers_updates:
+        modeSetting(table, ctx.roles) === undefined && contention.defersUpdates(table.id),
+    }));
 }
 
 function encryptionOf(encryption: SessionEncryption | undefined): SystemRow {
@@ -303,6 +322,7 @@ export const LIVE_ROWS: Readonly<Record<string, ServerRows>> = {
   },
   pg_timezone_abbrevs: abbreviationRows,
   pg_timezone_names: zoneRows,
+  quorate_get_table_modes: modeRows,
   quorate_check_catalog: (ctx) => {
     requireExecutePrivilege(ctx, 'quorate_check_catalog', []);
     return catalogProblemRows(ctx);

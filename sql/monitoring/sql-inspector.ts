@@ -26,6 +26,7 @@ import type { TableDirectory } from './table-directory.ts';
 import { TableDirectoryReader } from './table-directory.ts';
 import { formatRangeKey } from '../session/statements/range-statements.ts';
 import type { KnownDatabases } from '../session/node/shared-state.ts';
+import type { ExplainedMode } from '../../base/contention/contention-policy.ts';
 
 /** A lock that has waiters. `holders` and `waiters` are session process ids. */
 export interface Wait {
@@ -71,6 +72,10 @@ export class SqlInspector {
 
   measure(spans: readonly Span[]): Promise<readonly SpanMeasure[]> {
     return this.#databases.first.kv.cluster.measure(spans);
+  }
+
+  automaticMode(tableId: number): ExplainedMode {
+    return this.#databases.first.kv.contention.automaticMode(tableId);
   }
 
   scans(): Promise<ClusterScans> {

@@ -365,6 +365,13 @@ export class QuorateSession implements Session {
     this.#statements.replayer.isFirstOfMessage = false;
     this.#ctx.renewSignal();
     this.#armIdleTimer();
+    if (this.#ctx.turn.isWanted) this.#leaveTurnIdle();
+  }
+
+  #leaveTurnIdle(): void {
+    const { block, turn } = this.#ctx;
+    if (block === undefined || (block.isFailed && !block.hasSavepoints)) turn.end();
+    else turn.noteIdle(() => this.#ctx.isRunning || this.isQueued);
   }
 
   *#endImplicit(): Steps<void> {

@@ -34,8 +34,14 @@ interface Release {
 
 export type Registry = keyof Release;
 
-/** Its additions are no entries of a registry. They are rules in sql/ddl/upgrade. */
-const RELEASE_6: Release = {};
+/** Its other additions are rules in sql/ddl/upgrade. */
+const RELEASE_6: Release = {
+  function: 'quorate_get_table_modes',
+  relation: 'pg_catalog.quorate_table_modes',
+  column: `quorate_table_modes.defers_updates quorate_table_modes.mode quorate_table_modes.reason
+    quorate_table_modes.relid quorate_table_modes.relname quorate_table_modes.schemaname`,
+  setting: 'concurrency_mode',
+};
 
 /** The additions to each registry, by name. */
 export const additions = lazy(() => {

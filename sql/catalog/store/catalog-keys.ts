@@ -26,6 +26,7 @@
  *   0x02 'S' <subscription> ...         the state of a subscription (subscription-rows.ts)
  *   0x02 'J' <subscription> <table> ... the keys that an unfinished initial copy has written (copy-journal.ts)
  *   0x02 'r'                            the reads that take reservations (learned-reads-store.ts)
+ *   0x02 'T' <database> <roles>         never stored, and only locked (turn-keys.ts)
  *
  * Descriptor ids are unique across databases, except for the types of extensions (`isFixedOid`). Roles and comments on
  * cluster-wide objects are stored in the first database. Names are UTF-8 and never contain 0x00.
@@ -44,6 +45,7 @@ export const MAINTENANCE_SPAN: Span = prefixSpan((ROOT + 'a') as Key);
 export const SUBSCRIPTIONS_SPAN: Span = prefixSpan((ROOT + 'S') as Key);
 export const ID_COUNTER_KEY = (ROOT + 'i') as Key;
 export const GROUP_COUNTER_KEY = (ROOT + 'I') as Key;
+export const TURNS_PREFIX = ROOT + 'T';
 export const READ_SITES_KEY = (ROOT + 'r') as Key;
 
 /** Lower object ids are reserved for PostgreSQL's built-in objects, such as catalog tables and types. */

@@ -37,6 +37,11 @@ interface Listed {
 const OWN_VIEWS: readonly Listed[] = [
   { name: 'quorate_subscriptions', oid: 12950, columns: SUBSCRIPTION_COLUMNS.join(' ') },
   {
+    name: 'quorate_table_modes',
+    oid: 12922,
+    columns: serverSetColumns('quorate_get_table_modes').join(' '),
+  },
+  {
     name: 'pg_stat_conflicts',
     oid: 12900,
     columns: serverSetColumns('pg_stat_get_conflicts').join(' '),

@@ -76,6 +76,8 @@ function ofTable(table: TableDescriptor, clusterVersion: number): Found {
     ...columns.map(({ type, missing }) => addedValueFinder(type, clusterVersion)?.(missing)),
     ...(family?.children ?? []).flatMap(({ bound }) => ofBound(family?.key, bound)),
     definitionOf(table)?.columns.length === 0 ? EMPTY_VIEW : undefined,
+    // A storage parameter with the name of a setting was added together with it.
+    ...Object.keys(table.parameters ?? {}).map(ofSetting),
   ];
 }
 

@@ -38,7 +38,7 @@ export const UNTRACKED_COLUMNS: readonly string[] =
 /**
  * Each function's name followed by its result columns, as in PostgreSQL 15. Quorate adds the column `usename` and the
  * functions `pg_stat_get_conflicts`, `pg_stat_get_table_upkeep`, `pg_stat_get_database_sizes`,
- * `pg_stat_get_replication_slots`, `pg_stat_get_scans` and `quorate_check_catalog`.
+ * `pg_stat_get_replication_slots`, `pg_stat_get_scans` and those that begin with `quorate_`.
  */
 const SETS = `
 pg_available_extension_versions
@@ -122,6 +122,8 @@ pg_timezone_names
   name:text abbrev:text utc_offset:interval is_dst:bool
 quorate_check_catalog
   datname:name problem:text
+quorate_get_table_modes
+  relid:oid schemaname:name relname:name mode:text reason:text defers_updates:bool
 `;
 
 const COLUMNS: ReadonlyMap<string, readonly string[]> = new Map(

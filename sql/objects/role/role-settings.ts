@@ -4,6 +4,7 @@ import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { ResetVariable, SetVariable } from '../../parser/ast/ast-statement.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import type { RoleSettings, RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
+import { refuseSessionMode } from '../../catalog/tables/concurrency-mode.ts';
 
 /**
  * Size limit for the settings of one role, database or pair of both. All settings are stored in the single roles
@@ -19,6 +20,7 @@ export function changedSettings(
   place: SettingsScope,
   change: SetVariable | ResetVariable,
 ): RolesDescriptor {
+  if (place.role !== 0 || !place.isOfDatabase) refuseSessionMode(change.name ?? '');
   const before = settingsAt(roles, place);
   const values = changedValues(editor, before, change);
   const bytes = bytesOf(values);

@@ -5,6 +5,7 @@ import { SqlError, invalidParameterValue } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { RoutineOption } from '../../parser/ast/ast-routine.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
+import { refuseSessionMode } from '../../catalog/tables/concurrency-mode.ts';
 
 const PROCEDURE_OPTIONS: ReadonlySet<RoutineOption['kind']> = new Set([
   'as',
@@ -92,6 +93,7 @@ function withSetting(
   name: string,
   value: string | undefined,
 ): Partial<RoutineDescriptor> {
+  refuseSessionMode(name);
   const others = settings.filter(([other]) => other !== name);
   return { settings: value === undefined ? others : [...others, [name, value]] };
 }

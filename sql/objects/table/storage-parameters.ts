@@ -1,7 +1,7 @@
 /**
  * Storage parameters: the WITH (...) clause of tables and indexes. Names and values are validated as in PostgreSQL, and
  * appear in the system catalogs. There are no heap pages, so the only table parameters with an effect are those that
- * control automatic ANALYZE, the number of replicas and fencing.
+ * control automatic ANALYZE, the number of replicas, fencing and the concurrency mode.
  */
 import { SqlError, notSupported, invalidParameterValue } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
@@ -10,9 +10,10 @@ import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { FENCED_BY, LOCK_NAME_BYTES_MAX } from '../../catalog/tables/fenced-by.ts';
 import type { IndexMethod, OperatorClass } from '../../catalog/tables/operator-classes.ts';
 import { booleanOf } from '../../catalog/tables/view-options.ts';
+import { CONCURRENCY_MODE, MODE_VALUES } from '../../catalog/tables/concurrency-mode.ts';
 
 interface Kind {
-  readonly type: 'boolean' | 'integer' | 'real' | 'cleanup' | 'replicas' | 'lock name';
+  readonly type: 'boolean' | 'integer' | 'real' | 'cleanup' | 'replicas' | 'lock name' | 'mode';
   readonly min?: number;
   readonly max?: number;
 }
@@ -51,6 +52,7 @@ const TABLE: ReadonlyMap<string, Kind> = new Map([
   ['parallel_workers', within(0, 1024)],
   ['user_catalog_table', BOOLEAN],
   ['replicas', REPLICAS],
+  [CONCURRENCY_MODE, { type: 'mode' }],
   [FENCED_BY, { type: 'lock name' }],
 ]);
 const FILLFACTOR = ['fillfactor', within(10, 100)] as const;
@@ -208,6 +210,13 @@ function checkLockParameter(name: string, value = ''): void {
 }
 
 function checkValue(name: string, { type, min = 0, max = 0 }: Kind, value: string): void {
+  if (type === 'mode') {
+    if (MODE_VALUES.includes(value.toLowerCase())) return;
+    const message = `invalid value for enum option "${name}": ${value}`;
+    throw new SqlError(SQLSTATE.INVALID_PARAMETER_VALUE, message, {
+      detail: `Valid values are ${MODE_VALUES.join(', ')}.`,
+    });
+  }
   if (type === 'replicas') {
     if (['3', '5', '7'].includes(value)) return;
     const message = `invalid value for option "${name}": ${value}`;

@@ -36,6 +36,7 @@ import type { Steps } from '../../../base/steps.ts';
 import { newestIn } from '../../catalog/store/catalog-reads.ts';
 import { hidePasswords, mayContainPassword } from '../../../base/hide-passwords.ts';
 import { shortenStatement } from '../../../base/shorten-statement.ts';
+import { modeSetting } from '../../catalog/tables/concurrency-mode.ts';
 
 /** The most tables that a message lists if the invalidated read is not known. */
 const TABLES_MAX = 5;
@@ -51,6 +52,9 @@ const ADVICE = {
     'A statement locks only the rows that it finds. To make inserts wait too, let every writer lock a common parent row first.',
   table:
     "An index that matches the statement's condition would let it read fewer rows. If it needs all rows, use LOCK TABLE first.",
+  mode: "To make transactions take turns, set concurrency_mode = 'serial' for the database or its tables.",
+  lostTurn:
+    "With concurrency_mode = 'serial', a block loses its turn if it is idle for longer than reservation_timeout.",
   sequence: 'Change a sequence in a short transaction, or while it is not in use.',
   catalog: 'Run schema changes one at a time.',
 } as const;
@@ -90,11 +94,15 @@ export function explainConflict(
   else if (replay !== undefined && replay.statement !== reader) {
     lines.push(`A replay gave a different result for: ${shownText(ctx, replay.statement)}`);
   }
+  const isOfSchema =
+    cause instanceof SchemaMismatch || advice === ADVICE.catalog || advice === ADVICE.sequence;
+  const isSerial = table !== undefined && modeSetting(table, ctx.roles) === 'serial';
+  const modeAdvice = !isOfSchema && (isSerial ? ADVICE.lostTurn : ADVICE.mode);
   return failure.with({
     schema: table?.schema,
     table: table?.name,
     detail: lines.join('\n'),
-    hint: advice === undefined ? RETRY_HINT : `${advice} ${RETRY_HINT}`,
+    hint: [advice, modeAdvice, RETRY_HINT].filter(Boolean).join(' '),
   });
 }
 

@@ -38,6 +38,7 @@ interface AdvisedSession extends RunningSession {
   readonly clientPrivileges: RolePrivileges | undefined;
   readonly settings: Settings;
   readonly isRunning: boolean;
+  readonly turn: { readonly isWanted: boolean };
   readonly block:
     | {
         readonly isExplicit: boolean;
@@ -136,8 +137,8 @@ export class StatementAdvisor implements PlanAwareAdvisor {
   }
 
   noteStart(tableId: number): Promise<void> | undefined {
-    if (!this.#mayWait(tableId)) return undefined;
     const ctx = this.#ctx;
+    if (!this.#mayWait(tableId) || ctx.turn.isWanted) return undefined;
     if (this.#ownFingerprint().isLocking || ctx.block?.isReadOnly !== false) return undefined;
     if (this.adviceFor(tableId)?.mode === 'exclusive') return undefined;
     const { reservationTimeoutMs } = ctx.settings.config;

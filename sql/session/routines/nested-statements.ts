@@ -31,6 +31,7 @@ import type { ExecutionContext } from '../run/execution.ts';
 import { trackNested } from '../stats/nested-tracking.ts';
 import { tryNewerSnapshot, wantsNewerSnapshot } from '../run/newer-snapshot.ts';
 import { programFrame } from '../../plan/frame.ts';
+import { applyModes, takePlanTurn } from '../conflicts/table-modes.ts';
 
 /** What a statement needs to know about the routine that runs it. */
 export interface Caller {
@@ -89,6 +90,7 @@ function* attempt(
   // A query whose command is a function's name changes data only through that function.
   const isChange = !plan.isReadOnly && !plan.command.endsWith('()');
   if (isChange && !how.isVolatile) throw notVolatile(plan.command);
+  if (applyModes(ctx, plan)) yield* takePlanTurn(ctx, plan);
   if (plan.parents.length > 0) yield* wait(shareParents(ctx, plan));
   const isOff = ctx.settings.config.rowPrograms === 'off';
   try {

@@ -33,7 +33,7 @@ export function wantsNewerSnapshot({ block, settings }: BlockContext): boolean {
   return level !== 'repeatable read' && level !== 'serializable';
 }
 
-function canAdvance(block: TransactionBlock): boolean {
+export function canAdvance(block: TransactionBlock): boolean {
   const isPinned = (block.asOf ?? block.exported) !== undefined;
   return !isPinned && block.txn.snapshotTs !== undefined;
 }

@@ -18,6 +18,7 @@ import { KvError } from '../../../base/kv/kv-errors.ts';
 import { OutdatedDraws } from '../conflicts/draw-order.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import { applyModes, takePlanTurn } from '../conflicts/table-modes.ts';
 
 export interface Opening {
   readonly parameters: readonly Datum[];
@@ -69,6 +70,7 @@ function* open(ctx: SessionContext, plan: Plan, opening: Opening): Steps<RowStre
     reads,
     isOneOfMany = isPartOfLoad(ctx.block, plan),
   } = opening;
+  if (applyModes(ctx, plan)) yield* takePlanTurn(ctx, plan);
   if (plan.parents.length > 0) yield* wait(shareParents(ctx, plan));
   for (const routine of plan.inlined) yield* ctx.routines.checkSchemaFence(routine);
   const evalContext = new SessionEvalContext(ctx);

@@ -67,6 +67,8 @@ import { expectSequences } from './expected-sequences.ts';
 import { cachedPartitionPlan } from './partition-plans.ts';
 import type { Plan } from '../../plan/statement-planner.ts';
 import { withStandardStrings } from '../../parser/standard-strings.ts';
+import { takeTurn } from '../conflicts/table-modes.ts';
+import { databaseMode } from '../../catalog/tables/concurrency-mode.ts';
 
 /** The only statement of a Query message, unparsed. It differs from an earlier row program only in its literals. */
 interface KnownText {
@@ -199,6 +201,7 @@ export class StatementLifecycle {
     const timer = this.#timeout.start(job);
     if (traits.isTracked) beginTracking(ctx, job);
     try {
+      if (traits.dataStatement === undefined && startsTurn(ctx, traits)) yield* takeTurn(ctx, []);
       if (!traits.keepsBlockFresh && !traits.isAllowedInFailedBlock && wantsNewerSnapshot(ctx))
         yield* tryNewerSnapshot(must(ctx.block));
       // An autocommit statement is normally retried instead of replayed, so it is not recorded.
@@ -351,6 +354,12 @@ export class StatementLifecycle {
     this.#evalContext.beginStatement();
     return this.#evalContext;
   }
+}
+
+/** In a serial database, a block takes its turn before a statement such as TRUNCATE can lock anything. */
+function startsTurn(ctx: SessionState, traits: StatementTraits): boolean {
+  if (traits.keepsBlockFresh || traits.isAllowedInFailedBlock) return false;
+  return ctx.block?.isExplicit === true && databaseMode(ctx.roles) === 'serial';
 }
 
 function parametersOf(

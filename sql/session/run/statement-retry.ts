@@ -33,6 +33,7 @@ type RetryContext = RewindableSession &
     | 'signal'
     | 'statement'
     | 'time'
+    | 'turn'
   > & { readonly shared: ConflictRecords };
 
 const RETRIES_MAX = 10;
@@ -52,6 +53,7 @@ export class RetryUnit {
   readonly #block: TransactionBlock | undefined;
   /** The modes and savepoints that `#block` had when the unit began. A failed attempt does not keep them. */
   readonly #start: BlockStart | undefined;
+  /** On a clock that stands still while the session waits for a turn. */
   #startMs: number;
   #retries = 0;
   #faultRetries = 0;
@@ -62,7 +64,7 @@ export class RetryUnit {
     this.#mark = markSession(ctx);
     this.#block = ctx.block;
     this.#start = ctx.block?.start();
-    this.#startMs = ctx.shared.env.clock.monotonicMs();
+    this.#startMs = ctx.shared.env.clock.monotonicMs() - ctx.turn.waitedMs;
   }
 
   canRetry(error: unknown, sink: ResultSink): boolean {
@@ -74,7 +76,8 @@ export class RetryUnit {
   }
 
   #isWithinLimits(): boolean {
-    const elapsedMs = this.#ctx.shared.env.clock.monotonicMs() - this.#startMs;
+    const elapsedMs =
+      this.#ctx.shared.env.clock.monotonicMs() - this.#ctx.turn.waitedMs - this.#startMs;
     return this.#retries < RETRIES_MAX && elapsedMs < RETRY_MS;
   }
 
@@ -88,7 +91,7 @@ export class RetryUnit {
     }
     const pauseMs = ++this.#faultRetries * FAULT_PAUSE_MS;
     // The time that the fault has cost must not prevent a retry after a later conflict.
-    this.#startMs = clock.monotonicMs() + pauseMs;
+    this.#startMs = clock.monotonicMs() - this.#ctx.turn.waitedMs + pauseMs;
     return untilAborted(
       new Promise((resolve) => scheduler.after(pauseMs, resolve)),
       this.#ctx.signal,
@@ -104,6 +107,8 @@ export class RetryUnit {
     sink.discardResults();
     const failed = ctx.block;
     failed?.rollback();
+    // After a deadlock, the turn may be what the other transaction waits for.
+    if (!isSerializationFailure(error)) ctx.turn.end();
     rewindSession(ctx, this.#mark);
     const now = ctx.time.renew();
     ctx.contention.noteConflict();

@@ -12,9 +12,17 @@ import { UTF8 } from '../../types/text/encoding.ts';
 import type { SessionContext, PrivilegeContext, SessionWith } from '../state/session-context.ts';
 import { wantsNewerSnapshot } from './newer-snapshot.ts';
 import { WRITE_BYTES_MAX } from '../../programs/row-effects.ts';
+import { applyModes } from '../conflicts/table-modes.ts';
 
 export type RouteContext = SessionWith<
-  'block' | 'recorder' | 'roles' | 'routines' | 'settings' | 'temporary' | 'shared.leaderRuns'
+  | 'block'
+  | 'recorder'
+  | 'roles'
+  | 'routines'
+  | 'settings'
+  | 'temporary'
+  | 'shared.kv'
+  | 'shared.leaderRuns'
 >;
 
 /** The routes of a row program. */
@@ -66,6 +74,8 @@ export function rowRouteOf(
   const { block, settings, shared } = ctx;
   const { isDefaultReadOnly, encoding, rowPrograms, txnMaxBytes } = settings.config;
   if (program === undefined || rowPrograms === 'off') return undefined;
+  // Only the operators wait for a turn.
+  if (applyModes(ctx, plan)) return undefined;
   const write = program.kind === 'change' ? program : undefined;
   if (write?.hasTriggers === true && !mayFireAtLeader(ctx)) return undefined;
   if (block === undefined) {

@@ -24,6 +24,7 @@ import { parseDateStyle, parseTimeZone } from './time-settings.ts';
 import { LANGUAGE_SETTINGS } from './language-settings.ts';
 import { SEARCH_SETTINGS } from './search-settings.ts';
 import { VECTOR_SETTINGS } from './vector-settings.ts';
+import { CONCURRENCY_MODE, MODE_VALUES } from '../../catalog/tables/concurrency-mode.ts';
 
 /** Message levels, from least to most severe. */
 export const MESSAGE_LEVELS: readonly string[] = [
@@ -81,6 +82,7 @@ const DEFINITIONS: readonly SettingDefinition[] = [
   milliseconds('transaction_timeout'),
   milliseconds('lock_timeout'),
   bool('backdate_commits', 'on'),
+  enumerated(CONCURRENCY_MODE, 'auto', MODE_VALUES),
   bool('read_reservations', 'on'),
   milliseconds('reservation_timeout', '1s'),
   milliseconds('idle_in_transaction_session_timeout'),

@@ -50,10 +50,12 @@ export const SETTING_DESCRIPTIONS: Readonly<Record<string, string>> = {
   'plpgsql.print_strict_params': 'Whether errors of INTO STRICT show the parameters of the query.',
   'plpgsql.variable_conflict':
     'How PL/pgSQL resolves a name that matches both a variable and a column.',
+  concurrency_mode:
+    'How the transactions of a database wait for each other. Only ALTER DATABASE sets it, and a table can override it.',
   read_reservations:
     'Whether reads in a transaction block take reservations and wait for them, where the cluster has learned that this avoids conflicts.',
   reservation_timeout:
-    'How long the holder of a reservation may be idle while other transactions wait for it. 0 disables reservations.',
+    'How long the holder of a reservation or a turn may be idle while other transactions wait for it. 0 disables reservations.',
   role: 'Role whose privileges the session uses, as set by SET ROLE.',
   row_security:
     'Whether queries apply row security policies. If off, a query to which a policy would apply fails.',

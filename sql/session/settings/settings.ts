@@ -28,6 +28,7 @@ import { TEMPORARY_SCHEMA } from '../../catalog/temporary/temporary-ids.ts';
 import { parseSearchPath } from '../../parser/names/search-path.ts';
 import { SessionMemory } from '../state/session-memory.ts';
 import type { DatabaseLocale } from '../../catalog/roles/roles-descriptor.ts';
+import { CONCURRENCY_MODE, refuseSessionMode } from '../../catalog/tables/concurrency-mode.ts';
 
 type Values = ReadonlyMap<string, string>;
 
@@ -142,6 +143,7 @@ export class Settings {
   >();
   /** Returns the locale of the session's database. */
   locale: () => DatabaseLocale | undefined = () => undefined;
+  concurrencyMode: () => string = () => 'auto';
   /** Called whenever a reported setting changes. */
   onReported: (name: string, value: string) => void = () => undefined;
 
@@ -165,6 +167,7 @@ export class Settings {
   setDefaults(parameters: ReadonlyMap<string, string>, kept: Values = new Map()): void {
     const defaults = new Map<string, string>([['session_authorization', this.#login]]);
     for (const [name, text] of kept) {
+      if (name === CONCURRENCY_MODE) continue;
       try {
         defaults.set(name.toLowerCase(), this.#parse(name, text));
       } catch (error) {
@@ -189,6 +192,7 @@ export class Settings {
     if (key === 'server_version_num') return `${this.show(VERSION_SETTING)}0000`;
     if (key === 'lc_collate') return this.locale()?.collate ?? 'C';
     if (key === 'lc_ctype') return this.locale()?.ctype ?? 'C';
+    if (key === CONCURRENCY_MODE) return this.concurrencyMode();
     if (key === 'role_oid') return String(this.config.user.oid);
     const own = this.#current.get(key) ?? this.#defaults.get(key) ?? this.#serverValues.get(key);
     if (own !== undefined) return own;
@@ -392,7 +396,7 @@ export class Settings {
 
   /** Validates a value that is stored for a role, a database or a routine, without applying it. */
   check(name: string, text: string | undefined): void {
-    this.#requireSetPrivilege(name);
+    if (name !== CONCURRENCY_MODE) this.#requireSetPrivilege(name);
     const value = this.#parse(name, text);
     // A default would also apply to pg_dump, which would misread the literals in deparsed definitions.
     if (value === 'off' && name.toLowerCase() === 'standard_conforming_strings') {
@@ -441,6 +445,7 @@ export class Settings {
   }
 
   #requireSetPrivilege(name: string, user?: CurrentUser): void {
+    refuseSessionMode(name);
     if (this.#definer !== undefined && isUserSetting(name.toLowerCase())) {
       throw denied(`cannot set parameter "${name}" within security-definer function`);
     }

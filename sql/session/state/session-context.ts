@@ -48,6 +48,7 @@ import type { Effects } from './effects.ts';
 import type { RewindableSession, SessionMark } from './session-mark.ts';
 import type { SessionRandom } from './session-random.ts';
 import type { SessionReplication } from '../node/features.ts';
+import type { Turn } from '../conflicts/turns.ts';
 
 export interface NewBlock {
   /** Overrides the setting `txn_max_bytes`. */
@@ -141,6 +142,7 @@ export interface SessionContext {
   readonly query: string;
   /** The client's statement that is running, or that ran last. A new transaction attributes its first reads to it. */
   readonly statement: BlockStatement | undefined;
+  readonly turn: Turn;
   readonly tracker: StatementTracker;
   /** Counts the rows that the statement reads. Undefined if it is not tracked, and while earlier ones are replayed. */
   readonly tally: ScanTally | undefined;
@@ -221,6 +223,7 @@ type Unobservable =
   | 'keptMemory'
   | 'kept'
   | 'contention'
+  | 'turn'
   | 'tracker'
   | 'tally'
   | 'slice'

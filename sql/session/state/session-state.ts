@@ -72,6 +72,8 @@ import { Effects } from './effects.ts';
 import { SessionRandom } from './session-random.ts';
 import type { SessionReplication } from '../node/features.ts';
 import { localeOfDatabase } from '../../catalog/roles/database-locale.ts';
+import { Turn } from '../conflicts/turns.ts';
+import { databaseMode } from '../../catalog/tables/concurrency-mode.ts';
 
 /** Maps severities to their level in `client_min_messages`, where the names differ. INFO is always sent. */
 const LEVELS: Partial<Record<Notice['severity'], string>> = { INFO: 'error', DEBUG: 'debug1' };
@@ -118,6 +120,7 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
   readonly random = new SessionRandom();
   readonly inputEnd = new Cancellation();
   readonly contention = new ContentionRecord();
+  readonly turn: Turn = new Turn(this);
   readonly openSystemRows = (reads: RowSource | undefined): RowSource =>
     openSystemRows(this, reads);
   readonly openObjects: SessionContext['openObjects'] = {
@@ -184,6 +187,7 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
     this.portals = new SessionPortals(this.keptMemory);
     this.settings = new Settings(options.user, serverSettings, user, this.keptMemory);
     this.settings.locale = () => localeOfDatabase(this.roles);
+    this.settings.concurrencyMode = () => databaseMode(this.roles);
     this.settings.onReported = (name, value) => {
       this.effects.noteMessage();
       this.sink?.parameter(name, value);
@@ -321,6 +325,7 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
   leaveBlock(reason: 'ended' | 'retry'): void {
     this.block = undefined;
     if (reason !== 'ended') return;
+    if (this.turn.isWanted) this.turn.end();
     this.#ctids?.endTransaction();
     this.onTransactionEnd?.();
   }

@@ -58,6 +58,7 @@ import { requireExecutePrivilege, routineIdsOf } from '../../routines/execute-ch
 import type { ExecutionContext } from '../run/execution.ts';
 import { checkOutdatedDefaults } from '../run/outdated-defaults.ts';
 import { insertUsesOf } from '../../plan/column-uses.ts';
+import { applyModes, takePlanTurn, takeTurn } from '../conflicts/table-modes.ts';
 
 interface CopyCall {
   readonly job: Job;
@@ -213,6 +214,7 @@ function* copyIn(
     const message = 'COPY FROM not supported with row-level security';
     throw notSupported(message, 'Use INSERT statements instead.');
   }
+  yield* takeTurn(ctx, tablesOf(into));
   const hasMarker = statement.options.default !== undefined;
   yield* requireExecuteOnInsert(ctx, into, hasMarker ? [] : ordinals, evalContext.userPrivileges);
   // The parsers of COPY cannot wait for the catalog, which a value such as a `regrole` needs.
@@ -390,6 +392,7 @@ function* copySource(
       const hint = 'Try the COPY (SELECT ...) TO variant.';
       throw new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, message, { hint });
     }
+    if (ctx.block?.isExplicit === true) yield* takeTurn(ctx, [table]);
     const names = ordinals.map((ordinal) => table.columns[ordinal]?.name ?? '');
     // Use a query, because a plain table scan neither applies policies nor looks up the names of `reg*` values.
     if (isFilteredForSession(ctx, table) || table.columns.some(({ type }) => isReg(type))) {
@@ -408,6 +411,7 @@ function* copySource(
     throw notSupported('COPY query must have a RETURNING clause');
   }
   const { columns } = plan;
+  if (applyModes(ctx, plan)) yield* takePlanTurn(ctx, plan);
   if (plan.asksForNames) yield* evalContext.findObjects();
   const memory = ctx.keptMemory.forStatement();
   let rows: Operator | undefined;

@@ -23,6 +23,7 @@ import { hasParentLock } from '../../catalog/partitions/partition-groups.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
 import { isTemporary } from '../../catalog/temporary/temporary-ids.ts';
 import { guardTableDump } from '../catalog/dump-guards.ts';
+import { takeTurn, type TurnContext } from '../conflicts/table-modes.ts';
 
 /** Maps PostgreSQL's lock modes to lock strengths. Statements that change rows hold `share`. */
 const STRENGTHS: Readonly<Record<string, LockStrength>> = {
@@ -37,7 +38,7 @@ const STRENGTHS: Readonly<Record<string, LockStrength>> = {
 };
 
 export function* lockTables(
-  ctx: CatalogContext & Pick<SessionContext, 'routines'>,
+  ctx: CatalogContext & TurnContext & Pick<SessionContext, 'routines'>,
   statement: LockTable,
 ): Steps<string> {
   const block = requireTransactionBlock(ctx, 'LOCK TABLE');
@@ -55,6 +56,7 @@ export function* lockTables(
     requireLockPrivilege(ctx, table, statement.mode);
     if (isSystemRelation(table)) continue;
     guardTableDump(ctx.settings, table);
+    if (how.wait === 'block') yield* takeTurn(ctx, [table]);
     try {
       // The set grows during the loop, as child tables are found.
       const ids = new Set([table.id]);

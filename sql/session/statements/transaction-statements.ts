@@ -241,8 +241,10 @@ export function* commitBlock(ctx: SessionContext): Steps<void> {
   const { block } = ctx;
   if (block === undefined) return;
   // A borrowed value counts as drawn before the snapshot, so scans that TXN-27 checks would need a round trip instead.
-  block.sequences?.beforeCommit(() => !block.drawOrder.checksScans);
+  block.sequences?.beforeCommit(() => !block.drawOrder.checksScans && !ctx.turn.isWanted);
   try {
+    // A block that has lost its turn must not invalidate the reads of the present holder.
+    if (ctx.turn.isWanted && block.txn.hasWrites) yield* wait(ctx.turn.take([]));
     while (!(yield* tryCommit(ctx, block)));
   } catch (error) {
     yield* rollBackAndWait(ctx);

@@ -48,8 +48,12 @@ interface LockingSession {
   readonly settings: Settings;
   readonly signal: AbortSignal;
   readonly effects: Effects;
+  readonly turn: { end(): void };
   readonly block:
-    | { hasNewAdvisoryLock: boolean; readonly txn: Pick<SessionTxn, 'snapshotTs' | 'confirmLocks'> }
+    | {
+        hasNewAdvisoryLock: boolean;
+        readonly txn: Pick<SessionTxn, 'snapshotTs' | 'confirmLocks' | 'hasUsedTables'>;
+      }
     | undefined;
   warn(sqlState: SqlState, message: string): void;
 }
@@ -204,6 +208,8 @@ export class AdvisoryLocks implements AdvisoryHooks {
 
   *#acquire(taken: Taken, scope: Scope, isTry: boolean): Steps<boolean> {
     const ctx = this.#ctx;
+    // The lock's owner may need further turns before it unlocks.
+    if (scope === 'session' && ctx.block?.txn.hasUsedTables === false) ctx.turn.end();
     // Wait for pending releases first. Otherwise the request could conflict with a lock that this session has just
     // released.
     yield* wait(this.#pendingReleases);

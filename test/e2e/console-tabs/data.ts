@@ -63,7 +63,9 @@ export function testDataTab(shared: () => SharedConsole): void {
 
     const orders = await find('orders');
     await orders.getByText('1,234').waitFor();
+    expect(await cell(orders, 'mode')).toBe('locking');
     await tab.press('Details', orders);
+    await tables().getByText('too few recent writers').waitFor();
     const used = tab.page.locator('.details tr', { hasText: 'orders_buyer' });
     expect(await cell(used, 'definition')).toBe(
       'CREATE INDEX orders_buyer ON public.orders USING btree (buyer)',

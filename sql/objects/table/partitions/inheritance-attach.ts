@@ -25,6 +25,7 @@ import { isSameIndex } from './partition-parts.ts';
 import type { SchemaEditor } from '../../../ddl/schema-editor.ts';
 import { checkTriggersAllowParent } from '../../trigger/trigger-rules.ts';
 import { noteAttached } from './likely-partitions.ts';
+import { inheritMode } from './inheritance-modes.ts';
 
 export function* applyInheritanceAction(
   editor: SchemaEditor,
@@ -81,6 +82,7 @@ function* attach(
   yield* link(editor, parent.id, child.id, bound);
   yield* noteAttached(editor, child, parent, bound);
   yield* fenceNewChild(editor, parent, child.id);
+  yield* inheritMode(editor, parent, child.id);
 }
 
 function* rejectInheritanceCycle(
@@ -168,6 +170,7 @@ function* inherit(
   checkTriggersAllowParent(child, 'an inheritance child');
   yield* link(editor, parent.id, child.id);
   yield* fenceNewChild(editor, parent, child.id);
+  yield* inheritMode(editor, parent, child.id);
 }
 
 function* indexNamed(editor: SchemaEditor, name: QualifiedName): Steps<IndexOf> {

@@ -39,6 +39,7 @@ import { groupOfPartition, likelyGroupOf } from './likely-partitions.ts';
 import { boundOf, evaluateBound, partitionKeyOf } from './partition-bounds.ts';
 import type { SchemaEditor } from '../../../ddl/schema-editor.ts';
 import { isSameCollation } from '../../../types/text/collation.ts';
+import { inheritMode } from './inheritance-modes.ts';
 
 export function* createTableWithInheritance(
   editor: SchemaEditor,
@@ -87,6 +88,7 @@ export function* createTableWithInheritance(
       partitionOf && (yield* boundOf({ editor, parent, name, spec: partitionOf.bound }, evaluated));
     yield* link(editor, id, table.id, bound);
     yield* fenceNewChild(editor, parent, table.id);
+    yield* inheritMode(editor, parent, table.id);
   }
 }
 

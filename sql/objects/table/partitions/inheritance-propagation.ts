@@ -33,6 +33,7 @@ import { propagateForeignKeys, propagateIndexes } from './partition-parts.ts';
 import type { SchemaEditor } from '../../../ddl/schema-editor.ts';
 import { propagateTriggers } from '../../trigger/partition-triggers.ts';
 import { isBroken } from '../../../../base/sim-hooks/mutant.ts';
+import { propagateMode } from './inheritance-modes.ts';
 
 export function* propagateToChildren(editor: SchemaEditor): Steps<void> {
   const { catalog, unsettled } = editor.ports;
@@ -48,6 +49,7 @@ export function* propagateToChildren(editor: SchemaEditor): Steps<void> {
         checkInheritedPartsKept(parent, before, table);
     }
     yield* propagateFencedBy(editor, table, before);
+    yield* propagateMode(editor, table, before);
     for (const child of affectedChildren(table, before))
       yield* propagateToChild(editor, table, child, unverified);
   }

@@ -57,6 +57,8 @@ export interface TableSummary extends Placement {
   readonly bytes?: Amount | undefined;
   readonly indexBytes?: Amount | undefined;
   readonly sequentialScans: number;
+  /** As in `quorate_table_modes`. */
+  readonly concurrency: { readonly mode: string; readonly reason: string };
 }
 
 /** The numbers of a partitioned table's index are the sums of the partitions' indexes. */

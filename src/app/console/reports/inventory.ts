@@ -66,6 +66,7 @@ export class Inventory {
       parent: this.#byId.get(table.family?.places?.[0]?.parentId ?? 0)?.name,
       rows: isHidden ? undefined : this.#amountOf(primaries, 'rows'),
       isHidden,
+      concurrency: this.#database.modeOf(table),
       bytes: this.#amountOf([...primaries, ...indexes], 'bytes'),
       indexBytes: this.#amountOf(indexes, 'bytes'),
       sequentialScans: leaves.reduce((sum, { id }) => sum + (this.#scans.get(id)?.scans ?? 0), 0),

@@ -6,11 +6,15 @@ import { FIRST_OBJECT_ID } from '../../../../sql/catalog/store/catalog-keys.ts';
 import type { DatabaseTables, TableDirectory } from '../../../../sql/monitoring/table-directory.ts';
 import type { ReportPorts } from './report.ts';
 import type { Viewer } from './viewer.ts';
+import type { ExplainedMode } from '../../../../base/contention/contention-policy.ts';
+import type { TableDescriptor } from '../../../../sql/catalog/descriptors.ts';
+import { explainMode } from '../../../../sql/catalog/tables/concurrency-mode.ts';
 
 export interface VisibleDatabase extends DatabaseTables {
   readonly privileges: RolePrivileges;
   /** True for the database of the viewer's session. */
   readonly isOwn: boolean;
+  readonly modeOf: (table: TableDescriptor) => ExplainedMode;
 }
 
 export async function visibleDatabases(
@@ -34,9 +38,13 @@ export async function visibleDatabases(
       const isOpen = allowsConnections || privileges.isSuperuser;
       return !isEmptyTemplate && mayConnect && isOpen && isAdmitted(name);
     })
-    .map((each) => ({
-      ...each,
-      privileges: privilegesOfRole(rolesIn(roles, each.database.oid), role),
-      isOwn: each === own,
-    }));
+    .map((each): VisibleDatabase => {
+      const ownRoles = rolesIn(roles, each.database.oid);
+      return {
+        ...each,
+        privileges: privilegesOfRole(ownRoles, role),
+        isOwn: each === own,
+        modeOf: (table) => explainMode(table, ownRoles, inspector.automaticMode(table.id)),
+      };
+    });
 }

@@ -30,7 +30,14 @@ export function TableList({ view, database, tables }: Props) {
       items={tables}
       keyOf={({ oid }) => oid}
       sortBy="size"
-      details={({ oid }) => <Indexes view={view} oid={oid} />}
+      details={({ oid, concurrency }) => (
+        <>
+          <p>
+            The concurrency mode is {concurrency.mode}: {concurrency.reason}.
+          </p>
+          <Indexes view={view} oid={oid} />
+        </>
+      )}
       fields={[
         {
           name: 'table',
@@ -48,6 +55,11 @@ export function TableList({ view, database, tables }: Props) {
         amountField('in indexes', ({ indexBytes }) => indexBytes, formatBytes),
         { name: 'full scans', amount: (table) => table.sequentialScans, format: formatNumber },
         ...placementFields(),
+        {
+          name: 'mode',
+          text: ({ concurrency }) => concurrency.mode,
+          show: ({ concurrency }) => <span title={concurrency.reason}>{concurrency.mode}</span>,
+        },
       ]}
     />
   );
