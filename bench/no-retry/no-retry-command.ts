@@ -23,6 +23,7 @@ import { formatPattern } from './report.ts';
 import { splitTables } from './split-tables.ts';
 import { runningCluster } from '../driver/running-cluster.ts';
 import { didYouMean } from '../../base/similar-words.ts';
+import { MODE_VALUES } from '../../sql/catalog/tables/concurrency-mode.ts';
 
 const CLIENTS_MAX = 250;
 
@@ -31,6 +32,8 @@ export async function runNoRetryCommand(flags: NoRetryFlags): Promise<number> {
   const counts = flags.clients?.split(',').map(clientCountOf);
   const { without = 'none', simulate: seed } = flags;
   const settings = settingsOf({ 'contention-off': without });
+  if (!MODE_VALUES.includes(flags.mode ?? 'auto'))
+    throw new QuorateError('config', `--mode must be one of ${MODE_VALUES.join(', ')}`);
   const isRunning = flags.url !== undefined || flags.data !== undefined;
   if (isRunning && (flags.without !== undefined || seed !== undefined)) {
     throw new QuorateError(
@@ -76,9 +79,14 @@ export async function runNoRetryCommand(flags: NoRetryFlags): Promise<number> {
       for (const [level, peer] of peers)
         postgres.set(
           level,
-          await measurePattern(databaseOf(peer), pattern, clients, { ...flags, split: false }),
+          await measurePattern(databaseOf(peer), pattern, clients, {
+            ...flags,
+            split: false,
+            mode: undefined,
+          }),
         );
-      process.stdout.write(`${formatPattern({ pattern, quorate, postgres })}\n`);
+      const judged = flags.mode === 'serial' ? { ...pattern, failureTarget: 0 } : pattern;
+      process.stdout.write(`${formatPattern({ pattern: judged, quorate, postgres })}\n`);
       if (quorate.some(({ isInvariantTrue }) => !isInvariantTrue)) exitCode = 1;
     }
     return exitCode;
@@ -118,7 +126,7 @@ async function measurePattern(
   try {
     const admin = must(connections[0]).sql;
     const run = new PatternRun(pattern, admin);
-    await run.load();
+    await run.load(flags.mode);
     if (flags.split) await splitTables(database, admin);
     const phases: Phase[] = [];
     for (const clients of [...counts.slice(0, 1), ...counts]) {

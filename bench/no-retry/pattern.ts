@@ -54,10 +54,17 @@ export class PatternRun {
     this.#admin = admin;
   }
 
-  async load(): Promise<void> {
+  /** `mode` is the `concurrency_mode` of the tables. */
+  async load(mode?: string): Promise<void> {
     await this.drop();
     await this.#admin(`CREATE SCHEMA ${SCHEMA}; SET search_path = ${SCHEMA}`);
     await this.#admin(this.#pattern.setup);
+    if (mode === undefined) return;
+    const tables = await this.#admin(
+      `SELECT quote_ident(tablename) FROM pg_tables WHERE schemaname = '${SCHEMA}'`,
+    );
+    for (const [table] of tables)
+      await this.#admin(`ALTER TABLE ${String(table)} SET (concurrency_mode = ${mode})`);
   }
 
   async drop(): Promise<void> {

@@ -359,6 +359,12 @@ const NO_RETRY_FLAGS = {
     value: 'name,...',
     description: 'Mechanisms to switch off, as for `quorate start --contention-off`.',
   },
+  mode: {
+    value: 'name',
+    description:
+      "The `concurrency_mode` of Quorate's tables. With `serial`, any failure misses the target.",
+    shownDefault: 'auto',
+  },
   split: {
     description: "Split each of Quorate's tables in two, and spread the leaders over the nodes.",
   },
