@@ -29,7 +29,7 @@ const ADVICE: Partial<Record<SqlState | '08001', Advice>> = {
     'Run the transaction again with a new id.',
   ],
   '40001': [
-    'The transaction conflicted with another transaction or a schema change, or was aborted by [a leader change or a timeout](../guide/transactions-and-retries.md#aborts-without-a-conflict). It changed nothing.',
+    'The transaction conflicted with another transaction or a schema change, or was aborted by [a leader change or a timeout](transactions.md#aborts-without-a-conflict). It changed nothing.',
     '[Retry](../guide/transactions-and-retries.md#the-retry-loop) from `BEGIN`.',
   ],
   '40003': [
