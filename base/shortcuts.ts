@@ -4,7 +4,7 @@
  * tests and benchmarks can compare both ways. The nodes of a cluster need not agree.
  */
 export const SHORTCUTS = [
-  /** One round takes the snapshot, and lets the gateway's replicas serve the reads (TXN-29 to TXN-31, TXN-39). */
+  /** One round takes the snapshot, and lets the gateway's replicas serve the reads (TXN-29, TXN-31). */
   'opening-round',
   /** A gateway with a replica learns of a commit before the leader does (TXN-32). */
   'early-reply',
@@ -14,7 +14,7 @@ export const SHORTCUTS = [
   'overlapping-rounds',
   /** The acceptors send their clocks straight to the leader of a commit without a snapshot (CLOCK-7). */
   'relayed-gather',
-  /** A write gathers only for latest reads of its own keys that no other gather has covered (TXN-33). */
+  /** A write gathers only for latest reads of its own keys that no other gather has covered (TXN-5). */
   'covered-reads',
   /** A node of a large cluster pings only a few neighbors, and routes by gossiped hints (NODE-2, LEASE-7). */
   'gossip',
@@ -22,7 +22,7 @@ export const SHORTCUTS = [
   'batched-decisions',
   /** A range does not vote on a commit that only reads tables which it has promised not to write (TXN-38). */
   'read-leases',
-  /** An autocommit statement leaves its uniqueness and foreign key checks to its commit (TXN-35, TXN-36). */
+  /** An autocommit statement leaves its uniqueness and foreign key checks to its commit (TXN-34, TXN-1). */
   'presumed-checks',
   /** A transaction borrows the sequences that it will probably use (TXN-37). */
   'sequence-loans',

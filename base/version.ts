@@ -19,15 +19,4 @@ export const SINCE = {
   rangeCodec: 6,
   /** An older replica would forget the outcome of a participant that votes last (TXN-12). */
   lastVotes: 6,
-  /** An older node answers no opening round, and rejects a read that is sent beside one. */
-  openingRounds: 5,
-  /** Several range requests in one message, several attempts in one `forget`, and no `release` after a decision. */
-  batches: 5,
-  readLeases: 5,
-  /** An older leader cannot decode a prepare with presumed checks. */
-  presumedChecks: 5,
-  /** An older leader cannot decode a commit request that accepts an early reply. */
-  earlyReplies: 5,
-  /** An older leader does not know `tryLock`, or a prepare with optimistic locks. */
-  optimisticLocks: 5,
 } as const;

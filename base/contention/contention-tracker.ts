@@ -106,8 +106,6 @@ export class ContentionTracker {
   openWriters = 0;
   /** How many replies that took a snapshot have reported such a transaction on another node. */
   remoteWriterSightings = 0;
-  /** The Unix time in milliseconds at which another node last announced such a transaction (TXN-40). */
-  announcedMs = 0;
   readonly #env: TrackerEnv;
   readonly #settings: ContentionSettings;
   readonly #tables = new LruCache<number, Table>(SITES_MAX);
@@ -164,21 +162,10 @@ export class ContentionTracker {
     );
   }
 
-  reservesOptimistically(tableId: number): boolean {
-    return (
-      this.locksOptimistically(tableId) &&
-      !has(this.#table(tableId), 'overlap', this.#env.clock.wallMs())
-    );
-  }
-
   /** Returns whether there is no sign that the table's transactions wait for each other. */
   isUncontended(tableId: number): boolean {
     const table = this.#tables.get(tableId);
     return table === undefined || !isContended(table, this.#env.clock.wallMs());
-  }
-
-  noteAnnouncement(): void {
-    this.announcedMs = this.#env.clock.wallMs();
   }
 
   /**
@@ -187,7 +174,7 @@ export class ContentionTracker {
    */
   noteLocking(
     tableId: number,
-    cause: 'overlap' | 'collision' | 'abort' | 'explicit',
+    cause: 'overlap' | 'collision' | 'explicit',
   ): Promise<void> | undefined {
     if (this.isOff('lock-history')) return undefined;
     const table = this.#table(tableId);
@@ -238,7 +225,7 @@ export class ContentionTracker {
     this.#misses.set(key, misses);
   }
 
-  /** Many lock waits defer the table's updates (TXN-17). */
+  /** Many lock waits defer the table's updates (TXN-34). */
   noteLockWait(tableId: number): void {
     const table = this.#table(tableId);
     const now = this.#env.clock.wallMs();

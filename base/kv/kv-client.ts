@@ -437,7 +437,7 @@ export interface KvTxn {
    */
   mayDefer(table: TableFence): boolean;
   /**
-   * Tries to defer a statement, so that it runs at its row's leader as part of the commit (TXN-17). If this returns
+   * Tries to defer a statement, so that it runs at its row's leader as part of the commit (TXN-34). If this returns
    * true, the transaction commits only if the statement changes exactly one row. If it returns false, the caller must
    * run the statement now.
    */
@@ -506,7 +506,7 @@ export interface SessionTxn extends KvTxn {
    */
   pinSnapshot(): MaybePromise<Timestamp>;
   /**
-   * Records that a result depends on the snapshot's timestamp (TXN-41). Advancing the snapshot then fails as if a read
+   * Records that a result depends on the snapshot's timestamp (TXN-13). Advancing the snapshot then fails as if a read
    * had changed. A replay ends the hold, and so does a restart from an earlier mark. The commit is not affected.
    */
   holdSnapshot(): void;
@@ -550,7 +550,7 @@ export interface SessionTxn extends KvTxn {
   tableUses(): readonly TableUse[];
   /**
    * Returns a stable view for reading, which does not see the writes that the transaction makes after this call. It
-   * must see those of deferred statements, so they run first (TXN-17).
+   * must see those of deferred statements, so they run first (TXN-34).
    */
   view(): MaybePromise<KvReads>;
   /** With `isBulk`, the rows stay packed and are stored as an extent even if the transaction is still small. */

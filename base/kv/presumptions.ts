@@ -1,5 +1,5 @@
 /**
- * Presumed checks (TXN-35). The uniqueness and foreign key checks of a statement almost always pass. A statement that
+ * Presumed checks (TXN-34). The uniqueness and foreign key checks of a statement almost always pass. A statement that
  * is a whole transaction may therefore presume that they do, without reading anything. Its commit verifies them.
  */
 import type { FencedKey, LockOptions } from './kv-client.ts';
@@ -19,7 +19,7 @@ export interface Presumptions {
   readonly isEmpty: boolean;
   /** Adds all the checks, or returns false. The caller must then make them in the ordinary way. */
   tryAdd(checks: readonly Presumption[]): boolean;
-  /** Starts the gather that the commit will need (TXN-36), because the statement is about to wait for another node. */
+  /** Starts the gather that the commit will need (TXN-1), because the statement is about to wait for another node. */
   gatherAhead(): void;
   /**
    * Makes the checks in the ordinary way, at the transaction's snapshot, and throws the failure of the first wrong one.

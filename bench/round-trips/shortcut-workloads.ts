@@ -1,5 +1,5 @@
 /** The workloads of `quorate bench shortcuts`, and the workloads and layouts in which each shortcut can matter. */
-import type { Shortcut } from '../../base/shortcuts.ts';
+import type { Shortcuts } from '../../base/shortcuts.ts';
 import type { Schema, Transaction } from '../layouts/schema.ts';
 import { block, found } from '../layouts/schema.ts';
 import { shopOf } from '../layouts/shop.ts';
@@ -99,7 +99,7 @@ const ALL = ['one-range', ...SPLIT];
 
 type Cases = readonly [workloads: readonly string[], layouts: readonly string[]];
 
-export const CASES: Readonly<Record<Shortcut, Cases>> = {
+export const CASES: Readonly<Record<keyof Shortcuts, Cases>> = {
   'opening-round': [['reads'], ALL],
   'early-reply': [['update'], ALL],
   'early-publish': [['update', 'insert'], SIX],

@@ -325,7 +325,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, Txn {
     this.footprint.fences.bump(fence, this.footprint.writes.takeSeq());
   }
 
-  /* ---------- deferred programs (TXN-17) ---------- */
+  /* ---------- deferred programs (TXN-34) ---------- */
 
   mayDefer(table: TableFence): boolean {
     // A deferred statement would write without checking the free disk space.
@@ -433,7 +433,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, Txn {
     const { schemaInvalidations } = this.services;
     let ts: Timestamp;
     try {
-      // TXN-36: a transaction that has presumed everything needs no snapshot.
+      // TXN-1: a transaction that has presumed everything needs no snapshot.
       if (this.snapshot.ts === undefined && presumed === undefined) await this.snapshot.read();
       if (reads.skippingScans !== undefined) await this.#endVoidClaims(reads.skippingScans);
       ts = await this.#commitWithDiskCheck();

@@ -386,7 +386,7 @@ export abstract class ReadingTxn {
       throw new ReadConflict(undefined, undefined, undefined, [table.tableId]);
   }
 
-  /** Runs the deferred programs of a table as ordinary statements (TXN-17). */
+  /** Runs the deferred programs of a table as ordinary statements (TXN-34). */
   protected flush(table: TableFence | 'any' | undefined): MaybePromise<void> {
     return this.footprint.deferred.flush(table);
   }

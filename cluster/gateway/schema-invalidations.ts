@@ -17,6 +17,13 @@ import { MESSAGES } from '../protocol/peer-messages.ts';
 
 /** Number of recently changed objects that are remembered for `changedSince`. */
 const RECENT_MAX = 1000;
+/** A peer that loses this many invalidations in a row is soon reported as down, and refreshes when it is back. */
+const SENDS_MAX = 5;
+
+interface Invalidation {
+  readonly tables: readonly TableFence[];
+  readonly isInDoubt?: true;
+}
 
 export class SchemaInvalidations {
   readonly #transport: Transport;
@@ -72,15 +79,21 @@ export class SchemaInvalidations {
    */
   async broadcast(tables: readonly TableFence[]): Promise<void> {
     this.#remember(tables);
-    await this.#transport.askAll(this.#peers(), MESSAGES.schemaChanged, { tables });
+    await this.#send(this.#peers(), { tables });
   }
 
   /** Tells all nodes, including this one, that the outcome of a schema change is unknown. */
   broadcastDoubt(): void {
     void this.#notifyListeners('in doubt');
-    void this.#transport.askAll(this.#peers(), MESSAGES.schemaChanged, {
-      tables: [],
-      isInDoubt: true,
-    });
+    void this.#send(this.#peers(), { tables: [], isInDoubt: true });
+  }
+
+  /** Resolves after the first try. A relay can lose a message without any peer going down, so more tries follow. */
+  async #send(peers: readonly NodeId[], message: Invalidation, sends: number = 1): Promise<void> {
+    const replies = await this.#transport.askAll(peers, MESSAGES.schemaChanged, message);
+    const missed = peers.filter(
+      (peer, at) => replies[at] === undefined && this.#transport.isUp(peer),
+    );
+    if (missed.length > 0 && sends < SENDS_MAX) void this.#send(missed, message, sends + 1);
   }
 }

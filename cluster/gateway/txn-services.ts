@@ -90,7 +90,7 @@ export class IdSource {
 
   /**
    * Returns a new id. `aheadMs` dates it in the future, so that the outcome horizon does not pass an attempt that needs
-   * that long to stage its writes (TXN-12). The id's time is above the stamps of all frames sent so far (TXN-33).
+   * that long to stage its writes (TXN-12). The id's time is above the stamps of all frames sent so far (TXN-5).
    */
   next(aheadMs = 0): AttemptId {
     this.#counter = (this.#counter + 1) % 0x100000000;

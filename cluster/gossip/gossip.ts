@@ -32,7 +32,6 @@ interface Subscription {
 }
 
 export class Gossip {
-  readonly isEnabled: boolean = true;
   readonly #ports: GossipPorts;
   readonly #epoch: number;
   readonly #log: ItemLog;

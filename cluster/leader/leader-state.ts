@@ -105,7 +105,7 @@ export class LeaderState {
    */
   lastSnapshotReadMs = Number.NEGATIVE_INFINITY;
   readonly sparseReads = new SparseReads();
-  /** No transaction that has held locks in the range has committed above this timestamp (TXN-39). */
+  /** No transaction that has held locks in the range has committed above this timestamp (TXN-31). */
   lastCommitTs = TS_ZERO;
   readonly watch = new LeaderStats();
 

@@ -9,7 +9,6 @@ import type { NodeId, RangeId, TxnId } from '../../base/ids.ts';
 import type { TableFence } from '../../base/kv/kv-client.ts';
 import type { DroppedSpan } from '../../base/kv/space-admin.ts';
 import type { Key, Span } from '../../base/span.ts';
-import type { Timestamp } from '../../base/timestamp.ts';
 import type { MembershipRecord } from '../membership/membership-record.ts';
 import type { SurveyRequest, SurveyResponse } from '../placement/survey.ts';
 import { call, cast } from '../transport/peer-message.ts';
@@ -61,7 +60,6 @@ import type {
 import { REPLY, REQUEST } from './range-codec.ts';
 import type { RangeDescriptor } from './range-descriptor.ts';
 import type { RangeReply, RangeRequest } from './requests.ts';
-import { SINCE } from '../../base/version.ts';
 
 /** A scan step may be blocked by an undecided transaction or a stalled node. */
 const SCAN_STEP_TIMEOUT_MS = 2000;
@@ -247,11 +245,6 @@ export const MESSAGES = {
     timeoutMs: 500,
     route: 'between gateways',
     purpose: 'Carry a question of the SQL layer.',
-  }),
-  oldestSnapshot: cast<Timestamp>({
-    name: 'snapshots.oldest',
-    route: 'node to all',
-    purpose: 'Report the oldest snapshot in use, until the cluster uses gossip.',
   }),
 
   /* ---------- membership ---------- */

@@ -193,7 +193,7 @@ export interface LockGrant {
   readonly epoch: number;
 }
 
-/** A row program (a compiled single-row statement) whose execution is deferred to the commit (TXN-17). */
+/** A row program (a compiled single-row statement) whose execution is deferred to the commit (TXN-34). */
 export interface DeferredProgram {
   /** The row that the program locks, reads and writes. */
   readonly key: Key;
@@ -264,9 +264,9 @@ export interface PrepareRequest extends Routed {
 
 /** What a participant must do in place of its gateway. The rows that were presumed to exist are among the `reads`. */
 export interface PresumedPart {
-  /** Written keys that must have no row and no lock of another transaction (TXN-35). */
+  /** Written keys that must have no row and no lock of another transaction (TXN-34). */
   readonly unused: readonly Key[];
-  /** True if the participant must gather before it takes a timestamp, because the transaction has not (TXN-36). */
+  /** True if the participant must gather before it takes a timestamp, because the transaction has not (TXN-1). */
   readonly needsGather: boolean;
   /** Names the relayed gather that the gateway has started for that (CLOCK-7). */
   readonly ticket?: number | undefined;
@@ -325,7 +325,7 @@ export interface ResolveRequest extends Routed {
 }
 
 /**
- * TXN-10: commit recovery asks for this range's vote. A range that has no prepare record writes a durable abort marker
+ * TXN-11: commit recovery asks for this range's vote. A range that has no prepare record writes a durable abort marker
  * before it replies.
  */
 export interface VoteRequest extends Routed {
@@ -540,7 +540,7 @@ export interface LockedReply {
   readonly grant: LockGrant;
   /**
    * Timestamp of the newest version among the returned values and the schema fences that were checked. For an
-   * `isOpening` request, it is also at or above the commits of all previous lock holders (TXN-39).
+   * `isOpening` request, it is also at or above the commits of all previous lock holders (TXN-31).
    */
   readonly newestTs: Timestamp;
   readonly hlc: Timestamp;
@@ -641,7 +641,7 @@ export interface RefusedReply {
 }
 /**
  * The request was proposed, but leadership was lost before it was applied, so it may or may not take effect. The sender
- * of a commit must run recovery to learn the outcome (TXN-10, TXN-11).
+ * of a commit must run recovery to learn the outcome (TXN-11).
  */
 export interface LostReply {
   readonly kind: 'lost';

@@ -5,7 +5,7 @@
  * serve reads without a leader, lease or clock.
  *
  * An opening round closes a range except for its undecided writes. A read that overlaps one goes to the leader
- * (TXN-30).
+ * (TXN-16).
  */
 import type { MaybePromise } from '../../base/maybe-promise.ts';
 import { isBroken } from '../../base/sim-hooks/mutant.ts';

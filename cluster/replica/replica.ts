@@ -87,7 +87,7 @@ export interface ReplicaHost {
   readonly ages: VersionAges;
   /**
    * Starts commit recovery in the background. It determines an undecided attempt's outcome and resolves it in `span`
-   * (TXN-10).
+   * (TXN-11).
    */
   recover(attemptId: AttemptId, anchor: Key, span: Span): void;
   /** Asks a gateway whether these transactions are still running, and releases the locks of those that are not. */

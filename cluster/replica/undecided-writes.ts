@@ -1,5 +1,5 @@
 /**
- * Finds the undecided writes that keep a follower from serving a read (TXN-30). They are the writes that the leader had
+ * Finds the undecided writes that keep a follower from serving a read (TXN-16). They are the writes that the leader had
  * in flight when it closed the range, and the prepare records in the follower's own state.
  */
 import { isBroken } from '../../base/sim-hooks/mutant.ts';
@@ -21,12 +21,12 @@ export function meetsUndecidedWrite(
   if (prepared.size + inFlight.keys.length + inFlight.spans.length === 0) return false;
   const reads = request.kind === 'get' ? request.keys.map(pointSpan) : [request.span];
   for (const { tableId } of request.fences) reads.push(pointSpan(replica.fences.keyOf(tableId)));
-  if (!isBroken('TXN-30 in flight')) {
+  if (!isBroken('TXN-16 in flight')) {
     if (hasAnyKey(reads, inFlight.keys) || overlapsAny(reads, inFlight.spans)) return true;
   }
   for (const { attemptId, ts, writes, lockedKeys, stagedParts } of prepared.values()) {
     // A record commits at or above its own timestamp.
-    if (ts > request.ts || isBroken('TXN-30 prepared')) continue;
+    if (ts > request.ts || isBroken('TXN-16 prepared')) continue;
     if (reads.some((read) => writesInto(writes, read))) return true;
     // Validation counts a locked row as written (TXN-6), so a read that did not wait for it would fail at COMMIT.
     if (lockedKeys.length > SEARCHED_LOCKS_MAX || hasAnyKey(reads, lockedKeys)) return true;

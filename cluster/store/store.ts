@@ -344,7 +344,7 @@ export class Store {
     const readCount = guard?.readCount;
     try {
       const reply = group.replica.handle(request, cancellation);
-      // TXN-33: a latest read that had to wait keeps an unknown sender, which is always safe.
+      // TXN-5: a latest read that had to wait keeps an unknown sender, which is always safe.
       if (guard?.readCount !== readCount) guard?.noteSender(this.#senderOf(from));
       return isPromise(reply) ? reply.catch(unavailableIfDamaged) : reply;
     } catch (error) {

@@ -1,6 +1,6 @@
 /**
  * Tracks the highest HLC stamp that each node has put on a frame. A transaction whose id is above that stamp began
- * after the node had sent those frames (TXN-33).
+ * after the node had sent those frames (TXN-5).
  *
  * That holds only within one process, because a clock can go back at a restart. A `FrameSender` therefore expires as
  * soon as a frame of another process of its node arrives.

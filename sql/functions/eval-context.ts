@@ -157,7 +157,7 @@ interface TransactionContext {
   readonly advisory: AdvisoryHooks;
   readonly notifications: NotificationHooks;
   readonly slots: SlotHooks;
-  /** These enforce the replay rule of a function (TXN-41). They are absent without a session. */
+  /** These enforce the replay rule of a function (TXN-13). They are absent without a session. */
   beforeCall?(name: string, rule: ReplayRule): void;
   afterCall?(rule: ReplayRule): void;
 }

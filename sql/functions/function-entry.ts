@@ -226,7 +226,7 @@ function withArgumentArray<Result>(
   }
 }
 
-/** Enforces the function's rule (TXN-41). The session itself keeps track of the values that a replay reuses. */
+/** Enforces the function's rule (TXN-13). The session itself keeps track of the values that a replay reuses. */
 function withReplayRule<Result>(declaration: Declaration, impl: Call<Result>): Call<Result> {
   const rule = replayRuleOf(declaration);
   const { snapshot, replay } = rule;

@@ -98,7 +98,7 @@ export interface Plan {
   readonly hasChangesWithin: boolean;
   /** True for an INSERT into one table that reads no table, returns no rows and needs no follow-up work. */
   readonly isBareInsert: boolean;
-  /** True if the operators may presume their checks when the statement is a whole transaction (TXN-35). */
+  /** True if the operators may presume their checks when the statement is a whole transaction (TXN-34). */
   readonly mayPresume: boolean;
   readonly calls: Calls;
   /** Functions whose bodies were inlined into the plan. */

@@ -1,6 +1,6 @@
 /**
  * The evaluation context of a statement that runs without its session, on another node or at a later time
- * (TXN-17). Such a statement may use only its parameters and its `ProgramClock`, so any access to other
+ * (TXN-34). Such a statement may use only its parameters and its `ProgramClock`, so any access to other
  * session state throws.
  */
 import { FOLD_CONTEXT, noSession } from '../compile/fold-context.ts';

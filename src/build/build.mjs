@@ -34,7 +34,7 @@ function sourcesIn(root) {
     .filter((file) => !file.startsWith(path.normalize('src/app/console/page/')));
 }
 
-/** TXN-41: fails the build if a function that is not immutable has no replay rule. */
+/** TXN-13: fails the build if a function that is not immutable has no replay rule. */
 async function checkFunctions(dist) {
   const load = (file) => import(pathToFileURL(path.join(dist, file)).href);
   const { nativeFunctions } = await load('sql/extensions/native-functions.js');

@@ -1,14 +1,14 @@
 /**
- * Opening rounds in the model of the commit protocol (TXN-29 to TXN-31). Every gateway counts as the third voter of every
+ * Opening rounds in the model of the commit protocol (TXN-29, TXN-31). Every gateway counts as the third voter of every
  * range. A new leader has the vote of the old leader or of the gateways, and learns only the clock of that side.
  */
 export const ROUND_RULES = {
   roundTerm: 'a gateway accepts a closed range only if it has not voted in a later term (TXN-29)',
-  roundInFlight: 'a follower does not read the keys that the leader had in flight when it closed the range (TXN-30)',
-  roundPrepared: 'a follower does not read the keys of a prepare record at or below the snapshot (TXN-30)',
+  roundInFlight: 'a follower does not read the keys that the leader had in flight when it closed the range (TXN-16)',
+  roundPrepared: 'a follower does not read the keys of a prepare record at or below the snapshot (TXN-16)',
   roundCovers: 'a closed range or an early read is used only up to the clock at which the leader answered (TXN-31)',
   roundUnchanged: 'an early read is used only if its key has no version above the clock of the gateway (TXN-31)',
-  roundLocked: 'a first snapshot is raised to the version that a lock request beside the round has returned (TXN-39)',
+  roundLocked: 'a first snapshot is raised to the version that a lock request beside the round has returned (TXN-31)',
 };
 
 export class OpeningRounds {

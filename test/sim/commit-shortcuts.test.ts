@@ -227,7 +227,7 @@ describe('a relayed gather (CLOCK-7)', () => {
   });
 });
 
-describe('a write after a latest read (TXN-33)', () => {
+describe('a write after a latest read (TXN-5)', () => {
   it('needs no gather if the read came before its transaction', async () => {
     const [on, off] = [await threeNodes(), await threeNodes(['covered-reads'])];
     expect(await roundTrips(on, [READ, UPDATE])).toEqual([2, 1, 1]);
@@ -240,7 +240,7 @@ describe('a write after a latest read (TXN-33)', () => {
     ['select n from t where id between 1 and 3', true],
     ['select n from t where id = 2', false],
   ])('gathers if `%s` came during its transaction: %s', async (text, intact) => {
-    const isLater = await bothWays('TXN-33', threeNodes, async (at, broken) => {
+    const isLater = await bothWays('TXN-5 own gather', threeNodes, async (at, broken) => {
       const [writer, reader] = [await warm(at, 1), await warm(at, 1)];
       await at.setting.all(writer, ['begin', UPDATE]);
       const ts = await publishAside(at);

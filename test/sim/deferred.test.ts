@@ -1,4 +1,4 @@
-/** Tests updates that are deferred until the commit (TXN-17), through SQL sessions on a three-node cluster. */
+/** Tests updates that are deferred until the commit (TXN-34), through SQL sessions on a three-node cluster. */
 import { describe, expect, it } from 'vitest';
 import type { Client } from './setting.ts';
 import { Setting } from './setting.ts';

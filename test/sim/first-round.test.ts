@@ -1,4 +1,4 @@
-/** What travels beside a transaction's opening round: its first lock (TXN-39), and its first reservation. */
+/** What travels beside a transaction's opening round: its first lock (TXN-31), and its first reservation. */
 import { describe, expect, it } from 'vitest';
 import { nodeId } from '../../base/ids.ts';
 import type { Rule } from '../../base/sim-hooks/mutant.ts';
@@ -66,7 +66,7 @@ describe('a first lock', () => {
 
   it('is repeated if the snapshot is above its reply', async () => {
     expect(await lockedAndScanned(undefined)).toEqual(['SELECT 1 2', 'SELECT 1 2']);
-    expect(await lockedAndScanned('TXN-39')).toEqual(['SELECT 1 1', 'SELECT 1 2']);
+    expect(await lockedAndScanned('TXN-31 first lock')).toEqual(['SELECT 1 1', 'SELECT 1 2']);
   });
 
   /** The previous holder writes another row, and commits after the gather but before the lock request arrives. */
@@ -87,7 +87,7 @@ describe('a first lock', () => {
 
   it('shows what its previous holder has written', async () => {
     expect(await guardedRow(undefined)).toBe('SELECT 1 2');
-    expect(await guardedRow('TXN-39 holders')).toBe('SELECT 1 1');
+    expect(await guardedRow('TXN-31 holders')).toBe('SELECT 1 1');
   });
 });
 

@@ -1,4 +1,4 @@
-/** A hot row in a transaction that spans ranges. Its range votes last, and decides with one entry (TXN-8, TXN-17). */
+/** A hot row in a transaction that spans ranges. Its range votes last, and decides with one entry (TXN-8, TXN-34). */
 import { expect, it } from 'vitest';
 import type { Rule } from '../../base/sim-hooks/mutant.ts';
 import { withBroken } from '../../src/app/sim/mutants.ts';

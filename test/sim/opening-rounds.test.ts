@@ -1,5 +1,5 @@
 /**
- * Opening rounds (TXN-29 to TXN-31): what reads cost, and directed runs that expose each rule's mutant. Every link has
+ * Opening rounds (TXN-29, TXN-31): what reads cost, and directed runs that expose each rule's mutant. Every link has
  * the same delay, so simulated time counts round trips.
  */
 import { afterEach, describe, expect, it, vi } from 'vitest';
@@ -321,7 +321,7 @@ describe('TXN-29', () => {
       clock,
       store,
       accepts: () => true,
-      contention: { openWriters: 0, noteAnnouncement: () => undefined },
+      contention: { openWriters: 0 },
     };
     const closer = new RangeCloser(ports, { register: () => undefined });
     const { raft, state } = must(at.replica(1, LEFT));
@@ -389,8 +389,8 @@ describe('a snapshot does not change', () => {
   };
 
   const RUNS: readonly [Rule, string, () => Promise<(string | undefined)[]>][] = [
-    ['TXN-30 in flight', 'a commit in flight', () => duringCommit('150', IN_RIGHT)],
-    ['TXN-30 prepared', 'a prepare record', () => duringCommit('10, 150', IN_LEFT)],
+    ['TXN-16 in flight', 'a commit in flight', () => duringCommit('150', IN_RIGHT)],
+    ['TXN-16 prepared', 'a prepare record', () => duringCommit('10, 150', IN_LEFT)],
     [
       'TXN-31',
       'a range that was closed below it',

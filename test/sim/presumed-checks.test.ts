@@ -1,4 +1,4 @@
-/** Autocommit statements whose keys lie in several ranges leave their checks to the commit (TXN-35, TXN-36). */
+/** Autocommit statements whose keys lie in several ranges leave their checks to the commit (TXN-34, TXN-1). */
 import { beforeAll, describe, expect, it } from 'vitest';
 import { must } from '../../base/assert.ts';
 import { nodeId } from '../../base/ids.ts';
@@ -147,7 +147,7 @@ it('gives the same responses, errors and sequence numbers as the ordinary checks
     expect(JSON.stringify(runs[0])).toContain(state);
 });
 
-it('does not overwrite a row whose key was presumed unused (TXN-35)', async () => {
+it('does not overwrite a row whose key was presumed unused (TXN-34)', async () => {
   const insertTwice = async (): Promise<string[]> => {
     const { at, client } = await start();
     await at.all(client, [
@@ -161,10 +161,10 @@ it('does not overwrite a row whose key was presumed unused (TXN-35)', async () =
     ]);
   };
   expect(await insertTwice()).toEqual(['23505', 'SELECT 1 1']);
-  expect(await withBroken('TXN-35', insertTwice)).toEqual(['INSERT 0 1', 'SELECT 1 80']);
+  expect(await withBroken('TXN-34 presumed', insertTwice)).toEqual(['INSERT 0 1', 'SELECT 1 80']);
 });
 
-it('commits above a timestamp that its gateway and leaders have not heard of (TXN-36)', async () => {
+it('commits above a timestamp that its gateway and leaders have not heard of (TXN-1)', async () => {
   const isAbove = async (rule?: Rule): Promise<boolean> => {
     const { at, client, gateway, leader } = await start();
     await placeLeaders(at, (position) => (position === 0 ? leader : gateway));
@@ -179,5 +179,5 @@ it('commits above a timestamp that its gateway and leaders have not heard of (TX
     const [revision] = await at.all(client, ['SELECT row_revision FROM users WHERE id = 3']);
     return Number(revision?.split(' ')[2]) > published;
   };
-  expect([await isAbove(), await isAbove('TXN-36')]).toEqual([true, false]);
+  expect([await isAbove(), await isAbove('TXN-1 commit')]).toEqual([true, false]);
 });

@@ -174,7 +174,7 @@ export const SEARCHES: Partial<Record<Rule, Search>> = {
   'TXN-7': { workloads: ALL, thinkMs: SLOW, minutes: 0.08, violation: ANOMALY_OR_BANK },
   'TXN-8': { workloads: ALL, thinkMs: SLOW, minutes: 0.08, violation: ANOMALY_OR_BANK },
   'TXN-9': { workloads: ['stale-reads'], faults: ['isolation'], violation: STALE_READ },
-  'TXN-10': {
+  'TXN-11 marker': {
     workloads: ['batches'],
     faults: ['stuck link'],
     violation: /^batches: batch \d+ has/,
@@ -203,7 +203,7 @@ export const SEARCHES: Partial<Record<Rule, Search>> = {
     minutes: 0.08,
     violation: ANOMALY,
   },
-  'TXN-17': { workloads: ALL, violation: ANOMALY_OR_BANK },
+  'TXN-34 deferred': { workloads: ALL, violation: ANOMALY_OR_BANK },
   'TXN-18': { workloads: ['foreign-keys'], violation: /^foreign-keys: .* which does not exist/ },
   'TXN-19': {
     workloads: ['historical-reads'],
@@ -220,7 +220,7 @@ export const SEARCHES: Partial<Record<Rule, Search>> = {
   'TXN-22': { ...PREDICATES, violation: NO_SERIAL_ORDER },
   'TXN-23': { ...TALLIES, violation: /^tallies: tally/ },
   'TXN-24': { ...TALLIES, violation: /^tallies: tally/ },
-  'TXN-35': { workloads: ['inserts'], faults: [], ...BRIEF, violation: /^inserts: / },
+  'TXN-34 presumed': { workloads: ['inserts'], faults: [], ...BRIEF, violation: /^inserts: / },
   'TXN-37': { workloads: ['inserts'], thinkMs: 100, violation: /^inserts: the sequence/ },
   'XID-1': { workloads: ['outbox'], thinkMs: 100, violation: /^outbox: / },
 };

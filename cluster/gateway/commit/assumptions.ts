@@ -4,8 +4,8 @@
  *   it assumes that                                 the prepare carries   kept in
  *   a row lock is free (TXN-34)                     `optimisticLocks`     optimistic-locks.ts
  *   a referenced key is not being removed (TXN-18)  `optimisticLocks`     constraint-locks.ts
- *   a key is unused, or a row exists (TXN-35)       `presumed`            presumed-checks.ts
- *   an update of a hot row succeeds (TXN-17)        `deferred`            deferred-programs.ts
+ *   a key is unused, or a row exists (TXN-34)       `presumed`            presumed-checks.ts
+ *   an update of a hot row succeeds (TXN-34)        `deferred`            deferred-programs.ts
  *
  * All follow one rule. The assumption becomes a *condition* of the prepare, which the leader checks in the step that
  * proposes its vote (leader/commit/conditions.ts). A refusal has no effect, and tells the client nothing. The gateway

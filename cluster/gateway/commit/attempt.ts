@@ -10,7 +10,7 @@
  * One no vote aborts the attempt. If a vote is unknown, recovery determines the outcome before the client gets a reply.
  *
  * A participant that votes alone, or after all others, can decide by itself. It commits in *one phase*, with one log
- * entry and no prepare record. The range of a hot row votes last for that reason (TXN-17).
+ * entry and no prepare record. The range of a hot row votes last for that reason (TXN-34).
  */
 import { must } from '../../../base/assert.ts';
 import type { Counters } from '../../../base/counters.ts';

@@ -126,7 +126,7 @@ export class Participants {
 
 function onlyReads({ prepare }: Participant): boolean {
   const { writes, deferred, lockedKeys, grants, presumed, optimisticLocks = [] } = prepare;
-  // Nothing has read the keys of presumed checks, so only a vote verifies them (TXN-35).
+  // Nothing has read the keys of presumed checks, so only a vote verifies them (TXN-34).
   if (presumed !== undefined || optimisticLocks.some(({ key }) => !isConstraintLockKey(key)))
     return false;
   return writes.length + deferred.length + lockedKeys.length + grants.length === 0;

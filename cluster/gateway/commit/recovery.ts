@@ -1,5 +1,5 @@
 /**
- * Transaction recovery: determines the outcome of a commit attempt that is in doubt (TXN-10, TXN-11).
+ * Transaction recovery: determines the outcome of a commit attempt that is in doubt (TXN-11).
  *
  * 1. Ask the anchor range. If it knows the outcome, that is the result. Without a prepare record, it aborts.
  * 2. Otherwise ask every range that now overlaps a participant's span for its vote. A range without a prepare record

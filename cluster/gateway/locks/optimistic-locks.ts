@@ -56,7 +56,7 @@ export class OptimisticLocks implements Assumptions {
   /** The tables in which the transaction has requested implicit locks of either kind. */
   readonly #tables: number[] = [];
   /** A table in which an optimistic lock was not available, or its row had changed. */
-  #failedTable: number | undefined;
+  #hasFailed = false;
   /** Whether another open transaction has held row locks at the same time as this one. */
   #hasOverlap = false;
   /** Whether a request has been sent without waiting for its reply. */
@@ -93,7 +93,7 @@ export class OptimisticLocks implements Assumptions {
   }
 
   get hasFailed(): boolean {
-    return this.#failedTable !== undefined;
+    return this.#hasFailed;
   }
 
   has(key: Key): boolean {
@@ -113,7 +113,7 @@ export class OptimisticLocks implements Assumptions {
     const { snapshot, beganMs, footprint, options } = this.#txn;
     if (!shortcuts['optimistic-locks'] || this.#isStopped) return false;
     if (footprint.grants.hasReleasedLocks || snapshot.isPinned) return false;
-    // The locks that confirm refused presumptions must wait, because a retry would only presume again (TXN-35).
+    // The locks that confirm refused presumptions must wait, because a retry would only presume again (TXN-34).
     if (footprint.presumed?.isEmpty === false || options.mayRunAgain?.() !== true) return false;
     return env.clock.monotonicMs() - beganMs <= OPTIMISTIC_AGE_MAX_MS;
   }
@@ -330,8 +330,8 @@ export class OptimisticLocks implements Assumptions {
   }
 
   #noteFailure(tableId: number): void {
-    if (this.#failedTable === undefined) this.#services.env.counters.txnsOptimisticFailed++;
-    this.#failedTable = tableId;
+    if (!this.#hasFailed) this.#services.env.counters.txnsOptimisticFailed++;
+    this.#hasFailed = true;
     this.stop();
     void this.#services.contention.noteLocking(tableId, 'collision');
   }
@@ -340,7 +340,5 @@ export class OptimisticLocks implements Assumptions {
     const { contention } = this.#services;
     if (this.#tables.length > 0) contention.openWriters--;
     if (outcome === 'committed') for (const id of this.#tables) contention.noteLocksFree(id);
-    else if (outcome === 'aborted' && this.#failedTable !== undefined)
-      void contention.noteLocking(this.#failedTable, 'abort');
   }
 }

@@ -4,7 +4,7 @@
  * - TXN-1: the first lock request can double as the gather that takes the snapshot.
  * - TXN-6: lock grants are kept so that COMMIT can verify them.
  * - TXN-13: the snapshot advances only if all earlier reads are still valid at the new timestamp.
- * - TXN-39: the first lock request can also travel beside the opening round.
+ * - TXN-31: the first lock request can also travel beside the opening round.
  * - TXN-34: a write to an uncontended table need not wait for its locks (optimistic-locks.ts).
  */
 import type { NodeId } from '../../../base/ids.ts';
@@ -257,7 +257,7 @@ export class TxnLocks {
 
   /**
    * Requests the locks in the round trip that takes the snapshot. The request can double as the gather (TXN-1), or an
-   * opening round goes beside it (TXN-39). Returns undefined if the snapshot must be taken first.
+   * opening round goes beside it (TXN-31). Returns undefined if the snapshot must be taken first.
    */
   #openByLock(
     keys: readonly Key[],
@@ -562,7 +562,7 @@ export class TxnLocks {
 }
 
 /**
- * Returns a snapshot at which the reply to a first lock request is valid, if there is one (TXN-39). `gathered` is the
+ * Returns a snapshot at which the reply to a first lock request is valid, if there is one (TXN-31). `gathered` is the
  * result of the opening round beside it. The lowest such snapshot is best, because more ranges are closed at it. After
  * a wait, it would be needlessly old.
  */
@@ -571,7 +571,7 @@ function firstSnapshotOf(
   gathered: Timestamp | undefined,
 ): Timestamp | undefined {
   const lowest = gathered && maxTimestamp(gathered, newestTs);
-  if (lowest === undefined || (lowest > hlc && !isBroken('TXN-39')))
+  if (lowest === undefined || (lowest > hlc && !isBroken('TXN-31 first lock')))
     return isGather ? hlc : undefined;
   return hasWaited ? maxTimestamp(lowest, hlc) : lowest;
 }

@@ -1,5 +1,5 @@
 /**
- * Deferred row programs (TXN-17). On a contended table, a single-row update is postponed and runs at the leader as part
+ * Deferred row programs (TXN-34). On a contended table, a single-row update is postponed and runs at the leader as part
  * of the commit, so that its row is not locked across client round trips.
  *
  * When the statement arrives, the gateway neither locks the row nor fetches it from the leader. It predicts the result

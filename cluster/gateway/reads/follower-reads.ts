@@ -129,7 +129,7 @@ export class FollowerReads {
   }
 
   /**
-   * Starts an opening round beside the transaction's first lock request (TXN-39). Returns undefined if that request
+   * Starts an opening round beside the transaction's first lock request (TXN-31). Returns undefined if that request
    * `isGather` by itself, and the transaction will probably read nothing from another leader.
    */
   openBesideLock(

@@ -2,7 +2,7 @@
  * One opening round. It sends one request to each of a few nodes, and the replies serve two purposes:
  *
  * - They are a gather, once they come from a majority of the acceptors (TXN-31).
- * - Each leader closes ranges at its own clock, so that this node's replicas can serve reads (TXN-29, TXN-30).
+ * - Each leader closes ranges at its own clock, so that this node's replicas can serve reads (TXN-29, TXN-16).
  *
  * The gather leaves out the acceptors' wall clocks. Its result is therefore seldom above a leader's clock, although the
  * nodes receive their requests at different times. No reply is awaited unless the gather or a read needs it.

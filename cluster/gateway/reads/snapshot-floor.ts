@@ -20,17 +20,14 @@ import type { Env } from '../../../base/env/env.ts';
 import type { QuorumClock } from '../../clock/quorum-clock.ts';
 import type { Gossip } from '../../gossip/gossip.ts';
 import { TOPICS } from '../../protocol/gossip-topics.ts';
-import type { Transport } from '../../transport/transport.ts';
 import type { OpenSnapshots } from './open-snapshots.ts';
-import { MESSAGES } from '../../protocol/peer-messages.ts';
 
 const REPORT_MS = 500;
 const FORGET_MS = 60_000;
 
 export interface SnapshotFloorPorts {
   readonly env: Pick<Env, 'clock' | 'responsive' | 'scheduler'>;
-  readonly transport: Pick<Transport, 'register' | 'cast'>;
-  readonly gossip: Pick<Gossip, 'isEnabled' | 'isSparse' | 'reportMs' | 'report' | 'onReport'>;
+  readonly gossip: Pick<Gossip, 'isSparse' | 'reportMs' | 'report' | 'onReport'>;
   readonly clock: Pick<QuorumClock, 'publishInBackground'>;
   readonly snapshots: OpenSnapshots;
   readonly peers: () => readonly NodeId[];
@@ -54,21 +51,17 @@ export class SnapshotFloor {
   constructor(ports: SnapshotFloorPorts) {
     this.#ports = ports;
     this.#expectPeers();
-    ports.transport.register(MESSAGES.oldestSnapshot, (oldest, { from }) =>
-      this.#note(from, oldest),
-    );
     ports.gossip.onReport(TOPICS.oldestSnapshot, (node, oldest) => this.#note(node, oldest));
   }
 
   start(): void {
     if (this.#isStopped) return;
-    const { env, peers, transport, gossip, snapshots } = this.#ports;
+    const { env, gossip, snapshots } = this.#ports;
     env.scheduler.after(REPORT_MS, () => this.start());
     if (!gossip.isSparse) this.#publish();
     const oldest = snapshots.oldest();
     this.#expectPeers();
-    if (gossip.isEnabled) this.#report(oldest);
-    else for (const peer of peers()) transport.cast(peer, MESSAGES.oldestSnapshot, oldest);
+    this.#report(oldest);
   }
 
   /** A historical read can lower the oldest snapshot. That is reported without waiting for the interval. */

@@ -100,7 +100,7 @@ export class TxnSnapshot {
    */
   advance(to: Timestamp, isValidated = false): MaybePromise<Change | undefined> {
     this.requireMovable();
-    // TXN-41: a result describes the present snapshot.
+    // TXN-13: a result describes the present snapshot.
     if (this.isHeld) return { key: undefined };
     const checked = isValidated ? undefined : revalidateReads(this.#txn, must(this.#ts), to);
     return thenMaybe(checked, (change) => {

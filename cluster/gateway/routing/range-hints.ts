@@ -60,9 +60,9 @@ export class RangeHints {
 
   start(): void {
     if (this.#isStopped) return;
-    const { env, gossip, store, isNeeded } = this.#ports;
+    const { env, store, isNeeded } = this.#ports;
     env.scheduler.after(POLL_MS, () => this.start());
-    if (!gossip.isEnabled || !isNeeded()) return;
+    if (!isNeeded()) return;
     for (const group of this.#toExamine ?? store.groups()) this.#report(group);
     this.#toExamine = new Set(store.quiet.awake());
   }

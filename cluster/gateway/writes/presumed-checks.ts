@@ -1,5 +1,5 @@
 /**
- * The presumed checks of one transaction (TXN-35, TXN-36, base/kv/presumptions.ts). The first commit attempt carries
+ * The presumed checks of one transaction (TXN-34, TXN-1, base/kv/presumptions.ts). The first commit attempt carries
  * them to the leaders of their keys. A leader only accepts or refuses them, and a refusal says nothing to the client.
  * The checks are then confirmed by ordinary locks and reads, so that an error comes from one snapshot, and the commit
  * starts again.
@@ -28,7 +28,7 @@ export class PresumedChecks implements Presumptions, Assumptions {
   #isOpen = true;
   /** Resolves to whether the gather of `gatherAhead` has succeeded. */
   #gathering: Promise<boolean> | undefined;
-  /** Set for an attempt without a snapshot: the gateway's clock, and whether that has been gathered (TXN-36). */
+  /** Set for an attempt without a snapshot: the gateway's clock, and whether that has been gathered (TXN-1). */
   #clock: { readonly ts: Timestamp; readonly isGathered: boolean } | undefined;
 
   constructor(txn: Txn) {

@@ -25,7 +25,7 @@ export type CommitRequest = Omit<PrepareRequest, 'kind' | 'rangeId' | 'readTs' |
 /** A row program of a commit: a function (`run`) if the gateway is in this process, and otherwise encoded `bytes`. */
 export interface CommitProgram {
   /**
-   * The row that a deferred program must change, and the only one that it may change (TXN-17). Undefined for an
+   * The row that a deferred program must change, and the only one that it may change (TXN-34). Undefined for an
    * autocommit program, which may write any keys of the range.
    */
   readonly key?: Key;

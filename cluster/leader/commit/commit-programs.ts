@@ -7,7 +7,7 @@
  * starts over. While it waits in a lock queue it holds only the locks that the transaction already had, so the wait
  * blocks no further transactions.
  *
- * If a program cannot run here, or changes a row other than the one declared for it (TXN-17), the reply is `elsewhere`
+ * If a program cannot run here, or changes a row other than the one declared for it (TXN-34), the reply is `elsewhere`
  * and nothing has happened.
  */
 import { must } from '../../../base/assert.ts';
@@ -43,7 +43,7 @@ export function runPrograms(job: CommitJob): readonly Write[] | CommitWait | Ran
       job.hasLoaded = true;
       return waitUntil(outcome.then(() => undefined));
     }
-    if (isBroken('TXN-17')) continue;
+    if (isBroken('TXN-34 deferred')) continue;
     if (txn.obstacle?.holder !== undefined) {
       reached('row program: waited for a pending write');
       const step = waitOrRefuse(job, txn.obstacle.holder);

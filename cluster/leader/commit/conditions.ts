@@ -41,7 +41,7 @@ function checkLocks(
 }
 
 /**
- * TXN-35: an unused key is also written, so the commit goes on only if it has no pending write either. A presumed row
+ * TXN-34: an unused key is also written, so the commit goes on only if it has no pending write either. A presumed row
  * arrives as an existence check, and is validated like any other (TXN-18).
  */
 function checkPresumed(
@@ -56,7 +56,7 @@ function checkPresumed(
     if (!locks.isFree(replica.fences.keyOf(tableId), commit.txnId, 'share'))
       return readConflict(undefined);
   for (const key of unused) {
-    const isUsed = mvcc.newest(key)?.value !== undefined && !isBroken('TXN-35');
+    const isUsed = mvcc.newest(key)?.value !== undefined && !isBroken('TXN-34 presumed');
     if (!isUsed && locks.isFree(key, commit.txnId, 'update')) continue;
     reached('prepare: a key that was presumed unused was used or locked');
     return readConflict(key);

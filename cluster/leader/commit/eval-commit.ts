@@ -93,9 +93,9 @@ export function prepareTxn(
   return ticket === undefined ? commit(job) : commitAfter(job, waitUntil(gather(job, ticket)));
 }
 
-/** TXN-36: returns whether the request and its clock reading can stand for the gather that the gateway has skipped. */
+/** TXN-1: returns whether the request and its clock reading can stand for the gather that the gateway has skipped. */
 function isGatherByItself({ host: { clock } }: Replica, { txnId }: PrepareRequest): boolean {
-  if (isBroken('TXN-36')) return true;
+  if (isBroken('TXN-1 commit')) return true;
   return clock.isMajorityWith(txnNode(txnId)) || clock.gatherLocally() !== undefined;
 }
 
@@ -364,7 +364,7 @@ function revalidateInMemory({ replica, commit, snapshot }: CommitJob): boolean {
 
 /* ---------- the clock ---------- */
 
-/** Returns whether every latest read of the written keys is covered by a gather (TXN-5, TXN-33). */
+/** Returns whether every latest read of the written keys is covered by a gather (TXN-5). */
 function areReadsCovered(
   { replica: { host }, leader, commit }: CommitJob,
   { stagedSpans }: CommitKeys,

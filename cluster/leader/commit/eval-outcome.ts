@@ -1,5 +1,5 @@
 /**
- * Evaluates the requests that decide a transaction at a participant: resolve (TXN-9), the vote for recovery (TXN-10),
+ * Evaluates the requests that decide a transaction at a participant: resolve (TXN-9), the vote for recovery (TXN-11),
  * and forget (TXN-12). Also stages the parts of large transactions.
  *
  * All these requests are idempotent. Resolve, vote and forget ignore the range's generation: after a split both halves
@@ -61,7 +61,7 @@ export function resolveTxn(
 }
 
 /**
- * Returns this range's vote for recovery (TXN-10). Without a prepare record, the range first makes an abort marker
+ * Returns this range's vote for recovery (TXN-11). Without a prepare record, the range first makes an abort marker
  * durable, so that a delayed prepare is refused. Below the outcome horizon no marker is needed: the anchor replies
  * `forgotten`, and any other range votes to abort.
  */
@@ -104,7 +104,8 @@ export function voteOnTxn(
       spans: undefined,
     };
   }
-  if (isBroken('TXN-10')) return { kind: 'vote', vote: 'aborted', ts: TS_ZERO, spans: undefined };
+  if (isBroken('TXN-11 marker'))
+    return { kind: 'vote', vote: 'aborted', ts: TS_ZERO, spans: undefined };
   reached('vote: an abort was recorded for an unprepared attempt');
   const marker = decide(replica, leader, attemptId, TS_ZERO);
   return Promise.resolve(marker).then((reply): MaybePromise<RangeReply> => {

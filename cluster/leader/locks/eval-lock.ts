@@ -378,8 +378,8 @@ function readLocked(job: LockJob): MaybePromise<RangeReply> {
   const now = hlc.read();
   // A table lock always advances the snapshot to now, so that a schema change sees every earlier write to the table.
   if (request.fenceLocks.length > 0) newestTs = now;
-  // TXN-39: a first snapshot must include the commits of the previous lock holders.
-  if (request.isOpening && leader.lastCommitTs > newestTs && !isBroken('TXN-39 holders'))
+  // TXN-31: a first snapshot must include the commits of the previous lock holders.
+  if (request.isOpening && leader.lastCommitTs > newestTs && !isBroken('TXN-31 holders'))
     newestTs = leader.lastCommitTs;
   const isMoving = newestTs > request.readTs || request.isOpening;
   // RANGE-1: the read ceiling must cover the snapshot. Otherwise a newer leader could have overwritten these rows at or

@@ -4,7 +4,7 @@
  * replaces the read ceiling, so it needs no log entry and does not wake a quiescent range.
  *
  * A busy range always has undecided writes. The leader closes it nevertheless, and names the keys in flight. The
- * follower finds the prepare records in its own state, and asks the leader only for these keys (TXN-30).
+ * follower finds the prepare records in its own state, and asks the leader only for these keys (TXN-16).
  */
 import type { NodeId } from '../../../base/ids.ts';
 import { must } from '../../../base/assert.ts';

@@ -6,7 +6,7 @@
  * A gather *covers* the reads that arrived before it began. Every clock round of this node is a gather, whatever its
  * purpose. A new leader's initial gather covers the reads that earlier leaders served.
  *
- * TXN-33: the guard lists the reads that are not covered yet. A write can ignore those of other keys. It can also
+ * TXN-5: the guard lists the reads that are not covered yet. A write can ignore those of other keys. It can also
  * ignore those that its gateway sent before the transaction began, because the transaction's own gather covers them.
  */
 import { ChurnMap } from '../../../base/collections/churn-map.ts';
@@ -94,12 +94,12 @@ export class LatestReadGuard {
 
   /**
    * Returns whether the transaction's own gather covers every uncovered read of these keys, which must be in ascending
-   * order (TXN-33).
+   * order (TXN-5).
    */
   areCoveredFor(txnId: TxnId, keys: readonly Key[]): boolean {
     const beganAt = attemptTime(txnId as string as AttemptId);
     return this.#uncovered.every(({ read, sender, stamp }) => {
-      const isEarlier = stamp < beganAt || isBroken('TXN-33');
+      const isEarlier = stamp < beganAt || isBroken('TXN-5 own gather');
       if (isEarlier && sender?.isExpired === false && sender.node === txnNode(txnId)) return true;
       if ('keys' in read) return read.keys.every((key) => keys[lowerBound(keys, key)] !== key);
       return (keys[lowerBound(keys, read.span.start)] ?? read.span.end) >= read.span.end;

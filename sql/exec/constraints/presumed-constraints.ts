@@ -1,4 +1,4 @@
-/** States uniqueness and foreign key checks as presumptions (TXN-35), each with the error of the ordinary check. */
+/** States uniqueness and foreign key checks as presumptions (TXN-34), each with the error of the ordinary check. */
 import type { LockOptions } from '../../../base/kv/kv-client.ts';
 import type { Presumption, Presumptions } from '../../../base/kv/presumptions.ts';
 import type { Key } from '../../../base/span.ts';

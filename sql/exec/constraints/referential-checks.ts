@@ -70,7 +70,7 @@ export class ReferenceCheck implements EventHandler {
       this.#queue(key, reference);
   }
 
-  /** Returns true if the transaction presumes that the referenced row exists (TXN-35). */
+  /** Returns true if the transaction presumes that the referenced row exists (TXN-34). */
   #presumes(referenced: Key, row: Row): boolean {
     const { txn, ctx, tables, lock } = this.#context.ports;
     const link = this.#link;

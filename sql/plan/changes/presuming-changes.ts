@@ -1,5 +1,5 @@
 /**
- * Decides whether the operators of a change may presume its checks (TXN-35). A wrong presumption is noticed only at the
+ * Decides whether the operators of a change may presume its checks (TXN-34). A wrong presumption is noticed only at the
  * commit, so nothing that the statement does after a check may outlast its rollback, or be seen by the client.
  */
 import type { ChangeRel } from '../../algebra/rel.ts';

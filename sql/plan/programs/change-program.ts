@@ -60,7 +60,7 @@ export class ChangeProgram {
   readonly isQuery: boolean;
   /** True if the program makes one lock request, before anything else. An upsert may need a second one. */
   readonly locksOnce: boolean;
-  /** True if the program can update a row without reading or writing any other key (TXN-17). */
+  /** True if the program can update a row without reading or writing any other key (TXN-34). */
   readonly isDeferrable: boolean;
   readonly #lookup: RowLookup | undefined;
   readonly #preconditions: SlotExpressions;

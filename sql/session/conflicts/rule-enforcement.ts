@@ -1,4 +1,4 @@
-/** Applies the replay rule of a function to the session that calls it (TXN-41). */
+/** Applies the replay rule of a function to the session that calls it (TXN-13). */
 import type { ReplayRule } from '../../functions/replay-rules.ts';
 import type { SessionWith } from '../state/session-context.ts';
 

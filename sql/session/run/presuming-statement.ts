@@ -1,4 +1,4 @@
-/** Ends a statement that has presumed its checks (TXN-35), so that the client gets the error of the ordinary checks. */
+/** Ends a statement that has presumed its checks (TXN-34), so that the client gets the error of the ordinary checks. */
 import { wait, type Steps } from '../../../base/steps.ts';
 import type { Presumptions } from '../../../base/kv/presumptions.ts';
 import { SqlError } from '../../errors/sql-error.ts';

@@ -83,7 +83,7 @@ function* runChange(
   if (hasParents && isOwn && !(yield* wait(kv.admitsWriters(plan.parents)))) return undefined;
   if (hasParents) yield* wait(shareParents(ctx, plan));
   // The keys will probably lie in several ranges again. A transaction that is open while the row waits for its sequence
-  // numbers can gather meanwhile (TXN-36).
+  // numbers can gather meanwhile (TXN-1).
   const isSpread = isOwn && program.usesSequences && leaderRuns.spread.has(program);
   if (isSpread) ctx.beginBlock(false, { mayPresume: true });
   let frame = frameOfCall(ctx, call);

@@ -35,7 +35,7 @@ export type RowRoute =
   | 'row in its own transaction'
   /** A read or row program in the session's open transaction block. */
   | 'row in the block'
-  /** A row program that is deferred, and that the row's leader runs when the transaction block commits (TXN-17). */
+  /** A row program that is deferred, and that the row's leader runs when the transaction block commits (TXN-34). */
   | 'row with the commit';
 
 /** The routes that run the plan's operators. */

@@ -50,7 +50,7 @@ export interface SequenceMark {
   readonly lastId: number | undefined;
 }
 
-/** What a statement does with rows. An `insert` reads nothing if its transaction presumes its checks (TXN-35). */
+/** What a statement does with rows. An `insert` reads nothing if its transaction presumes its checks (TXN-34). */
 type RowUse = 'query' | 'insert' | 'change';
 
 interface Pool {

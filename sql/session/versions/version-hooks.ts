@@ -45,7 +45,7 @@ function versionsOf(ctx: SessionContext): BlockVersions {
   return (block.versions ??= new BlockVersions(ctx.shared.transactionIds, block.drawOrder));
 }
 
-/** The caller then holds the snapshot (TXN-41), so only a restart or a replay changes the result. */
+/** The caller then holds the snapshot (TXN-13), so only a restart or a replay changes the result. */
 function currentSnapshot(ctx: SessionContext): Uint8Array {
   const known = versionsOf(ctx).snapshot;
   if (known !== undefined && known.ts === ctx.ensureBlock().txn.snapshotTs) return known.datum;

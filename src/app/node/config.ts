@@ -110,7 +110,7 @@ export interface NodeSettings extends MemoryShares, BackupSettings {
   readonly checkpointSpreadMs: number;
   /**
    * After this many row lock waits on a table within one second, changes to its rows are deferred to the commit
-   * (TXN-17).
+   * (TXN-34).
    */
   readonly deferAfterWaits: number;
   /** The mechanisms against contention that a benchmark has switched off. */

@@ -197,7 +197,6 @@ export abstract class KvNode {
     this.#relays = this.#makeRelays();
     this.#floor = new SnapshotFloor({
       env,
-      transport: this.transport,
       gossip: this.gossip,
       clock: this.clock,
       snapshots: this.#snapshots,

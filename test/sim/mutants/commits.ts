@@ -37,7 +37,7 @@ export const COMMITS = {
     intact: ['blocked', '0'],
     broken: ['COMMIT', '0'],
   },
-  'TXN-10': {
+  'TXN-11 marker': {
     violation: 'a late prepare commits a transaction that recovery has aborted',
     play: onStage(async (stage) => {
       const writer = await stage.connect(3, 'BEGIN', increment(1, 101));
@@ -121,7 +121,7 @@ export const COMMITS = {
     intact: '5 5',
     broken: '5 6',
   },
-  'TXN-17': {
+  'TXN-34 deferred': {
     violation: 'a row program loses an update beside a prepared write',
     play: onStage(async (stage) => {
       const writer = await stage.connect(1, increment(2));

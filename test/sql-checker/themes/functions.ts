@@ -1,5 +1,5 @@
 /**
- * Calls of every function that is not immutable, generated from the function table and the replay rules (TXN-41). The
+ * Calls of every function that is not immutable, generated from the function table and the replay rules (TXN-13). The
  * oracle gets other results from many of them, so the moves show only properties that hold in every serial execution.
  */
 import { nativeFunctions } from '../../../sql/extensions/native-functions.ts';

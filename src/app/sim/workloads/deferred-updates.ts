@@ -1,7 +1,7 @@
 /**
  * A workload that tests deferred row programs. Transactions move money among a few rows of one range using UPDATEs with
  * no prior read, while other clients briefly lock some of the rows. A commit therefore carries several deferred
- * programs (TXN-17) and waits in the lock queues of several rows at once (TXN-14). Autocommit statements count payments
+ * programs (TXN-34) and waits in the lock queues of several rows at once (TXN-14). Autocommit statements count payments
  * on the same rows.
  *
  * The amounts must sum to zero in every read, and each acknowledged payment must count exactly once.

@@ -4,7 +4,7 @@
  * - A sequence number is higher than every number that any client had received when it asked (TXN-37). Clients pause
  *   often, so that nodes borrow the sequence and have it recalled.
  * - Clients compete for the same ids and emails. No acknowledged row is overwritten, no email is stored twice, and no
- *   row references a missing team (TXN-35).
+ *   row references a missing team (TXN-34).
  */
 import type { SimClient } from '../client.ts';
 import type { Workload, WorkloadContext } from '../workload.ts';

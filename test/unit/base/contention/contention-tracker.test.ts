@@ -179,7 +179,6 @@ describe('optimistic locks', () => {
   it.each([
     ['collision', HOUR_MS],
     ['explicit', HOUR_MS],
-    ['abort', HOUR_MS],
   ] as const)('stop on all nodes after the evidence %s', async (evidence, ms) => {
     const node = start();
     const peer = start({}, node.time);

@@ -64,9 +64,7 @@ class Cluster {
             return env.scheduler.sleep(10).then(() => ts);
           },
         },
-        transport: { register: () => undefined, cast: () => undefined },
         gossip: {
-          isEnabled: true,
           isSparse: false,
           reportMs: 500,
           onReport: (_, listener) => void listeners.set(id, listener as never),

@@ -1,4 +1,4 @@
-/** Tests which latest reads a write may ignore (TXN-33). */
+/** Tests which latest reads a write may ignore (TXN-5). */
 import { describe, expect, it } from 'vitest';
 import type { TxnId } from '../../../../base/ids.ts';
 import { makeAttemptId, nodeId } from '../../../../base/ids.ts';

@@ -321,7 +321,7 @@ describe('deferred row programs', () => {
   };
   const elsewhere = { kind: 'refused', reason: 'elsewhere' };
 
-  it('TXN-17: read in-flight writes, and commit in one entry with the other writes', async () => {
+  it('TXN-34: read in-flight writes, and commit in one entry with the other writes', async () => {
     const written = { writes: [{ key: outside, value: Buffer.from('w') }] };
     const all = [
       commit([[a, '1']]),
@@ -340,7 +340,7 @@ describe('deferred row programs', () => {
     expect([await read(a), await read(b), await read(outside)]).toEqual(['12345', 'x', 'w']);
   });
 
-  it('TXN-17: change exactly the rows that they declared, or have no effect', async () => {
+  it('TXN-34: change exactly the rows that they declared, or have no effect', async () => {
     const both = { run: (txn: RowTxn) => append(a, 'x').run(txn) && append(b, 'x').run(txn) };
     const none = { run: () => true };
     const refused = { run: () => false };

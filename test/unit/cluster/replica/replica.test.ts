@@ -252,7 +252,7 @@ describe('replica', () => {
     expect(await prepare(late)).toMatchObject({ kind: 'refused', reason: 'conflict' });
   });
 
-  it('TXN-10: a vote without a prepare record persists an abort, which rejects a late prepare', async () => {
+  it('TXN-11: a vote without a prepare record persists an abort, which rejects a late prepare', async () => {
     const attemptId = newTxn();
     const span = { start: KEY_MIN, end: KEY_MAX };
     const voting = bench.ask({ kind: 'vote', attemptId, anchor: a, span });

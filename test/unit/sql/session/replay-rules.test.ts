@@ -1,4 +1,4 @@
-/** Tests that snapshots, transaction ids and drawn values agree with what a transaction reads (TXN-27, TXN-41, XID-4). */
+/** Tests that snapshots, transaction ids and drawn values agree with what a transaction reads (TXN-27, TXN-13, XID-4). */
 import { describe, expect, it } from 'vitest';
 import type { SqlError } from '../../../../sql/errors/sql-error.ts';
 import { nativeFunctions } from '../../../../sql/extensions/native-functions.ts';
