@@ -34,7 +34,8 @@ import type {
 } from '../../base/kv/kv-client.ts';
 import { CandidateReads } from '../../base/kv/candidate-reads.ts';
 import { TABLES_SPAN } from '../../base/kv/keyspace.ts';
-import { BlockedCommit, KvError, isStaleSnapshot, ReadConflict } from '../../base/kv/kv-errors.ts';
+import type { ReadConflict } from '../../base/kv/kv-errors.ts';
+import { BlockedCommit, KvError, isStaleSnapshot } from '../../base/kv/kv-errors.ts';
 import { Backdating, isTableScan } from './commit/backdating.ts';
 import { commitWrites } from './commit/commit.ts';
 import type { TxnEnd } from './contention-gate.ts';

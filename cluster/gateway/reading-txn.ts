@@ -42,12 +42,12 @@ import { FollowerReads } from './reads/follower-reads.ts';
 import { DistributedScan, hasSeveralLeaders } from './reads/distributed-scan.ts';
 import { TxnCursor } from './reads/txn-cursor.ts';
 import type { TxnServices } from './txn-services.ts';
-import { TxnSnapshot } from './reads/txn-snapshot.ts';
+import type { TxnSnapshot } from './reads/txn-snapshot.ts';
 import { REQUEST_TIMEOUT_MS } from './txn-services.ts';
 import type { ViewedTxn } from './reads/txn-view.ts';
 import { TxnView } from './reads/txn-view.ts';
 import type { Txn, Values } from './txn.ts';
-import { WriteBuffer } from './writes/write-buffer.ts';
+import type { WriteBuffer } from './writes/write-buffer.ts';
 
 export abstract class ReadingTxn {
   readonly txnId: TxnId;

@@ -1,6 +1,7 @@
 /** Tests schema changes that commit although their gateway never sends the cache invalidation. */
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { SchemaInvalidations } from '../../cluster/gateway/schema-invalidations.ts';
+import { Transport } from '../../cluster/transport/transport.ts';
 import { CatalogCache } from '../../sql/catalog/store/catalog-cache.ts';
 import { Stage } from './mutants/stage.ts';
 import { SYSTEM } from './reshaping.ts';
@@ -38,6 +39,20 @@ describe('a dropped object becomes unusable', () => {
     for (let id = 1; id < 7; id++) at.cluster.net.hold(at.cluster.at(7).id, at.cluster.at(id).id);
     await at.world.run(5000);
     for (const user of users) expect(await at.all(user, USES)).toEqual(DROPPED);
+  });
+
+  it('if the invalidation is lost between nodes that stay connected', async () => {
+    const { stage, changer, use } = await start();
+    const askAll = Reflect.get(Transport.prototype, 'askAll');
+    let losses = 2;
+    vi.spyOn(Transport.prototype, 'askAll').mockImplementation(function (nodes, message, body) {
+      if (message.name !== 'schema.changed' || losses-- <= 0)
+        return askAll.call(this, nodes, message, body);
+      return Promise.resolve(nodes.map(() => undefined));
+    });
+    await changer.run('COMMIT');
+    await stage.world.run(1000);
+    expect(await use()).toBe('42704');
   });
 
   it.each([0, 5000, 40_000])('if recovery commits a prepare that is %i ms late', async (lateMs) => {

@@ -88,7 +88,8 @@ async function runSeeds(values: SimFlags, args: readonly string[]): Promise<numb
   const faults = faultsOf(values.faults);
   const reshapes = reshapesOf(values.reshapes);
   const extras = extrasOf(values.with);
-  const rule = values.break === undefined ? undefined : oneOf('rule', values.break, RULES);
+  const rule =
+    values.break === undefined ? undefined : oneOf('rule', resolveAlias(values.break), RULES);
   const makeWorkloads = await workloadsOf(values.workload);
   const write = replayWriter(values);
   const print = (text: string): void => {
