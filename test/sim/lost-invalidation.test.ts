@@ -45,7 +45,12 @@ describe('a dropped object becomes unusable', () => {
     const { stage, changer, use } = await start();
     const askAll = Reflect.get(Transport.prototype, 'askAll');
     let losses = 2;
-    vi.spyOn(Transport.prototype, 'askAll').mockImplementation(function (nodes, message, body) {
+    vi.spyOn(Transport.prototype, 'askAll').mockImplementation(function (
+      this: Transport,
+      nodes,
+      message,
+      body,
+    ) {
       if (message.name !== 'schema.changed' || losses-- <= 0)
         return askAll.call(this, nodes, message, body);
       return Promise.resolve(nodes.map(() => undefined));

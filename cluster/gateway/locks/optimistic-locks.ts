@@ -212,8 +212,8 @@ export class OptimisticLocks implements Assumptions {
    * the transaction has read and that has changed since the snapshot, if it finds one.
    */
   async takeAll(): Promise<Key | undefined> {
-    if (this.#unconfirmed === undefined) return undefined;
     const tables = new Map(this.#unconfirmed);
+    if (tables.size === 0) return undefined;
     const replies = await this.#tryUnconfirmed();
     const { snapshot, txnId } = this.#txn;
     const newer = replies.find(({ newestTs }) => newestTs > must(snapshot.ts));

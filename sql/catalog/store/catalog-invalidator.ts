@@ -7,7 +7,6 @@
  * A sender that dies may never reconnect, so a node also refreshes its caches when the schema is in doubt. The reads
  * that refill them wait for the recovery of a prepared change.
  */
-import type { Scheduler, Timer } from '../../../base/env/env.ts';
 import { run } from '../../../base/steps.ts';
 import type { KvClient, SchemaListener, TableFence } from '../../../base/kv/kv-client.ts';
 import { KvError, ignoreKvError } from '../../../base/kv/kv-errors.ts';
@@ -15,6 +14,14 @@ import type { CatalogCache } from './catalog-cache.ts';
 import { ROLES_ID } from '../roles/roles-descriptor.ts';
 import { newestAnywhere, newestIn } from './catalog-reads.ts';
 import { isFixedOid } from '../../types/enumeration.ts';
+
+interface Timer {
+  cancel(): void;
+}
+
+interface Scheduler {
+  after(delayMs: number, fn: () => void): Timer;
+}
 
 /**
  * The delay before each refresh of a schema in doubt. A prepare can reach its leader after a refresh, so the last one
@@ -28,16 +35,12 @@ export class CatalogInvalidator {
   /** Returns the caches of the databases that the node currently uses. */
   readonly #caches: () => readonly CatalogCache[];
   readonly #signal = new AbortController().signal;
-  readonly #scheduler: Pick<Scheduler, 'after'>;
+  readonly #scheduler: Scheduler;
   /** The timer of the next or the running refresh. A new doubt replaces it, and starts the series again. */
   #timer: Timer | undefined;
   #isStopped = false;
 
-  constructor(
-    kv: KvClient,
-    scheduler: Pick<Scheduler, 'after'>,
-    caches: () => readonly CatalogCache[],
-  ) {
+  constructor(kv: KvClient, scheduler: Scheduler, caches: () => readonly CatalogCache[]) {
     this.#scheduler = scheduler;
     this.#kv = kv;
     this.#caches = caches;
