@@ -42,6 +42,17 @@ it('does not ask for the last vote after a refusal', async () => {
   expect(await play('TXN-8 last vote')).toEqual(['COMMIT', '1']);
 });
 
+it('knows that an attempt is aborted if it has not asked for the last vote', async () => {
+  const stage = await start();
+  const client = await stage.connect(3, ...block());
+  let prepares = 0;
+  stage.holdRequests(({ kind }) => kind === 'vote' || (kind === 'prepare' && prepares++ === 0));
+  // The session can therefore replay the block.
+  expect(await client.run('COMMIT')).toBe('COMMIT');
+  stage.heal();
+  expect(await stage.sql(1, read(1, 150))).toBe('1 1');
+});
+
 it('keeps the outcome until the other participant has learned it', async () => {
   const play = async (): Promise<string> => {
     const stage = await start();

@@ -40,7 +40,10 @@ import {
   requestVote,
 } from './vote.ts';
 
-/** Resolves to the commit timestamp, or to the reason why this attempt can never commit. Throws `ambiguous`. */
+/**
+ * Resolves to the commit timestamp, or to the reason why this attempt can never commit. Throws `ambiguous` if the
+ * outcome is unknown. Other errors precede the votes.
+ */
 export async function attemptCommit(txn: Txn, plan: AttemptPlan): Promise<Timestamp | Refusal> {
   const { services, footprint } = txn;
   const { list } = new Participants(txn, plan);
@@ -62,7 +65,10 @@ export async function attemptCommit(txn: Txn, plan: AttemptPlan): Promise<Timest
   if (unstaged !== undefined) return abort(txn, attempt, unstaged);
 
   let votes = first.length === 0 ? [] : await prepareAll(txn, first, last === undefined);
-  if (last !== undefined && (votes.every(isYes) || isBroken('TXN-8 last vote'))) {
+  if (last !== undefined) {
+    // Without the last vote, the attempt can never commit, whatever the unknown votes are.
+    if (!votes.every(isYes) && !isBroken('TXN-8 last vote'))
+      return abort(txn, attempt, mainRefusal(votes) ?? aborted());
     last.prepare.onePhase = true;
     last.prepare.othersTs = votes.some(isYes) ? highestOf(votes.filter(isYes)).ts : undefined;
     votes = [await requestVote(txn, last)];

@@ -25,6 +25,7 @@ import type { AttemptPlan } from './participants.ts';
 import type { Refusal } from './vote.ts';
 
 const TRANSIENT = new Set<Refusal['reason']>(['moved', 'lookup', 'blocked']);
+/** The limit for each reason. */
 const REPEATS_MAX = 40;
 /** A large commit sends all its writes again. */
 const LARGE_REPEATS_MAX = 10;
@@ -39,7 +40,7 @@ const PARTS_WITHIN_HORIZON = 120;
 export async function commitWrites(txn: Txn): Promise<Timestamp> {
   const { footprint, services } = txn;
   const { isLarge } = footprint.writes;
-  let repeats = 0;
+  const refusals: Refusal['reason'][] = [];
   let mayUseLeases = true;
   let blocked: AttemptId | undefined;
   let backdated: Refusal | undefined;
@@ -56,6 +57,8 @@ export async function commitWrites(txn: Txn): Promise<Timestamp> {
     // If a backdated attempt has a conflict too, the first conflict stands.
     const refusal = result.reason === 'conflict' ? (backdated ?? result) : result;
     const { reason } = refusal;
+    const repeats = refusals.filter((each) => each === reason).length;
+    refusals.push(reason);
     const mayRepeat = repeats < (isLarge && reason !== 'lookup' ? LARGE_REPEATS_MAX : REPEATS_MAX);
     const isTransient = TRANSIENT.has(reason) || (reason === 'aborted' && isLarge);
     const suspect = footprint.assumptions.find((each) => each.mayHaveCaused(refusal));
@@ -68,7 +71,6 @@ export async function commitWrites(txn: Txn): Promise<Timestamp> {
       if (reason === 'moved') reached('commit: regrouped after a split');
       await txn.aborting;
       if (reason === 'blocked') await services.env.scheduler.sleep(repeats);
-      repeats++;
     } else if (reason === 'lease') {
       reached('read lease: ended before the commit');
       await txn.aborting;
@@ -76,8 +78,8 @@ export async function commitWrites(txn: Txn): Promise<Timestamp> {
     } else if (suspect !== undefined) {
       await txn.aborting;
       await suspect.confirm(refusal);
-    } else if (mayRepeat && (await tryPredicateReads(txn, refusal.key))) repeats++;
-    else throw errorOf(txn, refusal);
+    } else if (!mayRepeat || !(await tryPredicateReads(txn, refusal.key)))
+      throw errorOf(txn, refusal);
   }
 }
 

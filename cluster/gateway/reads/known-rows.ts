@@ -47,6 +47,8 @@ export class KnownRows {
     keys.forEach((key, i) => {
       const value = values[i];
       if (bytesOf(key, value) > BYTES_MAX) return;
+      // A read adds nothing to a known row, and must not hide its lock.
+      if (strength === undefined && this.find([key], table, since) !== undefined) return;
       this.#delete(key);
       rows.set(key, { value, table, since, until, strength });
       this.#bytes += bytesOf(key, value);

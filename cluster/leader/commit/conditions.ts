@@ -58,6 +58,9 @@ function checkPresumed(
   for (const key of unused) {
     const isUsed = mvcc.newest(key)?.value !== undefined && !isBroken('TXN-34 presumed');
     if (!isUsed && locks.isFree(key, commit.txnId, 'update')) continue;
+    // A client may delete a row, and at once insert it again. The deletion may not be resolved yet.
+    const writer = pending.writerOfKey(key, TS_MAX, commit.attemptId);
+    if (writer !== undefined) return waitOrRefuse(job, writer);
     reached('prepare: a key that was presumed unused was used or locked');
     return readConflict(key);
   }
