@@ -1,6 +1,7 @@
 /** Exchanges random range messages with the codec of the released version 5. */
-import { pathToFileURL } from 'node:url';
+import path from 'node:path';
 import fc from 'fast-check';
+import { build } from 'rolldown';
 import { expect, it } from 'vitest';
 import { ByteReader } from '../../base/bytes.ts';
 import type { RangeMessages } from '../../cluster/protocol/version-5.ts';
@@ -15,8 +16,10 @@ const sent = (body: unknown, from: BodyCodec<unknown>, to: BodyCodec<unknown>): 
 it('every message survives the way to version 5 and back', async ({ skip }) => {
   const program = await releasedProgram('de3ea9ad0');
   if (program === undefined) return skip('this clone has no history back to that release');
-  const file = new URL('../../cluster/protocol/peer-messages.js', pathToFileURL(program));
-  const { MESSAGES } = (await import(file.href)) as { MESSAGES: RangeMessages };
+  const input = path.resolve(program, '../../../../cluster/protocol/peer-messages.ts');
+  const file = path.resolve(program, '../../peer-messages.mjs');
+  await build({ input, platform: 'node', logLevel: 'silent', output: { file } });
+  const { MESSAGES } = (await import(file)) as { MESSAGES: RangeMessages };
   const { range } = rangeMessages(() => 5);
   for (const [part, bodies] of [
     ['request', requests],

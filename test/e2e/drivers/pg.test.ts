@@ -18,6 +18,7 @@ interface MoreConfig extends QueryConfig {
 describe('the driver pg', () => {
   let cluster: ProcessCluster;
   let pools: pg.Pool[] = [];
+  const closings: Promise<void>[] = [];
 
   const configOf = (node: number): pg.ClientConfig => {
     const { host, sqlPort: port } = cluster.node(node);
@@ -33,6 +34,10 @@ describe('the driver pg', () => {
   beforeAll(async () => {
     cluster = await ProcessCluster.start();
     pools = cluster.nodes.map(({ id }) => new pg.Pool({ ...configOf(id), max: 4 }));
+    for (const pool of pools)
+      pool.on('connect', (client) => {
+        closings.push(new Promise((resolve) => client.once('end', resolve)));
+      });
     await pools[0]?.query(`
       DROP TABLE IF EXISTS kind, entry, wallet;
       CREATE TABLE kind (
@@ -47,6 +52,8 @@ describe('the driver pg', () => {
 
   afterAll(async () => {
     await Promise.all(pools.map((pool) => pool.end()));
+    // A pool ends before its connections have closed. A stopping node would send them an error.
+    await Promise.all(closings);
     await cluster.stop();
   });
 
