@@ -65,6 +65,8 @@ export interface RaftHandle {
    * -Infinity if there is none.
    */
   leaseQuorumSentAt(): number;
+  /** Returns how long an entry may wait for others if no client waits for it. */
+  batchDelayMs(): number;
   /** Returns whether a whole window of writes is uncommitted, or a replica has asked for a pause of bulk writes. */
   isCongested(): boolean;
   hasSentTimeoutNow(): boolean;
@@ -305,7 +307,8 @@ export class Replica {
    */
   proposeLater(leader: LeaderState, command: Command, done: (isApplied: boolean) => void): void {
     const { env, settings } = this.host;
-    leader.delayed.add({ command, done }, env.scheduler, () => this.#proposeDelayed(leader));
+    const onDue = (): void => this.#proposeDelayed(leader);
+    leader.delayed.add({ command, done }, env.scheduler, this.raft.batchDelayMs(), onDue);
     if (!settings.shortcuts['batched-decisions']) this.#proposeDelayed(leader);
   }
 
