@@ -57,7 +57,7 @@ export interface TableSummary extends Placement {
   readonly bytes?: Amount | undefined;
   readonly indexBytes?: Amount | undefined;
   readonly sequentialScans: number;
-  /** As in `quorate_table_modes`. */
+  /** The concurrency mode of the table, and why it is in that mode. */
   readonly concurrency: { readonly mode: string; readonly reason: string };
 }
 
