@@ -40,6 +40,8 @@ export const SHORTCUTS = [
   'adaptive-delays',
   /** The schema changes of one transaction request a table's lock only once. */
   'reused-table-locks',
+  /** The range of a hot row votes after the other participants, so that its update can stay deferred (TXN-8). */
+  'last-vote',
 ] as const;
 
 /** Earlier releases had these too. The flag still accepts them. */

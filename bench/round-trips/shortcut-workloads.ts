@@ -118,4 +118,5 @@ export const CASES: Readonly<Record<keyof Shortcuts, Cases>> = {
   'skipped-heartbeats': [['key', 'order'], SIX],
   'adaptive-delays': [['order'], SIX],
   'reused-table-locks': [['migration'], ALL],
+  'last-vote': [['tpcb'], SPLIT],
 };

@@ -1,5 +1,8 @@
 /** A hot row in a transaction that spans ranges. Its range votes last, and decides with one entry (TXN-8, TXN-34). */
 import { expect, it } from 'vitest';
+import { must } from '../../base/assert.ts';
+import type { AttemptId } from '../../base/ids.ts';
+import type { Shortcut } from '../../base/shortcuts.ts';
 import type { Rule } from '../../base/sim-hooks/mutant.ts';
 import { withBroken } from '../../src/app/sim/mutants.ts';
 import { seededRandom } from '../../src/app/sim/world.ts';
@@ -10,8 +13,8 @@ const insert = (id: number): string => `INSERT INTO t VALUES (${id}, 1, 'x')`;
 /** Writes a new row in `RIGHT`, and the hot row in `LEFT`. */
 const block = (id = 150): string[] => ['BEGIN', insert(id), increment(1)];
 
-async function start(): Promise<Stage> {
-  const stage = await Stage.start(3, { deferAfterWaits: 0 });
+async function start(settings = {}): Promise<Stage> {
+  const stage = await Stage.start(3, { deferAfterWaits: 0, ...settings });
   for (const node of [1, 2, 3]) await stage.sql(node, increment(2), increment(2));
   return stage;
 }
@@ -89,27 +92,58 @@ it.each([
   },
 );
 
-it.each([1, 2, 3])('shows only whole transactions while leaders move (seed %i)', async (seed) => {
-  const stage = await start();
-  const random = seededRandom(seed);
+it('frees the outcome of a last vote that its leader applies after the forget request', async () => {
+  const stage = await start({ shortcutsOff: ['batched-decisions'] });
+  const client = await stage.connect(3, ...block());
+  const forgotten: AttemptId[] = [];
+  stage.watchRequests((request) => {
+    if (request.kind === 'forget') forgotten.push(request.attemptId);
+  });
+  stage.holdRaft(LEFT, ({ to }) => to === 1);
+  expect(await stage.finish(client.send('COMMIT'))).toBe('COMMIT');
+  await stage.untilBlocked();
+  const { outcomes } = must(stage.at.replica(1, LEFT)).state;
+  expect(outcomes.get(must(forgotten[0]))).toMatchObject({ isFree: true });
+});
+
+/** Every block adds 1 to the hot row and 1 to the other range. Returns the differences that were seen, and the rows. */
+async function runBlocks(seed: number, shortcutsOff: Shortcut[]) {
+  const stage = await start({ shortcutsOff });
   const difference = 'SELECT sum(CASE WHEN id = 1 THEN n WHEN id > 100 THEN -n END) FROM t';
   const seen = new Set<string>();
-  let [next, commits] = [200, 0];
+  let lastVotes = 0;
+  stage.watchRequests((request) => {
+    if (request.kind === 'prepare' && request.othersTs !== undefined) lastVotes++;
+  });
   const clients = [];
   for (const node of [1, 2, 3, 1, 2, 3]) clients.push(await stage.connect(node));
   const work = Promise.all(
-    clients.map(async (client) => {
+    clients.map(async (client, number) => {
+      const random = seededRandom(100 * seed + number);
       for (let i = 0; i < 15; i++) {
-        const other = random.next() < 0.5 ? insert(next++) : increment(101);
+        const other = random.next() < 0.5 ? insert(200 + 20 * number + i) : increment(101);
         const hot = random.next() < 0.2 ? `${increment(1)} RETURNING 0` : increment(1);
-        if ((await client.send('BEGIN', other, hot, 'COMMIT')) === 'COMMIT') commits++;
-        seen.add(await client.send('ROLLBACK', difference));
+        for (let end = ''; end !== 'COMMIT'; ) {
+          end = await client.send('BEGIN', other, hot, 'COMMIT');
+          expect(end).toMatch(/^(COMMIT|40001)$/);
+          seen.add(await client.send('ROLLBACK', difference));
+        }
       }
     }),
   );
+  const random = seededRandom(seed);
   for (const range of [LEFT, RIGHT, LEFT]) await stage.at.lead(range, random.int(1, 3));
   await stage.world.settle(work);
-  expect([...seen]).toEqual(['0']);
-  expect(await stage.sql(1, read(1))).toBe(String(commits));
-  expect(commits).toBeGreaterThan(80);
+  return {
+    result: { seen: [...seen], rows: await stage.sql(1, 'SELECT id, n FROM t ORDER BY id') },
+    lastVotes,
+  };
+}
+
+it.each([1, 2, 3])('gives the results of locking while leaders move (seed %i)', async (seed) => {
+  const [on, off] = [await runBlocks(seed, []), await runBlocks(seed, ['last-vote'])];
+  expect(on.result).toEqual(off.result);
+  expect(on.result.seen).toEqual(['0']);
+  expect(on.lastVotes).toBeGreaterThan(20);
+  expect(off.lastVotes).toBe(0);
 });

@@ -84,7 +84,9 @@ export async function attemptCommit(txn: Txn, plan: AttemptPlan): Promise<Timest
 
   const highest = highestOf(votes);
   if (highest.kind === 'prepared' && !highest.isPublished) await publish(txn, highest.ts);
-  if (list.length > 1) void services.recovery.resolveAndForget(attempt, highest.ts);
+  // A range that has voted last knows the outcome already.
+  const undecided = first.map(({ prepare }) => prepare.span);
+  if (list.length > 1) void services.recovery.resolveAndForget(attempt, highest.ts, undecided);
   // The commit or its decision releases the locks.
   for (const { range } of list) txn.noteReleased(range.rangeId);
   count(services.env.counters, anchor);
@@ -153,8 +155,9 @@ function hasPrograms({ prepare }: Participant): boolean {
 function mayRunPrograms({ footprint, services }: Txn, list: readonly Participant[]): boolean {
   if (footprint.deferred.isEmpty) return true;
   if (footprint.writes.isLarge || footprint.fences.hasBumps) return false;
-  if (list.length > 1 && services.version.current < SINCE.lastVotes) return false;
-  return list.filter(hasPrograms).length === 1;
+  if (list.length === 1) return true;
+  const mayVoteLast = services.shortcuts['last-vote'] && services.version.current >= SINCE.lastVotes;
+  return mayVoteLast && list.filter(hasPrograms).length === 1;
 }
 
 function firstKeyOf({ footprint }: Txn, { range, prepare }: Participant): Key {

@@ -164,16 +164,17 @@ export class Recovery {
   }
 
   /**
-   * Sends the decision to the participants, with 0 for an abort. After a commit, it lets them forget the outcome.
-   * Failures are ignored, because a participant that misses the decision starts recovery itself.
+   * Sends the decision to the `undecided` participants, with 0 for an abort. After a commit, it lets all participants
+   * forget the outcome. Failures are ignored, because a participant that misses the decision starts recovery itself.
    */
   async resolveAndForget(
     { attemptId, anchor, spans }: Attempt,
     commitTs: Timestamp,
+    undecided: readonly Span[] = spans,
   ): Promise<void> {
     if (commitTs === 0) this.#aborted.set(attemptId, true);
     try {
-      await this.#resolve(attemptId, anchor, spans, commitTs);
+      await this.#resolve(attemptId, anchor, undecided, commitTs);
     } catch (error) {
       ignoreKvError(error);
       return;

@@ -153,9 +153,11 @@ export function forgetOutcome(
   request: ForgetRequest,
 ): MaybePromise<RangeReply> {
   if (!spanCovers(replica.state.descriptor, request.span)) return moved(replica);
-  const attemptIds = [request.attemptId, ...(request.others ?? [])].filter(
-    (attemptId) => replica.state.outcomes.get(attemptId)?.isFree === false,
-  );
+  // After an early reply, a last vote may still be in flight here. This entry then follows it in the log.
+  const isKept = (attemptId: AttemptId): boolean =>
+    replica.state.outcomes.get(attemptId)?.isFree === false ||
+    leader.pending.get(attemptId)?.isPrepare === false;
+  const attemptIds = [request.attemptId, ...(request.others ?? [])].filter(isKept);
   if (attemptIds.length === 0) return { kind: 'done' };
   const command = { kind: 'forget', ts: replica.host.hlc.read(), attemptIds } as const;
   // The reply does not wait for the entry. If a leader failure loses it, the outcome is merely kept, which is harmless.

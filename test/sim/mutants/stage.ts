@@ -178,6 +178,13 @@ export class Stage {
     return gate.open;
   }
 
+  watchRequests(onRequest: (request: RangeRequest) => void): void {
+    this.holdRequests((request) => {
+      onRequest(request);
+      return false;
+    });
+  }
+
   /** Keeps the participants of two-phase commits from learning that they have committed. */
   holdCommitDecisions(range?: number): void {
     this.holdRequests(
