@@ -9,7 +9,12 @@
  */
 import process from 'node:process';
 import { DatabaseError, serialize } from 'pg-protocol';
-import type { Answer, Reader } from '../../src/app/client/client-connection.ts';
+import type {
+  Answer,
+  ClientConnection,
+  PlainSocket,
+  Reader,
+} from '../../src/app/client/client-connection.ts';
 import { collect, emptyResult } from '../../src/app/client/client-connection.ts';
 import type { TcpConnection } from '../../src/app/client/login.ts';
 import { logIn } from '../../src/app/client/login.ts';
@@ -17,6 +22,7 @@ import type { Field, Result, Statement } from '../workload.ts';
 import { SqlFailure } from '../workload.ts';
 import type { DriverSession, Endpoint } from './target.ts';
 
+type Connection = ClientConnection<PlainSocket & { send(bytes: Buffer): Promise<unknown> }>;
 type Call = readonly [Statement, readonly Field[]];
 
 const CONNECT_MAX_MS = 10_000;
@@ -56,10 +62,10 @@ export async function connectSession(endpoint: Endpoint): Promise<WireSession> {
 }
 
 export class WireSession implements DriverSession {
-  readonly #connection: TcpConnection;
+  readonly #connection: Connection;
   #isCopying = false;
 
-  constructor(connection: TcpConnection) {
+  constructor(connection: Connection) {
     this.#connection = connection;
   }
 

@@ -44,10 +44,11 @@ export class SimulatedCluster implements Database {
     nodes: number,
     settings: Partial<NodeSettings> = {},
   ): Promise<SimulatedCluster> {
-    const cluster = new EmbeddedCluster(new SimWorld(seed), { size: REPLICAS, settings });
+    const size = Math.min(nodes, REPLICAS);
+    const cluster = new EmbeddedCluster(new SimWorld(seed), { size, settings });
     await cluster.start();
     const simulated = new SimulatedCluster(cluster);
-    if (nodes === REPLICAS) return simulated;
+    if (nodes === size) return simulated;
     while (cluster.machines.length < nodes) await cluster.join();
     const areReady = (): boolean => cluster.machines.every(({ node }) => node?.isReady === true);
     await simulated.run(simulated.#until('the new nodes did not become ready', areReady));
@@ -109,7 +110,7 @@ export class SimulatedCluster implements Database {
   /** Spreads the replicas evenly by a fixed rule, which makes results independent of the placement planner. */
   async spreadReplicas(sql: Sql): Promise<void> {
     const nodes = this.cluster.machines.length;
-    if (nodes === REPLICAS) return;
+    if (nodes <= REPLICAS) return;
     for (const [i, { id }] of (await rangesOf(sql)).entries()) {
       if (i === 0) continue;
       await this.#until(`range ${id} has no leader`, () => this.#leaderOf(id) !== undefined);

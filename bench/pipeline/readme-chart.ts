@@ -4,19 +4,15 @@ import { QuorateError } from '../../base/errors.ts';
 import { describeLatency } from '../driver/latency.ts';
 import type { RunResult } from '../driver/result.ts';
 import { makeDirectory, readText, writeText } from '../result-file.ts';
-import { HEIGHT, WIDTH, renderMarker } from './chart.ts';
 import type { Curves } from './curves.ts';
 import { curvesOf, requestedLatency } from './curves.ts';
 import { mainFindings } from './findings.ts';
-import { html } from './html.ts';
-import { CHART_STYLE } from './style.ts';
+import { LEGEND_TOP, panelLeft, renderImage, renderLegendEntry } from './image.ts';
 import { SETTINGS } from './sweeps.ts';
 
 const GENERATED = /(?<=<!-- The command `quorate bench pipeline --readme` .*-->\n)[^]*?(?=<!--)/;
 const CHART_FILE = 'docs/pipeline.svg';
 const LINE_MAX = 120;
-const MARGIN = 12;
-const TITLE_HEIGHT = 30;
 const LEGEND_HEIGHT = 34;
 const LEGEND_STEP = 150;
 
@@ -38,45 +34,21 @@ export function updateReadme(readme: string, result: RunResult): void {
     throw new QuorateError('bench', `a data check failed, so ${readme} is unchanged`);
   const chart = path.join(path.dirname(readme), CHART_FILE);
   makeDirectory(path.dirname(chart));
-  writeText(chart, renderImage(curves));
+  writeText(chart, renderReadmeChart(curves));
   writeText(
     readme,
     readText(readme).replace(GENERATED, () => captionOf(result, curves)),
   );
 }
 
-/** The image has its own background, so it is legible even if the page around it has the other color scheme. */
-function renderImage(curves: readonly Curves[]): string {
-  const width = curves.length * (WIDTH + MARGIN) + MARGIN;
-  const height = TITLE_HEIGHT + HEIGHT + LEGEND_HEIGHT;
-  const panels = curves.map(
-    ({ layout, chart }, i) =>
-      html`<g transform="translate(${MARGIN + i * (WIDTH + MARGIN)} ${TITLE_HEIGHT})">
-        <text class="title" x="2" y="-8">${layout}</text>
-        <svg width="${WIDTH}" height="${HEIGHT}">${chart}</svg>
-      </g>`,
-  );
+function renderReadmeChart(curves: readonly Curves[]): string {
   const labels = Object.values(SETTINGS).map(({ label }) => label);
-  const left = (width - labels.length * LEGEND_STEP) / 2 + MARGIN;
-  const legend = labels.map(
-    (label, i) =>
-      html`<g class="s${i}" transform="translate(${left + i * LEGEND_STEP} ${height - 18})">
-        <path class="line" d="M0 0H40" />
-        ${renderMarker(i, 20, 0)}
-        <text x="46" y="4">${label}</text>
-      </g>`,
+  const left = (panelLeft(curves.length) - labels.length * LEGEND_STEP) / 2 + panelLeft(0);
+  const legend = labels.map((label, i) =>
+    renderLegendEntry(label, i, left + i * LEGEND_STEP, LEGEND_TOP + LEGEND_HEIGHT - 18),
   );
-  const image = html`<svg
-    xmlns="http://www.w3.org/2000/svg"
-    width="${width}"
-    height="${height}"
-    viewBox="0 0 ${width} ${height}"
-  >
-    <style>${CHART_STYLE}</style>
-    <rect class="card" width="${width}" height="${height}" rx="8" />
-    ${panels} ${legend}
-  </svg>`;
-  return `${image.text.replace(/\s+/g, ' ')}\n`;
+  const panels = curves.map(({ layout, chart }) => ({ title: layout, chart }));
+  return renderImage(panels, legend, LEGEND_HEIGHT);
 }
 
 function captionOf(result: RunResult, curves: readonly Curves[]): string {

@@ -2,9 +2,10 @@
  * Counts the costs of a workload on a new simulated cluster, first with one client and then with 16. The counts include
  * periodic traffic, because some shortcuts save only that. ADR 0050 describes the method.
  */
-import { Session } from 'node:inspector';
 import { must } from '../../base/assert.ts';
 import type { Shortcut } from '../../base/shortcuts.ts';
+import type { CallCounter } from '../cost/v8-counts.ts';
+import { totalOf } from '../cost/v8-counts.ts';
 import type { Sql } from '../driver/database.ts';
 import { sqlStateOf } from '../driver/database.ts';
 import { SeededRandom } from '../driver/random.ts';
@@ -37,31 +38,6 @@ export interface Measurement {
   /** The round trips of the single client through each node. */
   readonly tripsByGateway: readonly number[];
   readonly concurrent: Cost;
-}
-
-/** Counts function calls with V8's precise coverage, which disables the optimizing compiler until `close`. */
-export class CallCounter {
-  readonly #session = new Session();
-
-  constructor() {
-    this.#session.connect();
-    this.#session.post('Profiler.enable');
-    this.#session.post('Profiler.startPreciseCoverage', { callCount: true, detailed: false });
-  }
-
-  /** Returns the calls outside Node.js's own modules since the last `take`. The inspector replies synchronously. */
-  take(): number {
-    let calls = 0;
-    this.#session.post('Profiler.takePreciseCoverage', (_error, { result }) => {
-      for (const { functions } of result.filter(({ url }) => !url.startsWith('node:')))
-        for (const { ranges } of functions) calls += must(ranges[0]).count;
-    });
-    return calls;
-  }
-
-  close(): void {
-    this.#session.disconnect();
-  }
 }
 
 export interface Trial {
@@ -165,7 +141,7 @@ function startCounting({ cluster }: SimulatedCluster, calls: Trial['calls']): St
   calls.take();
   return (runs, trips) => ({
     trips,
-    calls: calls.take() / runs,
+    calls: totalOf(calls.take()) / runs,
     messages: (total('netMessagesSent') - messages) / runs,
     entries: (total('raftProposed') - entries) / runs,
   });

@@ -4,11 +4,12 @@ import { must } from '../../base/assert.ts';
 import { SHORTCUTS } from '../../base/shortcuts.ts';
 import type { ShortcutsFlags } from '../../src/bin/cli/bench-commands.ts';
 import { chosen } from '../chosen.ts';
+import { CallCounter } from '../cost/v8-counts.ts';
 import type { Layout } from '../layouts/layouts.ts';
 import { LAYOUTS } from '../layouts/layouts.ts';
 import { aligned } from '../targets/report.ts';
 import type { Cost, Measurement } from './shortcut-costs.ts';
-import { CallCounter, METRICS, measureTrial } from './shortcut-costs.ts';
+import { METRICS, measureTrial } from './shortcut-costs.ts';
 import { CASES, CLIENTS, WORKLOADS } from './shortcut-workloads.ts';
 
 /** Gossip saves pings only in a cluster of more than seven nodes. */

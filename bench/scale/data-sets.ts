@@ -1,47 +1,48 @@
-/** The two databases of `quorate bench scale` and their workloads. One has scattered rows, and one groups them by tenant. */
+/** The databases of `quorate bench scale` and their workloads. Most have two ranges for each node. */
 import { must } from '../../base/assert.ts';
 import type { Sql } from '../driver/database.ts';
 import { sqlOf } from '../driver/database.ts';
 import { SeededRandom } from '../driver/random.ts';
 import type { RangePlace } from '../layouts/layouts.ts';
 import { rangesOf } from '../layouts/layouts.ts';
-import { loadSchema } from '../layouts/schema.ts';
+import { found, loadSchema } from '../layouts/schema.ts';
 import { SHOP_INVARIANTS, shopOf } from '../layouts/shop.ts';
 import type { Client, Random, Session } from '../workload.ts';
+import type { Application } from '../workloads/applications/application.ts';
 import { checkApplication } from '../workloads/applications/application.ts';
 import { partitionOf } from '../workloads/partitions.ts';
 import { checkConsistency } from '../workloads/tpcc/consistency.ts';
+import type { Scale } from '../workloads/tpcc/scale.ts';
 import { TEST_SCALE } from '../workloads/tpcc/scale.ts';
 import { FIRST_PARTITIONED_TABLE } from '../workloads/tpcc/schema.ts';
 import { Tpcc } from '../workloads/tpcc/tpcc.ts';
-import { TENANT_SHOP_INVARIANTS, runTenantShop, tenantShopSetUp } from './tenant-shop.ts';
+import {
+  TENANT_SHOP_INVARIANTS,
+  runTenantOrder,
+  runTenantShop,
+  tenantShopSetUp,
+} from './tenant-shop.ts';
 
 export interface Scenario {
   readonly name: string;
   readonly title: string;
   /** The scenario that is measured in its place on one range. */
   readonly baseline?: Scenario;
-  /** If true, client `i` works for tenant `1 + i % TENANTS`, and connects to that tenant's leader. */
+  /** If true, client `i` works for tenant `1 + i % parts`, and connects to that tenant's leader. */
   readonly isAtLeader?: boolean;
-  client(index: number, random: Random): Client;
+  /** `parts` is the number of tenants, warehouses or ranges of accounts. */
+  client(index: number, random: Random, parts: number): Client;
 }
 
 export interface DataSet {
+  readonly title: string;
   readonly scenarios: readonly Scenario[];
-  /** Creates and fills the tables. With `isSplit`, it also divides them into ranges. */
-  load(session: Session, isSplit: boolean): Promise<void>;
-  /** Returns the range of each tenant, or nothing if the data has no tenants. */
-  tenantRanges(sql: Sql): Promise<readonly RangePlace[]>;
-  check(session: Session): Promise<readonly string[]>;
+  /** Creates and fills the tables. With `isSplit`, it also gives each part a range. */
+  load(session: Session, parts: number, isSplit: boolean): Promise<void>;
+  /** Returns the range of each part, or nothing if the data has no parts. */
+  partRanges(sql: Sql, parts: number): Promise<readonly RangePlace[]>;
+  check(session: Session, parts: number): Promise<readonly string[]>;
 }
-
-/** The number of tenants and of warehouses. It is a multiple of the usual node counts. */
-const TENANTS = 12;
-
-const SHOP = shopOf(2000);
-/** Small enough to load within seconds. The size of a warehouse hardly affects the work of a transaction. */
-const WAREHOUSES = { ...TEST_SCALE, items: 1000, warehouses: TENANTS };
-const TENANT_IDS = Array.from({ length: TENANTS }, (_, i) => i + 1);
 
 /** The prepared statements of each session, which several clients may use in turn. */
 const prepared = new WeakMap<Session, Sql>();
@@ -50,6 +51,68 @@ function sqlFor(session: Session): Sql {
   if (!prepared.has(session)) prepared.set(session, sqlOf(session));
   return must(prepared.get(session));
 }
+
+function checking(invariants: Application['invariants']): DataSet['check'] {
+  return (session) => checkApplication(session, { invariants }, new Map());
+}
+
+function numbersUpTo(count: number): number[] {
+  return Array.from({ length: count }, (_, i) => i + 1);
+}
+
+/* ---------- accounts ---------- */
+
+const ACCOUNTS_PER_PART = 2000;
+const ADD = 'UPDATE accounts SET balance = balance + $2 WHERE id = $1';
+
+function accountScenario(
+  name: string,
+  title: string,
+  run: (sql: Sql, account: () => number) => Promise<unknown>,
+): Scenario {
+  const client: Scenario['client'] = (_index, random, parts) => {
+    const account = (): number => random.between(0, parts * ACCOUNTS_PER_PART - 1);
+    return { run: (session) => run(sqlFor(session), account).then(() => name) };
+  };
+  return { name, title, client };
+}
+
+const ACCOUNTS: DataSet = {
+  title: 'Accounts',
+  scenarios: [
+    accountScenario('read', 'read by key', (sql, account) =>
+      found(sql('SELECT balance FROM accounts WHERE id = $1', account())),
+    ),
+    accountScenario('update', 'update by key', (sql, account) =>
+      sql('UPDATE accounts SET visits = visits + 1 WHERE id = $1', account()),
+    ),
+    accountScenario('transfer', 'transfer between random accounts', async (sql, account) => {
+      const [from, to] = [account(), account()].sort((a, b) => a - b);
+      await sql('BEGIN');
+      await sql(ADD, from, -1);
+      await sql(ADD, to, 1);
+      await sql('COMMIT');
+    }),
+  ],
+  load: async (session, parts, isSplit) => {
+    await session.query('CREATE TABLE accounts (id int PRIMARY KEY, balance bigint, visits int)');
+    const starts = numbersUpTo(parts).map((part) => `(${(part - 1) * ACCOUNTS_PER_PART})`);
+    if (isSplit) await session.query(`ALTER TABLE accounts SPLIT AT VALUES ${starts.join()}`);
+    const last = parts * ACCOUNTS_PER_PART - 1;
+    await session.query(`INSERT INTO accounts SELECT n, 0, 0 FROM generate_series(0, ${last}) n`);
+  },
+  partRanges: async (sql, parts) => (await rangesOf(sql)).slice(-parts),
+  check: checking([
+    [
+      'the balances add up to zero',
+      'SELECT count(*) FROM (SELECT FROM accounts HAVING sum(balance) <> 0) wrong',
+    ],
+  ]),
+};
+
+/* ---------- a shop with scattered rows, which always has 11 ranges ---------- */
+
+const SHOP = shopOf(2000);
 
 function scatteredScenario(name: string): Scenario {
   const transaction = must(SHOP.transactions.find((each) => each.name === name));
@@ -65,68 +128,106 @@ function scatteredScenario(name: string): Scenario {
 }
 
 const SCATTERED: DataSet = {
-  scenarios: ['transfer', 'join', 'order'].map(scatteredScenario),
-  load: (session, isSplit) => loadSchema(sqlFor(session), SHOP, isSplit),
-  tenantRanges: () => Promise.resolve([]),
-  check: (session) => checkApplication(session, { invariants: SHOP_INVARIANTS }, new Map()),
+  title: 'A shop with scattered rows',
+  scenarios: ['join', 'order'].map(scatteredScenario),
+  load: (session, _parts, isSplit) => loadSchema(sqlFor(session), SHOP, isSplit),
+  partRanges: () => Promise.resolve([]),
+  check: checking(SHOP_INVARIANTS),
 };
 
-function tpccOf(options: { isPartitioned?: boolean; hasItemCopies?: boolean }): Tpcc {
-  const random = new SeededRandom(1);
-  return new Tpcc({ scale: WAREHOUSES, random, isPipelined: true, isSplit: false, ...options });
-}
+/* ---------- tenants ---------- */
 
 /** Returns a scenario in which each transaction is for a random tenant, and one with a fixed tenant for each client. */
 function tenantScenarios(name: string, title: string, ofTenant: Scenario['client']): Scenario[] {
   const anywhere: Scenario = {
     name,
     title: `${title}, through any node`,
-    client: (index, random) => {
-      const clients = TENANT_IDS.map((_, i) => ofTenant(index * TENANTS + i, random));
-      return { run: (session) => must(clients[random.between(0, TENANTS - 1)]).run(session) };
+    client: (index, random, parts) => {
+      const clients: Client[] = [];
+      return {
+        run: (session) => {
+          const i = random.between(0, parts - 1);
+          return (clients[i] ??= ofTenant(index * parts + i, random, parts)).run(session);
+        },
+      };
     },
   };
   const atLeader = { name: `${name}-near`, title: `${title}, through the leader` };
   return [anywhere, { ...atLeader, baseline: anywhere, isAtLeader: true, client: ofTenant }];
 }
 
-const TPCC_SCENARIOS = tenantScenarios('tpcc', 'TPC-C by warehouse', (index, random) =>
-  tpccOf({}).client(index, 0, random),
+/** Placement would make these splits too, but only after minutes of load. `table` is the first one of each tenant. */
+async function splitByTenant(session: Session, table: string, parts: number): Promise<void> {
+  for (const tenant of numbersUpTo(parts))
+    await session.query(`ALTER TABLE ${partitionOf(table, tenant)} SPLIT AT VALUES (-2147483648)`);
+}
+
+/** `table` must not be the first one of each tenant, which begins in the previous range. */
+function rangesOfTenants(table: string): DataSet['partRanges'] {
+  return async (sql, parts) => {
+    const ranges: RangePlace[] = [];
+    for (const tenant of numbersUpTo(parts))
+      ranges.push(must((await rangesOf(sql, partitionOf(table, tenant)))[0]));
+    return ranges;
+  };
+}
+
+function shopClient(run: typeof runTenantShop): Scenario['client'] {
+  return (index, random, parts) => ({
+    run: (session) => run(sqlFor(session), 1 + (index % parts), random),
+  });
+}
+
+const TENANT_SHOP: DataSet = {
+  title: 'A shop by tenant',
+  scenarios: [
+    ...tenantScenarios('tenant-order', "a tenant's order", shopClient(runTenantOrder)),
+    ...tenantScenarios('tenants', 'shop by tenant', shopClient(runTenantShop)),
+  ],
+  load: async (session, parts, isSplit) => {
+    for (const text of tenantShopSetUp(parts, isSplit)) await session.query(text);
+    if (isSplit) await splitByTenant(session, 'shop_customers', parts);
+  },
+  partRanges: rangesOfTenants('shop_orders'),
+  check: checking(TENANT_SHOP_INVARIANTS),
+};
+
+/** Small enough to load within seconds. The size of a warehouse hardly affects the work of a transaction. */
+function scaleOf(warehouses: number): Scale {
+  return { ...TEST_SCALE, items: 1000, warehouses };
+}
+
+function tpccOf(
+  parts: number,
+  options: { isPartitioned?: boolean; hasItemCopies?: boolean },
+): Tpcc {
+  const random = new SeededRandom(1);
+  return new Tpcc({ scale: scaleOf(parts), random, isPipelined: true, isSplit: false, ...options });
+}
+
+const TPCC_SCENARIOS = tenantScenarios('tpcc', 'TPC-C by warehouse', (index, random, parts) =>
+  tpccOf(parts, {}).client(index, 0, random),
 );
 
-const BY_TENANT: DataSet = {
+const WAREHOUSES: DataSet = {
+  title: 'TPC-C',
   scenarios: [
-    ...tenantScenarios('tenants', 'shop by tenant', (index, random) => ({
-      run: (session) => runTenantShop(sqlFor(session), 1 + (index % TENANTS), random),
-    })),
     ...TPCC_SCENARIOS,
     {
       name: 'tpcc-copies',
       title: 'TPC-C with a copy of the items in each warehouse, through the leader',
       baseline: must(TPCC_SCENARIOS[0]),
       isAtLeader: true,
-      client: (index, random) => tpccOf({ hasItemCopies: true }).client(index, 0, random),
+      client: (index, random, parts) =>
+        tpccOf(parts, { hasItemCopies: true }).client(index, 0, random),
     },
   ],
-  load: async (session, isSplit) => {
-    await tpccOf({ isPartitioned: isSplit, hasItemCopies: isSplit }).load(session);
-    for (const text of tenantShopSetUp(TENANTS, isSplit)) await session.query(text);
-    // Placement would make these splits too, but only after minutes of load.
-    for (const tenant of isSplit ? TENANT_IDS : []) {
-      const first = partitionOf(FIRST_PARTITIONED_TABLE, tenant);
-      await session.query(`ALTER TABLE ${first} SPLIT AT VALUES (-2147483648)`);
-    }
+  load: async (session, parts, isSplit) => {
+    await tpccOf(parts, { isPartitioned: isSplit, hasItemCopies: isSplit }).load(session);
+    if (isSplit) await splitByTenant(session, FIRST_PARTITIONED_TABLE, parts);
   },
-  tenantRanges: async (sql) => {
-    const ranges: RangePlace[] = [];
-    for (const tenant of TENANT_IDS)
-      ranges.push(must((await rangesOf(sql, partitionOf('district', tenant)))[0]));
-    return ranges;
-  },
-  check: async (session) => [
-    ...(await checkConsistency(session, WAREHOUSES)),
-    ...(await checkApplication(session, { invariants: TENANT_SHOP_INVARIANTS }, new Map())),
-  ],
+  partRanges: rangesOfTenants('district'),
+  check: (session, parts) => checkConsistency(session, scaleOf(parts)),
 };
 
-export const DATA_SETS: readonly DataSet[] = [SCATTERED, BY_TENANT];
+export const DATA_SETS: readonly DataSet[] = [ACCOUNTS, SCATTERED, TENANT_SHOP, WAREHOUSES];

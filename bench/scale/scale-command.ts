@@ -1,64 +1,57 @@
 /**
- * `quorate bench scale` measures what a transaction costs as the cluster grows. Each database is loaded into three nodes
- * with one range, and then into a new cluster of each size with its ranges spread evenly.
+ * `quorate bench scale` simulates the rate of a growing cluster. Each database is loaded into three nodes with one
+ * range, and then into a new cluster of each size with its ranges spread evenly.
  */
-import process from 'node:process';
 import { must } from '../../base/assert.ts';
 import { QuorateError } from '../../base/errors.ts';
 import type { ScaleFlags } from '../../src/bin/cli/bench-commands.ts';
 import { chosen } from '../chosen.ts';
-import type { QuorateTarget } from '../driver/cluster.ts';
-import { portsOf } from '../driver/cluster.ts';
-import { REAL_CLOCK, sqlOf } from '../driver/database.ts';
 import { latencyOf } from '../driver/latency.ts';
-import { measure, withSession } from '../driver/measure.ts';
-import type { Measurement } from '../driver/result.ts';
-import type { Target } from '../driver/target.ts';
-import type { RangePlace } from '../layouts/layouts.ts';
-import { REPLICAS, evenLeaders, placeLeaders } from '../layouts/layouts.ts';
-import { spreadRanges, startWithThreeReplicas } from '../layouts/real-cluster.ts';
-import type { Workload } from '../workload.ts';
+import { REPLICAS } from '../layouts/layouts.ts';
+import { writeText } from '../result-file.ts';
+import { calibrate } from './calibration.ts';
 import type { DataSet, Scenario } from './data-sets.ts';
 import { DATA_SETS } from './data-sets.ts';
-import { LEGEND, formatScenario } from './report.ts';
+import { LEGEND, formatScenario, rateOf } from './report.ts';
+import type { Curves } from './scale-chart.ts';
+import { renderScaleChart } from './scale-chart.ts';
+import type { ClusterResult, RunOptions } from './simulated-run.ts';
+import { simulateCluster } from './simulated-run.ts';
 
-const NODES_MAX = 24;
-const RETRIES_MAX = 20;
-/** The part of `--warmup` that precedes each measurement. It lets new sessions prepare their statements. */
-const REWARM_SHARE = 0.15;
+const NODES_MAX = 48;
 const BASELINE = `${REPLICAS} nodes, one range`;
 
-interface ClusterResult {
-  readonly measured: ReadonlyMap<Scenario, Measurement>;
-  readonly violations: readonly string[];
+interface DataSetResult extends Curves {
+  /** True if a data check has failed. */
+  readonly isWrong: boolean;
 }
 
 export async function runScaleCommand(flags: ScaleFlags): Promise<number> {
   const sizes = [...new Set(flags.nodes.split(',').map(nodeCountOf))];
   const offered = DATA_SETS.flatMap(({ scenarios }) => scenarios);
   const wanted = chosen('--only', flags.only, offered);
-  print(LEGEND);
-  let exitCode = 0;
-  for (const data of DATA_SETS) {
-    const scenarios = data.scenarios.filter((scenario) => wanted.includes(scenario));
-    if (scenarios.length === 0) continue;
-    const baselines = [...new Set(scenarios.map((each) => each.baseline ?? each))];
-    const results = new Map([[BASELINE, await measureCluster(data, baselines, undefined, flags)]]);
-    for (const nodes of sizes)
-      results.set(`${nodes} nodes, split`, await measureCluster(data, scenarios, nodes, flags));
-    for (const scenario of scenarios) {
-      const samples = [...results].map(([layout, { measured }]) => {
-        const sample = measured.get(scenario) ?? measured.get(must(scenario.baseline));
-        return [layout, must(sample)] as const;
-      });
-      print(`${scenario.name}: ${scenario.title}\n${formatScenario(new Map(samples))}`);
-    }
-    for (const [layout, { violations }] of results) {
-      for (const violation of violations) print(`WRONG on ${layout}: ${violation}`);
-      if (violations.length > 0) exitCode = 1;
-    }
+  const options: RunOptions = {
+    clientsPerNode: flags.clients,
+    seconds: flags.seconds,
+    warmUpSeconds: flags.warmup,
+    latency: latencyOf(flags),
+  };
+  const selections = DATA_SETS.map((data) => ({
+    data,
+    scenarios: data.scenarios.filter((scenario) => wanted.includes(scenario)),
+  })).filter(({ scenarios }) => scenarios.length > 0);
+  if (flags.calibrate) {
+    for (const { data, scenarios } of selections)
+      print(await calibrate(data, baselinesOf(scenarios), options, flags));
+    return 0;
   }
-  return exitCode;
+  print(LEGEND);
+  const results: DataSetResult[] = [];
+  for (const { data, scenarios } of selections)
+    results.push(await measureDataSet(data, scenarios, sizes, options));
+  if (results.some(({ isWrong }) => isWrong)) return 1;
+  if (flags.chart !== undefined) writeText(flags.chart, renderScaleChart(results, sizes));
+  return 0;
 }
 
 function nodeCountOf(text: string): number {
@@ -70,88 +63,42 @@ function nodeCountOf(text: string): number {
   );
 }
 
-/** Measures scenarios on a new cluster. If `size` is undefined, it has three nodes and one range. */
-async function measureCluster(
+function baselinesOf(scenarios: readonly Scenario[]): readonly Scenario[] {
+  return [...new Set(scenarios.map((each) => each.baseline ?? each))];
+}
+
+async function measureDataSet(
   data: DataSet,
   scenarios: readonly Scenario[],
-  size: number | undefined,
-  flags: ScaleFlags,
-): Promise<ClusterResult> {
-  const [nodes, isSplit] = [size ?? REPLICAS, size !== undefined];
+  sizes: readonly number[],
+  options: RunOptions,
+): Promise<DataSetResult> {
   const names = scenarios.map(({ name }) => name).join(', ');
-  process.stderr.write(`measuring ${names} on ${isSplit ? `${nodes} nodes` : BASELINE}\n`);
-  const latency = latencyOf(flags);
-  const cluster = await startWithThreeReplicas({ nodes, latency, ...portsOf(flags) });
-  const { target } = cluster;
-  try {
-    await withSession(target, async (session) => {
-      await data.load(session, isSplit);
-      await spreadRanges(REAL_CLOCK, sqlOf(session), nodes);
-    });
-    const options = {
-      clients: flags.clients,
-      retriesMax: RETRIES_MAX,
-      isLoading: false,
-      isChecking: false,
-    };
-    // The nodes share the cores. Each gets the same CPU time to compile its code, whatever the size of the cluster.
-    const warmUpSeconds = (flags.warmup * nodes) / REPLICAS;
-    if (isSplit) await placeTenants(target, data);
-    await measure(target, workloadOf(scenarios), { ...options, warmUpSeconds, seconds: 0 });
-    const measured = new Map<Scenario, Measurement>();
-    for (const scenario of scenarios) {
-      const tenants = isSplit ? await placeTenants(target, data) : [];
-      const entry = scenario.isAtLeader === true ? atLeaders(target, tenants) : target;
-      const window = { warmUpSeconds: flags.warmup * REWARM_SHARE, seconds: flags.seconds };
-      measured.set(
-        scenario,
-        await measure(entry, workloadOf([scenario]), { ...options, ...window }),
-      );
-    }
-    return { measured, violations: await withSession(target, (session) => data.check(session)) };
-  } finally {
-    await cluster.stop();
+  const results = new Map<string, ClusterResult>();
+  process.stderr.write(`simulating ${names} on ${BASELINE}\n`);
+  const oneRange = { nodes: REPLICAS, isSplit: false };
+  results.set(BASELINE, await simulateCluster(data, baselinesOf(scenarios), oneRange, options));
+  for (const [i, nodes] of sizes.entries()) {
+    process.stderr.write(`simulating ${names} on ${nodes} nodes\n`);
+    // The first split cluster runs code that one range does not. All nodes share the optimized code.
+    const warm = { ...options, warmUpSeconds: i === 0 ? options.warmUpSeconds : options.seconds };
+    const result = await simulateCluster(data, scenarios, { nodes, isSplit: true }, warm);
+    results.set(`${nodes} nodes, split`, result);
   }
-}
-
-/** Gives every node equally many tenants to lead, or else equally many ranges. Returns the tenants' ranges. */
-function placeTenants(target: QuorateTarget, data: DataSet): Promise<readonly RangePlace[]> {
-  return withSession(target, async (session) => {
-    const sql = sqlOf(session);
-    const ids = (await data.tenantRanges(sql)).map(({ id }) => id);
-    await placeLeaders(REAL_CLOCK, sql, (ranges) => {
-      const used = ranges.filter(({ id }) => ids.length === 0 || ids.includes(id));
-      return evenLeaders(used, target.nodes.length);
+  const curves = scenarios.map((scenario) => {
+    const byLayout = [...results].map(([layout, { samples }]) => {
+      return [layout, samples.get(scenario) ?? must(samples.get(must(scenario.baseline)))] as const;
     });
-    return data.tenantRanges(sql);
+    print(`${scenario.name}: ${scenario.title}\n${formatScenario(new Map(byLayout))}`);
+    const [baseline = NaN, ...rates] = byLayout.map(([, sample]) => rateOf(sample));
+    const ratios = new Map(sizes.map((nodes, i) => [nodes, must(rates[i]) / baseline]));
+    return { label: scenario.title, ratios };
   });
-}
-
-/** Returns a target that connects client `i` to the leader of range `i`, wrapping around. */
-function atLeaders(target: QuorateTarget, ranges: readonly RangePlace[]): Target {
-  return {
-    name: target.name,
-    endpoints: target.endpoints,
-    connect: (index) => target.connect(must(ranges[index % ranges.length]?.leader) - 1),
-    observe: () => target.observe(),
-    sampleRss: () => target.sampleRss(),
-  };
-}
-
-/** Returns a workload that runs a random mix of the scenarios. Its data set loads and checks the tables. */
-function workloadOf(scenarios: readonly Scenario[]): Workload {
-  return {
-    name: scenarios.map(({ name }) => name).join(),
-    summary: scenarios.map(({ title }) => title).join('; '),
-    load: () => Promise.resolve(),
-    client: (index, _count, random) => {
-      const clients = scenarios.map((scenario) => scenario.client(index, random));
-      return {
-        run: (session) => must(clients[random.between(0, clients.length - 1)]).run(session),
-      };
-    },
-    check: () => Promise.resolve([]),
-  };
+  const wrong = [...results].flatMap(([layout, { violations }]) =>
+    violations.map((violation) => `WRONG on ${layout}: ${violation}`),
+  );
+  for (const line of wrong) print(line);
+  return { title: data.title, curves, isWrong: wrong.length > 0 };
 }
 
 function print(text: string): void {

@@ -83,6 +83,14 @@ export async function runTenantShop(sql: Sql, tenant: number, random: Random): P
   return kind === 2 ? 'transfer' : 'order';
 }
 
+/** Orders one product, in four statements. */
+export async function runTenantOrder(sql: Sql, tenant: number, random: Random): Promise<string> {
+  await sql('BEGIN');
+  await order(sql, tenant, random.between(1, ROWS), [random.between(1, ROWS)]);
+  await sql('COMMIT');
+  return 'order';
+}
+
 async function transfer(sql: Sql, tenant: number, [from, to]: readonly number[]): Promise<void> {
   const add = 'UPDATE shop_accounts SET balance = balance + $3 WHERE tenant = $1 AND id = $2';
   await sql(add, tenant, from, -1);

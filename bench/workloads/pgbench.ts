@@ -13,7 +13,7 @@ import { measureByProgram } from './pgbench-program.ts';
 import { BEGIN, COMMIT, ExpectedSum, Violations, copyRows, scalar } from './support.ts';
 
 const TELLERS = 10;
-const ACCOUNTS = 100_000;
+export const ACCOUNTS = 100_000;
 const DELTA_MAX = 5000;
 
 export type Script = 'tpcb' | 'simple-update' | 'select-only';

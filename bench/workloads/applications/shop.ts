@@ -4,13 +4,16 @@
  */
 import type { Application, Script } from './application.ts';
 
-const CUSTOMERS = 10_000;
-const PRODUCTS = 10_000;
+/** `orders` must be a multiple of `customers`, and the number of their lines a multiple of `products`. */
+interface Size {
+  readonly customers: number;
+  readonly products: number;
+  readonly orders: number;
+}
+
 const CATEGORIES = 50;
-const ORDERS = 50_000;
 /** Every order has these lines. */
 const LINES = [1, 2, 3];
-const ITEMS = ORDERS * LINES.length;
 /** The stock of each product before its first sale. */
 const STOCK = 1_000_000;
 const PAGE_ROWS = 20;
@@ -28,12 +31,14 @@ function priceOf(product: string): string {
 }
 
 /** Returns the product on a line of the loaded order `n`. Every product is on equally many lines. */
-function productOn(line: number | string): string {
-  return `((n * ${LINES.length} + ${line}) * 6007 % ${PRODUCTS} + 1)`;
+function productOn(line: number | string, products: number): string {
+  return `((n * ${LINES.length} + ${line}) * 6007 % ${products} + 1)`;
 }
 
 /** The customer of the loaded order `n`. Every customer has equally many orders, of different products. */
-const BUYER = `(n * 7 % ${ORDERS} / ${ORDERS / CUSTOMERS} + 1)`;
+function buyerOf(orders: number, customers: number): string {
+  return `(n * 7 % ${orders} / ${orders / customers} + 1)`;
+}
 
 const TABLES = [
   `create table customers (
@@ -56,38 +61,38 @@ const TABLES = [
     quantity int not null, price numeric(10, 2) not null)`,
 ];
 
-const DATA = [
+const dataOf = ({ customers, products, orders }: Size): readonly string[] => [
   `insert into customers (id, email, name)
    select ${keyOf('customer', 'n')}, 'buyer' || n || '@example.com', 'Buyer ' || n
-   from generate_series(1, ${CUSTOMERS}) n`,
+   from generate_series(1, ${customers}) n`,
   `insert into products (id, category, name, description, price, stock, is_listed, created_at)
    select ${keyOf('product', 'n')}, n % ${CATEGORIES} + 1, 'Product ' || n,
-     repeat(md5('text' || n), 4), ${priceOf('n')}, ${STOCK - ITEMS / PRODUCTS}, n % 11 <> 0,
+     repeat(md5('text' || n), 4), ${priceOf('n')}, ${STOCK - (orders * LINES.length) / products}, n % 11 <> 0,
      ${OPENED} + n * interval '1 minute'
-   from generate_series(1, ${PRODUCTS}) n`,
+   from generate_series(1, ${products}) n`,
   `insert into cart_items (customer_id, product_id, quantity)
    select ${keyOf('customer', 'n')}, ${keyOf('product', 'n')}, 1
-   from generate_series(1, ${CUSTOMERS}) n`,
+   from generate_series(1, ${customers}) n`,
   `insert into orders (id, customer_id, status, total, created_at)
-   select ${keyOf('order', 'n')}, ${keyOf('customer', BUYER)}, 'shipped',
-     ${LINES.map((line) => priceOf(productOn(line))).join(' + ')},
+   select ${keyOf('order', 'n')}, ${keyOf('customer', buyerOf(orders, customers))}, 'shipped',
+     ${LINES.map((line) => priceOf(productOn(line, products))).join(' + ')},
      ${OPENED} + n * interval '1 minute'
-   from generate_series(1, ${ORDERS}) n`,
+   from generate_series(1, ${orders}) n`,
   `insert into order_items (order_id, product_id, quantity, price)
-   select ${keyOf('order', 'n')}, ${keyOf('product', productOn('k'))}, 1, ${priceOf(productOn('k'))}
-   from generate_series(1, ${ORDERS}) n, generate_series(1, ${LINES.length}) k`,
+   select ${keyOf('order', 'n')}, ${keyOf('product', productOn('k', products))}, 1, ${priceOf(productOn('k', products))}
+   from generate_series(1, ${orders}) n, generate_series(1, ${LINES.length}) k`,
   'create index products_by_category on products (category, created_at desc)',
   'create index orders_by_customer on orders (customer_id, created_at desc)',
   'create index order_items_by_order on order_items (order_id)',
   'create index order_items_by_product on order_items (product_id)',
 ];
 
-const ANY_CUSTOMER = `\\set customer random(1, ${CUSTOMERS})`;
+const anyCustomer = (customers: number): string => `\\set customer random(1, ${customers})`;
 const CUSTOMER = keyOf('customer', ':customer');
 
 /** Each line draws from its own share of the products, so that an order has no product twice. */
-function drawLine(line: number): string {
-  const share = Math.floor(PRODUCTS / LINES.length);
+function drawLine(line: number, products: number): string {
+  const share = Math.floor(products / LINES.length);
   return `\\set product${line} random(${(line - 1) * share + 1}, ${line * share})
       \\set price${line} ${priceOf(`:product${line}`)}`;
 }
@@ -96,7 +101,7 @@ function orderedProduct(line: number): string {
   return keyOf('product', `:product${line}`);
 }
 
-const SCRIPTS: readonly Script[] = [
+const scriptsOf = ({ customers, products, orders }: Size): readonly Script[] => [
   {
     name: 'page',
     isReadOnly: true,
@@ -118,14 +123,14 @@ const SCRIPTS: readonly Script[] = [
   {
     name: 'in-list',
     isReadOnly: true,
-    text: `${IN_LIST.map((name) => `\\set ${name} random(1, ${PRODUCTS})`).join('\n')}
+    text: `${IN_LIST.map((name) => `\\set ${name} random(1, ${products})`).join('\n')}
       select id, name, price, stock from products
       where id in (${IN_LIST.map((name) => keyOf('product', `:${name}`)).join(', ')});`,
   },
   {
     name: 'spending',
     isReadOnly: true,
-    text: `${ANY_CUSTOMER}
+    text: `${anyCustomer(customers)}
       select products.category, count(*) as items,
         sum(order_items.quantity * order_items.price) as spent
       from orders
@@ -138,8 +143,8 @@ const SCRIPTS: readonly Script[] = [
     name: 'upsert',
     isReadOnly: false,
     // Half of the runs update the customer's loaded cart item. Nearly all others insert a row.
-    text: `${ANY_CUSTOMER}
-      \\set product case when random(0, 1) = 0 then :customer else random(1, ${PRODUCTS}) end
+    text: `${anyCustomer(customers)}
+      \\set product case when random(0, 1) = 0 then :customer else random(1, ${products}) end
       insert into cart_items (customer_id, product_id, quantity)
       values (${CUSTOMER}, ${keyOf('product', ':product')}, 1)
       on conflict (customer_id, product_id)
@@ -148,7 +153,7 @@ const SCRIPTS: readonly Script[] = [
     total: {
       of: 'units in carts',
       sql: 'select sum(quantity) from cart_items',
-      loaded: CUSTOMERS,
+      loaded: customers,
       perSuccess: 1,
       perFailureMax: 0,
     },
@@ -156,8 +161,8 @@ const SCRIPTS: readonly Script[] = [
   {
     name: 'order',
     isReadOnly: false,
-    text: `${ANY_CUSTOMER}
-      ${LINES.map(drawLine).join('\n')}
+    text: `${anyCustomer(customers)}
+      ${LINES.map((line) => drawLine(line, products)).join('\n')}
       \\set total ${LINES.map((line) => `:price${line}`).join(' + ')}
       begin;
       insert into orders (customer_id, status, total) values (${CUSTOMER}, 'placed', :total)
@@ -169,18 +174,18 @@ const SCRIPTS: readonly Script[] = [
     total: {
       of: 'orders',
       sql: 'select count(*) from orders',
-      loaded: ORDERS,
+      loaded: orders,
       perSuccess: 1,
       perFailureMax: 0,
     },
   },
 ];
 
-export const SHOP: Application = {
+export const shopOf = (size: Size): Application => ({
   name: 'shop',
   tables: TABLES,
-  data: DATA,
-  scripts: SCRIPTS,
+  data: dataOf(size),
+  scripts: scriptsOf(size),
   invariants: [
     [
       "an order's total is the sum of its items",
@@ -197,4 +202,6 @@ export const SHOP: Application = {
        where stock + coalesce(sold, 0) <> ${STOCK}`,
     ],
   ],
-};
+});
+
+export const SHOP = shopOf({ customers: 10_000, products: 10_000, orders: 50_000 });

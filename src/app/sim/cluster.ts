@@ -345,6 +345,7 @@ export class EmbeddedCluster {
   }
 
   #syncTime({ syncDelayMs }: Machine, process: SimProcess): Promise<void> {
+    process.cpu?.charge('sync');
     return this.#delay(syncDelayMs, process) ?? Promise.resolve();
   }
 
@@ -419,17 +420,24 @@ function isDamage(error: unknown): boolean {
   return error instanceof LogCorruption;
 }
 
-/** Wraps a network so that events for a paused process are delivered only when it resumes. */
+/** Wraps a network so that its events wait while the process is paused or busy, and its calls take CPU time. */
 function guarded(network: Network, process: SimProcess): Network {
   return {
     start: (handlers) =>
       network.start({
         introduction: handlers.introduction,
-        onFrame: (from, frame) => process.run(() => handlers.onFrame(from, frame)),
+        onFrame: (from, frame) =>
+          process.run(() => {
+            process.cpu?.chargeRead(from);
+            handlers.onFrame(from, frame);
+          }),
         onPeerDown: (peer) => process.run(() => handlers.onPeerDown(peer)),
         onPeerUp: (peer) => process.run(() => handlers.onPeerUp(peer)),
       }),
-    send: (to, frame) => network.send(to, frame),
+    send: (to, frame) => {
+      process.cpu?.charge('send');
+      network.send(to, frame);
+    },
     stop: () => network.stop(),
   };
 }

@@ -1,14 +1,17 @@
 /**
- * Simulated connections from a node to the SQL port of a node, for subscriptions. The host `simN` is node N. Bytes
+ * Simulated connections to the SQL port of a node, for subscriptions and benchmarks. The host `simN` is node N. Bytes
  * arrive in order after a random delay. A connection closes when either process dies, or when a workload cuts it.
  */
 import type { DialedSocket, Dialer, DialHandlers } from '../../../base/env/dialer.ts';
 import type { SocketHandlers, StreamSocket } from '../../../base/env/sockets.ts';
 import type { SimProcess, SimWorld } from './world.ts';
 
-const DELAY_MS_MAX = 5;
-/** Writes arrive in packets of this size, which split messages and transactions. */
-const PACKET_BYTES = 300;
+interface Links {
+  readonly delayMinMs: number;
+  readonly delayMaxMs: number;
+  /** Writes arrive in packets of this size, which split messages and transactions. */
+  readonly packetBytes: number;
+}
 
 interface Listening {
   readonly process: SimProcess;
@@ -16,6 +19,8 @@ interface Listening {
 }
 
 export class SimDialers {
+  /** Applies to new connections. */
+  links: Links = { delayMinMs: 0, delayMaxMs: 5, packetBytes: 300 };
   readonly #world: SimWorld;
   readonly #listening = new Map<string, Listening>();
   readonly #open = new Set<SimConnection>();
@@ -34,7 +39,7 @@ export class SimDialers {
         const server = 'host' in address ? this.#listening.get(address.host) : undefined;
         const connection = new SimConnection(
           this.#world,
-          { process, handlers },
+          { process, handlers, links: this.links },
           server,
           this.#open,
         );
@@ -55,20 +60,23 @@ export class SimDialers {
 class Direction {
   readonly #world: SimWorld;
   readonly #receiver: SimProcess | undefined;
+  readonly #links: Links;
   readonly #arrived: (() => void)[] = [];
   #lastArrivalMs = 0;
   #isPaused = false;
 
-  constructor(world: SimWorld, receiver: SimProcess | undefined) {
+  constructor(world: SimWorld, receiver: SimProcess | undefined, links: Links) {
     this.#world = world;
+    this.#links = links;
     this.#receiver = receiver;
   }
 
   send(event: () => void): void {
     const { nowMs, random } = this.#world;
+    const { delayMinMs, delayMaxMs } = this.#links;
     this.#lastArrivalMs = Math.max(
       this.#lastArrivalMs + 0.001,
-      nowMs + random.next() * DELAY_MS_MAX,
+      nowMs + delayMinMs + random.next() * (delayMaxMs - delayMinMs),
     );
     this.#world.after(this.#lastArrivalMs - nowMs, () => {
       this.#arrived.push(event);
@@ -88,6 +96,7 @@ class Direction {
 
   #deliver(): void {
     this.#receiver?.run(() => {
+      this.#receiver?.cpu?.chargeRead(this);
       while (!this.#isPaused && this.#arrived.length > 0) this.#arrived.shift()?.();
     });
   }
@@ -99,17 +108,23 @@ class SimConnection {
   readonly #toServer: Direction;
   readonly #clientHandlers: DialHandlers;
   readonly #open: Set<SimConnection>;
+  readonly #packetBytes: number;
   #serverHandlers: SocketHandlers | undefined;
   #isCut = false;
 
   constructor(
     world: SimWorld,
-    client: { readonly process: SimProcess; readonly handlers: DialHandlers },
+    client: {
+      readonly process: SimProcess;
+      readonly handlers: DialHandlers;
+      readonly links: Links;
+    },
     server: Listening | undefined,
     open: Set<SimConnection>,
   ) {
-    this.#toClient = new Direction(world, client.process);
-    this.#toServer = new Direction(world, server?.process);
+    this.#toClient = new Direction(world, client.process, client.links);
+    this.#toServer = new Direction(world, server?.process, client.links);
+    this.#packetBytes = client.links.packetBytes;
     this.#clientHandlers = client.handlers;
     this.#open = open.add(this);
     this.client = {
@@ -124,7 +139,7 @@ class SimConnection {
       this.#close();
       return;
     }
-    this.#toServer.send(() => server.accept(this.#serverSocket()));
+    this.#toServer.send(() => server.accept(this.#serverSocket(server.process)));
     for (const { whenKilled } of [client.process, server.process])
       void whenKilled.then(() => this.cut());
   }
@@ -134,7 +149,7 @@ class SimConnection {
     this.#close();
   }
 
-  #serverSocket(): StreamSocket {
+  #serverSocket(server: SimProcess): StreamSocket {
     return {
       address: '127.0.0.1',
       remote: '127.0.0.1:1',
@@ -142,6 +157,7 @@ class SimConnection {
       canEncrypt: false,
       encrypt: noTls,
       write: (bytes) => {
+        server.cpu?.charge('send');
         this.#send(this.#toClient, bytes, (copy) => this.#clientHandlers.onData(copy));
         return true;
       },
@@ -156,8 +172,8 @@ class SimConnection {
 
   #send(direction: Direction, bytes: Uint8Array, receive: (copy: Buffer) => void): void {
     if (!this.#open.has(this)) return;
-    for (let at = 0; at < bytes.length; at += PACKET_BYTES) {
-      const copy = Buffer.from(bytes.subarray(at, at + PACKET_BYTES));
+    for (let at = 0; at < bytes.length; at += this.#packetBytes) {
+      const copy = Buffer.from(bytes.subarray(at, at + this.#packetBytes));
       direction.send(() => {
         if (!this.#isCut) receive(copy);
       });

@@ -5,12 +5,12 @@
  */
 import { nextTick } from 'node:process';
 import { setImmediate as nextTurn } from 'node:timers';
-import { must } from '../../../base/assert.ts';
 import { Counters } from '../../../base/counters.ts';
 import { EPOCH_UNIX_MS } from '../../../base/timestamp.ts';
 import type { Clock, Env, Logger, Random, Scheduler, Timer } from '../../../base/env/env.ts';
 import { ResponsiveClock } from '../../../base/responsive-clock.ts';
 import { clearWorkCaches } from '../../../base/work-budget.ts';
+import type { SimCpu } from './cpu.ts';
 
 export function seededRandom(seed: number): Random {
   let state = seed >>> 0 || 1;
@@ -71,6 +71,8 @@ export class SimWorld {
   traceHash = 0;
   /** Observer that is called between events. It must not change any simulated state. */
   onBetweenEvents: (() => void) | undefined;
+  /** Set during an event. It is called once, when the promise continuations of that event have run. */
+  afterEvent: (() => void) | undefined;
 
   constructor(seed: number) {
     this.random = seededRandom(seed);
@@ -83,7 +85,7 @@ export class SimWorld {
     let i = heap.push(event) - 1;
     while (i > 0) {
       const parent = (i - 1) >> 1;
-      const above = must(heap[parent]);
+      const above = heap[parent] as Event;
       if (!isBefore(event, above)) break;
       heap[i] = above;
       i = parent;
@@ -109,6 +111,8 @@ export class SimWorld {
         // it is requested from a continuation, and no other run resumes in the same tick.
         const needsTurn = count % EVENTS_PER_TURN === 0 || this.#runCount > 1;
         await new Promise(needsTurn ? afterTurn : afterTick);
+        this.afterEvent?.();
+        this.afterEvent = undefined;
         this.onBetweenEvents?.();
         if (isDone()) return true;
         const event = this.#pop(end);
@@ -139,15 +143,15 @@ export class SimWorld {
     const heap = this.#events;
     const top = heap[0];
     if (top === undefined || top.at > end) return undefined;
-    const last = must(heap.pop());
+    const last = heap.pop() as Event;
     if (heap.length > 0) {
       let i = 0;
       for (;;) {
         let child = 2 * i + 1;
         if (child >= heap.length) break;
         const right = heap[child + 1];
-        if (right !== undefined && isBefore(right, must(heap[child]))) child++;
-        const below = must(heap[child]);
+        if (right !== undefined && isBefore(right, heap[child] as Event)) child++;
+        const below = heap[child] as Event;
         if (!isBefore(below, last)) break;
         heap[i] = below;
         i = child;
@@ -241,6 +245,8 @@ export class SimProcess {
   readonly env: Env;
   readonly #world: SimWorld;
   isAlive = true;
+  /** Without a CPU, tasks take no time. A process with a CPU cannot be paused or killed. */
+  cpu: SimCpu | undefined;
   #onKilled: (() => void) | undefined;
   readonly whenKilled = new Promise<void>((resolve) => (this.#onKilled = resolve));
   #pausedTasks: Task[] | undefined;
@@ -257,8 +263,8 @@ export class SimProcess {
     const after: Scheduler['after'] = (delayMs, fn) => at(delayMs / clock.rate, fn);
     const scheduler: Scheduler = {
       after,
-      defer: (fn) => void at(0.01, fn),
-      deferLast: (fn) => void at(0.011, fn),
+      defer: (fn) => (this.cpu === undefined ? void at(0.01, fn) : this.cpu.defer(fn)),
+      deferLast: (fn) => (this.cpu === undefined ? void at(0.011, fn) : this.cpu.deferLast(fn)),
       sleep: sleepWith(after, () => this.isAlive),
     };
     const counters = new Counters();
@@ -273,7 +279,9 @@ export class SimProcess {
 
   #run(task: Task): void {
     if (!this.isAlive) return;
-    if (this.#pausedTasks === undefined) task.fn?.();
+    if (this.cpu !== undefined) {
+      if (task.fn !== undefined) this.cpu.input(() => task.fn?.());
+    } else if (this.#pausedTasks === undefined) task.fn?.();
     else this.#pausedTasks.push(task);
   }
 

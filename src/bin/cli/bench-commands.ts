@@ -460,27 +460,49 @@ const SHORTCUTS_FLAGS = {
 
 export type ShortcutsFlags = FlagValues<typeof SHORTCUTS_FLAGS>;
 
+const COST_FLAGS = {
+  only: {
+    value: 'name,...',
+    description:
+      'Workloads to measure: `pgbench-S`, `pgbench-N`, `tpcb-split`, `insert`, `touch`, `comment`, `queue` or `order`.',
+    default: 'pgbench-N,tpcb-split,comment,order',
+  },
+  by: {
+    value: 'folder|file|function',
+    description: 'How the counts are grouped.',
+    default: 'folder',
+  },
+  top: integer('Number of groups to show.', 20, 0, 10_000),
+} as const satisfies Flags;
+
+export type CostFlags = FlagValues<typeof COST_FLAGS>;
+
 const SCALE_FLAGS = {
   nodes: {
     value: 'n,...',
-    description: 'Sizes of the clusters with split tables.',
+    description: 'Sizes of the clusters with split tables, from 3 to 48.',
     default: '3,6,12',
   },
   only: {
     value: 'name,...',
     description:
-      'Workloads to measure: `transfer`, `join`, `order`, `tenants`, `tenants-near`, `tpcc`, `tpcc-near` or ' +
-      '`tpcc-copies`.',
-    shownDefault: 'all workloads',
+      'Workloads to measure: `read`, `update`, `transfer`, `join`, `order`, `tenant-order`, `tenant-order-near`, ' +
+      '`tenants`, `tenants-near`, `tpcc`, `tpcc-near` or `tpcc-copies`.',
+    default: 'read,update,transfer,tenant-order,tenant-order-near',
   },
-  clients: integer('Number of sessions.', 24, 1, 1000),
-  seconds: integer('Length of each measurement.', 6, 1, 3600),
-  warmup: integer(
-    'Seconds of warm-up on three nodes. It grows in proportion to the nodes.',
-    25,
-    0,
+  clients: integer('Number of sessions for each node.', 24, 1, 1000),
+  seconds: integer(
+    'Real time of each measurement on three nodes. It grows in proportion to the nodes.',
+    2,
+    1,
     3600,
   ),
+  warmup: integer('Seconds in which V8 optimizes the code of each workload.', 10, 0, 3600),
+  chart: { value: 'file', description: 'Also draw the rates, as an SVG file.' },
+  calibrate: {
+    description:
+      'Compare the simulated CPU time with that of real processes, on one and three nodes.',
+  },
   ...LATENCY_FLAGS,
   ...portFlags(65_000),
 } as const satisfies Flags;
@@ -705,11 +727,21 @@ export const BENCH: CommandDefinition = {
         (await import('../../../bench/embedded/inserts-command.ts')).runInsertsCommand(flags),
     }),
     command({
-      name: 'scale',
-      summary: 'Measure the cost of a transaction as the cluster grows',
+      name: 'cost',
+      summary: 'Count the function calls and allocated bytes of a transaction',
       details:
-        'Reports messages, log entries, syncs and CPU time, and projects the rate with a machine for each node. The ' +
-        'exit code is 1 if a data check fails.',
+        'Runs three nodes in the simulator, so the counts do not depend on the load of the machine.',
+      examples: ['bench cost', 'bench cost --only comment --by function'],
+      flags: COST_FLAGS,
+      run: async ({ flags }) =>
+        (await import('../../../bench/cost/cost-command.ts')).runCostCommand(flags),
+    }),
+    command({
+      name: 'scale',
+      summary: 'Simulate the rate of a cluster as it grows',
+      details:
+        'Runs all nodes in one process, each on a simulated CPU of its own. Also reports the CPU time, messages, log ' +
+        'entries and syncs of a transaction. The exit code is 1 if a data check fails.',
       examples: ['bench scale', 'bench scale --nodes 6 --only order --warmup 5 --seconds 2'],
       flags: SCALE_FLAGS,
       run: async ({ flags }) =>

@@ -1,12 +1,13 @@
-/** Tests the layouts and the projection of `quorate bench scale`, and the split tables of `bench no-retry`. */
+/** Tests the layouts and the report of `quorate bench scale`, and the split tables of `bench no-retry`. */
 import { expect, it } from 'vitest';
 import { must } from '../../../base/assert.ts';
-import type { NodeUsage } from '../../../bench/driver/result.ts';
 import { SeededRandom } from '../../../bench/driver/random.ts';
 import { evenLeaders, rangesOf } from '../../../bench/layouts/layouts.ts';
 import { simulate } from '../../../bench/layouts/simulated-cluster.ts';
 import { splitTables } from '../../../bench/no-retry/split-tables.ts';
+import { DATA_SETS } from '../../../bench/scale/data-sets.ts';
 import { formatScenario } from '../../../bench/scale/report.ts';
+import { simulateCluster } from '../../../bench/scale/simulated-run.ts';
 import {
   TENANT_SHOP_INVARIANTS,
   runTenantShop,
@@ -30,25 +31,41 @@ it('leaders take turns, and make room for a range that has no other choice', () 
   expect(leadersOf([[1], [1], [1, 2]], 3)).toEqual([1, 1, 2]);
 });
 
-it("the projection is the inverse of the busiest main thread's time per transaction", () => {
-  const node = (mainThreadSeconds: number, netMessagesSent: number): NodeUsage => ({
-    name: 'node',
-    cpuSeconds: 99,
-    mainThreadSeconds,
-    counters: { netMessagesSent, logEntries: 1000, logSyncs: 500 },
-    gauges: {},
+it('the report gives rates in simulated time, and costs per transaction', () => {
+  const node = (busyMs: number, messages: number) => ({
+    busyMs,
+    messages,
+    socketWrites: 2000,
+    entries: 1000,
+    syncs: 500,
+    remoteCommits: 250,
   });
-  const sample = { operations: 1000, throughput: 500, errors: {} };
+  const small = { operations: 1000, conflicts: 0, simulatedMs: 2000 };
+  const large = { operations: 1000, conflicts: 2, simulatedMs: 500 };
   const table = formatScenario(
     new Map([
-      ['small', { ...sample, nodes: [node(1, 3000), node(2, 1000)] }],
-      ['large', { ...sample, errors: { 40001: 2 }, nodes: [node(0.5, 4000), node(0.25, 2000)] }],
+      ['small', { ...small, nodes: [node(1000, 3000), node(2000, 1000)] }],
+      ['large', { ...large, nodes: [node(500, 4000), node(250, 2000)] }],
     ]),
   );
   expect(table.replaceAll(/ +/g, ' ').split('\n').slice(2, 4)).toEqual([
-    '| small | 500 | 4.00, 1.00 | 2.00, 1.00 | 1.00, 0.50 | 3.00, 2.00 | 500 | 1.00 |',
-    '| large | 500 (2 failed) | 6.00, 4.00 | 2.00, 1.00 | 1.00, 0.50 | 0.75, 0.50 | 2000 | 4.00 |',
+    '| small | 500 | 1.00 | 75%, 100% | 3.00 | 4.00 | 4.00 | 2.00 | 1.00 | 0.50 |',
+    '| large | 2000 (2 retried) | 4.00 | 75%, 100% | 0.75 | 6.00 | 4.00 | 2.00 | 1.00 | 0.50 |',
   ]);
+});
+
+it("a client at its tenant's leader commits without a request to another node", async () => {
+  const data = must(DATA_SETS.find(({ title }) => title === 'A shop by tenant'));
+  const scenarios = data.scenarios.filter(({ name }) => name.startsWith('tenant-order'));
+  const options = { clientsPerNode: 2, seconds: 0, warmUpSeconds: 0, latency: undefined };
+  const result = await simulateCluster(data, scenarios, { nodes: 3, isSplit: true }, options);
+  expect(result.violations).toEqual([]);
+  const [anywhere, near] = [...result.samples.values()].map(
+    ({ nodes, operations }) =>
+      nodes.reduce((sum, node) => sum + node.remoteCommits, 0) / operations,
+  );
+  expect(near).toBeLessThan(0.1);
+  expect(anywhere).toBeGreaterThan(0.4);
 });
 
 it("the tenants' shop keeps its invariants, and they notice a lost write", () =>

@@ -1,0 +1,103 @@
+/**
+ * Counts function calls and allocated bytes through V8's inspector, for each function of the server. The simulator, the
+ * benchmark and its clients do not count. A function is known by its file, so in a bundle they all count.
+ */
+import type { HeapProfiler } from 'node:inspector';
+import { Session } from 'node:inspector';
+import { must } from '../../base/assert.ts';
+
+/** A count for each function. Its key is the file's path within the project, a colon, and the function's name. */
+export type Counts = ReadonlyMap<string, number>;
+
+const NOT_THE_SERVER = /^(bench|src\/app\/(sim|client)|node_modules\/pg-protocol)\//;
+
+/** Returns undefined for Node.js's own modules and V8's builtins. */
+function fileOf(url: string): string | undefined {
+  return /^file:.*\/(?=node_modules\/)(.*)|^file:.*\/dist\/(.*)/.exec(url)?.slice(1).join('');
+}
+
+/** The inspector of the own thread replies synchronously. */
+function ask<Result>(session: Session, method: string, parameters: object = {}): Result {
+  const answer: { error?: Error | null; result?: unknown } = {};
+  session.post(method, parameters, (error, result) => Object.assign(answer, { error, result }));
+  if (answer.error) throw answer.error;
+  return answer.result as Result;
+}
+
+interface Coverage {
+  readonly result: readonly {
+    readonly url: string;
+    readonly functions: readonly {
+      readonly functionName: string;
+      readonly ranges: readonly { readonly startOffset: number; readonly count: number }[];
+    }[];
+  }[];
+}
+
+/** Counts calls with precise coverage, which disables the optimizing compiler until `close`. */
+export class CallCounter {
+  readonly #session = new Session();
+
+  constructor() {
+    this.#session.connect();
+    ask(this.#session, 'Profiler.enable');
+    ask(this.#session, 'Profiler.startPreciseCoverage', { callCount: true, detailed: false });
+  }
+
+  /** Returns the calls since the last `take`. */
+  take(): Counts {
+    const calls = new Map<string, number>();
+    const { result } = ask<Coverage>(this.#session, 'Profiler.takePreciseCoverage');
+    for (const { url, functions } of result) {
+      const file = fileOf(url);
+      if (file === undefined || NOT_THE_SERVER.test(file)) continue;
+      for (const { functionName, ranges } of functions) {
+        const { startOffset, count } = must(ranges[0]);
+        if (count > 0) calls.set(`${file}:${functionName}@${startOffset}`, count);
+      }
+    }
+    return calls;
+  }
+
+  close(): void {
+    this.#session.disconnect();
+  }
+}
+
+/**
+ * Samples the heap allocations of `work`, about once in `intervalBytes`. A function is charged for the builtins that it
+ * calls and the functions that were inlined into it. The contents of large buffers are outside the heap.
+ */
+export async function countAllocations(
+  intervalBytes: number,
+  work: () => Promise<void>,
+): Promise<Counts> {
+  const session = new Session();
+  session.connect();
+  ask(session, 'HeapProfiler.startSampling', {
+    samplingInterval: intervalBytes,
+    includeObjectsCollectedByMajorGC: true,
+    includeObjectsCollectedByMinorGC: true,
+  });
+  await work();
+  const { profile } = ask<HeapProfiler.StopSamplingReturnType>(
+    session,
+    'HeapProfiler.stopSampling',
+  );
+  session.disconnect();
+  const bytes = new Map<string, number>();
+  const visit = (node: HeapProfiler.SamplingHeapProfileNode, caller: string | undefined): void => {
+    const { url, functionName, lineNumber } = node.callFrame;
+    const file = fileOf(url);
+    const name = file === undefined ? caller : `${file}:${functionName}@${lineNumber + 1}`;
+    if (name !== undefined && node.selfSize > 0 && !NOT_THE_SERVER.test(name))
+      bytes.set(name, (bytes.get(name) ?? 0) + node.selfSize);
+    for (const child of node.children) visit(child, name);
+  };
+  visit(profile.head, undefined);
+  return bytes;
+}
+
+export function totalOf(counts: Counts): number {
+  return [...counts.values()].reduce((sum, count) => sum + count, 0);
+}

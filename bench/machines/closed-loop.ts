@@ -1,0 +1,74 @@
+/** Clients of simulated machines. Each starts its next operation when the previous one has ended. */
+import { SessionWorker } from '../driver/client.ts';
+import { SeededRandom } from '../driver/random.ts';
+import type { Client, Random } from '../workload.ts';
+import { SqlFailure } from '../workload.ts';
+import type { Machines } from './machines.ts';
+
+const CONFLICTS: ReadonlySet<string> = new Set(['40001', '40P01']);
+
+export interface Load {
+  readonly clients: number;
+  readonly client: (index: number, random: Random) => Client;
+  /** Returns the node to which a client connects. By default, the clients are spread evenly. */
+  readonly nodeOf?: ((index: number) => number) | undefined;
+}
+
+export class ClosedLoop {
+  succeeded = 0;
+  /** The attempts that ended with a serialization conflict or a deadlock. Each is retried. */
+  conflicts = 0;
+  readonly #machines: Machines;
+  readonly #ended: Promise<unknown>;
+  #failure: { readonly error: unknown } | undefined;
+  #isStopped = false;
+
+  constructor(machines: Machines, load: Load) {
+    this.#machines = machines;
+    const clients = Array.from({ length: load.clients }, (_, index) =>
+      this.#runClient(load, index).catch((error: unknown) => (this.#failure ??= { error })),
+    );
+    this.#ended = Promise.all(clients);
+  }
+
+  /** Advances virtual time until `isDone` returns true. Throws the first error of a client, other than a conflict. */
+  async runUntil(isDone: () => boolean): Promise<void> {
+    const { world } = this.#machines.simulated.cluster;
+    await world.run(Infinity, () => this.#failure !== undefined || isDone());
+    if (this.#failure !== undefined) throw this.#failure.error;
+  }
+
+  run(operations: number): Promise<void> {
+    const end = this.succeeded + operations;
+    return this.runUntil(() => this.succeeded >= end);
+  }
+
+  /** Lets the operations in progress finish, and closes the sessions. */
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    await this.#machines.simulated.run(this.#ended);
+    if (this.#failure !== undefined) throw this.#failure.error;
+  }
+
+  async #runClient({ client, nodeOf }: Load, index: number): Promise<void> {
+    const machines = this.#machines;
+    const node = nodeOf?.(index) ?? 1 + (index % machines.count);
+    // A second load on the same tables must not draw the rows that the first one has left in the caches.
+    const random = new SeededRandom(Math.floor(machines.simulated.nowMs()), index);
+    const session = await machines.connect(node);
+    const worker = new SessionWorker(client(index, random), random, session, () =>
+      machines.connect(node),
+    );
+    while (!this.#isStopped) {
+      try {
+        await worker.run();
+        this.succeeded++;
+      } catch (error) {
+        if (!(error instanceof SqlFailure) || !CONFLICTS.has(error.sqlState)) throw error;
+        this.conflicts++;
+        worker.rewind();
+      }
+    }
+    worker.close();
+  }
+}
