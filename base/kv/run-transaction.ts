@@ -11,6 +11,7 @@ export interface RunOptions extends BeginOptions {
    * must cope with its own earlier effects.
    */
   readonly retry: 'never' | 'conflict' | 'ambiguous';
+  readonly triesMax?: number;
   readonly onCommit?: (ts: Timestamp) => void;
 }
 
@@ -22,6 +23,7 @@ export async function runTransaction<T>(
   options: RunOptions,
   work: (txn: SessionTxn) => Promise<T>,
 ): Promise<T> {
+  const { retry, triesMax = TRIES_MAX } = options;
   for (let tries = 1; ; tries++) {
     const txn = kv.begin(options);
     try {
@@ -30,9 +32,8 @@ export async function runTransaction<T>(
       options.onCommit?.(ts);
       return result;
     } catch (error) {
-      if (!(error instanceof KvError) || options.retry === 'never' || tries >= TRIES_MAX)
-        throw error;
-      if (error.ambiguous ? options.retry !== 'ambiguous' : error.retry === 'never') throw error;
+      if (!(error instanceof KvError) || retry === 'never' || tries >= triesMax) throw error;
+      if (error.ambiguous ? retry !== 'ambiguous' : error.retry === 'never') throw error;
     } finally {
       txn.rollback();
     }

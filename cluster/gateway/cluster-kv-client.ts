@@ -39,7 +39,6 @@ import type { SendResult } from './routing/range-router.ts';
 import type { RangeReply, ScanRequest, Unrouted } from '../protocol/requests.ts';
 import { ClusterAdvisoryLock } from './locks/advisory-lock.ts';
 import { AdvisoryLockRecords } from './locks/advisory-lock-records.ts';
-import type { AdvisoryLockMonitor } from './locks/advisory-lock-monitor.ts';
 import { areSpansUnchanged } from './reads/revalidation.ts';
 import type { FeedStatus } from '../../base/kv/feed-status.ts';
 import type { FeedOptions, KvFeed } from '../../base/kv/kv-feed.ts';
@@ -81,8 +80,7 @@ export class ClusterKvClient implements KvClient {
   readonly shortcuts: TxnServices['shortcuts'];
   readonly protections: ProtectionRows = new ProtectionRows(this);
   readonly #services: TxnServices;
-  readonly #records: AdvisoryLockRecords;
-  readonly #advisoryLockMonitor: AdvisoryLockMonitor;
+  readonly #records = new AdvisoryLockRecords(this);
   readonly #whole: () => WholeCluster;
   /** The open feeds that have a purpose. */
   readonly #feeds = new Map<FeedReader, string>();
@@ -90,7 +88,7 @@ export class ClusterKvClient implements KvClient {
   #filterDecoder: FilterDecoder | undefined;
   readonly #uniqueInts: UniqueInts;
 
-  constructor(services: TxnServices, holdWatch: AdvisoryLockMonitor, whole: () => WholeCluster) {
+  constructor(services: TxnServices, whole: () => WholeCluster) {
     this.#whole = whole;
     this.nodeId = services.self;
     this.contention = services.contention;
@@ -98,8 +96,6 @@ export class ClusterKvClient implements KvClient {
     this.peers = services.questions;
     this.#services = services;
     this.#uniqueInts = new UniqueInts(services.self, services.hlc, services.env.scheduler);
-    this.#records = new AdvisoryLockRecords(services);
-    this.#advisoryLockMonitor = holdWatch;
   }
 
   clusterVersion(): number {
@@ -293,16 +289,11 @@ export class ClusterKvClient implements KvClient {
   /* ---------- advisory locks ---------- */
 
   advisoryLock(name: string, options: AdvisoryLockOptions): KvAdvisoryLock {
-    const parts = {
-      services: this.#services,
-      records: this.#records,
-      watch: this.#advisoryLockMonitor,
-    };
-    return new ClusterAdvisoryLock(parts, name, options);
+    return new ClusterAdvisoryLock(this.#services, this.#records, name, options);
   }
 
   checkAdvisoryLocks(): void {
-    this.#advisoryLockMonitor.check();
+    this.#services.advisoryLocks.check();
   }
 
   listAdvisoryLocks(): Promise<readonly HeldAdvisoryLock[]> {

@@ -140,8 +140,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, Txn {
 
   confirmLocks(): MaybePromise<void> {
     // An advisory lock waits under its own id. The census links that wait to this transaction's reservations.
-    if (this.reservations !== undefined && !this.isEnded)
-      this.services.census.enter(this.txnId, this.footprint.grants);
+    if (this.reservations !== undefined && !this.isEnded) this.footprint.grants.enterCensus();
     return this.#createdLocks?.confirmBefore([]);
   }
 
@@ -295,11 +294,6 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, Txn {
     await this.#locks.lockTable(tableId, options);
   }
 
-  async waitForTable(tableId: number, options: LockOptions): Promise<void> {
-    await this.flush('any');
-    await this.#locks.lockFences(tableId, options, true);
-  }
-
   shareParents(tableIds: readonly number[], options: LockOptions): MaybePromise<void> {
     if (this.options.skipsRowLocks === true) return undefined;
     return this.#parents().share(tableIds, options);
@@ -311,7 +305,12 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, Txn {
 
   #parents(): TxnParentLocks {
     this.checkActive();
-    return (this.footprint.parents ??= new TxnParentLocks(this.services.parentLocks, this));
+    return (this.footprint.parents ??= new TxnParentLocks(this));
+  }
+
+  async waitForTable(tableId: number, options: LockOptions): Promise<void> {
+    await this.flush('any');
+    await this.#locks.lockFences(tableId, options, true);
   }
 
   async bumpFence(fence: NewFence, options: LockOptions): Promise<void> {
@@ -504,12 +503,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, Txn {
       this.#end();
       return readTs;
     }
-    const checked = this.footprint.grants.check(
-      this.services.router,
-      this.txnId,
-      this.sendOptions(),
-    );
-    const held = checked.then(() => {
+    const held = this.footprint.grants.check(this.sendOptions()).then(() => {
       counters.txnsReadOnly++;
       return readTs;
     });
@@ -534,8 +528,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, Txn {
   #end(isAwaited = false): void {
     if (this.isEnded) return;
     this.isEnded = true;
-    const { router, census, env } = this.services;
-    env.counters.txnsEnded++;
+    this.services.env.counters.txnsEnded++;
     this.reservations?.end(this.hasWrites, this.#outcome === 'aborted');
     this.#backdating?.end();
     this.footprint.parents?.end();
@@ -543,10 +536,6 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, Txn {
     this.footprint.writes.close();
     if (this.#keySets !== undefined) for (const keys of this.#keySets) keys.close();
     this.snapshot.close(this.#outcome);
-    if (
-      this.footprint.grants.release(router, this.txnId, isAwaited) ||
-      this.reservations !== undefined
-    )
-      census.leave(this.txnId);
+    this.footprint.grants.release(isAwaited);
   }
 }

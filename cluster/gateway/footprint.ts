@@ -61,7 +61,7 @@ export class Footprint {
     this.#txn = txn;
     this.writes = new WriteBuffer(services.writeRoom);
     this.deferred = new DeferredPrograms(txn);
-    this.grants = new Grants(options.group);
+    this.grants = new Grants(services, txn.txnId, options.group);
     const mayPresume = options.mayPresume === true && services.shortcuts['presumed-checks'];
     this.presumed = mayPresume ? new PresumedChecks(txn) : undefined;
     this.assumptions =
@@ -88,7 +88,7 @@ export class Footprint {
    * cannot change under the statement again.
    */
   rollbackTo(mark: KvMark, kind: 'savepoint' | 'restart'): void {
-    const { services, txnId, snapshot } = this.#txn;
+    const { snapshot } = this.#txn;
     const releasesLocks = kind === 'savepoint' && mark.lockCount < this.grants.count;
     this.writes.rollbackTo(mark.writeSeq);
     this.fences.rollbackTo(mark.writeSeq);
@@ -101,7 +101,7 @@ export class Footprint {
       this.reads.dropFiltersSince(mark.readCount);
       this.rows.clear();
       this.parents?.rollbackTo(mark.parentCount ?? 0, mark.lockCount);
-      this.grants.releaseSince(mark.lockCount, services.router, txnId);
+      this.grants.releaseSince(mark.lockCount);
     }
     for (const each of this.assumptions) each.rollbackTo(mark, releasesLocks);
   }

@@ -10,7 +10,6 @@ import type { Hlc } from '../clock/hlc.ts';
 import type { QuorumClock } from '../clock/quorum-clock.ts';
 import type { DiskMonitor } from '../space/disk-monitor.ts';
 import type { RangeRouter } from './routing/range-router.ts';
-import type { RangeSender } from './routing/range-sender.ts';
 import type { BulkWindow } from './commit/bulk-window.ts';
 import type { ContentionGate } from './contention-gate.ts';
 import type { DeadlockDetector } from './locks/deadlock.ts';
@@ -32,6 +31,7 @@ import { MESSAGES } from '../protocol/peer-messages.ts';
 import type { Shortcuts } from '../../base/shortcuts.ts';
 import type { ReadLeases } from './reads/read-leases.ts';
 import type { ParentLocks } from './locks/parent-locks.ts';
+import type { AdvisoryLockMonitor } from './locks/advisory-lock-monitor.ts';
 
 export interface TxnServices {
   readonly self: NodeId;
@@ -40,7 +40,6 @@ export interface TxnServices {
   readonly hlc: Hlc;
   readonly clock: QuorumClock;
   readonly router: RangeRouter;
-  readonly sender: RangeSender;
   readonly replicas: LocalReplicas;
   readonly openingRounds: OpeningRounds;
   readonly versions: LocalVersions;
@@ -59,6 +58,7 @@ export interface TxnServices {
   readonly deadlocks: DeadlockDetector;
   readonly census: LockCensus;
   readonly parentLocks: ParentLocks;
+  readonly advisoryLocks: AdvisoryLockMonitor;
   readonly ids: IdSource;
   readonly schemaInvalidations: SchemaInvalidations;
   /** The cluster version. */

@@ -1,7 +1,12 @@
 /** What the parts of a transaction share: its snapshot, locks, reservations and commit. `ClusterTxn` implements it. */
 import type { Cancellation } from '../../base/cancellation.ts';
 import type { TxnId } from '../../base/ids.ts';
-import type { BeginOptions, TableFence, TxnStatement } from '../../base/kv/kv-client.ts';
+import type {
+  BeginOptions,
+  TableFence,
+  TxnStatement,
+  LockOptions,
+} from '../../base/kv/kv-client.ts';
 import type { KvError } from '../../base/kv/kv-errors.ts';
 import type { RowTxn } from '../../base/kv/row-programs.ts';
 import type { MaybePromise } from '../../base/maybe-promise.ts';
@@ -42,6 +47,9 @@ export interface Txn extends RowTxn {
   getStored(keys: readonly Key[], table: TableFence): MaybePromise<Values>;
   /** Advances the snapshot to the present, and throws like `lock`. Without `isNeeded`, it may leave the snapshot. */
   catchUp(isNeeded: boolean): Promise<void>;
+  lockTable(tableId: number, options: LockOptions): Promise<void>;
+  /** Like `lockTable`, but changes neither the snapshot nor the read set. */
+  waitForTable(tableId: number, options: LockOptions): Promise<void>;
   /** Returns the error for a snapshot that cannot advance, because a read has changed. */
   movedError(changedKey: Key | undefined): KvError;
   /** See `KvTxn.mayCatchErrors`. */

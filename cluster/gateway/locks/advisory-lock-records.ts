@@ -14,11 +14,9 @@ import type { Key } from '../../../base/span.ts';
 import { prefixSpan } from '../../../base/span.ts';
 import type { HeldAdvisoryLock, AdvisoryLockStrength } from '../../../base/kv/kv-advisory-lock.ts';
 import { advisoryLockNameLength } from '../../../base/kv/kv-advisory-lock.ts';
-import type { KvRow, KvTxn } from '../../../base/kv/kv-client.ts';
-import { KvError } from '../../../base/kv/kv-errors.ts';
+import type { KvRow, KvTxn, KvClient } from '../../../base/kv/kv-client.ts';
 import { ADVISORY_LOCKS_SPAN } from '../../../base/kv/keyspace.ts';
-import { ClusterTxn } from '../cluster-txn.ts';
-import type { TxnServices } from '../txn-services.ts';
+import { runTransaction } from '../../../base/kv/run-transaction.ts';
 
 const TXN_BYTES = 1 << 16;
 const TRIES_MAX = 20;
@@ -45,10 +43,10 @@ function recordKey({ name, txnId, strength }: Omit<Claim, 'processId'>): Key {
 }
 
 export class AdvisoryLockRecords {
-  readonly #services: TxnServices;
+  readonly #kv: KvClient;
 
-  constructor(services: TxnServices) {
-    this.#services = services;
+  constructor(kv: KvClient) {
+    this.#kv = kv;
   }
 
   /**
@@ -118,21 +116,13 @@ export class AdvisoryLockRecords {
    * Runs `work` in a transaction, with retries. Retrying after an ambiguous commit is safe, because every record names
    * its owner.
    */
-  async #inTransaction<T>(work: (txn: KvTxn) => Promise<T>): Promise<T> {
-    for (let tries = 1; ; tries++) {
-      const { signal } = new AbortController();
-      const txn = new ClusterTxn(this.#services, { txnMaxBytes: TXN_BYTES, signal });
-      try {
-        const done = await work(txn);
-        await txn.commit();
-        return done;
-      } catch (error) {
-        txn.rollback();
-        const canRepeat =
-          error instanceof KvError && (error.retry === 'transaction' || error.code === 'ambiguous');
-        if (!canRepeat || tries >= TRIES_MAX) throw error;
-      }
-    }
+  #inTransaction<T>(work: (txn: KvTxn) => Promise<T>): Promise<T> {
+    const { signal } = new AbortController();
+    return runTransaction(
+      this.#kv,
+      { txnMaxBytes: TXN_BYTES, signal, retry: 'ambiguous', triesMax: TRIES_MAX },
+      work,
+    );
   }
 }
 

@@ -27,19 +27,14 @@ import type { AdvisoryLockRecords } from './advisory-lock-records.ts';
 import { advisoryLockKey } from './advisory-lock-records.ts';
 import type { AdvisoryLockMonitor } from './advisory-lock-monitor.ts';
 import { partitionedError } from './advisory-lock-monitor.ts';
-import { LockClient } from './lock-client.ts';
+import { LockClient, lockedReplyOf } from './lock-client.ts';
 import type { TxnServices } from '../txn-services.ts';
+import { thenMaybe } from '../../../base/maybe-promise.ts';
 
 /** The pause before a retry, which gives the lock's owner time to restore its entry in the lock table. */
 const RETRY_MS = 100;
 /** How long the owner waits to restore its lock table entry. After a timeout, the next waiter prompts it again. */
 const REACQUIRE_TIMEOUT_MS = 5000;
-
-export interface AdvisoryLockServices {
-  readonly services: TxnServices;
-  readonly records: AdvisoryLockRecords;
-  readonly watch: AdvisoryLockMonitor;
-}
 
 export class ClusterAdvisoryLock implements KvAdvisoryLock {
   readonly #txnId: TxnId;
@@ -57,18 +52,19 @@ export class ClusterAdvisoryLock implements KvAdvisoryLock {
   #isReleased = false;
 
   constructor(
-    { services, records, watch }: AdvisoryLockServices,
+    services: TxnServices,
+    records: AdvisoryLockRecords,
     name: string,
     options: AdvisoryLockOptions,
   ) {
     this.#services = services;
     this.#records = records;
-    this.#monitor = watch;
+    this.#monitor = services.advisoryLocks;
     this.#txnId = services.ids.next() as string as TxnId;
     this.#name = name;
     this.#key = advisoryLockKey(name);
     this.#options = options;
-    this.#grants = new Grants(options.group);
+    this.#grants = new Grants(services, this.#txnId, options.group);
   }
 
   acquire(strength: AdvisoryLockStrength, how: AdvisoryLockWait): Promise<void> {
@@ -125,26 +121,23 @@ export class ClusterAdvisoryLock implements KvAdvisoryLock {
     strength: AdvisoryLockStrength,
     { wait, timeoutMs, signal }: AdvisoryLockWait,
   ): Promise<void> {
-    const { router } = this.#services;
-    const cancellation = cancellationOf(signal);
-    const asker = new LockClient(this.#services, {
-      txnId: this.#txnId,
-      grants: this.#grants,
-      cancellation: () => cancellation,
-      live: () => {
+    const owner = {
+      services: this.#services,
+      cancellation: cancellationOf(signal),
+      checkActive: () => {
         if (this.#isReleased) throw new KvError('cancelled', 'the lock was released');
       },
-      onAborted: () => undefined,
-      snapshot: () => TS_ZERO,
-      readsIn: () => [],
-      check: () => undefined,
-    });
+      noteAborted: () => undefined,
+    };
+    const client = new LockClient(owner, this.#grants);
     const before = this.#grants.count;
     try {
       const wanted = { keys: [this.#key], fences: [], options: { strength, wait, timeoutMs } };
-      await atKey(router, this.#key, (range) => asker.lock(range, wanted));
+      await atKey(this.#services.router, this.#key, (range) =>
+        thenMaybe(client.send(range, wanted, TS_ZERO, []), lockedReplyOf),
+      );
     } catch (error) {
-      this.#grants.releaseSince(before, router, this.#txnId);
+      this.#grants.releaseSince(before);
       throw error;
     }
   }
@@ -167,17 +160,14 @@ export class ClusterAdvisoryLock implements KvAdvisoryLock {
   }
 
   async #releaseTableEntry(): Promise<void> {
-    const { router, census } = this.#services;
-    if (this.#grants.release(router, this.#txnId, true)) census.leave(this.#txnId);
+    this.#grants.release(true);
     await this.#grants.whenUnlocked();
   }
 
   async downgrade(): Promise<void> {
     if (!this.#held.has('share')) await this.#claim('share');
     await this.#removeRecord('update');
-    const { router } = this.#services;
-    const weakened = [{ key: this.#key, strength: 'share' }] as const;
-    await this.#grants.unlock(router, this.#txnId, { keys: [], weakened, fences: [], spans: [] });
+    await this.#grants.unlock({ weakened: [{ key: this.#key, strength: 'share' }] });
   }
 
   async release(): Promise<void> {

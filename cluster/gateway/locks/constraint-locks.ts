@@ -16,7 +16,6 @@ import type { Key } from '../../../base/span.ts';
 import { spanContains } from '../../../base/span.ts';
 import { constraintLockKey } from '../../../base/kv/keyspace.ts';
 import type { ConstraintLockOptions, TableFence, KvMark } from '../../../base/kv/kv-client.ts';
-import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { LockStrength } from '../../../base/kv/lock-strength.ts';
 import { includes } from '../../../base/kv/lock-strength.ts';
 import type { RowLock } from '../../protocol/requests.ts';
@@ -28,6 +27,7 @@ import type { TxnServices } from '../txn-services.ts';
 import type { Txn } from '../txn.ts';
 import type { WantedLocks } from './lock-client.ts';
 import type { TxnLocks } from './txn-locks.ts';
+import { ignoreNotAvailable } from './lock-client.ts';
 
 /** The limit on a transaction's constraint locks, unless a savepoint could catch the error. */
 const LOCKS_MAX = 256;
@@ -161,13 +161,8 @@ export class ConstraintLocks implements Assumptions {
   }
 
   async #tryExclusively(lockKeys: readonly Key[], timeoutMs: number): Promise<boolean> {
-    try {
-      await this.#request(lockKeys, { strength: 'update', timeoutMs, wait: 'nowait' });
-      return true;
-    } catch (error) {
-      if (!(error instanceof KvError) || error.code !== 'lock_not_available') throw error;
-      return false;
-    }
+    const options = { strength: 'update', timeoutMs, wait: 'nowait' } as const;
+    return (await this.#request(lockKeys, options).catch(ignoreNotAvailable)) !== undefined;
   }
 
   /**
@@ -190,17 +185,13 @@ export class ConstraintLocks implements Assumptions {
       (key) => writes.get(key) !== undefined && grants.locks.get(key) === 'update',
     );
     for (let backOffs = 0; ; backOffs++) {
-      await this.#unlock(keys);
+      await grants.unlock({ keys });
       await this.#request(lockKeys, options);
       const keepsLocks = backOffs === BACK_OFFS_MAX || (await this.#tryRows(keys));
-      if (!keepsLocks) await this.#unlock(lockKeys);
+      if (!keepsLocks) await grants.unlock({ keys: lockKeys });
       await this.#request(keys, options);
       if (keepsLocks || (await this.#tryExclusively(lockKeys, timeoutMs))) return;
     }
-  }
-
-  #unlock(keys: readonly Key[]): MaybePromise<void> {
-    return this.#txn.footprint.grants.unlock(this.#services.router, this.#txn.txnId, { keys });
   }
 
   /** Locks released rows again if they are free. A refused NOWAIT request could end the lock epoch (TXN-6). */

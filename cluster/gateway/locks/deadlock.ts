@@ -18,7 +18,7 @@
  * are therefore frequent for a while.
  */
 import { must } from '../../../base/assert.ts';
-import type { NodeId, TxnId } from '../../../base/ids.ts';
+import type { NodeId } from '../../../base/ids.ts';
 import { txnNode } from '../../../base/ids.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
 import type { Env } from '../../../base/env/env.ts';
@@ -32,6 +32,7 @@ import { LockWaiters } from './lock-waiters.ts';
 import type { Cycle } from './wait-graph.ts';
 import type { WaitReport, Confirmation, SentReport } from '../../protocol/bodies/locks.ts';
 import { findCycles, hasWaits } from './wait-graph.ts';
+import type { Grants } from './grants.ts';
 
 /** The minimum interval between rounds. One round covers all waits. */
 const SWEEP_MS = 50;
@@ -78,9 +79,9 @@ export class DeadlockDetector {
    * Registers a transaction as waiting for a lock or a reservation. The detector calls `end` to interrupt the wait.
    * Returns a function that unregisters the waiter.
    */
-  watch(txnId: TxnId, descriptor: RangeDescriptor, end: Waiter['end']): () => void {
+  watch(grants: Grants, descriptor: RangeDescriptor, end: Waiter['end']): () => void {
     this.#sweepLater();
-    return this.#waiters.add(txnId, descriptor, end);
+    return this.#waiters.add(grants, descriptor, end);
   }
 
   #sweepLater(): void {

@@ -37,10 +37,11 @@ import type { KvError } from '../../../base/kv/kv-errors.ts';
 import { LeaderChange } from '../../../base/kv/kv-errors.ts';
 import { TABLES_SPAN, tableSpan } from '../../../base/kv/keyspace.ts';
 import { byRange, placeSpan } from '../routing/by-range.ts';
-import type { RangeRouter, SendOptions } from '../routing/range-router.ts';
+import type { SendOptions } from '../routing/range-router.ts';
 import type { LockGrant, LockRequest, UnlockRequest } from '../../protocol/requests.ts';
 import type { FenceUnlock, Unlocked } from './unlock.ts';
 import { unlock } from './unlock.ts';
+import type { TxnServices } from '../txn-services.ts';
 
 /**
  * The limit on the total key bytes of a transaction's row locks. Further rows get span locks. The limit is below what a
@@ -81,7 +82,10 @@ const NO_DOWNGRADES: readonly Downgrade[] = [];
 const NO_LOCKS: ReadonlyMap<Key, LockStrength> = new Map();
 
 export class Grants {
+  readonly txnId: TxnId;
   readonly group: LockGroup | undefined;
+  readonly #services: TxnServices;
+  #isInCensus = false;
   #grants = NO_GRANTS;
   /** The ranges that may hold locks of the transaction, and so need a release when it ends. */
   #ranges = NO_RANGES;
@@ -102,8 +106,16 @@ export class Grants {
   /** Resolves when the leaders have handled the releases that are in flight. */
   #unlocking: Promise<void> | undefined;
 
-  constructor(group?: LockGroup) {
+  constructor(services: TxnServices, txnId: TxnId, group: LockGroup | undefined) {
+    this.#services = services;
+    this.txnId = txnId;
     this.group = group;
+  }
+
+  /** Keeps the census from releasing the transaction's locks, until `release`. */
+  enterCensus(): void {
+    this.#isInCensus = true;
+    this.#services.census.enter(this.txnId, this);
   }
 
   /** True if no grant covers a lock, so that COMMIT has none to verify. */
@@ -158,16 +170,13 @@ export class Grants {
     return keys.length > 0 && spanHasAll(TABLES_SPAN, keys);
   }
 
-  /** Records a lock request before it is sent. Returns true if it is the transaction's first one. */
-  recordRequest(rangeId: number, wanted: RequestedLocks): boolean {
+  /** Records a lock request before it is sent. */
+  recordRequest(rangeId: number, wanted: RequestedLocks): void {
     const { keys, strength, fenceLocks } = (this.#lastRequest = wanted);
-    const isVeryFirst = this.#ranges === NO_RANGES;
-    const isFirst = !this.#ranges.includes(rangeId);
-    if (isVeryFirst) this.#ranges = [rangeId];
-    else if (isFirst) this.#ranges.push(rangeId);
+    const isFirst = this.#addRange(rangeId);
     if (wanted.inSpans === true) {
       this.#noteSpans(rangeId, wanted);
-      return isVeryFirst;
+      return;
     }
     const known = (this.#strengths ??= new Map());
     const fresh = known.size === 0 ? keys : keys.filter((key) => !known.has(key));
@@ -175,7 +184,7 @@ export class Grants {
       fresh.length === keys.length
         ? NO_DOWNGRADES
         : keys.flatMap((key) => weaker(known, key, strength));
-    if (!isFirst && fresh.length + strengthened.length + fenceLocks.length === 0) return false;
+    if (!isFirst && fresh.length + strengthened.length + fenceLocks.length === 0) return;
     this.#requests.push({
       rangeId,
       isFirst,
@@ -189,7 +198,16 @@ export class Grants {
       this.#keyBytes += key.length;
     }
     for (const { key } of strengthened) known.set(key, strength);
-    return isVeryFirst;
+  }
+
+  /** Returns true if the range is new. */
+  #addRange(rangeId: number): boolean {
+    if (this.#ranges.includes(rangeId)) return false;
+    if (this.#ranges === NO_RANGES) {
+      this.#ranges = [rangeId];
+      this.enterCensus();
+    } else this.#ranges.push(rangeId);
+    return true;
   }
 
   #noteSpans(rangeId: number, { keys, strength }: RequestedLocks): void {
@@ -217,7 +235,7 @@ export class Grants {
 
   /** Records that a range has inherited locks of the transaction by a split or merge, so that it gets a release too. */
   noteHeldAt(rangeId: number): void {
-    if (this.#ranges !== NO_RANGES && !this.#ranges.includes(rangeId)) this.#ranges.push(rangeId);
+    if (this.#ranges !== NO_RANGES) this.#addRange(rangeId);
   }
 
   /** True after `unlock`. A leader then ignores the transaction's cast lock requests, so it must await them (TXN-34). */
@@ -226,17 +244,17 @@ export class Grants {
   }
 
   /** Releases or downgrades locks at their leaders, but keeps their records. Every partial release must use this. */
-  unlock(router: RangeRouter, txnId: TxnId, unlocked: Unlocked): MaybePromise<void> {
+  unlock(unlocked: Unlocked): MaybePromise<void> {
     this.#hasReleasedLocks = true;
-    return unlock(router, txnId, unlocked);
+    return unlock(this.#services.router, this.txnId, unlocked);
   }
 
   /** Releases keys of the last request that turned out not to be needed. Keys under a span lock stay locked. */
-  giveBack(unwanted: readonly Key[], router: RangeRouter, txnId: TxnId): void {
+  giveBack(unwanted: readonly Key[]): void {
     const last = this.#requests.at(-1);
     if (last === undefined || unwanted.length === 0 || this.#lastRequest?.inSpans === true) return;
     const taken = this.#removeFromRequest(last, new Set(unwanted));
-    this.noteUnlocking(this.unlock(router, txnId, taken));
+    this.noteUnlocking(this.unlock(taken));
   }
 
   /**
@@ -257,14 +275,11 @@ export class Grants {
 
   /**
    * Records that a range may have a lock that is not among the requests, so that it gets a release even after the
-   * commit. Returns true if it is the transaction's first lock.
+   * commit.
    */
-  noteUnrecordedLock(rangeId: number): boolean {
-    const isVeryFirst = this.#ranges === NO_RANGES;
-    if (isVeryFirst) this.#ranges = [];
-    this.noteHeldAt(rangeId);
+  noteUnrecordedLock(rangeId: number): void {
+    this.#addRange(rangeId);
     this.noteUnanswered();
-    return isVeryFirst;
   }
 
   noteUnanswered(): void {
@@ -314,11 +329,12 @@ export class Grants {
   }
 
   /** Verifies with the leaders that all grants are still valid. Throws `conflict`, `unavailable` or `cancelled`. */
-  async check(router: RangeRouter, txnId: TxnId, options: SendOptions): Promise<void> {
+  async check(options: SendOptions): Promise<void> {
+    const { router } = this.#services;
     for (const kept of this.#grants) {
       await byRange(router, [kept.origin], placeSpan, async (range) => {
         if (!this.#hasLocksIn(kept, range)) return true;
-        const request = { kind: 'checkGrant', txnId, grant: kept.grant } as const;
+        const request = { kind: 'checkGrant', txnId: this.txnId, grant: kept.grant } as const;
         const { kind } = await router.send(range, request, options);
         if (kind !== 'done' && kind !== 'moved') throw lostLocks();
         return kind === 'done';
@@ -338,7 +354,7 @@ export class Grants {
    * Releases or downgrades the locks requested after the mark `count`. They are routed by key, because their ranges may
    * have split or merged since.
    */
-  releaseSince(count: number, router: RangeRouter, txnId: TxnId): void {
+  releaseSince(count: number): void {
     if (count >= this.#requests.length) return;
     const since = this.#requests.splice(count).reverse();
     const keys = since.flatMap((asked) => asked.keys);
@@ -355,7 +371,7 @@ export class Grants {
     for (const kept of fences.length > 0 ? this.#grants : []) {
       kept.fences = kept.fences.filter((tableId) => before.has(tableId));
     }
-    this.noteUnlocking(this.unlock(router, txnId, { keys, weakened, fences, spans }));
+    this.noteUnlocking(this.unlock({ keys, weakened, fences, spans }));
   }
 
   /**
@@ -369,12 +385,11 @@ export class Grants {
     return [spans.keys];
   }
 
-  /**
-   * Releases all locks of the transaction. Returns whether it had requested any. If `isAwaited` is true, `whenUnlocked`
-   * waits for the leaders' replies.
-   */
-  release(router: RangeRouter, txnId: TxnId, isAwaited: boolean): boolean {
-    if (this.#ranges === NO_RANGES) return false;
+  /** Releases all locks of the transaction. If `isAwaited` is true, `whenUnlocked` waits for the leaders' replies. */
+  release(isAwaited: boolean): void {
+    if (!this.#isInCensus) return;
+    const { txnId } = this;
+    const { router, census } = this.#services;
     for (const rangeId of this.#ranges) {
       if (isAwaited) this.noteUnlocking(router.endLocks(rangeId, { kind: 'release', txnId }));
       else router.castRelease(rangeId, txnId);
@@ -386,7 +401,8 @@ export class Grants {
     this.#grantByKey = undefined;
     this.#keyBytes = 0;
     this.#spans = undefined;
-    return true;
+    this.#isInCensus = false;
+    census.leave(txnId);
   }
 
   /** Resolves when the leaders have handled the releases sent so far, or are unreachable. */

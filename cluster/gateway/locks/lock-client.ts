@@ -4,7 +4,6 @@
  * `Grants` before it is sent, because the leader may grant it even if the reply is lost.
  */
 import { Cancellation } from '../../../base/cancellation.ts';
-import type { TxnId } from '../../../base/ids.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { isPromise, thenMaybe } from '../../../base/maybe-promise.ts';
 import type { Key, Span } from '../../../base/span.ts';
@@ -16,8 +15,8 @@ import type { LockedReply, LockRequest, RangeReply, Unrouted } from '../../proto
 import type { WaitEnd } from './lock-waiters.ts';
 import type { Grants } from './grants.ts';
 import { withRemainingTimeout } from '../routing/range-router.ts';
-import type { TxnServices } from '../txn-services.ts';
 import { meterOf } from '../../../base/kv/meter.ts';
+import type { Txn } from '../txn.ts';
 
 /**
  * The request timeout when there is no `lock_timeout`. It is the longest delay that a timer supports, so the wait is
@@ -27,23 +26,8 @@ const LOCK_WAIT_MAX_MS = 0x7fffffff;
 const NO_TABLES: readonly number[] = [];
 const NO_KEYS: readonly Key[] = [];
 
-export interface LockingTxn {
-  readonly txnId: TxnId;
-  readonly grants: Grants;
-  /** Returns the cancellation of the transaction's current call. */
-  readonly cancellation: () => Cancellation;
-  /** Throws if the transaction has ended. */
-  readonly live: () => void;
-  /** Called when the transaction is chosen as a deadlock victim. */
-  readonly onAborted: () => void;
-  /** Returns the snapshot timestamp, or 0 if there is no snapshot yet. */
-  readonly snapshot: () => Timestamp;
-  readonly readsIn: (range: RangeDescriptor) => readonly Span[];
-  /** Throws if the reply is an error that ends the statement. */
-  readonly check: (reply: RangeReply) => void;
-  /** Called when rows of a table have been locked. `isNewer` is true if one has changed since the snapshot. */
-  readonly onReply?: (tableId: number, reply: LockedReply, isNewer: boolean) => MaybePromise<void>;
-}
+/** A transaction, or one acquisition of an advisory lock. */
+type LockOwner = Pick<Txn, 'services' | 'cancellation' | 'checkActive' | 'noteAborted'>;
 
 export interface WantedLocks {
   readonly keys: readonly Key[];
@@ -63,29 +47,33 @@ export interface WantedLocks {
 }
 
 export class LockClient {
-  readonly #services: TxnServices;
-  readonly #txn: LockingTxn;
+  readonly #owner: LockOwner;
+  readonly #grants: Grants;
   /**
    * How long the last request waited before its range split or merged. This time counts against the retry's
    * `lock_timeout`.
    */
   #waitedMs = 0;
 
-  constructor(services: TxnServices, txn: LockingTxn) {
-    this.#services = services;
-    this.#txn = txn;
+  constructor(owner: LockOwner, grants: Grants) {
+    this.#owner = owner;
+    this.#grants = grants;
   }
 
   /**
-   * Requests locks from one range. Returns undefined if the range has split or merged. Throws on a deadlock, a refusal
-   * or a routing error.
+   * Requests locks from one range. `revalidate` are the reads that the leader checks if a row is newer than `readTs`.
+   * Throws on a deadlock or a routing error.
    */
-  lock(descriptor: RangeDescriptor, wanted: WantedLocks): MaybePromise<LockedReply | undefined> {
+  send(
+    range: RangeDescriptor,
+    wanted: WantedLocks,
+    readTs: Timestamp,
+    revalidate: readonly Span[],
+  ): MaybePromise<RangeReply> {
     const { keys, fences, options, opening } = wanted;
-    const { txnId, grants, snapshot, readsIn } = this.#txn;
     const request: Unrouted<LockRequest> = {
       kind: 'lock',
-      txnId,
+      txnId: this.#grants.txnId,
       keys,
       fences,
       fenceLocks: wanted.fenceLocks ?? NO_TABLES,
@@ -94,75 +82,46 @@ export class LockClient {
       wait: options.wait,
       limitRows: wanted.limitRows ?? 0,
       timeoutMs: options.timeoutMs,
-      readTs: opening ?? snapshot(),
+      readTs,
       isOpening: opening !== undefined,
-      revalidate: readsIn(descriptor),
-      inSpans: options.inSpans === true || grants.needsSpans(keys),
+      revalidate,
+      inSpans: options.inSpans === true || this.#grants.needsSpans(keys),
       isAhead: wanted.isAhead,
       skipsValues: wanted.skipsValues,
     };
-    const { clock } = this.#services.env;
     const waitedMs = this.#waitedMs;
-    const sinceMs = options.timeoutMs > 0 ? clock.monotonicMs() - waitedMs : undefined;
     this.#waitedMs = 0;
-    return thenMaybe(
-      this.#sendRequest(descriptor, withRemainingTimeout(request, waitedMs)),
-      (reply) => {
-        if (reply.kind === 'moved' && sinceMs !== undefined) {
-          this.#waitedMs = clock.monotonicMs() - sinceMs;
-        }
-        const answer = this.#lockedReplyOf(reply);
-        if (answer === undefined) return undefined;
-        if (options.wait === 'skip') {
-          const isSkipped = (_: Key, i: number): boolean => answer.rows[i]?.isGranted !== true;
-          grants.noteSkipped(new Set(keys.filter(isSkipped)));
-        }
-        const [table] = fences;
-        if (table === undefined) return answer;
-        if (answer.hasWaited) this.#services.contention.noteLockWait(table.tableId);
-        const isNewer = opening === undefined && answer.newestTs > request.readTs;
-        const sharing = this.#txn.onReply?.(table.tableId, answer, isNewer);
-        return isPromise(sharing) ? sharing.then(() => answer) : answer;
-      },
-    );
+    if (options.timeoutMs === 0) return this.#send(range, request);
+    const { clock } = this.#owner.services.env;
+    const sinceMs = clock.monotonicMs() - waitedMs;
+    return thenMaybe(this.#send(range, withRemainingTimeout(request, waitedMs)), (reply) => {
+      if (reply.kind === 'moved') this.#waitedMs = clock.monotonicMs() - sinceMs;
+      return reply;
+    });
   }
 
-  #lockedReplyOf(reply: RangeReply): LockedReply | undefined {
-    if (reply.kind === 'lockRefused') throw lockRefusal(reply.reason);
-    this.#txn.check(reply);
-    if (reply.kind === 'moved') return undefined;
-    if (reply.kind === 'locked') return reply;
-    throw new KvError('unavailable', 'unexpected reply to a lock request');
-  }
-
-  #sendRequest(
-    descriptor: RangeDescriptor,
-    request: Unrouted<LockRequest>,
-  ): MaybePromise<RangeReply> {
-    const { txnId, grants, live, onAborted } = this.#txn;
-    const cancellation = this.#txn.cancellation();
+  #send(descriptor: RangeDescriptor, request: Unrouted<LockRequest>): MaybePromise<RangeReply> {
+    const grants = this.#grants;
+    const { services, cancellation } = this.#owner;
     // The transaction may have ended during an earlier wait. A lock taken after that would never be released.
-    live();
+    this.#owner.checkActive();
     if (cancellation.isCancelled) throw new KvError('cancelled', 'cancelled');
-    const { router, deadlocks, census } = this.#services;
+    const { router, deadlocks, env } = services;
     const given = new Cancellation();
     let why: WaitEnd | undefined;
     const onCancel = (): void => given.cancel();
     const timeoutMs = request.timeoutMs > 0 ? request.timeoutMs + 2000 : LOCK_WAIT_MAX_MS;
-    if (grants.recordRequest(descriptor.rangeId, request)) census.enter(txnId, grants);
+    grants.recordRequest(descriptor.rangeId, request);
     const meter = meterOf(cancellation);
     const sent = router.send(descriptor, request, { timeoutMs, cancellation: given, meter });
     if (!isPromise(sent)) return sent;
     cancellation.onCancel(onCancel);
-    const { group } = grants;
-    if (group !== undefined) group.waiting = txnId;
-    const unwatch = deadlocks.watch(txnId, descriptor, (reason) => {
+    const unwatch = deadlocks.watch(grants, descriptor, (reason) => {
       why = reason;
       given.cancel();
     });
     const end = (): void => {
       unwatch();
-      if (group?.waiting === txnId) group.waiting = undefined;
       cancellation.offCancel(onCancel);
     };
     return sent.then(
@@ -174,15 +133,28 @@ export class LockClient {
         end();
         grants.noteUnanswered();
         if (why === 'deadlock') {
-          this.#services.env.counters.deadlocks++;
-          onAborted();
+          env.counters.deadlocks++;
+          this.#owner.noteAborted();
           throw new KvError('deadlock', 'deadlock detected');
         }
         if (why === undefined || cancellation.isCancelled) throw error;
-        return this.#sendRequest(descriptor, request);
+        return this.#send(descriptor, request);
       },
     );
   }
+}
+
+/** Returns undefined if the range has split or merged. Throws if the leader has refused the locks. */
+export function lockedReplyOf(reply: RangeReply): LockedReply | undefined {
+  if (reply.kind === 'locked') return reply;
+  if (reply.kind === 'moved') return undefined;
+  if (reply.kind === 'lockRefused') throw lockRefusal(reply.reason);
+  throw new KvError('unavailable', 'unexpected reply to a lock request');
+}
+
+/** Turns the refusal of a NOWAIT request into undefined. */
+export function ignoreNotAvailable(error: unknown): undefined {
+  if (!(error instanceof KvError) || error.code !== 'lock_not_available') throw error;
 }
 
 /** Converts the leader's reason for refusing a lock into the error for the session. */

@@ -14,6 +14,7 @@ import type { BlockersReply, BlockersRequest, LockWaits } from '../../protocol/r
 import type { SendResult, RangeRouter } from '../routing/range-router.ts';
 import type { LockCensus } from './lock-census.ts';
 import type { WaitReport } from '../../protocol/bodies/locks.ts';
+import type { Grants } from './grants.ts';
 
 /** The delay before a wait is first checked with the leader. Most waits end sooner, and cause no message. */
 const FIRST_CHECK_MS = 100;
@@ -78,7 +79,7 @@ export class LockWaiters {
   }
 
   /** Registers a waiter, and returns a function that removes it. */
-  add(txnId: TxnId, descriptor: RangeDescriptor, end: Waiter['end']): () => void {
+  add({ txnId, group }: Grants, descriptor: RangeDescriptor, end: Waiter['end']): () => void {
     const sinceMs = this.#clock.monotonicMs();
     const waiter: Waiter = {
       txnId,
@@ -94,7 +95,11 @@ export class LockWaiters {
       reservationCycle: undefined,
     };
     this.#waiters.set(txnId, waiter);
-    return () => this.remove(waiter);
+    if (group !== undefined) group.waiting = txnId;
+    return () => {
+      this.remove(waiter);
+      if (group?.waiting === txnId) group.waiting = undefined;
+    };
   }
 
   remove(waiter: Waiter): void {

@@ -25,10 +25,12 @@ import type { Assumptions } from '../commit/assumptions.ts';
 import type { Participants } from '../commit/participants.ts';
 import type { Refusal } from '../commit/vote.ts';
 import type { TxnEnd } from '../contention-gate.ts';
-import { groupByRange, placeByKey } from '../routing/by-range.ts';
+import { groupByRange, placeByKey, atKey } from '../routing/by-range.ts';
 import type { TxnServices } from '../txn-services.ts';
 import { REQUEST_TIMEOUT_MS } from '../txn-services.ts';
 import type { Txn } from '../txn.ts';
+import type { TxnLocks } from './txn-locks.ts';
+import { SchemaMismatch } from '../../../base/kv/kv-errors.ts';
 
 /** The limit on a transaction's unconfirmed locks. It keeps the prepare small, and the leader's check short. */
 const OPTIMISTIC_LOCKS_MAX = 256;
@@ -39,9 +41,6 @@ const OPTIMISTIC_LOCKS_MAX = 256;
 const OPTIMISTIC_AGE_MAX_MS = 1000;
 const NO_TABLES: readonly number[] = [];
 
-/** Waits for a lock with an ordinary request. Resolves to false if its row or table has changed since the snapshot. */
-export type WaitForLock = (lock: RowLock, table: TableFence) => Promise<boolean>;
-
 interface Unconfirmed extends RowLock {
   readonly table: TableFence;
   readonly isClaim: boolean;
@@ -50,12 +49,12 @@ interface Unconfirmed extends RowLock {
 export class OptimisticLocks implements Assumptions {
   readonly #services: TxnServices;
   readonly #txn: Txn;
-  readonly #waitFor: WaitForLock;
+  readonly #locks: TxnLocks;
   /** In the order in which they were requested. */
   #unconfirmed: Map<Key, Unconfirmed> | undefined;
   /** The tables in which the transaction has requested implicit locks of either kind. */
   readonly #tables: number[] = [];
-  /** A table in which an optimistic lock was not available, or its row had changed. */
+  /** Whether an optimistic lock was not available, or its row had changed. */
   #hasFailed = false;
   /** Whether another open transaction has held row locks at the same time as this one. */
   #hasOverlap = false;
@@ -63,9 +62,9 @@ export class OptimisticLocks implements Assumptions {
   #hasCast = false;
   #isStopped = false;
 
-  constructor(txn: Txn, waitFor: WaitForLock) {
+  constructor(txn: Txn, locks: TxnLocks) {
     txn.footprint.assumptions.push(this);
-    this.#waitFor = waitFor;
+    this.#locks = locks;
     this.#services = txn.services;
     this.#txn = txn;
   }
@@ -215,22 +214,39 @@ export class OptimisticLocks implements Assumptions {
     const tables = new Map(this.#unconfirmed);
     if (tables.size === 0) return undefined;
     const replies = await this.#tryUnconfirmed();
-    const { snapshot, txnId } = this.#txn;
+    const { snapshot } = this.#txn;
     const newer = replies.find(({ newestTs }) => newestTs > must(snapshot.ts));
     let changedKey = newer?.changedKey;
     const left = [...(this.#unconfirmed?.values() ?? [])];
     if (left.length > 0) {
       reached('lock: an optimistic lock was not available');
       const keys = left.map(({ key }) => key);
-      await this.#txn.footprint.grants.unlock(this.#services.router, txnId, { keys });
+      await this.#txn.footprint.grants.unlock({ keys });
     }
     for (const lock of left) {
-      if (!(await this.#waitFor(lock, lock.table))) changedKey ??= lock.key;
+      if (!(await this.#waitFor(lock))) changedKey ??= lock.key;
       this.#remove(lock.key);
     }
     if (changedKey === undefined || !this.#txn.footprint.reads.has(changedKey)) return undefined;
     this.#noteFailure(must(tables.get(changedKey)).table.tableId);
     return changedKey;
+  }
+
+  /** Waits for a lock with an ordinary request. Resolves to false if its row or table has changed since the snapshot. */
+  async #waitFor({ key, strength, table }: Unconfirmed): Promise<boolean> {
+    const options = { strength, wait: 'block', timeoutMs: 0 } as const;
+    const fences = this.#txn.footprint.fences.fencesToCheck(table);
+    try {
+      return await atKey(this.#services.router, key, async (range) => {
+        const reply = await this.#locks.request(range, { keys: [key], fences, options });
+        if (reply !== undefined) this.#locks.keepGrant(reply.grant, range);
+        return reply && reply.newestTs <= must(this.#txn.snapshot.ts);
+      });
+    } catch (error) {
+      // The statement has ended and cannot be planned again, so a change of the schema is a conflict.
+      if (error instanceof SchemaMismatch) return false;
+      throw error;
+    }
   }
 
   /** Asks all leaders at once, and confirms the locks that precede the first one that is not available. */
@@ -281,14 +297,8 @@ export class OptimisticLocks implements Assumptions {
     const { txnId } = this.#txn;
     const { grants } = this.#txn.footprint;
     this.#txn.checkActive();
-    for (const { key, strength } of locks) {
-      const isFirst = grants.recordRequest(rangeId, {
-        keys: [key],
-        strength,
-        fenceLocks: NO_TABLES,
-      });
-      if (isFirst) this.#services.census.enter(txnId, grants);
-    }
+    for (const { key, strength } of locks)
+      grants.recordRequest(rangeId, { keys: [key], strength, fenceLocks: NO_TABLES });
     return { kind: 'tryLock', rangeId, generation, txnId, locks, isAwaited };
   }
 

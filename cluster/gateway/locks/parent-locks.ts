@@ -27,7 +27,7 @@ import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import { atKey } from '../routing/by-range.ts';
 import type { RangeRouter } from '../routing/range-router.ts';
 import type { GatewayLockPorts } from './deadlock.ts';
-import type { Grants } from './grants.ts';
+import type { Txn } from '../txn.ts';
 
 /** An announcement prevents probes for this long, unless it is confirmed. By then its request is in the queue. */
 const ANNOUNCED_MS = 2000;
@@ -128,29 +128,20 @@ interface ParentLock {
   readonly lockCount?: number;
 }
 
-interface ParentLockingTxn {
-  readonly txnId: TxnId;
-  readonly footprint: { readonly grants: Grants };
-  checkActive(): void;
-  lockTable(tableId: number, options: LockOptions): Promise<void>;
-  /** Like `lockTable`, but changes neither the snapshot nor the read set. */
-  waitForTable(tableId: number, options: LockOptions): Promise<void>;
-}
-
 /** The locks of one transaction on parents. */
 export class TxnParentLocks {
   readonly txnId: TxnId;
   /** Set while the transaction commits. Its leaders then release its locks before it learns of the commit. */
   isCommitting = false;
   readonly #node: ParentLocks;
-  readonly #txn: ParentLockingTxn;
+  readonly #txn: Txn;
   #locks: ParentLock[] = [];
 
-  constructor(node: ParentLocks, txn: ParentLockingTxn) {
+  constructor(txn: Txn) {
     this.txnId = txn.txnId;
-    this.#node = node;
+    this.#node = txn.services.parentLocks;
     this.#txn = txn;
-    node.holders.set(txn.txnId, this);
+    this.#node.holders.set(txn.txnId, this);
   }
 
   get count(): number {
@@ -216,22 +207,20 @@ export class TxnParentLocks {
   async moveToLeader(tableId: number): Promise<void> {
     const lock = this.#locks.find((each) => each.tableId === tableId);
     if (lock?.strength !== 'share' || isBroken('RANGE-8 move')) return;
-    const { router, census } = this.#node.ports;
+    const { router } = this.#node.ports;
     const { txnId } = this;
-    const { grants } = this.#txn.footprint;
     lock.isMoved = true;
     const { range } = await tryShare(router, txnId, tableId);
     if (!this.#node.holders.has(txnId)) {
       await router.endLocks(range.rangeId, { kind: 'release', txnId });
       return;
     }
-    if (grants.noteUnrecordedLock(range.rangeId)) census.enter(txnId, grants);
+    this.#txn.footprint.grants.noteUnrecordedLock(range.rangeId);
     if (!this.#has(tableId)) await this.#unlockMoved(tableId);
   }
 
   #unlockMoved(tableId: number): MaybePromise<void> {
-    const unlocked = { keys: [keyOf(tableId)] };
-    return this.#txn.footprint.grants.unlock(this.#node.ports.router, this.txnId, unlocked);
+    return this.#txn.footprint.grants.unlock({ keys: [keyOf(tableId)] });
   }
 
   /** Forgets the locks after the first `count`, and those among the lock requests after the first `lockCount`. */

@@ -7,60 +7,49 @@
  * qualifies, the request is repeated from that row on.
  */
 import { must } from '../../../base/assert.ts';
-import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
 import type { Key } from '../../../base/span.ts';
 import { spanContains } from '../../../base/span.ts';
-import type { SkipLockedOptions, SkipLockedResult } from '../../../base/kv/kv-client.ts';
+import type {
+  SkipLockedOptions,
+  SkipLockedResult,
+  TableFence,
+} from '../../../base/kv/kv-client.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import { atKey } from '../routing/by-range.ts';
-import type { RangeRouter } from '../routing/range-router.ts';
 import type { LockedReply } from '../../protocol/requests.ts';
-
-/** The operations that `lockFreeRows` needs from the transaction. */
-export interface SkipLockedPorts {
-  readonly router: RangeRouter;
-  /** Requests locks in one range. Returns undefined if the range has split or merged. */
-  lock(
-    descriptor: RangeDescriptor,
-    wanted: { readonly keys: readonly Key[]; readonly limitRows: number },
-  ): MaybePromise<LockedReply | undefined>;
-  /** Records the grant, and advances the snapshot if the reply has a newer row. */
-  onLocked(descriptor: RangeDescriptor, reply: LockedReply): MaybePromise<void>;
-  /** Releases locks that the last reply granted on rows that do not qualify. */
-  giveBack(keys: readonly Key[]): void;
-  /** Returns the transaction's own write of the key: null for a deletion, undefined if there is none. */
-  ownValue(key: Key): Uint8Array | null | undefined;
-  /** Called for each row that was locked and accepted, to add it to the read set. `value` is its committed value. */
-  onRow(key: Key, value: Uint8Array | undefined): void;
-}
+import type { Txn } from '../txn.ts';
+import type { TxnLocks } from './txn-locks.ts';
 
 export async function lockFreeRows(
-  ports: SkipLockedPorts,
+  txn: Txn,
+  locks: TxnLocks,
   keys: readonly Key[],
-  { limit, accepts }: SkipLockedOptions,
+  table: TableFence | undefined,
+  { strength, limit, accepts }: SkipLockedOptions,
 ): Promise<SkipLockedResult> {
+  const { footprint } = txn;
+  const options = { strength, wait: 'skip', timeoutMs: 0 } as const;
   const taken: number[] = [];
   const skipped: number[] = [];
   let tried = 0;
   while (tried < keys.length && taken.length < limit) {
     const from = tried;
     const left = limit - taken.length;
-    const { descriptor, here, reply } = await atKey(
-      ports.router,
+    const { range, here, reply } = await atKey(
+      txn.services.router,
       must(keys[from]),
       async (range) => {
-        const run = keysIn(range, keys, from);
-        const locked = await ports.lock(range, {
-          keys: run,
-          limitRows: left < run.length ? left : 0,
-        });
-        return locked && { descriptor: range, here: run, reply: locked };
+        const here = keysIn(range, keys, from);
+        const fences = footprint.fences.fencesToCheck(table);
+        const limitRows = left < here.length ? left : 0;
+        const reply = await locks.request(range, { keys: here, fences, options, limitRows });
+        return reply && { range, here, reply };
       },
     );
-    const chosen = choose(ports, here, reply, (i, value) => accepts?.(from + i, value) ?? true);
-    ports.giveBack(chosen.unwanted);
+    const chosen = choose(txn, here, reply, (i, value) => accepts?.(from + i, value) ?? true);
+    footprint.grants.giveBack(chosen.unwanted);
     tried += chosen.tried;
     if (chosen.isStale) reached('lock: a row chosen by SKIP LOCKED had changed');
     // At a newer snapshot, the leader would not report that the remaining candidates have changed.
@@ -71,9 +60,11 @@ export async function lockFreeRows(
         'another transaction changed a row that SKIP LOCKED selected',
       );
     }
-    await ports.onLocked(descriptor, reply);
+    await locks.onLocked(range, reply);
     for (const i of chosen.taken) {
-      ports.onRow(here[i] as Key, reply.rows[i]?.value);
+      const key = must(here[i]);
+      footprint.reads.addPoint(key);
+      locks.keepRows([key], [reply.rows[i]?.value], table, strength);
       taken.push(from + i);
     }
     for (const i of chosen.skipped) skipped.push(from + i);
@@ -102,7 +93,7 @@ interface Chosen {
 }
 
 function choose(
-  ports: SkipLockedPorts,
+  { footprint }: Txn,
   keys: readonly Key[],
   { rows }: LockedReply,
   accepts: (index: number, value: Uint8Array) => boolean,
@@ -114,7 +105,7 @@ function choose(
   let tried = 0;
   for (const [i, { value, isGranted, isChanged }] of rows.entries()) {
     const key = keys[i] as Key;
-    const own = isGranted ? ports.ownValue(key) : undefined;
+    const own = isGranted ? footprint.writes.get(key) : undefined;
     const newest = own === undefined ? value : (own ?? undefined);
     const isWanted = !isStale && newest !== undefined && accepts(i, newest);
     if (isWanted && !isGranted) isStale = true;

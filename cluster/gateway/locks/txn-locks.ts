@@ -26,19 +26,17 @@ import type {
   LockedRow,
   TableFence,
 } from '../../../base/kv/kv-client.ts';
-import { KvError, SchemaMismatch } from '../../../base/kv/kv-errors.ts';
 import type { LockStrength } from '../../../base/kv/lock-strength.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
-import type { LockGrant, LockedReply, RowLock } from '../../protocol/requests.ts';
+import type { LockGrant, LockedReply } from '../../protocol/requests.ts';
 import type { Opener } from '../reads/txn-snapshot.ts';
-import { atKey, byRange, placeKey, placeSpan } from '../routing/by-range.ts';
+import { byRange, placeKey, placeSpan } from '../routing/by-range.ts';
 import type { Txn, Values } from '../txn.ts';
 import { keysWithUpcoming } from './lock-ahead.ts';
 import { OptimisticLocks } from './optimistic-locks.ts';
-import type { SkipLockedPorts } from './skip-locked.ts';
 import { lockFreeRows } from './skip-locked.ts';
 import type { WantedLocks } from './lock-client.ts';
-import { LockClient } from './lock-client.ts';
+import { LockClient, lockedReplyOf, ignoreNotAvailable } from './lock-client.ts';
 import type { TxnServices } from '../txn-services.ts';
 import type { TxnEnd } from '../contention-gate.ts';
 
@@ -58,7 +56,7 @@ export class TxnLocks {
   readonly optimistic: OptimisticLocks;
   readonly #services: TxnServices;
   readonly #txn: Txn;
-  #lockClient: LockClient | undefined;
+  readonly #client: LockClient;
   /** False once a request for the locks of several statements has been refused. */
   #mayLockAhead = true;
   /** Whether the last lock request included the read set for validation. */
@@ -71,7 +69,8 @@ export class TxnLocks {
   constructor(txn: Txn) {
     this.#services = txn.services;
     this.#txn = txn;
-    this.optimistic = new OptimisticLocks(txn, (lock, table) => this.#waitFor(lock, table));
+    this.#client = new LockClient(txn, txn.footprint.grants);
+    this.optimistic = new OptimisticLocks(txn, this);
   }
 
   lock(
@@ -182,7 +181,7 @@ export class TxnLocks {
     for (const reply of replies) await this.optimistic.noteReply(table.tableId, reply, false);
     keys.forEach((key, i) => {
       if (this.#txn.footprint.writes.get(key) === undefined)
-        this.#keep([key], [values[i]], table, options.strength);
+        this.keepRows([key], [values[i]], table, options.strength);
     });
     return values;
   }
@@ -193,22 +192,6 @@ export class TxnLocks {
     return this.optimistic.takeAll().then((changedKey) => {
       if (changedKey !== undefined) throw this.#txn.movedError(changedKey);
     });
-  }
-
-  async #waitFor({ key, strength }: RowLock, table: TableFence): Promise<boolean> {
-    const options = { strength, wait: 'block', timeoutMs: 0 } as const;
-    const fences = this.#txn.footprint.fences.fencesToCheck(table);
-    try {
-      return await atKey(this.#services.router, key, async (range) => {
-        const reply = await this.request(range, { keys: [key], fences, options });
-        if (reply !== undefined) this.#keepGrant(reply.grant, range);
-        return reply && reply.newestTs <= must(this.#txn.snapshot.ts);
-      });
-    } catch (error) {
-      // The statement has ended and cannot be planned again, so a change of the schema is a conflict.
-      if (error instanceof SchemaMismatch) return false;
-      throw error;
-    }
   }
 
   /* ---------- ordinary locks ---------- */
@@ -294,12 +277,12 @@ export class TxnLocks {
       if (reply === undefined || ts === undefined)
         return { ts: reply?.hasWaited === false ? gathered : undefined };
       reached('lock: the reply served as the gather');
-      this.#keepGrant(reply.grant, range);
+      this.keepGrant(reply.grant, range);
       const values = reply.rows.map(({ value }) => value);
       extra.forEach((each, i) =>
         footprint.rows.add([each.key], [values[keys.length + i]], each.table, ts),
       );
-      this.#keep(keys, values, table, strength, ts);
+      this.keepRows(keys, values, table, strength, ts);
       return { ts, rows: wanted.map((key, i) => this.#lockedRow(key, values[i])) };
     };
     if (round === undefined) return thenMaybe(request(), finish);
@@ -370,14 +353,14 @@ export class TxnLocks {
     try {
       reply = await this.request(range, { keys, fences, options, isAhead: true });
     } catch (error) {
-      if (!(error instanceof KvError) || error.code !== 'lock_not_available') throw error;
+      ignoreNotAvailable(error);
       this.#txn.footprint.grants.noteSkipped(new Set(keys));
     }
     this.#mayLockAhead = reply !== undefined;
     if (reply === undefined) return undefined;
-    await this.#onLocked(range, reply);
+    await this.onLocked(range, reply);
     const values = new Map(keys.map((key, i) => [key, reply.rows[i]?.value]));
-    for (const [key, table] of tables) this.#keep([key], [values.get(key)], table, strength);
+    for (const [key, table] of tables) this.keepRows([key], [values.get(key)], table, strength);
     return values;
   }
 
@@ -418,13 +401,13 @@ export class TxnLocks {
     return thenMaybe(reply, (answer): MaybePromise<LockedRow[] | undefined> => {
       if (answer === undefined) return undefined;
       const wanted = options.alsoRead === undefined ? keys : [...keys, ...options.alsoRead];
-      return thenMaybe(this.#onLocked(descriptor, answer), () => {
+      return thenMaybe(this.onLocked(descriptor, answer), () => {
         if (skipsValues) {
           if (!isBroken('TXN-6')) this.#addLockedReads(keys, options);
           return keys.map((key) => ({ key, value: undefined }));
         }
         const values = answer.rows.map(({ value }) => value);
-        this.#keep(keys, values, table, options.strength);
+        this.keepRows(keys, values, table, options.strength);
         return wanted.map((key, i) => this.#lockedRow(key, values[i]));
       });
     });
@@ -438,7 +421,7 @@ export class TxnLocks {
   }
 
   /** The snapshot must already include the values. */
-  #keep(
+  keepRows(
     keys: readonly Key[],
     values: Values,
     table: TableFence | undefined,
@@ -456,23 +439,29 @@ export class TxnLocks {
     return { key, value: own === undefined ? value : (own ?? undefined) };
   }
 
-  /** Sends one request, and leaves the grant and the snapshot to the caller. */
-  request(descriptor: RangeDescriptor, wanted: WantedLocks): MaybePromise<LockedReply | undefined> {
-    this.#lockClient ??= new LockClient(this.#services, {
-      txnId: this.#txn.txnId,
-      grants: this.#txn.footprint.grants,
-      cancellation: () => this.#txn.cancellation,
-      live: () => this.#txn.checkActive(),
-      onAborted: () => this.#txn.noteAborted(),
-      snapshot: () => this.#txn.snapshot.ts ?? (0 as Timestamp),
-      readsIn: (range) => {
-        this.#hasSentReads = this.#txn.footprint.reads.spans().length <= SENT_READS_MAX;
-        return this.#hasSentReads ? this.#txn.footprint.reads.within(range) : [];
-      },
-      check: (reply) => this.#txn.check(reply),
-      onReply: (tableId, reply, isNewer) => this.optimistic.noteReply(tableId, reply, isNewer),
+  /**
+   * Sends one request, and leaves the grant and the snapshot to the caller. Returns undefined if the range has split or
+   * merged.
+   */
+  request(range: RangeDescriptor, wanted: WantedLocks): MaybePromise<LockedReply | undefined> {
+    const { keys, fences, options, opening } = wanted;
+    const { reads, grants } = this.#txn.footprint;
+    const readTs = opening ?? this.#txn.snapshot.ts ?? TS_ZERO;
+    this.#hasSentReads = reads.spans().length <= SENT_READS_MAX;
+    const revalidate = this.#hasSentReads ? reads.within(range) : [];
+    return thenMaybe(this.#client.send(range, wanted, readTs, revalidate), (answer) => {
+      this.#txn.check(answer);
+      const reply = lockedReplyOf(answer);
+      if (reply === undefined) return undefined;
+      if (options.wait === 'skip')
+        grants.noteSkipped(new Set(keys.filter((_, i) => reply.rows[i]?.isGranted !== true)));
+      const [table] = fences;
+      if (table === undefined) return reply;
+      if (reply.hasWaited) this.#services.contention.noteLockWait(table.tableId);
+      const isNewer = opening === undefined && reply.newestTs > readTs;
+      const sharing = this.optimistic.noteReply(table.tableId, reply, isNewer);
+      return isPromise(sharing) ? sharing.then(() => reply) : reply;
     });
-    return this.#lockClient.lock(descriptor, wanted);
   }
 
   lockSkipLocked(
@@ -485,27 +474,12 @@ export class TxnLocks {
     if (isPromise(before)) return before.then(() => this.lockSkipLocked(keys, table, options));
     this.optimistic.stop();
     if (table !== undefined) this.#txn.footprint.reads.addTable(table.tableId);
-    const ports: SkipLockedPorts = {
-      router: this.#services.router,
-      lock: (descriptor, wanted) => {
-        const fences = this.#txn.footprint.fences.fencesToCheck(table);
-        const skipping = { strength: options.strength, wait: 'skip', timeoutMs: 0 } as const;
-        return this.request(descriptor, { ...wanted, fences, options: skipping });
-      },
-      onLocked: (descriptor, reply) => this.#onLocked(descriptor, reply),
-      giveBack: (unwanted) =>
-        this.#txn.footprint.grants.giveBack(unwanted, this.#services.router, this.#txn.txnId),
-      ownValue: (key) =>
-        this.#txn.footprint.writes.isEmpty ? undefined : this.#txn.footprint.writes.get(key),
-      onRow: (key, value) => {
-        this.#txn.footprint.reads.addPoint(key);
-        this.#keep([key], [value], table, options.strength);
-      },
-    };
-    return thenMaybe(this.#txn.snapshot.read(), () => lockFreeRows(ports, keys, options));
+    return thenMaybe(this.#txn.snapshot.read(), () =>
+      lockFreeRows(this.#txn, this, keys, table, options),
+    );
   }
 
-  #keepGrant(grant: LockGrant, range: RangeDescriptor): void {
+  keepGrant(grant: LockGrant, range: RangeDescriptor): void {
     this.#txn.checkActive();
     this.#txn.footprint.grants.keep(grant, range);
   }
@@ -514,8 +488,8 @@ export class TxnLocks {
    * Records the grant. If a locked row is newer than the snapshot, advances the snapshot after validating the earlier
    * reads (TXN-13).
    */
-  #onLocked(descriptor: RangeDescriptor, reply: LockedReply): MaybePromise<void> {
-    this.#keepGrant(reply.grant, descriptor);
+  onLocked(descriptor: RangeDescriptor, reply: LockedReply): MaybePromise<void> {
+    this.keepGrant(reply.grant, descriptor);
     // An explicit lock often guards other rows. Its previous holder may have changed them after the snapshot, and only
     // an ordinary request advances the snapshot.
     if (this.#hasExplicitLock && reply.hasNoLaterCommit !== true) this.optimistic.stop();
@@ -554,8 +528,8 @@ export class TxnLocks {
         options,
       });
       if (reply === undefined) return false;
-      if (keepsSnapshot) this.#keepGrant(reply.grant, range);
-      else await this.#onLocked(range, reply);
+      if (keepsSnapshot) this.keepGrant(reply.grant, range);
+      else await this.onLocked(range, reply);
       return true;
     });
   }

@@ -358,15 +358,15 @@ export class TxnReservations {
    * cycle across ranges, or through the session's advisory locks.
    */
   async #watch(sent: MaybePromise<RangeReply>, range: RangeDescriptor): Promise<RangeReply> {
-    const { txnId } = this.#txn;
-    const { group } = this.#txn.options;
-    if (group !== undefined) group.waiting = txnId;
-    const unwatch = this.#services.deadlocks.watch(txnId, range, () => undefined);
+    const unwatch = this.#services.deadlocks.watch(
+      this.#txn.footprint.grants,
+      range,
+      () => undefined,
+    );
     try {
       return await sent;
     } finally {
       unwatch();
-      if (group?.waiting === txnId) group.waiting = undefined;
     }
   }
 

@@ -111,7 +111,6 @@ export function makeGateway(parts: GatewayParts): Gateway {
     hlc,
     clock,
     router,
-    sender,
     readLeases: new ReadLeases({
       self,
       // The cache is part of the old space.
@@ -134,6 +133,7 @@ export function makeGateway(parts: GatewayParts): Gateway {
     census,
     deadlocks: new DeadlockDetector(lockPorts),
     parentLocks: new ParentLocks({ ...lockPorts, newTxnId }),
+    advisoryLocks: new AdvisoryLockMonitor({ env, self, clock, transport }),
     ids,
     writeRoom: {
       memoryBytes: txnMemoryOf(settings),
@@ -164,7 +164,6 @@ export function makeGateway(parts: GatewayParts): Gateway {
     closedTs: (range) => parts.closedTimes.of(range),
     isUp: (node) => parts.nodeInfo(node).isUp,
   }).serve(transport);
-  const holdWatch = new AdvisoryLockMonitor({ env, self, clock, transport });
   const hints = new RangeHints({
     env,
     self,
@@ -175,7 +174,7 @@ export function makeGateway(parts: GatewayParts): Gateway {
     isNeeded: () => !isBootstrapVersion(membership.current),
     isUsed: services.shortcuts.gossip,
   });
-  const kv = new ClusterKvClient(services, holdWatch, parts.whole);
+  const kv = new ClusterKvClient(services, parts.whole);
   return { kv, router, recovery, census, notices, hints };
 }
 
