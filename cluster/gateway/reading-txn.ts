@@ -32,20 +32,17 @@ import { decodeVersioned } from '../protocol/versioned-values.ts';
 import type { Footprint } from './footprint.ts';
 import { KEPT_KEYS_MAX } from './reads/known-rows.ts';
 import { prefetch, prefetchWhile } from './reads/prefetch.ts';
-import type { CursorPorts } from './reads/txn-cursor.ts';
 import type { Opener } from './reads/txn-snapshot.ts';
 import type { SendOptions } from './routing/range-router.ts';
 import { getKeys } from './reads/range-gets.ts';
 import type { Reader } from './reservations/txn-reservations.ts';
 import { TxnReservations } from './reservations/txn-reservations.ts';
-import { FollowerReads } from './reads/follower-reads.ts';
+import type { FollowerReads } from './reads/follower-reads.ts';
 import { DistributedScan, hasSeveralLeaders } from './reads/distributed-scan.ts';
 import { TxnCursor } from './reads/txn-cursor.ts';
 import type { TxnServices } from './txn-services.ts';
 import type { TxnSnapshot } from './reads/txn-snapshot.ts';
 import { REQUEST_TIMEOUT_MS } from './txn-services.ts';
-import type { ViewedTxn } from './reads/txn-view.ts';
-import { TxnView } from './reads/txn-view.ts';
 import type { Txn, Values } from './txn.ts';
 import type { WriteBuffer } from './writes/write-buffer.ts';
 
@@ -53,7 +50,7 @@ export abstract class ReadingTxn {
   readonly txnId: TxnId;
   readonly services: TxnServices;
   readonly options: BeginOptions;
-  readonly followerReads: FollowerReads;
+  abstract readonly followerReads: FollowerReads;
   abstract readonly footprint: Footprint;
   abstract readonly snapshot: TxnSnapshot;
   /** This object, with the members that `ClusterTxn` adds. */
@@ -62,13 +59,12 @@ export abstract class ReadingTxn {
   statement: TxnStatement | undefined;
   protected advisor: ReadAdvisor | undefined;
   /** Created on the first read of a statement that has an advisor. */
-  protected reservations: TxnReservations | undefined;
+  reservations: TxnReservations | undefined;
   protected isEnded = false;
 
   constructor(services: TxnServices, options: BeginOptions) {
     this.services = services;
     this.options = options;
-    this.followerReads = new FollowerReads(services);
     this.cancellation = cancellationOf(options.signal);
     this.txnId = services.ids.next() as string as TxnId;
     services.env.counters.txnsBegun++;
@@ -220,14 +216,23 @@ export abstract class ReadingTxn {
   }
 
   view(): MaybePromise<KvReads> {
-    const ports: ViewedTxn = {
-      fetch: (keys, table, filter) =>
-        thenMaybe(this.flush(table), () => this.#fetch(keys, table, filter)),
-      versions: (keys, table, writes) =>
-        thenMaybe(this.flush(table), () => this.#versionsOf(keys, table, writes())),
-      scan: (...asked) => this.#scan(...asked),
-    };
-    return thenMaybe(this.flush('any'), () => new TxnView(ports, this.footprint.writes));
+    return thenMaybe(this.flush('any'), (): KvReads => {
+      let { writes } = this.footprint;
+      const { seq } = writes;
+      // The write buffer is copied only once there are later writes.
+      const frozen = (): WriteBuffer => (writes.seq > seq ? (writes = writes.upTo(seq)) : writes);
+      const getMany: KvReads['getMany'] = (keys, table, filter) =>
+        frozen().overlay(keys, (missing) =>
+          thenMaybe(this.flush(table), () => this.#fetch(missing, table, filter)),
+        );
+      return {
+        getMany,
+        get: (key, table, filter) => thenMaybe(getMany([key], table, filter), ([value]) => value),
+        getVersions: (keys, table) =>
+          thenMaybe(this.flush(table), () => this.#versionsOf(keys, table, frozen())),
+        scan: (span, table, options) => this.#scan(span, table, options, frozen),
+      };
+    });
   }
 
   #scan(
@@ -236,22 +241,8 @@ export abstract class ReadingTxn {
     options: ScanOptions = {},
     writes: () => WriteBuffer,
   ): KvCursor {
-    this.checkOwnWrites(table);
-    if (table !== undefined) this.footprint.reads.addTable(table.tableId);
-    const reader = this.#readerOf(table, options.filter);
-    const ports: CursorPorts = {
-      table,
-      writes,
-      beforeRead: (next) =>
-        thenMaybe(this.flush(table), () => reader && this.reservations?.beforeBatch(reader, next)),
-      onRead: (part) => {
-        if (reader !== undefined) this.reservations?.afterBatch(reader, part);
-        // The TXN-22 mutant leaves reserved reads out of the read set.
-        if (isBroken('TXN-22') && reader?.advisor.adviceFor(reader.tableId) !== undefined) return;
-        this.footprint.reads.addSpan(part, options.filter);
-      },
-    };
-    return new TxnCursor(this.whole, ports, span, options);
+    const reader = this.#beginRead(table, options.filter);
+    return new TxnCursor(this.whole, span, table, options, reader, writes);
   }
 
   #fetch(
@@ -259,9 +250,7 @@ export abstract class ReadingTxn {
     table: TableFence | undefined,
     filter: ReadFilter | undefined,
   ): MaybePromise<Values> {
-    this.checkOwnWrites(table);
-    if (table !== undefined) this.footprint.reads.addTable(table.tableId);
-    const reader = this.#readerOf(table, filter);
+    const reader = this.#beginRead(table, filter);
     const reserving = reader && this.reservations?.beforeGet(reader, keys);
     // The keys join the read set afterwards, because they must not keep the snapshot from moving.
     return thenMaybe(reserving, () => {
@@ -292,10 +281,13 @@ export abstract class ReadingTxn {
     });
   }
 
-  /** Returns undefined if the current statement's reads of the table cannot take reservations (TXN-22). */
-  #readerOf(table: TableFence | undefined, filter: ReadFilter | undefined): Reader | undefined {
+  /** Adds the table to the read set. Returns undefined if the statement's reads cannot take reservations (TXN-22). */
+  #beginRead(table: TableFence | undefined, filter: ReadFilter | undefined): Reader | undefined {
+    if (table === undefined) return undefined;
+    this.checkOwnWrites(table);
+    this.footprint.reads.addTable(table.tableId);
     const advisor = this.advisor;
-    if (advisor === undefined || table === undefined) return undefined;
+    if (advisor === undefined) return undefined;
     // A pinned snapshot cannot move after a wait, so waiting would not help.
     if (this.snapshot.isPinned) return undefined;
     this.reservations ??= new TxnReservations(this.whole);
@@ -317,7 +309,7 @@ export abstract class ReadingTxn {
     const { snapshot, footprint, followerReads } = this;
     const first = this.services.router.find(must(keys[0]));
     const open = (): MaybePromise<Timestamp> =>
-      snapshot.read(() => followerReads.openWithoutRead(first, this.sendOptions()));
+      snapshot.read(() => followerReads.openByRound(first));
     const opening =
       snapshot.ts === undefined && !spanHasAll(first, keys)
         ? prefetchWhile(this.whole, () => keys.map((key) => ({ key, table })), open)
@@ -339,7 +331,7 @@ export abstract class ReadingTxn {
     isVersioned: boolean,
   ): MaybePromise<Values> {
     const fences = this.footprint.fences.fencesToCheck(table);
-    const open: Opener = () => this.#takeSnapshotByRead(keys, fences, isVersioned);
+    const open: Opener = () => this.#openFor(keys, fences, isVersioned);
     return thenMaybe(this.snapshot.read(open), (readTs) => {
       const ts = isBroken('TXN-2') ? this.services.hlc.read() : readTs;
       const values = getKeys(this.whole, keys, { ts, fences, isVersioned });
@@ -356,7 +348,7 @@ export abstract class ReadingTxn {
    * Tries to take the snapshot with a read of these keys, which saves a clock round (TXN-1). Returns undefined if that
    * is not possible.
    */
-  #takeSnapshotByRead(
+  #openFor(
     keys: readonly Key[],
     fences: readonly TableFence[],
     isVersioned: boolean,
@@ -364,8 +356,7 @@ export abstract class ReadingTxn {
     const [first] = keys;
     if (first === undefined) return undefined;
     const range = this.services.router.find(first);
-    if (!spanHasAll(range, keys))
-      return this.followerReads.openWithoutRead(range, this.sendOptions());
+    if (!spanHasAll(range, keys)) return this.followerReads.openByRound(range);
     const request = {
       kind: 'get',
       keys,
@@ -374,7 +365,7 @@ export abstract class ReadingTxn {
       openedBy: undefined,
       isVersioned,
     } as const;
-    return this.followerReads.open(range, request, this.sendOptions());
+    return this.followerReads.open(range, request);
   }
 
   /**

@@ -17,6 +17,7 @@ import type { FollowerReads } from './reads/follower-reads.ts';
 import type { TxnSnapshot } from './reads/txn-snapshot.ts';
 import type { SendOptions } from './routing/range-router.ts';
 import type { TxnServices } from './txn-services.ts';
+import type { TxnReservations } from './reservations/txn-reservations.ts';
 
 export interface Txn extends RowTxn {
   readonly txnId: TxnId;
@@ -25,6 +26,7 @@ export interface Txn extends RowTxn {
   readonly snapshot: TxnSnapshot;
   readonly footprint: Footprint;
   readonly followerReads: FollowerReads;
+  readonly reservations: TxnReservations | undefined;
   /** The running statement of a transaction block. */
   readonly statement: TxnStatement | undefined;
   /** The cancellation of the current call. */

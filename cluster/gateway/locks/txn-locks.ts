@@ -132,17 +132,15 @@ export class TxnLocks {
     const { clock, openingRounds } = this.#services;
     if (this.#txn.hasSeveralRanges || !clock.isMajorityWith(leader)) return false;
     this.#first = { tableId, keyCount: keys.length + (alsoRead?.length ?? 0) };
-    return !openingRounds.firstLocks.expectsFurtherReads(tableId);
+    return !openingRounds.forecasts.expectsReadsAfterLock(tableId);
   }
 
   noteEnd(outcome: TxnEnd): void {
     this.optimistic.noteEnd(outcome);
     if (this.#first === undefined) return;
     const { tableId, keyCount } = this.#first;
-    this.#services.openingRounds.firstLocks.noteTransaction(
-      tableId,
-      this.#txn.footprint.reads.count > keyCount,
-    );
+    const hasFurtherReads = this.#txn.footprint.reads.count > keyCount;
+    this.#services.openingRounds.forecasts.noteFirstLock(tableId, hasFurtherReads);
   }
 
   /** Returns the values of `wanted` at the snapshot, or undefined if the keys need an ordinary request. */
@@ -232,7 +230,7 @@ export class TxnLocks {
     const open: Opener = () =>
       thenMaybe(this.#openByLock(keys, table, options), (opened) => {
         rows = opened?.rows;
-        return opened?.ts ?? followerReads.openWithoutRead(undefined, this.#txn.sendOptions());
+        return opened?.ts ?? followerReads.openByRound();
       });
     // If the reply is not valid at the snapshot, the request is repeated. Any locks already granted are kept.
     return thenMaybe(snapshot.read(open), () => rows ?? this.#lock(keys, table, options));
@@ -258,7 +256,7 @@ export class TxnLocks {
     const opening = clock.reading();
     if (opening === undefined) return undefined;
     const isGather = clock.isMajorityWith(leader);
-    const round = followerReads.openBesideLock(range, isGather, this.#txn.sendOptions());
+    const round = followerReads.openBesideLock(range, isGather);
     if (!isGather && round === undefined) return undefined;
     // Only the first request prefetches. Later, a row that is newer than the snapshot would force it to advance.
     const extra =

@@ -18,16 +18,18 @@ import type { RangeId } from '../../../base/ids.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import { TS_ZERO } from '../../../base/timestamp.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
-import type { SendOptions } from '../routing/range-router.ts';
 import type { LogPosition, RangeReply, ReadReply } from '../../protocol/requests.ts';
 import { isRead } from '../../protocol/requests.ts';
+import { WAIT_MAX_MS } from '../../protocol/reservations.ts';
 import type { ClosedAt, SnapshotRead } from '../../replica/closed-read.ts';
 import type { LockQueue } from '../../../base/kv/lock-queue.ts';
 import type { TxnServices } from '../txn-services.ts';
 import { meterOf } from '../../../base/kv/meter.ts';
-import { meterRequest, meterRound } from '../routing/metering.ts';
+import { meterRequest } from '../routing/metering.ts';
 import { TxnRounds } from './txn-rounds.ts';
 import type { KeyLease } from '../../../base/kv/key-lease.ts';
+import type { Txn } from '../txn.ts';
+import { REQUEST_TIMEOUT_MS } from '../txn-services.ts';
 
 /** Access to this node's replicas, both leaders and followers. */
 export interface LocalReplicas {
@@ -59,6 +61,7 @@ const FIRST_BYTES = 16 << 10;
 
 export class FollowerReads {
   readonly #services: TxnServices;
+  readonly #txn: Txn;
   /** For each range, the log position at which its leader closed the snapshot. Created on first use. */
   #closedPositions: Map<RangeId, ClosedPosition> | undefined;
   /** The ranges whose remote leader has already received a scan from this transaction. */
@@ -67,13 +70,16 @@ export class FollowerReads {
    * The read that took the snapshot or a reservation, and its reply. The reply is reused when the caller repeats that
    * read at the same timestamp.
    */
-  #opening: { readonly request: SnapshotRead; readonly reply: ReadReply } | undefined;
+  #saved:
+    | { readonly request: SnapshotRead; readonly reply: ReadReply; readonly ts: Timestamp }
+    | undefined;
   /** Created with the first opening round. */
   #rounds: TxnRounds | undefined;
   mayJoinFurtherRounds = true;
 
-  constructor(services: TxnServices) {
-    this.#services = services;
+  constructor(txn: Txn) {
+    this.#services = txn.services;
+    this.#txn = txn;
   }
 
   /**
@@ -84,7 +90,6 @@ export class FollowerReads {
   open(
     descriptor: RangeDescriptor,
     request: SnapshotRead,
-    options: SendOptions,
     mayWait = false,
   ): MaybePromise<Timestamp | undefined> {
     const { self, clock, router, replicas, openingRounds } = this.#services;
@@ -96,24 +101,20 @@ export class FollowerReads {
     const closesItself = isGather && !openingRounds.areRangesLeftOpen;
     const isPlain = mayWait || ((closesItself || isReserved) && isOnlyRange(descriptor));
     if (isPlain || !openingRounds.isEnabled)
-      return isGather ? this.#openByRead(descriptor, request, options) : undefined;
+      return isGather ? this.#openByRead(descriptor, request) : undefined;
     const isFollower = !isReserved && (openingRounds.closerOf(rangeId) ?? self) !== self;
-    if (replicas.leads(rangeId) || isFollower) return this.openWithoutRead(descriptor, options);
+    if (replicas.leads(rangeId) || isFollower) return this.openByRound(descriptor);
     if (leader === undefined && isOnlyRange(descriptor)) return undefined;
-    const rounds = this.#roundsFrom(rangeId);
-    return isGather && !rounds.forecast.isAnyLikely
-      ? this.#openByRead(descriptor, request, options)
-      : this.#openBesideRead(rounds, descriptor, request, options);
+    return isGather && !this.#roundsFrom(rangeId).forecast.isAnyLikely
+      ? this.#openByRead(descriptor, request)
+      : this.#openBesideRead(descriptor, request);
   }
 
   /**
    * Takes the snapshot with an opening round alone. `first` is the range that will be read first, if that is known.
    * Returns undefined if a clock round does as well.
    */
-  openWithoutRead(
-    first: RangeDescriptor | undefined,
-    { cancellation }: SendOptions,
-  ): MaybePromise<Timestamp | undefined> {
+  openByRound(first?: RangeDescriptor): MaybePromise<Timestamp | undefined> {
     const { clock, router, replicas, openingRounds } = this.#services;
     if (!openingRounds.isEnabled) return undefined;
     const range = first ?? router.find(KEY_MIN);
@@ -125,39 +126,31 @@ export class FollowerReads {
     const rounds = this.#roundsFrom(first?.rangeId);
     const needed = isLed ? undefined : first?.rangeId;
     if (needed === undefined && !rounds.forecast.isAnyLikely) return undefined;
-    return meterRound(meterOf(cancellation), rounds.open(needed, cancellation));
+    return rounds.open(needed);
   }
 
   /**
    * Starts an opening round beside the transaction's first lock request (TXN-31). Returns undefined if that request
    * `isGather` by itself, and the transaction will probably read nothing from another leader.
    */
-  openBesideLock(
-    range: RangeDescriptor,
-    isGather: boolean,
-    { cancellation }: SendOptions,
-  ): Promise<Timestamp> | undefined {
+  openBesideLock(range: RangeDescriptor, isGather: boolean): Promise<Timestamp> | undefined {
     if (!this.#services.openingRounds.isEnabled || (isGather && isOnlyRange(range)))
       return undefined;
     const rounds = this.#roundsFrom(range.rangeId);
-    if (isGather && !rounds.forecast.isAnyLikely) return undefined;
-    return Promise.resolve(meterRound(meterOf(cancellation), rounds.open(undefined, cancellation)));
+    return isGather && !rounds.forecast.isAnyLikely ? undefined : rounds.open();
   }
 
   /** Sends the first read beside the opening round, and saves its reply if that is valid at the snapshot (TXN-31). */
   async #openBesideRead(
-    rounds: TxnRounds,
     descriptor: RangeDescriptor,
     request: SnapshotRead,
-    options: SendOptions,
   ): Promise<Timestamp | undefined> {
-    const { hlc, router, contention } = this.#services;
-    const { cancellation } = options;
+    const { hlc, contention } = this.#services;
     // The round is sent later, so the snapshot will not be below this timestamp.
     const early = { ...this.#limitFirstBatch(descriptor, request), ts: hlc.read(), isEarly: true };
     const [ts, reply] = await Promise.all([
-      meterRound(meterOf(cancellation), rounds.open(undefined, cancellation)),
-      Promise.resolve(router.send(descriptor, early, options)),
+      this.#roundsFrom(descriptor.rangeId).open(),
+      this.#request(descriptor, early),
     ]);
     if (request.reservation !== undefined && isRead(reply) && mayHaveWaited(reply)) {
       // The snapshot must include the commit of the previous holder. Later reservations of the table go first.
@@ -170,8 +163,7 @@ export class FollowerReads {
       (ts <= reply.openedAt || isBroken('TXN-31'))
     ) {
       reached('read: an early read was valid at the snapshot');
-      this.#noteClosed(descriptor, ts, reply);
-      this.#opening = { request, reply: { ...reply, openedAt: ts } };
+      this.#save(descriptor, request, reply, ts);
     } else reached('read: an early read had to be repeated');
     return ts;
   }
@@ -180,22 +172,16 @@ export class FollowerReads {
   #openByRead(
     descriptor: RangeDescriptor,
     request: SnapshotRead,
-    options: SendOptions,
   ): MaybePromise<Timestamp | undefined> {
-    const { self, clock, router } = this.#services;
+    const { self, clock } = this.#services;
     const ts = clock.reading();
     if (ts === undefined) return undefined;
-    const sent = router.send(
-      descriptor,
-      { ...this.#limitFirstBatch(descriptor, request), ts, openedBy: self },
-      options,
-    );
-    return thenMaybe(sent, (reply) => {
+    const first = { ...this.#limitFirstBatch(descriptor, request), ts, openedBy: self };
+    return thenMaybe(this.#request(descriptor, first), (reply) => {
       if (!isRead(reply) || reply.openedAt === undefined) return undefined;
       reached('read: the reply served as the gather');
       if (reply.hasWriters === true) this.#services.contention.remoteWriterSightings++;
-      this.#noteClosed(descriptor, reply.openedAt, reply);
-      this.#opening = { request, reply };
+      this.#save(descriptor, request, reply, reply.openedAt);
       return reply.openedAt;
     });
   }
@@ -204,27 +190,29 @@ export class FollowerReads {
    * Sends a read with a reservation to the leader (TXN-22), and saves the reply like `open`. The reply's `openedAt` is
    * the timestamp that the leader has read at.
    */
-  sendAhead(
-    descriptor: RangeDescriptor,
-    request: SnapshotRead,
-    options: SendOptions,
-  ): MaybePromise<RangeReply> {
-    const { self, router } = this.#services;
-    return thenMaybe(router.send(descriptor, { ...request, openedBy: self }, options), (reply) => {
-      if (!isRead(reply)) return reply;
-      const openedAt = reply.openedAt ?? request.ts;
-      this.#noteClosed(descriptor, openedAt, reply);
-      this.#opening = { request, reply: { ...reply, openedAt } };
+  sendAhead(descriptor: RangeDescriptor, request: SnapshotRead): MaybePromise<RangeReply> {
+    const sent = this.#request(descriptor, { ...request, openedBy: this.#services.self });
+    return thenMaybe(sent, (reply) => {
+      if (isRead(reply)) this.#save(descriptor, request, reply, reply.openedAt ?? request.ts);
       return reply;
     });
   }
 
+  #save(range: RangeDescriptor, request: SnapshotRead, reply: ReadReply, ts: Timestamp): void {
+    this.#noteClosed(range, ts, reply);
+    this.#saved = { request, reply, ts };
+  }
+
+  #request(range: RangeDescriptor, request: SnapshotRead): MaybePromise<RangeReply> {
+    const timeoutMs = REQUEST_TIMEOUT_MS + (request.reservation === undefined ? 0 : WAIT_MAX_MS);
+    const { cancellation } = this.#txn;
+    return this.#services.router.send(range, request, { timeoutMs, cancellation });
+  }
+
   /** Returns the saved reply if it answers this request at `ts`. */
   savedReply(request: SnapshotRead, ts: Timestamp): ReadReply | undefined {
-    const opening = this.#opening;
-    return opening?.reply.openedAt === ts && isSame(opening.request, request)
-      ? opening.reply
-      : undefined;
+    const saved = this.#saved;
+    return saved?.ts === ts && isSame(saved.request, request) ? saved.reply : undefined;
   }
 
   /**
@@ -240,31 +228,27 @@ export class FollowerReads {
   }
 
   /** Serves a read from the local replica if possible, and otherwise sends it to the leader with `RangeRouter.send`. */
-  send(
-    descriptor: RangeDescriptor,
-    request: SnapshotRead,
-    options: SendOptions,
-  ): MaybePromise<RangeReply> {
+  send(descriptor: RangeDescriptor, request: SnapshotRead): MaybePromise<RangeReply> {
     const { self, router, replicas, closedTimes } = this.#services;
     const saved = this.savedReply(request, request.ts);
-    this.#opening = undefined;
+    this.#saved = undefined;
     if (saved !== undefined) return saved;
     const isLatest = request.ts === TS_ZERO;
     const isPast = !isLatest && request.ts <= closedTimes.of(descriptor.rangeId);
     if (!isPast && router.leaderOf(descriptor.rangeId) === self) {
       this.#rounds?.noteRead(descriptor.rangeId);
-      return router.send(descriptor, request, options);
+      return this.#request(descriptor, request);
     }
     const here = isPast
       ? replicas.readClosed(descriptor.rangeId, request, { ...descriptor, index: 0 })
       : this.#readLocally(descriptor, request);
     if (here === undefined) {
-      const waiting = isPast ? undefined : this.#awaitLocalRead(descriptor, request.ts, options);
+      const waiting = isPast ? undefined : this.#awaitLocalRead(descriptor, request.ts);
       return waiting === undefined
-        ? this.#sendToLeader(descriptor, request, options)
-        : waiting.then(() => this.send(descriptor, request, options));
+        ? this.#sendToLeader(descriptor, request)
+        : waiting.then(() => this.send(descriptor, request));
     }
-    const meter = meterOf(options.cancellation);
+    const meter = meterOf(this.#txn.cancellation);
     const onReply =
       meter &&
       meterRequest(meter, this.#services.env.clock, {
@@ -276,7 +260,7 @@ export class FollowerReads {
       // A schema mismatch from the local replica is as authoritative as its rows. Any other failure is retried at the
       // leader.
       if (!isRead(reply) && reply.kind !== 'schemaMismatch') {
-        return this.#sendToLeader(descriptor, request, options);
+        return this.#sendToLeader(descriptor, request);
       }
       this.#services.env.counters.rangeReadsSettled++;
       onReply?.(reply);
@@ -285,8 +269,7 @@ export class FollowerReads {
   }
 
   #roundsFrom(firstRange: RangeId | undefined): TxnRounds {
-    const { openingRounds, self } = this.#services;
-    return (this.#rounds ??= new TxnRounds(openingRounds, self, firstRange));
+    return (this.#rounds ??= new TxnRounds(this.#txn, firstRange));
   }
 
   /** Returns the position at which a read's reply or an opening round has closed the range at `ts`. */
@@ -321,25 +304,14 @@ export class FollowerReads {
   }
 
   /** Returns a promise after which the local replica may serve the read, or undefined if the leader must be asked. */
-  #awaitLocalRead(
-    descriptor: RangeDescriptor,
-    ts: Timestamp,
-    { cancellation }: SendOptions,
-  ): Promise<void> | undefined {
+  #awaitLocalRead(descriptor: RangeDescriptor, ts: Timestamp): Promise<void> | undefined {
     const { rangeId } = descriptor;
     const mark = this.#closedPositions?.get(rangeId);
     if (mark?.ts === ts) return this.#letReplicaApply(mark);
     const { hlc, openingRounds } = this.#services;
     if (isOnlyRange(descriptor) || !openingRounds.isEnabled) return undefined;
     if (ts === TS_ZERO || ts > hlc.read()) return undefined;
-    const closing = this.#roundsFrom(rangeId).awaitClosing(
-      rangeId,
-      ts,
-      this.mayJoinFurtherRounds,
-      cancellation,
-    );
-    const meter = meterOf(cancellation);
-    return closing && (meter?.roundTrip(closing) ?? closing);
+    return this.#roundsFrom(rangeId).awaitClosing(rangeId, ts, this.mayJoinFurtherRounds);
   }
 
   /**
@@ -352,16 +324,8 @@ export class FollowerReads {
     return new Promise((resolve) => this.#services.env.scheduler.defer(resolve));
   }
 
-  #sendToLeader(
-    descriptor: RangeDescriptor,
-    request: SnapshotRead,
-    options: SendOptions,
-  ): MaybePromise<RangeReply> {
-    const sent = this.#services.router.send(
-      descriptor,
-      this.#limitFirstBatch(descriptor, request),
-      options,
-    );
+  #sendToLeader(descriptor: RangeDescriptor, request: SnapshotRead): MaybePromise<RangeReply> {
+    const sent = this.#request(descriptor, this.#limitFirstBatch(descriptor, request));
     return thenMaybe(sent, (reply) => {
       if (isRead(reply)) this.#noteClosed(descriptor, request.ts, reply);
       return reply;

@@ -4,13 +4,12 @@
  * wait for earlier rounds either.
  */
 import type { NodeId, RangeId } from '../../../base/ids.ts';
-import type { Shortcuts } from '../../../base/shortcuts.ts';
 import type { LeaderForecast } from './leader-forecast.ts';
-import { FirstLockForecast } from './first-lock-forecast.ts';
 import { LeaderForecasts } from './leader-forecast.ts';
-import type { RoundOwner, RoundPorts } from './opening-round.ts';
+import type { RoundPorts } from './opening-round.ts';
 import { OpeningRound } from './opening-round.ts';
 import { ReplyTimes } from './reply-times.ts';
+import { LruCache } from '../../../base/lru-cache.ts';
 
 /**
  * The most ranges that a round closes in advance. A node with more replicas than this names those that it has read most
@@ -23,34 +22,18 @@ const REFUSED_RANGES_MAX = 1024;
 /** How long a cluster with one range uses rounds after a read has left that range open. */
 const LEFT_OPEN_MS = 2000;
 
-interface Ports extends RoundPorts {
-  readonly shortcuts: Shortcuts;
-}
-
 export class OpeningRounds {
-  readonly firstLocks = new FirstLockForecast();
-  readonly #ports: Ports;
-  readonly #forecasts = new LeaderForecasts();
-  /** The most recently read range comes last. Only a node with many replicas keeps this. */
-  readonly #recent = new Set<RangeId>();
+  readonly forecasts = new LeaderForecasts();
+  readonly times = new ReplyTimes();
+  readonly #ports: RoundPorts;
+  /** The most recently read ranges. Only a node with many replicas keeps this. */
+  readonly #recent = new LruCache<RangeId, RangeId>(LIKELY_RANGES_MAX);
   /** The monotonic time of each range's last refusal. */
   readonly #refusedMs = new Map<RangeId, number>();
   #next: OpeningRound | undefined;
   #leftOpenMs = Number.NEGATIVE_INFINITY;
-  readonly #owner: RoundOwner = {
-    times: new ReplyTimes(),
-    onSend: () => {
-      this.#next = undefined;
-      const { localRanges } = this.#ports.closer;
-      return this.#hasManyRanges ? this.#recent : localRanges.map(({ rangeId }) => rangeId);
-    },
-    onRefused: (range) => {
-      if (this.#refusedMs.size >= REFUSED_RANGES_MAX) this.#refusedMs.clear();
-      this.#refusedMs.set(range, this.#ports.env.clock.monotonicMs());
-    },
-  };
 
-  constructor(ports: Ports) {
+  constructor(ports: RoundPorts) {
     this.#ports = ports;
   }
 
@@ -82,22 +65,31 @@ export class OpeningRounds {
 
   /** Counts a new transaction that reads `firstRange` first, and returns the leaders that it may need. */
   forecastFor(firstRange: RangeId | undefined): LeaderForecast {
-    return this.#forecasts.begin(firstRange, !this.#hasManyRanges);
+    return this.forecasts.begin(firstRange, !this.#hasManyRanges);
   }
 
   /** Returns the next round. It will also ask the leaders that `forecast` expects. */
   join(forecast: LeaderForecast | undefined): OpeningRound {
-    this.#next ??= new OpeningRound(this.#ports, this.#owner);
+    this.#next ??= new OpeningRound(this.#ports, this);
     if (forecast !== undefined) this.#next.expect(forecast);
     return this.#next;
   }
 
+  /** Lets no more transactions join the next round. Returns the ranges that are worth closing. */
+  seal(): Iterable<RangeId> {
+    this.#next = undefined;
+    const { localRanges } = this.#ports.closer;
+    return this.#hasManyRanges ? this.#recent.values() : localRanges.map(({ rangeId }) => rangeId);
+  }
+
+  /** Records that a leader has replied without closing a range that a transaction was about to read. */
+  noteRefused(range: RangeId): void {
+    if (this.#refusedMs.size >= REFUSED_RANGES_MAX) this.#refusedMs.clear();
+    this.#refusedMs.set(range, this.#ports.env.clock.monotonicMs());
+  }
+
   noteRead(range: RangeId): void {
-    if (!this.#hasManyRanges) return;
-    this.#recent.delete(range);
-    this.#recent.add(range);
-    const [oldest] = this.#recent;
-    if (this.#recent.size > LIKELY_RANGES_MAX && oldest !== undefined) this.#recent.delete(oldest);
+    if (this.#hasManyRanges) this.#recent.set(range, range);
   }
 
   get #hasManyRanges(): boolean {

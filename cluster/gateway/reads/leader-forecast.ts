@@ -2,12 +2,16 @@
  * Predicts which leaders a transaction will read from, by the range that it reads first. An opening round asks only
  * these. For example, a transaction that stays within one tenant's range sends nothing to the leaders of other tenants.
  * A wrong prediction costs one more round, or two messages that were not needed.
+ *
+ * A second forecast says whether a transaction reads more rows after its first lock request, by that request's table. If
+ * not, an opening round beside the request gains nothing, and makes both the leader and the gateway read the rows.
  */
 import type { NodeId } from '../../../base/ids.ts';
+import { LruCache } from '../../../base/lru-cache.ts';
 
-/** A leader is asked until this many transactions in a row have not needed it. */
+/** A leader or a further read is expected until this many transactions in a row have not needed it. */
 const UNNEEDED_MAX = 16;
-/** The most first ranges that are tracked. The oldest forecast is dropped for a new one. */
+/** The most first ranges, and the most tables, that are tracked. */
 const FORECASTS_MAX = 4096;
 
 /** The history of the transactions that began with one range. They are numbered from 1. */
@@ -41,7 +45,8 @@ export class LeaderForecast {
 }
 
 export class LeaderForecasts {
-  readonly #byFirstRange = new Map<number | undefined, LeaderForecast>();
+  readonly #byFirstRange = new LruCache<number | undefined, LeaderForecast>(FORECASTS_MAX);
+  readonly #byLockedTable = new LruCache<number, { unneeded: number }>(FORECASTS_MAX);
 
   /**
    * Counts a new transaction, and returns its forecast. `firstRange` is undefined if it takes its snapshot without a
@@ -49,15 +54,19 @@ export class LeaderForecasts {
    */
   begin(firstRange: number | undefined, startsWithAll: boolean): LeaderForecast {
     let forecast = this.#byFirstRange.get(firstRange);
-    if (forecast === undefined) {
-      if (this.#byFirstRange.size >= FORECASTS_MAX) {
-        const [oldest] = this.#byFirstRange.keys();
-        this.#byFirstRange.delete(oldest);
-      }
-      forecast = new LeaderForecast(startsWithAll);
-      this.#byFirstRange.set(firstRange, forecast);
-    }
+    if (forecast === undefined)
+      this.#byFirstRange.set(firstRange, (forecast = new LeaderForecast(startsWithAll)));
     forecast.noteTransaction();
     return forecast;
+  }
+
+  expectsReadsAfterLock(tableId: number): boolean {
+    return (this.#byLockedTable.get(tableId)?.unneeded ?? 0) < UNNEEDED_MAX;
+  }
+
+  noteFirstLock(tableId: number, hasFurtherReads: boolean): void {
+    let record = this.#byLockedTable.get(tableId);
+    if (record === undefined) this.#byLockedTable.set(tableId, (record = { unneeded: 0 }));
+    record.unneeded = hasFurtherReads ? 0 : record.unneeded + 1;
   }
 }

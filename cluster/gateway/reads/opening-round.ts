@@ -24,6 +24,8 @@ import type { Transport } from '../../transport/transport.ts';
 import type { RangeRouter } from '../routing/range-router.ts';
 import type { LeaderForecast } from './leader-forecast.ts';
 import type { ReplyTimes } from './reply-times.ts';
+import type { Shortcuts } from '../../../base/shortcuts.ts';
+import type { OpeningRounds } from './gateway-rounds.ts';
 
 /** The most ranges that transactions may add to one round. Further ranges are read at their leaders. */
 const NEEDED_RANGES_MAX = 64;
@@ -31,20 +33,13 @@ const NEEDED_RANGES_MAX = 64;
 export interface RoundPorts {
   readonly self: NodeId;
   readonly env: Pick<Env, 'clock' | 'scheduler'>;
+  readonly shortcuts: Shortcuts;
   readonly hlc: Hlc;
   readonly clock: QuorumClock;
   readonly transport: Pick<Transport, 'ask' | 'isUp'>;
   readonly router: Pick<RangeRouter, 'noteLeader'>;
   readonly closer: RangeCloser;
   readonly contention: { remoteWriterSightings: number };
-}
-
-export interface RoundOwner {
-  readonly times: ReplyTimes;
-  /** Called when no more transactions may join. Returns the ranges that are worth closing. */
-  onSend(): Iterable<RangeId>;
-  /** Called when a leader has replied without closing a range that a transaction was about to read. */
-  onRefused(range: RangeId): void;
 }
 
 /** The ranges to name to one node. */
@@ -63,7 +58,7 @@ interface Closing {
 
 export class OpeningRound {
   readonly #ports: RoundPorts;
-  readonly #owner: RoundOwner;
+  readonly #owner: OpeningRounds;
   readonly #times: ReplyTimes;
   readonly #needed = new Set<RangeId>();
   readonly #forecasts = new Set<LeaderForecast>();
@@ -82,7 +77,7 @@ export class OpeningRound {
   /** Resolves when the requests have been sent. Undefined from then on. */
   #sent: Promise<void> | undefined;
 
-  constructor(ports: RoundPorts, owner: RoundOwner) {
+  constructor(ports: RoundPorts, owner: OpeningRounds) {
     this.#ports = ports;
     this.#owner = owner;
     this.#times = owner.times;
@@ -90,7 +85,7 @@ export class OpeningRound {
     this.#sent = new Promise((resolve) => {
       ports.env.scheduler.defer(() => {
         this.#sent = undefined;
-        this.#send(owner.onSend());
+        this.#send(owner.seal());
         resolve();
       });
     });
@@ -239,7 +234,7 @@ export class OpeningRound {
       router.noteLeader(range.rangeId, node);
       this.#closings.set(range.rangeId, { answered: undefined, closed: range, ts: reply.ts });
     }
-    for (const range of needed) if (this.wasRefused(range)) this.#owner.onRefused(range);
+    for (const range of needed) if (this.wasRefused(range)) this.#owner.noteRefused(range);
     this.#times.noteReply(node, env.clock.monotonicMs() - this.#sentMs);
     this.#count(node, reply.highestSeen);
   }

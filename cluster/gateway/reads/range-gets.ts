@@ -37,11 +37,7 @@ function getInRange(
     env.counters.readLeaseCacheHits++;
     return cached;
   }
-  const sent = txn.followerReads.send(
-    range,
-    { kind: 'get', keys, ts, fences, isVersioned },
-    txn.sendOptions(),
-  );
+  const sent = txn.followerReads.send(range, { kind: 'get', keys, ts, fences, isVersioned });
   return thenMaybe(sent, (reply) => {
     txn.check(reply);
     if (reply.kind !== 'values') return undefined;

@@ -17,11 +17,13 @@ import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { RangeReply, ScanRequest, Unrouted, Write } from '../../protocol/requests.ts';
 import { coveredPart } from '../../protocol/reservations.ts';
-import type { NextRead } from '../reservations/txn-reservations.ts';
+import type { NextRead, Reader } from '../reservations/txn-reservations.ts';
 import { atKey, unlessMoved } from '../routing/by-range.ts';
 import type { Txn } from '../txn.ts';
 import { ReadAhead } from './read-ahead.ts';
 import type { WriteBuffer } from '../writes/write-buffer.ts';
+import { isBroken } from '../../../base/sim-hooks/mutant.ts';
+import type { ReadFilter } from '../../../base/kv/read-filter.ts';
 
 const BATCH_ROWS = 1000;
 const BATCH_BYTES = 512 * 1024;
@@ -30,17 +32,13 @@ const BATCH_GROWTH = 4;
 
 type Batch = readonly KvRow[] | { readonly parts: readonly PackedPart[] };
 
-export interface CursorPorts {
-  readonly table: TableFence | undefined;
-  readonly writes: () => WriteBuffer;
-  /** Runs before each batch. `next` returns the coming read, in case it needs a reservation. */
-  beforeRead(next: () => NextRead | undefined): MaybePromise<void>;
-  onRead(part: Span): void;
-}
-
 export class TxnCursor implements KvCursor {
   readonly #txn: Txn;
-  readonly #ports: CursorPorts;
+  readonly #table: TableFence | undefined;
+  readonly #filter: ReadFilter | undefined;
+  readonly #reader: Reader | undefined;
+  /** Returns the writes to overlay. Those of a view end at the view's creation. */
+  readonly #writes: () => WriteBuffer;
   readonly #isReverse: boolean;
   /** The span that remains to be read. */
   #remaining: Span;
@@ -51,9 +49,19 @@ export class TxnCursor implements KvCursor {
   #decodedOf: DecodedColumns | undefined;
   readonly #ahead = new ReadAhead();
 
-  constructor(txn: Txn, ports: CursorPorts, span: Span, options: ScanOptions) {
+  constructor(
+    txn: Txn,
+    span: Span,
+    table: TableFence | undefined,
+    options: ScanOptions,
+    reader: Reader | undefined,
+    writes: () => WriteBuffer,
+  ) {
     this.#txn = txn;
-    this.#ports = ports;
+    this.#table = table;
+    this.#filter = options.filter;
+    this.#reader = reader;
+    this.#writes = writes;
     this.#remaining = span;
     this.#isReverse = options.reverse ?? false;
     this.#limit = options.limit ?? Number.POSITIVE_INFINITY;
@@ -78,7 +86,11 @@ export class TxnCursor implements KvCursor {
 
   #next(): MaybePromise<Batch | undefined> {
     if (this.#remaining.start >= this.#remaining.end || this.#limit <= 0) return undefined;
-    const ready = this.#ports.beforeRead(() => this.#nextRead());
+    const ready = thenMaybe(
+      this.#txn.footprint.deferred.flush(this.#table),
+      () =>
+        this.#reader && this.#txn.reservations?.beforeBatch(this.#reader, () => this.#nextRead()),
+    );
     const ts = thenMaybe(ready, () => this.#txn.snapshot.read(() => this.#open()));
     return thenMaybe(ts, (readTs) => this.#fetch(readTs));
   }
@@ -90,7 +102,7 @@ export class TxnCursor implements KvCursor {
 
   #open(): MaybePromise<Timestamp | undefined> {
     const next = this.#nextRead();
-    return next && this.#txn.followerReads.open(next.range, next.request, this.#txn.sendOptions());
+    return next && this.#txn.followerReads.open(next.range, next.request);
   }
 
   #nextRead(): NextRead | undefined {
@@ -134,7 +146,7 @@ export class TxnCursor implements KvCursor {
    */
   #partOf(span: Span): Span | undefined {
     const part = span.start < span.end ? intersectSpans(span, this.#rangeOf(span)) : undefined;
-    const writes = this.#ports.writes();
+    const writes = this.#writes();
     return part !== undefined && writes.isLarge ? writes.firstPartOf(part, this.#isReverse) : part;
   }
 
@@ -151,12 +163,11 @@ export class TxnCursor implements KvCursor {
   }
 
   #send(span: Span, ts: Timestamp): MaybePromise<RangeReply> {
-    const request = this.#request(span, ts);
-    return this.#txn.followerReads.send(this.#rangeOf(span), request, this.#txn.sendOptions());
+    return this.#txn.followerReads.send(this.#rangeOf(span), this.#request(span, ts));
   }
 
   #request(span: Span, ts: Timestamp): Unrouted<ScanRequest> {
-    const hasWrites = !this.#ports.writes().isEmpty;
+    const hasWrites = !this.#writes().isEmpty;
     return {
       kind: 'scan',
       span,
@@ -165,7 +176,7 @@ export class TxnCursor implements KvCursor {
       // The transaction's own deletions may hide some rows, so request a few extra.
       limitRows: Math.min(this.#batchRows, this.#limit + (hasWrites ? 16 : 0)),
       limitBytes: BATCH_BYTES,
-      fences: this.#txn.footprint.fences.fencesToCheck(this.#ports.table),
+      fences: this.#txn.footprint.fences.fencesToCheck(this.#table),
       isPacked: this.#isPacked,
       // A first read overwrites this field in a copy, which is much faster than adding it.
       openedBy: undefined,
@@ -179,7 +190,7 @@ export class TxnCursor implements KvCursor {
       throw new KvError('unavailable', 'unexpected reply to a scan request');
     }
     const covered = coveredPart(span, reply.resume, this.#isReverse);
-    const writes = this.#ports.writes();
+    const writes = this.#writes();
     const own = writes.isEmpty ? [] : [...writes.iterate(covered)];
     if (own.length > 0 && reply.kind === 'packed' && reply.parts.some((part) => part.decoded)) {
       // The transaction's own writes can be merged only into rows.
@@ -191,7 +202,7 @@ export class TxnCursor implements KvCursor {
         ? { parts: patchedParts(reply.parts, own) }
         : this.#limited(overlay(reply.rows, own, this.#isReverse));
     const isEnded = this.#limit <= 0 && !('parts' in batch);
-    this.#ports.onRead(isEnded ? upTo(covered, batch, this.#isReverse) : covered);
+    this.#addRead(isEnded ? upTo(covered, batch, this.#isReverse) : covered);
     this.#remaining = this.#remainderAfter(covered);
     this.#batchRows = Math.min(BATCH_ROWS, this.#batchRows * BATCH_GROWTH);
     this.#ahead.note(reply.resume === undefined);
@@ -199,6 +210,14 @@ export class TxnCursor implements KvCursor {
     if (!isEmpty) return batch;
     // A large transaction may have deleted many whole batches. Continue asynchronously then, to avoid a stack overflow.
     return writes.isLarge ? Promise.resolve().then(() => this.#next()) : this.#next();
+  }
+
+  #addRead(span: Span): void {
+    const reader = this.#reader;
+    if (reader !== undefined) this.#txn.reservations?.afterBatch(reader, span);
+    // The TXN-22 mutant leaves reserved reads out of the read set.
+    if (isBroken('TXN-22') && reader?.advisor.adviceFor(reader.tableId) !== undefined) return;
+    this.#txn.footprint.reads.addSpan(span, this.#filter);
   }
 
   #limited(rows: readonly KvRow[]): readonly KvRow[] {

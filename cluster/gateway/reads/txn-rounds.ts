@@ -4,7 +4,7 @@
  * from a lock or has moved. That costs as much as a read at the leader, but closes the leader's other ranges too.
  */
 import type { Cancellation } from '../../../base/cancellation.ts';
-import type { NodeId, RangeId } from '../../../base/ids.ts';
+import type { RangeId } from '../../../base/ids.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import { TS_ZERO } from '../../../base/timestamp.ts';
@@ -12,6 +12,8 @@ import type { ClosedRange } from '../../protocol/bodies/opening-rounds.ts';
 import type { LeaderForecast } from './leader-forecast.ts';
 import type { OpeningRound } from './opening-round.ts';
 import type { OpeningRounds } from './gateway-rounds.ts';
+import type { Txn } from '../txn.ts';
+import { meterOf } from '../../../base/kv/meter.ts';
 
 /** The most further rounds for one snapshot. Other ranges are then read at their leaders. */
 const FURTHER_ROUNDS_MAX = 8;
@@ -19,24 +21,27 @@ const FURTHER_ROUNDS_MAX = 8;
 export class TxnRounds {
   readonly forecast: LeaderForecast;
   readonly #all: OpeningRounds;
-  readonly #self: NodeId;
+  readonly #txn: Txn;
   /** The rounds that were joined for the snapshot `#ts`, newest first. */
   #rounds: OpeningRound[] = [];
   #ts = TS_ZERO;
   /** The ranges for which a further round was joined. */
   #missed: RangeId[] = [];
 
-  constructor(all: OpeningRounds, self: NodeId, firstRange: RangeId | undefined) {
-    this.#all = all;
-    this.#self = self;
-    this.forecast = all.forecastFor(firstRange);
+  constructor(txn: Txn, firstRange: RangeId | undefined) {
+    this.#txn = txn;
+    this.#all = txn.services.openingRounds;
+    this.forecast = this.#all.forecastFor(firstRange);
   }
 
   /** Takes the snapshot (TXN-31), and waits until the leader of `needed` has replied as well. */
-  async open(
-    needed: RangeId | undefined,
-    cancellation: Cancellation | undefined,
-  ): Promise<Timestamp> {
+  open(needed?: RangeId): Promise<Timestamp> {
+    const opening = this.#open(needed);
+    return meterOf(this.#txn.cancellation)?.roundTrip(opening) ?? opening;
+  }
+
+  async #open(needed: RangeId | undefined): Promise<Timestamp> {
+    const { cancellation } = this.#txn;
     const round = this.#all.join(this.forecast);
     this.#rounds = [round];
     const answered = needed === undefined ? undefined : round.awaitRange(needed);
@@ -49,7 +54,7 @@ export class TxnRounds {
   noteRead(range: RangeId): void {
     const leader = this.#all.closerOf(range);
     if (leader === undefined) return;
-    if (leader !== this.#self) this.forecast.noteNeeded(leader);
+    if (leader !== this.#txn.services.self) this.forecast.noteNeeded(leader);
     this.#all.noteRead(range);
   }
 
@@ -70,15 +75,17 @@ export class TxnRounds {
    * Waits for a reply that may close the range at `ts`, which must not be above this node's clock. Returns undefined if
    * the read should go to the leader instead.
    */
-  awaitClosing(
-    range: RangeId,
-    ts: Timestamp,
-    mayJoin: boolean,
-    cancellation: Cancellation | undefined,
-  ): Promise<void> | undefined {
+  awaitClosing(range: RangeId, ts: Timestamp, mayJoin: boolean): Promise<void> | undefined {
+    const { cancellation, services } = this.#txn;
     const leader = this.#all.closerOf(range);
-    if (leader === undefined || leader === this.#self || cancellation?.isCancelled === true)
+    if (leader === undefined || leader === services.self || cancellation.isCancelled)
       return undefined;
+    const answered = this.#replyFor(range, ts, mayJoin);
+    const closing = answered && untilCancelled(answered, cancellation);
+    return closing && (meterOf(cancellation)?.roundTrip(closing) ?? closing);
+  }
+
+  #replyFor(range: RangeId, ts: Timestamp, mayJoin: boolean): Promise<void> | undefined {
     const isNewSnapshot = ts > this.#ts;
     if (isNewSnapshot) {
       this.#ts = ts;
@@ -87,8 +94,7 @@ export class TxnRounds {
     }
     for (const round of this.#rounds) {
       const answered = round.awaitRange(range);
-      if (answered !== undefined) return untilCancelled(answered, cancellation);
-      if (round.wasRefused(range)) return undefined;
+      if (answered !== undefined || round.wasRefused(range)) return answered;
     }
     if (!mayJoin || this.#missed.includes(range) || this.#missed.length >= FURTHER_ROUNDS_MAX)
       return undefined;
@@ -96,17 +102,12 @@ export class TxnRounds {
     this.#missed.push(range);
     const round = this.#all.join(isNewSnapshot ? this.forecast : undefined);
     this.#rounds.unshift(round);
-    const answered = round.awaitRange(range);
-    return answered && untilCancelled(answered, cancellation);
+    return round.awaitRange(range);
   }
 }
 
 /** Resolves with `work`, or earlier if the call is cancelled. The request to the leader then reports that. */
-function untilCancelled(
-  work: Promise<void>,
-  cancellation: Cancellation | undefined,
-): Promise<void> {
-  if (cancellation === undefined) return work;
+function untilCancelled(work: Promise<void>, cancellation: Cancellation): Promise<void> {
   return new Promise((resolve, reject) => {
     if (cancellation.isCancelled) resolve();
     else cancellation.onCancel(resolve);

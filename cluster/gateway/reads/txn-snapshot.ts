@@ -86,8 +86,7 @@ export class TxnSnapshot {
     // Garbage collection must be held back before the gather begins.
     if (!this.#isClosed) this.#registration ??= snapshots.enter();
     if (isBroken('TXN-1')) return hlc.read();
-    const opened =
-      open === undefined ? txn.followerReads.openWithoutRead(undefined, txn.sendOptions()) : open();
+    const opened = open === undefined ? txn.followerReads.openByRound() : open();
     return thenMaybe(
       opened,
       (ts) => ts ?? meterRound(meterOf(txn.cancellation), clock.tryGather()),

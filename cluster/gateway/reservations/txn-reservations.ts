@@ -32,14 +32,14 @@ import type { ReadFilter } from '../../../base/kv/read-filter.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { RangeReply, ReadReply, Reservation } from '../../protocol/requests.ts';
 import { isRead } from '../../protocol/requests.ts';
-import { WAIT_MAX_MS, coveredPart } from '../../protocol/reservations.ts';
+import { coveredPart } from '../../protocol/reservations.ts';
 import type { SnapshotRead } from '../../replica/closed-read.ts';
 import { byRange, placeKey } from '../routing/by-range.ts';
 import type { TxnServices } from '../txn-services.ts';
-import { REQUEST_TIMEOUT_MS } from '../txn-services.ts';
 import type { Txn, Values } from '../txn.ts';
 import type { TrackedRead } from './read-tracker.ts';
 import { ReadTracker } from './read-tracker.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
 
 /** The limits on a transaction's reservations, on the keys of each, and on the bytes of a key. */
 const RESERVATIONS_MAX = 192;
@@ -236,29 +236,26 @@ export class TxnReservations {
   async #send(wanted: Wanted, next: NextRead): Promise<boolean> {
     const { range, request } = next;
     const { snapshot, followerReads: reads } = this.#txn;
-    const options = {
-      timeoutMs: WAIT_MAX_MS + REQUEST_TIMEOUT_MS,
-      cancellation: this.#txn.cancellation,
-    };
+
     const { tableId } = wanted.read;
     const ts = await snapshot.read(() => {
       const reservation = this.#begin(range, wanted, false);
       const mayWait = !this.#services.contention.isUncontended(tableId);
-      return reads.open(range, { ...request, reservation }, options, mayWait);
+      return reads.open(range, { ...request, reservation }, mayWait);
     });
     this.#txn.checkActive();
     const opened = reads.savedReply(request, ts);
     if (opened !== undefined) {
-      this.#keep(wanted, next, opened);
+      this.#keep(wanted, next, opened, ts);
       return true;
     }
     const reservation = this.#begin(range, wanted, true);
-    const sent = reads.sendAhead(range, { ...request, ts, reservation }, options);
+    const sent = reads.sendAhead(range, { ...request, ts, reservation });
     const reply = await this.#watch(sent, range);
     this.#txn.checkActive();
     if (!isRead(reply)) return reply.kind !== 'moved';
-    this.#keep(wanted, next, reply);
     const { openedAt = ts } = reply;
+    this.#keep(wanted, next, reply, openedAt);
     if (openedAt <= ts || snapshot.isPinned || snapshot.isHeld) return true;
     const change = await snapshot.advance(openedAt);
     if (change === undefined) {
@@ -310,7 +307,7 @@ export class TxnReservations {
     return { txnId, mode, timeoutMs, isWholeTable, isNoWait, hasSnapshot, filter };
   }
 
-  #keep({ read, advice, filter }: Wanted, next: NextRead, reply: ReadReply): void {
+  #keep({ read, advice, filter }: Wanted, next: NextRead, reply: ReadReply, ts: Timestamp): void {
     const { range, request } = next;
     const { mode, isWholeTable } = advice;
     if (reply.waitedMs !== undefined && reply.waitedMs > 0) {
@@ -318,8 +315,8 @@ export class TxnReservations {
       read.hasQueued ||= !isWholeTable;
     }
     const [table] = request.fences;
-    if (request.kind === 'get' && reply.kind === 'values' && table && reply.openedAt !== undefined)
-      this.#txn.footprint.rows.add(request.keys, reply.values, table, reply.openedAt);
+    if (request.kind === 'get' && reply.kind === 'values' && table !== undefined)
+      this.#txn.footprint.rows.add(request.keys, reply.values, table, ts);
     let spans = spansOf(request);
     if (isWholeTable) spans = [intersectSpans(tableSpan(read.tableId), range) ?? range];
     else if (request.kind === 'scan' && reply.kind !== 'values') {
