@@ -18,7 +18,7 @@ import type { RangeReply, SplitRequest, TransferRequest } from '../protocol/requ
 import { fenceBefore } from '../replica/apply.ts';
 import { isMerging } from '../replica/merge-marks.ts';
 import { locksForSuccessor, locksRightOf } from './locks/lock-transfer.ts';
-import { moved } from './replies.ts';
+import { moved, LOG_REFUSED } from './replies.ts';
 import type { LeaderState } from './leader-state.ts';
 import type { Replica } from '../replica/replica.ts';
 
@@ -55,8 +55,7 @@ export function splitRange(
       resolve(isApplied ? { kind: 'done' } : { kind: 'lost' });
     };
     leader.isSplitting = replica.propose(leader, command, done);
-    if (!leader.isSplitting)
-      resolve({ kind: 'unavailable', reason: 'its Raft log is not accepting entries' });
+    if (!leader.isSplitting) resolve(LOG_REFUSED);
   });
 }
 
@@ -98,9 +97,7 @@ export function transferLeadership(
       resolve({ kind: 'done' });
     };
     leader.isTransferring = replica.propose(leader, command, done);
-    if (!leader.isTransferring) {
-      resolve({ kind: 'unavailable', reason: 'its Raft log is not accepting entries' });
-    }
+    if (!leader.isTransferring) resolve(LOG_REFUSED);
     leader.noteChange();
   });
 }

@@ -18,14 +18,14 @@ import { prepareTxn } from './commit/eval-commit.ts';
 import { blockersOf, checkGrant, lockRows, releaseLocks, unlockKeys } from './locks/eval-lock.ts';
 import { tryLock } from './locks/eval-try-lock.ts';
 import { forgetOutcome, resolveTxn, stagePart, voteOnTxn } from './commit/eval-outcome.ts';
-import { readEarly } from './reads/early-read.ts';
-import { takeSnapshotAndRead, readKeys, readSpan, revalidate } from './reads/eval-read.ts';
+import { revalidate, readRows } from './reads/eval-read.ts';
 import { reserveAndRead } from './reservations/eval-reservation.ts';
 import { runAndCommit } from './commit/eval-run.ts';
 import type { LeaderState } from './leader-state.ts';
 import type { Replica } from '../replica/replica.ts';
 import { WAIT_MAX_MS, moved, notLeader } from './replies.ts';
 import { REQUEST_TRAITS } from '../protocol/request-traits.ts';
+import { readFirst } from './reads/first-read.ts';
 
 export function evaluate(
   replica: Replica,
@@ -65,12 +65,9 @@ function dispatch(
     case 'scan':
       if (request.reservation !== undefined)
         return reserveAndRead(replica, leader, request, cancellation);
-      if (request.openedBy !== undefined)
-        return takeSnapshotAndRead(replica, request, cancellation);
-      if (request.isEarly === true) return readEarly(replica, request, cancellation);
-      return request.kind === 'get'
-        ? readKeys(replica, leader, request, cancellation)
-        : readSpan(replica, leader, request, cancellation);
+      if (request.openedBy !== undefined || request.isEarly === true)
+        return readFirst(replica, request, cancellation);
+      return readRows(replica, leader, request, cancellation);
     case 'revalidate':
       return revalidate(replica, leader, request, cancellation);
     case 'lock':

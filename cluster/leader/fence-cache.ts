@@ -4,7 +4,7 @@
  * store lookup per request. A request at an older timestamp reads the store.
  */
 import type { MaybePromise } from '../../base/maybe-promise.ts';
-import { abandon, thenMaybe } from '../../base/maybe-promise.ts';
+import { thenMaybe, isPromise } from '../../base/maybe-promise.ts';
 import type { Key, Span } from '../../base/span.ts';
 import { isExistenceCheck, keyAfter, pointSpan } from '../../base/span.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
@@ -40,7 +40,7 @@ export class FenceCache {
 
   /** Returns the schema version of a table at `ts`, or 0 if the table did not exist then. */
   versionAt(tableId: number, ts: Timestamp): MaybePromise<number> {
-    const cached = this.#newest.get(tableId) ?? this.#load(tableId);
+    const cached = this.newestFence(tableId);
     if (ts >= cached.ts) return cached.version;
     return thenMaybe(this.#mvcc.get(this.keyOf(tableId), ts), decodeFence);
   }
@@ -101,11 +101,15 @@ export class FenceCache {
     fences: readonly TableFence[],
     ts: Timestamp,
   ): MaybePromise<{ tableId: number; foundVersion: number } | undefined> {
-    for (const { tableId, version } of fences) {
+    for (let i = 0; i < fences.length; i++) {
+      const { tableId, version } = fences[i] as TableFence;
       const found = this.versionAt(tableId, ts);
-      if (typeof found !== 'number') {
-        abandon(found);
-        return this.#mismatchSlow(fences, ts);
+      if (isPromise(found)) {
+        return found.then((foundVersion) =>
+          foundVersion === version
+            ? this.mismatch(fences.slice(i + 1), ts)
+            : { tableId, foundVersion },
+        );
       }
       if (found !== version) return { tableId, foundVersion: found };
     }
@@ -122,17 +126,6 @@ export class FenceCache {
     const { start } = this.#state.descriptor;
     const writesFence = writes?.some(({ key }) => isFenceKey(key, start)) === true;
     if (writesFence || kind === 'split' || kind === 'merge') this.#newest.clear();
-  }
-
-  async #mismatchSlow(
-    fences: readonly TableFence[],
-    ts: Timestamp,
-  ): Promise<{ tableId: number; foundVersion: number } | undefined> {
-    for (const { tableId, version } of fences) {
-      const found = await this.versionAt(tableId, ts);
-      if (found !== version) return { tableId, foundVersion: found };
-    }
-    return undefined;
   }
 
   #load(tableId: number): Fence {

@@ -10,6 +10,11 @@ import type { CommitObstacle } from '../../base/kv/kv-errors.ts';
 /** How long a request may wait at the leader, for example for a prepare record or for the leader to start serving. */
 export const WAIT_MAX_MS = 5000;
 
+export const LOG_REFUSED: RangeReply = {
+  kind: 'unavailable',
+  reason: 'its Raft log is not accepting entries',
+};
+
 export function notLeader(replica: Replica): RangeReply {
   const leader = replica.raft.leader();
   return { kind: 'notLeader', leader: leader === replica.host.self ? undefined : leader };
@@ -51,5 +56,5 @@ export async function whenApplied(
   const marker = { kind: 'noop', ts: replica.host.hlc.read() } as const;
   if (await replica.proposeAndWait(leader, marker)) return again();
   reached('leader: deposed while a request waited for its log');
-  return { kind: 'unavailable', reason: 'its Raft log is not accepting entries' };
+  return LOG_REFUSED;
 }

@@ -24,9 +24,8 @@ import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import type { TxnId } from '../../../base/ids.ts';
 import { txnNode } from '../../../base/ids.ts';
 import type { Key, Span } from '../../../base/span.ts';
-import { coveringSpan, pointSpan, spanCovers } from '../../../base/span.ts';
+import { coveringSpan, pointSpan, spanCovers, spanHasAll } from '../../../base/span.ts';
 import type { LockStrength } from '../../../base/kv/lock-strength.ts';
-import type { Timestamp } from '../../../base/timestamp.ts';
 import { TS_MAX, TS_ZERO } from '../../../base/timestamp.ts';
 import type {
   BlockersRequest,
@@ -46,6 +45,9 @@ import {
   changedKeyOf,
   memtablesHaveAllSince,
   raiseCeiling,
+  firstWriter,
+  fenceWriter,
+  firstSpanWriter,
 } from '../reads/eval-read.ts';
 import { unsettledReads } from '../commit/filtered-reads.ts';
 import { lockAfterReservations } from '../reservations/reservation-waits.ts';
@@ -60,6 +62,12 @@ import type { Replica } from '../../replica/replica.ts';
  * still waiting, this reply makes it retry.
  */
 const GIVEN_UP: RangeReply = { kind: 'unavailable', reason: 'the lock request was canceled' };
+/** The reply for each outcome of `waitInQueue`. */
+const REFUSALS = {
+  granted: undefined,
+  timeout: { kind: 'lockRefused', reason: 'timeout' },
+  cancelled: GIVEN_UP,
+} as const;
 
 /**
  * The limit on one transaction's row locks in a range. Gateways switch to span locks well below it. It is reached only
@@ -92,11 +100,10 @@ function lockOrWait(
 ): MaybePromise<RangeReply> {
   // The request may have been cancelled while it waited for the leader to start serving.
   if (cancellation?.isCancelled === true) return GIVEN_UP;
-  for (const key of request.keys) if (!replica.owns(key)) return moved(replica);
-  for (const key of request.alsoRead) if (!replica.owns(key)) return moved(replica);
-  for (const span of request.revalidate) {
-    if (!spanCovers(replica.state.descriptor, span)) return moved(replica);
-  }
+  const { descriptor } = replica.state;
+  if (!spanHasAll(descriptor, request.keys) || !spanHasAll(descriptor, request.alsoRead))
+    return moved(replica);
+  for (const span of request.revalidate) if (!spanCovers(descriptor, span)) return moved(replica);
   const answered = leader.earlyReplies.awaitedBy(request);
   if (answered !== undefined) {
     return Promise.all(answered.map(whenReleased)).then(() =>
@@ -108,7 +115,17 @@ function lockOrWait(
     if (!leader.locks.isClaimed(fence)) continue;
     if (leader.locks.tryAcquire(fence, request.txnId, 'share')) continue;
     if (request.isAhead === true) return { kind: 'lockRefused', reason: 'notAvailable' };
-    return waitForSchema(replica, leader, request, { fence, cancellation });
+    // The request starts again afterwards, because the schema change may have outdated its version.
+    reached('lock: waited for a schema change');
+    const wanted = { key: fence, txnId: request.txnId, strength: 'share' } as const;
+    const waiting = waitInQueue(
+      replica,
+      leader,
+      wanted,
+      deadlineOf(replica, request),
+      cancellation,
+    );
+    return waiting.then((outcome) => REFUSALS[outcome] ?? replica.handle(request, cancellation));
   }
   const queued = lockAfterReservations(replica, leader, request, cancellation);
   if (queued !== undefined) return queued;
@@ -143,25 +160,8 @@ function lockOrWait(
   return readLocked(job);
 }
 
-/**
- * Waits for a schema change that requested the table's lock first. Then evaluates the request again from the start,
- * because its schema version may be outdated.
- */
-async function waitForSchema(
-  replica: Replica,
-  leader: LeaderState,
-  request: LockRequest,
-  { fence, cancellation }: { readonly fence: Key; readonly cancellation: Cancellation | undefined },
-): Promise<RangeReply> {
-  reached('lock: waited for a schema change');
-  const { txnId, timeoutMs } = request;
-  const now = replica.host.env.clock.monotonicMs();
-  const deadlineMs = timeoutMs > 0 ? now + timeoutMs : Number.POSITIVE_INFINITY;
-  const wanted = { key: fence, txnId, strength: 'share' } as const;
-  const outcome = await waitInQueue(replica, leader, wanted, deadlineMs, cancellation);
-  if (outcome === 'timeout') return { kind: 'lockRefused', reason: 'timeout' };
-  if (outcome === 'cancelled') return GIVEN_UP;
-  return replica.handle(request, cancellation);
+function deadlineOf({ host }: Replica, { timeoutMs }: LockRequest): number {
+  return timeoutMs > 0 ? host.env.clock.monotonicMs() + timeoutMs : Number.POSITIVE_INFINITY;
 }
 
 /** Returns the keys to lock: the rows, followed by the schema fences. Also claims each fence in the lock table. */
@@ -271,21 +271,16 @@ function retryWhenDecided(
 /** Locks the keys from index `first` on, waiting in the queue of each key that is not free. */
 async function lockSlow(job: LockJob, first: number): Promise<RangeReply> {
   const { leader, request, keys, replica } = job;
-  const deadline =
-    request.timeoutMs > 0
-      ? replica.host.env.clock.monotonicMs() + request.timeoutMs
-      : Number.POSITIVE_INFINITY;
-  for (let i = first; i < keys.length; i++) {
-    const key = keys[i];
+  const { txnId, strength } = request;
+  const deadline = deadlineOf(replica, request);
+  for (const key of keys.slice(first)) {
     if (job.cancellation?.isCancelled === true) return GIVEN_UP;
-    if (key === undefined || takeNow(job, key)) continue;
-    const { txnId, strength } = request;
+    if (takeNow(job, key)) continue;
     const wanted = { key, txnId, strength };
     const wasHeld = leader.locks.holdsKey(key, txnId);
     job.hasCollided ||= leader.pending.writerOfKey(key, TS_MAX) === undefined;
     const outcome = await waitInQueue(replica, leader, wanted, deadline, job.cancellation);
-    if (outcome === 'timeout') return { kind: 'lockRefused', reason: 'timeout' };
-    if (outcome === 'cancelled') return GIVEN_UP;
+    if (outcome !== 'granted') return REFUSALS[outcome];
     if (leader.isClosed) return notLeader(replica);
     // A split may have ended this wait without granting the lock, or moved some remaining keys to the other half.
     const isSame = request.generation === replica.state.descriptor.generation;
@@ -353,7 +348,7 @@ function readLocked(job: LockJob): MaybePromise<RangeReply> {
     }
     if (fence.ts > newestTs) newestTs = fence.ts;
   }
-  const { mvcc, hlc } = replica.host;
+  const { mvcc, hlc, clock } = replica.host;
   const rows: LockedValue[] = [];
   let bytes = 0;
   for (const key of keysToRead(job)) {
@@ -394,13 +389,13 @@ function readLocked(job: LockJob): MaybePromise<RangeReply> {
     leader.recentReads.noteKeys([...keys, ...request.alsoRead], snapshot);
     if (isMoving) leader.recentReads.noteSpans(request.revalidate, snapshot);
   }
+  let isRevalidated = true;
+  let changedKey: Key | undefined;
   if (isMoving && request.revalidate.length > 0) {
     const asked = { reads: request.revalidate, fromTs: request.readTs };
     const reads = unsettledReads(replica, leader.pending, asked);
-    for (const span of reads) {
-      const writer = leader.pending.invalidatorOf(span, TS_MAX);
-      if (writer !== undefined) return readAfter(job, writer);
-    }
+    const writer = firstSpanWriter(leader, reads, TS_MAX);
+    if (writer !== undefined) return readAfter(job, writer);
     const fences = replica.fences.tablesOf(request.revalidate);
     for (const fence of replica.fences.spansOf(fences)) {
       const changing = leader.pending.writerOfSpan(fence, TS_MAX);
@@ -411,10 +406,28 @@ function readLocked(job: LockJob): MaybePromise<RangeReply> {
     if (isPromise(same)) {
       return same.then((isSame) => readAgain({ ...job, disk: { isSame, freezes } }));
     }
-    const changedKey = same ? undefined : changedKeyOf(replica, reads, request.readTs);
-    return locked(job, { rows, newestTs, hlc: now, isRevalidated: same, changedKey });
+    isRevalidated = same;
+    if (!same) changedKey = changedKeyOf(replica, reads, request.readTs);
   }
-  return locked(job, { rows, newestTs, hlc: now, isRevalidated: true });
+  const { txnId } = request;
+  for (const id of request.fenceLocks)
+    leader.locks.noteExplicitFenceLock(txnId, replica.fences.keyOf(id));
+  return {
+    kind: 'locked',
+    grant: grantOf(replica, leader, txnId),
+    rows,
+    newestTs,
+    hlc: now,
+    isRevalidated,
+    // The clock ceiling must cover `now`, so this check is in the same synchronous step (CLOCK-1).
+    isGather:
+      request.isOpening && clock.isMajorityWith(txnNode(txnId)) && clock.reading() !== undefined,
+    hasWaited: job.hasWaited,
+    hasCollided: job.hasCollided,
+    hasNoLaterCommit: leader.lastCommitTs <= request.readTs,
+    hasOverlap: leader.hasWritersBeside(txnNode(txnId)),
+    changedKey,
+  };
 }
 
 /**
@@ -464,68 +477,28 @@ function readAgain(job: LockJob): MaybePromise<RangeReply> {
  * Returns a transaction that the locking read must wait for: one with an undecided or unpublished write to a key that
  * is being read.
  */
-function findBlockingCommit(job: LockJob): PendingCommit | undefined {
-  const { pending } = job.leader;
+function findBlockingCommit({
+  replica,
+  leader,
+  request,
+  keys,
+  skipped,
+}: LockJob): PendingCommit | undefined {
+  const { pending } = leader;
   if (pending.size === 0) return undefined;
-  for (const key of job.keys) {
-    if (job.skipped.has(key)) continue;
-    const holder = pending.writerOfKey(key, TS_MAX);
-    if (holder !== undefined) return holder;
-  }
-  for (const key of job.request.alsoRead) {
-    const holder = pending.writerOfKey(key, TS_MAX);
-    if (holder !== undefined) return holder;
-  }
-  for (const { tableId } of job.request.fences) {
-    const holder = pending.writerOfKey(job.replica.fences.keyOf(tableId), TS_MAX);
-    if (holder !== undefined) return holder;
-  }
+  const locked = skipped.size === 0 ? keys : keys.filter((key) => !skipped.has(key));
+  const writer =
+    firstWriter(leader, locked, TS_MAX) ??
+    firstWriter(leader, request.alsoRead, TS_MAX) ??
+    fenceWriter(replica, leader, request.fences, TS_MAX);
+  if (writer !== undefined) return writer;
   // A table lock also waits for prepared transactions that use the table without holding locks, so that the schema
   // change is ordered after them.
-  for (const tableId of job.request.fenceLocks) {
-    const holder = pending.readerOfKey(job.replica.fences.keyOf(tableId));
+  for (const tableId of request.fenceLocks) {
+    const holder = pending.readerOfKey(replica.fences.keyOf(tableId));
     if (holder !== undefined) return holder;
   }
   return undefined;
-}
-
-interface Found {
-  readonly rows: readonly LockedValue[];
-  readonly newestTs: Timestamp;
-  readonly hlc: Timestamp;
-  readonly isRevalidated: boolean;
-  readonly changedKey?: Key | undefined;
-}
-
-function locked(job: LockJob, found: Found): RangeReply {
-  const { rows, newestTs, hlc, isRevalidated } = found;
-  const { replica, leader, request } = job;
-  for (const id of request.fenceLocks)
-    leader.locks.noteExplicitFenceLock(request.txnId, replica.fences.keyOf(id));
-  const isGather = request.isOpening && isGatherWith(job);
-  return {
-    kind: 'locked',
-    grant: grantOf(replica, leader, request.txnId),
-    rows,
-    newestTs,
-    hlc,
-    isRevalidated,
-    isGather,
-    hasWaited: job.hasWaited,
-    hasCollided: job.hasCollided,
-    hasNoLaterCommit: leader.lastCommitTs <= request.readTs,
-    hasOverlap: leader.hasWritersBeside(txnNode(request.txnId)),
-    changedKey: found.changedKey,
-  };
-}
-
-/**
- * Returns whether the reply counts as a gather. Must be called in the same synchronous step that read the reply's HLC,
- * so that the clock ceiling covers that value (CLOCK-1).
- */
-function isGatherWith({ replica, request }: LockJob): boolean {
-  const { clock } = replica.host;
-  return clock.isMajorityWith(txnNode(request.txnId)) && clock.reading() !== undefined;
 }
 
 export function grantOf(replica: Replica, leader: LeaderState, txnId: TxnId): LockGrant {

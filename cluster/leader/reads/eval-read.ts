@@ -8,9 +8,6 @@
  * A snapshot read (TXN-2, TXN-4) forwards the HLC to its timestamp, and waits for writes that are prepared or in flight
  * at or below it. It needs no lease, but the read ceiling or an opening round must cover its timestamp. The reply says
  * whether the whole range is closed at that timestamp, which allows follower reads.
- *
- * A transaction's first read can also take its snapshot here (TXN-1). If the gateway and this node are a majority of
- * the acceptors, the snapshot is this node's clock, forwarded to the gateway's.
  */
 import type { Cancellation } from '../../../base/cancellation.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
@@ -18,7 +15,7 @@ import { isPromise, thenMaybe } from '../../../base/maybe-promise.ts';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
 import type { Key, Span } from '../../../base/span.ts';
-import { isExistenceCheck, spanCovers } from '../../../base/span.ts';
+import { isExistenceCheck, spanCovers, spanHasAll } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import { TS_MAX } from '../../../base/timestamp.ts';
 import type { TableFence } from '../../../base/kv/kv-client.ts';
@@ -30,90 +27,45 @@ import type {
   RevalidateRequest,
   ScanRequest,
 } from '../../protocol/requests.ts';
-import { isRead } from '../../protocol/requests.ts';
 import { unsettledReads } from '../commit/filtered-reads.ts';
-import { moved } from '../replies.ts';
+import { moved, LOG_REFUSED } from '../replies.ts';
 import type { LeaderState } from '../leader-state.ts';
 import type { PendingCommit } from '../commit/pending-writes.ts';
-import type { ReadKeys } from './latest-read-guard.ts';
 import type { Replica } from '../../replica/replica.ts';
 import type { ReadAt } from '../../replica/state-read.ts';
 import { ifStillReadable, keysAt, rowsAt } from '../../replica/state-read.ts';
 
-/**
- * Takes the transaction's snapshot and performs its first read. From then on the request is an ordinary snapshot read,
- * and keeps that timestamp however long it waits.
- */
-export function takeSnapshotAndRead(
-  replica: Replica,
-  { openedBy, ...request }: GetRequest | ScanRequest,
-  cancellation: Cancellation | undefined,
-): MaybePromise<RangeReply> {
-  const { clock, hlc } = replica.host;
-  hlc.forward(request.ts);
-  const isGather = openedBy !== undefined && clock.isMajorityWith(openedBy);
-  const openedAt = isGather ? clock.reading() : undefined;
-  const ts = openedAt ?? request.ts;
-  return thenMaybe(replica.handle({ ...request, ts }, cancellation), (reply) => {
-    if (!isRead(reply)) return reply;
-    const hasWriters = (isGather && replica.leaderState?.hasWritersBeside(openedBy)) || undefined;
-    // V8 makes a new hidden class each time that a property is added after a spread.
-    return Object.assign({}, reply, { openedAt, hasWriters });
-  });
-}
+type Read = GetRequest | ScanRequest;
 
-export function readKeys(
+export function readRows(
   replica: Replica,
   leader: LeaderState,
-  request: GetRequest,
+  request: Read,
   cancellation: Cancellation | undefined,
 ): MaybePromise<RangeReply> {
-  const { keys, fences } = request;
-  for (const key of keys) if (!replica.owns(key)) return moved(replica);
-  const again = (): MaybePromise<RangeReply> => replica.handle(request, cancellation);
-  const blocked = admitRead(replica, leader, request.ts, fences, {
-    pending: (upTo) => firstWriter(leader, keys, upTo),
-    isGuarded: () => keys.some((key) => leader.guard.blocksKey(key)),
-    latest: request.isNonTransactional === true ? undefined : request,
-  });
-  if (blocked !== undefined) return isPromise(blocked) ? blocked.then(again) : blocked;
-  if (request.isNonTransactional !== true) {
-    leader.recentReads?.noteKeys(keys, request.ts, latestNumber(leader, request.ts));
-  }
-  return keysAt(replica, request, readAt(replica, leader, request.ts));
-}
+  const { ts } = request;
+  const { descriptor } = replica.state;
+  const isOwned =
+    request.kind === 'get'
+      ? spanHasAll(descriptor, request.keys)
+      : spanCovers(descriptor, request.span);
+  if (!isOwned) return moved(replica);
+  const blocked =
+    ts === 0
+      ? admitLatest(replica, leader, request)
+      : (admitAt(replica, leader, ts) ?? waitFor(replica, writerOf(replica, leader, request, ts)));
+  if (isPromise(blocked)) return blocked.then(() => replica.handle(request, cancellation));
+  if (blocked !== undefined) return blocked;
 
-export function readSpan(
-  replica: Replica,
-  leader: LeaderState,
-  request: ScanRequest,
-  cancellation: Cancellation | undefined,
-): MaybePromise<RangeReply> {
-  const { span, fences } = request;
-  if (!spanCovers(replica.state.descriptor, span)) return moved(replica);
-  const again = (): MaybePromise<RangeReply> => replica.handle(request, cancellation);
-  const blocked = admitRead(replica, leader, request.ts, fences, {
-    pending: (upTo) => leader.pending.writerOfSpan(span, upTo),
-    isGuarded: () => leader.guard.blocksSpan(span),
-    latest: request,
-  });
-  if (blocked !== undefined) return isPromise(blocked) ? blocked.then(again) : blocked;
-  leader.recentReads?.noteSpans([span], request.ts, latestNumber(leader, request.ts));
-  return rowsAt(replica, request, readAt(replica, leader, request.ts));
-}
-
-/** Returns the number of the latest read that has just been admitted, or 0 for a snapshot read. */
-function latestNumber(leader: LeaderState, ts: Timestamp): number {
-  return ts === 0 ? leader.guard.readCount : 0;
-}
-
-/**
- * Returns the timestamp at which to read, and the closed log position if there is one. Must be called in the
- * synchronous step that admitted the read.
- */
-function readAt(replica: Replica, leader: LeaderState, ts: Timestamp): ReadAt {
-  if (ts === 0) return { ts: replica.host.hlc.read(), closedBehind: undefined };
-  return { ts, closedBehind: closedPositionFor(replica, leader, ts) };
+  const latest = ts === 0 ? leader.guard.readCount : 0;
+  if (request.kind === 'scan') leader.recentReads?.noteSpans([request.span], ts, latest);
+  else if (request.isNonTransactional !== true)
+    leader.recentReads?.noteKeys(request.keys, ts, latest);
+  const at: ReadAt =
+    ts === 0
+      ? { ts: replica.host.hlc.read(), closedBehind: undefined }
+      : { ts, closedBehind: closedPositionFor(replica, leader, ts) };
+  return request.kind === 'get' ? keysAt(replica, request, at) : rowsAt(replica, request, at);
 }
 
 /**
@@ -154,13 +106,10 @@ export function revalidate(
   const asked = { reads: request.spans, fromTs };
   const reads = unsettledReads(replica, leader.pending, asked, indexedRows);
   const spans = [...reads, ...replica.fences.spansOf(fences)];
-  const again = (): MaybePromise<RangeReply> => replica.handle(request, cancellation);
-  const blocked = admitRead(replica, leader, toTs, [], {
-    pending: (upTo) => firstSpanWriter(leader, spans, upTo),
-    isGuarded: () => false,
-    latest: undefined,
-  });
-  if (blocked !== undefined) return isPromise(blocked) ? blocked.then(again) : blocked;
+  const blocked =
+    admitAt(replica, leader, toTs) ?? waitFor(replica, firstSpanWriter(leader, spans, toTs));
+  if (isPromise(blocked)) return blocked.then(() => replica.handle(request, cancellation));
+  if (blocked !== undefined) return blocked;
   if (fromTs < replica.state.threshold) return { kind: 'tooOld' };
   leader.recentReads?.noteSpans(request.spans, toTs);
   const same = areUnchanged(replica, { reads, fences }, fromTs);
@@ -219,8 +168,7 @@ function isUnchanged(
 ): MaybePromise<boolean> {
   const { mvcc } = replica.host;
   for (let i = 0; i < spans.length; i++) {
-    const span = spans[i];
-    if (span === undefined) break;
+    const span = spans[i] as Span;
     if (isExistenceCheck(span)) {
       if (!rowExists(mvcc, span)) return false;
       continue;
@@ -302,33 +250,20 @@ function rowExists(mvcc: Mvcc, { start }: Span): boolean {
   return isBroken('TXN-18') || mvcc.newest(start)?.value !== undefined;
 }
 
-interface ReadTarget {
-  readonly pending: (upTo: Timestamp) => PendingCommit | undefined;
-  readonly isGuarded: () => boolean;
-  /** What later writes must follow if this is a latest read (TXN-5). */
-  readonly latest: ReadKeys | undefined;
-}
-
 /**
- * Checks whether a read may proceed. Returns undefined if so, and the read must then start in the same synchronous
- * step. Returns a promise if the caller must wait and start over, or a reply if the read is refused.
+ * Undefined if a read may proceed, and it must then start in the same synchronous step. A promise if the caller must
+ * wait and start over, or a reply if the read is refused.
  */
-function admitRead(
-  replica: Replica,
-  leader: LeaderState,
-  ts: Timestamp,
-  fences: readonly TableFence[],
-  target: ReadTarget,
-): Promise<void> | RangeReply | undefined {
-  if (ts === 0) return admitLatest(replica, leader, fences, target);
+type Blocked = Promise<void> | RangeReply | undefined;
+
+function admitAt(replica: Replica, leader: LeaderState, ts: Timestamp): Blocked {
   replica.host.hlc.forward(ts);
   if (ts < replica.state.threshold) return { kind: 'tooOld' };
-  if (!replica.admitSnapshot(leader, ts)) {
-    return raiseCeiling(replica, leader, ts);
-  }
-  const holder = target.pending(ts) ?? fenceWriter(replica, leader, fences, ts);
-  if (isBroken('TXN-4')) return undefined;
-  return holder === undefined ? undefined : replica.waitForHolder(holder);
+  return replica.admitSnapshot(leader, ts) ? undefined : raiseCeiling(replica, leader, ts);
+}
+
+function waitFor(replica: Replica, writer: PendingCommit | undefined): Blocked {
+  return writer === undefined || isBroken('TXN-4') ? undefined : replica.waitForHolder(writer);
 }
 
 /**
@@ -342,33 +277,44 @@ export function raiseCeiling(
 ): Promise<void> | RangeReply {
   reached('read: waited for the read ceiling to rise');
   if (replica.extendCeilingTo(leader, ts)) return leader.whenChanged();
-  return { kind: 'unavailable', reason: 'its Raft log is not accepting entries' };
+  return LOG_REFUSED;
 }
 
-function admitLatest(
-  replica: Replica,
-  leader: LeaderState,
-  fences: readonly TableFence[],
-  target: ReadTarget,
-): Promise<void> | RangeReply | undefined {
+function admitLatest(replica: Replica, leader: LeaderState, read: Read): Blocked {
   if (!replica.hasLease(leader)) {
     reached('lease: a latest read was refused');
     return { kind: 'unavailable', reason: 'its leader has no valid lease' };
   }
-  if (target.isGuarded()) return leader.guard.whenUnguarded();
-  const holder = target.pending(TS_MAX) ?? fenceWriter(replica, leader, fences, TS_MAX);
-  if (holder !== undefined && !isBroken('TXN-3')) return replica.waitForHolder(holder);
-  if (target.latest !== undefined) leader.guard.noteRead(target.latest, replica.host.clock);
+  const { guard } = leader;
+  if (guard.blocks(read)) return guard.whenUnguarded();
+  const writer = writerOf(replica, leader, read, TS_MAX);
+  if (writer !== undefined && !isBroken('TXN-3')) return replica.waitForHolder(writer);
+  if (read.kind === 'scan' || read.isNonTransactional !== true)
+    guard.noteRead(read, replica.host.clock);
   return undefined;
 }
 
-function fenceWriter(
+/** Returns a commit that is pending at or below `upTo`, and writes the read's rows or their schema. */
+function writerOf(
+  replica: Replica,
+  leader: LeaderState,
+  read: Read,
+  upTo: Timestamp,
+): PendingCommit | undefined {
+  if (leader.pending.size === 0) return undefined;
+  const ofRows =
+    read.kind === 'get'
+      ? firstWriter(leader, read.keys, upTo)
+      : leader.pending.writerOfSpan(read.span, upTo);
+  return ofRows ?? fenceWriter(replica, leader, read.fences, upTo);
+}
+
+export function fenceWriter(
   replica: Replica,
   leader: LeaderState,
   fences: readonly TableFence[],
   upTo: Timestamp,
 ): PendingCommit | undefined {
-  if (leader.pending.size === 0) return undefined;
   for (const { tableId } of fences) {
     const holder = leader.pending.writerOfKey(replica.fences.keyOf(tableId), upTo);
     if (holder !== undefined) return holder;
@@ -376,7 +322,7 @@ function fenceWriter(
   return undefined;
 }
 
-function firstWriter(
+export function firstWriter(
   leader: LeaderState,
   keys: readonly Key[],
   upTo: Timestamp,
@@ -388,7 +334,7 @@ function firstWriter(
   return undefined;
 }
 
-function firstSpanWriter(
+export function firstSpanWriter(
   leader: LeaderState,
   spans: readonly Span[],
   upTo: Timestamp,

@@ -158,21 +158,20 @@ export class LatestReadGuard {
     this.#wake();
   }
 
-  blocksKey(key: Key): boolean {
+  blocks(read: ReadKeys): boolean {
     if (this.#guarded.size === 0) return false;
-    if (this.#keyCounts.has(key)) return true;
     for (const { spans } of this.#guarded.keys()) {
-      if (spans.some((span) => spanContains(span, key))) return true;
+      for (const span of spans) {
+        if (
+          'keys' in read
+            ? read.keys.some((key) => spanContains(span, key))
+            : spansOverlap(span, read.span)
+        )
+          return true;
+      }
     }
-    return false;
-  }
-
-  blocksSpan(span: Span): boolean {
-    if (this.#guarded.size === 0) return false;
-    for (const key of this.#keyCounts.keys()) if (spanContains(span, key)) return true;
-    for (const { spans } of this.#guarded.keys()) {
-      if (spans.some((each) => spansOverlap(each, span))) return true;
-    }
+    if ('keys' in read) return read.keys.some((key) => this.#keyCounts.has(key));
+    for (const key of this.#keyCounts.keys()) if (spanContains(read.span, key)) return true;
     return false;
   }
 
