@@ -59,6 +59,7 @@ import type {
   RowTxn,
 } from '../../base/kv/row-programs.ts';
 import type { KeyLease } from '../../base/kv/key-lease.ts';
+import { MESSAGES } from '../protocol/peer-messages.ts';
 
 /** A latest scan must fit in one batch of this size. A larger scan is repeated as a snapshot read. */
 const LATEST_ROWS = 1000;
@@ -84,6 +85,7 @@ export class ClusterKvClient implements KvClient {
   readonly #whole: () => WholeCluster;
   /** The open feeds that have a purpose. */
   readonly #feeds = new Map<FeedReader, string>();
+  readonly #wakeListeners: (() => void)[] = [];
   #runner: ProgramRunner | undefined;
   #filterDecoder: FilterDecoder | undefined;
   readonly #uniqueInts: UniqueInts;
@@ -96,6 +98,9 @@ export class ClusterKvClient implements KvClient {
     this.peers = services.questions;
     this.#services = services;
     this.#uniqueInts = new UniqueInts(services.self, services.hlc, services.env.scheduler);
+    services.transport.register(MESSAGES.wake, () => {
+      for (const listener of this.#wakeListeners) listener();
+    });
   }
 
   clusterVersion(): number {
@@ -309,11 +314,12 @@ export class ClusterKvClient implements KvClient {
   }
 
   wakeNodes(): void {
-    this.#services.wakeUps.send();
+    const { transport, peers } = this.#services;
+    for (const peer of peers()) transport.cast(peer, MESSAGES.wake, null);
   }
 
   onWake(listener: () => void): void {
-    this.#services.wakeUps.listen(listener);
+    this.#wakeListeners.push(listener);
   }
 
   /* ---------- time and unique ids ---------- */

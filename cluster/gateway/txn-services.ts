@@ -25,13 +25,13 @@ import type { PrepareNotices } from './commit/prepare-notices.ts';
 import type { Recovery } from './commit/recovery.ts';
 import type { SchemaInvalidations } from './schema-invalidations.ts';
 import type { LocalVersions } from './writes/unchanged-rows.ts';
-import type { WakeUps } from './locks/wake-ups.ts';
 import type { LocalReplicas } from './reads/follower-reads.ts';
 import { MESSAGES } from '../protocol/peer-messages.ts';
 import type { Shortcuts } from '../../base/shortcuts.ts';
 import type { ReadLeases } from './reads/read-leases.ts';
 import type { ParentLocks } from './locks/parent-locks.ts';
 import type { AdvisoryLockMonitor } from './locks/advisory-lock-monitor.ts';
+import type { Transport } from '../transport/transport.ts';
 
 export interface TxnServices {
   readonly self: NodeId;
@@ -70,7 +70,8 @@ export interface TxnServices {
   readonly gate: ContentionGate;
   readonly bulkWindow: BulkWindow;
   readonly snapshots: OpenSnapshots;
-  readonly wakeUps: WakeUps;
+  readonly transport: Transport;
+  readonly peers: () => readonly NodeId[];
   readonly writeRoom: SpillOptions;
   readonly disks: DiskMonitor;
   /** Returns the cluster's members as this node knows them. */

@@ -1,6 +1,7 @@
 /**
  * The range requests and replies of version 5. A node sends them until the upgrade is finalized, and always accepts both
- * formats. Once `OLDEST_PEER_VERSION` is 6, delete this file, and use `MESSAGES` in place of `rangeMessages`.
+ * formats. Once `OLDEST_PEER_VERSION` is 6, delete this file and `deadlockRelay`, and use `MESSAGES` in place of
+ * `rangeMessages`.
  *
  * Frequent kinds have a tag and a layout. The others follow the tag 0 as MessagePack, some fields under other names.
  */
@@ -10,7 +11,7 @@ import type { FilteredRead } from '../../base/kv/read-filter.ts';
 import { SINCE } from '../../base/version.ts';
 import type { BodyCodec } from '../transport/body-codec.ts';
 import { listOf, msgpack } from '../transport/body-codec.ts';
-import type { PeerCall } from '../transport/peer-message.ts';
+import type { PeerCall, PeerMessage } from '../transport/peer-message.ts';
 import type { Field, Union } from './fields.ts';
 import {
   BOOL,
@@ -51,6 +52,11 @@ import {
 import type { PrepareRequest, RangeReply, RangeRequest } from './requests.ts';
 import { isRead } from './requests.ts';
 import { PACKED_PART, ROWS } from './row-fields.ts';
+import type { NodeId, TxnId } from '../../base/ids.ts';
+import { makeAttemptId, txnNode } from '../../base/ids.ts';
+import { TS_ZERO } from '../../base/timestamp.ts';
+import type { Transport } from '../transport/transport.ts';
+import type { Relayed } from './bodies/locks.ts';
 
 export interface RangeMessages {
   readonly range: typeof MESSAGES.range;
@@ -77,6 +83,35 @@ export function rangeMessages(clusterVersion: () => number): RangeMessages {
   return {
     range: { ...MESSAGES.range, request, reply },
     ranges: { ...MESSAGES.range, name: 'ranges', request: listOf(request), reply: listOf(reply) },
+  };
+}
+
+/**
+ * Returns a function that casts deadlock messages. Version 5 does not relay frames, so two gateways may be unable to
+ * reach each other. A third node then forwards the message, once. A lost message is sent again in a later round.
+ */
+export function deadlockCasts(
+  transport: Transport,
+): <Body>(to: NodeId, message: PeerMessage<Body>, body: Body) => void {
+  const relayable: readonly PeerMessage<unknown>[] = [
+    MESSAGES.deadlockWaits,
+    MESSAGES.deadlockConfirm,
+  ];
+  transport.register(MESSAGES.deadlockRelay, ({ lockId, method, body }) => {
+    const message = relayable.find(({ name }) => name === method);
+    if (message !== undefined) transport.cast(txnNode(lockId as TxnId), message, body);
+  });
+  return (to, message, body) => {
+    const between = transport.isUp(to) ? undefined : transport.peersUp()[0];
+    if (between === undefined) transport.cast(to, message, body);
+    else {
+      const relayed: Relayed = {
+        lockId: makeAttemptId(TS_ZERO, to, 0),
+        method: message.name,
+        body,
+      };
+      transport.cast(between, MESSAGES.deadlockRelay, relayed);
+    }
   };
 }
 

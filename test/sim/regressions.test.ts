@@ -29,10 +29,10 @@ it('a router sends requests for unknown keys to the currently adjacent range', a
   };
   const directory = new RangeDirectory(nodes);
   directory.learn([range(3, 'c', 'f', 3)]);
-  expect(directory.at(key('g'))).toMatchObject({ rangeId: 3, generation: 0 });
+  expect(directory.find(key('g'))).toMatchObject({ rangeId: 3, generation: 0 });
   await expectToReach('router: a guessed descriptor was redirected to a new neighbor', () => {
     directory.learn([range(3, 'c', 'd', 4), range(4, 'd', 'f', 4)]);
-    expect(directory.at(key('g'))).toMatchObject({ rangeId: 4, generation: 0 });
+    expect(directory.find(key('g'))).toMatchObject({ rangeId: 4, generation: 0 });
   });
 });
 

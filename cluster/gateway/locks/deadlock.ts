@@ -21,18 +21,16 @@ import { must } from '../../../base/assert.ts';
 import type { NodeId } from '../../../base/ids.ts';
 import { txnNode } from '../../../base/ids.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
-import type { Env } from '../../../base/env/env.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
-import type { Transport } from '../../transport/transport.ts';
-import type { RangeRouter } from '../routing/range-router.ts';
-import { GatewayCasts } from './gateway-casts.ts';
-import type { LockCensus } from './lock-census.ts';
 import type { Waiter } from './lock-waiters.ts';
 import { LockWaiters } from './lock-waiters.ts';
 import type { Cycle } from './wait-graph.ts';
 import type { WaitReport, Confirmation, SentReport } from '../../protocol/bodies/locks.ts';
 import { findCycles, hasWaits } from './wait-graph.ts';
 import type { Grants } from './grants.ts';
+import { deadlockCasts } from '../../protocol/version-5.ts';
+import { MESSAGES } from '../../protocol/peer-messages.ts';
+import type { TxnServices } from '../txn-services.ts';
 
 /** The minimum interval between rounds. One round covers all waits. */
 const SWEEP_MS = 50;
@@ -47,18 +45,14 @@ const CONFIRM_MS = 400;
 const CONFIRM_MEMBER_MS = 20;
 
 /** What a gateway needs to coordinate locks with the other gateways. */
-export interface GatewayLockPorts {
-  readonly env: Env;
-  readonly self: NodeId;
-  readonly router: RangeRouter;
-  readonly transport: Transport;
-  readonly census: LockCensus;
-  readonly peers: () => readonly NodeId[];
-}
+export type GatewayLockPorts = Pick<
+  TxnServices,
+  'env' | 'self' | 'router' | 'transport' | 'census' | 'peers' | 'ids'
+>;
 
 export class DeadlockDetector {
   readonly #ports: GatewayLockPorts;
-  readonly #casts: GatewayCasts;
+  readonly #cast: ReturnType<typeof deadlockCasts>;
   readonly #waiters: LockWaiters;
   /** The newest report of each gateway that has waiters, including this gateway. */
   readonly #reports = new Map<NodeId, { readonly report: WaitReport; readonly atMs: number }>();
@@ -69,10 +63,10 @@ export class DeadlockDetector {
 
   constructor(ports: GatewayLockPorts) {
     this.#ports = ports;
-    this.#casts = new GatewayCasts(ports.self, ports.transport);
+    this.#cast = deadlockCasts(ports.transport);
     this.#waiters = new LockWaiters(ports.env.clock, ports.router, ports.census);
-    this.#casts.on('deadlock.waits', (body) => this.#onReport(body));
-    this.#casts.on('deadlock.confirm', (body) => void this.#confirm(body));
+    ports.transport.register(MESSAGES.deadlockWaits, (body) => this.#onReport(body));
+    ports.transport.register(MESSAGES.deadlockConfirm, (body) => void this.#confirm(body));
   }
 
   /**
@@ -116,7 +110,8 @@ export class DeadlockDetector {
     if (this.#waiters.isEmpty && !this.#reports.has(self)) return;
     const report: SentReport = { ...this.#waiters.report(), from: self };
     if (!hasWaits(report) && !this.#reports.has(self)) return;
-    for (const gateway of [...peers(), self]) this.#casts.send(gateway, 'deadlock.waits', report);
+    for (const gateway of peers()) this.#cast(gateway, MESSAGES.deadlockWaits, report);
+    this.#onReport(report);
   }
 
   #onReport(report: SentReport): void {
@@ -143,7 +138,7 @@ export class DeadlockDetector {
     const reservationCycle = isForReservation ? cycle : undefined;
     if (reservationCycle?.join() === waiter.reservationCycle?.join()) {
       if (waiter.confirmingUntilMs > nowMs) return;
-      // The cycle has outlasted its check. Gateways of older releases do not confirm waits for reservations.
+      // The cycle has outlasted its check. Gateways of version 5 do not confirm waits for reservations.
       if (isForReservation) {
         this.#waiters.leaveCycle(waiter);
         return;
@@ -169,7 +164,8 @@ export class DeadlockDetector {
       else if (!isForReservation) this.#abort(waiter, length);
     } else if ((await this.#waiters.blockersOf(waiter, isForReservation)).includes(next)) {
       const confirmation: Confirmation = { rest, length, wait, isForReservation };
-      this.#casts.send(txnNode(next), 'deadlock.confirm', confirmation);
+      if (txnNode(next) === this.#ports.self) void this.#confirm(confirmation);
+      else this.#cast(txnNode(next), MESSAGES.deadlockConfirm, confirmation);
     }
   }
 

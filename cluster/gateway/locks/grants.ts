@@ -391,7 +391,7 @@ export class Grants {
     const { txnId } = this;
     const { router, census } = this.#services;
     for (const rangeId of this.#ranges) {
-      if (isAwaited) this.noteUnlocking(router.endLocks(rangeId, { kind: 'release', txnId }));
+      if (isAwaited) this.noteUnlocking(router.endLocks(rangeId, txnId));
       else router.castRelease(rangeId, txnId);
     }
     this.#ranges = NO_RANGES;

@@ -11,37 +11,29 @@ import { Cancellation } from '../../../base/cancellation.ts';
 import { ChurnMap } from '../../../base/collections/churn-map.ts';
 import type { NodeId, RangeId, TxnId } from '../../../base/ids.ts';
 import type { LockGroup } from '../../../base/kv/kv-advisory-lock.ts';
-import type { RangeRouter } from '../routing/range-router.ts';
 import type { RangeSender } from '../routing/range-sender.ts';
-import type { Transport } from '../../transport/transport.ts';
 import type { Grants } from './grants.ts';
 import type { CensusBody } from '../../protocol/bodies/locks.ts';
 import { MESSAGES } from '../../protocol/peer-messages.ts';
+import type { TxnServices } from '../txn-services.ts';
 
 /** The maximum number of transactions in one census message. The rest are checked once these have ended. */
 const TXNS_MAX = 1000;
 
+type CensusPorts = Pick<TxnServices, 'self' | 'router' | 'transport'> & {
+  readonly sender: RangeSender;
+};
+
 export class LockCensus {
-  readonly #self: NodeId;
-  readonly #sender: RangeSender;
-  readonly #transport: Transport;
-  readonly #router: RangeRouter;
+  readonly #ports: CensusPorts;
   /**
    * This gateway's transactions that may hold locks. The value is the transaction's `Grants`, or the `Cancellation` of
    * a statement that runs entirely at the leader.
    */
   readonly #txns = new ChurnMap<TxnId, Grants | Cancellation>();
 
-  constructor(ports: {
-    self: NodeId;
-    sender: RangeSender;
-    router: RangeRouter;
-    transport: Transport;
-  }) {
-    this.#self = ports.self;
-    this.#sender = ports.sender;
-    this.#router = ports.router;
-    this.#transport = ports.transport;
+  constructor(ports: CensusPorts) {
+    this.#ports = ports;
     ports.transport.register(MESSAGES.lockCensus, (body, { from }) => this.#onCensus(from, body));
   }
 
@@ -89,18 +81,18 @@ export class LockCensus {
   /** Called on a leader: asks the gateway to release the locks of those transactions that have ended. */
   sendCensus(gateway: NodeId, range: RangeId, txnIds: readonly TxnId[]): void {
     const body: CensusBody = { rangeId: range, lockIds: txnIds.slice(0, TXNS_MAX) };
-    if (gateway === this.#self) this.#onCensus(this.#self, body);
-    else this.#transport.cast(gateway, MESSAGES.lockCensus, body);
+    if (gateway === this.#ports.self) this.#onCensus(gateway, body);
+    else this.#ports.transport.cast(gateway, MESSAGES.lockCensus, body);
   }
 
   /** Handles a census on the gateway. The sender leads the range and has locks of the listed transactions. */
   #onCensus(leader: NodeId, { rangeId, lockIds }: CensusBody): void {
-    this.#router.noteLeader(rangeId, leader);
+    this.#ports.router.noteLeader(rangeId, leader);
     for (const txnId of lockIds) {
       const owner = this.#txns.get(txnId);
-      if (owner !== undefined && !(owner instanceof Cancellation)) owner.noteHeldAt(rangeId);
-      if (owner !== undefined) continue;
-      this.#sender.cast(leader, { kind: 'release', rangeId, generation: 0, txnId });
+      if (owner === undefined)
+        this.#ports.sender.cast(leader, { kind: 'release', rangeId, generation: 0, txnId });
+      else if (!(owner instanceof Cancellation)) owner.noteHeldAt(rangeId);
     }
   }
 }

@@ -35,10 +35,6 @@ const TRY_OPTIONS = { timeoutMs: MESSAGES.parentLock.timeoutMs };
 /** With this many parents, a gateway forgets those that need no more than a new probe. */
 const PARENTS_MAX = 10_000;
 
-interface ParentLockPorts extends GatewayLockPorts {
-  readonly newTxnId: () => TxnId;
-}
-
 interface FastPath {
   isOpen: boolean;
   /** The number of notices received. A probe counts only if none arrived while it ran. */
@@ -49,12 +45,12 @@ interface FastPath {
 
 /** The fast paths of one gateway. */
 export class ParentLocks {
-  readonly ports: ParentLockPorts;
+  readonly ports: GatewayLockPorts;
   /** The open transactions that have locked a parent. */
   readonly holders = new ChurnMap<TxnId, TxnParentLocks>();
   readonly #paths = new Map<number, FastPath>();
 
-  constructor(ports: ParentLockPorts) {
+  constructor(ports: GatewayLockPorts) {
     this.ports = ports;
     ports.transport.register(MESSAGES.parentLock, (notice) => this.#onNotice(notice));
   }
@@ -76,10 +72,11 @@ export class ParentLocks {
   }
 
   async #sendProbe(tableId: number, path: FastPath): Promise<void> {
-    const { router, newTxnId } = this.ports;
-    const [txnId, notices] = [newTxnId(), path.notices];
+    const { router, ids } = this.ports;
+    const txnId = ids.next() as string as TxnId;
+    const { notices } = path;
     const { isGranted, range } = await tryShare(router, txnId, tableId);
-    await router.endLocks(range.rangeId, { kind: 'release', txnId });
+    await router.endLocks(range.rangeId, txnId);
     path.isOpen = isGranted && path.notices === notices;
   }
 
@@ -212,7 +209,7 @@ export class TxnParentLocks {
     lock.isMoved = true;
     const { range } = await tryShare(router, txnId, tableId);
     if (!this.#node.holders.has(txnId)) {
-      await router.endLocks(range.rangeId, { kind: 'release', txnId });
+      await router.endLocks(range.rangeId, txnId);
       return;
     }
     this.#txn.footprint.grants.noteUnrecordedLock(range.rangeId);

@@ -36,18 +36,19 @@ export class RangeDirectory {
   }
 
   /** Returns whether the cache has a descriptor with the same id, generation and span. Its replicas may differ. */
-  has({ rangeId: id, generation, start, end }: RangeDescriptor): boolean {
-    const known = this.at(start);
+  protected has({ rangeId: id, generation, start, end }: RangeDescriptor): boolean {
+    const known = this.find(start);
     const isSame = known.rangeId === id && known.generation === generation;
     return isSame && known.start === start && known.end === end;
   }
 
-  at(key: Key): RangeDescriptor {
+  /** Returns the cached descriptor of the range that contains the key. It may be stale. */
+  find(key: Key): RangeDescriptor {
     return must(this.#descriptors[this.#indexOf(key)]);
   }
 
   /** Returns the range that contains the keys just below `end`. */
-  before(end: Key): RangeDescriptor {
+  findBefore(end: Key): RangeDescriptor {
     const at = this.#indexOf(end);
     const found = must(this.#descriptors[at]);
     return found.start < end ? found : must(this.#descriptors[at - 1]);

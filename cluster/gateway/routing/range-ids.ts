@@ -5,21 +5,21 @@
  */
 import type { Key } from '../../../base/span.ts';
 import { AUTO_SPLIT_MARK, SYSTEM_SPAN, autoSplitMarkerKey } from '../../../base/kv/keyspace.ts';
-import type { KvClient, SessionTxn } from '../../../base/kv/kv-client.ts';
+import type { KvClient } from '../../../base/kv/kv-client.ts';
 import { runTransaction } from '../../../base/kv/run-transaction.ts';
 
 type Transactions = Pick<KvClient, 'begin'>;
 
 /** The key of the row that stores the next range id, as decimal text. */
 export const RANGE_ID_KEY = `${SYSTEM_SPAN.start}next-range` as Key;
-const TXN_BYTES = 1 << 20;
+const OPTIONS = { txnMaxBytes: 1 << 20, retry: 'never' } as const;
 const LOCK = { strength: 'update', wait: 'block', timeoutMs: 5000 } as const;
 
 export function newRangeId(
   kv: Transactions,
   { isAutomatic, signal }: { readonly isAutomatic: boolean; readonly signal: AbortSignal },
 ): Promise<number> {
-  return inTransaction(kv, signal, async (txn) => {
+  return runTransaction(kv, { ...OPTIONS, signal }, async (txn) => {
     const [row] = await txn.lock([RANGE_ID_KEY], undefined, LOCK);
     const next = row?.value === undefined ? 2 : Number(Buffer.from(row.value).toString());
     await txn.put(RANGE_ID_KEY, Buffer.from(String(next + 1)), undefined);
@@ -37,17 +37,9 @@ export function clearAutoSplitMarker(
   range: number,
   signal: AbortSignal,
 ): Promise<void> {
-  return inTransaction(kv, signal, async (txn) => {
+  return runTransaction(kv, { ...OPTIONS, signal }, async (txn) => {
     const key = autoSplitMarkerKey(range);
     const [row] = await txn.lock([key], undefined, LOCK);
     if (row?.value !== undefined) await txn.delete(key, undefined);
   });
-}
-
-function inTransaction<T>(
-  kv: Transactions,
-  signal: AbortSignal,
-  work: (txn: SessionTxn) => Promise<T>,
-): Promise<T> {
-  return runTransaction(kv, { txnMaxBytes: TXN_BYTES, signal, retry: 'never' }, work);
 }

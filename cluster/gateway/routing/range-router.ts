@@ -21,13 +21,7 @@ import { KvError } from '../../../base/kv/kv-errors.ts';
 import { routed } from '../../protocol/range-codec.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import { RangeDirectory } from './range-directory.ts';
-import type {
-  LockRequest,
-  RangeReply,
-  RangeRequest,
-  ReleaseRequest,
-  Unrouted,
-} from '../../protocol/requests.ts';
+import type { LockRequest, RangeReply, RangeRequest, Unrouted } from '../../protocol/requests.ts';
 import type { RangeSender } from './range-sender.ts';
 import type { Meter } from '../../../base/kv/meter.ts';
 import { waitsForLocks } from '../../protocol/request-traits.ts';
@@ -76,35 +70,21 @@ interface Located {
   readonly leader: NodeId | undefined;
 }
 
-export class RangeRouter {
+export class RangeRouter extends RangeDirectory {
   readonly #env: Env;
   readonly #sender: RangeSender;
   readonly #ports: RouterPorts;
-  readonly #directory: RangeDirectory;
+
   readonly #leaders = new Map<number, NodeId>();
   /** The start keys for which a cluster-wide lookup is in flight. */
   readonly #locating = new Set<Key>();
 
   /** `replicas` are the nodes to contact while no range is known yet. */
   constructor(env: Env, sender: RangeSender, replicas: readonly NodeId[], ports: RouterPorts) {
+    super(replicas);
     this.#env = env;
     this.#sender = sender;
     this.#ports = ports;
-    this.#directory = new RangeDirectory(replicas);
-  }
-
-  /** Returns the cached descriptor of the range that contains the key. It may be stale. */
-  find(key: Key): RangeDescriptor {
-    return this.#directory.at(key);
-  }
-
-  /** Returns the cached descriptor of the range that contains the keys just below `end`. */
-  findBefore(end: Key): RangeDescriptor {
-    return this.#directory.before(end);
-  }
-
-  byId(range: number): RangeDescriptor | undefined {
-    return this.#directory.byId(range);
   }
 
   /** Releases a transaction's locks in a range, without waiting for a reply. */
@@ -120,12 +100,13 @@ export class RangeRouter {
   }
 
   /** Releases a transaction's locks in a range. Resolves when the leader has replied, or is unknown or unreachable. */
-  endLocks(range: number, request: Unrouted<ReleaseRequest>): MaybePromise<void> {
+  endLocks(range: number, txnId: TxnId): MaybePromise<void> {
     const leader = this.#leaders.get(range);
     if (leader === undefined) {
-      this.castRelease(range, request.txnId);
+      this.castRelease(range, txnId);
       return undefined;
     }
+    const request = { kind: 'release', txnId } as const;
     const options = { timeoutMs: LEADER_ANSWERS_MS };
     return thenMaybe(
       this.#sender.send(leader, routed(request, { rangeId: range, generation: 0 }), options),
@@ -139,20 +120,15 @@ export class RangeRouter {
     );
   }
 
-  /** Returns the cached descriptors of the ranges that overlap the span, in key order. */
-  covering(span: Span): RangeDescriptor[] {
-    return this.#directory.covering(span);
-  }
-
   /**
    * Adds newer descriptors to the cache. Unknown spans next to them are filled in from this node's own replicas, where
    * possible.
    */
-  learn(descriptors: readonly RangeDescriptor[]): void {
-    this.#directory.learn(descriptors);
+  override learn(descriptors: readonly RangeDescriptor[]): void {
+    super.learn(descriptors);
     for (const descriptor of descriptors) {
-      for (const guess of this.#directory.guessesNextTo(descriptor)) {
-        this.#directory.learn(this.#sender.localDescriptors(guess));
+      for (const guess of this.guessesNextTo(descriptor)) {
+        super.learn(this.#sender.localDescriptors(guess));
       }
     }
   }
@@ -317,7 +293,7 @@ export class RangeRouter {
     if (leader !== undefined) return leader;
     // Use the replicas of the range that now contains the start key. They know whether the requested range has split or
     // merged.
-    const { replicas } = this.#directory.at(descriptor.start);
+    const { replicas } = this.find(descriptor.start);
     assert(replicas.length > 0, 'range descriptor lists no replicas');
     const own = Math.max(0, replicas.indexOf(this.#sender.self));
     return must(replicas[(own + tries) % replicas.length]);
@@ -329,7 +305,7 @@ export class RangeRouter {
     if (attempted.reply.kind === 'moved') {
       this.learn(attempted.reply.descriptors);
       // The reply had no newer descriptor, so that node has a stale replica or none. Try another node.
-      if (this.#directory.has(descriptor)) {
+      if (this.has(descriptor)) {
         this.noteFailure(descriptor, STALE_REPLICA);
         return STALE_REPLICA;
       }

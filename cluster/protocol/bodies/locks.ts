@@ -20,21 +20,16 @@ export interface Confirmation {
   readonly length: number;
   /** Identifies the victim's wait, so that a later wait of the same transaction is not aborted. */
   readonly wait: number;
-  /** True if waits for reservations count as edges. Older releases ignore it. */
+  /** True if waits for reservations count as edges. Version 5 ignores it. */
   readonly isForReservation?: boolean;
 }
 
-/** The messages that a third node can relay, by name. */
-export interface DeadlockBodies {
-  'deadlock.waits': SentReport;
-  'deadlock.confirm': Confirmation;
-}
-
-export interface Relayed<Name extends keyof DeadlockBodies = keyof DeadlockBodies> {
+/** A deadlock message that a third node forwards (version-5.ts). */
+export interface Relayed {
   /** A transaction id that names the receiving gateway. */
   readonly lockId: string;
-  readonly method: Name;
-  readonly body: DeadlockBodies[Name];
+  readonly method: string;
+  readonly body: unknown;
 }
 
 export interface CensusBody {

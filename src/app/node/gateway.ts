@@ -1,5 +1,5 @@
 /** Assembles the gateway, the part of a node that coordinates its clients' transactions. */
-import type { NodeId, TxnId } from '../../../base/ids.ts';
+import type { NodeId } from '../../../base/ids.ts';
 import type { Env } from '../../../base/env/env.ts';
 import type { NodeInfo } from '../../../base/kv/kv-client.ts';
 import type { SpaceAdmin } from '../../../base/kv/space-admin.ts';
@@ -13,7 +13,6 @@ import { ContentionGate } from '../../../cluster/gateway/contention-gate.ts';
 import { DeadlockDetector } from '../../../cluster/gateway/locks/deadlock.ts';
 import { AdvisoryLockMonitor } from '../../../cluster/gateway/locks/advisory-lock-monitor.ts';
 import { LockCensus } from '../../../cluster/gateway/locks/lock-census.ts';
-import { WakeUps } from '../../../cluster/gateway/locks/wake-ups.ts';
 import { PeerQuestions } from '../../../cluster/gateway/peer-questions.ts';
 import { LeaderScans } from '../../../cluster/gateway/reads/leader-scans.ts';
 import type { OpenSnapshots } from '../../../cluster/gateway/reads/open-snapshots.ts';
@@ -102,8 +101,7 @@ export function makeGateway(parts: GatewayParts): Gateway {
   const notices = new PrepareNotices({ self, scheduler: env.scheduler, transport, clock });
   const peers = (): readonly NodeId[] => membership.peers;
   const ids = new IdSource(self, hlc);
-  const newTxnId = (): TxnId => ids.next() as string as TxnId;
-  const lockPorts = { env, self, router, transport, census, peers };
+  const lockPorts = { env, self, router, transport, census, peers, ids };
   const services = {
     self,
     env,
@@ -132,7 +130,7 @@ export function makeGateway(parts: GatewayParts): Gateway {
     recovery,
     census,
     deadlocks: new DeadlockDetector(lockPorts),
-    parentLocks: new ParentLocks({ ...lockPorts, newTxnId }),
+    parentLocks: new ParentLocks(lockPorts),
     advisoryLocks: new AdvisoryLockMonitor({ env, self, clock, transport }),
     ids,
     writeRoom: {
@@ -150,7 +148,8 @@ export function makeGateway(parts: GatewayParts): Gateway {
     versions: parts.mvcc,
     closedTimes: parts.closedTimes,
     schemaInvalidations: new SchemaInvalidations(transport, peers, () => hlc.read()),
-    wakeUps: new WakeUps(transport, peers),
+    transport,
+    peers,
     leaderScans: new LeaderScans(env, transport),
     feeds: { env, self, transport, scratch: parts.scratch },
     version: parts.version,
