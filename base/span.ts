@@ -122,8 +122,13 @@ export function hasPrefix(key: Key, prefix: Key): boolean {
   return true;
 }
 
+/** Returns the smallest span that contains both spans. */
+export function spanHull(a: Span, b: Span): Span {
+  return { start: a.start < b.start ? a.start : b.start, end: a.end > b.end ? a.end : b.end };
+}
+
 /** Returns the smallest span that contains all the keys, of which there must be at least one. */
-export function coveringSpan(keys: readonly Key[]): Span {
+export function coveringSpan(keys: Iterable<Key>): Span {
   let least = KEY_MAX;
   let most = KEY_MIN;
   for (const key of keys) {

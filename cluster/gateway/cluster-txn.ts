@@ -33,7 +33,7 @@ import type {
   ReadSelector,
 } from '../../base/kv/kv-client.ts';
 import { CandidateReads } from '../../base/kv/candidate-reads.ts';
-import { TABLES_SPAN } from '../../base/kv/keyspace.ts';
+import { TABLES_SPAN, MESSAGES_SPAN } from '../../base/kv/keyspace.ts';
 import type { ReadConflict } from '../../base/kv/kv-errors.ts';
 import { BlockedCommit, KvError, isStaleSnapshot } from '../../base/kv/kv-errors.ts';
 import { Backdating, isTableScan } from './commit/backdating.ts';
@@ -46,7 +46,6 @@ import { revalidate, revalidateReads } from './reads/revalidation.ts';
 import { TxnSnapshot } from './reads/txn-snapshot.ts';
 import type { Txn } from './txn.ts';
 import { SpilledKeys } from './writes/spilled-keys.ts';
-import { checkDiskSpace, isRowKey } from './writes/txn-disk-use.ts';
 import { unchangedRows } from './writes/unchanged-rows.ts';
 import { meterOf } from '../../base/kv/meter.ts';
 import { meterRound } from './routing/metering.ts';
@@ -277,13 +276,21 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, Txn {
     }
   }
 
+  /**
+   * Only rows, index entries and logical decoding messages are checked against the free disk space at the replicas.
+   * Catalog writes are always allowed, so that DROP and TRUNCATE work on a nearly full disk.
+   */
   #checkSize(key: Key, write: 'put' | 'delete'): void {
-    const { footprint } = this;
-    if (footprint.firstPut === undefined && write === 'put' && isRowKey(key))
-      footprint.firstPut = { key, seq: footprint.writes.seq };
-    checkDiskSpace(this.services, key, this.footprint.writes.sizeBytes, write);
-    if (this.footprint.writes.sizeBytes > this.options.txnMaxBytes) {
-      const max = this.options.txnMaxBytes;
+    const { disks, router } = this.services;
+    const { sizeBytes, seq } = this.footprint.writes;
+    // Only tables follow the messages in the key space.
+    if (key >= MESSAGES_SPAN.start) {
+      if (write === 'put') this.footprint.firstPut ??= { key, seq };
+      if (!disks.fitsEverywhere(sizeBytes))
+        disks.check(router.find(key).replicas, sizeBytes, write);
+    }
+    const max = this.options.txnMaxBytes;
+    if (sizeBytes > max) {
       throw new KvError(
         'too_large',
         `the writes of the transaction exceed txn_max_bytes, which is ${max} bytes`,

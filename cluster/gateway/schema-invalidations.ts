@@ -14,6 +14,7 @@ import type { Timestamp } from '../../base/timestamp.ts';
 import type { SchemaListener, TableFence } from '../../base/kv/kv-client.ts';
 import type { Transport } from '../transport/transport.ts';
 import { MESSAGES } from '../protocol/peer-messages.ts';
+import { LruCache } from '../../base/lru-cache.ts';
 
 /** Number of recently changed objects that are remembered for `changedSince`. */
 const RECENT_MAX = 1000;
@@ -31,7 +32,7 @@ export class SchemaInvalidations {
   readonly #listeners: SchemaListener[] = [];
   readonly #now: () => Timestamp;
   /** When this node last learned of a change to each object, by id, oldest first. */
-  readonly #recent = new Map<number, Timestamp>();
+  readonly #recent = new LruCache<number, { id: number; learnedAt: Timestamp }>(RECENT_MAX);
 
   constructor(transport: Transport, peers: () => readonly NodeId[], now: () => Timestamp) {
     this.#now = now;
@@ -54,20 +55,13 @@ export class SchemaInvalidations {
 
   changedSince(ts: Timestamp): number[] {
     const ids: number[] = [];
-    for (const [id, learnedAt] of this.#recent) if (learnedAt >= ts) ids.push(id);
+    for (const { id, learnedAt } of this.#recent.values()) if (learnedAt >= ts) ids.push(id);
     return ids;
   }
 
   #remember(tables: readonly TableFence[]): void {
-    const now = this.#now();
-    for (const { tableId } of tables) {
-      this.#recent.delete(tableId);
-      this.#recent.set(tableId, now);
-    }
-    for (const id of this.#recent.keys()) {
-      if (this.#recent.size <= RECENT_MAX) break;
-      this.#recent.delete(id);
-    }
+    const learnedAt = this.#now();
+    for (const { tableId: id } of tables) this.#recent.set(id, { id, learnedAt });
   }
 
   async #notifyListeners(table: Parameters<SchemaListener>[0]): Promise<void> {

@@ -5,6 +5,8 @@
  */
 import type { NewFence, TableFence, FencedKey } from '../../base/kv/kv-client.ts';
 import type { Key } from '../../base/span.ts';
+import { groupBy } from '../../base/collections/group-by.ts';
+import { must } from '../../base/assert.ts';
 
 interface Numbered extends TableFence {
   readonly seq: number;
@@ -111,12 +113,9 @@ export class TxnFences {
 export function byTable<Item extends FencedKey>(
   items: readonly Item[],
 ): Iterable<{ keys: Key[]; first: Item }> {
-  const groups = new Map<string, { keys: Key[]; first: Item }>();
-  for (const item of items) {
-    const name = `${item.table.tableId} ${item.table.version}`;
-    const group = groups.get(name);
-    if (group === undefined) groups.set(name, { keys: [item.key], first: item });
-    else group.keys.push(item.key);
-  }
-  return groups.values();
+  const groups = groupBy(items, ({ table }) => `${table.tableId} ${table.version}`);
+  return Array.from(groups.values(), (group) => ({
+    keys: group.map(({ key }) => key),
+    first: must(group[0]),
+  }));
 }

@@ -94,20 +94,20 @@ export class DeadlockDetector {
     this.#isSweeping = false;
     const waiters = this.#waiters;
     // A slow leader does not delay the report of the other leaders' answers.
-    if (this.#hasNewReplies || waiters.isEmpty) this.#report();
+    if (this.#hasNewReplies || waiters.count === 0) this.#report();
     if (waiters.hasDue(this.#alertSweepMs())) {
       waiters.refresh(() => {
         this.#hasNewReplies = true;
         if (!waiters.hasPendingRequests) this.#report();
       });
     }
-    if (!waiters.isEmpty) this.#sweepLater();
+    if (waiters.count > 0) this.#sweepLater();
   }
 
   #report(): void {
     const { self, peers } = this.#ports;
     this.#hasNewReplies = false;
-    if (this.#waiters.isEmpty && !this.#reports.has(self)) return;
+    if (this.#waiters.count === 0 && !this.#reports.has(self)) return;
     const report: SentReport = { ...this.#waiters.report(), from: self };
     if (!hasWaits(report) && !this.#reports.has(self)) return;
     for (const gateway of peers()) this.#cast(gateway, MESSAGES.deadlockWaits, report);

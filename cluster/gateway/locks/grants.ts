@@ -24,11 +24,12 @@ import { reached } from '../../../base/sim-hooks/probe.ts';
 import type { Key, Span } from '../../../base/span.ts';
 import {
   intersectSpans,
-  keyAfter,
   spanContains,
   spanCovers,
   spanHasAll,
   spansOverlap,
+  spanHull,
+  coveringSpan,
 } from '../../../base/span.ts';
 import type { LockGroup } from '../../../base/kv/kv-advisory-lock.ts';
 import type { LockStrength } from '../../../base/kv/lock-strength.ts';
@@ -432,12 +433,7 @@ type RequestedLocks = Pick<LockRequest, 'keys' | 'strength' | 'fenceLocks' | 'in
 
 /** The smallest span that contains `span` and the keys. There must be at least one key. */
 function widened(span: Span | undefined, keys: readonly Key[]): Span {
-  let { start, end } = span ?? { start: must(keys[0]), end: must(keys[0]) };
-  for (const key of keys) {
-    if (key < start) start = key;
-    if (key >= end) end = keyAfter(key);
-  }
-  return { start, end };
+  return span === undefined ? coveringSpan(keys) : spanHull(span, coveringSpan(keys));
 }
 
 /** Returns the strongest schema fence lock that the requests asked for, by table id. */

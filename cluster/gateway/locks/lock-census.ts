@@ -16,6 +16,7 @@ import type { Grants } from './grants.ts';
 import type { CensusBody } from '../../protocol/bodies/locks.ts';
 import { MESSAGES } from '../../protocol/peer-messages.ts';
 import type { TxnServices } from '../txn-services.ts';
+import { groupBy } from '../../../base/collections/group-by.ts';
 
 /** The maximum number of transactions in one census message. The rest are checked once these have ended. */
 const TXNS_MAX = 1000;
@@ -63,15 +64,10 @@ export class LockCensus {
 
   /** Implements `KvClient.txnIds`: returns the registered transaction ids, grouped by lock group or cancellation. */
   idsByOwner(): ReadonlyMap<unknown, readonly string[]> {
-    const found = new Map<unknown, string[]>();
-    for (const [txnId, entered] of this.#txns) {
-      const owner = entered instanceof Cancellation ? entered : entered.group;
-      if (owner === undefined) continue;
-      const known = found.get(owner);
-      if (known === undefined) found.set(owner, [txnId]);
-      else known.push(txnId);
-    }
-    return found;
+    return groupBy(this.#txns.keys(), (txnId) => {
+      const entered = this.#txns.get(txnId);
+      return entered instanceof Cancellation ? entered : entered?.group;
+    });
   }
 
   leave(txnId: TxnId): void {

@@ -7,7 +7,7 @@
  */
 import { must } from '../../../base/assert.ts';
 import { ChurnMap } from '../../../base/collections/churn-map.ts';
-import type { TxnId } from '../../../base/ids.ts';
+import type { TxnId, RangeId } from '../../../base/ids.ts';
 import type { Clock } from '../../../base/env/env.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { BlockersReply, BlockersRequest, LockWaits } from '../../protocol/requests.ts';
@@ -15,6 +15,7 @@ import type { SendResult, RangeRouter } from '../routing/range-router.ts';
 import type { LockCensus } from './lock-census.ts';
 import type { WaitReport } from '../../protocol/bodies/locks.ts';
 import type { Grants } from './grants.ts';
+import { groupBy } from '../../../base/collections/group-by.ts';
 
 /** The delay before a wait is first checked with the leader. Most waits end sooner, and cause no message. */
 const FIRST_CHECK_MS = 100;
@@ -57,17 +58,13 @@ export class LockWaiters {
   readonly #census: LockCensus;
   readonly #waiters = new ChurnMap<TxnId, Waiter>();
   /** The ids of the ranges whose leaders have not yet replied to a request for blockers. */
-  readonly #pendingRanges = new Set<number>();
+  readonly #pendingRanges = new Set<RangeId>();
   #lastNumber = 0;
 
   constructor(clock: Clock, router: RangeRouter, census: LockCensus) {
     this.#clock = clock;
     this.#router = router;
     this.#census = census;
-  }
-
-  get isEmpty(): boolean {
-    return this.#waiters.size === 0;
   }
 
   get count(): number {
@@ -126,14 +123,8 @@ export class LockWaiters {
    * or failed.
    */
   refresh(onAnswer: () => void): void {
-    const byRange = new Map<number, Waiter[]>();
-    for (const waiter of this.#waiters.values()) {
-      const { rangeId } = waiter.descriptor;
-      if (this.#pendingRanges.has(rangeId)) continue;
-      const others = byRange.get(rangeId);
-      if (others === undefined) byRange.set(rangeId, [waiter]);
-      else others.push(waiter);
-    }
+    const byRange = groupBy(this.#waiters.values(), ({ descriptor }) => descriptor.rangeId);
+    for (const rangeId of this.#pendingRanges) byRange.delete(rangeId);
     for (const [rangeId, waiters] of byRange) {
       this.#pendingRanges.add(rangeId);
       void this.#refreshRange(waiters).then(() => {

@@ -31,6 +31,7 @@ import type { ReadSelector } from '../../../base/kv/kv-client.ts';
 import { ReadConflict } from '../../../base/kv/kv-errors.ts';
 import type { FilteredRead, PredicateRead, ReadFilter } from '../../../base/kv/read-filter.ts';
 import { filteredWithin } from '../../../base/kv/read-filter.ts';
+import { groupBy } from '../../../base/collections/group-by.ts';
 
 /**
  * The number of spans above which neighbors are merged. It is large enough that inserting a few thousand rows does not
@@ -195,7 +196,7 @@ export class ReadSet {
       else if (!this.#existenceChecks.has(key)) {
         this.#existenceChecks.add(key);
         const { start, end } = existenceCheckOf(key);
-        this.#push(start, end);
+        this.#add({ start, end, statement: this.#statement, filter: undefined });
       }
     }
     return rows;
@@ -322,12 +323,12 @@ export class ReadSet {
   }
 
   has(key: Key): boolean {
-    return this.#all().some((span) => spanContains(span, key));
+    return this.spans().some((span) => spanContains(span, key));
   }
 
   /** Returns the error for a conflict at `key`, which names the first statement that read it. */
   conflictAt(key: Key | undefined): ReadConflict {
-    const spans = this.#all();
+    const spans = this.spans();
     if (key === undefined) {
       const tableIds = new Set(spans.flatMap(({ start }) => tableIdOf(start) ?? []));
       return new ReadConflict(undefined, undefined, undefined, [...tableIds]);
@@ -340,11 +341,7 @@ export class ReadSet {
     return new ReadConflict(key, read?.statement, read);
   }
 
-  spans(): readonly FilteredRead[] {
-    return this.#all();
-  }
-
-  #all(): readonly (FilteredRead & Pick<Read, 'statement'>)[] {
+  spans(): readonly (FilteredRead & Pick<Read, 'statement'>)[] {
     this.#addBuffered();
     const spans = this.#hasRepeats ? [...new Set(this.#spans)] : this.#spans;
     if (this.#skipping === undefined) return spans;
@@ -355,7 +352,7 @@ export class ReadSet {
   }
 
   selected(selects: ReadSelector): FilteredRead[] {
-    return this.#all().filter((read) => {
+    return this.spans().filter((read) => {
       const tableId = tableIdOf(read.start);
       // A merged span can cover the reads of several statements.
       const statement = this.#mergedAt === 0 ? read.statement : undefined;
@@ -365,15 +362,11 @@ export class ReadSet {
 
   within(span: Span): FilteredRead[] {
     const found: FilteredRead[] = [];
-    for (const each of this.#all()) {
+    for (const each of this.spans()) {
       const part = filteredWithin(each, span);
       if (part !== undefined) found.push(part);
     }
     return found;
-  }
-
-  #push(start: Key, end: Key): void {
-    this.#add({ start, end, statement: this.#statement, filter: undefined });
   }
 
   #add(read: Read): void {
@@ -418,15 +411,8 @@ function isRange(read: Span): boolean {
  * index scan has fetched become one span. Its predicate read resolves conflicts with the rows in between.
  */
 function keptWithFilters(reads: readonly Read[]): Read[] {
-  const byFilter = new Map<ReadFilter, Read[]>();
-  for (const read of new Set(reads)) {
-    if (read.filter === undefined) continue;
-    const group = byFilter.get(read.filter) ?? [];
-    byFilter.set(read.filter, group);
-    group.push(read);
-  }
   const kept: Read[] = [];
-  for (const [filter, group] of byFilter) {
+  for (const [filter, group] of groupBy(new Set(reads), (read) => read.filter)) {
     const { statement } = must(group[0]);
     const fewer =
       filter.predicateRead !== undefined && group.length > FEW_SPANS

@@ -2,11 +2,9 @@
 import type { ReadSelector } from '../../../base/kv/kv-client.ts';
 import type { Key, Span } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
-import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import { PARALLEL_RANGES_MAX, byRange, placeSpan } from '../routing/by-range.ts';
 import type { SendOptions } from '../routing/range-router.ts';
-import type { RangeReply } from '../../protocol/requests.ts';
 import type { TxnServices } from '../txn-services.ts';
 import type { Txn } from '../txn.ts';
 
@@ -33,8 +31,9 @@ export async function revalidate(
     const request = { kind: 'revalidate', spans: here, fromTs: from, toTs: to, looksBack } as const;
     const reply = await router.send(range, request, txn.sendOptions());
     txn.check(reply);
+    if (reply.kind === 'tooOld') change = { key: undefined };
     if (reply.kind === 'revalidated' && !reply.isUnchanged) change = { key: reply.changedKey };
-    return reply.kind === 'revalidated';
+    return reply.kind === 'revalidated' || reply.kind === 'tooOld';
   };
   await byRange(router, spans, placeSpan, visit, PARALLEL_RANGES_MAX);
   return change;
@@ -84,16 +83,6 @@ export async function areSpansUnchanged(
   to: Timestamp,
   options: SendOptions,
 ): Promise<boolean> {
-  const check = (reply: RangeReply): void => {
-    if (reply.kind === 'tooOld') throw new KvError('too_old', 'the snapshot is too old');
-  };
-  try {
-    return (
-      (await revalidate({ services, check, sendOptions: () => options }, spans, from, to)) ===
-      undefined
-    );
-  } catch (error) {
-    if (error instanceof KvError && error.code === 'too_old') return false;
-    throw error;
-  }
+  const sender = { services, check: () => undefined, sendOptions: () => options };
+  return (await revalidate(sender, spans, from, to)) === undefined;
 }

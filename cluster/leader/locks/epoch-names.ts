@@ -8,7 +8,7 @@
  * of a merge once had a name, and one has lost it in a leader failure, the merged range drops the name.
  */
 import type { Span } from '../../../base/span.ts';
-import { spansOverlap } from '../../../base/span.ts';
+import { spansOverlap, spanHull } from '../../../base/span.ts';
 import type { EpochName } from '../../replica/transferred-locks.ts';
 
 /** How many epoch numbers each range has. They wrap around, but not within the lifetime of a transaction. */
@@ -60,6 +60,5 @@ function reaches({ reach }: EpochName, span: Span): boolean {
 function widened(name: EpochName, span: Span | undefined): EpochName {
   if (span === undefined) return name;
   const { term, epoch, reach = span } = name;
-  const start = reach.start < span.start ? reach.start : span.start;
-  return { term, epoch, reach: { start, end: reach.end > span.end ? reach.end : span.end } };
+  return { term, epoch, reach: spanHull(reach, span) };
 }

@@ -45,6 +45,7 @@ import { compatible, isPlaceOf } from './row-lock.ts';
 import { SpanLocks } from './span-locks.ts';
 import { exportAll, exportRightHalf } from './lock-export.ts';
 import type { LockContents, MovedFence } from './lock-export.ts';
+import { groupBy } from '../../../base/collections/group-by.ts';
 
 /**
  * From this many locks on, `release` tries to clear the whole table at once, because releasing them one by one would
@@ -124,16 +125,9 @@ export class LockTable {
    * grouped by gateway.
    */
   txnsUpTo(epoch: number): Map<NodeId, TxnId[]> {
-    const found = new Map<NodeId, TxnId[]>();
     const all = new Set(this.#heldPlaces.keys());
     for (const [txnId, { number }] of this.#txns) if (number <= epoch) all.add(txnId);
-    for (const txnId of all) {
-      const gateway = txnNode(txnId);
-      const txns = found.get(gateway);
-      if (txns === undefined) found.set(gateway, [txnId]);
-      else txns.push(txnId);
-    }
-    return found;
+    return groupBy(all, txnNode);
   }
 
   /** Whether a transaction holds or awaits the schema fence of any table. */
@@ -495,14 +489,7 @@ export class LockTable {
 
   /** Returns the locks that these transactions wait for, each with its waiters and holders. */
   waitsOf(txnIds: readonly TxnId[]): LockWaits[] {
-    const byLock = new Map<Lock, TxnId[]>();
-    for (const txnId of txnIds) {
-      const lock = this.#waitingAt.get(txnId);
-      if (lock === undefined) continue;
-      const others = byLock.get(lock);
-      if (others === undefined) byLock.set(lock, [txnId]);
-      else others.push(txnId);
-    }
+    const byLock = groupBy(txnIds, (txnId) => this.#waitingAt.get(txnId));
     return Array.from(byLock, ([lock, waiters]) => ({
       waiters,
       holders: [...lock.holders.keys()],

@@ -9,7 +9,14 @@
  */
 import type { TxnId } from '../../../base/ids.ts';
 import type { Key, Span } from '../../../base/span.ts';
-import { hasPrefix, keyAfter, spanContains, spanCovers, spansOverlap } from '../../../base/span.ts';
+import {
+  hasPrefix,
+  keyAfter,
+  spanContains,
+  spanCovers,
+  spansOverlap,
+  spanHull,
+} from '../../../base/span.ts';
 import { indexPrefixOf } from '../../../base/kv/keyspace.ts';
 import type { LockStrength } from '../../../base/kv/lock-strength.ts';
 import { excludes } from '../../../base/kv/lock-strength.ts';
@@ -74,10 +81,7 @@ export class SpanLocks {
           span.txnId !== txnId && excludes(span.strength, strength) && spansOverlap(span, wanted),
       );
     for (const span of own) {
-      const wider = {
-        start: start < span.start ? start : span.start,
-        end: end > span.end ? end : span.end,
-      };
+      const wider = spanHull(keys, span);
       if (span.strength !== strength || !isClear(wider)) continue;
       span.start = wider.start;
       span.end = wider.end;

@@ -1,7 +1,7 @@
 /** Defines what a transaction can claim in the reservation table, and when two claims conflict (TXN-22). */
 import type { TxnId } from '../../../base/ids.ts';
 import type { Key, Span } from '../../../base/span.ts';
-import { KEY_MAX, KEY_MIN, keyAfter, spanContains, spansOverlap } from '../../../base/span.ts';
+import { spanContains, spansOverlap, coveringSpan } from '../../../base/span.ts';
 import type { FilterBudget } from '../../../base/kv/read-filter.ts';
 import type { ReservationMode } from '../../../base/kv/read-advisor.ts';
 
@@ -43,13 +43,7 @@ export interface Claim extends ClaimedKeys {
 }
 
 export function claimedKeys(keys: ReadonlyMap<Key, Uint8Array | undefined>): ClaimedKeys {
-  let low = KEY_MAX;
-  let high = KEY_MIN;
-  for (const key of keys.keys()) {
-    if (key < low) low = key;
-    if (key > high) high = key;
-  }
-  return { span: { start: low, end: keyAfter(high) }, keys, filter: undefined };
+  return { span: coveringSpan(keys.keys()), keys, filter: undefined };
 }
 
 /**
