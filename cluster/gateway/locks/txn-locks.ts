@@ -46,10 +46,15 @@ import type { TxnEnd } from '../contention-gate.ts';
  */
 const SENT_READS_MAX = 16;
 
-/** The result of a first lock request. `rows` is set if they are valid at the snapshot `ts`. */
-interface Opened {
-  readonly ts: Timestamp | undefined;
-  readonly rows?: LockedRow[];
+/** One call of `lock`. */
+interface LockCall {
+  readonly keys: readonly Key[];
+  /** The keys whose rows are returned: `keys`, followed by `options.alsoRead`. */
+  readonly wanted: readonly Key[];
+  readonly table: TableFence | undefined;
+  readonly options: LockOptions;
+  /** The result, if the request that was sent before the snapshot is valid at it. */
+  rows: LockedRow[] | undefined;
 }
 
 export class TxnLocks {
@@ -78,29 +83,28 @@ export class TxnLocks {
     table: TableFence | undefined,
     options: LockOptions,
   ): MaybePromise<LockedRow[]> {
-    if (table === undefined) return this.#confirmAndLock(keys, table, options);
+    const wanted = options.alsoRead === undefined ? keys : [...keys, ...options.alsoRead];
+    const call: LockCall = { keys, wanted, table, options, rows: undefined };
+    if (table === undefined) return this.#confirmAndLock(call);
     const isImplicit = options.isImplicit === true;
     const sharing = this.optimistic.noteRequest(table.tableId, isImplicit);
     if (isPromise(sharing)) return sharing.then(() => this.lock(keys, table, options));
-    if (!isImplicit || options.inSpans === true || !this.#isOptimistic(keys, table, options))
-      return this.#confirmAndLock(keys, table, options);
     this.#txn.footprint.reads.addTable(table.tableId);
-    const wanted = options.alsoRead === undefined ? keys : [...keys, ...options.alsoRead];
+    if (!isImplicit || options.inSpans === true || !this.#isOptimistic(call, table))
+      return this.#confirmAndLock(call);
     const values =
       this.#txn.snapshot.ts === undefined
-        ? this.#lockWhileOpening(keys, wanted, table, options)
-        : this.#lockOptimistically(keys, wanted, table, options);
+        ? this.#lockWhileOpening(call, table)
+        : this.#lockOptimistically(call, table);
     return thenMaybe(values, (found) =>
-      found === undefined
-        ? this.#confirmAndLock(keys, table, options)
-        : wanted.map((key, i) => this.#lockedRow(key, found[i])),
+      found === undefined ? this.#confirmAndLock(call) : this.#rowsOf(wanted, found),
     );
   }
 
   /* ---------- optimistic locks (TXN-34) ---------- */
 
   /** Returns whether optimistic locks are allowed for the keys, and would save a round trip. */
-  #isOptimistic(keys: readonly Key[], table: TableFence, options: LockOptions): boolean {
+  #isOptimistic({ keys, wanted, options }: LockCall, table: TableFence): boolean {
     const { router, self } = this.#services;
     const { snapshot, footprint, followerReads } = this.#txn;
     const [first] = keys;
@@ -108,10 +112,13 @@ export class TxnLocks {
     if (this.optimistic.hasAll(keys, options.strength)) return true;
     const range = router.find(first);
     const leader = router.leaderOf(range.rangeId);
-    const isOneRange = spanHasAll(range, keys) && spanHasAll(range, options.alsoRead ?? []);
+    const isOneRange = spanHasAll(range, wanted);
     const mustConfirm = this.optimistic.mustPrecede(keys, options.isClaim === true);
     if (leader === undefined || (leader === self && isOneRange && !mustConfirm)) return false;
-    if (snapshot.ts === undefined && this.#isPlainGatherEnough(leader, keys, table, options))
+    if (
+      snapshot.ts === undefined &&
+      this.#isPlainGatherEnough(leader, table.tableId, wanted.length)
+    )
       return false;
     if (!this.optimistic.mayAdd(keys, table.tableId, options)) return false;
     if (snapshot.ts === undefined || mustConfirm || !isOneRange) return true;
@@ -123,15 +130,10 @@ export class TxnLocks {
   }
 
   /** Returns whether the first lock request can double as the gather, and will probably be the only read. */
-  #isPlainGatherEnough(
-    leader: NodeId,
-    keys: readonly Key[],
-    { tableId }: TableFence,
-    { alsoRead }: LockOptions,
-  ): boolean {
+  #isPlainGatherEnough(leader: NodeId, tableId: number, keyCount: number): boolean {
     const { clock, openingRounds } = this.#services;
     if (this.#txn.hasSeveralRanges || !clock.isMajorityWith(leader)) return false;
-    this.#first = { tableId, keyCount: keys.length + (alsoRead?.length ?? 0) };
+    this.#first = { tableId, keyCount };
     return !openingRounds.forecasts.expectsReadsAfterLock(tableId);
   }
 
@@ -145,10 +147,8 @@ export class TxnLocks {
 
   /** Returns the values of `wanted` at the snapshot, or undefined if the keys need an ordinary request. */
   #lockOptimistically(
-    keys: readonly Key[],
-    wanted: readonly Key[],
+    { keys, wanted, options }: LockCall,
     table: TableFence,
-    options: LockOptions,
   ): MaybePromise<Values | undefined> {
     const reading = options.ignoresValues === true ? [] : this.#txn.peek(wanted, table);
     return thenMaybe(reading, (values: Values) => {
@@ -165,10 +165,8 @@ export class TxnLocks {
    * as the gather, that round trip lets the local replicas serve the later statements.
    */
   async #lockWhileOpening(
-    keys: readonly Key[],
-    wanted: readonly Key[],
+    { keys, wanted, options }: LockCall,
     table: TableFence,
-    options: LockOptions,
   ): Promise<Values | undefined> {
     const [replies, values] = await allEnded([
       this.optimistic.tryAll(keys, table, options),
@@ -194,61 +192,36 @@ export class TxnLocks {
 
   /* ---------- ordinary locks ---------- */
 
-  #confirmAndLock(
-    keys: readonly Key[],
-    table: TableFence | undefined,
-    options: LockOptions,
-  ): MaybePromise<LockedRow[]> {
+  #confirmAndLock(call: LockCall): MaybePromise<LockedRow[]> {
+    const { keys, table, options } = call;
     if (keys.length > 0 && table !== undefined && options.alsoRead === undefined) {
-      const known = this.#txn.footprint.rows.find(
-        keys,
-        table,
-        this.#txn.snapshot.ts,
-        options.strength,
-      );
-      if (known !== undefined) {
-        this.#txn.footprint.reads.addTable(table.tableId);
-        return keys.map((key, i) => this.#lockedRow(key, known[i]));
-      }
+      const { footprint, snapshot } = this.#txn;
+      const known = footprint.rows.find(keys, table, snapshot.ts, options.strength);
+      if (known !== undefined) return this.#rowsOf(keys, known);
     }
     const confirming = this.confirmBefore(keys, options.isClaim);
-    if (confirming !== undefined)
-      return confirming.then(() => this.#lockFirst(keys, table, options));
-    return this.#lockFirst(keys, table, options);
+    return confirming?.then(() => this.#lockFirst(call)) ?? this.#lockFirst(call);
   }
 
   /** Locks the keys, and takes the snapshot if there is none yet. */
-  #lockFirst(
-    keys: readonly Key[],
-    table: TableFence | undefined,
-    options: LockOptions,
-  ): MaybePromise<LockedRow[]> {
-    const { snapshot, footprint, followerReads } = this.#txn;
-    if (table !== undefined) footprint.reads.addTable(table.tableId);
-    if (snapshot.ts !== undefined) return this.#lock(keys, table, options);
-    let rows: LockedRow[] | undefined;
+  #lockFirst(call: LockCall): MaybePromise<LockedRow[]> {
+    const { snapshot, followerReads } = this.#txn;
+    if (snapshot.ts !== undefined) return this.#lock(call);
     const open: Opener = () =>
-      thenMaybe(this.#openByLock(keys, table, options), (opened) => {
-        rows = opened?.rows;
-        return opened?.ts ?? followerReads.openByRound();
-      });
+      thenMaybe(this.#openByLock(call), (ts) => ts ?? followerReads.openByRound());
     // If the reply is not valid at the snapshot, the request is repeated. Any locks already granted are kept.
-    return thenMaybe(snapshot.read(open), () => rows ?? this.#lock(keys, table, options));
+    return thenMaybe(snapshot.read(open), () => call.rows ?? this.#lock(call));
   }
 
   /**
    * Requests the locks in the round trip that takes the snapshot. The request can double as the gather (TXN-1), or an
    * opening round goes beside it (TXN-31). Returns undefined if the snapshot must be taken first.
    */
-  #openByLock(
-    keys: readonly Key[],
-    table: TableFence | undefined,
-    options: LockOptions,
-  ): MaybePromise<Opened | undefined> {
+  #openByLock(call: LockCall): MaybePromise<Timestamp | undefined> {
+    const { keys, wanted, table, options } = call;
     const { router, clock, self } = this.#services;
     const { footprint, followerReads } = this.#txn;
     const { alsoRead, prefetch, strength } = options;
-    const wanted = alsoRead === undefined ? keys : [...keys, ...alsoRead];
     if (wanted.length === 0 || footprint.reads.count > 0) return undefined;
     const range = router.find(must(wanted[0]));
     const leader = router.leaderOf(range.rangeId);
@@ -270,10 +243,13 @@ export class TxnLocks {
       extra.length === 0 ? options : { ...options, alsoRead: extra.map(({ key }) => key) };
     const request = (): MaybePromise<LockedReply | undefined> =>
       this.request(range, { keys, fences, options: asked, opening });
-    const finish = (reply: LockedReply | undefined, gathered?: Timestamp): Opened => {
+    const finish = (
+      reply: LockedReply | undefined,
+      gathered?: Timestamp,
+    ): Timestamp | undefined => {
       const ts = reply && firstSnapshotOf(reply, gathered);
       if (reply === undefined || ts === undefined)
-        return { ts: reply?.hasWaited === false ? gathered : undefined };
+        return reply?.hasWaited === false ? gathered : undefined;
       reached('lock: the reply served as the gather');
       this.keepGrant(reply.grant, range);
       const values = reply.rows.map(({ value }) => value);
@@ -281,58 +257,43 @@ export class TxnLocks {
         footprint.rows.add([each.key], [values[keys.length + i]], each.table, ts),
       );
       this.keepRows(keys, values, table, strength, ts);
-      return { ts, rows: wanted.map((key, i) => this.#lockedRow(key, values[i])) };
+      call.rows = this.#rowsOf(wanted, values);
+      return ts;
     };
     if (round === undefined) return thenMaybe(request(), finish);
     return allEnded([(async () => request())(), round]).then((both) => finish(...both));
   }
 
-  #lock(
-    keys: readonly Key[],
-    table: TableFence | undefined,
-    options: LockOptions,
-  ): MaybePromise<LockedRow[]> {
-    this.#hasExplicitLock ||= options.isImplicit !== true;
-    if (keys.length > 0) {
-      const isPlain = table !== undefined && options.alsoRead === undefined;
-      const descriptor = this.#services.router.find(keys[0] ?? ('' as Key));
-      if (spanHasAll(descriptor, keys) && spanHasAll(descriptor, options.alsoRead ?? [])) {
-        const ahead = isPlain ? this.#lockAhead(descriptor, keys, table, options) : undefined;
-        const locked = ahead ?? this.#lockInRange(descriptor, keys, table, options);
-        return thenMaybe(locked, (rows) => rows ?? this.#lockSlow(keys, table, options));
-      }
-    }
-    return this.#lockSlow(keys, table, options);
+  #lock(call: LockCall): MaybePromise<LockedRow[]> {
+    this.#hasExplicitLock ||= call.options.isImplicit !== true;
+    const [first] = call.keys;
+    const range = first === undefined ? undefined : this.#services.router.find(first);
+    if (range === undefined || !spanHasAll(range, call.wanted)) return this.#lockSlow(call);
+    const locked = this.#lockAhead(range, call) ?? this.#lockInRange(range, call);
+    return thenMaybe(locked, (rows) => rows ?? this.#lockSlow(call));
   }
 
   /** Locks the keys together with those of the next statements. Returns undefined if that would save no request. */
-  #lockAhead(
-    range: RangeDescriptor,
-    keys: readonly Key[],
-    table: TableFence,
-    options: LockOptions,
-  ): Promise<LockedRow[]> | undefined {
-    const upcoming = this.#txn.footprint.deferred.isEmpty
-      ? this.#txn.statement?.upcomingLocks
-      : undefined;
+  #lockAhead(range: RangeDescriptor, call: LockCall): Promise<LockedRow[]> | undefined {
+    const { keys, table, options } = call;
+    if (table === undefined || options.alsoRead !== undefined) return undefined;
+    const { deferred, grants } = this.#txn.footprint;
+    const upcoming = deferred.isEmpty ? this.#txn.statement?.upcomingLocks : undefined;
     if (upcoming === undefined || !this.#mayLockAhead || options.inSpans === true) return undefined;
     const { router, self } = this.#services;
     if (options.wait !== 'block' || router.leaderOf(range.rangeId) === self) return undefined;
     // The lock is being upgraded, or the snapshot has moved since it was taken ahead.
-    if (keys.some((key) => this.#txn.footprint.grants.locks.has(key))) return undefined;
+    if (keys.some((key) => grants.locks.has(key))) return undefined;
     const { strength } = options;
-    const tables = keysWithUpcoming(
-      { keys, table, strength },
-      upcoming(),
-      range,
-      this.#txn.footprint.grants.locks,
-    );
-    if (tables === undefined || this.#txn.footprint.grants.needsSpans([...tables.keys()]))
-      return undefined;
+    const tables = keysWithUpcoming({ keys, table, strength }, upcoming(), range, grants.locks);
+    if (tables === undefined || grants.needsSpans([...tables.keys()])) return undefined;
     return this.#tryLockAll(range, tables, options).then((values) =>
       values === undefined
-        ? this.#lock(keys, table, options)
-        : keys.map((key) => this.#lockedRow(key, values.get(key))),
+        ? this.#lock(call)
+        : this.#rowsOf(
+            keys,
+            keys.map((key) => values.get(key)),
+          ),
     );
   }
 
@@ -362,14 +323,15 @@ export class TxnLocks {
     return values;
   }
 
-  async #lockSlow(
-    keys: readonly Key[],
-    table: TableFence | undefined,
-    { alsoRead = [], ...options }: LockOptions,
-  ): Promise<LockedRow[]> {
+  async #lockSlow({
+    keys,
+    table,
+    options: { alsoRead = [], ...options },
+  }: LockCall): Promise<LockedRow[]> {
     const found = new Map<Key, LockedRow>();
     await byRange(this.#services.router, new Set(keys), placeKey, async (range, here) => {
-      const locked = await this.#lockInRange(range, here, table, options);
+      const part = { keys: here, wanted: here, table, options, rows: undefined };
+      const locked = await this.#lockInRange(range, part);
       for (const row of locked ?? []) found.set(row.key, row);
       return locked !== undefined;
     });
@@ -382,9 +344,7 @@ export class TxnLocks {
   /** Locks keys that lie in one range. Returns undefined if the range has split or merged. */
   #lockInRange(
     descriptor: RangeDescriptor,
-    keys: readonly Key[],
-    table: TableFence | undefined,
-    options: LockOptions,
+    { keys, wanted, table, options }: LockCall,
   ): MaybePromise<LockedRow[] | undefined> {
     const skipsValues =
       options.ignoresValues === true &&
@@ -398,7 +358,6 @@ export class TxnLocks {
     });
     return thenMaybe(reply, (answer): MaybePromise<LockedRow[] | undefined> => {
       if (answer === undefined) return undefined;
-      const wanted = options.alsoRead === undefined ? keys : [...keys, ...options.alsoRead];
       return thenMaybe(this.onLocked(descriptor, answer), () => {
         if (skipsValues) {
           if (!isBroken('TXN-6')) this.#addLockedReads(keys, options);
@@ -406,7 +365,7 @@ export class TxnLocks {
         }
         const values = answer.rows.map(({ value }) => value);
         this.keepRows(keys, values, table, options.strength);
-        return wanted.map((key, i) => this.#lockedRow(key, values[i]));
+        return this.#rowsOf(wanted, values);
       });
     });
   }
@@ -429,12 +388,14 @@ export class TxnLocks {
     if (table !== undefined) this.#txn.footprint.rows.add(keys, values, table, ts, ts, strength);
   }
 
-  #lockedRow(key: Key, value: Uint8Array | undefined): LockedRow {
-    if (!isBroken('TXN-6')) this.#txn.footprint.reads.addPoint(key);
-    const own = this.#txn.footprint.writes.isEmpty
-      ? undefined
-      : this.#txn.footprint.writes.get(key);
-    return { key, value: own === undefined ? value : (own ?? undefined) };
+  /** Adds the keys to the read set, and overlays their values with the transaction's own writes. */
+  #rowsOf(keys: readonly Key[], values: Values): LockedRow[] {
+    const { reads, writes } = this.#txn.footprint;
+    return keys.map((key, i) => {
+      if (!isBroken('TXN-6')) reads.addPoint(key);
+      const own = writes.isEmpty ? undefined : writes.get(key);
+      return { key, value: own === undefined ? values[i] : (own ?? undefined) };
+    });
   }
 
   /**
