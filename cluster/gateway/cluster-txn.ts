@@ -54,7 +54,6 @@ import { TxnLocks } from './locks/txn-locks.ts';
 import type { DeferrableProgram } from '../../base/kv/row-programs.ts';
 import { TxnParentLocks } from './locks/parent-locks.ts';
 import { ConstraintLocks } from './locks/constraint-locks.ts';
-import { FollowerReads } from './reads/follower-reads.ts';
 
 /** Locking scans that follow this many reads do not prepare for backdating, which looks at every read. */
 const BACKDATED_READS_MAX = 2000;
@@ -62,9 +61,7 @@ const BACKDATED_READS_MAX = 2000;
 const CATCHING_LOCKS_MAX = 10_000;
 
 export class ClusterTxn extends ReadingTxn implements SessionTxn, Txn {
-  protected readonly whole: Txn = this;
   readonly snapshot: TxnSnapshot = new TxnSnapshot(this);
-  readonly followerReads: FollowerReads = new FollowerReads(this);
   readonly footprint: Footprint = new Footprint(this);
   readonly presumptions = this.footprint.presumed;
   readonly beganMs = this.services.env.clock.monotonicMs();

@@ -37,25 +37,25 @@ import type { SendOptions } from './routing/range-router.ts';
 import { getKeys } from './reads/range-gets.ts';
 import type { Reader } from './reservations/txn-reservations.ts';
 import { TxnReservations } from './reservations/txn-reservations.ts';
-import type { FollowerReads } from './reads/follower-reads.ts';
+import { FollowerReads } from './reads/follower-reads.ts';
 import { DistributedScan, hasSeveralLeaders } from './reads/distributed-scan.ts';
 import { TxnCursor } from './reads/txn-cursor.ts';
 import type { TxnServices } from './txn-services.ts';
 import type { TxnSnapshot } from './reads/txn-snapshot.ts';
 import { REQUEST_TIMEOUT_MS } from './txn-services.ts';
-import type { Txn, Values } from './txn.ts';
+import type { Values } from './txn.ts';
 import type { WriteBuffer } from './writes/write-buffer.ts';
 
 export abstract class ReadingTxn {
   readonly txnId: TxnId;
   readonly services: TxnServices;
   readonly options: BeginOptions;
-  abstract readonly followerReads: FollowerReads;
+  readonly followerReads: FollowerReads;
   abstract readonly footprint: Footprint;
   abstract readonly snapshot: TxnSnapshot;
-  /** This object, with the members that `ClusterTxn` adds. */
-  protected abstract readonly whole: Txn;
+  /** The cancellation of the current call. */
   cancellation: Cancellation;
+  /** The running statement of a transaction block. */
   statement: TxnStatement | undefined;
   protected advisor: ReadAdvisor | undefined;
   /** Created on the first read of a statement that has an advisor. */
@@ -65,6 +65,7 @@ export abstract class ReadingTxn {
   constructor(services: TxnServices, options: BeginOptions) {
     this.services = services;
     this.options = options;
+    this.followerReads = new FollowerReads(this);
     this.cancellation = cancellationOf(options.signal);
     this.txnId = services.ids.next() as string as TxnId;
     services.env.counters.txnsBegun++;
@@ -123,6 +124,7 @@ export abstract class ReadingTxn {
     return this.footprint.writes.overlay(keys, (missing) => this.#fetch(missing, table, filter));
   }
 
+  /** Reads keys like `getMany`, but ignores the transaction's own writes. */
   getStored(keys: readonly Key[], table: TableFence): MaybePromise<Values> {
     return this.#fetch(keys, table, undefined);
   }
@@ -182,12 +184,13 @@ export abstract class ReadingTxn {
     });
   }
 
+  /** Reads keys at the snapshot, with the transaction's own writes, and adds nothing to the read set. */
   peek(keys: readonly Key[], table: TableFence): MaybePromise<Values> {
     return this.footprint.writes.overlay(keys, (missing) => this.#valuesOf(missing, table));
   }
 
   prefetch(keys: () => readonly FencedKey[]): MaybePromise<void> {
-    return this.snapshot.ts === undefined ? undefined : prefetch(this.whole, keys);
+    return this.snapshot.ts === undefined ? undefined : prefetch(this, keys);
   }
 
   wrote(key: Key): boolean {
@@ -242,7 +245,7 @@ export abstract class ReadingTxn {
     writes: () => WriteBuffer,
   ): KvCursor {
     const reader = this.#beginRead(table, options.filter);
-    return new TxnCursor(this.whole, span, table, options, reader, writes);
+    return new TxnCursor(this, span, table, options, reader, writes);
   }
 
   #fetch(
@@ -290,7 +293,7 @@ export abstract class ReadingTxn {
     if (advisor === undefined) return undefined;
     // A pinned snapshot cannot move after a wait, so waiting would not help.
     if (this.snapshot.isPinned) return undefined;
-    this.reservations ??= new TxnReservations(this.whole);
+    this.reservations ??= new TxnReservations(this);
     return { advisor, table, tableId: table.tableId, filter };
   }
 
@@ -312,7 +315,7 @@ export abstract class ReadingTxn {
       snapshot.read(() => followerReads.openByRound(first));
     const opening =
       snapshot.ts === undefined && !spanHasAll(first, keys)
-        ? prefetchWhile(this.whole, () => keys.map((key) => ({ key, table })), open)
+        ? prefetchWhile(this, () => keys.map((key) => ({ key, table })), open)
         : undefined;
     return thenMaybe(opening, () => {
       const known = keys.map((key) => footprint.rows.find([key], table, snapshot.ts));
@@ -334,7 +337,7 @@ export abstract class ReadingTxn {
     const open: Opener = () => this.#openFor(keys, fences, isVersioned);
     return thenMaybe(this.snapshot.read(open), (readTs) => {
       const ts = isBroken('TXN-2') ? this.services.hlc.read() : readTs;
-      const values = getKeys(this.whole, keys, { ts, fences, isVersioned });
+      const values = getKeys(this, keys, { ts, fences, isVersioned });
       // Only statements in a block have an advisor.
       if (table === undefined || isVersioned || this.advisor === undefined) return values;
       return thenMaybe(values, (found) => {
@@ -386,6 +389,7 @@ export abstract class ReadingTxn {
     if (this.isEnded) throw new KvError('cancelled', 'the transaction has ended');
   }
 
+  /** Like `checkActive`, but also throws if the reply reports a changed schema, or a snapshot that is too old. */
   check(reply: RangeReply): void {
     this.checkActive();
     if (reply.kind === 'schemaMismatch')

@@ -28,8 +28,8 @@ import { meterOf } from '../../../base/kv/meter.ts';
 import { meterRequest } from '../routing/metering.ts';
 import { TxnRounds } from './txn-rounds.ts';
 import type { KeyLease } from '../../../base/kv/key-lease.ts';
-import type { Txn } from '../txn.ts';
 import { REQUEST_TIMEOUT_MS } from '../txn-services.ts';
+import type { ReadingTxn } from '../reading-txn.ts';
 
 /** Access to this node's replicas, both leaders and followers. */
 export interface LocalReplicas {
@@ -61,7 +61,7 @@ const FIRST_BYTES = 16 << 10;
 
 export class FollowerReads {
   readonly #services: TxnServices;
-  readonly #txn: Txn;
+  readonly #txn: ReadingTxn;
   /** For each range, the log position at which its leader closed the snapshot. Created on first use. */
   #closedPositions: Map<RangeId, ClosedPosition> | undefined;
   /** The ranges whose remote leader has already received a scan from this transaction. */
@@ -77,7 +77,7 @@ export class FollowerReads {
   #rounds: TxnRounds | undefined;
   mayJoinFurtherRounds = true;
 
-  constructor(txn: Txn) {
+  constructor(txn: ReadingTxn) {
     this.#services = txn.services;
     this.#txn = txn;
   }

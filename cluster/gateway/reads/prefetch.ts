@@ -12,12 +12,15 @@ import { TS_MAX } from '../../../base/timestamp.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import { groupByRange, placeByKey } from '../routing/by-range.ts';
 import { byTable } from '../txn-fences.ts';
-import type { Txn } from '../txn.ts';
 import { KEPT_KEYS_MAX } from './known-rows.ts';
 import { getKeys } from './range-gets.ts';
+import type { ReadingTxn } from '../reading-txn.ts';
 
 /** Fetches the keys that no local replica can serve. Without a snapshot, it sends early reads (TXN-31). */
-export function prefetch(txn: Txn, wanted: () => readonly FencedKey[]): Promise<void> | undefined {
+export function prefetch(
+  txn: ReadingTxn,
+  wanted: () => readonly FencedKey[],
+): Promise<void> | undefined {
   const { services, footprint, followerReads } = txn;
   const { router, openingRounds, self } = services;
   const { ts } = txn.snapshot;
@@ -63,7 +66,7 @@ export function prefetch(txn: Txn, wanted: () => readonly FencedKey[]): Promise<
 
 /** Prefetches in the round trip of `work`, which takes the snapshot or some locks. */
 export function prefetchWhile<T>(
-  txn: Txn,
+  txn: ReadingTxn,
   wanted: () => readonly FencedKey[],
   work: () => MaybePromise<T>,
 ): MaybePromise<T> {

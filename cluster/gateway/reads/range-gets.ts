@@ -9,12 +9,17 @@ import { spanHasAll } from '../../../base/span.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { GetRequest } from '../../protocol/requests.ts';
 import { PARALLEL_RANGES_MAX, byRange, placeKey } from '../routing/by-range.ts';
-import type { Txn, Values } from '../txn.ts';
+import type { Values } from '../txn.ts';
+import type { ReadingTxn } from '../reading-txn.ts';
 
 type RangeGets = Pick<GetRequest, 'ts' | 'fences' | 'isVersioned'>;
 
 /** Returns the values in the order of `keys`, with undefined for a key that has no row. */
-export function getKeys(txn: Txn, keys: readonly Key[], gets: RangeGets): MaybePromise<Values> {
+export function getKeys(
+  txn: ReadingTxn,
+  keys: readonly Key[],
+  gets: RangeGets,
+): MaybePromise<Values> {
   const first = keys[0];
   if (first === undefined) return [];
   const range = txn.services.router.find(first);
@@ -24,7 +29,7 @@ export function getKeys(txn: Txn, keys: readonly Key[], gets: RangeGets): MaybeP
 
 /** Returns undefined if the range has split or merged. */
 function getInRange(
-  txn: Txn,
+  txn: ReadingTxn,
   range: RangeDescriptor,
   keys: readonly Key[],
   gets: RangeGets,
@@ -46,7 +51,11 @@ function getInRange(
   });
 }
 
-async function getAcrossRanges(txn: Txn, keys: readonly Key[], gets: RangeGets): Promise<Values> {
+async function getAcrossRanges(
+  txn: ReadingTxn,
+  keys: readonly Key[],
+  gets: RangeGets,
+): Promise<Values> {
   const found = new Map<Key, Uint8Array | undefined>();
   const visit = async (range: RangeDescriptor, here: readonly Key[]): Promise<boolean> => {
     const values = await getInRange(txn, range, here, gets);

@@ -19,11 +19,11 @@ import type { RangeReply, ScanRequest, Unrouted, Write } from '../../protocol/re
 import { coveredPart } from '../../protocol/reservations.ts';
 import type { NextRead, Reader } from '../reservations/txn-reservations.ts';
 import { atKey, unlessMoved } from '../routing/by-range.ts';
-import type { Txn } from '../txn.ts';
 import { ReadAhead } from './read-ahead.ts';
 import type { WriteBuffer } from '../writes/write-buffer.ts';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import type { ReadFilter } from '../../../base/kv/read-filter.ts';
+import type { ReadingTxn } from '../reading-txn.ts';
 
 const BATCH_ROWS = 1000;
 const BATCH_BYTES = 512 * 1024;
@@ -33,7 +33,7 @@ const BATCH_GROWTH = 4;
 type Batch = readonly KvRow[] | { readonly parts: readonly PackedPart[] };
 
 export class TxnCursor implements KvCursor {
-  readonly #txn: Txn;
+  readonly #txn: ReadingTxn;
   readonly #table: TableFence | undefined;
   readonly #filter: ReadFilter | undefined;
   readonly #reader: Reader | undefined;
@@ -50,7 +50,7 @@ export class TxnCursor implements KvCursor {
   readonly #ahead = new ReadAhead();
 
   constructor(
-    txn: Txn,
+    txn: ReadingTxn,
     span: Span,
     table: TableFence | undefined,
     options: ScanOptions,

@@ -12,8 +12,8 @@ import type { ClosedRange } from '../../protocol/bodies/opening-rounds.ts';
 import type { LeaderForecast } from './leader-forecast.ts';
 import type { OpeningRound } from './opening-round.ts';
 import type { OpeningRounds } from './gateway-rounds.ts';
-import type { Txn } from '../txn.ts';
 import { meterOf } from '../../../base/kv/meter.ts';
+import type { ReadingTxn } from '../reading-txn.ts';
 
 /** The most further rounds for one snapshot. Other ranges are then read at their leaders. */
 const FURTHER_ROUNDS_MAX = 8;
@@ -21,14 +21,14 @@ const FURTHER_ROUNDS_MAX = 8;
 export class TxnRounds {
   readonly forecast: LeaderForecast;
   readonly #all: OpeningRounds;
-  readonly #txn: Txn;
+  readonly #txn: ReadingTxn;
   /** The rounds that were joined for the snapshot `#ts`, newest first. */
   #rounds: OpeningRound[] = [];
   #ts = TS_ZERO;
   /** The ranges for which a further round was joined. */
   #missed: RangeId[] = [];
 
-  constructor(txn: Txn, firstRange: RangeId | undefined) {
+  constructor(txn: ReadingTxn, firstRange: RangeId | undefined) {
     this.#txn = txn;
     this.#all = txn.services.openingRounds;
     this.forecast = this.#all.forecastFor(firstRange);

@@ -36,10 +36,11 @@ import { coveredPart } from '../../protocol/reservations.ts';
 import type { SnapshotRead } from '../../replica/closed-read.ts';
 import { byRange, placeKey } from '../routing/by-range.ts';
 import type { TxnServices } from '../txn-services.ts';
-import type { Txn, Values } from '../txn.ts';
+import type { Values } from '../txn.ts';
 import type { TrackedRead } from './read-tracker.ts';
 import { ReadTracker } from './read-tracker.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
+import type { ReadingTxn } from '../reading-txn.ts';
 
 /** The limits on a transaction's reservations, on the keys of each, and on the bytes of a key. */
 const RESERVATIONS_MAX = 192;
@@ -83,7 +84,7 @@ interface Held {
 export class TxnReservations {
   readonly tracker: ReadTracker;
   readonly #services: TxnServices;
-  readonly #txn: Txn;
+  readonly #txn: ReadingTxn;
   #held: Held[] = [];
   /** The ranges that may have reservations of the transaction, each with the time when its leader last heard of it. */
   readonly #ranges = new Map<number, number>();
@@ -93,7 +94,7 @@ export class TxnReservations {
   #advisor: ReadAdvisor | undefined;
   #reportTimer: Timer | undefined;
 
-  constructor(txn: Txn) {
+  constructor(txn: ReadingTxn) {
     const { services } = txn;
     this.#services = services;
     this.#txn = txn;
