@@ -39,7 +39,6 @@ import type { SendResult } from './routing/range-router.ts';
 import type { RangeReply, ScanRequest, Unrouted } from '../protocol/requests.ts';
 import { ClusterAdvisoryLock } from './locks/advisory-lock.ts';
 import { AdvisoryLockRecords } from './locks/advisory-lock-records.ts';
-import type { AdvisoryLockMonitor } from './locks/advisory-lock-monitor.ts';
 import { areSpansUnchanged } from './reads/revalidation.ts';
 import type { FeedStatus } from '../../base/kv/feed-status.ts';
 import type { FeedOptions, KvFeed } from '../../base/kv/kv-feed.ts';
@@ -60,6 +59,7 @@ import type {
   RowTxn,
 } from '../../base/kv/row-programs.ts';
 import type { KeyLease } from '../../base/kv/key-lease.ts';
+import { MESSAGES } from '../protocol/peer-messages.ts';
 
 /** A latest scan must fit in one batch of this size. A larger scan is repeated as a snapshot read. */
 const LATEST_ROWS = 1000;
@@ -81,16 +81,16 @@ export class ClusterKvClient implements KvClient {
   readonly shortcuts: TxnServices['shortcuts'];
   readonly protections: ProtectionRows = new ProtectionRows(this);
   readonly #services: TxnServices;
-  readonly #records: AdvisoryLockRecords;
-  readonly #advisoryLockMonitor: AdvisoryLockMonitor;
+  readonly #records = new AdvisoryLockRecords(this);
   readonly #whole: () => WholeCluster;
   /** The open feeds that have a purpose. */
   readonly #feeds = new Map<FeedReader, string>();
+  readonly #wakeListeners: (() => void)[] = [];
   #runner: ProgramRunner | undefined;
   #filterDecoder: FilterDecoder | undefined;
   readonly #uniqueInts: UniqueInts;
 
-  constructor(services: TxnServices, holdWatch: AdvisoryLockMonitor, whole: () => WholeCluster) {
+  constructor(services: TxnServices, whole: () => WholeCluster) {
     this.#whole = whole;
     this.nodeId = services.self;
     this.contention = services.contention;
@@ -98,8 +98,9 @@ export class ClusterKvClient implements KvClient {
     this.peers = services.questions;
     this.#services = services;
     this.#uniqueInts = new UniqueInts(services.self, services.hlc, services.env.scheduler);
-    this.#records = new AdvisoryLockRecords(services);
-    this.#advisoryLockMonitor = holdWatch;
+    services.transport.register(MESSAGES.wake, () => {
+      for (const listener of this.#wakeListeners) listener();
+    });
   }
 
   clusterVersion(): number {
@@ -293,16 +294,11 @@ export class ClusterKvClient implements KvClient {
   /* ---------- advisory locks ---------- */
 
   advisoryLock(name: string, options: AdvisoryLockOptions): KvAdvisoryLock {
-    const parts = {
-      services: this.#services,
-      records: this.#records,
-      watch: this.#advisoryLockMonitor,
-    };
-    return new ClusterAdvisoryLock(parts, name, options);
+    return new ClusterAdvisoryLock(this.#services, this.#records, name, options);
   }
 
   checkAdvisoryLocks(): void {
-    this.#advisoryLockMonitor.check();
+    this.#services.advisoryLocks.check();
   }
 
   listAdvisoryLocks(): Promise<readonly HeldAdvisoryLock[]> {
@@ -318,11 +314,12 @@ export class ClusterKvClient implements KvClient {
   }
 
   wakeNodes(): void {
-    this.#services.wakeUps.send();
+    const { transport, peers } = this.#services;
+    for (const peer of peers()) transport.cast(peer, MESSAGES.wake, null);
   }
 
   onWake(listener: () => void): void {
-    this.#services.wakeUps.listen(listener);
+    this.#wakeListeners.push(listener);
   }
 
   /* ---------- time and unique ids ---------- */

@@ -33,7 +33,7 @@ import type {
   ReadSelector,
 } from '../../base/kv/kv-client.ts';
 import { CandidateReads } from '../../base/kv/candidate-reads.ts';
-import { TABLES_SPAN } from '../../base/kv/keyspace.ts';
+import { TABLES_SPAN, MESSAGES_SPAN } from '../../base/kv/keyspace.ts';
 import type { ReadConflict } from '../../base/kv/kv-errors.ts';
 import { BlockedCommit, KvError, isStaleSnapshot } from '../../base/kv/kv-errors.ts';
 import { Backdating, isTableScan } from './commit/backdating.ts';
@@ -46,7 +46,6 @@ import { revalidate, revalidateReads } from './reads/revalidation.ts';
 import { TxnSnapshot } from './reads/txn-snapshot.ts';
 import type { Txn } from './txn.ts';
 import { SpilledKeys } from './writes/spilled-keys.ts';
-import { checkDiskSpace, isRowKey } from './writes/txn-disk-use.ts';
 import { unchangedRows } from './writes/unchanged-rows.ts';
 import { meterOf } from '../../base/kv/meter.ts';
 import { meterRound } from './routing/metering.ts';
@@ -62,7 +61,6 @@ const BACKDATED_READS_MAX = 2000;
 const CATCHING_LOCKS_MAX = 10_000;
 
 export class ClusterTxn extends ReadingTxn implements SessionTxn, Txn {
-  protected readonly whole: Txn = this;
   readonly snapshot: TxnSnapshot = new TxnSnapshot(this);
   readonly footprint: Footprint = new Footprint(this);
   readonly presumptions = this.footprint.presumed;
@@ -140,8 +138,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, Txn {
 
   confirmLocks(): MaybePromise<void> {
     // An advisory lock waits under its own id. The census links that wait to this transaction's reservations.
-    if (this.reservations !== undefined && !this.isEnded)
-      this.services.census.enter(this.txnId, this.footprint.grants);
+    if (this.reservations !== undefined && !this.isEnded) this.footprint.grants.enterCensus();
     return this.#createdLocks?.confirmBefore([]);
   }
 
@@ -276,13 +273,21 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, Txn {
     }
   }
 
+  /**
+   * Only rows, index entries and logical decoding messages are checked against the free disk space at the replicas.
+   * Catalog writes are always allowed, so that DROP and TRUNCATE work on a nearly full disk.
+   */
   #checkSize(key: Key, write: 'put' | 'delete'): void {
-    const { footprint } = this;
-    if (footprint.firstPut === undefined && write === 'put' && isRowKey(key))
-      footprint.firstPut = { key, seq: footprint.writes.seq };
-    checkDiskSpace(this.services, key, this.footprint.writes.sizeBytes, write);
-    if (this.footprint.writes.sizeBytes > this.options.txnMaxBytes) {
-      const max = this.options.txnMaxBytes;
+    const { disks, router } = this.services;
+    const { sizeBytes, seq } = this.footprint.writes;
+    // Only tables follow the messages in the key space.
+    if (key >= MESSAGES_SPAN.start) {
+      if (write === 'put') this.footprint.firstPut ??= { key, seq };
+      if (!disks.fitsEverywhere(sizeBytes))
+        disks.check(router.find(key).replicas, sizeBytes, write);
+    }
+    const max = this.options.txnMaxBytes;
+    if (sizeBytes > max) {
       throw new KvError(
         'too_large',
         `the writes of the transaction exceed txn_max_bytes, which is ${max} bytes`,
@@ -293,11 +298,6 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, Txn {
   async lockTable(tableId: number, options: LockOptions): Promise<void> {
     await this.flush('any');
     await this.#locks.lockTable(tableId, options);
-  }
-
-  async waitForTable(tableId: number, options: LockOptions): Promise<void> {
-    await this.flush('any');
-    await this.#locks.lockFences(tableId, options, true);
   }
 
   shareParents(tableIds: readonly number[], options: LockOptions): MaybePromise<void> {
@@ -311,7 +311,12 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, Txn {
 
   #parents(): TxnParentLocks {
     this.checkActive();
-    return (this.footprint.parents ??= new TxnParentLocks(this.services.parentLocks, this));
+    return (this.footprint.parents ??= new TxnParentLocks(this));
+  }
+
+  async waitForTable(tableId: number, options: LockOptions): Promise<void> {
+    await this.flush('any');
+    await this.#locks.lockFences(tableId, options, true);
   }
 
   async bumpFence(fence: NewFence, options: LockOptions): Promise<void> {
@@ -504,12 +509,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, Txn {
       this.#end();
       return readTs;
     }
-    const checked = this.footprint.grants.check(
-      this.services.router,
-      this.txnId,
-      this.sendOptions(),
-    );
-    const held = checked.then(() => {
+    const held = this.footprint.grants.check(this.sendOptions()).then(() => {
       counters.txnsReadOnly++;
       return readTs;
     });
@@ -534,8 +534,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, Txn {
   #end(isAwaited = false): void {
     if (this.isEnded) return;
     this.isEnded = true;
-    const { router, census, env } = this.services;
-    env.counters.txnsEnded++;
+    this.services.env.counters.txnsEnded++;
     this.reservations?.end(this.hasWrites, this.#outcome === 'aborted');
     this.#backdating?.end();
     this.footprint.parents?.end();
@@ -543,10 +542,6 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, Txn {
     this.footprint.writes.close();
     if (this.#keySets !== undefined) for (const keys of this.#keySets) keys.close();
     this.snapshot.close(this.#outcome);
-    if (
-      this.footprint.grants.release(router, this.txnId, isAwaited) ||
-      this.reservations !== undefined
-    )
-      census.leave(this.txnId);
+    this.footprint.grants.release(isAwaited);
   }
 }

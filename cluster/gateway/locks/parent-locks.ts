@@ -27,17 +27,13 @@ import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import { atKey } from '../routing/by-range.ts';
 import type { RangeRouter } from '../routing/range-router.ts';
 import type { GatewayLockPorts } from './deadlock.ts';
-import type { Grants } from './grants.ts';
+import type { Txn } from '../txn.ts';
 
 /** An announcement prevents probes for this long, unless it is confirmed. By then its request is in the queue. */
 const ANNOUNCED_MS = 2000;
 const TRY_OPTIONS = { timeoutMs: MESSAGES.parentLock.timeoutMs };
 /** With this many parents, a gateway forgets those that need no more than a new probe. */
 const PARENTS_MAX = 10_000;
-
-interface ParentLockPorts extends GatewayLockPorts {
-  readonly newTxnId: () => TxnId;
-}
 
 interface FastPath {
   isOpen: boolean;
@@ -49,12 +45,12 @@ interface FastPath {
 
 /** The fast paths of one gateway. */
 export class ParentLocks {
-  readonly ports: ParentLockPorts;
+  readonly ports: GatewayLockPorts;
   /** The open transactions that have locked a parent. */
   readonly holders = new ChurnMap<TxnId, TxnParentLocks>();
   readonly #paths = new Map<number, FastPath>();
 
-  constructor(ports: ParentLockPorts) {
+  constructor(ports: GatewayLockPorts) {
     this.ports = ports;
     ports.transport.register(MESSAGES.parentLock, (notice) => this.#onNotice(notice));
   }
@@ -76,10 +72,11 @@ export class ParentLocks {
   }
 
   async #sendProbe(tableId: number, path: FastPath): Promise<void> {
-    const { router, newTxnId } = this.ports;
-    const [txnId, notices] = [newTxnId(), path.notices];
+    const { router, ids } = this.ports;
+    const txnId = ids.next() as string as TxnId;
+    const { notices } = path;
     const { isGranted, range } = await tryShare(router, txnId, tableId);
-    await router.endLocks(range.rangeId, { kind: 'release', txnId });
+    await router.endLocks(range.rangeId, txnId);
     path.isOpen = isGranted && path.notices === notices;
   }
 
@@ -128,29 +125,20 @@ interface ParentLock {
   readonly lockCount?: number;
 }
 
-interface ParentLockingTxn {
-  readonly txnId: TxnId;
-  readonly footprint: { readonly grants: Grants };
-  checkActive(): void;
-  lockTable(tableId: number, options: LockOptions): Promise<void>;
-  /** Like `lockTable`, but changes neither the snapshot nor the read set. */
-  waitForTable(tableId: number, options: LockOptions): Promise<void>;
-}
-
 /** The locks of one transaction on parents. */
 export class TxnParentLocks {
   readonly txnId: TxnId;
   /** Set while the transaction commits. Its leaders then release its locks before it learns of the commit. */
   isCommitting = false;
   readonly #node: ParentLocks;
-  readonly #txn: ParentLockingTxn;
+  readonly #txn: Txn;
   #locks: ParentLock[] = [];
 
-  constructor(node: ParentLocks, txn: ParentLockingTxn) {
+  constructor(txn: Txn) {
     this.txnId = txn.txnId;
-    this.#node = node;
+    this.#node = txn.services.parentLocks;
     this.#txn = txn;
-    node.holders.set(txn.txnId, this);
+    this.#node.holders.set(txn.txnId, this);
   }
 
   get count(): number {
@@ -216,22 +204,20 @@ export class TxnParentLocks {
   async moveToLeader(tableId: number): Promise<void> {
     const lock = this.#locks.find((each) => each.tableId === tableId);
     if (lock?.strength !== 'share' || isBroken('RANGE-8 move')) return;
-    const { router, census } = this.#node.ports;
+    const { router } = this.#node.ports;
     const { txnId } = this;
-    const { grants } = this.#txn.footprint;
     lock.isMoved = true;
     const { range } = await tryShare(router, txnId, tableId);
     if (!this.#node.holders.has(txnId)) {
-      await router.endLocks(range.rangeId, { kind: 'release', txnId });
+      await router.endLocks(range.rangeId, txnId);
       return;
     }
-    if (grants.noteUnrecordedLock(range.rangeId)) census.enter(txnId, grants);
+    this.#txn.footprint.grants.noteUnrecordedLock(range.rangeId);
     if (!this.#has(tableId)) await this.#unlockMoved(tableId);
   }
 
   #unlockMoved(tableId: number): MaybePromise<void> {
-    const unlocked = { keys: [keyOf(tableId)] };
-    return this.#txn.footprint.grants.unlock(this.#node.ports.router, this.txnId, unlocked);
+    return this.#txn.footprint.grants.unlock({ keys: [keyOf(tableId)] });
   }
 
   /** Forgets the locks after the first `count`, and those among the lock requests after the first `lockCount`. */

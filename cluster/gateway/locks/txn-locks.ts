@@ -26,19 +26,17 @@ import type {
   LockedRow,
   TableFence,
 } from '../../../base/kv/kv-client.ts';
-import { KvError, SchemaMismatch } from '../../../base/kv/kv-errors.ts';
 import type { LockStrength } from '../../../base/kv/lock-strength.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
-import type { LockGrant, LockedReply, RowLock } from '../../protocol/requests.ts';
+import type { LockGrant, LockedReply } from '../../protocol/requests.ts';
 import type { Opener } from '../reads/txn-snapshot.ts';
-import { atKey, byRange, placeKey, placeSpan } from '../routing/by-range.ts';
+import { byRange, placeKey, placeSpan } from '../routing/by-range.ts';
 import type { Txn, Values } from '../txn.ts';
 import { keysWithUpcoming } from './lock-ahead.ts';
 import { OptimisticLocks } from './optimistic-locks.ts';
-import type { SkipLockedPorts } from './skip-locked.ts';
 import { lockFreeRows } from './skip-locked.ts';
 import type { WantedLocks } from './lock-client.ts';
-import { LockClient } from './lock-client.ts';
+import { LockClient, lockedReplyOf, ignoreNotAvailable } from './lock-client.ts';
 import type { TxnServices } from '../txn-services.ts';
 import type { TxnEnd } from '../contention-gate.ts';
 
@@ -48,17 +46,22 @@ import type { TxnEnd } from '../contention-gate.ts';
  */
 const SENT_READS_MAX = 16;
 
-/** The result of a first lock request. `rows` is set if they are valid at the snapshot `ts`. */
-interface Opened {
-  readonly ts: Timestamp | undefined;
-  readonly rows?: LockedRow[];
+/** One call of `lock`. */
+interface LockCall {
+  readonly keys: readonly Key[];
+  /** The keys whose rows are returned: `keys`, followed by `options.alsoRead`. */
+  readonly wanted: readonly Key[];
+  readonly table: TableFence | undefined;
+  readonly options: LockOptions;
+  /** The result, if the request that was sent before the snapshot is valid at it. */
+  rows: LockedRow[] | undefined;
 }
 
 export class TxnLocks {
   readonly optimistic: OptimisticLocks;
   readonly #services: TxnServices;
   readonly #txn: Txn;
-  #lockClient: LockClient | undefined;
+  readonly #client: LockClient;
   /** False once a request for the locks of several statements has been refused. */
   #mayLockAhead = true;
   /** Whether the last lock request included the read set for validation. */
@@ -71,7 +74,8 @@ export class TxnLocks {
   constructor(txn: Txn) {
     this.#services = txn.services;
     this.#txn = txn;
-    this.optimistic = new OptimisticLocks(txn, (lock, table) => this.#waitFor(lock, table));
+    this.#client = new LockClient(txn, txn.footprint.grants);
+    this.optimistic = new OptimisticLocks(txn, this);
   }
 
   lock(
@@ -79,29 +83,28 @@ export class TxnLocks {
     table: TableFence | undefined,
     options: LockOptions,
   ): MaybePromise<LockedRow[]> {
-    if (table === undefined) return this.#confirmAndLock(keys, table, options);
+    const wanted = options.alsoRead === undefined ? keys : [...keys, ...options.alsoRead];
+    const call: LockCall = { keys, wanted, table, options, rows: undefined };
+    if (table === undefined) return this.#confirmAndLock(call);
     const isImplicit = options.isImplicit === true;
     const sharing = this.optimistic.noteRequest(table.tableId, isImplicit);
     if (isPromise(sharing)) return sharing.then(() => this.lock(keys, table, options));
-    if (!isImplicit || options.inSpans === true || !this.#isOptimistic(keys, table, options))
-      return this.#confirmAndLock(keys, table, options);
     this.#txn.footprint.reads.addTable(table.tableId);
-    const wanted = options.alsoRead === undefined ? keys : [...keys, ...options.alsoRead];
+    if (!isImplicit || options.inSpans === true || !this.#isOptimistic(call, table))
+      return this.#confirmAndLock(call);
     const values =
       this.#txn.snapshot.ts === undefined
-        ? this.#lockWhileOpening(keys, wanted, table, options)
-        : this.#lockOptimistically(keys, wanted, table, options);
+        ? this.#lockWhileOpening(call, table)
+        : this.#lockOptimistically(call, table);
     return thenMaybe(values, (found) =>
-      found === undefined
-        ? this.#confirmAndLock(keys, table, options)
-        : wanted.map((key, i) => this.#lockedRow(key, found[i])),
+      found === undefined ? this.#confirmAndLock(call) : this.#rowsOf(wanted, found),
     );
   }
 
   /* ---------- optimistic locks (TXN-34) ---------- */
 
   /** Returns whether optimistic locks are allowed for the keys, and would save a round trip. */
-  #isOptimistic(keys: readonly Key[], table: TableFence, options: LockOptions): boolean {
+  #isOptimistic({ keys, wanted, options }: LockCall, table: TableFence): boolean {
     const { router, self } = this.#services;
     const { snapshot, footprint, followerReads } = this.#txn;
     const [first] = keys;
@@ -109,10 +112,13 @@ export class TxnLocks {
     if (this.optimistic.hasAll(keys, options.strength)) return true;
     const range = router.find(first);
     const leader = router.leaderOf(range.rangeId);
-    const isOneRange = spanHasAll(range, keys) && spanHasAll(range, options.alsoRead ?? []);
+    const isOneRange = spanHasAll(range, wanted);
     const mustConfirm = this.optimistic.mustPrecede(keys, options.isClaim === true);
     if (leader === undefined || (leader === self && isOneRange && !mustConfirm)) return false;
-    if (snapshot.ts === undefined && this.#isPlainGatherEnough(leader, keys, table, options))
+    if (
+      snapshot.ts === undefined &&
+      this.#isPlainGatherEnough(leader, table.tableId, wanted.length)
+    )
       return false;
     if (!this.optimistic.mayAdd(keys, table.tableId, options)) return false;
     if (snapshot.ts === undefined || mustConfirm || !isOneRange) return true;
@@ -124,34 +130,25 @@ export class TxnLocks {
   }
 
   /** Returns whether the first lock request can double as the gather, and will probably be the only read. */
-  #isPlainGatherEnough(
-    leader: NodeId,
-    keys: readonly Key[],
-    { tableId }: TableFence,
-    { alsoRead }: LockOptions,
-  ): boolean {
+  #isPlainGatherEnough(leader: NodeId, tableId: number, keyCount: number): boolean {
     const { clock, openingRounds } = this.#services;
     if (this.#txn.hasSeveralRanges || !clock.isMajorityWith(leader)) return false;
-    this.#first = { tableId, keyCount: keys.length + (alsoRead?.length ?? 0) };
-    return !openingRounds.firstLocks.expectsFurtherReads(tableId);
+    this.#first = { tableId, keyCount };
+    return !openingRounds.forecasts.expectsReadsAfterLock(tableId);
   }
 
   noteEnd(outcome: TxnEnd): void {
     this.optimistic.noteEnd(outcome);
     if (this.#first === undefined) return;
     const { tableId, keyCount } = this.#first;
-    this.#services.openingRounds.firstLocks.noteTransaction(
-      tableId,
-      this.#txn.footprint.reads.count > keyCount,
-    );
+    const hasFurtherReads = this.#txn.footprint.reads.count > keyCount;
+    this.#services.openingRounds.forecasts.noteFirstLock(tableId, hasFurtherReads);
   }
 
   /** Returns the values of `wanted` at the snapshot, or undefined if the keys need an ordinary request. */
   #lockOptimistically(
-    keys: readonly Key[],
-    wanted: readonly Key[],
+    { keys, wanted, options }: LockCall,
     table: TableFence,
-    options: LockOptions,
   ): MaybePromise<Values | undefined> {
     const reading = options.ignoresValues === true ? [] : this.#txn.peek(wanted, table);
     return thenMaybe(reading, (values: Values) => {
@@ -168,10 +165,8 @@ export class TxnLocks {
    * as the gather, that round trip lets the local replicas serve the later statements.
    */
   async #lockWhileOpening(
-    keys: readonly Key[],
-    wanted: readonly Key[],
+    { keys, wanted, options }: LockCall,
     table: TableFence,
-    options: LockOptions,
   ): Promise<Values | undefined> {
     const [replies, values] = await allEnded([
       this.optimistic.tryAll(keys, table, options),
@@ -182,7 +177,7 @@ export class TxnLocks {
     for (const reply of replies) await this.optimistic.noteReply(table.tableId, reply, false);
     keys.forEach((key, i) => {
       if (this.#txn.footprint.writes.get(key) === undefined)
-        this.#keep([key], [values[i]], table, options.strength);
+        this.keepRows([key], [values[i]], table, options.strength);
     });
     return values;
   }
@@ -195,79 +190,38 @@ export class TxnLocks {
     });
   }
 
-  async #waitFor({ key, strength }: RowLock, table: TableFence): Promise<boolean> {
-    const options = { strength, wait: 'block', timeoutMs: 0 } as const;
-    const fences = this.#txn.footprint.fences.fencesToCheck(table);
-    try {
-      return await atKey(this.#services.router, key, async (range) => {
-        const reply = await this.request(range, { keys: [key], fences, options });
-        if (reply !== undefined) this.#keepGrant(reply.grant, range);
-        return reply && reply.newestTs <= must(this.#txn.snapshot.ts);
-      });
-    } catch (error) {
-      // The statement has ended and cannot be planned again, so a change of the schema is a conflict.
-      if (error instanceof SchemaMismatch) return false;
-      throw error;
-    }
-  }
-
   /* ---------- ordinary locks ---------- */
 
-  #confirmAndLock(
-    keys: readonly Key[],
-    table: TableFence | undefined,
-    options: LockOptions,
-  ): MaybePromise<LockedRow[]> {
+  #confirmAndLock(call: LockCall): MaybePromise<LockedRow[]> {
+    const { keys, table, options } = call;
     if (keys.length > 0 && table !== undefined && options.alsoRead === undefined) {
-      const known = this.#txn.footprint.rows.find(
-        keys,
-        table,
-        this.#txn.snapshot.ts,
-        options.strength,
-      );
-      if (known !== undefined) {
-        this.#txn.footprint.reads.addTable(table.tableId);
-        return keys.map((key, i) => this.#lockedRow(key, known[i]));
-      }
+      const { footprint, snapshot } = this.#txn;
+      const known = footprint.rows.find(keys, table, snapshot.ts, options.strength);
+      if (known !== undefined) return this.#rowsOf(keys, known);
     }
     const confirming = this.confirmBefore(keys, options.isClaim);
-    if (confirming !== undefined)
-      return confirming.then(() => this.#lockFirst(keys, table, options));
-    return this.#lockFirst(keys, table, options);
+    return confirming?.then(() => this.#lockFirst(call)) ?? this.#lockFirst(call);
   }
 
   /** Locks the keys, and takes the snapshot if there is none yet. */
-  #lockFirst(
-    keys: readonly Key[],
-    table: TableFence | undefined,
-    options: LockOptions,
-  ): MaybePromise<LockedRow[]> {
-    const { snapshot, footprint, followerReads } = this.#txn;
-    if (table !== undefined) footprint.reads.addTable(table.tableId);
-    if (snapshot.ts !== undefined) return this.#lock(keys, table, options);
-    let rows: LockedRow[] | undefined;
+  #lockFirst(call: LockCall): MaybePromise<LockedRow[]> {
+    const { snapshot, followerReads } = this.#txn;
+    if (snapshot.ts !== undefined) return this.#lock(call);
     const open: Opener = () =>
-      thenMaybe(this.#openByLock(keys, table, options), (opened) => {
-        rows = opened?.rows;
-        return opened?.ts ?? followerReads.openWithoutRead(undefined, this.#txn.sendOptions());
-      });
+      thenMaybe(this.#openByLock(call), (ts) => ts ?? followerReads.openByRound());
     // If the reply is not valid at the snapshot, the request is repeated. Any locks already granted are kept.
-    return thenMaybe(snapshot.read(open), () => rows ?? this.#lock(keys, table, options));
+    return thenMaybe(snapshot.read(open), () => call.rows ?? this.#lock(call));
   }
 
   /**
    * Requests the locks in the round trip that takes the snapshot. The request can double as the gather (TXN-1), or an
    * opening round goes beside it (TXN-31). Returns undefined if the snapshot must be taken first.
    */
-  #openByLock(
-    keys: readonly Key[],
-    table: TableFence | undefined,
-    options: LockOptions,
-  ): MaybePromise<Opened | undefined> {
+  #openByLock(call: LockCall): MaybePromise<Timestamp | undefined> {
+    const { keys, wanted, table, options } = call;
     const { router, clock, self } = this.#services;
     const { footprint, followerReads } = this.#txn;
     const { alsoRead, prefetch, strength } = options;
-    const wanted = alsoRead === undefined ? keys : [...keys, ...alsoRead];
     if (wanted.length === 0 || footprint.reads.count > 0) return undefined;
     const range = router.find(must(wanted[0]));
     const leader = router.leaderOf(range.rangeId);
@@ -275,7 +229,7 @@ export class TxnLocks {
     const opening = clock.reading();
     if (opening === undefined) return undefined;
     const isGather = clock.isMajorityWith(leader);
-    const round = followerReads.openBesideLock(range, isGather, this.#txn.sendOptions());
+    const round = followerReads.openBesideLock(range, isGather);
     if (!isGather && round === undefined) return undefined;
     // Only the first request prefetches. Later, a row that is newer than the snapshot would force it to advance.
     const extra =
@@ -289,69 +243,57 @@ export class TxnLocks {
       extra.length === 0 ? options : { ...options, alsoRead: extra.map(({ key }) => key) };
     const request = (): MaybePromise<LockedReply | undefined> =>
       this.request(range, { keys, fences, options: asked, opening });
-    const finish = (reply: LockedReply | undefined, gathered?: Timestamp): Opened => {
+    const finish = (
+      reply: LockedReply | undefined,
+      gathered?: Timestamp,
+    ): Timestamp | undefined => {
       const ts = reply && firstSnapshotOf(reply, gathered);
       if (reply === undefined || ts === undefined)
-        return { ts: reply?.hasWaited === false ? gathered : undefined };
+        return reply?.hasWaited === false ? gathered : undefined;
       reached('lock: the reply served as the gather');
-      this.#keepGrant(reply.grant, range);
+      this.keepGrant(reply.grant, range);
       const values = reply.rows.map(({ value }) => value);
       extra.forEach((each, i) =>
         footprint.rows.add([each.key], [values[keys.length + i]], each.table, ts),
       );
-      this.#keep(keys, values, table, strength, ts);
-      return { ts, rows: wanted.map((key, i) => this.#lockedRow(key, values[i])) };
+      this.keepRows(keys, values, table, strength, ts);
+      call.rows = this.#rowsOf(wanted, values);
+      return ts;
     };
     if (round === undefined) return thenMaybe(request(), finish);
     return allEnded([(async () => request())(), round]).then((both) => finish(...both));
   }
 
-  #lock(
-    keys: readonly Key[],
-    table: TableFence | undefined,
-    options: LockOptions,
-  ): MaybePromise<LockedRow[]> {
-    this.#hasExplicitLock ||= options.isImplicit !== true;
-    if (keys.length > 0) {
-      const isPlain = table !== undefined && options.alsoRead === undefined;
-      const descriptor = this.#services.router.find(keys[0] ?? ('' as Key));
-      if (spanHasAll(descriptor, keys) && spanHasAll(descriptor, options.alsoRead ?? [])) {
-        const ahead = isPlain ? this.#lockAhead(descriptor, keys, table, options) : undefined;
-        const locked = ahead ?? this.#lockInRange(descriptor, keys, table, options);
-        return thenMaybe(locked, (rows) => rows ?? this.#lockSlow(keys, table, options));
-      }
-    }
-    return this.#lockSlow(keys, table, options);
+  #lock(call: LockCall): MaybePromise<LockedRow[]> {
+    this.#hasExplicitLock ||= call.options.isImplicit !== true;
+    const [first] = call.keys;
+    const range = first === undefined ? undefined : this.#services.router.find(first);
+    if (range === undefined || !spanHasAll(range, call.wanted)) return this.#lockSlow(call);
+    const locked = this.#lockAhead(range, call) ?? this.#lockInRange(range, call);
+    return thenMaybe(locked, (rows) => rows ?? this.#lockSlow(call));
   }
 
   /** Locks the keys together with those of the next statements. Returns undefined if that would save no request. */
-  #lockAhead(
-    range: RangeDescriptor,
-    keys: readonly Key[],
-    table: TableFence,
-    options: LockOptions,
-  ): Promise<LockedRow[]> | undefined {
-    const upcoming = this.#txn.footprint.deferred.isEmpty
-      ? this.#txn.statement?.upcomingLocks
-      : undefined;
+  #lockAhead(range: RangeDescriptor, call: LockCall): Promise<LockedRow[]> | undefined {
+    const { keys, table, options } = call;
+    if (table === undefined || options.alsoRead !== undefined) return undefined;
+    const { deferred, grants } = this.#txn.footprint;
+    const upcoming = deferred.isEmpty ? this.#txn.statement?.upcomingLocks : undefined;
     if (upcoming === undefined || !this.#mayLockAhead || options.inSpans === true) return undefined;
     const { router, self } = this.#services;
     if (options.wait !== 'block' || router.leaderOf(range.rangeId) === self) return undefined;
     // The lock is being upgraded, or the snapshot has moved since it was taken ahead.
-    if (keys.some((key) => this.#txn.footprint.grants.locks.has(key))) return undefined;
+    if (keys.some((key) => grants.locks.has(key))) return undefined;
     const { strength } = options;
-    const tables = keysWithUpcoming(
-      { keys, table, strength },
-      upcoming(),
-      range,
-      this.#txn.footprint.grants.locks,
-    );
-    if (tables === undefined || this.#txn.footprint.grants.needsSpans([...tables.keys()]))
-      return undefined;
+    const tables = keysWithUpcoming({ keys, table, strength }, upcoming(), range, grants.locks);
+    if (tables === undefined || grants.needsSpans([...tables.keys()])) return undefined;
     return this.#tryLockAll(range, tables, options).then((values) =>
       values === undefined
-        ? this.#lock(keys, table, options)
-        : keys.map((key) => this.#lockedRow(key, values.get(key))),
+        ? this.#lock(call)
+        : this.#rowsOf(
+            keys,
+            keys.map((key) => values.get(key)),
+          ),
     );
   }
 
@@ -370,25 +312,26 @@ export class TxnLocks {
     try {
       reply = await this.request(range, { keys, fences, options, isAhead: true });
     } catch (error) {
-      if (!(error instanceof KvError) || error.code !== 'lock_not_available') throw error;
+      ignoreNotAvailable(error);
       this.#txn.footprint.grants.noteSkipped(new Set(keys));
     }
     this.#mayLockAhead = reply !== undefined;
     if (reply === undefined) return undefined;
-    await this.#onLocked(range, reply);
+    await this.onLocked(range, reply);
     const values = new Map(keys.map((key, i) => [key, reply.rows[i]?.value]));
-    for (const [key, table] of tables) this.#keep([key], [values.get(key)], table, strength);
+    for (const [key, table] of tables) this.keepRows([key], [values.get(key)], table, strength);
     return values;
   }
 
-  async #lockSlow(
-    keys: readonly Key[],
-    table: TableFence | undefined,
-    { alsoRead = [], ...options }: LockOptions,
-  ): Promise<LockedRow[]> {
+  async #lockSlow({
+    keys,
+    table,
+    options: { alsoRead = [], ...options },
+  }: LockCall): Promise<LockedRow[]> {
     const found = new Map<Key, LockedRow>();
     await byRange(this.#services.router, new Set(keys), placeKey, async (range, here) => {
-      const locked = await this.#lockInRange(range, here, table, options);
+      const part = { keys: here, wanted: here, table, options, rows: undefined };
+      const locked = await this.#lockInRange(range, part);
       for (const row of locked ?? []) found.set(row.key, row);
       return locked !== undefined;
     });
@@ -401,9 +344,7 @@ export class TxnLocks {
   /** Locks keys that lie in one range. Returns undefined if the range has split or merged. */
   #lockInRange(
     descriptor: RangeDescriptor,
-    keys: readonly Key[],
-    table: TableFence | undefined,
-    options: LockOptions,
+    { keys, wanted, table, options }: LockCall,
   ): MaybePromise<LockedRow[] | undefined> {
     const skipsValues =
       options.ignoresValues === true &&
@@ -417,15 +358,14 @@ export class TxnLocks {
     });
     return thenMaybe(reply, (answer): MaybePromise<LockedRow[] | undefined> => {
       if (answer === undefined) return undefined;
-      const wanted = options.alsoRead === undefined ? keys : [...keys, ...options.alsoRead];
-      return thenMaybe(this.#onLocked(descriptor, answer), () => {
+      return thenMaybe(this.onLocked(descriptor, answer), () => {
         if (skipsValues) {
           if (!isBroken('TXN-6')) this.#addLockedReads(keys, options);
           return keys.map((key) => ({ key, value: undefined }));
         }
         const values = answer.rows.map(({ value }) => value);
-        this.#keep(keys, values, table, options.strength);
-        return wanted.map((key, i) => this.#lockedRow(key, values[i]));
+        this.keepRows(keys, values, table, options.strength);
+        return this.#rowsOf(wanted, values);
       });
     });
   }
@@ -438,7 +378,7 @@ export class TxnLocks {
   }
 
   /** The snapshot must already include the values. */
-  #keep(
+  keepRows(
     keys: readonly Key[],
     values: Values,
     table: TableFence | undefined,
@@ -448,31 +388,39 @@ export class TxnLocks {
     if (table !== undefined) this.#txn.footprint.rows.add(keys, values, table, ts, ts, strength);
   }
 
-  #lockedRow(key: Key, value: Uint8Array | undefined): LockedRow {
-    if (!isBroken('TXN-6')) this.#txn.footprint.reads.addPoint(key);
-    const own = this.#txn.footprint.writes.isEmpty
-      ? undefined
-      : this.#txn.footprint.writes.get(key);
-    return { key, value: own === undefined ? value : (own ?? undefined) };
+  /** Adds the keys to the read set, and overlays their values with the transaction's own writes. */
+  #rowsOf(keys: readonly Key[], values: Values): LockedRow[] {
+    const { reads, writes } = this.#txn.footprint;
+    return keys.map((key, i) => {
+      if (!isBroken('TXN-6')) reads.addPoint(key);
+      const own = writes.isEmpty ? undefined : writes.get(key);
+      return { key, value: own === undefined ? values[i] : (own ?? undefined) };
+    });
   }
 
-  /** Sends one request, and leaves the grant and the snapshot to the caller. */
-  request(descriptor: RangeDescriptor, wanted: WantedLocks): MaybePromise<LockedReply | undefined> {
-    this.#lockClient ??= new LockClient(this.#services, {
-      txnId: this.#txn.txnId,
-      grants: this.#txn.footprint.grants,
-      cancellation: () => this.#txn.cancellation,
-      live: () => this.#txn.checkActive(),
-      onAborted: () => this.#txn.noteAborted(),
-      snapshot: () => this.#txn.snapshot.ts ?? (0 as Timestamp),
-      readsIn: (range) => {
-        this.#hasSentReads = this.#txn.footprint.reads.spans().length <= SENT_READS_MAX;
-        return this.#hasSentReads ? this.#txn.footprint.reads.within(range) : [];
-      },
-      check: (reply) => this.#txn.check(reply),
-      onReply: (tableId, reply, isNewer) => this.optimistic.noteReply(tableId, reply, isNewer),
+  /**
+   * Sends one request, and leaves the grant and the snapshot to the caller. Returns undefined if the range has split or
+   * merged.
+   */
+  request(range: RangeDescriptor, wanted: WantedLocks): MaybePromise<LockedReply | undefined> {
+    const { keys, fences, options, opening } = wanted;
+    const { reads, grants } = this.#txn.footprint;
+    const readTs = opening ?? this.#txn.snapshot.ts ?? TS_ZERO;
+    this.#hasSentReads = reads.spans().length <= SENT_READS_MAX;
+    const revalidate = this.#hasSentReads ? reads.within(range) : [];
+    return thenMaybe(this.#client.send(range, wanted, readTs, revalidate), (answer) => {
+      this.#txn.check(answer);
+      const reply = lockedReplyOf(answer);
+      if (reply === undefined) return undefined;
+      if (options.wait === 'skip')
+        grants.noteSkipped(new Set(keys.filter((_, i) => reply.rows[i]?.isGranted !== true)));
+      const [table] = fences;
+      if (table === undefined) return reply;
+      if (reply.hasWaited) this.#services.contention.noteLockWait(table.tableId);
+      const isNewer = opening === undefined && reply.newestTs > readTs;
+      const sharing = this.optimistic.noteReply(table.tableId, reply, isNewer);
+      return isPromise(sharing) ? sharing.then(() => reply) : reply;
     });
-    return this.#lockClient.lock(descriptor, wanted);
   }
 
   lockSkipLocked(
@@ -485,27 +433,12 @@ export class TxnLocks {
     if (isPromise(before)) return before.then(() => this.lockSkipLocked(keys, table, options));
     this.optimistic.stop();
     if (table !== undefined) this.#txn.footprint.reads.addTable(table.tableId);
-    const ports: SkipLockedPorts = {
-      router: this.#services.router,
-      lock: (descriptor, wanted) => {
-        const fences = this.#txn.footprint.fences.fencesToCheck(table);
-        const skipping = { strength: options.strength, wait: 'skip', timeoutMs: 0 } as const;
-        return this.request(descriptor, { ...wanted, fences, options: skipping });
-      },
-      onLocked: (descriptor, reply) => this.#onLocked(descriptor, reply),
-      giveBack: (unwanted) =>
-        this.#txn.footprint.grants.giveBack(unwanted, this.#services.router, this.#txn.txnId),
-      ownValue: (key) =>
-        this.#txn.footprint.writes.isEmpty ? undefined : this.#txn.footprint.writes.get(key),
-      onRow: (key, value) => {
-        this.#txn.footprint.reads.addPoint(key);
-        this.#keep([key], [value], table, options.strength);
-      },
-    };
-    return thenMaybe(this.#txn.snapshot.read(), () => lockFreeRows(ports, keys, options));
+    return thenMaybe(this.#txn.snapshot.read(), () =>
+      lockFreeRows(this.#txn, this, keys, table, options),
+    );
   }
 
-  #keepGrant(grant: LockGrant, range: RangeDescriptor): void {
+  keepGrant(grant: LockGrant, range: RangeDescriptor): void {
     this.#txn.checkActive();
     this.#txn.footprint.grants.keep(grant, range);
   }
@@ -514,8 +447,8 @@ export class TxnLocks {
    * Records the grant. If a locked row is newer than the snapshot, advances the snapshot after validating the earlier
    * reads (TXN-13).
    */
-  #onLocked(descriptor: RangeDescriptor, reply: LockedReply): MaybePromise<void> {
-    this.#keepGrant(reply.grant, descriptor);
+  onLocked(descriptor: RangeDescriptor, reply: LockedReply): MaybePromise<void> {
+    this.keepGrant(reply.grant, descriptor);
     // An explicit lock often guards other rows. Its previous holder may have changed them after the snapshot, and only
     // an ordinary request advances the snapshot.
     if (this.#hasExplicitLock && reply.hasNoLaterCommit !== true) this.optimistic.stop();
@@ -554,8 +487,8 @@ export class TxnLocks {
         options,
       });
       if (reply === undefined) return false;
-      if (keepsSnapshot) this.#keepGrant(reply.grant, range);
-      else await this.#onLocked(range, reply);
+      if (keepsSnapshot) this.keepGrant(reply.grant, range);
+      else await this.onLocked(range, reply);
       return true;
     });
   }
