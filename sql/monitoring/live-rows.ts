@@ -49,6 +49,7 @@ import { INT8, OID } from '../types/sql-type.ts';
 import { requireExecutePrivilege } from '../session/statements/privilege-checks.ts';
 import { catalogProblemRows } from './catalog-check.ts';
 import { indexSuggestionRows } from './index-suggestion-rows.ts';
+import { leaderRows } from './leader-rows.ts';
 import { progressRows } from './progress-rows.ts';
 import { isSlotLock } from '../catalog/replication/slot-lock.ts';
 import type { SessionEncryption } from '../activity/known-session.ts';
@@ -323,6 +324,7 @@ export const LIVE_ROWS: Readonly<Record<string, ServerRows>> = {
   pg_timezone_abbrevs: abbreviationRows,
   pg_timezone_names: zoneRows,
   quorate_get_table_modes: modeRows,
+  quorate_leader: leaderRows,
   quorate_check_catalog: (ctx) => {
     requireExecutePrivilege(ctx, 'quorate_check_catalog', []);
     return catalogProblemRows(ctx);

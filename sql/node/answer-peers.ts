@@ -25,6 +25,7 @@ export function answerPeers(shared: SharedState): void {
     });
   peers.onQuestion(SESSION_QUESTIONS.sessions, () => localNodeView(shared));
   peers.onQuestion(QUESTIONS.status, () => shared.nodeStatus?.());
+  peers.onQuestion(QUESTIONS.sqlAddress, () => shared.sqlAddress?.());
   peers.onQuestion(SESSION_QUESTIONS.signal, (request) => signalHere(shared, request));
   peers.onQuestion(QUESTIONS.statements, ({ selection }) => statementCounts.report(selection));
   acknowledge(QUESTIONS.resetStatements, ({ place }) => statementCounts.reset(place));

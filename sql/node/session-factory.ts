@@ -94,6 +94,8 @@ export interface SessionFactoryOptions {
   readonly clientRules?: ClientRules;
   /** Reports this node's status. Without it, `SHOW CLUSTER STATUS` fails. */
   readonly nodeStatus?: SharedState['nodeStatus'];
+  /** Without it, `quorate_leader` reports no host and port for this node. */
+  readonly sqlAddress?: SharedState['sqlAddress'];
   /** Spill files for data that does not fit in memory. Without them, such statements fail. */
   readonly scratch?: ScratchFiles;
   /** The node's backup service. Without it, the statements for backups and restores fail. */
@@ -152,6 +154,7 @@ export class SqlSessionFactory implements SessionFactory {
       planner: options.planner,
       clientRules: options.clientRules,
       nodeStatus: options.nodeStatus,
+      sqlAddress: options.sqlAddress,
       scratch: options.scratch,
       backups: options.backups,
       publishers: options.publishers,

@@ -8,7 +8,7 @@ import type {
   StatementSelection,
   StatementStatsFilter,
 } from '../activity/statement-stats.ts';
-import type { NodeStatusReport } from './session-api.ts';
+import type { NodeStatusReport, SqlAddress } from './session-api.ts';
 import { question } from '../../base/kv/peer-question.ts';
 import type { Key } from '../../base/span.ts';
 
@@ -17,6 +17,11 @@ export const QUESTIONS = {
     kind: 'status',
     timeoutMs: 3000,
     purpose: "Report the node's status, as `/status` does.",
+  }),
+  sqlAddress: question<object, SqlAddress | undefined>({
+    kind: 'sql address',
+    since: 6,
+    purpose: 'Report where SQL clients can reach the node.',
   }),
   statements: question<{ readonly selection: StatementSelection }, NodeStatementStats>({
     kind: 'statements',

@@ -386,3 +386,9 @@ export interface SessionFactory {
   /** Called at shutdown, after the clients are disconnected and while the node can still commit. Never rejects. */
   stop?(): Promise<void>;
 }
+
+/** The host name under which the other members know a node, and its port for SQL clients. */
+export interface SqlAddress {
+  readonly host: string;
+  readonly port: number;
+}

@@ -122,7 +122,9 @@ describe.skipIf(!hasPsql)(hasPsql ? 'psql' : 'psql: skipped, it is not installed
     }
     const leaders = (await ranges()).slice(-4).map((range) => range[3]);
     expect(new Set(leaders)).toEqual(new Set(['1', '2', '3']));
-    for (const { id } of cluster.nodes) {
+    for (const { id, sqlPort } of cluster.nodes) {
+      const leader = `SELECT node_id, host, port FROM quorate_leader('spread', ${100 * id});`;
+      expect(await ask(1, leader)).toBe(`${id}|127.0.0.1|${sqlPort}\n`);
       const transaction = `
         BEGIN;
         UPDATE spread SET n = n + 1000 WHERE id IN (50, 150, 250, 350);

@@ -36,7 +36,7 @@ export type Registry = keyof Release;
 
 /** Its other additions are rules in sql/ddl/upgrade. */
 const RELEASE_6: Release = {
-  function: 'quorate_get_table_modes',
+  function: 'quorate_get_table_modes quorate_leader',
   relation: 'pg_catalog.quorate_table_modes',
   column: `quorate_table_modes.defers_updates quorate_table_modes.mode quorate_table_modes.reason
     quorate_table_modes.relid quorate_table_modes.relname quorate_table_modes.schemaname`,

@@ -4,8 +4,9 @@
  */
 import { columnOfText } from '../../types/column-text.ts';
 import type { SqlType } from '../../types/sql-type.ts';
-import { BOOL, INT4, OID, TEXT, recordOf } from '../../types/sql-type.ts';
-import { optional } from '../signature.ts';
+import { BOOL, INT4, INT8, OID, REGCLASS, TEXT, UUID, recordOf } from '../../types/sql-type.ts';
+import { encodeText } from '../../types/text-format.ts';
+import { optional, variadic } from '../signature.ts';
 import type { SetEntry } from '../function-entry.ts';
 import { setEntry } from '../function-entry.ts';
 
@@ -124,6 +125,8 @@ quorate_check_catalog
   datname:name problem:text
 quorate_get_table_modes
   relid:oid schemaname:name relname:name mode:text reason:text defers_updates:bool
+quorate_leader
+  node_id:int4 host:text port:int4 range_id:int8
 `;
 
 const COLUMNS: ReadonlyMap<string, readonly string[]> = new Map(
@@ -149,9 +152,24 @@ const PARAMETERS = new Map<string, SqlType | ReturnType<typeof optional>>([
   ['pg_stat_statements', BOOL],
 ]);
 
-export const SERVER_SETS: readonly SetEntry[] = [...COLUMNS].map(([name, columns]) =>
-  serverSet(name, columns),
+export const SERVER_SETS: readonly SetEntry[] = [...COLUMNS].flatMap(([name, columns]) =>
+  name === 'quorate_leader' ? leaderSets(name, columns) : serverSet(name, columns),
 );
+
+/** Key values of any type can be passed as text. The overloads spare the usual types of tenant ids a cast. */
+function leaderSets(name: string, columns: readonly string[]): SetEntry[] {
+  const types: readonly SqlType[] = [TEXT, INT8, UUID];
+  return types.map((type) =>
+    setEntry(
+      name,
+      [REGCLASS, variadic(type)],
+      recordOf(columns.map(columnOfText)),
+      (table, values, ctx) =>
+        ctx.serverRows(name, [table, ...values.map((value) => encodeText(type, value, ctx))]),
+      { volatility: 'stable' },
+    ),
+  );
+}
 
 function serverSet(name: string, columns: readonly string[]): SetEntry {
   const resultType = recordOf(columns.map(columnOfText));

@@ -105,7 +105,7 @@ export class SessionEvalContext implements EvalContext {
   /** Sizes of spans in bytes, by start key. */
   #sizes: Map<Key, number> | undefined;
   /** Cached results of the set-returning system functions, by function name and arguments. */
-  #serverRows: Map<string, readonly ArrayValue[]> | undefined;
+  #serverRows: LruCache<string, readonly ArrayValue[]> | undefined;
   /** Cached results of `inSteps`. `COMPUTED_MAX` is meant to be large enough for all calls in one expression. */
   #computed: LruCache<string, string> | undefined;
   /** The last result of each invariant call of the statement. */
@@ -332,7 +332,7 @@ export class SessionEvalContext implements EvalContext {
   }
 
   serverRows(name: string, args: readonly Datum[] = []): readonly ArrayValue[] {
-    const key = `${name} ${args.map(String).join()}`;
+    const key = JSON.stringify([name, ...args.map(String)]);
     const known = this.#serverRows?.get(key);
     if (known === undefined) throw new EvaluationWait(() => this.#findServerRows(key, name, args));
     return known;
@@ -351,7 +351,7 @@ export class SessionEvalContext implements EvalContext {
     const make = rowMaker({ name, columns: serverSetColumns(name).map(columnOfText) });
     const rowsOf = must(this.#ctx.shared.features.serverSet(name), name);
     const rows = Array.from(yield* wait(rowsOf(this.#ctx, args)), (row) => listArray(make(row)));
-    (this.#serverRows ??= new Map()).set(key, rows);
+    (this.#serverRows ??= new LruCache(COMPUTED_MAX)).set(key, rows);
   }
 
   inSteps(key: string, work: () => Generator<undefined, string>): string {

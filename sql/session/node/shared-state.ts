@@ -19,7 +19,7 @@ import type { ProgramTexts } from '../run/program-texts.ts';
 import type { UnnamedStatements } from '../run/unnamed-statements.ts';
 import type { SequenceAllocator } from '../../sequences/sequence-allocator.ts';
 import type { SequenceReserves } from '../../sequences/sequence-reserves.ts';
-import type { ClientRules, NodeStatusReport } from '../session-api.ts';
+import type { ClientRules, NodeStatusReport, SqlAddress } from '../session-api.ts';
 import type { SessionEnv } from '../../exec/session-env.ts';
 import type { StatementCache } from '../run/statement-cache.ts';
 import type { SystemCatalogs } from '../catalog/system-catalogs.ts';
@@ -81,6 +81,7 @@ export interface SharedState {
   readonly systemCatalogs: Readonly<Record<ServerVersion, SystemCatalogs>>;
   readonly clientRules: ClientRules | undefined;
   readonly nodeStatus: (() => NodeStatusReport | undefined) | undefined;
+  readonly sqlAddress: (() => SqlAddress | undefined) | undefined;
   readonly scratch: ScratchFiles | undefined;
   readonly backups: Backups | undefined;
   readonly publishers: Publishers | undefined;

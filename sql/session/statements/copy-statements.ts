@@ -36,7 +36,7 @@ import type { PlannedRunner } from '../run/planned-runner.ts';
 import { sourceOf } from '../run/planned-runner.ts';
 import type { SessionContext, CatalogContext, SessionWith } from '../state/session-context.ts';
 import { SessionEvalContext } from '../evaluation/session-eval-context.ts';
-import { requireCopyPrivilege, isFilteredForSession } from './privilege-checks.ts';
+import { requireColumnPrivilege, isFilteredForSession } from './privilege-checks.ts';
 import { restarting } from '../run/statement-restart.ts';
 import type { Job, RunMode } from '../run/job.ts';
 import { withCatalog, findRelation, findTable } from '../catalog/table-lookup.ts';
@@ -209,7 +209,7 @@ function* copyIn(
   const { planner } = shared;
   const evalContext = new SessionEvalContext(ctx);
   const ordinals = copyOrdinals(table, statement);
-  requireCopyPrivilege(ctx, table, 'from', ordinals);
+  requireColumnPrivilege(ctx, table, 'a', ordinals);
   if (isFilteredForSession(ctx, table)) {
     const message = 'COPY FROM not supported with row-level security';
     throw notSupported(message, 'Use INSERT statements instead.');
@@ -244,7 +244,7 @@ function* copyIn(
   // Reading these columns requires SELECT: the condition sees their default values, and the row count reveals its
   // result.
   if (condition !== undefined && condition.ordinals.length > 0)
-    requireCopyPrivilege(ctx, table, 'to', condition.ordinals);
+    requireColumnPrivilege(ctx, table, 'r', condition.ordinals);
   const where = condition?.holds;
   const warn = (message: string, hint: string): void =>
     ctx.notice(mode.sink, { severity: 'WARNING', sqlState: SQLSTATE.WARNING, message, hint });
@@ -386,7 +386,7 @@ function* copySource(
     const table = yield* tableToCopy(ctx, statement.table, 'from');
     counts.tableId = table.id;
     const ordinals = copyOrdinals(table, statement);
-    requireCopyPrivilege(ctx, table, 'to', ordinals);
+    requireColumnPrivilege(ctx, table, 'r', ordinals);
     if (isPartitioned(table)) {
       const message = `cannot copy from partitioned table "${table.name}"`;
       const hint = 'Try the COPY (SELECT ...) TO variant.';

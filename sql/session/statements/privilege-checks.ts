@@ -21,17 +21,16 @@ function nonSuperuserPrivileges({ settings, roles }: PrivilegeContext): RolePriv
   return isSuperuser ? undefined : privilegesOfRole(roles, oid);
 }
 
-/** Checks INSERT for COPY FROM, or SELECT for COPY TO, on the columns in `ordinals`. */
-export function requireCopyPrivilege(
+/** Checks INSERT (`a`) or SELECT (`r`) on the columns in `ordinals`. If there are none, any column will do. */
+export function requireColumnPrivilege(
   ctx: PrivilegeContext,
   table: TableDescriptor,
-  direction: 'from' | 'to',
+  letter: 'a' | 'r',
   ordinals: readonly number[],
 ): void {
   const privileges = nonSuperuserPrivileges(ctx);
   const names = ordinals.map((ordinal) => table.columns[ordinal]?.name ?? '');
-  if (privileges !== undefined)
-    requirePrivilege(privileges, table, direction === 'from' ? 'a' : 'r', names);
+  if (privileges !== undefined) requirePrivilege(privileges, table, letter, names);
 }
 
 /**

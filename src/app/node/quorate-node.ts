@@ -9,7 +9,7 @@
  * At shutdown, it stops clients, then ranges, takes a checkpoint, and closes the log. Any failure that puts a guarantee
  * in doubt terminates the node.
  */
-import type { SessionFactory } from '../../../sql/session/session-api.ts';
+import type { SessionFactory, SqlAddress } from '../../../sql/session/session-api.ts';
 import { nodeId, rangeId } from '../../../base/ids.ts';
 import { KEY_MAX, KEY_MIN } from '../../../base/span.ts';
 import type { StreamSocket } from '../../../base/env/sockets.ts';
@@ -260,6 +260,11 @@ export class QuorateNode extends KvNode {
       await backupsStopped;
       await this.#sessions.stop?.();
     });
+  }
+
+  get sqlAddress(): SqlAddress {
+    const own = this.membership.current.nodes.find(({ id }) => id === this.config.nodeId);
+    return { host: own?.host ?? this.config.host, port: this.#sql.port };
   }
 
   status(): NodeStatus {

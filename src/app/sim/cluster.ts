@@ -272,6 +272,7 @@ export class EmbeddedCluster {
         machine.sessions = new SqlSessionFactory(kv, process.env, {
           planner: new Planner(),
           backups,
+          sqlAddress: () => machine.node?.sqlAddress,
           publishers: new PublisherClient({
             dialer: this.dialers.dialerOf(process),
             scheduler: process.env.scheduler,

@@ -385,6 +385,7 @@ async function openNode(
           const status = opened.recorder?.status();
           return status && { nodeId: status.nodeId, json: JSON.stringify(status) };
         },
+        sqlAddress: () => opened.node?.sqlAddress,
         clientRules: {
           written: () => control.reloader.written(),
           reload: () => control.reloadHost(),
