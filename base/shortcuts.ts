@@ -34,16 +34,16 @@ export const SHORTCUTS = [
   'optimistic-locks',
   /** After a conflict in a secondary index, a scan is validated by its conditions on the table's rows (TXN-20). */
   'predicate-reads',
-  /** A follower that has just acknowledged a message gets no heartbeat, and an idle one gets every second one. */
-  'skipped-heartbeats',
-  /** Entries that no client waits for are batched for longer while replication is slow. */
-  'adaptive-delays',
   /** The schema changes of one transaction request a table's lock only once. */
   'reused-table-locks',
 ] as const;
 
 /** Earlier releases had these too. The flag still accepts them. */
-export const REMOVED_SHORTCUTS = ['batched-requests'] as const;
+export const REMOVED_SHORTCUTS = [
+  'batched-requests',
+  'skipped-heartbeats',
+  'adaptive-delays',
+] as const;
 
 export type Shortcut = (typeof SHORTCUTS | typeof REMOVED_SHORTCUTS)[number];
 

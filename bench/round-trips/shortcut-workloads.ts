@@ -115,7 +115,5 @@ export const CASES: Readonly<Record<keyof Shortcuts, Cases>> = {
   'gathered-leaders': [['placed-transfer', 'placed-order'], ['3-split']],
   'optimistic-locks': [['order'], ALL],
   'predicate-reads': [['booking'], ['one-range', '3-split']],
-  'skipped-heartbeats': [['key', 'order'], SIX],
-  'adaptive-delays': [['order'], SIX],
   'reused-table-locks': [['migration'], ALL],
 };

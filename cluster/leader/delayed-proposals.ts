@@ -7,8 +7,8 @@
 import type { Scheduler, Timer } from '../../base/env/env.ts';
 import type { Command } from '../replica/command.ts';
 
-/** The wait for another entry, unless replication is slow. A feed can see a commit across ranges that much later. */
-const DELAY_MIN_MS = 10;
+/** The longest wait for another entry. A feed can see a commit across ranges this much later. */
+const PROPOSAL_DELAY_MS = 10;
 
 export interface DelayedProposal {
   readonly command: Command;
@@ -23,9 +23,9 @@ export class DelayedProposals {
   #timer: Timer | undefined;
 
   /** `onDue` is called if the proposal has not been taken within the delay. */
-  add(proposal: DelayedProposal, scheduler: Scheduler, delayMs: number, onDue: () => void): void {
+  add(proposal: DelayedProposal, scheduler: Scheduler, onDue: () => void): void {
     this.#proposals.push(proposal);
-    this.#timer ??= scheduler.after(Math.max(DELAY_MIN_MS, delayMs), onDue);
+    this.#timer ??= scheduler.after(PROPOSAL_DELAY_MS, onDue);
   }
 
   /** Removes and returns all proposals, oldest first. */

@@ -6,7 +6,7 @@
  * them. The leader's own log counts only as far as it is durable, so followers can form a majority without it.
  *
  * Entries are sent immediately to just enough voters for a majority. For the remaining ("spare") voters they are
- * batched for `batchDelayMs`, which saves most of those voters' messages and syncs. The delay applies only while the
+ * batched for `spareDelayMs`, which saves most of those voters' messages and syncs. The delay applies only while the
  * other voters respond promptly, and every acknowledgment still counts toward the quorum. Spare voters are never
  * skipped entirely, because they would fall behind without bound. One cost is that their logs are shorter, so an
  * election after a leader failure may need an extra round. A follower that waits for an entry takes the place of the
@@ -39,10 +39,6 @@ export interface LeadershipOptions {
   readonly appendEntriesMax: number;
   /** How long entries are batched for voters that are not needed for a majority. 0 disables the delay. */
   readonly spareDelayMs: number;
-  /** If set, that delay grows up to this value while replication is slow. */
-  readonly batchDelayMaxMs?: number;
-  /** If set, a tick sends no heartbeat to a peer that has acknowledged a message sent within this time. */
-  readonly heartbeatSkipMs?: number;
 }
 
 /**
@@ -50,8 +46,6 @@ export interface LeadershipOptions {
  * `spareDelayMs` ago.
  */
 const PROMPT_DELAYS = 5;
-/** `batchDelayMs` is this many round trips to the fastest follower, within its bounds. */
-const DELAY_ROUND_TRIPS = 2;
 /** A peer is stuck if it replies, but acknowledges no new entry for this many election timeouts. */
 const STUCK_TIMEOUTS = 3;
 
@@ -163,18 +157,6 @@ export class Leadership {
     return this.#hasSentTimeoutNow;
   }
 
-  /**
-   * How long entries may wait for others if no client waits for them. It follows the time that replication takes
-   * anyway, so a loaded node batches more, and an idle one on a fast network stays prompt.
-   */
-  get batchDelayMs(): number {
-    const { spareDelayMs, batchDelayMaxMs = 0 } = this.#options;
-    let delayMs = batchDelayMaxMs;
-    for (const { state, roundTripMs } of this.#peers)
-      if (state === 'replicate') delayMs = Math.min(delayMs, DELAY_ROUND_TRIPS * roundTripMs);
-    return Math.max(spareDelayMs, this.#peers.length === 0 ? 0 : delayMs);
-  }
-
   progressOf(peer: NodeId): Progress | undefined {
     for (const progress of this.#peers) if (progress.peer === peer) return progress;
     return undefined;
@@ -277,28 +259,19 @@ export class Leadership {
       this.#checkTicks = 0;
       if (!this.#takeActiveQuorum()) return false;
     }
-    const { heartbeatTicks, heartbeatSkipMs } = this.#options;
-    if (++this.#heartbeatTicks >= heartbeatTicks) this.heartbeat(outbox, heartbeatSkipMs);
+    if (++this.#heartbeatTicks >= this.#options.heartbeatTicks) this.heartbeat(outbox);
     return true;
   }
 
-  /**
-   * An acknowledged append renews the lease and holds off elections just as a heartbeat does. The peer then needs one
-   * only to learn a commit index that no further append will bring.
-   */
-  heartbeat({ now, messages }: Outbox, skipMs = 0): void {
+  heartbeat({ now, messages }: Outbox): void {
     this.#heartbeatTicks = 0;
-    const { commitIndex, lastIndex } = this.#log;
-    for (const progress of this.#peers) {
-      const { peer: to, match, state, ackedSentAt, sentCommit } = progress;
+    const { commitIndex } = this.#log;
+    for (const { peer: to, match } of this.#peers) {
       const commit = Math.min(match, commitIndex);
-      const isRecent = state === 'replicate' && skipMs > 0 && now - ackedSentAt < skipMs;
-      if (isRecent && (sentCommit >= commit || progress.next <= lastIndex)) continue;
-      progress.sentCommit = commit;
       const { term } = this;
       messages.push({ kind: 'heartbeat', from: this.#self, to, term, commit, sentAt: now });
-      this.#counters.raftHeartbeats++;
     }
+    this.#counters.raftHeartbeats += this.#peers.length;
   }
 
   /** Returns true if a quorum has replied since the last check, and resets the activity flags (Raft's CheckQuorum). */
@@ -362,10 +335,7 @@ export class Leadership {
   #isPromptVoter(progress: Progress, now: number): boolean {
     if (progress.abstains || !isVoter(this.#configuration, progress.peer)) return false;
     if (this.#isCatchingUp(progress)) return false;
-    const { spareDelayMs, batchDelayMaxMs } = this.#options;
-    const waitMaxMs = PROMPT_DELAYS * spareDelayMs;
-    if (progress.isPrompt(now, waitMaxMs)) return true;
-    return batchDelayMaxMs !== undefined && progress.hasJustBegun(now, waitMaxMs);
+    return progress.isPrompt(now, PROMPT_DELAYS * this.#options.spareDelayMs);
   }
 
   /**
@@ -379,7 +349,7 @@ export class Leadership {
 
   #canDelayAppends(progress: Progress, now: number): boolean {
     if (progress.peer === this.#transferTarget) return false;
-    return now - progress.appendedAt < this.batchDelayMs;
+    return now - progress.appendedAt < this.#options.spareDelayMs;
   }
 
   /** Sends one append, possibly empty. Returns false if the entries that the peer needs are no longer in memory. */
@@ -413,7 +383,6 @@ export class Leadership {
       entries,
       sentAt,
     });
-    progress.sentCommit = Math.min(this.#log.commitIndex, prevIndex + entries.length);
     let bytes = 0;
     for (const { data } of entries) bytes += data.length;
     progress.onSent(prevIndex + entries.length, sentAt, bytes);
@@ -496,7 +465,6 @@ export class Leadership {
       'RAFT-3: a peer acknowledged an index past the end of the log',
     );
     const hasAdvanced = progress.onAccepted(message.index, now);
-    if (hasAdvanced) progress.noteRoundTrip(now - message.sentAt);
     if (progress.next <= this.#log.lastIndex) this.wantsAppends = true;
     if (this.#transferTarget === message.from) this.#maybeSendTimeoutNow(messages);
     return hasAdvanced;

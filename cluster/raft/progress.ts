@@ -13,8 +13,6 @@ import type { NodeId } from '../../base/ids.ts';
 
 export type ProgressState = 'probe' | 'replicate' | 'snapshot';
 
-/** Weight of the newest measurement in `roundTripMs`. */
-const ROUND_TRIP_WEIGHT = 1 / 4;
 /** Bounds the appends that a peer which is catching up has ahead of its heartbeats and of other ranges' messages. */
 const INFLIGHT_BYTES_MAX = 4 << 20;
 
@@ -49,12 +47,6 @@ export class Progress {
   ackedSentAt = Number.NEGATIVE_INFINITY;
   /** Time at which the last append was sent. */
   appendedAt = Number.NEGATIVE_INFINITY;
-  /** The commit index in the last append or heartbeat. */
-  sentCommit = 0;
-  /** Time at which an append was last sent while none was in flight. */
-  busySince = Number.NEGATIVE_INFINITY;
-  /** Moving average of the time that the peer takes to acknowledge an append. */
-  roundTripMs = 0;
   /** Last index of each unacknowledged append, oldest first. */
   readonly inflight: number[] = [];
   /** The sizes of those appends, and their sum. */
@@ -108,16 +100,6 @@ export class Progress {
     return this.inflight.length === 0 || now - this.ackedSentAt < waitMaxMs;
   }
 
-  /** Returns true if the peer is usually prompt, and its appends in flight are too recent to tell otherwise. */
-  hasJustBegun(now: number, waitMaxMs: number): boolean {
-    if (this.state !== 'replicate') return false;
-    return this.roundTripMs < waitMaxMs && now - this.busySince < waitMaxMs;
-  }
-
-  noteRoundTrip(ms: number): void {
-    this.roundTripMs += (ms - this.roundTripMs) * ROUND_TRIP_WEIGHT;
-  }
-
   /** Records that an append was sent with entries up to index `last`. */
   onSent(last: number, now: number, bytes: number): void {
     this.appendedAt = now;
@@ -126,7 +108,7 @@ export class Progress {
       this.next = last + 1;
       this.#inflightSizes.push(bytes);
       this.#inflightBytes += bytes;
-      if (this.inflight.push(last) === 1) this.busySince = now;
+      this.inflight.push(last);
     }
   }
 

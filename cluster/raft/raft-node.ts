@@ -168,11 +168,6 @@ export class RaftNode {
     return this.#leadership?.hasSentTimeoutNow ?? false;
   }
 
-  /** On the leader, how long an entry may wait for others if no client waits for it. */
-  get batchDelayMs(): number {
-    return this.#leadership?.batchDelayMs ?? 0;
-  }
-
   /**
    * Returns the lowest match index among recently active peers. Returns the local last index if there are none or this
    * node is not the leader.

@@ -65,8 +65,6 @@ export interface RaftHandle {
    * -Infinity if there is none.
    */
   leaseQuorumSentAt(): number;
-  /** Returns how long an entry may wait for others if no client waits for it. */
-  batchDelayMs(): number;
   /** Returns whether a whole window of writes is uncommitted, or a replica has asked for a pause of bulk writes. */
   isCongested(): boolean;
   hasSentTimeoutNow(): boolean;
@@ -307,8 +305,7 @@ export class Replica {
    */
   proposeLater(leader: LeaderState, command: Command, done: (isApplied: boolean) => void): void {
     const { env, settings } = this.host;
-    const onDue = (): void => this.#proposeDelayed(leader);
-    leader.delayed.add({ command, done }, env.scheduler, this.raft.batchDelayMs(), onDue);
+    leader.delayed.add({ command, done }, env.scheduler, () => this.#proposeDelayed(leader));
     if (!settings.shortcuts['batched-decisions']) this.#proposeDelayed(leader);
   }
 

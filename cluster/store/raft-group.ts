@@ -541,7 +541,6 @@ export class RaftGroup {
         return this.#raft.propose(data);
       },
       expedite: (peer) => this.#raft.expedite(peer),
-      batchDelayMs: () => this.#raft.batchDelayMs,
       isCongested: () =>
         this.#raft.uncommittedBytes >= bulkSizes.windowBytes ||
         this.#raft.hasCongestedFollower() ||

@@ -189,7 +189,6 @@ export class Store {
       transport: ports.transport,
       gossip: ports.gossip,
       silentTicks: options.electionTicks,
-      skipsBeats: options.heartbeatSkipMs !== undefined,
       idleTicks: Math.ceil(options.quietAfterMs / TICK_MS),
       group: (range) => this.#groups.get(range),
       listensTo: (peer) => !this.#isStopped && ports.isVotingMember() && ports.accepts(peer),

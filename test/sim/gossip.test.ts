@@ -226,6 +226,8 @@ describe('the quiescent ranges of a large cluster', () => {
       return spy.mock.calls.filter(([to, message]) => to === 6 && message === MESSAGES.quietBeat)
         .length;
     };
+    // The rounds have just become longer. A follower that still expects the old interval gets one extra beat.
+    await at.world.run(1000);
     expect(await beats(() => undefined)).toBe(4);
     const { replica } = must(at.replica(5, 4));
     const leases: boolean[] = [];

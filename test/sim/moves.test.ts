@@ -1,9 +1,10 @@
 /** Tests nodes that join and leave, and replicas that move between them, under transactions and faults. */
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { nodeId } from '../../base/ids.ts';
 import type { Rule } from '../../base/sim-hooks/mutant.ts';
 import type { Probe } from '../../base/sim-hooks/probe.ts';
 import { addMs } from '../../base/timestamp.ts';
+import { MESSAGES } from '../../cluster/protocol/peer-messages.ts';
 import { withBroken } from '../../src/app/sim/mutants.ts';
 import { withProbes } from '../../src/app/sim/probes.ts';
 import { LEFT, RIGHT, Reshaping, SYSTEM } from './reshaping.ts';
@@ -48,11 +49,12 @@ describe('a range that moves', () => {
   it('resumes a snapshot after a network partition, and restarts it if the receiver is killed', async () => {
     const at = await Reshaping.start({ rows: 3000 });
     const reached = new Set<Probe>();
-    const isUnderWay = (id: number) => () => at.replica(id, RIGHT)?.data.isInstalling === true;
+    const calls = [1, 2, 3, 4].map((id) => vi.spyOn(at.node(id).transport, 'call').mock.calls);
+    const hasSentChunk = (id: number) => () =>
+      calls.flat().some(([to, message]) => to === id && message === MESSAGES.snapshotChunk);
     await withProbes(reached, async () => {
       const { done } = await at.beginMove(RIGHT, [1, 2, 4]);
-      await at.until(isUnderWay(4));
-      await at.world.run(2);
+      await at.until(hasSentChunk(4));
       at.cutOff([4]);
       await at.world.run(3000);
       at.cluster.net.heal();
@@ -62,8 +64,7 @@ describe('a range that moves', () => {
     expect(at.replica(4, RIGHT)?.replica.installs).toBe(1);
 
     const { done } = await at.beginMove(RIGHT, [1, 2, 5]);
-    await at.until(isUnderWay(5));
-    await at.world.run(3);
+    await at.until(hasSentChunk(5));
     at.cluster.crash(5);
     expect(await at.world.settle(done)).toBe('node 5 has not caught up');
     await at.boot(5);

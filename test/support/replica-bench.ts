@@ -131,7 +131,6 @@ export class ReplicaBench {
         propose: (data) => this.#propose(data),
         leaseQuorumSentAt: () => (this.hasLease ? this.nowMs : Number.NEGATIVE_INFINITY),
         expedite: () => false,
-        batchDelayMs: () => 0,
         isCongested: () => false,
         isQuiescent: () => false,
         hasSentTimeoutNow: () => false,

@@ -19,8 +19,6 @@ export interface HeartbeatPorts {
   readonly gossip: Pick<Gossip, 'isSparse' | 'neighborsMax'>;
   /** Ticks without a message after which a peer counts as silent. Equal to the election timeout. */
   readonly silentTicks: number;
-  /** Whether a tick sends no beat if the previous tick's has been answered. */
-  readonly skipsBeats: boolean;
 }
 
 /** The length of the shortest round. */

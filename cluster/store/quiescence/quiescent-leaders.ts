@@ -120,7 +120,7 @@ export class QuiescentLeaders {
       if (isCounted) link.silentTicks++;
       const isSilent = link.silentTicks >= this.#ports.silentTicks + link.beatTicks;
       if (isSilent || isUnused) this.#end(link);
-      else if (isDue(link, this.#ports.skipsBeats)) this.#beat(link);
+      else if (isDue(link)) this.#beat(link);
     }
   }
 
@@ -259,11 +259,11 @@ export class QuiescentLeaders {
 }
 
 /** Returns whether this tick must send a beat. An offered range gets no Raft heartbeats, so its offer cannot wait. */
-function isDue(link: Link, skipsBeats: boolean): boolean {
+function isDue(link: Link): boolean {
   const { beatTicks, ticksSinceBeat, offers, woken, answer, next } = link;
   if (offers.length + woken.length > 0) return true;
   const isAnswered = answer?.number === next - 1;
-  if (beatTicks === 1) return !(skipsBeats && isAnswered && ticksSinceBeat <= 1);
+  if (beatTicks === 1) return !isAnswered || ticksSinceBeat > 1;
   return ticksSinceBeat >= (isAnswered ? beatTicks : 1) + LATE_TICKS;
 }
 

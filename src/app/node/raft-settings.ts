@@ -2,7 +2,6 @@
 import type { RaftOptions } from '../../../cluster/raft/raft-node.ts';
 import { TICK_MS } from '../../../base/responsive-clock.ts';
 import type { NodeSettings } from './config.ts';
-import { shortcutsWithout } from '../../../base/shortcuts.ts';
 
 const ELECTION_TICKS = 10;
 /**
@@ -14,18 +13,11 @@ const DRIFT_SHARE = 0.1;
  * short for a client to notice if such a follower is needed after all.
  */
 const NON_QUORUM_DELAY_MS = 10;
-/** The limit of that delay, and of a commit decision's, while replication is slow. */
-const BATCH_DELAY_MAX_MS = 50;
-/** An idle follower thus gets a heartbeat at every second tick, and a busy one gets none. */
-const HEARTBEAT_SKIP_MS = 1.5 * TICK_MS;
 const APPEND_BYTES_MAX = 1 << 20;
 const APPLY_BYTES_MAX = 8 << 20;
 
 export function raftOptionsOf(settings: NodeSettings): RaftOptions {
-  const shortcuts = shortcutsWithout(settings.shortcutsOff);
   return {
-    ...(shortcuts['adaptive-delays'] && { batchDelayMaxMs: BATCH_DELAY_MAX_MS }),
-    ...(shortcuts['skipped-heartbeats'] && { heartbeatSkipMs: HEARTBEAT_SKIP_MS }),
     electionTicks: ELECTION_TICKS,
     heartbeatTicks: 1,
     appendBytesMax: APPEND_BYTES_MAX,

@@ -65,7 +65,7 @@ const COMMIT_SHORTCUTS: readonly Shortcut[] = ['early-reply', 'covered-reads'];
 
 export const TXN_SCRIPTS: ScriptOptions = { namesActors: true, finish: nameTimestamps };
 /** Without these, a script shows every request and entry on its own. */
-const PLAIN = ['batched-decisions', 'skipped-heartbeats', 'adaptive-delays', 'opening-round', 'presumed-checks', 'optimistic-locks'] as const;
+const PLAIN = ['batched-decisions', 'opening-round', 'presumed-checks', 'optimistic-locks'] as const;
 
 export function txnInterpreter(): Interpreter {
   const made: { script?: TxnScript } = {};

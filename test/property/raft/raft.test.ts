@@ -199,7 +199,6 @@ function runSharing(seed: number): number {
     electionTicks: 3,
     appendEntriesMax: random.int(1, 3),
     spareDelayMs: 5 * (seed % 4),
-    ...(seed % 3 === 0 && { batchDelayMaxMs: 50, heartbeatSkipMs: 15 }),
   };
   const cluster = new RaftCluster({ size: 4, voters: 3, raft }, random);
   const left = new Map<string, { peer: number; index: number; term: number }>();

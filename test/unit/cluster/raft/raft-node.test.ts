@@ -356,48 +356,6 @@ describe('a follower that commits together with the leader (RAFT-7)', () => {
   });
 });
 
-describe('traffic that no client waits for', () => {
-  function replicating(options: Partial<RaftOptions>, roundTripsMs = [0, 0]): RaftNode {
-    const node = makeLeader({}, options);
-    settle(node);
-    for (const [i, peer] of [A, B].entries()) {
-      node.setNow(roundTripsMs[i] ?? 0);
-      accept(node, peer, 1);
-    }
-    settle(node);
-    return node;
-  }
-
-  it('skips the heartbeat of a follower only while its last acknowledgment is recent', () => {
-    const node = replicating({ heartbeatSkipMs: 150 });
-    const receiversAt = (nowMs: number): number[] => {
-      node.setNow(nowMs);
-      node.tick();
-      return settle(node).messages.map(({ to }) => to);
-    };
-    // The first heartbeats carry the commit index.
-    expect([50, 100].map(receiversAt)).toEqual([[A, B], []]);
-    accept(node, A, 1, 100);
-    expect([200, 300].map(receiversAt)).toEqual([[B], [A, B]]);
-  });
-
-  it('sends every heartbeat that is asked for', () => {
-    const node = replicating({ heartbeatSkipMs: 150 });
-    node.heartbeat();
-    expect(settle(node).messages).toHaveLength(2);
-  });
-
-  it.each([
-    [[1, 1], 10],
-    [[1, 400], 10],
-    [[60, 80], 30],
-    [[400, 400], 50],
-  ])('after first round trips of %j ms, is batched for %i ms', (roundTripsMs, delayMs) => {
-    const node = replicating({ spareDelayMs: 10, batchDelayMaxMs: 50 }, roundTripsMs);
-    expect(node.batchDelayMs).toBe(delayMs);
-  });
-});
-
 describe('the log', () => {
   it('is sent instead of a snapshot to a peer that a new leader could not reach', () => {
     const node = makeLeader({ applied: { index: 500, term: 1 } });
