@@ -12,6 +12,9 @@
  * election after a leader failure may need an extra round. A follower that waits for an entry takes the place of the
  * other one in the majority (`expedite`), so it gets the entry at once without more messages.
  *
+ * A delayed entry normally leaves with a later append or at the next tick. If it is still uncommitted after the delay,
+ * requests may be waiting for it, so a timer of the caller sends it (`delayedIndex`, `endDelays`).
+ *
  * Once a leadership transfer has begun, the leader accepts no proposals (RANGE-1, LEASE-2). The transfer cannot be
  * canceled: it either succeeds or the leader steps down. There is at most one transfer per term.
  */
@@ -310,6 +313,21 @@ export class Leadership {
     progress.appendedAt = Number.NEGATIVE_INFINITY;
     this.wantsAppends = true;
     return true;
+  }
+
+  /** The last index, if that entry is uncommitted and a replicating peer has not been sent it. */
+  get delayedIndex(): number | undefined {
+    const { commitIndex, lastIndex } = this.#log;
+    if (commitIndex === lastIndex || this.#neededCount === Infinity) return undefined;
+    for (const { state, next } of this.#peers)
+      if (state === 'replicate' && next <= lastIndex) return lastIndex;
+    return undefined;
+  }
+
+  /** Ends the delay of all spare voters that lack the entry at `index`, unless it is committed. */
+  endDelays(index: number): void {
+    if (this.#log.commitIndex < index)
+      for (const { peer } of this.#peers) this.endDelay(peer, index);
   }
 
   sendAppends(sending: SendContext): void {

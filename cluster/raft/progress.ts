@@ -135,12 +135,19 @@ export class Progress {
     // A fresh rejection at or below `match` means that the peer lost acknowledged entries. This happens if the last
     // batch of its log was corrupted and then discarded as a torn write.
     if (prevIndex <= this.match && sentAt > this.matchedAt) this.match = 0;
-    else if (this.state === 'replicate' ? prevIndex <= this.match : prevIndex !== this.next - 1) {
-      return false;
-    }
+    else if (this.#isStaleRejection(prevIndex)) return false;
     this.become('probe');
     this.next = Math.max(this.match + 1, Math.min(prevIndex, agreeMax + 1));
     return true;
+  }
+
+  /**
+   * A rejection at `match` is not stale while later entries are in flight. The rejected append overtook its
+   * predecessor, and the peer has dropped its entries.
+   */
+  #isStaleRejection(prevIndex: number): boolean {
+    if (this.state !== 'replicate') return prevIndex !== this.next - 1;
+    return prevIndex < this.match || this.next === this.match + 1;
   }
 
   /**

@@ -364,6 +364,15 @@ export class RaftNode {
     return this.#leadership?.endDelay(peer, index) ?? false;
   }
 
+  /** On the leader, the last index if that entry is uncommitted and held back. Pass it to `endDelays` after the delay. */
+  get delayedIndex(): number | undefined {
+    return this.#leadership?.delayedIndex;
+  }
+
+  endDelays(index: number): void {
+    this.#leadership?.endDelays(index);
+  }
+
   /** On the leader, returns whether `peer` may call `commitWithLeader` for this entry (RAFT-7). */
   isLeftTo(peer: NodeId, index: number): boolean {
     return this.#leadership?.isLeftTo(peer, index) ?? false;

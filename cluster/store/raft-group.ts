@@ -143,6 +143,7 @@ export class RaftGroup {
   readonly #receivers = new Map<NodeId, number>();
   /** Called after each sync, until they return true. */
   #syncWatchers: (() => boolean)[] = [];
+  #hasDelayTimer = false;
 
   constructor(
     ports: GroupPorts,
@@ -383,6 +384,7 @@ export class RaftGroup {
     const first = ready.entries[0];
     if (first !== undefined) this.appendTimes?.note(first.index, nowMs, this.#raft);
     this.#send(ready.messages);
+    this.#limitDelay();
     for (const peer of ready.snapshotsFor) this.#startSnapshot(peer);
     for (const read of ready.logReads) this.#readLog(read);
     // A replica without data applies nothing. The Raft node created after the snapshot install delivers any remaining
@@ -403,6 +405,19 @@ export class RaftGroup {
     this.#persistingCount++;
     const log: LogAppend = { rangeId: this.rangeId, truncateFrom, entries, hardState };
     return { log, ready, newestTs, raft: this.#raft };
+  }
+
+  /** Sends an entry to the spare voters if the other voters have not committed it within the delay. */
+  #limitDelay(): void {
+    const index = this.#hasDelayTimer ? undefined : this.#raft.delayedIndex;
+    if (index === undefined) return;
+    this.#hasDelayTimer = true;
+    this.#ports.env.scheduler.after(this.#options.spareDelayMs, () => {
+      this.#hasDelayTimer = false;
+      this.#raft.endDelays(index);
+      if (this.hasWork()) this.#ports.schedule(this);
+      else this.#limitDelay();
+    });
   }
 
   /**

@@ -3,6 +3,7 @@
  */
 import { describe, expect, it } from 'vitest';
 import { must } from '../../base/assert.ts';
+import { TICK_MS } from '../../base/responsive-clock.ts';
 import type { Client } from './setting.ts';
 import { Setting } from './setting.ts';
 
@@ -72,7 +73,7 @@ describe('SKIP LOCKED', () => {
       expect(tally.done.sort((a, b) => a - b)).toEqual(
         Array.from({ length: JOBS }, (_, i) => i + 1),
       );
-      expect(tally.slowestMs).toBeLessThan(100);
+      expect(tally.slowestMs).toBeLessThan(TICK_MS / 2);
       expect((lockRequests(at) - before) / tally.transactions).toBeLessThan(4);
     },
   );

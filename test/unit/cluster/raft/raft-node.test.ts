@@ -356,6 +356,28 @@ describe('a follower that commits together with the leader (RAFT-7)', () => {
   });
 });
 
+describe('a rejection that arrives after the acknowledgment of the preceding append', () => {
+  it.each([
+    ['makes the leader resend the rejected entry', 2, [3]],
+    ['is ignored if the entry has been acknowledged since', 3, []],
+  ])('%s', (_, acknowledged, resent) => {
+    const node = makeLeader();
+    settle(node);
+    for (const peer of [A, B]) accept(node, peer, 1);
+    for (const data of ['second', 'third']) {
+      node.propose(Buffer.from(data));
+      settle(node);
+    }
+    accept(node, A, acknowledged);
+    const rejection = { isOk: false, index: 2, hintIndex: 1, hintTerm: 2, sentAt: 0 };
+    node.step({ kind: 'appendReply', from: A, to: ME, term: 2, ...rejection });
+    const entries = settle(node).messages.flatMap((sent) =>
+      'entries' in sent ? sent.entries : [],
+    );
+    expect(entries.map(({ index }) => index)).toEqual(resent);
+  });
+});
+
 describe('the log', () => {
   it('is sent instead of a snapshot to a peer that a new leader could not reach', () => {
     const node = makeLeader({ applied: { index: 500, term: 1 } });
