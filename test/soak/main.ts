@@ -1,6 +1,9 @@
 /**
  * `npm run soak` runs the SQL checker and the simulator on fresh seeds until the time is over or one of them fails. It
  * then prints the command that repeats the failure. It also reports how often they detect each mutant.
+ *
+ * A seed fails if it makes no progress for `--stall-minutes`. Progress is a new second of virtual time, or a new round
+ * of the SQL checker. A limit on the whole seed could not tell a hang from a busy seed on a slow machine.
  */
 import { randomInt } from 'node:crypto';
 import process from 'node:process';
@@ -9,6 +12,7 @@ import { Command, InvalidArgumentError, Option } from 'commander';
 import { SEED_MAX } from '../../src/app/console/replay.ts';
 import type { SimulationOptions } from '../../src/app/sim/simulation.ts';
 import { drawWorkloads, simulate } from '../../src/app/sim/simulation.ts';
+import type { SimWorld } from '../../src/app/sim/world.ts';
 import { seededRandom } from '../../src/app/sim/world.ts';
 import type { Rule } from '../../base/sim-hooks/mutant.ts';
 import { RULES } from '../../base/sim-hooks/mutant.ts';
@@ -18,11 +22,13 @@ import { THEMES } from '../sql-checker/generator.ts';
 import { checkProcesses } from '../sql-checker/processes.ts';
 import { checkSimulated } from '../sql-checker/simulated.ts';
 import { DetectionRates, searchesFor } from './mutant-searches.ts';
+import { Watchdog } from './watchdog.ts';
 
 type Part = 'sql' | 'simulator' | 'services' | 'mutants' | 'postgres';
 
 interface Flags {
   readonly minutes: number;
+  readonly stallMinutes: number;
   readonly only?: Part;
   readonly seed?: number;
   readonly theme?: string;
@@ -31,7 +37,13 @@ interface Flags {
 
 const SIMULATOR_MINUTES = 0.5;
 const SERVICE_WORKLOADS = ['coord', 'etcd', 'slots', 'subscription', 'rewrites'];
+/** These seeds have about 50 clients, and a virtual second of them costs up to several seconds of CPU time. */
+const SERVICE_DURATION = { minutes: 0.25, calmMs: 3000 };
 const PROCESS_ROUNDS = 500;
+const PROGRESS_CHECK_MS = 1000;
+/** How long a simulation may continue after `--minutes`. */
+const OVERTIME_MS = 60_000;
+const UNFINISHED = Symbol('unfinished');
 
 function positive(max: number): (text: string) => number {
   return (text) => {
@@ -43,6 +55,12 @@ function positive(max: number): (text: string) => number {
 const flags = new Command('npm run soak --')
   .description('Run the SQL checker and the simulator on fresh seeds.')
   .option('--minutes <n>', 'start no new seed after this much real time', positive(100_000), 20)
+  .option(
+    '--stall-minutes <n>',
+    'fail a seed that makes no progress for this long',
+    positive(1000),
+    5,
+  )
   .addOption(
     new Option(
       '--only <part>',
@@ -64,6 +82,9 @@ const flags = new Command('npm run soak --')
   .opts<Flags>();
 
 const coverage = new Coverage();
+const watchdog = new Watchdog(flags.stallMinutes * 60_000);
+/** The world of the running seed, in the parts `simulator` and `services`. */
+let world: SimWorld | undefined;
 const { theme, break: broken } = flags;
 // A short soak runs only adjacent searches. Mixing them makes that a fair sample of the rules.
 const detections = new DetectionRates(
@@ -76,21 +97,32 @@ const detections = new DetectionRates(
 const PARTS: Readonly<Record<Part, (seed: number) => Promise<string | undefined>>> = {
   sql: (seed) => checkSimulated({ seed, theme, broken }, coverage),
   postgres: (seed) => checkProcesses({ seed, theme, rounds: PROCESS_ROUNDS }, coverage),
-  simulator: (seed) => runSimulator({ seed }),
+  simulator: (seed) => runSimulator({ seed, minutes: SIMULATOR_MINUTES }),
   mutants: (seed) => detections.run(seed),
   services(seed) {
     const drawn = drawWorkloads(seededRandom(seed + 1), seed, SERVICE_WORKLOADS);
     // With this many workloads, busier clients would make one seed take minutes.
     const thinkMs = seed % 2 === 0 ? 500 : 1500;
-    return runSimulator({ seed, workloads: drawn, thinkMs, hasBackups: true, hasFeeds: true });
+    return runSimulator({
+      seed,
+      workloads: drawn,
+      thinkMs,
+      hasBackups: true,
+      hasFeeds: true,
+      ...SERVICE_DURATION,
+    });
   },
 };
 
-async function runSimulator(
-  options: Omit<SimulationOptions, 'minutes'>,
-): Promise<string | undefined> {
+async function runSimulator(options: SimulationOptions): Promise<string | undefined> {
   const { failure, setting, story } = await withBroken(broken, () =>
-    simulate({ ...options, minutes: SIMULATOR_MINUTES }),
+    simulate({
+      ...options,
+      watcher(cluster) {
+        ({ world } = cluster);
+        return { onTransaction: () => undefined, onFailure: () => undefined };
+      },
+    }),
   );
   return failure && [setting, ...story, failure].join('\n');
 }
@@ -102,23 +134,55 @@ function commandOf(part: Part, seed: number): string {
   return `npm run soak -- --only ${part} --seed ${seed}${theme === undefined ? '' : ` --theme ${theme}`}${rule}`;
 }
 
-/** Returns false if the seed fails. */
-async function runSeed(part: Part, seed: number): Promise<boolean> {
+/**
+ * A simulation that still makes progress after `abandonAtMs` is left running as unfinished, so the caller must end the
+ * process.
+ */
+async function runSeed(
+  part: Part,
+  seed: number,
+  abandonAtMs = Infinity,
+): Promise<'ok' | 'failed' | 'unfinished'> {
+  const again = `again: ${commandOf(part, seed)}`;
+  const reportOf = (failure: string): string => `FAILED\n\n${failure}\n\n${again}`;
+  const hang = `seed ${seed} hangs: it has made no progress for ${flags.stallMinutes} minutes`;
+  const startMs = performance.now();
   process.stdout.write(`${part}, seed ${seed}: `);
-  const failure = await PARTS[part](seed).catch(
+  world = undefined;
+  watchdog.reset(reportOf(hang));
+  // This timer also keeps the process alive, which the timers of the oracle do not.
+  let timer: NodeJS.Timeout | undefined;
+  const abandoned = new Promise<typeof UNFINISHED>((resolve) => {
+    let last = progress();
+    timer = setInterval(() => {
+      if (progress() === last) return;
+      last = progress();
+      watchdog.reset(reportOf(hang));
+      if (world !== undefined && performance.now() > abandonAtMs) resolve(UNFINISHED);
+    }, PROGRESS_CHECK_MS);
+  });
+  const result = await Promise.race([PARTS[part](seed), abandoned]).catch(
     (error: unknown) => (error as Error).stack ?? String(error),
   );
-  console.log(
-    failure === undefined ? 'ok' : `FAILED\n\n${failure}\n\nagain: ${commandOf(part, seed)}`,
-  );
-  return failure === undefined;
+  clearInterval(timer);
+  if (result === UNFINISHED) {
+    console.log(`unfinished, because the time is over\n${again}`);
+    return 'unfinished';
+  }
+  const seconds = Math.round((performance.now() - startMs) / 1000);
+  console.log(result === undefined ? `ok (${seconds} s)` : reportOf(result));
+  return result === undefined ? 'ok' : 'failed';
+}
+
+function progress(): number {
+  return coverage.count('rounds') + Math.floor((world?.nowMs ?? 0) / 1000);
 }
 
 async function soak(): Promise<boolean> {
   const parts: readonly Part[] =
     flags.only === undefined ? ['sql', 'simulator', 'services', 'mutants'] : [flags.only];
   if (flags.seed !== undefined) {
-    for (const part of parts) if (!(await runSeed(part, flags.seed))) return false;
+    for (const part of parts) if ((await runSeed(part, flags.seed)) !== 'ok') return false;
     if (parts.includes('mutants')) console.log(detections.toString());
     return true;
   }
@@ -129,7 +193,9 @@ async function soak(): Promise<boolean> {
     const next = spent.reduce((a, b) => (b.ms < a.ms ? b : a));
     const startMs = performance.now();
     const seed = next.part === 'mutants' ? firstMutantSeed + next.seeds : randomInt(1, SEED_MAX);
-    if (!(await runSeed(next.part, seed))) return false;
+    const result = await runSeed(next.part, seed, endMs + OVERTIME_MS);
+    if (result === 'failed') return false;
+    if (result === 'unfinished') break;
     next.ms += performance.now() - startMs;
     next.seeds++;
   }
@@ -144,7 +210,6 @@ async function soak(): Promise<boolean> {
   return true;
 }
 
-// The timers of the oracle do not keep the process alive.
-const keepAlive = setInterval(() => undefined, 60_000);
-process.exitCode = (await soak()) ? 0 : 1;
-clearInterval(keepAlive);
+const exitCode = (await soak()) ? 0 : 1;
+// A write to a pipe can be asynchronous.
+process.stdout.write('', () => process.exit(exitCode));
