@@ -364,7 +364,7 @@ export class RaftNode {
     return this.#leadership?.endDelay(peer, index) ?? false;
   }
 
-  /** On the leader, the last index if that entry is uncommitted and held back. Pass it to `endDelays` after the delay. */
+  /** On the leader, the index to pass to `endDelays` after `spareDelayMs`, if an uncommitted entry is held back. */
   get delayedIndex(): number | undefined {
     return this.#leadership?.delayedIndex;
   }
