@@ -168,11 +168,6 @@ export class RaftNode {
     return this.#leadership?.hasSentTimeoutNow ?? false;
   }
 
-  /** On the leader, how long an entry may wait for others if no client waits for it. */
-  get batchDelayMs(): number {
-    return this.#leadership?.batchDelayMs ?? 0;
-  }
-
   /**
    * Returns the lowest match index among recently active peers. Returns the local last index if there are none or this
    * node is not the leader.
@@ -367,6 +362,15 @@ export class RaftNode {
   /** On the leader, sends `peer` the entries up to `index` if they are being held back. Returns whether they were. */
   endDelay(peer: NodeId, index: number): boolean {
     return this.#leadership?.endDelay(peer, index) ?? false;
+  }
+
+  /** On the leader, the index to pass to `endDelays` after `spareDelayMs`, if an uncommitted entry is held back. */
+  get delayedIndex(): number | undefined {
+    return this.#leadership?.delayedIndex;
+  }
+
+  endDelays(index: number): void {
+    this.#leadership?.endDelays(index);
   }
 
   /** On the leader, returns whether `peer` may call `commitWithLeader` for this entry (RAFT-7). */

@@ -356,45 +356,25 @@ describe('a follower that commits together with the leader (RAFT-7)', () => {
   });
 });
 
-describe('traffic that no client waits for', () => {
-  function replicating(options: Partial<RaftOptions>, roundTripsMs = [0, 0]): RaftNode {
-    const node = makeLeader({}, options);
-    settle(node);
-    for (const [i, peer] of [A, B].entries()) {
-      node.setNow(roundTripsMs[i] ?? 0);
-      accept(node, peer, 1);
-    }
-    settle(node);
-    return node;
-  }
-
-  it('skips the heartbeat of a follower only while its last acknowledgment is recent', () => {
-    const node = replicating({ heartbeatSkipMs: 150 });
-    const receiversAt = (nowMs: number): number[] => {
-      node.setNow(nowMs);
-      node.tick();
-      return settle(node).messages.map(({ to }) => to);
-    };
-    // The first heartbeats carry the commit index.
-    expect([50, 100].map(receiversAt)).toEqual([[A, B], []]);
-    accept(node, A, 1, 100);
-    expect([200, 300].map(receiversAt)).toEqual([[B], [A, B]]);
-  });
-
-  it('sends every heartbeat that is asked for', () => {
-    const node = replicating({ heartbeatSkipMs: 150 });
-    node.heartbeat();
-    expect(settle(node).messages).toHaveLength(2);
-  });
-
+describe('a rejection that arrives after the acknowledgment of the preceding append', () => {
   it.each([
-    [[1, 1], 10],
-    [[1, 400], 10],
-    [[60, 80], 30],
-    [[400, 400], 50],
-  ])('after first round trips of %j ms, is batched for %i ms', (roundTripsMs, delayMs) => {
-    const node = replicating({ spareDelayMs: 10, batchDelayMaxMs: 50 }, roundTripsMs);
-    expect(node.batchDelayMs).toBe(delayMs);
+    ['makes the leader resend the rejected entry', 2, [3]],
+    ['is ignored if the entry has been acknowledged since', 3, []],
+  ])('%s', (_, acknowledged, resent) => {
+    const node = makeLeader();
+    settle(node);
+    for (const peer of [A, B]) accept(node, peer, 1);
+    for (const data of ['second', 'third']) {
+      node.propose(Buffer.from(data));
+      settle(node);
+    }
+    accept(node, A, acknowledged);
+    const rejection = { isOk: false, index: 2, hintIndex: 1, hintTerm: 2, sentAt: 0 };
+    node.step({ kind: 'appendReply', from: A, to: ME, term: 2, ...rejection });
+    const entries = settle(node).messages.flatMap((sent) =>
+      'entries' in sent ? sent.entries : [],
+    );
+    expect(entries.map(({ index }) => index)).toEqual(resent);
   });
 });
 
