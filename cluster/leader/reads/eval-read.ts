@@ -263,7 +263,8 @@ function admitAt(replica: Replica, leader: LeaderState, ts: Timestamp): Blocked 
 }
 
 function waitFor(replica: Replica, writer: PendingCommit | undefined): Blocked {
-  return writer === undefined || isBroken('TXN-4') ? undefined : replica.waitForHolder(writer);
+  if (writer !== undefined && !isBroken('TXN-4')) return replica.waitForHolder(writer);
+  return undefined;
 }
 
 /**
