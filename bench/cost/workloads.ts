@@ -5,7 +5,7 @@ import type { Application } from '../workloads/applications/application.ts';
 import { shopOf } from '../workloads/applications/shop.ts';
 import { webappOf } from '../workloads/applications/webapp.ts';
 import type { Script } from '../workloads/pgbench.ts';
-import { ACCOUNTS, Pgbench } from '../workloads/pgbench.ts';
+import { Pgbench } from '../workloads/pgbench.ts';
 import { scriptClient } from '../workloads/pgbench-script.ts';
 
 export interface CostWorkload {
@@ -18,14 +18,15 @@ export interface CostWorkload {
 
 export type CostDatabase = (session: Session) => Promise<void>;
 
-const PGBENCH_SHAPE = { scale: 1, protocol: 'prepared' };
+/** With more accounts, one-off work such as indexing the loaded keys would outlast the warm-up. */
+const PGBENCH_SHAPE = { scale: 1, accounts: 10_000, protocol: 'prepared' };
 
 const PGBENCH: CostDatabase = (session) => new Pgbench('tpcb', PGBENCH_SHAPE).load(session);
 
 /** Three ranges: the history and half of the accounts, the other accounts, and the tellers and branches. */
 const SPLIT_PGBENCH: CostDatabase = async (session) => {
   await PGBENCH(session);
-  await session.query(`ALTER TABLE pgbench_accounts SPLIT AT VALUES (${ACCOUNTS / 2})`);
+  await session.query(`ALTER TABLE pgbench_accounts SPLIT AT VALUES (${PGBENCH_SHAPE.accounts / 2})`);
   await session.query('ALTER TABLE pgbench_tellers SPLIT AT VALUES (0)');
 };
 

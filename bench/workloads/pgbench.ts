@@ -13,7 +13,7 @@ import { measureByProgram } from './pgbench-program.ts';
 import { BEGIN, COMMIT, ExpectedSum, Violations, copyRows, scalar } from './support.ts';
 
 const TELLERS = 10;
-export const ACCOUNTS = 100_000;
+const ACCOUNTS = 100_000;
 const DELTA_MAX = 5000;
 
 export type Script = 'tpcb' | 'simple-update' | 'select-only';
@@ -46,6 +46,8 @@ const STATEMENTS = {
 interface Shape {
   readonly scale: number;
   readonly protocol: string;
+  /** Accounts per branch, if not pgbench's number. */
+  readonly accounts?: number;
 }
 
 const SUMMARIES: Readonly<Record<Script, string>> = {
@@ -99,7 +101,7 @@ export class Pgbench implements Workload {
   async load(session: Session): Promise<void> {
     this.#expectedHistory = new ExpectedSum();
     await makeTables(session);
-    const { scale } = this.shape;
+    const { scale, accounts = ACCOUNTS } = this.shape;
     await copyRows(
       session,
       'pgbench_branches',
@@ -114,7 +116,7 @@ export class Pgbench implements Workload {
     await copyRows(
       session,
       'pgbench_accounts',
-      numbered(scale * ACCOUNTS, (aid) => `${aid}\t${Math.ceil(aid / ACCOUNTS)}\t0\t${filler}`),
+      numbered(scale * accounts, (aid) => `${aid}\t${Math.ceil(aid / accounts)}\t0\t${filler}`),
     );
   }
 
@@ -131,8 +133,8 @@ export class Pgbench implements Workload {
   }
 
   async #run(session: Session, random: Random, call: Call): Promise<string> {
-    const { scale } = this.shape;
-    const aid = String(random.between(1, ACCOUNTS * scale));
+    const { scale, accounts = ACCOUNTS } = this.shape;
+    const aid = String(random.between(1, accounts * scale));
     if (this.script === 'select-only') {
       this.#expect(await call(session, STATEMENTS.select, [aid]), 'SELECT 1');
       return this.script;
