@@ -24,6 +24,8 @@ export class Hlc {
   /** The wall clock raises the HLC no higher than the monotonic clock plus this offset (CLOCK-4). */
   #wallCapOffsetMs = Number.POSITIVE_INFINITY;
   readonly #leadsMs = new Map<NodeId, number>();
+  /** The largest lead, or 0. Every client message needs it, so its cost must not grow with the cluster. */
+  #leadMaxMs = 0;
 
   constructor(clock: Clock, floor: Timestamp) {
     this.#clock = clock;
@@ -71,12 +73,17 @@ export class Hlc {
     const ms = unixMsOf(this.#latest);
     if (ms <= wallMs || !Number.isFinite(this.#wallCapOffsetMs)) return wallMs;
     if (ms > this.#clock.monotonicMs() + this.#wallCapOffsetMs + SET_BACK_MS) return wallMs;
-    return Math.min(ms, wallMs + Math.max(0, ...this.#leadsMs.values()));
+    return Math.min(ms, wallMs + this.#leadMaxMs);
   }
 
   /** Records how far a node's wall clock is ahead. A delayed message understates that, so the value falls slowly. */
   noteLead(node: NodeId, leadMs: number): void {
-    this.#leadsMs.set(node, Math.max(leadMs, (this.#leadsMs.get(node) ?? 0) - 1));
+    const before = this.#leadsMs.get(node) ?? 0;
+    const now = Math.max(leadMs, before - 1);
+    this.#leadsMs.set(node, now);
+    if (now >= this.#leadMaxMs) this.#leadMaxMs = now;
+    else if (before > 0 && before === this.#leadMaxMs)
+      this.#leadMaxMs = Math.max(0, ...this.#leadsMs.values());
   }
 
   forward(ts: Timestamp): void {
