@@ -4,7 +4,7 @@
  */
 import { isBroken } from '../../base/sim-hooks/mutant.ts';
 import type { Key, Span } from '../../base/span.ts';
-import { pointSpan, spanContains, spansOverlap } from '../../base/span.ts';
+import { pointSpan, spansOverlap } from '../../base/span.ts';
 import type { InFlightWrites } from '../protocol/bodies/opening-rounds.ts';
 import type { GetRequest, ScanRequest, Unrouted, Write } from '../protocol/requests.ts';
 import type { Replica } from './replica.ts';
@@ -27,7 +27,7 @@ export function meetsUndecidedWrite(
   for (const { attemptId, ts, writes, lockedKeys, stagedParts } of prepared.values()) {
     // A record commits at or above its own timestamp.
     if (ts > request.ts || isBroken('TXN-16 prepared')) continue;
-    if (reads.some((read) => writesInto(writes, read))) return true;
+    for (const read of reads) if (writesInto(writes, read)) return true;
     // Validation counts a locked row as written (TXN-6), so a read that did not wait for it would fail at COMMIT.
     if (lockedKeys.length > SEARCHED_LOCKS_MAX || hasAnyKey(reads, lockedKeys)) return true;
     if (stagedParts > 0 && overlapsAny(reads, staged.get(attemptId)?.spans ?? [])) return true;
@@ -36,11 +36,14 @@ export function meetsUndecidedWrite(
 }
 
 function hasAnyKey(reads: readonly Span[], keys: readonly Key[]): boolean {
-  return keys.some((key) => reads.some((read) => spanContains(read, key)));
+  for (const { start, end } of reads)
+    for (const key of keys) if (key >= start && key < end) return true;
+  return false;
 }
 
 function overlapsAny(reads: readonly Span[], spans: readonly Span[]): boolean {
-  return spans.some((span) => reads.some((read) => spansOverlap(read, span)));
+  for (const span of spans) for (const read of reads) if (spansOverlap(read, span)) return true;
+  return false;
 }
 
 /** `writes` must be in ascending key order. */
