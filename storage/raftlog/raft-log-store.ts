@@ -54,7 +54,7 @@ export interface LogAppend {
 export interface LogBatch {
   readonly ranges: readonly LogAppend[];
   /** A new clock ceiling. After a restart, the clock starts from the highest ceiling in the log (CLOCK-1). */
-  readonly clockCeiling?: Timestamp;
+  readonly clockCeiling?: Timestamp | undefined;
 }
 
 export interface LogOptions {
@@ -136,6 +136,9 @@ interface Queued {
   readonly resolve: () => void;
   readonly reject: (error: unknown) => void;
 }
+
+/** Buffers records. It yields the size of a record that does not fit, and then expects a new segment. */
+type Buffering = Generator<number, void>;
 
 interface RangeLog {
   hardState: HardStateRecord | undefined;
@@ -408,11 +411,7 @@ export class RaftLogStore {
     this.#writer.beginBatch(this.#syncBatch);
     this.#segment = await this.#segments.current(this.#writer.position);
     this.#writer.beginSegment(this.#segment.number);
-    for (const each of taken) {
-      await this.#writeCopies(each.refresh);
-      await this.#writeCeiling(each.batch.clockCeiling);
-      for (const append of each.batch.ranges) await this.#writeAppend(append);
-    }
+    for (const bytes of this.#buffer(taken)) await this.#nextSegment(bytes);
     // The records to copy forward may have become obsolete in the meantime, leaving the batch empty.
     if (this.#writer.count === 0) {
       this.#writer.dropBatch();
@@ -436,53 +435,57 @@ export class RaftLogStore {
     );
   }
 
-  async #writeCeiling(ceiling: Timestamp | undefined): Promise<void> {
-    if (ceiling === undefined || ceiling <= this.#ceiling) return;
-    if (!this.#fitsInSegment(this.#writer.smallBytes))
-      await this.#nextSegment(this.#writer.smallBytes);
+  *#buffer(taken: readonly Queued[]): Buffering {
+    for (const { batch, refresh } of taken) {
+      const { ranges, clockCeiling = TS_ZERO } = batch;
+      if (refresh !== NOTHING) yield* this.#bufferCopies(refresh);
+      if (clockCeiling > this.#ceiling) yield* this.#bufferCeiling(clockCeiling);
+      for (const append of ranges) yield* this.#bufferAppend(append);
+    }
+  }
+
+  *#bufferCeiling(ceiling: Timestamp): Buffering {
+    if (!this.#fitsInSegment(this.#writer.smallBytes)) yield this.#writer.smallBytes;
     this.#ceiling = ceiling;
     this.#ceilingIn = must(this.#segment).number;
     this.#writer.ceiling(ceiling);
   }
 
-  async #writeHardState(id: RangeId, range: RangeLog, hardState: HardStateRecord): Promise<void> {
-    if (!this.#fitsInSegment(this.#writer.smallBytes))
-      await this.#nextSegment(this.#writer.smallBytes);
+  *#bufferHardState(id: RangeId, range: RangeLog, hardState: HardStateRecord): Buffering {
+    if (!this.#fitsInSegment(this.#writer.smallBytes)) yield this.#writer.smallBytes;
     range.hardState = hardState;
     range.hardStateIn = must(this.#segment).number;
     this.#writer.hardState(id, hardState);
   }
 
-  /** Buffers the records of one append. It waits for the disk only when a segment fills up. */
-  async #writeAppend(append: LogAppend): Promise<void> {
+  *#bufferAppend(append: LogAppend): Buffering {
     const { rangeId, hardState, truncateFrom, entries } = append;
     const range = this.#rangeOf(rangeId);
-    if (hardState !== undefined) await this.#writeHardState(rangeId, range, hardState);
+    if (hardState !== undefined) yield* this.#bufferHardState(rangeId, range, hardState);
     if (truncateFrom !== undefined) {
-      if (!this.#fitsInSegment(this.#writer.smallBytes))
-        await this.#nextSegment(this.#writer.smallBytes);
+      if (!this.#fitsInSegment(this.#writer.smallBytes)) yield this.#writer.smallBytes;
       this.#writer.truncate(rangeId, truncateFrom);
       range.index.truncate(truncateFrom);
     }
     for (const entry of entries) {
       const bytes = this.#writer.entryBytes(entry);
-      if (!this.#fitsInSegment(bytes)) await this.#nextSegment(bytes);
+      if (!this.#fitsInSegment(bytes)) yield bytes;
       range.index.append(entry.index, must(this.#segment), this.#offset());
       this.#writer.entry(rangeId, entry);
     }
     this.#stats.entries += entries.length;
   }
 
-  async #writeCopies({ hardStates, entries }: CopyForward): Promise<void> {
+  *#bufferCopies({ hardStates, entries }: CopyForward): Buffering {
     for (const id of hardStates) {
       const range = this.#ranges.get(id);
       if (range?.hardState === undefined) continue;
-      await this.#writeHardState(id, range, range.hardState);
+      yield* this.#bufferHardState(id, range, range.hardState);
     }
     for (const copy of entries) {
       const { rangeId, entry } = copy;
       const bytes = this.#writer.entryBytes(entry);
-      if (!this.#fitsInSegment(bytes)) await this.#nextSegment(bytes);
+      if (!this.#fitsInSegment(bytes)) yield bytes;
       if (!this.#isLive(copy)) continue;
       this.#moves.push({ copy, segment: must(this.#segment), offset: this.#offset() });
       this.#writer.copy(rangeId, entry);
