@@ -642,11 +642,13 @@ export class Store {
     this.#markDirty(group);
     if (this.#isScheduled || this.#isStopped) return;
     this.#isScheduled = true;
-    this.#ports.env.scheduler.defer(() => {
-      this.#isScheduled = false;
-      this.#runReady();
-    });
+    this.#ports.env.scheduler.defer(this.#runScheduled);
   }
+
+  readonly #runScheduled = (): void => {
+    this.#isScheduled = false;
+    this.#runReady();
+  };
 
   #runReady(): void {
     if (this.#isStopped) return;
@@ -679,7 +681,7 @@ export class Store {
     if (!isBroken('CLOCK-2')) this.#host.hlc.forward(newest);
     const clockCeiling = ceiling.ceilingForBatch(newest);
     const ranges = persisting.map(([, taken]) => taken.log);
-    log.append({ ranges, ...(clockCeiling === undefined ? {} : { clockCeiling }) }).then(
+    log.append({ ranges, clockCeiling }).then(
       () => {
         if (this.#isStopped) return;
         if (clockCeiling !== undefined) ceiling.onSynced(clockCeiling);
