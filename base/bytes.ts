@@ -145,7 +145,8 @@ export class ByteWriter {
 
   /** Writes a non-negative safe integer as unsigned LEB128, in 1 to 8 bytes. */
   varint(value: number): void {
-    if ((value & 127) === value) this.u8(value);
+    if ((value & 127) === value && this.#length < this.#buffer.length)
+      this.#buffer[this.#length++] = value;
     else this.#longVarint(value);
   }
 
@@ -295,15 +296,18 @@ export class ByteReader {
   }
 
   varint(): number {
-    const first = this.u8();
-    return first < 128 ? first : this.#longVarint(first);
+    const first = this.#buffer[this.#offset] ?? 128;
+    if (first >= 128 || this.#offset >= this.#end) return this.#longVarint();
+    this.#offset++;
+    return first;
   }
 
-  #longVarint(first: number): number {
-    let value = first & 127;
-    let factor = 128;
-    for (let i = 1; i < 8; i++) {
-      const byte = this.u8();
+  #longVarint(): number {
+    let value = 0;
+    let factor = 1;
+    for (let i = 0; i < 8; i++) {
+      if (this.#offset >= this.#end) throw truncated();
+      const byte = this.#buffer[this.#offset++] ?? 0;
       value += (byte & 127) * factor;
       if (byte < 128) {
         if (!Number.isSafeInteger(value)) break;
@@ -341,10 +345,10 @@ export class ByteReader {
   }
 
   key(): Key {
-    const length = this.varint();
-    this.#need(length);
-    const value = this.#buffer.latin1Slice(this.#offset, this.#offset + length);
-    this.#offset += length;
+    const end = this.varint() + this.#offset;
+    if (end > this.#end) throw truncated();
+    const value = this.#buffer.latin1Slice(this.#offset, end);
+    this.#offset = end;
     return value as Key;
   }
 

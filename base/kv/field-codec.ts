@@ -14,8 +14,10 @@ export function readList<T>(reader: ByteReader, read: (reader: ByteReader) => T)
   const count = reader.varint();
   if (count > reader.remaining)
     throw new ByteDecodeError('list length exceeds the remaining bytes');
-  const items: T[] = [];
-  for (let i = 0; i < count; i++) items.push(read(reader));
+  // Most lists are this short, and the first `push` would reserve room for 17 items.
+  if (count <= 1) return count === 0 ? [] : [read(reader)];
+  const items = [read(reader), read(reader)];
+  for (let i = 2; i < count; i++) items.push(read(reader));
   return items;
 }
 
