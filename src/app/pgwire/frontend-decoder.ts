@@ -8,7 +8,7 @@
  *
  * Byte arrays in messages are views of the input chunks. A consumer that keeps one must copy it.
  */
-import { copyBytes } from '../../../base/bytes.ts';
+import { copyBytes, utf8Text } from '../../../base/bytes.ts';
 import { QuorateError } from '../../../base/errors.ts';
 import { protocolOf } from '../../../base/wrong-port.ts';
 import { SqlError } from '../../../sql/errors/sql-error.ts';
@@ -89,6 +89,7 @@ const TLS_HANDSHAKE = 0x1603;
 const COPY_DATA = 0x64;
 const BIND = 0x42;
 const EXECUTE = 0x45;
+const SYNC_TYPE = 0x53;
 /** Describe, Flush and Sync. */
 const PASSED_OVER: readonly number[] = [0x44, 0x48, 0x53];
 
@@ -220,9 +221,11 @@ export class FrontendDecoder {
     const end = this.#offset + 1 + length;
     if (mergesCopyData && type === COPY_DATA && this.#copyDataEnd(end) !== undefined)
       return this.#takeCopyData();
-    const reader = new MessageReader(this.#buffer, this.#offset + 5, end, this.encoding);
-    this.#offset += length + 1;
+    const start = this.#offset + 5;
+    this.#offset = end;
     this.#lastType = type;
+    if (type === SYNC_TYPE && start === end) return SYNC;
+    const reader = new MessageReader(this.#buffer, start, end, this.encoding);
     const message = decodeMessage(type, reader);
     reader.end();
     return message;
@@ -258,7 +261,7 @@ export class FrontendDecoder {
     return (
       this.#partsWanted === 0 &&
       this.#buffer.length - this.#offset >= 5 &&
-      this.#buffer[this.#offset] === 0x53
+      this.#buffer[this.#offset] === SYNC_TYPE
     );
   }
 
@@ -349,8 +352,8 @@ const REST_BYTES = { plain: EXECUTE_SYNC.length, described: DESCRIBE_EXECUTE_SYN
 /** Reader for a SASL message. The caller decodes the fields, because they depend on the stage of the exchange. */
 export type SaslReader = Pick<MessageReader, 'string' | 'int32' | 'rest' | 'end'>;
 
-/** V8 concatenates strings of up to this length into flat ones. */
-const SHORT_NAME_BYTES = 12;
+/** Up to this length, a loop finds the end of a string faster than a native search. */
+const SHORT_NAME_BYTES = 32;
 
 class MessageReader {
   readonly #buffer: Buffer;
@@ -365,37 +368,27 @@ class MessageReader {
     this.#encoding = encoding;
   }
 
-  #need(count: number): void {
-    if (count < 0 || this.#offset + count > this.#end) {
-      throw malformed('insufficient data left in message');
-    }
-  }
-
   byte(): number {
-    this.#need(1);
+    if (this.#offset >= this.#end) throw tooShort();
     return this.#buffer[this.#offset++] ?? 0;
   }
 
-  int16(): number {
-    this.#need(2);
-    const value = this.#buffer.readInt16BE(this.#offset);
-    this.#offset += 2;
-    return value;
-  }
-
   uint16(): number {
-    return this.int16() & 0xffff;
+    const at = this.#offset;
+    if (at + 2 > this.#end) throw tooShort();
+    this.#offset += 2;
+    return ((this.#buffer[at] ?? 0) << 8) | (this.#buffer[at + 1] ?? 0);
   }
 
   int32(): number {
-    this.#need(4);
+    if (this.#offset + 4 > this.#end) throw tooShort();
     const value = this.#buffer.readInt32BE(this.#offset);
     this.#offset += 4;
     return value;
   }
 
   bytes(length: number): Buffer {
-    this.#need(length);
+    if (length < 0 || this.#offset + length > this.#end) throw tooShort();
     const value = this.#buffer.subarray(this.#offset, this.#offset + length);
     this.#offset += length;
     return value;
@@ -408,16 +401,14 @@ class MessageReader {
   /** Reads a NUL-terminated string. */
   string(): string {
     const start = this.#offset;
-    // The names of statements and portals are mostly short and in ASCII, so they need no native call.
-    let name = '';
+    // The names of statements and portals are mostly empty or short, and ASCII is the same in all encodings.
     for (let at = start; at < this.#end && at <= start + SHORT_NAME_BYTES; at++) {
       const byte = this.#buffer[at] ?? 0;
       if (byte > 0x7f) break;
       if (byte === 0) {
         this.#offset = at + 1;
-        return name;
+        return at === start ? '' : utf8Text(this.#buffer, start, at);
       }
-      name += String.fromCharCode(byte);
     }
     const end = this.#buffer.indexOf(0, start);
     if (end < 0 || end >= this.#end) throw malformed('invalid string in message');
@@ -435,6 +426,10 @@ class MessageReader {
 /** Creates the error for a malformed message body. It fails the statement but keeps the connection open. */
 function malformed(message: string): SqlError {
   return new SqlError('08P01', message);
+}
+
+function tooShort(): SqlError {
+  return malformed('insufficient data left in message');
 }
 
 function decodeStartup(body: Buffer): StartupMessage {
@@ -548,7 +543,7 @@ function formatCodes(reader: MessageReader): readonly number[] {
 }
 
 function formatCode(reader: MessageReader): number {
-  const code = reader.int16();
-  if (code !== 0 && code !== 1) throw new SqlError('22023', `unsupported format code: ${code}`);
+  const code = reader.uint16();
+  if (code > 1) throw new SqlError('22023', `unsupported format code: ${(code << 16) >> 16}`);
   return code;
 }
