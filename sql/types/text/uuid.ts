@@ -45,14 +45,11 @@ export function normalizeUuid(given: string): string | undefined {
 
 /** Returns the value of two hexadecimal digits, or a negative number if they are invalid. */
 function byteAt(digits: string, at: number): number {
-  return (digitValue(digits.charCodeAt(at)) << 4) | digitValue(digits.charCodeAt(at + 1));
+  const high = DIGIT_VALUES[digits.charCodeAt(at)] ?? -1;
+  return (high << 4) | (DIGIT_VALUES[digits.charCodeAt(at + 1)] ?? -1);
 }
 
 /** The value of each ASCII character as a hexadecimal digit, or -1. */
 const DIGIT_VALUES = Int8Array.from({ length: 128 }, (_, code) =>
   DIGITS.indexOf(String.fromCharCode(code).toLowerCase()),
 );
-
-function digitValue(code: number): number {
-  return DIGIT_VALUES[code] ?? -1;
-}
