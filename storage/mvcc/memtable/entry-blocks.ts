@@ -61,8 +61,6 @@ export class EntryBlocks {
   #runs: number[][] = [];
   /** Buffered entries that are not sorted yet, in insertion order. There are fewer than `RUN`. */
   #waiting: number[] = [];
-  readonly #byKey = (a: number, b: number): number =>
-    this.#entries.keyOf(a) < this.#entries.keyOf(b) ? -1 : 1;
 
   constructor(entries: MemEntries) {
     this.#entries = entries;
@@ -73,7 +71,7 @@ export class EntryBlocks {
     this.#blockOf.push(undefined);
     this.#waiting.push(entry);
     if (this.#waiting.length < RUN) return;
-    this.#runs.push(this.#waiting.sort(this.#byKey));
+    this.#runs.push(this.#waiting.sort(this.#entries.byKey));
     this.#waiting = [];
     if (this.#runs.length * RUN > this.#placed * WAITING_SHARE) this.#mergeBuffered();
   }
@@ -192,7 +190,7 @@ export class EntryBlocks {
   /** Merges the buffered entries into the blocks. */
   #mergeBuffered(): void {
     // V8's sort (Timsort) detects the sorted runs and only has to merge them.
-    const waiting = this.#waiting.concat(...this.#runs).sort(this.#byKey);
+    const waiting = this.#waiting.concat(...this.#runs).sort(this.#entries.byKey);
     this.#placed += waiting.length;
     this.#runs = [];
     this.#waiting = [];
@@ -310,13 +308,15 @@ export class EntryBlocks {
       }
       return a;
     }
-    const all: number[] = [];
+    // The copy only gives the result its size, in one allocation.
+    const all = a.concat(b);
+    let at = 0;
     for (const entry of b) {
       const to = this.#lowerBound(a, this.#entries.keyOf(entry), from);
-      for (; from < to; from++) all.push(a[from] as number);
-      all.push(entry);
+      while (from < to) all[at++] = a[from++] as number;
+      all[at++] = entry;
     }
-    for (; from < a.length; from++) all.push(a[from] as number);
+    while (from < a.length) all[at++] = a[from++] as number;
     return all;
   }
 

@@ -13,6 +13,10 @@ export class MemEntries {
   /** For each entry, the row number of its newest version in `versions`. */
   readonly #newest: number[] = [];
 
+  /** Compares two different entries. */
+  readonly byKey = (a: number, b: number): number =>
+    (this.#keys[a] ?? KEY_MIN) < (this.#keys[b] ?? KEY_MIN) ? -1 : 1;
+
   /** Adds an entry and returns its number. */
   add(key: Key, newest: number): number {
     this.#newest.push(newest);
