@@ -140,8 +140,8 @@ function lockOrWait(
     request,
     cancellation,
     keys,
-    skipped: new Set(),
-    changed: new Set(),
+    skipped: undefined,
+    changed: undefined,
     taken: [],
     hasWaited: false,
     hasCollided: false,
@@ -181,9 +181,9 @@ interface LockJob {
   readonly request: LockRequest;
   readonly cancellation: Cancellation | undefined;
   readonly keys: readonly Key[];
-  readonly skipped: Set<Key>;
+  skipped: Set<Key> | undefined;
   /** For SKIP LOCKED: keys that were free but were not locked, because they are newer than the snapshot. */
-  readonly changed: Set<Key>;
+  changed: Set<Key> | undefined;
   /** The keys that this request has newly locked. */
   readonly taken: Key[];
   readonly hasWaited: boolean;
@@ -235,8 +235,9 @@ function lockSkippingLocked(job: LockJob): MaybePromise<RangeReply> {
     if (writer !== undefined || !leader.locks.isFree(key, txnId, strength)) {
       const again = retryWhenDecided(job, writer ?? leader.pending.readerOfKey(key));
       if (again !== undefined) return again;
-      job.skipped.add(key);
-    } else if ((replica.host.mvcc.newest(key)?.ts ?? TS_ZERO) > readTs) job.changed.add(key);
+      (job.skipped ??= new Set()).add(key);
+    } else if ((replica.host.mvcc.newest(key)?.ts ?? TS_ZERO) > readTs)
+      (job.changed ??= new Set()).add(key);
     else if (takeNow(job, key)) granted++;
   }
   return readLocked({ ...job, keys: keys.slice(0, tried) });
@@ -352,13 +353,13 @@ function readLocked(job: LockJob): MaybePromise<RangeReply> {
   const rows: LockedValue[] = [];
   let bytes = 0;
   for (const key of keysToRead(job)) {
-    if (job.skipped.has(key)) {
+    if (job.skipped?.has(key) === true) {
       rows.push({ value: undefined, isGranted: false });
       continue;
     }
     const newest = mvcc.newest(key);
     if (newest !== undefined && newest.ts > newestTs) newestTs = newest.ts;
-    if (job.changed.has(key))
+    if (job.changed?.has(key) === true)
       rows.push({ value: newest?.value, isGranted: false, isChanged: true });
     else rows.push({ value: newest?.value, isGranted: true });
     bytes += key.length + (newest?.value?.length ?? 0);
@@ -385,7 +386,7 @@ function readLocked(job: LockJob): MaybePromise<RangeReply> {
     return isPromise(raised) ? raised.then(() => readAgain(job)) : raised;
   }
   if (leader.recentReads !== undefined) {
-    const keys = job.keys.filter((key) => !job.skipped.has(key));
+    const keys = job.keys.filter((key) => job.skipped?.has(key) !== true);
     leader.recentReads.noteKeys([...keys, ...request.alsoRead], snapshot);
     if (isMoving) leader.recentReads.noteSpans(request.revalidate, snapshot);
   }
@@ -486,7 +487,7 @@ function findBlockingCommit({
 }: LockJob): PendingCommit | undefined {
   const { pending } = leader;
   if (pending.size === 0) return undefined;
-  const locked = skipped.size === 0 ? keys : keys.filter((key) => !skipped.has(key));
+  const locked = skipped === undefined ? keys : keys.filter((key) => !skipped.has(key));
   const writer =
     firstWriter(leader, locked, TS_MAX) ??
     firstWriter(leader, request.alsoRead, TS_MAX) ??

@@ -287,7 +287,10 @@ export class LockTable {
     const lock = this.#locks.get(key);
     if (lock === undefined) {
       if (this.#isInOthersSpan(key, txnId, strength)) return false;
-      this.#locks.set(key, { holders: new Map([[txnId, strength]]), queue: [] });
+      this.#locks.set(key, {
+        holders: new Map<TxnId, LockStrength>().set(txnId, strength),
+        queue: [],
+      });
       this.#noteHeld(key, txnId);
       return true;
     }
