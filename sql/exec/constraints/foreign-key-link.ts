@@ -137,13 +137,14 @@ export class ForeignKeyLink implements ScanSite {
   /** Returns the key that a row of the referencing table references. */
   referenceOf(row: Row, ctx: ReadContext): Reference {
     const { fromOrdinals } = this;
-    const nulls = fromOrdinals.filter((ordinal) => (row[ordinal] ?? null) === null).length;
+    let nulls = 0;
+    for (const ordinal of fromOrdinals) if ((row[ordinal] ?? null) === null) nulls++;
     if (nulls > 0) {
       return nulls < fromOrdinals.length && this.key.match === 'full' ? 'mixed' : 'nothing';
     }
     const referenced: Datum[] = new Array<Datum>(this.to.columns.length).fill(null);
-    for (const [i, ordinal] of fromOrdinals.entries()) {
-      const value = this.#toReferenced[i]?.apply(row[ordinal] ?? null, ctx);
+    for (let i = 0; i < fromOrdinals.length; i++) {
+      const value = this.#toReferenced[i]?.apply(row[must(fromOrdinals[i])] ?? null, ctx);
       if (value === undefined) return 'impossible';
       referenced[must(this.toOrdinals[i])] = value;
     }
