@@ -101,12 +101,16 @@ export class PendingWrites {
   /** Removes a pending commit, and wakes the requests that wait for it. */
   remove(holder: PendingCommit): void {
     if (this.#all.get(holder.attemptId) === holder) this.#all.delete(holder.attemptId);
+    const isHolder = (each: PendingCommit): boolean => each === holder;
     for (const key of holder.keys) {
       const list = this.#byKey.get(key);
       if (list === undefined) continue;
-      const rest = list.filter((each) => each !== holder);
-      if (rest.length === 0) this.#byKey.delete(key);
-      else this.#byKey.set(key, rest);
+      if (list.every(isHolder)) this.#byKey.delete(key);
+      else
+        this.#byKey.set(
+          key,
+          list.filter((each) => each !== holder),
+        );
     }
     this.#withSpans.delete(holder);
     this.#withReads.delete(holder);
