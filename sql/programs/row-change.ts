@@ -161,13 +161,15 @@ export class CompiledChange {
       return undefined;
     const { row, present } = decision;
     const { lock } = args;
-    if (this.#presumesUnused(txn, decision, args))
-      yield* wait(applyWrites(txn, decision.writes, this.codec.fence));
-    else {
+    if (decision.unused.length === 0 || this.#presumesUnused(txn, decision, args)) {
+      const writing = applyWrites(txn, decision.writes, this.codec.fence);
+      if (isPromise(writing)) yield* wait(writing);
+    } else {
       const used = yield* writeUnlessUsed(txn, this.codec.fence, decision, lock);
       if (used !== undefined) throw duplicateKey(this.codec, used, row, args.frame.ctx);
     }
-    const result = yield* wait(this.returning.valuesOf(row, args.frame));
+    const returning = this.returning.valuesOf(row, args.frame);
+    const result = isPromise(returning) ? yield* wait(returning) : returning;
     for (const { indexOid, link, key } of present) {
       args.countScans(indexOid, 1);
       const isDeferred = link.key.timing !== undefined && session?.isDeferred(link) !== false;
@@ -245,7 +247,8 @@ export class CompiledChange {
     const revision = change.readsRevision
       ? revisionOf((yield* wait(txn.getVersions([key], codec.fence)))[0])
       : null;
-    return yield* wait(this.changed({ key, value }, revision, args));
+    const decision = this.changed({ key, value }, revision, args);
+    return isPromise(decision) ? yield* wait(decision) : decision;
   }
 
   /** Completes a row with its generated columns, and checks its constraints. */
