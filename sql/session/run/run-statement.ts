@@ -226,9 +226,10 @@ export class StatementLifecycle {
               if (portal !== undefined) portal.isRunning = false;
             }
           }
-          if (result === undefined)
-            tag = yield* this.#runHandler(yield* withSyntax(ctx, job), running);
-          else {
+          if (result === undefined) {
+            const parsedJob = job.parsed === undefined ? yield* withSyntax(ctx, job) : job;
+            tag = yield* this.#runHandler(parsedJob, running);
+          } else {
             const sending = respond(result, running, portal);
             tag = sending instanceof Promise ? yield* wait(sending) : sending;
           }
@@ -381,9 +382,7 @@ function traitsOf({ parsed }: ClientJob): StatementTraits {
   return parsed ? statementKind(parsed.statement.kind) : QUERY_TRAITS;
 }
 
-function* withSyntax(ctx: SessionState, job: ClientJob): Steps<Job> {
-  if (job.parsed !== undefined) return job;
-  const { text } = job;
+function* withSyntax(ctx: SessionState, { text }: KnownText): Steps<Job> {
   const parsed = must((yield* parsedText(ctx, text))[0]);
   ctx.tracker.begin(text, parsed);
   return { text, parsed, parameters: NO_PARAMETERS };

@@ -40,7 +40,7 @@ const BLOCK_START: StatementStart = { mark: { writeSeq: 0, readCount: 0, lockCou
 export function* restarting<T>(
   ctx: RestartContext & SessionWith<'recorder' | 'signal'>,
   attempt: (restarts: number) => Steps<T>,
-  isWriting: () => boolean = () => false,
+  isWriting?: () => boolean,
 ): Steps<T> {
   let block: TransactionBlock | undefined;
   let start = BLOCK_START;
@@ -68,7 +68,7 @@ export function* restarting<T>(
       ctx.recorder.undoDraws(drawCount);
       const meter = meterOf(cancellationOf(ctx.signal));
       if (meter !== undefined) meter.retries++;
-      const schema = restarts === 0 ? 'newest' : isWriting() ? 'moved' : 'snapshot';
+      const schema = restarts === 0 ? 'newest' : isWriting?.() === true ? 'moved' : 'snapshot';
       yield* wait(rewind(ctx, error, schema, isOfBlock ? start : undefined));
     }
   }
