@@ -49,15 +49,15 @@ describe('with tenants', () => {
   });
 
   it('finds the partition that holds the rows', async () => {
-    const ranges = { h0: await rangesOf("'h0', 1"), h1: '' };
-    ranges.h1 = [await rangesOf("'h1', -1"), await rangesOf("'h1', 1")]
+    const h0 = await rangesOf("'h0', 1");
+    const h1 = [await rangesOf("'h1', -1"), await rangesOf("'h1', 1")]
       .toSorted((a, b) => Number(a) - Number(b))
       .join(' ');
-    expect(ranges.h0).not.toBe(ranges.h1);
+    expect(h0).not.toBe(h1);
     const seen = new Set();
     for (let tenant = 1; tenant <= 8; tenant++) {
       const name = await stage.sql(1, `SELECT tableoid::regclass FROM h WHERE tenant = ${tenant}`);
-      expect(await rangesOf(`'h', ${tenant}`)).toBe(ranges[name]);
+      expect(await rangesOf(`'h', ${tenant}`)).toBe(name === 'h0' ? h0 : h1);
       seen.add(name);
     }
     expect(seen.size).toBe(2);
