@@ -54,7 +54,8 @@ export class ClockGuard {
     this.#hlc.noteLead(from, wallMs - ownWallMs);
     const hasChanged = this.#recordOffset(from, wallMs - monotonic);
     const hasOwnChanged = this.#recordOffset(this.#self, ownWallMs - monotonic);
-    if (hasChanged || hasOwnChanged) this.#renewCap();
+    // Only the acceptors determine the cap.
+    if (hasOwnChanged || (hasChanged && this.#acceptors.includes(from))) this.#renewCap();
   }
 
   #renewCap(): void {

@@ -15,7 +15,7 @@ import type { Key, Span } from '../../../base/span.ts';
 import {
   isExistenceCheck,
   isPoint,
-  keyAfter,
+  pointSpan,
   readTouches,
   spansOverlap,
 } from '../../../base/span.ts';
@@ -142,7 +142,7 @@ export class PendingWrites {
         if (holder.ts <= upTo && holder.attemptId !== except) return holder;
       }
     }
-    return this.#spanWriter({ start: key, end: keyAfter(key) }, upTo, except);
+    return this.#stagedWriter(key, upTo, except);
   }
 
   /**
@@ -156,7 +156,7 @@ export class PendingWrites {
       if (holder.ts > upTo || holder.attemptId === except) continue;
       if (holder.deletes.includes(key) && !isBroken('TXN-18')) return holder;
     }
-    return this.#spanWriter({ start: key, end: keyAfter(key) }, upTo, except);
+    return this.#stagedWriter(key, upTo, except);
   }
 
   /**
@@ -196,10 +196,8 @@ export class PendingWrites {
    * newest value.
    */
   inFlight(key: Key): InFlight | undefined {
-    if (this.#withSpans.size > 0) {
-      const holder = this.#spanWriter({ start: key, end: keyAfter(key) }, TS_MAX);
-      if (holder !== undefined) return { holder };
-    }
+    const staged = this.#stagedWriter(key, TS_MAX);
+    if (staged !== undefined) return { holder: staged };
     const list = this.#byKey.get(key);
     if (list === undefined) return undefined;
     const undecided = list.find(({ writes }) => writes === undefined);
@@ -235,8 +233,7 @@ export class PendingWrites {
    * undefined if they are not all known, because a commit has staged parts.
    */
   valuesOf(key: Key): (Uint8Array | undefined)[] | undefined {
-    if (this.#spanWriter({ start: key, end: keyAfter(key) }, TS_MAX) !== undefined)
-      return undefined;
+    if (this.#stagedWriter(key, TS_MAX) !== undefined) return undefined;
     const values: (Uint8Array | undefined)[] = [];
     for (const holder of this.#byKey.get(key) ?? NO_HOLDERS) {
       const writes = holder.writes ?? holder.preparedWrites;
@@ -270,6 +267,10 @@ export class PendingWrites {
       }
     }
     return undefined;
+  }
+
+  #stagedWriter(key: Key, upTo: Timestamp, except?: AttemptId): PendingCommit | undefined {
+    return this.#withSpans.size === 0 ? undefined : this.#spanWriter(pointSpan(key), upTo, except);
   }
 
   #spanWriter(span: Span, upTo: Timestamp, except?: AttemptId): PendingCommit | undefined {
