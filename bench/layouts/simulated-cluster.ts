@@ -48,10 +48,7 @@ export class SimulatedCluster implements Database {
     const cluster = new EmbeddedCluster(new SimWorld(seed), { size, settings });
     await cluster.start();
     const simulated = new SimulatedCluster(cluster);
-    if (nodes === size) return simulated;
-    while (cluster.machines.length < nodes) await cluster.join();
-    const areReady = (): boolean => cluster.machines.every(({ node }) => node?.isReady === true);
-    await simulated.run(simulated.#until('the new nodes did not become ready', areReady));
+    await simulated.grow(nodes);
     return simulated;
   }
 
@@ -59,7 +56,16 @@ export class SimulatedCluster implements Database {
     this.cluster = cluster;
   }
 
-  /** Advances virtual time until `work` is done. All other methods make progress only during this call. */
+  /** Adds nodes until there are `nodes`, and advances virtual time until they are ready. */
+  async grow(nodes: number): Promise<void> {
+    const { cluster } = this;
+    if (cluster.machines.length >= nodes) return;
+    while (cluster.machines.length < nodes) await cluster.join();
+    const areReady = (): boolean => cluster.machines.every(({ node }) => node?.isReady === true);
+    await this.run(this.#until('the new nodes did not become ready', areReady));
+  }
+
+  /** Advances virtual time until `work` is done. The methods below make progress only during this call. */
   run<T>(work: Promise<T>): Promise<T> {
     return this.cluster.world.settle(work, RUN_MAX_MS);
   }

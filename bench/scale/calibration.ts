@@ -58,7 +58,7 @@ async function measureProcesses(
   const cluster = await startCluster({ nodes, latency, flags, ...portsOf(ports) });
   const measured = new Map<Scenario, Measurement>();
   try {
-    await withSession(cluster.target, (session) => data.load(session, partsOf(nodes), false));
+    await withSession(cluster.target, (session) => data.load(session, partsOf(nodes), 'plain'));
     for (const scenario of scenarios) {
       const workload: Workload = {
         name: scenario.name,

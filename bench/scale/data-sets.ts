@@ -34,11 +34,14 @@ export interface Scenario {
   client(index: number, random: Random, parts: number): Client;
 }
 
+/** `partitioned` gives each tenant its partitions, if the data has tenants. `split` also gives each part a range. */
+type Layout = 'plain' | 'partitioned' | 'split';
+
 export interface DataSet {
   readonly title: string;
   readonly scenarios: readonly Scenario[];
-  /** Creates and fills the tables. With `isSplit`, it also gives each part a range. */
-  load(session: Session, parts: number, isSplit: boolean): Promise<void>;
+  /** Creates and fills the tables. */
+  load(session: Session, parts: number, layout: Layout): Promise<void>;
   /** Returns the range of each part, or nothing if the data has no parts. */
   partRanges(sql: Sql, parts: number): Promise<readonly RangePlace[]>;
   check(session: Session, parts: number): Promise<readonly string[]>;
@@ -94,10 +97,11 @@ const ACCOUNTS: DataSet = {
       await sql('COMMIT');
     }),
   ],
-  load: async (session, parts, isSplit) => {
+  load: async (session, parts, layout) => {
     await session.query('CREATE TABLE accounts (id int PRIMARY KEY, balance bigint, visits int)');
     const starts = numbersUpTo(parts).map((part) => `(${(part - 1) * ACCOUNTS_PER_PART})`);
-    if (isSplit) await session.query(`ALTER TABLE accounts SPLIT AT VALUES ${starts.join()}`);
+    if (layout === 'split')
+      await session.query(`ALTER TABLE accounts SPLIT AT VALUES ${starts.join()}`);
     const last = parts * ACCOUNTS_PER_PART - 1;
     await session.query(`INSERT INTO accounts SELECT n, 0, 0 FROM generate_series(0, ${last}) n`);
   },
@@ -130,7 +134,7 @@ function scatteredScenario(name: string): Scenario {
 const SCATTERED: DataSet = {
   title: 'A shop with scattered rows',
   scenarios: ['join', 'order'].map(scatteredScenario),
-  load: (session, _parts, isSplit) => loadSchema(sqlFor(session), SHOP, isSplit),
+  load: (session, _parts, layout) => loadSchema(sqlFor(session), SHOP, layout === 'split'),
   partRanges: () => Promise.resolve([]),
   check: checking(SHOP_INVARIANTS),
 };
@@ -184,9 +188,9 @@ const TENANT_SHOP: DataSet = {
     ...tenantScenarios('tenant-order', "a tenant's order", shopClient(runTenantOrder)),
     ...tenantScenarios('tenants', 'shop by tenant', shopClient(runTenantShop)),
   ],
-  load: async (session, parts, isSplit) => {
-    for (const text of tenantShopSetUp(parts, isSplit)) await session.query(text);
-    if (isSplit) await splitByTenant(session, 'shop_customers', parts);
+  load: async (session, parts, layout) => {
+    for (const text of tenantShopSetUp(parts, layout !== 'plain')) await session.query(text);
+    if (layout === 'split') await splitByTenant(session, 'shop_customers', parts);
   },
   partRanges: rangesOfTenants('shop_orders'),
   check: checking(TENANT_SHOP_INVARIANTS),
@@ -222,9 +226,10 @@ const WAREHOUSES: DataSet = {
         tpccOf(parts, { hasItemCopies: true }).client(index, 0, random),
     },
   ],
-  load: async (session, parts, isSplit) => {
-    await tpccOf(parts, { isPartitioned: isSplit, hasItemCopies: isSplit }).load(session);
-    if (isSplit) await splitByTenant(session, FIRST_PARTITIONED_TABLE, parts);
+  load: async (session, parts, layout) => {
+    const isPartitioned = layout !== 'plain';
+    await tpccOf(parts, { isPartitioned, hasItemCopies: isPartitioned }).load(session);
+    if (layout === 'split') await splitByTenant(session, FIRST_PARTITIONED_TABLE, parts);
   },
   partRanges: rangesOfTenants('district'),
   check: (session, parts) => checkConsistency(session, scaleOf(parts)),

@@ -12,10 +12,11 @@ import { writeText } from '../result-file.ts';
 import { calibrate } from './calibration.ts';
 import type { DataSet, Scenario } from './data-sets.ts';
 import { DATA_SETS } from './data-sets.ts';
+import { simulateJoins } from './joined-run.ts';
 import { LEGEND, formatScenario, rateOf } from './report.ts';
 import type { Curves } from './scale-chart.ts';
 import { renderScaleChart } from './scale-chart.ts';
-import type { ClusterResult, RunOptions } from './simulated-run.ts';
+import type { ClusterResult, RunOptions, Sample } from './simulated-run.ts';
 import { simulateCluster } from './simulated-run.ts';
 
 const NODES_MAX = 48;
@@ -48,7 +49,7 @@ export async function runScaleCommand(flags: ScaleFlags): Promise<number> {
   print(LEGEND);
   const results: DataSetResult[] = [];
   for (const { data, scenarios } of selections)
-    results.push(await measureDataSet(data, scenarios, sizes, options));
+    results.push(await measureDataSet(data, scenarios, sizes, options, flags.placement));
   if (results.some(({ isWrong }) => isWrong)) return 1;
   if (flags.chart !== undefined) writeText(flags.chart, renderScaleChart(results, sizes));
   return 0;
@@ -72,6 +73,7 @@ async function measureDataSet(
   scenarios: readonly Scenario[],
   sizes: readonly number[],
   options: RunOptions,
+  measuresPlacement: boolean,
 ): Promise<DataSetResult> {
   const names = scenarios.map(({ name }) => name).join(', ');
   const results = new Map<string, ClusterResult>();
@@ -83,15 +85,21 @@ async function measureDataSet(
     // The first split cluster runs code that one range does not. All nodes share the optimized code.
     const warm = { ...options, warmUpSeconds: i === 0 ? options.warmUpSeconds : options.seconds };
     const result = await simulateCluster(data, scenarios, { nodes, isSplit: true }, warm);
-    results.set(`${nodes} nodes, split`, result);
+    results.set(splitLayout(nodes), result);
+    if (measuresPlacement && nodes > REPLICAS) {
+      const later = { ...options, warmUpSeconds: options.seconds };
+      results.set(`${nodes} nodes, placed`, await measurePlacement(data, result, nodes, later));
+    }
   }
   const curves = scenarios.map((scenario) => {
-    const byLayout = [...results].map(([layout, { samples }]) => {
-      return [layout, samples.get(scenario) ?? must(samples.get(must(scenario.baseline)))] as const;
-    });
-    print(`${scenario.name}: ${scenario.title}\n${formatScenario(new Map(byLayout))}`);
-    const [baseline = NaN, ...rates] = byLayout.map(([, sample]) => rateOf(sample));
-    const ratios = new Map(sizes.map((nodes, i) => [nodes, must(rates[i]) / baseline]));
+    const byLayout = new Map<string, Sample>();
+    for (const [layout, { samples }] of results)
+      byLayout.set(layout, samples.get(scenario) ?? must(samples.get(must(scenario.baseline))));
+    print(`${scenario.name}: ${scenario.title}\n${formatScenario(byLayout)}`);
+    const rateIn = (layout: string): number => rateOf(must(byLayout.get(layout)));
+    const ratios = new Map(
+      sizes.map((nodes) => [nodes, rateIn(splitLayout(nodes)) / rateIn(BASELINE)]),
+    );
     return { label: scenario.title, ratios };
   });
   const wrong = [...results].flatMap(([layout, { violations }]) =>
@@ -99,6 +107,28 @@ async function measureDataSet(
   );
   for (const line of wrong) print(line);
   return { title: data.title, curves, isWrong: wrong.length > 0 };
+}
+
+function splitLayout(nodes: number): string {
+  return `${nodes} nodes, split`;
+}
+
+/** Placement follows the workload, so each scenario gets a cluster of its own. */
+async function measurePlacement(
+  data: DataSet,
+  byHand: ClusterResult,
+  nodes: number,
+  options: RunOptions,
+): Promise<ClusterResult> {
+  const results: ClusterResult[] = [];
+  for (const [scenario, sample] of byHand.samples) {
+    process.stderr.write(`simulating ${scenario.name} while ${nodes - REPLICAS} nodes join\n`);
+    results.push(await simulateJoins(data, { nodes, scenario, rate: rateOf(sample) }, options));
+  }
+  return {
+    samples: new Map(results.flatMap(({ samples }) => [...samples])),
+    violations: results.flatMap(({ violations }) => violations),
+  };
 }
 
 function print(text: string): void {

@@ -60,12 +60,24 @@ export async function simulateCluster(
   simulated.stopPlacement();
   const machines = new Machines(simulated);
   const ranges = await simulated.run(arrange(machines, data, shape));
+  return measureAll(machines, data, scenarios, ranges, options);
+}
+
+/** `ranges` are those of the parts. */
+export async function measureAll(
+  machines: Machines,
+  data: DataSet,
+  scenarios: readonly Scenario[],
+  ranges: readonly RangePlace[],
+  options: RunOptions,
+): Promise<ClusterResult> {
+  const { simulated, count } = machines;
   machines.startCpus(new RealTime(), options.latency);
   const samples = new Map<Scenario, Sample>();
   for (const scenario of scenarios)
     samples.set(scenario, await measure(machines, scenario, ranges, options));
   const session = await simulated.run(machines.connect(1));
-  return { samples, violations: await simulated.run(data.check(session, partsOf(shape.nodes))) };
+  return { samples, violations: await simulated.run(data.check(session, partsOf(count))) };
 }
 
 /** Loads the data, and gives every node equally many parts to lead, or else equally many ranges. Returns the parts. */
@@ -77,7 +89,7 @@ async function arrange(
   const { simulated } = machines;
   const session = await machines.connect(1);
   const sql = sqlOf(session);
-  await data.load(session, partsOf(nodes), isSplit);
+  await data.load(session, partsOf(nodes), isSplit ? 'split' : 'plain');
   await simulated.spreadReplicas(sql);
   const partRanges = async (): Promise<readonly RangePlace[]> =>
     isSplit ? data.partRanges(sql, partsOf(nodes)) : [];

@@ -497,7 +497,11 @@ const SCALE_FLAGS = {
     1,
     3600,
   ),
-  warmup: integer('Seconds in which V8 optimizes the code of each workload.', 10, 0, 3600),
+  warmup: integer('Seconds in which V8 optimizes the code of each workload.', 20, 0, 3600),
+  placement: {
+    description:
+      'For each size above three, also measure the layout that placement finds within five simulated minutes after the nodes have joined.',
+  },
   chart: { value: 'file', description: 'Also draw the rates, as an SVG file.' },
   calibrate: {
     description:
