@@ -187,7 +187,7 @@ module.exports = {
       severity: 'error',
       from: {
         pathNot:
-          '^(src/(app/sim|testing)/|src/bin/commands/sim\\.ts|bench/(round-trips/|layouts/simulated-cluster\\.ts)|test/)',
+          '^(src/(app/sim|testing)/|src/bin/commands/sim\\.ts|bench/(round-trips/|machines/|cost/measure\\.ts|layouts/simulated-cluster\\.ts)|test/)',
       },
       to: { path: '^src/app/sim/' },
     },

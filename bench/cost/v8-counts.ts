@@ -17,11 +17,11 @@ function fileOf(url: string): string | undefined {
 }
 
 /** The inspector of the own thread replies synchronously. */
-function ask<Result>(session: Session, method: string, parameters: object = {}): Result {
+function ask(session: Session, method: string, parameters: object = {}): unknown {
   const answer: { error?: Error | null; result?: unknown } = {};
   session.post(method, parameters, (error, result) => Object.assign(answer, { error, result }));
   if (answer.error) throw answer.error;
-  return answer.result as Result;
+  return answer.result;
 }
 
 interface Coverage {
@@ -47,7 +47,7 @@ export class CallCounter {
   /** Returns the calls since the last `take`. */
   take(): Counts {
     const calls = new Map<string, number>();
-    const { result } = ask<Coverage>(this.#session, 'Profiler.takePreciseCoverage');
+    const { result } = ask(this.#session, 'Profiler.takePreciseCoverage') as Coverage;
     for (const { url, functions } of result) {
       const file = fileOf(url);
       if (file === undefined || NOT_THE_SERVER.test(file)) continue;
@@ -80,10 +80,10 @@ export async function countAllocations(
     includeObjectsCollectedByMinorGC: true,
   });
   await work();
-  const { profile } = ask<HeapProfiler.StopSamplingReturnType>(
+  const { profile } = ask(
     session,
     'HeapProfiler.stopSampling',
-  );
+  ) as HeapProfiler.StopSamplingReturnType;
   session.disconnect();
   const bytes = new Map<string, number>();
   const visit = (node: HeapProfiler.SamplingHeapProfileNode, caller: string | undefined): void => {

@@ -26,7 +26,9 @@ const PGBENCH: CostDatabase = (session) => new Pgbench('tpcb', PGBENCH_SHAPE).lo
 /** Three ranges: the history and half of the accounts, the other accounts, and the tellers and branches. */
 const SPLIT_PGBENCH: CostDatabase = async (session) => {
   await PGBENCH(session);
-  await session.query(`ALTER TABLE pgbench_accounts SPLIT AT VALUES (${PGBENCH_SHAPE.accounts / 2})`);
+  await session.query(
+    `ALTER TABLE pgbench_accounts SPLIT AT VALUES (${PGBENCH_SHAPE.accounts / 2})`,
+  );
   await session.query('ALTER TABLE pgbench_tellers SPLIT AT VALUES (0)');
 };
 

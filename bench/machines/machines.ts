@@ -11,7 +11,7 @@ import type { Latency } from '../driver/latency.ts';
 import { WireSession } from '../driver/session.ts';
 import type { SimulatedCluster } from '../layouts/simulated-cluster.ts';
 
-/** Fitted to real processes on loopback by `quorate bench scale --calibrate`. */
+/** `quorate bench scale --calibrate` compares the result with real processes on loopback. */
 export const SYSTEM_CALLS: SystemCalls = { send: 0.03, receive: 0.02, sync: 0.08, wake: 0.01 };
 
 /** The network and the disk of one rack. */
@@ -80,7 +80,11 @@ export class Machines {
     const connection = new ClientConnection(
       (handlers) => {
         const socket = dialer.dial({ host: `sim${node}`, port: 1 }, handlers);
-        return { ...socket, send: (bytes: Buffer) => Promise.resolve(socket.write(bytes)) };
+        const send = (bytes: Buffer): Promise<void> => {
+          socket.write(bytes);
+          return Promise.resolve();
+        };
+        return { ...socket, send };
       },
       { lost: (reason) => new Error(reason) },
     );

@@ -123,7 +123,7 @@ async function runBlocks(seed: number, shortcutsOff: Shortcut[]) {
       for (let i = 0; i < 15; i++) {
         const other = random.next() < 0.5 ? insert(200 + 20 * number + i) : increment(101);
         const hot = random.next() < 0.2 ? `${increment(1)} RETURNING 0` : increment(1);
-        for (let end = ''; end !== 'COMMIT'; ) {
+        for (let end = ''; end !== 'COMMIT';) {
           end = await client.send('BEGIN', other, hot, 'COMMIT');
           expect(end).toMatch(/^(COMMIT|40001)$/);
           seen.add(await client.send('ROLLBACK', difference));

@@ -156,7 +156,8 @@ function mayRunPrograms({ footprint, services }: Txn, list: readonly Participant
   if (footprint.deferred.isEmpty) return true;
   if (footprint.writes.isLarge || footprint.fences.hasBumps) return false;
   if (list.length === 1) return true;
-  const mayVoteLast = services.shortcuts['last-vote'] && services.version.current >= SINCE.lastVotes;
+  const mayVoteLast =
+    services.shortcuts['last-vote'] && services.version.current >= SINCE.lastVotes;
   return mayVoteLast && list.filter(hasPrograms).length === 1;
 }
 

@@ -55,9 +55,9 @@ it("a task's promise continuations are part of its time", async () => {
 
 async function callsOf(text: string, runs = 1): Promise<unknown[][]> {
   const calls: unknown[][] = [];
-  const execute: Session['execute'] = async (statement, values) => {
+  const execute: Session['execute'] = (statement, values) => {
     calls.push([statement.text, ...values]);
-    return { rows: [['found']], tag: '' };
+    return Promise.resolve({ rows: [['found']], tag: '' });
   };
   const client = scriptClient({ name: 'test', text }, 'extended', new SeededRandom(1));
   for (let i = 0; i < runs; i++) await client.run({ execute } as Session);
