@@ -1,5 +1,5 @@
 /**
- * Measures the layout that placement finds by itself, after nodes have joined a loaded cluster of three.
+ * Measures the layout that placement finds automatically, after nodes have joined a loaded cluster of three.
  *
  * Five simulated minutes at full load would take an hour. Placement decides by request rates, so during those minutes
  * the load and the threshold for a busy range are both divided by `SLOWDOWN`. The layout is then measured at full load.
@@ -13,7 +13,7 @@ import { Machines } from '../machines/machines.ts';
 import type { Client, Random } from '../workload.ts';
 import type { DataSet, Scenario } from './data-sets.ts';
 import type { ClusterResult, RunOptions } from './simulated-run.ts';
-import { measureAll, partsOf } from './simulated-run.ts';
+import { SETTLE_MS, measureAll, partsOf } from './simulated-run.ts';
 
 const PLACEMENT_MS = 300_000;
 const SLOWDOWN = 100;
@@ -38,12 +38,13 @@ export async function simulateJoins(
   const parts = partsOf(nodes);
   const session = await simulated.run(machines.connect(1));
   await simulated.run(data.load(session, parts, 'partitioned'));
-  const endMs = simulated.nowMs() + PLACEMENT_MS;
   await simulated.grow(nodes);
+  const endMs = simulated.nowMs() + PLACEMENT_MS;
   const loop = pacedLoop(machines, growth);
   await loop.runUntil(() => simulated.nowMs() >= endMs);
   simulated.stopPlacement();
   await loop.stop();
+  await simulated.run(simulated.sleep(SETTLE_MS));
   const ranges =
     scenario.isAtLeader === true ? await simulated.run(data.partRanges(sqlOf(session), parts)) : [];
   return measureAll(machines, data, [scenario], ranges, options);

@@ -12,8 +12,8 @@ import { RealTime } from '../machines/real-time.ts';
 import type { DataSet, Scenario } from './data-sets.ts';
 
 const PARTS_PER_NODE = 2;
-/** The cluster idles this long after loading, so that its tables can get read leases. */
-const SETTLE_MS = 6000;
+/** The cluster idles this long after loading, so that moves end and tables can get read leases. */
+export const SETTLE_MS = 6000;
 /** A node locks optimistically only after 50 of its writers have committed, and each session prepares its statements. */
 const WARM_UP_RUNS_PER_CLIENT = 6;
 /** With fewer, the transactions that are in progress at the ends of the window would distort the rate. */
@@ -63,7 +63,7 @@ export async function simulateCluster(
   return measureAll(machines, data, scenarios, ranges, options);
 }
 
-/** `ranges` are those of the parts. */
+/** `ranges[i]` is the range of part `i`. */
 export async function measureAll(
   machines: Machines,
   data: DataSet,

@@ -153,7 +153,7 @@ export function forgetOutcome(
   request: ForgetRequest,
 ): MaybePromise<RangeReply> {
   if (!spanCovers(replica.state.descriptor, request.span)) return moved(replica);
-  // After an early reply, a last vote may still be in flight here. This entry then follows it in the log.
+  // After an early reply, a last vote may still be in flight here. The forget entry then follows it in the log.
   const isKept = (attemptId: AttemptId): boolean =>
     replica.state.outcomes.get(attemptId)?.isFree === false ||
     leader.pending.get(attemptId)?.isPrepare === false;
