@@ -1,5 +1,6 @@
 /** The rows of `quorate_leader`, which tells an application where to connect for a tenant. */
 import { must } from '../../base/assert.ts';
+import { untilAborted } from '../../base/cancellation.ts';
 import type { NodeId } from '../../base/ids.ts';
 import { indexPrefix } from '../../base/kv/keyspace.ts';
 import type { Span } from '../../base/span.ts';
@@ -30,7 +31,7 @@ import { decodeText } from '../types/text-format.ts';
 
 type Lookup = (id: number) => Steps<Descriptor | undefined>;
 
-/** The arguments are the table's OID and the key values as text. Returns a row for each range of the tenant. */
+/** The arguments are the table's OID and the key values as text. Returns a row for each range that may hold the key. */
 export async function leaderRows(
   ctx: SessionContext,
   [oid, ...texts]: readonly Datum[],
@@ -46,9 +47,11 @@ export async function leaderRows(
   for (const span of spans)
     for (const { rangeId, leader } of await ctx.shared.kv.listRanges(span, ctx.signal))
       leaders.set(rangeId, leader);
-  const addresses = new Map<NodeId | undefined, SqlAddress | undefined>();
-  for (const node of new Set(leaders.values()))
-    if (node !== undefined) addresses.set(node, await addressOf(ctx, node));
+  const asking = Array.from(
+    new Set(leaders.values()),
+    async (node) => [node, node && (await addressOf(ctx, node))] as const,
+  );
+  const addresses = new Map(await untilAborted(Promise.all(asking), ctx.signal));
   return Array.from(leaders, ([rangeId, node]) => ({
     range_id: BigInt(rangeId),
     node_id: node,
@@ -106,7 +109,8 @@ function* primaryKeySpan(
     );
   }
   const types = ordinals.map((i) => must(table.columns[i]).type);
-  if (texts.length > types.length) throw wrongCount(table, 'primary key', types, texts);
+  if (texts.length === 0 || texts.length > types.length)
+    throw wrongCount(table, 'primary key', types, texts);
   const bound = { values: yield* decoded(ctx, types, texts), isInclusive: true };
   return indexSpan(codecOf(table).prefix, keyColumnsOf(table, table.primary), bound, bound);
 }

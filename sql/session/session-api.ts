@@ -387,7 +387,7 @@ export interface SessionFactory {
   stop?(): Promise<void>;
 }
 
-/** The host name under which the other members know a node, and its port for SQL clients. */
+/** Where SQL clients can reach a node. */
 export interface SqlAddress {
   readonly host: string;
   readonly port: number;

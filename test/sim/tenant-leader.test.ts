@@ -1,5 +1,7 @@
 /** `quorate_leader` tells an application which node leads a tenant's rows. */
 import { beforeAll, describe, expect, it } from 'vitest';
+import { advertisedAddressOf } from '../../src/app/node/listen-addresses.ts';
+import { DEFAULT_SETTINGS } from '../../src/app/node/config.ts';
 import { Stage } from './mutants/stage.ts';
 import { LEFT } from './reshaping.ts';
 
@@ -19,6 +21,16 @@ it('names the leader through every node, and follows a transfer', async () => {
   await stage.at.lead(LEFT, 2);
   await stage.untilBlocked();
   for (const node of [1, 2, 3]) expect(await ask(node, 1)).toBe('2 sim');
+});
+
+it.each([
+  [['127.0.0.1', '192.168.1.5:6000'], { host: '192.168.1.5', port: 6000 }],
+  [['/run/quorate', '*'], { host: '10.0.0.1', port: 7432 }],
+  [['127.0.0.1'], { host: '127.0.0.1', port: 7432 }],
+  [['/run/quorate'], undefined],
+])('a node that listens on %j reports %j', (listen, address) => {
+  const config = { host: '10.0.0.1', sqlPort: 7432, settings: { ...DEFAULT_SETTINGS, listen } };
+  expect(advertisedAddressOf(config, config.host)).toEqual(address);
 });
 
 describe('with tenants', () => {
@@ -81,6 +93,10 @@ describe('with tenants', () => {
     expect(await stage.sql(1, leader("'named', 'u'", 'count(*)'))).toBe('1');
   });
 
+  it.each(['NULL::int', 'VARIADIC ARRAY[NULL]::bigint[]'])('has no row for %s', async (key) => {
+    expect(await stage.sql(1, leader(`'t', ${key}`, 'count(*)'))).toBe('0');
+  });
+
   it('answers for many tenants in one statement', async () => {
     const all = "SELECT count(DISTINCT i) FROM generate_series(1, 300) i, quorate_leader('h', i)";
     expect(await stage.sql(3, all)).toBe('300');
@@ -89,6 +105,7 @@ describe('with tenants', () => {
   it.each([
     ["'h', 1, 1", '22023'],
     ["'t', 1, 1", '22023'],
+    ["'t', VARIADIC '{}'::bigint[]", '22023'],
     ["'h', 'x'", '22P02'],
     ["'h', 3000000000", '22003'],
     ["'v', 1", '42809'],

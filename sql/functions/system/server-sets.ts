@@ -3,6 +3,7 @@
  * live-rows.ts in sql/monitoring). Most of them back a view in `pg_catalog`.
  */
 import { columnOfText } from '../../types/column-text.ts';
+import type { Datum } from '../../types/datum.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { BOOL, INT4, INT8, OID, REGCLASS, TEXT, UUID, recordOf } from '../../types/sql-type.ts';
 import { encodeText } from '../../types/text-format.ts';
@@ -165,7 +166,10 @@ function leaderSets(name: string, columns: readonly string[]): SetEntry[] {
       [REGCLASS, variadic(type)],
       recordOf(columns.map(columnOfText)),
       (table, values, ctx) =>
-        ctx.serverRows(name, [table, ...values.map((value) => encodeText(type, value, ctx))]),
+        // The check for NULL arguments does not look into a VARIADIC array.
+        (values as readonly Datum[]).includes(null)
+          ? []
+          : ctx.serverRows(name, [table, ...values.map((value) => encodeText(type, value, ctx))]),
       { volatility: 'stable' },
     ),
   );

@@ -56,6 +56,17 @@ export function reachableFromOutside(config: ListenConfig): string | undefined {
   return undefined;
 }
 
+/** Returns the TCP address for clients, preferably one that other machines can reach. `ownHost` replaces a wildcard. */
+export function advertisedAddressOf(
+  config: ListenConfig,
+  ownHost: string,
+): { host: string; port: number } | undefined {
+  const addresses = listenAddressesOf(config).flatMap((each) =>
+    'host' in each ? { host: isWildcard(each.host) ? ownHost : each.host, port: each.port } : [],
+  );
+  return addresses.find(({ host }) => !isOwnMachine(host)) ?? addresses[0];
+}
+
 export function isWildcard(host: string): boolean {
   return Object.hasOwn(LOOPBACK_FOR, host);
 }

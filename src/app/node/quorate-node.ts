@@ -26,7 +26,7 @@ import { SqlServer } from '../pgwire/server.ts';
 import type { RangeDescriptor } from '../../../cluster/protocol/range-descriptor.ts';
 import { firstReplicas } from '../../../cluster/protocol/range-descriptor.ts';
 import type { NodeConfig } from './config.ts';
-import { listenAddressesOf } from './listen-addresses.ts';
+import { advertisedAddressOf, listenAddressesOf } from './listen-addresses.ts';
 import type { DurableState } from './durable-state.ts';
 import { openDurableState } from './durable-state.ts';
 import { untilReplayed } from './log-replay.ts';
@@ -262,9 +262,12 @@ export class QuorateNode extends KvNode {
     });
   }
 
-  get sqlAddress(): SqlAddress {
+  get sqlAddress(): SqlAddress | undefined {
     const own = this.membership.current.nodes.find(({ id }) => id === this.config.nodeId);
-    return { host: own?.host ?? this.config.host, port: this.#sql.port };
+    const address = advertisedAddressOf(this.config, own?.host ?? this.config.host);
+    // For port 0, the operating system has chosen one.
+    const port = address?.port || this.#sql.port;
+    return address === undefined || port === 0 ? undefined : { host: address.host, port };
   }
 
   status(): NodeStatus {
