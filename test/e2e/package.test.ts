@@ -136,7 +136,7 @@ it('pins every package of the AWS SDK to a release for Node.js 20', () => {
 });
 
 it('loads every module using only its declared dependencies', () => {
-  const programs = /bin\/(?:quorate|call-worker)\.js$|console\/page\//;
+  const programs = /bin\/(?:quorate|call-worker)\.js$|bench\/cost\/measure\.js$|console\/page\//;
   const modules = files.filter((file) => file.endsWith('.js') && !programs.test(file));
   const script = `for (const file of ${JSON.stringify(modules)}) await import('quorate/' + file);`;
   expect(() => runModule(script)).not.toThrow();
