@@ -121,7 +121,7 @@ export class SimCpu {
     }
   }
 
-  /** As in node-scheduler.ts, no promise continuations run between the tasks of these two phases. */
+  /** Runs all deferred tasks in one call, so promise continuations run only after the last. Real nodes do the same. */
   readonly #runDeferred = (): void => {
     const tasks = this.#deferred;
     this.#deferred = [];
