@@ -2,6 +2,9 @@
  * A simulated CPU, on which the tasks of one process take virtual time. It runs them in the order of Node.js's event
  * loop: the input that had arrived when an iteration began, then the deferred tasks, and then those that were deferred
  * to the end. Input waits while the CPU is busy, so batches form as they do on a real machine.
+ *
+ * Nothing can affect an iteration once it has begun. Its tasks therefore run in a row, ahead of the other processes'
+ * events, and find the real CPU's caches as their predecessors have left them.
  */
 import type { SimWorld } from './world.ts';
 
@@ -95,7 +98,9 @@ export class SimCpu {
     const tookMs = this.#timer.stop() + this.#systemMs;
     this.#systemMs = 0;
     this.busyMs += tookMs;
-    this.#world.after(tookMs, this.#step);
+    const hasTasks = this.#due.length + this.#deferred.length + this.#last.length > 0;
+    if (hasTasks && this.#phase !== 'last') this.#world.runAhead(tookMs, this.#step);
+    else this.#world.after(tookMs, this.#step);
   };
 
   /** Returns undefined if the CPU becomes idle. */

@@ -65,6 +65,7 @@ export class SimWorld {
   /** Pending events, as a binary min-heap ordered by time and then sequence number. */
   readonly #events: Event[] = [];
   #number = 0;
+  #ahead: Event | undefined;
   /** Number of `run` calls in progress. */
   #runCount = 0;
   /** A rolling hash of all events and their times. Two runs of one seed must produce the same hash. */
@@ -94,6 +95,14 @@ export class SimWorld {
     return event;
   }
 
+  /**
+   * Makes `fn` the next event, although others may be due before it. None of those may affect it. The virtual time goes
+   * back to theirs afterwards.
+   */
+  runAhead(delayMs: number, fn: () => void): void {
+    this.#ahead = { at: this.nowMs + delayMs, number: this.#number++, fn };
+  }
+
   note(value: number): void {
     this.traceHash = (Math.imul(this.traceHash, 31) + value) | 0;
   }
@@ -114,8 +123,9 @@ export class SimWorld {
         this.afterEvent?.();
         this.afterEvent = undefined;
         this.onBetweenEvents?.();
-        if (isDone()) return true;
-        const event = this.#pop(end);
+        if (this.#ahead === undefined && isDone()) return true;
+        const event = this.#ahead ?? this.#pop(end);
+        this.#ahead = undefined;
         if (event === undefined) break;
         this.nowMs = event.at;
         this.note(Math.floor(event.at * 1000) ^ event.number);
