@@ -69,10 +69,6 @@ export interface StorePorts {
   readonly accepts: (peer: NodeId) => boolean;
   readonly senderOf: (peer: NodeId) => FrameSender | undefined;
   readonly sendRaft: (to: NodeId, range: RangeId, bytes: Uint8Array) => void;
-  /** Sends the buffered peer messages now, instead of at the end of the event-loop iteration. */
-  readonly flushSends: () => void;
-  /** Sends the buffered client responses now, instead of at the end of the event-loop iteration. */
-  readonly flushAnswers: () => void;
   /**
    * Sends a Raft snapshot to a peer that cannot catch up from the log. Resolves to the log index that the peer has
    * installed, or to undefined if the transfer failed.
@@ -632,14 +628,9 @@ export class Store {
     if (group !== undefined) this.#schedule(group);
   }
 
-  #markDirty(group: RaftGroup): void {
-    if (group.isDirty) return;
-    group.isDirty = true;
-    this.#dirty.push(group);
-  }
-
   #schedule(group: RaftGroup): void {
-    this.#markDirty(group);
+    if (!group.isDirty) this.#dirty.push(group);
+    group.isDirty = true;
     if (this.#isScheduled || this.#isStopped) return;
     this.#isScheduled = true;
     this.#ports.env.scheduler.defer(this.#runScheduled);
@@ -660,9 +651,6 @@ export class Store {
       const taken = group.takeReady();
       if (taken !== undefined) persisting.push([group, taken]);
     }
-    // Send before writing the local log, because a synchronous write blocks the event loop until the disk is done.
-    this.#ports.flushSends();
-    if (persisting.length > 0) this.#ports.flushAnswers();
     if (persisting.length > 0 && this.#ports.log.isGroupCommit) this.#persist(persisting);
     else for (const each of persisting) this.#persist([each]);
     for (const group of groups) {
@@ -687,10 +675,8 @@ export class Store {
         if (clockCeiling !== undefined) ceiling.onSynced(clockCeiling);
         for (const [group, taken] of persisting) {
           group.onPersisted(taken);
-          this.#markDirty(group);
+          this.#schedule(group);
         }
-        // Run the loop again now, so that acknowledgements do not wait for another event-loop iteration.
-        this.#runReady();
       },
       (error: unknown) => onFatal(error),
     );

@@ -1,7 +1,7 @@
 /**
  * The write-ahead log of a node: one append-only Raft log that all its ranges share, stored in preallocated segments
- * (segment.ts). An append is durable when its promise resolves. Appends that arrive during a flush are written together
- * by the next one (group commit, without a timer).
+ * (segment.ts). An append is durable when its promise resolves. The appends of one event-loop iteration are written
+ * together, and so are those that arrive during a flush (group commit, without a timer).
  *
  * Invariants:
  * - LOG-1: An append resolves only after its records and all earlier records are durable.
@@ -347,6 +347,8 @@ export class RaftLogStore {
 
   async #flushAll(): Promise<void> {
     this.#isFlushing = true;
+    // A write may block the event loop, so the iteration's messages and responses leave first.
+    await new Promise<void>((resolve) => this.#scheduler.deferLast(resolve));
     while (this.#queue.length > 0 && this.#failure === undefined) {
       const taken = this.#queue.splice(0, this.#countForOneSync());
       try {

@@ -454,8 +454,6 @@ export abstract class KvNode {
         accepts: (peer) => this.ownMembership.accepts(peer),
         senderOf: (node) => transport.senders.of(node),
         sendRaft: (to, range, bytes) => transport.sendRaft(to, range, bytes),
-        flushSends: () => transport.flush(),
-        flushAnswers: () => this.flushAnswers(),
         sendSnapshot: (group, to) => snapshots.send(group, to),
         requestSnapshot: (range, leader) => snapshots.request(range, leader),
         locate: (keys) => this.#locator.locate(keys),
@@ -640,8 +638,6 @@ export abstract class KvNode {
     await this.ports.engine.close();
   }
 
-  /** Sends the replies that wait for the end of an iteration of the store's loop. */
-  protected abstract flushAnswers(): void;
 
   get id(): NodeId {
     return this.#self;

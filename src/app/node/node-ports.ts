@@ -51,8 +51,6 @@ export interface NodePorts {
     acceptsClients: () => boolean,
     backups: Backups | undefined,
   ) => SessionFactory;
-  /** Writes the pending responses of servers outside the node, whenever the node does so for its SQL clients. */
-  readonly flushAnswers?: () => void;
   /** Monotonic time by which every earlier process of this member had exited. */
   readonly aloneSinceMs: number;
   /** The node that gets a head start in the elections of its ranges. By default, the ranges prefer different nodes. */

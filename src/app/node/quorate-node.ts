@@ -93,10 +93,6 @@ export class QuorateNode extends KvNode {
     });
   }
 
-  protected flushAnswers(): void {
-    this.#sql.flush();
-    this.ports.flushAnswers?.();
-  }
 
   /**
    * Connects to the peers and starts the ranges. Resolves once the SQL port is listening, which may be before the node

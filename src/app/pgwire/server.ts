@@ -157,12 +157,11 @@ export class SqlServer {
   }
 
   #flushLater(connection: Connection): void {
-    if (this.#answering.length === 0) this.#env.scheduler.deferLast(() => this.flush());
+    if (this.#answering.length === 0) this.#env.scheduler.deferLast(() => this.#flush());
     this.#answering.push(connection);
   }
 
-  /** Flushes now the output that was postponed to the end of the event-loop iteration. */
-  flush(): void {
+  #flush(): void {
     if (this.#answering.length === 0) return;
     const answering = this.#answering;
     this.#answering = [];

@@ -24,7 +24,7 @@ export interface EtcdPortParts {
   readonly isOwnName: (name: string) => boolean;
 }
 
-export interface EtcdPort extends Pick<EtcdServer, 'flush' | 'drain' | 'close'> {
+export interface EtcdPort extends Pick<EtcdServer, 'drain' | 'close'> {
   /** Begins the background work. Call it once the node has started. */
   start(): void;
 }
@@ -61,7 +61,6 @@ export async function openEtcdPort(
   await server.listen(clientSockets(certificates, ETCD_TLS_PROTOCOLS), etcdAddressesOf(config));
   return {
     start: () => api.start(),
-    flush: () => server.flush(),
     drain: (maxMs) => server.drain(maxMs),
     async close() {
       await server.close();

@@ -152,7 +152,6 @@ export async function runNode(started: NodeProcess): Promise<number> {
       repair,
       onFatal,
       faulty: demo?.ports,
-      flushAnswers: () => servers.etcd?.flush(),
     },
   ).catch((error: unknown) => {
     const damage = damageIn(error);
@@ -284,7 +283,6 @@ interface ProcessServices {
   /** The fault-injecting ports. Set only in a demo. */
   readonly faulty: FaultyPorts | undefined;
   readonly onFatal: (error: unknown) => void;
-  readonly flushAnswers: () => void;
 }
 
 interface OpenedNode {
@@ -400,7 +398,6 @@ async function openNode(
           ['port', String(config.sqlPort)],
         ]),
       })),
-    flushAnswers: services.flushAnswers,
     aloneSinceMs: lockedMs,
     admission,
     saveMembership: (membership) => known.save(membership),
