@@ -7,7 +7,7 @@
  *
  * Any two majorities intersect, so a gather returns at least every timestamp that was published before it began.
  *
- * Both operations are one *round* of messages. The request carries the timestamp to publish (0 for none). The acceptor
+ * Both operations are one *round* of messages. The request carries the timestamp to publish. The acceptor
  * forwards its clock to that timestamp and replies with its clock value. Callers share the next round, because a round
  * that began before their call could miss a publication. That round begins when the previous one has finished or is
  * `OVERLAP_MS` old. A round first goes to just enough acceptors for a majority, preferring those that replied last. If
@@ -64,7 +64,7 @@ interface Waiter {
 
 interface Round {
   number: number;
-  /** The timestamp to publish. Once the round has begun, it includes those of the earlier rounds in flight. */
+  /** The timestamp to publish. Once the round has begun, it is this node's clock, which covers all earlier rounds. */
   ts: Timestamp;
   /** True if no client waits for the round. It then does not delay the next one. */
   isBackground: boolean;
@@ -121,6 +121,8 @@ export class QuorumClock {
   /** Begins the next round, if the previous one has not finished by then. */
   #overlap: Timer | undefined;
   #isDeferred = false;
+  /** Whether the newest round has had to wait for its predecessor. */
+  #wasQueued = false;
   #resend: Timer | undefined;
   /** The number of rounds started, for metrics. */
   #roundsTotal = 0;
@@ -200,6 +202,16 @@ export class QuorumClock {
   /** The number of the oldest round that still waits for a majority, if there is one. */
   get oldestOpenRound(): number | undefined {
     return this.#inFlight[0]?.number;
+  }
+
+  /** Whether rounds follow each other without a pause. Any recent timestamp is then published soon, without a request. */
+  get isBusy(): boolean {
+    return this.#wasQueued && this.hasRounds;
+  }
+
+  /** Whether a round is in flight, or about to begin. */
+  get hasRounds(): boolean {
+    return this.#next !== undefined || this.#inFlight.length > 0;
   }
 
   /** The time after which a reply of an acceptor is overdue. */
@@ -350,6 +362,7 @@ export class QuorumClock {
 
   /** Returns the next round, which will publish `ts`. */
   #want(ts: Timestamp, isBackground: boolean): Round {
+    if (this.#next === undefined && !isBackground) this.#wasQueued = this.#waitMs() > 0;
     const next = (this.#next ??= { number: 0, ts, isBackground, beganMs: 0, waiters: [] });
     next.ts = maxTimestamp(next.ts, ts);
     next.isBackground &&= isBackground;
@@ -373,18 +386,23 @@ export class QuorumClock {
   #beginIfDue(): void {
     const next = this.#next;
     if (next === undefined || this.#inFlight.length >= this.#inFlightMax) return;
-    const { clock, scheduler } = this.#env;
-    const previous = this.#inFlight.findLast((round) => !round.isBackground);
-    const waitMs = previous === undefined ? 0 : previous.beganMs + OVERLAP_MS - clock.monotonicMs();
+    const waitMs = this.#waitMs();
     if (waitMs <= 0) this.#begin(next);
-    else this.#overlap ??= scheduler.after(waitMs, () => this.#begin(next));
+    else this.#overlap ??= this.#env.scheduler.after(waitMs, () => this.#begin(next));
+  }
+
+  /** Returns how long the next round must wait, unless the previous one finishes sooner. */
+  #waitMs(): number {
+    const previous = this.#inFlight.findLast((round) => !round.isBackground);
+    return previous === undefined ? 0 : previous.beganMs + OVERLAP_MS - this.#env.clock.monotonicMs();
   }
 
   #begin(round: Round): void {
     this.#overlap?.cancel();
     this.#overlap = this.#next = undefined;
     round.number = ++this.#lastBegun;
-    round.ts = maxTimestamp(round.ts, this.#inFlight.at(-1)?.ts ?? TS_ZERO);
+    this.#hlc.forward(round.ts);
+    round.ts = this.#hlc.read();
     round.beganMs = this.#env.clock.monotonicMs();
     this.#roundsTotal++;
     if (this.#inFlight.push(round) === 1) this.#resendAfter(this.slowMs);

@@ -182,6 +182,7 @@ export const REQUEST = union<RangeRequest>(FIRST_TAG, {
     ),
     deferred: DEFERRED,
     notAfter: optional(TS),
+    skipsNotice: BOOL,
   },
   run: {
     ...COMMIT,

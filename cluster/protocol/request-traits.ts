@@ -1,5 +1,5 @@
 /** How routing, admission and statistics treat each kind of range request. A new kind must state all of its traits. */
-import type { RangeRequest, Unrouted } from './requests.ts';
+import type { RangeReply, RangeRequest, Unrouted } from './requests.ts';
 
 interface RequestTraits {
   /**
@@ -50,4 +50,9 @@ export function waitsForLocks(request: Unrouted): boolean {
   const { kind } = request;
   if (kind === 'get' || kind === 'scan') return request.reservation !== undefined;
   return REQUEST_TRAITS[kind].queues;
+}
+
+/** Returns whether the reply only confirms that a range has applied a commit. The client has its answer by then. */
+export function confirmsCommit(request: RangeRequest, reply: RangeReply): boolean {
+  return request.kind === 'resolve' && reply.kind === 'committed';
 }

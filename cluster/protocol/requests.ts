@@ -257,6 +257,8 @@ export interface PrepareRequest extends Routed {
   readonly mayBackdate?: boolean | undefined;
   /** The timestamp of a backdated attempt, at which every participant must prepare. It requires `mayBackdate`. */
   readonly commitAt?: Timestamp | undefined;
+  /** Set if the gateway has no use for an announcement of the prepare timestamp (CLOCK-6). */
+  readonly skipsNotice?: boolean | undefined;
   /** Allows an `EarlyReply` (TXN-32). */
   readonly acceptsEarlyReply?: boolean | undefined;
   readonly presumed?: PresumedPart | undefined;

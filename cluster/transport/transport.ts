@@ -15,14 +15,11 @@
  *
  * Undecodable input is logged, and the rest of its frame is dropped. A message is never sent to a peer whose release is
  * too old to handle it: the cast is dropped, or the call fails.
- *
- * The stamp is taken when the frame is sent, not when its first message is added. The receiver forwards its HLC to the
- * stamp before it handles any message, so its HLC is at least what the sender's was when any of them was written.
  */
 import { ChurnMap } from '../../base/collections/churn-map.ts';
-import { ByteDecodeError, ByteReader, ByteWriter } from '../../base/bytes.ts';
+import { ByteDecodeError, ByteReader } from '../../base/bytes.ts';
 import { QuorateError } from '../../base/errors.ts';
-import { Cancellation } from '../../base/cancellation.ts';
+import type { Cancellation } from '../../base/cancellation.ts';
 import type { NodeId, RangeId } from '../../base/ids.ts';
 import { rangeId } from '../../base/ids.ts';
 import type { MaybePromise } from '../../base/maybe-promise.ts';
@@ -37,7 +34,8 @@ import { Deadlines } from './deadlines.ts';
 import { ENVELOPE_MARK } from './envelope.ts';
 import { FrameSenders } from './frame-senders.ts';
 import { FrameWindow } from './frame-window.ts';
-import { IncomingCalls } from './incoming-calls.ts';
+import { IncomingCall, IncomingCalls } from './incoming-calls.ts';
+import { KIND_GENERATION, OutgoingFrames } from './outgoing-frames.ts';
 import type { Ping } from './peer-monitor.ts';
 import { PeerMonitor } from './peer-monitor.ts';
 import type { PeerCall, PeerMessage } from './peer-message.ts';
@@ -113,15 +111,10 @@ const KIND_CAST = 5;
 const KIND_CANCEL = 6;
 /** A ping without gossip. Version 5 sends it until it learns that the cluster version is above 4. */
 const KIND_PING = 7;
-const KIND_GENERATION = 8;
 
 const OUTSTANDING_MAX = 100_000;
 /** The interval at which an unanswered call is checked, in ticks of the failure detector. */
 const CHECK_TICKS = 4;
-/** A frame that reaches this size is sent at once, without waiting for the end of the event-loop iteration. */
-const FRAME_BYTES_HIGH = 1 << 20;
-/** Space for the frame header: HLC, wall clock, epoch and sequence number, eight bytes each. */
-const BLANK_STAMP = new Uint8Array(32);
 const EPOCH_MAX = 2 ** 52;
 /** Bounds the first call id, so that ids are small integers, which V8 handles cheaply as map keys. */
 const FIRST_ID_MAX = 2 ** 30;
@@ -129,6 +122,7 @@ const FIRST_ID_MAX = 2 ** 30;
 interface Method {
   readonly message: PeerMessage<unknown, unknown>;
   readonly handler: Handler<unknown, unknown>;
+  readonly mayDelay: ((request: unknown, reply: unknown) => boolean) | undefined;
 }
 
 interface Outstanding extends Deadline {
@@ -147,24 +141,18 @@ export class Transport {
   readonly #network: Network;
   readonly #ports: TransportPorts;
   readonly #methods = new Map<string, Method>();
-  readonly #frames = new Map<NodeId, ByteWriter>();
+  readonly #frames: OutgoingFrames;
   readonly #outstanding = new ChurnMap<number, Outstanding>();
   readonly #incoming = new IncomingCalls();
   readonly #peerMonitor: PeerMonitor;
   readonly #relay: Relay;
   readonly #deadlines: Deadlines;
-  /** Random id of this process. Within an epoch, the frames to each peer are numbered from 1. */
-  readonly #epoch: number;
-  readonly #sentTo = new Map<NodeId, number>();
   readonly #windows = new Map<NodeId, FrameWindow>();
   /**
    * The last call id used. Ids start at a random value, so that a response meant for an earlier process of this node
    * matches no call.
    */
   #lastId: number;
-  #isScheduled = false;
-  #hasUnsent = false;
-  #generation = 0;
   /** The handshake exchanged with each peer on connection. It must be set before `start`. */
   introduction: Introduction = { own: () => '', refusalOf: () => undefined };
   /** Set by tools that trace the traffic. Raft messages go to `watchRaft` instead. */
@@ -178,8 +166,13 @@ export class Transport {
     this.#network = network;
     this.#ports = ports;
     this.#deadlines = new Deadlines(env);
-    this.#epoch = Math.floor(env.random.next() * EPOCH_MAX);
-    this.#lastId = this.#epoch % FIRST_ID_MAX;
+    const epoch = Math.floor(env.random.next() * EPOCH_MAX);
+    this.#lastId = epoch % FIRST_ID_MAX;
+    this.#frames = new OutgoingFrames(env, {
+      epoch,
+      readHlc: () => ports.readHlc(),
+      send: (to, frame) => this.#relay.send(to, frame),
+    });
     this.#peerMonitor = new PeerMonitor(env, {
       ping: (peer, ping) => this.#ping(peer, ping),
       onChange: (peer, isUp) => this.#onPeer(peer, isUp),
@@ -193,14 +186,14 @@ export class Transport {
       network,
       monitor: this.#peerMonitor,
       self: ports.self,
-      epoch: this.#epoch,
+      epoch,
       peers: () => ports.peers(),
       versionOf: (peer) => ports.versionOf(peer),
       introduction: () => this.introduction,
       onFrame: (from, frame) => this.#onFrame(from, frame, true),
     });
     this.register(MESSAGES.checkCalls, (ids, { from }) => {
-      const lost = ids.filter((id) => !this.#incoming.has(from, id));
+      const lost = ids.filter((id) => !this.#incoming.of(from).has(id));
       if (lost.length > 0) this.cast(from, MESSAGES.lostCalls, lost);
     });
     this.register(MESSAGES.lostCalls, (ids, { from }) => {
@@ -221,6 +214,7 @@ export class Transport {
 
   stop(): Promise<void> {
     this.#peerMonitor.stop();
+    this.#frames.flush();
     return this.#network.stop();
   }
 
@@ -251,11 +245,13 @@ export class Transport {
     return this.#peerMonitor.isAsConnected(peer);
   }
 
+  /** `mayDelay` selects the replies for which no client waits. They share the frame of a later message. */
   register<Request, Reply>(
     message: PeerMessage<Request, Reply>,
     handler: NoInfer<Handler<Request, Reply>>,
+    mayDelay?: NoInfer<(request: Request, reply: Reply) => boolean>,
   ): void {
-    this.#methods.set(message.name, { message, handler: handler as Method['handler'] });
+    this.#methods.set(message.name, { message, handler, mayDelay } as Method);
   }
 
   onRaft(handler: (from: NodeId, range: RangeId, bytes: Uint8Array) => void): void {
@@ -276,8 +272,7 @@ export class Transport {
 
   /** Sets the acceptor generation that every later frame announces before its messages (CLOCK-3). */
   setGeneration(generation: number): void {
-    this.flush();
-    this.#generation = generation;
+    this.#frames.setGeneration(generation);
   }
 
   /* ---------- sending ---------- */
@@ -285,31 +280,28 @@ export class Transport {
   /** The bytes are valid only during this call. */
   sendRaft(to: NodeId, range: RangeId, bytes: Uint8Array): void {
     this.#peerMonitor.expect(to);
-    const frame = this.#frameFor(to);
-    frame.u8(KIND_RAFT);
-    frame.varint(range);
-    frame.bytes(bytes);
-    this.#afterWrite(to, frame);
+    const frame = this.#frames.begin(to, KIND_RAFT);
+    frame.out.varint(range);
+    frame.out.bytes(bytes);
+    this.#frames.end(frame);
     for (const watch of this.#raftWatchers) watch(to, range, bytes);
   }
 
   #ping(to: NodeId, { isHeard, reach }: Ping): void {
-    const frame = this.#frameFor(to);
-    frame.u8(KIND_PING);
-    frame.u8(isHeard ? 1 : 0);
-    frame.varint(reach);
-    this.#afterWrite(to, frame);
+    const frame = this.#frames.begin(to, KIND_PING);
+    frame.out.u8(isHeard ? 1 : 0);
+    frame.out.varint(reach);
+    this.#frames.end(frame);
   }
 
   cast<Request>(to: NodeId, message: PeerMessage<Request, unknown>, body: NoInfer<Request>): void {
     if (!this.#isKnownAt(to, message)) return;
     if (message.isUnanswered !== true) this.#peerMonitor.expect(to);
-    const frame = this.#frameFor(to);
     this.onSent?.({ kind: 'cast', to, name: message.name, id: undefined, body });
-    frame.u8(KIND_CAST);
-    frame.key(message.name);
-    writeSized(frame, message.request, body);
-    this.#afterWrite(to, frame);
+    const frame = this.#frames.begin(to, KIND_CAST);
+    frame.out.key(message.name);
+    writeSized(frame.out, message.request, body);
+    this.#frames.end(frame);
   }
 
   /** Sends a request and resolves to the response. Rejects with a `TransportError`. */
@@ -338,12 +330,11 @@ export class Transport {
     }
     this.#peerMonitor.expect(to);
     const id = ++this.#lastId;
-    const frame = this.#frameFor(to);
     this.onSent?.({ kind: 'call', to, name: message.name, id, body });
-    frame.u8(KIND_CALL);
-    frame.varint(id);
-    frame.key(message.name);
-    writeSized(frame, message.request, body);
+    const frame = this.#frames.begin(to, KIND_CALL);
+    frame.out.varint(id);
+    frame.out.key(message.name);
+    writeSized(frame.out, message.request, body);
     const answer = new Promise<Reply>((resolve, reject) => {
       const call: Outstanding = {
         to,
@@ -362,7 +353,7 @@ export class Transport {
       cancellation?.onCancel(call.onCancel);
       this.#outstanding.set(id, call);
     });
-    this.#afterWrite(to, frame);
+    this.#frames.end(frame);
     return answer;
   }
 
@@ -378,8 +369,7 @@ export class Transport {
   ): Promise<Reply | undefined> {
     if (to === this.#ports.self) {
       const handler = must(this.#methods.get(message.name)).handler as Handler<Request, Reply>;
-      const cancellation = (): Cancellation => options?.cancellation ?? neverCancelled();
-      return handler(body, { from: to, cancellation });
+      return handler(body, new IncomingCall(to, options?.cancellation));
     }
     try {
       return await this.call(to, message, body, options);
@@ -417,10 +407,9 @@ export class Transport {
   #giveUp(id: number, error: TransportError): void {
     const call = this.#take(id);
     if (call === undefined) return;
-    const frame = this.#frameFor(call.to);
-    frame.u8(KIND_CANCEL);
-    frame.varint(id);
-    this.#afterWrite(call.to, frame);
+    const frame = this.#frames.begin(call.to, KIND_CANCEL);
+    frame.out.varint(id);
+    this.#frames.end(frame);
     call.reject(error);
   }
 
@@ -433,63 +422,9 @@ export class Transport {
     return call;
   }
 
-  /** Returns the open frame for a peer. The caller must write exactly one message to it. */
-  #frameFor(to: NodeId): ByteWriter {
-    this.#env.counters.netMessagesSent++;
-    let frame = this.#frames.get(to);
-    if (frame === undefined) {
-      frame = new ByteWriter(4096);
-      this.#frames.set(to, frame);
-    }
-    if (frame.length === 0) {
-      // Reserve space for the stamp, which is filled in when the frame is sent.
-      frame.raw(BLANK_STAMP);
-      this.#hasUnsent = true;
-      if (this.#generation > 0) {
-        frame.u8(KIND_GENERATION);
-        frame.varint(this.#generation);
-      }
-    }
-    return frame;
-  }
-
-  #afterWrite(to: NodeId, frame: ByteWriter): void {
-    if (frame.length >= FRAME_BYTES_HIGH) {
-      this.#flush(to);
-      return;
-    }
-    if (this.#isScheduled) return;
-    this.#isScheduled = true;
-    this.#env.scheduler.deferLast(() => {
-      this.#isScheduled = false;
-      this.flush();
-    });
-  }
-
   /** Sends all buffered frames now, instead of at the end of the event-loop iteration. */
   flush(): void {
-    if (!this.#hasUnsent) return;
-    this.#hasUnsent = false;
-    for (const peer of this.#frames.keys()) this.#flush(peer);
-  }
-
-  #flush(to: NodeId): void {
-    const frame = this.#frames.get(to);
-    if (frame === undefined || frame.length === 0) return;
-    frame.setF64(0, this.#ports.readHlc());
-    frame.setF64(8, this.#env.clock.wallMs());
-    const seq = (this.#sentTo.get(to) ?? 0) + 1;
-    this.#sentTo.set(to, seq);
-    frame.setF64(16, this.#epoch);
-    frame.setF64(24, seq);
-    // The buffer of a large frame is not used again, so it needs no copy.
-    const isLarge = frame.length > FRAME_BYTES_HIGH;
-    const bytes = isLarge ? frame.view() : frame.copy();
-    this.#env.counters.netFramesSent++;
-    this.#env.counters.netBytesSent += bytes.length;
-    this.#relay.send(to, bytes);
-    if (isLarge) this.#frames.delete(to);
-    else frame.reset();
+    this.#frames.flush();
   }
 
   /* ---------- receiving ---------- */
@@ -504,7 +439,7 @@ export class Transport {
           new TransportError('peer_down', `lost contact with node ${peer}`, true),
         );
       }
-      this.#incoming.cancelAll(peer);
+      for (const call of [...this.#incoming.of(peer).values()]) call.cancel();
     }
     for (const watch of this.#peerWatchers) watch(peer, isUp);
   }
@@ -594,15 +529,12 @@ export class Transport {
         const method = this.#methods.get(reader.key());
         const body = reader.sized();
         if (method === undefined || !isNew) return;
-        void method.handler(method.message.request.read(body), {
-          from,
-          cancellation: neverCancelled,
-        });
+        void method.handler(method.message.request.read(body), new IncomingCall(from));
         return;
       }
       case KIND_CANCEL: {
         const id = reader.varint();
-        this.#incoming.cancel(from, id);
+        this.#incoming.of(from).get(id)?.cancel();
         return;
       }
       default:
@@ -610,51 +542,47 @@ export class Transport {
     }
   }
 
-  #serve(from: NodeId, id: number, { handler, message }: Method, body: unknown): void {
+  #serve(from: NodeId, id: number, method: Method, request: unknown): void {
+    const call = new IncomingCall(from);
     let answer: MaybePromise<unknown>;
     try {
-      answer = handler(body, { from, cancellation: () => this.#incoming.cancellationOf(from, id) });
+      answer = method.handler(request, call);
     } catch (error) {
-      this.#incoming.delete(from, id);
       this.#fail(from, id, String(error));
       return;
     }
     if (!isPromise(answer)) {
-      this.#incoming.delete(from, id);
-      this.#answer(from, id, message, answer);
+      this.#answer(from, id, method.message, answer, false);
       return;
     }
-    this.#incoming.add(from, id);
+    const calls = this.#incoming.of(from);
+    calls.set(id, call);
     answer.then(
-      (value) => {
-        this.#incoming.delete(from, id);
-        this.#answer(from, id, message, value);
+      (reply) => {
+        calls.delete(id);
+        this.#answer(from, id, method.message, reply, method.mayDelay?.(request, reply) === true);
       },
       (error: unknown) => {
-        this.#incoming.delete(from, id);
+        calls.delete(id);
         this.#fail(from, id, String(error));
       },
     );
   }
 
-  #answer(to: NodeId, id: number, message: Method['message'], body: unknown): void {
-    const frame = this.#frameFor(to);
+  #answer(to: NodeId, id: number, message: Method['message'], body: unknown, mayDelay: boolean): void {
     this.onSent?.({ kind: 'reply', to, name: message.name, id, body });
-    frame.u8(KIND_ANSWER);
-    frame.varint(id);
-    writeSized(frame, message.reply, body);
-    this.#afterWrite(to, frame);
+    const frame = this.#frames.begin(to, KIND_ANSWER);
+    frame.out.varint(id);
+    writeSized(frame.out, message.reply, body);
+    this.#frames.end(frame, mayDelay);
   }
 
   #fail(to: NodeId, id: number, message: string): void {
     this.#env.log.error({ to, message }, 'transport: a handler failed');
-    const frame = this.#frameFor(to);
-    frame.u8(KIND_FAILURE);
-    frame.varint(id);
-    frame.text(message);
-    this.#afterWrite(to, frame);
+    const frame = this.#frames.begin(to, KIND_FAILURE);
+    frame.out.varint(id);
+    frame.out.text(message);
+    this.#frames.end(frame);
   }
 }
 
-/** Creates the cancellation for a message whose sender cannot give up, such as a cast. */
-const neverCancelled = (): Cancellation => new Cancellation();

@@ -99,11 +99,13 @@ async function prepareAll(
   list: readonly Participant[],
   areAll: boolean,
 ): Promise<Vote[]> {
-  const { notices, shortcuts } = txn.services;
+  const { notices, shortcuts, clock } = txn.services;
   const { attemptId } = must(list[0]).prepare;
-  if (areAll && shortcuts['early-publish']) notices.expect(attemptId, list);
+  const wantsNotices = areAll && shortcuts['early-publish'] && !clock.isBusy;
+  if (wantsNotices) notices.expect(attemptId, list);
+  else for (const { prepare } of list) prepare.skipsNotice = true;
   const votes = await Promise.all(list.map((each) => requestVote(txn, each)));
-  notices.forget(attemptId);
+  if (wantsNotices) notices.forget(attemptId);
   return votes;
 }
 

@@ -102,6 +102,7 @@ export class Participants {
       presumed: undefined,
       deferred: [],
       notAfter: undefined,
+      skipsNotice: false,
     };
     const participant = { range, prepare };
     this.#byRange.set(range, participant);

@@ -3,7 +3,8 @@
  * leader whose appends do not publish announces each prepare timestamp when it proposes the record. The gateway
  * publishes the highest one as soon as it has them all. That takes one clock round, however many ranges take part.
  *
- * Notices are only hints. After the votes, the gateway checks that the real commit timestamp is published.
+ * Notices are only hints. After the votes, the gateway checks that the real commit timestamp is published. A busy gateway
+ * asks for none, because the rounds of its other transactions publish its clock all the time.
  */
 import { ChurnMap } from '../../../base/collections/churn-map.ts';
 import type { Scheduler } from '../../../base/env/env.ts';

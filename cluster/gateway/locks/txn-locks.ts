@@ -247,6 +247,8 @@ export class TxnLocks {
       reply: LockedReply | undefined,
       gathered?: Timestamp,
     ): Timestamp | undefined => {
+      if (reply?.isGather === false && gathered !== undefined)
+        this.#services.openingRounds.early.note(gathered, reply.hlc);
       const ts = reply && firstSnapshotOf(reply, gathered);
       if (reply === undefined || ts === undefined)
         return reply?.hasWaited === false ? gathered : undefined;

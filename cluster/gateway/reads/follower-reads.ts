@@ -105,9 +105,11 @@ export class FollowerReads {
     const isFollower = !isReserved && (openingRounds.closerOf(rangeId) ?? self) !== self;
     if (replicas.leads(rangeId) || isFollower) return this.openByRound(descriptor);
     if (leader === undefined && isOnlyRange(descriptor)) return undefined;
-    return isGather && !this.#roundsFrom(rangeId).forecast.isAnyLikely
-      ? this.#openByRead(descriptor, request)
-      : this.#openBesideRead(descriptor, request);
+    const rounds = this.#roundsFrom(rangeId);
+    const { isAnyLikely } = rounds.forecast;
+    if (isGather && !isAnyLikely) return this.#openByRead(descriptor, request);
+    if (openingRounds.early.admits(clock)) return this.#openBesideRead(descriptor, request);
+    return isAnyLikely ? rounds.open() : undefined;
   }
 
   /**
@@ -131,13 +133,15 @@ export class FollowerReads {
 
   /**
    * Starts an opening round beside the transaction's first lock request (TXN-31). Returns undefined if that request
-   * `isGather` by itself, and the transaction will probably read nothing from another leader.
+   * `isGather` by itself, and the transaction will probably read nothing from another leader. Also returns undefined if
+   * the request should wait for the snapshot.
    */
   openBesideLock(range: RangeDescriptor, isGather: boolean): Promise<Timestamp> | undefined {
-    if (!this.#services.openingRounds.isEnabled || (isGather && isOnlyRange(range)))
-      return undefined;
+    const { openingRounds, clock } = this.#services;
+    if (!openingRounds.isEnabled || (isGather && isOnlyRange(range))) return undefined;
     const rounds = this.#roundsFrom(range.rangeId);
-    return isGather && !rounds.forecast.isAnyLikely ? undefined : rounds.open();
+    const isUseful = isGather ? rounds.forecast.isAnyLikely : openingRounds.early.admits(clock);
+    return isUseful ? rounds.open() : undefined;
   }
 
   /** Sends the first read beside the opening round, and saves its reply if that is valid at the snapshot (TXN-31). */
@@ -145,7 +149,7 @@ export class FollowerReads {
     descriptor: RangeDescriptor,
     request: SnapshotRead,
   ): Promise<Timestamp | undefined> {
-    const { hlc, contention } = this.#services;
+    const { hlc, contention, openingRounds } = this.#services;
     // The round is sent later, so the snapshot will not be below this timestamp.
     const early = { ...this.#limitFirstBatch(descriptor, request), ts: hlc.read(), isEarly: true };
     const [ts, reply] = await Promise.all([
@@ -157,6 +161,7 @@ export class FollowerReads {
       for (const { tableId } of request.fences) void contention.noteLocking(tableId, 'collision');
       return undefined;
     }
+    if (isRead(reply) && reply.openedAt !== undefined) openingRounds.early.note(ts, reply.openedAt);
     if (
       isRead(reply) &&
       reply.openedAt !== undefined &&

@@ -4,6 +4,7 @@
  * wait for earlier rounds either.
  */
 import type { NodeId, RangeId } from '../../../base/ids.ts';
+import { EarlyRequests } from './early-requests.ts';
 import type { LeaderForecast } from './leader-forecast.ts';
 import { LeaderForecasts } from './leader-forecast.ts';
 import type { RoundPorts } from './opening-round.ts';
@@ -25,6 +26,7 @@ const LEFT_OPEN_MS = 2000;
 export class OpeningRounds {
   readonly forecasts = new LeaderForecasts();
   readonly times = new ReplyTimes();
+  readonly early = new EarlyRequests();
   readonly #ports: RoundPorts;
   /** The most recently read ranges. Only a node with many replicas keeps this. */
   readonly #recent = new LruCache<RangeId, RangeId>(LIKELY_RANGES_MAX);

@@ -11,6 +11,8 @@ import { LruCache } from '../../../base/lru-cache.ts';
 
 /** A leader or a further read is expected until this many transactions in a row have not needed it. */
 const UNNEEDED_MAX = 16;
+/** A new forecast may expect every leader for this many transactions. Each gateway has one for each range. */
+const UNINFORMED_MAX = 2;
 /** The most first ranges, and the most tables, that are tracked. */
 const FORECASTS_MAX = 4096;
 
@@ -23,7 +25,7 @@ export class LeaderForecast {
   readonly #never: number;
 
   constructor(startsWithAll: boolean) {
-    this.#lastNeededAny = this.#never = startsWithAll ? 0 : -UNNEEDED_MAX;
+    this.#lastNeededAny = this.#never = (startsWithAll ? UNINFORMED_MAX : 0) - UNNEEDED_MAX;
   }
 
   noteTransaction(): void {

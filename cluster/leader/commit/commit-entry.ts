@@ -81,7 +81,7 @@ export function proposeCommit(
   // CLOCK-6: publish while the entry is replicated. The gateway does that once for all prepare records of an attempt.
   if (!isPublishedByAppends(replica) && replica.host.settings.shortcuts['early-publish']) {
     if (onePhase) replica.host.clock.publishAhead(ts);
-    else replica.host.announcePrepare(attemptId, ts);
+    else if (commit.skipsNotice !== true) replica.host.announcePrepare(attemptId, ts);
   }
   return new Promise((settle) => {
     // An early reply is followed by the ordinary one, and Node.js is slow to resolve a promise a second time.

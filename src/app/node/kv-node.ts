@@ -19,7 +19,7 @@ import type { RoundAnswer, RoundRequest } from '../../../cluster/protocol/bodies
 import { QuorumClock } from '../../../cluster/clock/quorum-clock.ts';
 import { RelayedGathers } from '../../../cluster/clock/relayed-gathers.ts';
 import { SuspendDetector } from '../../../cluster/clock/suspend-detector.ts';
-import { waitsForLocks } from '../../../cluster/protocol/request-traits.ts';
+import { confirmsCommit, waitsForLocks } from '../../../cluster/protocol/request-traits.ts';
 import { rangeMessages } from '../../../cluster/protocol/version-5.ts';
 import type { GroupLog } from '../../../cluster/store/raft-group.ts';
 import { SnapshotTransfer } from '../../../cluster/store/snapshot-transfer.ts';
@@ -503,7 +503,8 @@ export abstract class KvNode {
       return store.handle(request, cancellation, context.from);
     };
     const messages = rangeMessages(() => this.version.current);
-    transport.register(messages.range, handle);
+    const mayDelay = shortcutsWithout(settings.shortcutsOff)['batched-decisions'] ? confirmsCommit : undefined;
+    transport.register(messages.range, handle, mayDelay);
     transport.register(messages.ranges, (requests, context) =>
       allMaybe(requests.map((request) => handle(request, context))),
     );

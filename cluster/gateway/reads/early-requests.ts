@@ -1,0 +1,30 @@
+/**
+ * Decides whether a transaction's first request travels beside its gather (TXN-31). The request must be repeated if an
+ * acceptor answers later than the leader, and has received a newer timestamp meanwhile. That is rare in a quiet cluster
+ * and usual in a busy one. The gateway then backs off exponentially: it gathers first, in a round that its transactions
+ * share, which takes as many round trips as a repeated request and half the messages.
+ */
+import type { Timestamp } from '../../../base/timestamp.ts';
+
+/** At most 2 ** this many transactions gather first, before one tries again. */
+const MISSES_MAX = 5;
+
+export class EarlyRequests {
+  /** Rises with each repeated request, and falls with each valid one. */
+  #misses = 0;
+  #skipped = 0;
+
+  /** Returns whether the next transaction should send its request early. It does if it has no round to share. */
+  admits(clock: { readonly hasRounds: boolean }): boolean {
+    if (!clock.hasRounds) return true;
+    if (this.#misses > 1 && ++this.#skipped < 2 ** this.#misses) return false;
+    this.#skipped = 0;
+    return true;
+  }
+
+  /** Records the result of a gather, and the last timestamp at which the reply beside it is valid. */
+  note(gathered: Timestamp, validUntil: Timestamp): void {
+    const misses = this.#misses + (gathered > validUntil ? 1 : -1);
+    this.#misses = Math.max(0, Math.min(MISSES_MAX, misses));
+  }
+}
