@@ -24,8 +24,9 @@ export class ByteDecodeError extends Error {
 const SHORT_TEXT = 16;
 
 /** Up to this many bytes, a loop is faster than the native copy, which first has to create a view. */
-const SHORT_COPY = 64;
+const SHORT_COPY = 128;
 const LARGE_BYTES = 64 << 10;
+const NO_BYTES = Buffer.alloc(0);
 
 /** Views the bytes as a `Buffer`, without copying them. */
 export function asBuffer(bytes: Uint8Array): Buffer {
@@ -84,6 +85,12 @@ export function copyBytes(
   return next;
 }
 
+function copyOfPart(source: Buffer, from: number, to: number): Buffer {
+  const copy = Buffer.allocUnsafe(to - from);
+  copyBytes(source, from, to, copy, 0);
+  return copy;
+}
+
 /** A reusable argument list for each length. One call creates a flat string, whereas `+=` would create one per byte. */
 const CODE_LISTS = Array.from({ length: SHORT_TEXT + 1 }, (_, length) =>
   Array.from({ length }, () => 0),
@@ -103,7 +110,6 @@ export function utf8Text(bytes: Buffer, from: number, to: number): string {
 
 /** A growable output buffer, which at least doubles its capacity when it is full. */
 export class ByteWriter {
-  /** Never from the shared pool, so it starts at offset 0 of its `ArrayBuffer`. */
   #buffer: Buffer;
   #length = 0;
 
@@ -113,6 +119,11 @@ export class ByteWriter {
 
   get length(): number {
     return this.#length;
+  }
+
+  /** The memory of the written bytes, and of more. Any write may replace it. */
+  get buffer(): Buffer {
+    return this.#buffer;
   }
 
   u8(value: number): void {
@@ -131,16 +142,16 @@ export class ByteWriter {
   }
 
   f64(value: number): void {
-    this.#reserve(8);
-    FLOAT.setFloat64(0, value);
-    this.#buffer.set(FLOAT_BYTES, this.#length);
+    if (this.#length + 8 > this.#buffer.length) this.#grow(8);
+    this.setF64(this.#length, value);
     this.#length += 8;
   }
 
   /** Overwrites a number that `f64` has written at offset `at`. */
   setF64(at: number, value: number): void {
     FLOAT.setFloat64(0, value);
-    this.#buffer.set(FLOAT_BYTES, at);
+    const buffer = this.#buffer;
+    for (let i = 0; i < 8; i++) buffer[at + i] = FLOAT_BYTES[i] ?? 0;
   }
 
   /** Writes a non-negative safe integer as unsigned LEB128, in 1 to 8 bytes. */
@@ -168,7 +179,7 @@ export class ByteWriter {
   }
 
   raw(value: Uint8Array): void {
-    this.#reserve(value.length);
+    if (this.#length + value.length > this.#buffer.length) this.#grow(value.length);
     this.#buffer.set(value, this.#length);
     this.#length += value.length;
   }
@@ -177,8 +188,13 @@ export class ByteWriter {
    * Starts a length-prefixed section by reserving four bytes. Pass the result to `endSized`, which fills in the length.
    */
   beginSized(): number {
-    this.u32(0);
-    return this.#length;
+    return this.skip(4);
+  }
+
+  /** Leaves room for bytes that the caller must fill in later. Returns the offset after them. */
+  skip(count: number): number {
+    if (this.#length + count > this.#buffer.length) this.#grow(count);
+    return (this.#length += count);
   }
 
   endSized(start: number): void {
@@ -193,7 +209,7 @@ export class ByteWriter {
 
   latin1(value: string): void {
     const { length } = value;
-    this.#reserve(length);
+    if (this.#length + length > this.#buffer.length) this.#grow(length);
     const buffer = this.#buffer;
     const at = this.#length;
     if (length > SHORT_TEXT) buffer.latin1Write(value, at);
@@ -231,7 +247,7 @@ export class ByteWriter {
    * alive.
    */
   copy(): Buffer {
-    return copyOf(new Uint8Array(this.#buffer.buffer, 0, this.#length));
+    return copyOfPart(this.#buffer, 0, this.#length);
   }
 
   /** Returns a view of the written bytes. The next write after `reset` overwrites it. */
@@ -289,7 +305,7 @@ export class ByteReader {
   }
 
   f64(): number {
-    this.#need(8);
+    if (this.#offset + 8 > this.#end) throw truncated();
     const value = float64At(this.#buffer, this.#offset);
     this.#offset += 8;
     return value;
@@ -337,8 +353,18 @@ export class ByteReader {
     return this.raw(this.varint());
   }
 
+  /** Like `bytes`, for a result that is kept (see `retained`). */
+  retainedBytes(): Buffer {
+    const length = this.varint();
+    if (length >= LARGE_BYTES) return retained(this.raw(length));
+    this.skip(length);
+    return copyOfPart(this.#buffer, this.#offset - length, this.#offset);
+  }
+
   raw(length: number): Buffer {
-    this.#need(length);
+    // Most index entries have no value, and a view takes about a hundred bytes.
+    if (length === 0) return NO_BYTES;
+    if (this.#offset + length > this.#end) throw truncated();
     const value = this.#buffer.subarray(this.#offset, this.#offset + length);
     this.#offset += length;
     return value;

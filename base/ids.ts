@@ -63,7 +63,7 @@ export function attemptTime(id: AttemptId): Timestamp {
 }
 
 export function attemptNode(id: AttemptId): NodeId {
-  return nodeId(id.charCodeAt(7) * 256 + id.charCodeAt(8));
+  return (id.charCodeAt(7) * 256 + id.charCodeAt(8)) as NodeId;
 }
 
 export function attemptCounter(id: AttemptId): number {

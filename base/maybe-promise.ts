@@ -44,9 +44,12 @@ export function allMaybe<T>(values: readonly MaybePromise<T>[]): MaybePromise<re
 /**
  * Like `Promise.all`, but waits for all the promises even if one rejects, so that no work goes on behind the caller.
  */
-export async function allEnded<const T extends readonly unknown[]>(
+export function allEnded<const T extends readonly unknown[]>(
   promises: T,
 ): Promise<{ -readonly [P in keyof T]: Awaited<T[P]> }> {
-  await Promise.allSettled(promises);
-  return Promise.all(promises);
+  return Promise.all(promises).catch(async () => {
+    await Promise.allSettled(promises);
+    // This reports the first failure in the order of the list.
+    return Promise.all(promises);
+  });
 }

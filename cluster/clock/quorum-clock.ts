@@ -394,7 +394,9 @@ export class QuorumClock {
   /** Returns how long the next round must wait, unless the previous one finishes sooner. */
   #waitMs(): number {
     const previous = this.#inFlight.findLast((round) => !round.isBackground);
-    return previous === undefined ? 0 : previous.beganMs + OVERLAP_MS - this.#env.clock.monotonicMs();
+    return previous === undefined
+      ? 0
+      : previous.beganMs + OVERLAP_MS - this.#env.clock.monotonicMs();
   }
 
   #begin(round: Round): void {

@@ -7,6 +7,7 @@ import type { NewFence, TableFence, FencedKey } from '../../base/kv/kv-client.ts
 import type { Key } from '../../base/span.ts';
 import { groupBy } from '../../base/collections/group-by.ts';
 import { must } from '../../base/assert.ts';
+import { appended } from '../../base/short-list.ts';
 
 interface Numbered extends TableFence {
   readonly seq: number;
@@ -72,7 +73,7 @@ export class TxnFences {
     for (const known of this.#planned) {
       if (known.tableId === tableId && known.version === version) return false;
     }
-    this.#planned.push({ tableId, version, seq });
+    this.#planned = appended(this.#planned, { tableId, version, seq });
     return true;
   }
 
@@ -90,6 +91,7 @@ export class TxnFences {
    * exempt.
    */
   planned(): readonly TableFence[] {
+    if (this.#bumps.length === 0) return this.#planned.slice();
     return this.#planned.filter((fence) => this.fencesToCheck(fence).length > 0);
   }
 

@@ -18,6 +18,8 @@ import type { Write } from '../protocol/requests.ts';
 const CACHED_TABLES_MAX = 4096;
 
 export interface Fence {
+  /** The fence's key in this range, as a read. */
+  readonly span: Span;
   readonly ts: Timestamp;
   readonly version: number;
   /** Reads at or after this timestamp are still valid, because all schema changes since then were purely additive. */
@@ -35,7 +37,7 @@ export class FenceCache {
   }
 
   keyOf(tableId: number): Key {
-    return fenceKey(tableId, this.#state.descriptor.start);
+    return this.#newest.get(tableId)?.span.start ?? fenceKey(tableId, this.#state.descriptor.start);
   }
 
   /** Returns the schema version of a table at `ts`, or 0 if the table did not exist then. */
@@ -64,7 +66,7 @@ export class FenceCache {
   }
 
   spansOf(tables: readonly number[]): readonly Span[] {
-    return tables.map((id) => pointSpan(this.keyOf(id)));
+    return tables.map((id) => this.#newest.get(id)?.span ?? pointSpan(this.keyOf(id)));
   }
 
   /**
@@ -84,7 +86,8 @@ export class FenceCache {
 
   /** Returns whether reads at `ts` are still valid under the current schemas of the tables. */
   areReadsValid(tables: readonly number[], ts: Timestamp): boolean {
-    return tables.every((id) => this.newestFence(id).readableFrom <= ts);
+    for (const id of tables) if (this.newestFence(id).readableFrom > ts) return false;
+    return true;
   }
 
   /** Encodes the value of a table's fence for a new schema version. */
@@ -130,11 +133,13 @@ export class FenceCache {
 
   #load(tableId: number): Fence {
     if (this.#newest.size >= CACHED_TABLES_MAX) this.#newest.clear();
-    const newest = this.#mvcc.newest(this.keyOf(tableId));
+    const span = pointSpan(this.keyOf(tableId));
+    const newest = this.#mvcc.newest(span.start);
     const cached =
       newest === undefined
-        ? { ts: 0 as Timestamp, version: 0, readableFrom: 0 as Timestamp }
+        ? { span, ts: 0 as Timestamp, version: 0, readableFrom: 0 as Timestamp }
         : {
+            span,
             ts: newest.ts,
             version: decodeFence(newest.value),
             readableFrom: readableFromOf(newest.value) ?? newest.ts,

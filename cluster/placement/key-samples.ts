@@ -35,13 +35,16 @@ export class KeySamples {
   note(keys: readonly Key[], spans: readonly Span[] = []): void {
     // Add jitter to the stride. A fixed stride could sample the same statement of every transaction.
     this.#dueAt = this.#count + this.#stride + (this.#samples.length % 3) - 1;
-    const all = [...keys, ...spans.flatMap(({ start, end }) => [start, end])];
-    let [low] = all;
+    let low = keys[0] ?? spans[0]?.start;
     if (low === undefined) return;
     let high = low;
-    for (const key of all) {
+    for (const key of keys) {
       if (key < low) low = key;
       if (key > high) high = key;
+    }
+    for (const { start, end } of spans) {
+      if (start < low) low = start;
+      if (end > high) high = end;
     }
     let ownLow = high;
     for (const key of keys) if (key < ownLow) ownLow = key;

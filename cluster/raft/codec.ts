@@ -3,8 +3,9 @@
  * entries are copies, so that one entry does not keep a whole network frame in memory. Malformed input throws
  * `ByteDecodeError`.
  */
-import { ByteDecodeError, ByteReader, ByteWriter, retained } from '../../base/bytes.ts';
+import { ByteDecodeError, ByteReader, ByteWriter } from '../../base/bytes.ts';
 import type { NodeId } from '../../base/ids.ts';
+import { appended } from '../../base/short-list.ts';
 import type { Append, AppendReply, Entry, HeartbeatReply, Message } from './messages.ts';
 
 const KINDS = [
@@ -136,12 +137,12 @@ function decodeAppend(reader: ByteReader, from: NodeId, to: NodeId, term: number
   const prevTerm = reader.varint();
   const commit = reader.varint();
   const sentAt = reader.f64();
-  const entries: Entry[] = [];
+  let entries: Entry[] = [];
   const count = reader.varint();
   for (let i = 1; i <= count; i++) {
     const entryTerm = reader.varint();
-    const data = retained(reader.bytes());
-    entries.push({ index: prevIndex + i, term: entryTerm, data });
+    const data = reader.retainedBytes();
+    entries = appended(entries, { index: prevIndex + i, term: entryTerm, data });
   }
   return { kind: 'append', from, to, term, prevIndex, prevTerm, commit, sentAt, entries };
 }

@@ -22,6 +22,7 @@ import { assert } from '../../base/assert.ts';
 import type { Counters } from '../../base/counters.ts';
 import type { NodeId } from '../../base/ids.ts';
 import { isBroken } from '../../base/sim-hooks/mutant.ts';
+import { filtered } from '../../base/short-list.ts';
 import type { AppendReply, Entry, HeartbeatReply, Message } from './messages.ts';
 import { Progress } from './progress.ts';
 import type { Configuration } from './quorum.ts';
@@ -300,7 +301,7 @@ export class Leadership {
     const [first] = this.#sendOrder;
     if (first !== progress) {
       if (first?.state === 'replicate' && first.next <= this.#expeditedIndex) return true;
-      this.#sendOrder = [progress, ...this.#peers.filter((other) => other !== progress)];
+      this.#sendOrder = [progress].concat(filtered(this.#peers, (other) => other !== progress));
     }
     this.#expeditedIndex = this.#log.lastIndex;
     return true;

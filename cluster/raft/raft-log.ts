@@ -106,17 +106,15 @@ export class RaftLog {
    * exceeds the limit.
    */
   slice(from: number, to: number, bytesMax: number): Entry[] {
-    const found: Entry[] = [];
-    let bytes = 0;
-    const end = Math.min(to, this.lastIndex);
-    for (let index = from; index <= end; index++) {
-      const entry = this.#entries[index - this.#boundaryIndex - 1];
-      assert(entry !== undefined, 'log entry is not in memory');
-      bytes += entryBytes(entry);
-      if (found.length > 0 && bytes > bytesMax) break;
-      found.push(entry);
+    let end = Math.min(to, this.lastIndex);
+    if (end < from) return [];
+    assert(from > this.#boundaryIndex, 'log entry is not in memory');
+    const totalMax = this.#totalAt(from - 1) + bytesMax;
+    if (this.#totalAt(end) > totalMax) {
+      const last = end;
+      for (end = from; end < last && this.#totalAt(end + 1) <= totalMax;) end++;
     }
-    return found;
+    return this.#entries.slice(from - this.#boundaryIndex - 1, end - this.#boundaryIndex);
   }
 
   /** Advances the commit index to `index`, and returns the total size of the newly committed entries. */

@@ -27,6 +27,7 @@ import { assert } from '../../base/assert.ts';
 import type { Counters } from '../../base/counters.ts';
 import type { NodeId } from '../../base/ids.ts';
 import { isBroken } from '../../base/sim-hooks/mutant.ts';
+import { appended } from '../../base/short-list.ts';
 import { Ballot } from './ballot.ts';
 import { Configurations, mayFollow } from './configurations.ts';
 import { ElectionClock } from './election-clock.ts';
@@ -687,7 +688,7 @@ export class RaftNode {
     for (const entry of entries) this.#acceptEntry(entry);
     const last = Math.max(commitIndex, prevIndex + entries.length);
     this.#advanceCommit(Math.min(message.commit, last));
-    this.#afterPersist.push({
+    this.#afterPersist = appended(this.#afterPersist, {
       kind: 'appendReply',
       from: this.#self,
       to: message.from,

@@ -75,7 +75,8 @@ export class OutcomeTable {
     const second = secondOf(time);
     let plain = this.#seconds.get(second);
     if (plain?.isShared !== false) {
-      plain = plain?.copy() ?? new PlainOutcomes();
+      // A second usually has about as many commits as the previous one, which saves most of the rehashing.
+      plain = plain?.copy() ?? new PlainOutcomes(this.#seconds.get(second - 1)?.count);
       this.#seconds.set(second, plain);
     }
     plain.add(time, attemptId, outcome.commitTs);

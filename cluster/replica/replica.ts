@@ -32,7 +32,7 @@ import type { RangeReply, RangeRequest, Write } from '../protocol/requests.ts';
 import type { Applied } from './apply.ts';
 import { applyCommand } from './apply.ts';
 import type { Command } from './command.ts';
-import { encodeCommand } from './command.ts';
+import { decodeCommand, encodeCommand } from './command.ts';
 import { evaluate } from '../leader/evaluate.ts';
 import { isPublishedByAppends } from './publication.ts';
 import { FenceCache } from '../leader/fence-cache.ts';
@@ -327,17 +327,14 @@ export class Replica {
 
   /* ---------- apply ---------- */
 
-  /**
-   * Applies a committed entry. Entries must be applied in order, one at a time. `decode` is not called for the leader's
-   * own proposals, whose commands are still in memory.
-   */
-  apply(entry: { index: number; term: number }, decode: () => Command): MaybePromise<Applied> {
+  /** Applies a committed entry. Entries must be applied in order, one at a time. */
+  apply(entry: { index: number; term: number; data: Uint8Array }): MaybePromise<Applied> {
     const leader = this.#leaderState;
     const proposal =
       leader !== undefined && leader.term === entry.term
         ? leader.proposalAt(entry.index)
         : undefined;
-    const command = proposal?.command ?? decode();
+    const command = proposal?.command ?? decodeCommand(entry.data);
     const writes = this.#writesOf(command);
     const result = applyCommand(this.state, this.host.mvcc, command);
     if (isPromise(result)) {

@@ -20,6 +20,7 @@ import type {
 } from '../protocol/requests.ts';
 import { encodeVersioned } from '../protocol/versioned-values.ts';
 import { run, wait, type Steps } from '../../base/steps.ts';
+import { appended } from '../../base/short-list.ts';
 import type { Mvcc } from '../../storage/mvcc/mvcc.ts';
 import type { Replica } from './replica.ts';
 
@@ -164,14 +165,14 @@ function readEachKey(
   { ts, closedBehind }: ReadAt,
 ): MaybePromise<RangeReply> {
   const { mvcc } = replica.host;
-  const values: (Uint8Array | undefined)[] = [];
+  let values: (Uint8Array | undefined)[] = [];
   for (const key of keys) {
     const value = mvcc.get(key, ts);
     if (isPromise(value)) {
       abandon(value);
       return valuesSlow(replica, keys, { ts, closedBehind });
     }
-    values.push(value);
+    values = appended(values, value);
   }
   return { kind: 'values', values, closedBehind };
 }

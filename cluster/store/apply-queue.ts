@@ -11,11 +11,12 @@ export class ApplyQueue {
    * Entries before `#next` have already been taken. They are not removed one by one, because shifting a long array is
    * slow.
    */
-  readonly #entries: Entry[] = [];
+  #entries: Entry[] = [];
   #next = 0;
 
   add(entries: readonly Entry[]): void {
-    this.#entries.push(...entries);
+    if (this.#entries.length > 0) this.#entries.push(...entries);
+    else if (entries.length > 0) this.#entries = entries.slice();
   }
 
   take(): Entry | undefined {

@@ -33,7 +33,6 @@ import type { HardState, LogRead, Ready } from '../raft/ready.ts';
 import {
   clockTimestamp,
   commandTimestamp,
-  decodeCommand,
   encodeCommand,
   replicaSetIn,
   splitIn,
@@ -43,6 +42,7 @@ import { RangeState } from '../replica/range-state.ts';
 import type { RaftHandle, ReplicaHost } from '../replica/replica.ts';
 import { Replica } from '../replica/replica.ts';
 import type { ClosedAt, SnapshotRead } from '../replica/closed-read.ts';
+import type { Applied } from '../replica/apply.ts';
 import { readClosed } from '../replica/closed-read.ts';
 import { ApplyQueue } from './apply-queue.ts';
 import { DataCondition } from './data-condition.ts';
@@ -93,6 +93,7 @@ export interface GroupLog {
 }
 
 export interface Persisting {
+  readonly group: RaftGroup;
   readonly log: LogAppend;
   readonly ready: Ready;
   /** The highest timestamp among the batch's entries. The clock must reach it before they are acknowledged. */
@@ -404,7 +405,7 @@ export class RaftGroup {
     }
     this.#persistingCount++;
     const log: LogAppend = { rangeId: this.rangeId, truncateFrom, entries, hardState };
-    return { log, ready, newestTs, raft: this.#raft };
+    return { group: this, log, ready, newestTs, raft: this.#raft };
   }
 
   /** Sends an entry to the spare voters if the other voters have not committed it within the delay. */
@@ -452,11 +453,12 @@ export class RaftGroup {
   }
 
   #applyOne(entry: Entry): void {
-    const result = this.replica.apply(entry, () => decodeCommand(entry.data));
-    if (!isPromise(result)) {
-      this.#onApplied(entry, result.right);
-      return;
-    }
+    const result = this.replica.apply(entry);
+    if (isPromise(result)) this.#awaitApplied(entry, result);
+    else this.#onApplied(entry, result.right);
+  }
+
+  #awaitApplied(entry: Entry, result: Promise<Applied>): void {
     this.#isApplying = true;
     result.then(
       ({ right }) => {
@@ -746,6 +748,7 @@ export class RaftGroup {
   }
 
   #send(messages: readonly Message[]): void {
+    if (messages.length === 0) return;
     const abstains = !this.#ports.isVotingMember();
     for (const message of messages) {
       const bytes = encodeMessage(this.#withStatus(message, abstains));

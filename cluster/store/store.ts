@@ -57,6 +57,7 @@ import type { KeyLease } from '../../base/kv/key-lease.ts';
 import { leaseKeys } from '../leader/reads/lease-keys.ts';
 import { FlowControl, bulkBytesOf } from './flow-control.ts';
 import { TICK_MS } from '../../base/responsive-clock.ts';
+import { appended } from '../../base/short-list.ts';
 
 export interface StorePorts {
   readonly env: Env;
@@ -556,7 +557,7 @@ export class Store {
   saveLog(group: RaftGroup): void {
     while (group.hasWork()) {
       const taken = group.takeReady();
-      if (taken !== undefined) this.#persist([[group, taken]]);
+      if (taken !== undefined) this.#persist([taken]);
     }
   }
 
@@ -629,7 +630,7 @@ export class Store {
   }
 
   #schedule(group: RaftGroup): void {
-    if (!group.isDirty) this.#dirty.push(group);
+    if (!group.isDirty) this.#dirty = appended(this.#dirty, group);
     group.isDirty = true;
     if (this.#isScheduled || this.#isStopped) return;
     this.#isScheduled = true;
@@ -646,10 +647,10 @@ export class Store {
     const groups = this.#dirty;
     this.#dirty = [];
     for (const group of groups) group.isDirty = false;
-    const persisting: [RaftGroup, Persisting][] = [];
+    let persisting: Persisting[] = [];
     for (const group of groups) {
       const taken = group.takeReady();
-      if (taken !== undefined) persisting.push([group, taken]);
+      if (taken !== undefined) persisting = appended(persisting, taken);
     }
     if (persisting.length > 0 && this.#ports.log.isGroupCommit) this.#persist(persisting);
     else for (const each of persisting) this.#persist([each]);
@@ -662,24 +663,21 @@ export class Store {
     this.#onProgress?.();
   }
 
-  #persist(persisting: readonly [RaftGroup, Persisting][]): void {
+  #persist(persisting: readonly Persisting[]): void {
     const { log, ceiling, onFatal } = this.#ports;
     let newest: Timestamp = TS_ZERO;
-    for (const [, taken] of persisting) newest = maxTimestamp(newest, taken.newestTs);
+    for (const taken of persisting) newest = maxTimestamp(newest, taken.newestTs);
     if (!isBroken('CLOCK-2')) this.#host.hlc.forward(newest);
     const clockCeiling = ceiling.ceilingForBatch(newest);
-    const ranges = persisting.map(([, taken]) => taken.log);
-    log.append({ ranges, clockCeiling }).then(
-      () => {
-        if (this.#isStopped) return;
-        if (clockCeiling !== undefined) ceiling.onSynced(clockCeiling);
-        for (const [group, taken] of persisting) {
-          group.onPersisted(taken);
-          this.#schedule(group);
-        }
-      },
-      (error: unknown) => onFatal(error),
-    );
+    const ranges = persisting.map((taken) => taken.log);
+    log.append({ ranges, clockCeiling }).then(() => {
+      if (this.#isStopped) return;
+      if (clockCeiling !== undefined) ceiling.onSynced(clockCeiling);
+      for (const taken of persisting) {
+        taken.group.onPersisted(taken);
+        this.#schedule(taken.group);
+      }
+    }, onFatal);
   }
 
   /* ---------- time ---------- */

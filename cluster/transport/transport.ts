@@ -569,7 +569,13 @@ export class Transport {
     );
   }
 
-  #answer(to: NodeId, id: number, message: Method['message'], body: unknown, mayDelay: boolean): void {
+  #answer(
+    to: NodeId,
+    id: number,
+    message: Method['message'],
+    body: unknown,
+    mayDelay: boolean,
+  ): void {
     this.onSent?.({ kind: 'reply', to, name: message.name, id, body });
     const frame = this.#frames.begin(to, KIND_ANSWER);
     frame.out.varint(id);
@@ -585,4 +591,3 @@ export class Transport {
     this.#frames.end(frame);
   }
 }
-

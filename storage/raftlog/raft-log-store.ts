@@ -25,6 +25,7 @@ import type { Timestamp } from '../../base/timestamp.ts';
 import { TS_ZERO } from '../../base/timestamp.ts';
 import type { Disk } from '../../base/env/disk.ts';
 import type { Clock, Logger, Scheduler } from '../../base/env/env.ts';
+import { appended } from '../../base/short-list.ts';
 import { LogIndex } from './log-index.ts';
 import type { EntryPlace } from './log-index.ts';
 import { readEntries } from './log-reader.ts';
@@ -241,7 +242,7 @@ export class RaftLogStore {
   #enqueue(batch: LogBatch, refresh: CopyForward): Promise<void> {
     if (this.#failure !== undefined) return Promise.reject(this.#failed());
     return new Promise((resolve, reject) => {
-      this.#queue.push({ batch, refresh, resolve, reject });
+      this.#queue = appended(this.#queue, { batch, refresh, resolve, reject });
       if (!this.#isFlushing) void this.#flushAll();
     });
   }
@@ -367,9 +368,7 @@ export class RaftLogStore {
       for (const { resolve } of taken) resolve();
     }
     this.#isFlushing = false;
-    const waiters = this.#idleWaiters;
-    this.#idleWaiters = [];
-    for (const wake of waiters) wake();
+    if (this.#idleWaiters.length > 0) for (const wake of this.#idleWaiters.splice(0)) wake();
   }
 
   /** Returns how many queued appends may share the next sync. */
@@ -411,7 +410,7 @@ export class RaftLogStore {
     // recovery expects no gaps.
     if (!taken.some((each) => this.#hasRecords(each))) return false;
     this.#writer.beginBatch(this.#syncBatch);
-    this.#segment = await this.#segments.current(this.#writer.position);
+    this.#segment = this.#segments.current ?? (await this.#segments.next(this.#writer.position, 0));
     this.#writer.beginSegment(this.#segment.number);
     for (const bytes of this.#buffer(taken)) await this.#nextSegment(bytes);
     // The records to copy forward may have become obsolete in the meantime, leaving the batch empty.
@@ -442,7 +441,16 @@ export class RaftLogStore {
       const { ranges, clockCeiling = TS_ZERO } = batch;
       if (refresh !== NOTHING) yield* this.#bufferCopies(refresh);
       if (clockCeiling > this.#ceiling) yield* this.#bufferCeiling(clockCeiling);
-      for (const append of ranges) yield* this.#bufferAppend(append);
+      for (const { rangeId, hardState, truncateFrom, entries } of ranges) {
+        const range = this.#rangeOf(rangeId);
+        if (hardState !== undefined) yield* this.#bufferHardState(rangeId, range, hardState);
+        if (truncateFrom !== undefined) yield* this.#bufferTruncation(rangeId, range, truncateFrom);
+        for (
+          let count = 0;
+          (count = this.#bufferEntries(rangeId, range, entries, count)) < entries.length;
+        )
+          yield this.#writer.entryBytes(must(entries[count]));
+      }
     }
   }
 
@@ -460,22 +468,29 @@ export class RaftLogStore {
     this.#writer.hardState(id, hardState);
   }
 
-  *#bufferAppend(append: LogAppend): Buffering {
-    const { rangeId, hardState, truncateFrom, entries } = append;
-    const range = this.#rangeOf(rangeId);
-    if (hardState !== undefined) yield* this.#bufferHardState(rangeId, range, hardState);
-    if (truncateFrom !== undefined) {
-      if (!this.#fitsInSegment(this.#writer.smallBytes)) yield this.#writer.smallBytes;
-      this.#writer.truncate(rangeId, truncateFrom);
-      range.index.truncate(truncateFrom);
+  *#bufferTruncation(id: RangeId, range: RangeLog, from: number): Buffering {
+    if (!this.#fitsInSegment(this.#writer.smallBytes)) yield this.#writer.smallBytes;
+    this.#writer.truncate(id, from);
+    range.index.truncate(from);
+  }
+
+  /** Buffers the entries after the first `count`, until the segment is full. Returns how many are buffered then. */
+  #bufferEntries(
+    id: RangeId,
+    range: RangeLog,
+    entries: readonly LogEntry[],
+    count: number,
+  ): number {
+    const segment = must(this.#segment);
+    for (let i = count; i < entries.length; i++) {
+      const entry = entries[i] as LogEntry;
+      const offset = segment.position + this.#writer.length;
+      if (offset + this.#writer.entryBytes(entry) > segment.sizeBytes) return i;
+      range.index.append(entry.index, segment, offset);
+      this.#writer.entry(id, entry);
+      this.#stats.entries++;
     }
-    for (const entry of entries) {
-      const bytes = this.#writer.entryBytes(entry);
-      if (!this.#fitsInSegment(bytes)) yield bytes;
-      range.index.append(entry.index, must(this.#segment), this.#offset());
-      this.#writer.entry(rangeId, entry);
-    }
-    this.#stats.entries += entries.length;
+    return entries.length;
   }
 
   *#bufferCopies({ hardStates, entries }: CopyForward): Buffering {
@@ -529,6 +544,10 @@ export class RaftLogStore {
     this.#stats.syncMs += tookMs;
     this.#stats.syncs++;
     this.#stats.bytes += bytes.length;
+    if (this.#moves.length > 0) this.#indexCopies();
+  }
+
+  #indexCopies(): void {
     const moves = this.#moves;
     this.#moves = [];
     for (const { copy, segment: to, offset } of moves) {

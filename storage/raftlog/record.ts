@@ -144,9 +144,7 @@ export class RecordWriter {
   }
 
   #beginRecord(kind: number): number {
-    const start = this.#out.length;
-    this.#out.u32(0);
-    this.#out.u32(0);
+    const start = this.#out.skip(RECORD_HEADER_BYTES) - RECORD_HEADER_BYTES;
     this.#out.u8(kind);
     this.#out.varint(this.#syncBatch);
     this.#out.varint(this.count++);
@@ -155,10 +153,10 @@ export class RecordWriter {
   }
 
   #endRecord(start: number): void {
-    const bytes = this.#out.view();
+    const { buffer, length } = this.#out;
     const body = start + RECORD_HEADER_BYTES;
-    putUint32(bytes, start, bytes.length - body);
-    putUint32(bytes, start + 4, crc32(bytes, body, bytes.length, this.#segment));
+    putUint32(buffer, start, length - body);
+    putUint32(buffer, start + 4, crc32(buffer, body, length, this.#segment));
   }
 }
 

@@ -130,9 +130,9 @@ export class SegmentPool {
     return this.#segments.length;
   }
 
-  /** Returns the segment to write to. If there is none yet, creates one that begins at `start`. */
-  async current(start: LogPosition): Promise<Segment> {
-    return this.#segments.at(-1) ?? this.next(start, 0);
+  /** The segment to write to, unless there is none yet. */
+  get current(): Segment | undefined {
+    return this.#segments.at(-1);
   }
 
   /** Starts a new segment that begins at `start` and has space for a record of `recordBytes`. */

@@ -9,7 +9,7 @@ import { QuorumClock } from '../../cluster/clock/quorum-clock.ts';
 import { SuspendDetector } from '../../cluster/clock/suspend-detector.ts';
 import type { RangeReply, RangeRequest, Unrouted } from '../../cluster/protocol/requests.ts';
 import type { Command } from '../../cluster/replica/command.ts';
-import { decodeCommand } from '../../cluster/replica/command.ts';
+import { encodeCommand } from '../../cluster/replica/command.ts';
 import { RangeState } from '../../cluster/replica/range-state.ts';
 import { VersionAges } from '../../cluster/replica/age-marks.ts';
 import { Replica } from '../../cluster/replica/replica.ts';
@@ -151,15 +151,14 @@ export class ReplicaBench {
     const ts = this.replica.floor(TS_ZERO);
     this.replica.onLeader(this.term);
     const noop: Command = { kind: 'noop', ts };
-    await this.replica.apply({ index: ++this.#index, term: this.term }, () => noop);
+    await this.replica.apply({ index: ++this.#index, term: this.term, data: encodeCommand(noop) });
     await this.settle();
   }
 
   /** Commits and applies all proposed entries. */
   async commit(): Promise<void> {
     for (let entry = this.log.shift(); entry !== undefined; entry = this.log.shift()) {
-      const { data } = entry;
-      await this.replica.apply(entry, () => decodeCommand(data));
+      await this.replica.apply(entry);
     }
     await this.settle();
   }

@@ -22,6 +22,7 @@ import type { Key } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import { TS_ZERO } from '../../../base/timestamp.ts';
 import { SINCE } from '../../../base/version.ts';
+import { filtered } from '../../../base/short-list.ts';
 import { describeAt } from '../routing/by-range.ts';
 import { meterRound } from '../routing/metering.ts';
 import type { Txn } from '../txn.ts';
@@ -51,8 +52,8 @@ export async function attemptCommit(txn: Txn, plan: AttemptPlan): Promise<Timest
   if (!mayRunPrograms(txn, list)) return refusal('program');
 
   const last = list.length === 1 ? list[0] : list.find(hasPrograms);
-  const first = list.filter((each) => each !== last);
-  const anchor = last ?? list.find(({ range }) => footprint.writes.touches(range)) ?? must(list[0]);
+  const first = filtered(list, (each) => each !== last);
+  const anchor = last ?? list.find((each) => isWritten(txn, each)) ?? must(list[0]);
   const attempt = {
     attemptId: plan.attemptId,
     anchor: firstKeyOf(txn, anchor),
@@ -147,6 +148,10 @@ async function findRanges(txn: Txn, list: readonly Participant[]): Promise<Refus
     if (each.range.generation === 0)
       await describeAt(txn.services, firstKeyOf(txn, each), txn.sendOptions());
   return { ...rangeMoved(), reason: 'lookup' };
+}
+
+function isWritten({ footprint: { writes } }: Txn, { range, prepare }: Participant): boolean {
+  return writes.isLarge ? writes.touches(range) : prepare.writes.length > 0;
 }
 
 function hasPrograms({ prepare }: Participant): boolean {

@@ -1,20 +1,26 @@
 /** Builds the prepare requests of one commit attempt: one for each range that the footprint touches. */
+import type { FilteredRead } from '../../../base/kv/read-filter.ts';
+import type { Write } from '../../protocol/requests.ts';
 import { isConstraintLockKey, tableSpan } from '../../../base/kv/keyspace.ts';
-import type { Key, Span } from '../../../base/span.ts';
+import type { Key } from '../../../base/span.ts';
 import { KEY_MAX, KEY_MIN, spanContains, spansOverlap } from '../../../base/span.ts';
 import { TS_MAX, TS_ZERO, minTimestamp } from '../../../base/timestamp.ts';
+import { appended, filtered } from '../../../base/short-list.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { PrepareRequest, RowLock, Unrouted } from '../../protocol/requests.ts';
 import { placeSpan } from '../routing/by-range.ts';
 import type { Txn } from '../txn.ts';
 
-type Writable<T> = T extends readonly (infer Item)[] ? Item[] : T;
+/** The lists of a prepare that grow item by item. */
+type Growing = 'writes' | 'reads' | 'lockedKeys' | 'fenceWrites' | 'deferred';
 
 export interface Participant {
   readonly range: RangeDescriptor;
   /** It is completed in place until it is sent. */
   readonly prepare: {
-    -readonly [F in keyof Unrouted<PrepareRequest>]: Writable<PrepareRequest[F]>;
+    -readonly [F in keyof Unrouted<PrepareRequest>]: F extends Growing
+      ? PrepareRequest[F][number][]
+      : PrepareRequest[F];
   };
 }
 
@@ -33,7 +39,8 @@ export class Participants {
   list: Participant[] = [];
   readonly #txn: Txn;
   readonly #plan: AttemptPlan;
-  readonly #byRange = new Map<RangeDescriptor, Participant>();
+  /** All participants but the first, which is usually the only one. */
+  #others: Map<RangeDescriptor, Participant> | undefined;
 
   constructor(txn: Txn, plan: AttemptPlan) {
     this.#txn = txn;
@@ -43,10 +50,8 @@ export class Participants {
     if (writes.isLarge) {
       for (const range of router.covering({ start: KEY_MIN, end: KEY_MAX }))
         if (writes.touches(range)) this.#of(range);
-    } else for (const write of writes.list()) this.at(write.key).writes.push(write);
-    const addRead = (range: RangeDescriptor, read: Span): void =>
-      void this.#of(range).reads.push(read);
-    for (const read of reads.spans()) placeSpan(router, read, addRead);
+    } else this.#addWrites(writes.list());
+    for (const read of reads.spans()) this.#addRead(read);
     for (const key of plan.lockedKeys) this.at(key).lockedKeys.push(key);
     for (const fence of fences.bumps())
       for (const range of router.covering(tableSpan(fence.tableId)))
@@ -66,14 +71,36 @@ export class Participants {
     return this.#of(this.#txn.services.router.find(key));
   }
 
+  /** The writes are in key order, so each range gets one slice of them. */
+  #addWrites(writes: readonly Write[]): void {
+    for (let from = 0, to = 1; from < writes.length; from = to++) {
+      const prepare = this.at((writes[from] as Write).key);
+      while (to < writes.length && (writes[to] as Write).key < prepare.span.end) to++;
+      prepare.writes = writes.slice(from, to);
+    }
+  }
+
+  #addRead(read: FilteredRead): void {
+    const prepare = this.at(read.start);
+    if (read.end <= prepare.span.end) prepare.reads = appended(prepare.reads, read);
+    else
+      placeSpan(
+        this.#txn.services.router,
+        read,
+        (range, part) => void this.#of(range).reads.push(part),
+      );
+  }
+
   /** Makes each participant check the locks in its range. A lock alone adds no participant. */
   addLocks(locks: readonly RowLock[]): void {
-    for (const { range, prepare } of this.list)
-      (prepare.optimisticLocks ??= []).push(...locks.filter(({ key }) => spanContains(range, key)));
+    for (const { range, prepare } of this.list) {
+      const here = filtered(locks, ({ key }) => spanContains(range, key));
+      prepare.optimisticLocks = prepare.optimisticLocks?.concat(here) ?? here;
+    }
   }
 
   #of(range: RangeDescriptor): Participant['prepare'] {
-    const known = this.#byRange.get(range);
+    const known = this.list[0]?.range === range ? this.list[0] : this.#others?.get(range);
     if (known !== undefined) return known.prepare;
     const { txnId, snapshot, footprint, services } = this.#txn;
     const isHere = (tableId: number): boolean => spansOverlap(tableSpan(tableId), range);
@@ -89,8 +116,8 @@ export class Participants {
       acceptsEarlyReply: services.commits.acceptsEarlyReply(range),
       readTs: snapshot.ts ?? TS_ZERO,
       reads: [],
-      fences: footprint.reads.tables.filter(isHere),
-      planned: footprint.fences.planned().filter(({ tableId }) => isHere(tableId)),
+      fences: filtered(footprint.reads.tables.slice(), isHere),
+      planned: filtered(footprint.fences.planned(), ({ tableId }) => isHere(tableId)),
       writes: [],
       stagedParts: 0,
       fenceWrites: [],
@@ -105,14 +132,14 @@ export class Participants {
       skipsNotice: false,
     };
     const participant = { range, prepare };
-    this.#byRange.set(range, participant);
-    this.list.push(participant);
+    if (this.list.length > 0) (this.#others ??= new Map()).set(range, participant);
+    this.list = appended(this.list, participant);
     return prepare;
   }
 
   /** TXN-38: leaves out the ranges whose reads lie under read leases. The others refuse a timestamp after their end. */
   #useLeases(): void {
-    if (this.list.every(onlyReads)) return;
+    if (!this.list.some(onlyReads) || this.list.every(onlyReads)) return;
     let notAfter = TS_MAX;
     this.list = this.list.filter((each) => {
       const until = onlyReads(each)

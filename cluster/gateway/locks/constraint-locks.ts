@@ -18,6 +18,7 @@ import { constraintLockKey } from '../../../base/kv/keyspace.ts';
 import type { ConstraintLockOptions, TableFence, KvMark } from '../../../base/kv/kv-client.ts';
 import type { LockStrength } from '../../../base/kv/lock-strength.ts';
 import { includes } from '../../../base/kv/lock-strength.ts';
+import { filtered } from '../../../base/short-list.ts';
 import type { RowLock } from '../../protocol/requests.ts';
 import type { Assumptions } from '../commit/assumptions.ts';
 import type { Participants } from '../commit/participants.ts';
@@ -78,18 +79,21 @@ export class ConstraintLocks implements Assumptions {
     const isCaught = !isDeferred && txn.mayCatchErrors();
     const isFull = this.#unconfirmed.size + this.#granted.size + keys.length > LOCKS_MAX;
     if ((isFull && !isCaught) || txn.footprint.grants.needsSpans(keys)) return false;
-    const wanted = keys.filter((key) => {
+    const wanted = filtered(keys, (key) => {
       // The transaction's own row lock already blocks a deletion.
       if (strength === 'key share' && txn.footprint.writes.get(key) !== undefined) return false;
-      return !includes(this.#granted.get(constraintLockKey(key)), strength);
+      return (
+        this.#granted.size === 0 || !includes(this.#granted.get(constraintLockKey(key)), strength)
+      );
     });
     if (wanted.length === 0) return true;
     const isRequested = !isDeferred && txn.options.isInBlock?.() === true;
     if (isCaught || (isRequested && !this.#isOptimistic(table, strength)))
       return this.#lockAndCatchUp(wanted, table, options).then(() => true);
-    const locks = wanted
-      .map((key) => ({ key: constraintLockKey(key), strength, timeoutMs }))
-      .filter(({ key }) => !includes(this.#unconfirmed.get(key)?.strength, strength));
+    const locks = filtered(
+      wanted.map((key) => ({ key: constraintLockKey(key), strength, timeoutMs })),
+      ({ key }) => !includes(this.#unconfirmed.get(key)?.strength, strength),
+    );
     for (const lock of locks) this.#unconfirmed.set(lock.key, lock);
     if (isRequested) this.#locks.optimistic.cast(locks);
     return true;
@@ -198,7 +202,7 @@ export class ConstraintLocks implements Assumptions {
   async #tryRows(keys: readonly Key[]): Promise<boolean> {
     const { router } = this.#services;
     const all = keys.map((key): RowLock => ({ key, strength: 'update' }));
-    for (const [range, locks] of groupByRange(router, all, placeByKey)) {
+    for (const { range, items: locks } of groupByRange(router, all, placeByKey)) {
       this.#txn.checkActive();
       const request = { kind: 'tryLock', txnId: this.#txn.txnId, locks, isAwaited: true } as const;
       const reply = await router.send(range, request, this.#txn.sendOptions());

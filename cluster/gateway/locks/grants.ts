@@ -37,6 +37,7 @@ import { includes } from '../../../base/kv/lock-strength.ts';
 import type { KvError } from '../../../base/kv/kv-errors.ts';
 import { LeaderChange } from '../../../base/kv/kv-errors.ts';
 import { TABLES_SPAN, tableSpan } from '../../../base/kv/keyspace.ts';
+import { appended, filtered } from '../../../base/short-list.ts';
 import { byRange, placeSpan } from '../routing/by-range.ts';
 import type { SendOptions } from '../routing/range-router.ts';
 import type { LockGrant, LockRequest, UnlockRequest } from '../../protocol/requests.ts';
@@ -90,7 +91,7 @@ export class Grants {
   #grants = NO_GRANTS;
   /** The ranges that may hold locks of the transaction, and so need a release when it ends. */
   #ranges = NO_RANGES;
-  readonly #requests: RecordedRequest[] = [];
+  #requests: RecordedRequest[] = [];
   #strengths: Map<Key, LockStrength> | undefined;
   #grantByKey: Map<Key, HeldGrant> | undefined;
   #keyBytes = 0;
@@ -129,8 +130,9 @@ export class Grants {
    * grants from the range's predecessors.
    */
   of(range: Span): LockGrant[] {
-    const found: LockGrant[] = [];
-    for (const kept of this.#grants) if (this.#hasLocksIn(kept, range)) found.push(kept.grant);
+    let found: LockGrant[] = [];
+    for (const kept of this.#grants)
+      if (this.#hasLocksIn(kept, range)) found = appended(found, kept.grant);
     return found.reverse();
   }
 
@@ -180,13 +182,13 @@ export class Grants {
       return;
     }
     const known = (this.#strengths ??= new Map());
-    const fresh = known.size === 0 ? keys : keys.filter((key) => !known.has(key));
+    const fresh = known.size === 0 ? keys : filtered(keys, (key) => !known.has(key));
     const strengthened =
       fresh.length === keys.length
         ? NO_DOWNGRADES
         : keys.flatMap((key) => weaker(known, key, strength));
     if (!isFirst && fresh.length + strengthened.length + fenceLocks.length === 0) return;
-    this.#requests.push({
+    this.#requests = appended(this.#requests, {
       rangeId,
       isFirst,
       keys: fresh,
@@ -204,10 +206,8 @@ export class Grants {
   /** Returns true if the range is new. */
   #addRange(rangeId: number): boolean {
     if (this.#ranges.includes(rangeId)) return false;
-    if (this.#ranges === NO_RANGES) {
-      this.#ranges = [rangeId];
-      this.enterCensus();
-    } else this.#ranges.push(rangeId);
+    if (this.#ranges === NO_RANGES) this.enterCensus();
+    this.#ranges = appended(this.#ranges, rangeId);
     return true;
   }
 
@@ -302,8 +302,7 @@ export class Grants {
     if (grant.epoch === 0) return;
     if (kept === undefined) {
       kept = { grant, origin: range, keyCount: 0, fences: NO_TABLES, spanned: undefined };
-      if (this.#grants === NO_GRANTS) this.#grants = [kept];
-      else this.#grants.push(kept);
+      this.#grants = appended(this.#grants, kept);
     }
     const { keys, fenceLocks, inSpans } = asked ?? must(this.#lastRequest);
     if (inSpans === true) {

@@ -25,12 +25,14 @@ import type { Assumptions } from '../commit/assumptions.ts';
 import type { Participants } from '../commit/participants.ts';
 import type { Refusal } from '../commit/vote.ts';
 import type { TxnEnd } from '../contention-gate.ts';
+import type { RangeGroup } from '../routing/by-range.ts';
 import { groupByRange, placeByKey, atKey } from '../routing/by-range.ts';
 import type { TxnServices } from '../txn-services.ts';
 import { REQUEST_TIMEOUT_MS } from '../txn-services.ts';
 import type { Txn } from '../txn.ts';
 import type { TxnLocks } from './txn-locks.ts';
 import { SchemaMismatch } from '../../../base/kv/kv-errors.ts';
+import { appended, filtered } from '../../../base/short-list.ts';
 
 /** The limit on a transaction's unconfirmed locks. It keeps the prepare small, and the leader's check short. */
 const OPTIMISTIC_LOCKS_MAX = 256;
@@ -53,7 +55,7 @@ export class OptimisticLocks implements Assumptions {
   /** In the order in which they were requested. */
   #unconfirmed: Map<Key, Unconfirmed> | undefined;
   /** The tables in which the transaction has requested implicit locks of either kind. */
-  readonly #tables: number[] = [];
+  #tables: number[] = [];
   /** Whether an optimistic lock was not available, or its row had changed. */
   #hasFailed = false;
   /** Whether another open transaction has held row locks at the same time as this one. */
@@ -152,26 +154,29 @@ export class OptimisticLocks implements Assumptions {
   add(keys: readonly Key[], table: TableFence, options: LockOptions, ts: Timestamp): boolean {
     const { router, replicas, self, env } = this.#services;
     const { strength, isClaim = false } = options;
-    const fresh = keys.filter((key) => !this.has(key));
+    const fresh = filtered(keys, (key) => !this.has(key));
     const groups = this.#byRange(fresh.map((key) => ({ key, strength, table, isClaim })));
-    for (const [{ rangeId }, locks] of groups) {
+    for (const {
+      range: { rangeId },
+      items: locks,
+    } of groups) {
       if (locks.some(({ key }) => replicas.hasNewerLocal(rangeId, key, ts))) return false;
     }
-    for (const [range, locks] of groups) {
+    for (const { range, items: locks } of groups) {
       const request = this.#requestFor(range, locks, false);
       for (const lock of locks) (this.#unconfirmed ??= new Map()).set(lock.key, lock);
       env.counters.locksOptimistic += locks.length;
       if (router.leaderOf(range.rangeId) !== self) {
         this.#hasCast = true;
         router.cast(request);
-      } else if (!this.#tryHere(range, request)) return this.#giveUp(fresh, groups.size);
+      } else if (!this.#tryHere(range, request)) return this.#giveUp(fresh, groups.length);
     }
     return true;
   }
 
   /** Requests locks without waiting. The caller must pass them to the prepare. */
   cast(all: readonly RowLock[]): void {
-    for (const [range, locks] of this.#byRange(all))
+    for (const { range, items: locks } of this.#byRange(all))
       this.#services.router.cast(this.#requestFor(range, locks, false));
   }
 
@@ -200,7 +205,7 @@ export class OptimisticLocks implements Assumptions {
   ): Promise<readonly LockedReply[] | false> {
     const locks = keys.map((key) => ({ key, strength, table, isClaim }));
     for (const lock of locks) (this.#unconfirmed ??= new Map()).set(lock.key, lock);
-    const rangeCount = this.#byRange(locks).size;
+    const rangeCount = this.#byRange(locks).length;
     return this.#tryUnconfirmed().then((replies) =>
       this.#unconfirmed === undefined ? replies : this.#giveUp(keys, rangeCount),
     );
@@ -254,10 +259,10 @@ export class OptimisticLocks implements Assumptions {
     const { router } = this.#services;
     const { grants } = this.#txn.footprint;
     const all = [...(this.#unconfirmed?.values() ?? [])];
-    const groups = [...this.#byRange(all)];
+    const groups = this.#byRange(all);
     const options = this.#txn.sendOptions();
     const replies = await allEnded(
-      groups.map(async ([range, locks]) => {
+      groups.map(async ({ range, items: locks }) => {
         const request = this.#requestFor(range, locks, true);
         try {
           return await router.send(range, request, options);
@@ -269,7 +274,7 @@ export class OptimisticLocks implements Assumptions {
     );
     this.#txn.checkActive();
     const granted = new Map<Key, readonly [RangeDescriptor, LockedReply]>();
-    for (const [i, [range, locks]] of groups.entries()) {
+    for (const [i, { range, items: locks }] of groups.entries()) {
       const reply = must(replies[i]);
       if (reply.kind === 'locked') for (const { key } of locks) granted.set(key, [range, reply]);
     }
@@ -282,9 +287,7 @@ export class OptimisticLocks implements Assumptions {
     return replies.filter((reply) => reply.kind === 'locked');
   }
 
-  #byRange<Lock extends RowLock>(
-    locks: readonly Lock[],
-  ): ReadonlyMap<RangeDescriptor, readonly Lock[]> {
+  #byRange<Lock extends RowLock>(locks: readonly Lock[]): readonly RangeGroup<Lock>[] {
     return groupByRange(this.#services.router, locks, placeByKey);
   }
 
@@ -323,7 +326,7 @@ export class OptimisticLocks implements Assumptions {
     if (!isImplicit) return contention.noteLocking(tableId, 'explicit');
     this.#txn.checkActive();
     if (this.#tables.length === 0) contention.openWriters++;
-    if (!this.#tables.includes(tableId)) this.#tables.push(tableId);
+    if (!this.#tables.includes(tableId)) this.#tables = appended(this.#tables, tableId);
     this.#hasOverlap ||=
       contention.openWriters > 1 || contention.remoteWriterSightings > this.#txn.sightingsAtBegin;
     return this.#hasOverlap ? contention.noteLocking(tableId, 'overlap') : undefined;

@@ -122,17 +122,26 @@ interface Attempt {
 
 function send(attempt: Attempt): MaybePromise<ProgramCommit | undefined> {
   const { services, descriptor, request, cancellation } = attempt;
-  const { commits, census, env } = services;
   const options = { timeoutMs: REQUEST_TIMEOUT_MS, cancellation };
-  const sent = commits.send(descriptor, request, options);
-  if (!isPromise(sent)) return outcomeOf(attempt, sent);
+  const sent = services.commits.send(descriptor, request, options);
+  return isPromise(sent) ? awaitOutcome(attempt, sent) : outcomeOf(attempt, sent);
+}
+
+async function awaitOutcome(
+  attempt: Attempt,
+  sent: Promise<SendResult>,
+): Promise<ProgramCommit | undefined> {
+  const { census, env } = attempt.services;
+  const { txnId } = attempt.request;
   env.counters.txnsBegun++;
-  census.enter(request.txnId, cancellation);
-  const outcome = sent.then((attempted) => outcomeOf(attempt, attempted));
-  return outcome.finally(() => {
+  census.enter(txnId, attempt.cancellation);
+  try {
+    const outcome = outcomeOf(attempt, await sent);
+    return isPromise(outcome) ? await outcome : outcome;
+  } finally {
     env.counters.txnsEnded++;
-    census.leave(request.txnId);
-  });
+    census.leave(txnId);
+  }
 }
 
 function outcomeOf(

@@ -12,6 +12,7 @@ import type { Timestamp } from '../../../base/timestamp.ts';
 import type { TableFence } from '../../../base/kv/kv-client.ts';
 import type { LockStrength } from '../../../base/kv/lock-strength.ts';
 import { includes } from '../../../base/kv/lock-strength.ts';
+import { appended } from '../../../base/short-list.ts';
 import type { Values } from '../txn.ts';
 
 /** The limits on the rows that one transaction keeps. The oldest rows are dropped first. */
@@ -44,15 +45,20 @@ export class KnownRows {
   ): void {
     if (keys.length > KEPT_KEYS_MAX) return;
     const rows = (this.#rows ??= new Map<Key, KnownRow>());
-    keys.forEach((key, i) => {
+    for (let i = 0; i < keys.length; i++) {
+      const key = keys[i] as Key;
       const value = values[i];
-      if (bytesOf(key, value) > BYTES_MAX) return;
-      // A read adds nothing to a known row, and must not hide its lock.
-      if (strength === undefined && this.find([key], table, since) !== undefined) return;
-      this.#delete(key);
+      const bytes = bytesOf(key, value);
+      if (bytes > BYTES_MAX) continue;
+      const known = rows.get(key);
+      if (known !== undefined) {
+        // A read adds nothing to a known row, and must not hide its lock.
+        if (strength === undefined && isValid(known, table, since)) continue;
+        this.#delete(key);
+      }
       rows.set(key, { value, table, since, until, strength });
-      this.#bytes += bytesOf(key, value);
-    });
+      this.#bytes += bytes;
+    }
     while (rows.size > ROWS_MAX || this.#bytes > BYTES_MAX)
       this.#delete(must(rows.keys().next().value));
   }
@@ -63,18 +69,17 @@ export class KnownRows {
    */
   find(
     keys: readonly Key[],
-    { tableId, version }: TableFence,
+    table: TableFence,
     ts: Timestamp | undefined,
     strength?: LockStrength,
   ): Values | undefined {
     if (this.#rows === undefined || ts === undefined) return undefined;
-    const values: (Uint8Array | undefined)[] = [];
+    let values: (Uint8Array | undefined)[] = [];
     for (const key of keys) {
       const row = this.#rows.get(key);
-      if (row?.table.tableId !== tableId || row.table.version !== version) return undefined;
-      if (ts < row.since || ts > row.until) return undefined;
+      if (row === undefined || !isValid(row, table, ts)) return undefined;
       if (strength !== undefined && !includes(row.strength, strength)) return undefined;
-      values.push(row.value);
+      values = appended(values, row.value);
     }
     return values;
   }
@@ -90,6 +95,15 @@ export class KnownRows {
     this.#bytes -= bytesOf(key, row.value);
     this.#rows?.delete(key);
   }
+}
+
+function isValid(row: KnownRow, { tableId, version }: TableFence, ts: Timestamp): boolean {
+  return (
+    row.table.tableId === tableId &&
+    row.table.version === version &&
+    row.since <= ts &&
+    ts <= row.until
+  );
 }
 
 function bytesOf(key: Key, value: Uint8Array | undefined): number {

@@ -250,8 +250,7 @@ export class OpeningRound {
       return;
     }
     const votes = this.#votes;
-    votes.push({ node, ts });
-    votes.sort((a, b) => a.ts - b.ts);
+    votes.splice(votes.findLastIndex((vote) => vote.ts <= ts) + 1, 0, { node, ts });
     const lowest = votes.find((last) =>
       isQuorum(acceptors, (each) => votes.some((vote) => vote.node === each && vote.ts <= last.ts)),
     );

@@ -9,6 +9,7 @@ import { allEnded } from '../../../base/maybe-promise.ts';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import type { Key } from '../../../base/span.ts';
 import { TS_MAX } from '../../../base/timestamp.ts';
+import { filtered } from '../../../base/short-list.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import { groupByRange, placeByKey } from '../routing/by-range.ts';
 import { byTable } from '../txn-fences.ts';
@@ -25,7 +26,7 @@ export function prefetch(
   const { router, openingRounds, self } = services;
   const { ts } = txn.snapshot;
   if (ts === undefined && !(txn.hasSeveralRanges && openingRounds.isEnabled)) return undefined;
-  const remote = wanted().filter(({ key, table }) => {
+  const remote = filtered(wanted(), ({ key, table }) => {
     if (ts === undefined) return !router.find(key).replicas.includes(self);
     if (followerReads.isLocal(router.find(key), ts) || footprint.writes.get(key) !== undefined)
       return false;
@@ -58,7 +59,7 @@ export function prefetch(
       isBroken('TXN-31') ? TS_MAX : reply.openedAt,
     );
   };
-  const fetches = [...groupByRange(router, remote, placeByKey)].flatMap(([range, here]) =>
+  const fetches = groupByRange(router, remote, placeByKey).flatMap(({ range, items: here }) =>
     Array.from(byTable(here), ({ keys, first }) => fetch(range, first.table, keys)),
   );
   return allEnded(fetches).then(() => undefined, ignoreKvError);

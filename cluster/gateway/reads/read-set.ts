@@ -32,6 +32,7 @@ import { ReadConflict } from '../../../base/kv/kv-errors.ts';
 import type { FilteredRead, PredicateRead, ReadFilter } from '../../../base/kv/read-filter.ts';
 import { filteredWithin } from '../../../base/kv/read-filter.ts';
 import { groupBy } from '../../../base/collections/group-by.ts';
+import { appended } from '../../../base/short-list.ts';
 
 /**
  * The number of spans above which neighbors are merged. It is large enough that inserting a few thousand rows does not
@@ -86,7 +87,7 @@ export class ReadSet {
    */
   #count = 0;
   #mergedAt = 0;
-  readonly #tables: number[] = [];
+  #tables: number[] = [];
   /** The last read before the latest mark. It must not grow, or later reads would count as older than the mark. */
   #marked: Read | undefined;
   #skipping: Map<CandidateReads, SkippingScan> | undefined;
@@ -125,7 +126,7 @@ export class ReadSet {
   }
 
   addTable(tableId: number): void {
-    if (!this.#tables.includes(tableId)) this.#tables.push(tableId);
+    if (!this.#tables.includes(tableId)) this.#tables = appended(this.#tables, tableId);
   }
 
   /** Adds a point read. A key that is read with several filters has a read for each. */
@@ -191,7 +192,8 @@ export class ReadSet {
    * unchanged.
    */
   addExistenceChecks<T>(keys: readonly Key[], rows: readonly (T | undefined)[]): typeof rows {
-    for (const [i, key] of keys.entries()) {
+    for (let i = 0; i < keys.length; i++) {
+      const key = keys[i] as Key;
       if (rows[i] === undefined) this.addPoint(key);
       else if (!this.#existenceChecks.has(key)) {
         this.#existenceChecks.add(key);
@@ -361,10 +363,10 @@ export class ReadSet {
   }
 
   within(span: Span): FilteredRead[] {
-    const found: FilteredRead[] = [];
+    let found: FilteredRead[] = [];
     for (const each of this.spans()) {
       const part = filteredWithin(each, span);
-      if (part !== undefined) found.push(part);
+      if (part !== undefined) found = appended(found, part);
     }
     return found;
   }

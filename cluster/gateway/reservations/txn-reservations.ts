@@ -328,6 +328,7 @@ export class TxnReservations {
 
   /** Tells the leaders that have not heard of the transaction for a while that it is not idle. */
   reportProgress(): void {
+    if (this.#ranges.size === 0) return;
     const now = this.#services.env.clock.monotonicMs();
     for (const [rangeId, contactMs] of this.#ranges) {
       if (now - contactMs < this.#timeoutMs * PROGRESS_SHARE) continue;
@@ -339,7 +340,7 @@ export class TxnReservations {
         txnId: this.#txn.txnId,
       });
     }
-    if (this.#ranges.size > 0) this.#reportWhileBusy();
+    this.#reportWhileBusy();
   }
 
   /** A transaction is not idle while its statement runs or waits, however long that takes. */

@@ -13,6 +13,7 @@ import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { allEnded, eachMaybe, thenMaybe } from '../../../base/maybe-promise.ts';
 import type { Key } from '../../../base/span.ts';
 import { spanContains } from '../../../base/span.ts';
+import { appended } from '../../../base/short-list.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { DescribeReply, RangeReply } from '../../protocol/requests.ts';
 import type { RangeRouter, SendOptions } from './range-router.ts';
@@ -49,17 +50,29 @@ export const placeSpan: Place<FilteredRead> = (router, span, add) => {
   else for (const range of router.covering(span)) add(range, must(filteredWithin(span, range)));
 };
 
+export interface RangeGroup<Item> {
+  readonly range: RangeDescriptor;
+  items: Item[];
+}
+
 /** The ranges are in the order of their first items. */
 export function groupByRange<Item>(
   router: RangeRouter,
   items: Iterable<Item>,
   place: Place<Item>,
-): ReadonlyMap<RangeDescriptor, readonly Item[]> {
-  const groups = new Map<RangeDescriptor, Item[]>();
+): RangeGroup<Item>[] {
+  let groups: RangeGroup<Item>[] = [];
+  /** All groups but the first, which is usually the only one. */
+  let others: Map<RangeDescriptor, RangeGroup<Item>> | undefined;
   const add = (range: RangeDescriptor, part: Item): void => {
-    const group = groups.get(range);
-    if (group === undefined) groups.set(range, [part]);
-    else group.push(part);
+    const known = groups[0]?.range === range ? groups[0] : others?.get(range);
+    if (known !== undefined) {
+      known.items = appended(known.items, part);
+      return;
+    }
+    const group = { range, items: [part] };
+    if (groups.length > 0) (others ??= new Map()).set(range, group);
+    groups = appended(groups, group);
   };
   for (const item of items) place(router, item, add);
   return groups;
@@ -78,8 +91,8 @@ export function byRange<Item>(
   moves = 0,
 ): MaybePromise<void> {
   if (moves > MOVES_MAX) throw new KvError('unavailable', MOVED_TOO_OFTEN);
-  const groups = [...groupByRange(router, items, place)];
-  const run = ([range, here]: (typeof groups)[number]): MaybePromise<void> =>
+  const groups = groupByRange(router, items, place);
+  const run = ({ range, items: here }: RangeGroup<Item>): MaybePromise<void> =>
     thenMaybe(visit(range, here), (isDone) =>
       isDone ? undefined : byRange(router, here, place, visit, width, moves + 1),
     );

@@ -91,13 +91,14 @@ export class PresumedChecks implements Presumptions, Assumptions {
     for (const { key, table, expects } of this.#checks) {
       // A row that the transaction has put needs no check.
       if (expects === 'row' && this.#txn.footprint.writes.get(key) !== undefined) continue;
-      const { reads, fences, planned } = participants.at(key);
+      const prepare = participants.at(key);
+      const { reads, fences, planned } = prepare;
       if (expects === 'unused') unused.push(key);
       else reads.push(existenceCheckOf(key));
       const { tableId, version } = table;
-      if (!fences.includes(tableId)) fences.push(tableId);
+      if (!fences.includes(tableId)) prepare.fences = fences.concat(tableId);
       if (!planned.some((each) => each.tableId === tableId && each.version === version))
-        planned.push(table);
+        prepare.planned = planned.concat(table);
     }
     // The commit timestamp is the highest of all, so one gather is enough.
     const gatherer = participants.list.reduce((a, b) =>

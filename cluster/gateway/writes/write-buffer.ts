@@ -21,6 +21,7 @@ import type { Key, Span } from '../../../base/span.ts';
 import { hasPrefix, keyAfter } from '../../../base/span.ts';
 import { indexPrefixOf } from '../../../base/kv/keyspace.ts';
 import { SortedMap, entryAt, moveNext, positionOf } from '../../../base/collections/sorted-map.ts';
+import { appended } from '../../../base/short-list.ts';
 import type { Write } from '../../protocol/requests.ts';
 import { KeyFilter, hashOf } from './key-filter.ts';
 import type { SpillOptions } from './page-store.ts';
@@ -110,8 +111,10 @@ export class WriteBuffer {
 
   set(key: Key, value: Uint8Array | null): void {
     const seq = ++this.#seq;
-    if (this.#store === undefined && this.isLarge) this.#freeze();
-    if (this.isLarge && this.#tryAppend(key, value, seq)) return;
+    if (this.isLarge) {
+      if (this.#store === undefined) this.#freeze();
+      if (this.#tryAppend(key, value, seq)) return;
+    }
     const version: Version = { seq, value };
     const known = this.#active.get(key);
     this.#active.set(key, known === undefined ? [version] : [...known, version]);
@@ -159,9 +162,9 @@ export class WriteBuffer {
   ): MaybePromise<readonly (Uint8Array | undefined)[]> {
     if (this.isEmpty) return fetch(keys);
     const own = keys.map((key) => this.get(key));
+    if (own.every((value) => value === undefined)) return keys.length === 0 ? [] : fetch(keys);
     const missing = keys.filter((_, i) => own[i] === undefined);
     const found = missing.length === 0 ? [] : fetch(missing);
-    if (missing.length === keys.length) return found;
     return thenMaybe(found, (answers) => {
       let next = 0;
       return own.map((value) => (value === undefined ? answers[next++] : (value ?? undefined)));
@@ -229,10 +232,10 @@ export class WriteBuffer {
   /** Returns the newest write of every key, in ascending key order. Allowed only if the buffer is not `isLarge`. */
   list(): Write[] {
     assert(!this.isLarge, 'cannot list the writes of a large transaction');
-    const writes: Write[] = [];
+    let writes: Write[] = [];
     for (const { keys, values } of this.#active.state()) {
       for (let i = 0; i < keys.length; i++) {
-        writes.push({ key: keys[i] as Key, value: must(values[i]?.at(-1)).value });
+        writes = appended(writes, { key: keys[i] as Key, value: must(values[i]?.at(-1)).value });
       }
     }
     return writes;

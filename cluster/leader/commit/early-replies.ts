@@ -34,9 +34,9 @@ export class EarlyReplies {
   readonly #pending: PendingWrites;
   readonly #locks: LockTable;
   /** Each round of the Ready loop drops the commits that have finished. */
-  #unsent: EarlyReply[] = [];
+  readonly #unsent: EarlyReply[] = [];
   /** One-phase commits only, because the decision of a prepare record is always waited for. */
-  #sent: EarlyReply[] = [];
+  readonly #sent: EarlyReply[] = [];
   /** Lock requests that have waited once. Commits that were answered meanwhile are concurrent with them. */
   readonly #caughtUp = new WeakSet<LockRequest>();
 
@@ -51,9 +51,9 @@ export class EarlyReplies {
 
   /** Sends the replies whose entries lack only the gateway's sync. */
   sendDue(log: Log, appliedIndex: number): void {
-    if (this.#sent.length > 0) this.#sent = this.#sent.filter((sent) => this.#isPending(sent));
+    if (this.#sent.length > 0) keepOnly(this.#sent, (sent) => this.#isPending(sent));
     if (this.#unsent.length === 0) return;
-    this.#unsent = this.#unsent.filter((reply) => {
+    keepOnly(this.#unsent, (reply) => {
       if (reply.index <= appliedIndex) return false;
       if (!log.isLeftTo(reply.gateway, reply.index)) return true;
       if (!reply.holder.isPrepare) this.#sent.push(reply);
@@ -90,6 +90,13 @@ export class EarlyReplies {
     this.#caughtUp.add(request);
     return this.#sent.filter((sent) => this.#isPending(sent)).map(({ holder }) => holder);
   }
+}
+
+/** Filters in place. Unlike a new length, `pop` keeps the array's memory. */
+function keepOnly(replies: EarlyReply[], isKept: (reply: EarlyReply) => boolean): void {
+  let count = 0;
+  for (const reply of replies) if (isKept(reply)) replies[count++] = reply;
+  while (replies.length > count) replies.pop();
 }
 
 function includesKey(sorted: readonly Key[], key: Key): boolean {

@@ -292,7 +292,7 @@ function footprintOf({ replica, commit }: CommitJob): CommitKeys | undefined {
     writes = mergeWrites(writes, fences);
   }
   if (commit.fences.length > 0) {
-    reads = [...reads, ...replica.fences.spansOf(commit.fences)];
+    reads = reads.concat(replica.fences.spansOf(commit.fences));
   }
   return { writes, reads, stagedSpans };
 }
@@ -328,14 +328,16 @@ function applyFilters(job: CommitJob, footprint: CommitKeys): Filtered | undefin
   const rows = new Set<Key>();
   const asked = { reads: commit.reads, fromTs: snapshot };
   if (commitAt !== undefined && !isValidAt(job, commitAt, rows)) return undefined;
-  const reads = commitAt === undefined ? unsettledReads(replica, leader.pending, asked, rows) : [];
+  const reads: readonly Span[] =
+    commitAt === undefined ? unsettledReads(replica, leader.pending, asked, rows) : [];
   const { writes, stagedSpans } = footprint;
   // The record gets plain spans, so that it does not keep the filters in memory.
   const spans = commit.onePhase ? [] : footprint.reads.map(({ start, end }) => ({ start, end }));
+  for (const key of rows) spans.push(pointSpan(key));
   return {
     reads,
-    checked: { writes, stagedSpans, reads: [...reads, ...replica.fences.spansOf(commit.fences)] },
-    kept: { writes, stagedSpans, reads: [...spans, ...Array.from(rows, pointSpan)] },
+    checked: { writes, stagedSpans, reads: reads.concat(replica.fences.spansOf(commit.fences)) },
+    kept: { writes, stagedSpans, reads: spans },
   };
 }
 

@@ -101,20 +101,17 @@ export class PendingWrites {
   /** Removes a pending commit, and wakes the requests that wait for it. */
   remove(holder: PendingCommit): void {
     if (this.#all.get(holder.attemptId) === holder) this.#all.delete(holder.attemptId);
-    const isHolder = (each: PendingCommit): boolean => each === holder;
     for (const key of holder.keys) {
-      const list = this.#byKey.get(key);
-      if (list === undefined) continue;
-      if (list.every(isHolder)) this.#byKey.delete(key);
-      else
-        this.#byKey.set(
-          key,
-          list.filter((each) => each !== holder),
-        );
+      const list = this.#byKey.get(key) ?? [];
+      const at = list.indexOf(holder);
+      if (at < 0) continue;
+      if (list.length === 1) this.#byKey.delete(key);
+      else list.splice(at, 1);
     }
-    this.#withSpans.delete(holder);
-    this.#withReads.delete(holder);
+    if (holder.spans.length > 0) this.#withSpans.delete(holder);
+    if (holder.reads.length > 0) this.#withReads.delete(holder);
     const waiters = holder.waiters;
+    if (waiters.length === 0) return;
     holder.waiters = [];
     for (const wake of waiters) wake();
   }
@@ -249,6 +246,7 @@ export class PendingWrites {
    * the key also counts (TXN-18).
    */
   readerOfKey(key: Key, except?: AttemptId, deletes = false): PendingCommit | undefined {
+    if (this.#withReads.size === 0) return undefined;
     const meetsPresences = deletes && !isBroken('TXN-18');
     for (const holder of this.#withReads.keys()) {
       if (holder.attemptId === except) continue;

@@ -39,6 +39,7 @@ import type {
 } from '../../protocol/requests.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
 import { tableSpan } from '../../../base/kv/keyspace.ts';
+import { appended } from '../../../base/short-list.ts';
 import {
   areStillUnchanged,
   areUnchanged,
@@ -185,7 +186,7 @@ interface LockJob {
   /** For SKIP LOCKED: keys that were free but were not locked, because they are newer than the snapshot. */
   changed: Set<Key> | undefined;
   /** The keys that this request has newly locked. */
-  readonly taken: Key[];
+  taken: Key[];
   readonly hasWaited: boolean;
   hasCollided: boolean;
   /** The result of validating the earlier reads on disk, and the memtable freeze count when that validation began. */
@@ -205,7 +206,7 @@ function takeNow(job: LockJob, key: Key): boolean {
   const isHeld = locks.holdsKey(key, txnId);
   if (!locks.tryAcquire(key, txnId, strength)) return false;
   if (isHeld) locks.noteRowKey(txnId, key);
-  else job.taken.push(key);
+  else job.taken = appended(job.taken, key);
   return true;
 }
 
@@ -350,7 +351,7 @@ function readLocked(job: LockJob): MaybePromise<RangeReply> {
     if (fence.ts > newestTs) newestTs = fence.ts;
   }
   const { mvcc, hlc, clock } = replica.host;
-  const rows: LockedValue[] = [];
+  let rows: LockedValue[] = [];
   let bytes = 0;
   for (const key of keysToRead(job)) {
     if (job.skipped?.has(key) === true) {
@@ -361,7 +362,7 @@ function readLocked(job: LockJob): MaybePromise<RangeReply> {
     if (newest !== undefined && newest.ts > newestTs) newestTs = newest.ts;
     if (job.changed?.has(key) === true)
       rows.push({ value: newest?.value, isGranted: false, isChanged: true });
-    else rows.push({ value: newest?.value, isGranted: true });
+    else rows = appended(rows, { value: newest?.value, isGranted: true });
     bytes += key.length + (newest?.value?.length ?? 0);
     if (request.isAhead === true && bytes > AHEAD_BYTES_MAX) return refuseNowait(job);
   }

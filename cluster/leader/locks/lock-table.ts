@@ -346,9 +346,7 @@ export class LockTable {
     }
     for (const key of epoch.keys) {
       const lock = this.#locks.get(key);
-      if (lock === undefined) continue;
-      lock.holders.delete(txnId);
-      this.#grantNext(key, lock);
+      if (lock !== undefined) this.#removeHolder(key, lock, txnId);
     }
   }
 
@@ -420,7 +418,15 @@ export class LockTable {
 
   #end(key: Key, txnId: TxnId, epoch: LockEpoch): void {
     const lock = this.#locks.get(key);
-    if (lock === undefined || !epoch.keys.delete(key)) return;
+    if (lock !== undefined && epoch.keys.delete(key)) this.#removeHolder(key, lock, txnId);
+  }
+
+  #removeHolder(key: Key, lock: Lock, txnId: TxnId): void {
+    // Emptying a map would allocate a new hash table for it.
+    if (lock.queue.length === 0 && lock.holders.size === 1 && lock.holders.has(txnId)) {
+      this.#forget(key);
+      return;
+    }
     lock.holders.delete(txnId);
     this.#grantNext(key, lock);
   }
@@ -446,8 +452,9 @@ export class LockTable {
   /** Samples the transactions of other gateways, and returns whether `isWanted` accepts the first key of one. */
   hasHolderBeside(gateway: NodeId, isWanted: (key: Key) => boolean): boolean {
     let count = 0;
-    for (const [holder, { keys }] of this.#txns) {
-      const first = txnNode(holder) === gateway ? undefined : firstRowKey(keys);
+    for (const holder of this.#txns.keys()) {
+      const epoch = txnNode(holder) === gateway ? undefined : this.#txns.get(holder);
+      const first = epoch && firstRowKey(epoch.keys);
       if (first !== undefined && isWanted(first)) return true;
       if (++count === SAMPLED_HOLDERS) break;
     }

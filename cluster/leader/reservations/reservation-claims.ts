@@ -58,14 +58,15 @@ export function mayConflict(one: Claim, other: Claim): boolean {
 export function claimsConflict(one: Claim, other: Claim, budget: FilterBudget): boolean {
   if (!mayConflict(one, other)) return false;
   const isSmaller = (one.keys?.size ?? Infinity) <= (other.keys?.size ?? Infinity);
-  const [smaller, larger] = isSmaller ? [one, other] : [other, one];
-  const { keys } = smaller;
+  const { keys } = isSmaller ? one : other;
+  const larger = isSmaller ? other : one;
   const isRestricted = one.filter?.isRestricted === true || other.filter?.isRestricted === true;
   if (keys === undefined) {
     if (one.filter === undefined || other.filter === undefined) return !isRestricted;
     return one.filter.id === other.filter.id;
   }
-  const written = [one, other].find(({ mode }) => mode === 'write')?.keys;
+  const writer = one.mode === 'write' ? one : other;
+  const written = writer.mode === 'write' ? writer.keys : undefined;
   let tested = 0;
   for (const key of keys.keys()) {
     if (!hasKey(larger, key)) continue;

@@ -131,7 +131,9 @@ export class ReservationTable {
 
   /** Returns whether the transaction has waited as a writer, and has not finished that write yet. */
   hasWriteClaim(txnId: TxnId): boolean {
-    return [...this.#granted].some((claim) => claim.txnId === txnId && claim.mode === 'write');
+    for (const claim of this.#granted)
+      if (claim.mode === 'write' && claim.txnId === txnId) return true;
+    return false;
   }
 
   /** Shrinks a reservation to the part of its span that the scan has reached. */

@@ -503,7 +503,9 @@ export abstract class KvNode {
       return store.handle(request, cancellation, context.from);
     };
     const messages = rangeMessages(() => this.version.current);
-    const mayDelay = shortcutsWithout(settings.shortcutsOff)['batched-decisions'] ? confirmsCommit : undefined;
+    const mayDelay = shortcutsWithout(settings.shortcutsOff)['batched-decisions']
+      ? confirmsCommit
+      : undefined;
     transport.register(messages.range, handle, mayDelay);
     transport.register(messages.ranges, (requests, context) =>
       allMaybe(requests.map((request) => handle(request, context))),
@@ -638,7 +640,6 @@ export abstract class KvNode {
     await this.raftLog.close();
     await this.ports.engine.close();
   }
-
 
   get id(): NodeId {
     return this.#self;

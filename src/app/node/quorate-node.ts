@@ -93,7 +93,6 @@ export class QuorateNode extends KvNode {
     });
   }
 
-
   /**
    * Connects to the peers and starts the ranges. Resolves once the SQL port is listening, which may be before the node
    * `hasStarted`.

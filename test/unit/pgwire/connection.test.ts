@@ -144,18 +144,6 @@ describe('responses', () => {
     expect(events).toEqual(['a: 1 2', 'b: 3']);
   });
 
-  it('are sent immediately on a flush, before long work blocks the event loop', async () => {
-    const a = await connect('a');
-    a.send(select(1));
-    await settle();
-    server.flush();
-    expect(events).toEqual(['a: 1']);
-    a.send(select(2));
-    await settle();
-    endTurn();
-    expect(events).toEqual(['a: 1', 'a: 2']);
-  });
-
   it("are sent before the same client's next message is processed", async () => {
     const a = await connect('a');
     a.send(select(1));

@@ -95,7 +95,7 @@ export class EtcdServer {
       hasLeader,
       isOwnName,
       flushLater: (sender) => {
-        if (this.#unflushed.push(sender) === 1) env.scheduler.deferLast(() => this.#flush());
+        if (this.#unflushed.push(sender) === 1) env.scheduler.deferLast(() => this.flush());
       },
       onQueued: (bytes) => this.#buffers.add(bytes),
       onRefused: (address, reason) =>
@@ -140,7 +140,8 @@ export class EtcdServer {
     this.#timer ??= this.#env.scheduler.after(CHECK_MS, () => this.#check());
   }
 
-  #flush(): void {
+  /** Writes now the output that was postponed to the end of the event-loop iteration. */
+  flush(): void {
     if (this.#unflushed.length === 0) return;
     const senders = this.#unflushed;
     this.#unflushed = [];
@@ -167,7 +168,7 @@ export class EtcdServer {
   async close(): Promise<void> {
     await this.drain(0);
     this.#calls.endAll();
-    this.#flush();
+    this.flush();
     this.#timer?.cancel();
     this.#timer = undefined;
   }

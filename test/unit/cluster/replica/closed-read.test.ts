@@ -5,7 +5,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { LogPosition, RangeReply } from '../../../../cluster/protocol/requests.ts';
-import { decodeCommand } from '../../../../cluster/replica/command.ts';
 import { readClosed } from '../../../../cluster/replica/closed-read.ts';
 import type { AttemptId, TxnId } from '../../../../base/ids.ts';
 import { makeAttemptId, nodeId } from '../../../../base/ids.ts';
@@ -30,7 +29,7 @@ interface Entry {
 }
 
 async function apply(bench: ReplicaBench, entry: Entry): Promise<void> {
-  await bench.replica.apply(entry, () => decodeCommand(entry.data));
+  await bench.replica.apply(entry);
 }
 
 /** A leader, and a follower that applies the same entries later. */

@@ -14,7 +14,7 @@ import {
   SEGMENT_HEADER_BYTES,
   encodeSegmentHeader,
 } from '../../../../storage/raftlog/segment-header.ts';
-import { SegmentPool, segmentName, segmentNumber } from '../../../../storage/raftlog/segment.ts';
+import { segmentName, segmentNumber } from '../../../../storage/raftlog/segment.ts';
 import { ChecksumIndex } from '../../../../storage/codec/checksum-index.ts';
 import { crc32 } from '../../../../base/checksum.ts';
 import { SimDisk } from '../../../../src/app/sim/disk.ts';
@@ -361,13 +361,14 @@ describe('a batch that ends up empty', () => {
       await store.append({ ranges: [entry(index, A, 200)] });
     }
     // The oldest segment is about to be cleaned. Remove range B in the middle of that batch.
-    const current = vi.spyOn(SegmentPool.prototype, 'current');
-    current.mockImplementationOnce(function (this: SegmentPool, start) {
+    const begin = vi.spyOn(RecordWriter.prototype, 'beginSegment');
+    begin.mockImplementationOnce(function (this: RecordWriter, segment) {
       store.removeRange(B);
-      return this.current(start);
+      this.beginSegment(segment);
     });
     await settle();
-    expect(current).toHaveBeenCalled();
+    await store.whenIdle();
+    expect(begin).toHaveBeenCalled();
     await store.append({ ranges: [entry(++index)] });
     await store.close();
     expect((await open(disk)).ranges.get(A)?.entries.at(-1)?.index).toBe(index);
