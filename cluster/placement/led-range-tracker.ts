@@ -19,6 +19,7 @@ import { contentsOf, hasSeveralTables } from './range-contents.ts';
 import type { RangeFacts } from './range-facts.ts';
 import { isSame, unusedEnds } from './range-facts.ts';
 import type { Contents } from './split-choice.ts';
+import { withScatteredRowsApart } from './split-choice.ts';
 import type { SplitLimits } from './split-decider.ts';
 import { OVERSIZE, SplitDecider, spreadLoadOf } from './split-decider.ts';
 
@@ -80,6 +81,8 @@ const SHRINKING_SHARE = 1 / 8;
 const TARGET_LOAD_RATIO = 0.8;
 /** A split between partition groups makes at most this many ranges per node. */
 const PARTS_PER_NODE = 4;
+/** With this many nodes for each replica of a range, further leaders gain more than two-phase commit costs. */
+const TWO_PHASE_NODES_PER_REPLICA = 3;
 /** How long a split waits for large commits to end, and how long it lets new ones in after it has waited in vain. */
 const DRAIN_MAX_MS = 15_000;
 const DRAIN_PAUSE_MS = 30_000;
@@ -210,7 +213,9 @@ export class LedRangeTracker {
     const partners = leader.watch.partners.take(traffic.commits.count, seconds);
     const isReported = this.#ports.reportsPartners;
     known.periodSinceMs = now;
-    known.splits.noteTraffic(traffic, load, now);
+    const nodesPerReplica = this.#ports.memberIds().length / group.state.descriptor.replicas.length;
+    const isLarge = nodesPerReplica >= TWO_PHASE_NODES_PER_REPLICA;
+    known.splits.noteTraffic(isLarge ? withScatteredRowsApart(traffic) : traffic, load, now);
     if (known.size === undefined) return;
     const { proposed, atMs = now } = known.counted ?? {};
     const isOld = now - atMs > this.#ports.settings.mergeAfterMs;

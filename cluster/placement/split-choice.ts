@@ -33,6 +33,8 @@ const PARTS_MAX = 256;
 const HALF_MIN = 0.25;
 /** Maximum fraction of requests, or of commits, that may span a cut. */
 const ACROSS_MAX = 0.2;
+/** Commits are scattered if this fraction of their sampled keys is distinct. */
+const DISTINCT_MIN = 0.8;
 
 /**
  * Returns the split key just before a row. Returns undefined if `row` is not a table row or the key is not strictly
@@ -151,6 +153,23 @@ export function isHalving({ reads, commits }: Traffic, at: Key): boolean {
 export function wouldSplitCommits({ touches }: Sample, cuts: readonly Key[]): boolean {
   const across = touches.filter((touch) => cuts.some((at) => isAcross(touch, at)));
   return across.length > touches.length * ACROSS_MAX;
+}
+
+/**
+ * Treats each commit of scattered rows in one index, such as a transfer between random accounts, as a commit of one of
+ * them. No cut could keep those rows together, so they then forbid none. Hot rows and the rows of several tables still
+ * do, because a second phase would prolong their conflicts.
+ */
+export function withScatteredRowsApart({ reads, commits }: Traffic): Traffic {
+  const isScattered = (end: 'low' | 'high'): boolean =>
+    new Set(commits.touches.map((touch) => touch[end])).size >=
+    commits.touches.length * DISTINCT_MIN;
+  if (!isScattered('low') || !isScattered('high')) return { reads, commits };
+  const touches = commits.touches.map((touch): KeyBounds => {
+    const { low, high } = touch;
+    return indexPrefixOf(low) === indexPrefixOf(high) ? { low, high: low, ownLow: low } : touch;
+  });
+  return { reads, commits: { count: commits.count, touches } };
 }
 
 function isAcross({ low, high }: KeyBounds, at: Key): boolean {

@@ -3,7 +3,12 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { KeySamples } from '../../../cluster/placement/key-samples.ts';
 import type { Contents, Traffic } from '../../../cluster/placement/split-choice.ts';
-import { cutBefore, evenCuts, groupCuts } from '../../../cluster/placement/split-choice.ts';
+import {
+  cutBefore,
+  evenCuts,
+  groupCuts,
+  withScatteredRowsApart,
+} from '../../../cluster/placement/split-choice.ts';
 import { CutCollector } from '../../../cluster/placement/range-contents.ts';
 import { SplitDecider } from '../../../cluster/placement/split-decider.ts';
 import { must } from '../../../base/assert.ts';
@@ -156,5 +161,19 @@ describe('a busy range', () => {
     ['transfers between any two rows', (i) => [row(scattered(i)), row(scattered(i * i))]],
   ])('is not split for %s', (_, keysOf) => {
     expect(watched(10, keysOf).cutByLoad(() => true)).toBeUndefined();
+  });
+
+  const account = (i: number): Key => row((Math.imul(i, 0x9e3779b1) >>> 0) % 50_000);
+
+  it.each<[string, boolean, (i: number) => Key[]]>([
+    ['transfers between any two rows', true, (i) => [account(i), account(i * i)]],
+    ['transfers between a few hot rows', false, (i) => [account(i % 17), account(i % 19)]],
+    ['transfers to one hot row', false, (i) => [account(i), row(60_000)]],
+    ['transactions over two tables', false, (i) => [account(i), row(i, 8)]],
+  ])('in a large cluster, is split for %s: %s', (_, isSplit, keysOf) => {
+    const decider = new SplitDecider(ALL, LIMITS);
+    for (let i = 0; i < 4; i++)
+      decider.noteTraffic(withScatteredRowsApart(commitsOf(keysOf, i * 10_000)), 2000, 0);
+    expect(decider.cutByLoad(() => true) !== undefined).toBe(isSplit);
   });
 });
