@@ -10,7 +10,11 @@
 import type { Env } from '../../../base/env/env.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 
-const BUDGET_MS = 5;
+/**
+ * With a longer budget, the clients of a busy node form one batch, and the node idles while that batch waits for its
+ * peers. Those peers also wait longer for this node's clock and sequences.
+ */
+const BUDGET_MS = 2;
 /** This many requests of open transactions may start in a row while another request waits. */
 const OVERTAKES_MAX = 8;
 

@@ -5,7 +5,7 @@ import { RequestQueue } from '../../../src/app/pgwire/request-queue.ts';
 import { ManualScheduler } from '../../support/manual-scheduler.ts';
 
 /**
- * Submits requests that take 1 ms each, and returns those that started together. A capital letter stands for a request
+ * Submits requests that take 0.5 ms each, and returns those that started together. A capital letter stands for a request
  * of an open transaction.
  */
 async function started(requests: string, counters = new Counters()): Promise<string[]> {
@@ -16,7 +16,7 @@ async function started(requests: string, counters = new Counters()): Promise<str
   for (const name of requests) {
     const start = (): void => {
       order += name;
-      nowMs++;
+      nowMs += 0.5;
     };
     if (queue.admits()) start();
     else queue.add(start, name < 'a');
@@ -30,17 +30,21 @@ async function started(requests: string, counters = new Counters()): Promise<str
 
 it('queues nothing within the budget', async () => {
   const counters = new Counters();
-  expect(await started('abCde', counters)).toEqual(['abCde']);
+  expect(await started('abCd', counters)).toEqual(['abCd']);
   expect(counters.sqlRequestsQueued).toBe(0);
 });
 
-it('starts requests for 5 ms in each iteration, in order', async () => {
+it('starts requests for 2 ms in each iteration, in order', async () => {
   const counters = new Counters();
-  expect(await started('abcdefghijkl', counters)).toEqual(['abcde', 'fghij', 'kl']);
-  expect(counters).toMatchObject({ sqlRequestsQueued: 7, sqlRequestsQueuedNow: 0, sqlQueueMs: 21 });
+  expect(await started('abcdefghij', counters)).toEqual(['abcd', 'efgh', 'ij']);
+  expect(counters).toMatchObject({
+    sqlRequestsQueued: 6,
+    sqlRequestsQueuedNow: 0,
+    sqlQueueMs: 7.5,
+  });
 });
 
 it('prefers open transactions, but gives other requests every ninth turn', async () => {
-  const order = await started('abcdexyzABCDEFGHIJKLMNOPQ');
-  expect(order.join('')).toBe('abcdeABCDEFGHxIJKLMNOPyQz');
+  const order = await started('abcdxyzABCDEFGHIJKLMNOPQ');
+  expect(order.join('')).toBe('abcdABCDEFGHxIJKLMNOPyQz');
 });
