@@ -37,6 +37,18 @@ it('input that arrives while the CPU is busy forms the next batch', async () => 
   expect(cpu.busyMs).toBe(27);
 });
 
+it('the tasks of an iteration run in a row, each at its own virtual time', async () => {
+  const { world, cpu, log, note } = newCpu();
+  cpu.input(() => note('a'));
+  cpu.input(() => {
+    note('b');
+    world.after(5, () => note('output of b'));
+  });
+  world.after(0.5, () => note('other process'));
+  await world.run(100);
+  expect(log).toEqual(['0 a', '1 b', '0.5 other process', '6 output of b']);
+});
+
 it('a connection is read once in each iteration', async () => {
   const { world, cpu } = newCpu();
   for (const peer of [1, 2, 1]) cpu.input(() => cpu.chargeRead(peer));

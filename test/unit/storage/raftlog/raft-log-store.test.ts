@@ -73,14 +73,20 @@ async function batchNumbers(disk: SimDisk): Promise<number[]> {
 }
 
 describe('an append', () => {
-  it('to an idle store is written and starts its sync in the same event-loop iteration', async () => {
+  it('to an idle store shares one sync with the others of its event-loop iteration', async () => {
     const disk = new SimDisk();
     const { store } = await open(disk);
     await store.append({ ranges: [entry(1)] });
     const syncs = holdSyncs(disk);
-    void store.append({ ranges: [entry(2)] });
+    const first = store.append({ ranges: [entry(2)] });
     for (let i = 0; i < 10; i++) await Promise.resolve();
+    expect(syncs.held()).toBe(0);
+    const done = watch({ first, second: store.append({ ranges: [entry(3)] }) });
+    await settle();
     expect(syncs.held()).toBe(1);
+    syncs.release();
+    await settle();
+    expect(done).toEqual(['first', 'second']);
   });
 
   it('resolves with its own sync, and waiting appends share the next sync', async () => {
@@ -145,8 +151,10 @@ describe('an append', () => {
     const syncs = holdSyncs(disk);
     const append = (index: number, range = A): Promise<void> =>
       store.append({ ranges: [entry(index, range)] });
+    const first = append(2);
+    await settle();
     const done = watch({
-      first: append(2),
+      first,
       second: append(3),
       third: append(4),
       other: append(1, B),
@@ -323,6 +331,7 @@ describe('entries covered by a checkpoint', () => {
     store.compact(A, 60);
     await store.append({ ranges: [entry(61, A, 200)] });
     await settle();
+    await store.whenIdle();
     expect(store.segmentCount()).toBeLessThan(count - 3);
   });
 });
