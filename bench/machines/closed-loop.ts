@@ -22,6 +22,7 @@ export class ClosedLoop {
   readonly #ended: Promise<unknown>;
   #failure: { readonly error: unknown } | undefined;
   #isStopped = false;
+  #paused: Promise<void> | undefined;
 
   constructor(machines: Machines, load: Load) {
     this.#machines = machines;
@@ -43,6 +44,13 @@ export class ClosedLoop {
     return this.runUntil(() => this.succeeded >= end);
   }
 
+  /** Advances virtual time by `ms`, during which no operation starts. */
+  async pause(ms: number): Promise<void> {
+    const { simulated } = this.#machines;
+    await simulated.run((this.#paused = simulated.sleep(ms)));
+    this.#paused = undefined;
+  }
+
   /** Lets the operations in progress finish, and closes the sessions. */
   async stop(): Promise<void> {
     this.#isStopped = true;
@@ -60,6 +68,7 @@ export class ClosedLoop {
       machines.connect(node),
     );
     while (!this.#isStopped) {
+      if (this.#paused !== undefined) await this.#paused;
       try {
         await worker.run();
         this.succeeded++;

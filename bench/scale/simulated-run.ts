@@ -12,10 +12,10 @@ import { RealTime } from '../machines/real-time.ts';
 import type { DataSet, Scenario } from './data-sets.ts';
 
 const PARTS_PER_NODE = 2;
-/** The cluster idles this long after loading, so that moves end and tables can get read leases. */
+/** The cluster idles this long, so that moves end, and tables get the read leases that gateways have asked for. */
 export const SETTLE_MS = 6000;
 /** A node locks optimistically only after 50 of its writers have committed, and each session prepares its statements. */
-const WARM_UP_RUNS_PER_CLIENT = 6;
+const WARM_UP_RUNS_PER_CLIENT = 3;
 /** With fewer, the transactions that are in progress at the ends of the window would distort the rate. */
 const MEASURED_RUNS_PER_CLIENT_MIN = 5;
 
@@ -100,7 +100,6 @@ async function arrange(
       nodes,
     ),
   );
-  await simulated.sleep(SETTLE_MS);
   return partRanges().finally(() => session.close());
 }
 
@@ -122,6 +121,8 @@ async function measure(
     const endMs = performance.now() + 1000 * realSeconds;
     return loop.runUntil(() => performance.now() >= endMs);
   };
+  await loop.run(WARM_UP_RUNS_PER_CLIENT * clients);
+  await loop.pause(SETTLE_MS);
   await loop.run(WARM_UP_RUNS_PER_CLIENT * clients);
   await runFor(warmUpSeconds);
   const [before, fromMs] = [machines.usage(), simulated.nowMs()];
