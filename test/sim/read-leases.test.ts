@@ -67,6 +67,22 @@ it('a write does not wait for a lease, and the next lease comes later', async ()
   expect(await order(test, client, 12_000)).toBe(true);
 });
 
+it('a snapshot moves within a lease without asking its leader, and not past a write', async () => {
+  const [test, client] = await start();
+  const sending = vi.spyOn(RangeSender.prototype, 'send');
+  const moveAfter = async (changes: string): Promise<[string | undefined, number]> => {
+    await test.setting.all(client, ['begin', 'select price from product']);
+    await test.sql(1, changes);
+    sending.mockClear();
+    const [result] = await test.setting.all(client, ['select n from t where id = 1 for update']);
+    await test.setting.all(client, ['rollback']);
+    return [result, sending.mock.calls.filter(([, { kind }]) => kind === 'revalidate').length];
+  };
+  expect(await moveAfter('update t set n = 5 where id = 1')).toEqual(['SELECT 1 5', 0]);
+  const [result] = await moveAfter('update product set price = 0; update t set n = 6 where id = 1');
+  expect(result).toBe('40001');
+});
+
 it('a gateway without a replica caches leased rows until they are written', async () => {
   const test = await Reshaping.start({ joining: 1, settings: { readLeaseAfterMs: 0 } });
   await test.sql(1, 'create table product (id int primary key, price int)');

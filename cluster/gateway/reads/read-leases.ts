@@ -12,7 +12,7 @@
 import type { Env } from '../../../base/env/env.ts';
 import { tableIdOf, tableSpan } from '../../../base/kv/keyspace.ts';
 import { LruCache } from '../../../base/lru-cache.ts';
-import type { Key } from '../../../base/span.ts';
+import type { Key, Span } from '../../../base/span.ts';
 import { spanCovers, spanHasAll } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import { TS_MAX, TS_ZERO, addMs, minTimestamp } from '../../../base/timestamp.ts';
@@ -88,8 +88,8 @@ export class ReadLeases {
     if (!this.#ports.isEnabled) return undefined;
     const tables = new Set(fences);
     for (const read of reads) {
-      const tableId = tableIdOf(read.start);
-      if (tableId === undefined || !spanCovers(tableSpan(tableId), read)) return undefined;
+      const tableId = onlyTableOf(read);
+      if (tableId === undefined) return undefined;
       tables.add(tableId);
     }
     const leases = Array.from(tables, (tableId) => this.#use(range, tableId));
@@ -99,10 +99,19 @@ export class ReadLeases {
     return leases.reduce((lowest, { until }) => minTimestamp(lowest, until), TS_MAX);
   }
 
+  /** Returns whether leases show that the reads have no version between two timestamps. It requests none. */
+  covers(range: RangeDescriptor, reads: readonly Span[], from: Timestamp, to: Timestamp): boolean {
+    return reads.every((read) => {
+      const tableId = onlyTableOf(read);
+      const lease = tableId === undefined ? undefined : this.#leases.get(nameOf(range, tableId));
+      return lease !== undefined && lease.since <= from && to <= lease.until;
+    });
+  }
+
   #use(descriptor: RangeDescriptor, tableId: number): ReadLease {
     const { env, hlc } = this.#ports;
     const nowMs = env.clock.monotonicMs();
-    const name = `${descriptor.rangeId}/${descriptor.generation}/${tableId}`;
+    const name = nameOf(descriptor, tableId);
     let lease = this.#leases.get(name);
     if (lease === undefined) {
       lease = { since: TS_MAX, until: TS_ZERO, lastUseMs: -Infinity, nextRequestMs: 0 };
@@ -129,4 +138,13 @@ export class ReadLeases {
     lease.since = reply.since;
     lease.until = reply.until;
   }
+}
+
+function nameOf({ rangeId, generation }: RangeDescriptor, tableId: number): string {
+  return `${rangeId}/${generation}/${tableId}`;
+}
+
+function onlyTableOf(read: Span): number | undefined {
+  const tableId = tableIdOf(read.start);
+  return tableId !== undefined && spanCovers(tableSpan(tableId), read) ? tableId : undefined;
 }

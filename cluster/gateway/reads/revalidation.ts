@@ -24,10 +24,12 @@ export async function revalidate(
   to: Timestamp,
   looksBack?: boolean,
 ): Promise<Change | undefined> {
-  const { router } = txn.services;
+  const { router, readLeases } = txn.services;
   let change: Change | undefined;
   const visit = async (range: RangeDescriptor, here: readonly Span[]): Promise<boolean> => {
     if (change !== undefined) return true;
+    // TXN-38: a table that all gateways read must not cost its leader a request for every snapshot that moves.
+    if (from < to && readLeases.covers(range, here, from, to)) return true;
     const request = { kind: 'revalidate', spans: here, fromTs: from, toTs: to, looksBack } as const;
     const reply = await router.send(range, request, txn.sendOptions());
     txn.check(reply);
