@@ -365,10 +365,10 @@ export class MvccStore implements Mvcc {
     writes: readonly MvccWrite[],
     ts: Timestamp,
     attemptId: AttemptId,
-    options: ApplyOptions = {},
+    options?: ApplyOptions,
   ): void {
     const id = { ts, attemptId };
-    const isHistorical = options.isHistorical === true;
+    const isHistorical = options?.isHistorical === true;
     for (const { key, value } of writes) this.#active.put(key, value, id, isHistorical);
     // Out-of-order writes are schema fences that a split copies to the start of the new range. A fence is not a row, so
     // drop the page that covers it instead of patching the fence in.

@@ -91,6 +91,7 @@ export class BulkRows {
   }
 
   find(key: Key): MemVersion | undefined {
+    if (this.#parts.length === 0) return undefined;
     const part = this.#parts[this.#partFor(key)];
     if (part === undefined || key >= part.end || key < part.first) return undefined;
     const { writes, id, from, to } = part;

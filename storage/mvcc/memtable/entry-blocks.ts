@@ -25,8 +25,6 @@ const SECTION_BLOCKS = 64;
 const FEW_SPLITS = 8;
 /** Number of buffered entries that are sorted together as one run. */
 const RUN = 2048;
-/** Up to this many entries are inserted into a block one by one. More are merged with it. */
-const FEW_ENTRIES = 4;
 /**
  * The buffer is merged when it exceeds this fraction of the entries in blocks. This bounds the amortized copying per
  * entry, whatever the table size.
@@ -71,7 +69,7 @@ export class EntryBlocks {
     this.#blockOf.push(undefined);
     this.#waiting.push(entry);
     if (this.#waiting.length < RUN) return;
-    this.#runs.push(this.#waiting.sort(this.#entries.byKey));
+    this.#runs.push(this.#entries.sorted(this.#waiting));
     this.#waiting = [];
     if (this.#runs.length * RUN > this.#placed * WAITING_SHARE) this.#mergeBuffered();
   }
@@ -93,8 +91,8 @@ export class EntryBlocks {
       if (block.section.tsMax <= afterTs) {
         b = step === 1 ? block.section.to - 1 : block.section.from;
       } else if (block.tsMax > afterTs) {
-        const from = b === first ? this.#lowerBound(block.entries, span.start) : 0;
-        const to = b === last ? this.#lowerBound(block.entries, span.end, from) : Infinity;
+        const from = b === first ? this.#entries.lowerBound(block.entries, span.start) : 0;
+        const to = b === last ? this.#entries.lowerBound(block.entries, span.end, from) : Infinity;
         const key = this.#newerIn(block.entries.slice(from, to), afterTs, step);
         if (key !== undefined) return key;
       }
@@ -113,8 +111,8 @@ export class EntryBlocks {
     for (let b = first; b <= last && entries.length < count; b++) {
       const block = blocks[b];
       if (block === undefined || block.tsMax <= afterTs) continue;
-      const from = b === first ? this.#lowerBound(block.entries, start) : 0;
-      const to = b === last ? this.#lowerBound(block.entries, end, from) : Infinity;
+      const from = b === first ? this.#entries.lowerBound(block.entries, start) : 0;
+      const to = b === last ? this.#entries.lowerBound(block.entries, end, from) : Infinity;
       for (const entry of block.entries.slice(from, to))
         if (this.#entries.newestTs(entry) > afterTs) entries.push(entry);
     }
@@ -140,8 +138,8 @@ export class EntryBlocks {
     for (let b = first; b < blocks.length; b++) {
       const block = blocks[b];
       if (block === undefined || block.first >= span.end) break;
-      const from = b === first ? this.#lowerBound(block.entries, span.start) : 0;
-      count += this.#lowerBound(block.entries, span.end, from) - from;
+      const from = b === first ? this.#entries.lowerBound(block.entries, span.start) : 0;
+      count += this.#entries.lowerBound(block.entries, span.end, from) - from;
     }
     return count;
   }
@@ -170,7 +168,7 @@ export class EntryBlocks {
   cursorFrom(start: Key): TableCursor {
     const blocks = this.#ordered();
     const block = this.#blockFor(start);
-    const index = this.#lowerBound(blocks[block]?.entries ?? [], start);
+    const index = this.#entries.lowerBound(blocks[block]?.entries ?? [], start);
     return new BlockCursor(this.#entries, blocks, { block, index, step: 1 });
   }
 
@@ -178,7 +176,7 @@ export class EntryBlocks {
   cursorBelow(end: Key): TableCursor {
     const blocks = this.#ordered();
     const block = this.#blockFor(end);
-    const index = this.#lowerBound(blocks[block]?.entries ?? [], end) - 1;
+    const index = this.#entries.lowerBound(blocks[block]?.entries ?? [], end) - 1;
     return new BlockCursor(this.#entries, blocks, { block, index, step: -1 });
   }
 
@@ -189,8 +187,8 @@ export class EntryBlocks {
 
   /** Merges the buffered entries into the blocks. */
   #mergeBuffered(): void {
-    // V8's sort (Timsort) detects the sorted runs and only has to merge them.
-    const waiting = this.#waiting.concat(...this.#runs).sort(this.#entries.byKey);
+    const lastRun = this.#entries.sorted(this.#waiting);
+    const waiting = this.#entries.sorted(([] as number[]).concat(...this.#runs, lastRun), RUN);
     this.#placed += waiting.length;
     this.#runs = [];
     this.#waiting = [];
@@ -286,38 +284,19 @@ export class EntryBlocks {
     const first = must(added[0]);
     const last = entries[entries.length - 1];
     const isAppend = last === undefined || this.#entries.keyOf(last) < this.#entries.keyOf(first);
-    const all = this.#mergeSorted(entries, added);
-    if (all.length > BLOCK_MAX) {
+    this.#entries.insertAll(entries, added);
+    if (entries.length > BLOCK_MAX) {
       // When keys are appended in order, fill each block completely. An even split would leave them all half full.
-      const pieces = Math.ceil(all.length / BLOCK_MAX);
-      return this.#cut(all, isAppend ? BLOCK_MAX : Math.ceil(all.length / pieces), block.section);
+      const pieces = Math.ceil(entries.length / BLOCK_MAX);
+      return this.#cut(
+        entries,
+        isAppend ? BLOCK_MAX : Math.ceil(entries.length / pieces),
+        block.section,
+      );
     }
-    block.entries = all;
-    block.first = this.#firstKey(all);
+    block.first = this.#firstKey(entries);
     this.#settle(block, added);
     return undefined;
-  }
-
-  /** Returns the entries of both lists in key order. It may reuse `a` for the result. */
-  #mergeSorted(a: number[], b: readonly number[]): number[] {
-    let from = 0;
-    if (b.length <= FEW_ENTRIES) {
-      for (const entry of b) {
-        from = this.#lowerBound(a, this.#entries.keyOf(entry), from);
-        a.splice(from, 0, entry);
-      }
-      return a;
-    }
-    // The copy only gives the result its size, in one allocation.
-    const all = a.concat(b);
-    let at = 0;
-    for (const entry of b) {
-      const to = this.#lowerBound(a, this.#entries.keyOf(entry), from);
-      while (from < to) all[at++] = a[from++] as number;
-      all[at++] = entry;
-    }
-    while (from < a.length) all[at++] = a[from++] as number;
-    return all;
   }
 
   /** Divides sorted entries into blocks of at most `size` entries. */
@@ -334,10 +313,8 @@ export class EntryBlocks {
 
   /** Assigns the entries to the block and raises its highest timestamp. */
   #settle(block: Block, entries: readonly number[]): void {
-    for (const entry of entries) {
-      this.#blockOf[entry] = block;
-      raise(block, this.#entries.newestTs(entry));
-    }
+    for (const entry of entries) this.#blockOf[entry] = block;
+    raise(block, this.#entries.highestTs(entries));
   }
 
   /** Returns the index of the first entry after `from` that does not sort before the block. */
@@ -350,23 +327,9 @@ export class EntryBlocks {
     }
     return to;
   }
-
-  #lowerBound(entries: readonly number[], key: Key, from = 0): number {
-    let low = from;
-    let high = entries.length;
-    const last = entries[high - 1];
-    if (last !== undefined && this.#entries.keyOf(last) < key) return high;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      const at = entries[middle];
-      if (at !== undefined && this.#entries.keyOf(at) < key) low = middle + 1;
-      else high = middle;
-    }
-    return low;
-  }
 }
 
-function raise(block: Block, ts: Timestamp): void {
+function raise(block: Block, ts: number): void {
   if (ts <= block.tsMax) return;
   block.tsMax = ts;
   if (ts > block.section.tsMax) block.section.tsMax = ts;

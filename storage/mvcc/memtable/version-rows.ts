@@ -41,6 +41,7 @@ const OFFSET = 3;
 const LENGTH = 4;
 const OLDER = 5;
 const ID = 6;
+const ID_WORDS = 4;
 const TOMBSTONE = -1;
 const HISTORICAL = 256;
 
@@ -58,6 +59,9 @@ export class VersionRows {
   #used = 0;
   #count = 0;
   #bytes = 0;
+  /** The attempt id of the last version, and its encoding. All writes of a transaction share it. */
+  #attemptId: AttemptId | undefined;
+  readonly #idWords = new Int32Array(ID_WORDS);
 
   /** Total size of all rows and their values. */
   get bytes(): number {
@@ -69,11 +73,16 @@ export class VersionRows {
     const row = this.#count++;
     const at = row & (PAGE_ROWS - 1);
     if (at === 0) this.#pages.push(newPage());
-    const { floats, ints } = this.#page(row);
+    const { floats, ints } = this.#pages[row >>> PAGE_BITS] ?? missingRow();
     floats[at * FLOATS] = id.ts;
     const start = at * INTS;
     ints[start + OLDER] = older;
-    writeAttemptId(ints, start + ID, id.attemptId, isHistorical);
+    if (id.attemptId !== this.#attemptId) {
+      writeAttemptId(this.#idWords, id.attemptId);
+      this.#attemptId = id.attemptId;
+    }
+    for (let word = 0; word < ID_WORDS; word++) ints[start + ID + word] = this.#idWords[word] ?? 0;
+    if (isHistorical) ints[start + ID + 3] = (this.#idWords[3] ?? 0) | HISTORICAL;
     if (value === null) ints[start + LENGTH] = TOMBSTONE;
     else this.#store(value, ints, start);
     this.#bytes += ROW_BYTES + (value?.length ?? 0);
@@ -99,7 +108,8 @@ export class VersionRows {
   }
 
   tsOf(row: number): Timestamp {
-    return this.#page(row).floats[(row & (PAGE_ROWS - 1)) * FLOATS] as Timestamp;
+    const { floats } = this.#pages[row >>> PAGE_BITS] ?? missingRow();
+    return floats[(row & (PAGE_ROWS - 1)) * FLOATS] as Timestamp;
   }
 
   olderThan(row: number): number {
@@ -107,11 +117,13 @@ export class VersionRows {
   }
 
   linkOlder(row: number, older: number): void {
-    this.#page(row).ints[(row & (PAGE_ROWS - 1)) * INTS + OLDER] = older;
+    const { ints } = this.#pages[row >>> PAGE_BITS] ?? missingRow();
+    ints[(row & (PAGE_ROWS - 1)) * INTS + OLDER] = older;
   }
 
   attemptIdOf(row: number): AttemptId {
-    return readAttemptId(this.#page(row).ints, (row & (PAGE_ROWS - 1)) * INTS + ID);
+    const { ints } = this.#pages[row >>> PAGE_BITS] ?? missingRow();
+    return readAttemptId(ints, (row & (PAGE_ROWS - 1)) * INTS + ID);
   }
 
   isHistorical(row: number): boolean {
@@ -120,12 +132,19 @@ export class VersionRows {
 
   /** Returns a view of the version's value, or undefined for a tombstone. */
   valueOf(row: number): Buffer | undefined {
-    const { ints } = this.#page(row);
+    const { ints } = this.#pages[row >>> PAGE_BITS] ?? missingRow();
     const start = (row & (PAGE_ROWS - 1)) * INTS;
     const length = ints[start + LENGTH] ?? TOMBSTONE;
     if (length === TOMBSTONE) return undefined;
     const offset = ints[start + OFFSET] ?? 0;
     return this.#chunks[ints[start + CHUNK] ?? -1]?.subarray(offset, offset + length);
+  }
+
+  infoOf(row: number): VersionInfo {
+    const { floats, ints } = this.#pages[row >>> PAGE_BITS] ?? missingRow();
+    const at = row & (PAGE_ROWS - 1);
+    const ts = floats[at * FLOATS] as Timestamp;
+    return { ts, attemptId: readAttemptId(ints, at * INTS + ID), value: this.valueOf(row) };
   }
 
   /** Returns the size of one row and its value. */
@@ -151,13 +170,8 @@ export class VersionRows {
   }
 
   #int(row: number, place: number): number {
-    return this.#page(row).ints[(row & (PAGE_ROWS - 1)) * INTS + place] ?? 0;
-  }
-
-  #page(row: number): Page {
-    const page = this.#pages[row >>> PAGE_BITS];
-    assert(page !== undefined, 'version row does not exist');
-    return page;
+    const { ints } = this.#pages[row >>> PAGE_BITS] ?? missingRow();
+    return ints[(row & (PAGE_ROWS - 1)) * INTS + place] ?? 0;
   }
 }
 
@@ -206,8 +220,12 @@ export class RowVersion implements MemVersion {
   }
 
   info(): VersionInfo {
-    return { ts: this.ts, attemptId: this.attemptId, value: this.value };
+    return this.#rows.infoOf(this.row);
   }
+}
+
+function missingRow(): never {
+  assert(false, 'version row does not exist');
 }
 
 function newPage(): Page {
@@ -215,15 +233,10 @@ function newPage(): Page {
   return { floats, ints: new Int32Array(floats.buffer) };
 }
 
-function writeAttemptId(
-  ints: Int32Array,
-  at: number,
-  attemptId: AttemptId,
-  isHistorical: boolean,
-): void {
+function writeAttemptId(words: Int32Array, attemptId: AttemptId): void {
   assert(attemptId.length === ATTEMPT_ID_LENGTH, 'attempt id has the wrong length');
-  for (let word = 0; word < 3; word++) ints[at + word] = wordOf(attemptId, word * 4);
-  ints[at + 3] = attemptId.charCodeAt(12) | (isHistorical ? HISTORICAL : 0);
+  for (let word = 0; word < 3; word++) words[word] = wordOf(attemptId, word * 4);
+  words[3] = attemptId.charCodeAt(12);
 }
 
 function wordOf(text: string, from: number): number {
