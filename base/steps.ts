@@ -10,6 +10,13 @@ import type { MaybePromise } from './maybe-promise.ts';
 
 export type Steps<T> = Generator<Promise<unknown>, T, unknown>;
 
+/**
+ * A generator that has finished. A function that usually has nothing to do can return it, and avoid allocating a
+ * generator with room for all its variables.
+ */
+export const NO_STEPS: Steps<undefined> = wait(undefined);
+NO_STEPS.next();
+
 /** Returns the value, suspending only if it is a promise. This is the equivalent of `await`. */
 export function* wait<T>(value: MaybePromise<T>): Steps<T> {
   if (value instanceof Promise) return (yield value) as T;
@@ -25,19 +32,58 @@ export function run<T>(steps: Steps<T>): MaybePromise<T> {
   return first.done === true ? first.value : continueAsync(steps, first.value);
 }
 
-async function continueAsync<T>(steps: Steps<T>, waiting: Promise<unknown>): Promise<T> {
-  for (let next = waiting; ;) {
+/** The `catch` and `finally` clauses around a generator. They cost less than a second generator that wraps it. */
+export interface Guard {
+  /** Returns the error to throw instead. */
+  failureOf(error: unknown): Steps<unknown>;
+  end(): void;
+}
+
+/** Like `run`, within the clauses of `guard`. */
+export function runGuarded<T>(steps: Steps<T>, guard: Guard): MaybePromise<T> {
+  let first: IteratorResult<Promise<unknown>, T>;
+  try {
+    first = steps.next();
+  } catch (error) {
+    return run(fail(guard, error));
+  }
+  if (first.done !== true) return continueAsync(steps, first.value, guard);
+  guard.end();
+  return first.value;
+}
+
+function* fail(guard: Guard, error: unknown): Steps<never> {
+  try {
+    throw yield* guard.failureOf(error);
+  } finally {
+    guard.end();
+  }
+}
+
+async function continueAsync<T>(
+  steps: Steps<T>,
+  waiting: Promise<unknown>,
+  guard?: Guard,
+): Promise<T> {
+  for (;;) {
     let result: IteratorResult<Promise<unknown>, T>;
     try {
-      const value = await next;
-      result = steps.next(value);
+      result = steps.next(await waiting);
     } catch (error) {
       // An error thrown by the generator also lands here. The generator has then finished, so `throw` rethrows the
       // error.
-      result = steps.throw(error);
+      try {
+        result = steps.throw(error);
+      } catch (thrown) {
+        if (guard === undefined) throw thrown;
+        return run(fail(guard, thrown));
+      }
     }
-    if (result.done === true) return result.value;
-    next = result.value;
+    if (result.done === true) {
+      guard?.end();
+      return result.value;
+    }
+    waiting = result.value;
   }
 }
 
