@@ -19,6 +19,7 @@ export type PayloadWriter = (out: RowScratch, idDelta: number, datum: Datum) => 
 
 /** For strings longer than this many UTF-16 units, the native UTF-8 encoder is faster than a loop. */
 const SHORT_TEXT = 24;
+const TAG_BYTES_MAX = 8;
 const INITIAL_BYTES = 4096;
 const MAX_KEPT_BYTES = 1 << 20;
 
@@ -29,6 +30,8 @@ export const DECIMAL_FLAG = {
   infinity: 3,
   minusInfinity: 4,
 } as const;
+
+const int64 = new DataView(new ArrayBuffer(8));
 
 export class RowScratch {
   #buffer = Buffer.allocUnsafeSlow(INITIAL_BYTES);
@@ -56,8 +59,10 @@ export class RowScratch {
     return out;
   }
 
-  tag(idDelta: number, kind: number): void {
-    this.#reserve(8);
+  /** Writes a tag, and reserves space for `payloadBytes` after it. */
+  tag(idDelta: number, kind: number, payloadBytes = 1): void {
+    if (this.#length + TAG_BYTES_MAX + payloadBytes > this.#buffer.length)
+      this.#reserve(TAG_BYTES_MAX + payloadBytes);
     if (idDelta < 16) {
       this.#buffer[this.#length++] = (idDelta << 3) | kind;
       return;
@@ -75,12 +80,10 @@ export class RowScratch {
       this.tag(idDelta, 1);
       this.#buffer[this.#length++] = value & 255;
     } else if (value >= -32768 && value < 32768) {
-      this.tag(idDelta, 2);
-      this.#reserve(2);
+      this.tag(idDelta, 2, 2);
       this.#length = this.#buffer.writeInt16BE(value, this.#length);
     } else if (value >= -2147483648 && value < 2147483648) {
-      this.tag(idDelta, 3);
-      this.#reserve(4);
+      this.tag(idDelta, 3, 4);
       this.#length = this.#buffer.writeInt32BE(value, this.#length);
     } else {
       this.eightBytes(idDelta, BigInt(value));
@@ -88,20 +91,20 @@ export class RowScratch {
   }
 
   eightBytes(idDelta: number, value: bigint): void {
-    this.tag(idDelta, 4);
-    this.#reserve(8);
-    this.#length = this.#buffer.writeBigInt64BE(value, this.#length);
+    this.tag(idDelta, 4, 8);
+    // `writeBigInt64BE` allocates several bigints. It is still needed to reject a value that is out of range.
+    if (BigInt.asIntN(64, value) !== value) this.#buffer.writeBigInt64BE(value, this.#length);
+    int64.setBigInt64(0, value);
+    for (let i = 0; i < 8; i++) this.#buffer[this.#length++] = int64.getUint8(i);
   }
 
   float8(idDelta: number, value: number): void {
-    this.tag(idDelta, 4);
-    this.#reserve(8);
+    this.tag(idDelta, 4, 8);
     this.#length = this.#buffer.writeDoubleBE(value, this.#length);
   }
 
   float4(idDelta: number, value: number): void {
-    this.tag(idDelta, 3);
-    this.#reserve(4);
+    this.tag(idDelta, 3, 4);
     this.#length = this.#buffer.writeFloatBE(value, this.#length);
   }
 
@@ -139,8 +142,7 @@ export class RowScratch {
   }
 
   uuid(idDelta: number, value: string): void {
-    this.tag(idDelta, 7);
-    this.#reserve(16);
+    this.tag(idDelta, 7, 16);
     writeUuid(value, this.#buffer, this.#length);
     this.#length += 16;
   }
@@ -149,8 +151,7 @@ export class RowScratch {
    * Writes a length-prefixed payload whose size is not known in advance. The length is filled in after `write` returns.
    */
   sized(idDelta: number, write: () => void): void {
-    this.tag(idDelta, 6);
-    this.#reserve(4);
+    this.tag(idDelta, 6, 4);
     this.#length += 4;
     const start = this.#length;
     write();
@@ -178,8 +179,7 @@ export class RowScratch {
 
   /** Writes the tag and length of a payload of `size` bytes, and reserves space for the payload. */
   #writeTagAndLength(idDelta: number, size: number): void {
-    this.tag(idDelta, size < 256 ? 5 : 6);
-    this.#reserve(size + 4);
+    this.tag(idDelta, size < 256 ? 5 : 6, size + 4);
     if (size < 256) this.#buffer[this.#length++] = size;
     else this.#length = this.#buffer.writeUInt32BE(size, this.#length);
   }

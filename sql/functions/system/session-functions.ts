@@ -77,7 +77,7 @@ function collationName(type: SqlType): string | null {
 }
 
 function randomUuid(ctx: RandomContext): string {
-  const bytes = Buffer.from(ctx.randomBytes(16));
+  const bytes = ctx.randomBytes(16);
   bytes[6] = ((bytes[6] ?? 0) & 0x0f) | 0x40;
   bytes[8] = ((bytes[8] ?? 0) & 0x3f) | 0x80;
   return formatUuid(bytes);

@@ -23,7 +23,11 @@ export function formatUuid(source: Uint8Array, start = 0): string {
 
 /** Writes the 16 bytes of a UUID in canonical form from `start` on. */
 export function writeUuid(uuid: string, target: Uint8Array, start: number): void {
-  for (let i = 0; i < UUID_BYTES; i++) target[start + i] = byteAt(uuid, DIGITS_AT[i] ?? 0);
+  for (let i = 0; i < UUID_BYTES; i++) {
+    const at = DIGITS_AT[i] ?? 0;
+    const high = DIGIT_VALUES[uuid.charCodeAt(at)] ?? 0;
+    target[start + i] = (high << 4) | (DIGIT_VALUES[uuid.charCodeAt(at + 1)] ?? 0);
+  }
 }
 
 /**
@@ -36,17 +40,13 @@ export function normalizeUuid(given: string): string | undefined {
   const end = given.length - at;
   for (let i = 0; i < UUID_BYTES; i++, at += 2) {
     if (i > 0 && i % 2 === 0 && at < end && given[at] === '-') at++;
-    const byte = at + 2 <= end ? byteAt(given, at) : -1;
-    if (byte < 0) return undefined;
-    bytes[i] = byte;
+    if (at + 2 > end) return undefined;
+    const high = DIGIT_VALUES[given.charCodeAt(at)] ?? -1;
+    const low = DIGIT_VALUES[given.charCodeAt(at + 1)] ?? -1;
+    if (high < 0 || low < 0) return undefined;
+    bytes[i] = (high << 4) | low;
   }
   return at === end ? formatUuid(bytes) : undefined;
-}
-
-/** Returns the value of two hexadecimal digits, or a negative number if they are invalid. */
-function byteAt(digits: string, at: number): number {
-  const high = DIGIT_VALUES[digits.charCodeAt(at)] ?? -1;
-  return (high << 4) | (DIGIT_VALUES[digits.charCodeAt(at + 1)] ?? -1);
 }
 
 /** The value of each ASCII character as a hexadecimal digit, or -1. */
