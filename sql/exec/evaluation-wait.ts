@@ -53,7 +53,7 @@ export class OffloadWait extends EvaluationWait {}
 
 /** The side effects of one evaluation, in order, with their results: `nextval`, `setval` and routine calls. */
 export class EvaluationRecord {
-  readonly #done: { readonly action: string; readonly result: unknown }[] = [];
+  #done: { readonly action: string; readonly result: unknown }[] | undefined;
   #at = 0;
   /** Whether the evaluation has yielded before a costly call. */
   hasYielded = false;
@@ -71,7 +71,7 @@ export class EvaluationRecord {
   }
 
   clear(): void {
-    if (this.#done.length > 0) this.#done.length = 0;
+    this.#done = undefined;
     this.hasYielded = this.hasDrawn = false;
     this.offloaded = undefined;
     this.#at = 0;
@@ -79,16 +79,21 @@ export class EvaluationRecord {
 
   /** Returns the result that an earlier run recorded for `action` at this position, or undefined if there is none. */
   replay(action: string): unknown {
-    const done = this.#done[this.#at];
+    const done = this.#done?.[this.#at];
     if (done?.action !== action) return undefined;
     this.#at++;
     return done.result;
   }
 
   add(action: string, result: unknown): void {
+    const done = { action, result };
     // If this run took a different path than the earlier one, the remaining recorded actions no longer apply.
-    this.#done.length = this.#at++;
-    this.#done.push({ action, result });
+    if (this.#done === undefined) this.#done = [done];
+    else {
+      this.#done.length = this.#at;
+      this.#done.push(done);
+    }
+    this.#at++;
   }
 }
 
@@ -139,7 +144,7 @@ export function evaluatedOrOffloaded<A, B, T>(
     return evaluate(a, b);
   } catch (error) {
     if (!(error instanceof OffloadWait)) throw error;
-    return run(evaluating(() => evaluate(a, b)));
+    return run(evaluating(evaluate.bind(undefined, a, b)));
   }
 }
 

@@ -11,7 +11,7 @@ import type { MaybePromise } from '../../base/maybe-promise.ts';
 import type { ScratchFiles } from '../../base/scratch.ts';
 import type { Row } from '../types/datum.ts';
 import type { Steps } from '../../base/steps.ts';
-import { wait } from '../../base/steps.ts';
+import { NO_STEPS, wait } from '../../base/steps.ts';
 import type { Work } from '../../base/work.ts';
 import type { MemoryPorts } from './memory-budget.ts';
 import type { TimeSlice } from './time-slice.ts';
@@ -136,9 +136,9 @@ export class Yielder {
     this.#spentMs = ports.slice?.spentMs() ?? 0;
   }
 
-  *after(rows: number): Steps<void> {
+  after(rows: number): Steps<void> {
     this.#ports.signal.throwIfAborted();
-    if (this.isDue(rows)) yield* this.yieldNow();
+    return this.isDue(rows) ? this.yieldNow() : NO_STEPS;
   }
 
   /**

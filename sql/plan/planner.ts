@@ -313,7 +313,15 @@ function isReversible(rel: Rel): boolean {
  * table. Reading a dummy key with that fence in the statement's transaction fails if the view has changed since
  * planning.
  */
-function* checkingViews(
+function checkingViews(
+  used: Pick<BindContext, 'views' | 'viewsOfPolicies'>,
+  execution: Execution,
+  open: () => Steps<Running | undefined>,
+): Steps<Running | undefined> {
+  return used.views.length === 0 ? open() : openAfterViews(used, execution, open);
+}
+
+function* openAfterViews(
   { views, viewsOfPolicies }: Pick<BindContext, 'views' | 'viewsOfPolicies'>,
   { txn, present }: Execution,
   open: () => Steps<Running | undefined>,

@@ -82,6 +82,8 @@ export class ForeignKeyLink implements ScanSite {
   /** The OID of the unique index that the foreign key references. */
   readonly referencedOid: number;
   readonly #keyOf: (row: Row) => Key | undefined;
+  /** A row of the referenced table, whose key columns `referenceOf` overwrites in each call. */
+  readonly #referenced: Datum[];
   readonly #access: Access | undefined;
   readonly #periods = new Map<IndexCodec, PeriodIndex>();
   #withoutPeriod: ForeignKeyLink | undefined;
@@ -108,6 +110,7 @@ export class ForeignKeyLink implements ScanSite {
     this.#toReferencing = types.map((type) => keyConversion(type.to, type.from));
     this.#keyOf = tree === undefined ? keyOfIndex(to, key) : keyInPartition(tree, key);
     this.referencedOid = indexOfLink(to, key)?.oid ?? to.id;
+    this.#referenced = to.columns.map(() => null);
     this.#access = this.#chooseAccess(codecOf(from));
   }
 
@@ -142,11 +145,11 @@ export class ForeignKeyLink implements ScanSite {
     if (nulls > 0) {
       return nulls < fromOrdinals.length && this.key.match === 'full' ? 'mixed' : 'nothing';
     }
-    const referenced: Datum[] = new Array<Datum>(this.to.columns.length).fill(null);
+    const referenced = this.#referenced;
     for (let i = 0; i < fromOrdinals.length; i++) {
-      const value = this.#toReferenced[i]?.apply(row[must(fromOrdinals[i])] ?? null, ctx);
+      const value = this.#toReferenced[i]?.apply(row[fromOrdinals[i] as number] ?? null, ctx);
       if (value === undefined) return 'impossible';
-      referenced[must(this.toOrdinals[i])] = value;
+      referenced[this.toOrdinals[i] as number] = value;
     }
     const key = this.#keyOf(referenced);
     return key === undefined ? 'impossible' : { key };
@@ -159,22 +162,35 @@ export class ForeignKeyLink implements ScanSite {
   }
 
   /** Returns, for each key, whether the referenced table has a row with it, or rows that cover its period. */
-  *haveRows(
+  haveRows(
     txn: Pick<KvTxn, 'haveRows' | 'scan'>,
     keys: readonly Key[],
     yielder?: Yielder,
   ): Steps<readonly boolean[]> {
-    if (this.key.hasPeriod) {
-      const covered: boolean[] = [];
-      for (const key of keys) {
-        covered.push(yield* this.periodsAt(key).covers(txn, key));
-        if (yielder !== undefined) yield* yielder.after(ROWS_PER_SEARCH);
-      }
-      return covered;
+    if (this.key.hasPeriod) return this.#areCovered(txn, keys, yielder);
+    if (this.tree !== undefined) return this.#haveRowsInPartitions(txn, keys, this.tree);
+    return wait(txn.haveRows(keys, codecOf(this.to).fence));
+  }
+
+  *#areCovered(
+    txn: Pick<KvTxn, 'haveRows' | 'scan'>,
+    keys: readonly Key[],
+    yielder?: Yielder,
+  ): Steps<readonly boolean[]> {
+    const covered: boolean[] = [];
+    for (const key of keys) {
+      covered.push(yield* this.periodsAt(key).covers(txn, key));
+      if (yielder !== undefined) yield* yielder.after(ROWS_PER_SEARCH);
     }
-    const { to: table, tree } = this;
-    if (tree === undefined) return yield* wait(txn.haveRows(keys, codecOf(table).fence));
-    const codecAt = codecsOf({ table, tree });
+    return covered;
+  }
+
+  *#haveRowsInPartitions(
+    txn: Pick<KvTxn, 'haveRows'>,
+    keys: readonly Key[],
+    tree: Member,
+  ): Steps<readonly boolean[]> {
+    const codecAt = codecsOf({ table: this.to, tree });
     const there = new Set<Key>();
     for (const codec of new Set(keys.map(codecAt))) {
       const own = keys.filter((key) => codecAt(key) === codec);
@@ -214,8 +230,11 @@ export class ForeignKeyLink implements ScanSite {
   }
 
   /** Like `haveRows`, for new references. A lease that is marked as ended counts as absent. */
-  *mayReference(txn: KvTxn, keys: readonly Key[], yielder?: Yielder): Steps<readonly boolean[]> {
-    if (!isLeaseTable(this.to)) return yield* this.haveRows(txn, keys, yielder);
+  mayReference(txn: KvTxn, keys: readonly Key[], yielder?: Yielder): Steps<readonly boolean[]> {
+    return isLeaseTable(this.to) ? this.#areLive(txn, keys) : this.haveRows(txn, keys, yielder);
+  }
+
+  *#areLive(txn: KvTxn, keys: readonly Key[]): Steps<readonly boolean[]> {
     const codec = codecOf(this.to);
     const values = yield* wait(txn.getMany(keys, codec.fence));
     return keys.map((key, i) => {
@@ -382,7 +401,7 @@ function keyOfIndex(table: TableDescriptor, key: LinkedKey): (row: Row) => Key {
   const codec = codecOf(table);
   if (index === table.primary) return (row) => codec.primaryKey(row);
   const entries = must(codec.indexes.find((other) => other.index === index));
-  return (row) => must(entries.entry(row, '')).key;
+  return (row) => must(entries.entryKey(row, ''));
 }
 
 /**

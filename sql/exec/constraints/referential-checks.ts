@@ -9,7 +9,7 @@
  */
 import type { Key } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
-import { wait } from '../../../base/steps.ts';
+import { NO_STEPS, wait } from '../../../base/steps.ts';
 import type { FencedKey } from '../../../base/kv/kv-client.ts';
 import type { Row } from '../../types/datum.ts';
 import type { Deferral } from './deferred-constraints.ts';
@@ -41,6 +41,8 @@ const KEYS_AT_ONCE = 5000;
 const CACHED_BYTES_MAX = 4 << 20;
 
 export class ReferenceCheck implements EventHandler {
+  /** The name by which the check is ordered among the triggers of a row (row-events.ts). */
+  readonly name = 'RI_ConstraintTrigger_c_';
   readonly deferral: Deferral;
   readonly #context: EventContext;
   readonly #link: ForeignKeyLink;
@@ -90,10 +92,10 @@ export class ReferenceCheck implements EventHandler {
   }
 
   /** Returns the key that a check of the row would look up, if there is one. */
-  keysFor(row: Row): FencedKey[] {
+  keyFor(row: Row): FencedKey | undefined {
     const link = this.#link;
     const key = keyIn(link.referenceOf(row, this.#context.ports.ctx));
-    return key === null || link.key.hasPeriod ? [] : [link.fenced(key)];
+    return key === null || link.key.hasPeriod ? undefined : link.fenced(key);
   }
 
   /**
@@ -222,8 +224,7 @@ export class ReferenceCheck implements EventHandler {
   }
 
   /** Brings the `#exists` cache up to date for `keys`, in one batched read. */
-  *#lookUp(keys: ReadonlySet<Key | null>): Steps<void> {
-    const { txn } = this.#context.ports;
+  #lookUp(keys: ReadonlySet<Key | null>): Steps<void> {
     if (this.#cachedBytes > CACHED_BYTES_MAX) {
       this.#exists.clear();
       this.#cachedBytes = 0;
@@ -235,12 +236,17 @@ export class ReferenceCheck implements EventHandler {
       else if (!this.#mayHaveChanged(key)) continue;
       unknown.push(key);
     }
-    if (unknown.length === 0) return;
+    return unknown.length === 0 ? NO_STEPS : this.#lockAndRead(unknown);
+  }
+
+  *#lockAndRead(unknown: readonly Key[]): Steps<void> {
+    const { txn } = this.#context.ports;
     this.#context.ports.tables.countScans(this.#link.referencedOid, unknown.length);
     const lock = this.#context.constraintLock(this.#link.key, 'key share');
-    yield* wait(this.#link.lockKeys(txn, unknown, lock));
+    const locking = this.#link.lockKeys(txn, unknown, lock);
+    if (locking instanceof Promise) yield* wait(locking);
     const found = yield* this.#link.mayReference(txn, unknown, this.#context.queue.yielder);
-    for (const [i, key] of unknown.entries()) this.#exists.set(key, found[i] === true);
+    for (let i = 0; i < unknown.length; i++) this.#exists.set(unknown[i] as Key, found[i] === true);
   }
 
   *#rowAt({ from }: ForeignKeyLink, key: Key): Steps<Row | undefined> {

@@ -31,7 +31,7 @@ export class ReferentialLinks {
     const links: ForeignKeyLink[] = [];
     for (const key of table.foreignKeys)
       if (!key.isNotEnforced) links.push(yield* this.#linkFrom(table, key));
-    return links.sort(byCreation);
+    return inCreationOrder(links);
   }
 
   /**
@@ -62,7 +62,7 @@ export class ReferentialLinks {
         links.push(linkOf(from, key, table, tree));
       }
     }
-    return links.sort(byCreation);
+    return inCreationOrder(links);
   }
 
   /** Returns the current version of a foreign key, or undefined if the constraint or its table has been dropped. */
@@ -103,7 +103,7 @@ export class ReferentialLinks {
     if (id === table.id) return linkOf(table, key, table, yield* this.treeOf(table));
     const to = yield* tables.byId(id);
     if (to !== undefined && agree(table, to)) {
-      return linkOf(table, key, to, yield* this.treeOf(to));
+      return linkOf(table, key, to, isPartitioned(to) ? yield* this.treeOf(to) : undefined);
     }
     // The two descriptors disagree about the foreign key, so one of them is outdated.
     tables.forget(table.id);
@@ -140,6 +140,12 @@ export function areReferencesEnforced(table: TableDescriptor, tables: RelatedTab
 function agree(from: TableDescriptor, to: TableDescriptor): boolean {
   const referrer = to.referencedBy?.find(({ tableId }) => tableId === from.id);
   return referrer !== undefined && referrer.version <= from.version;
+}
+
+/** The links are nearly always in order, and `sort` allocates about a kilobyte however few they are. */
+function inCreationOrder(links: ForeignKeyLink[]): ForeignKeyLink[] {
+  const isSorted = links.every((link, i) => i === 0 || byCreation(links[i - 1] ?? link, link) <= 0);
+  return isSorted ? links : links.sort(byCreation);
 }
 
 function byCreation(a: ForeignKeyLink, b: ForeignKeyLink): number {

@@ -108,7 +108,7 @@ export class ReferentialWork {
     const indexes = isPartitioned(table) ? [] : codecOf(table).indexes;
     const links = isPartitioned(table) ? [] : yield* this.links.outgoing(table);
     const constraints = {
-      incoming: yield* this.#incomingKeys(table),
+      incoming: isReferredTo(table) ? yield* this.#incomingKeys(table) : [],
       outgoing: this.#isEnforced(table) ? links.map((link) => new ReferenceCheck(this, link)) : [],
       keys: indexes
         .filter(({ index }) => isCheckedAfterwards(index))
@@ -204,7 +204,7 @@ export class ReferentialWork {
       this.groups.close();
     }
     if (this.queue.isRunning) yield* tables.triggers.settle();
-    for (const [tableId, rows] of this.#counts ?? []) tables.countChanges(tableId, rows);
+    this.#counts?.forEach((rows, tableId) => tables.countChanges(tableId, rows));
   }
 
   /** Fires deferred events in their original order. */

@@ -24,7 +24,7 @@ import { piecesIn } from '../indexes/entry-values.ts';
 import { checkDirectRow } from './partition-routes.ts';
 import type { IndexCodec, TableCodec } from './table-codec.ts';
 import type { KvTxn, TableFence } from '../../../base/kv/kv-client.ts';
-import { eachMaybe, type MaybePromise } from '../../../base/maybe-promise.ts';
+import { type MaybePromise } from '../../../base/maybe-promise.ts';
 import { codecOf } from './table-codec.ts';
 import { storableRowCheck } from './storable-rows.ts';
 import type { EvalContext } from '../../functions/eval-context.ts';
@@ -110,8 +110,8 @@ export function checkRow(
 export function uniqueKeysOf(codec: TableCodec, row: Row, keys: Key[] = []): Key[] {
   if (codec.table.hasPrimaryKey) keys.push(codec.primaryKey(row));
   for (const index of codec.indexes) {
-    const entry = index.isExclusive(row) ? index.entry(row, '') : undefined;
-    if (entry !== undefined) keys.push(entry.key);
+    const key = index.isExclusive(row) ? index.entryKey(row, '') : undefined;
+    if (key !== undefined) keys.push(key);
   }
   return keys;
 }
@@ -164,8 +164,18 @@ export function firstUsed(
 export function insertWrites(codec: TableCodec, row: Row): KeyWrite[] {
   const pieces = codec.primaryPieces(row);
   const writes: KeyWrite[] = [{ key: codec.keyOfPieces(pieces), value: codec.encodeValue(row) }];
-  for (const index of codec.indexes)
-    for (const each of index.entries(row, pieces)) writes.push(each);
+  /** The value of every entry that holds only the primary key. */
+  let pointer: Uint8Array | undefined;
+  for (const index of codec.indexes) {
+    if (index.index.isInverted || index.holdsColumns) {
+      for (const each of index.entries(row, pieces)) writes.push(each);
+      continue;
+    }
+    const key = index.entryKey(row, pieces);
+    if (key === undefined) continue;
+    pointer ??= Buffer.from(index.entryValue(row, pieces), 'latin1');
+    writes.push({ key, value: pointer });
+  }
   return writes;
 }
 
@@ -190,7 +200,9 @@ export function updateWrites(
   indexes = codec.indexes,
 ): UpdateWrites {
   const oldPieces = codec.piecesOfKey(key);
-  const newPieces = codec.primaryPieces(after);
+  const newPieces = areSameAt(codec.primaryOrdinals, before, after)
+    ? oldPieces
+    : codec.primaryPieces(after);
   const isMoved = oldPieces !== newPieces;
   const newKey = isMoved ? codec.keyOfPieces(newPieces) : key;
   const unused = isMoved ? [newKey] : [];
@@ -211,9 +223,8 @@ export function addIndexWrites(
   newPieces: string,
 ): void {
   const isMoved = oldPieces !== newPieces;
+  if (!isMoved && areSameAt(index.ordinals, before, after)) return;
   if (index.index.isInverted) {
-    const isSame = (i: number): boolean => isIdentical(before[i] ?? null, after[i] ?? null);
-    if (!isMoved && index.ordinals.every(isSame)) return;
     const gone = new Set(index.entries(before, oldPieces).map((entry) => entry.key));
     for (const entry of index.entries(after, newPieces)) {
       // A changed vector may stay in its list, but its entry has another code.
@@ -235,12 +246,23 @@ export function addIndexWrites(
   if (next !== undefined) writes.push(next);
 }
 
+function areSameAt(ordinals: readonly number[], before: Row, after: Row): boolean {
+  for (const i of ordinals) if (!isIdentical(before[i] ?? null, after[i] ?? null)) return false;
+  return true;
+}
+
+/** Applies the writes in order, from the index `from` on. */
 export function applyWrites(
   txn: Pick<KvTxn, 'put' | 'delete'>,
   writes: readonly KeyWrite[],
   table: TableFence,
+  from = 0,
 ): MaybePromise<void> {
-  return eachMaybe(writes, ({ key, value }) =>
-    value === null ? txn.delete(key, table) : txn.put(key, value, table),
-  );
+  for (let i = from; i < writes.length; i++) {
+    const { key, value } = writes[i] as KeyWrite;
+    const writing = value === null ? txn.delete(key, table) : txn.put(key, value, table);
+    if (writing instanceof Promise)
+      return writing.then(applyWrites.bind(undefined, txn, writes, table, i + 1));
+  }
+  return undefined;
 }

@@ -358,10 +358,15 @@ export class IndexCodec {
 
   /** Returns the row's entry in an ordered index, or undefined if a partial index excludes the row. */
   entry(row: Row, primaryPieces: string): IndexEntry | undefined {
+    const key = this.entryKey(row, primaryPieces);
+    if (key === undefined) return undefined;
+    return { key, value: Buffer.from(this.entryValue(row, primaryPieces), 'latin1') };
+  }
+
+  /** Returns only the key of `entry`. */
+  entryKey(row: Row, primaryPieces: string): Key | undefined {
     const rest = this.keySuffix(row, primaryPieces);
-    if (rest === undefined) return undefined;
-    const value = Buffer.from(this.entryValue(row, primaryPieces), 'latin1');
-    return { key: (this.prefix + rest) as Key, value };
+    return rest === undefined ? undefined : ((this.prefix + rest) as Key);
   }
 
   /**

@@ -48,6 +48,7 @@ import {
 import { presumeNewRows } from '../constraints/presumed-constraints.ts';
 import { BULK_STEPS, stepsDone } from '../../../base/work-budget.ts';
 import { Yielder } from '../operator.ts';
+import { lowerBound } from '../../../base/collections/sorted-map.ts';
 
 /** The referenced rows of a larger batch are read with one request for each foreign key. */
 const PREFETCHED_ROWS_MAX = 32;
@@ -88,8 +89,8 @@ export interface UpdatedKeys {
 /** Is notified of every row that a `TableWriter` writes, in order to queue triggers and constraint checks. */
 export interface RowWatcher {
   readonly approver?: RowApprover | undefined;
-  /** Returns the keys that the foreign key checks of a new row will look up. */
-  referencedKeys?(row: Row): readonly FencedKey[];
+  /** Returns the keys that the foreign key checks of new rows will look up. */
+  referencedKeys?(rows: readonly Row[]): readonly FencedKey[];
   /** Reports an inserted row and its primary key. */
   inserted(row: Row, key: Key): void;
   updated(before: Row, after: Row, keys: UpdatedKeys): void;
@@ -269,9 +270,7 @@ export class TableWriter {
   #lockFor(rows: readonly Row[], isClaim: boolean): LockOptions {
     const { lock, watcher } = this.#ports;
     const mayPrefetch = watcher !== undefined && rows.length <= PREFETCHED_ROWS_MAX;
-    const prefetch = mayPrefetch
-      ? () => rows.flatMap((row) => watcher.referencedKeys?.(row) ?? [])
-      : undefined;
+    const prefetch = mayPrefetch ? () => watcher.referencedKeys?.(rows) ?? [] : undefined;
     return {
       strength: lock.strength,
       wait: lock.wait,
@@ -392,7 +391,8 @@ export class TableWriter {
       const used = firstUsed(unused, yield* this.#readUpdatedKeys(unused));
       if (used !== undefined) throw this.#duplicate(used, after);
     }
-    yield* wait(applyWrites(this.#writes, writes, codec.fence));
+    const writing = applyWrites(this.#writes, writes, codec.fence);
+    if (writing instanceof Promise) yield* wait(writing);
     const newKey = must(writes[0]).key;
     this.#ports.written?.add(key).add(newKey);
     if (watcher === undefined) return;
@@ -466,11 +466,10 @@ export class TableWriter {
     keys: readonly Key[],
     rows: readonly Row[],
   ): Steps<readonly (Uint8Array | undefined)[]> {
-    const sorted = [...new Set(keys)].sort();
+    const sorted = areRising(keys) ? keys : [...new Set(keys)].sort();
     const values = yield* this.#read(sorted, this.#lockFor(rows, true));
     this.#hasLockedRow = true;
-    const found = new Map(sorted.map((key, i) => [key, values[i]]));
-    return keys.map((key) => found.get(key));
+    return sorted === keys ? values : keys.map((key) => values[lowerBound(sorted, key)]);
   }
 
   /**
@@ -512,12 +511,15 @@ function firstDuplicateClaim(
   claims: readonly Key[],
   taken: readonly (Uint8Array | undefined)[],
 ): number | undefined {
-  const areRising = claims.every((key, i) => i === 0 || must(claims[i - 1]) < key);
-  const claimed = new Set<Key>();
-  const lost = claims.findIndex(
-    (key, i) => taken[i] !== undefined || (!areRising && claimed.add(key).size === i),
-  );
-  return lost < 0 ? undefined : lost;
+  const claimed = areRising(claims) ? undefined : new Set<Key>();
+  for (let i = 0; i < claims.length; i++)
+    if (taken[i] !== undefined || claimed?.add(claims[i] as Key).size === i) return i;
+  return undefined;
+}
+
+function areRising(keys: readonly Key[]): boolean {
+  for (let i = 1; i < keys.length; i++) if ((keys[i - 1] as Key) >= (keys[i] as Key)) return false;
+  return true;
 }
 
 /** A row of the table's width with NULL everywhere. */

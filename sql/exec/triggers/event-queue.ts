@@ -93,18 +93,31 @@ export class EventQueue {
     this.#new = [];
     this.#newBytes = 0;
     this.#isSelectionDue = false;
+    const answers: Iterator<boolean>[] = [];
+    for (const own of this.#groupsToSelect(events)) {
+      const first = must(own[0]);
+      answers[first.at(-1) as number] = (yield* must(
+        this.#handlerOf(first).select?.(own),
+      )).values();
+    }
+    this.#storeSelected(events, answers);
+  }
+
+  /** Groups the events of handlers that select, in the order of each handler's first event. */
+  #groupsToSelect(events: readonly Row[]): Iterable<Row[]> {
     const byHandler = new Map<EventHandler, Row[]>();
     for (const event of events) {
       const handler = this.#handlerOf(event);
       if (handler.select === undefined) continue;
       if (byHandler.get(handler)?.push(event) === undefined) byHandler.set(handler, [event]);
     }
-    const answers = new Map<EventHandler, Iterator<boolean>>();
-    for (const [handler, own] of byHandler) {
-      answers.set(handler, (yield* must(handler.select?.(own))).values());
-    }
+    return byHandler.values();
+  }
+
+  /** `answers` has the results of `select` by the number of the handler. */
+  #storeSelected(events: readonly Row[], answers: readonly Iterator<boolean>[]): void {
     for (const event of events) {
-      if (answers.get(this.#handlerOf(event))?.next().value === false) continue;
+      if (answers[event.at(-1) as number]?.next().value === false) continue;
       this.#store ??= new RowStore(new MemoryBudget('trigger queue', this.#ports), this.#ports);
       this.#store.add(event);
     }

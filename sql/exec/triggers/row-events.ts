@@ -65,13 +65,23 @@ export class RowEvents implements RowWatcher {
     this.#outgoing = constraints.outgoing;
     const before = table.triggers && new ApprovingTriggers(scope, table, 'before');
     this.approver = before?.isEmpty === false ? before : undefined;
-    this.#listeners = [...constraintListeners(constraints), ...this.#triggerListeners()].sort(
-      byName,
-    );
+    const listeners = constraintListeners(constraints);
+    // Foreign keys alone are already in order.
+    const isSorted = table.triggers === undefined && constraints.keys.length === 0;
+    this.#listeners = isSorted
+      ? listeners
+      : [...listeners, ...this.#triggerListeners()].sort(byName);
   }
 
-  referencedKeys(row: Row): readonly FencedKey[] {
-    return this.#outgoing.flatMap((check) => check.keysFor(row));
+  referencedKeys(rows: readonly Row[]): readonly FencedKey[] {
+    const keys: FencedKey[] = [];
+    for (const row of rows) {
+      for (const check of this.#outgoing) {
+        const key = check.keyFor(row);
+        if (key !== undefined) keys.push(key);
+      }
+    }
+    return keys;
   }
 
   inserted(row: Row, key: Key): void {
@@ -160,11 +170,7 @@ function constraintListeners({ incoming, outgoing, keys }: TableConstraints): Li
           onDelete.changed(ordinals, row);
       },
     })),
-    ...outgoing.map((check): Listener => ({
-      name: 'RI_ConstraintTrigger_c_',
-      inserted: (row, key) => check.inserted(row, key),
-      updated: (before, after, updatedKeys) => check.updated(before, after, updatedKeys),
-    })),
+    ...outgoing,
     ...keys.map(({ isPrimary, recheck }): Listener => ({
       name: isPrimary ? 'PK_ConstraintTrigger_' : 'Unique_ConstraintTrigger_',
       inserted: (row) => recheck.inserted(row),

@@ -4,7 +4,6 @@
  * change is complete. If a statement has several changes, all of them read the state from before the statement. A row
  * that one change has written is skipped by the others. change-batches.ts has a faster way for large changes.
  */
-import { bulkSizes } from '../../../base/bulk-sizes.ts';
 import type { Key } from '../../../base/span.ts';
 import { must } from '../../../base/assert.ts';
 import type { Steps } from '../../../base/steps.ts';
@@ -148,21 +147,24 @@ function* insertAll(
 ): Steps<Changed> {
   const { execution } = frame;
   const yielder = new Yielder(execution, ROWS_PER_WRITE);
-  const held = createRowBuffer('INSERT', frame);
   const isReading = work.isReading && !readsPreStatementState(frame);
   const isHeld = isReading || (work.isSelfReading && !readsPreStatementState(frame));
+  const held = isHeld ? createRowBuffer('INSERT', frame) : undefined;
   let batches = 0;
   try {
     for (let batch = yield* source.next(); batch !== undefined; batch = yield* source.next()) {
       const isTrickling = batches++ > 0 && batch.length === 1;
-      if (!isHeld && batch.length >= bulkSizes.batchedRows && !isTrickling && inserter.isPlain) {
+      if (!isHeld && !isTrickling && inserter.isPlain) {
         yield* inserter.addAll(batch, yielder);
         continue;
       }
-      for (const [i, given] of batch.entries()) {
-        const row = yield* inserter.rowOf(given, isTrickling ? undefined : batch.length - i);
+      for (let i = 0; i < batch.length; i++) {
+        const row = yield* inserter.rowOf(
+          must(batch[i]),
+          isTrickling ? undefined : batch.length - i,
+        );
         if (row === undefined) continue;
-        if (!isHeld) yield* inserter.add(row);
+        if (held === undefined) yield* inserter.add(row);
         else held.add(row);
         if (inserter.returned.suspendsPerRow) {
           yield* inserter.flush();
@@ -171,10 +173,12 @@ function* insertAll(
         if (yielder.isDue()) yield* yielder.yieldNow();
       }
     }
-    if (isReading) yield* inserter.returnEarly(held, yielder);
-    for (let i = 0; i < held.count; i++) {
-      yield* inserter.add(yield* held.get(i));
-      yield* yielder.after(1);
+    if (held !== undefined) {
+      if (isReading) yield* inserter.returnEarly(held, yielder);
+      for (let i = 0; i < held.count; i++) {
+        yield* inserter.add(yield* held.get(i));
+        yield* yielder.after(1);
+      }
     }
     yield* inserter.flush();
   } finally {
@@ -221,7 +225,8 @@ class Inserter {
     const approved = approver === undefined ? made : yield* approver.insert(made);
     if (approved === undefined) return undefined;
     const row = this.#writer.completed(approved);
-    yield* enforcePolicies(this.#work.policies, row, this.#frame);
+    if (this.#work.policies.length > 0)
+      yield* enforcePolicies(this.#work.policies, row, this.#frame);
     return row;
   }
 
@@ -271,7 +276,7 @@ class Inserter {
     const { returning, isReading } = this.#work;
     const isReturned = isReading && !readsPreStatementState(this.#frame);
     if (returning === undefined || isReturned) return;
-    for (const [i, row] of rows.entries()) yield* this.#return(row, i);
+    for (let i = 0; i < rows.length; i++) yield* this.#return(must(rows[i]), i);
   }
 
   #return(row: Row, index = 0, old?: Row): Steps<void> {
@@ -384,7 +389,12 @@ class Inserter {
 /** Computes a new row. `seen` is the input row for the value expressions. */
 export function rowOfValues(values: InsertWork['values'], seen: Row, frame: Frame): Row {
   const { kv } = frame.execution;
-  return values.map((value) => (value === undefined ? kv.uniqueInt() : value(seen, frame)));
+  const row = new Array<Datum>(values.length);
+  for (let i = 0; i < values.length; i++) {
+    const value = values[i];
+    row[i] = value === undefined ? kv.uniqueInt() : value(seen, frame);
+  }
+  return row;
 }
 
 export function assigned(before: Row, set: readonly SetWork[], seen: Row, frame: Frame): Row {
@@ -425,12 +435,12 @@ export function* updateRows(
   const returned = new Returned(work.returning, frame);
   const yielder = new Yielder(frame.execution, ROWS_PER_WRITE);
   /** Postponed writes. Each entry holds the old row, the new row and the key. */
-  const held = createRowBuffer('UPDATE', frame);
+  const held =
+    work.isReading && !readsPreStatementState(frame) ? createRowBuffer('UPDATE', frame) : undefined;
   const { together } = frame.execution;
-  const isHeld = work.isReading && !readsPreStatementState(frame);
   let count = 0;
   for (let i = 0; i < rows.count; i++) {
-    const row = yield* rows.get(i);
+    const row = rows.peek(i) ?? (yield* rows.get(i));
     const before = columnsOf(row, target);
     const given = yield* evaluating(() => assigned(before, work.set, row, frame), rows.count - i);
     // Evaluating the expressions may have run a data-modifying WITH query that wrote this row.
@@ -444,7 +454,7 @@ export function* updateRows(
       yield* enforcePolicies(work.policies, after, frame);
       yield* changer.confirm(read, 'updated');
     }
-    if (isHeld) held.add([...before, ...after, key]);
+    if (held !== undefined) held.add([...before, ...after, key]);
     else yield* writer.update(key, before, after);
     if (work.returning !== undefined) {
       const seen = replaced(row, target, after);
@@ -454,16 +464,24 @@ export function* updateRows(
     if (returned.suspendsPerRow) yield* returned.suspendForReader();
     yield* yielder.after(1);
   }
-  const width = target.columns.length;
+  if (held !== undefined) yield* writeHeld(held, target.columns.length, writer, yielder);
+  // Release the buffers now, because cascades and triggers run next and need the memory.
+  rows.close();
+  held?.close();
+  return { count, rows: returned.rows };
+}
+
+function* writeHeld(
+  held: RowStore,
+  width: number,
+  writer: RowWriter,
+  yielder: Yielder,
+): Steps<void> {
   for (let i = 0; i < held.count; i++) {
     const row = yield* held.get(i);
     yield* writer.update(row.at(-1) as Key, row.slice(0, width), row.slice(width, -1));
     yield* yielder.after(1);
   }
-  // Release the buffers now, because cascades and triggers run next and need the memory.
-  rows.close();
-  held.close();
-  return { count, rows: returned.rows };
 }
 
 /** Returns a source row with the new values of the target table's columns. */
@@ -497,7 +515,7 @@ export function* deleteRows(
   if (isReturned) yield* returned.addAll(rows, yielder);
   let count = 0;
   for (let i = 0; i < rows.count; i++) {
-    const row = yield* rows.get(i);
+    const row = rows.peek(i) ?? (yield* rows.get(i));
     const key = row[target.key] as Key;
     if (together?.written.has(key) === true) continue;
     const before = columnsOf(row, target);
@@ -562,6 +580,9 @@ function transactionOf({ execution }: Frame): KvTxn {
 
 /** Returns the target's row within a row of the source. A column that the source does not read has a negative slot. */
 export function columnsOf(row: Row, { columns }: TargetSlots): Datum[] {
+  const values = new Array<Datum>(columns.length);
+  let at = 0;
   // V8 treats a negative index as a slow property lookup.
-  return columns.map((slot) => (slot < 0 ? null : (row[slot] ?? null)));
+  for (const slot of columns) values[at++] = slot < 0 ? null : (row[slot] ?? null);
+  return values;
 }

@@ -137,20 +137,23 @@ function compileShape(shape: FilterShape, ctx: EvalContext): Instantiate {
     const decodeValue = compileRowDecoder(stored, valueSlots);
     const keys = cutoff.length === 0 ? [] : sortKeys.map((key) => key(frame));
     const last = order.map(({ expr }, i) => sortOrderFor(expr.type).keyOf(cutoff[i] ?? null));
+    const isWithinCutoff = (row: Row): boolean => {
+      const values = keys.map(({ evaluate }) => evaluate(row));
+      const place = compareKeys(keys, values, last);
+      // A row that ties with the last one could have been returned in its place.
+      return place < 0 || (place === 0 && shape.excludesTies !== true);
+    };
     let isChecked = false;
     const holds = (key: Key, value: Uint8Array): boolean => {
       if (!isChecked) for (const datum of [...parameters, ...cutoff]) checkedBytes(datum);
       isChecked = true;
       spend(terms + (key.length + value.length) / COPIED_BYTES_PER_STEP);
       const row = blank.slice();
-      decodeKey(key, prefix.length, row);
-      decodeValue(value, row);
+      if (keyColumns.length > 0) decodeKey(key, prefix.length, row);
+      if (valueColumns.length > 0) decodeValue(value, row);
       for (const datum of row) spend(checkedBytes(datum) / COPIED_BYTES_PER_STEP);
-      if (!conditions.every((condition) => condition(row, frame) === true)) return false;
-      // A row that ties with the last one could have been returned in its place.
-      const values = keys.map(({ evaluate }) => evaluate(row));
-      const place = compareKeys(keys, values, last);
-      return place < 0 || (place === 0 && (shape.excludesTies !== true || keys.length === 0));
+      for (const condition of conditions) if (condition(row, frame) !== true) return false;
+      return keys.length === 0 || isWithinCutoff(row);
     };
     return {
       rowKeyOf: (key, value) => {

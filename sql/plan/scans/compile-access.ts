@@ -22,7 +22,7 @@ import type { CompileEnv } from '../../compile/compile-scalar.ts';
 import { compileScalar, chargeRetainedScalars } from '../../compile/compile-scalar.ts';
 import { NO_ROW } from '../../compile/frame.ts';
 import type { Work } from '../../../base/work.ts';
-import { runToCompletion, inParts } from '../../../base/work.ts';
+import { inParts } from '../../../base/work.ts';
 import { mergeSort } from '../../../base/collections/merge-sort.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { evaluating } from '../../exec/evaluation-wait.ts';
@@ -142,16 +142,17 @@ function piecesOf(
   values: readonly (Scalar | undefined)[],
   env: CompileEnv,
 ): Pieces {
+  const encode = pieceEncoderFor(column);
   if (values.length > KEYS_AT_ONCE && values.every((value) => value?.kind === 'constant')) {
     const pieceAt = (index: number): string | undefined => {
       const { type, value } = must(values[index]);
-      return encodedPiece(column, fitterFor(column.type, type), value);
+      return encodedPiece(encode, fitterFor(column.type, type), value);
     };
     chargeRetainedScalars(values);
     return () => ({ length: values.length, pieceAt });
   }
   const pieces = values.map((value) =>
-    value === undefined ? nullPiece(column) : pieceOf(column, value, env),
+    value === undefined ? nullPiece(column) : pieceOf(column, value, env, encode),
   );
   return (frame) => {
     const texts = pieces.map((piece) => piece(frame));
@@ -193,41 +194,53 @@ function nullPiece(column: KeyColumn): Piece {
   return () => text;
 }
 
-function pieceOf(column: KeyColumn, value: Scalar, env: CompileEnv): Piece {
+function pieceOf(
+  column: KeyColumn,
+  value: Scalar,
+  env: CompileEnv,
+  encode = pieceEncoderFor(column),
+): Piece {
   const compiled = compileScalar(value, env);
   const fit = fitterFor(column.type, value.type);
-  return (frame) => encodedPiece(column, fit, compiled(NO_ROW, frame));
+
+  return (frame) => encodedPiece(encode, fit, compiled(NO_ROW, frame));
 }
 
-function encodedPiece(column: KeyColumn, fit: Fitter, datum: Datum): string | undefined {
+function encodedPiece(
+  encode: (datum: Datum) => string,
+  fit: Fitter,
+  datum: Datum,
+): string | undefined {
   if (datum === null) return undefined;
   const fitted = fit(datum);
-  return typeof fitted === 'symbol' ? undefined : encodeKeyPiece(column, fitted);
+  return typeof fitted === 'symbol' ? undefined : encode(fitted);
 }
 
 /** Returns every combination of the encoded values of the leading columns, in key order and without duplicates. */
 function combinations(lists: readonly PieceList[]): readonly string[] {
-  if (lists.some(({ length }) => length !== 1)) return runToCompletion(manyCombinations(lists));
-  let text = '';
+  let texts = [''];
   for (const list of lists) {
-    const piece = list.pieceAt(0);
-    if (piece === undefined) return [];
-    text += piece;
+    if (list.length === 1 && texts.length === 1) {
+      const piece = list.pieceAt(0);
+      if (piece === undefined) return [];
+      texts[0] += piece;
+      continue;
+    }
+    const tails = withoutRepeats(addPieces([], list, 0, list.length).sort());
+    texts = addCombinations([], texts, tails, 0, texts.length * tails.length);
   }
-  return [text];
+  return texts;
 }
 
+/** Like `combinations`, in steps. */
 function* manyCombinations(lists: readonly PieceList[]): Work<readonly string[]> {
   let texts = [''];
   for (const list of lists) {
     const tails = yield* distinctPieces(list);
     const heads = texts;
     const joined: string[] = [];
-    // No encoded value is a prefix of another, so the concatenations come out in key order.
     yield* inParts(heads.length * tails.length, (from, to) => {
-      for (let at = from; at < to; at++) {
-        joined.push(must(heads[Math.floor(at / tails.length)]) + must(tails[at % tails.length]));
-      }
+      addCombinations(joined, heads, tails, from, to);
     });
     texts = joined;
   }
@@ -238,13 +251,35 @@ function* manyCombinations(lists: readonly PieceList[]): Work<readonly string[]>
 function* distinctPieces(list: PieceList): Work<readonly string[]> {
   const pieces: string[] = [];
   yield* inParts(list.length, (from, to) => {
-    for (let at = from; at < to; at++) {
-      const piece = list.pieceAt(at);
-      if (piece !== undefined) pieces.push(piece);
-    }
+    addPieces(pieces, list, from, to);
   });
   yield* mergeSort(pieces, (a, b) => (a < b ? -1 : Number(a > b)));
-  return pieces.filter((piece, i) => i === 0 || piece !== pieces[i - 1]);
+  return withoutRepeats(pieces);
+}
+
+function addPieces(pieces: string[], list: PieceList, from: number, to: number): string[] {
+  for (let at = from; at < to; at++) {
+    const piece = list.pieceAt(at);
+    if (piece !== undefined) pieces.push(piece);
+  }
+  return pieces;
+}
+
+/** No encoded value is a prefix of another, so the concatenations come out in key order. */
+function addCombinations(
+  texts: string[],
+  heads: readonly string[],
+  tails: readonly string[],
+  from: number,
+  to: number,
+): string[] {
+  for (let at = from; at < to; at++)
+    texts.push(must(heads[Math.floor(at / tails.length)]) + must(tails[at % tails.length]));
+  return texts;
+}
+
+function withoutRepeats(sorted: readonly string[]): string[] {
+  return sorted.filter((piece, i) => i === 0 || piece !== sorted[i - 1]);
 }
 
 // -- ranges ---------------------------------------------------------------------------------------------------------
