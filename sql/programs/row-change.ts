@@ -10,7 +10,7 @@ import { must } from '../../base/assert.ts';
 import type { FencedKey, KvRow, LockedRow, LockOptions } from '../../base/kv/kv-client.ts';
 import type { LockStrength } from '../../base/kv/lock-strength.ts';
 import type { RowTxn } from '../../base/kv/row-programs.ts';
-import { isPromise, thenMaybe, type MaybePromise } from '../../base/maybe-promise.ts';
+import { eachMaybe, isPromise, type MaybePromise } from '../../base/maybe-promise.ts';
 import type { Key } from '../../base/span.ts';
 import { run, wait, type Steps } from '../../base/steps.ts';
 import type { Assignment } from '../algebra/change.ts';
@@ -102,10 +102,21 @@ export interface Decision extends RowEffects {
 export interface ChangeSession {
   /** Locks the row to update or delete. */
   lockRow(key: Key): MaybePromise<LockedRow | undefined>;
+  /** Counts the row that `lockRow` has found. */
+  countRow(): void;
   /** Returns whether the foreign key is deferred now, which SET CONSTRAINTS can change. */
   isDeferred(link: ForeignKeyLink): boolean;
   /** Checks the row's foreign keys again, and reports a violation or defers it. */
   checkReferences(row: Row, before: Row | undefined): Steps<void>;
+}
+
+/** A stored row that a change is applied to. Its expressions are evaluated on `seen`. */
+interface FoundRow {
+  readonly key: Key;
+  readonly before: Row;
+  readonly seen: Row;
+  readonly revision: Datum;
+  readonly args: ChangeArguments;
 }
 
 const NONE: readonly never[] = [];
@@ -159,29 +170,23 @@ export class CompiledChange {
     const decision = yield* this.decide(txn, args, session);
     if (decision === undefined || (session === undefined && !fitsOneRequest(decision)))
       return undefined;
-    const { row, present } = decision;
-    const { lock } = args;
+    const { row } = decision;
     if (decision.unused.length === 0 || this.#presumesUnused(txn, decision, args)) {
       const writing = applyWrites(txn, decision.writes, this.codec.fence);
       if (isPromise(writing)) yield* wait(writing);
     } else {
-      const used = yield* writeUnlessUsed(txn, this.codec.fence, decision, lock);
+      const used = yield* writeUnlessUsed(txn, this.codec.fence, decision, args.lock);
       if (used !== undefined) throw duplicateKey(this.codec, used, row, args.frame.ctx);
     }
     const returning = this.returning.valuesOf(row, args.frame);
     const result = isPromise(returning) ? yield* wait(returning) : returning;
-    for (const { indexOid, link, key } of present) {
-      args.countScans(indexOid, 1);
-      const isDeferred = link.key.timing !== undefined && session?.isDeferred(link) !== false;
-      const locking = link.lockKeys(txn, [key], {
-        strength: 'key share',
-        timeoutMs: lock.timeoutMs,
-        isDeferred,
-      });
-      if (isPromise(locking)) yield* wait(locking);
-    }
-    if (decision.mayBeValid && presumesPresent(txn, decision, args)) return result;
-    if (decision.mayBeValid && (present.length === 0 || (yield* arePresent(txn, present))))
+    if (decision.mayBeValid && decision.present.length === 0) return result;
+    const locking = lockReferenced(txn, decision, args, session);
+    if (isPromise(locking)) yield* wait(locking);
+    if (
+      decision.mayBeValid &&
+      (presumesPresent(txn, decision, args) || (yield* arePresent(txn, decision.present)))
+    )
       return result;
     if (session === undefined) return undefined;
     yield* session.checkReferences(row, decision.before);
@@ -199,49 +204,66 @@ export class CompiledChange {
   }
 
   /** Locks and reads what the change depends on, and writes nothing. */
-  *decide(
+  decide(txn: RowTxn, args: ChangeArguments, session?: ChangeSession): Steps<Decision | undefined> {
+    const { key, row } = args;
+    if (row === undefined) return this.#decideStored(txn, must(key), undefined, args, session);
+    const unique = uniqueKeysOf(this.codec, row);
+    return this.change.kind === 'insert'
+      ? wait(this.inserted(row, unique, args))
+      : this.#decideUpsert(txn, row, unique, args);
+  }
+
+  *#decideUpsert(
     txn: RowTxn,
+    row: Row,
+    unique: readonly Key[],
+    args: ChangeArguments,
+  ): Steps<Decision | undefined> {
+    const { codec, change } = this;
+    const { lock } = args;
+    // Only the arbiters decide what an upsert does. Its other keys can be presumed to be unused.
+    const arbiters = txn.presumptions && this.#arbiters;
+    const keys = arbiters ? unique.filter((k) => arbiters.has(indexOfKey(codec, k).id)) : unique;
+    const prefetch = (): Reference[] => referencesOf(row, args);
+    const options = {
+      strength: lock.strength,
+      wait: lock.wait,
+      timeoutMs: lock.timeoutMs,
+      isUpsert: true,
+      isImplicit: lock.isImplicit,
+      prefetch: args.links.length === 0 || txn.presumptions !== undefined ? undefined : prefetch,
+    };
+    const locked = keys.length === 0 ? NONE : yield* wait(txn.lock(keys, codec.fence, options));
+    const values = locked.map((each) => each.value);
+    const conflict = conflictAmong(codec, keys, values, this.#arbiters);
+    if (conflict === undefined) {
+      const used = firstUsed(keys, values);
+      if (used !== undefined) throw duplicateKey(codec, used, row, args.frame.ctx);
+      const others = keys === unique ? NONE : unique.filter((each) => !keys.includes(each));
+      return this.inserted(row, others, args);
+    }
+    if (change.set.length === 0) return undefined;
+    return yield* this.#decideStored(txn, conflict.key, conflict.value, args);
+  }
+
+  /** `value` is given if the row is already locked. */
+  *#decideStored(
+    txn: RowTxn,
+    key: Key,
+    value: Uint8Array | undefined,
     args: ChangeArguments,
     session?: ChangeSession,
   ): Steps<Decision | undefined> {
     const { codec, change } = this;
-    const { row, lock } = args;
-    let { key } = args;
-    let value: Uint8Array | undefined;
-    if (row !== undefined) {
-      const unique = uniqueKeysOf(codec, row);
-      if (change.kind === 'insert') return this.inserted(row, unique, args);
-      // Only the arbiters decide what an upsert does. Its other keys can be presumed to be unused.
-      const arbiters = txn.presumptions && this.#arbiters;
-      const keys = arbiters ? unique.filter((k) => arbiters.has(indexOfKey(codec, k).id)) : unique;
-      const prefetch = (): Reference[] => referencesOf(row, args);
-      const options = {
-        strength: lock.strength,
-        wait: lock.wait,
-        timeoutMs: lock.timeoutMs,
-        isUpsert: true,
-        isImplicit: lock.isImplicit,
-        prefetch: args.links.length === 0 || txn.presumptions !== undefined ? undefined : prefetch,
-      };
-      const locked = keys.length === 0 ? NONE : yield* wait(txn.lock(keys, codec.fence, options));
-      const values = locked.map((each) => each.value);
-      const conflict = conflictAmong(codec, keys, values, this.#arbiters);
-      if (conflict === undefined) {
-        const used = firstUsed(keys, values);
-        if (used !== undefined) throw duplicateKey(codec, used, row, args.frame.ctx);
-        const others = keys === unique ? NONE : unique.filter((each) => !keys.includes(each));
-        return this.inserted(row, others, args);
-      }
-      if (change.set.length === 0) return undefined;
-      ({ key, value } = conflict);
-    }
-    key = must(key);
-    if (row === undefined && session !== undefined)
-      value = (yield* wait(session.lockRow(key)))?.value;
-    else if (value === undefined) {
-      const { timeoutMs, isImplicit } = lock;
-      const options = { strength: change.strength, wait: lock.wait, timeoutMs, isImplicit };
-      value = (yield* wait(txn.lock([key], codec.fence, options)))[0]?.value;
+    if (session !== undefined) {
+      const locking = session.lockRow(key);
+      value = (locking instanceof Promise ? yield* wait(locking) : locking)?.value;
+      if (value !== undefined) session.countRow();
+    } else if (value === undefined) {
+      const { timeoutMs, isImplicit } = args.lock;
+      const options = { strength: change.strength, wait: args.lock.wait, timeoutMs, isImplicit };
+      const locking = txn.lock([key], codec.fence, options);
+      value = (locking instanceof Promise ? yield* wait(locking) : locking)[0]?.value;
     }
     if (value === undefined) return undefined;
     const revision = change.readsRevision
@@ -276,48 +298,69 @@ export class CompiledChange {
     const before = codec.readRow(stored);
     const seen =
       change.readsRevision || args.row ? [...before, revision, ...(args.row ?? NONE)] : before;
-    return thenMaybe(this.conditions.holdFor(seen, args.frame), (holds) => {
-      if (!holds) return undefined;
-      if (change.kind === 'delete') {
-        const writes = deleteWrites(codec, stored.key, before);
-        return { row: seen, before, unused: NONE, writes, present: NONE, mayBeValid: true };
-      }
-      return thenMaybe(this.#assigned(before, seen, args), (given) => {
-        if (given === undefined) return undefined;
-        const after = this.checked(given, 'update', args.frame);
-        const { unused, writes } = updateWrites(
-          codec,
-          stored.key,
-          before,
-          after,
-          this.assignedIndexes,
-        );
-        const present: Reference[] = [];
-        const links = this.assignedLinks.flatMap((position) => args.links[position] ?? NONE);
-        const mayBeValid = addReferences(links, before, after, args, present);
-        const row = change.readsRevision ? [...after, revision] : after;
-        return { row, before, unused, writes, present, mayBeValid };
-      });
-    });
+    const found = { key: stored.key, before, seen, revision, args };
+    const holds = this.conditions.holdFor(seen, args.frame);
+    return holds instanceof Promise
+      ? holds.then(this.#tested.bind(this, found))
+      : this.#tested(found, holds);
   }
 
-  /** Applies SET and the triggers. Gives undefined if a trigger skips the row or changes a fixed column. */
-  #assigned(before: Row, seen: Row, args: ChangeArguments): MaybePromise<Row | undefined> {
-    return thenMaybe(this.#set.valuesOf(seen, args.frame), (values) => {
-      const given = before.slice();
-      this.change.set.forEach(({ ordinal }, i) => (given[ordinal] = values[i] ?? null));
-      if (this.#triggers.length === 0) return given;
-      const firing = { table: this.table, event: 'update', old: before, new: given } as const;
-      return thenMaybe(
-        run(fireInOrder(must(args.triggers), this.#triggers, firing)),
-        (approved) => {
-          const after = approved && this.codec.withGenerated(approved);
-          const isKept = (i: number): boolean => isIdentical(before[i] ?? null, after?.[i] ?? null);
-          return this.#fixed.every(isKept) ? after : undefined;
-        },
-      );
-    });
+  #tested(found: FoundRow, holds: boolean): MaybePromise<Decision | undefined> {
+    if (!holds) return undefined;
+    const { key, before, seen, args } = found;
+    if (this.change.kind === 'delete') {
+      const writes = deleteWrites(this.codec, key, before);
+      return { row: seen, before, unused: NONE, writes, present: NONE, mayBeValid: true };
+    }
+    const values = this.#set.valuesOf(seen, args.frame);
+    return values instanceof Promise
+      ? values.then(this.#assigned.bind(this, found))
+      : this.#assigned(found, values);
   }
+
+  #assigned(found: FoundRow, values: Row): MaybePromise<Decision | undefined> {
+    const given = found.before.slice();
+    let at = 0;
+    for (const { ordinal } of this.change.set) given[ordinal] = values[at++] ?? null;
+    return this.#triggers.length === 0
+      ? this.#updated(found, given)
+      : run(this.#triggered(found, given));
+  }
+
+  /** Gives undefined if a trigger skips the row or changes a fixed column. */
+  *#triggered(found: FoundRow, given: Row): Steps<Decision | undefined> {
+    const { before, args } = found;
+    const firing = { table: this.table, event: 'update', old: before, new: given } as const;
+    const approved = yield* fireInOrder(must(args.triggers), this.#triggers, firing);
+    if (approved === undefined) return undefined;
+    const after = this.codec.withGenerated(approved);
+    const isKept = (i: number): boolean => isIdentical(before[i] ?? null, after[i] ?? null);
+    return this.#fixed.every(isKept) ? this.#updated(found, after) : undefined;
+  }
+
+  #updated({ key, before, revision, args }: FoundRow, given: Row): Decision {
+    const after = this.checked(given, 'update', args.frame);
+    const { unused, writes } = updateWrites(this.codec, key, before, after, this.assignedIndexes);
+    const present: Reference[] = [];
+    const links = args.links.filter((_, position) => this.assignedLinks.includes(position));
+    const mayBeValid = addReferences(links, before, after, args, present);
+    const row = this.change.readsRevision ? [...after, revision] : after;
+    return { row, before, unused, writes, present, mayBeValid };
+  }
+}
+
+function lockReferenced(
+  txn: RowTxn,
+  { present }: Decision,
+  { countScans, lock: { timeoutMs } }: ChangeArguments,
+  session: ChangeSession | undefined,
+): MaybePromise<void> {
+  return eachMaybe(present, ({ indexOid, link, key }) => {
+    countScans(indexOid, 1);
+    const isDeferred = link.key.timing !== undefined && session?.isDeferred(link) !== false;
+    const locking = link.lockKeys(txn, [key], { strength: 'key share', timeoutMs, isDeferred });
+    return isPromise(locking) ? locking.then(() => undefined) : undefined;
+  });
 }
 
 function presumesPresent(

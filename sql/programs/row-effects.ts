@@ -14,7 +14,7 @@ import type { FencedKey, LockOptions, TableFence } from '../../base/kv/kv-client
 import { PROGRAM_TAG, type RowTxn } from '../../base/kv/row-programs.ts';
 import type { Key } from '../../base/span.ts';
 import { wait, type Steps } from '../../base/steps.ts';
-import { applyWrites, firstUsed, type KeyWrite } from '../exec/tables/row-entries.ts';
+import { applyWrites, type KeyWrite } from '../exec/tables/row-entries.ts';
 import { readList, writeKeys, readKeys, writeFence, readFence } from '../../base/kv/field-codec.ts';
 
 export interface RowEffects {
@@ -54,19 +54,21 @@ export function* writeUnlessUsed(
       isImplicit: lock.isImplicit,
       prefetch: () => present,
     };
-    const values = (yield* wait(txn.lock(unused, table, claim))).map(({ value }) => value);
-    const used = firstUsed(unused, values);
-    if (used !== undefined) return used;
+    const locking = txn.lock(unused, table, claim);
+    const locked = locking instanceof Promise ? yield* wait(locking) : locking;
+    for (let i = 0; i < unused.length; i++) if (locked[i]?.value !== undefined) return unused[i];
   }
-  yield* wait(applyWrites(txn, writes, table));
+  const writing = applyWrites(txn, writes, table);
+  if (writing instanceof Promise) yield* wait(writing);
   return undefined;
 }
 
 export function* arePresent(txn: RowTxn, keys: readonly FencedKey[]): Steps<boolean> {
   if (keys.length > 1) yield* wait(txn.prefetch?.(() => keys));
   for (const { key, table } of keys) {
-    const [isFound] = yield* wait(txn.haveRows([key], table));
-    if (isFound !== true) return false;
+    const reading = txn.haveRows([key], table);
+    const found = reading instanceof Promise ? yield* wait(reading) : reading;
+    if (found[0] !== true) return false;
   }
   return true;
 }

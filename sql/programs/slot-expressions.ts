@@ -28,8 +28,10 @@ export class SlotExpressions {
 
   /** Returns the values, and throws if a call has to wait. */
   readonly evaluate = (row: Row, frame: ScalarFrame): Datum[] => {
-    const values: Datum[] = [];
-    for (const value of this.#compiled) values.push(value(row, frame));
+    const compiled = this.#compiled;
+    // An array that grows by `push` starts with room for 17 values.
+    const values = new Array<Datum>(compiled.length);
+    for (let i = 0; i < compiled.length; i++) values[i] = (compiled[i] as Compiled)(row, frame);
     return values;
   };
 
@@ -46,6 +48,6 @@ export class SlotExpressions {
 
   /** Like `test`, but waits for calls that are offloaded. */
   holdFor(row: Row, frame: ScalarFrame): MaybePromise<boolean> {
-    return evaluatedOrOffloaded(this.test, row, frame);
+    return this.#compiled.length === 0 || evaluatedOrOffloaded(this.test, row, frame);
   }
 }

@@ -6,7 +6,6 @@
 import { must } from '../../../base/assert.ts';
 import type { KvRow, TableFence, UpcomingLock } from '../../../base/kv/kv-client.ts';
 import { lazy } from '../../../base/lazy.ts';
-import { thenMaybe } from '../../../base/maybe-promise.ts';
 import type { Steps } from '../../../base/steps.ts';
 import type { ColumnId, Scalar } from '../../algebra/scalar.ts';
 import { mayWait } from '../../algebra/walk.ts';
@@ -21,7 +20,12 @@ import { evaluating } from '../../exec/evaluation-wait.ts';
 import { uniqueKeysOf } from '../../exec/tables/row-entries.ts';
 import type { RowTriggerHost } from '../../exec/triggers/trigger-host.ts';
 import { ChangeEncoder } from '../../programs/change-codec.ts';
-import { CompiledChange, type ChangeArguments, type RowChange } from '../../programs/row-change.ts';
+import {
+  type ChangeSession,
+  CompiledChange,
+  type ChangeArguments,
+  type RowChange,
+} from '../../programs/row-change.ts';
 import { BY_SLOT, SlotExpressions } from '../../programs/slot-expressions.ts';
 import type { Row } from '../../types/datum.ts';
 import { rowOfValues } from '../changes/change-rows.ts';
@@ -29,6 +33,7 @@ import { referentialWork, writerFor } from '../changes/change-writing.ts';
 import { txnOf, type Frame } from '../frame.ts';
 import { RowLookup, bySlot } from './row-lookup.ts';
 import type { RowSource } from './row-source.ts';
+import type { Key } from '../../../base/span.ts';
 
 export interface ChangeInputs {
   readonly source: RowSource;
@@ -128,21 +133,11 @@ export class ChangeProgram {
 
   /** Runs the change in the frame's transaction. Returns its RETURNING row, or undefined if it changed no row. */
   runIn(frame: Frame, args: ChangeArguments): Steps<Row | undefined> {
-    const { conditions, codec, change } = this.compiled;
-    const { tally } = frame.execution;
-    const matches =
-      conditions.isEmpty || change.readsRevision
-        ? undefined
-        : (row: KvRow): boolean => conditions.test(codec.readRow(row), frame);
-    return this.compiled.run(txnOf(frame), args, {
-      lockRow: (key) =>
-        thenMaybe(must(this.#lookup).lockRow(key, frame, matches), (row) => {
-          if (tally !== undefined && row?.value !== undefined) tally.rows++;
-          return row;
-        }),
-      isDeferred: ({ key }) => frame.execution.related.deferred.isDeferred(key),
-      checkReferences: (row, before) => checkReferences(this.compiled, row, before, frame),
-    });
+    return this.compiled.run(
+      txnOf(frame),
+      args,
+      new FrameSession(this.compiled, this.#lookup, frame),
+    );
   }
 
   /** Computes the row of a plain INSERT, and passes it to `Execution.hold`. Returns the number of rows. */
@@ -171,18 +166,44 @@ export class ChangeProgram {
   }
 }
 
-/** Checks the row's foreign keys as the operators do, which reports a violation or defers it. */
-function* checkReferences(
-  { table, codec }: CompiledChange,
-  row: Row,
-  before: Row | undefined,
-  frame: Frame,
-): Steps<void> {
-  const work = referentialWork(frame);
-  const key = codec.primaryKey(row);
-  for (const check of (yield* work.constraintsOf(table)).outgoing) {
-    if (before === undefined) check.inserted(row, key);
-    else check.updated(before, row, { after: key, wasWritten: false });
+/** Serves a change from the transaction of a frame, as the operators would. */
+class FrameSession implements ChangeSession {
+  readonly #compiled: CompiledChange;
+  readonly #lookup: RowLookup | undefined;
+  readonly #frame: Frame;
+
+  constructor(compiled: CompiledChange, lookup: RowLookup | undefined, frame: Frame) {
+    this.#compiled = compiled;
+    this.#lookup = lookup;
+    this.#frame = frame;
   }
-  yield* work.finish();
+
+  lockRow(key: Key): ReturnType<ChangeSession['lockRow']> {
+    const { conditions, codec, change } = this.#compiled;
+    const matches =
+      conditions.isEmpty || change.readsRevision
+        ? undefined
+        : (row: KvRow): boolean => conditions.test(codec.readRow(row), this.#frame);
+    return must(this.#lookup).lockRow(key, this.#frame, matches);
+  }
+
+  countRow(): void {
+    const { tally } = this.#frame.execution;
+    if (tally !== undefined) tally.rows++;
+  }
+
+  isDeferred({ key }: ForeignKeyLink): boolean {
+    return this.#frame.execution.related.deferred.isDeferred(key);
+  }
+
+  *checkReferences(row: Row, before: Row | undefined): Steps<void> {
+    const { table, codec } = this.#compiled;
+    const work = referentialWork(this.#frame);
+    const key = codec.primaryKey(row);
+    for (const check of (yield* work.constraintsOf(table)).outgoing) {
+      if (before === undefined) check.inserted(row, key);
+      else check.updated(before, row, { after: key, wasWritten: false });
+    }
+    yield* work.finish();
+  }
 }

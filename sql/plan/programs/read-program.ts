@@ -72,7 +72,9 @@ export class ReadProgram {
       txn === undefined
         ? kv.latestGet(key, fence, signal)
         : txn.get(key, fence, this.#filters?.ofLookups(frame));
-    return thenMaybe(value, (found) => this.resultOf(key, found, frame));
+    return value instanceof Promise
+      ? value.then((found) => this.resultOf(key, found, frame))
+      : this.resultOf(key, value, frame);
   }
 
   /** The first step of `run` for a query with a table. Returns undefined if the result is empty. */
@@ -100,12 +102,17 @@ export class ReadProgram {
   }
 
   #result(row: Row, frame: Frame): MaybePromise<Row | undefined> {
-    return thenMaybe(this.#conditions.holdFor(row, frame), (holds) => {
-      if (!holds) return undefined;
-      const values = this.#outputs.valuesOf(row, frame);
-      const isSkipped = this.#limit && rowCounts(this.#limit, frame, undefined).offset > 0;
-      return isSkipped ? thenMaybe(values, () => undefined) : values;
-    });
+    const holds = this.#conditions.holdFor(row, frame);
+    return holds instanceof Promise
+      ? holds.then(this.#output.bind(this, row, frame))
+      : this.#output(row, frame, holds);
+  }
+
+  #output(row: Row, frame: Frame, holds: boolean): MaybePromise<Row | undefined> {
+    if (!holds) return undefined;
+    const values = this.#outputs.valuesOf(row, frame);
+    const isSkipped = this.#limit && rowCounts(this.#limit, frame, undefined).offset > 0;
+    return isSkipped ? thenMaybe(values, () => undefined) : values;
   }
 
   #matcher(frame: Frame): ((row: KvRow) => boolean) | undefined {
