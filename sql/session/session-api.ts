@@ -193,7 +193,7 @@ export interface Session {
     statement: string,
     parameters: readonly Datum[],
     decodeAs?: DecodeParameters,
-  ): MaybePromise<void>;
+  ): void;
   describePortal(portal: string): MaybePromise<readonly ResultColumn[] | undefined>;
   /**
    * Handles an Execute message. A `maxRows` of 0 means no limit. `isLastBeforeSync` means that the Sync is already in

@@ -9,11 +9,12 @@ import type { MaybePromise } from '../../base/maybe-promise.ts';
 import { SqlError, queryCanceled } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { Steps } from '../../base/steps.ts';
-import { run } from '../../base/steps.ts';
+import { runGuarded, type Guard } from '../../base/steps.ts';
 import type { Datum } from '../types/datum.ts';
 import type { FormatContext, ReadContext } from '../types/format-context.ts';
 import { upcomingLocks } from './run/upcoming-locks.ts';
 import {
+  knownStatement,
   bindPortal,
   checkFailed,
   requirePortal,
@@ -43,7 +44,7 @@ import type { SessionState } from './state/session-state.ts';
 import { TransactionTimeout } from './state/transaction-timeout.ts';
 import { hidePasswords } from '../../base/hide-passwords.ts';
 import { must } from '../../base/assert.ts';
-import { isPromise } from '../../base/maybe-promise.ts';
+import { thenMaybe, isPromise } from '../../base/maybe-promise.ts';
 import { Pipeline, pipelineKindOf } from './run/pipeline.ts';
 import { parametersOf } from './run/extended-protocol.ts';
 import { StatementLifecycle, type ClientJob } from './run/run-statement.ts';
@@ -147,7 +148,7 @@ export class QuorateSession implements Session {
     }
     this.closePortal('');
     this.#begin();
-    return run(this.#guarded(this.#statements.runText(text, sink)));
+    return runGuarded(this.#statements.runText(text, sink), this.#guard);
   }
 
   callFunction(oid: number, decode: DecodeArguments, sink: ResultSink): MaybePromise<void> {
@@ -184,7 +185,7 @@ export class QuorateSession implements Session {
   ): MaybePromise<void> {
     this.#ctx.time.received();
     const ctx = this.#ctx;
-    const known = name === '' ? ctx.kept.unnamed.find(text, typeOids, ctx) : undefined;
+    const known = name === '' ? knownStatement(ctx, text, typeOids) : undefined;
     if (known === undefined) {
       return this.#enter(prepareStatement(this.#runner, { name, text, typeOids, sink }));
     }
@@ -206,7 +207,7 @@ export class QuorateSession implements Session {
     statement: string,
     parameters: readonly Datum[],
     decodeAs?: DecodeParameters,
-  ): MaybePromise<void> {
+  ): void {
     bindPortal(this.#ctx, portal, { statement, parameters, decodeAs });
   }
 
@@ -214,11 +215,7 @@ export class QuorateSession implements Session {
     const { prepared } = requirePortal(this.#ctx, name);
     checkFailed(this.#ctx, prepared.parsed);
     if (prepared.description !== undefined) return prepared.description.columns;
-    const runner = this.#runner;
-    const describe = function* (): Steps<readonly ResultColumn[] | undefined> {
-      return (yield* runner.describe(prepared)).columns;
-    };
-    return this.#enter(describe());
+    return thenMaybe(this.#enter(this.#runner.describe(prepared)), ({ columns }) => columns);
   }
 
   execute(
@@ -245,7 +242,10 @@ export class QuorateSession implements Session {
     this.#ctx.clientSink = sink;
     this.#ctx.clientQuery = text;
     this.#begin();
-    return run(this.#guarded(this.#statements.runMessage(jobs, sink, isLastBeforeSync, maxRows)));
+    return runGuarded(
+      this.#statements.runMessage(jobs, sink, isLastBeforeSync, maxRows),
+      this.#guard,
+    );
   }
 
   pipelineKindOf(statement: string): PipelineKind | undefined {
@@ -335,18 +335,13 @@ export class QuorateSession implements Session {
 
   #enter<T>(steps: Steps<T>): MaybePromise<T> {
     this.#begin();
-    return run(this.#guarded(steps));
+    return runGuarded(steps, this.#guard);
   }
 
-  *#guarded<T>(steps: Steps<T>): Steps<T> {
-    try {
-      return yield* steps;
-    } catch (error) {
-      throw yield* failureOf(this.#ctx, error);
-    } finally {
-      this.#end();
-    }
-  }
+  readonly #guard: Guard = {
+    failureOf: (error) => failureOf(this.#ctx, error),
+    end: this.#end.bind(this),
+  };
 
   #begin(): void {
     if (this.#ctx.advisory.isInUse) this.#ctx.shared.kv.checkAdvisoryLocks();
@@ -395,11 +390,16 @@ export class QuorateSession implements Session {
 
   #armIdleTimer(): void {
     if (this.#isClosed || this.#idleTimer !== undefined) return;
-    this.#tokenCheck ??= checkTokensWhileIdle(this.#ctx, this.#ctx.block);
-    const { idleInTransactionTimeoutMs, idleSessionTimeoutMs } = this.#ctx.settings.config;
-    const isInBlock = this.status !== 'I';
+    const { block, settings } = this.#ctx;
+    if (block?.fencingTokens !== undefined)
+      this.#tokenCheck ??= checkTokensWhileIdle(this.#ctx, block);
+    const { idleInTransactionTimeoutMs, idleSessionTimeoutMs } = settings.config;
+    const isInBlock = block?.isExplicit === true;
     const timeoutMs = isInBlock ? idleInTransactionTimeoutMs : idleSessionTimeoutMs;
-    if (timeoutMs === 0) return;
+    if (timeoutMs !== 0) this.#startIdleTimer(timeoutMs, isInBlock);
+  }
+
+  #startIdleTimer(timeoutMs: number, isInBlock: boolean): void {
     this.#idleTimer = this.#ctx.shared.env.scheduler.after(timeoutMs, () => {
       if (!this.isQueued) {
         this.#terminate(isInBlock ? idleInTransaction() : idleSession());

@@ -90,6 +90,8 @@ export class StatementAdvisor implements PlanAwareAdvisor {
   readonly #previous: StatementAdvisor | undefined;
   #fingerprint: Fingerprint | undefined;
   #id: string | undefined;
+  /** The last result of `#siteOf`. A new string would have to be hashed again. */
+  #site: { readonly tableId: number; readonly name: string } | undefined;
   /** The tables in which reads may wait for reservations. Undefined stands for all. */
   #waitingIds: readonly number[] | undefined;
   /** Whether the reads that must not wait may take reservations. */
@@ -222,7 +224,9 @@ export class StatementAdvisor implements PlanAwareAdvisor {
   }
 
   #siteOf(tableId: number): string {
-    return `${tableId} ${this.#idInContext()}`;
+    if (this.#site?.tableId !== tableId)
+      this.#site = { tableId, name: `${tableId} ${this.#idInContext()}` };
+    return this.#site.name;
   }
 
   #learn(tableId: number, evidence: 'write' | ConflictRole): void {
@@ -234,9 +238,14 @@ export class StatementAdvisor implements PlanAwareAdvisor {
   }
 
   #idInContext(): string {
-    const previous = this.#previous;
-    return (this.#id ??= [this, previous, previous && previous.#previous]
-      .map((each) => (each === undefined ? '' : each.#ownFingerprint().id))
-      .join(''));
+    if (this.#id !== undefined) return this.#id;
+    let { id } = this.#ownFingerprint();
+    for (
+      let each = this.#previous;
+      each && each.position >= this.position - 2;
+      each = each.#previous
+    )
+      id += each.#ownFingerprint().id;
+    return (this.#id = id);
   }
 }

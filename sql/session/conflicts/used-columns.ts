@@ -44,7 +44,7 @@ export class UsedColumns {
       if (use.how !== 'read') (this.#writes ??= new Map()).set(use.key, use);
       else {
         (this.#reads ??= new Map()).set(use.key, use);
-        if (own !== uses && own?.some(({ key }) => key === use.key) !== true)
+        if (own !== uses && (own === undefined || !hasUse(own, use.key)))
           (this.#unattributed ??= new Set()).add(use.key);
       }
     }
@@ -56,13 +56,15 @@ export class UsedColumns {
 
   /** Returns the scans to check, each with the timestamp since which it must be unchanged. */
   *scansToCheck(draws: Draws, txn: SessionTxn): Steps<(readonly [Timestamp, ReadSelector])[]> {
+    const overlaps = this.#overlaps();
+    if (overlaps.length === 0) return [];
     const byDraw = new Map<Timestamp, Set<ColumnReads>>();
     const withLookups = new Set<ColumnReads>();
     const note = (ts: Timestamp, reads: readonly ColumnReads[]): void => {
       if (ts === TS_MAX) return;
       for (const read of reads) byDraw.set(ts, (byDraw.get(ts) ?? new Set()).add(read));
     };
-    for (const overlap of this.#overlaps()) {
+    for (const overlap of overlaps) {
       const ts = plannedAt(overlap, draws);
       note(ts, overlap.reads);
       const ordering = overlap.reads.filter(
@@ -79,24 +81,31 @@ export class UsedColumns {
   }
 
   #overlaps(): Overlap[] {
+    const overlaps: Overlap[] = [];
+    if (this.#reads === undefined || this.#writes === undefined) return overlaps;
     const byTable = new Map<number, ColumnReads[]>();
-    for (const read of this.#reads?.values() ?? []) {
-      for (const id of read.tableIds) byTable.set(id, [...(byTable.get(id) ?? []), read]);
+    for (const read of this.#reads.values()) {
+      for (const id of read.tableIds)
+        if (byTable.get(id)?.push(read) === undefined) byTable.set(id, [read]);
     }
-    return [...(this.#writes?.values() ?? [])].flatMap((write) => {
-      const ofTables = [...new Set(write.tables.flatMap(({ id }) => byTable.get(id) ?? []))];
-      return write.columns.flatMap(({ column, origins }) => {
-        const reads = ofTables.filter(({ columns }) => columns.has(column.name));
-        return reads.length === 0 ? [] : { write, column, origins, reads };
-      });
-    });
+    for (const write of this.#writes.values()) {
+      let ofTables: Set<ColumnReads> | undefined;
+      for (const { id } of write.tables)
+        for (const read of byTable.get(id) ?? []) (ofTables ??= new Set()).add(read);
+      if (ofTables === undefined) continue;
+      for (const { column, origins } of write.columns) {
+        const reads = [...ofTables].filter(({ columns }) => columns.has(column.name));
+        if (reads.length > 0) overlaps.push({ write, column, origins, reads });
+      }
+    }
+    return overlaps;
   }
 
   #selectorOf(reads: readonly ColumnReads[], withLookups: ReadonlySet<ColumnReads>): ReadSelector {
     return (tableId, isScan, statement) => {
       const own = statement instanceof BlockStatement ? statement.columnUses : undefined;
       const isOfStatement = (key: string): boolean =>
-        this.#unattributed?.has(key) === true || own?.some((use) => use.key === key) !== false;
+        this.#unattributed?.has(key) === true || own === undefined || hasUse(own, key);
       return reads.some(
         (read) =>
           (isScan || withLookups.has(read)) &&
@@ -138,6 +147,10 @@ export class UsedColumns {
   #someWritten(test: (column: WrittenColumn) => boolean): boolean {
     return [...(this.#writes?.values() ?? [])].some(({ columns }) => columns.some(test));
   }
+}
+
+function hasUse(uses: readonly ColumnUse[], key: string): boolean {
+  return uses.some((use) => use.key === key);
 }
 
 /** Returns when the transaction first drew a value that belongs in the column, by the plan or the column's definition. */

@@ -80,9 +80,10 @@ export function* keepingTypes<T extends Typed>(
  */
 export function fit(decoded: readonly SqlType[], planned: readonly SqlType[]): boolean {
   if (decoded === planned) return true;
-  return (
-    decoded.length === planned.length && decoded.every((type, i) => hasLayout(type, planned[i]))
-  );
+  if (decoded.length !== planned.length) return false;
+  for (let i = 0; i < decoded.length; i++)
+    if (!hasLayout(decoded[i] as SqlType, planned[i])) return false;
+  return true;
 }
 
 function isSameType(type: SqlType, other: SqlType | undefined): other is SqlType {

@@ -38,11 +38,12 @@ export function executionOf(
   },
 ): Execution {
   const { parameters, evalContext, isOneOfMany = false } = statement;
+  const { config } = ctx.settings;
   // The fields are listed one by one because this runs for every statement, and object spread is several times slower.
   return {
     signal: ctx.signal,
-    workMemBytes: ctx.settings.config.workMemBytes,
-    spreading: ctx.settings.config.spreading,
+    workMemBytes: config.workMemBytes,
+    spreading: config.spreading,
     scratch: ctx.scratch,
     memory: undefined,
     pause: ctx.pause,
@@ -56,7 +57,7 @@ export function executionOf(
     present: ctx.block?.asOf === undefined ? undefined : presentOf(ctx),
     lock: lockOptions(ctx, true),
     isInBlock: ctx.block?.isExplicit === true && !isOneOfMany,
-    hasStrictClaims: ctx.settings.chosenIsolation === 'serializable',
+    hasStrictClaims: config.chosenIsolation === 'serializable',
     isOneOfMany,
     related: ctx.related,
   };

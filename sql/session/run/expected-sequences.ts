@@ -15,11 +15,16 @@ export function expectSequences(
   length: number,
 ): void {
   if (block?.isExplicit !== true || block.isReadOnly) return;
-  if (block.sequences !== undefined) {
-    block.sequences.noteNextStatement();
-    return;
-  }
-  block.sequences = new BlockSequences(shared.sequences.forecasts, () =>
+  if (block.sequences === undefined) block.sequences = sequencesAfter(shared, text, length);
+  else block.sequences.noteNextStatement();
+}
+
+function sequencesAfter(
+  shared: SessionContext['shared'],
+  text: string,
+  length: number,
+): BlockSequences {
+  return new BlockSequences(shared.sequences.forecasts, () =>
     text.length < length ? text.slice(0, HEAD_LENGTH) : shared.fingerprints.of(text).id,
   );
 }

@@ -17,12 +17,37 @@ import { statementKind } from '../statements/statement-kinds.ts';
 import type { Runner } from '../statements/runner.ts';
 import { type BoundParameters, NO_PARAMETERS } from './bound-parameters.ts';
 import { withStandardStrings } from '../../parser/standard-strings.ts';
+import { NO_DESCRIPTION } from './prepared-statement.ts';
 
 interface ParseMessage {
   readonly name: string;
   readonly text: string;
   readonly typeOids: readonly number[];
   readonly sink: Pick<ResultSink, 'notice'> | undefined;
+}
+
+/** Returns an unnamed statement if the node's caches have all that it needs: its plan, or its syntax if it has no plan. */
+export function knownStatement(
+  ctx: SessionContext,
+  text: string,
+  typeOids: readonly number[],
+): PreparedStatement | undefined {
+  const planned = ctx.kept.unnamed.find(text, typeOids, ctx);
+  if (planned !== undefined || typeOids.length > 0) return planned;
+  if (ctx.block?.isFailed === true || !ctx.settings.config.hasStandardStrings) return undefined;
+  const statements = ctx.shared.statements.find(text);
+  const parsed = statements?.length === 1 ? statements[0] : undefined;
+  if (parsed === undefined || parsed.cutNames !== undefined) return undefined;
+  if (statementKind(parsed.statement.kind).describe !== undefined) return undefined;
+  return {
+    text,
+    parsed,
+    typeOids,
+    declaredTypes: NO_PARAMETERS.types,
+    description: NO_DESCRIPTION,
+    ready: undefined,
+    key: undefined,
+  };
 }
 
 export function* prepareStatement(runner: Runner, source: ParseMessage): Steps<void> {

@@ -29,7 +29,7 @@ export function wantsNewerSnapshot({ block, settings }: BlockContext): boolean {
   if (block.hasNewAdvisoryLock) return true;
   if (block.txn.hasUsedTables || block.isReadOnly) return false;
   // A client that asks for a higher level, such as pg_dump, relies on its catalog queries agreeing with each other.
-  const level = settings.chosenIsolation;
+  const level = settings.config.chosenIsolation;
   return level !== 'repeatable read' && level !== 'serializable';
 }
 

@@ -149,7 +149,7 @@ export class PlannedRunner {
     };
   }
 
-  *#openPortal<T = never>(
+  #openPortal<T = never>(
     portal: Portal,
     statement: PlannedStatement,
     mode: RunMode,
@@ -159,7 +159,7 @@ export class PlannedRunner {
     const { text, parsed } = prepared;
     const past = parsed && this.historicalReadsOf({ text, parsed, parameters });
     const plan = (): Steps<Executable> => this.#planPrepared(portal, statement, past);
-    return yield* this.start({ plan, past }, mode, instead);
+    return this.start({ plan, past }, mode, instead);
   }
 
   *openCursor(job: Job, query: Query, mode: RunMode): Steps<Opened> {

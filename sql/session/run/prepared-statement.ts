@@ -24,6 +24,13 @@ export interface PreparedStatement {
   key?: PlanKey | undefined;
 }
 
+/** The description of a statement without parameters or result columns. */
+export const NO_DESCRIPTION: PreparedDescription = {
+  parameterTypes: [],
+  columns: undefined,
+  madeAt: undefined,
+};
+
 /** Returns the plan that the statement last ran with, if it is still valid and can take these values (TXN-28). */
 export function readyPlanFor(
   { ready }: PreparedStatement,

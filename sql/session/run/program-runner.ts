@@ -132,21 +132,25 @@ function* runChange(
 }
 
 /** Computes the arguments of a change. Returns undefined if it cannot change a row. */
-export function* bindChange(
+export function bindChange(
   ctx: SessionContext,
   program: ChangeProgram,
   frame: Frame,
 ): Steps<ChangeArguments | undefined | 'declined'> {
   const links = program.linksIn(frame);
-  if (links === undefined) return 'declined';
+  if (links === undefined) return wait('declined');
   const triggers = program.hasTriggers
     ? programTriggers(ctx.shared, ctx.settings.config.searchPath, frame.ctx)
     : undefined;
-  if (!program.usesSequences) return yield* program.bind(frame, links, triggers);
+  const binding = program.bind(frame, links, triggers);
+  return program.usesSequences ? withSequences(ctx, program, binding) : binding;
+}
+
+function* withSequences<T>(ctx: SessionContext, program: ChangeProgram, steps: Steps<T>): Steps<T> {
   const use = program.compiled.change.kind === 'insert' ? 'insert' : 'change';
   ctx.sequences.begin(sequenceNames(ctx), use);
   try {
-    return yield* program.bind(frame, links, triggers);
+    return yield* steps;
   } finally {
     // Unused numbers go back now, because nothing may fail once the leader has committed.
     if (ctx.sequences.isInUse) yield* ctx.sequences.end();
@@ -218,11 +222,22 @@ export function respond(
   if (columns === undefined) return tag;
   sink.columns(columns);
   if (row === undefined) return tag;
-  return thenMaybe(sink.row(row), () => {
-    // EXECUTE ignores the row limit. Its portal would run the statement again if it were resumed.
-    if (maxRows !== 1 || portal === undefined) return tag;
+  const sending = sink.row(row);
+  // EXECUTE ignores the row limit. Its portal would run the statement again if it were resumed.
+  const isAtLimit = maxRows === 1 && portal !== undefined;
+  return sending === undefined && !isAtLimit
+    ? tag
+    : afterRow(sending, sink, isAtLimit ? undefined : tag);
+}
+
+function afterRow(
+  sending: MaybePromise<void>,
+  sink: RunMode['sink'],
+  tag: string | undefined,
+): MaybePromise<string | undefined> {
+  return thenMaybe(sending, () => {
     // As in PostgreSQL, a portal that reaches its row limit is suspended even if no rows remain.
-    sink.suspended();
-    return undefined;
+    if (tag === undefined) sink.suspended();
+    return tag;
   });
 }

@@ -58,7 +58,7 @@ import { isReady, type ReadyPlan } from './plan-cache.ts';
 import { readyPlanFor } from './prepared-statement.ts';
 import { respond, runProgram, type ProgramCall, type ProgramResult } from './program-runner.ts';
 import { translateError } from './statement-failure.ts';
-import { restarting } from './statement-restart.ts';
+import { restartOrThrow, restartPoint } from './statement-restart.ts';
 import { unitAt } from './statement-retry.ts';
 import { StatementTimeout } from './statement-timeout.ts';
 import { rowRouteOf } from './statement-route.ts';
@@ -140,7 +140,7 @@ export class StatementLifecycle {
     endsTransaction: boolean,
     maxRows: number,
   ): Steps<void> {
-    const [job] = jobs;
+    const job = jobs[0];
     if (job === undefined || jobs.length > 1 || this.#ctx.block?.isFresh !== false)
       return this.#runWithRetries(jobs, sink, endsTransaction, maxRows);
     // A transaction that has read data in an earlier message cannot be retried.
@@ -190,28 +190,14 @@ export class StatementLifecycle {
 
   *runStatement(job: ClientJob, traits: StatementTraits, mode: RunMode): Steps<void> {
     const ctx = this.#ctx;
-    const { text, parsed, portal } = job;
-    if (ctx.options.isUntracked?.() !== true) ctx.shared.env.counters.sqlStatements++;
-    if (ctx.block?.isFailed === true && !traits.isAllowedInFailedBlock)
-      throw ctx.block.abortedBy ?? inFailedTransaction();
-    const { clientUser } = ctx.settings.config;
-    const statement = new BlockStatement(clientUser, ctx.block, text, parsed?.start, parsed?.end);
-    ctx.statement = statement;
-    this.#hooks.onStatement();
+    const statement = this.#begin(job, traits);
     const timer = this.#timeout.start(job);
     if (traits.isTracked) beginTracking(ctx, job);
     try {
       if (traits.dataStatement === undefined && startsTurn(ctx, traits)) yield* takeTurn(ctx, []);
       if (!traits.keepsBlockFresh && !traits.isAllowedInFailedBlock && wantsNewerSnapshot(ctx))
         yield* tryNewerSnapshot(must(ctx.block));
-      // An autocommit statement is normally retried instead of replayed, so it is not recorded.
-      let source: StatementSource | undefined;
-      if (!mode.isAlone || ctx.block !== undefined || this.replayer.unit?.needsReplay === true) {
-        attachAdvisor(ctx, statement, traits, text, parsed);
-        if (traits.dataStatement !== undefined)
-          expectSequences(ctx, statement, parsed ? parsed.end - parsed.start : text.length);
-        source = sourceOf(statement, text, parsed?.start, portal, mode.maxRows);
-      }
+      const source = this.#joinBlock(statement, traits, job, mode);
       let tag: string | undefined;
       for (;;) {
         const running = source === undefined ? mode : this.#record(statement, traits, job, mode);
@@ -219,53 +205,96 @@ export class StatementLifecycle {
           let result = job.sentAhead && (yield* job.sentAhead());
           const call = result === undefined ? this.#readyCall(job, mode) : undefined;
           if (call !== undefined) {
+            const point = restartPoint(ctx);
             try {
               result = yield* this.#startDirectly(call, statement, job);
+            } catch (error) {
+              // A restart may need a new plan, so it goes to the handler.
+              yield* wait(restartOrThrow(ctx, point, error));
             } finally {
               statement.upcomingLocks = undefined;
-              if (portal !== undefined) portal.isRunning = false;
+              if (job.portal !== undefined) job.portal.isRunning = false;
             }
           }
           if (result === undefined) {
             const parsedJob = job.parsed === undefined ? yield* withSyntax(ctx, job) : job;
             tag = yield* this.#runHandler(parsedJob, running);
           } else {
-            const sending = respond(result, running, portal);
+            const sending = respond(result, running, job.portal);
             tag = sending instanceof Promise ? yield* wait(sending) : sending;
           }
           if (source !== undefined) ctx.recorder.finish(source, tag);
           break;
         } catch (error) {
-          const presumptions = openPresumptions(ctx);
-          if (presumptions !== undefined) yield* throwEarlierViolation(presumptions, error);
-          if (source === undefined) throw error;
-          if (!this.replayer.accepts(error, portal)) {
-            ctx.recorder.fail(source, error);
-            throw error;
-          }
-          portal?.restart();
-          yield* this.replayer.replay(error, 'statement');
+          yield* this.#replayOrThrow(job, source, error);
         }
       }
-      const { block } = ctx;
-      if (block !== undefined) {
-        if (!traits.keepsBlockFresh) block.isFresh = false;
+      if (ctx.block !== undefined) {
+        if (!traits.keepsBlockFresh) ctx.block.isFresh = false;
         // The command tag of a message's last statement implies that it has committed, so commit before sending it.
         const presumptions = openPresumptions(ctx);
         if (presumptions !== undefined)
           yield* finishPresuming(ctx, presumptions, mode.sink, tag !== undefined);
-        else if (mode.isLast && !block.isExplicit && tag !== undefined) {
+        else if (mode.isLast && !ctx.block.isExplicit && tag !== undefined) {
           this.replayer.isFirstOfMessage = false;
           yield* commitBlock(ctx);
         }
       }
-      if (tag !== undefined) ctx.tracker.finish(rowsOfTag(tag));
-      else if (portal?.isDone === true) ctx.tracker.finish(mode.maxRows);
-      else if (portal !== undefined) ctx.tracker.suspend(portal, mode.maxRows);
-      if (tag !== undefined) mode.sink.complete(tag);
+      if (tag !== undefined) {
+        ctx.tracker.finish(rowsOfTag(tag));
+        mode.sink.complete(tag);
+      } else if (job.portal?.isDone === true) ctx.tracker.finish(mode.maxRows);
+      else if (job.portal !== undefined) ctx.tracker.suspend(job.portal, mode.maxRows);
     } finally {
       timer?.cancel();
     }
+  }
+
+  #begin({ text, parsed }: ClientJob, traits: StatementTraits): BlockStatement {
+    const ctx = this.#ctx;
+    if (ctx.options.isUntracked?.() !== true) ctx.shared.env.counters.sqlStatements++;
+    if (ctx.block?.isFailed === true && !traits.isAllowedInFailedBlock)
+      throw ctx.block.abortedBy ?? inFailedTransaction();
+    const { clientUser } = ctx.settings.config;
+    const statement = new BlockStatement(clientUser, ctx.block, text, parsed?.start, parsed?.end);
+    ctx.statement = statement;
+    this.#hooks.onStatement();
+    return statement;
+  }
+
+  /** Makes the statement known to its block. Returns what a replay needs to run it, if it is to be recorded. */
+  #joinBlock(
+    statement: BlockStatement,
+    traits: StatementTraits,
+    { text, parsed, portal }: ClientJob,
+    mode: RunMode,
+  ): StatementSource | undefined {
+    const ctx = this.#ctx;
+    // An autocommit statement is normally retried instead of replayed, so it is not recorded.
+    if (mode.isAlone && ctx.block === undefined && this.replayer.unit?.needsReplay !== true)
+      return undefined;
+    if (traits.dataStatement !== undefined) {
+      attachAdvisor(ctx, statement, traits, text, parsed);
+      expectSequences(ctx, statement, parsed ? parsed.end - parsed.start : text.length);
+    }
+    return sourceOf(statement, text, parsed?.start, portal, mode.maxRows);
+  }
+
+  /** Replays the block of a failed statement so that the statement can run again, or throws its error. */
+  *#replayOrThrow(
+    { portal }: ClientJob,
+    source: StatementSource | undefined,
+    error: unknown,
+  ): Steps<void> {
+    const presumptions = openPresumptions(this.#ctx);
+    if (presumptions !== undefined) yield* throwEarlierViolation(presumptions, error);
+    if (source === undefined) throw error;
+    if (!this.replayer.accepts(error, portal)) {
+      this.#ctx.recorder.fail(source, error);
+      throw error;
+    }
+    portal?.restart();
+    yield* this.replayer.replay(error, 'statement');
   }
 
   /** Starts recording a statement of a transaction block, and returns the mode whose sink records its response. */
@@ -280,6 +309,7 @@ export class StatementLifecycle {
     const sink = recorder.begin(traits, mode.sink);
     if (portal?.rows !== undefined || portal?.isDone === true)
       recorder.forbidReplay('it executed a portal more than once');
+    if (sink === mode.sink) return mode;
     return { sink, maxRows: mode.maxRows, isLast: mode.isLast, isAlone: mode.isAlone };
   }
 
@@ -313,7 +343,7 @@ export class StatementLifecycle {
     return route && { plan, route, evalContext, parameters };
   }
 
-  /** Gives undefined if the statement must go to its handler. That includes a restart, which may need a new plan. */
+  /** Gives undefined if the statement must go to its handler. */
   #startDirectly(
     call: ProgramCall,
     statement: BlockStatement,
@@ -327,9 +357,7 @@ export class StatementLifecycle {
       if (program?.kind !== 'change' || program.locksOnce)
         statement.upcomingLocks = this.#hooks.upcomingLocks;
     }
-    return restarting(ctx, (restarts) =>
-      restarts === 0 ? runProgram(ctx, call) : wait(undefined),
-    );
+    return runProgram(ctx, call);
   }
 
   /** Runs a statement, and then gives its unused values back to their sequences, even if it fails with a `SqlError`. */

@@ -18,6 +18,11 @@ export class StatementCache {
     this.#parsed = new SizedCache(STATEMENTS_MAX, memory);
   }
 
+  /** Returns the statements of a text that is cached. */
+  find(text: string): readonly ParsedStatement[] | undefined {
+    return text.length > CACHED_LENGTH_MAX ? undefined : this.#parsed.get(text)?.value;
+  }
+
   parse(text: string): readonly ParsedStatement[] {
     const known = this.#parsed.get(text);
     if (known !== undefined) return known.value;

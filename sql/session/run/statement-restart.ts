@@ -21,12 +21,21 @@ import { canRewindSession, markSession, rewindSession } from '../state/session-m
 const RESTARTS_MAX = 20;
 
 type RestartContext = RewindableSession &
-  SessionWith<'advisory' | 'block' | 'shared.catalogCache' | 'shared.env'>;
+  SessionWith<'advisory' | 'block' | 'recorder' | 'signal' | 'shared.catalogCache' | 'shared.env'>;
 
 /** The point to which the transaction is rolled back when a statement restarts. */
 interface StatementStart {
   readonly mark: KvMark;
   readonly catalogMark?: CatalogMark | undefined;
+}
+
+/** The state before one attempt of a statement. */
+interface RestartPoint extends StatementStart {
+  readonly block: TransactionBlock | undefined;
+  readonly session: SessionMark;
+  readonly drawCount: number;
+  /** The number of earlier attempts. */
+  readonly restarts: number;
 }
 
 /** The start point for a transaction that began during the statement. */
@@ -38,40 +47,55 @@ const BLOCK_START: StatementStart = { mark: { writeSeq: 0, readCount: 0, lockCou
  * schema.
  */
 export function* restarting<T>(
-  ctx: RestartContext & SessionWith<'recorder' | 'signal'>,
+  ctx: RestartContext,
   attempt: (restarts: number) => Steps<T>,
   isWriting?: () => boolean,
 ): Steps<T> {
-  let block: TransactionBlock | undefined;
-  let start = BLOCK_START;
-  const { drawCount } = ctx.recorder;
-  for (let restarts = 0; ; restarts++) {
-    const session = markSession(ctx);
-    // An attempt that started as a latest read may have opened a transaction block since the last iteration.
-    if (ctx.block !== undefined && ctx.block !== block) {
-      block = ctx.block;
-      start = { mark: block.txn.mark(), catalogMark: block.catalog.mark() };
-    }
+  for (let point = restartPoint(ctx); ; point = restartPoint(ctx, point)) {
     try {
-      return yield* attempt(restarts);
+      return yield* attempt(point.restarts);
     } catch (error) {
-      const isOfBlock = block !== undefined && ctx.block === block;
-      if (
-        restarts >= RESTARTS_MAX ||
-        !canRestart(error) ||
-        !canRewindSession(ctx, session, 'restart')
-      ) {
-        if (isOfBlock) forgetUnobservedReads(ctx, session, start, error);
-        throw error;
-      }
-      rewindSession(ctx, session);
-      ctx.recorder.undoDraws(drawCount);
-      const meter = meterOf(cancellationOf(ctx.signal));
-      if (meter !== undefined) meter.retries++;
-      const schema = restarts === 0 ? 'newest' : isWriting?.() === true ? 'moved' : 'snapshot';
-      yield* wait(rewind(ctx, error, schema, isOfBlock ? start : undefined));
+      yield* wait(restartOrThrow(ctx, point, error, isWriting));
     }
   }
+}
+
+export function restartPoint(ctx: RestartContext, previous?: RestartPoint): RestartPoint {
+  // An attempt that started as a latest read may have opened a transaction block since the previous point.
+  const opened = ctx.block === previous?.block ? undefined : ctx.block;
+  return {
+    session: markSession(ctx),
+    block: opened ?? previous?.block,
+    mark: opened?.txn.mark() ?? (previous ?? BLOCK_START).mark,
+    catalogMark: opened === undefined ? previous?.catalogMark : opened.catalog.mark(),
+    drawCount: previous?.drawCount ?? ctx.recorder.drawCount,
+    restarts: previous === undefined ? 0 : previous.restarts + 1,
+  };
+}
+
+/** Undoes a failed attempt so that the statement can run again, or throws its error if a restart cannot fix that. */
+export function restartOrThrow(
+  ctx: RestartContext,
+  point: RestartPoint,
+  error: unknown,
+  isWriting?: () => boolean,
+): MaybePromise<void> {
+  const { block, session, restarts } = point;
+  const isOfBlock = block !== undefined && ctx.block === block;
+  if (
+    restarts >= RESTARTS_MAX ||
+    !canRestart(error) ||
+    !canRewindSession(ctx, session, 'restart')
+  ) {
+    if (isOfBlock) forgetUnobservedReads(ctx, session, point, error);
+    throw error;
+  }
+  rewindSession(ctx, session);
+  ctx.recorder.undoDraws(point.drawCount);
+  const meter = meterOf(cancellationOf(ctx.signal));
+  if (meter !== undefined) meter.retries++;
+  const schema = restarts === 0 ? 'newest' : isWriting?.() === true ? 'moved' : 'snapshot';
+  return rewind(ctx, error, schema, isOfBlock ? point : undefined);
 }
 
 export function canRestart(error: unknown): error is KvError {

@@ -33,10 +33,10 @@ export class UnnamedStatements {
     if (block !== undefined && (block.isFailed || block.catalog.isPrivate)) return undefined;
     const known = text.length > TEXT_LENGTH_MAX ? undefined : this.#byText.get(text)?.prepared;
     if (known?.ready === undefined || !isReady(known.ready, session.settings)) return undefined;
-    const isSame =
-      known.typeOids?.length === typeOids.length &&
-      known.typeOids.every((oid, i) => oid === typeOids[i]);
-    return isSame ? copyOf(known) : undefined;
+    if (known.typeOids?.length !== typeOids.length) return undefined;
+    for (let i = 0; i < typeOids.length; i++)
+      if (known.typeOids[i] !== typeOids[i]) return undefined;
+    return copyOf(known);
   }
 
   /** Called when a statement is about to run with its `ready` plan. */

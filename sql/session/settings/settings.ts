@@ -89,6 +89,9 @@ export interface SessionConfig {
   readonly minMessageLevel: string;
   readonly isDefaultReadOnly: boolean;
   readonly isReplayOn: boolean;
+  readonly backdatesCommits: boolean;
+  /** The isolation level that the client or its defaults have asked for, if any. */
+  readonly chosenIsolation: string | undefined;
   readonly rowPrograms: 'on' | 'off' | 'always';
   /** If false, a query that policies would filter fails instead. */
   readonly isRowSecurityOn: boolean;
@@ -125,6 +128,7 @@ export class Settings {
   #current: Values = new Map();
   #session: Values = new Map();
   #config: SessionConfig | undefined;
+  #lastMark: SettingsMark | undefined;
   #hasTemporary = false;
   /**
    * Custom settings that have ever had a value. After a reset they read as empty instead of unknown. A name maps to
@@ -202,7 +206,7 @@ export class Settings {
   }
 
   /** The isolation level that the client, its role or its database has chosen. Undefined if none has. */
-  get chosenIsolation(): string | undefined {
+  #chosenIsolation(): string | undefined {
     const chosen = (key: string): string | undefined =>
       this.#current.get(key) ?? this.#defaults.get(key);
     return chosen('transaction_isolation') ?? chosen('default_transaction_isolation');
@@ -416,7 +420,18 @@ export class Settings {
   }
 
   mark(): SettingsMark {
-    return { current: this.#current, session: this.#session, lastCustom: this.#lastCustom };
+    const last = this.#lastMark;
+    if (
+      last?.current === this.#current &&
+      last.session === this.#session &&
+      last.lastCustom === this.#lastCustom
+    )
+      return last;
+    return (this.#lastMark = {
+      current: this.#current,
+      session: this.#session,
+      lastCustom: this.#lastCustom,
+    });
   }
 
   rollbackTo(mark: SettingsMark): void {
@@ -564,6 +579,8 @@ export class Settings {
       minMessageLevel: this.show('client_min_messages'),
       isDefaultReadOnly: this.show('default_transaction_read_only') === 'on',
       rowPrograms: this.show('row_programs') as SessionConfig['rowPrograms'],
+      backdatesCommits: this.show('backdate_commits') === 'on',
+      chosenIsolation: this.#chosenIsolation(),
       isReplayOn: this.show('transaction_replay') === 'on',
       isRowSecurityOn,
       isReplica: this.show('session_replication_role') === 'replica',

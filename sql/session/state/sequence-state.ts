@@ -12,7 +12,7 @@ import {
 } from '../../exec/evaluation-wait.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import type { Steps } from '../../../base/steps.ts';
-import { wait } from '../../../base/steps.ts';
+import { NO_STEPS, wait } from '../../../base/steps.ts';
 import type { SequenceDescriptor, SequenceValue } from '../../catalog/descriptors.ts';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import { KvError, ignoreKvError } from '../../../base/kv/kv-errors.ts';
@@ -88,8 +88,8 @@ export class SequenceState implements SequenceHooks {
   readonly #ctx: DrawingSession;
   /** The value of `currval` by sequence id: the last value that this session received or set. */
   #current = new Map<number, bigint>();
-  /** True if a mark refers to `#current`, which must then be copied before it is changed. */
-  #isMarked = false;
+  /** The mark of the present state, if one was taken. `#current` must then be copied before it is changed. */
+  #mark: SequenceMark | undefined;
   /** Id of the sequence that `nextval` was last called for. */
   #lastId: number | undefined;
   #names: SequenceNames | undefined;
@@ -106,17 +106,16 @@ export class SequenceState implements SequenceHooks {
   }
 
   mark(): SequenceMark {
-    this.#isMarked = true;
-    return { current: this.#current, lastId: this.#lastId };
+    return (this.#mark ??= { current: this.#current, lastId: this.#lastId });
   }
 
-  rewind({ current, lastId }: SequenceMark): void {
-    [this.#current, this.#lastId, this.#isMarked] = [current, lastId, true];
+  rewind(mark: SequenceMark): void {
+    [this.#current, this.#lastId, this.#mark] = [mark.current, mark.lastId, mark];
   }
 
   #currentToChange(): Map<number, bigint> {
-    if (this.#isMarked) this.#current = new Map(this.#current);
-    this.#isMarked = false;
+    if (this.#mark !== undefined) this.#current = new Map(this.#current);
+    this.#mark = undefined;
     return this.#current;
   }
 
@@ -137,12 +136,18 @@ export class SequenceState implements SequenceHooks {
   }
 
   /** Gives the values that were allocated but not used back to their sequences. */
-  *end(): Steps<void> {
-    const pools = new Set(this.#pools.values());
+  end(): Steps<void> {
+    let unused: Set<Pool> | undefined;
+    for (const pool of this.#pools.values())
+      if (pool.next < (pool.taken?.values.length ?? 0)) (unused ??= new Set()).add(pool);
     this.#pools.clear();
+    return unused === undefined ? NO_STEPS : this.#giveBack(unused);
+  }
+
+  *#giveBack(pools: ReadonlySet<Pool>): Steps<void> {
     for (const { sequence, taken, next } of pools) {
       const lastUsed = taken?.values[next - 1];
-      if (taken === undefined || lastUsed === undefined || next >= taken.values.length) continue;
+      if (taken === undefined || lastUsed === undefined) continue;
       try {
         yield* wait(this.#ctx.allocatorOf(sequence.descriptor).giveBack(sequence, taken, lastUsed));
       } catch (error) {

@@ -14,6 +14,7 @@ import { MemoryBudget } from '../../exec/memory-budget.ts';
 import type { Portal } from '../run/portal.ts';
 import { rowBytes } from '../../types/datum-size.ts';
 import type { SessionMemory } from './session-memory.ts';
+import { NO_STEPS } from '../../../base/steps.ts';
 
 const PORTALS_MAX = 1000;
 /** Estimated size of a portal's operators. They account for their rows separately. */
@@ -25,10 +26,11 @@ export interface PortalsMark {
   readonly generatedNames: number;
 }
 
-const NO_USES: PortalsMark['uses'] = [];
+const NO_CURSORS: PortalsMark = { uses: [], generatedNames: 0 };
 
 export class SessionPortals {
   readonly #byName = new ChurnMap<string, Portal>();
+  #namedCount = 0;
   readonly #numbers = new Map<Portal, number>();
   #last = 0;
   #generatedNames = 0;
@@ -69,8 +71,9 @@ export class SessionPortals {
   }
 
   mark(): PortalsMark {
-    const hasNamed = this.#byName.size > (this.#byName.has('') ? 1 : 0);
-    const uses = hasNamed ? Array.from(this.all(), (each) => [each, each.uses] as const) : NO_USES;
+    if (this.#namedCount === 0 && this.#generatedNames === 0) return NO_CURSORS;
+    const uses =
+      this.#namedCount === 0 ? [] : Array.from(this.all(), (each) => [each, each.uses] as const);
     return { uses, generatedNames: this.#generatedNames };
   }
 
@@ -118,9 +121,12 @@ export class SessionPortals {
     if (replaced === undefined) this.checkNew(name);
     else {
       replaced.close();
-      this.#numbers.delete(replaced);
+      if (replaced.declared !== undefined) this.#numbers.delete(replaced);
     }
-    if (name !== '') this.#memory.takeOrThrow(bytesOf(portal), 'a cursor');
+    if (name !== '') {
+      this.#memory.takeOrThrow(bytesOf(portal), 'a cursor');
+      this.#namedCount++;
+    }
     this.#byName.set(name, portal);
     if (portal.declared !== undefined) this.#numbers.set(portal, ++this.#last);
   }
@@ -140,7 +146,10 @@ export class SessionPortals {
     const portal = this.#byName.get(name);
     if (portal === undefined) return;
     portal.close();
-    if (name !== '') this.#memory.giveBack(bytesOf(portal));
+    if (name !== '') {
+      this.#memory.giveBack(bytesOf(portal));
+      this.#namedCount--;
+    }
     this.#byName.delete(name);
     this.#numbers.delete(portal);
   }
@@ -148,7 +157,7 @@ export class SessionPortals {
   /** Closes the portals that match `isWanted`, except one that is running. */
   closeIdle(isWanted: (portal: Portal) => boolean = () => true): void {
     if (this.#byName.size === 0) return;
-    for (const portal of [...this.#byName.values()]) {
+    for (const portal of this.#byName.values()) {
       if (!portal.isRunning && isWanted(portal)) this.close(portal.name);
     }
   }
@@ -169,11 +178,14 @@ export class SessionPortals {
     }
   }
 
+  get hasDeclared(): boolean {
+    return this.#numbers.size > 0;
+  }
+
   /** Reads the remaining rows of all WITH HOLD cursors, before their transaction commits. */
   *finishHeld(): Steps<void> {
-    if (this.#numbers.size === 0) return;
     for (const portal of [...this.#numbers.keys()]) {
-      if (portal.declared?.isHeld === true) yield* portal.cursor?.finish() ?? none();
+      if (portal.declared?.isHeld === true) yield* portal.cursor?.finish() ?? NO_STEPS;
     }
   }
 
@@ -195,8 +207,4 @@ export class SessionPortals {
 
 function bytesOf({ name, prepared, parameters }: Portal): number {
   return PORTAL_BYTES + name.length + prepared.text.length + rowBytes(parameters.values);
-}
-
-function* none(): Steps<void> {
-  // A cursor that was never opened has no rows to read.
 }

@@ -161,7 +161,7 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
   readonly #mayBackdate = (): boolean =>
     this.block?.isExplicit !== false &&
     !this.advisory.isInUse &&
-    this.settings.show('backdate_commits') === 'on';
+    this.settings.config.backdatesCommits;
   readonly #isInBlock = (): boolean => this.block?.isExplicit === true;
   readonly #hasSavepoints = (): boolean => this.block?.hasSavepoints === true;
   /** The holder of an advisory lock expects no conflict, even if its snapshot is older than that lock. */

@@ -13,8 +13,7 @@ import { statementKind } from './statement-kinds.ts';
 import type { Runner } from './runner.ts';
 import { wait } from '../../../base/steps.ts';
 import { keepingTypes } from '../run/bound-parameters.ts';
-
-const NO_DESCRIPTION: PreparedDescription = { columns: undefined, parameterTypes: [] };
+import { NO_DESCRIPTION } from '../run/prepared-statement.ts';
 
 export class StatementRunner implements Runner {
   readonly ctx: SessionContext;

@@ -252,7 +252,8 @@ export function* commitBlock(ctx: SessionContext): Steps<void> {
   }
   endCommitted(ctx, block);
   if (ctx.notifications.count > 0) yield* ctx.notifications.afterCommit();
-  yield* wait(ctx.advisory.whenReleased());
+  const releasing = ctx.advisory.whenReleased();
+  if (releasing instanceof Promise) yield* wait(releasing);
 }
 
 /** Commits the block, or returns false if it had a conflict and has been replayed instead (TXN-21). */
@@ -265,7 +266,7 @@ function* tryCommit(ctx: SessionContext, block: TransactionBlock): Steps<boolean
       if (log !== undefined && ctx.sink !== undefined) ctx.recorder.record(log, ctx.sink);
       yield* checkDeferred(ctx, block, true);
     }
-    if (ctx.portals.size > 0) yield* ctx.portals.finishHeld();
+    if (ctx.portals.hasDeclared) yield* ctx.portals.finishHeld();
     if (block.drawOrder.mayBeOutdated(block.txn)) yield* block.drawOrder.check(block);
     if (ctx.temporary.isInUse) yield* dropAtCommit(ctx, block);
     if (block.name !== undefined) yield* writeCommitted(ctx, block, block.name);
