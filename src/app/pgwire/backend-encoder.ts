@@ -45,6 +45,11 @@ const SHORT_TEXT = 24;
 const KEEP_BYTES_MAX = 256 * 1024;
 
 const EMPTY = Buffer.alloc(0);
+const READY_FOR_QUERY = {
+  I: Buffer.from('Z\0\0\0\x05I'),
+  T: Buffer.from('Z\0\0\0\x05T'),
+  E: Buffer.from('Z\0\0\0\x05E'),
+};
 /** Maximum number of cached CommandComplete messages. */
 const CACHED_TAGS_MAX = 256;
 const tags = new Map<string, Buffer>();
@@ -298,16 +303,14 @@ export class BackendEncoder {
     this.end();
   }
 
-  readyForQuery(status: string): void {
+  readyForQuery(status: keyof typeof READY_FOR_QUERY): void {
     if (this.#changed.size > 0) {
       for (const [name, value] of this.#changed) {
         if (this.#reported.get(name) !== value) this.parameterStatus(name, value);
       }
       this.#changed.clear();
     }
-    this.begin(0x5a);
-    this.byte(status.charCodeAt(0));
-    this.end();
+    this.raw(READY_FOR_QUERY[status]);
   }
 
   /** Writes RowDescription. The encoded message is cached by the identity of `columns`, which a cached plan reuses. */

@@ -274,8 +274,9 @@ export class Connection {
   }
 
   #ready(session: Session | undefined): void {
-    this.#notify(session);
-    this.#encoder.readyForQuery(session?.status ?? 'I');
+    const status = session?.status ?? 'I';
+    if (status === 'I') this.#notify(session);
+    this.#encoder.readyForQuery(status);
   }
 
   #notify(session: Session | undefined): void {
@@ -321,11 +322,11 @@ export class Connection {
   #tryQueue(): boolean {
     const session = this.#session;
     const decoder = this.#decoder;
-    if (session === undefined || !decoder.hasMessage()) return false;
+    if (session === undefined) return false;
     const { lastType } = decoder;
     const isNewRequest =
       lastType === EXECUTE_TYPE ? !decoder.isSyncNext() : BEFORE_READY.includes(lastType);
-    if (!isNewRequest || this.#host.requests.admits()) return false;
+    if (!isNewRequest || !decoder.hasMessage() || this.#host.requests.admits()) return false;
     this.#isHandling = session.isQueued = true;
     this.#host.requests.add(this.#onTurn, session.status !== 'I' || lastType === EXECUTE_TYPE);
     return true;
@@ -377,7 +378,10 @@ export class Connection {
     session: Session,
     extended: ExtendedProtocol,
   ): MaybePromise<void> {
-    if (!COPY_TYPES.includes(this.#decoder.lastType)) this.#isAfterQuery = message.kind === 'query';
+    // Ignore leftovers of a failed `COPY`. The client sent them before it received the error.
+    if (message.kind === 'copyData' || message.kind === 'copyDone' || message.kind === 'copyFail')
+      return undefined;
+    this.#isAfterQuery = message.kind === 'query';
     if (message.kind === 'terminate') {
       this.#flushAndClose();
       return undefined;
@@ -385,7 +389,7 @@ export class Connection {
     if (message.kind === 'sync') {
       this.#isSkipping = false;
       const synced = session.sync();
-      if (isPromise(synced)) return this.#readyAfter(synced.then(() => extended.onSynced()));
+      if (isPromise(synced)) return this.#readyAfter(synced.then(this.#onSynced));
       extended.onSynced();
       this.#ready(session);
       return undefined;
@@ -398,16 +402,14 @@ export class Connection {
         this.#flush();
         return undefined;
       case 'functionCall':
-        return thenMaybe(extended.callFunction(message), () => this.#ready(session));
-      case 'copyData':
-      case 'copyDone':
-      case 'copyFail':
-        // Ignore leftovers of a failed `COPY`. The client sent them before it received the error.
-        return undefined;
+        return thenMaybe(extended.callFunction(message), this.#onCalled);
       default:
         return extended.handle(message);
     }
   }
+
+  readonly #onSynced = (): void => this.#extended?.onSynced();
+  readonly #onCalled = (): void => this.#ready(this.#session);
 
   async #readyAfter(synced: Promise<void>): Promise<void> {
     try {

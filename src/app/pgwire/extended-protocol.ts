@@ -4,7 +4,7 @@
  * encoder.
  */
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
-import { isPromise, thenMaybe } from '../../../base/maybe-promise.ts';
+import { thenMaybe } from '../../../base/maybe-promise.ts';
 import { SqlError } from '../../../sql/errors/sql-error.ts';
 import type {
   DecodeParameters,
@@ -19,7 +19,7 @@ import { containsObjectNames } from '../../../sql/types/sql-type.ts';
 import { decodeText } from '../../../sql/types/text-format.ts';
 import type { BackendEncoder } from './backend-encoder.ts';
 import { formatOf } from './backend-encoder.ts';
-import type { FrontendDecoder, FrontendMessage } from './frontend-decoder.ts';
+import type { WireValues, FrontendDecoder, FrontendMessage } from './frontend-decoder.ts';
 import type { BindMessage, PipelinePorts } from './pipelined-statements.ts';
 import { PipelinedStatements } from './pipelined-statements.ts';
 import type { WireSink } from './wire-sink.ts';
@@ -71,12 +71,12 @@ export class ExtendedProtocol {
       case 'parse':
         return thenMaybe(
           this.#session.parse(message.name, message.text, message.typeOids, this.#sink),
-          () => this.#out.empty('1'),
+          this.#onParsed,
         );
       case 'bind': {
         const several = this.#pipelined.begin(message);
-        if (several === undefined) return this.#onBind(message);
-        return several.then((left) => (left === undefined ? undefined : this.handle(left)));
+        if (several === undefined) return this.#bind(message);
+        return several.then(this.#onBatchEnd);
       }
       case 'describe':
         return message.what === 'S'
@@ -95,6 +95,11 @@ export class ExtendedProtocol {
     }
   }
 
+  readonly #onParsed = (): void => this.#out.empty('1');
+
+  readonly #onBatchEnd = (left: BindMessage | undefined): MaybePromise<void> =>
+    left && this.handle(left);
+
   /** Handles a FunctionCall message, which is like a Parse, Bind, Execute and Sync. */
   callFunction({
     oid,
@@ -106,20 +111,17 @@ export class ExtendedProtocol {
     let reading: ReadContext | undefined;
     const decode = (types: readonly SqlType[]): Datum[] => {
       const has = 'function call message contains';
-      if (values.length !== types.length)
+      if (values.count !== types.length)
         throw new SqlError(
           '08P01',
-          `${has} ${values.length} arguments but function requires ${types.length}`,
+          `${has} ${values.count} arguments but function requires ${types.length}`,
         );
-      if (formats.length > 1 && formats.length !== values.length)
+      if (formats.length > 1 && formats.length !== values.count)
         throw new SqlError(
           '08P01',
-          `${has} ${formats.length} argument formats but ${values.length} arguments`,
+          `${has} ${formats.length} argument formats but ${values.count} arguments`,
         );
-      const context = (reading ??= session.reading());
-      return types.map((type, i) =>
-        this.#decode(type, values[i] ?? null, formatOf(formats, i), context),
-      );
+      return this.#decode(types, values, formats, (reading ??= session.reading()));
     };
     this.#sink.useFunctionCall(session, resultFormat);
     return thenMaybe(session.callFunction(oid, decode, this.#sink), () => session.sync());
@@ -132,33 +134,25 @@ export class ExtendedProtocol {
     if (hasNamed && this.#session.status === 'I') this.#formats.clear();
   }
 
-  #onBind(message: BindMessage): MaybePromise<void> {
-    const description = this.#session.describeStatement(message.statement);
-    if (!isPromise(description)) return this.#bind(message, description);
-    return description.then((found) => this.#bind(message, found));
-  }
-
+  /** Handles Bind. After a wait, it starts again with the `description` and `reading` that it already has. */
   #bind(
     message: BindMessage,
-    description: PreparedDescription,
-    reading = this.#session.reading(),
+    description = this.#session.describeStatement(message.statement),
+    reading?: ReadContext,
   ): MaybePromise<void> {
+    if (description instanceof Promise) return description.then(this.#bind.bind(this, message));
+    reading ??= this.#session.reading();
     let parameters: Datum[];
     try {
       parameters = this.#parametersOf(message, description, reading);
     } catch (error) {
       if (!isCatalogWait(error)) throw error;
-      return thenMaybe(readCatalog(error), () => this.#bind(message, description, reading));
+      return thenMaybe(readCatalog(error), this.#bind.bind(this, message, description, reading));
     }
     const { portal, statement, resultFormats } = message;
-    const bound = this.#session.bind(
-      portal,
-      statement,
-      parameters,
-      this.#decoderOf(message, description),
-    );
-    if (isPromise(bound)) return bound.then(() => this.#onBound(portal, resultFormats));
-    this.#onBound(portal, resultFormats);
+    this.#session.bind(portal, statement, parameters, this.#decoderOf(message, description));
+    this.#formats.set(portal, resultFormats);
+    this.#out.empty('2');
     return undefined;
   }
 
@@ -189,17 +183,17 @@ export class ExtendedProtocol {
   ): Datum[] {
     const types = description.parameterTypes;
     const { values, formats, resultFormats } = message;
-    if (values.length !== types.length) {
+    if (values.count !== types.length) {
       throw new SqlError(
         '08P01',
-        `bind message supplies ${values.length} parameters, but prepared statement ` +
+        `bind message supplies ${values.count} parameters, but prepared statement ` +
           `"${message.statement}" requires ${types.length}`,
       );
     }
-    if (formats.length > 1 && formats.length !== values.length) {
+    if (formats.length > 1 && formats.length !== values.count) {
       throw new SqlError(
         '08P01',
-        `bind message has ${formats.length} parameter formats but ${values.length} parameters`,
+        `bind message has ${formats.length} parameter formats but ${values.count} parameters`,
       );
     }
     const columnCount = description.columns?.length ?? 0;
@@ -210,32 +204,34 @@ export class ExtendedProtocol {
           `${columnCount} columns`,
       );
     }
-    const parameters: Datum[] = [];
-    for (let i = 0; i < values.length; i++) {
-      const type = types[i];
-      if (type === undefined) break;
+    return this.#decode(types, values, formats, reading, message.portal);
+  }
+
+  /** There must be a value for each type. With `portal`, an error names the parameter. */
+  #decode(
+    types: readonly SqlType[],
+    { bytes, start }: WireValues,
+    formats: readonly number[],
+    reading: ReadContext,
+    portal?: string,
+  ): Datum[] {
+    const { encoding } = this.#input;
+    let end = start;
+    return types.map((type, i) => {
+      const length = bytes.readInt32BE(end);
+      const from = end + 4;
+      end = from + Math.max(0, length);
+      if (length < 0) return null;
       const format = formatOf(formats, i);
       try {
-        parameters.push(this.#decode(type, values[i] ?? null, format, reading));
+        return format === 0
+          ? decodeText(type, encoding.decode(bytes, from, end), reading)
+          : decodeBinary(type, bytes.subarray(from, end), encoding);
       } catch (error) {
-        throw error instanceof SqlError
-          ? withParameterContext(error, message.portal, i + 1, format)
-          : error;
+        if (portal === undefined || !(error instanceof SqlError)) throw error;
+        throw withParameterContext(error, portal, i + 1, format);
       }
-    }
-    return parameters;
-  }
-
-  #onBound(portal: string, resultFormats: readonly number[]): void {
-    this.#formats.set(portal, resultFormats);
-    this.#out.empty('2');
-  }
-
-  #decode(type: SqlType, value: Buffer | null, format: number, reading: ReadContext): Datum {
-    if (value === null) return null;
-    const { encoding } = this.#input;
-    if (format === 0) return decodeText(type, encoding.decode(value), reading);
-    return decodeBinary(type, value, encoding);
+    });
   }
 
   #describeStatement(name: string): MaybePromise<void> {

@@ -39,6 +39,19 @@ export type StartupMessage =
   | { readonly kind: 'http' }
   | { readonly kind: 'cancel'; readonly processId: number; readonly secret: Buffer };
 
+/**
+ * The parameter values of a message, which lie in `bytes` from `start` to `end`. Each is an int32 length, -1 for NULL,
+ * followed by that many bytes. The lengths have been checked. A view of each value would cost more than decoding it.
+ */
+export interface WireValues {
+  readonly count: number;
+  readonly bytes: Buffer;
+  readonly start: number;
+  readonly end: number;
+}
+
+const NO_VALUES: WireValues = { count: 0, bytes: Buffer.alloc(0), start: 0, end: 0 };
+
 export type FrontendMessage =
   | { readonly kind: 'query'; readonly text: string }
   | {
@@ -52,7 +65,7 @@ export type FrontendMessage =
       readonly portal: string;
       readonly statement: string;
       readonly formats: readonly number[];
-      readonly values: readonly (Buffer | null)[];
+      readonly values: WireValues;
       readonly resultFormats: readonly number[];
     }
   | { readonly kind: 'describe'; readonly what: 'S' | 'P'; readonly name: string }
@@ -68,7 +81,7 @@ export type FrontendMessage =
       readonly kind: 'functionCall';
       readonly oid: number;
       readonly formats: readonly number[];
-      readonly values: readonly (Buffer | null)[];
+      readonly values: WireValues;
       readonly resultFormat: number;
     };
 
@@ -106,6 +119,7 @@ export class FrontendDecoder {
    */
   #refused: { readonly type: number; readonly bytes: number } | undefined;
   #lastType = 0;
+  readonly #reader = new MessageReader(this.#buffer, 0, 0, UTF8);
   /** The client's encoding, in which all text arrives. */
   encoding: TextEncoding = UTF8;
 
@@ -225,7 +239,8 @@ export class FrontendDecoder {
     this.#offset = end;
     this.#lastType = type;
     if (type === SYNC_TYPE && start === end) return SYNC;
-    const reader = new MessageReader(this.#buffer, start, end, this.encoding);
+    const reader = this.#reader;
+    reader.moveTo(this.#buffer, start, end, this.encoding);
     const message = decodeMessage(type, reader);
     reader.end();
     return message;
@@ -272,6 +287,11 @@ export class FrontendDecoder {
   statementAhead(): 'plain' | 'described' | undefined {
     if (this.#isNext(EXECUTE_SYNC)) return 'plain';
     return this.#isNext(DESCRIBE_EXECUTE_SYNC) ? 'described' : undefined;
+  }
+
+  /** Returns false if the buffered input is too short for the rest of this statement and the start of another. */
+  mayHaveStatementBehind(): boolean {
+    return this.#buffer.length - this.#offset > REST_BYTES.described;
   }
 
   /**
@@ -356,12 +376,19 @@ export type SaslReader = Pick<MessageReader, 'string' | 'int32' | 'rest' | 'end'
 const SHORT_NAME_BYTES = 32;
 
 class MessageReader {
-  readonly #buffer: Buffer;
+  #buffer: Buffer;
   #offset: number;
-  readonly #end: number;
-  readonly #encoding: TextEncoding;
+  #end: number;
+  #encoding: TextEncoding;
 
   constructor(buffer: Buffer, offset: number, end: number, encoding: TextEncoding) {
+    this.#buffer = buffer;
+    this.#offset = offset;
+    this.#end = end;
+    this.#encoding = encoding;
+  }
+
+  moveTo(buffer: Buffer, offset: number, end: number, encoding: TextEncoding): void {
     this.#buffer = buffer;
     this.#offset = offset;
     this.#end = end;
@@ -396,6 +423,18 @@ class MessageReader {
 
   rest(): Buffer {
     return this.bytes(this.#end - this.#offset);
+  }
+
+  values(): WireValues {
+    const count = this.uint16();
+    if (count === 0) return NO_VALUES;
+    const start = this.#offset;
+    for (let left = count; left > 0; left--) {
+      const length = this.int32();
+      if (length < -1 || this.#offset + length > this.#end) throw tooShort();
+      if (length > 0) this.#offset += length;
+    }
+    return { count, bytes: this.#buffer, start, end: this.#offset };
   }
 
   /** Reads a NUL-terminated string. */
@@ -489,7 +528,7 @@ function decodeMessage(type: number, reader: MessageReader): FrontendMessage {
         kind: 'functionCall',
         oid: reader.int32() >>> 0,
         formats: formatCodes(reader),
-        values: valuesOf(reader),
+        values: reader.values(),
         resultFormat: formatCode(reader),
       };
     default:
@@ -516,17 +555,8 @@ function decodeBind(reader: MessageReader): FrontendMessage {
   const portal = reader.string();
   const statement = reader.string();
   const formats = formatCodes(reader);
-  const values = valuesOf(reader);
+  const values = reader.values();
   return { kind: 'bind', portal, statement, formats, values, resultFormats: formatCodes(reader) };
-}
-
-function valuesOf(reader: MessageReader): (Buffer | null)[] {
-  const values: (Buffer | null)[] = [];
-  for (let count = reader.uint16(); count > 0; count--) {
-    const length = reader.int32();
-    values.push(length === -1 ? null : reader.bytes(length));
-  }
-  return values;
 }
 
 const NO_CODES: readonly number[] = [];
@@ -537,8 +567,8 @@ function formatCodes(reader: MessageReader): readonly number[] {
   const count = reader.uint16();
   if (count === 0) return NO_CODES;
   if (count === 1) return formatCode(reader) === 0 ? TEXT_CODE : BINARY_CODE;
-  const codes: number[] = [];
-  for (let left = count; left > 0; left--) codes.push(formatCode(reader));
+  const codes = new Array<number>(count);
+  for (let i = 0; i < count; i++) codes[i] = formatCode(reader);
   return codes;
 }
 

@@ -67,6 +67,7 @@ export class PipelinedStatements {
    */
   begin(bind: BindMessage): Promise<BindMessage | undefined> | undefined {
     const { input } = this.#ports;
+    if (!input.mayHaveStatementBehind()) return undefined;
     const rest = input.statementAhead();
     if (rest === undefined || !input.isBindAhead(rest)) return undefined;
     const first = this.#statementOf(bind);
@@ -136,7 +137,7 @@ export class PipelinedStatements {
     if (kind === undefined) return undefined;
     const description = session.describeStatement(statement);
     if (isPromise(description)) return undefined;
-    const bytes = bind.values.reduce((sum, value) => sum + (value?.length ?? 0), 0);
+    const bytes = bind.values.end - bind.values.start;
     try {
       const parameters = this.#ports.parametersOf(bind, description);
       const { columns } = description;

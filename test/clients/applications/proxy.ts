@@ -11,6 +11,7 @@ import { Parser } from 'pg-protocol/dist/parser.js';
 import type { FrontendMessage } from '../../../src/app/pgwire/frontend-decoder.ts';
 import { FrontendDecoder } from '../../../src/app/pgwire/frontend-decoder.ts';
 import { freePort } from '../../support/free-ports.ts';
+import { buffersOf } from '../../support/wire-values.ts';
 
 const HOST = '127.0.0.1';
 const VALUE_LENGTH_MAX = 60;
@@ -127,7 +128,7 @@ function readStatements(
       if (message.kind === 'query') onStatement(message.text, []);
       else if (message.kind === 'parse') prepared.set(message.name, message.text);
       else if (message.kind === 'bind') {
-        const values = message.values.map((value) =>
+        const values = buffersOf(message.values).map((value) =>
           JSON.stringify(value?.toString('utf8', 0, VALUE_LENGTH_MAX) ?? null),
         );
         onStatement(prepared.get(message.statement) ?? '', values);

@@ -8,6 +8,7 @@ import { describe, expect, it } from 'vitest';
 import type { FrontendMessage } from '../../../src/app/pgwire/frontend-decoder.ts';
 import { FrontendDecoder, ProtocolError } from '../../../src/app/pgwire/frontend-decoder.ts';
 import { SqlError } from '../../../sql/errors/sql-error.ts';
+import { buffersOf } from '../../support/wire-values.ts';
 
 function decodeAll(bytes: Buffer, pieceBytes: number): FrontendMessage[] {
   const decoder = new FrontendDecoder();
@@ -17,6 +18,10 @@ function decodeAll(bytes: Buffer, pieceBytes: number): FrontendMessage[] {
     for (let next = decoder.next(); next !== undefined; next = decoder.next()) messages.push(next);
   }
   return messages;
+}
+
+function withBuffers(message: FrontendMessage): object {
+  return 'values' in message ? { ...message, values: buffersOf(message.values) } : message;
 }
 
 const STREAM = Buffer.concat([
@@ -52,13 +57,14 @@ describe('frontend decoder', () => {
       'terminate',
     ]);
     expect(whole[1]).toEqual({ kind: 'parse', name: 's', text: 'select $1', typeOids: [23] });
-    expect(whole[2]).toMatchObject({
+    expect(whole.map(withBuffers)[2]).toMatchObject({
       portal: 'p',
       statement: 's',
       values: [Buffer.from('x'), null, Buffer.from([1, 2])],
     });
     expect(whole[4]).toEqual({ kind: 'execute', portal: 'p', maxRows: 7 });
-    for (const size of [1, 2, 3, 7, 64]) expect(decodeAll(STREAM, size)).toEqual(whole);
+    for (const size of [1, 2, 3, 7, 64])
+      expect(decodeAll(STREAM, size).map(withBuffers)).toEqual(whole.map(withBuffers));
   });
 
   it('reassembles a long message from many chunks', () => {
