@@ -45,6 +45,7 @@ import { requireHeap } from '../../errors/out-of-memory.ts';
 import { isVectorIndex } from '../../catalog/tables/vector-indexes.ts';
 import { VectorLists } from '../nearest/vector-lists.ts';
 import { keyTypeOf } from '../../catalog/tables/key-collations.ts';
+import { withOwnReferences } from '../../catalog/tables/own-references.ts';
 
 export interface IndexEntry {
   readonly key: Key;
@@ -319,7 +320,7 @@ export class IndexCodec {
       ? (row, pieces) => entryValueWith(pieces, this.has(row) ? lists.codeOf(this.values(row)) : '')
       : entryValueEncoder(held, heldOrdinals);
     this.holdsColumns = held.length > 0;
-    const ofKey = isPlainIndex(index) ? this.#places : usedOrdinals(table, index);
+    const ofKey = isPlainIndex(index) ? this.#places : inputOrdinals(table, index);
     this.ordinals = [...ofKey, ...heldOrdinals];
     this.#invertedKeys = lists
       ? (values) => lists.keysOf(values)
@@ -405,6 +406,17 @@ export class IndexCodec {
   static primaryPieces(entry: KvRow): string {
     return piecesIn(asBuffer(entry.value));
   }
+}
+
+/** Returns the columns that the key and the predicate of an index read. A whole-row reference reads them all. */
+function inputOrdinals(table: TableDescriptor, index: IndexDescriptor): number[] {
+  const { name, columns } = table;
+  // Only a whole-row reference changes with the name of the table.
+  const renamed = { name: `${name}_`, columns };
+  const hasWholeRow = [index.where, ...index.columns.map(({ expression }) => expression?.sql)].some(
+    (sql) => sql !== undefined && withOwnReferences(sql, renamed) !== sql,
+  );
+  return hasWholeRow ? [...columns.keys()] : usedOrdinals(table, index);
 }
 
 function keyMaker(table: TableDescriptor, index: IndexDescriptor): (row: Row) => Row {
