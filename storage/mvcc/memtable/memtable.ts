@@ -42,6 +42,8 @@ export class Memtable {
   #blocks = new EntryBlocks(this.#entries);
   /** Bulk-loaded rows. If a key also has an ordinary entry, the entry takes precedence. */
   readonly #bulk = new BulkRows();
+  /** True once a part has been added. Most memtables never get one. */
+  #hasBulk = false;
   /** Staged parts that are also in `#bulk`. They are tracked so that their bytes are counted only once. */
   readonly #taken = new Set<Buffer>();
   /** Estimated memory of keys, entry overhead and staged parts. */
@@ -103,7 +105,7 @@ export class Memtable {
   put(key: Key, value: Uint8Array | null, id: VersionId, isHistorical: boolean): void {
     const entries = this.#entries;
     const { versions } = entries;
-    const entry = this.#numbers.get(key) ?? this.#promoteBulkRow(key);
+    const entry = this.#numbers.get(key) ?? (this.#hasBulk ? this.#promoteBulkRow(key) : undefined);
     let newer = NO_ROW;
     let older = entry === undefined ? NO_ROW : entries.newestOf(entry);
     while (older !== NO_ROW && !versions.isOlder(older, id)) {
@@ -133,6 +135,7 @@ export class Memtable {
     if (this.entriesIn({ start: from ?? span.start, end: span.end }) > 0) return false;
     const writes = new ChunkWrites(part);
     if (!this.#bulk.tryAdd(writes, id, span)) return false;
+    this.#hasBulk = true;
     if (writes.hasDeletions) this.#noteDeletion(id.ts);
     if (this.#isStaged(part)) {
       this.#taken.add(part);
