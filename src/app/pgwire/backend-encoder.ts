@@ -41,6 +41,7 @@ export interface ErrorFields {
 
 const INITIAL_BYTES = 8192;
 const SHORT_TEXT = 24;
+const VIEWS_MAX = 16;
 /** A buffer that has grown beyond this size is not reused after its flush. */
 const KEEP_BYTES_MAX = 256 * 1024;
 
@@ -66,6 +67,9 @@ export class BackendEncoder {
   #buffer: Buffer = EMPTY;
   /** The buffer returned by the last `take`, which `giveBack` makes reusable. */
   #spare: Buffer | undefined;
+  /** Views of the start of `#viewed`, by their length modulo `VIEWS_MAX`. */
+  readonly #views = new Array<Buffer | undefined>(VIEWS_MAX);
+  #viewed: Buffer | undefined;
   #length = 0;
   #messageStart = -1;
   /** Total bytes returned by `take` so far. Marks are positions in the whole output stream. */
@@ -102,12 +106,24 @@ export class BackendEncoder {
    */
   take(): Buffer {
     assert(this.#messageStart < 0, 'the current message is incomplete');
-    const bytes = this.#buffer.subarray(0, this.#length);
+    const bytes = this.#viewOf(this.#length);
     this.#taken += this.#length;
     this.#length = 0;
     this.#spare = this.#buffer.length > KEEP_BYTES_MAX ? undefined : this.#buffer;
     this.#buffer = EMPTY;
     return bytes;
+  }
+
+  /** Responses have the same few lengths again and again, and creating a view takes longer than writing one of them. */
+  #viewOf(length: number): Buffer {
+    if (this.#buffer.length !== INITIAL_BYTES) return this.#buffer.subarray(0, length);
+    if (this.#viewed !== this.#buffer) {
+      this.#viewed = this.#buffer;
+      this.#views.fill(undefined);
+    }
+    const known = this.#views[length % VIEWS_MAX];
+    if (known?.length === length) return known;
+    return (this.#views[length % VIEWS_MAX] = this.#buffer.subarray(0, length));
   }
 
   /** Signals that the bytes of the last `take` are no longer in use, so that their buffer can be reused. */

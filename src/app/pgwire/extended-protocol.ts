@@ -38,8 +38,9 @@ export class ExtendedProtocol {
   readonly #sink: WireSink;
   readonly #out: BackendEncoder;
   readonly #input: FrontendDecoder;
-  /** Result format codes by portal name, kept from Bind until the portal is closed. */
+  /** Result format codes of the named portals, kept from Bind until the portal is closed. */
   readonly #formats = new Map<string, readonly number[]>();
+  #unnamedFormats = NO_FORMATS;
 
   readonly #pipelined: PipelinedStatements;
 
@@ -129,9 +130,7 @@ export class ExtendedProtocol {
 
   /** Outside a transaction block, Sync closes all portals. */
   onSynced(): void {
-    // Clearing allocates a new table, and the unnamed portal's entry is overwritten before it is used again.
-    const hasNamed = this.#formats.size > (this.#formats.has('') ? 1 : 0);
-    if (hasNamed && this.#session.status === 'I') this.#formats.clear();
+    if (this.#formats.size > 0 && this.#session.status === 'I') this.#formats.clear();
   }
 
   /** Handles Bind. After a wait, it starts again with the `description` and `reading` that it already has. */
@@ -151,29 +150,29 @@ export class ExtendedProtocol {
     }
     const { portal, statement, resultFormats } = message;
     this.#session.bind(portal, statement, parameters, this.#decoderOf(message, description));
-    this.#formats.set(portal, resultFormats);
+    if (portal === '') this.#unnamedFormats = resultFormats;
+    else this.#formats.set(portal, resultFormats);
     this.#out.empty('2');
     return undefined;
   }
 
   /** The decoder keeps the message's input chunk alive, so only the unnamed portal gets one. */
-  #decoderOf(
+  #decoderOf(message: BindMessage, description: PreparedDescription): DecodeParameters | undefined {
+    if (message.portal !== '' || message.statement !== '' || message.values.count === 0)
+      return undefined;
+    return this.#decodeAgain.bind(this, message, description);
+  }
+
+  #decodeAgain(
     message: BindMessage,
     { columns, parameterTypes }: PreparedDescription,
-  ): DecodeParameters | undefined {
-    if (message.portal !== '' || message.statement !== '' || parameterTypes.length === 0)
-      return undefined;
-    return (types) => {
-      const isFixed = (type: SqlType, i: number): boolean =>
-        containsObjectNames(type) ||
-        (formatOf(message.formats, i) !== 0 && type.oid !== parameterTypes[i]?.oid);
-      if (types.some(isFixed)) return undefined;
-      return this.#parametersOf(
-        message,
-        { columns, parameterTypes: types },
-        this.#session.reading(),
-      );
-    };
+    types: readonly SqlType[],
+  ): Datum[] | undefined {
+    const isFixed = (type: SqlType, i: number): boolean =>
+      containsObjectNames(type) ||
+      (formatOf(message.formats, i) !== 0 && type.oid !== parameterTypes[i]?.oid);
+    if (types.some(isFixed)) return undefined;
+    return this.#parametersOf(message, { columns, parameterTypes: types }, this.#session.reading());
   }
 
   #parametersOf(
@@ -216,22 +215,29 @@ export class ExtendedProtocol {
     portal?: string,
   ): Datum[] {
     const { encoding } = this.#input;
-    let end = start;
-    return types.map((type, i) => {
+    const values = new Array<Datum>(types.length);
+    for (let i = 0, end = start; i < types.length; i++) {
+      const type = types[i] as SqlType;
       const length = bytes.readInt32BE(end);
       const from = end + 4;
       end = from + Math.max(0, length);
-      if (length < 0) return null;
+
       const format = formatOf(formats, i);
       try {
-        return format === 0
-          ? decodeText(type, encoding.decode(bytes, from, end), reading)
-          : decodeBinary(type, bytes.subarray(from, end), encoding);
+        if (length < 0) values[i] = null;
+        else if (format === 0)
+          values[i] = decodeText(type, encoding.decode(bytes, from, end), reading);
+        else values[i] = decodeBinary(type, bytes.subarray(from, end), encoding);
       } catch (error) {
         if (portal === undefined || !(error instanceof SqlError)) throw error;
         throw withParameterContext(error, portal, i + 1, format);
       }
-    });
+    }
+    return values;
+  }
+
+  #formatsOf(portal: string): readonly number[] {
+    return portal === '' ? this.#unnamedFormats : (this.#formats.get(portal) ?? NO_FORMATS);
   }
 
   #describeStatement(name: string): MaybePromise<void> {
@@ -245,12 +251,12 @@ export class ExtendedProtocol {
   #describePortal(name: string): MaybePromise<void> {
     return thenMaybe(this.#session.describePortal(name), (columns) => {
       if (columns === undefined) this.#out.empty('n');
-      else this.#out.rowDescription(columns, this.#formats.get(name) ?? []);
+      else this.#out.rowDescription(columns, this.#formatsOf(name));
     });
   }
 
   #execute(portal: string, maxRows: number, isLastBeforeSync: boolean): MaybePromise<void> {
-    const formats = this.#formats.get(portal) ?? NO_FORMATS;
+    const formats = this.#formatsOf(portal);
     this.#sink.useExtendedProtocol(this.#session, formats);
     return this.#session.execute(portal, maxRows, isLastBeforeSync, this.#sink);
   }

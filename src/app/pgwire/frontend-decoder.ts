@@ -118,7 +118,8 @@ export class FrontendDecoder {
    * throws.
    */
   #refused: { readonly type: number; readonly bytes: number } | undefined;
-  #lastType = 0;
+  /** Type byte of the last message consumed, even if it could not be decoded. */
+  lastType = 0;
   readonly #reader = new MessageReader(this.#buffer, 0, 0, UTF8);
   /** The client's encoding, in which all text arrives. */
   encoding: TextEncoding = UTF8;
@@ -175,11 +176,6 @@ export class FrontendDecoder {
     return rest;
   }
 
-  /** Type byte of the last message consumed, even if it could not be decoded. */
-  get lastType(): number {
-    return this.#lastType;
-  }
-
   /** Returns the next startup-phase packet, or undefined if it is not complete yet. */
   nextStartup(): StartupMessage | undefined {
     if (this.#buffer.length - this.#offset < 4) return undefined;
@@ -221,7 +217,7 @@ export class FrontendDecoder {
     if (this.#refused !== undefined) {
       const { type, bytes } = this.#refused;
       this.#refused = undefined;
-      this.#lastType = type;
+      this.lastType = type;
       throw allocationFailure(bytes);
     }
     if (available < 5) return undefined;
@@ -237,7 +233,7 @@ export class FrontendDecoder {
       return this.#takeCopyData();
     const start = this.#offset + 5;
     this.#offset = end;
-    this.#lastType = type;
+    this.lastType = type;
     if (type === SYNC_TYPE && start === end) return SYNC;
     const reader = this.#reader;
     reader.moveTo(this.#buffer, start, end, this.encoding);
@@ -259,7 +255,7 @@ export class FrontendDecoder {
     ) {
       at = copyBytes(this.#buffer, this.#offset + 5, end, bytes, at);
     }
-    this.#lastType = COPY_DATA;
+    this.lastType = COPY_DATA;
     return { kind: 'copyData', bytes };
   }
 
