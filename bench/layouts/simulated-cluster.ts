@@ -165,7 +165,7 @@ async function execute(
       const field = values[i]?.toString();
       return field === undefined ? null : decodeText(type, field, session.reading());
     });
-    await session.bind('', text, parameters);
+    session.bind('', text, parameters);
     await session.execute('', 0, true, sink);
   } catch (error) {
     session.fail();

@@ -73,7 +73,7 @@ it('CREATE DATABASE in the extended protocol commits immediately, before Sync', 
   const { session } = admin;
   const create = async (): Promise<void> => {
     await session.parse('', 'CREATE DATABASE early', []);
-    await session.bind('', '', []);
+    session.bind('', '', []);
     await session.execute('', 0, false, new CollectingSink(() => session.format()));
   };
   await at.world.settle(create());

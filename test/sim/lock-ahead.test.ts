@@ -24,7 +24,7 @@ async function pipeline({ session }: Client, calls: readonly Call[]): Promise<st
       calls.slice(i + 1).map(([statement, next]) => ({ statement, parameters: () => [next] }));
     const sink = new CollectingSink(() => session.format());
     try {
-      await session.bind('', name, [id]);
+      session.bind('', name, [id]);
       sink.columns((await session.describePortal('')) ?? []);
       await session.execute('', 0, false, sink);
     } catch (error) {

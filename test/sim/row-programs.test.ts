@@ -146,10 +146,10 @@ it('completes an EXECUTE whose row reaches the row limit', async () => {
   ]);
   const execute = async (): Promise<void> => {
     await session.parse('', 'EXECUTE take', []);
-    await session.bind('', '', []);
+    session.bind('', '', []);
     await session.execute('', 1, false, sink);
     await session.sync();
-    await session.bind('', '', []);
+    session.bind('', '', []);
     await session.execute('', 1, true, sink);
   };
   await at.world.settle(execute());

@@ -232,7 +232,7 @@ class Runner {
             if (word === 'null' || type === undefined) return null;
             return decodeText(type, word.replaceAll('_', ' '), session.reading());
           });
-          await session.bind('', name, decoded);
+          session.bind('', name, decoded);
         }
         await session.describePortal('');
         await session.execute('', Number(max ?? 0), max === undefined, sink);

@@ -104,11 +104,11 @@ export function checkRow(
 }
 
 /**
- * Appends the keys that must be unused for the row to be inserted: its primary key, and its keys in unique indexes. A
+ * Returns the keys that must be unused for the row to be inserted: its primary key, and its keys in unique indexes. A
  * hidden row id is unique by construction.
  */
-export function uniqueKeysOf(codec: TableCodec, row: Row, keys: Key[] = []): Key[] {
-  if (codec.table.hasPrimaryKey) keys.push(codec.primaryKey(row));
+export function uniqueKeysOf(codec: TableCodec, row: Row): Key[] {
+  const keys = codec.table.hasPrimaryKey ? [codec.primaryKey(row)] : [];
   for (const index of codec.indexes) {
     const key = index.isExclusive(row) ? index.entryKey(row, '') : undefined;
     if (key !== undefined) keys.push(key);
@@ -167,7 +167,7 @@ export function insertWrites(codec: TableCodec, row: Row): KeyWrite[] {
   /** The value of every entry that holds only the primary key. */
   let pointer: Uint8Array | undefined;
   for (const index of codec.indexes) {
-    if (index.index.isInverted || index.holdsColumns) {
+    if (index.index.isInverted || index.lists !== undefined || index.holdsColumns) {
       for (const each of index.entries(row, pieces)) writes.push(each);
       continue;
     }

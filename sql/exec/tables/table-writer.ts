@@ -317,15 +317,16 @@ export class TableWriter {
     let at = 0;
     const check = (row: Row): void => {
       if (!areChecked) this.checkRow(row);
-      uniqueKeysOf(this.codec, row, claims);
-      while (owners.length < claims.length) owners.push(at);
+      for (const key of uniqueKeysOf(this.codec, row)) {
+        claims.push(key);
+        owners.push(at);
+      }
       at++;
     };
     try {
       yield* evaluatingEach(rows, check, this.#yielderFor(rows));
     } catch (error) {
       if (!(error instanceof SqlError)) throw error;
-      claims.length = owners.length;
       return { claims, owners, failure: { row: at, error } };
     }
     return { claims, owners, failure: undefined };

@@ -7,6 +7,7 @@ const hasher = md5.create();
 const digest = Buffer.alloc(md5.outputLen);
 
 export function md5Hex(message: Uint8Array): string {
-  INITIAL._cloneInto(hasher).update(message).digestInto(digest);
+  INITIAL._cloneInto(hasher);
+  hasher.update(message).digestInto(digest);
   return digest.toString('hex');
 }

@@ -223,7 +223,7 @@ function combinations(lists: readonly PieceList[]): readonly string[] {
     if (list.length === 1 && texts.length === 1) {
       const piece = list.pieceAt(0);
       if (piece === undefined) return [];
-      texts[0] += piece;
+      texts[0] = (texts[0] ?? '') + piece;
       continue;
     }
     const tails = withoutRepeats(addPieces([], list, 0, list.length).sort());

@@ -17,6 +17,8 @@ export interface Declared {
   readonly createdMicros: bigint;
 }
 
+const NO_KEYS: readonly CursorKey[] = [];
+
 export class Portal {
   readonly name: string;
   readonly prepared: PreparedStatement;
@@ -31,7 +33,7 @@ export class Portal {
   rows: RowStream | undefined;
   columns: readonly ResultColumn[] | undefined;
   /** Identifies the table rows behind each result row, for WHERE CURRENT OF. */
-  keys: readonly CursorKey[] = [];
+  keys: readonly CursorKey[] = NO_KEYS;
   /** Set once the portal is used as a cursor, through DECLARE or FETCH. */
   cursor: CursorRows | undefined;
   /** True once all rows have been returned. Executing the portal again returns none. */

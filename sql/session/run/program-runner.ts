@@ -52,7 +52,7 @@ export function runProgram(
 ): Steps<ProgramResult | undefined> {
   const { plan } = call;
   const program = must(plan.program);
-  ctx.signal.throwIfAborted();
+  ctx.throwIfAborted();
   ctx.advisory.beginStatement();
   noteOpening(ctx, plan);
   return program.kind === 'change' ? runChange(ctx, call, program) : runRead(ctx, call, program);

@@ -25,7 +25,9 @@ export function relatedTables(
   const { triggers } = ctx;
   return {
     *byId(id: number): Steps<TableDescriptor | undefined> {
-      const found = yield* withCatalog(ctx, (catalog) => catalog.byId(id));
+      const found = yield* (
+        ctx.block?.catalog.byId(id) ?? withCatalog(ctx, (catalog) => catalog.byId(id))
+      );
       return found?.kind === 'table' ? found : undefined;
     },
     cached(id: number): TableDescriptor | undefined {

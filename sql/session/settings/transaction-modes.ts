@@ -18,6 +18,7 @@ export function isTransactionMode(setting: string): boolean {
 /** Converts transaction modes to settings, omitting those that are not specified. */
 export function modeSettings(modes: TransactionModes): readonly (readonly [string, string])[] {
   const { isolation, readOnly, deferrable } = modes;
+  if ((isolation ?? readOnly ?? deferrable) === undefined) return [];
   const values = [isolation, onOff(readOnly), onOff(deferrable)];
   return MODES.flatMap((name, i) => {
     const value = values[i];

@@ -149,6 +149,8 @@ export interface SessionContext {
   readonly effects: Effects;
   /** Aborted by a cancel request, by `statement_timeout` and by the end of the session. */
   readonly signal: AbortSignal;
+  /** Like `signal.throwIfAborted`, which is slow because every signal has its own hidden class. */
+  throwIfAborted(): void;
   /** Cancelled when the client has closed its side of the connection. It may still read the results. */
   readonly inputEnd: Cancellation;
   /** Aborted when the connection is about to close. A long poll then returns early, without an error. */
@@ -217,6 +219,7 @@ type OfOneRun =
   | 'query'
   | 'statement'
   | 'signal'
+  | 'throwIfAborted'
   | 'followerReadMicros';
 /** Caches, accounting and statistics. No result depends on their history, apart from the arbitrary `ctid` values. */
 type Unobservable =

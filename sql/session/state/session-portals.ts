@@ -29,8 +29,9 @@ export interface PortalsMark {
 const NO_CURSORS: PortalsMark = { uses: [], generatedNames: 0 };
 
 export class SessionPortals {
+  /** Nearly every statement replaces the unnamed portal, so it is kept outside the map. */
+  #unnamed: Portal | undefined;
   readonly #byName = new ChurnMap<string, Portal>();
-  #namedCount = 0;
   readonly #numbers = new Map<Portal, number>();
   #last = 0;
   #generatedNames = 0;
@@ -42,15 +43,15 @@ export class SessionPortals {
   }
 
   get size(): number {
-    return this.#byName.size;
+    return this.#byName.size + (this.#unnamed === undefined ? 0 : 1);
   }
 
   get(name: string): Portal | undefined {
-    return this.#byName.get(name);
+    return name === '' ? this.#unnamed : this.#byName.get(name);
   }
 
   mustGet(name: string): Portal {
-    const portal = this.#byName.get(name);
+    const portal = this.get(name);
     if (portal !== undefined) return portal;
     throw new SqlError(SQLSTATE.INVALID_CURSOR_NAME, `cursor "${name}" does not exist`);
   }
@@ -71,9 +72,9 @@ export class SessionPortals {
   }
 
   mark(): PortalsMark {
-    if (this.#namedCount === 0 && this.#generatedNames === 0) return NO_CURSORS;
-    const uses =
-      this.#namedCount === 0 ? [] : Array.from(this.all(), (each) => [each, each.uses] as const);
+    const hasNamed = this.#byName.size > 0;
+    if (!hasNamed && this.#generatedNames === 0) return NO_CURSORS;
+    const uses = hasNamed ? Array.from(this.all(), (each) => [each, each.uses] as const) : [];
     return { uses, generatedNames: this.#generatedNames };
   }
 
@@ -109,33 +110,29 @@ export class SessionPortals {
     return key.slots.map((slot) => row[slot] ?? null);
   }
 
-  all(): IterableIterator<Portal> {
-    return this.#byName.values();
+  *all(): IterableIterator<Portal> {
+    if (this.#unnamed !== undefined) yield this.#unnamed;
+    yield* this.#byName.values();
   }
 
   /** Adds a portal. An unnamed portal replaces the previous one. */
   add(portal: Portal): void {
     const { name } = portal;
-    // Overwriting the entry is much cheaper than deleting it first, which makes the map allocate a new table.
-    const replaced = name === '' ? this.#byName.get('') : undefined;
-    if (replaced === undefined) this.checkNew(name);
+    if (name === '' && this.#unnamed !== undefined) this.#close(this.#unnamed);
+    else this.checkNew(name);
+    if (name === '') this.#unnamed = portal;
     else {
-      replaced.close();
-      if (replaced.declared !== undefined) this.#numbers.delete(replaced);
-    }
-    if (name !== '') {
       this.#memory.takeOrThrow(bytesOf(portal), 'a cursor');
-      this.#namedCount++;
+      this.#byName.set(name, portal);
     }
-    this.#byName.set(name, portal);
     if (portal.declared !== undefined) this.#numbers.set(portal, ++this.#last);
   }
 
   checkNew(name: string): void {
-    if (this.#byName.has(name)) {
+    if (this.get(name) !== undefined) {
       throw new SqlError(SQLSTATE.DUPLICATE_CURSOR, `cursor "${name}" already exists`);
     }
-    if (this.#byName.size >= PORTALS_MAX) {
+    if (this.size >= PORTALS_MAX) {
       throw new SqlError(SQLSTATE.CONFIGURATION_LIMIT_EXCEEDED, 'too many portals', {
         hint: 'Close cursors and portals that are no longer needed.',
       });
@@ -143,19 +140,23 @@ export class SessionPortals {
   }
 
   close(name: string): void {
-    const portal = this.#byName.get(name);
-    if (portal === undefined) return;
+    const portal = this.get(name);
+    if (portal !== undefined) this.#close(portal);
+  }
+
+  #close(portal: Portal): void {
     portal.close();
-    if (name !== '') {
+    if (portal.name === '') this.#unnamed = undefined;
+    else {
       this.#memory.giveBack(bytesOf(portal));
-      this.#namedCount--;
+      this.#byName.delete(portal.name);
     }
-    this.#byName.delete(name);
-    this.#numbers.delete(portal);
+    if (portal.declared !== undefined) this.#numbers.delete(portal);
   }
 
   /** Closes the portals that match `isWanted`, except one that is running. */
   closeIdle(isWanted: (portal: Portal) => boolean = () => true): void {
+    if (this.#unnamed?.isRunning === false && isWanted(this.#unnamed)) this.#close(this.#unnamed);
     if (this.#byName.size === 0) return;
     for (const portal of this.#byName.values()) {
       if (!portal.isRunning && isWanted(portal)) this.close(portal.name);
@@ -163,7 +164,7 @@ export class SessionPortals {
   }
 
   closeAll(): void {
-    for (const name of [...this.#byName.keys()]) this.close(name);
+    for (const { name } of [...this.all()]) this.close(name);
   }
 
   /** The number of the last declared cursor, which serves as a mark for `closeSince`. */
@@ -173,6 +174,7 @@ export class SessionPortals {
 
   /** Closes the cursors that were declared since the mark `count`. */
   closeSince(count: number): void {
+    if (count >= this.#last) return;
     for (const [portal, number] of [...this.#numbers]) {
       if (number > count) this.close(portal.name);
     }

@@ -151,6 +151,7 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
   #ctids: CtidNumbers | undefined;
   #ownSequences: SequenceAllocator | undefined;
   #abort = new AbortController();
+  signal = this.#abort.signal;
   /** Every signal has its own hidden class, so `signal.aborted` is too slow to read after each message. */
   #isAborted = false;
   readonly #closing = new AbortController();
@@ -281,8 +282,8 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
     return limited && privilegesOfRole(this.roles, limited.oid);
   }
 
-  get signal(): AbortSignal {
-    return this.#abort.signal;
+  throwIfAborted(): void {
+    if (this.#isAborted) this.signal.throwIfAborted();
   }
 
   abort(reason: unknown): void {
@@ -307,6 +308,7 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
     if (!this.#isAborted) return;
     this.#isAborted = false;
     this.#abort = new AbortController();
+    this.signal = this.#abort.signal;
     this.block?.txn.listenTo(this.signal);
   }
 

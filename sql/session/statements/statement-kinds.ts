@@ -103,13 +103,11 @@ export interface Behavior<S> {
     mode: RunMode,
   ) => string | Steps<string | undefined>;
   /** Omitted if the statement has neither parameters nor result columns. */
-  readonly describe?: (
-    runner: Runner,
-    statement: S,
-    prepared: PreparedStatement,
-  ) => Steps<PreparedDescription>;
+  readonly describe?:
+    | ((runner: Runner, statement: S, prepared: PreparedStatement) => Steps<PreparedDescription>)
+    | undefined;
   /** The catalog change that a DDL statement makes. CREATE SCHEMA applies those of its elements. */
-  readonly apply?: (editor: SchemaEditor, statement: S) => Steps<void>;
+  readonly apply?: ((editor: SchemaEditor, statement: S) => Steps<void>) | undefined;
 }
 
 type StatementKind<S> = Behavior<S> & StatementTraits;
@@ -119,7 +117,21 @@ export function statementKind<K extends Kind>(kind: K): StatementKind<Statements
 }
 
 function define<S>(declared: Behavior<S> & Partial<StatementTraits>): StatementKind<S> {
-  return { ...DEFAULT_TRAITS, ...declared };
+  const all = { ...DEFAULT_TRAITS, ...declared };
+  // One literal gives all kinds the same hidden class. Every statement reads these properties several times.
+  return {
+    isAllowedInFailedBlock: all.isAllowedInFailedBlock,
+    endsBlock: all.endsBlock,
+    keepsBlockFresh: all.keepsBlockFresh,
+    replay: all.replay,
+    dataStatement: all.dataStatement,
+    isTracked: all.isTracked,
+    inRoutine: all.inRoutine,
+    isReadOnly: all.isReadOnly,
+    run: all.run,
+    describe: all.describe,
+    apply: all.apply,
+  };
 }
 
 /** The DDL statements that may rewrite or index existing rows. A DROP does so if it cascades to a primary key. */

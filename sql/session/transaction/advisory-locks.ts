@@ -173,6 +173,7 @@ export class AdvisoryLocks implements AdvisoryHooks {
 
   /** Releases the transaction-level locks taken since the mark `count`. */
   releaseSince(count: number): void {
+    if (count >= this.#transactionLocks.length) return;
     const ended = this.#transactionLocks.splice(count);
     for (const { name, strength } of ended) this.#drop(name, strength, 'transaction');
   }

@@ -157,7 +157,7 @@ export class SimClient {
     await this.#call(async () => {
       try {
         await session.parse('', text, types);
-        await session.bind('', '', parameters);
+        session.bind('', '', parameters);
         await session.describePortal('');
         await session.execute('', 0, true, sink);
       } catch (error) {

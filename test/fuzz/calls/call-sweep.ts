@@ -117,7 +117,7 @@ export class CallSweep {
     const session = this.#session;
     const start = process.cpuUsage();
     const error = await this.#errorOf(async () => {
-      await session.bind(
+      session.bind(
         '',
         '',
         args.map(({ value }) => value),

@@ -174,7 +174,7 @@ async function prepared(session: Session, sql: string): Promise<unknown> {
   const sink = new CollectingSink(() => session.format());
   try {
     await session.parse('', sql, []);
-    await session.bind('', '', []);
+    session.bind('', '', []);
     await session.describePortal('');
     await session.execute('', 0, true, sink);
     await session.sync();

@@ -95,7 +95,7 @@ describe("a session's statement statistics", () => {
     const session = await makeHarness().open();
     await session.parse('s', 'SELECT i FROM generate_series(1, 5) i', []);
     for (const fetches of [3, 1]) {
-      await session.bind('', 's', []);
+      session.bind('', 's', []);
       for (let i = 0; i < fetches; i++)
         await session.execute('', 2, false, new CollectingSink(() => session.format()));
       await session.sync();

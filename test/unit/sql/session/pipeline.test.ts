@@ -45,7 +45,7 @@ describe('a pipeline of reads', () => {
       newSink(),
     );
     await session.parse('get', 'SELECT k FROM t WHERE k = $1', []);
-    await session.bind('', 'get', [1]);
+    session.bind('', 'get', [1]);
     await session.execute('', 0, true, newSink());
     await session.sync();
     const output: (string | undefined)[] = [];

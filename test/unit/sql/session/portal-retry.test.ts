@@ -33,7 +33,7 @@ it.each([
   failCommits(harness, 3);
   sink.results.length = 0;
   await session.parse('', text, []);
-  await session.bind('', '', []);
+  session.bind('', '', []);
   await session.describePortal('');
   await session.execute('', 0, true, sink);
   expect(sink.results).toMatchObject([{ tag, rows }]);

@@ -31,7 +31,7 @@ function literal(text: string, value: number): string {
 
 async function execute(session: Session, value: number, maxRows: number): Promise<void> {
   try {
-    await session.bind('', 'p', [value]);
+    session.bind('', 'p', [value]);
     await session.execute('', maxRows, true, sinkOf(session));
   } finally {
     await session.sync();

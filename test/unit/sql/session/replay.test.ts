@@ -40,7 +40,7 @@ async function start() {
 async function execute(session: Session, text: string, isLast: boolean): Promise<CollectingSink> {
   const sink = new CollectingSink(() => session.format());
   await session.parse('', text, []);
-  await session.bind('', '', []);
+  session.bind('', '', []);
   await session.describePortal('');
   await session.execute('', 0, isLast, sink);
   return sink;
@@ -178,7 +178,7 @@ describe('a replay', () => {
     await run('CREATE TABLE t (id int PRIMARY KEY, v int)', 'INSERT INTO t VALUES (1, 0), (2, 0)');
     await run('BEGIN', READ);
     await one.parse('q', 'SELECT id FROM t', []);
-    await one.bind('open', 'q', []);
+    one.bind('open', 'q', []);
     await one.execute('open', 1, false, new CollectingSink(() => one.format()));
     await interfere();
     await linesOf(other, 'UPDATE t SET v = 1');

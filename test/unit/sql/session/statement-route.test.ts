@@ -114,7 +114,7 @@ it('applies LIMIT and OFFSET parameters to a read by key', async () => {
   await session.parse('s', 'SELECT v FROM t WHERE k = 1 LIMIT $1 OFFSET $2', []);
   const tagOf = async (limit: bigint | null, offset: bigint): Promise<string | undefined> => {
     const sink = new CollectingSink(() => session.format());
-    await session.bind('', 's', [limit, offset]);
+    session.bind('', 's', [limit, offset]);
     await session.execute('', 0, true, sink);
     return sink.results[0]?.tag;
   };
@@ -142,12 +142,12 @@ it.each([
   await execute(session, 'BEGIN');
   for (const portal of ['off', 'always']) {
     await execute(session, `SET row_programs = ${portal}`);
-    await session.bind(portal, 's', []);
+    session.bind(portal, 's', []);
     await session.execute(portal, 1, true, sink);
     await session.execute(portal, 1, true, sink);
     await session.simpleQuery(`FETCH 1 FROM ${portal}`, sink);
   }
-  await session.bind('', 's', []);
+  session.bind('', 's', []);
   await session.execute('', 2, true, sink);
   const inParts = ['(suspended) 1', `${word} 0 0`, 'FETCH 0 0'];
   const responses = sink.results.map(({ tag, rows }) => `${tag} ${rows.length}`);
@@ -161,7 +161,7 @@ it('is a latest read under a row limit, if a Sync follows', async () => {
   await execute(session, 'CREATE TABLE t (k int PRIMARY KEY); INSERT INTO t VALUES (1), (2), (3)');
   await session.parse('s', 'SELECT k FROM t WHERE k > 0', []);
   const sink = new CollectingSink(() => session.format());
-  await session.bind('', 's', []);
+  session.bind('', 's', []);
   await session.execute('', 2, true, sink);
   await session.sync();
   expect(sink.results).toMatchObject([{ tag: '(suspended)', rows: [['1'], ['2']] }]);

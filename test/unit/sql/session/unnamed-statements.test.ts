@@ -16,7 +16,7 @@ async function unnamed(session: Session, text: string): Promise<string> {
   const sink = new CollectingSink(() => session.format());
   try {
     await session.parse('', text, []);
-    await session.bind('', '', []);
+    session.bind('', '', []);
     await session.describePortal('');
     await session.execute('', 0, true, sink);
     return sink.results.flatMap(({ rows }) => rows.flat()).join(' ');
@@ -60,4 +60,15 @@ it.each([
   for (let i = 0; i < 3; i++) expect(await unnamed(own, READ)).toBe('1 public');
   await run(sessions[where], change);
   for (let i = 0; i < 3; i++) expect(await unnamed(own, READ)).toBe(expected);
+});
+
+it('rejects a cached statement without a plan at Parse if the block has failed', async () => {
+  const session = await makeHarness().open();
+  for (const text of ['BEGIN', 'COMMIT', 'BEGIN']) expect(await unnamed(session, text)).toBe('');
+  expect(await unnamed(session, 'SELECT 1 / 0')).toBe('22012');
+  await expect(async () => session.parse('', 'BEGIN', [])).rejects.toMatchObject({
+    sqlState: '25P02',
+  });
+  await unnamed(session, 'COMMIT');
+  expect(session.status).toBe('I');
 });
