@@ -15,6 +15,20 @@ export function mergeSort<T>(items: T[], compare: Compare<T>): Work {
   return sortPart(items, 0, items.length, { compare, runItems: STEP_ITEMS });
 }
 
+const INSERTION_SORT_MAX = 16;
+
+/** Sorts strings in place, without yielding. `Array.prototype.sort` allocates about a kilobyte however few they are. */
+export function sortStrings<T extends string>(items: T[]): T[] {
+  if (items.length > INSERTION_SORT_MAX) return items.sort();
+  for (let next = 1; next < items.length; next++) {
+    const item = items[next] as T;
+    let at = next;
+    for (; at > 0 && (items[at - 1] as T) > item; at--) items[at] = items[at - 1] as T;
+    items[at] = item;
+  }
+  return items;
+}
+
 interface Sort<T> {
   readonly compare: Compare<T>;
   /** The longest run that is sorted without yielding. */

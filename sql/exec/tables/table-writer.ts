@@ -49,6 +49,7 @@ import { presumeNewRows } from '../constraints/presumed-constraints.ts';
 import { BULK_STEPS, stepsDone } from '../../../base/work-budget.ts';
 import { Yielder } from '../operator.ts';
 import { lowerBound } from '../../../base/collections/sorted-map.ts';
+import { sortStrings } from '../../../base/collections/merge-sort.ts';
 
 /** The referenced rows of a larger batch are read with one request for each foreign key. */
 const PREFETCHED_ROWS_MAX = 32;
@@ -467,7 +468,7 @@ export class TableWriter {
     keys: readonly Key[],
     rows: readonly Row[],
   ): Steps<readonly (Uint8Array | undefined)[]> {
-    const sorted = areRising(keys) ? keys : [...new Set(keys)].sort();
+    const sorted = areRising(keys) ? keys : sortStrings([...new Set(keys)]);
     const values = yield* this.#read(sorted, this.#lockFor(rows, true));
     this.#hasLockedRow = true;
     return sorted === keys ? values : keys.map((key) => values[lowerBound(sorted, key)]);

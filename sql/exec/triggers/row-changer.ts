@@ -43,7 +43,12 @@ export class RowChanger {
    * Runs the BEFORE UPDATE triggers and returns the row to write, with its generated columns. Returns undefined if a
    * trigger skips the update.
    */
-  *updated(read: RowAsRead, given: Row): Steps<Row | undefined> {
+  updated(read: RowAsRead, given: Row): Steps<Row | undefined> {
+    const hasHooks = this.#writer.approver !== undefined || this.#haveRoutinesWritten;
+    return hasHooks ? this.#approved(read, given) : wait(this.#writer.completed(given));
+  }
+
+  *#approved(read: RowAsRead, given: Row): Steps<Row | undefined> {
     const { approver } = this.#writer;
     if (this.#haveRoutinesWritten) yield* this.#requireUnchanged(read, 'updated');
     if (approver === undefined) return this.#writer.completed(given);

@@ -23,7 +23,7 @@ import { compileScalar, chargeRetainedScalars } from '../../compile/compile-scal
 import { NO_ROW } from '../../compile/frame.ts';
 import type { Work } from '../../../base/work.ts';
 import { inParts } from '../../../base/work.ts';
-import { mergeSort } from '../../../base/collections/merge-sort.ts';
+import { sortStrings, mergeSort } from '../../../base/collections/merge-sort.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { evaluating } from '../../exec/evaluation-wait.ts';
 import type { Yielder } from '../../exec/operator.ts';
@@ -226,7 +226,7 @@ function combinations(lists: readonly PieceList[]): readonly string[] {
       texts[0] = (texts[0] ?? '') + piece;
       continue;
     }
-    const tails = withoutRepeats(addPieces([], list, 0, list.length).sort());
+    const tails = withoutRepeats(sortStrings(addPieces([], list, 0, list.length)));
     texts = addCombinations([], texts, tails, 0, texts.length * tails.length);
   }
   return texts;

@@ -205,8 +205,16 @@ export class PlannedRunner {
       generic = yield* this.#planPartition(prepared, statement, generic);
     const isQuery = statement.kind === 'query' && past === undefined;
     if (!isQuery || !needsCustomPlan(generic.plan, generic.parameters)) return generic;
+    return yield* this.#planCustom(prepared, statement, generic);
+  }
+
+  #planCustom(
+    prepared: Source,
+    statement: PlannedStatement,
+    generic: Executable,
+  ): Steps<Executable> {
     const once = { values: generic.parameters, partitions: generic.plan.partitions };
-    return yield* planLike(generic, prepared, (source) => this.plan(source, statement, past, once));
+    return planLike(generic, prepared, (source) => this.plan(source, statement, undefined, once));
   }
 
   *#planAgain(
@@ -437,7 +445,7 @@ export class PlannedRunner {
    * Runs a statement until its first rows are available. With a row limit, other statements may run before the
    * remaining rows are fetched. If `instead` returns a result, the operators do not run.
    */
-  *start<T = never>(statement: Planned, mode: RunMode, instead?: Instead<T>): Steps<Opened | T> {
+  start<T = never>(statement: Planned, mode: RunMode, instead?: Instead<T>): Steps<Opened | T> {
     const { plan, past } = statement;
     const { block, recorder, routines } = this.#ctx;
     const start: Start = {
@@ -448,16 +456,12 @@ export class PlannedRunner {
       ownsDraws: block?.drawOrder.hasDrawn !== true && !recorder.isReplaying && !routines.isRunning,
     };
     const isWriting = (): boolean => start.isWriting;
-    try {
-      return yield* restarting(
-        this.#ctx,
-        (restarts) => this.#attempt(start, restarts, instead),
-        isWriting,
-      );
-    } catch (error) {
-      past?.close();
-      throw error;
-    }
+    const steps = restarting(
+      this.#ctx,
+      (restarts) => this.#attempt(start, restarts, instead),
+      isWriting,
+    );
+    return past === undefined ? steps : closingOnError(past, steps);
   }
 
   *#attempt<T>(start: Start, restarts: number, instead: Instead<T> | undefined): Steps<Opened | T> {
@@ -508,6 +512,15 @@ export class PlannedRunner {
       ownsDraws,
       isSuspending: messageContext.isSuspending,
     });
+  }
+}
+
+function* closingOnError<T>(past: HistoricalReads, steps: Steps<T>): Steps<T> {
+  try {
+    return yield* steps;
+  } catch (error) {
+    past.close();
+    throw error;
   }
 }
 
