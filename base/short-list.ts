@@ -21,3 +21,11 @@ export function filtered<T>(list: readonly T[], isKept: (item: T) => boolean): r
   }
   return some ?? list;
 }
+
+/** Like `sort` by ascending keys, which allocates about a kilobyte even for a list that is already in order. */
+export function sortByKey<T extends { readonly key: string }>(list: T[]): T[] {
+  for (let i = 1; i < list.length; i++)
+    if ((list[i] as T).key < (list[i - 1] as T).key)
+      return list.sort((a, b) => (a.key < b.key ? -1 : 1));
+  return list;
+}

@@ -3,13 +3,14 @@ import type { NodeId } from '../../base/ids.ts';
 import type { KvPeers, PeerQuestion } from '../../base/kv/peer-question.ts';
 import type { MaybePromise } from '../../base/maybe-promise.ts';
 import { MESSAGES } from '../protocol/peer-messages.ts';
-import { msgpack } from '../transport/body-codec.ts';
 import type { Transport } from '../transport/transport.ts';
 
 export class PeerQuestions implements KvPeers {
   readonly #transport: Transport;
   readonly #peers: () => readonly NodeId[];
   readonly #answers = new Map<string, (request: object) => unknown>();
+  /** The message with the release and the timeout of each question. */
+  readonly #messages = new WeakMap<object, typeof MESSAGES.sqlQuestion>();
 
   constructor(transport: Transport, peers: () => readonly NodeId[]) {
     this.#transport = transport;
@@ -25,8 +26,12 @@ export class PeerQuestions implements KvPeers {
     request: Request,
   ): Promise<Reply | undefined> {
     const { kind, since, timeoutMs = MESSAGES.sqlQuestion.timeoutMs } = question;
-    const message = { ...MESSAGES.sqlQuestion, since, timeoutMs, reply: msgpack<Reply>() };
-    return this.#transport.ask(node, message, { kind, ...request });
+    let message = this.#messages.get(question);
+    if (message === undefined) {
+      message = { ...MESSAGES.sqlQuestion, since, timeoutMs };
+      this.#messages.set(question, message);
+    }
+    return this.#transport.ask(node, message, { kind, ...request }) as Promise<Reply | undefined>;
   }
 
   async askPeers<Request extends object, Reply>(

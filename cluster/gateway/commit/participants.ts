@@ -58,7 +58,9 @@ export class Participants {
         this.#of(range).fenceWrites.push(fence);
     for (const each of assumptions) each.addTo(this);
     if (this.list.length === 1) return;
-    this.list.sort((a, b) => (a.range.start < b.range.start ? -1 : 1));
+    // The writes come in key order, so only reads and locks can have added a range out of order.
+    if (this.list.some(isBeforePrevious))
+      this.list.sort((a, b) => (a.range.start < b.range.start ? -1 : 1));
     // A fencing check (COORD-3) and a schema change rely on the order of commits, so they keep every vote.
     if (plan.mayUseLeases && !reads.hasKeptChecks && !fences.hasBumps && !writes.isLarge)
       this.#useLeases();
@@ -150,6 +152,14 @@ export class Participants {
     });
     if (notAfter < TS_MAX) for (const { prepare } of this.list) prepare.notAfter = notAfter;
   }
+}
+
+function isBeforePrevious(
+  { range }: Participant,
+  i: number,
+  list: readonly Participant[],
+): boolean {
+  return i > 0 && range.start < (list[i - 1] as Participant).range.start;
 }
 
 function onlyReads({ prepare }: Participant): boolean {

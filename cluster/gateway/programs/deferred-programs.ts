@@ -87,6 +87,7 @@ export class DeferredPrograms implements Assumptions {
     keys: readonly Key[],
     ask: (others: readonly Key[]) => MaybePromise<readonly boolean[]>,
   ): MaybePromise<readonly boolean[]> {
+    if (this.#list.length === 0) return ask(keys);
     const areKnown = keys.map((key) => this.has(key));
     if (!areKnown.includes(true)) return ask(keys);
     return thenMaybe(ask(keys.filter((_, i) => areKnown[i] === false)), (found) => {

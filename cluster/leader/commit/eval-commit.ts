@@ -30,6 +30,7 @@ import type { Key, Span } from '../../../base/span.ts';
 import { pointSpan, spanCovers } from '../../../base/span.ts';
 import { TS_ZERO, maxTimestamp } from '../../../base/timestamp.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
+import { sortByKey } from '../../../base/short-list.ts';
 import { hasFilters } from '../../protocol/filter-codec.ts';
 import type { PrepareRequest, RangeReply, RefusedReply, Write } from '../../protocol/requests.ts';
 import { isPublishedByAppends, oncePublished } from '../../replica/publication.ts';
@@ -304,7 +305,7 @@ function footprintOf({ replica, commit }: CommitJob): CommitKeys | undefined {
 function mergeWrites(some: readonly Write[], others: readonly Write[]): readonly Write[] {
   if (some.length === 0) return others;
   if (others.length === 0) return some;
-  return [...some, ...others].sort((a, b) => (a.key < b.key ? -1 : 1));
+  return sortByKey(some.concat(others));
 }
 
 /* ---------- read validation ---------- */

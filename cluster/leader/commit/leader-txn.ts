@@ -22,6 +22,7 @@ import { constraintLockKey } from '../../../base/kv/keyspace.ts';
 import type { LockStrength } from '../../../base/kv/lock-strength.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { RowTxn } from '../../../base/kv/row-programs.ts';
+import { sortByKey } from '../../../base/short-list.ts';
 import type { Write } from '../../protocol/requests.ts';
 import type { LeaderState } from '../leader-state.ts';
 import type { PendingCommit } from './pending-writes.ts';
@@ -69,8 +70,7 @@ export class LeaderTxn implements RowTxn {
 
   /** Returns the collected writes in ascending key order, one per key. */
   takeWrites(): readonly Write[] {
-    const writes = this.#writes;
-    return writes.length < 2 ? writes : writes.sort((a, b) => (a.key < b.key ? -1 : 1));
+    return sortByKey(this.#writes);
   }
 
   getMany(keys: readonly Key[], table: TableFence | undefined): (Uint8Array | undefined)[] {

@@ -9,6 +9,7 @@
 import { must } from '../../../base/assert.ts';
 import { lowerBound } from '../../../base/collections/sorted-map.ts';
 import { ChurnMap } from '../../../base/collections/churn-map.ts';
+import { sortStrings } from '../../../base/collections/merge-sort.ts';
 import type { AttemptId, TxnId } from '../../../base/ids.ts';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import type { Key, Span } from '../../../base/span.ts';
@@ -286,9 +287,7 @@ export class PendingWrites {
  */
 export function holderKeys(writes: readonly Write[], lockedKeys: readonly Key[]): readonly Key[] {
   const keys = writes.map((write) => write.key);
-  if (lockedKeys.length === 0) return keys;
-  keys.push(...lockedKeys);
-  return keys.sort();
+  return lockedKeys.length === 0 ? keys : sortStrings(keys.concat(lockedKeys));
 }
 
 export function deletesOf(writes: readonly Write[]): readonly Key[] {
