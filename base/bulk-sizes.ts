@@ -56,7 +56,7 @@ export interface BulkSizes {
   readonly denseRowLocks: number;
   /** A request that locks this many rows that were already read does not fetch their values again. */
   readonly valuelessLocks: number;
-  /** An INSERT, UPDATE or DELETE of this many rows writes them in batches, if nothing can observe the difference. */
+  /** An UPDATE or DELETE of this many rows writes them in batches, if nothing can observe the difference. */
   readonly batchedRows: number;
   /** The size of a change feed's pages and batches, and how much it sorts in memory before it spills. */
   readonly feedBatchBytes: number;

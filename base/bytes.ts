@@ -121,7 +121,7 @@ export class ByteWriter {
     return this.#length;
   }
 
-  /** The memory of the written bytes, and of more. Any write may replace it. */
+  /** The backing buffer. Only its first `length` bytes are valid, and any write may replace it. */
   get buffer(): Buffer {
     return this.#buffer;
   }

@@ -7,7 +7,7 @@
  *
  * Any two majorities intersect, so a gather returns at least every timestamp that was published before it began.
  *
- * Both operations are one *round* of messages. The request carries the timestamp to publish. The acceptor
+ * Both operations are one *round* of messages. The request publishes the sender's clock. The acceptor
  * forwards its clock to that timestamp and replies with its clock value. Callers share the next round, because a round
  * that began before their call could miss a publication. That round begins when the previous one has finished or is
  * `OVERLAP_MS` old. A round first goes to just enough acceptors for a majority, preferring those that replied last. If

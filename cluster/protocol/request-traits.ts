@@ -52,7 +52,7 @@ export function waitsForLocks(request: Unrouted): boolean {
   return REQUEST_TRAITS[kind].queues;
 }
 
-/** Returns whether the reply only confirms that a range has applied a commit. The client has its answer by then. */
+/** Returns whether the reply only confirms that a range has applied a commit. Only recovery waits for that. */
 export function confirmsCommit(request: RangeRequest, reply: RangeReply): boolean {
   return request.kind === 'resolve' && reply.kind === 'committed';
 }

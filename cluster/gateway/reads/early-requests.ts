@@ -6,7 +6,7 @@
  */
 import type { Timestamp } from '../../../base/timestamp.ts';
 
-/** At most 2 ** this many transactions gather first, before one tries again. */
+/** The largest backoff exponent: at least one in `2 ** MISSES_MAX` transactions sends its request early. */
 const MISSES_MAX = 5;
 
 export class EarlyRequests {

@@ -232,7 +232,7 @@ function combinations(lists: readonly PieceList[]): readonly string[] {
   return texts;
 }
 
-/** Like `combinations`, in steps. */
+/** Computes `combinations` for long lists, and yields between parts. */
 function* manyCombinations(lists: readonly PieceList[]): Work<readonly string[]> {
   let texts = [''];
   for (const list of lists) {

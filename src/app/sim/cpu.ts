@@ -4,7 +4,7 @@
  * to the end. Input waits while the CPU is busy, so batches form as they do on a real machine.
  *
  * Nothing can affect an iteration once it has begun. Its tasks therefore run in a row, ahead of the other processes'
- * events, and find the real CPU's caches as their predecessors have left them.
+ * events, which keeps the real CPU's caches warm while they are timed.
  */
 import type { SimWorld } from './world.ts';
 
