@@ -1,4 +1,5 @@
 /** How routing, admission and statistics treat each kind of range request. A new kind must state all of its traits. */
+import { isPoint } from '../../base/span.ts';
 import type { RangeReply, RangeRequest, Unrouted } from './requests.ts';
 
 interface RequestTraits {
@@ -52,7 +53,10 @@ export function waitsForLocks(request: Unrouted): boolean {
   return REQUEST_TRAITS[kind].queues;
 }
 
-/** Returns whether the reply only confirms that a range has applied a commit. Only recovery waits for that. */
+/**
+ * Returns whether the reply only confirms that a participant has applied a commit. Recovery waits for its decision, which
+ * it addresses to the anchor's key alone.
+ */
 export function confirmsCommit(request: RangeRequest, reply: RangeReply): boolean {
-  return request.kind === 'resolve' && reply.kind === 'committed';
+  return request.kind === 'resolve' && reply.kind === 'committed' && !isPoint(request.span);
 }
