@@ -58,6 +58,8 @@ export interface BulkSizes {
   readonly valuelessLocks: number;
   /** An UPDATE or DELETE of this many rows writes them in batches, if nothing can observe the difference. */
   readonly batchedRows: number;
+  /** An INSERT of this many rows evaluates them in batches, under the same condition. */
+  readonly batchedInserts: number;
   /** The size of a change feed's pages and batches, and how much it sorts in memory before it spills. */
   readonly feedBatchBytes: number;
   readonly feedSpoolBytes: number;
@@ -92,6 +94,7 @@ export const bulkSizes: BulkSizes = {
   denseRowLocks: 10_000,
   valuelessLocks: 200,
   batchedRows: 200,
+  batchedInserts: 1,
   feedBatchBytes: 1 << 20,
   feedSpoolBytes: 8 << 20,
   copyBatchBytes: 8 << 20,

@@ -9,7 +9,7 @@ import type { Client } from './setting.ts';
 import { Setting } from './setting.ts';
 
 const SMALL = { pageRows: 7, partBytes: 600, runBytes: 2000, writePageBytes: 100 };
-const ROW_BY_ROW = { batchedRows: Infinity, valuelessLocks: Infinity };
+const ROW_BY_ROW = { batchedRows: Infinity, batchedInserts: Infinity, valuelessLocks: Infinity };
 const BATCHED = { batchedRows: 2, valuelessLocks: 2, denseRowLocks: 4 };
 
 const TABLE = `create table t (id int primary key, u int unique, n int not null check (n < 900), a int[],

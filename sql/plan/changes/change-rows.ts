@@ -4,6 +4,7 @@
  * change is complete. If a statement has several changes, all of them read the state from before the statement. A row
  * that one change has written is skipped by the others. change-batches.ts has a faster way for large changes.
  */
+import { bulkSizes } from '../../../base/bulk-sizes.ts';
 import type { Key } from '../../../base/span.ts';
 import { must } from '../../../base/assert.ts';
 import type { Steps } from '../../../base/steps.ts';
@@ -154,7 +155,7 @@ function* insertAll(
   try {
     for (let batch = yield* source.next(); batch !== undefined; batch = yield* source.next()) {
       const isTrickling = batches++ > 0 && batch.length === 1;
-      if (!isHeld && !isTrickling && inserter.isPlain) {
+      if (!isHeld && batch.length >= bulkSizes.batchedInserts && !isTrickling && inserter.isPlain) {
         yield* inserter.addAll(batch, yielder);
         continue;
       }
