@@ -19,4 +19,6 @@ export const SINCE = {
   rangeCodec: 6,
   /** An older replica would forget the outcome of a participant that votes last (TXN-12). */
   lastVotes: 6,
+  /** An older node would look for the rows of a moved table under its OID. */
+  storageIds: 6,
 } as const;

@@ -11,6 +11,8 @@
  *
  *   0x10 <table id> <index id> <order-preserving columns> 0x01
  *
+ * Here and in the whole key-value layer, a table id is the table's storage id, which can differ from its OID.
+ *
  * An id is a length byte followed by that many big-endian bytes, so ids sort numerically and contain few zero bytes.
  *
  * The start of a range is never a row key, and can therefore store the schema fence of the table in which the range
@@ -91,14 +93,17 @@ export function tableSpan(tableId: number): Span {
  */
 export const GROUP_IDS = { first: 0x2000_0000, end: 0x3000_0000, perGroup: 2048 } as const;
 
+export function isGroupId(id: number): boolean {
+  return id >= GROUP_IDS.first && id < GROUP_IDS.end;
+}
+
 /** Lower ids belong to built-in objects. */
 export const FIRST_USER_ID = 16384;
 
 /** Returns the first key of the partition group that contains `key`, or undefined if no group does. */
 export function groupStartOf(key: Key): Key | undefined {
   const id = tableIdOf(key) ?? 0;
-  const isInGroup = id >= GROUP_IDS.first && id < GROUP_IDS.end;
-  return isInGroup ? tablePrefix(id - (id % GROUP_IDS.perGroup)) : undefined;
+  return isGroupId(id) ? tablePrefix(id - (id % GROUP_IDS.perGroup)) : undefined;
 }
 
 export function indexPrefix(tableId: number, indexId: number): Key {

@@ -6,6 +6,7 @@ import { indexPrefix } from '../../base/kv/keyspace.ts';
 import type { KvVersion } from '../../base/kv/kv-client.ts';
 import { prefixSpan } from '../../base/span.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
+import { storageIdOf } from '../catalog/descriptors.ts';
 import type { ScalarImpl } from '../functions/function-types.ts';
 import { xminOfRow } from '../rowcodec/row-stamp.ts';
 import type { Datum } from '../types/datum.ts';
@@ -43,7 +44,9 @@ export function revisionOfVersion(version: Scalar): Scalar {
 
 /** `tables` are those in which the row can lie. */
 export function xminOf(version: Scalar, tables: readonly TableDescriptor[]): Scalar {
-  const spans = tables.map(({ id, primary }) => prefixSpan(indexPrefix(id, primary.id)));
+  const spans = tables.map((table) =>
+    prefixSpan(indexPrefix(storageIdOf(table), table.primary.id)),
+  );
   return sessionCall(
     'xmin',
     XID,

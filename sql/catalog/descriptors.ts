@@ -314,6 +314,8 @@ interface NamesRelations {
 export interface TableDescriptor extends Owned, NamesRelations, ExtensionMember {
   readonly kind: 'table';
   readonly id: number;
+  /** Set once the table has moved into a partition group. Read it with `storageIdOf`. */
+  readonly storageId?: number | undefined;
   readonly schema: string;
   readonly name: string;
   readonly version: number;
@@ -617,6 +619,14 @@ export type Ownable = Exclude<Descriptor, RolesDescriptor | OverloadsDescriptor>
 
 export function isOwnable(descriptor: Descriptor): descriptor is Ownable {
   return descriptor.kind !== 'roles' && descriptor.kind !== 'overloads';
+}
+
+/**
+ * Returns the id under which the key-value layer knows an object: in its keys, its schema fence and its locks. That is
+ * the OID unless the table has moved. A storage id is never the OID of another object.
+ */
+export function storageIdOf(object: Pick<TableDescriptor, 'id' | 'storageId'>): number {
+  return object.storageId ?? object.id;
 }
 
 /** Whether the commit that replaced `before` with `after` has published an online rewrite. */

@@ -3,7 +3,7 @@
  * creating different objects do not block each other. A reserved id that is not used is lost.
  */
 import { sha256 } from '@noble/hashes/sha2.js';
-import { GROUP_IDS, RECOVERY_KEY } from '../../base/kv/keyspace.ts';
+import { GROUP_IDS, RECOVERY_KEY, isGroupId } from '../../base/kv/keyspace.ts';
 import type { Key } from '../../base/span.ts';
 import type { KvClient, KvTxn, LockOptions } from '../../base/kv/kv-client.ts';
 import { runTransaction } from '../../base/kv/run-transaction.ts';
@@ -20,12 +20,6 @@ const BATCH_SIZE = 64;
 const DIGEST_BYTES = 16;
 const TXN_BYTES = 1 << 16;
 const LOCK: LockOptions = { strength: 'update', wait: 'block', timeoutMs: 10_000 };
-
-/** The name of a partition group. `alias` becomes another name of it, unless that already names a group. */
-export interface GroupNames {
-  readonly name: string;
-  readonly alias?: string;
-}
 
 export class ObjectIds {
   readonly #kv: KvClient;
@@ -78,11 +72,10 @@ export class ObjectIds {
    * Allocates a table id in the block of a partition group. A group that has used up its block gets a
    * new one. If no block is left, the result is an ordinary id.
    */
-  async nextInGroup({ name, alias }: GroupNames): Promise<number> {
+  async nextInGroup(name: string): Promise<number> {
     const { first, end, perGroup } = GROUP_IDS;
     const id = await this.#inTransaction(async (txn) => {
       const key = await counterOf(txn, name);
-      if (alias !== undefined) await addAlias(txn, alias, key);
       let next = ((await lockCounter(txn, key)) ?? -1) + 1;
       if (next % perGroup === 0) {
         const blocks = (await lockCounter(txn, GROUP_COUNTER_KEY)) ?? 0;
@@ -96,14 +89,13 @@ export class ObjectIds {
     return id ?? this.next();
   }
 
-  /** Gives a group a second name, if `member` is one of its tables. */
-  addAlias({ name, alias }: Required<GroupNames>, member: number): Promise<void> {
-    const blockOf = (id: number): number => Math.floor(id / GROUP_IDS.perGroup);
-    return this.#inTransaction(async (txn) => {
-      const key = await counterOf(txn, name);
-      const last = await lockCounter(txn, key);
-      if (last !== undefined && blockOf(last) === blockOf(member)) await addAlias(txn, alias, key);
-    });
+  /** Returns whether the id lies in the current block of a partition group. */
+  async isInGroup(name: string, id: number): Promise<boolean> {
+    if (!isGroupId(id)) return false;
+    const last = await this.#inTransaction(async (txn) =>
+      decodeCounter(await txn.get(await counterOf(txn, name), undefined)),
+    );
+    return Math.floor((last ?? 0) / GROUP_IDS.perGroup) === Math.floor(id / GROUP_IDS.perGroup);
   }
 
   #inTransaction<T>(work: (txn: KvTxn) => Promise<T>): Promise<T> {
@@ -113,32 +105,20 @@ export class ObjectIds {
   }
 }
 
-/** Returns the keys that a name has as that of a group, and as an alias. An alias stores the key of its group. */
-async function keysOf(txn: KvTxn, name: string): Promise<readonly [counter: Key, alias: Key]> {
+async function counterOf(txn: KvTxn, name: string): Promise<Key> {
   // `quorate recover` may set a group's counter back, so all groups get new blocks after it.
   const recovery = (await txn.get(RECOVERY_KEY, undefined)) ?? [];
-  const keyOf = (text: string): Key => {
-    const digest = sha256(Buffer.concat([Buffer.from(recovery), Buffer.from(text)]));
-    return groupKey(Buffer.from(digest).toString('latin1', 0, DIGEST_BYTES));
-  };
-  return [keyOf(`\0${name}`), keyOf(`\0alias ${name}`)];
-}
-
-async function counterOf(txn: KvTxn, name: string): Promise<Key> {
-  const [counter, alias] = await keysOf(txn, name);
-  const target = await txn.get(alias, undefined);
-  return target === undefined ? counter : (Buffer.from(target).toString('latin1') as Key);
-}
-
-async function addAlias(txn: KvTxn, name: string, counter: Key): Promise<void> {
-  const keys = await keysOf(txn, name);
-  if ((await txn.getMany(keys, undefined)).every((value) => value === undefined))
-    await txn.put(keys[1], Buffer.from(counter, 'latin1'), undefined);
+  const digest = sha256(Buffer.concat([Buffer.from(recovery), Buffer.from(`\0${name}`)]));
+  return groupKey(Buffer.from(digest).toString('latin1', 0, DIGEST_BYTES));
 }
 
 async function lockCounter(txn: KvTxn, key: Key): Promise<number | undefined> {
   const [row] = await txn.lock([key], undefined, LOCK);
-  const text = Buffer.from(row?.value ?? []).toString('latin1');
+  return decodeCounter(row?.value);
+}
+
+function decodeCounter(value: Uint8Array | undefined): number | undefined {
+  const text = Buffer.from(value ?? []).toString('latin1');
   return text === '' ? undefined : Number(text);
 }
 

@@ -8,6 +8,7 @@ import type { KvClient, LockOptions, SessionTxn } from '../../base/kv/kv-client.
 import { isDescriptorKey } from '../catalog/store/catalog-keys.ts';
 import { decodeDescriptor } from '../catalog/store/descriptor-codec.ts';
 import { isFixedOid } from '../types/enumeration.ts';
+import { storageIdOf } from '../catalog/descriptors.ts';
 
 const TXN_BYTES = 1 << 20;
 const LOCK: LockOptions = { strength: 'update', wait: 'block', timeoutMs: 10_000 };
@@ -22,7 +23,8 @@ export async function renewFences(kv: KvClient, done: Set<Key>): Promise<void> {
     await within(kv, async (txn) => {
       await txn.lockTable(tableId, LOCK);
       const bytes = await txn.get(key, undefined);
-      const version = bytes === undefined ? 0 : decodeDescriptor(bytes).version;
+      const found = bytes && decodeDescriptor(bytes);
+      const version = found !== undefined && storageIdOf(found) === tableId ? found.version : 0;
       await txn.bumpFence({ tableId, version, keepsReads: false }, LOCK);
       await txn.commit();
     });
@@ -30,13 +32,13 @@ export async function renewFences(kv: KvClient, done: Set<Key>): Promise<void> {
   }
 }
 
-/** Returns the ids of all descriptors, by catalog key. */
+/** Returns the storage ids of all descriptors, by catalog key. */
 async function descriptorsIn(txn: SessionTxn): Promise<ReadonlyMap<Key, number>> {
   const ids = new Map<Key, number>();
   const cursor = txn.scan(CATALOG_SPAN, undefined);
   for (let rows = await cursor.next(); rows !== undefined; rows = await cursor.next()) {
     for (const { key, value } of rows) {
-      if (isDescriptorKey(key)) ids.set(key, decodeDescriptor(value).id);
+      if (isDescriptorKey(key)) ids.set(key, storageIdOf(decodeDescriptor(value)));
     }
   }
   return ids;

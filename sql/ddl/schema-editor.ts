@@ -8,7 +8,7 @@ import { garbageKey } from '../catalog/store/catalog-keys.ts';
 import type { Address } from '../catalog/dependencies.ts';
 import { encodeGarbage } from '../catalog/store/descriptor-codec.ts';
 import type { Descriptor, IndexDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
-import { isOwnable } from '../catalog/descriptors.ts';
+import { isOwnable, storageIdOf } from '../catalog/descriptors.ts';
 import { nameEntriesOf } from '../catalog/namespaces.ts';
 import type { RolesEdit } from '../catalog/roles/role-dependencies.ts';
 import type { RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';
@@ -31,11 +31,11 @@ import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import { SchemaNames } from './names/schema-names.ts';
 import { hasParentLock } from '../catalog/partitions/partition-groups.ts';
-import type { GroupNames } from './object-ids.ts';
 import { storableDescriptor } from './upgrade/storable-descriptor.ts';
 import type { Collation } from '../types/text/collation.ts';
 import { isSameBehavior } from '../types/text/collation.ts';
 import { defaultCollationIn } from '../catalog/roles/database-locale.ts';
+import { removeStorageId } from '../catalog/store/catalog-reads.ts';
 
 const RENAMES: ReadonlySet<string> = new Set([
   'rename table',
@@ -156,12 +156,12 @@ export class SchemaEditor extends SchemaNames implements ObjectSource {
    * Allocates an object id. Pass the `schema` of the relation that the id is for, so that a temporary object gets a
    * temporary id. A table with a `group` gets an id next to the other tables of that partition group.
    */
-  *newObjectId(schema?: string, group?: GroupNames): Steps<number> {
+  *newObjectId(schema?: string, group?: string): Steps<number> {
     const { catalog, objectIds, repeatedIds } = this.ports;
     if (schema === TEMPORARY_SCHEMA) return catalog.newTemporaryId();
     const allocate = (): Promise<number> =>
       group === undefined ? objectIds.next() : objectIds.nextInGroup(group);
-    const id = yield* wait(repeatedIds?.objectId(group?.name, allocate) ?? allocate());
+    const id = yield* wait(repeatedIds?.objectId(group, allocate) ?? allocate());
     catalog.noteNewId(id);
     return id;
   }
@@ -170,8 +170,8 @@ export class SchemaEditor extends SchemaNames implements ObjectSource {
   *lockOutWriters(table: TableDescriptor): Steps<void> {
     const { txn, lock } = this.ports;
     const options = { ...lock, strength: 'no key update' } as const;
-    if (hasParentLock(table)) yield* wait(txn.lockParent(table.id, options));
-    else yield* wait(txn.lockTable(table.id, options));
+    if (hasParentLock(table)) yield* wait(txn.lockParent(storageIdOf(table), options));
+    else yield* wait(txn.lockTable(storageIdOf(table), options));
   }
 
   /**
@@ -202,11 +202,12 @@ export class SchemaEditor extends SchemaNames implements ObjectSource {
     }: PreparedWrite<D>,
   ): Steps<D> {
     const { catalog, txn, lock } = this.ports;
-    const { id, version } = descriptor;
+    const { version } = descriptor;
+    const tableId = storageIdOf(descriptor);
     const skipsLock = isAsked || (before === undefined && this.ports.createsMany === true);
     // The schema fence must be written before the descriptor. Writing the fence waits for other schema changes and
     // moves the snapshot past them.
-    yield* wait(txn.bumpFence({ tableId: id, version, keepsReads, skipsLock, reusesLock }, lock));
+    yield* wait(txn.bumpFence({ tableId, version, keepsReads, skipsLock, reusesLock }, lock));
     const storable = yield* storableDescriptor(this, before, descriptor);
     const after = yield* withNamedRelations(catalog, storable, before);
     yield* catalog.write(after);
@@ -217,13 +218,21 @@ export class SchemaEditor extends SchemaNames implements ObjectSource {
 
   /** Removes a descriptor with its names and its dependency edges. It does not look for dependents (see drop.ts). */
   *remove(descriptor: Exclude<Descriptor, RolesDescriptor>): Steps<void> {
-    const { catalog, txn, lock } = this.ports;
+    const { catalog } = this.ports;
     const { id, schema } = descriptor;
     yield* this.ports.yieldIfDue();
-    yield* wait(txn.bumpFence({ tableId: id, version: 0, keepsReads: false }, lock));
+    yield* this.retireStorageId(descriptor);
     for (const name of nameEntriesOf(descriptor).keys()) yield* catalog.removeName(schema, name);
     yield* catalog.remove(id);
     yield* updateGraph(this, descriptor, undefined);
+  }
+
+  /** Waits for the object's writers, and makes its schema fence reject every later request. */
+  *retireStorageId(descriptor: Descriptor): Steps<void> {
+    const { txn, lock } = this.ports;
+    const tableId = storageIdOf(descriptor);
+    yield* wait(txn.bumpFence({ tableId, version: 0, keepsReads: false }, lock));
+    yield* removeStorageId(txn, descriptor);
   }
 
   /**
@@ -231,10 +240,11 @@ export class SchemaEditor extends SchemaNames implements ObjectSource {
    * sweeper removes them later, which avoids deleting them row by row in this transaction.
    */
   *discard(table: TableDescriptor, indexes: readonly IndexDescriptor[]): Steps<void> {
+    const tableId = storageIdOf(table);
     // A temporary table needs no drop record, because its entries are removed at commit.
     for (const { id } of isTemporary(table) ? [] : indexes) {
-      const value = encodeGarbage({ tableId: table.id, indexId: id });
-      yield* wait(this.ports.txn.put(garbageKey(table.id, id), value, undefined));
+      const value = encodeGarbage({ tableId, indexId: id });
+      yield* wait(this.ports.txn.put(garbageKey(tableId, id), value, undefined));
     }
   }
 

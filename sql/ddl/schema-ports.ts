@@ -84,6 +84,8 @@ export interface SchemaPorts {
    * transaction.
    */
   readonly buildLater: ((build: NamedBuild) => void) | undefined;
+  /** Schedules a partition's move into its group, to run after the transaction commits. */
+  readonly moveLater?: ((table: TableDescriptor) => void) | undefined;
   /** Returns whether the transaction has pending deferred constraint checks or triggers for the table. */
   hasPendingEvents(tableId: number): boolean;
   /** Runs `work`, and attaches `position` in the statement's text to any `SqlError` that it throws. */

@@ -4,11 +4,11 @@
  *
  * It follows all descriptors of the database in the same key-value feed as the rows. A commit that changes descriptors
  * is applied only when everything before it has been delivered, so each batch is decoded by the catalog as of its
- * commits (FEED-7). If that commit adds a table or gives one a new primary index, the key-value feed is opened again
- * just before it, with the new spans.
+ * commits (FEED-7). If that commit adds or moves a table or gives one a new primary index, the key-value feed is opened
+ * again just before it, with the new spans.
  */
 import { must } from '../../base/assert.ts';
-import { TABLES_SPAN, tableIdOf, MESSAGES_SPAN, CATALOG_SPAN } from '../../base/kv/keyspace.ts';
+import { TABLES_SPAN, MESSAGES_SPAN, CATALOG_SPAN } from '../../base/kv/keyspace.ts';
 import type { KvClient, KvRow } from '../../base/kv/kv-client.ts';
 import { KvError } from '../../base/kv/kv-errors.ts';
 import { type FeedChange, type FeedOptions, type KvFeed, RANK } from '../../base/kv/kv-feed.ts';
@@ -23,7 +23,7 @@ import {
   TS_ZERO,
   type Timestamp,
 } from '../../base/timestamp.ts';
-import { isTruncated, type TableDescriptor } from '../catalog/descriptors.ts';
+import { isTruncated, type TableDescriptor, storageIdOf } from '../catalog/descriptors.ts';
 import { messagesOf, decodeMessageRow } from '../catalog/replication/message-rows.ts';
 import { DatabaseKeys, idOfDescriptorKey } from '../catalog/store/catalog-keys.ts';
 import type { LogicalMessage } from '../functions/session-hooks.ts';
@@ -207,7 +207,7 @@ export class DatabaseFeed<Route> {
   }
 
   #receiveRow(change: FeedChange): void {
-    const followed = this.#tables.get(must(tableIdOf(change.key)));
+    const followed = this.#tables.at(change.key);
     if (followed === undefined || change.ts <= this.#resolved) return;
     if (!isRowChange(followed.table, change)) return;
     if (this.#options.maySplitUpdates(followed.route)) this.#swaps.add(followed.table, change);
@@ -239,7 +239,9 @@ export class DatabaseFeed<Route> {
     const truncated = [...this.#replaced.values()].filter((old) =>
       isTruncated(old, tables.get(old.id)?.table ?? old),
     );
-    if (ts > this.#resolved) for (const { id } of truncated) this.#order.push(truncateOf(id, ts));
+    if (ts > this.#resolved)
+      for (const id of truncated.map(storageIdOf).sort((a, b) => a - b))
+        this.#order.push(truncateOf(id, ts));
     // Messages have the rank of truncates, but lower keys.
     this.#order.cut();
     if (needed.every(({ start }) => this.#spans.some((span) => spanContains(span, start)))) return;
@@ -300,7 +302,7 @@ export class DatabaseFeed<Route> {
     const { key, ts, value } = change;
     if (key < TABLES_SPAN.start)
       return { kind: 'message', ts, ...decodeMessageRow({ key, value: must(value) }) };
-    const { table } = must(this.#tables.get(must(tableIdOf(change.key))));
+    const { table } = must(this.#tables.at(change.key));
     const replaced = change.ts === this.#catalogTs ? this.#replaced.get(table.id) : undefined;
     return decodeChange(change, table, replaced ?? table);
   }

@@ -2,8 +2,9 @@
 import { must } from '../../base/assert.ts';
 import type { KvRow } from '../../base/kv/kv-client.ts';
 import { tableIdOf } from '../../base/kv/keyspace.ts';
-import type { Span } from '../../base/span.ts';
+import type { Span, Key } from '../../base/span.ts';
 import type { Descriptor, TableDescriptor } from '../catalog/descriptors.ts';
+import { storageIdOf } from '../catalog/descriptors.ts';
 import { isPartitioned } from '../catalog/partitions/inheritance-tree.ts';
 import { idOfDescriptorKey } from '../catalog/store/catalog-keys.ts';
 import { decodeDescriptor } from '../catalog/store/descriptor-codec.ts';
@@ -34,6 +35,8 @@ export class FollowedTables<Route> {
   readonly #selector: TableSelector<Route>;
   readonly #descriptors: Map<number, Descriptor>;
   readonly #followed: Map<number, FollowedTable<Route>>;
+  /** The OIDs of the tables that have moved, by storage id. */
+  readonly #oids: Map<number, number>;
   #select: ReturnType<TableSelector<Route>>;
 
   /** Without `copied`, the database starts empty. */
@@ -41,6 +44,7 @@ export class FollowedTables<Route> {
     this.#selector = selector;
     this.#descriptors = new Map(copied && copied.#descriptors);
     this.#followed = new Map(copied && copied.#followed);
+    this.#oids = new Map(copied && copied.#oids);
     this.#select = selector(this.#descriptors);
   }
 
@@ -56,6 +60,12 @@ export class FollowedTables<Route> {
     return this.#followed.get(tableId);
   }
 
+  /** Returns the followed table that a key belongs to. */
+  at(key: Key): FollowedTable<Route> | undefined {
+    const storageId = must(tableIdOf(key));
+    return this.#followed.get(this.#oids.get(storageId) ?? storageId);
+  }
+
   /** Applies the writes of one transaction. Returns the ids of the objects that may be followed differently now. */
   apply(writes: readonly DescriptorWrite[]): Iterable<number> {
     const ids = new Set<number>();
@@ -63,7 +73,11 @@ export class FollowedTables<Route> {
     for (const { key, value } of writes) {
       const id = idOfDescriptorKey(key);
       const descriptor = value && decodeDescriptor(value);
-      affectsOthers ||= isShared(descriptor) || isShared(this.#descriptors.get(id));
+      const old = this.#descriptors.get(id);
+      affectsOthers ||= isShared(descriptor) || isShared(old);
+      if (old !== undefined) this.#oids.delete(storageIdOf(old));
+      if (descriptor !== undefined && storageIdOf(descriptor) !== id)
+        this.#oids.set(storageIdOf(descriptor), id);
       if (descriptor === undefined) this.#descriptors.delete(id);
       else this.#descriptors.set(id, descriptor);
       ids.add(id);

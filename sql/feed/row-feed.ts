@@ -7,6 +7,7 @@
  *   truncate followed by inserts of its rows. A rewrite in place is an update of each row.
  * - A schema change that writes no rows is not a change. Neither is DROP TABLE, after which the table is silent.
  * - An online rewrite is not a change either, because no descriptor has the new primary index while it is filled.
+ * - Nor is a move into a partition group. Its commit changes no rows, and the key-value feed is opened again after it.
  *
  * The feed checks no privileges, and does not expand a partitioned table into its partitions.
  */
@@ -18,7 +19,7 @@ import type { FeedBatch, FeedChange, FeedOptions, KvFeed } from '../../base/kv/k
 import type { ScratchFiles } from '../../base/scratch.ts';
 import { pointSpan, type Key } from '../../base/span.ts';
 import { maxTimestamp, minTimestamp, TS_MAX, type Timestamp } from '../../base/timestamp.ts';
-import { isTruncated, type TableDescriptor } from '../catalog/descriptors.ts';
+import { isTruncated, type TableDescriptor, storageIdOf } from '../catalog/descriptors.ts';
 import { DatabaseKeys, idOfDescriptorKey } from '../catalog/store/catalog-keys.ts';
 import { decodeDescriptor } from '../catalog/store/descriptor-codec.ts';
 import { SqlError } from '../errors/sql-error.ts';
@@ -58,10 +59,18 @@ export interface RowBatch {
 
 type DescriptorReader = (tableId: number, ts: Timestamp) => Promise<Uint8Array | undefined>;
 
+type SourceOpener = (storageIds: Iterable<number>, after: Timestamp) => KvFeed;
+
 type FeedSource = Pick<KvClient, 'begin' | 'feed' | 'now'>;
 
 export class RowFeed {
-  readonly #source: KvFeed;
+  readonly #openSource: SourceOpener;
+  #source: KvFeed;
+  /** The OID for every storage id that the tables have had. */
+  readonly #oids: Map<number, number>;
+  /** The timestamp of a move. `#source` lacks the table's later changes. */
+  #movedTs: Timestamp | undefined;
+  #wantedTs: Timestamp | undefined;
   readonly #tables: ReadonlyMap<number, TableHistory>;
   readonly #order: RowOrder;
   readonly #swaps: UniqueSwaps;
@@ -88,23 +97,28 @@ export class RowFeed {
         values: await txn.getMany(some, undefined),
       }));
     const { ts, values } = await read(options.after, keys);
-    const tables = new Map(ids.map((id, i) => [id, new TableHistory(requireTable(id, values[i]))]));
-    const spans = [...(followsFences ? [] : keys.map(pointSpan)), ...ids.map(tableSpan)];
+    const tables = ids.map((id, i) => requireTable(id, values[i]));
     const wanted = { wantsOld: true, wantsFences: followsFences };
-    const source = kv.feed({ spans, after: ts, ...wanted, isPrompt, purpose, signal });
+    const openSource: SourceOpener = (storageIds, after) => {
+      const rows = [...storageIds].sort((a, b) => a - b).map(tableSpan);
+      const spans = [...(followsFences ? [] : keys.map(pointSpan)), ...rows];
+      return kv.feed({ spans, after, ...wanted, isPrompt, purpose, signal });
+    };
     const readDescriptor: DescriptorReader = async (id, at) =>
       (await read(at, [catalog.descriptor(id)])).values[0];
-    return new RowFeed(source, tables, readDescriptor, options);
+    return new RowFeed(openSource, { tables, ts }, readDescriptor, options);
   }
 
   private constructor(
-    source: KvFeed,
-    tables: ReadonlyMap<number, TableHistory>,
+    openSource: SourceOpener,
+    { tables, ts }: { readonly tables: readonly TableDescriptor[]; readonly ts: Timestamp },
     readDescriptor: DescriptorReader,
     { after, scratch }: RowFeedOptions,
   ) {
-    this.#source = source;
-    this.#tables = tables;
+    this.#oids = new Map(tables.map((table) => [storageIdOf(table), table.id]));
+    this.#openSource = openSource;
+    this.#source = openSource(this.#oids.keys(), ts);
+    this.#tables = new Map(tables.map((table) => [table.id, new TableHistory(table)]));
     this.#readDescriptor = readDescriptor;
     this.#order = new RowOrder(scratch);
     this.#swaps = new UniqueSwaps(this.#order);
@@ -129,6 +143,7 @@ export class RowFeed {
   }
 
   resolveSoon(ts: Timestamp): void {
+    this.#wantedTs = maxTimestamp(this.#wantedTs ?? ts, ts);
     this.#source.resolveSoon(ts);
   }
 
@@ -139,20 +154,34 @@ export class RowFeed {
     this.#order.close();
   }
 
-  async #receive({ changes, resolved }: FeedBatch): Promise<void> {
-    for (const change of changes) {
+  async #receive(batch: FeedBatch): Promise<void> {
+    let { resolved } = batch;
+    for (const change of batch.changes) {
+      if (this.#movedTs !== undefined && change.ts > this.#movedTs) break;
       if (change.key < TABLES_SPAN.start)
         this.#receiveDescriptor(idOfDescriptorKey(change.key), change);
       else if (isTablePrefix(change.key)) await this.#receiveFence(change);
       else if (change.ts > this.#resolved) this.#receiveRow(change);
+    }
+    if (this.#movedTs !== undefined && resolved >= this.#movedTs) {
+      resolved = this.#movedTs;
+      this.#reopenSource(resolved);
     }
     this.#swaps.finishUpTo(resolved);
     await this.#order.flush();
     this.#received = maxTimestamp(this.#received, resolved);
   }
 
+  #reopenSource(after: Timestamp): void {
+    if (this.#isClosed) return;
+    this.#movedTs = undefined;
+    this.#source.close();
+    this.#source = this.#openSource(this.#oids.keys(), after);
+    if (this.#wantedTs !== undefined) this.#source.resolveSoon(this.#wantedTs);
+  }
+
   async #receiveFence({ key, ts }: FeedChange): Promise<void> {
-    const id = must(tableIdOf(key));
+    const id = this.#oidAt(key);
     this.#receiveDescriptor(id, { ts, value: await this.#readDescriptor(id, ts) });
     if (ts > (this.#schemaChanges.at(-1) ?? this.#resolved)) this.#schemaChanges.push(ts);
   }
@@ -162,9 +191,12 @@ export class RowFeed {
     const before = history.before(ts);
     const after = value && requireTable(id, value);
     history.add(ts, after);
-    if (after !== undefined && isTruncated(before, after) && ts > this.#resolved) {
-      this.#order.push(truncateOf(id, ts));
-    }
+    if (after === undefined) return;
+    const storageId = storageIdOf(after);
+    if (!this.#oids.has(storageId)) this.#movedTs = ts;
+    this.#oids.set(storageId, id);
+    if (isTruncated(before, after) && ts > this.#resolved)
+      this.#order.push(truncateOf(storageId, ts));
   }
 
   #receiveRow(change: FeedChange): void {
@@ -178,7 +210,11 @@ export class RowFeed {
   }
 
   #historyOf(key: Key): TableHistory {
-    return must(this.#tables.get(must(tableIdOf(key))));
+    return must(this.#tables.get(this.#oidAt(key)));
+  }
+
+  #oidAt(key: Key): number {
+    return must(this.#oids.get(must(tableIdOf(key))));
   }
 }
 

@@ -8,6 +8,7 @@ import { prefixSpan } from '../../base/span.ts';
 import type { Steps } from '../../base/steps.ts';
 import { run } from '../../base/steps.ts';
 import type { Descriptor, TableDescriptor } from '../catalog/descriptors.ts';
+import { storageIdOf } from '../catalog/descriptors.ts';
 import { isPartitioned, membersOf, readTree } from '../catalog/partitions/inheritance-tree.ts';
 import { partitionMapOf, typesOfKey } from '../catalog/partitions/partition-map.ts';
 import type { SystemRow } from '../catalog/system/system-row.ts';
@@ -87,7 +88,7 @@ function* tenantSpans(
     place === undefined ? undefined : (yield* readTree(table, byId)).children[place];
   return (partition === undefined ? [] : membersOf(partition))
     .filter((member) => !isPartitioned(member.table))
-    .map(({ table: { id, primary } }) => prefixSpan(indexPrefix(id, primary.id)));
+    .map(({ table }) => prefixSpan(indexPrefix(storageIdOf(table), table.primary.id)));
 }
 
 /** A series of calls could find the range boundaries, which are stored keys. So the user must be able to read those. */

@@ -3,7 +3,7 @@
  * `pg_stat_activity` and `pg_locks`. The rows reflect the live state at the time of the statement. Those of replication
  * are in `ReplicationService`.
  */
-import { indexPrefix } from '../../base/kv/keyspace.ts';
+import { indexPrefix, isGroupId } from '../../base/kv/keyspace.ts';
 import { prefixSpan } from '../../base/span.ts';
 import { isTemporary } from '../catalog/temporary/temporary-ids.ts';
 import { scanRows } from './cluster-scans.ts';
@@ -56,6 +56,7 @@ import type { SessionEncryption } from '../activity/known-session.ts';
 import type { ServerRows } from '../session/node/features.ts';
 import { explainMode, modeSetting } from '../catalog/tables/concurrency-mode.ts';
 import { isLargeObjectTable } from '../catalog/tables/large-object-tables.ts';
+import { storageIdOf } from '../catalog/descriptors.ts';
 
 const INTERVAL_ZERO = { months: 0, days: 0 };
 const MICROS_PER_SECOND = 1_000_000n;
@@ -155,7 +156,9 @@ async function maintenanceRows(
   const stored = await readAllMaintenance(kv, ctx.signal);
   const all = await run(withCatalog(ctx, (catalog) => catalog.withoutReadSet(catalog.all())));
   const tables = all.filter((each) => each.kind === 'table');
-  const spans = tables.map(({ id, primary }) => prefixSpan(indexPrefix(id, primary.id)));
+  const spans = tables.map((table) =>
+    prefixSpan(indexPrefix(storageIdOf(table), table.primary.id)),
+  );
   const sizes = await kv.cluster.liveSizes(spans, ctx.signal);
   return tables.map((table, i) => {
     const rows = isTemporary(table) ? undefined : sizes[i]?.rows;
@@ -183,9 +186,9 @@ async function modeRows(ctx: CatalogContext): Promise<Iterable<SystemRow>> {
       relid: table.id,
       schemaname: table.schema,
       relname: table.name,
-      ...explainMode(table, ctx.roles, contention.automaticMode(table.id)),
+      ...explainMode(table, ctx.roles, contention.automaticMode(storageIdOf(table))),
       defers_updates:
-        modeSetting(table, ctx.roles) === undefined && contention.defersUpdates(table.id),
+        modeSetting(table, ctx.roles) === undefined && contention.defersUpdates(storageIdOf(table)),
     }));
 }
 
@@ -232,7 +235,7 @@ function ruleRows({ shared }: SessionWith<'shared.clientRules'>): Iterable<Syste
 }
 
 async function lockRows(
-  ctx: SessionWith<'shared.kv' | 'shared.sessions'>,
+  ctx: SessionWith<'signal' | 'shared.databases' | 'shared.kv' | 'shared.sessions'>,
 ): Promise<Iterable<SystemRow>> {
   const { kv } = ctx.shared;
   const [held, nodes] = await Promise.all([kv.listAdvisoryLocks(), allNodes(ctx.shared)]);
@@ -241,7 +244,24 @@ async function lockRows(
     const mode = strength === 'share' ? 'ShareLock' : 'ExclusiveLock';
     return { ...advisoryObject(name), mode, pid: processId, granted: true, fastpath: false };
   });
-  return [...advisory, ...new LockView(nodes).rows()];
+  return [...advisory, ...(await withOids(ctx, [...new LockView(nodes).rows()]))];
+}
+
+/** Locks name their tables by storage id. */
+async function withOids(
+  { shared, signal }: SessionWith<'signal' | 'shared.databases'>,
+  locks: readonly SystemRow[],
+): Promise<SystemRow[]> {
+  const oids = new Map<unknown, number>();
+  for (const id of new Set(locks.map((lock) => lock['relation']))) {
+    if (typeof id !== 'number' || !isGroupId(id)) continue;
+    const state = await shared.databases.findStateWith(id, signal);
+    if (state !== undefined) oids.set(id, state.catalogCache.oidOf(id));
+  }
+  return locks.map((lock) => ({
+    ...lock,
+    relation: oids.get(lock['relation']) ?? lock['relation'],
+  }));
 }
 
 function* zoneRows(ctx: Pick<SessionContext, 'time'>): Iterable<SystemRow> {

@@ -3,11 +3,13 @@ import { indexPrefix, indexPrefixOf, TABLES_SPAN, tableSpan } from '../../base/k
 import type { Key, Span } from '../../base/span.ts';
 import { prefixSpan, spansOverlap } from '../../base/span.ts';
 import type { IndexDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
+import { storageIdOf } from '../catalog/descriptors.ts';
 import { FIRST_SCHEMA } from '../catalog/store/catalog-entries.ts';
 import { quoteIdentifier } from '../parser/print/print.ts';
 import { DEFAULT_FORMAT } from '../types/format-context.ts';
 import { formatIndexKey } from '../session/statements/range-statements.ts';
 import type { DatabaseTables } from './table-directory.ts';
+import { must } from '../../base/assert.ts';
 
 export interface PlacedTable {
   readonly database: string;
@@ -25,7 +27,7 @@ export class RangeContents {
       .flatMap(({ database: { name }, tables }) =>
         tables.map((table) => ({ database: name, table })),
       )
-      .sort((a, b) => a.table.id - b.table.id);
+      .sort((a, b) => storageIdOf(a.table) - storageIdOf(b.table));
     this.#namesDatabases = databases.filter(({ tables }) => tables.length > 0).length > 1;
   }
 
@@ -77,7 +79,7 @@ export class RangeContents {
     const prefix = indexPrefixOf(bound);
     if (placed === undefined || prefix === bound) return undefined;
     const { table } = placed;
-    const index = indexesOf(table).find(({ id }) => indexPrefix(table.id, id) === prefix);
+    const index = indexesOf(table).find(({ id }) => indexPrefix(storageIdOf(table), id) === prefix);
     return index && { ...placed, index, text: formatIndexKey(DEFAULT_FORMAT, bound, table, index) };
   }
 
@@ -85,7 +87,7 @@ export class RangeContents {
     let [low, high] = [0, this.#tables.length];
     while (low < high) {
       const middle = (low + high) >>> 1;
-      if (isReached(tableSpan(this.#tables[middle]?.table.id ?? 0))) high = middle;
+      if (isReached(tableSpan(storageIdOf(must(this.#tables[middle]).table)))) high = middle;
       else low = middle + 1;
     }
     return low;
@@ -98,7 +100,7 @@ function indexesOf({ primary, indexes }: TableDescriptor): readonly IndexDescrip
 
 function indexesIn(table: TableDescriptor, span: Span): readonly IndexDescriptor[] {
   return indexesOf(table).filter(({ id }) =>
-    spansOverlap(span, prefixSpan(indexPrefix(table.id, id))),
+    spansOverlap(span, prefixSpan(indexPrefix(storageIdOf(table), id))),
   );
 }
 

@@ -4,6 +4,7 @@ import type { Key } from '../../base/span.ts';
 import type { Steps } from '../../base/steps.ts';
 import { wait } from '../../base/steps.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
+import { storageIdOf } from '../catalog/descriptors.ts';
 import { rolesIn } from '../catalog/roles/databases.ts';
 import { privilegesOfRole } from '../catalog/roles/role-privileges.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
@@ -103,11 +104,11 @@ function* showRangesByTable(
 
 /** Returns a bound such as `(7, north)` or `orders_by_day(2026-12-01)`, or null if it does not divide the table. */
 function boundIn(table: TableDescriptor, key: Key, contents: RangeContents): string | null {
-  if (tableIdOf(key) !== table.id || key === tablePrefix(table.id)) return null;
+  if (tableIdOf(key) !== storageIdOf(table) || key === tablePrefix(storageIdOf(table))) return null;
   const found = contents.valuesAt(key);
   const index =
     found?.index ??
-    table.indexes.find(({ id }) => indexPrefix(table.id, id) === indexPrefixOf(key));
+    table.indexes.find(({ id }) => indexPrefix(storageIdOf(table), id) === indexPrefixOf(key));
   if (index === undefined || index === table.primary) return found?.text ?? null;
   return (
     quoteIdentifier(index.name) +

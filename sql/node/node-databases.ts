@@ -48,9 +48,9 @@ export class NodeDatabases implements KnownDatabases {
 
   /** Returns the state of the database whose catalog cache contains the object, if any. */
   cachedStateWith(id: number): SharedState | undefined {
-    if (this.first.catalogCache.byId(id) !== undefined) return this.first;
+    if (this.first.catalogCache.byStorageId(id) !== undefined) return this.first;
     for (const state of this.#states.values()) {
-      if (state.catalogCache.byId(id) !== undefined) return state;
+      if (state.catalogCache.byStorageId(id) !== undefined) return state;
     }
     return undefined;
   }
@@ -63,7 +63,10 @@ export class NodeDatabases implements KnownDatabases {
     const known = this.cachedStateWith(id);
     if (known !== undefined) return known;
     const found = await run(newestAnywhere(this.first.kv, id, signal));
-    return found && this.stateOf(found.database);
+    if (found === undefined) return undefined;
+    const state = this.stateOf(found.database);
+    state.catalogCache.put(found.descriptor);
+    return state;
   }
 
   caches(): readonly CatalogCache[] {
@@ -73,7 +76,7 @@ export class NodeDatabases implements KnownDatabases {
   // -- a single `CatalogCache` view, for services that span all databases -------------------------------------
 
   byId(id: number): Descriptor | undefined {
-    return this.cachedStateWith(id)?.catalogCache.byId(id);
+    return this.cachedStateWith(id)?.catalogCache.byStorageId(id);
   }
 
   /** Removes a descriptor from its cache if it is older than `version`. */

@@ -16,7 +16,7 @@ export function programHost({
   const { signal } = new AbortController();
   return {
     clusterVersion: () => kv.clusterVersion(),
-    cached: (id) => databases.cachedStateWith(id)?.catalogCache.byId(id),
+    cached: (id) => databases.cachedStateWith(id)?.catalogCache.byStorageId(id),
     load: async (id) => {
       const found = await run(newestAnywhere(kv, id, signal));
       if (found) databases.stateOf(found.database).catalogCache.put(found.descriptor);

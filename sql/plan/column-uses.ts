@@ -7,6 +7,7 @@ import type { Rel, ScanRel } from '../algebra/rel.ts';
 import type { ColumnId, Scalar } from '../algebra/scalar.ts';
 import { relsIn } from '../algebra/walk.ts';
 import type { ColumnDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
+import { storageIdOf } from '../catalog/descriptors.ts';
 import type { Member } from '../catalog/partitions/inheritance-tree.ts';
 import { tablesOf } from '../catalog/partitions/inheritance-tree.ts';
 import { ColumnLineage, type Origin, type Usage } from './column-lineage.ts';
@@ -17,7 +18,7 @@ export type ColumnUse = ColumnReads | ColumnWrites;
 export interface ColumnReads {
   readonly key: string;
   readonly how: 'read';
-  /** The table, and its partitions or children if the statement includes them. */
+  /** The storage ids of the table, and of its partitions or children if the statement includes them. */
   readonly tableIds: ReadonlySet<number>;
   /** By name, because the tables of an inheritance tree number their columns differently. */
   readonly columns: ReadonlyMap<string, Usage>;
@@ -103,7 +104,7 @@ function readsOf(scan: ScanRel, lineage: ColumnLineage): ColumnReads[] {
     if (usage !== undefined && column?.isHidden === false) columns.set(column.name, usage);
   }
   if (columns.size === 0) return [];
-  const tableIds = new Set(tablesOf(scan).map(({ id }) => id));
+  const tableIds = new Set(tablesOf(scan).map(storageIdOf));
   const key = `${scan.table.id} ${tableIds.size} ${[...columns].join()}`;
   return [{ key, how: 'read', tableIds, columns }];
 }

@@ -30,6 +30,7 @@ import { ParameterTypes } from '../binder/parameters.ts';
 import { bindQuery, bindTopQuery } from '../binder/queries/query.ts';
 import type { ScopeColumn } from '../binder/scope.ts';
 import type { TableDescriptor, ViewDescriptor } from '../catalog/descriptors.ts';
+import { storageIdOf } from '../catalog/descriptors.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
 import type { Operator } from '../exec/operator.ts';
 import { ProjectOperator, ResumedOperator } from '../exec/operators/row-operators.ts';
@@ -514,10 +515,10 @@ function historicalRelationsOf(
  * Returns a key that no row can have, with the relation's schema fence. Reading the key checks that the relation still
  * has this version.
  */
-function fenceProbeOf({
-  id,
-  version,
-}: TableDescriptor | ViewDescriptor): Omit<HistoricalRelation, 'asOf'> {
+function fenceProbeOf(
+  relation: TableDescriptor | ViewDescriptor,
+): Omit<HistoricalRelation, 'asOf'> {
+  const [id, version] = [storageIdOf(relation), relation.version];
   return { key: (indexPrefix(id, 1) + ROW_END) as Key, fence: { tableId: id, version } };
 }
 
@@ -562,7 +563,7 @@ function parentsIn(rel: Rel): readonly number[] {
     if (part.kind === 'lock') return part.targets.map(({ table }) => table);
     return part.kind === 'change' ? tableOf(part.change) : [];
   });
-  return [...new Set(tables.filter(hasParentLock).map(({ id }) => id))];
+  return [...new Set(tables.filter(hasParentLock).map(storageIdOf))];
 }
 
 function requireLockable(table: TableDescriptor): void {

@@ -24,6 +24,7 @@ import type { Row } from '../types/datum.ts';
 import type { ChangeEncoder } from './change-codec.ts';
 import type { ChangeArguments, CompiledChange, Decision } from './row-change.ts';
 import { applyInsert, encodeInsert, fitsOneRequest } from './row-effects.ts';
+import { storageIdOf } from '../catalog/descriptors.ts';
 
 export interface LeaderWrite extends BoundProgram {
   /** Returns the RETURNING row of the run that has committed. */
@@ -122,7 +123,7 @@ export class BoundChange implements LeaderWrite, DeferrableProgram {
     const checked = links.filter((_, i) => row !== undefined || assignedLinks.includes(i));
     return [
       ...indexes.map(({ prefix }) => prefixSpan(prefix)),
-      ...checked.map(({ to }) => tableSpan(to.id)),
+      ...checked.map(({ to }) => tableSpan(storageIdOf(to))),
     ];
   }
 

@@ -20,7 +20,7 @@ import { idMapOf } from '../objects/remap.ts';
 import { enumOidOf } from '../types/enumeration.ts';
 import { withMappedValues } from './descriptor-values.ts';
 import { mapOids, storesOids } from './oid-values.ts';
-import { groupOfCopy, withoutDefinition } from '../catalog/partitions/partition-groups.ts';
+import { partitionGroupOf, withoutDefinition } from '../catalog/partitions/partition-groups.ts';
 
 /** The most ids that one restore translates. */
 const IDS_MAX = 2_000_000;
@@ -100,7 +100,9 @@ export class NewIds {
     for (const descriptor of descriptors) {
       yield* ports.yieldIfDue();
       mapped(descriptor, note, note);
-      const group = this.#new.has(descriptor.id) ? undefined : groupOfCopy(database, descriptor);
+      const group = this.#new.has(descriptor.id)
+        ? undefined
+        : partitionGroupOf(database, descriptor);
       if (group !== undefined)
         this.#new.set(descriptor.id, yield* wait(this.#objectIds.nextInGroup(group)));
     }

@@ -22,6 +22,7 @@ import { LOADING_VERSION } from '../objects/table/indexes/load-records.ts';
 import type { NewIds } from './new-ids.ts';
 import type { TableLoad } from './restore-plan.ts';
 import { RowTranslator, needsTranslation } from './translated-rows.ts';
+import { storageIdOf } from '../catalog/descriptors.ts';
 
 /** The most rows that are decoded between two yields. */
 const DECODED_ROWS = 500;
@@ -80,7 +81,11 @@ export function* loadRows(ports: LoadPorts, tables: readonly TableLoad[]): Steps
           yield* wait(ports.pause());
         }
       } else {
-        const moved = withPrefix(rows, tablePrefix(before.id).length, tablePrefix(after.id));
+        const moved = withPrefix(
+          rows,
+          tablePrefix(storageIdOf(before)).length,
+          tablePrefix(storageIdOf(after)),
+        );
         yield* batches.addPacked(after.id, moved);
         yield* wait(ports.pause());
       }
@@ -97,7 +102,7 @@ function indexLoadsOf(table: TableLoad): IndexLoad[] {
   const { before } = table;
   const isTranslated = needsTranslation(table);
   return (isTranslated ? [before.primary] : indexesOf(before)).map(({ id }) => {
-    const span = prefixSpan(indexPrefix(before.id, id));
+    const span = prefixSpan(indexPrefix(storageIdOf(before), id));
     return { span, table, isPrimary: id === before.primary.id, isTranslated };
   });
 }

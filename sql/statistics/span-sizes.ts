@@ -4,10 +4,12 @@ import { indexPrefix } from '../../base/kv/keyspace.ts';
 import type { Span } from '../../base/span.ts';
 import { prefixSpan } from '../../base/span.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
+import { storageIdOf } from '../catalog/descriptors.ts';
 
 /** Returns the span of the table's rows, followed by those of its secondary indexes. */
-export function indexSpansOf({ id, primary, indexes }: TableDescriptor): readonly Span[] {
-  return [primary, ...indexes].map((index) => prefixSpan(indexPrefix(id, index.id)));
+export function indexSpansOf(table: TableDescriptor): readonly Span[] {
+  const id = storageIdOf(table);
+  return [table.primary, ...table.indexes].map((index) => prefixSpan(indexPrefix(id, index.id)));
 }
 
 /** Returns the live bytes of each span. Where a leader cannot report them, the stored size stands in. */

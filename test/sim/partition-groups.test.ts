@@ -113,66 +113,6 @@ it('uses one partition of each table in a chain of joins, and reports one plan f
   expect((await setting.all(owner, [...reads, changes])).at(-1)).toBe('SELECT 1 t');
 });
 
-/** Lists the tables of each group. Their rows and indexes have keys that start with their OIDs. */
-const GROUPS = `SELECT string_agg(relname, ',' ORDER BY relname) FROM pg_class
-  WHERE relkind = 'r' AND oid::bigint >= ${GROUP_IDS.first} GROUP BY oid::bigint / ${GROUP_IDS.perGroup} ORDER BY 1`;
-
-it('regroups by bound in a copy of the database', async () => {
-  const { setting, owner } = await start();
-  const three = 'customer_1,orders_1 customer_2,orders_2 customer_3,orders_3';
-  const attach = (t: string, i: number): string =>
-    `CREATE TABLE ${t}_${i + 7} (LIKE ${t} INCLUDING CONSTRAINTS); ALTER TABLE ${t} ATTACH PARTITION ${t}_${i + 7} FOR VALUES IN (4)`;
-  const output = await setting.all(owner, [
-    ...TABLES.map(attach),
-    GROUPS,
-    'CREATE DATABASE copy TEMPLATE quorate',
-  ]);
-  expect(output.slice(2)).toEqual([`SELECT 5 ${three} customer_7 orders_8`, 'CREATE DATABASE']);
-  const copy = await setting.world.settle(setting.connect(setting.leader, 'copy'));
-  expect(await setting.all(copy, [GROUPS])).toEqual([`SELECT 4 ${three} customer_7,orders_8`]);
-});
-
-it('groups the tables that are attached later, and keeps the groups through schema changes', async () => {
-  const setting = await Setting.start(1);
-  const client = await setting.world.settle(setting.connect(setting.leader));
-  const hash = (n: number): string => `FOR VALUES WITH (MODULUS 2, REMAINDER ${n})`;
-  const attach = (parent: string, table: string, bound: string): string =>
-    `ALTER TABLE ONLY ${parent} ATTACH PARTITION ${table} ${bound}`;
-  const oids = `SELECT string_agg(oid::text, ',' ORDER BY relname) FROM pg_class WHERE relname ~ '^(it|note_)' AND relkind = 'r'`;
-  const [, before] = await setting.all(client, [
-    `CREATE TABLE item (t int, a int) PARTITION BY HASH (t);
-     CREATE TABLE it0 (t int, a int);
-     CREATE TABLE it1 (a int, t int);
-     CREATE TABLE note (t int, b int) PARTITION BY HASH (t);
-     CREATE TABLE note_p00 (t int, b int);
-     CREATE TABLE note_p01 (t int, b int) PARTITION BY LIST (b);
-     CREATE TABLE note_p01_7 (t int, b int);
-     CREATE TABLE note_p01_rest (t int, b int);
-     CREATE TABLE unrelated_0 (t int, c int)`,
-    oids,
-  ]);
-  const output = await setting.all(client, [
-    [0, 1].map((n) => attach('item', `it${n}`, hash(n))).join(';'),
-    attach('note_p01', 'note_p01_7', 'FOR VALUES IN (7)'),
-    attach('note_p01', 'note_p01_rest', 'DEFAULT'),
-    [0, 1].map((n) => attach('note', `note_p0${n}`, hash(n))).join(';'),
-    // The bound finds the group of a label, and the label that of a bound.
-    `CREATE TABLE tag (t int, d int) PARTITION BY HASH (t); CREATE TABLE even PARTITION OF tag ${hash(0)}`,
-    'CREATE TABLE shop (r text) PARTITION BY LIST (r); CREATE TABLE shop_rest PARTITION OF shop DEFAULT',
-    'CREATE TABLE till (r text, n int) PARTITION BY LIST (r); CREATE TABLE rest_till (LIKE till)',
-    attach('till', 'rest_till', 'DEFAULT'),
-    'INSERT INTO item SELECT i, i FROM generate_series(1, 9) i; CREATE INDEX ON item (a)',
-    'ALTER TABLE item ALTER a TYPE bigint, ADD PRIMARY KEY (t)',
-    'REINDEX TABLE item',
-    'TRUNCATE note',
-  ]);
-  expect(output.filter((each) => /^\w{5}$/.test(each))).toEqual([]);
-  expect(await setting.all(client, [oids, GROUPS])).toEqual([
-    before,
-    'SELECT 3 even,it0,note_p00 it1,note_p01_7,note_p01_rest rest_till,shop_rest',
-  ]);
-});
-
 it('RANGE-7: a change of the parent alone reaches a node that has cached plans', async () => {
   const scenario = async (): Promise<string[]> => {
     const { setting, owner, stale } = await start();

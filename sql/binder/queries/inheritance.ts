@@ -13,6 +13,7 @@ import {
   isPartitioned,
   membersOf,
   treeOf,
+  membersByStorageId,
 } from '../../catalog/partitions/inheritance-tree.ts';
 import { OID } from '../../types/sql-type.ts';
 import type { BindContext } from '../bind-context.ts';
@@ -39,7 +40,9 @@ export function withTree(ctx: BindContext, scan: ScanRel): ScanRel {
 /** Returns the `tableoid` expression for the rows of a scan. */
 export function tableOidOf({ table, tree, keyColumn }: ScanRel): Scalar {
   if (tree === undefined) return constant(OID, table.id);
-  return callOf('tableoid', OID, [columnScalar(keyColumn)], ([key]) => must(tableIdOf(key as Key)));
+  const members = membersByStorageId(tree);
+  const oidOf = (key: Key): number => must(members.get(must(tableIdOf(key)))).table.id;
+  return callOf('tableoid', OID, [columnScalar(keyColumn)], ([key]) => oidOf(key as Key));
 }
 
 /** Returns the hidden `tableoid` column of a change's target, if the statement text mentions `tableoid`. */

@@ -7,6 +7,7 @@ import { serializationFailure } from '../../errors/sql-error.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import { sameType } from '../../types/sql-type.ts';
 import type { Descriptor, TableDescriptor } from '../descriptors.ts';
+import { storageIdOf } from '../descriptors.ts';
 import { must } from '../../../base/assert.ts';
 import type { PartitionPlacement } from './inheritance.ts';
 
@@ -143,6 +144,17 @@ export function membersById(root: Member): ReadonlyMap<number, Member> {
     for (const { children } of all) for (const child of children) all.push(child);
     known = new Map(all.map((member) => [member.table.id, member]));
     flattened.set(root, known);
+  }
+  return known;
+}
+
+const byStorageId = new WeakMap<Member, ReadonlyMap<number, Member>>();
+
+export function membersByStorageId(root: Member): ReadonlyMap<number, Member> {
+  let known = byStorageId.get(root);
+  if (known === undefined) {
+    known = new Map(membersOf(root).map((member) => [storageIdOf(member.table), member]));
+    byStorageId.set(root, known);
   }
   return known;
 }

@@ -1,6 +1,6 @@
 /**
  * Partition groups, which keep a tenant's rows of several tables together. The partitions of a database that have the
- * same bound form a group. They get adjacent table ids (`GROUP_IDS`), and placement splits ranges between groups.
+ * same bound form a group. They get adjacent storage ids (`GROUP_IDS`), and placement splits ranges between groups.
  *
  * A partitioned table's own schema fence lies outside the groups. So that a statement need not visit that range, each
  * partition records the version of its parent's definition, and its fence confirms both tables (RANGE-7).
@@ -26,13 +26,10 @@ export function topmostBound({ family }: TableDescriptor): Bound | undefined {
   return family?.places?.at(-1)?.bound;
 }
 
-/** Names the group that a copy of the object joins in `database`. Returns undefined unless it is a partition. */
-export function groupOfCopy(
-  database: number,
-  descriptor: Descriptor,
-): { readonly name: string } | undefined {
+/** Names the group that the object, or a copy of it, belongs to in `database`. Only a partition has one. */
+export function partitionGroupOf(database: number, descriptor: Descriptor): string | undefined {
   const bound = descriptor.kind === 'table' ? topmostBound(descriptor) : undefined;
-  return bound && { name: groupName(database, bound) };
+  return bound && groupName(database, bound);
 }
 
 /**

@@ -13,6 +13,7 @@ import { compileRowDecoder, compileRowEncoder } from '../../rowcodec/row-value.t
 import type { Datum } from '../../types/datum.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import type { IndexDescriptor, TableDescriptor } from '../descriptors.ts';
+import { storageIdOf } from '../descriptors.ts';
 import type { Bound, PartitionKey, RangeEnd } from './inheritance.ts';
 import { hashOfKey } from './partition-hash.ts';
 import { keyTypeOf } from '../tables/key-collations.ts';
@@ -72,7 +73,7 @@ export class PartitionMap {
       isDescending: false,
       isNullsFirst: false,
     }));
-    this.#prefix = indexPrefix(table.id, KEY_INDEX_ID);
+    this.#prefix = indexPrefix(storageIdOf(table), KEY_INDEX_ID);
     const slots = this.#types.map((_, i) => i);
     this.#encode = compileKeyEncoder(this.#columns, slots);
     this.#decode = compileKeyDecoder(this.#columns, slots);

@@ -41,6 +41,7 @@ const RELEASE_6: Release = {
   column: `quorate_table_modes.defers_updates quorate_table_modes.mode quorate_table_modes.reason
     quorate_table_modes.relid quorate_table_modes.relname quorate_table_modes.schemaname`,
   setting: 'concurrency_mode',
+  field: { 'table.storageId': 'a table that has moved into a partition group' },
 };
 
 /** The additions to each registry, by name. */

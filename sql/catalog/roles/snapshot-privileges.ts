@@ -18,7 +18,7 @@ import type {
   TableDescriptor,
   ViewDescriptor,
 } from '../descriptors.ts';
-import { isOwnable } from '../descriptors.ts';
+import { isOwnable, storageIdOf } from '../descriptors.ts';
 import type { Member } from '../partitions/inheritance-tree.ts';
 import { membersOf } from '../partitions/inheritance-tree.ts';
 import { needsColumn } from '../tables/index-parts.ts';
@@ -159,7 +159,7 @@ function requireSameRowSecurity(then: TableDescriptor, now: TableDescriptor): vo
   const [before, after] = [then, now].map(({ rowSecurity }) =>
     rowSecurity?.isEnabled === true ? JSON.stringify(rowSecurity) : undefined,
   );
-  if (before !== after) throw new ReadConflict(tablePrefix(now.id));
+  if (before !== after) throw new ReadConflict(tablePrefix(storageIdOf(now)));
 }
 
 /** Checks whether a composite type nested in `then` had a field that has since been dropped. */

@@ -13,6 +13,7 @@ import { FIRST_DATABASE } from '../../functions/system/databases.ts';
 import { DatabaseKeys } from './catalog-keys.ts';
 import { DecodedDescriptors } from './decoded-descriptors.ts';
 import type { Descriptor, TableDescriptor } from '../descriptors.ts';
+import { storageIdOf } from '../descriptors.ts';
 import { keyNameOf } from '../namespaces.ts';
 import { rolesIn } from '../roles/databases.ts';
 import type { RolesDescriptor } from '../roles/roles-descriptor.ts';
@@ -34,6 +35,8 @@ export class CatalogCache {
   lacksEventTriggers = false;
   readonly decoded = new DecodedDescriptors();
   readonly #byId = new Map<number, Descriptor>();
+  /** The cached tables that have moved, by storage id. */
+  readonly #moved = new Map<number, Descriptor>();
   readonly #ids = new Map<string, number>();
   /** The ids of the cached descriptors, by unqualified name. */
   readonly #idsByUnqualifiedName = new Map<string, Set<number>>();
@@ -108,12 +111,18 @@ export class CatalogCache {
     this.#generation++;
   }
 
-  all(): Iterable<Descriptor> {
-    return this.#byId.values();
-  }
-
   byId(id: number): Descriptor | undefined {
     return this.#byId.get(id);
+  }
+
+  /** Like `byId`, for an id that comes from a key, a fence or an error of the key-value layer. It also accepts an OID. */
+  byStorageId(id: number): Descriptor | undefined {
+    return this.#byId.get(id) ?? this.#moved.get(id);
+  }
+
+  /** Returns the OID of a cached table with this storage id, or else the id itself. */
+  oidOf(storageId: number): number {
+    return this.#moved.get(storageId)?.id ?? storageId;
   }
 
   byName(schema: string, name: string): Descriptor | undefined {
@@ -161,6 +170,7 @@ export class CatalogCache {
     if (this.#byId.size >= DESCRIPTORS_MAX) this.clear();
     const own = seenFrom(this.database, descriptor);
     this.#byId.set(descriptor.id, own);
+    if (storageIdOf(own) !== own.id) this.#moved.set(storageIdOf(own), own);
     this.#ids.set(nameOf(descriptor), descriptor.id);
     const name = keyNameOf(descriptor);
     this.#idsByUnqualifiedName.set(
@@ -205,9 +215,11 @@ export class CatalogCache {
     this.put(descriptor);
   }
 
-  forget(id: number): void {
-    const known = this.#byId.get(id);
+  forget(oidOrStorageId: number): void {
+    const known = this.byStorageId(oidOrStorageId);
     if (known === undefined) return;
+    const { id } = known;
+    this.#moved.delete(storageIdOf(known));
     this.#byId.delete(id);
     const name = nameOf(known);
     if (this.#ids.get(name) === id) this.#ids.delete(name);
@@ -220,6 +232,7 @@ export class CatalogCache {
   clear(): void {
     this.lacksEventTriggers = false;
     this.#byId.clear();
+    this.#moved.clear();
     this.#ids.clear();
     this.#idsByUnqualifiedName.clear();
     this.#clearResolutions();

@@ -13,6 +13,7 @@ import type { KvClient } from '../../../base/kv/kv-client.ts';
 import type { DatabaseKeys } from './catalog-keys.ts';
 import { FIRST_KEYS } from './catalog-keys.ts';
 import { ROLES_ID } from '../roles/roles-descriptor.ts';
+import type { CatalogCache } from './catalog-cache.ts';
 
 /** The catalog writes of a transaction as a linked list, newest first. A savepoint shares its tail. */
 export interface CatalogWrite {
@@ -30,7 +31,7 @@ export interface CatalogView {
 
 interface Ports {
   readonly kv: KvClient;
-  readonly keys: DatabaseKeys;
+  readonly cache: CatalogCache;
   readonly signal: AbortSignal;
 }
 
@@ -39,7 +40,7 @@ interface Ports {
  * known, or if a schema, an extension or a comment may differ.
  */
 export function* changedIds(
-  { kv, keys, signal }: Ports,
+  { kv, cache, signal }: Ports,
   one: CatalogView,
   other: CatalogView,
 ): Steps<number[] | undefined> {
@@ -47,8 +48,9 @@ export function* changedIds(
   if (written === undefined || one.ts === undefined || other.ts === undefined) return undefined;
   if (one.ts === other.ts) return [...written];
   const [from, to] = one.ts < other.ts ? [one.ts, other.ts] : [other.ts, one.ts];
-  const ids = [...new Set([...written, ...kv.schemaChangesSince(from)])];
-  const rest = spansExcept(keys, ids);
+  const announced = kv.schemaChangesSince(from).map((id) => cache.oidOf(id));
+  const ids = [...new Set([...written, ...announced])];
+  const rest = spansExcept(cache.keys, ids);
   return (yield* wait(kv.isUnchanged(rest, from, to, signal))) ? ids : undefined;
 }
 

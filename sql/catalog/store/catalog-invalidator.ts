@@ -47,8 +47,8 @@ export class CatalogInvalidator {
   }
 
   /**
-   * Handles an invalidation. `table` is an object's id and new version, which is 0 if it was dropped. Undefined means
-   * that anything may have changed.
+   * Handles an invalidation. `table` is an object's storage id and new version, which is 0 if it was dropped or has
+   * moved. Undefined means that anything may have changed.
    */
   async invalidate(table: Parameters<SchemaListener>[0]): Promise<void> {
     if (table === 'in doubt') {
@@ -105,7 +105,7 @@ export class CatalogInvalidator {
   }
 
   async #reload({ tableId, version }: TableFence): Promise<void> {
-    if (this.#caches().some((cache) => cache.byId(tableId)?.version === version)) return;
+    if (this.#caches().some((cache) => cache.byStorageId(tableId)?.version === version)) return;
     const found =
       version === 0 ? undefined : await run(newestAnywhere(this.#kv, tableId, this.#signal));
     for (const cache of this.#caches()) {

@@ -12,10 +12,11 @@
  *   0x02 'v'                            the schema version, which changes whenever a key above changes
  *   0x02 'D' <database> ...             'd', 'n', 'p', 'u', 's', 'e', 'c', 'v' and 'q' of any database but the first
  *   0x02 'w' <id>                       for each descriptor in such a database, the database's OID
+ *   0x02 'o' <storage id>               the OID of a table that has moved (partition-moves.ts)
  *   0x02 'x' <database>                 whether such a database exists
  *   0x02 'i'                            the highest object id allocated
  *   0x02 'I'                            the number of id blocks given to partition groups
- *   0x02 'G' <digest>                   the highest table id of a partition group, or an alias (object-ids.ts)
+ *   0x02 'G' <digest>                   the highest table id of a partition group (object-ids.ts)
  *   0x02 'q' <state id>                 the state of a sequence
  *   0x02 'g' <table> <index>            a dropped index whose entries are yet to be deleted (garbage-sweeper.ts)
  *   0x02 'b' <table> <index>            an index that is being backfilled (index-build.ts)
@@ -161,6 +162,10 @@ export function idOfDescriptorKey(key: Key): number {
   // The id follows the tag and its own length.
   for (let at = partAt(key) + 2; at < key.length; at++) id = id * 256 + key.charCodeAt(at);
   return id;
+}
+
+export function movedTableKey(storageId: number): Key {
+  return (ROOT + 'o' + encodeId(storageId)) as Key;
 }
 
 export function owningDatabaseKey(id: number): Key {

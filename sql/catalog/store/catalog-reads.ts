@@ -6,13 +6,15 @@ import { wait } from '../../../base/steps.ts';
 import { FIRST_DATABASE } from '../../functions/system/databases.ts';
 import { isFixedOid } from '../../types/enumeration.ts';
 import type { Descriptor } from '../descriptors.ts';
+import { storageIdOf } from '../descriptors.ts';
 import { ROLES_ID } from '../roles/roles-descriptor.ts';
 import { CatalogCache, seenFrom } from './catalog-cache.ts';
 import type { DatabaseKeys } from './catalog-keys.ts';
-import { FIRST_KEYS, owningDatabaseKey } from './catalog-keys.ts';
+import { FIRST_KEYS, owningDatabaseKey, movedTableKey } from './catalog-keys.ts';
 import { decodeDescriptor } from './descriptor-codec.ts';
 import { decodeComment } from './catalog-entries.ts';
 import type { CatalogComment } from './catalog-entries.ts';
+import { isGroupId } from '../../../base/kv/keyspace.ts';
 
 export interface PlacedDescriptor {
   /** The OID of the database that contains the descriptor. */
@@ -59,7 +61,25 @@ export function* newestAnywhere(
   }
 }
 
+/** `id` is an OID or a storage id. */
 export function* readAnywhere(txn: KvTxn, id: number): Steps<PlacedDescriptor | undefined> {
+  const found = yield* readByOid(txn, id);
+  if (found !== undefined || !isGroupId(id)) return found;
+  const oid = yield* wait(txn.get(movedTableKey(id), undefined));
+  return oid && (yield* readByOid(txn, Number(Buffer.from(oid).toString('latin1'))));
+}
+
+/** Lets `readAnywhere` find a moved table by its storage id. */
+export function* writeStorageId(txn: KvTxn, storageId: number, oid: number): Steps<void> {
+  yield* wait(txn.put(movedTableKey(storageId), Buffer.from(String(oid), 'latin1'), undefined));
+}
+
+export function* removeStorageId(txn: KvTxn, descriptor: Descriptor): Steps<void> {
+  const storageId = storageIdOf(descriptor);
+  if (storageId !== descriptor.id) yield* wait(txn.delete(movedTableKey(storageId), undefined));
+}
+
+function* readByOid(txn: KvTxn, id: number): Steps<PlacedDescriptor | undefined> {
   const ofFirst = yield* wait(txn.get(FIRST_KEYS.descriptor(id), undefined));
   if (ofFirst !== undefined) {
     return { database: FIRST_DATABASE, descriptor: decodeDescriptor(ofFirst) };

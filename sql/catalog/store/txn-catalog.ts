@@ -340,13 +340,6 @@ export class TxnCatalog {
     return descriptor;
   }
 
-  /**
-   * Returns the descriptors that need no read, as a hint. They may be outdated, and later ones replace earlier ones.
-   */
-  knownDescriptors(): readonly Descriptor[] {
-    return [...this.#cache.all(), ...this.#changes];
-  }
-
   get roleDependencies(): RoleDependencies {
     return (this.#roleDependencies ??= new RoleDependencies());
   }
@@ -506,7 +499,7 @@ export class TxnCatalog {
   *idsChangedSince(other: CatalogView): Steps<number[] | undefined> {
     // Finding the changes needs the range's leader, but a historical read must also work without one.
     if (this.#isHistorical) return undefined;
-    const ports = { kv: this.#kv, keys: this.keys, signal: this.#caller.signal };
+    const ports = { kv: this.#kv, cache: this.#cache, signal: this.#caller.signal };
     return yield* changedIds(ports, other, this.view);
   }
 
@@ -532,6 +525,11 @@ export class TxnCatalog {
     const rows = yield* wait(cursor.next());
     cursor.close();
     return rows === undefined;
+  }
+
+  /** Returns true if this transaction has created the permanent object. */
+  hasCreated(id: number): boolean {
+    return this.#changes.some((each) => each.id === id && each.version === 1);
   }
 
   /** Returns true if this transaction has dropped the descriptor. */

@@ -55,6 +55,7 @@ export class TableBuilder {
     readonly initialAcl: TableDescriptor['initialAcl'];
   };
   readonly #owned: Owned;
+  storageId: number | undefined;
   collation: TableDescriptor['collation'];
   columns: ColumnDescriptor[];
   primary: IndexDescriptor;
@@ -76,6 +77,7 @@ export class TableBuilder {
 
   private constructor(table: TableDescriptor, version: number) {
     this.id = table.id;
+    this.storageId = table.storageId;
     const { schema, name, comment, namedRelations, extensionOid, initialAcl } = table;
     this.#base = { schema, name, version, comment, namedRelations, extensionOid, initialAcl };
     this.#owned = { owner: table.owner, acl: table.acl };
@@ -367,6 +369,7 @@ export class TableBuilder {
     return {
       kind: 'table',
       id: this.id,
+      storageId: this.storageId,
       ...this.#base,
       ...this.#owned,
       collation: this.collation,

@@ -13,6 +13,7 @@ import type { Key } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
 import type { ReferentialAction, TableDescriptor } from '../../catalog/descriptors.ts';
+import { storageIdOf } from '../../catalog/descriptors.ts';
 import type { Member } from '../../catalog/partitions/inheritance-tree.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import { isIdentical } from '../../types/identity.ts';
@@ -183,7 +184,8 @@ export class ReferentialActionHandler implements EventHandler {
   *#act(target: Target, key: Key, event: Row): Steps<void> {
     const { link, tree, referrers } = target;
     const { ports } = this.#context;
-    if (hasParentLock(link.from)) yield* wait(ports.txn.shareParents([link.from.id], ports.lock));
+    if (hasParentLock(link.from))
+      yield* wait(ports.txn.shareParents([storageIdOf(link.from)], ports.lock));
     yield* checkNotRefused(ports.txn, link.from, this.#deletes ? 'delete' : 'update');
     const host = ports.tables.triggers;
     const scope = (target.scope ??= this.#context.scopeOf({

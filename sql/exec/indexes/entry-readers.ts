@@ -3,6 +3,7 @@ import type { PackedRows } from '../../../base/packed-rows.ts';
 import { indexPrefix } from '../../../base/kv/keyspace.ts';
 import type { KvRow } from '../../../base/kv/kv-client.ts';
 import type { IndexDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
+import { storageIdOf } from '../../catalog/descriptors.ts';
 import { compileKeyDecoder } from '../../rowcodec/row-key.ts';
 import type { Datum } from '../../types/datum.ts';
 import type { RowReader, TableCodec } from '../tables/table-codec.ts';
@@ -34,7 +35,7 @@ export function entryReaderOf(
   const decodeHeld = heldSlots.some((slot) => slot >= 0)
     ? includedReader(held, heldSlots)
     : undefined;
-  const start = indexPrefix(table.id, index.id).length;
+  const start = indexPrefix(storageIdOf(table), index.id).length;
   const width = ordinals.length;
   const read = (entry: KvRow): Datum[] => {
     const out = new Array<Datum>(width).fill(null);

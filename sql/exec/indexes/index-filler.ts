@@ -17,6 +17,7 @@ import { indexPrefix } from '../../../base/kv/keyspace.ts';
 import type { KvRow, KvTxn } from '../../../base/kv/kv-client.ts';
 import { SchemaMismatch } from '../../../base/kv/kv-errors.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
+import { storageIdOf } from '../../catalog/descriptors.ts';
 import { newestById } from '../../catalog/store/catalog-reads.ts';
 import { uniqueIndexBuildFailure } from '../constraints/constraint-details.ts';
 import { visitEntries } from './index-entries.ts';
@@ -97,7 +98,7 @@ function* fillRest(ports: EntryPorts, build: IndexBuild, rest: Key): Steps<boole
   let rowCount = 0;
   for (let rows = BATCH_ROWS_MAX; known !== undefined;) {
     const { table, index } = known;
-    const { start, end } = prefixSpan(indexPrefix(table.id, table.primary.id));
+    const { start, end } = prefixSpan(indexPrefix(storageIdOf(table), table.primary.id));
     const span: Span = { start: from ?? start, end };
     ports.onProgress?.(index, rowCount);
     try {

@@ -81,6 +81,8 @@ export interface Fill {
  * keys, and then `add` for all of them (SCHEMA-1).
  */
 export interface Copy {
+  /** The OID of the table that is read. */
+  readonly oid: number;
   /** The live keys, in key order. */
   readonly sources: readonly Span[];
   fill(fill: Fill, from: FillPlace): Steps<void>;

@@ -1,10 +1,11 @@
-/** Copies the rows and index entries of a table unchanged into a table of a new database. */
+/** Copies the rows and index entries of a table unchanged to another storage id. */
 import { indexPrefix, tablePrefix } from '../../../base/kv/keyspace.ts';
 import type { KvTxn } from '../../../base/kv/kv-client.ts';
 import { rowsOfPart } from '../../../base/packed-rows.ts';
 import { keyAfter, prefixSpan, type Key, type Span } from '../../../base/span.ts';
 import { wait, type Steps } from '../../../base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
+import { storageIdOf } from '../../catalog/descriptors.ts';
 import { Yielder } from '../operator.ts';
 import { withPrefix } from '../tables/load-batches.ts';
 import { eachPart } from '../tables/packed-parts.ts';
@@ -12,6 +13,7 @@ import type { CheckReads } from '../tables/table-checks.ts';
 import type { Copy, CopyPorts, Fill, FillPlace } from './copy-ports.ts';
 
 export class TableClone implements Copy {
+  readonly oid: number;
   readonly sources: readonly Span[];
   readonly #ports: CopyPorts;
   readonly #rows: Key;
@@ -20,10 +22,11 @@ export class TableClone implements Copy {
 
   constructor(ports: CopyPorts, table: TableDescriptor, tableId: number) {
     const ids = [table.primary, ...table.indexes].map(({ id }) => id).sort((a, b) => a - b);
-    this.sources = ids.map((id) => prefixSpan(indexPrefix(table.id, id)));
+    this.sources = ids.map((id) => prefixSpan(indexPrefix(storageIdOf(table), id)));
+    this.oid = table.id;
     this.#ports = ports;
-    this.#rows = indexPrefix(table.id, table.primary.id);
-    this.#from = tablePrefix(table.id);
+    this.#rows = indexPrefix(storageIdOf(table), table.primary.id);
+    this.#from = tablePrefix(storageIdOf(table));
     this.#to = tablePrefix(tableId);
   }
 

@@ -14,6 +14,7 @@ import { allOf, packRows, valuesOfPart, type PackedPart } from '../../../base/pa
 import { keyAfter, prefixSpan, type Key, type Span } from '../../../base/span.ts';
 import { wait, type Steps } from '../../../base/steps.ts';
 import type { IndexDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
+import { storageIdOf } from '../../catalog/descriptors.ts';
 import type { SqlError } from '../../errors/sql-error.ts';
 import type { Row } from '../../types/datum.ts';
 import { uniqueIndexBuildFailure } from '../constraints/constraint-details.ts';
@@ -46,6 +47,7 @@ interface KeyedRow {
 }
 
 export class TableCopy implements Copy {
+  readonly oid: number;
   readonly sources: readonly Span[];
   readonly indexes: readonly IndexCodec[];
   readonly #ports: CopyPorts;
@@ -59,6 +61,7 @@ export class TableCopy implements Copy {
   readonly #keyMap: Key | undefined;
 
   constructor(ports: CopyPorts, work: TableWork, { table, indexIds, keyMapId }: CopyTarget) {
+    this.oid = table.id;
     this.#ports = ports;
     this.#reader = codecOf(work.source);
     this.#writer = codecOf(table);
@@ -68,7 +71,9 @@ export class TableCopy implements Copy {
     this.#hasNewKeys = keyMapId !== undefined;
     this.#keepsValues = keepsValues(work, table);
     this.#keyMap =
-      keyMapId === undefined || this.#keepsValues ? undefined : indexPrefix(table.id, keyMapId);
+      keyMapId === undefined || this.#keepsValues
+        ? undefined
+        : indexPrefix(storageIdOf(table), keyMapId);
     this.sources = [this.#reader.span];
     this.indexes = this.#writer.indexes.filter(({ index }) => indexIds.includes(index.id));
   }

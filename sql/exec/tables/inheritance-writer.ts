@@ -15,6 +15,7 @@ import type { Steps } from '../../../base/steps.ts';
 import { run, wait } from '../../../base/steps.ts';
 import type { KvRow } from '../../../base/kv/kv-client.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
+import { storageIdOf } from '../../catalog/descriptors.ts';
 import type { Member } from '../../catalog/partitions/inheritance-tree.ts';
 import {
   isPartitioned,
@@ -417,7 +418,7 @@ export class InheritanceWriter implements RowWriter {
     const members = membersById(this.#tree);
     const ids = (table.family?.places ?? []).flatMap(({ parentId }) => {
       const ancestor = members.get(parentId)?.table;
-      return ancestor !== undefined && hasParentLock(ancestor) ? parentId : [];
+      return ancestor !== undefined && hasParentLock(ancestor) ? storageIdOf(ancestor) : [];
     });
     if (ids.length > 0) yield* wait(this.#ports.txn.shareParents(ids.reverse(), this.#ports.lock));
   }

@@ -3,12 +3,13 @@ import { must } from '../../../base/assert.ts';
 import type { Key } from '../../../base/span.ts';
 import { ROW_END, indexPrefix, tableIdOf } from '../../../base/kv/keyspace.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
+import { storageIdOf } from '../../catalog/descriptors.ts';
 import type { Member } from '../../catalog/partitions/inheritance-tree.ts';
 import {
   isPartitioned,
-  membersById,
   ordinalsIn,
   rowAt,
+  membersByStorageId,
 } from '../../catalog/partitions/inheritance-tree.ts';
 import type { PartitionKey, PartitionPlacement } from '../../catalog/partitions/inheritance.ts';
 import {
@@ -60,7 +61,7 @@ export function leafFor(tree: Member, row: Row): Member | undefined {
 /** Returns the table of the tree that the row key belongs to. */
 export function memberAt(tree: Member, key: Key): Member {
   return must(
-    membersById(tree).get(tableIdOf(key) ?? 0),
+    membersByStorageId(tree).get(tableIdOf(key) ?? 0),
     'the row belongs to no table of the inheritance tree',
   );
 }
@@ -88,8 +89,8 @@ export function decodeInParentLayout({ table, tree }: NamedTable, stored: KvRow)
  * Returns a key of the table that no row can have. Reading it with the table's schema fence only checks that the fence
  * is current.
  */
-export function noRowKey({ id }: Pick<TableDescriptor, 'id'>): Key {
-  return (indexPrefix(id, 1) + ROW_END) as Key;
+export function noRowKey(table: Pick<TableDescriptor, 'id' | 'storageId'>): Key {
+  return (indexPrefix(storageIdOf(table), 1) + ROW_END) as Key;
 }
 
 /** Returns a test of whether a row of `table` is within the partition bound `place` of its parent. */

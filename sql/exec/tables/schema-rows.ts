@@ -41,7 +41,7 @@ export interface SchemaRows {
     /** False if `change` leaves every column value unchanged. */
     isConverting: boolean,
   ): Steps<void>;
-  /** Copies the rows and index entries of a table unchanged into the new table `tableId`. */
+  /** Copies the rows and index entries of a table unchanged to the unused storage id `tableId`. */
   copyRows(table: TableDescriptor, tableId: number): Steps<void>;
   /** Fails with 23502 if the column is NULL in any row. */
   verifyNotNull(table: TableDescriptor, column: ColumnDescriptor): Steps<void>;

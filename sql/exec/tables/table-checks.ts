@@ -5,6 +5,7 @@ import { unpacked } from '../../../base/packed-rows.ts';
 import { prefixSpan, type Key } from '../../../base/span.ts';
 import { wait, type Steps } from '../../../base/steps.ts';
 import type { IndexDescriptor } from '../../catalog/descriptors.ts';
+import { storageIdOf } from '../../catalog/descriptors.ts';
 import { isExclusion } from '../../catalog/tables/exclusion.ts';
 import type { Row } from '../../types/datum.ts';
 import type { ReadContext } from '../../types/format-context.ts';
@@ -103,7 +104,7 @@ export function* verifyForeignKey(
     const missing = [...wanted.values()].find((_, i) => found[i] !== true);
     if (missing !== undefined) throw link.notPresent(missing, format);
     if (tree === undefined && referenced.extensionOid === undefined)
-      reads.forgetReads?.({ readCount }, tableSpan(referenced.id));
+      reads.forgetReads?.({ readCount }, tableSpan(storageIdOf(referenced)));
     yield* yielder.after(part.to - part.from);
   });
 }

@@ -24,7 +24,7 @@ import type {
   IndexDescriptor,
   TableDescriptor,
 } from '../../catalog/descriptors.ts';
-import { isPlainIndex } from '../../catalog/descriptors.ts';
+import { isPlainIndex, storageIdOf } from '../../catalog/descriptors.ts';
 import { includedColumns, usedOrdinals } from '../../catalog/tables/index-parts.ts';
 import { conditionOfRow, valueOfRow } from '../../compile/row-expressions.ts';
 import type { KeyColumn, KeyEncoder } from '../../rowcodec/row-key.ts';
@@ -105,8 +105,8 @@ export class TableCodec {
 
   constructor(table: TableDescriptor) {
     this.table = table;
-    this.fence = { tableId: table.id, version: table.version };
-    this.prefix = indexPrefix(table.id, table.primary.id);
+    this.fence = { tableId: storageIdOf(table), version: table.version };
+    this.prefix = indexPrefix(storageIdOf(table), table.primary.id);
     this.span = prefixSpan(this.prefix);
     this.#primaryColumns = keyColumnsOf(table, table.primary);
     this.primaryOrdinals = ordinalsOf(table, table.primary);
@@ -308,7 +308,7 @@ export class IndexCodec {
   constructor(table: TableDescriptor, index: IndexDescriptor) {
     this.table = table;
     this.index = index;
-    this.prefix = indexPrefix(table.id, index.id);
+    this.prefix = indexPrefix(storageIdOf(table), index.id);
     const isOverColumns = index.columns.every(({ expression }) => expression === undefined);
     this.#places = isOverColumns ? ordinalsOf(table, index) : index.columns.map((_, i) => i);
     this.#keyOf = isOverColumns ? undefined : keyMaker(table, index);

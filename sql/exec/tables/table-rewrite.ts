@@ -29,6 +29,7 @@ import type {
   TableDescriptor,
   VectorTraining,
 } from '../../catalog/descriptors.ts';
+import { storageIdOf } from '../../catalog/descriptors.ts';
 import type { TableStatistics } from '../../catalog/tables/statistics.ts';
 import type { ForeignKeyCheck, SchemaRows } from './schema-rows.ts';
 import { SqlError, uniqueViolation } from '../../errors/sql-error.ts';
@@ -126,7 +127,7 @@ export class TableRewrite implements SchemaRows {
 
   /** Without the lock, any concurrent write would invalidate the scan. */
   protected *lockForTraining(table: TableDescriptor, lock: LockOptions): Steps<void> {
-    yield* wait(this.ports.txn.lockTable(table.id, lock));
+    yield* wait(this.ports.txn.lockTable(storageIdOf(table), lock));
   }
 
   *fillIndex(table: TableDescriptor, index: IndexDescriptor): Steps<void> {
@@ -142,10 +143,13 @@ export class TableRewrite implements SchemaRows {
   *copyRows(table: TableDescriptor, tableId: number): Steps<void> {
     const { txn } = this.ports;
     const fence = { tableId, version: table.version };
-    const [from, to] = [tablePrefix(table.id), tablePrefix(tableId)];
+    const [from, to] = [tablePrefix(storageIdOf(table)), tablePrefix(tableId)];
     const yielder = new Yielder(this.ports);
     for (const { id } of [table.primary, ...table.indexes]) {
-      const cursor = txn.scan(prefixSpan(indexPrefix(table.id, id)), codecOf(table).fence);
+      const cursor = txn.scan(
+        prefixSpan(indexPrefix(storageIdOf(table), id)),
+        codecOf(table).fence,
+      );
       yield* eachPart(cursor, function* (part): Steps<void> {
         yield* wait(txn.putPacked(allOf(withPrefix(rowsOfPart(part), from.length, to)), fence));
         yield* yielder.after(part.to - part.from);
@@ -346,7 +350,7 @@ export class TableRewrite implements SchemaRows {
     fence: TableFence,
     visit: (part: PackedPart) => Steps<void>,
   ): Steps<void> {
-    const span = prefixSpan(indexPrefix(table.id, table.primary.id));
+    const span = prefixSpan(indexPrefix(storageIdOf(table), table.primary.id));
     const cursor = this.ports.txn.scan(span, fence);
     const yielder = new Yielder(this.ports, ROWS_PER_WRITE);
     yield* eachPart(cursor, function* (part): Steps<void> {

@@ -22,9 +22,10 @@ import {
   encodeName,
 } from '../../catalog/store/descriptor-codec.ts';
 import type { Descriptor, IndexDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
+import { storageIdOf } from '../../catalog/descriptors.ts';
 import type { RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
 import { CLASS, SHARED_CLASSES } from '../../catalog/system/oids.ts';
-import { rowsIn, writeOwningDatabase } from '../../catalog/store/catalog-reads.ts';
+import { rowsIn, writeOwningDatabase, removeStorageId } from '../../catalog/store/catalog-reads.ts';
 import { graphRowsOf, writeGraphRows } from '../../ddl/dependency-graph.ts';
 import type { IdMap, ObjectKinds } from '../../ddl/object-kind.ts';
 import { kindOfDescriptor } from '../../ddl/object-kind.ts';
@@ -36,7 +37,7 @@ import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import { removeReplicaCount, inheritReplicaCount } from '../table/table-replicas.ts';
 import { nameEntriesOf } from '../../catalog/namespaces.ts';
 import { idMapOf } from '../remap.ts';
-import { groupOfCopy } from '../../catalog/partitions/partition-groups.ts';
+import { partitionGroupOf } from '../../catalog/partitions/partition-groups.ts';
 
 /**
  * The OIDs of the types whose values are object ids. Such values would be wrong in a copy, where objects have new ids.
@@ -67,7 +68,7 @@ export function* copyContents(
   const newIds = new Map<number, number>();
   for (const each of all) {
     if (isFixedOid(each.id)) continue;
-    newIds.set(each.id, yield* editor.newObjectId(undefined, groupOfCopy(database, each)));
+    newIds.set(each.id, yield* editor.newObjectId(undefined, partitionGroupOf(database, each)));
   }
   const ids = idMapOf((id) => newIds.get(id));
   const copy = { editor, ids, from, to };
@@ -129,7 +130,8 @@ export function* dropContents(editor: SchemaEditor, database: number): Steps<voi
   for (const descriptor of yield* storedIn(editor, keys)) {
     yield* editor.ports.yieldIfDue();
     if (isFixedOid(descriptor.id)) continue;
-    yield* wait(txn.bumpFence(unusedFence(descriptor.id, 0), lock));
+    yield* wait(txn.bumpFence(unusedFence(storageIdOf(descriptor), 0), lock));
+    yield* removeStorageId(txn, descriptor);
     yield* wait(txn.delete(owningDatabaseKey(descriptor.id), undefined));
     if (descriptor.kind !== 'table') continue;
     yield* removeReplicaCount(editor, descriptor);

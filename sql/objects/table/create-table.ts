@@ -53,8 +53,6 @@ import {
 import { tuneColumn } from './table-tuning.ts';
 import { onCommitOf, schemaOfNew } from '../../ddl/temporary-objects.ts';
 import { columnsOfType } from './typed-tables.ts';
-import type { GroupNames } from '../../ddl/object-ids.ts';
-import type { Place } from '../../ddl/object-kind.ts';
 import { isDefaultCollation } from '../../types/text/collation.ts';
 import { collatedKey } from './indexes/collated-keys.ts';
 
@@ -66,7 +64,7 @@ export function* createTable(
   editor: SchemaEditor,
   whole: CreateTable,
   inherit: (builder: TableBuilder) => Steps<CreateTable>,
-  groupOf?: (table: Place) => Steps<GroupNames | undefined>,
+  groupOf?: () => Steps<string | undefined>,
 ): Steps<TableDescriptor | undefined> {
   checkTableParameters(whole.storage);
   const builder = yield* beginTable(editor, whole, groupOf);
@@ -124,7 +122,7 @@ export function* createTable(
 export function* beginTable(
   editor: SchemaEditor,
   statement: CreateTable | CreateTableAs,
-  groupOf?: (table: Place) => Steps<GroupNames | undefined>,
+  groupOf?: () => Steps<string | undefined>,
 ): Steps<TableBuilder | undefined> {
   const { name, ifNotExists, storage, persistence, onCommit, tablespace, accessMethod } = statement;
   if (tablespace !== undefined) checkTablespace(tablespace);
@@ -140,10 +138,7 @@ export function* beginTable(
   }
   yield* editor.requireNoTypeNamed(schema, name.name);
   const owned = yield* ownedByUser(editor, 'r', schema);
-  const id = yield* editor.newObjectId(
-    schema,
-    groupOf && (yield* groupOf({ schema, name: name.name })),
-  );
+  const id = yield* editor.newObjectId(schema, groupOf && (yield* groupOf()));
   const builder = TableBuilder.create(id, schema, name.name, owned);
   // The coord extension reads its tables by key prefixes.
   if (editor.ports.extensionOid === undefined) builder.collation = yield* editor.defaultCollation();

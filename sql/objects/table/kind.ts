@@ -152,6 +152,7 @@ export const TABLE_KIND: DescriptorKind<TableDescriptor> = {
     return {
       ...table,
       id: ids(table.id),
+      storageId: undefined,
       extensionOid: table.extensionOid && ids(table.extensionOid),
       columns: table.columns.map((column) => remapColumn(column, ids)),
       primary: remapIndex(table.primary, ids),

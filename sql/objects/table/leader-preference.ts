@@ -14,6 +14,7 @@ import {
   readPlace,
 } from '../../../base/kv/leader-preference.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
+import { storageIdOf } from '../../catalog/descriptors.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
@@ -29,12 +30,27 @@ export function* preferLeaders(
   const known = [...new Set(places.map((text) => placeOf(text, ports.nodes())))];
   const [row] = yield* wait(txn.lock([LEADER_PREFERENCES_KEY], undefined, lock));
   const preferences = new Map(decodePreferences(row?.value));
-  preferences.delete(table.id);
+  preferences.delete(storageIdOf(table));
   // DROP TABLE does not remove a table's preference, so stale entries are removed here.
   for (const id of preferences.keys()) {
     if ((yield* readAnywhere(txn, id)) === undefined) preferences.delete(id);
   }
-  if (known.length > 0) preferences.set(table.id, known);
+  if (known.length > 0) preferences.set(storageIdOf(table), known);
+  yield* wait(txn.put(LEADER_PREFERENCES_KEY, encodePreferences(preferences), undefined));
+}
+
+/** Passes a table's leader preference on to its new storage id. */
+export function* moveLeaderPreference(
+  { ports: { txn } }: SchemaEditor,
+  table: TableDescriptor,
+  storageId: number,
+): Steps<void> {
+  const stored = yield* wait(txn.get(LEADER_PREFERENCES_KEY, undefined));
+  const preferences = new Map(decodePreferences(stored));
+  const places = preferences.get(storageIdOf(table));
+  if (places === undefined) return;
+  preferences.delete(storageIdOf(table));
+  preferences.set(storageId, places);
   yield* wait(txn.put(LEADER_PREFERENCES_KEY, encodePreferences(preferences), undefined));
 }
 

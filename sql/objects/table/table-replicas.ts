@@ -6,6 +6,7 @@ import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
 import { TABLE_COPIES_KEY, decodeCopies, encodeCopies } from '../../../base/kv/table-copies.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
+import { storageIdOf } from '../../catalog/descriptors.ts';
 import { isPartitioned } from '../../catalog/partitions/inheritance-tree.ts';
 import { requirePermanentTable } from '../../catalog/temporary/temporary-checks.ts';
 import { SqlError, notSupported } from '../../errors/sql-error.ts';
@@ -38,15 +39,16 @@ export function* updateReplicaCount(
     const message = 'must be superuser to set the number of replicas';
     throw new SqlError(SQLSTATE.INSUFFICIENT_PRIVILEGE, message);
   }
-  yield* writeReplicaCount(editor, table.id, replicaCountOf(table));
+  yield* writeReplicaCount(editor, storageIdOf(table), replicaCountOf(table));
 }
 
 /** Removes the replica count of a dropped table. */
 export function* removeReplicaCount(editor: SchemaEditor, table: TableDescriptor): Steps<void> {
-  if (replicaCountOf(table) !== undefined) yield* writeReplicaCount(editor, table.id, undefined);
+  if (replicaCountOf(table) !== undefined)
+    yield* writeReplicaCount(editor, storageIdOf(table), undefined);
 }
 
-/** Gives a copied or restored table the replica count of its original. */
+/** Gives a copied, restored or moved table the replica count of its original. */
 export function* inheritReplicaCount(
   editor: SchemaEditor,
   template: TableDescriptor,

@@ -36,6 +36,8 @@ export function* beforeTableWrite(
   if (before === undefined) return { descriptor: table };
   if (editor.ports.isChanging(table.id) && !isSameShape(before, table))
     editor.requireNotInUse(table, 'alter');
+  // A move has locked the table under its old storage id, and no other transaction knows the new one.
+  if (before.storageId !== table.storageId) return { descriptor: table, skipsLock: true };
   // Any role may reference `coord.leases`, and its open transaction must not block leases and locks. So such changes
   // wait only for each other, and lock the table at their commit (member-commit.ts).
   const skipsLock = isScriptMember(before) && isSameShape(before, table);

@@ -37,6 +37,7 @@ import type {
   IndexDescriptor,
   TableDescriptor,
 } from '../../catalog/descriptors.ts';
+import { storageIdOf } from '../../catalog/descriptors.ts';
 import { plainName, relationOfText, simpleNameOfText } from '../../parser/names/relation-names.ts';
 import { NO_TYPES, resolveAnyType, writtenType } from '../../catalog/types/type-names.ts';
 import type { FindType } from '../../catalog/catalog-names.ts';
@@ -498,7 +499,7 @@ function parseType(text: string, find: FindType): SqlType | undefined {
 }
 
 function spanOf(table: TableDescriptor, index: IndexDescriptor): Span {
-  return prefixSpan(indexPrefix(table.id, index.id));
+  return prefixSpan(indexPrefix(storageIdOf(table), index.id));
 }
 
 function quotedName(name: string | undefined): string | undefined {

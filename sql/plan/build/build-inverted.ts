@@ -37,6 +37,7 @@ import { compileAccess } from '../scans/compile-access.ts';
 import { compileCountedAccess } from '../scans/counted-access.ts';
 import type { PlanNode } from '../plan-node.ts';
 import { formatScalar } from '../explain/format-scalar.ts';
+import { storageIdOf } from '../../catalog/descriptors.ts';
 
 interface InvertedParts {
   readonly scan: ScanRel;
@@ -103,7 +104,8 @@ function compileTerm(term: SearchTerm, parts: InvertedParts): CompiledTerm {
   if (term.kind === 'path') return compilePath(term.path, term.place, parts);
   if (term.kind === 'keys') {
     const other = compileScalar(term.other, parts.env);
-    const start = indexPrefix(parts.scan.table.id, term.index.id) + columnMark(term.place);
+    const start =
+      indexPrefix(storageIdOf(parts.scan.table), term.index.id) + columnMark(term.place);
     return (frame, ports) => {
       const value = other(NO_ROW, frame);
       frame.execution.related.countScans(term.index.oid ?? 0, 1);
@@ -169,7 +171,7 @@ function compilePath(
   const { index, isPrimary, equal } = path;
   const codec = codecOf(table);
   const access = compileCountedAccess(table, path, env);
-  const prefix = indexPrefix(table.id, index.id);
+  const prefix = indexPrefix(storageIdOf(table), index.id);
   const start = (prefix + (place === undefined ? '' : columnMark(place))) as Key;
   const marked = (key: Key): Key =>
     key.startsWith(prefix) ? ((start + key.slice(prefix.length)) as Key) : prefixEnd(start);

@@ -31,14 +31,15 @@ import type { RowGoal } from '../row-goal.ts';
 import type { RowEnv } from '../../compile/row-env.ts';
 import { predicateIn } from '../../compile/row-env.ts';
 import { isIdentical } from '../../types/identity.ts';
+import { storageIdOf } from '../../catalog/descriptors.ts';
 
 /** How a statement locks rows without waiting for them. */
 export interface NoWaitLocking {
   /** True if it has SKIP LOCKED and a LIMIT, so that concurrent workers each take some of the matching rows. */
   readonly sharesRows: boolean;
   /**
-   * The ids of the tables that only other parts of the statement read, such as an outer query that joins the locked
-   * rows to their children.
+   * The storage ids of the tables that only other parts of the statement read, such as an outer query that joins the
+   * locked rows to their children.
    */
   readonly otherTableIds: readonly number[];
 }
@@ -60,7 +61,7 @@ export function noWaitLockingOf(rel: Rel): NoWaitLocking | undefined {
 }
 
 function scannedTables(parts: readonly Rel[]): number[] {
-  return parts.flatMap((part) => (part.kind === 'scan' ? [part.table.id] : []));
+  return parts.flatMap((part) => (part.kind === 'scan' ? [storageIdOf(part.table)] : []));
 }
 
 export function isSkipping({ targets }: LockRel): boolean {

@@ -8,6 +8,7 @@ import type { Key, Span } from '../../../base/span.ts';
 import { ROW_END, indexPrefix } from '../../../base/kv/keyspace.ts';
 import type { Scalar } from '../../algebra/scalar.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
+import { storageIdOf } from '../../catalog/descriptors.ts';
 import type { IndexBound, TableCodec } from '../../exec/tables/table-codec.ts';
 import { codecOf, indexSpan, keyColumnsOf, columnById } from '../../exec/tables/table-codec.ts';
 import { encodeKeyPiece, pieceEncoderFor } from '../../rowcodec/row-key.ts';
@@ -56,7 +57,7 @@ export function compileAccess(
 ): CompiledAccess {
   const { index } = path;
   const codec = codecOf(table);
-  const prefix = path.isPrimary ? codec.prefix : indexPrefix(table.id, index.id);
+  const prefix = path.isPrimary ? codec.prefix : indexPrefix(storageIdOf(table), index.id);
   const columns = keyColumnsOf(table, index);
   const toAccess = path.isPoint
     ? (texts: readonly string[]): Access => ({

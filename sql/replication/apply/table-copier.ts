@@ -4,14 +4,15 @@
  */
 import { must } from '../../../base/assert.ts';
 import { bulkSizes } from '../../../base/bulk-sizes.ts';
-import { tableIdOf } from '../../../base/kv/keyspace.ts';
+import { tableIdOf, tablePrefix } from '../../../base/kv/keyspace.ts';
 import type { KvTxn } from '../../../base/kv/kv-client.ts';
 import { PublisherError } from '../../../base/publishers.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
 import { type Key, spanContains } from '../../../base/span.ts';
 import { type Steps, wait } from '../../../base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
-import { tablesOf } from '../../catalog/partitions/inheritance-tree.ts';
+import { storageIdOf } from '../../catalog/descriptors.ts';
+import { tablesOf, isPartitioned } from '../../catalog/partitions/inheritance-tree.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { type SqlState, SQLSTATE } from '../../errors/sqlstate.ts';
 import { newCopyCounts } from '../../exec/copy/copy-counts.ts';
@@ -34,6 +35,7 @@ import { runsOf } from './change-applier.ts';
 import { asOwnerOf, defaultsOf, ReplicaStatement, withTree } from './replica-writers.ts';
 import { type WorkerSession, isPermanent } from './worker-session.ts';
 import { defaultCopyOptions } from '../../parser/grammar/commands/copy.ts';
+import { readAnywhere } from '../../catalog/store/catalog-reads.ts';
 
 /** The rows of an interrupted copy are read in groups of about this size before they are deleted. */
 const UNDO_READ_BYTES = 2 << 20;
@@ -184,10 +186,17 @@ export class TableCopier {
     const isLast = yield* this.#journal.isEmpty(txn);
     if (isLast) yield* rows.writeTable(txn, { ...stored, rowsCopied: 0 });
     for (const run of runsOf(keys?.sort() ?? [], (a, b) => tableIdOf(a) === tableIdOf(b))) {
-      const table = yield* this.#session.ctx.related.byId(must(tableIdOf(must(run[0]))));
+      const storageId = must(tableIdOf(must(run[0])));
+      const owner = isPartitioned(this.#table)
+        ? (yield* readAnywhere(txn, storageId))?.descriptor
+        : this.#table;
+      const table = owner && (yield* this.#session.ctx.related.byId(owner.id));
       if (table === undefined) continue;
-      // TRUNCATE gives the table another span.
-      const live = run.filter((key) => spanContains(codecOf(table).span, key));
+      // The table may have moved since the keys were written. TRUNCATE gives it another span.
+      const [from, to] = [tablePrefix(storageId), tablePrefix(storageIdOf(table))];
+      const live = run
+        .map((key) => (to + key.slice(from.length)) as Key)
+        .filter((key) => spanContains(codecOf(table).span, key));
       yield* asOwnerOf(this.#session.ctx, table, this.#delete(table, live));
     }
     return !isLast;

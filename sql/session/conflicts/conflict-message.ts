@@ -33,7 +33,7 @@ import type { BlockStatement } from './block-statement.ts';
 import { cachedTable, conflictTableId, readerOf } from './conflict-site.ts';
 import { replayFailureOf } from './replay-failure.ts';
 import type { Steps } from '../../../base/steps.ts';
-import { newestIn } from '../../catalog/store/catalog-reads.ts';
+import { newestAnywhere } from '../../catalog/store/catalog-reads.ts';
 import { hidePasswords, mayContainPassword } from '../../../base/hide-passwords.ts';
 import { shortenStatement } from '../../../base/shorten-statement.ts';
 import { modeSetting } from '../../catalog/tables/concurrency-mode.ts';
@@ -240,10 +240,10 @@ export function* cacheConflictTable(
 ): Steps<void> {
   const { kv, catalogCache } = ctx.shared;
   const id = isSerializationFailure(error) ? conflictTableId(error) : undefined;
-  if (id === undefined || catalogCache.byId(id) !== undefined) return;
+  if (id === undefined || catalogCache.byStorageId(id) !== undefined) return;
   try {
-    const descriptor = yield* newestIn(kv, catalogCache, id, ctx.signal);
-    if (descriptor !== undefined) catalogCache.put(descriptor);
+    const found = yield* newestAnywhere(kv, id, ctx.signal);
+    if (found?.database === catalogCache.database) catalogCache.put(found.descriptor);
   } catch (failure) {
     if (!(failure instanceof KvError)) throw failure;
   }

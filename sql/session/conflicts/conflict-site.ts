@@ -54,6 +54,6 @@ export function cachedTable(
   { catalogCache }: Pick<SharedState, 'catalogCache'>,
   id: number | undefined,
 ): TableDescriptor | undefined {
-  const found = id === undefined ? undefined : catalogCache.byId(id);
+  const found = id === undefined ? undefined : catalogCache.byStorageId(id);
   return found?.kind === 'table' ? found : undefined;
 }

@@ -8,6 +8,7 @@ import type { SessionTxn } from '../../../base/kv/kv-client.ts';
 import { prefixSpan, keyAfter } from '../../../base/span.ts';
 import { type Steps, wait } from '../../../base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
+import { storageIdOf } from '../../catalog/descriptors.ts';
 import { codecOf } from '../../exec/tables/table-codec.ts';
 import { UNIX_EPOCH_DAYS, daysFromCivil } from '../../types/datetime/calendar.ts';
 import { DEFAULT_FORMAT } from '../../types/format-context.ts';
@@ -38,7 +39,7 @@ export function* writtenTexts(
     const column = table.columns[ordinal];
     if (column === undefined) continue;
     const [read, print] = [codecOf(table).readerOf([ordinal]), textEncoderFor(column.type)];
-    const span = prefixSpan(indexPrefix(table.id, table.primary.id));
+    const span = prefixSpan(indexPrefix(storageIdOf(table), table.primary.id));
     for (let { start } = span; ;) {
       const writes = yield* wait(txn.ownWrites({ start, end: span.end }, bytesLeft));
       if (writes.length === 0) break;

@@ -196,7 +196,11 @@ export class StatementAdvisor implements PlanAwareAdvisor {
   #accessTo(tableId: number): RowAccess {
     const { clientPrivileges, shared } = this.#ctx;
     if (clientPrivileges === undefined) return 'all';
-    return inheritedRowAccessOf(tableId, clientPrivileges, shared.catalogCache);
+    return inheritedRowAccessOf(
+      shared.catalogCache.oidOf(tableId),
+      clientPrivileges,
+      shared.catalogCache,
+    );
   }
 
   noteWrite(tableId: number): void {

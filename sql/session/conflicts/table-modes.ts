@@ -2,6 +2,7 @@
 import type { Mode } from '../../../base/contention/contention-policy.ts';
 import { type Steps, wait } from '../../../base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
+import { storageIdOf } from '../../catalog/descriptors.ts';
 import type { RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
 import { BOOTSTRAP } from '../../catalog/roles/roles-descriptor.ts';
 import { databaseMode, modeSetting } from '../../catalog/tables/concurrency-mode.ts';
@@ -42,8 +43,8 @@ export function applyModes(
     const settings: [number, Mode][] = [];
     for (const table of plan.tables) {
       const mode = modeSetting(table, roles);
-      if (mode === undefined) contention.noteSetting(table.id, undefined);
-      else settings.push([table.id, mode]);
+      if (mode === undefined) contention.noteSetting(storageIdOf(table), undefined);
+      else settings.push([storageIdOf(table), mode]);
     }
     // A query without tables can take an advisory lock or a sequence number, which must follow the order of the turns.
     const isSerial =

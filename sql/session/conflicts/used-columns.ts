@@ -10,6 +10,7 @@ import type { ReadSelector, SessionTxn } from '../../../base/kv/kv-client.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { TS_MAX, type Timestamp, minTimestamp, unixMsOf } from '../../../base/timestamp.ts';
 import type { ColumnDescriptor, SequenceDescriptor } from '../../catalog/descriptors.ts';
+import { storageIdOf } from '../../catalog/descriptors.ts';
 import type {
   ColumnReads,
   ColumnUse,
@@ -90,8 +91,9 @@ export class UsedColumns {
     }
     for (const write of this.#writes.values()) {
       let ofTables: Set<ColumnReads> | undefined;
-      for (const { id } of write.tables)
-        for (const read of byTable.get(id) ?? []) (ofTables ??= new Set()).add(read);
+      for (const table of write.tables)
+        for (const read of byTable.get(storageIdOf(table)) ?? [])
+          (ofTables ??= new Set()).add(read);
       if (ofTables === undefined) continue;
       for (const { column, origins } of write.columns) {
         const reads = [...ofTables].filter(({ columns }) => columns.has(column.name));

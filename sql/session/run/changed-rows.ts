@@ -9,6 +9,7 @@ import { emptyRow } from '../../exec/tables/table-writer.ts';
 import type { Plan } from '../../plan/statement-planner.ts';
 import type { Row } from '../../types/datum.ts';
 import type { RowTest } from './cursor-rows.ts';
+import { storageIdOf } from '../../catalog/descriptors.ts';
 
 /**
  * Returns a test for rows that the transaction has changed since this call, which must be made when the cursor is
@@ -22,7 +23,8 @@ export function* changedRowTest(
   if (txn === undefined || locked.length === 0) return undefined;
   const declared = yield* wait(txn.view());
   const tables = new Map(plan.tables.map((table) => [table.id, table]));
-  const codecAt = (key: Key): TableCodec => codecOf(must(tables.get(must(tableIdOf(key)))));
+  const stored = new Map(plan.tables.map((table) => [storageIdOf(table), table]));
+  const codecAt = (key: Key): TableCodec => codecOf(must(stored.get(must(tableIdOf(key)))));
   const keysOf = (row: Row): Key[] =>
     locked.map(({ tableId, slots, isInTree }) => {
       const values = slots.map((slot) => row[slot] ?? null);

@@ -120,7 +120,7 @@ function* runChange(
     if (hasParents && isOwn) yield* wait(shareParents(ctx, plan));
     const row = args && (yield* program.runIn(frame, args));
     if (row === undefined && program.isQuery) return undefined;
-    if (row !== undefined) ctx.related.countChanges(program.table.tableId, 1);
+    if (row !== undefined) ctx.related.countChanges(program.compiled.table.id, 1);
     countRoute(ctx, isOwn ? 'row in its own transaction' : 'row in the block');
     return { plan, row };
   } catch (error) {
@@ -196,9 +196,9 @@ function tryDefer(ctx: SessionContext, program: ChangeProgram, args: ChangeArgum
 
 /** Counts a row that is changed outside the session's transaction. */
 function changed(ctx: SessionContext, plan: Plan, route: RowRoute, row: Row): ProgramResult {
-  const { table, compiled } = plan.program as ChangeProgram;
+  const { compiled } = plan.program as ChangeProgram;
   const { block, shared, tally } = ctx;
-  (block ?? shared).changes.add(table.tableId, 1);
+  (block ?? shared).changes.add(compiled.table.id, 1);
   if (tally !== undefined && compiled.change.kind !== 'insert') tally.rows++;
   countRoute(ctx, route);
   return { plan, row };

@@ -48,7 +48,7 @@ function* answerOf(
   { table: fence, fragment, parameters }: ReturnType<typeof decodeProgram>,
   cursor: KvCursor,
 ): Steps<Awaited<ReturnType<ScanRunner>>> {
-  const table = yield* ctx.related.byId(fence.tableId);
+  const table = yield* ctx.related.byId(ctx.shared.catalogCache.oidOf(fence.tableId));
   if (table?.version !== fence.version) return undefined;
   const { offloader } = ctx;
   const memory = ctx.keptMemory.forStatement();

@@ -141,7 +141,7 @@ function isSnapshotSchemaOlder(
   { block, shared }: SessionWith<'block' | 'shared.catalogCache'>,
 ): boolean {
   if (block?.asOf === undefined || !(error instanceof SchemaMismatch)) return false;
-  return error.foundVersion < (shared.catalogCache.byId(error.tableId)?.version ?? 0);
+  return error.foundVersion < (shared.catalogCache.byStorageId(error.tableId)?.version ?? 0);
 }
 
 /**

@@ -2,8 +2,13 @@
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
 import { tableSpan } from '../../../base/kv/keyspace.ts';
-import type { RelationDescriptor } from '../../catalog/descriptors.ts';
-import { isPartitioned, readDescendants } from '../../catalog/partitions/inheritance-tree.ts';
+import type { RelationDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
+import { storageIdOf } from '../../catalog/descriptors.ts';
+import {
+  isPartitioned,
+  readDescendants,
+  isPartition,
+} from '../../catalog/partitions/inheritance-tree.ts';
 import { isTemporary } from '../../catalog/temporary/temporary-ids.ts';
 import type { Analyze, Vacuum } from '../../parser/ast/ast-statement.ts';
 import type { SessionContext, CatalogContext } from '../state/session-context.ts';
@@ -14,6 +19,7 @@ import type { Job, RunMode } from '../run/job.ts';
 import { analyzeRelations } from '../../objects/table/analyze.ts';
 import { requireNoTransactionBlock } from './block-checks.ts';
 import { runSchemaChange } from './schema-changes.ts';
+import { moveIntoGroup, scheduleMove } from './move-completion.ts';
 
 export function* maintain(
   ctx: SessionContext,
@@ -53,10 +59,13 @@ export function* maintain(
     }
   }
   if (kind === 'vacuum' && isOn('process_main', true)) {
+    const stored = yield* storedTables(ctx, relations, tables.length > 0);
+    for (const table of isOn('full') && tables.length > 0 ? stored.filter(isPartition) : []) {
+      if (ctx.block === undefined) yield* moveIntoGroup(ctx, table);
+      else scheduleMove(ctx, table);
+    }
     const spans =
-      isSuperuser && tables.length === 0
-        ? undefined
-        : (yield* storedTableIds(ctx, relations, tables.length > 0)).map(tableSpan);
+      isSuperuser && tables.length === 0 ? undefined : stored.map(storageIdOf).map(tableSpan);
     if (spans?.length !== 0) yield* wait(ctx.shared.kv.space.vacuum(spans, ctx.signal));
   }
   if (!isAnalyzing) return tag;
@@ -82,24 +91,24 @@ function checkBufferLimit(value = ''): void {
 }
 
 /**
- * Returns the ids of the permanent tables among the relations. If the statement named the relations, their partitions
+ * Returns the permanent tables among the relations. If the statement named the relations, their partitions
  * are included.
  */
-function* storedTableIds(
+function* storedTables(
   ctx: CatalogContext & Pick<SessionContext, 'warn'>,
   relations: readonly RelationDescriptor[],
   areNamed: boolean,
-): Steps<number[]> {
-  const ids = new Set<number>();
+): Steps<TableDescriptor[]> {
+  const found = new Map<number, TableDescriptor>();
   for (const table of relations) {
     if (table.kind !== 'table' || isTemporary(table)) continue;
-    ids.add(table.id);
+    found.set(table.id, table);
     if (!areNamed || !isPartitioned(table)) continue;
     const below = yield* withCatalog(ctx, (catalog) =>
       readDescendants(table, (id) => catalog.byId(id)),
     );
     for (const partition of below.values())
-      if (mayMaintain(ctx, partition, 'vacuum')) ids.add(partition.id);
+      if (mayMaintain(ctx, partition, 'vacuum')) found.set(partition.id, partition);
   }
-  return [...ids];
+  return [...found.values()];
 }

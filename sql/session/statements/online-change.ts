@@ -36,6 +36,7 @@ import { copyInputsOf, copyPortsOf } from './copy-session.ts';
 import type { DdlEvents } from './ddl-events.ts';
 import type { EditorHooks } from './session-editor.ts';
 import { commitBlock, rollBackAndWait } from './transaction-statements.ts';
+import { storageIdOf } from '../../catalog/descriptors.ts';
 
 /** After this many copies have become outdated, the change runs as one transaction, which locks out other changes. */
 const COPIES_MAX = 3;
@@ -53,11 +54,14 @@ export interface Applied {
 /** Called whenever the statement starts or restarts. */
 export type RunHooks = () => Omit<EditorHooks, 'note'>;
 
-interface Statement {
+interface OnlineStatement {
   readonly tag: string;
   readonly text: string;
   readonly events: DdlEvents | undefined;
   run(hooks: RunHooks): Steps<Applied>;
+}
+
+interface Statement extends OnlineStatement {
   /** Runs the statement with its work on rows. */
   inTransaction(rowsOf?: EditorHooks['rowsOf']): Steps<Applied>;
 }
@@ -104,6 +108,19 @@ function* copyOrRunWhole(
   statement: Statement,
   mayBypassSlots: boolean,
 ): Steps<Applied> {
+  const applied = yield* tryOnline(ctx, statement, mayBypassSlots);
+  if (applied !== undefined) return applied;
+  reached('online: the statement fell back to one transaction');
+  yield* renewBlock(ctx);
+  return yield* statement.inTransaction();
+}
+
+/** Applies and commits the statement online. Returns undefined if it cannot run that way. */
+export function* tryOnline(
+  ctx: SessionContext,
+  statement: OnlineStatement,
+  mayBypassSlots: boolean,
+): Steps<Applied | undefined> {
   for (let copies = 0; copies < COPIES_MAX; copies++) {
     try {
       return yield* new OnlineChange(ctx, statement, mayBypassSlots).run(copies === 0);
@@ -113,9 +130,7 @@ function* copyOrRunWhole(
       reached('online: the copy started over');
     }
   }
-  reached('online: the statement fell back to one transaction');
-  yield* renewBlock(ctx);
-  return yield* statement.inTransaction();
+  return undefined;
 }
 
 /** Rolls back and begins another transaction. `now()` and the transaction's timeout stay the same. */
@@ -132,7 +147,7 @@ function* renewBlock(ctx: SessionContext): Steps<void> {
 /** One attempt at an online change, with one set of copies. */
 class OnlineChange {
   readonly #ctx: SessionContext;
-  readonly #statement: Statement;
+  readonly #statement: OnlineStatement;
   readonly #mayBypassSlots: boolean;
   readonly #ids = new RepeatedIds();
   readonly #trainings: Trainings = new Map();
@@ -144,7 +159,7 @@ class OnlineChange {
   /** Set while it is unknown whether the change has committed. */
   #ambiguity: KvError | undefined;
 
-  constructor(ctx: SessionContext, statement: Statement, mayBypassSlots: boolean) {
+  constructor(ctx: SessionContext, statement: OnlineStatement, mayBypassSlots: boolean) {
     this.#mayBypassSlots = mayBypassSlots;
     this.#ctx = ctx;
     this.#statement = statement;
@@ -283,8 +298,9 @@ class OnlineChange {
     // An ambiguous commit sends no cache invalidations. Writing the same fences again does.
     const { changes, dropped } = catalog.mark();
     yield* steps.inTransaction(function* (txn): Steps<void> {
-      for (const tableId of new Set([...changes.map(({ id }) => id), ...dropped])) {
-        const version = (yield* readAnywhere(txn, tableId))?.descriptor.version ?? 0;
+      for (const id of new Set([...changes.map((each) => each.id), ...dropped])) {
+        const found = (yield* readAnywhere(txn, id))?.descriptor;
+        const [tableId, version] = found ? [storageIdOf(found), found.version] : [id, 0];
         const fence = { tableId, version, keepsReads: version > 0, skipsLock: true };
         yield* wait(txn.bumpFence(fence, ports.lock));
       }

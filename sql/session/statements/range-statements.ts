@@ -15,6 +15,7 @@ import {
   isAt,
 } from '../../../base/kv/leader-preference.ts';
 import type { IndexDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
+import { storageIdOf } from '../../catalog/descriptors.ts';
 import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { indexSpan, keyColumnsOf, codecOf, ordinalsOf } from '../../exec/tables/table-codec.ts';
@@ -65,14 +66,15 @@ export function* showRanges(
     requireOwner(ctx, table);
     requirePermanentTable(table);
   }
-  const span: Span = table === undefined ? { start: KEY_MIN, end: KEY_MAX } : tableSpan(table.id);
+  const span: Span =
+    table === undefined ? { start: KEY_MIN, end: KEY_MAX } : tableSpan(storageIdOf(table));
   const ranges = yield* wait(ctx.shared.kv.cluster.showRanges(span, ctx.signal));
   // Leader preferences cannot be read while the first range has no leader. The ranges are then shown without them.
   const isStuck = ranges.some(({ start, leader }) => start === KEY_MIN && leader === undefined);
   const preferences = isStuck ? undefined : yield* leaderPreferences(ctx);
   sink.columns(RANGE_COLUMNS);
   for (const range of ranges) {
-    const preference = preferences?.get(table?.id ?? tableIdOf(range.start) ?? 0);
+    const preference = preferences?.get(tableIdOf((table ? span : range).start) ?? 0);
     const row = [...rangeRow(ctx, range, table), formatPreference(preference), range.why ?? null];
     yield* wait(sink.row(row));
   }
@@ -204,7 +206,7 @@ export function formatIndexKey(
   if (index.isInverted === true) return formatKey(key);
   const columns = keyColumnsOf(table, index);
   const shown: string[] = [];
-  let at = indexPrefix(table.id, index.id).length;
+  let at = indexPrefix(storageIdOf(table), index.id).length;
   for (const column of columns) {
     if (at >= key.length) break;
     const out: Datum[] = [null];

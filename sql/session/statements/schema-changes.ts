@@ -22,6 +22,7 @@ import { updateWriteRefusals } from '../../objects/publication/write-refusals.ts
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import { commitBlock, rollBackAndWait } from './transaction-statements.ts';
 import { mayBeNewerThanSnapshot } from '../run/newer-snapshot.ts';
+import { scheduleMove } from './move-completion.ts';
 
 interface SchemaChange {
   readonly tag: string;
@@ -118,6 +119,7 @@ function* applyChange(
     const editor = makeEditor(ctx, block, job, {
       ...hooks(),
       journal: events?.journal,
+      moveLater: (table) => scheduleMove(ctx, table),
       note: (notice) => notices.push(notice),
     });
     if (!block.isReadOnly) yield* migrateCatalog(editor);

@@ -29,6 +29,7 @@ export const ROWS_PER_OBJECT = 64;
 export interface EditorHooks {
   readonly note: (notice: Notice) => void;
   readonly buildLater: ((build: NamedBuild) => void) | undefined;
+  readonly moveLater?: (table: TableDescriptor) => void;
   /** Replaces the `TableRewrite` that does all work on rows within the transaction. */
   readonly rowsOf?: ((ports: RewritePorts) => SchemaRows) | undefined;
   readonly repeatedIds?: RepeatedIds | undefined;
@@ -42,6 +43,7 @@ export function makeEditor(
   {
     note,
     buildLater,
+    moveLater,
     repeatedIds,
     journal,
     rowsOf = (ports) => new TableRewrite(ports),
@@ -103,6 +105,7 @@ export function makeEditor(
     unsettled: new Map(),
     republished: new Map(),
     buildLater,
+    moveLater,
     uniqueInt: () => kv.uniqueInt(),
     nodes: () => kv.nodes(),
     hasPendingEvents: (tableId) =>

@@ -8,7 +8,7 @@ import { wait } from '../../../base/steps.ts';
 import type { LockStrength } from '../../../base/kv/lock-strength.ts';
 import { excludes } from '../../../base/kv/lock-strength.ts';
 import type { LockOptions } from '../../../base/kv/kv-client.ts';
-import { KvError } from '../../../base/kv/kv-errors.ts';
+import { KvError, SchemaMismatch } from '../../../base/kv/kv-errors.ts';
 import { isSystemRelation } from '../../catalog/system/system-table.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
@@ -24,6 +24,9 @@ import type { TransactionBlock } from '../transaction/transaction-block.ts';
 import { isTemporary } from '../../catalog/temporary/temporary-ids.ts';
 import { guardTableDump } from '../catalog/dump-guards.ts';
 import { takeTurn, type TurnContext } from '../conflicts/table-modes.ts';
+import type { Descriptor } from '../../catalog/descriptors.ts';
+import { storageIdOf } from '../../catalog/descriptors.ts';
+import { noRowKey } from '../../exec/tables/partition-routes.ts';
 
 /** Maps PostgreSQL's lock modes to lock strengths. Statements that change rows hold `share`. */
 const STRENGTHS: Readonly<Record<string, LockStrength>> = {
@@ -61,8 +64,7 @@ export function* lockTables(
       // The set grows during the loop, as child tables are found.
       const ids = new Set([table.id]);
       for (const tableId of ids) {
-        yield* wait(ctx.shared.kv.contention.noteLocking(tableId, 'explicit'));
-        for (const id of yield* lockOne(block, tableId, how, name.only === true)) ids.add(id);
+        for (const id of yield* lockOne(ctx, block, tableId, how, name.only === true)) ids.add(id);
         block.tableLocks = [...block.tableLocks, { tableId, mode: lockModeName(statement.mode) }];
       }
     } catch (error) {
@@ -79,25 +81,52 @@ export function* lockTables(
 
 /** Locks one table, and returns the children that must be locked after it. */
 function* lockOne(
+  ctx: CatalogContext,
   { txn, catalog }: TransactionBlock,
   tableId: number,
   how: LockOptions,
   isOnly: boolean,
 ): Steps<readonly number[]> {
   const known = yield* catalog.byId(tableId);
-  const isParent = known?.kind === 'table' && isPartitioned(known) && !isTemporary(known);
+  if (known === undefined) return [];
+  const isParent = known.kind === 'table' && isPartitioned(known) && !isTemporary(known);
   if (!isParent || !excludes(how.strength, 'share')) {
-    yield* wait(txn.lockTable(tableId, how));
+    yield* lockStorage(ctx, catalog, known, (id) => txn.lockTable(id, how));
     const locked = isOnly ? undefined : yield* catalog.byId(tableId);
     return locked?.kind === 'table' ? childIdsOf(locked) : [];
   }
-  const isConfirmed = yield* wait(txn.lockParent(tableId, how));
+  const isConfirmed = yield* lockStorage(ctx, catalog, known, (id) => txn.lockParent(id, how));
   // RANGE-8: if some writers of the parent may have been missed, only the locks of the partitions block them.
   if (isOnly && (yield* wait(isConfirmed()))) return [];
   // The node's cache may lack a new partition.
   const table = catalog.hasChanged ? known : yield* catalog.committedById(tableId);
   if (table?.kind !== 'table' || (isOnly && !hasParentLock(table))) return [];
   return childIdsOf(table);
+}
+
+/** Calls `lock` with the table's storage id, and again if the table turns out to have moved. */
+function* lockStorage<T>(
+  { shared: { kv }, signal }: CatalogContext,
+  catalog: TransactionBlock['catalog'],
+  known: Descriptor,
+  lock: (storageId: number) => Promise<T>,
+): Steps<T> {
+  for (let table = known; ;) {
+    const tableId = storageIdOf(table);
+    yield* wait(kv.contention.noteLocking(tableId, 'explicit'));
+    const result = yield* wait(lock(tableId));
+    if (isTemporary(table)) return result;
+    try {
+      // A table lock checks no schema version.
+      yield* wait(kv.latestGet(noRowKey(table), { tableId, version: table.version }, signal));
+      return result;
+    } catch (error) {
+      if (!(error instanceof SchemaMismatch)) throw error;
+      const newest = error.foundVersion === 0 ? yield* catalog.committedById(table.id) : undefined;
+      if (newest === undefined || storageIdOf(newest) === tableId) return result;
+      table = newest;
+    }
+  }
 }
 
 /** Converts a lock mode to its name in `pg_locks`, such as `share update exclusive` to `ShareUpdateExclusiveLock`. */

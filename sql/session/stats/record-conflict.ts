@@ -49,7 +49,7 @@ function record(
     database: catalogCache.database,
     id,
     text,
-    tableId,
+    tableId: table?.id ?? tableId,
     schema: table?.schema,
     table: table?.name,
     cause,

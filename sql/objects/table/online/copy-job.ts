@@ -151,8 +151,8 @@ export class CopyJob {
       report: (changes) => this.report(changes),
     });
     try {
-      for (const [i, [tableId, copy]] of [...copies].entries()) {
-        this.report({ ...startOf(tableId), tableCount: copies.size, finishedTableCount: i });
+      for (const [i, copy] of [...copies.values()].entries()) {
+        this.report({ ...startOf(copy.oid), tableCount: copies.size, finishedTableCount: i });
         yield* pass.fill(i, copy);
       }
       const reads = yield* pass.written();

@@ -6,6 +6,7 @@
 import { must } from '../../../../base/assert.ts';
 import { wait, type Steps } from '../../../../base/steps.ts';
 import type { Descriptor, IndexDescriptor, TableDescriptor } from '../../../catalog/descriptors.ts';
+import { storageIdOf } from '../../../catalog/descriptors.ts';
 import { readTree } from '../../../catalog/partitions/inheritance-tree.ts';
 import { needsColumn } from '../../../catalog/tables/index-parts.ts';
 import type { SchemaEditor } from '../../../ddl/schema-editor.ts';
@@ -28,6 +29,7 @@ interface PlannedTable {
 
 /** The index ids that a table needs, and the number of them. The last one may be temporary. */
 export interface WantedIds {
+  readonly oid: number;
   readonly tableId: number;
   readonly count: number;
   readonly hasTemporary: boolean;
@@ -57,14 +59,14 @@ export class CopyPlan {
   /** Two runs of a statement that have the same signature derive the same copies from the same rows. */
   get signature(): string {
     const tables = this.#tables.map(({ work: { source, steps }, table, indexes }) => [
-      table.id,
+      storageIdOf(table),
       source.primary.id,
       [source, table].map(columnsOf),
       steps.map((step) => (step.kind === 'check' ? step.name : columnsOf(step.to))),
       indexesOf(table).map((index) => (indexes.includes(index) ? definitionOf(index) : index.id)),
     ]);
     const clones = this.#work.clones.map(({ table, tableId }) => [
-      table.id,
+      storageIdOf(table),
       tableId,
       indexesOf(table).map(({ id }) => id),
     ]);
@@ -81,13 +83,14 @@ export class CopyPlan {
 
   get wantedIds(): readonly WantedIds[] {
     return this.#tables.map(({ table, indexes, hasNewKeys }) => ({
-      tableId: table.id,
+      oid: table.id,
+      tableId: storageIdOf(table),
       count: indexes.length + Number(hasNewKeys),
       hasTemporary: hasNewKeys,
     }));
   }
 
-  /** The indexes of new tables. They keep the ids of their originals. */
+  /** The indexes of new or moved tables. They keep the ids of their originals. */
   get clonedIndexes(): readonly LoadedIndex[] {
     return this.#work.clones.flatMap(({ table, tableId }) =>
       indexesOf(table).map(({ id }) => ({ tableId, indexId: id })),
@@ -103,13 +106,16 @@ export class CopyPlan {
     return [...new Set([...this.#tables.map(({ table }) => table.id), ...linked])];
   }
 
-  /** Returns the copies by the id of the table that each one reads. */
+  /** Returns the copies by the storage id of the table that each one reads. */
   copies(ports: CopyPorts, firstIds: FirstIds): ReadonlyMap<number, Copy> {
     const copies = new Map<number, Copy>();
     for (const each of this.#tables)
-      copies.set(each.table.id, new TableCopy(ports, each.work, targetOf(each, firstIds)));
+      copies.set(
+        storageIdOf(each.table),
+        new TableCopy(ports, each.work, targetOf(each, firstIds)),
+      );
     for (const { table, tableId } of this.#work.clones)
-      copies.set(table.id, new TableClone(ports, table, tableId));
+      copies.set(storageIdOf(table), new TableClone(ports, table, tableId));
     return copies;
   }
 
@@ -149,7 +155,12 @@ export class CopyPlan {
       const { table } = targetOf(each, firstIds);
       const version = table.version + 1;
       // The statement has locked the table. No other descriptor and no dependency edge contains an index id.
-      const fence = { tableId: table.id, version, keepsReads: !isRewritten(each), skipsLock: true };
+      const fence = {
+        tableId: storageIdOf(table),
+        version,
+        keepsReads: !isRewritten(each),
+        skipsLock: true,
+      };
       yield* wait(txn.bumpFence(fence, lock));
       yield* catalog.write({ ...table, version });
       yield* editor.discard(
@@ -162,7 +173,7 @@ export class CopyPlan {
   }
 }
 
-/** The first reserved index id of each table. */
+/** The first reserved index id of each table, by storage id. */
 export type FirstIds = ReadonlyMap<number, number>;
 
 function planTable(work: TableWork, table: TableDescriptor): PlannedTable {
@@ -196,7 +207,7 @@ function isRewritten({ table, indexes }: PlannedTable): boolean {
 
 function targetOf(planned: PlannedTable, firstIds: FirstIds): CopyTarget {
   const { table, indexes, hasNewKeys } = planned;
-  const idAt = (position: number): number => must(firstIds.get(table.id)) + position;
+  const idAt = (position: number): number => must(firstIds.get(storageIdOf(table))) + position;
   const renumbered = (index: IndexDescriptor): IndexDescriptor =>
     indexes.includes(index)
       ? { ...index, id: idAt(indexes.indexOf(index)), isBuilding: undefined }
@@ -240,5 +251,10 @@ function definitionOf(index: IndexDescriptor): unknown {
 export function layoutOf(table: Descriptor | undefined): string {
   if (table?.kind !== 'table') return '';
   const constraints = [...table.checks, ...table.foreignKeys].map(({ oid }) => oid);
-  return JSON.stringify([columnsOf(table), indexesOf(table).map(({ id }) => id), constraints]);
+  return JSON.stringify([
+    storageIdOf(table),
+    columnsOf(table),
+    indexesOf(table).map(({ id }) => id),
+    constraints,
+  ]);
 }

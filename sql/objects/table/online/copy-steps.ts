@@ -209,7 +209,7 @@ function* committing<T>(txn: SessionTxn, work: (txn: SessionTxn) => Steps<T>): S
  */
 function* reserveIds(txn: SessionTxn, plan: CopyPlan, catalog: DatabaseKeys): Steps<LoadedIndex[]> {
   const wanted = plan.wantedIds.filter(({ count }) => count > 0);
-  const keys = wanted.map(({ tableId }) => catalog.descriptor(tableId));
+  const keys = wanted.map(({ oid }) => catalog.descriptor(oid));
   const values = yield* wait(txn.getMany(keys, undefined));
   const indexes: LoadedIndex[] = [];
   for (const [at, { tableId, count, hasTemporary }] of wanted.entries()) {

@@ -24,8 +24,8 @@ import type { IndexOf } from './partition-parts.ts';
 import { isSameIndex } from './partition-parts.ts';
 import type { SchemaEditor } from '../../../ddl/schema-editor.ts';
 import { checkTriggersAllowParent } from '../../trigger/trigger-rules.ts';
-import { noteAttached } from './likely-partitions.ts';
 import { inheritMode } from './inheritance-modes.ts';
+import { moveAttached } from './partition-moves.ts';
 
 export function* applyInheritanceAction(
   editor: SchemaEditor,
@@ -80,9 +80,11 @@ function* attach(
     });
   });
   yield* link(editor, parent.id, child.id, bound);
-  yield* noteAttached(editor, child, parent, bound);
   yield* fenceNewChild(editor, parent, child.id);
   yield* inheritMode(editor, parent, child.id);
+  // This gives the tables their bounds, from which their group follows.
+  yield* propagateToChildren(editor);
+  yield* moveAttached(editor, child.id);
 }
 
 function* rejectInheritanceCycle(

@@ -33,13 +33,11 @@ import {
 } from './inheritance-rules.ts';
 import { fenceNewChild } from './inheritance-fencing.ts';
 import type { Bound } from '../../../catalog/partitions/inheritance.ts';
-import type { GroupNames } from '../../../ddl/object-ids.ts';
-import type { Place } from '../../../ddl/object-kind.ts';
-import { groupOfPartition, likelyGroupOf } from './likely-partitions.ts';
 import { boundOf, evaluateBound, partitionKeyOf } from './partition-bounds.ts';
 import type { SchemaEditor } from '../../../ddl/schema-editor.ts';
 import { isSameCollation } from '../../../types/text/collation.ts';
 import { inheritMode } from './inheritance-modes.ts';
+import { groupName, topmostBound } from '../../../catalog/partitions/partition-groups.ts';
 
 export function* createTableWithInheritance(
   editor: SchemaEditor,
@@ -52,9 +50,8 @@ export function* createTableWithInheritance(
   }
   const parents: TableDescriptor[] = [];
   let evaluated: Bound | undefined;
-  const groupOf = function* (place: Place): Steps<GroupNames | undefined> {
-    if (inherits.length > 0) return undefined;
-    if (partitionOf === undefined) return yield* likelyGroupOf(editor, statement, place);
+  const groupOf = function* (): Steps<string | undefined> {
+    if (partitionOf === undefined) return undefined;
     const parent = yield* parentNamed(editor, partitionOf.parent, [], true);
     try {
       const { name } = statement.name;
@@ -64,7 +61,7 @@ export function* createTableWithInheritance(
       if (error instanceof SqlError && error.retry === 'never') return undefined;
       throw error;
     }
-    return groupOfPartition(editor.catalog.database, place, parent, evaluated);
+    return groupName(editor.catalog.database, topmostBound(parent) ?? evaluated);
   };
   const inherit = function* (builder: TableBuilder): Steps<CreateTable> {
     for (const name of partitionOf === undefined ? inherits : [partitionOf.parent]) {

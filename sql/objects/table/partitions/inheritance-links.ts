@@ -5,6 +5,7 @@
 import { must } from '../../../../base/assert.ts';
 import type { Steps } from '../../../../base/steps.ts';
 import type { TableDescriptor } from '../../../catalog/descriptors.ts';
+import { storageIdOf } from '../../../catalog/descriptors.ts';
 import { readDescendants } from '../../../catalog/partitions/inheritance-tree.ts';
 import type { Bound, Child, Inheritance } from '../../../catalog/partitions/inheritance.ts';
 import { partitionMapOf } from '../../../catalog/partitions/partition-map.ts';
@@ -47,7 +48,7 @@ export function* descendantsOf(
  * locks any partition, because they may still write to that one.
  */
 export function* lockIfPartitioned({ ports }: SchemaEditor, table: TableDescriptor): Steps<void> {
-  if (hasParentLock(table)) yield* wait(ports.txn.lockParent(table.id, ports.lock));
+  if (hasParentLock(table)) yield* wait(ports.txn.lockParent(storageIdOf(table), ports.lock));
 }
 
 /** Applies `change` to a table and writes the next version. An open table is written later by its ALTER TABLE. */

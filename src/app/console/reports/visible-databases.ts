@@ -8,6 +8,7 @@ import type { ReportPorts } from './report.ts';
 import type { Viewer } from './viewer.ts';
 import type { ExplainedMode } from '../../../../base/contention/contention-policy.ts';
 import type { TableDescriptor } from '../../../../sql/catalog/descriptors.ts';
+import { storageIdOf } from '../../../../sql/catalog/descriptors.ts';
 import { explainMode } from '../../../../sql/catalog/tables/concurrency-mode.ts';
 
 export interface VisibleDatabase extends DatabaseTables {
@@ -44,7 +45,8 @@ export async function visibleDatabases(
         ...each,
         privileges: privilegesOfRole(ownRoles, role),
         isOwn: each === own,
-        modeOf: (table) => explainMode(table, ownRoles, inspector.automaticMode(table.id)),
+        modeOf: (table) =>
+          explainMode(table, ownRoles, inspector.automaticMode(storageIdOf(table))),
       };
     });
 }

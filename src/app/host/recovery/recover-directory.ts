@@ -51,6 +51,7 @@ import { noteRecovered } from './after-recovery.ts';
 import type { NodeDirectory } from '../directory/host-nodes.ts';
 import { saveConfig } from '../directory/node-file.ts';
 import { keepDamagedData } from './self-repair.ts';
+import { storageIdOf } from '../../../../sql/catalog/descriptors.ts';
 
 export interface NodeSurvey extends Survey {
   readonly clusterId: string;
@@ -255,7 +256,7 @@ async function tablesIn(mvcc: Mvcc): Promise<NodeSurvey['tables']> {
     for (const { key, value } of rows) {
       const descriptor = isDescriptorKey(key) ? decodeDescriptor(value) : undefined;
       if (descriptor?.kind === 'table')
-        tables[descriptor.id] = `${descriptor.schema}.${descriptor.name}`;
+        tables[storageIdOf(descriptor)] = `${descriptor.schema}.${descriptor.name}`;
     }
     start = resume;
   }
