@@ -12,6 +12,7 @@ import type { NodeSettings } from '../../src/app/node/config.ts';
 import { CollectingSink } from '../../src/app/sim/collecting-sink.ts';
 import { Setting, type Client } from './setting.ts';
 import { GarbageSweeper } from '../../sql/objects/table/indexes/garbage-sweeper.ts';
+import { CatalogInvalidator } from '../../sql/catalog/store/catalog-invalidator.ts';
 
 const ATTACH = 'ALTER TABLE p ATTACH PARTITION t FOR VALUES IN (1)';
 const REATTACH =
@@ -40,7 +41,7 @@ const createTables = (): Promise<string> =>
     INSERT INTO t VALUES (1, 1, 10), (1, 2, 20), (1, 3, 30)`);
 
 beforeAll(() => start());
-beforeEach(async () => void (await createTables()));
+beforeEach(createTables);
 afterEach(() => void vi.restoreAllMocks());
 
 const attempt = (text: string, on = client): Promise<string> => setting.world.settle(on.run(text));
@@ -137,7 +138,7 @@ it.each([
 it.each([
   ['not finalized', () => vi.spyOn(kv, 'clusterVersion').mockReturnValue(SINCE.storageIds - 1)],
   ['lock timeout', () => afterCopy(() => other.run('BEGIN; DELETE FROM t'))],
-  ['user request', () => afterCopy(() => Promise.resolve(client.session.cancel()))],
+  ['user request', () => afterCopy(() => Promise.resolve().then(() => client.session.cancel()))],
 ])('attaches in place with a notice: %s', async (reason, obstruct) => {
   obstruct();
   await run("SET lock_timeout = '100ms'");
@@ -212,11 +213,9 @@ it('keeps manual splits and the leader preference, and shows them only to the ow
 });
 
 it('reaches the plans, row programs and table locks of a node that has missed the move', async () => {
-  await start();
-  await createTables();
-  const [gateway, stale] = setting.others;
+  const [, stale] = setting.others;
   const update = 'UPDATE t SET n = n + 1 WHERE k = 1 AND id = 1';
-  setting.cluster.net.cut(setting.cluster.at(gateway).id, setting.cluster.at(stale).id);
+  vi.spyOn(CatalogInvalidator.prototype, 'invalidate').mockResolvedValue();
   await run(update, other);
   await run(ATTACH);
   await run('BEGIN; LOCK TABLE t', other);

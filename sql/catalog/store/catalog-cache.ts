@@ -115,7 +115,7 @@ export class CatalogCache {
     return this.#byId.get(id);
   }
 
-  /** Like `byId`, for an id that comes from a key, a fence or an error of the key-value layer. It also accepts an OID. */
+  /** Like `byId`, for an id from a key, a fence or an error of the key-value layer. It also accepts an OID. */
   byStorageId(id: number): Descriptor | undefined {
     return this.#byId.get(id) ?? this.#moved.get(id);
   }

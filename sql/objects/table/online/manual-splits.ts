@@ -1,4 +1,4 @@
-/** Moves the boundaries that SPLIT AT has set to the new primary index of a table that was rewritten online or moved. */
+/** Moves the boundaries of SPLIT AT to the new primary index of a table after an online rewrite or a move. */
 import { AUTO_SPLIT_MARK, autoSplitMarkerKey } from '../../../../base/kv/keyspace.ts';
 import type { KvClient } from '../../../../base/kv/kv-client.ts';
 import { runTransaction } from '../../../../base/kv/run-transaction.ts';
