@@ -346,6 +346,7 @@ export class FrontendDecoder {
     this.#partsWanted = length;
     if (!heapHasRoomFor(2 * length)) this.#refuse();
     this.#buffer = Buffer.alloc(0);
+    this.#reader.moveTo(this.#buffer, 0, 0, this.encoding);
     this.#offset = 0;
   }
 }
