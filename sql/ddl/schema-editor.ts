@@ -35,7 +35,7 @@ import { storableDescriptor } from './upgrade/storable-descriptor.ts';
 import type { Collation } from '../types/text/collation.ts';
 import { isSameBehavior } from '../types/text/collation.ts';
 import { defaultCollationIn } from '../catalog/roles/database-locale.ts';
-import { removeStorageId } from '../catalog/store/catalog-reads.ts';
+import { removeStorageIds } from '../catalog/store/catalog-reads.ts';
 
 const RENAMES: ReadonlySet<string> = new Set([
   'rename table',
@@ -222,6 +222,7 @@ export class SchemaEditor extends SchemaNames implements ObjectSource {
     const { id, schema } = descriptor;
     yield* this.ports.yieldIfDue();
     yield* this.retireStorageId(descriptor);
+    yield* removeStorageIds(this.ports.txn, descriptor);
     for (const name of nameEntriesOf(descriptor).keys()) yield* catalog.removeName(schema, name);
     yield* catalog.remove(id);
     yield* updateGraph(this, descriptor, undefined);
@@ -232,7 +233,6 @@ export class SchemaEditor extends SchemaNames implements ObjectSource {
     const { txn, lock } = this.ports;
     const tableId = storageIdOf(descriptor);
     yield* wait(txn.bumpFence({ tableId, version: 0, keepsReads: false }, lock));
-    yield* removeStorageId(txn, descriptor);
   }
 
   /**

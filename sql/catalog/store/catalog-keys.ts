@@ -12,7 +12,7 @@
  *   0x02 'v'                            the schema version, which changes whenever a key above changes
  *   0x02 'D' <database> ...             'd', 'n', 'p', 'u', 's', 'e', 'c', 'v' and 'q' of any database but the first
  *   0x02 'w' <id>                       for each descriptor in such a database, the database's OID
- *   0x02 'o' <storage id>               the OID of a table that has moved (partition-moves.ts)
+ *   0x02 'o' <storage id>               the OID and the earlier storage ids of a moved table (partition-moves.ts)
  *   0x02 'x' <database>                 whether such a database exists
  *   0x02 'i'                            the highest object id allocated
  *   0x02 'I'                            the number of id blocks given to partition groups

@@ -61,22 +61,39 @@ export function* newestAnywhere(
   }
 }
 
-/** `id` is an OID or a storage id. */
+/** `id` is an OID, or a current or earlier storage id. */
 export function* readAnywhere(txn: KvTxn, id: number): Steps<PlacedDescriptor | undefined> {
   const found = yield* readByOid(txn, id);
   if (found !== undefined || !isGroupId(id)) return found;
-  const oid = yield* wait(txn.get(movedTableKey(id), undefined));
-  return oid && (yield* readByOid(txn, Number(Buffer.from(oid).toString('latin1'))));
+  const [oid] = yield* earlierIdsOf(txn, id);
+  return oid === undefined ? undefined : yield* readByOid(txn, oid);
 }
 
-/** Lets `readAnywhere` find a moved table by its storage id. */
-export function* writeStorageId(txn: KvTxn, storageId: number, oid: number): Steps<void> {
-  yield* wait(txn.put(movedTableKey(storageId), Buffer.from(String(oid), 'latin1'), undefined));
+/** Returns the storage ids that a table had before this one, starting with its OID. */
+function* earlierIdsOf(txn: KvTxn, storageId: number): Steps<number[]> {
+  const value = yield* wait(txn.get(movedTableKey(storageId), undefined));
+  return value === undefined ? [] : Buffer.from(value).toString('latin1').split(',').map(Number);
 }
 
-export function* removeStorageId(txn: KvTxn, descriptor: Descriptor): Steps<void> {
+/** Returns the storage ids that moves have given to a table. */
+function* movedIdsOf(txn: KvTxn, descriptor: Descriptor): Steps<number[]> {
   const storageId = storageIdOf(descriptor);
-  if (storageId !== descriptor.id) yield* wait(txn.delete(movedTableKey(storageId), undefined));
+  if (storageId === descriptor.id) return [];
+  return [...(yield* earlierIdsOf(txn, storageId)).slice(1), storageId];
+}
+
+/**
+ * Lets `readAnywhere` find a table by a new storage id. The earlier ids stay valid until the table is dropped, because
+ * the journal of a subscription's initial copy may contain them.
+ */
+export function* addStorageId(txn: KvTxn, before: Descriptor, storageId: number): Steps<void> {
+  const earlier = [before.id, ...(yield* movedIdsOf(txn, before))];
+  yield* wait(txn.put(movedTableKey(storageId), Buffer.from(earlier.join(), 'latin1'), undefined));
+}
+
+export function* removeStorageIds(txn: KvTxn, descriptor: Descriptor): Steps<void> {
+  for (const id of yield* movedIdsOf(txn, descriptor))
+    yield* wait(txn.delete(movedTableKey(id), undefined));
 }
 
 function* readByOid(txn: KvTxn, id: number): Steps<PlacedDescriptor | undefined> {

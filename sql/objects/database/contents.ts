@@ -25,7 +25,11 @@ import type { Descriptor, IndexDescriptor, TableDescriptor } from '../../catalog
 import { storageIdOf } from '../../catalog/descriptors.ts';
 import type { RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
 import { CLASS, SHARED_CLASSES } from '../../catalog/system/oids.ts';
-import { rowsIn, writeOwningDatabase, removeStorageId } from '../../catalog/store/catalog-reads.ts';
+import {
+  rowsIn,
+  writeOwningDatabase,
+  removeStorageIds,
+} from '../../catalog/store/catalog-reads.ts';
 import { graphRowsOf, writeGraphRows } from '../../ddl/dependency-graph.ts';
 import type { IdMap, ObjectKinds } from '../../ddl/object-kind.ts';
 import { kindOfDescriptor } from '../../ddl/object-kind.ts';
@@ -131,7 +135,7 @@ export function* dropContents(editor: SchemaEditor, database: number): Steps<voi
     yield* editor.ports.yieldIfDue();
     if (isFixedOid(descriptor.id)) continue;
     yield* wait(txn.bumpFence(unusedFence(storageIdOf(descriptor), 0), lock));
-    yield* removeStorageId(txn, descriptor);
+    yield* removeStorageIds(txn, descriptor);
     yield* wait(txn.delete(owningDatabaseKey(descriptor.id), undefined));
     if (descriptor.kind !== 'table') continue;
     yield* removeReplicaCount(editor, descriptor);

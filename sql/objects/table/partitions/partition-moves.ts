@@ -12,7 +12,7 @@ import { SINCE } from '../../../../base/version.ts';
 import type { TableDescriptor } from '../../../catalog/descriptors.ts';
 import { storageIdOf } from '../../../catalog/descriptors.ts';
 import { partitionGroupOf } from '../../../catalog/partitions/partition-groups.ts';
-import { writeStorageId } from '../../../catalog/store/catalog-reads.ts';
+import { addStorageId } from '../../../catalog/store/catalog-reads.ts';
 import { isTemporary } from '../../../catalog/temporary/temporary-ids.ts';
 import { isScriptMember } from '../../extension/members.ts';
 import type { SchemaEditor } from '../../../ddl/schema-editor.ts';
@@ -69,7 +69,7 @@ export function* tryMove(
   yield* changeTable(editor, table.id, (builder) => {
     builder.storageId = storageId;
   });
-  yield* writeStorageId(editor.ports.txn, storageId, table.id);
+  yield* addStorageId(editor.ports.txn, table, storageId);
   yield* removeReplicaCount(editor, table);
   yield* inheritReplicaCount(editor, table, storageId);
   yield* moveLeaderPreference(editor, table, storageId);

@@ -200,6 +200,19 @@ describe('a subscription', () => {
       expect(await summary()).toEqual(['151|150']);
     }));
 
+  it('undoes a failed copy into a partition that has moved again since', () =>
+    withBulkSizes({ copyBatchRows: 10 }, async () => {
+      const attach = 'ALTER TABLE t ATTACH PARTITION part FOR VALUES FROM (0) TO';
+      const both = await pair(
+        'CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t SELECT generate_series(1, 15)',
+        `CREATE TABLE t (id int) PARTITION BY RANGE (id); CREATE TABLE part (LIKE t); ${attach} (15)`,
+      );
+      expect(await catchUp(both)).toContain('no partition');
+      await both.target(`ALTER TABLE t DETACH PARTITION part; ${attach} (20)`);
+      expect(await catchUp(both)).toBeUndefined();
+      expect(await both.target('SELECT count(*) FROM t')).toEqual(['15']);
+    }));
+
   it('does not copy a table twice after a restore of its unfinished copy', () =>
     withBulkSizes({ copyBatchRows: 10 }, async () => {
       const both = await pair(
