@@ -3,7 +3,7 @@ import { afterEach, beforeAll, beforeEach, expect, it, vi } from 'vitest';
 import { assert, must } from '../../base/assert.ts';
 import { groupStartOf, indexPrefix, tablePrefix, tableSpan } from '../../base/kv/keyspace.ts';
 import type { KvClient } from '../../base/kv/kv-client.ts';
-import { run as runSteps, type Steps } from '../../base/steps.ts';
+import { run as runSteps, wait, type Steps } from '../../base/steps.ts';
 import { SINCE } from '../../base/version.ts';
 import { storageIdOf } from '../../sql/catalog/descriptors.ts';
 import { newestById, rowsIn } from '../../sql/catalog/store/catalog-reads.ts';
@@ -13,10 +13,15 @@ import { CollectingSink } from '../../src/app/sim/collecting-sink.ts';
 import { Setting, type Client } from './setting.ts';
 import { GarbageSweeper } from '../../sql/objects/table/indexes/garbage-sweeper.ts';
 import { CatalogInvalidator } from '../../sql/catalog/store/catalog-invalidator.ts';
+import { TABLE_COPIES_KEY, decodeCopies } from '../../base/kv/table-copies.ts';
+import { SessionState } from '../../sql/session/state/session-state.ts';
+import { TableRewrite } from '../../sql/exec/tables/table-rewrite.ts';
+import { loadsIn } from '../../sql/objects/table/indexes/load-records.ts';
 
 const ATTACH = 'ALTER TABLE p ATTACH PARTITION t FOR VALUES IN (1)';
 const REATTACH =
   'ALTER TABLE p DETACH PARTITION t; ALTER TABLE p ATTACH PARTITION t FOR VALUES IN (1, 2)';
+const INSERT = 'INSERT INTO p VALUES (1, 4, 40)';
 const SUM = 'SELECT sum(n) FROM t';
 const { signal } = new AbortController();
 
@@ -157,6 +162,54 @@ it.each([
   expect([await isWithPeer(), await run(SUM)]).toEqual([true, '60']);
 });
 
+/** Lets one second of simulated time pass. */
+const stall = (): Promise<void> =>
+  must(setting.cluster.at(setting.leader).process).env.scheduler.sleep(1000);
+
+it.each([
+  ['statement_timeout', `BEGIN; ${ATTACH}; COMMIT; ${INSERT}`],
+  ['statement_timeout', `BEGIN; ${ATTACH}; COMMIT AND CHAIN; ${INSERT}; COMMIT`],
+  ['statement_timeout', `DO $$ BEGIN ${ATTACH}; COMMIT; ${INSERT}; END $$`],
+  ['transaction_timeout', `DO $$ BEGIN ${ATTACH}; COMMIT; ROLLBACK; ${INSERT}; END $$`],
+])('a move that exceeds %s fails no later work: %s', async (name, text) => {
+  afterCopy(stall);
+  await setting.all(client, [`SET ${name} = 500`, text, `RESET ${name}`]);
+  expect([await isWithPeer(), await run(SUM)]).toEqual([name === 'transaction_timeout', '100']);
+});
+
+it('a cancel request ends the message, even after a timeout', async () => {
+  afterCopy(() => stall().then(() => client.session.cancel()));
+  const text = `BEGIN; SET LOCAL statement_timeout = 500; ${ATTACH}; COMMIT; ${INSERT}`;
+  expect([await attempt(text), await run('SELECT sum(n) FROM p')]).toEqual(['57014', '60']);
+});
+
+it('waits for writers once, and only for the local lock_timeout', async () => {
+  afterCopy(() => other.run('BEGIN; DELETE FROM t'));
+  const notices =
+    await noticesOf(`BEGIN; SET LOCAL lock_timeout = 100; SET LOCAL statement_timeout = 2000;
+    ${ATTACH}; ${REATTACH}; COMMIT`);
+  await run('ROLLBACK', other);
+  expect(notices.match(/\w+ timeout/g)).toEqual(['lock timeout']);
+  await run(`SET LOCAL lock_timeout = 100; ${REATTACH}`);
+  expect(await run("SELECT current_setting('lock_timeout')")).toBe('0');
+});
+
+it('moves at a bare Sync, for an owner who could not set the replica count', async () => {
+  await run(`ALTER TABLE t SET (replicas = 5); ALTER TABLE t OWNER TO clerk;
+    ALTER TABLE p OWNER TO clerk; SET ROLE clerk`);
+  const { session } = client;
+  const attach = async (): Promise<Uint8Array | undefined> => {
+    await session.parse('', ATTACH, []);
+    session.bind('', '', []);
+    await session.execute('', 0, false, new CollectingSink(() => session.format()));
+    await session.sync();
+    return kv.begin({ txnMaxBytes: 1, signal }).get(TABLE_COPIES_KEY, undefined);
+  };
+  const counts = decodeCopies(await setting.world.settle(attach()));
+  await run('RESET ROLE');
+  expect([await isWithPeer(), ...counts]).toEqual([true, [await storageOf('t'), 5]]);
+});
+
 it('shows old snapshots the old rows', async () => {
   const time = await run('SELECT clock_timestamp()');
   await run(`BEGIN READ ONLY; ${SUM}`, other);
@@ -259,4 +312,44 @@ it('frees the space of the old place, and that of the new one after TRUNCATE and
     await world.settle(sweeper.sweep());
   }
   expect(await setting.world.settle(keyCounts())).toEqual([0, 0]);
+});
+
+/** Runs a statement on `other`, whose node crashes when the callback that `arm` receives is called. */
+async function crashDuring(text: string, arm: (crash: () => void) => void): Promise<void> {
+  const [, id] = setting.others;
+  await setting.world.settle(
+    new Promise<void>((resolve) => {
+      arm(() => {
+        setting.cluster.crash(id);
+        resolve();
+      });
+      void other.run(text);
+    }),
+  );
+  await setting.world.settle(setting.cluster.boot(id));
+  other = await setting.world.settle(setting.connect(id));
+}
+
+it('resumes the copy of a crashed gateway, with the writes since then', async () => {
+  await run(ATTACH);
+  // The interrupted move allocates this id, and a move that started over would take another.
+  const next = (await storageOf('t')) + 1;
+  await createTables();
+  await crashDuring(ATTACH, (crash) => afterCopy(() => new Promise(crash)));
+  await run(INSERT);
+  expect(await isWithPeer()).toBe(false);
+  await setting.world.run(10_000);
+  await run('VACUUM FULL p');
+  expect([await storageOf('t'), await run(SUM, other)]).toEqual([next, '100']);
+  expect(await setting.world.settle(loadsIn(kv, signal))).toEqual([]);
+});
+
+it('does not move a table with an unfinished index', async () => {
+  vi.spyOn(TableRewrite.prototype, 'isLarge').mockImplementationOnce(() => wait(true));
+  await crashDuring('CREATE INDEX CONCURRENTLY i ON t (id)', (crash) =>
+    vi.spyOn(SessionState.prototype, 'reportProgress').mockImplementationOnce(crash),
+  );
+  expect(await noticesOf(ATTACH)).toContain('index "i" is being built');
+  await setting.all(client, ['DROP INDEX i', 'VACUUM FULL t']);
+  expect([await isWithPeer(), await run(SUM)]).toEqual([true, '60']);
 });

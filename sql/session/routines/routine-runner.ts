@@ -481,9 +481,13 @@ export class RoutineRunner implements SessionRoutines {
       for (const open of activation.open) if (open.hold !== undefined) yield* open.hold();
     }
     const modes = andChain ? modesOf(ctx) : undefined;
+    // Moves wait for the routine's last commit, so that they do not use up the timeouts of its remaining work.
+    const { afterCommit } = this.#block;
+    this.#block.afterCommit = undefined;
     yield* how === 'commit' ? commitBlock(ctx) : rollBackAndWait(ctx);
     ctx.time.answered();
     const block = ctx.beginBlock(false, { isReadOnly: modes?.readOnly });
+    block.afterCommit = afterCommit;
     if (modes !== undefined) applyModes(ctx, block, modes);
     this.#evalContext = undefined;
   }

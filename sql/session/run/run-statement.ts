@@ -245,6 +245,7 @@ export class StatementLifecycle {
         mode.sink.complete(tag);
       } else if (job.portal?.isDone === true) ctx.tracker.finish(mode.maxRows);
       else if (job.portal !== undefined) ctx.tracker.suspend(job.portal, mode.maxRows);
+      if (timer !== undefined && traits.endsBlock) this.#timeout.noteSuccess();
     } finally {
       timer?.cancel();
     }

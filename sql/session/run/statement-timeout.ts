@@ -9,6 +9,8 @@ export class StatementTimeout {
   #deadlineMs: number | undefined;
   /** The time that remains for each statement that waits for its retry. */
   #remainingMs: WeakMap<object, number> | undefined;
+  /** The error of the latest timeout. */
+  #expiry: Error | undefined;
 
   constructor(ctx: SessionState) {
     this.#ctx = ctx;
@@ -23,6 +25,11 @@ export class StatementTimeout {
     this.#remainingMs?.delete(job);
     this.#deadlineMs = this.#ctx.shared.env.clock.monotonicMs() + delayMs;
     return this.#expireAfter(delayMs);
+  }
+
+  /** A statement that has committed succeeds despite its timeout, which must then not cancel the next statement. */
+  noteSuccess(): void {
+    this.#ctx.withdrawAbort(this.#expiry);
   }
 
   /** Keeps the timeout of the latest statement running during the pause before its retry. */
@@ -40,7 +47,8 @@ export class StatementTimeout {
 
   #expireAfter(delayMs: number): SessionTimer {
     return this.#ctx.shared.env.scheduler.after(delayMs, () => {
-      this.#ctx.abort(queryCanceled('canceling statement due to statement timeout'));
+      this.#expiry = queryCanceled('canceling statement due to statement timeout');
+      this.#ctx.abort(this.#expiry);
     });
   }
 }

@@ -153,7 +153,7 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
   #abort = new AbortController();
   signal = this.#abort.signal;
   /** Every signal has its own hidden class, so `signal.aborted` is too slow to read after each message. */
-  #isAborted = false;
+  #abortCount = 0;
   readonly #closing = new AbortController();
   #followerRead: { readonly statementMs: number; readonly micros: bigint } | undefined;
   /** The most recently cached roles. */
@@ -283,11 +283,11 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
   }
 
   throwIfAborted(): void {
-    if (this.#isAborted) this.signal.throwIfAborted();
+    if (this.#abortCount > 0) this.signal.throwIfAborted();
   }
 
   abort(reason: unknown): void {
-    this.#isAborted = true;
+    this.#abortCount++;
     this.#abort.abort(reason);
   }
 
@@ -305,11 +305,16 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
 
   /** Replaces an aborted signal with a new one. Call this after the aborted work has ended. */
   renewSignal(): void {
-    if (!this.#isAborted) return;
-    this.#isAborted = false;
+    if (this.#abortCount === 0) return;
+    this.#abortCount = 0;
     this.#abort = new AbortController();
     this.signal = this.#abort.signal;
     this.block?.txn.listenTo(this.signal);
+  }
+
+  /** Renews the signal if nothing but `reason` has aborted it. */
+  withdrawAbort(reason: unknown): void {
+    if (this.#abortCount === 1 && this.signal.reason === reason) this.renewSignal();
   }
 
   pauseIfDue(): Promise<void> | undefined {

@@ -29,18 +29,29 @@ const TRIES_MAX = 10;
 
 /** Moves the table after the session's transaction has committed. */
 export function scheduleMove(ctx: SessionContext, table: TableDescriptor): void {
-  (ctx.ensureBlock().afterCommit ??= []).push(() => moveAfterCommit(ctx, table));
+  // The move must respect a SET LOCAL, although that ends with the commit.
+  const { lockTimeoutMs } = ctx.settings.config;
+  const tasks = (ctx.ensureBlock().afterCommit ??= new Map());
+  tasks.set(table.id, () => moveAfterCommit(ctx, table, lockTimeoutMs));
 }
 
 /** A failure becomes a notice, because an error would tell the client that its transaction has not committed. */
-function* moveAfterCommit(ctx: SessionContext, table: TableDescriptor): Steps<void> {
-  const { lastCommitTs } = ctx;
+function* moveAfterCommit(
+  ctx: SessionContext,
+  table: TableDescriptor,
+  lockTimeoutMs: number,
+): Steps<void> {
+  const { lastCommitTs, settings } = ctx;
+  const before = settings.mark();
   try {
+    settings.set('lock_timeout', String(lockTimeoutMs), false);
     yield* moveIntoGroup(ctx, table);
   } catch (error) {
     const failure = translateError(ctx, error);
     if (!(failure instanceof SqlError)) throw failure;
     noteNotMoved(ctx, table, failure.message);
+  } finally {
+    settings.rollbackTo(before);
   }
   // The client may ask for the timestamp of its own commit.
   if (lastCommitTs !== undefined) ctx.noteCommit(lastCommitTs);

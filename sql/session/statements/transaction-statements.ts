@@ -254,7 +254,7 @@ export function* commitBlock(ctx: SessionContext): Steps<void> {
   if (ctx.notifications.count > 0) yield* ctx.notifications.afterCommit();
   const releasing = ctx.advisory.whenReleased();
   if (releasing instanceof Promise) yield* wait(releasing);
-  if (block.afterCommit !== undefined) for (const task of block.afterCommit) yield* task();
+  if (block.afterCommit !== undefined) for (const task of block.afterCommit.values()) yield* task();
 }
 
 /** Commits the block, or returns false if it had a conflict and has been replayed instead (TXN-21). */

@@ -57,8 +57,8 @@ export class TransactionBlock {
    * restarted without the client noticing.
    */
   isFresh = true;
-  /** Work that follows the commit. ROLLBACK TO keeps it, so each task must check that it is still needed. */
-  afterCommit: (() => Steps<void>)[] | undefined;
+  /** Work after the commit, by table OID. ROLLBACK TO keeps it, so each task must check that it is still needed. */
+  afterCommit: Map<number, () => Steps<void>> | undefined;
   /** When the block began, in Unix milliseconds. */
   readonly startMs: number;
   readonly drawOrder: DrawOrder;
