@@ -40,6 +40,7 @@ export function drawSmallBulk(random: Random, seed: number): SmallBulk {
     denseRowLocks: 4,
     valuelessLocks: 1 + (seed % 4),
     batchedRows: 1 + (seed % 3),
+    batchedInserts: 1 + (seed % 2),
     feedBatchBytes: 400 << (seed % 4),
     feedSpoolBytes: 2000 << (seed % 3),
     copyBatchBytes: 1000,
