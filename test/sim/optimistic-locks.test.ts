@@ -298,6 +298,8 @@ describe('a transaction that relies on waiting', () => {
     const { at, one, other, timed } = await start(ALWAYS);
     await at.all(one, OPEN);
     await at.all(other, meanwhile);
+    // After an early reply, the leader may not have applied the commit yet. This read waits for that.
+    await at.all(other, ['SELECT n FROM item WHERE id = 7']);
     await at.all(one, [lock(5)]);
     expect(await timed(one, [add(1)])).toEqual([`UPDATE 1 in ${trips}`]);
   });

@@ -67,7 +67,8 @@ export class OpeningRounds {
 
   /** Counts a new transaction that reads `firstRange` first, and returns the leaders that it may need. */
   forecastFor(firstRange: RangeId | undefined): LeaderForecast {
-    return this.forecasts.begin(firstRange, !this.#hasManyRanges);
+    // Asking every leader on a guess saves a round trip at best, which a busy gateway would pay for in messages.
+    return this.forecasts.begin(firstRange, !this.#hasManyRanges && !this.#ports.clock.isBusy);
   }
 
   /** Returns the next round. It will also ask the leaders that `forecast` expects. */

@@ -11,8 +11,6 @@ import { LruCache } from '../../../base/lru-cache.ts';
 
 /** A leader or a further read is expected until this many transactions in a row have not needed it. */
 const UNNEEDED_MAX = 16;
-/** A new forecast may expect every leader for this many transactions. Each gateway has one for each range. */
-const UNINFORMED_MAX = 2;
 /** The most first ranges, and the most tables, that are tracked. */
 const FORECASTS_MAX = 4096;
 
@@ -20,16 +18,13 @@ const FORECASTS_MAX = 4096;
 export class LeaderForecast {
   #count = 0;
   readonly #lastNeeded = new Map<NodeId, number>();
-  #lastNeededAny: number;
+  #lastNeededAny = -UNNEEDED_MAX;
   /** Stands in for a leader that has never been needed. */
-  readonly #never: number;
+  #never = 0;
 
-  constructor(startsWithAll: boolean) {
-    this.#lastNeededAny = this.#never = (startsWithAll ? UNINFORMED_MAX : 0) - UNNEEDED_MAX;
-  }
-
-  noteTransaction(): void {
+  noteTransaction(mayGuess: boolean): void {
     this.#count++;
+    if (!mayGuess) this.#never = -UNNEEDED_MAX;
   }
 
   noteNeeded(leader: NodeId): void {
@@ -42,7 +37,7 @@ export class LeaderForecast {
   }
 
   get isAnyLikely(): boolean {
-    return this.#count - this.#lastNeededAny <= UNNEEDED_MAX;
+    return this.#count - Math.max(this.#lastNeededAny, this.#never) <= UNNEEDED_MAX;
   }
 }
 
@@ -52,13 +47,12 @@ export class LeaderForecasts {
 
   /**
    * Counts a new transaction, and returns its forecast. `firstRange` is undefined if it takes its snapshot without a
-   * read. With `startsWithAll`, a new forecast expects every leader to be needed.
+   * read. A new forecast expects every leader to be needed, as long as it `mayGuess`.
    */
-  begin(firstRange: number | undefined, startsWithAll: boolean): LeaderForecast {
+  begin(firstRange: number | undefined, mayGuess: boolean): LeaderForecast {
     let forecast = this.#byFirstRange.get(firstRange);
-    if (forecast === undefined)
-      this.#byFirstRange.set(firstRange, (forecast = new LeaderForecast(startsWithAll)));
-    forecast.noteTransaction();
+    if (forecast === undefined) this.#byFirstRange.set(firstRange, (forecast = new LeaderForecast()));
+    forecast.noteTransaction(mayGuess);
     return forecast;
   }
 
