@@ -17,6 +17,7 @@ import type {
   IndexDescriptor,
   TableDescriptor,
 } from '../descriptors.ts';
+import { refersToWholeRow } from './own-references.ts';
 
 const names = new Map<string, readonly string[]>();
 const NAMES_MAX = 10_000;
@@ -32,7 +33,7 @@ export function namesIn(sql: string): readonly string[] {
   return found;
 }
 
-/** Checks whether the index's key or predicate depends on the column. */
+/** Checks whether the index's key or predicate names the column. A whole-row reference names none. */
 export function usesColumn(index: IndexDescriptor, column: ColumnDescriptor): boolean {
   const isNamed = (sql: string | undefined): boolean =>
     sql !== undefined && !column.isHidden && namesIn(sql).includes(column.name);
@@ -60,9 +61,13 @@ export function needsColumn(index: IndexDescriptor, column: ColumnDescriptor): b
   return usesColumn(index, column) || index.includedIds?.includes(column.id) === true;
 }
 
-/** Returns the ordinals of the columns that the index's key or predicate depends on. */
+/** Returns the ordinals of the columns that the index's key or predicate reads, by name or through the whole row. */
 export function usedOrdinals(table: TableDescriptor, index: IndexDescriptor): number[] {
-  return table.columns.flatMap((column, i) => (usesColumn(index, column) ? [i] : []));
+  const texts = [index.where, ...index.columns.map(({ expression }) => expression?.sql)];
+  const readsRow = texts.some((sql) => sql !== undefined && refersToWholeRow(sql, table));
+  return table.columns.flatMap((column, i) =>
+    (readsRow && !column.isHidden) || usesColumn(index, column) ? [i] : [],
+  );
 }
 
 /**

@@ -30,6 +30,15 @@ export function withOwnReferences(sql: string, table: Table): string {
   return changed === parsed ? sql : printExpression(changed);
 }
 
+export function refersToWholeRow(sql: string, table: Table): boolean {
+  let isFound = false;
+  mapReferences(parseExpression(sql), (ref) => {
+    isFound ||= ref.kind === 'star ref' || !isColumn(table, ref.parts.at(-1) ?? '');
+    return ref;
+  });
+  return isFound;
+}
+
 export function wholeRowOf(table: Table, position: number): Expr {
   const names = [table.name];
   return isColumn(table, table.name)

@@ -3,15 +3,39 @@ import { expect, it } from 'vitest';
 import { CollectingSink } from '../../../../src/app/sim/collecting-sink.ts';
 import { makeHarness } from '../../../support/sql-harness.ts';
 
+async function connect(): Promise<(text: string) => Promise<void>> {
+  const session = await makeHarness().open();
+  return async (text) => session.simpleQuery(text, new CollectingSink(() => session.format()));
+}
+
+it('requires SELECT on all columns for ON CONFLICT', async () => {
+  const run = await connect();
+  await run(`CREATE TABLE t (u int, v int); CREATE UNIQUE INDEX ON t (u) WHERE t IS NOT NULL;
+    CREATE ROLE r; GRANT INSERT, SELECT (u) ON t TO r`);
+  const insert = 'INSERT INTO t VALUES (1, 1) ON CONFLICT (u) WHERE t IS NOT NULL DO NOTHING';
+  await run('SET ROLE r');
+  await expect(run(insert)).rejects.toMatchObject({ sqlState: '42501' });
+  await run('RESET ROLE; GRANT SELECT (v) ON t TO r');
+  await run(`SET ROLE r; ${insert}`);
+});
+
+it.each(['t', 't.*'])('requires EXECUTE on a function of %s for any UPDATE', async (row) => {
+  const run = await connect();
+  await run(`CREATE TABLE t (k int PRIMARY KEY, v int); INSERT INTO t VALUES (1, 1);
+    CREATE FUNCTION f(b bool) RETURNS bool IMMUTABLE LANGUAGE sql AS 'SELECT b';
+    CREATE INDEX ON t (f(${row} IS NOT NULL));
+    CREATE ROLE r; GRANT ALL ON t TO r; REVOKE EXECUTE ON FUNCTION f FROM PUBLIC`);
+  await run('SET ROLE r');
+  await expect(run('UPDATE t SET v = 2')).rejects.toMatchObject({ sqlState: '42501' });
+});
+
 it.each([
   'UPDATE t SET v = NULL WHERE k = 1',
   'UPDATE t SET v = NULL',
   'DELETE FROM t WHERE k = 1',
   'DELETE FROM t',
 ])('removes the entry of a row after %s', async (change) => {
-  const session = await makeHarness().open();
-  const run = async (text: string): Promise<void> =>
-    session.simpleQuery(text, new CollectingSink(() => session.format()));
+  const run = await connect();
   await run(`CREATE TABLE t (k int PRIMARY KEY, u int, v int);
     CREATE UNIQUE INDEX ON t (u) WHERE t IS NOT NULL; INSERT INTO t VALUES (1, 1, 1)`);
   await run(change);
