@@ -7,6 +7,9 @@ import { webappOf } from '../workloads/applications/webapp.ts';
 import type { Script } from '../workloads/pgbench.ts';
 import { Pgbench } from '../workloads/pgbench.ts';
 import { scriptClient } from '../workloads/pgbench-script.ts';
+import { TEST_SCALE } from '../workloads/tpcc/scale.ts';
+import { Tpcc } from '../workloads/tpcc/tpcc.ts';
+import { SeededRandom } from '../driver/random.ts';
 
 export interface CostWorkload {
   readonly name: string;
@@ -52,6 +55,19 @@ function scriptsOf(
   });
 }
 
+/** Three small warehouses, with five clients each. */
+function tpcc(name: string, isPartitioned: boolean): CostWorkload {
+  const scale = { ...TEST_SCALE, items: 1000, warehouses: 3 };
+  const options = { scale, isPipelined: true, isSplit: false, isPartitioned };
+  const workload = new Tpcc({ ...options, random: new SeededRandom(1) });
+  return {
+    name,
+    database: (session) => workload.load(session),
+    client: (index, random) => workload.client(index, 0, random),
+    runs: 150,
+  };
+}
+
 export const COST_WORKLOADS: readonly CostWorkload[] = [
   pgbench('pgbench-S', 'select-only', PGBENCH, 2000),
   pgbench('pgbench-N', 'simple-update', PGBENCH, 400),
@@ -63,4 +79,6 @@ export const COST_WORKLOADS: readonly CostWorkload[] = [
     queue: 200,
   }),
   ...scriptsOf(shopOf({ customers: 500, products: 1500, orders: 500 }), { order: 150 }),
+  tpcc('tpcc', false),
+  tpcc('tpcc-partitioned', true),
 ];

@@ -464,7 +464,8 @@ const COST_FLAGS = {
   only: {
     value: 'name,...',
     description:
-      'Workloads to measure: `pgbench-S`, `pgbench-N`, `tpcb-split`, `insert`, `touch`, `comment`, `queue` or `order`.',
+      'Workloads to measure: `pgbench-S`, `pgbench-N`, `tpcb-split`, `insert`, `touch`, `comment`, `queue`, ' +
+      '`order`, `tpcc` or `tpcc-partitioned`.',
     default: 'pgbench-N,tpcb-split,comment,order',
   },
   by: {
