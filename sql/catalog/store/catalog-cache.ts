@@ -51,6 +51,7 @@ export class CatalogCache {
    * them.
    */
   #generation = 0;
+  #stamp = { generation: 0 };
   #epoch = 0;
   /**
    * Automatically collected statistics, by table id. They can be outdated but never cause wrong results, so `clear`
@@ -72,6 +73,12 @@ export class CatalogCache {
 
   get generation(): number {
     return this.#generation;
+  }
+
+  /** An object that is replaced on every change to the cache. Unlike `generation`, it differs between two caches. */
+  get stamp(): object {
+    if (this.#stamp.generation !== this.#generation) this.#stamp = { generation: this.#generation };
+    return this.#stamp;
   }
 
   /**

@@ -327,6 +327,11 @@ export class TxnCatalog {
     );
   }
 
+  /** While this is the same object, `byId` repeats its results for permanent objects. Undefined if it may not. */
+  get stamp(): object | undefined {
+    return this.isPrivate ? undefined : this.#cache.stamp;
+  }
+
   /** Returns the newest descriptor with this id. Uses the node's cache if possible. */
   *newestById(id: number): Steps<Descriptor | undefined> {
     if (isTemporaryId(id)) return this.temporary?.byId(id);

@@ -3,7 +3,6 @@
  * that partition's part of the unique index. Changes to the rows of a partition are reported to its ancestors, as if
  * they had happened there.
  */
-import { must } from '../../../base/assert.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
 import type { KvTxn } from '../../../base/kv/kv-client.ts';
@@ -36,11 +35,21 @@ export function hasReferencedAncestor({ family }: TableDescriptor): boolean {
   return family?.places?.some(({ referrers }) => referrers !== undefined) === true;
 }
 
+const loadedTrees = new WeakMap<
+  TableDescriptor,
+  { readonly stamp: object; readonly tree: Member }
+>();
+
 /** Loads the partition tree of a table for which the plan has none. It may be out of date until it is confirmed. */
 export function* loadPartitionTree(root: TableDescriptor, tables: RelatedTables): Steps<Member> {
+  const stamp = tables.stampFor(root);
+  const known = loadedTrees.get(root);
+  if (known !== undefined && known.stamp === stamp) return known.tree;
   const below = yield* readDescendants(root, (id) => tables.byId(id));
   try {
-    return treeOf(root, (id) => below.get(id));
+    const tree = treeOf(root, (id) => below.get(id));
+    if (stamp !== undefined) loadedTrees.set(root, { stamp, tree });
+    return tree;
   } catch (error) {
     if (!(error instanceof SqlError)) throw error;
     for (const id of below.keys()) tables.forget(id);
@@ -134,11 +143,24 @@ export function* referencedAncestors(
   for (const { parentId, referrers } of family?.places ?? []) {
     if (referrers === undefined) continue;
     const parent = yield* tables.byId(parentId);
-    if (JSON.stringify(parent?.referencedBy) !== JSON.stringify(referrers)) {
+    if (parent === undefined || !hasReferrers(parent, referrers)) {
       tables.forget(id);
       throw new SchemaMismatch(parentId, parent?.version ?? 0);
     }
-    found.push(must(parent));
+    found.push(parent);
   }
   return found;
+}
+
+type Referrers = NonNullable<TableDescriptor['referencedBy']>;
+
+/** The parent's list that a partition's copy was last found equal to. It has an item for each referencing partition. */
+const originals = new WeakMap<Referrers, Referrers>();
+
+function hasReferrers({ referencedBy }: TableDescriptor, copy: Referrers): boolean {
+  if (referencedBy === undefined) return false;
+  if (originals.get(copy) === referencedBy) return true;
+  if (JSON.stringify(referencedBy) !== JSON.stringify(copy)) return false;
+  originals.set(copy, referencedBy);
+  return true;
 }

@@ -16,6 +16,7 @@ import {
 import type { ForeignKeyLink } from './foreign-key-link.ts';
 import { linkOf } from './foreign-key-link.ts';
 import type { ReferentialPorts, RelatedTables } from './referential-ports.ts';
+import { appended } from '../../../base/short-list.ts';
 
 export class ReferentialLinks {
   readonly #ports: Pick<ReferentialPorts, 'tables' | 'txn'>;
@@ -40,27 +41,11 @@ export class ReferentialLinks {
    * partition whose rows change.
    */
   *incoming(table: TableDescriptor, written: TableDescriptor): Steps<ForeignKeyLink[]> {
-    const { tables } = this.#ports;
-    const referring = [table];
-    for (const { tableId, version } of table.referencedBy ?? []) {
-      const from = yield* tables.byId(tableId);
-      // An outdated descriptor of the referencing table may lack foreign keys, and this table's schema fence would not
-      // reveal that.
-      if (from === undefined || from.version < version) {
-        if (from === undefined) tables.forget(table.id);
-        throw new SchemaMismatch(tableId, version);
-      }
-      if (from.id !== table.id) referring.push(from);
-    }
     const links: ForeignKeyLink[] = [];
-    for (const from of referring) {
-      for (const key of from.foreignKeys) {
-        if (key.referencedTableId !== table.id || key.parentOid !== undefined) continue;
-        if (key.isNotEnforced) continue;
-        const tree = yield* this.treeOf(table);
-        if (tree && membersById(tree).get(written.id)?.table !== written) yield* this.confirm(tree);
-        links.push(linkOf(from, key, table, tree));
-      }
+    for (const { from, key } of yield* keysTo(table, this.#ports.tables)) {
+      const tree = yield* this.treeOf(table);
+      if (tree && membersById(tree).get(written.id)?.table !== written) yield* this.confirm(tree);
+      links.push(linkOf(from, key, table, tree));
     }
     return inCreationOrder(links);
   }
@@ -111,6 +96,43 @@ export class ReferentialLinks {
   }
 }
 
+interface DeclaredKey {
+  readonly from: TableDescriptor;
+  readonly key: ForeignKeyDescriptor;
+}
+
+const loadedKeys = new WeakMap<
+  TableDescriptor,
+  { readonly stamp: object; readonly keys: readonly DeclaredKey[] }
+>();
+
+/** Returns the enforced foreign keys that reference the table, without the copies that partitions inherit. */
+function* keysTo(table: TableDescriptor, tables: RelatedTables): Steps<readonly DeclaredKey[]> {
+  const stamp = tables.stampFor(table);
+  const known = loadedKeys.get(table);
+  if (known !== undefined && known.stamp === stamp) return known.keys;
+  const referring = [table];
+  for (const { tableId, version } of table.referencedBy ?? []) {
+    const from = yield* tables.byId(tableId);
+    // An outdated descriptor of the referencing table may lack foreign keys, and this table's schema fence would not
+    // reveal that.
+    if (from === undefined || from.version < version) {
+      if (from === undefined) tables.forget(table.id);
+      throw new SchemaMismatch(tableId, version);
+    }
+    if (from.id !== table.id) referring.push(from);
+  }
+  const keys: DeclaredKey[] = [];
+  for (const from of referring) {
+    for (const key of from.foreignKeys) {
+      if (key.referencedTableId !== table.id || key.parentOid !== undefined) continue;
+      if (!key.isNotEnforced) keys.push({ from, key });
+    }
+  }
+  if (stamp !== undefined) loadedKeys.set(table, { stamp, keys });
+  return keys;
+}
+
 /**
  * Returns the foreign keys that the table's new rows must satisfy, without waiting. Returns undefined if a referenced
  * table's descriptor is not cached or is outdated. A link to a partitioned table leads to one partition
@@ -120,14 +142,14 @@ export function cachedLinksFrom(
   table: TableDescriptor,
   tables: RelatedTables,
 ): ForeignKeyLink[] | undefined {
-  const links: ForeignKeyLink[] = [];
+  let links: ForeignKeyLink[] = [];
   if (table.foreignKeys.length === 0 || !areReferencesEnforced(table, tables)) return links;
   for (const key of table.foreignKeys) {
     const to = key.referencedTableId === table.id ? table : tables.cached(key.referencedTableId);
     if (to === undefined || (to !== table && !agree(table, to))) return undefined;
     const holder = isPartitioned(to) ? referencedPartition(table, key, to, tables) : to;
     if (holder === undefined) return undefined;
-    links.push(linkOf(table, key, holder, undefined, to.name));
+    links = appended(links, linkOf(table, key, holder, undefined, to.name));
   }
   return links;
 }
@@ -136,10 +158,17 @@ export function areReferencesEnforced(table: TableDescriptor, tables: RelatedTab
   return table.ignoresForeignKeys !== true && !tables.triggers.isReplica;
 }
 
+/** A table's `referencedBy` as a map, because it lists every partition of a referencing table. */
+const referrerVersions = new WeakMap<TableDescriptor, ReadonlyMap<number, number>>();
+
 /** Returns whether the referenced table's descriptor knows this version of the referencing table. */
 function agree(from: TableDescriptor, to: TableDescriptor): boolean {
-  const referrer = to.referencedBy?.find(({ tableId }) => tableId === from.id);
-  return referrer !== undefined && referrer.version <= from.version;
+  let versions = referrerVersions.get(to);
+  if (versions === undefined) {
+    versions = new Map(to.referencedBy?.map(({ tableId, version }) => [tableId, version]));
+    referrerVersions.set(to, versions);
+  }
+  return (versions.get(from.id) ?? Infinity) <= from.version;
 }
 
 /** The links are nearly always in order, and `sort` allocates about a kilobyte however few they are. */

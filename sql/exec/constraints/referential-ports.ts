@@ -16,6 +16,11 @@ import type { TriggerHost } from '../triggers/trigger-host.ts';
 export interface RelatedTables {
   /** Returns the table's descriptor as the transaction sees it. */
   byId(id: number): Steps<TableDescriptor | undefined>;
+  /**
+   * Returns the same object for as long as `byId` finds the same descriptors for the relatives of `table`, or undefined
+   * if that is not known. It saves a lookup for each partition in each statement.
+   */
+  stampFor(table: TableDescriptor): object | undefined;
   /** Returns the newest descriptor of the table that this node has cached. */
   cached(id: number): TableDescriptor | undefined;
   /** Drops the cached descriptor of a table, because it may be outdated. */

@@ -53,6 +53,17 @@ export function isReferredTo(table: TableDescriptor): boolean {
   return referencedBy !== undefined || foreignKeys.some((key) => key.referencedTableId === id);
 }
 
+const treesWithTriggers = new WeakMap<NonNullable<TableChange['tree']>, boolean>();
+
+function hasAnyTrigger(change: TableChange): boolean {
+  const { table, tree } = change;
+  if (tree === undefined) return table.triggers !== undefined;
+  const hasTrigger =
+    treesWithTriggers.get(tree) ?? tablesOf(change).some(({ triggers }) => triggers !== undefined);
+  treesWithTriggers.set(tree, hasTrigger);
+  return hasTrigger;
+}
+
 function isOnExtensionTable({ link }: ReferentialActionHandler): boolean {
   return link.to.extensionOid !== undefined;
 }
@@ -88,7 +99,7 @@ export class ReferentialWork {
   }
 
   scopeOf(change: TableChange): ChangeScope {
-    this.#hasTriggers ||= tablesOf(change).some(({ triggers }) => triggers !== undefined);
+    this.#hasTriggers ||= hasAnyTrigger(change);
     this.#mayRemoveRows ||= change.events.some((event) => event !== 'insert');
     return new ChangeScope(change, this.ports, this.queue, this.groups);
   }

@@ -28,6 +28,8 @@ interface ReferencingTable {
   readonly link: ForeignKeyLink;
   /** Set if the table is a partition. */
   readonly member: Member | undefined;
+  /** The table's place in the order of the tree. */
+  readonly position: number;
 }
 
 export interface Referrer {
@@ -259,7 +261,8 @@ export class Referrers {
       if (member === undefined) return undefined;
       found.add(member);
     }
-    return [...this.#referencingTables.values()].filter(({ member }) => found.has(must(member)));
+    const holders = Array.from(found, ({ table }) => must(this.#referencingTables.get(table.id)));
+    return holders.length < 2 ? holders : holders.sort((a, b) => a.position - b.position);
   }
 
   /** Unless its span holds only referencing rows, a scan has a read filter, so that other rows cause no conflict. */
@@ -308,7 +311,7 @@ function referencingTablesOf(
   tree: Member | undefined,
 ): ReadonlyMap<number, ReferencingTable> {
   const { from, key, to } = link;
-  if (tree === undefined) return new Map([[from.id, { link, member: undefined }]]);
+  if (tree === undefined) return new Map([[from.id, { link, member: undefined, position: 0 }]]);
   const known = referencingPartitions.get(link);
   if (known?.tree === tree) return known.holders;
   const holders = new Map<number, ReferencingTable>();
@@ -317,7 +320,7 @@ function referencingTablesOf(
     if (isPartitioned(table)) continue;
     const columnIds = key.columnIds.map((id) => columnIdIn(table, from, id));
     const own = new ForeignKeyLink(table, { ...key, columnIds }, to, link.tree);
-    holders.set(table.id, { link: own, member });
+    holders.set(table.id, { link: own, member, position: holders.size });
   }
   referencingPartitions.set(link, { tree, holders });
   return holders;

@@ -16,6 +16,7 @@ import { SessionLockGuard } from '../../coord/fencing/session-lock-guard.ts';
 import { defaultSqlOf } from '../../catalog/types/embedded-types.ts';
 import { domainChecksOf } from '../../compile/domain-checks.ts';
 import type { CatalogContext, SessionWith } from '../state/session-context.ts';
+import { isTemporary } from '../../catalog/temporary/temporary-ids.ts';
 
 export function relatedTables(
   ctx: CatalogContext &
@@ -30,6 +31,7 @@ export function relatedTables(
       );
       return found?.kind === 'table' ? found : undefined;
     },
+    stampFor: (table) => (isTemporary(table) ? undefined : ctx.block?.catalog.stamp),
     cached(id: number): TableDescriptor | undefined {
       const found = catalogCache.byId(id);
       return found?.kind === 'table' ? found : undefined;
