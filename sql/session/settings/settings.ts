@@ -522,6 +522,14 @@ export class Settings {
     const before = this.#current;
     if (before === next) return;
     this.#recount(next);
+    if (hasSameSessionValues(before, next)) {
+      this.#current = next;
+      // Caches notice a change by the identity of the configuration. Spreading a copy would create a new hidden class.
+      this.#config &&= Object.assign({}, this.#config, {
+        chosenIsolation: this.#chosenIsolation(),
+      });
+      return;
+    }
     const beforeValues = new Map(this.reported());
     this.#current = next;
     this.#config = undefined;
@@ -634,6 +642,20 @@ function sharedPath(
   if (sharedPaths.size >= SHARED_PATHS_MAX) sharedPaths.clear();
   sharedPaths.set(key, path);
   return path;
+}
+
+/**
+ * Returns true if the maps differ only in transaction modes and custom settings, which many clients set in every
+ * transaction. These are not reported, and only `chosenIsolation` is derived from them.
+ */
+function hasSameSessionValues(a: Values, b: Values): boolean {
+  const matters = (key: string): boolean =>
+    a.get(key) !== b.get(key) &&
+    !BLOCK_SETTINGS.includes(key) &&
+    settingDefinition(key) !== undefined;
+  for (const key of a.keys()) if (matters(key)) return false;
+  for (const key of b.keys()) if (matters(key)) return false;
+  return true;
 }
 
 function bytesOf({ current, session }: Pick<SettingsMark, 'current' | 'session'>): number {

@@ -20,10 +20,8 @@ export function modeSettings(modes: TransactionModes): readonly (readonly [strin
   const { isolation, readOnly, deferrable } = modes;
   if ((isolation ?? readOnly ?? deferrable) === undefined) return [];
   const values = [isolation, onOff(readOnly), onOff(deferrable)];
-  return MODES.flatMap((name, i) => {
-    const value = values[i];
-    return value === undefined ? [] : [[name, value] as const];
-  });
+  const settings = MODES.map((name, i) => [name, values[i]] as const);
+  return settings.filter((each): each is readonly [string, string] => each[1] !== undefined);
 }
 
 /** Returns the modes of the current transaction, with which AND CHAIN starts the next one. */

@@ -82,3 +82,19 @@ describe('settings', () => {
     expect(settings.config.searchPath).toEqual(['me', 'public', 'My Schema']);
   });
 });
+
+it('gives a routine the current custom settings and transaction modes', () => {
+  const settings = new Settings('quorate');
+  const routine = {};
+  for (const value of ['read committed', 'repeatable read']) {
+    for (const name of ['app.tenant', 'transaction_isolation']) {
+      settings.set(name, value, true);
+      const leave = settings.enter(routine, [['work_mem', '1MB']], undefined);
+      expect(settings.show(name)).toBe(value);
+      leave();
+    }
+    expect(settings.config.chosenIsolation).toBe(value);
+    settings.endBlock();
+    expect(settings.config.chosenIsolation).toBeUndefined();
+  }
+});
