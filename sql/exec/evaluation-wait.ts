@@ -44,6 +44,11 @@ export function suspend(resolve: EvaluationWait['resolve']): never {
   throw new EvaluationWait(resolve);
 }
 
+/** Throws a caught wait again, outside optimized code as `suspend` does. */
+export function passOn(waiting: EvaluationWait): never {
+  throw waiting;
+}
+
 /**
  * Thrown to wait for a call in a worker process, or to yield to the event loop before a costly call. Only expressions
  * compiled by `RowEnv.compileOffloading` throw it. A caller that evaluates outside of `evaluating` must not resolve it,
@@ -63,6 +68,17 @@ export class EvaluationRecord {
    */
   hasDrawn = false;
   offloaded: Map<CallTarget, { readonly args: Row; readonly outcome: CallOutcome }> | undefined;
+
+  /** The prefetch hint for `EvaluationWait.resolve`, or a function that computes it. */
+  readonly #rows: number | (() => number) | undefined;
+
+  constructor(rows?: number | (() => number)) {
+    this.#rows = rows;
+  }
+
+  get rowsAhead(): number | undefined {
+    return typeof this.#rows === 'function' ? this.#rows() : this.#rows;
+  }
 
   /** Restarts the replay, because the same evaluation is about to run again. */
   rewind(): void {
@@ -115,7 +131,7 @@ const WAITS_MAX = 10000;
  * `EvaluationWait.resolve`.
  */
 export function* evaluating<T>(evaluate: () => T, rows?: number): Steps<T> {
-  const record = new EvaluationRecord();
+  const record = new EvaluationRecord(rows);
   for (let waits = 0; ; waits++) {
     let waiting: EvaluationWait;
     // This does the work of `recorded`, whose `finally` would throw the wait a second time.
@@ -178,7 +194,7 @@ export function* evaluatingEach<T>(
 ): Steps<void> {
   let at = 0;
   let waits = 0;
-  const record = new EvaluationRecord();
+  const record = new EvaluationRecord(() => items.length - at);
   const evaluateRest = (): void => {
     const endSteps = stepsDone() + BULK_STEPS;
     for (; at < items.length && stepsDone() < endSteps; at++) {
@@ -193,7 +209,7 @@ export function* evaluatingEach<T>(
       if (at < items.length && pace?.isDue(0) === true) yield* pace.yieldNow();
     } catch (error) {
       if (!(error instanceof EvaluationWait) || waits++ >= WAITS_MAX) throw error;
-      yield* error.resolve(items.length - at);
+      yield* error.resolve(record.rowsAhead);
       record.rewind();
     }
   }
@@ -206,7 +222,7 @@ export function* evaluatingWhile(
   rowsLeft?: () => number,
 ): Steps<void> {
   let waits = 0;
-  const record = new EvaluationRecord();
+  const record = new EvaluationRecord(rowsLeft);
   const continues = (): boolean => {
     while (step()) {
       record.clear();
@@ -221,7 +237,7 @@ export function* evaluatingWhile(
       yield* pace.yieldNow();
     } catch (error) {
       if (!(error instanceof EvaluationWait) || waits++ >= WAITS_MAX) throw error;
-      yield* error.resolve(rowsLeft?.());
+      yield* error.resolve(record.rowsAhead);
       record.rewind();
     }
   }
@@ -271,6 +287,17 @@ export function waitFor<T>(steps: Steps<T>, keep?: (result: T) => void): T {
     return first.value;
   }
   return suspend(() => keepResult(resumed(steps, first.value), keep));
+}
+
+/**
+ * Does the work of a wait. If it finishes synchronously, that saves an exception and a second run of the evaluation. An
+ * evaluation that has drawn a value always waits (`hasDrawn`).
+ */
+export function resolveOrSuspend(resolve: EvaluationWait['resolve']): void {
+  if (running?.hasDrawn !== false) suspend(resolve);
+  const steps = resolve(running.rowsAhead);
+  const first = recorded(undefined, () => steps.next());
+  if (first.done !== true) suspend(() => resumed(steps, first.value));
 }
 
 function recorded<T>(record: EvaluationRecord | undefined, evaluate: () => T): T {

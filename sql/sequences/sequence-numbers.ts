@@ -11,6 +11,7 @@ import type { Timestamp } from '../../base/timestamp.ts';
 import type { SequenceDescriptor, SequenceValue } from '../catalog/descriptors.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
+import { appended } from '../../base/short-list.ts';
 
 export interface State extends SequenceValue {
   /** Id of the allocation that produced this state. Undefined if the value was set explicitly. */
@@ -60,7 +61,7 @@ export function numbersAfter(
   state: SequenceValue,
   count: number,
 ): bigint[] {
-  const values: bigint[] = [];
+  let values: bigint[] = [];
   let { last, isCalled } = state;
   while (values.length < count) {
     let next = isCalled ? last + increment : last;
@@ -68,7 +69,7 @@ export function numbersAfter(
       if (!cycles) break;
       next = increment > 0n ? min : max;
     }
-    values.push(next);
+    values = appended(values, next);
     last = next;
     isCalled = true;
   }

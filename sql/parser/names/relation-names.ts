@@ -4,6 +4,7 @@ import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Expr, StringLiteral } from '../ast/ast.ts';
 import { splitNames } from './name-lists.ts';
 import { quoteIdentifier } from '../print/print.ts';
+import { LruCache } from '../../../base/lru-cache.ts';
 
 /** The functions whose first argument names a sequence. */
 export const SEQUENCE_FUNCTIONS: ReadonlySet<string> = new Set(['nextval', 'currval', 'setval']);
@@ -16,7 +17,7 @@ export function relationOfText(
   text: string,
   isCurrentDatabase?: (name: string) => boolean | undefined,
 ): { schema: string | undefined; name: string } {
-  const parts = splitNames(text, '.') ?? [];
+  const parts = partsOf(text);
   if (parts.length > 3) {
     const message = `improper relation name (too many dotted names): ${parts.join('.')}`;
     throw new SqlError(SQLSTATE.SYNTAX_ERROR, message);
@@ -27,6 +28,21 @@ export function relationOfText(
     throw notSupported(`cross-database references are not implemented: "${parts.join('.')}"`);
   }
   return { schema, name };
+}
+
+const CACHED_LENGTH_MAX = 256;
+/** Every insert into a table with a serial column parses the name of its sequence. */
+const parsed = new LruCache<string, readonly string[]>(1000);
+
+function partsOf(text: string): readonly string[] {
+  if (text.length > CACHED_LENGTH_MAX) return splitNames(text, '.') ?? [];
+  let parts = parsed.get(text);
+  if (parts === undefined) {
+    // The text may be a slice that keeps a long statement alive, so the cache gets a copy.
+    const copy = ` ${text}`.slice(1);
+    parsed.set(copy, (parts = splitNames(copy, '.') ?? []));
+  }
+  return parts;
 }
 
 /** Parses a name that cannot be qualified, such as that of a schema or role. */

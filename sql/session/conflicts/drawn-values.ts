@@ -6,7 +6,7 @@
  *
  * Invariant: a run of the statement gets each value at most once, apart from attempts that a restart has undone.
  */
-import { EvaluationWait, emptyWait } from '../../exec/evaluation-wait.ts';
+import { EvaluationWait, emptyWait, passOn } from '../../exec/evaluation-wait.ts';
 
 export interface Draw {
   readonly source: string;
@@ -44,8 +44,9 @@ export class DrawnValues {
       this.list.push({ source, value, isOrdered });
       return value;
     } catch (error) {
-      if (error instanceof EvaluationWait) this.list.push({ source, value: WAITED, isOrdered });
-      throw error;
+      if (!(error instanceof EvaluationWait)) throw error;
+      this.list.push({ source, value: WAITED, isOrdered });
+      return passOn(error);
     }
   }
 

@@ -7,8 +7,7 @@ import {
   EvaluationWait,
   evaluationRecord,
   firstResult,
-  suspend,
-  waitFor,
+  resolveOrSuspend,
 } from '../../exec/evaluation-wait.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import type { Steps } from '../../../base/steps.ts';
@@ -26,6 +25,7 @@ import type { KvClient, SessionTxn } from '../../../base/kv/kv-client.ts';
 import type { DrawOrder } from '../conflicts/draw-order.ts';
 import type { BlockSequences } from '../../sequences/sequence-forecasts.ts';
 import { minTimestamp } from '../../../base/timestamp.ts';
+import { must } from '../../../base/assert.ts';
 
 /**
  * Resolves sequence names for the running statement. Fails with 42P01 for a missing relation, and 42809 for one that is
@@ -98,7 +98,7 @@ export class SequenceState implements SequenceHooks {
   readonly #rows = new Map<number, SequenceValue>();
   readonly #serials = new Map<string, string | null>();
   readonly #done = new Set<string>();
-  /** Sequences that this statement has confirmed to exist, by id. */
+  /** Sequences without a pool that this statement has confirmed to exist, by id. */
   readonly #existing = new Map<number, SequenceDescriptor>();
 
   constructor(ctx: DrawingSession) {
@@ -184,10 +184,9 @@ export class SequenceState implements SequenceHooks {
   }
 
   #next(name: string, pool: Pool): bigint {
-    const value = pool.taken?.values[pool.next];
-    if (value === undefined) return suspend((rows) => this.#take(name, pool, rows));
-    pool.next++;
-    return value;
+    if (pool.taken?.values[pool.next] === undefined)
+      resolveOrSuspend((rows) => this.#take(name, pool, rows));
+    return must(pool.taken?.values[pool.next++]);
   }
 
   currval(name: string): bigint {
@@ -209,7 +208,7 @@ export class SequenceState implements SequenceHooks {
     const id = this.#lastId;
     const value = id === undefined ? undefined : this.#current.get(id);
     if (id !== undefined && value !== undefined) {
-      const sequence = this.#existing.get(id);
+      const sequence = this.#poolById(id)?.sequence.descriptor ?? this.#existing.get(id);
       if (sequence === undefined) throw new EvaluationWait(() => this.#findLast(id));
       this.#requireNames().requirePrivilege(sequence, 'Ur');
       this.#ctx.recorder.noteOrdered();
@@ -261,19 +260,20 @@ export class SequenceState implements SequenceHooks {
         this.#requireNames().requirePrivilege(pool.sequence.descriptor, letters);
       return pool;
     }
-    // The lookup usually finds a cached descriptor, and an exception would cost more than it does.
-    if (evaluationRecord()?.hasDrawn !== false) throw new EvaluationWait(() => this.#find(name));
-    waitFor(this.#find(name));
+    resolveOrSuspend(() => this.#find(name));
     return this.#pool(name, letters);
   }
 
   *#find(name: string): Steps<void> {
     const sequence = yield* this.#requireNames().sequence(name);
-    const { id } = sequence.descriptor;
-    this.#existing.set(id, sequence.descriptor);
     // Different names for the same sequence share one pool of values.
-    const known = [...this.#pools.values()].find((pool) => pool.sequence.descriptor.id === id);
+    const known = this.#poolById(sequence.descriptor.id);
     this.#pools.set(name, known ?? { sequence, taken: undefined, next: 0, takenCount: 0 });
+  }
+
+  #poolById(id: number): Pool | undefined {
+    for (const pool of this.#pools.values()) if (pool.sequence.descriptor.id === id) return pool;
+    return undefined;
   }
 
   *#findLast(id: number): Steps<void> {
