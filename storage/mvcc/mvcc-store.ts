@@ -251,13 +251,14 @@ export class MvccStore implements Mvcc {
 
   versionAt(key: Key, ts: Timestamp): MaybePromise<VersionInfo | undefined> {
     const best = this.#inMemory(key, ts);
-    if (this.#isFinalInMemory(best)) return best?.info();
+    if (this.#isFinalInMemory(best)) return best;
     return this.#belowHead(key, ts, best, this.#engine.getSync(headKey(key)));
   }
 
   newest(key: Key): VersionInfo | undefined {
-    const best = newerMem(this.#active.newest(key), this.#frozen?.newest(key));
-    if (this.#isFinalInMemory(best)) return best?.info();
+    const active = this.#active.newest(key);
+    const best = this.#hidesFrozen(active) ? active : newerMem(active, this.#frozen?.newest(key));
+    if (this.#isFinalInMemory(best)) return best;
     const head = this.#engine.getSync(headKey(key));
     return newerOf(best, head === undefined ? undefined : decodeHead(head));
   }
@@ -326,12 +327,15 @@ export class MvccStore implements Mvcc {
   }
 
   newerInMemory(span: Span, afterTs: Timestamp): boolean {
-    return this.#active.hasNewer(span, afterTs) || this.#frozen?.hasNewer(span, afterTs) === true;
+    return (
+      this.#active.hasNewer(span, afterTs) ||
+      this.#frozenAbove(afterTs)?.hasNewer(span, afterTs) === true
+    );
   }
 
   firstNewerInMemory(span: Span, afterTs: Timestamp): Key | undefined {
     const active = this.#active.firstNewer(span, afterTs);
-    const frozen = this.#frozen?.firstNewer(span, afterTs);
+    const frozen = this.#frozenAbove(afterTs)?.firstNewer(span, afterTs);
     return active === undefined || (frozen !== undefined && frozen < active) ? frozen : active;
   }
 
@@ -641,8 +645,17 @@ export class MvccStore implements Mvcc {
 
   #inMemory(key: Key, ts: Timestamp): MemVersion | undefined {
     const active = this.#active.at(key, ts);
-    const frozen = this.#frozen?.at(key, ts);
-    return newerMem(active, frozen);
+    return this.#hidesFrozen(active) ? active : newerMem(active, this.#frozen?.at(key, ts));
+  }
+
+  /** Returns true if a version of the active memtable is newer than the whole frozen one. */
+  #hidesFrozen(active: MemVersion | undefined): boolean {
+    return this.#frozen === undefined || (active !== undefined && active.ts > this.#active.floorTs);
+  }
+
+  /** Returns the frozen memtable if it may have versions above `ts`. */
+  #frozenAbove(ts: Timestamp): Memtable | undefined {
+    return ts < this.#active.floorTs ? this.#frozen : undefined;
   }
 
   /** Returns whether the memtable result is final, so that the engine need not be read. */

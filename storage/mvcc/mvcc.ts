@@ -42,7 +42,10 @@ export interface Mvcc {
    * undefined `value`.
    */
   versionAt(key: Key, ts: Timestamp): MaybePromise<VersionInfo | undefined>;
-  /** Returns the newest version of the key, which may be a tombstone. */
+  /**
+   * Returns the newest version of the key, which may be a tombstone. Like the result of `versionAt`, it may be a view
+   * that decodes its fields on demand. Do not spread it, and do not keep it, because it keeps its memtable alive.
+   */
   newest(key: Key): VersionInfo | undefined;
   /**
    * Returns one bounded batch of the rows visible at `ts`, in key order. It completes synchronously if the data is in

@@ -35,6 +35,8 @@ import type { Memtable } from '../memtable/memtable.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
 import type { Key } from '../../../base/span.ts';
 import { KEY_MIN, keyAfter } from '../../../base/span.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { run, wait } from '../../../base/steps.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import { maxTimestamp } from '../../../base/timestamp.ts';
 import { decodeHead, headKey, headSpan, isNewer, keyOfHead } from '../mvcc-key.ts';
@@ -102,7 +104,11 @@ export async function flushMemtable(
     for (const [i, entry] of group.entries()) {
       const head = found.get(entry.key);
       if (head === DAMAGED) out.put(headKey(entry.key), UNREADABLE);
-      else await writeKey(entry, head, last[i], out);
+      else {
+        // Few keys fill a batch with their history, and the others need no promise.
+        const writing = run(writeKey(entry, head, last[i], out));
+        if (writing !== undefined) await writing;
+      }
       done++;
       if (!out.isFull) continue;
       await out.flush();
@@ -137,12 +143,12 @@ function oldestNeededVersion({ newest }: MemEntry, threshold: Timestamp): MemVer
  * Writes the versions of one key. If `last` is given, versions older than it are dropped, and the previous head has not
  * been read.
  */
-async function writeKey(
+function* writeKey(
   { key, newest }: MemEntry,
   head: VersionInfo | undefined,
   last: MemVersion | undefined,
   out: BatchWriter,
-): Promise<void> {
+): Steps<void> {
   const isHeadStale = head !== undefined && isNewerThan(newest, head);
   // Use one due timestamp for all older versions. Some were superseded earlier, but keeping them a little longer is
   // simpler.
@@ -155,7 +161,7 @@ async function writeKey(
     if (end !== undefined && isSame(version, end)) break;
     if (head !== undefined && isSame(version, head)) continue;
     out.putHistory(key, version.info(), due);
-    if (out.isFull) await out.flush();
+    if (out.isFull) yield* wait(out.flush());
   }
   if (becomesHead) out.putHead(key, newest.info());
   if (last !== undefined) out.noteOverwrite(key);

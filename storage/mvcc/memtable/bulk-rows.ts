@@ -193,6 +193,7 @@ class BulkVersion implements MemVersion {
   readonly #writes: ChunkWrites;
   readonly #index: number;
   readonly #id: VersionId;
+  #value: Buffer | undefined;
 
   constructor(writes: ChunkWrites, index: number, id: VersionId) {
     this.#writes = writes;
@@ -209,7 +210,7 @@ class BulkVersion implements MemVersion {
   }
 
   get value(): Buffer | undefined {
-    return this.#writes.valueOf(this.#index) ?? undefined;
+    return (this.#value ??= this.#writes.valueOf(this.#index) ?? undefined);
   }
 
   info(): VersionInfo {

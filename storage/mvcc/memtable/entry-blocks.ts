@@ -92,8 +92,14 @@ export class EntryBlocks {
         b = step === 1 ? block.section.to - 1 : block.section.from;
       } else if (block.tsMax > afterTs) {
         const from = b === first ? this.#entries.lowerBound(block.entries, span.start) : 0;
-        const to = b === last ? this.#entries.lowerBound(block.entries, span.end, from) : Infinity;
-        const key = this.#newerIn(block.entries.slice(from, to), afterTs, step);
+        const to =
+          b === last
+            ? this.#entries.lowerBound(block.entries, span.end, from)
+            : block.entries.length;
+        const key =
+          step === 1
+            ? this.#entries.findNewer(block.entries, from, to, afterTs)
+            : this.#entries.findNewer(block.entries, to - 1, from - 1, afterTs);
         if (key !== undefined) return key;
       }
     }
@@ -123,12 +129,6 @@ export class EntryBlocks {
       section: { from: 0, to: 1, tsMax: TS_MAX },
     };
     return new BlockCursor(this.#entries, [found], { block: 0, index: 0, step: 1 });
-  }
-
-  #newerIn(entries: readonly number[], afterTs: number, step: 1 | -1): Key | undefined {
-    const isNewer = (entry: number): boolean => this.#entries.newestTs(entry) > afterTs;
-    const entry = step === 1 ? entries.find(isNewer) : entries.findLast(isNewer);
-    return entry === undefined ? undefined : this.#entries.keyOf(entry);
   }
 
   countIn(span: Span): number {
@@ -188,7 +188,10 @@ export class EntryBlocks {
   /** Merges the buffered entries into the blocks. */
   #mergeBuffered(): void {
     const lastRun = this.#entries.sorted(this.#waiting);
-    const waiting = this.#entries.sorted(([] as number[]).concat(...this.#runs, lastRun), RUN);
+    const waiting =
+      this.#runs.length === 0
+        ? lastRun
+        : this.#entries.sorted(([] as number[]).concat(...this.#runs, lastRun), RUN);
     this.#placed += waiting.length;
     this.#runs = [];
     this.#waiting = [];
@@ -197,7 +200,7 @@ export class EntryBlocks {
       return;
     }
     /** The replacements of blocks that had to be split, by block index. */
-    const cuts = new Map<number, Block[]>();
+    const cuts: [number, Block[]][] = [];
     let at = 0;
     let from = 0;
     while (from < waiting.length) {
@@ -206,12 +209,12 @@ export class EntryBlocks {
       const next = this.#blocks[at + 1];
       const to = next === undefined ? waiting.length : this.#endBelow(waiting, from, next);
       const pieces = this.#merge(block, waiting.slice(from, to));
-      if (pieces !== undefined) cuts.set(at, pieces);
+      if (pieces !== undefined) cuts.push([at, pieces]);
       from = to;
     }
-    if (cuts.size <= FEW_SPLITS) {
+    if (cuts.length <= FEW_SPLITS) {
       // A workload that scans between its writes merges a few entries at a time, and must not touch every block.
-      for (const [place, pieces] of [...cuts].reverse()) this.#replace(place, pieces);
+      for (const [place, pieces] of cuts.reverse()) this.#replace(place, pieces);
       return;
     }
     const blocks: Block[] = [];

@@ -35,6 +35,20 @@ export class MemEntries {
     return this.versions.tsOf(this.newestOf(entry));
   }
 
+  /** Returns the first key with a version above `afterTs`, going up or down from index `from` and stopping before `to`. */
+  findNewer(
+    entries: readonly number[],
+    from: number,
+    to: number,
+    afterTs: number,
+  ): Key | undefined {
+    for (let i = from; i !== to; i += from < to ? 1 : -1) {
+      const entry = entries[i] as number;
+      if (this.versions.tsOf(this.#newest[entry] ?? NO_ROW) > afterTs) return this.#keys[entry];
+    }
+    return undefined;
+  }
+
   /** Returns the highest timestamp of the entries, or 0 if there are none. */
   highestTs(entries: readonly number[]): number {
     let highest = 0;

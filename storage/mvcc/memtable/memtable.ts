@@ -82,18 +82,22 @@ export class Memtable {
 
   newest(key: Key): MemVersion | undefined {
     const row = this.#newestRow(key);
-    return row === NO_ROW ? this.#bulk.find(key) : RowVersion.at(this.#entries.versions, row);
+    return row === NO_ROW ? this.#bulkVersion(key) : RowVersion.at(this.#entries.versions, row);
   }
 
   /** Returns the newest version of `key` at or below `ts`. */
   at(key: Key, ts: Timestamp): MemVersion | undefined {
     const row = this.#newestRow(key);
     if (row === NO_ROW) {
-      const found = this.#bulk.find(key);
+      const found = this.#bulkVersion(key);
       return found === undefined || found.ts > ts ? undefined : found;
     }
     const { versions } = this.#entries;
     return RowVersion.at(versions, versions.visible(row, ts));
+  }
+
+  #bulkVersion(key: Key): MemVersion | undefined {
+    return this.#hasBulk ? this.#bulk.find(key) : undefined;
   }
 
   #newestRow(key: Key): number {
@@ -213,14 +217,14 @@ export class Memtable {
   hasNewer(span: Span, afterTs: Timestamp): boolean {
     if (!isPoint(span)) return this.firstNewer(span, afterTs) !== undefined;
     const row = this.#newestRow(span.start);
-    if (row === NO_ROW) return (this.#bulk.find(span.start)?.ts ?? afterTs) > afterTs;
+    if (row === NO_ROW) return (this.#bulkVersion(span.start)?.ts ?? afterTs) > afterTs;
     return this.#entries.versions.tsOf(row) > afterTs;
   }
 
   /** Returns the first key in the span that has a version above `afterTs`. */
   firstNewer(span: Span, afterTs: Timestamp): Key | undefined {
     const entry = this.#blocks.findNewer(span, afterTs, 1);
-    const row = this.#bulk.findNewer(span, afterTs, 1);
+    const row = this.#hasBulk ? this.#bulk.findNewer(span, afterTs, 1) : undefined;
     return entry === undefined || (row !== undefined && row < entry) ? row : entry;
   }
 

@@ -189,6 +189,7 @@ export interface MemVersion extends VersionId {
 export class RowVersion implements MemVersion {
   readonly row: number;
   readonly #rows: VersionRows;
+  #value: Buffer | undefined;
 
   private constructor(rows: VersionRows, row: number) {
     this.#rows = rows;
@@ -212,7 +213,7 @@ export class RowVersion implements MemVersion {
   }
 
   get value(): Buffer | undefined {
-    return this.#rows.valueOf(this.row);
+    return (this.#value ??= this.#rows.valueOf(this.row));
   }
 
   get older(): RowVersion | undefined {

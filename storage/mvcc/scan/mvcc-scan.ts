@@ -463,6 +463,8 @@ export function newerMem(
   b: MemVersion | undefined,
 ): MemVersion | undefined {
   if (a === undefined || b === undefined) return a ?? b;
+  // The attempt ids are decoded on demand, and only break ties.
+  if (a.ts !== b.ts) return b.ts > a.ts ? b : a;
   return isNewer(b.ts, b.attemptId, a.ts, a.attemptId) ? b : a;
 }
 
