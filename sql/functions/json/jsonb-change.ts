@@ -25,10 +25,8 @@ export function entriesOf(node: JsonbNode): JsonbEntry[] {
  * into one array.
  */
 export function concatenateJsonb(left: JsonbNode, right: JsonbNode): Uint8Array {
-  if (left.kind === 'object' && right.kind === 'object') {
-    const entries = [...entriesOf(left), ...entriesOf(right)];
-    return JsonbWriter.make((out) => out.object(entries));
-  }
+  if (left.kind === 'object' && right.kind === 'object')
+    return JsonbWriter.make((out) => out.merged(left, right));
   const members = (node: JsonbNode): readonly WriteJsonb[] =>
     node.kind === 'array' ? elementsOf(node) : [copyOf(node)];
   return JsonbWriter.make((out) => out.array([...members(left), ...members(right)]));

@@ -19,7 +19,13 @@
  *
  * Each value has exactly one encoding, except for trailing zeros after a decimal point (1.50).
  */
-import { ByteDecodeError, utf8Text, asBuffer } from '../../../base/bytes.ts';
+import {
+  ByteDecodeError,
+  utf8Text,
+  asBuffer,
+  copyBytes,
+  type ByteWriter,
+} from '../../../base/bytes.ts';
 import type { Datum } from '../datum.ts';
 import type { Decimal } from '../numeric/decimal.ts';
 import { compareDecimals, parseDecimal } from '../numeric/decimal.ts';
@@ -188,17 +194,22 @@ export class JsonbNode implements JsonValue {
     let high = this.count - 1;
     while (low <= high) {
       const middle = (low + high) >> 1;
-      const start = this.#startOf(middle * 2);
-      const end = this.#endOf(middle * 2);
-      let order = end - start - (to - from);
-      for (let i = 0; order === 0 && start + i < end; i++) {
-        order = (this.#bytes[start + i] ?? 0) - (wanted[from + i] ?? 0);
-      }
+      const order = this.#compareKey(middle, wanted, from, to);
       if (order === 0) return middle;
       if (order < 0) low = middle + 1;
       else high = middle - 1;
     }
     return -1;
+  }
+
+  #compareKey(index: number, other: Buffer, from: number, to: number): number {
+    const start = this.#startOf(index * 2);
+    const end = this.#endOf(index * 2);
+    let order = end - start - (to - from);
+    for (let i = 0; order === 0 && start + i < end; i++) {
+      order = (this.#bytes[start + i] ?? 0) - (other[from + i] ?? 0);
+    }
+    return order;
   }
 
   /** Compares two string nodes by their UTF-8 bytes, which gives code point order. */
@@ -210,6 +221,24 @@ export class JsonbNode implements JsonValue {
   compareKeys(other: JsonbNode, i: number): number {
     const [from, to] = [this.#startOf(i * 2), this.#endOf(i * 2)];
     return this.#compare(from, to, other, other.#startOf(i * 2), other.#endOf(i * 2));
+  }
+
+  /** Compares key number `i` with key number `j` of another object, in the order in which keys are stored. */
+  compareStoredKeys(i: number, other: JsonbNode, j: number): number {
+    return this.#compareKey(i, other.#bytes, other.#startOf(j * 2), other.#endOf(j * 2));
+  }
+
+  copyTo(out: ByteWriter): void {
+    this.#copyPart(this.#start, this.#end, out);
+  }
+
+  copyKeyTo(i: number, out: ByteWriter): void {
+    this.#copyPart(this.#startOf(i * 2), this.#endOf(i * 2), out);
+  }
+
+  #copyPart(from: number, to: number, out: ByteWriter): void {
+    const at = out.skip(to - from) - (to - from);
+    copyBytes(this.#bytes, from, to, out.buffer, at);
   }
 
   *elements(): Iterable<JsonbNode> {

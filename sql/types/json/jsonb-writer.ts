@@ -110,7 +110,7 @@ export class JsonbWriter {
   }
 
   copy(node: JsonbNode): number {
-    this.#out.raw(node.bytes);
+    node.copyTo(this.#out);
     return node.depth;
   }
 
@@ -134,6 +134,26 @@ export class JsonbWriter {
       this.#key(key, start);
       depth = Math.max(depth, write(this));
       this.#ends.push(this.#out.length - start);
+    }
+    return this.#close('object', mark, depth + 1);
+  }
+
+  /** Writes an object with the members of two others. If both have a key, the right one wins. */
+  merged(left: JsonbNode, right: JsonbNode): number {
+    const start = this.#out.length;
+    const mark = this.#ends.length;
+    let depth = 0;
+    for (let i = 0, j = 0; i < left.count || j < right.count;) {
+      const order =
+        i === left.count ? 1 : j === right.count ? -1 : left.compareStoredKeys(i, right, j);
+      const source = order < 0 ? left : right;
+      const at = order < 0 ? i : j;
+      source.copyKeyTo(at, this.#out);
+      this.#ends.push(this.#out.length - start);
+      depth = Math.max(depth, this.copy(source.valueAt(at)));
+      this.#ends.push(this.#out.length - start);
+      if (order <= 0) i++;
+      if (order >= 0) j++;
     }
     return this.#close('object', mark, depth + 1);
   }
