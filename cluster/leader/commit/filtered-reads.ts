@@ -80,7 +80,7 @@ class FilterCheck {
   readonly #pending: PendingWrites;
   readonly #fromTs: Timestamp;
   readonly #indexedRows: Set<Key> | undefined;
-  readonly #matchers = new Map<FilteredRead['filter'], RowMatcher | undefined>();
+  #matchers: Map<FilteredRead['filter'], RowMatcher | undefined> | undefined;
   readonly #budget = { stepsLeft: FILTER_STEPS_MAX };
   #versionsLeft = FILTERED_VERSIONS_MAX;
   #bytesLeft = FILTERED_BYTES_MAX;
@@ -160,7 +160,7 @@ class FilterCheck {
 
   #matcherOf({ filter }: FilteredRead): RowMatcher | undefined {
     if (this.#versionsLeft <= 0) return undefined;
-    const matchers = this.#matchers;
+    const matchers = (this.#matchers ??= new Map<FilteredRead['filter'], RowMatcher | undefined>());
     if (!matchers.has(filter)) {
       const bytes = filter?.encode();
       this.#charge(bytes);

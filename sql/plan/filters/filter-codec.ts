@@ -24,6 +24,7 @@ import { IndexCodec } from '../../exec/tables/table-codec.ts';
 import type { EvalContext } from '../../functions/eval-context.ts';
 import type { KeyColumn } from '../../rowcodec/row-key.ts';
 import { compileKeyDecoder } from '../../rowcodec/row-key.ts';
+import type { RowDecoder } from '../../rowcodec/row-value.ts';
 import { compileRawDecoder, compileRowDecoder } from '../../rowcodec/row-value.ts';
 import { sortOrderFor } from '../../types/compare.ts';
 import { datumBytes } from '../../types/datum-size.ts';
@@ -69,12 +70,16 @@ export function shapeText(shape: unknown): string {
   return JSON.stringify(shape, jsonReplacer);
 }
 
+const out = new ByteWriter(1024);
+
 /** `cutoff` has a value for each sort key of the shape, or is empty. Returns undefined if the filter is too large. */
 export function encodeFilter(shape: string, parameters: Row, cutoff: Row): Buffer | undefined {
-  const size = [...parameters, ...cutoff].reduce<number>((sum, each) => sum + datumBytes(each), 0);
+  let size = 0;
+  for (const datum of parameters) size += datumBytes(datum);
+  for (const datum of cutoff) size += datumBytes(datum);
   // Sizes in memory exceed encoded sizes. This check only avoids encoding a huge value.
-  if (size > 16 * READ_FILTER_BYTES_MAX) return undefined;
-  const out = new ByteWriter();
+  if (size > 16 * READ_FILTER_BYTES_MAX || shape.length > READ_FILTER_BYTES_MAX) return undefined;
+  out.reset();
   out.u8(FORMAT);
   out.u8(FRAGMENT_FORMAT);
   out.text(shape);
@@ -125,16 +130,19 @@ function compileShape(shape: FilterShape, ctx: EvalContext): Instantiate {
   const terms = scalars.reduce((sum, scalar) => sum + termCount(scalar), 0);
   const decodeKey = compileKeyDecoder(keyColumns, keySlots);
   const usedOf = compileRawDecoder(shape.used);
+  const decoderFor = (parameters: Row): RowDecoder => {
+    const stored = valueColumns.map(({ id, type, missingAt }) => ({
+      id,
+      type,
+      missing: missingAt === undefined ? null : (parameters[missingAt] ?? null),
+    }));
+    return compileRowDecoder(stored, valueSlots);
+  };
+  const hasMissing = valueColumns.some(({ missingAt }) => missingAt !== undefined);
+  const sharedDecoder = hasMissing ? undefined : decoderFor([]);
   return (parameters, cutoff, budget) => {
     const frame = frameOf(ctx, parameters);
-    const stored = valueColumns.map(({ id, type, missingAt }) => {
-      return {
-        id,
-        type,
-        missing: missingAt === undefined ? null : (parameters[missingAt] ?? null),
-      };
-    });
-    const decodeValue = compileRowDecoder(stored, valueSlots);
+    const decodeValue = sharedDecoder ?? decoderFor(parameters);
     const keys = cutoff.length === 0 ? [] : sortKeys.map((key) => key(frame));
     const last = order.map(({ expr }, i) => sortOrderFor(expr.type).keyOf(cutoff[i] ?? null));
     const isWithinCutoff = (row: Row): boolean => {
