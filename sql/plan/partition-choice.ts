@@ -45,6 +45,7 @@ import type { Datum } from '../types/datum.ts';
 import { pruning } from './build/prune-partitions.ts';
 import { tableOf } from './changes/change-plan.ts';
 import { rowSourceOf } from './programs/row-source.ts';
+import { appended } from '../../base/short-list.ts';
 
 /**
  * Returns the partitions that an execution uses, one for each table that a partition plan replaces. Returns undefined
@@ -84,14 +85,15 @@ export function partitionChoiceOf(ctx: BindContext, rel: Rel): PartitionChoice |
       outer: NO_ROW,
       memo: NO_MEMO,
     };
-    const chosen: TableDescriptor[] = [];
+    let chosen: TableDescriptor[] = [];
     try {
       for (const { routers, partitions } of tables) {
         const position = must(routers[0])(frame);
         const partition = partitions[position ?? -1];
         if (partition === undefined) return undefined;
-        if (routers.some((route, i) => i > 0 && route(frame) !== position)) return undefined;
-        chosen.push(partition);
+        for (let i = 1; i < routers.length; i++)
+          if (routers[i]?.(frame) !== position) return undefined;
+        chosen = appended(chosen, partition);
       }
       return chosen;
     } catch (error) {

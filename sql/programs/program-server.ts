@@ -50,6 +50,8 @@ class OtherVersion extends Error {
   loading: Promise<void> | undefined;
 }
 
+const out = new ByteWriter();
+
 export class ProgramServer {
   readonly #host: ProgramHost;
   readonly #changes = new Map<string, CompiledChange>();
@@ -112,7 +114,7 @@ export class ProgramServer {
     });
     if (row === undefined || row.length === 0) return row !== undefined;
     if (rowBytes(row) > RESULT_BYTES_MAX) return false;
-    const out = new ByteWriter(64);
+    out.reset();
     writeRow(out, row);
     return out.copy();
   }

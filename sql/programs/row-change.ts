@@ -342,7 +342,10 @@ export class CompiledChange {
     const after = this.checked(given, 'update', args.frame);
     const { unused, writes } = updateWrites(this.codec, key, before, after, this.assignedIndexes);
     const present: Reference[] = [];
-    const links = args.links.filter((_, position) => this.assignedLinks.includes(position));
+    const links =
+      this.assignedLinks.length === 0
+        ? NONE
+        : args.links.filter((_, position) => this.assignedLinks.includes(position));
     const mayBeValid = addReferences(links, before, after, args, present);
     const row = this.change.readsRevision ? [...after, revision] : after;
     return { row, before, unused, writes, present, mayBeValid };

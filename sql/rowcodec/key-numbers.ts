@@ -34,11 +34,14 @@ const DECIMAL_HEADER = {
   nan: 0x91,
 } as const;
 
+/** The encodings of 1 to 255, which are common in the leading columns of keys. Each is created on first use. */
+const oneBytePieces = new Array<string | undefined>(0x100);
+
 /** Encodes an integer. `value` must be a safe integer. */
 export function encodeKeyInteger(value: number): string {
   if (value === 0) return '\x80';
   if (value > 0) {
-    if (value < 0x100) return String.fromCharCode(0x81, value);
+    if (value < 0x100) return (oneBytePieces[value] ??= String.fromCharCode(0x81, value));
     if (value < 0x10000) return String.fromCharCode(0x82, value >>> 8, value & 255);
     if (value < 0x1000000) {
       return String.fromCharCode(0x83, value >>> 16, (value >>> 8) & 255, value & 255);

@@ -103,7 +103,10 @@ function choose(
   const unwanted: Key[] = [];
   let isStale = false;
   let tried = 0;
-  for (const [i, { value, isGranted, isChanged }] of rows.entries()) {
+  let hasChanged = false;
+  for (let i = 0; i < rows.length; i++) {
+    const { value, isGranted, isChanged } = must(rows[i]);
+    hasChanged ||= isChanged === true;
     const key = keys[i] as Key;
     const own = isGranted ? footprint.writes.get(key) : undefined;
     const newest = own === undefined ? value : (own ?? undefined);
@@ -114,6 +117,5 @@ function choose(
     else if (isGranted) unwanted.push(key);
     else if (!isStale && value === undefined && isChanged !== true) skipped.push(i);
   }
-  const hasChanged = rows.some(({ isChanged }) => isChanged);
   return { taken, skipped, unwanted, tried, isStale, hasChanged };
 }

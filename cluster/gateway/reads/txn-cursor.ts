@@ -69,9 +69,7 @@ export class TxnCursor implements KvCursor {
   }
 
   next(): MaybePromise<readonly KvRow[] | undefined> {
-    return thenMaybe(this.#next(), (batch) => {
-      return batch !== undefined && 'parts' in batch ? batch.parts.flatMap(unpacked) : batch;
-    });
+    return thenMaybe(this.#next(), rowsOf);
   }
 
   nextPacked(decodedOf?: DecodedColumns): MaybePromise<readonly PackedPart[] | undefined> {
@@ -225,6 +223,10 @@ export class TxnCursor implements KvCursor {
     this.#limit -= within.length;
     return within;
   }
+}
+
+function rowsOf(batch: Batch | undefined): readonly KvRow[] | undefined {
+  return batch !== undefined && 'parts' in batch ? batch.parts.flatMap(unpacked) : batch;
 }
 
 /**

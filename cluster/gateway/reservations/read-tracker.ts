@@ -42,6 +42,11 @@ export interface TrackedRead {
   reserved: ReservationMode | undefined;
 }
 
+function isInAny(spans: readonly Span[], key: Key): boolean {
+  for (const span of spans) if (spanContains(span, key)) return true;
+  return false;
+}
+
 export class ReadTracker {
   readonly #reads: TrackedRead[] = [];
   readonly #contention: ContentionTracker;
@@ -86,7 +91,11 @@ export class ReadTracker {
   }
 
   #find(advisor: ReadAdvisor | undefined, tableId: number | undefined): TrackedRead | undefined {
-    return this.#reads.findLast((read) => read.advisor === advisor && read.tableId === tableId);
+    for (let i = this.#reads.length - 1; i >= 0; i--) {
+      const read = this.#reads[i] as TrackedRead;
+      if (read.advisor === advisor && read.tableId === tableId) return read;
+    }
+    return undefined;
   }
 
   noteKeys(read: TrackedRead, keys: readonly Key[]): void {
@@ -124,7 +133,7 @@ export class ReadTracker {
       if (read.advisor === advisor) read.isPlain = false;
       read.isKeyWritten ||= read.isPlain && read.keys.has(key);
       if (read.isWritten) continue;
-      read.isWritten = read.keys.has(key) || read.spans.some((span) => spanContains(span, key));
+      read.isWritten = read.keys.has(key) || isInAny(read.spans, key);
       if (!read.isWritten || !read.isPlain) continue;
       read.advisor.noteWrite(tableId);
       this.#onWritten(read);
@@ -166,6 +175,7 @@ export class ReadTracker {
     }
     if (isAborted ? this.#isLearning : !hasWrites) return;
     const counted = this.#reads.filter((read) => this.#counts(read));
+    if (counted.length === 0) return;
     for (const tableId of new Set(counted.map((read) => read.tableId))) {
       this.#contention.noteWriterEnd(tableId, isAborted, this.#beganMs);
       const hasQueued = counted.some((read) => read.tableId === tableId && read.hasQueued);

@@ -182,7 +182,10 @@ export function ordinalsIn(table: TableDescriptor, of: TableDescriptor): readonl
 
 /** Returns the row's values at the given ordinals, with NULL for -1. */
 export function rowAt(row: Row, ordinals: readonly number[]): Datum[] {
-  return ordinals.map((ordinal) => (ordinal < 0 ? null : (row[ordinal] ?? null)));
+  const values = new Array<Datum>(ordinals.length);
+  let at = 0;
+  for (const ordinal of ordinals) values[at++] = ordinal < 0 ? null : (row[ordinal] ?? null);
+  return values;
 }
 
 /** Translates a column id of `from` to the id of the column with the same name in `to`. Returns 0 if there is none. */

@@ -163,10 +163,11 @@ export class PartitionMap {
 
   /** Returns the index of the first interval that ends after `key`. */
   #firstEndingAfter(key: Key): number {
-    let [low, high] = [0, this.#intervals.length];
+    let low = 0;
+    let high = this.#intervals.length;
     while (low < high) {
       const middle = (low + high) >> 1;
-      if (must(this.#intervals[middle]).end > key) high = middle;
+      if ((this.#intervals[middle] as Interval).end > key) high = middle;
       else low = middle + 1;
     }
     return low;

@@ -14,6 +14,7 @@ import type { Predicate } from '../../compile/row-env.ts';
 import type { RowSource, ScanSpec } from './scan-operators.ts';
 import { decodeRow } from './scan-operators.ts';
 import { noteFetchedRows } from './key-chunks.ts';
+import { appended } from '../../../base/short-list.ts';
 
 /**
  * Fetches the rows of several lookups, and returns one list of rows per lookup. `keys` has one list of index keys per
@@ -28,10 +29,10 @@ export function* fetchPoints(
   const { codec, isPrimary, isReverse } = spec;
   const entries = yield* fetchDistinct(keys, source, spec, filter);
   const found = keys.map((each) => {
-    const rows: KvRow[] = [];
+    let rows: KvRow[] = [];
     for (const key of each) {
       const entry = entries.get(key);
-      if (entry !== undefined) rows.push(entry);
+      if (entry !== undefined) rows = appended(rows, entry);
     }
     return isReverse ? rows.reverse() : rows;
   });
@@ -82,10 +83,10 @@ export function decodePoints(
   fetched: readonly KvRow[],
   predicate: Predicate | undefined,
 ): Datum[][] {
-  const rows: Datum[][] = [];
+  let rows: Datum[][] = [];
   for (const kvRow of fetched) {
     const row = decodeRow(spec, kvRow);
-    if (predicate === undefined || predicate(row)) rows.push(row);
+    if (predicate === undefined || predicate(row)) rows = appended(rows, row);
   }
   return rows;
 }

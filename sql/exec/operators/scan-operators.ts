@@ -35,6 +35,8 @@ import { keysPerRequest, noteFetchedRows } from './key-chunks.ts';
 import type { ScanSite, ScanTally } from '../scan-tally.ts';
 import { keysToLockAfter } from './failed-locks.ts';
 import { NOTABLE_STEPS, stepsDone } from '../../../base/work-budget.ts';
+import { sortStrings } from '../../../base/collections/merge-sort.ts';
+import { appended } from '../../../base/short-list.ts';
 
 /** The read methods of a transaction. A latest read provides them without a transaction. */
 export interface RowSource extends Pick<KvTxn, 'get' | 'getMany' | 'scan'> {
@@ -252,31 +254,32 @@ export class ScanOperator implements Operator {
     return entries?.map((entry) => codec.keyOfEntry(entry));
   }
 
-  *#entries(): Steps<readonly KvRow[] | undefined> {
-    if (this.#access === undefined) {
-      const access = yield* evaluating(this.#input.access);
-      this.#access = access.kind === 'pending' ? yield* access.finish(this.#yielder) : access;
-    }
-    if (this.#access.kind === 'points') {
-      const { keys } = this.#access;
-      const from = this.#nextEntry;
-      const count = keysPerRequest(this.#spec.codec, keys.length);
-      const to = (this.#nextEntry = Math.min(from + count, keys.length));
-      this.#isDone = to === keys.length;
-      if (from > 0) yield* this.#yielder.after(to - from);
-      if (!this.#spec.isReverse) return yield* this.#points(keys.slice(from, to));
-      return yield* this.#points(keys.slice(keys.length - to, keys.length - from).reverse());
-    }
-    if (this.#access.kind === 'entries') {
-      const from = this.#nextEntry;
-      this.#nextEntry += ENTRIES_AT_ONCE;
-      const entries = this.#access.entries.slice(from, this.#nextEntry);
-      return entries.length === 0 ? undefined : entries;
-    }
-    return yield* this.#nextOfSpans(this.#access.spans);
+  #entries(): Steps<readonly KvRow[] | undefined> {
+    const access = this.#access;
+    if (access === undefined) return this.#firstEntries();
+    if (access.kind === 'spans') return this.#nextOfSpans(access.spans);
+    if (access.kind === 'points') return this.#nextPoints(access.keys);
+    const from = this.#nextEntry;
+    this.#nextEntry += ENTRIES_AT_ONCE;
+    const entries = access.entries.slice(from, this.#nextEntry);
+    return wait(entries.length === 0 ? undefined : entries);
   }
 
-  *#points(keys: readonly Key[]): Steps<readonly KvRow[]> {
+  *#firstEntries(): Steps<readonly KvRow[] | undefined> {
+    const access = yield* evaluating(this.#input.access);
+    this.#access = access.kind === 'pending' ? yield* access.finish(this.#yielder) : access;
+    return yield* this.#entries();
+  }
+
+  *#nextPoints(all: readonly Key[]): Steps<readonly KvRow[]> {
+    const from = this.#nextEntry;
+    const count = keysPerRequest(this.#spec.codec, all.length);
+    const to = (this.#nextEntry = Math.min(from + count, all.length));
+    this.#isDone = to === all.length;
+    if (from > 0) yield* this.#yielder.after(to - from);
+    const keys = this.#spec.isReverse
+      ? all.slice(all.length - to, all.length - from).reverse()
+      : all.slice(from, to);
     const { source, filter } = this.#input;
     const { fence } = this.#spec.codec;
     const [only] = keys;
@@ -446,9 +449,8 @@ export class ScanOperator implements Operator {
 }
 
 export function decodeRow({ read, withKey }: ScanSpec, kvRow: KvRow): Datum[] {
-  const row: Datum[] = read(kvRow);
-  if (withKey) row.push(kvRow.key);
-  return row;
+  if (!withKey) return read(kvRow);
+  return read.readWithKey?.(kvRow) ?? appended(read(kvRow), kvRow.key);
 }
 
 function presentRows(
@@ -456,10 +458,10 @@ function presentRows(
   values: readonly (Uint8Array | undefined)[],
 ): readonly KvRow[] {
   const rows: KvRow[] = [];
-  keys.forEach((key, i) => {
+  for (let i = 0; i < keys.length; i++) {
     const value = values[i];
-    if (value !== undefined) rows.push({ key, value });
-  });
+    if (value !== undefined) rows.push({ key: keys[i] as Key, value });
+  }
   return rows;
 }
 
@@ -634,7 +636,7 @@ const CHUNK_MAX = 500;
 /** Returns the distinct keys in ascending order, in which a scan of the primary index already has them. */
 function sortedKeys(keys: Key[]): Key[] {
   const areRising = keys.every((key, i) => i === 0 || must(keys[i - 1]) < key);
-  return areRising ? keys : [...new Set(keys)].sort();
+  return areRising ? keys : sortStrings([...new Set(keys)]);
 }
 
 export function* lockRows(

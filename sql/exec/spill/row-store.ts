@@ -10,6 +10,7 @@ import type { MemoryBudget } from '../memory-budget.ts';
 import { rowBytes } from '../memory-budget.ts';
 import type { Batch, ExecPorts, Operator } from '../operator.ts';
 import { RowFile } from './row-file.ts';
+import { appended } from '../../../base/short-list.ts';
 
 const BLOCK_BYTES = 48 << 10;
 
@@ -57,7 +58,8 @@ export class RowStore {
 
   add(row: Row): void {
     const block = this.#open;
-    block.count = must(block.rows).push(row);
+    block.rows = appended(must(block.rows), row);
+    block.count = block.rows.length;
     block.bytes += rowBytes(row);
     if (block.bytes < BLOCK_BYTES) return;
     if (!this.#budget.tryAdd(block.bytes, block.count)) this.#spill(block);

@@ -222,7 +222,7 @@ export class InheritanceWriter implements RowWriter {
       try {
         const routed = yield* this.#routed(given, 'insert');
         const { member, writer, row } = routed;
-        yield* evaluating(() => this.checkRow(given));
+        if (this.#ports.checks.length > 0) yield* evaluating(() => this.checkRow(given));
         ordered.push(routed);
         const share = shares.get(member) ?? { writer, rows: [], places: [] };
         shares.set(member, share);
@@ -281,10 +281,9 @@ export class InheritanceWriter implements RowWriter {
   #partitionIndexIds(ids: ReadonlySet<number>, { table }: Member): ReadonlySet<number> {
     const down = (table.family?.places ?? []).map(({ parentId }) => parentId).reverse();
     const path = [...down.slice(down.indexOf(this.table.id) + 1), table.id];
-    let member = this.#tree;
     let indexes = [this.table.primary, ...this.table.indexes].filter(({ id }) => ids.has(id));
     for (const id of path) {
-      member = must(member.children.find((child) => child.table.id === id));
+      const member = must(membersById(this.#tree).get(id));
       const oids = indexes.map(({ oid }) => oid);
       const all = [member.table.primary, ...member.table.indexes];
       indexes = all.filter(({ parentOid }) => parentOid !== undefined && oids.includes(parentOid));
@@ -314,7 +313,7 @@ export class InheritanceWriter implements RowWriter {
       this.#written = [{ writer, row: stored }];
       yield* writer.update(key, row, stored);
     } else yield* this.#move(key, from, after);
-    yield* evaluating(() => this.checkRow(after, 'update'));
+    if (this.#ports.checks.length > 0) yield* evaluating(() => this.checkRow(after, 'update'));
     this.#ports.count(member.table.id, 1);
   }
 
@@ -351,7 +350,7 @@ export class InheritanceWriter implements RowWriter {
    */
   *#stored(key: Key, given: Row): Steps<Routed> {
     const member = memberAt(this.#tree, key);
-    const writer = yield* this.#writerOf(member);
+    const writer = this.#writers.get(member) ?? (yield* this.#openWriter(member));
     if (isPartitioned(this.table) && !isConfirmedByPartitions(this.#tree))
       yield* this.#checkFence(this.#tree);
     const { ordinals } = member;
@@ -394,7 +393,7 @@ export class InheritanceWriter implements RowWriter {
     // The target table may need a hidden row id that neither the parent nor the row's old partition has.
     const rowId = member.table.columns.findIndex(({ isHidden }) => isHidden);
     if (rowId >= 0) row[rowId] ??= this.#ports.newRowId();
-    return { member, writer: yield* this.#writerOf(member), row };
+    return { member, writer: this.#writers.get(member) ?? (yield* this.#openWriter(member)), row };
   }
 
   /** Returns the partition that accepts the row, if there is one and its fence confirms the whole route. */
@@ -423,13 +422,10 @@ export class InheritanceWriter implements RowWriter {
     if (ids.length > 0) yield* wait(this.#ports.txn.shareParents(ids.reverse(), this.#ports.lock));
   }
 
-  *#writerOf(member: Member): Steps<TableWriter> {
-    let writer = this.#writers.get(member);
-    if (writer === undefined) {
-      yield* this.#shareAncestors(member);
-      writer = yield* this.#ports.writerOf(member.table);
-      this.#writers.set(member, writer);
-    }
+  *#openWriter(member: Member): Steps<TableWriter> {
+    yield* this.#shareAncestors(member);
+    const writer = yield* this.#ports.writerOf(member.table);
+    this.#writers.set(member, writer);
     return writer;
   }
 }

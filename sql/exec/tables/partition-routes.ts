@@ -107,14 +107,16 @@ export function partitionBoundTest(
 
 const tests = new WeakMap<TableDescriptor, readonly ((row: Row) => boolean)[]>();
 
+function boundTestsOf(table: TableDescriptor): readonly ((row: Row) => boolean)[] {
+  return (table.family?.places ?? []).map((place) => partitionBoundTest(table, place));
+}
+
 /** Whether the row is within the partition bounds of the table and of all its ancestors. */
 export function satisfiesPartitionConstraint(table: TableDescriptor, row: Row): boolean {
   let known = tests.get(table);
-  if (known === undefined) {
-    known = (table.family?.places ?? []).map((place) => partitionBoundTest(table, place));
-    tests.set(table, known);
-  }
-  return known.every((holds) => holds(row));
+  if (known === undefined) tests.set(table, (known = boundTestsOf(table)));
+  for (const holds of known) if (!holds(row)) return false;
+  return true;
 }
 
 /**

@@ -28,6 +28,7 @@ import { type MaybePromise } from '../../../base/maybe-promise.ts';
 import { codecOf } from './table-codec.ts';
 import { storableRowCheck } from './storable-rows.ts';
 import type { EvalContext } from '../../functions/eval-context.ts';
+import { appended } from '../../../base/short-list.ts';
 
 export interface CompiledCheck {
   readonly name: string;
@@ -180,10 +181,10 @@ export function insertWrites(codec: TableCodec, row: Row): KeyWrite[] {
 }
 
 export function deleteWrites(codec: TableCodec, key: Key, row: Row): KeyWrite[] {
-  const writes: KeyWrite[] = [{ key, value: null }];
+  let writes: KeyWrite[] = [{ key, value: null }];
   for (const index of codec.indexes) {
     for (const suffix of index.keySuffixes(row, codec.piecesOfKey(key)))
-      writes.push({ key: (index.prefix + suffix) as Key, value: null });
+      writes = appended(writes, { key: (index.prefix + suffix) as Key, value: null });
   }
   return writes;
 }

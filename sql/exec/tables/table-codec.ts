@@ -45,7 +45,6 @@ import { requireHeap } from '../../errors/out-of-memory.ts';
 import { isVectorIndex } from '../../catalog/tables/vector-indexes.ts';
 import { VectorLists } from '../nearest/vector-lists.ts';
 import { keyTypeOf } from '../../catalog/tables/key-collations.ts';
-import { withOwnReferences } from '../../catalog/tables/own-references.ts';
 
 export interface IndexEntry {
   readonly key: Key;
@@ -55,6 +54,8 @@ export interface IndexEntry {
 /** Decodes a stored row into its column values. */
 export interface RowReader {
   (row: KvRow): Datum[];
+  /** Decodes a row and appends its key. A `push` would allocate the array again, with spare room. */
+  readonly readWithKey?: (row: KvRow) => Datum[];
   /** The number of columns in a decoded row. */
   readonly width: number;
   /** Decodes row number `row` of `rows` into `out`. Only the requested columns of `out` are written. */
@@ -259,12 +260,18 @@ export class TableCodec {
     const isValueWanted = valueSlots.some((slot) => slot >= 0);
     const start = this.prefix.length;
     const blank = new Array<Datum>(width).fill(null);
-    const read = (row: KvRow): Datum[] => {
-      const out = blank.slice();
+    const blankWithKey = new Array<Datum>(width + 1).fill(null);
+    const readInto = (row: KvRow, out: Datum[]): Datum[] => {
       if (isKeyWanted) decodeKey(row.key, start, out);
       // Decode the value after the key, so that its exact copy of a column overwrites a lossy key encoding.
       if (isValueWanted) decodeValue(row.value, out);
       return out;
+    };
+    const read = (row: KvRow): Datum[] => readInto(row, blank.slice());
+    const readWithKey = (row: KvRow): Datum[] => {
+      const out = blankWithKey.slice();
+      out[width] = row.key;
+      return readInto(row, out);
     };
     const readPacked: RowReader['readPacked'] = (rows, row, out) => {
       if (isKeyWanted) decodeKey(rows.keys, (rows.keyStarts[row] ?? 0) + start, out);
@@ -272,7 +279,7 @@ export class TableCodec {
       const { values, valueStarts } = rows;
       decodeValue(values, out, valueStarts[row], valueStarts[row + 1]);
     };
-    return Object.assign(read, { readPacked, width });
+    return Object.assign(read, { readWithKey, readPacked, width });
   }
 
   /** Describes how a column is stored in the row's value. Returns undefined if it is stored only in the key. */
@@ -320,7 +327,7 @@ export class IndexCodec {
       ? (row, pieces) => entryValueWith(pieces, this.has(row) ? lists.codeOf(this.values(row)) : '')
       : entryValueEncoder(held, heldOrdinals);
     this.holdsColumns = held.length > 0;
-    const ofKey = isPlainIndex(index) ? this.#places : inputOrdinals(table, index);
+    const ofKey = isPlainIndex(index) ? this.#places : usedOrdinals(table, index);
     this.ordinals = [...ofKey, ...heldOrdinals];
     this.#invertedKeys = lists
       ? (values) => lists.keysOf(values)
@@ -408,17 +415,6 @@ export class IndexCodec {
   }
 }
 
-/** Returns the columns that the key and the predicate of an index read. A whole-row reference reads them all. */
-function inputOrdinals(table: TableDescriptor, index: IndexDescriptor): number[] {
-  const { name, columns } = table;
-  // Only a whole-row reference changes with the name of the table.
-  const renamed = { name: `${name}_`, columns };
-  const hasWholeRow = [index.where, ...index.columns.map(({ expression }) => expression?.sql)].some(
-    (sql) => sql !== undefined && withOwnReferences(sql, renamed) !== sql,
-  );
-  return hasWholeRow ? [...columns.keys()] : usedOrdinals(table, index);
-}
-
 function keyMaker(table: TableDescriptor, index: IndexDescriptor): (row: Row) => Row {
   const values = index.columns.map(({ columnId, expression }): ((row: Row) => Datum) => {
     if (expression !== undefined) return valueOfRow(table, expression.sql);
@@ -479,22 +475,21 @@ export function indexSpan(
   low: IndexBound | undefined,
   high: IndexBound | undefined,
 ): Span {
-  const encode = (bound: IndexBound): Key => {
-    let text: string = prefix;
-    bound.values.forEach((value, i) => {
-      const column = columns[i];
-      if (column !== undefined) text += encodeKeyPiece(column, value);
-    });
-    return text as Key;
-  };
-  let { start, end } = prefixSpan(prefix);
-  if (low !== undefined) {
-    const at = encode(low);
-    start = low.isInclusive ? at : prefixEnd(at);
-  }
-  if (high !== undefined) {
-    const at = encode(high);
-    end = high.isInclusive ? prefixEnd(at) : at;
-  }
+  const from = keyAtBound(prefix, columns, low);
+  const to = high === low ? from : keyAtBound(prefix, columns, high);
+  const start = low?.isInclusive === false ? prefixEnd(from) : from;
+  const end = high?.isInclusive === false ? to : prefixEnd(to);
   return { start, end: end < start ? start : end };
+}
+
+function keyAtBound(
+  prefix: Key,
+  columns: readonly KeyColumn[],
+  bound: IndexBound | undefined,
+): Key {
+  if (bound === undefined) return prefix;
+  let text: string = prefix;
+  for (let i = 0; i < bound.values.length && i < columns.length; i++)
+    text += encodeKeyPiece(columns[i] as KeyColumn, bound.values[i] ?? null);
+  return text as Key;
 }

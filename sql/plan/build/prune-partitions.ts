@@ -13,6 +13,7 @@ import type { CompileEnv } from '../../compile/compile-scalar.ts';
 import { frameOf } from '../../compile/frame.ts';
 import { isBounded, pathByIndex } from '../../optimize/access-path.ts';
 import { compileAccess } from '../scans/compile-access.ts';
+import { appended } from '../../../base/short-list.ts';
 
 /** Partitions of a table, by their positions in `Family.children`, in ascending order. */
 export interface Selection {
@@ -49,7 +50,11 @@ export function pruning(scan: ScanRel, conjuncts: readonly Scalar[], env: Compil
         asked.spans.flatMap((span) => map.findSpan(span)),
         false,
       );
-    const found = asked.keys.flatMap((each) => map.findEntry(each) ?? []);
+    let found: number[] = [];
+    for (const each of asked.keys) {
+      const partition = map.findEntry(each);
+      if (partition !== undefined) found = appended(found, partition);
+    }
     return selection(found, found.length > 0 && found.length === asked.keys.length);
   };
   const values = [

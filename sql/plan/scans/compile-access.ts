@@ -29,6 +29,7 @@ import type { Steps } from '../../../base/steps.ts';
 import { evaluating } from '../../exec/evaluation-wait.ts';
 import type { Yielder } from '../../exec/operator.ts';
 import type { PendingAccess } from '../../exec/operators/scan-operators.ts';
+import { filtered } from '../../../base/short-list.ts';
 
 /** The index entries to read, in index order. Each point matches at most one entry. */
 export type Access =
@@ -39,8 +40,8 @@ export type Access =
 export interface CompiledAccess<F = ScalarFrame> {
   (frame: F): Access;
   /**
-   * A variant for callers that can yield, which encodes long key lists in steps. Absent for a point read by a single
-   * value of one column.
+   * A variant for callers that can yield, which encodes long key lists in steps. Absent if each column has a single
+   * value.
    */
   readonly yielding?: (frame: F) => Access | PendingAccess;
 }
@@ -66,22 +67,15 @@ export function compileAccess(
       })
     : spansOf(path, { table, codec, prefix, columns }, env);
 
-  const [first] = path.equal;
-  const isByColumn = path.isByRowKey !== true;
-  if (
-    path.isPoint &&
-    isByColumn &&
-    path.equal.length === 1 &&
-    first !== undefined &&
-    isSingle(first)
-  ) {
-    // Fast path for the most common case: a point read by a single value.
-    const piece = pieceOf(must(columns[0]), must(first.values[0]), env);
+  if (path.isByRowKey !== true && path.equal.every(isSingle)) {
+    // The most common case needs no lists: each column has a single value.
+    const pieces = path.equal.map(({ values }, i) => pieceOf(must(columns[i]), values[0], env));
     return (frame) => {
-      const text = piece(frame);
-      return text === undefined
-        ? NOTHING
-        : { kind: 'points', keys: [(prefix + text + ROW_END) as Key] };
+      const text = joinedPieces(pieces, frame);
+      if (text === undefined) return NOTHING;
+      return path.isPoint
+        ? { kind: 'points', keys: [(prefix + text + ROW_END) as Key] }
+        : toAccess([text], frame);
     };
   }
   const parts = path.equal.map((part, i) => {
@@ -130,6 +124,16 @@ function* accessInParts(
  */
 type Piece = (frame: ScalarFrame) => string | undefined;
 
+/** Evaluates all pieces even if one matches no row, because a later one may raise an error. */
+function joinedPieces(pieces: readonly Piece[], frame: ScalarFrame): string | undefined {
+  let joined: string | undefined = '';
+  for (const piece of pieces) {
+    const text = piece(frame);
+    joined = joined === undefined || text === undefined ? undefined : joined + text;
+  }
+  return joined;
+}
+
 /** The search values for one column. They are already evaluated, so `pieceAt`, which encodes one, never waits. */
 interface PieceList {
   readonly length: number;
@@ -152,9 +156,7 @@ function piecesOf(
     chargeRetainedScalars(values);
     return () => ({ length: values.length, pieceAt });
   }
-  const pieces = values.map((value) =>
-    value === undefined ? nullPiece(column) : pieceOf(column, value, env, encode),
-  );
+  const pieces = values.map((value) => pieceOf(column, value, env, encode));
   return (frame) => {
     const texts = pieces.map((piece) => piece(frame));
     return { length: texts.length, pieceAt: (index) => texts[index] };
@@ -195,12 +197,14 @@ function nullPiece(column: KeyColumn): Piece {
   return () => text;
 }
 
+/** `value` is undefined for IS NULL. */
 function pieceOf(
   column: KeyColumn,
-  value: Scalar,
+  value: Scalar | undefined,
   env: CompileEnv,
   encode = pieceEncoderFor(column),
 ): Piece {
+  if (value === undefined) return nullPiece(column);
   const compiled = compileScalar(value, env);
   const fit = fitterFor(column.type, value.type);
 
@@ -326,7 +330,7 @@ function spansOf(
     if (next.isNullsFirst) start ??= nullBound;
     else end ??= nullBound;
     const spans = texts.map((text) => indexSpan((prefix + text) as Key, bounded, start, end));
-    return { kind: 'spans', spans: spans.filter((span) => span.start < span.end) };
+    return { kind: 'spans', spans: filtered(spans, (span) => span.start < span.end) };
   };
 }
 

@@ -81,7 +81,8 @@ function* runChange(
   const isOwn = ctx.block === undefined;
   const hasParents = plan.parents.length > 0;
   if (hasParents && isOwn && !(yield* wait(kv.admitsWriters(plan.parents)))) return undefined;
-  if (hasParents) yield* wait(shareParents(ctx, plan));
+  const sharing = hasParents ? shareParents(ctx, plan) : undefined;
+  if (sharing !== undefined) yield* wait(sharing);
   // The keys will probably lie in several ranges again. A transaction that is open while the row waits for its sequence
   // numbers can gather meanwhile (TXN-1).
   const isSpread = isOwn && program.usesSequences && leaderRuns.spread.has(program);
