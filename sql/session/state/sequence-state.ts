@@ -8,6 +8,7 @@ import {
   evaluationRecord,
   firstResult,
   resolveOrSuspend,
+  suspend,
 } from '../../exec/evaluation-wait.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import type { Steps } from '../../../base/steps.ts';
@@ -184,8 +185,12 @@ export class SequenceState implements SequenceHooks {
   }
 
   #next(name: string, pool: Pool): bigint {
-    if (pool.taken?.values[pool.next] === undefined)
-      resolveOrSuspend((rows) => this.#take(name, pool, rows));
+    if (pool.taken?.values[pool.next] === undefined) {
+      const take = (rows: number | undefined): Steps<void> => this.#take(name, pool, rows);
+      // Another node's numbers nearly always need a wait, which is cheaper if its work has not started.
+      if (this.#ctx.allocatorOf(pool.sequence.descriptor).isRemote(pool.sequence)) suspend(take);
+      resolveOrSuspend(take);
+    }
     return must(pool.taken?.values[pool.next++]);
   }
 
