@@ -61,10 +61,17 @@ export function needsColumn(index: IndexDescriptor, column: ColumnDescriptor): b
   return usesColumn(index, column) || index.includedIds?.includes(column.id) === true;
 }
 
+export function usesWholeRow(
+  index: IndexDescriptor,
+  table: Pick<TableDescriptor, 'name' | 'columns'>,
+): boolean {
+  const texts = [index.where, ...index.columns.map(({ expression }) => expression?.sql)];
+  return texts.some((sql) => sql !== undefined && refersToWholeRow(sql, table));
+}
+
 /** Returns the ordinals of the columns that the index's key or predicate reads, by name or through the whole row. */
 export function usedOrdinals(table: TableDescriptor, index: IndexDescriptor): number[] {
-  const texts = [index.where, ...index.columns.map(({ expression }) => expression?.sql)];
-  const readsRow = texts.some((sql) => sql !== undefined && refersToWholeRow(sql, table));
+  const readsRow = usesWholeRow(index, table);
   return table.columns.flatMap((column, i) =>
     (readsRow && !column.isHidden) || usesColumn(index, column) ? [i] : [],
   );

@@ -42,3 +42,17 @@ it.each([
   await run('INSERT INTO t VALUES (2, 1, 1)');
   await expect(run('INSERT INTO t VALUES (3, 1, 1)')).rejects.toMatchObject({ sqlState: '23505' });
 });
+
+it.each(['ALTER g SET EXPRESSION AS (nullif(k, 1))', 'ALTER v TYPE bigint USING NULL'])(
+  'rebuilds the index after %s',
+  async (action) => {
+    const run = await connect();
+    await run(`CREATE TABLE t (k int PRIMARY KEY, u int, v int, g int GENERATED ALWAYS AS (k) STORED);
+      CREATE UNIQUE INDEX ON t (u) WHERE t IS NOT NULL; INSERT INTO t VALUES (1, 1, 1)`);
+    await run(`ALTER TABLE t ${action}`);
+    await run('INSERT INTO t VALUES (2, 1, 1)');
+    await expect(run('INSERT INTO t VALUES (3, 1, 1)')).rejects.toMatchObject({
+      sqlState: '23505',
+    });
+  },
+);
