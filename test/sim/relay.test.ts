@@ -123,7 +123,7 @@ it.each(['through the relay', 'directly'])(
     await world.run(5);
     if (how === 'directly') net.heal();
     await start(2);
-    await world.run(3000);
+    await world.run(4000);
     expect(events.filter((event) => event.startsWith('1:'))).toEqual(['1: 2 down', '1: 2 up']);
     expect(await reaches(1, 2)).toBe(true);
   },

@@ -51,7 +51,8 @@ export class LeaderForecasts {
    */
   begin(firstRange: number | undefined, mayGuess: boolean): LeaderForecast {
     let forecast = this.#byFirstRange.get(firstRange);
-    if (forecast === undefined) this.#byFirstRange.set(firstRange, (forecast = new LeaderForecast()));
+    if (forecast === undefined)
+      this.#byFirstRange.set(firstRange, (forecast = new LeaderForecast()));
     forecast.noteTransaction(mayGuess);
     return forecast;
   }
