@@ -264,12 +264,30 @@ describe('raft log', () => {
     await expect(store.append({ ranges: [one(3)] })).rejects.toThrow('cannot be written');
   });
 
-  it('batches all appends that arrive during a sync into one sync', async () => {
+  it('batches the appends of one event-loop iteration into one sync', async () => {
     const disk = new SimDisk();
     const { store } = await open(disk);
     await store.append({ ranges: [one(1)] });
     const before = disk.syncs;
     await Promise.all([2, 3, 4, 5].map((index) => store.append({ ranges: [one(index)] })));
+    expect(disk.syncs - before).toBe(1);
+  });
+
+  it('batches all appends that arrive during a sync into one sync', async () => {
+    const disk = new SimDisk();
+    const { store } = await open(disk);
+    await store.append({ ranges: [one(1)] });
+    const before = disk.syncs;
+    const later: Promise<void>[] = [];
+    disk.beforeSync = async () => {
+      disk.beforeSync = () => Promise.resolve();
+      for (const index of [3, 4, 5]) {
+        later.push(store.append({ ranges: [one(index)] }));
+        await new Promise((resolve) => setImmediate(resolve));
+      }
+    };
+    await store.append({ ranges: [one(2)] });
+    await Promise.all(later);
     expect(disk.syncs - before).toBe(2);
   });
 
