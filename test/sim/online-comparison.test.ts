@@ -107,6 +107,20 @@ async function outcomeOf(client: SimClient, text: string): Promise<string> {
   }
 }
 
+it.each(['', 'BEGIN;'])('"%s ALTER TABLE" refills a whole-row index', async (begin) => {
+  const { world, cluster } = await Setting.start(1, {}, 1);
+  const change = async (): Promise<void> => {
+    const client = await SimClient.connect(world, cluster, 1);
+    await client.query(`CREATE TABLE t (k int PRIMARY KEY, u int);
+      CREATE UNIQUE INDEX ON t (u) WHERE t IS NOT NULL; INSERT INTO t SELECT g, g FROM generate_series(1, 9) g`);
+    // The new column is null, so the rows leave the index.
+    await client.query(`${begin} ALTER TABLE t ADD w int DEFAULT nullif(random() * 0, 0)`);
+    expect(await outcomeOf(client, 'INSERT INTO t VALUES (10, 1, 1)')).toBe('');
+    expect(await outcomeOf(client, 'INSERT INTO t VALUES (11, 1, 1)')).toMatch(/^23505/);
+  };
+  await withBulkSizes({ onlineRowsMin: 2 }, () => world.settle(change()));
+});
+
 it.each(SEEDS)(
   'online changes give the results and errors of one transaction (seed %i)',
   async (seed) => {

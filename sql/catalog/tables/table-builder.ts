@@ -21,7 +21,7 @@ import type {
   RowSecurity,
   TableDescriptor,
 } from '../descriptors.ts';
-import { usesColumn, usesWholeRow, needsColumn } from './index-parts.ts';
+import { usesColumn, needsColumn } from './index-parts.ts';
 import type { Owned } from '../roles/role-privileges.ts';
 import { ownerOf } from '../roles/role-privileges.ts';
 import type { TableStatistics } from './statistics.ts';
@@ -309,7 +309,7 @@ export class TableBuilder {
     const replaced = (before: IndexDescriptor): IndexDescriptor => {
       const includedIds = before.includedIds?.map((id) => (id === from.id ? to : id));
       const index = { ...before, includedIds };
-      if (!usesColumn(index, from) && !usesWholeRow(index, this)) return index;
+      if (!usesColumn(index, from)) return index;
       const columns = index.columns.map((key) =>
         key.columnId === from.id ? { ...key, columnId: to } : key,
       );

@@ -25,7 +25,7 @@ import { changeTable, tableWithId } from './partitions/inheritance-links.ts';
 import { requireExecuteOnIndex } from '../../ddl/execute-privileges.ts';
 import { requireTokenUnlessEmpty } from './fenced-tables.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
-import { usesColumn } from '../../catalog/tables/index-parts.ts';
+import { usesColumn, usesWholeRow } from '../../catalog/tables/index-parts.ts';
 import { collatedKey } from './indexes/collated-keys.ts';
 import { checkPartitionedIndex } from './partitions/inheritance-rules.ts';
 
@@ -113,6 +113,7 @@ function* finish(alteration: Alteration): Steps<void> {
   if (isMoved) builder.renewSecondaryIndexes();
   bindIndexesAgain(editor, builder);
   collateChangedKeys(alteration);
+  renewWholeRowIndexes(alteration);
   const after = builder.finish();
   // An invalid definition is reported before any row is read.
   const key = after.family?.key;
@@ -140,6 +141,24 @@ function* finish(alteration: Alteration): Steps<void> {
     yield* editor.ports.yieldIfDue();
     yield* verify();
   }
+}
+
+/** An index that refers to the whole row must be rebuilt if any column is added, dropped or computed differently. */
+function renewWholeRowIndexes({ before, builder, rewrite, newIndexes }: Alteration): void {
+  const hasSameColumns =
+    builder.columns.length === before.columns.length &&
+    builder.columns.every(({ id, generatedSql }, i) => {
+      const old = before.columns[i];
+      return id === old?.id && generatedSql === old.generatedSql;
+    });
+  if (hasSameColumns && rewrite === undefined) return;
+  const oldIds = new Set(before.indexes.map(({ id }) => id));
+  builder.indexes = builder.indexes.map((index) => {
+    if (!oldIds.has(index.id) || !usesWholeRow(index, builder)) return index;
+    const renewed = { ...index, id: builder.newIndexId(), isBuilding: undefined };
+    newIndexes.push(renewed);
+    return renewed;
+  });
 }
 
 /** Whether existing rows gain, change or lose a value. A new column of NULLs and a new primary key do not count. */

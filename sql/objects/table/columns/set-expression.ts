@@ -4,7 +4,7 @@ import type { Steps } from '../../../../base/steps.ts';
 import type { ColumnDescriptor } from '../../../catalog/descriptors.ts';
 import { namedIndexes } from '../../../catalog/descriptors.ts';
 import { isShownAsUnique } from '../../../catalog/tables/exclusion.ts';
-import { namesIn, needsColumn, usesWholeRow } from '../../../catalog/tables/index-parts.ts';
+import { namesIn, needsColumn } from '../../../catalog/tables/index-parts.ts';
 import { REWRITE_REASON } from '../../../ddl/ddl-journal.ts';
 import { edgesAround } from '../../../ddl/dependency-graph.ts';
 import { requireExecuteOnExpression } from '../../../ddl/execute-privileges.ts';
@@ -43,9 +43,7 @@ function* recomputeStored(alteration: Alteration, column: ColumnDescriptor): Ste
     sql: column.generatedSql,
     types: column.defaultTypes,
   });
-  const indexes = namedIndexes(builder).filter(
-    (index) => needsColumn(index, column) || usesWholeRow(index, builder),
-  );
+  const indexes = namedIndexes(builder).filter((index) => needsColumn(index, column));
   if (hasReferencedAncestor(before) && indexes.some(isShownAsUnique)) {
     const message =
       'cannot change the expression of a key column of a referenced partitioned table';

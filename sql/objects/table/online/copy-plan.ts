@@ -8,7 +8,7 @@ import { wait, type Steps } from '../../../../base/steps.ts';
 import type { Descriptor, IndexDescriptor, TableDescriptor } from '../../../catalog/descriptors.ts';
 import { storageIdOf } from '../../../catalog/descriptors.ts';
 import { readTree } from '../../../catalog/partitions/inheritance-tree.ts';
-import { needsColumn, usesWholeRow } from '../../../catalog/tables/index-parts.ts';
+import { needsColumn } from '../../../catalog/tables/index-parts.ts';
 import type { SchemaEditor } from '../../../ddl/schema-editor.ts';
 import type { Copy, CopyPorts } from '../../../exec/online/copy-ports.ts';
 import type { RowWork, TableWork } from '../../../exec/online/row-work.ts';
@@ -192,7 +192,7 @@ function planTable(work: TableWork, table: TableDescriptor): PlannedTable {
     !filled.has(index.id) &&
     hasIndex(source, index.id) &&
     index.isBuilding !== true &&
-    !newColumns.some((column) => needsColumn(index, column) || usesWholeRow(index, table));
+    !newColumns.some((column) => needsColumn(index, column));
   const changed = table.indexes.filter((index) => !isStillValid(index));
   return { work, table, indexes: [table.primary, ...changed], hasNewKeys };
 }

@@ -43,6 +43,18 @@ it.each([
   await expect(run('INSERT INTO t VALUES (3, 1, 1)')).rejects.toMatchObject({ sqlState: '23505' });
 });
 
+it.each(['', 'PARTITION BY LIST (u); CREATE TABLE p PARTITION OF t DEFAULT'])(
+  'rebuilds the index when a column is added or dropped (%#)',
+  async (partitions) => {
+    const run = await connect();
+    await run(`CREATE TABLE t (u int) ${partitions};
+      CREATE UNIQUE INDEX ON ${partitions ? 'p (u) WHERE p' : 't (u) WHERE t'} IS NOT NULL; INSERT INTO t VALUES (1)`);
+    await run('ALTER TABLE t ADD v int');
+    await run('INSERT INTO t VALUES (1, 1)');
+    await expect(run('ALTER TABLE t DROP v')).rejects.toMatchObject({ sqlState: '23505' });
+  },
+);
+
 it.each(['ALTER g SET EXPRESSION AS (nullif(k, 1))', 'ALTER v TYPE bigint USING NULL'])(
   'rebuilds the index after %s',
   async (action) => {
