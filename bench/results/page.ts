@@ -71,21 +71,40 @@ retries a failed transaction. If any failed, their share follows the rate of the
 ${aligned([[...header, 'other', 'ratio'], ...rows])}`;
 }
 
+/** The README's rows: each kind of work, including the slowest row and the one in which transactions fail. */
+export const SUMMARY_ROWS: readonly string[] = [
+  'webapp-feed-c15',
+  'webapp-comment-c15',
+  'webapp-queue-c15',
+  'tpcc',
+  'pgbench-S-c16',
+  'pgbench-N-c16',
+  'sysbench-16',
+  'put-leader',
+];
+
 export function renderSummary(run: TargetsResult): string {
-  const commits = [...new Set(updatesOf(run).map(commitOf))].join(' and ');
-  const rows = rowsOf(run)
-    .filter(({ name }) => !name.includes('-node-'))
-    .map((row) => {
-      const [cold, other] = [row.ours?.cold?.value, row.theirs?.cold?.value ?? row.theirs?.median];
-      const first = cold === undefined || other === undefined ? '-' : (cold / other).toFixed(2);
-      return [row.title, row.peer.replace(' ANY 1', ''), first, ratioOf(row)];
-    });
+  const shown = rowsOf(run).filter(({ name }) => SUMMARY_ROWS.includes(name));
+  const updates = updatesOf(run).filter((update) => shown.some((row) => row.run === update));
+  const commits = [...new Set(updates.map(commitOf))].join(' and ');
+  const rows = shown.map((row) => {
+    const sides = [row.ours, row.theirs];
+    const rates = [row.ours?.cold?.value, ...sides.map((side) => side?.median)];
+    return [
+      row.title,
+      row.peer.replace(' ANY 1', ''),
+      ...rates.map((rate) => rate?.toFixed(0) ?? '-'),
+      sides.map((side) => failedShareOf(side, row.run.seconds)).join(' / '),
+    ];
+  });
+  const header = ['Workload', 'Compared with', `Quorate, first ${run.coldSeconds} s`];
   return `
-Each figure is Quorate's speed divided by the other side's, so below 1 Quorate is slower. PostgreSQL has two synchronous
-standbys. A new node is slower until Node.js has compiled its code. ${commits ? 'Unmarked' : 'All'} figures are from one run of commit
-${commitOf(run)}, with all processes on ${run.machine.cpus} cores and Node.js ${run.machine.node.slice(1)}.${commits && `\nRows with † were measured separately, on commit ${commits}.`}
+Rates are successful transactions per second. No client retries, and the last column has the share that failed once
+warm. A new node is slower until Node.js has compiled its code. PostgreSQL has two synchronous standbys.
 ${problemsOf(run).length > 0 ? '\n**Parts of this run failed.**\n' : ''}
-${aligned([['Workload', 'Compared with', `First ${run.coldSeconds} s`, 'Warm'], ...rows])}
+${aligned([[...header, 'Quorate, warm', 'Other', 'Failed: Quorate / other'], ...rows])}
+${commits ? 'Unmarked' : 'All'} figures are from one run of commit ${commitOf(run)},
+with all processes on ${run.machine.cpus} cores and Node.js ${run.machine.node.slice(1)}.${commits && `\nRows with † were measured separately, on commit ${commits}.`}
 The ratios vary by a factor of two between machines of the same size, so measure on your own hardware. See
 [the full results](bench/results.md), and [the method and the commands](bench/README.md).
 
@@ -109,9 +128,15 @@ function figureOf({ unit }: BenchmarkTargetResult, windows: Windows, seconds: nu
   const { samples, failed } = windows;
   const { median } = spreadOf(samples);
   if (unit === 'microseconds') return withSpread(`${(median / 1000).toFixed(1)} ms`, samples);
-  const all = samples.reduce((sum, rate) => sum + rate * seconds, failed);
-  const share = failed === 0 ? '' : `, ${((100 * failed) / all).toFixed(2)} % failed`;
+  const share = failed === 0 ? '' : `, ${failedShareOf(windows, seconds)} failed`;
   return withSpread(median.toFixed(0), samples) + share;
+}
+
+function failedShareOf(windows: Windows, seconds: number): string {
+  if (windows === undefined) return '-';
+  const { samples, failed } = windows;
+  const all = samples.reduce((sum, rate) => sum + rate * seconds, failed);
+  return failed === 0 ? '0' : `${((100 * failed) / all).toFixed(2)} %`;
 }
 
 function ratioOf({ ratio, unit }: BenchmarkTargetResult): string {

@@ -4,6 +4,7 @@ import os from 'node:os';
 import path from 'node:path';
 import { afterAll, expect, it, vi } from 'vitest';
 import type { TargetsResult } from '../../../bench/result-file.ts';
+import { SUMMARY_ROWS } from '../../../bench/results/page.ts';
 import { ROWS, fromStart, resultGroups } from '../../../bench/results/rows.ts';
 import type { BenchmarkTargetResult, Cell } from '../../../bench/targets/benchmark-target.ts';
 import { Resources } from '../../../bench/targets/resources.ts';
@@ -17,7 +18,7 @@ afterAll(() => fs.rmSync(dir, { recursive: true }));
 const read = (root: string, file: string): string => fs.readFileSync(path.join(root, file), 'utf8');
 
 const WRITES: BenchmarkTargetResult = {
-  name: 'writes',
+  name: 'tpcc',
   title: 'Writes',
   peer: 'PostgreSQL ANY 1, serializable',
   unit: 'per second',
@@ -48,9 +49,10 @@ const RUN: TargetsResult = {
   minutes: 19,
   bars: [
     WRITES,
-    { ...WRITES, name: 'writes-node-24.1.0', title: 'Writes, on Node.js 24.1.0' },
+    { ...WRITES, name: 'tpcc-node-24.1.0', title: 'Writes, on Node.js 24.1.0' },
     {
       ...WRITES,
+      name: 'scan',
       title: 'Scan',
       unit: 'microseconds',
       ours: { cell: 'c', median: 8000, samples: [8000], failed: 0 },
@@ -82,7 +84,8 @@ it('shows cold and warm rates, failures and ratios, and changes only its part of
   expect(page).toContain('| 99, 1.00 % failed | 200 ± 10 % | 400 ± 0 %, 25.00 % failed | 0.50 |');
   expect(page).toContain('| - | 8.0 ms | 2.0 ms | 0.25 |');
   expect(page).toContain('on Node.js 24.1.0');
-  expect(readme).toContain('| Writes | PostgreSQL, serializable | 0.25 | 0.50 |');
+  expect(readme).toContain('| Writes | PostgreSQL, serializable | 99 | 200 | 400 | 0 / 25.00 % |');
+  expect(readme).not.toContain('| Scan |');
   expect(readme).not.toContain('24.1.0');
   expect(page + readme).not.toContain('Parts of this run failed');
   const outside = (root: string): string =>
@@ -92,16 +95,23 @@ it('shows cold and warm rates, failures and ratios, and changes only its part of
 
 it('marks the rows of an update, and names its commit', async () => {
   const bars = [
-    { ...WRITES, ratio: 0.7 },
+    { ...WRITES, ours: { cell: 'a', median: 280, samples: [280], failed: 160 } },
     { ...WRITES, name: 'added', title: 'Added' },
   ];
   const update = { ...RUN, build: { ...RUN.build, commit: 'fedcba9876' }, bars };
   const { page, readme } = await render({ ...RUN, updates: [update] });
-  expect(readme).toContain('| Writes † | PostgreSQL, serializable | 0.25 | 0.70 |');
-  for (const text of [page, readme]) {
-    expect(text).toMatch(/01234567[^]*fedcba98[^]*\| Added † \|[^]*\| Scan \|/);
-    expect(text).not.toContain('| Writes |');
-  }
+  expect(readme).toContain('| Writes † | PostgreSQL, serializable | - | 280 | 400 | 16.00 % /');
+  expect(readme).toMatch(/01234567[^]*fedcba98/);
+  expect(page).toMatch(/01234567[^]*fedcba98[^]*\| Added † \|[^]*\| Scan \|/);
+  expect(page + readme).not.toContain('| Writes |');
+});
+
+it('selects only rows that exist and are rates for the README', () => {
+  const rates = resultGroups({ cold: 10, warmup: 5 } as ResultsFlags, new Map())
+    .flatMap((group) => group.targets)
+    .filter(({ unit }) => unit === 'per second')
+    .map(({ name }) => name);
+  expect(SUMMARY_ROWS.filter((name) => !rates.includes(name))).toEqual([]);
 });
 
 it.each<[string, Partial<TargetsResult>]>([
