@@ -67,8 +67,9 @@ it('settings.md describes the node and session settings', async () => {
       ),
       flagTable(SETTING_FLAGS),
       prose(
-        'The flags marked "for benchmarks" exist for `quorate bench pipeline`. They affect only speed, nodes need ' +
-          'not agree on them, and the defaults are the fastest.',
+        'The flags marked "for benchmarks" never weaken isolation or durability, and nodes need not agree on them. ' +
+          '`--contention-off` and `--shortcuts-off` can change which statements wait or fail. For example, optimistic ' +
+          'locks [move waits and errors to `COMMIT`](transactions.md#uncontended-rows).',
       ),
       '### Client access',
       prose(
