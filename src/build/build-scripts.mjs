@@ -21,8 +21,9 @@ const LATE_IMPORT = /\bimport\(("\.[^"]+")\)/;
 
 /**
  * Builds the scripts. Returns stub source code, by file path, that replaces the bundled modules in the command line.
+ * `otherModuleIds` are the modules of the other bundles, whose libraries also need a notice.
  */
-export async function buildScripts(dist, pageModuleIds) {
+export async function buildScripts(dist, otherModuleIds) {
   const at = (file) => path.join(dist, file);
   const testing = await buildScript(at('src/testing/testing.cjs'), {
     exports: `export * from './index.js';`,
@@ -43,7 +44,7 @@ export async function buildScripts(dist, pageModuleIds) {
     },
   });
   await buildTestingEntries(at('src/testing'), testing.exports);
-  write(at('NOTICES.txt'), noticesOf([...testing.moduleIds, ...node.moduleIds, ...pageModuleIds]));
+  write(at('NOTICES.txt'), noticesOf([...testing.moduleIds, ...node.moduleIds, ...otherModuleIds]));
   // The stub ends up in a chunk of the command line, so `import.meta.url` is in the folder of node.cjs.
   return {
     [at('src/app/host/process/node-process.js')]: `
@@ -173,8 +174,8 @@ function noticesOf(modules) {
     (file) => /^.*node_modules[\\/](?:@[^\\/]+[\\/])?[^\\/]+/.exec(file) ?? [],
   );
   const notices = [...new Set(packages)].sort().map((dir) => {
-    const { name, version } = JSON.parse(readFileSync(path.join(dir, 'package.json'), 'utf8'));
-    return [`==== ${name} ${version}`, ...licencesIn(dir)].join('\n\n');
+    const manifest = JSON.parse(readFileSync(path.join(dir, 'package.json'), 'utf8'));
+    return [`==== ${manifest.name} ${manifest.version}`, ...licencesIn(dir, manifest)].join('\n\n');
   });
   return ['The scripts (*.cjs) and the console contain parts of these libraries.', ...notices].join(
     '\n\n',
@@ -182,10 +183,13 @@ function noticesOf(modules) {
 }
 
 /** Returns a package's license files, or else the license section of its README. */
-function licencesIn(dir) {
+function licencesIn(dir, manifest) {
   const read = (name) => readFileSync(path.join(dir, name), 'utf8');
   const files = readdirSync(dir).filter((name) => /^(licen[cs]e|notice)/i.test(name));
   if (files.length > 0) return files.map(read);
+  // Some packages of the AWS SDK are published without the license file that the others have.
+  if (manifest.name.startsWith('@aws-sdk/') && manifest.license === 'Apache-2.0')
+    return [read('../core/LICENSE')];
   const section = /^#+ licen[cs]e[^]*/im.exec(read('README.md'));
   if (section === null)
     throw new Error(`${dir} has no license text to include with its bundled copy`);

@@ -1,12 +1,13 @@
 // Builds dist. Each source file is compiled to a module, without type checking. The parts that must start quickly are
 // then bundled: the command line into a few files, and the node and `quorate/testing` into one script each.
 //
-// The modules also run unbundled, for example as compiled by `tsc -p tsconfig.build.json`. This file is plain
-// JavaScript, like setup.mjs, which calls it.
+// The modules also run unbundled, for example as compiled by `tsc -p tsconfig.build.json`. Only the console's page and
+// the AWS SDK need their bundles. This file is plain JavaScript, like setup.mjs, which calls it.
 import { readdirSync, readFileSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { build } from 'rolldown';
+import { buildAwsSdk } from './build-aws-sdk.mjs';
 import { buildModules, buildTypes, write } from './build-modules.mjs';
 import { buildPage } from './build-page.mjs';
 import { buildCoordEntries, buildScripts } from './build-scripts.mjs';
@@ -20,7 +21,8 @@ export async function buildAll(root) {
   await buildCoordEntries(path.join(dist, 'src/coord'));
   await settleChoices(path.join(dist, 'sql/parser/grammar/choices.js'));
   await checkFunctions(dist);
-  const standIns = await buildScripts(dist, await buildPage(root));
+  const bundled = [...(await buildPage(root)), ...(await buildAwsSdk(dist))];
+  const standIns = await buildScripts(dist, bundled);
   await joinCommandLine(path.join(dist, 'src/bin/quorate.js'), standIns);
 }
 

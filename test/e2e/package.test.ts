@@ -121,18 +121,46 @@ it('has no script that npm runs, or warns about, at installation', () => {
   expect(hooks).toEqual([]);
 });
 
-it('pins every package of the AWS SDK to a release for Node.js 20', () => {
+it('has at most 25 dependencies', () => {
+  expect(Object.keys(manifest.dependencies).length).toBeLessThanOrEqual(25);
+});
+
+it('locks every package of the AWS SDK to a release for Node.js 20, which only the build needs', () => {
   const { packages } = JSON.parse(
     fs.readFileSync(path.join(ROOT, 'package-lock.json'), 'utf8'),
   ) as {
-    packages: Record<string, { version: string; engines: { node: string } }>;
+    packages: Record<string, { dev?: boolean; engines: { node: string } }>;
   };
   const sdk = Object.entries(packages).filter(([key]) => /@(aws|aws-sdk|smithy)\//.test(key));
   expect(sdk).not.toEqual([]);
-  for (const [key, { version, engines }] of sdk) {
-    expect(manifest.dependencies[key.replace('node_modules/', '')], key).toBe(version);
+  for (const [key, { dev, engines }] of sdk) {
+    expect(dev, key).toBe(true);
     expect(engines.node, key).toMatch(/^>=(18|20)\.0\.0$/);
   }
+});
+
+it('has the license of each library in the bundle of the AWS SDK', () => {
+  const read = (file: string): string => fs.readFileSync(path.join(dir, PACKAGE, file), 'utf8');
+  const bundle = read('dist/src/app/host/stores/aws-sdk.cjs');
+  const names = new Set(bundle.match(/(?<=#region \S*node_modules\/)(@[^/]+\/)?[^/]+/g));
+  expect(names).toContain('@aws-sdk/nested-clients');
+  const notices = read('dist/NOTICES.txt').split('\n==== ');
+  for (const name of names) {
+    const notice = notices.find((each) => each.startsWith(`${name} `));
+    expect(notice, name).toMatch(/Apache License|Permission/);
+  }
+});
+
+it('reads an AWS profile without the packages of the AWS SDK', () => {
+  fs.writeFileSync(
+    path.join(dir, 'keys'),
+    '[default]\naws_access_key_id = ID\naws_secret_access_key = secret',
+  );
+  const output = runModule(`
+    import { AwsCredentials } from 'quorate/dist/src/app/host/stores/aws-credentials.js';
+    process.env = { AWS_EC2_METADATA_DISABLED: 'true', AWS_CONFIG_FILE: 'none', AWS_SHARED_CREDENTIALS_FILE: 'keys' };
+    console.log((await new AwsCredentials(undefined, 'eu-west-1', 60_000).get()).accessKeyId);`);
+  expect(output).toBe('ID\n');
 });
 
 it('loads every module using only its declared dependencies', () => {

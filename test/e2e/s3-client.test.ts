@@ -1,5 +1,5 @@
 /** Tests retries, proxies, addressing and credential sources of the S3 store, against mocks on the loopback address. */
-import { createHash, randomBytes } from 'node:crypto';
+import { createHash, generateKeyPairSync, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import fs from 'node:fs';
 import type http from 'node:http';
@@ -70,12 +70,17 @@ function answerAsAws(
   if (url.endsWith('/security-credentials/')) return response.end('role');
   const Expiration = new Date(Date.now() + HOUR_MS).toISOString();
   const fields = { AccessKeyId: `ROLE${++aws.issued}`, SecretAccessKey: 'secret', Expiration };
+  const keys = {
+    accessKeyId: fields.AccessKeyId,
+    secretAccessKey: 'secret',
+    sessionToken: 'session',
+  };
+  if (url === '/v1/token') {
+    return response.end(
+      JSON.stringify({ accessToken: keys, refreshToken: 'next', expiresIn: 3600 }),
+    );
+  }
   if (url.startsWith('/federation/credentials?')) {
-    const keys = {
-      accessKeyId: fields.AccessKeyId,
-      secretAccessKey: 'secret',
-      sessionToken: 'session',
-    };
     return response.end(
       JSON.stringify({ roleCredentials: { ...keys, expiration: Date.parse(Expiration) } }),
     );
@@ -374,6 +379,25 @@ describe('credentials of the AWS SDK', () => {
           JSON.stringify(token),
         );
         return { HOME: dir };
+      },
+    ],
+    [
+      '/v1/token',
+      () => {
+        fileWith('config', '[default]\nlogin_session = backup');
+        const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
+        const keys = { accessKeyId: 'EXPIRED', secretAccessKey: 'secret', sessionToken: 'old' };
+        const token = {
+          accessToken: { ...keys, accountId: '1', expiresAt: new Date(0) },
+          clientId: 'client',
+          refreshToken: 'first',
+          dpopKey: privateKey.export({ type: 'sec1', format: 'pem' }),
+        };
+        fileWith(
+          `${createHash('sha256').update('backup').digest('hex')}.json`,
+          JSON.stringify(token),
+        );
+        return { AWS_LOGIN_CACHE_DIRECTORY: dir };
       },
     ],
     ['/container', () => ({ AWS_CONTAINER_CREDENTIALS_FULL_URI: `${aws.origin}/container` })],

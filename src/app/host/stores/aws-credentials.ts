@@ -10,11 +10,8 @@
  */
 import { createRequire } from 'node:module';
 import os from 'node:os';
-import type * as IniSdk from '@aws-sdk/credential-provider-ini';
-import type * as Sdk from '@aws-sdk/credential-provider-node';
-import type * as ConfigSdk from '@smithy/core/config';
-import type { AwsCredentialIdentity } from '@smithy/types';
 import { untilAborted } from '../../../../base/cancellation.ts';
+import type * as Sdk from './aws-sdk.ts';
 import { exchange } from './http-exchange.ts';
 import type { HttpRoutes } from './http-routes.ts';
 import type { CredentialSource } from './s3-client.ts';
@@ -37,6 +34,8 @@ const SOURCE_SETTINGS = [
   'web_identity_token_file',
 ];
 const WITHOUT_PROFILES = { filepath: os.devNull, configFilepath: os.devNull };
+
+type Identity = Awaited<ReturnType<ReturnType<typeof Sdk.fromIni>>>;
 
 interface Cached {
   readonly credentials: S3Credentials;
@@ -123,14 +122,10 @@ export class AwsCredentials implements CredentialSource {
     }
   }
 
-  async #resolve(
-    signal: AbortSignal,
-  ): Promise<{ identity: AwsCredentialIdentity; usesProfile: boolean }> {
-    // The libraries are loaded here, because most nodes never need them.
-    const load = createRequire(import.meta.url);
-    const { getProfileName, parseKnownFiles } = load('@smithy/core/config') as typeof ConfigSdk;
-    const { fromIni } = load('@aws-sdk/credential-provider-ini') as typeof IniSdk;
-    const { defaultProvider } = load('@aws-sdk/credential-provider-node') as typeof Sdk;
+  async #resolve(signal: AbortSignal): Promise<{ identity: Identity; usesProfile: boolean }> {
+    // The SDK is loaded here, because most nodes never need it.
+    const sdk = createRequire(import.meta.url)('#aws-sdk') as typeof Sdk;
+    const { defaultProvider, fromIni, getProfileName, parseKnownFiles } = sdk;
     const profile = (await parseKnownFiles({ ignoreCache: true }))[getProfileName({})] ?? {};
     const { AWS_PROFILE, AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION } = process.env;
     const usesVariables = !AWS_PROFILE && Boolean(AWS_ACCESS_KEY_ID && AWS_SECRET_ACCESS_KEY);
