@@ -33,7 +33,7 @@ export function* catalogProblems(kinds: ObjectKinds, catalog: TxnCatalog): Steps
         ? kindOfDescriptor(kinds, descriptor).check(descriptor, checked)
         : strayOverloads(descriptor, checked),
     );
-    if (schema !== NO_SCHEMA && !(yield* catalog.hasSchema(schema)))
+    if (schema !== NO_SCHEMA && !(yield* catalog.entries.hasSchema(schema)))
       found.push('is in a schema that does not exist');
     for (const [key, entry] of nameEntriesOf(descriptor)) {
       const stored = names.get(keys.name(schema, key));

@@ -50,7 +50,7 @@ export function* commentOn(editor: SchemaEditor, statement: Comment): Steps<void
   if (target === undefined) return;
   if ('notNullOf' in target)
     return yield* commentOnNotNull(editor, target.tableId, target.notNullOf, text);
-  if ('catalog' in target) return yield* editor.catalog.writeComment({ ...target, text });
+  if ('catalog' in target) return yield* editor.catalog.entries.writeComment({ ...target, text });
   const { kind, value } = must(yield* editor.object(target));
   yield* kind.setComment(editor, value, text);
 }
@@ -139,7 +139,9 @@ export function* commentTarget(
       return undefined;
     }
     case 'extension': {
-      const found = (yield* editor.catalog.extensions()).find((each) => each.name === named.name);
+      const found = (yield* editor.catalog.entries.extensions()).find(
+        (each) => each.name === named.name,
+      );
       if (found === undefined) throw missing(`extension "${named.name}"`);
       return ifOwned(addressAt('extension', found.oid), ownedObject(roles, 'e', found.oid));
     }

@@ -23,7 +23,11 @@ export function* dropObjects(editor: SchemaEditor, statement: Drop): Steps<void>
   const found: Address[] = [];
   for (const name of statement.names) {
     const { schema } = name;
-    if (statement.ifExists && schema !== undefined && !(yield* editor.catalog.hasSchema(schema))) {
+    if (
+      statement.ifExists &&
+      schema !== undefined &&
+      !(yield* editor.catalog.entries.hasSchema(schema))
+    ) {
       editor.ports.notice('00000', `schema "${schema}" does not exist, skipping`);
       continue;
     }
@@ -106,7 +110,7 @@ function* schemaToDrop(
   name: string,
   ifExists: boolean,
 ): Steps<Address | undefined> {
-  if (ifExists && !(yield* editor.catalog.hasSchema(name))) {
+  if (ifExists && !(yield* editor.catalog.entries.hasSchema(name))) {
     editor.ports.notice('00000', `schema "${name}" does not exist, skipping`);
     return undefined;
   }

@@ -36,9 +36,9 @@ export function* requireEmpty(
   for (const { oid, name } of databasesOf(live)) {
     if (oid >= FIRST_OBJECT_ID) throw notEmpty(`Database "${name}" exists.`);
     const catalog = editor.catalog.ofDatabase(oid);
-    const extensions = yield* catalog.extensions();
+    const extensions = yield* catalog.entries.extensions();
     const coord = extensions.find((each) => each.name === COORD);
-    const schemas = withBuiltInSchemas(yield* catalog.schemas());
+    const schemas = withBuiltInSchemas(yield* catalog.entries.schemas());
     const found =
       (yield* firstUsedObject(editor, catalog)) ??
       schemas.find((each) => each.oid >= FIRST_OBJECT_ID && each.name !== coord?.schema) ??

@@ -17,7 +17,7 @@ export function* extensionsOfUsedMembers(
   source: BackupDatabase,
   tables: Iterable<TableDescriptor>,
 ): Steps<ExtensionEntry[]> {
-  const installed = new Set((yield* editor.catalog.extensions()).map(({ name }) => name));
+  const installed = new Set((yield* editor.catalog.entries.extensions()).map(({ name }) => name));
   const missing = source.extensions.filter(({ name }) => !installed.has(name));
   const used = new Set<string>();
   const needed = new Set<Descriptor>(missing.length === 0 ? [] : tables);

@@ -134,7 +134,7 @@ export class LiveObjects {
         if (oid !== undefined && liveOid !== undefined) ids.noteLive(oid, liveOid);
       }
     }
-    const schemas = withBuiltInSchemas(yield* catalog.schemas());
+    const schemas = withBuiltInSchemas(yield* catalog.entries.schemas());
     for (const { name, oid } of this.#source.schemas) {
       const live = schemas.find((each) => each.name === name);
       if (live !== undefined) ids.noteLive(oid, live.oid);

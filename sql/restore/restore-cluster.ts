@@ -84,7 +84,7 @@ export function* planCluster(
         yield* dropAll(editor, [addressAt('extension', unusedCoord.oid)], { cascade: false });
       for (const comment of cluster.comments) {
         const object = (comment.catalog === CLASS.role ? role : ids.of)(comment.object);
-        yield* catalog.writeComment({ ...comment, object });
+        yield* catalog.entries.writeComment({ ...comment, object });
       }
       // Dropping the extension has written a version of the roles.
       const { version } = yield* editor.rolesInTxn();

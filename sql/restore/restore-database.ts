@@ -72,7 +72,7 @@ export function* planDatabase(
       yield* writeContents(editor, restore, oid, contents);
       for (const comment of cluster.comments) {
         if (comment.catalog === CLASS.database && comment.object === source.oid)
-          yield* catalog.writeComment({ ...comment, object: oid });
+          yield* catalog.entries.writeComment({ ...comment, object: oid });
       }
       yield* editor.writeRoles({
         ...live,
@@ -127,13 +127,13 @@ export function* writeContents(
   yield* writeDatabaseExists(txn, oid, true);
   yield* writeSchemaVersion(editor, oid, { hasGraph: true });
   for (const schema of source.schemas) {
-    if (schema.isDropped) yield* catalog.removeSchema(schema.name);
-    else yield* catalog.writeSchema({ ...schema, oid: ids.of(schema.oid) });
+    if (schema.isDropped) yield* catalog.entries.removeSchema(schema.name);
+    else yield* catalog.entries.writeSchema({ ...schema, oid: ids.of(schema.oid) });
   }
   for (const each of source.extensions)
-    yield* catalog.writeExtension({ ...each, oid: ids.of(each.oid) });
+    yield* catalog.entries.writeExtension({ ...each, oid: ids.of(each.oid) });
   for (const each of source.comments)
-    yield* catalog.writeComment({ ...each, object: ids.of(each.object) });
+    yield* catalog.entries.writeComment({ ...each, object: ids.of(each.object) });
   yield* writeSubscriptionRows(editor, restore, source);
   for (const descriptor of descriptors) {
     yield* writeCopy(editor, oid, descriptor);

@@ -140,7 +140,7 @@ function* writeSchema(
   { entry, owned }: { entry: SchemaEntry; owned: OwnedObject },
   oid: number,
 ): Steps<void> {
-  yield* editor.catalog.writeSchema({ ...entry, oid });
+  yield* editor.catalog.entries.writeSchema({ ...entry, oid });
   yield* editor.writeRoles(withObject(yield* editor.rolesInTxn(), owned));
 }
 
@@ -228,7 +228,7 @@ function* missingExtensions(
   source: BackupDatabase,
   objects: readonly Ownable[],
 ): Steps<ExtensionEntry[]> {
-  const installed = new Set((yield* ports.catalog.extensions()).map(({ name }) => name));
+  const installed = new Set((yield* ports.catalog.entries.extensions()).map(({ name }) => name));
   const missing = source.extensions.filter(({ name }) => !installed.has(name));
   const used = new Set<string | undefined>();
   for (const object of missing.length === 0 ? [] : objects) {
@@ -250,7 +250,7 @@ function* missingSchemas(
 ): Steps<{ entry: SchemaEntry; owned: OwnedObject }[]> {
   const missing = [];
   for (const name of new Set(objects.map(({ schema }) => schema))) {
-    if (yield* editor.catalog.hasSchema(name)) continue;
+    if (yield* editor.catalog.entries.hasSchema(name)) continue;
     const entry = withBuiltInSchemas(source.schemas).find((each) => each.name === name);
     // AS can name a schema that the backup lacks too.
     if (entry === undefined) yield* editor.requireSchema(name);

@@ -29,8 +29,7 @@ import type { RolePrivileges } from '../roles/role-privileges.ts';
 import type { RolesDescriptor } from '../roles/roles-descriptor.ts';
 import { INITIAL_ROLES, ROLES_ID } from '../roles/roles-descriptor.ts';
 import { withCurrentPrivileges, requireCurrentSchemaUsage } from '../roles/snapshot-privileges.ts';
-import { SHARED_CLASSES } from '../system/oids.ts';
-import { checkTemporarySchema, requirePermanentSchema } from '../temporary/temporary-checks.ts';
+import { checkTemporarySchema } from '../temporary/temporary-checks.ts';
 import { TEMPORARY_SCHEMA, isTemporary, isTemporaryId } from '../temporary/temporary-ids.ts';
 import type { TemporaryStore } from '../temporary/temporary-store.ts';
 import { requireSameLayout, sharedTypeIds, withCurrentTypes } from '../temporary/type-refresh.ts';
@@ -43,21 +42,13 @@ import type { NameEntry } from './descriptor-codec.ts';
 import { decodeName, encodeDescriptor, encodeName } from './descriptor-codec.ts';
 import { encodeSchemaVersion, hasGraphStamp } from './schema-version.ts';
 import {
-  SYSTEM_SCHEMAS,
-  FIRST_SCHEMA,
-  DROPPED,
-  decodeSchema,
-  decodeExtension,
-} from './catalog-entries.ts';
-import type { SchemaEntry, ExtensionEntry, CatalogComment } from './catalog-entries.ts';
-import {
   READ_BYTES,
   newestIn,
   writeOwningDatabase,
   rowsIn,
-  commentsIn,
   readDescriptor,
 } from './catalog-reads.ts';
+import { TxnEntries } from './txn-entries.ts';
 import { isLargeObjectTable } from '../tables/large-object-tables.ts';
 
 export const ROLES_KEY: Key = FIRST_KEYS.descriptor(ROLES_ID);
@@ -414,31 +405,9 @@ export class TxnCatalog {
     this.#local.set(id, undefined);
   }
 
-  *hasSchema(name: string): Steps<boolean> {
-    if (SYSTEM_SCHEMAS.includes(name) || name === TEMPORARY_SCHEMA) return true;
-    const bytes = yield* wait(this.#txn.get(this.keys.schema(name), undefined));
-    if (bytes === undefined) return name === FIRST_SCHEMA;
-    return Buffer.from(bytes).toString('utf8') !== DROPPED;
-  }
-
-  /**
-   * Returns the stored schema entries, sorted by name. A built-in schema has an entry only if it was changed, for
-   * example by a comment.
-   */
-  *schemas(): Steps<SchemaEntry[]> {
-    return (yield* this.rowsOfPart('schemas')).map((row) => decodeSchema(this.keys, row));
-  }
-
-  *extensions(): Steps<ExtensionEntry[]> {
-    return (yield* this.rowsOfPart('extensions')).map((row) => decodeExtension(this.keys, row));
-  }
-
-  /** Returns the comments stored for this database, including those on objects that all databases share. */
-  *comments(): Steps<CatalogComment[]> {
-    const own = yield* commentsIn(this.#txn, this.keys);
-    if (this.database === FIRST_DATABASE) return own;
-    const ofFirst = yield* commentsIn(this.#txn, FIRST_KEYS);
-    return [...own, ...ofFirst.filter(({ catalog }) => SHARED_CLASSES.has(catalog))];
+  /** The schemas, extensions and comments. Do not keep the result, because `switchTxn` replaces its transaction. */
+  get entries(): TxnEntries {
+    return new TxnEntries(this.#txn, this.#cache, (keys) => this.#change(keys));
   }
 
   /**
@@ -621,43 +590,6 @@ export class TxnCatalog {
     const entry = yield* wait(this.#txn.get(databaseKey(database), undefined));
     if (database < FIRST_OBJECT_ID ? entry === undefined : entry !== undefined) return;
     throw new SqlError(SQLSTATE.INVALID_CATALOG_NAME, 'the current database has been dropped');
-  }
-
-  *writeSchema({ name, oid, comment }: SchemaEntry): Steps<void> {
-    requirePermanentSchema(name);
-    yield* this.#change();
-    const value = comment === undefined ? String(oid) : `${oid} ${comment}`;
-    yield* wait(this.#txn.put(this.keys.schema(name), Buffer.from(value, 'utf8'), undefined));
-  }
-
-  *writeExtension({ name, oid, schema }: ExtensionEntry): Steps<void> {
-    yield* this.#change();
-    const value = Buffer.from(`${oid} ${schema}`, 'utf8');
-    yield* wait(this.#txn.put(this.keys.extension(name), value, undefined));
-  }
-
-  /** Sets the comment on an object that has no descriptor. An undefined `text` removes the comment. */
-  *writeComment({ catalog, object, text }: CatalogComment): Steps<void> {
-    const keys = SHARED_CLASSES.has(catalog) ? FIRST_KEYS : this.keys;
-    yield* this.#change(keys);
-    const key = keys.comment(catalog, object);
-    const value = Buffer.from(`${catalog} ${object} ${text}`, 'utf8');
-    yield* wait(
-      text === undefined ? this.#txn.delete(key, undefined) : this.#txn.put(key, value, undefined),
-    );
-  }
-
-  *removeExtension(name: string): Steps<void> {
-    yield* this.#change();
-    yield* wait(this.#txn.delete(this.keys.extension(name), undefined));
-  }
-
-  *removeSchema(name: string): Steps<void> {
-    requirePermanentSchema(name);
-    yield* this.#change();
-    const key = this.keys.schema(name);
-    if (name === FIRST_SCHEMA) yield* wait(this.#txn.put(key, Buffer.from(DROPPED), undefined));
-    else yield* wait(this.#txn.delete(key, undefined));
   }
 
   /** Stores a descriptor. `SchemaEditor.write` also writes its fence and its dependency edges. */

@@ -145,7 +145,7 @@ class NamesInTxn implements CatalogNames {
 
   *lookUp({ entry }: CatalogMiss, replace?: (found: Descriptor) => Descriptor): Steps<void> {
     if (entry.kind === 'extensions') {
-      this.#extensions = yield* this.#editor.ports.catalog.extensions();
+      this.#extensions = yield* this.#editor.ports.catalog.entries.extensions();
       return;
     }
     if (entry.kind === 'descriptor') {

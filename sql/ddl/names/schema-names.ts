@@ -69,7 +69,7 @@ export class SchemaNames extends SchemaPrivileges {
       return yield* this.requireSchema(name.schema);
     }
     for (const schema of namedPath) {
-      if (schema !== 'pg_catalog' && (yield* catalog.hasSchema(schema))) return schema;
+      if (schema !== 'pg_catalog' && (yield* catalog.entries.hasSchema(schema))) return schema;
     }
     throw new SqlError(SQLSTATE.INVALID_SCHEMA_NAME, 'no schema has been selected to create in');
   }
@@ -84,7 +84,7 @@ export class SchemaNames extends SchemaPrivileges {
 
   /** Returns the schema's name, or fails with 3F000 if the schema does not exist. */
   *requireSchema(name: string): Steps<string> {
-    if (yield* this.ports.catalog.hasSchema(name)) return name;
+    if (yield* this.ports.catalog.entries.hasSchema(name)) return name;
     throw new SqlError(SQLSTATE.INVALID_SCHEMA_NAME, `schema "${name}" does not exist`);
   }
 
@@ -94,7 +94,8 @@ export class SchemaNames extends SchemaPrivileges {
    */
   *requireSchemaUsage(schema: string | undefined): Steps<void> {
     if (schema === undefined || (yield* this.userPrivileges()).canUse(schema)) return;
-    if (yield* this.ports.catalog.hasSchema(schema)) throw permissionDenied('schema', schema);
+    if (yield* this.ports.catalog.entries.hasSchema(schema))
+      throw permissionDenied('schema', schema);
   }
 
   *isNameTaken(schema: string, name: string): Steps<boolean> {
@@ -167,7 +168,7 @@ export class SchemaNames extends SchemaPrivileges {
    */
   *notFoundError(name: QualifiedName, error = undefinedTable(writtenName(name))): Steps<SqlError> {
     const { schema } = name;
-    if (schema === undefined || (yield* this.ports.catalog.hasSchema(schema))) return error;
+    if (schema === undefined || (yield* this.ports.catalog.entries.hasSchema(schema))) return error;
     return new SqlError(SQLSTATE.INVALID_SCHEMA_NAME, `schema "${schema}" does not exist`);
   }
 

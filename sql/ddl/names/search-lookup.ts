@@ -45,7 +45,7 @@ export function undefinedSearchObject(kind: string, { schema, name }: Name): Sql
  */
 export function* mayBeBuiltIn({ ports }: SchemaEditor, { schema, name }: Name): Steps<boolean> {
   if (name !== 'unaccent') return schema === undefined || schema === 'pg_catalog';
-  const extension = (yield* ports.catalog.extensions()).find((each) => each.name === name);
+  const extension = (yield* ports.catalog.entries.extensions()).find((each) => each.name === name);
   return extension !== undefined && (schema ?? extension.schema) === extension.schema;
 }
 

@@ -146,7 +146,7 @@ function* dropDatabase(
   // Another transaction may have dropped or renamed the database in the meantime.
   checkTemplateUnchanged(database, now);
   yield* ports.dropReplicationSlots(oid);
-  yield* catalog.writeComment({ catalog: CLASS.database, object: oid, text: undefined });
+  yield* catalog.entries.writeComment({ catalog: CLASS.database, object: oid, text: undefined });
   const databases = databasesOf(roles).filter((each) => each.oid !== oid);
   const objects = roles.objects.filter(({ kind, of }) => kind !== 'd' || of !== oid);
   yield* editor.writeRoles({ ...roles, databases, objects });

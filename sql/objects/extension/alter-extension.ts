@@ -61,7 +61,7 @@ export function* setExtensionSchema(
   extension: ExtensionEntry,
   schema: string,
 ): Steps<void> {
-  yield* editor.catalog.writeExtension({ ...extension, schema });
+  yield* editor.catalog.entries.writeExtension({ ...extension, schema });
   for (const { oid } of OPERATOR_CLASS_LIST.filter((each) => each.extension === extension.name)) {
     for (const { from } of yield* edgesAround(editor, oid)) {
       yield* changeTable(editor, from.id, (table) => {

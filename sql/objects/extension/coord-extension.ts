@@ -20,7 +20,7 @@ export function* checkCoordInstall(editor: SchemaEditor, schema: string | undefi
       'Omit the SCHEMA clause. The extension creates its own schema.',
     );
   }
-  if (!(yield* editor.catalog.hasSchema(COORD))) return;
+  if (!(yield* editor.catalog.entries.hasSchema(COORD))) return;
   throw new SqlError(SQLSTATE.DUPLICATE_SCHEMA, `schema "${COORD}" already exists`, {
     hint: `Extension "${COORD}" creates this schema. Rename or drop the existing one.`,
   });

@@ -40,7 +40,8 @@ export function* createExtension(editor: SchemaEditor, statement: CreateExtensio
     });
   }
   const exists =
-    name === ALWAYS_INSTALLED || (yield* catalog.extensions()).some((each) => each.name === name);
+    name === ALWAYS_INSTALLED ||
+    (yield* catalog.entries.extensions()).some((each) => each.name === name);
   if (exists) {
     const message = `extension "${name}" already exists`;
     if (!ifNotExists) throw new SqlError(SQLSTATE.DUPLICATE_OBJECT, message);
@@ -62,13 +63,17 @@ export function* createExtension(editor: SchemaEditor, statement: CreateExtensio
   const home = name === COORD ? COORD : yield* editor.schemaFor(wanted);
   for (const type of known.types ?? []) yield* createTypeOfExtension(editor, home, type);
   const oid = yield* editor.newObjectId();
-  yield* catalog.writeExtension({ name, schema: home, oid });
+  yield* catalog.entries.writeExtension({ name, schema: home, oid });
   if (known.isBuiltIn) yield* invalidateOverloads(editor, name);
   yield* installMembers(editor, known, { name, schema: home, oid });
   if (name === PG_STAT_STATEMENTS)
     yield* installStatStatements(editor, { name, schema: home, oid });
   if (name === COORD) yield* installCoord(editor, { name, schema: home, oid });
-  yield* catalog.writeComment({ catalog: CLASS.extension, object: oid, text: known.comment });
+  yield* catalog.entries.writeComment({
+    catalog: CLASS.extension,
+    object: oid,
+    text: known.comment,
+  });
   if (user.oid === BOOTSTRAP) return;
   dependOnRole(editor, yield* editor.roles(), user.oid);
   yield* editor.editRoles((roles) => withObject(roles, { kind: 'e', of: oid, owner: user.oid }));
@@ -79,7 +84,7 @@ function* requireExtension(
   name: string,
   statement: CreateExtension,
 ): Steps<void> {
-  if ((yield* editor.catalog.extensions()).some((each) => each.name === name)) return;
+  if ((yield* editor.catalog.entries.extensions()).some((each) => each.name === name)) return;
   if (statement.cascade !== true) {
     throw new SqlError(SQLSTATE.UNDEFINED_OBJECT, `required extension "${name}" is not installed`, {
       hint: 'Use CREATE EXTENSION ... CASCADE to install required extensions too.',
@@ -148,7 +153,7 @@ export function* findOwnedExtension(
   editor: SchemaEditor,
   name: string,
 ): Steps<ExtensionEntry | undefined> {
-  const found = (yield* editor.catalog.extensions()).find((each) => each.name === name);
+  const found = (yield* editor.catalog.entries.extensions()).find((each) => each.name === name);
   if (found === undefined) return undefined;
   const owned = ownedObject(yield* editor.catalog.roles(), 'e', found.oid);
   if (!(yield* editor.userPrivileges()).owns(owned)) throw notOwner('extension', name);
@@ -164,9 +169,9 @@ export function* removeExtension(editor: SchemaEditor, extension: ExtensionEntry
   const { catalog } = editor.ports;
   if (extension.name === COORD) yield* setHasCoord(editor, false);
   if (extension.name === COORD) yield* requireNoFencedTables(editor);
-  yield* catalog.removeExtension(extension.name);
+  yield* catalog.entries.removeExtension(extension.name);
   yield* invalidateOverloads(editor, extension.name);
-  yield* catalog.writeComment({
+  yield* catalog.entries.writeComment({
     catalog: CLASS.extension,
     object: extension.oid,
     text: undefined,

@@ -27,7 +27,7 @@ export function* installMembers(
   extension: Extension,
   { oid, schema }: ExtensionEntry,
 ): Steps<void> {
-  const required = (yield* asked.catalog.extensions()).filter(({ name }) =>
+  const required = (yield* asked.catalog.entries.extensions()).filter(({ name }) =>
     extension.requires?.includes(name),
   );
   const searchPath = [...new Set([schema, ...required.map((each) => each.schema)])];

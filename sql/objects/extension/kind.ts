@@ -50,14 +50,14 @@ export const EXTENSION_MEMBER_KIND: ObjectKind<Member> = {
 
 export const EXTENSION_KIND: ObjectKind<ExtensionEntry> = {
   *find({ catalog }, { id }) {
-    return (yield* catalog.extensions()).find(({ oid }) => oid === id);
+    return (yield* catalog.entries.extensions()).find(({ oid }) => oid === id);
   },
   catalogAddress: ({ id }) => [CLASS.extension, id],
   describe: (_editor, { name }) => `extension ${name}`,
   drop: removeExtension,
   dropPass: 'containers',
   setComment: ({ catalog }, { oid }, text) =>
-    catalog.writeComment({ catalog: CLASS.extension, object: oid, text }),
+    catalog.entries.writeComment({ catalog: CLASS.extension, object: oid, text }),
 
   *impliedDependencies(editor, { name, oid, schema }) {
     const members = allMembers()
@@ -68,7 +68,7 @@ export const EXTENSION_KIND: ObjectKind<ExtensionEntry> = {
     const edges = members.map((member) =>
       dependency(member, addressAt('extension', oid), 'extension'),
     );
-    for (const other of yield* editor.catalog.extensions()) {
+    for (const other of yield* editor.catalog.entries.extensions()) {
       if (EXTENSIONS.get(other.name)?.requires?.includes(name) === true)
         edges.push(dependency(addressAt('extension', other.oid), addressAt('extension', oid)));
     }

@@ -76,7 +76,7 @@ function checkMemberChange(before: Member | undefined, after: Member): void {
 
 /** Fails with 0A000 if an extension has created the schema. */
 export function* checkSchemaChange(catalog: TxnCatalog, schema: string): Steps<void> {
-  if (schema === COORD && (yield* catalog.extensions()).some(({ name }) => name === COORD))
+  if (schema === COORD && (yield* catalog.entries.extensions()).some(({ name }) => name === COORD))
     throw cannotChange(`schema ${schema}`);
 }
 

@@ -45,7 +45,7 @@ export function* resolveSchemas(
 
 function* currentSchema({ ports }: SchemaEditor): Steps<string> {
   for (const schema of ports.namedPath ?? ports.searchPath)
-    if (yield* ports.catalog.hasSchema(schema)) return schema;
+    if (yield* ports.catalog.entries.hasSchema(schema)) return schema;
   const message = 'no schema has been selected for CURRENT_SCHEMA';
   throw new SqlError(SQLSTATE.INVALID_SCHEMA_NAME, message);
 }

@@ -18,7 +18,7 @@ export const ROLE_KIND: ObjectKind<Role> = {
   describe: (_editor, { name }) => `role ${name}`,
   impliedDependencies: noDependencies,
   setComment: ({ catalog }, { oid }, text) =>
-    catalog.writeComment({ catalog: CLASS.role, object: oid, text }),
+    catalog.entries.writeComment({ catalog: CLASS.role, object: oid, text }),
 
   *drop(editor, role) {
     const { oid } = role;

@@ -48,8 +48,8 @@ export function* usesOfRole(
   catalog = editor.ports.catalog,
 ): Steps<readonly RoleUse[]> {
   const descriptors = yield* catalog.all();
-  const schemas = yield* catalog.schemas();
-  const extensions = yield* catalog.extensions();
+  const schemas = yield* catalog.entries.schemas();
+  const extensions = yield* catalog.entries.extensions();
   const all = [...roleUses({ kinds: editor.ports.kinds, roles, descriptors, schemas, extensions })];
   return all.filter((use) => use.role === role).sort((a, b) => a.at[1] - b.at[1]);
 }

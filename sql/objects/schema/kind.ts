@@ -18,7 +18,7 @@ import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 
 export function* schemasIn(catalog: TxnCatalog): Steps<readonly SchemaEntry[]> {
   const temporary = { name: TEMPORARY_SCHEMA, oid: TEMPORARY_IDS.first };
-  return [...withBuiltInSchemas(yield* catalog.schemas()), temporary];
+  return [...withBuiltInSchemas(yield* catalog.entries.schemas()), temporary];
 }
 
 /** Returns the address of a schema that exists. */
@@ -49,10 +49,12 @@ export const SCHEMA_KIND: ObjectKind<SchemaEntry> = {
   catalogAddress: ({ id }) => [CLASS.schema, id],
   dropPass: 'containers',
   describe: (_editor, { name }) => `schema ${name}`,
-  setComment: ({ catalog }, schema, comment) => catalog.writeSchema({ ...schema, comment }),
+  setComment: ({ catalog }, schema, comment) => catalog.entries.writeSchema({ ...schema, comment }),
 
   *impliedDependencies(editor, { name, oid }) {
-    const extensions = (yield* editor.catalog.extensions()).filter(({ schema }) => schema === name);
+    const extensions = (yield* editor.catalog.entries.extensions()).filter(
+      ({ schema }) => schema === name,
+    );
     const own = addressAt('schema', oid);
     // The type of an extension is reached through the extension, because its fixed id says nothing of its age.
     const members = (yield* objectsIn(editor, name))
@@ -70,7 +72,7 @@ export const SCHEMA_KIND: ObjectKind<SchemaEntry> = {
   },
 
   *drop(editor, { name }) {
-    yield* editor.catalog.removeSchema(name);
+    yield* editor.catalog.entries.removeSchema(name);
     yield* forgetPrivileges(editor, 'n', name);
   },
 };

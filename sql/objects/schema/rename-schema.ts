@@ -17,7 +17,7 @@ import { renamePublishedSchema } from '../publication/publications.ts';
 
 /** Checks a new schema name. Throws 42P06 if it is taken, and 42939 if it has the reserved prefix `pg_`. */
 export function* requireFreeSchemaName(editor: SchemaEditor, name: string): Steps<void> {
-  if (!name.startsWith('pg_') && (yield* editor.ports.catalog.hasSchema(name))) {
+  if (!name.startsWith('pg_') && (yield* editor.ports.catalog.entries.hasSchema(name))) {
     throw new SqlError(SQLSTATE.DUPLICATE_SCHEMA, `schema "${name}" already exists`);
   }
   if (!name.startsWith('pg_')) return;
@@ -36,11 +36,11 @@ export function* renameSchema(editor: SchemaEditor, { name, to }: RenameSchema):
     throw notSupported(`renaming schema "${name}" is not supported`);
   }
   yield* checkSchemaChange(catalog, name);
-  const before = (yield* catalog.schemas()).find((schema) => schema.name === name);
+  const before = (yield* catalog.entries.schemas()).find((schema) => schema.name === name);
   // The OID of the initial schema is tied to its name, so that schema gets a new OID when it is renamed.
   const kept = name === FIRST_SCHEMA ? undefined : before?.oid;
   const oid = kept ?? (yield* editor.newObjectId());
-  yield* catalog.writeSchema({ name: to, oid, comment: before?.comment });
+  yield* catalog.entries.writeSchema({ name: to, oid, comment: before?.comment });
   yield* editor.editRoles((roles) => withSchemaName(roles, name, to));
   yield* renamePublishedSchema(editor, name, { name: to, schemaOid: oid });
   // The schema may contain objects that other roles own.
@@ -51,9 +51,9 @@ export function* renameSchema(editor: SchemaEditor, { name, to }: RenameSchema):
     if (object?.schema === name && isOwnable(object))
       yield* moveObject(mover, object, { schema: to, name: object.name });
   }
-  for (const extension of yield* catalog.extensions()) {
+  for (const extension of yield* catalog.entries.extensions()) {
     if (extension.schema === name) yield* setExtensionSchema(mover, extension, to);
   }
 
-  yield* catalog.removeSchema(name);
+  yield* catalog.entries.removeSchema(name);
 }

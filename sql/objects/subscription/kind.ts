@@ -14,7 +14,7 @@ export const SUBSCRIPTION_KIND: ObjectKind<Subscription> = {
   describe: (_editor, { name }) => `subscription ${name}`,
   impliedDependencies: noDependencies,
   setComment: ({ catalog }, { oid }, text) =>
-    catalog.writeComment({ catalog: CLASS.subscription, object: oid, text }),
+    catalog.entries.writeComment({ catalog: CLASS.subscription, object: oid, text }),
 
   *drop(editor, subscription) {
     const { txn, catalog } = editor.ports;

@@ -33,7 +33,7 @@ function* requireFenceable(editor: SchemaEditor, table: TableDescriptor): Steps<
     });
   if (isTemporary(table)) throw refusal('temporary table');
   if (materializedOf(table) !== undefined) throw refusal(kindOf(table));
-  if ((yield* editor.catalog.extensions()).some(({ name }) => name === COORD)) return;
+  if ((yield* editor.catalog.entries.extensions()).some(({ name }) => name === COORD)) return;
   throw new SqlError(
     SQLSTATE.OBJECT_NOT_IN_PREREQUISITE_STATE,
     `${FENCED_BY} requires the extension "${COORD}"`,

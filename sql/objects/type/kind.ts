@@ -75,7 +75,7 @@ export const TYPE_KIND: DescriptorKind<TypeDescriptor> = {
 
   /** The type of an extension has a fixed id, and does not record the OID of the extension. */
   *impliedDependencies({ catalog }, type) {
-    return (isFixedOid(type.id) ? yield* catalog.extensions() : [])
+    return (isFixedOid(type.id) ? yield* catalog.entries.extensions() : [])
       .filter(({ name }) => typeOidsOf(name).includes(type.id))
       .map(({ oid }) => dependency(addressOf(type), addressAt('extension', oid), 'extension'));
   },

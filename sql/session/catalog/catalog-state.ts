@@ -117,9 +117,9 @@ function* readChanges(
     [ROLES_ID, ...(from?.stored.keys() ?? [])].map((id) => [id, undefined]),
   );
   for (const row of yield* catalog.rows()) rows.set(idOfDescriptorKey(row.key), row);
-  const schemas = yield* catalog.schemas();
-  const extensions = yield* catalog.extensions();
-  return { rows, lists: { schemas, extensions, comments: yield* catalog.comments() } };
+  const schemas = yield* catalog.entries.schemas();
+  const extensions = yield* catalog.entries.extensions();
+  return { rows, lists: { schemas, extensions, comments: yield* catalog.entries.comments() } };
 }
 
 /** Decodes the rows that differ from `before`. The others keep their descriptors, and all that is cached for them. */

@@ -337,12 +337,12 @@ export class StatementNames implements CatalogNames, PrivilegesPort {
       case 'schema':
         this.#schemas.set(
           entry.schema,
-          yield* this.#with((catalog) => catalog.hasSchema(entry.schema)),
+          yield* this.#with((catalog) => catalog.entries.hasSchema(entry.schema)),
         );
         return;
       case 'extensions':
         this.#extensions = yield* this.#with((catalog) =>
-          catalog.withoutReadSet(catalog.extensions()),
+          catalog.withoutReadSet(catalog.entries.extensions()),
         );
         return;
       case 'roles':

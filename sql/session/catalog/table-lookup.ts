@@ -66,7 +66,7 @@ export function* findRelation(
 export function* requireSchemaUsage(ctx: CatalogContext, schema: string | undefined): Steps<void> {
   const { oid, isSuperuser } = ctx.settings.config.user;
   if (schema !== undefined && !isSuperuser && !privilegesOfRole(ctx.roles, oid).canUse(schema)) {
-    const exists = yield* withCatalog(ctx, (catalog) => catalog.hasSchema(schema));
+    const exists = yield* withCatalog(ctx, (catalog) => catalog.entries.hasSchema(schema));
     if (exists) throw permissionDenied('schema', schema);
   }
 }
@@ -127,7 +127,8 @@ export function* resolveMaintenanceTargets(
       continue;
     }
     const exists =
-      schema === undefined || (yield* withCatalog(ctx, (catalog) => catalog.hasSchema(schema)));
+      schema === undefined ||
+      (yield* withCatalog(ctx, (catalog) => catalog.entries.hasSchema(schema)));
     if (exists) throw undefinedTable(schema === undefined ? name : `${schema}.${name}`);
     throw new SqlError(SQLSTATE.INVALID_SCHEMA_NAME, `schema "${schema}" does not exist`);
   }

@@ -293,7 +293,7 @@ export class SessionEvalContext implements EvalContext {
   }
 
   *#findSchema(name: string): Steps<void> {
-    const exists = yield* withCatalog(this.#ctx, (catalog) => catalog.hasSchema(name));
+    const exists = yield* withCatalog(this.#ctx, (catalog) => catalog.entries.hasSchema(name));
     (this.#schemas ??= new Map()).set(name, exists);
   }
 

@@ -102,13 +102,13 @@ export function* createSchema(
   const { catalog } = editor.ports;
   const made = { name, owner: owner?.oid ?? editor.ports.user.oid };
   yield* editor.requireCreateSchemaPrivilege();
-  if (statement.ifNotExists && (yield* catalog.hasSchema(name))) {
+  if (statement.ifNotExists && (yield* catalog.entries.hasSchema(name))) {
     editor.ports.notice('42P06', `schema "${name}" already exists, skipping`);
     return made;
   }
   yield* requireFreeSchemaName(editor, name);
   const oid = yield* editor.newObjectId();
-  yield* catalog.writeSchema({ name, oid });
+  yield* catalog.entries.writeSchema({ name, oid });
   const target = { catalog: CLASS.schema, object: oid, column: 0 };
   editor.ports.journal?.commands.push({ tag: 'CREATE SCHEMA', target });
   const kept = yield* ownedBy(editor, made.owner, 'n', undefined);

@@ -60,7 +60,7 @@ export function* checkVectorMethod(
   editor: SchemaEditor,
   { method, storage }: CreateIndex,
 ): Steps<void> {
-  if (!(yield* editor.ports.catalog.extensions()).some(({ name }) => name === 'vector'))
+  if (!(yield* editor.ports.catalog.entries.extensions()).some(({ name }) => name === 'vector'))
     throw noAccessMethod(method);
   const valueOf = (wanted: string, otherwise: number): number =>
     Number(storage.find(({ name }) => name === wanted)?.value ?? otherwise);
@@ -81,7 +81,8 @@ export function* operatorClassOf(
   if (method === 'btree' && written === undefined) return undefined;
   const found = operatorClassFor(method, type, written?.name);
   const { name, isDefault, extension } = found;
-  const extensions = extension === undefined ? [] : yield* editor.ports.catalog.extensions();
+  const extensions =
+    extension === undefined ? [] : yield* editor.ports.catalog.entries.extensions();
   const schema = extensions.find((each) => each.name === extension)?.schema;
   if (extension !== undefined && schema === undefined) {
     throw noOperatorClass(method, type, written?.name);

@@ -57,7 +57,7 @@ describe("OIDs of a table's objects", () => {
     const before = await run(bench.catalog.version());
     await bench.ddl('CREATE SCHEMA two');
     expect(await run(bench.catalog.version())).not.toBe(before);
-    const [one, two] = await run(bench.catalog.schemas());
+    const [one, two] = await run(bench.catalog.entries.schemas());
     expect(one).toMatchObject({ name: 'one', oid: expect.any(Number) as number });
     expect(two?.oid).toBeGreaterThan(one?.oid ?? Infinity);
   });
