@@ -3,8 +3,9 @@
  *
  * A difference that exists before any operation is reported once, and not again after each operation.
  */
-import type { GraphObject, Operation } from './object-graphs-generator.ts';
-import { generateGraph, namesIn } from './object-graphs-generator.ts';
+import type { GraphObject, Operation } from './object-graphs-builder.ts';
+import { namesIn } from './object-graphs-builder.ts';
+import { generateGraph } from './object-graphs-generator.ts';
 import type { Observer } from './object-graphs-observer.ts';
 
 type Pair<T> = readonly [postgres: T, quorate: T];

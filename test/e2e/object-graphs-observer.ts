@@ -1,6 +1,6 @@
 /** Observes one server for the object graph test. Every observation is a list of text lines, in no particular order. */
 import pg from 'pg';
-import { namesIn } from './object-graphs-generator.ts';
+import { namesIn } from './object-graphs-builder.ts';
 
 export interface Outcome {
   /** The SQLSTATE and message, if the statement failed. */

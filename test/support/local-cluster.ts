@@ -2,7 +2,7 @@
 import type { LiveSize } from '../../base/span-measure.ts';
 import type { Span } from '../../base/span.ts';
 import { TS_MAX } from '../../base/timestamp.ts';
-import type { LocalStore } from './local-kv-txn.ts';
+import type { LocalStore } from './local-kv-store.ts';
 import { KEY_MAX, KEY_MIN } from '../../base/span.ts';
 import type { ClusterAdmin } from '../../base/kv/cluster-admin.ts';
 import type { KvClient } from '../../base/kv/kv-client.ts';

@@ -1,8 +1,7 @@
 /**
- * A transaction of `LocalKv`. Writes are buffered with an undo log, so a savepoint mark is just a log length. Reads are
- * recorded as spans. See base/kv/kv-client.ts for the contract of each method.
+ * A transaction of `LocalKv`: its snapshot, its locks and the validation of its reads, which are recorded as spans. See
+ * base/kv/kv-client.ts for the contract of each method.
  */
-import { BTree } from './btree.ts';
 import type { MaybePromise } from '../../base/maybe-promise.ts';
 import { eachMaybe, thenMaybe } from '../../base/maybe-promise.ts';
 import type { PackedPart } from '../../base/packed-rows.ts';
@@ -44,41 +43,10 @@ import type { TableUse } from '../../base/kv/lock-queue.ts';
 import type { LockStrength } from '../../base/kv/lock-strength.ts';
 import { CandidateReads } from '../../base/kv/candidate-reads.ts';
 import { KvError, ReadConflict, isStaleSnapshot } from '../../base/kv/kv-errors.ts';
-import type { LocalLocks, LockOwner } from './local-kv-locks.ts';
+import type { LockOwner } from './local-kv-locks.ts';
+import type { LocalStore } from './local-kv-store.ts';
+import { LocalWrites } from './local-kv-writes.ts';
 import type { FilteredRead, ReadFilter } from '../../base/kv/read-filter.ts';
-
-type Undo = () => void;
-
-export interface LocalStore {
-  readonly locks: LocalLocks;
-  readonly batchRows: number;
-  answer<T>(fn: () => T): MaybePromise<T>;
-  now(): Timestamp;
-  /** Returns the newest version at or below `ts`. A null value is a tombstone. */
-  read(
-    k: Key,
-    ts: Timestamp,
-  ): { readonly ts: Timestamp; readonly value: Uint8Array | null } | undefined;
-  visit(
-    span: Span,
-    ts: Timestamp,
-    reverse: boolean,
-    visitor: (key: Key, value: Uint8Array) => boolean,
-  ): boolean;
-  /** Returns a key of the read that has changed in (from, to], in a way that its filter does not exclude (TXN-20). */
-  changedKey(read: FilteredRead, from: Timestamp, to: Timestamp): Key | undefined;
-  fenceAt(tableId: number, ts: Timestamp): number;
-  hasFenceChanged(tableId: number, from: Timestamp, to: Timestamp): boolean;
-  /** Returns true if a schema change in (from, to] has invalidated earlier reads of the table. */
-  hasInvalidatedReads(tableId: number, from: Timestamp, to: Timestamp): boolean;
-  checkFence(table: TableFence, ts: Timestamp): void;
-  install(
-    writes: Iterable<readonly [string, Uint8Array | null]>,
-    fences: Iterable<NewFence>,
-  ): Timestamp;
-  after(delayMs: number, fn: () => void): { cancel(): void };
-  onWait(key: string, waiter: LockOwner, holders: readonly LockOwner[]): void;
-}
 
 /** A SKIP LOCKED scan is one entry with an empty span, which stands for its `candidates`. */
 interface Read extends FilteredRead {
@@ -91,11 +59,7 @@ export class LocalTxn implements SessionTxn, LockOwner {
   readonly #kv: LocalStore;
   readonly #options: BeginOptions;
   #signal: AbortSignal;
-  #buffer = new BTree<string, Uint8Array | null>();
-  #fences = new Map<number, NewFence>();
-  /** The schema version with which writes were planned, by table id. */
-  #planned = new Map<number, number>();
-  #undo: Undo[] = [];
+  #writes: LocalWrites;
   #reads: Read[] = [];
   /** The reads that `forgetReads` must not remove. */
   readonly #keptChecks = new Set<Span>();
@@ -105,18 +69,18 @@ export class LocalTxn implements SessionTxn, LockOwner {
   #isHeld = false;
   #wasHeldAtMark = false;
   /** Functions that release each lock, in order of acquisition. */
-  readonly #unlocks: Undo[] = [];
+  readonly #unlocks: (() => void)[] = [];
   #readTs: Timestamp | undefined;
   /** If this is a read-only view, the transaction that it belongs to. That transaction's snapshot may advance. */
   #owner: LocalTxn | undefined;
   #lastMark = 0;
-  #bytes = 0;
   #isEnded = false;
   #isExported = false;
 
   constructor(kv: LocalStore, options: BeginOptions, order: number) {
     this.#kv = kv;
     this.#options = options;
+    this.#writes = new LocalWrites(kv, options.txnMaxBytes);
     this.#signal = options.signal;
     this.#readTs = options.asOf;
     this.order = order;
@@ -175,11 +139,7 @@ export class LocalTxn implements SessionTxn, LockOwner {
 
   #endVoidClaims(): void {
     const scans = this.#reads.flatMap(({ candidates }) => candidates ?? []);
-    const writtenIn = (span: Span): Key[] =>
-      [...this.#buffer.entries()]
-        .map(([key]) => key as Key)
-        .filter((key) => spanContains(span, key));
-    for (const claim of CandidateReads.voidClaims(scans, writtenIn)) {
+    for (const claim of CandidateReads.voidClaims(scans, (span) => this.#writes.keysIn(span))) {
       claim.isClaim = false;
       const to = this.#snapshot();
       if (claim.unvalidated().some((read) => this.#hasChanged(read, claim.firstTs ?? to, to))) {
@@ -204,16 +164,15 @@ export class LocalTxn implements SessionTxn, LockOwner {
     return [...this.#tables].map((tableId) => {
       const span = tableSpan(tableId);
       const isIn = (key: string): boolean => key !== span.start && spanContains(span, key as Key);
-      if (this.#fences.has(tableId)) return { tableId, how: 'schema changed' };
-      if ([...this.#buffer.entries()].some(([key]) => isIn(key)))
-        return { tableId, how: 'written' };
+      if (this.#writes.fences.has(tableId)) return { tableId, how: 'schema changed' };
+      if (this.#writes.keysIn(span).some(isIn)) return { tableId, how: 'written' };
       const hasLocked = this.#kv.locks.keysOf(this).some(isIn);
       return { tableId, how: hasLocked ? 'locked rows' : 'read' };
     });
   }
 
   get hasWrites(): boolean {
-    return this.#buffer.size > 0 || this.#fences.size > 0;
+    return this.#writes.rows.size > 0 || this.#writes.fences.size > 0;
   }
 
   /** `LocalKv` never defers an update until the commit. */
@@ -260,19 +219,18 @@ export class LocalTxn implements SessionTxn, LockOwner {
     viewed.#owner = this;
     viewed.#reads = this.#reads;
     viewed.#tables = this.#tables;
-    for (const [key, value] of this.#buffer.entries()) viewed.#buffer.set(key, value);
-    for (const [tableId, fence] of this.#fences) viewed.#fences.set(tableId, fence);
+    viewed.#writes = this.#writes.copyForReading();
     return viewed;
   }
 
   wrote(k: Key): boolean {
-    return this.#buffer.get(k) !== undefined;
+    return this.#writes.rows.get(k) !== undefined;
   }
 
   haveRows(keys: readonly Key[], table: TableFence): MaybePromise<readonly boolean[]> {
     return this.#kv.answer(() =>
       keys.map((k) => {
-        const own = this.#buffer.get(k);
+        const own = this.#writes.rows.get(k);
         if (own !== undefined) return own !== null;
         const exists = this.#get(k, table) !== undefined;
         if (exists) this.#reads.splice(-1, 1, existenceCheckOf(k));
@@ -306,7 +264,7 @@ export class LocalTxn implements SessionTxn, LockOwner {
       const rest = reverse ? { start: span.start, end: from } : { start: from, end: span.end };
       // An empty span in the read set would stand for an existence check.
       if (rest.start >= rest.end) return undefined;
-      const rows = this.#merged(rest, reverse, Math.min(left, batchRows));
+      const rows = this.#writes.merged(rest, this.#snapshot(), reverse, Math.min(left, batchRows));
       left -= rows.length;
       const last = rows.at(-1);
       isDone = rows.length < batchRows && left > 0;
@@ -366,7 +324,7 @@ export class LocalTxn implements SessionTxn, LockOwner {
           skipped.push(tried);
           continue;
         }
-        const value = this.#newest(key, TS_MAX);
+        const value = this.#writes.newest(key, TS_MAX);
         const isChanged = (this.#kv.read(key, TS_MAX)?.ts ?? 0) > this.#snapshot();
         const isUnknown = isChanged && accepts === undefined;
         const isWanted = !isUnknown && value !== undefined && accepts?.(tried, value) !== false;
@@ -433,24 +391,16 @@ export class LocalTxn implements SessionTxn, LockOwner {
   async bumpFence(fence: NewFence, options: LockOptions): Promise<void> {
     const { tableId } = fence;
     if (fence.skipsLock !== true) await this.#lockKey(fenceKey(tableId, '' as Key), options);
-    const before = this.#fences.get(tableId);
     this.#tables.add(tableId);
     if (this.#kv.hasFenceChanged(tableId, this.#snapshot(), TS_MAX)) this.#moveSnapshot();
-    this.#fences.set(tableId, {
-      ...fence,
-      keepsReads: fence.keepsReads && before?.keepsReads !== false,
-    });
-    this.#undo.push(() => {
-      if (before === undefined) this.#fences.delete(tableId);
-      else this.#fences.set(tableId, before);
-    });
+    this.#writes.setFence(fence);
   }
 
   mark(): KvMark {
     this.#wasHeldAtMark = this.#isHeld;
     this.#lastMark = this.#reads.length;
     return {
-      writeSeq: this.#undo.length,
+      writeSeq: this.#writes.count,
       readCount: this.#reads.length,
       lockCount: this.#unlocks.length,
       holdsSnapshot: this.#isHeld,
@@ -458,7 +408,7 @@ export class LocalTxn implements SessionTxn, LockOwner {
   }
 
   rollbackTo(mark: KvMark): void {
-    this.#dropWrites(mark);
+    this.#writes.undoTo(mark.writeSeq);
     for (const read of this.#reads.splice(mark.readCount)) {
       read.candidates?.dropFilters();
       this.#reads.push(read.filter === undefined ? read : { start: read.start, end: read.end });
@@ -485,17 +435,13 @@ export class LocalTxn implements SessionTxn, LockOwner {
     this.#reads.push(...kept);
   }
 
-  #dropWrites(mark: KvMark): void {
-    while (this.#undo.length > mark.writeSeq) this.#undo.pop()?.();
-  }
-
   restart(mark: KvMark): Promise<void> {
     if (this.#options.asOf !== undefined) {
       return Promise.reject(
         new KvError('conflict', 'a historical read cannot advance to a newer snapshot'),
       );
     }
-    this.#dropWrites(mark);
+    this.#writes.undoTo(mark.writeSeq);
     this.forgetReads(mark);
     this.#lastMark = mark.readCount;
     this.#isHeld = this.#wasHeldAtMark = mark.holdsSnapshot === true;
@@ -508,12 +454,7 @@ export class LocalTxn implements SessionTxn, LockOwner {
   }
 
   ownWrites(span: Span): readonly KvWrite[] {
-    const writes: KvWrite[] = [];
-    for (const [key, value] of this.#buffer.entries(span.start)) {
-      if (key >= span.end || writes.length === this.#kv.batchRows) break;
-      writes.push({ key: key as Key, value });
-    }
-    return writes;
+    return this.#writes.firstBatchIn(span);
   }
 
   tryAdvance(to?: Timestamp): Promise<ReadConflict | undefined> {
@@ -543,19 +484,18 @@ export class LocalTxn implements SessionTxn, LockOwner {
   }
 
   beginReplay(): Promise<StateBeforeReplay> {
-    const writes = [this.#buffer, this.#fences, this.#planned, this.#undo, this.#bytes] as const;
+    const writes = this.#writes;
     const reads = [this.#reads, this.#statements, this.#tables, this.#lastMark] as const;
     const from = this.#snapshot();
-    [this.#buffer, this.#fences, this.#planned] = [new BTree(), new Map(), new Map()];
-    [this.#undo, this.#reads, this.#statements, this.#tables] = [[], [], [], new Set()];
-    this.#bytes = this.#lastMark = 0;
+    this.#writes = new LocalWrites(this.#kv, this.#options.txnMaxBytes);
+    [this.#reads, this.#statements, this.#tables, this.#lastMark] = [[], [], new Set(), 0];
     const isHeld = this.#isHeld;
     this.#isHeld = this.#wasHeldAtMark = false;
     this.#readTs = this.#kv.now();
     return Promise.resolve({
       keep: () => undefined,
       undo: () => {
-        [this.#buffer, this.#fences, this.#planned, this.#undo, this.#bytes] = writes;
+        this.#writes = writes;
         [this.#reads, this.#statements, this.#tables, this.#lastMark] = reads;
         this.#isHeld = this.#wasHeldAtMark = isHeld;
         this.#readTs = from;
@@ -593,13 +533,15 @@ export class LocalTxn implements SessionTxn, LockOwner {
       const changed = this.#firstChanged(from, TS_MAX);
       if (changed !== undefined) throw this.#conflictOn(changed, TS_MAX);
       for (const tableId of this.#tables) {
-        const planned = this.#fences.has(tableId) ? undefined : this.#planned.get(tableId);
+        const planned = this.#writes.fences.has(tableId)
+          ? undefined
+          : this.#writes.planned.get(tableId);
         const isOld = planned !== undefined && planned !== this.#kv.fenceAt(tableId, TS_MAX);
         if (isOld || this.#kv.hasInvalidatedReads(tableId, from, TS_MAX)) {
           throw new ReadConflict();
         }
       }
-      return this.#kv.install(this.#buffer.entries(), this.#fences.values());
+      return this.#kv.install(this.#writes.rows.entries(), this.#writes.fences.values());
     } catch (error) {
       staysOpen = mayReplay && isStaleSnapshot(error);
       throw error;
@@ -640,66 +582,18 @@ export class LocalTxn implements SessionTxn, LockOwner {
     const ts = this.#snapshot();
     this.#touch(table, ts);
     this.#addRead(pointSpan(k), filter);
-    return this.#newest(k, ts);
-  }
-
-  #newest(k: Key, ts: Timestamp): Uint8Array | undefined {
-    const own = this.#buffer.get(k);
-    if (own !== undefined) return own ?? undefined;
-    return this.#kv.read(k, ts)?.value ?? undefined;
-  }
-
-  /** Returns the stored rows merged with this transaction's buffered writes. */
-  #merged(span: Span, reverse: boolean, limit: number): KvRow[] {
-    const own: (readonly [string, Uint8Array | null])[] = [];
-    for (const entry of this.#buffer.entries(span.start)) {
-      if (entry[0] >= span.end) break;
-      own.push(entry);
-    }
-    if (reverse) own.reverse();
-    const rows: KvRow[] = [];
-    let at = 0;
-    const isBefore = (a: string, b: string): boolean => (reverse ? a > b : a < b);
-    const pushOwnBefore = (key: string | undefined): void => {
-      for (; at < own.length; at++) {
-        const entry = own[at];
-        if (entry === undefined || (key !== undefined && !isBefore(entry[0], key))) return;
-        if (entry[1] !== null && rows.length < limit)
-          rows.push({ key: entry[0] as Key, value: entry[1] });
-      }
-    };
-    this.#kv.visit(span, this.#snapshot(), reverse, (key, value) => {
-      pushOwnBefore(key);
-      if (rows.length >= limit) return false;
-      if (!this.#buffer.has(key)) rows.push({ key, value });
-      return rows.length < limit;
-    });
-    if (rows.length < limit) pushOwnBefore(undefined);
-    return rows;
+    return this.#writes.newest(k, ts);
   }
 
   #write(k: Key, value: Uint8Array | null, table: TableFence | undefined): void {
     this.#touch(table, undefined);
-    const before = this.#buffer.get(k);
-    this.#bytes += k.length + (value?.length ?? 0);
-    if (this.#bytes > this.#options.txnMaxBytes) {
-      throw new KvError('too_large', 'the transaction is too large');
-    }
-    this.#buffer.set(k, value);
-    const planned = table && this.#planned.get(table.tableId);
-    if (table !== undefined) this.#planned.set(table.tableId, planned ?? table.version);
-    this.#undo.push(() => {
-      if (table !== undefined && planned === undefined) this.#planned.delete(table.tableId);
-      this.#bytes -= k.length + (value?.length ?? 0);
-      if (before === undefined) this.#buffer.delete(k);
-      else this.#buffer.set(k, before);
-    });
+    this.#writes.set(k, value, table);
   }
 
   #touch(table: TableFence | undefined, ts: Timestamp | undefined): void {
     if (this.#signal.aborted) throw new KvError('cancelled', 'cancelled');
     if (table === undefined) return;
-    const isChecked = ts !== undefined && !this.#fences.has(table.tableId);
+    const isChecked = ts !== undefined && !this.#writes.fences.has(table.tableId);
     if (isChecked) this.#kv.checkFence(table, ts);
     this.#tables.add(table.tableId);
   }
@@ -760,7 +654,7 @@ export class LocalTxn implements SessionTxn, LockOwner {
     if (isNewer || isChanged) this.#moveSnapshot(isKnown ? undefined : table.tableId);
     return keys.map((k) => {
       this.#reads.push(pointSpan(k));
-      return { key: k, value: this.#newest(k, this.#snapshot()) };
+      return { key: k, value: this.#writes.newest(k, this.#snapshot()) };
     });
   }
 
@@ -786,7 +680,7 @@ export class LocalTxn implements SessionTxn, LockOwner {
       throw new KvError('snapshot_moved', 'the statement has to restart');
     }
     for (const tableId of this.#tables) {
-      if (this.#fences.has(tableId) || tableId === fresh) continue;
+      if (this.#writes.fences.has(tableId) || tableId === fresh) continue;
       if (!this.#kv.hasInvalidatedReads(tableId, from, to)) continue;
       throw new ReadConflict();
     }

@@ -46,7 +46,7 @@ import { LocalAdvisoryLock } from './local-kv-advisory-locks.ts';
 import { LocalLocks } from './local-kv-locks.ts';
 import type { LockOwner } from './local-kv-locks.ts';
 import { LocalTxn } from './local-kv-txn.ts';
-import type { LocalStore } from './local-kv-txn.ts';
+import type { LocalStore } from './local-kv-store.ts';
 import { localCluster } from './local-cluster.ts';
 import type { FilterDecoder, FilteredRead, VersionsOf } from '../../base/kv/read-filter.ts';
 import { FILTER_STEPS_MAX, isUnaffected } from '../../base/kv/read-filter.ts';
