@@ -58,7 +58,7 @@ describe('quorate demo', () => {
   });
 
   it('prints how to connect, and lists its processes', () => {
-    expect(demo.output).toContain(`psql -h 127.0.0.1 -p ${sqlPort + 1}`);
+    expect(demo.output).toContain(`psql -h 127.0.0.1 -p ${sqlPort + 1} -U quorate postgres\n`);
     expect(nodes().map((node) => node.id)).toEqual([1, 2, 3]);
     for (const { pid } of nodes()) expect(() => process.kill(pid, 0)).not.toThrow();
   });

@@ -173,6 +173,12 @@ it('is rebuilt while the leader keeps serving, and counts toward the quorum only
   expect(await countAt(setting, other)).toBe('SELECT 1 500');
 });
 
+it('a new single node does not report a missing member', async () => {
+  const cluster = new EmbeddedCluster(new SimWorld(3), { size: 1 });
+  await cluster.boot(1);
+  expect(must(cluster.at(1).node).waitsFor).toMatch(/creating or joining its cluster$/);
+});
+
 it('a cluster bootstraps with two members, and the third can join much later', async () => {
   const world = new SimWorld(3);
   const cluster = new EmbeddedCluster(world, { size: 3 });

@@ -32,7 +32,7 @@ export interface ConnectionString {
 
 type Pair = readonly [name: string, value: string];
 
-const EXAMPLE = 'postgres://127.0.0.1:7432/quorate';
+const EXAMPLE = 'postgres://127.0.0.1:7432/postgres';
 /** Ignoring one of these would connect to another server than the intended one. */
 const ADDRESSING: readonly string[] = ['service', 'hostaddr'];
 const HOST_AND_PORT = /^(?:\[([^\]]+)\]|([^:[\]]*))(?::(\d*))?$/;

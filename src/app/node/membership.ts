@@ -180,6 +180,8 @@ export class Membership {
     const majority = this.#majority;
     if (state !== 'rebuilding' && this.#mayBootstrap) {
       const silent = this.#others().filter((id) => !this.#ports.transport.isUp(id));
+      if (silent.length === 0)
+        return 'this node has no data yet, and is creating or joining its cluster';
       return `this node has no data; bootstrapping the cluster needs ${majority} of its ${this.#memberCount} members, and there is no answer from ${nodesOf(silent)}`;
     }
     const missing = this.#others().filter(

@@ -10,6 +10,7 @@ import { isLocked } from '../../app/host/directory/directory-lock.ts';
 import { knownNodes, listedNodes } from '../../app/host/directory/host-nodes.ts';
 import { belongsToRemovedNode, readConfig } from '../../app/host/directory/node-file.ts';
 import { addNodeLikeLast } from '../../app/host/supervisor/add-node.ts';
+import { psqlFor } from '../../app/host/supervisor/output.ts';
 import { printable } from '../../app/terminal/printable.ts';
 import { ConfigError } from '../../app/node/config.ts';
 import { NODE_ID_MAX } from '../../../base/ids.ts';
@@ -94,9 +95,7 @@ async function add({ dir }: Target): Promise<void> {
     }
     await sleep(POLL_MS);
   }
-  print(
-    `node ${added.nodeId} serves: psql -h ${added.host} -p ${added.sqlPort} -U quorate quorate`,
-  );
+  print(`node ${added.nodeId} serves requests: ${psqlFor(added)}`);
 }
 
 async function recommission({ sql }: Target, id: number): Promise<void> {

@@ -10,21 +10,27 @@ export function print(text: string): void {
   process.stdout.write(`quorate: ${text}\n`);
 }
 
+/** Returns the psql command that opens the default database at this address. */
+export function psqlFor({ host, sqlPort }: Pick<HostNode, 'host' | 'sqlPort'>): string {
+  return `psql -h ${host} -p ${sqlPort} -U quorate postgres`;
+}
+
 export function printConnectionInfo(
   { dataDir, sharedPort, listening }: HostOptions,
   nodes: readonly HostNode[],
   consoleUrl: string | undefined,
 ): void {
-  print('the cluster serves. Connect to any node:');
+  // Scripts wait for the first three words.
+  print('the cluster serves requests now. Connect to any node:');
   for (const node of nodes) {
-    process.stdout.write(`  psql -h ${node.host} -p ${node.sqlPort} -U quorate quorate\n`);
+    process.stdout.write(`  ${psqlFor(node)}\n`);
     if (node.etcdPort === undefined) continue;
     process.stdout.write(`  etcdctl --endpoints ${node.host}:${node.etcdPort} member list\n`);
   }
   if (typeof sharedPort === 'number') {
     const { host } = nearestAddressOf({ ...listening, sqlPort: sharedPort });
     process.stdout.write(
-      `or to the shared port, which chooses a node:\n  psql -h ${host} -p ${sharedPort} -U quorate quorate\n`,
+      `or to the shared port, which chooses a node:\n  ${psqlFor({ host, sqlPort: sharedPort })}\n`,
     );
   }
   if (consoleUrl !== undefined) {

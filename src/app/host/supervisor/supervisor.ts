@@ -43,7 +43,7 @@ import { sharedAddressesOf } from './host-options.ts';
 import { NodeControls } from './node-controls.ts';
 import type { Orphan } from './orphan.ts';
 import { findOrphans, isInUse } from './orphan.ts';
-import { print, printConnectionInfo, writeClusterFile } from './output.ts';
+import { print, printConnectionInfo, psqlFor, writeClusterFile } from './output.ts';
 import { clusterIdOf, spawnNode } from './spawn-node.ts';
 import { STOP_MAX_MS, Takeover } from './takeover.ts';
 import { whenReady } from './when-ready.ts';
@@ -235,9 +235,7 @@ class Supervisor {
     if (nodes === undefined || this.#isStopping) return;
     for (const node of nodes) {
       if (this.#nodes.has(node.id)) continue;
-      print(
-        `node ${node.id} is a new member: psql -h ${node.host} -p ${node.sqlPort} -U quorate quorate`,
-      );
+      print(`node ${node.id} is a new member: ${psqlFor(node)}`);
       this.#nodes.set(node.id, node);
       this.#spawn(node);
       this.#writeClusterFile();

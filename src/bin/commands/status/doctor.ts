@@ -1,4 +1,5 @@
 /** `quorate doctor`: collects the status of every node in a cluster and reports what needs fixing. */
+import process from 'node:process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { backupNotes } from '../../../app/admin/diagnose-backups.ts';
 import type { Finding } from '../../../app/admin/findings.ts';
@@ -18,7 +19,7 @@ import { queryWithin } from './sql-source.ts';
 /** Pause between the two status requests. The first request makes the nodes measure their round-trip times. */
 const MEASURE_MS = 1000;
 const ERRORS_MS = 10_000;
-/** Scripts written for earlier releases look for this line. */
+/** Scripts written for earlier releases look for this line. On a terminal it would only repeat the verdict. */
 const NO_PROBLEMS = 'nothing to mend';
 
 export function runDoctor(flags: StatusFlags): Promise<number> {
@@ -39,7 +40,8 @@ export function runDoctor(flags: StatusFlags): Promise<number> {
     else {
       printLines([
         verdictLine(assessment),
-        ...(problems.length === 0 ? [NO_PROBLEMS] : problems.map(findingLine)),
+        ...(problems.length === 0 && !process.stdout.isTTY ? [NO_PROBLEMS] : []),
+        ...problems.map(findingLine),
         ...assessment.findings.filter((each) => !isProblem(each)).map(findingLine),
         ...notes.map((note) => `note: ${note}`),
       ]);
