@@ -38,7 +38,7 @@ export const SQL: CommandDefinition = command({
   summary: 'Run SQL statements and scripts, or open a shell',
   details:
     'The command runs each `-c` and `-f` in order. Without them, it reads standard input. Statements end with a ' +
-    'semicolon, and `\\q` exits. For other backslash commands, use psql.',
+    'semicolon. `\\l` lists databases, `\\dt` lists tables, `\\d NAME` describes one, and `\\q` exits.',
   operands: {
     '[dbname]': 'A database, a connection URL, or a string such as `host=db1 dbname=shop`.',
     '[username]': 'The role to log in as.',

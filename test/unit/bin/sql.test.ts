@@ -146,8 +146,8 @@ it('stops at a backslash command, and prints the psql command without the passwo
   expect(inFile).toMatchObject({ code: 1, stdout: '1\n' });
   expect(inFile.stderr).toMatch(/^quorate:a.sql:2: \\connect is a command of psql/);
   expect(inFile.stderr).toContain(`\n  psql ${url} -f a.sql\n`);
-  const { stderr } = await sql('password=secret sslmode=disable', '-c', '\\dt');
-  expect(stderr).toContain(`\n  psql '${url}?sslmode=disable' -c '\\dt'\n`);
+  const { stderr } = await sql('password=secret sslmode=disable', '-c', '\\df');
+  expect(stderr).toContain(`\n  psql '${url}?sslmode=disable' -c '\\df'\n`);
 });
 
 it.each([
@@ -178,6 +178,7 @@ it.each<[string, RegExp]>([
   ['HELP ;\n\\?\nQuit;\nSELECT 2;', /^(You are using [^]*"\.\n){2}$/],
   ['SELECT 1 AS\nexit\n;\nSELECT\n\\q\nSELECT 2;', /^Use \\q to quit\.\n1\n$/],
   ['SELECT 1 AS\nhelp;', /^Use \\\? for help.*\n1\n$/],
+  ['SELECT\n\\dn public\n1;', /^public\|\w+\n1\n$/],
   ["SELECT length('\nquit\n\\q\n');", /^(Use Ctrl-D to quit\.\n){2}9\n$/],
 ])('at the prompt, answers %j as psql does', async (typed, expected) => {
   const address = { host: '127.0.0.1', port: server.port };

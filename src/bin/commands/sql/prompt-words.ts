@@ -7,8 +7,14 @@ import type { StatementSplitter } from '../../../app/client/statement-splitter.t
 export const PROMPT_HELP = String.raw`You are using "quorate sql", a small SQL shell. End each statement with a semicolon.
 Type:  \q, exit or quit   to leave, or press Ctrl-D
        \? or help         for this text
+       \d NAME            to describe a table, view, index or sequence
+       \d                 to list tables, views and sequences
+       \dt \di \dv \ds    to list tables, indexes, views or sequences
+       \l \dn \du         to list databases, schemas or roles
        Ctrl-C             to cancel a statement, or to discard an unfinished one
-For \d and the other backslash commands, use psql. For the options, run "quorate sql --help".`;
+A list takes a pattern, as in \dt sales.order*. Add + for comments, as in \dt+.
+The database name "quorate" is an alias for "postgres".
+For other backslash commands, use psql. For the options, run "quorate sql --help".`;
 
 export interface WordReply {
   /** `sql` means that the line is added to the statement. */

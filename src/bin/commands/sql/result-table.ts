@@ -8,6 +8,8 @@ export interface ResultFormat {
   readonly isUnaligned?: boolean;
   readonly omitsHeader?: boolean;
   readonly omitsTags?: boolean;
+  /** Set by `\d`, which prints its own footer. */
+  readonly omitsCount?: boolean;
 }
 
 const LINES_PER_WRITE = 1000;
@@ -15,7 +17,12 @@ const LINES_PER_WRITE = 1000;
 /** Values are written unchanged to a file or a pipe. On a terminal, control characters are escaped. */
 export function printResult(
   { columns, rows, tag }: Pick<QueryResult, 'columns' | 'rows' | 'tag'>,
-  { isUnaligned = false, omitsHeader = false, omitsTags = false }: ResultFormat = {},
+  {
+    isUnaligned = false,
+    omitsHeader = false,
+    omitsTags = false,
+    omitsCount = false,
+  }: ResultFormat = {},
 ): void {
   if (columns.length === 0) {
     if (!omitsTags) process.stdout.write(`${tag}\n`);
@@ -29,8 +36,8 @@ export function printResult(
     : alignColumns(values).map((row) => row.map((cell) => ` ${cell} `));
   const [header = '', ...body] = cells.map((row) => row.join('|'));
   const rule = (cells[0] ?? []).map((cell) => '-'.repeat(displayWidth(cell))).join('+');
-  const count = `(${rows.length} row${rows.length === 1 ? '' : 's'})`;
-  const lines = omitsHeader ? body : [header, ...(isUnaligned ? [] : [rule]), ...body, count];
+  const count = omitsCount ? [] : [`(${rows.length} row${rows.length === 1 ? '' : 's'})`];
+  const lines = omitsHeader ? body : [header, ...(isUnaligned ? [] : [rule]), ...body, ...count];
   for (let i = 0; i < lines.length; i += LINES_PER_WRITE) {
     process.stdout.write(`${lines.slice(i, i + LINES_PER_WRITE).join('\n')}\n`);
   }

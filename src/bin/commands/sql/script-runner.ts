@@ -1,10 +1,13 @@
 /** Runs statements and scripts on one connection, and prints their results and errors. */
 import { isUtf8 } from 'node:buffer';
 import process from 'node:process';
+import { QuorateError } from '../../../../base/errors.ts';
 import type { WireClient } from '../../../app/client/wire-client.ts';
 import { printable } from '../../../app/terminal/printable.ts';
 import { printableLines } from '../../../app/terminal/output.ts';
 import { describeError, lineOfError } from '../../../app/terminal/error-report.ts';
+import type { DescribeCommand } from './describe/describe-command.ts';
+import { parseDescribe, runDescribe } from './describe/describe-command.ts';
 import { PROMPT_HELP, replyToWord } from './prompt-words.ts';
 import type { ResultFormat } from './result-table.ts';
 import { printResult } from './result-table.ts';
@@ -55,7 +58,7 @@ export class ScriptRunner {
   async runCommand(command: string, input: ScriptReader): Promise<void> {
     const text = Buffer.from(command).toString('latin1');
     if (!command.trimStart().startsWith('\\')) await this.#send(text, 1, { reader: input });
-    else this.#onBackslash({ kind: 'backslash', text: text.trim(), line: 1 }, { reader: input });
+    else await this.#onBackslash({ kind: 'backslash', text, line: 1 }, { reader: input });
   }
 
   /** Runs a statement that the user did not write, without printing its tag. */
@@ -92,7 +95,7 @@ export class ScriptRunner {
       if (splitter.pendingBytes + text.length > SCRIPT_TEXT_BYTES_MAX) throw tooLong('statement');
       for (const item of splitter.push(text, reader.lineNumber)) {
         if (item.kind === 'statement') await this.#runStatement(item, script);
-        else if (this.#onBackslash(item, script) === 'quit') return;
+        else if ((await this.#onBackslash(item, script)) === 'quit') return;
         if (this.isStopped) return;
       }
     }
@@ -161,15 +164,32 @@ export class ScriptRunner {
     } catch (error) {
       if (error instanceof ScriptError) throw error;
       report(withEncodingHint(error, bytes));
-      this.hasFailed = true;
-      if (this.stopsOnError && script.isInteractive !== true) this.isStopped = true;
-      if (!client.isOpen) await this.#onLost(text, script);
+      await this.#onFailure(text, script);
     } finally {
       this.isBusy = false;
     }
     this.splitter.hasStandardStrings =
       client.parameters.get('standard_conforming_strings') !== 'off';
     return hasReadData;
+  }
+
+  async #describe(command: DescribeCommand, line: number, script: Script): Promise<void> {
+    this.isBusy = true;
+    try {
+      await runDescribe(this.#client, command, this.#options.format);
+    } catch (error) {
+      const report = error instanceof QuorateError ? error.message : describeError(error);
+      process.stderr.write(`${placeOf(script, line)}${report}\n`);
+      await this.#onFailure('', script);
+    } finally {
+      this.isBusy = false;
+    }
+  }
+
+  async #onFailure(text: string, script: Script): Promise<void> {
+    this.hasFailed = true;
+    if (this.stopsOnError && script.isInteractive !== true) this.isStopped = true;
+    if (!this.#client.isOpen) await this.#onLost(text, script);
   }
 
   /** Ctrl-C also ends the program that writes to a pipe, so the end of the input must then not complete the COPY. */
@@ -181,11 +201,16 @@ export class ScriptRunner {
     if (this.isStopped) throw new ScriptError('the COPY was canceled');
   }
 
-  #onBackslash({ text, line }: ScriptItem, script: Script): 'quit' | undefined {
+  async #onBackslash({ text, line }: ScriptItem, script: Script): Promise<'quit' | undefined> {
     const command = Buffer.from(text, 'latin1').toString().trim();
     const [name = '', variable, value = 'on'] = command.replace(/;$/, '').split(/\s+/);
     if (name === '\\q' || name === '\\quit') return 'quit';
-    // pg_dump writes these to disable psql's backslash commands, of which this shell runs none.
+    const describe = parseDescribe(command);
+    if (describe !== undefined) {
+      await this.#describe(describe, line, script);
+      return undefined;
+    }
+    // pg_dump writes these to keep a dump from running programs or using files. No command of this shell does that.
     if (name === '\\restrict' || name === '\\unrestrict') return undefined;
     const isOn = switchValue(value);
     if (name === '\\set' && variable === 'ON_ERROR_STOP' && isOn !== undefined) {
@@ -203,7 +228,7 @@ export class ScriptRunner {
     const psql = this.#options.psql(
       isOption ? ['-c', shown] : file === undefined ? [] : ['-f', file],
     );
-    const problem = `${name} is a command of psql, and "quorate sql" runs only SQL. Use psql for it:\n  ${psql}`;
+    const problem = `${name} is a command of psql that "quorate sql" does not have. Use psql for it:\n  ${psql}`;
     // The rest of a script may depend on the command, as it does on \connect or \if.
     if (isInteractive === true) process.stderr.write(`${printableLines(problem)}\n`);
     else this.#stop(placeOf(script, line), problem);
