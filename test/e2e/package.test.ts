@@ -142,7 +142,7 @@ it('locks every package of the AWS SDK to a release for Node.js 20, which only t
 it('has the license of each library in the bundle of the AWS SDK', () => {
   const read = (file: string): string => fs.readFileSync(path.join(dir, PACKAGE, file), 'utf8');
   const bundle = read('dist/src/app/host/stores/aws-sdk.cjs');
-  const names = new Set(bundle.match(/(?<=#region \S*node_modules\/)(@[^/]+\/)?[^/]+/g));
+  const names = new Set(bundle.match(/(?<=\/\/ \S*node_modules\/)(@[^/]+\/)?[^/]+/g));
   expect(names).toContain('@aws-sdk/nested-clients');
   const notices = read('dist/NOTICES.txt').split('\n==== ');
   for (const name of names) {
