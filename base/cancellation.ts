@@ -2,7 +2,11 @@
  * A lightweight cancellation token for code that needs one for every request. An `AbortSignal` costs several
  * microseconds, mostly for event and exception objects that are never used.
  */
+import type { Meter } from './meter.ts';
+
 export class Cancellation {
+  /** Set on a session's token while its work is measured or traced. */
+  declare meter: Meter | undefined;
   #isCancelled = false;
   /** Allocated with the first listener, because most tokens never get one. */
   #listeners: (() => void)[] | undefined;

@@ -32,8 +32,15 @@ export function run<T>(steps: Steps<T>): MaybePromise<T> {
   return first.done === true ? first.value : continueAsync(steps, first.value);
 }
 
+/** Sums the time for which generators have been suspended. */
+export interface WaitTime {
+  readonly clock: { monotonicMs(): number };
+  ms: number;
+}
+
 /** The `catch` and `finally` clauses around a generator. They cost less than a second generator that wraps it. */
 export interface Guard {
+  readonly waited?: WaitTime;
   /** Returns the error to throw instead. */
   failureOf(error: unknown): Steps<unknown>;
   end(): void;
@@ -67,8 +74,16 @@ async function continueAsync<T>(
 ): Promise<T> {
   for (;;) {
     let result: IteratorResult<Promise<unknown>, T>;
+    const waited = guard?.waited;
+    const sinceMs = waited?.clock.monotonicMs() ?? 0;
     try {
-      result = steps.next(await waiting);
+      let value: unknown;
+      try {
+        value = await waiting;
+      } finally {
+        if (waited !== undefined) waited.ms += waited.clock.monotonicMs() - sinceMs;
+      }
+      result = steps.next(value);
     } catch (error) {
       // An error thrown by the generator also lands here. The generator has then finished, so `throw` rethrows the
       // error.

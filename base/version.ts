@@ -21,4 +21,6 @@ export const SINCE = {
   lastVotes: 6,
   /** An older node would look for the rows of a moved table under its OID. */
   storageIds: 6,
+  /** An older leader cannot report what it observes for a trace. */
+  tracedRequests: 6,
 } as const;

@@ -47,7 +47,6 @@ import { TxnSnapshot } from './reads/txn-snapshot.ts';
 import type { Txn } from './txn.ts';
 import { SpilledKeys } from './writes/spilled-keys.ts';
 import { unchangedRows } from './writes/unchanged-rows.ts';
-import { meterOf } from '../../base/kv/meter.ts';
 import { meterRound } from './routing/metering.ts';
 import { ReadingTxn } from './reading-txn.ts';
 import { TxnLocks } from './locks/txn-locks.ts';
@@ -396,7 +395,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, Txn {
   }
 
   async #present(): Promise<Timestamp> {
-    const ts = await meterRound(meterOf(this.cancellation), this.services.clock.tryGather());
+    const ts = await meterRound(this.cancellation.meter, this.services.clock.tryGather(), 'gather');
     this.checkActive();
     return ts;
   }
@@ -454,7 +453,11 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, Txn {
     this.#outcome = 'committed';
     this.footprint.deferred.noteSent(true);
     this.#end();
-    if (fences.hasBumps) await schemaInvalidations.broadcast(fences.invalidations());
+    if (fences.hasBumps) {
+      const announced = schemaInvalidations.broadcast(fences.invalidations());
+      this.cancellation.meter?.trace?.watch({ name: 'schema broadcast' }, announced);
+      await announced;
+    }
     return ts;
   }
 

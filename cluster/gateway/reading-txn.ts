@@ -72,6 +72,8 @@ export abstract class ReadingTxn {
   }
 
   beginStatement(statement: TxnStatement): void {
+    const trace = this.cancellation.meter?.trace;
+    if (trace !== undefined) this.services.router.follow(this.txnId, trace);
     this.statement = statement;
     this.footprint.reads.beginStatement(statement);
     this.advisor = statement.advisor;

@@ -127,7 +127,11 @@ async function waitForLeader(
     leader.noteChange();
   });
   const isWaiting = (): boolean => !leader.isClosed && (!leader.isServing || leader.isSplitting);
-  while (isWaiting() && !wait.isOver) await leader.whenChanged();
+  while (isWaiting() && !wait.isOver) {
+    const changed = leader.whenChanged();
+    request.observer?.watch('leader wait', changed);
+    await changed;
+  }
   timer.cancel();
   if (isWaiting()) return { kind: 'unavailable', reason: 'its leader is not serving requests yet' };
   return replica.handle(request, cancellation);

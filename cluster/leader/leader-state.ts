@@ -186,6 +186,11 @@ export class LeaderState {
     return proposal?.index === index ? proposal : undefined;
   }
 
+  /** Returns the log index of a command that has been proposed and not yet applied. */
+  indexOf(command: object): number | undefined {
+    return this.#proposals.find((proposal) => proposal?.command === command)?.index;
+  }
+
   /** Returns whether a command of this kind has been proposed and not yet applied. */
   hasProposed(kind: Command['kind']): boolean {
     return this.#proposals.some((proposal) => proposal?.command.kind === kind);

@@ -134,7 +134,7 @@ export interface Union<T> extends RecordField<T> {
 /** Encodes a tag and the fields of that kind. The tags count from `firstTag`, so a new kind must come last. */
 export function union<T extends { readonly kind: string }>(
   firstTag: number,
-  table: NoInfer<{ readonly [Each in T as Each['kind']]: Fields<Omit<Each, 'kind'>> }>,
+  table: NoInfer<{ readonly [Each in T as Each['kind']]: Fields<Omit<Each, 'kind' | 'observer'>> }>,
 ): Union<T> {
   const kinds = Object.entries(table).map(([kind, fields], i) => ({
     kind,

@@ -57,9 +57,9 @@ import type {
   SnapshotRequest,
   SnapshotStaged,
 } from './bodies/snapshots.ts';
-import { REPLY, REQUEST } from './range-codec.ts';
+import { REPLY, REQUEST, TRACED_REPLY } from './range-codec.ts';
 import type { RangeDescriptor } from './range-descriptor.ts';
-import type { RangeReply, RangeRequest } from './requests.ts';
+import type { RangeReply, RangeRequest, TracedReply } from './requests.ts';
 
 /** A scan step may be blocked by an undecided transaction or a stalled node. */
 const SCAN_STEP_TIMEOUT_MS = 2000;
@@ -72,6 +72,15 @@ export const MESSAGES = {
     reply: REPLY,
     route: 'gateway to leader',
     purpose: 'Read, lock or commit in a range. The timeout depends on the request.',
+  }),
+  tracedRange: call<RangeRequest, TracedReply>({
+    name: 'range.traced',
+    since: 6,
+    timeoutMs: 8000,
+    request: REQUEST,
+    reply: TRACED_REPLY,
+    route: 'gateway to leader',
+    purpose: "Like `range`, and report the leader's waits and syncs for a trace.",
   }),
   openSnapshot: call<OpeningRequest, OpeningReply | undefined>({
     name: 'snapshot.open',

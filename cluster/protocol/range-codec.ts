@@ -60,6 +60,7 @@ import type {
   Reservation,
   Routed,
   RowLock,
+  TracedReply,
   Unrouted,
   Write,
 } from './requests.ts';
@@ -267,3 +268,5 @@ export const REPLY = union<RangeReply>(FIRST_TAG, {
     isApplying: BOOL,
   },
 });
+
+export const TRACED_REPLY = record<TracedReply>({ report: plain(), reply: REPLY });

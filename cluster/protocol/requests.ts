@@ -16,10 +16,13 @@ import type { ReservationMode } from '../../base/kv/read-advisor.ts';
 import type { RangeDescriptor } from './range-descriptor.ts';
 import type { BoundProgram } from '../../base/kv/row-programs.ts';
 import type { CommitObstacle } from '../../base/kv/kv-errors.ts';
+import type { LeaderReport, RequestObserver } from './bodies/traces.ts';
 
 export interface Routed {
   readonly rangeId: number;
   readonly generation: number;
+  /** The leader adds this to its copy of a traced request. It is never encoded. */
+  readonly observer?: RequestObserver;
 }
 
 /** Asks the leader to reserve what a read covers before it reads (TXN-22). The read must have `openedBy` or `isEarly`. */
@@ -716,9 +719,14 @@ export type RangeReply =
   | ReadLeaseReply
   | DescribeReply;
 
+export interface TracedReply {
+  readonly reply: RangeReply;
+  readonly report: LeaderReport;
+}
+
 /** A request without its range id and generation, which the router adds. */
 export type Unrouted<R extends RangeRequest = RangeRequest> = R extends RangeRequest
-  ? Omit<R, 'rangeId' | 'generation'>
+  ? Omit<R, keyof Routed>
   : never;
 
 /** A successful reply to a `get` or `scan` request. */

@@ -47,6 +47,7 @@ import type { RangeState } from './range-state.ts';
 import type { FilterDecoder } from '../../base/kv/read-filter.ts';
 import type { Shortcuts } from '../../base/shortcuts.ts';
 import { KEY_MIN } from '../../base/span.ts';
+import type { RequestObserver } from '../protocol/bodies/traces.ts';
 
 /** The part of the Raft node's interface that a replica uses. */
 export interface RaftHandle {
@@ -617,12 +618,17 @@ export class Replica {
    * Waits until a pending write releases its keys. If it is a prepare record that stays undecided for too long, starts
    * commit recovery.
    */
-  async waitForHolder(holder: PendingCommit): Promise<void> {
+  async waitForHolder(holder: PendingCommit, observer?: RequestObserver): Promise<void> {
     const { env } = this.host;
     const leader = this.#leaderState;
     if (leader?.deciding.has(holder.attemptId) === true) this.#proposeDelayed(leader);
-    const timer = env.responsive.after(SUSPECT_WAIT_MS, () => this.#startRecovery(holder));
-    await whenReleased(holder);
+    const released = whenReleased(holder);
+    observer?.watch('commit wait', released);
+    const timer = env.responsive.after(SUSPECT_WAIT_MS, () => {
+      if (holder.isPrepare) observer?.watch('recovery', released);
+      this.#startRecovery(holder);
+    });
+    await released;
     timer.cancel();
   }
 

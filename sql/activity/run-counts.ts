@@ -17,6 +17,8 @@ export interface RunCounts {
   failedMs: number;
   maxFailedMs: number;
   rowsRead: number;
+  /** The time for which all executions were suspended. Version 5 does not report it, which makes a sum NaN. */
+  waitMs: number;
   /** The histogram of all executions, from the bucket `firstBucket` on. */
   buckets: number[];
   firstBucket: number;
@@ -41,6 +43,7 @@ export function noRuns(): RunCounts {
     failedMs: 0,
     maxFailedMs: 0,
     rowsRead: 0,
+    waitMs: 0,
     buckets: [],
     firstBucket: 0,
   };
@@ -78,6 +81,7 @@ export function sumOfRuns(parts: readonly (RunCounts | undefined)[]): RunCounts 
     sum.failures += part.failures;
     sum.failedMs += part.failedMs;
     sum.maxFailedMs = Math.max(sum.maxFailedMs, part.maxFailedMs);
+    sum.waitMs += part.waitMs;
     sum.rowsRead += part.rowsRead;
     part.buckets.forEach((count, i) => addToBucket(sum, part.firstBucket + i, count));
   }

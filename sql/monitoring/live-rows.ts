@@ -57,6 +57,7 @@ import type { ServerRows } from '../session/node/features.ts';
 import { explainMode, modeSetting } from '../catalog/tables/concurrency-mode.ts';
 import { isLargeObjectTable } from '../catalog/tables/large-object-tables.ts';
 import { storageIdOf } from '../catalog/descriptors.ts';
+import { traceRows } from './trace-rows.ts';
 
 const INTERVAL_ZERO = { months: 0, days: 0 };
 const MICROS_PER_SECOND = 1_000_000n;
@@ -344,6 +345,7 @@ export const LIVE_ROWS: Readonly<Record<string, ServerRows>> = {
   pg_timezone_abbrevs: abbreviationRows,
   pg_timezone_names: zoneRows,
   quorate_get_table_modes: modeRows,
+  quorate_get_trace: (ctx) => traceRows(ctx, canSeeSessionsOf(ctx)),
   quorate_leader: leaderRows,
   quorate_check_catalog: (ctx) => {
     requireExecutePrivilege(ctx, 'quorate_check_catalog', []);

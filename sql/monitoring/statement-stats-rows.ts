@@ -65,6 +65,8 @@ export async function queryRows(
       last_sqlstate: failure?.sqlState,
       plan: plan?.text,
       plan_changed: micros(plan?.changedMs),
+      wait_time: total.wait,
+      recent_wait_time: recent.wait,
     };
   });
 }
@@ -74,6 +76,9 @@ function columnsOf(counts: RunCounts) {
     calls: BigInt(counts.calls),
     failures: BigInt(counts.failures),
     time: spentMs(counts),
+    wait: Number.isFinite(counts.waitMs)
+      ? Math.min(Math.max(0, counts.waitMs), spentMs(counts))
+      : null,
     p50: percentileMs(counts, 0.5),
     p95: percentileMs(counts, 0.95),
     p99: percentileMs(counts, 0.99),

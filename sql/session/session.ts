@@ -62,12 +62,18 @@ export class QuorateSession implements Session {
   readonly #runner: StatementRunner;
   readonly #statements: StatementLifecycle;
   readonly #transactionTimeout: TransactionTimeout;
+  readonly #guard: Guard;
   #isClosed = false;
   #idleTimer: SessionTimer | undefined;
   #tokenCheck: SessionTimer | undefined;
 
   constructor(ctx: SessionState) {
     this.#ctx = ctx;
+    this.#guard = {
+      waited: ctx.waited,
+      failureOf: (error) => failureOf(ctx, error),
+      end: this.#end.bind(this),
+    };
     this.#runner = new StatementRunner(ctx);
     ctx.startSession = startSession;
     ctx.runner = new RoutineRunner(ctx, this.#runner);
@@ -338,11 +344,6 @@ export class QuorateSession implements Session {
     return runGuarded(steps, this.#guard);
   }
 
-  readonly #guard: Guard = {
-    failureOf: (error) => failureOf(this.#ctx, error),
-    end: this.#end.bind(this),
-  };
-
   #begin(): void {
     if (this.#ctx.advisory.isInUse) this.#ctx.shared.kv.checkAdvisoryLocks();
     if (this.#isClosed) throw new SqlError(SQLSTATE.ADMIN_SHUTDOWN, 'the session is closed');
@@ -356,6 +357,7 @@ export class QuorateSession implements Session {
     if (this.#ctx.block === undefined) this.#transactionTimeout.stop();
     else this.#transactionTimeout.update();
     this.#ctx.tracker.discard();
+    this.#ctx.tracer?.endStatement(false);
     this.#statements.replayer.unit = undefined;
     this.#statements.replayer.isFirstOfMessage = false;
     this.#ctx.renewSignal();

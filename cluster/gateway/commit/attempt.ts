@@ -15,7 +15,6 @@
 import { must } from '../../../base/assert.ts';
 import type { Counters } from '../../../base/counters.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
-import { meterOf } from '../../../base/kv/meter.ts';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
 import type { Key } from '../../../base/span.ts';
@@ -119,7 +118,7 @@ function highestOf(votes: readonly YesVote[]): YesVote {
 
 async function publish({ services, cancellation }: Txn, ts: Timestamp): Promise<void> {
   try {
-    await meterRound(meterOf(cancellation), services.clock.whenPublished(ts, true));
+    await meterRound(cancellation.meter, services.clock.whenPublished(ts, true), 'publish');
   } catch (error) {
     // The transaction is committed, but the client must not learn that before the timestamp is published (TXN-9).
     if (!(error instanceof KvError) || error.code !== 'unavailable') throw error;

@@ -9,7 +9,7 @@
 import type { Env } from '../../../base/env/env.ts';
 import type { RangeId } from '../../../base/ids.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
-import { isPromise } from '../../../base/maybe-promise.ts';
+import { isPromise, thenMaybe } from '../../../base/maybe-promise.ts';
 import type { Shortcuts } from '../../../base/shortcuts.ts';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
@@ -26,6 +26,7 @@ import type {
 import type { Deadline } from '../../transport/deadlines.ts';
 import { Deadlines } from '../../transport/deadlines.ts';
 import type { RangeRouter, SendOptions, SendResult } from '../routing/range-router.ts';
+import type { Trace } from '../../../base/trace.ts';
 
 /** How long a commit waits for this node's sync after an early reply. */
 const SYNC_TIMEOUT_MS = 250;
@@ -88,7 +89,9 @@ export class CommitSender {
     const sentMs = env.clock.monotonicMs();
     return sent.then((result) => {
       if (result.kind !== 'reply' || result.reply.kind !== 'early') return result;
-      return this.#complete(descriptor.rangeId, result.reply, sentMs);
+      const synced = this.#complete(descriptor.rangeId, result.reply, sentMs);
+      const trace = (options.meter ?? options.cancellation?.meter)?.trace;
+      return trace === undefined ? synced : traceSync(trace, descriptor.rangeId, synced);
     });
   }
 
@@ -127,4 +130,20 @@ export class CommitSender {
     reached('commit: the gateway learned of it before the leader');
     return { kind: 'reply', reply };
   }
+}
+
+/** The event lasts for the part of this node's sync that remains after the early reply. */
+function traceSync(
+  trace: Trace,
+  rangeId: RangeId,
+  synced: MaybePromise<SendResult>,
+): MaybePromise<SendResult> {
+  const event = trace.add({ name: 'sync', rangeId });
+  return thenMaybe(synced, (result) => {
+    trace.finish(
+      event,
+      result === UNKNOWN ? 'not confirmed' : "the gateway's log completes the majority",
+    );
+    return result;
+  });
 }

@@ -1,7 +1,6 @@
 /** Sends the writes of a large transaction to a participant ahead of the prepare, in pipelined parts. */
 import { BulkPacer } from '../../../base/bulk-pacer.ts';
 import { bulkSizes } from '../../../base/bulk-sizes.ts';
-import { meterOf } from '../../../base/kv/meter.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
 import { yieldToEventLoop } from '../../../storage/mvcc/maintenance/batch-writer.ts';
 import type { RangeReply, StageRequest, Unrouted } from '../../protocol/requests.ts';
@@ -34,7 +33,7 @@ export async function stageWrites(
 async function stageParts(txn: Txn, { range, prepare }: Participant): Promise<Refusal | undefined> {
   const { router, env, bulkWindow } = txn.services;
   const { attemptId } = prepare;
-  const options = { timeoutMs: 4 * REQUEST_TIMEOUT_MS, meter: meterOf(txn.cancellation) };
+  const options = { timeoutMs: 4 * REQUEST_TIMEOUT_MS, meter: txn.cancellation.meter };
   const send = (request: Unrouted<StageRequest>): Promise<RangeReply> =>
     bulkWindow.run(request.chunk.length, () => router.send(range, request, options));
   const sent: { readonly request: Unrouted<StageRequest>; readonly answer: Promise<RangeReply> }[] =

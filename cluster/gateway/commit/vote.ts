@@ -5,7 +5,6 @@
  * outcome before the client gets a reply.
  */
 import type { AttemptId } from '../../../base/ids.ts';
-import { meterOf } from '../../../base/kv/meter.ts';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
 import type { Key } from '../../../base/span.ts';
@@ -98,7 +97,7 @@ export async function requestVote(
 ): Promise<Vote> {
   const { env, router, commits } = services;
   const timeoutMs = REQUEST_TIMEOUT_MS + prepare.stagedParts * APPLY_PART_MS;
-  const options = { timeoutMs, meter: meterOf(cancellation) };
+  const options = { timeoutMs, meter: cancellation.meter };
   const deadlineMs = env.responsive.nowMs() + FIND_LEADER_MS;
   for (let tries = 0; ; tries++) {
     const sent = await commits.send(range, prepare, options, tries);

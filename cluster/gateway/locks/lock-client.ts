@@ -15,7 +15,6 @@ import type { LockedReply, LockRequest, RangeReply, Unrouted } from '../../proto
 import type { WaitEnd } from './lock-waiters.ts';
 import type { Grants } from './grants.ts';
 import { withRemainingTimeout } from '../routing/range-router.ts';
-import { meterOf } from '../../../base/kv/meter.ts';
 import type { Txn } from '../txn.ts';
 
 /**
@@ -112,7 +111,7 @@ export class LockClient {
     const onCancel = (): void => given.cancel();
     const timeoutMs = request.timeoutMs > 0 ? request.timeoutMs + 2000 : LOCK_WAIT_MAX_MS;
     grants.recordRequest(descriptor.rangeId, request);
-    const meter = meterOf(cancellation);
+    const meter = cancellation.meter;
     const sent = router.send(descriptor, request, { timeoutMs, cancellation: given, meter });
     if (!isPromise(sent)) return sent;
     cancellation.onCancel(onCancel);

@@ -11,12 +11,12 @@ import { Cancellation } from '../../../base/cancellation.ts';
 import type { NodeId, RangeId } from '../../../base/ids.ts';
 import type { Span } from '../../../base/span.ts';
 import { intersectSpans } from '../../../base/span.ts';
-import type { Usage } from '../../../base/kv/meter.ts';
-import { meterOf } from '../../../base/kv/meter.ts';
+import type { Usage } from '../../../base/meter.ts';
 import type { ScanPiece, ScanPieces } from '../../../base/kv/scan-programs.ts';
 import { meterStep } from '../routing/metering.ts';
 import type { TxnServices } from '../txn-services.ts';
 import type { ScanStep, StepAnswer } from '../../protocol/bodies/scans.ts';
+import { tableIdOf } from '../../../base/kv/keyspace.ts';
 
 const FIRST_STEP_BYTES = 64 << 10;
 const STEP_BYTES_MAX = 8 << 20;
@@ -80,7 +80,7 @@ export class DistributedScan implements ScanPieces {
     this.#services = services;
     this.#stepTemplate = asked;
     this.#outer = cancellation;
-    this.#charged = meterOf(cancellation)?.charged ?? [];
+    this.#charged = cancellation.meter?.charged ?? [];
     for (const span of spans.toReversed()) {
       for (const range of router.covering(span).reverse()) {
         const { rangeId } = range;
@@ -140,8 +140,18 @@ export class DistributedScan implements ScanPieces {
     lane.isBusy = true;
     try {
       const asked = leaderScans.requestStep(lane.node, step, this.#cancellation);
+      this.#outer.meter?.trace?.watch(
+        {
+          name: 'distributed scan',
+          node: lane.node,
+          isRequest: true,
+          rangeId: part.rangeId,
+          tableId: tableIdOf(step.span.start),
+        },
+        asked,
+      );
       const sent = { rangeId: part.rangeId, isRemote: lane.node !== self };
-      const answer = await meterStep(meterOf(this.#outer), this.#charged, sent, asked);
+      const answer = await meterStep(this.#outer.meter, this.#charged, sent, asked);
       if (answer === null) abandonLane(lane);
       else this.#take(lane, part, answer);
       lane.isBusy = false;

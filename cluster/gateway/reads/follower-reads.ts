@@ -24,12 +24,12 @@ import { WAIT_MAX_MS } from '../../protocol/reservations.ts';
 import type { ClosedAt, SnapshotRead } from '../../replica/closed-read.ts';
 import type { LockQueue } from '../../../base/kv/lock-queue.ts';
 import type { TxnServices } from '../txn-services.ts';
-import { meterOf } from '../../../base/kv/meter.ts';
 import { meterRequest } from '../routing/metering.ts';
 import { TxnRounds } from './txn-rounds.ts';
 import type { KeyLease } from '../../../base/kv/key-lease.ts';
 import { REQUEST_TIMEOUT_MS } from '../txn-services.ts';
 import type { ReadingTxn } from '../reading-txn.ts';
+import { tableOf } from '../routing/request-events.ts';
 
 /** Access to this node's replicas, both leaders and followers. */
 export interface LocalReplicas {
@@ -244,6 +244,8 @@ export class FollowerReads {
       this.#rounds?.noteRead(descriptor.rangeId);
       return this.#request(descriptor, request);
     }
+    const { meter } = this.#txn.cancellation;
+    const startMs = meter?.trace?.clock.monotonicMs() ?? 0;
     const here = isPast
       ? replicas.readClosed(descriptor.rangeId, request, { ...descriptor, index: 0 })
       : this.#readLocally(descriptor, request);
@@ -253,7 +255,6 @@ export class FollowerReads {
         ? this.#sendToLeader(descriptor, request)
         : waiting.then(() => this.send(descriptor, request));
     }
-    const meter = meterOf(this.#txn.cancellation);
     const onReply =
       meter &&
       meterRequest(meter, this.#services.env.clock, {
@@ -269,6 +270,14 @@ export class FollowerReads {
       }
       this.#services.env.counters.rangeReadsSettled++;
       onReply?.(reply);
+      meter?.trace?.finish(
+        meter.trace.add({
+          name: 'follower read',
+          startMs,
+          rangeId: descriptor.rangeId,
+          tableId: tableOf(request),
+        }),
+      );
       return reply;
     });
   }

@@ -11,6 +11,7 @@ import type { RoundPorts } from './opening-round.ts';
 import { OpeningRound } from './opening-round.ts';
 import { ReplyTimes } from './reply-times.ts';
 import { LruCache } from '../../../base/lru-cache.ts';
+import type { Trace } from '../../../base/trace.ts';
 
 /**
  * The most ranges that a round closes in advance. A node with more replicas than this names those that it has read most
@@ -72,9 +73,10 @@ export class OpeningRounds {
   }
 
   /** Returns the next round. It will also ask the leaders that `forecast` expects. */
-  join(forecast: LeaderForecast | undefined): OpeningRound {
+  join(forecast: LeaderForecast | undefined, trace?: Trace): OpeningRound {
     this.#next ??= new OpeningRound(this.#ports, this);
     if (forecast !== undefined) this.#next.expect(forecast);
+    if (trace !== undefined) this.#next.reportTo(trace);
     return this.#next;
   }
 

@@ -26,6 +26,7 @@ import type { LeaderForecast } from './leader-forecast.ts';
 import type { ReplyTimes } from './reply-times.ts';
 import type { Shortcuts } from '../../../base/shortcuts.ts';
 import type { OpeningRounds } from './gateway-rounds.ts';
+import type { Trace } from '../../../base/trace.ts';
 
 /** The most ranges that transactions may add to one round. Further ranges are read at their leaders. */
 const NEEDED_RANGES_MAX = 64;
@@ -74,6 +75,7 @@ export class OpeningRound {
   #waiter: { resolve(): void; reject(error: unknown): void } | undefined;
   #fallbackTimer: Timer | undefined;
   #hasFallenBack = false;
+  #traces: Set<Trace> | undefined;
   /** Resolves when the requests have been sent. Undefined from then on. */
   #sent: Promise<void> | undefined;
 
@@ -95,6 +97,10 @@ export class OpeningRound {
 
   expect(forecast: LeaderForecast): void {
     this.#forecasts.add(forecast);
+  }
+
+  reportTo(trace: Trace): void {
+    (this.#traces ??= new Set()).add(trace);
   }
 
   /** Resolves once `snapshot` is valid. Throws `unavailable` if no majority of the acceptors replies in time. */
@@ -207,12 +213,12 @@ export class OpeningRound {
   #ask(node: NodeId, { needed, likely }: Wanted, own: readonly RangeId[]): void {
     const ranges = needed.concat(likely);
     const request = { ts: this.#sentTs, needed, likely: likely.concat(own) };
-    const answered = this.#ports.transport
-      .ask(node, MESSAGES.openSnapshot, request)
-      .then((reply) => {
-        for (const closing of closings) closing.answered = undefined;
-        this.#onReply(node, reply, needed);
-      });
+    const asked = this.#ports.transport.ask(node, MESSAGES.openSnapshot, request);
+    if (this.#traces !== undefined) traceOpening(this.#traces, node, asked);
+    const answered = asked.then((reply) => {
+      for (const closing of closings) closing.answered = undefined;
+      this.#onReply(node, reply, needed);
+    });
     const closings = ranges.map((range) => {
       const closing: Closing = { answered, closed: undefined, ts: TS_ZERO };
       this.#closings.set(range, closing);
@@ -264,7 +270,11 @@ export class OpeningRound {
     if (this.#waiter === undefined || this.#hasFallenBack) return;
     this.#hasFallenBack = true;
     reached('opening round: a clock round had to help');
-    Promise.resolve(this.#ports.clock.tryGather()).then(
+    const gather = this.#ports.clock.tryGather();
+    this.#traces?.forEach((trace) =>
+      trace.watch({ name: 'clock round', detail: 'gather' }, gather),
+    );
+    Promise.resolve(gather).then(
       (ts) => this.#finish(ts),
       (error: unknown) => this.#waiter?.reject(error),
     );
@@ -275,5 +285,21 @@ export class OpeningRound {
     this.#fallbackTimer?.cancel();
     this.#waiter?.resolve();
     this.#waiter = undefined;
+  }
+}
+
+function traceOpening(
+  traces: Iterable<Trace>,
+  node: NodeId,
+  asked: Promise<OpeningReply | undefined>,
+): void {
+  for (const trace of traces) {
+    const event = trace.add({
+      name: 'opening round',
+      node,
+      isRequest: true,
+      detail: 'no reply yet',
+    });
+    void asked.then((reply) => trace.finish(event, reply === undefined ? 'no reply' : 'ok'));
   }
 }

@@ -12,7 +12,6 @@ import type { ClosedRange } from '../../protocol/bodies/opening-rounds.ts';
 import type { LeaderForecast } from './leader-forecast.ts';
 import type { OpeningRound } from './opening-round.ts';
 import type { OpeningRounds } from './gateway-rounds.ts';
-import { meterOf } from '../../../base/kv/meter.ts';
 import type { ReadingTxn } from '../reading-txn.ts';
 
 /** The most further rounds for one snapshot. Other ranges are then read at their leaders. */
@@ -37,12 +36,12 @@ export class TxnRounds {
   /** Takes the snapshot (TXN-31), and waits until the leader of `needed` has replied as well. */
   open(needed?: RangeId): Promise<Timestamp> {
     const opening = this.#open(needed);
-    return meterOf(this.#txn.cancellation)?.roundTrip(opening) ?? opening;
+    return this.#txn.cancellation.meter?.roundTrip(opening) ?? opening;
   }
 
   async #open(needed: RangeId | undefined): Promise<Timestamp> {
     const { cancellation } = this.#txn;
-    const round = this.#all.join(this.forecast);
+    const round = this.#all.join(this.forecast, cancellation.meter?.trace);
     this.#rounds = [round];
     const answered = needed === undefined ? undefined : round.awaitRange(needed);
     await round.gather();
@@ -82,7 +81,7 @@ export class TxnRounds {
       return undefined;
     const answered = this.#replyFor(range, ts, mayJoin);
     const closing = answered && untilCancelled(answered, cancellation);
-    return closing && (meterOf(cancellation)?.roundTrip(closing) ?? closing);
+    return closing && (cancellation.meter?.roundTrip(closing) ?? closing);
   }
 
   #replyFor(range: RangeId, ts: Timestamp, mayJoin: boolean): Promise<void> | undefined {
@@ -100,7 +99,10 @@ export class TxnRounds {
       return undefined;
     reached('opening round: a read needed a further round');
     this.#missed.push(range);
-    const round = this.#all.join(isNewSnapshot ? this.forecast : undefined);
+    const round = this.#all.join(
+      isNewSnapshot ? this.forecast : undefined,
+      this.#txn.cancellation.meter?.trace,
+    );
     this.#rounds.unshift(round);
     return round.awaitRange(range);
   }

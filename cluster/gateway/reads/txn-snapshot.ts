@@ -14,7 +14,6 @@ import type { Timestamp } from '../../../base/timestamp.ts';
 import type { Admission, TxnEnd } from '../contention-gate.ts';
 import type { Txn } from '../txn.ts';
 import type { SnapshotRegistration } from './open-snapshots.ts';
-import { meterOf } from '../../../base/kv/meter.ts';
 import { meterRound } from '../routing/metering.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { Change } from './revalidation.ts';
@@ -89,7 +88,7 @@ export class TxnSnapshot {
     const opened = open === undefined ? txn.followerReads.openByRound() : open();
     return thenMaybe(
       opened,
-      (ts) => ts ?? meterRound(meterOf(txn.cancellation), clock.tryGather()),
+      (ts) => ts ?? meterRound(txn.cancellation.meter, clock.tryGather(), 'gather'),
     );
   }
 
@@ -119,7 +118,9 @@ export class TxnSnapshot {
     const { services, options, cancellation } = this.#txn;
     const isGated = options.hasRecentConflict === true && !services.contention.isOff('admission');
     if (!isGated || this.#admission !== undefined) return undefined;
-    return thenMaybe(services.gate.enter(cancellation), (admission) => {
+    const entering = services.gate.enter(cancellation);
+    cancellation.meter?.trace?.watch({ name: 'admission wait' }, entering);
+    return thenMaybe(entering, (admission) => {
       if (this.#isClosed) admission.end('abandoned');
       this.#txn.checkActive();
       this.#admission = admission;

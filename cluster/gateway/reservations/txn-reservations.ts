@@ -155,7 +155,9 @@ export class TxnReservations {
   #start(read: TrackedRead): Promise<void> | undefined {
     if (read.isStarted) return undefined;
     read.isStarted = true;
-    return read.advisor.noteStart(read.tableId)?.then(() => {
+    const waiting = read.advisor.noteStart(read.tableId);
+    this.#txn.cancellation.meter?.trace?.watch({ name: 'first-run wait' }, waiting);
+    return waiting?.then(() => {
       this.#txn.checkActive();
       if (this.#txn.cancellation.isCancelled) throw new KvError('cancelled', 'cancelled');
     });

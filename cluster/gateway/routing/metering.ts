@@ -6,7 +6,7 @@ import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { isPromise } from '../../../base/maybe-promise.ts';
 import { sizeOfPart } from '../../../base/packed-rows.ts';
 import type { Clock } from '../../../base/env/env.ts';
-import type { Meter, Usage } from '../../../base/kv/meter.ts';
+import type { Meter, Usage } from '../../../base/meter.ts';
 import type { RangeReply, RangeRequest } from '../../protocol/requests.ts';
 
 interface Sent extends Pick<RangeRequest, 'kind' | 'rangeId'> {
@@ -66,8 +66,13 @@ export async function meterStep<T extends { bytes: Uint8Array; readBytes: number
   return answer;
 }
 
-/** Counts a network round trip if `answer` is not available synchronously. */
-export function meterRound<T>(meter: Meter | undefined, answer: MaybePromise<T>): MaybePromise<T> {
+/** Counts a network round trip if `answer` is not available synchronously. `purpose` marks it as a clock round. */
+export function meterRound<T>(
+  meter: Meter | undefined,
+  answer: MaybePromise<T>,
+  purpose?: 'gather' | 'publish',
+): MaybePromise<T> {
+  if (purpose !== undefined) meter?.trace?.watch({ name: 'clock round', detail: purpose }, answer);
   return meter !== undefined && isPromise(answer) ? meter.roundTrip(answer) : answer;
 }
 

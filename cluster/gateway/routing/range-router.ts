@@ -23,8 +23,9 @@ import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import { RangeDirectory } from './range-directory.ts';
 import type { LockRequest, RangeReply, RangeRequest, Unrouted } from '../../protocol/requests.ts';
 import type { RangeSender } from './range-sender.ts';
-import type { Meter } from '../../../base/kv/meter.ts';
+import type { Meter } from '../../../base/meter.ts';
 import { waitsForLocks } from '../../protocol/request-traits.ts';
+import type { Trace } from '../../../base/trace.ts';
 
 /** How long a statement looks for a leader before it fails with `unavailable`. */
 export const FIND_LEADER_MS = 4000;
@@ -85,6 +86,11 @@ export class RangeRouter extends RangeDirectory {
     this.#env = env;
     this.#sender = sender;
     this.#ports = ports;
+  }
+
+  /** Adds all later requests of a transaction to its trace. */
+  follow(txnId: TxnId, trace: Trace): void {
+    this.#sender.follow(txnId, trace);
   }
 
   /** Releases a transaction's locks in a range, without waiting for a reply. */

@@ -14,12 +14,16 @@ import type { Transport } from '../../transport/transport.ts';
 import { TransportError } from '../../transport/transport.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { SendResult, SendOptions } from './range-router.ts';
-import type { RangeReply, RangeRequest } from '../../protocol/requests.ts';
-import { meterOf } from '../../../base/kv/meter.ts';
+import type { RangeReply, RangeRequest, TracedReply } from '../../protocol/requests.ts';
 import { meterRequest, meterRound } from './metering.ts';
 import type { Span } from '../../../base/span.ts';
-import type { MESSAGES } from '../../protocol/peer-messages.ts';
+import { MESSAGES } from '../../protocol/peer-messages.ts';
 import { REQUEST_TRAITS, waitsForLocks } from '../../protocol/request-traits.ts';
+import type { Trace } from '../../../base/trace.ts';
+import type { LeaderReport } from '../../protocol/bodies/traces.ts';
+import { SINCE } from '../../../base/version.ts';
+import { traceReply, traceRequest } from './request-events.ts';
+import type { Meter } from '../../../base/meter.ts';
 
 export interface LocalRanges {
   /** Returns the descriptors of the local replicas that overlap the span. */
@@ -29,6 +33,12 @@ export interface LocalRanges {
 
 interface SenderPorts {
   readonly local: LocalRanges;
+  readonly handleTraced: (
+    request: RangeRequest,
+    cancellation: Cancellation | undefined,
+  ) => MaybePromise<TracedReply>;
+  /** The cluster version. */
+  readonly version: { readonly current: number };
   readonly transport: Transport;
   readonly message: typeof MESSAGES.range;
 }
@@ -41,8 +51,18 @@ export class RangeSender {
   readonly #local: LocalRanges;
   readonly #transport: Transport;
   readonly #message: typeof MESSAGES.range;
+  readonly #handleTraced: SenderPorts['handleTraced'];
+  readonly #version: SenderPorts['version'];
+  /** The open traces by transaction id and attempt id, for requests that carry no meter, such as a decision. */
+  readonly #traces = new Map<string, Trace>();
 
-  constructor(env: Env, self: NodeId, { local, transport, message }: SenderPorts) {
+  constructor(
+    env: Env,
+    self: NodeId,
+    { local, transport, message, handleTraced, version }: SenderPorts,
+  ) {
+    this.#handleTraced = handleTraced;
+    this.#version = version;
     this.#message = message;
     this.#clock = env.clock;
     this.#counters = env.counters;
@@ -58,26 +78,86 @@ export class RangeSender {
   }
 
   send(to: NodeId, request: RangeRequest, options: SendOptions): MaybePromise<SendResult> {
-    const meter = options.meter ?? meterOf(options.cancellation);
-    if (meter === undefined) return this.#send(to, request, options);
+    const meter = options.meter ?? options.cancellation?.meter;
+    if (meter === undefined && this.#traces.size === 0) return this.#send(to, request, options);
+    if (meter === undefined) return this.#sendTraced(this.#traceOf(request), to, request, options);
+    return this.#sendMetered(meter, to, request, options);
+  }
+
+  #sendMetered(
+    meter: Meter,
+    to: NodeId,
+    request: RangeRequest,
+    options: SendOptions,
+  ): MaybePromise<SendResult> {
     const { kind, rangeId } = request;
     const isRemote = to !== this.self;
     const onReply = meterRequest(meter, this.#clock, { kind, rangeId, isRemote });
-    const sent = this.#send(to, request, options);
+    const sent = this.#sendTraced(meter.trace, to, request, options);
     return thenMaybe(isRemote ? meterRound(meter, sent) : sent, (attempted) => {
       if (attempted.kind === 'reply') onReply(attempted.reply);
       return attempted;
     });
   }
 
-  #send(to: NodeId, request: RangeRequest, options: SendOptions): MaybePromise<SendResult> {
+  /** With `unwrap`, the leader is asked for a report. */
+  #send(
+    to: NodeId,
+    request: RangeRequest,
+    options: SendOptions,
+    unwrap?: (traced: TracedReply) => RangeReply,
+  ): MaybePromise<SendResult> {
     count(this.#counters, request.kind, to === this.self);
-    if (to !== this.self)
-      return this.#transport.call(to, this.#message, request, options).then(onAnswer, onFailure);
+    if (to !== this.self) {
+      const called =
+        unwrap === undefined
+          ? this.#transport.call(to, this.#message, request, options)
+          : this.#transport.call(to, MESSAGES.tracedRange, request, options).then(unwrap);
+      return called.then(onAnswer, onFailure);
+    }
     const ending = waitsForLocks(request) ? new Cancellation() : undefined;
-    const reply = this.#local.handle(request, ending);
+    const reply =
+      unwrap === undefined
+        ? this.#local.handle(request, ending)
+        : thenMaybe(this.#handleTraced(request, ending), unwrap);
     if (isPromise(reply)) return this.#bounded(reply, options, ending);
     return { kind: 'reply', reply };
+  }
+
+  /** Adds the requests with this transaction id or attempt id to the trace, until it ends. */
+  follow(id: string, trace: Trace): void {
+    if (!this.#traces.has(id) && trace.onEnd(() => this.#traces.delete(id)))
+      this.#traces.set(id, trace);
+  }
+
+  #traceOf(request: RangeRequest): Trace | undefined {
+    // These requests serve many transactions at once.
+    if (request.kind === 'blockers' || request.kind === 'forget') return undefined;
+    const id = idOf(request);
+    return id === undefined ? undefined : this.#traces.get(id);
+  }
+
+  #sendTraced(
+    trace: Trace | undefined,
+    to: NodeId,
+    request: RangeRequest,
+    options: SendOptions,
+  ): MaybePromise<SendResult> {
+    const event = trace && traceRequest(trace, to, request, 'no reply yet');
+    if (trace === undefined || event === undefined) return this.#send(to, request, options);
+    const id = idOf(request);
+    if (id !== undefined) this.follow(id, trace);
+    let report: LeaderReport | undefined;
+    const unwrap = (traced: TracedReply): RangeReply => {
+      report = traced.report;
+      return traced.reply;
+    };
+    const canReport = to === this.self || this.#version.current >= SINCE.tracedRequests;
+    return thenMaybe(this.#send(to, request, options, canReport ? unwrap : undefined), (result) => {
+      if (result.kind === 'reply') traceReply(trace, event, result.reply, report);
+      else trace.finish(event, result.kind === 'unsent' ? 'not sent' : 'no reply');
+      return result;
+    });
   }
 
   /** Applies the timeout and the caller's cancellation to a local request, so that it behaves like a remote call. */
@@ -116,9 +196,17 @@ export class RangeSender {
   /** Sends a request without waiting for a reply. */
   cast(to: NodeId, request: RangeRequest): void {
     count(this.#counters, request.kind, to === this.self);
+    const trace = this.#traces.size === 0 ? undefined : this.#traceOf(request);
+    if (trace !== undefined) traceRequest(trace, to, request, 'one-way');
     if (to === this.self) void this.#local.handle(request, undefined);
     else this.#transport.cast(to, this.#message, request);
   }
+}
+
+function idOf(request: RangeRequest): string | undefined {
+  if ('attemptId' in request) return request.attemptId;
+  if ('reservation' in request) return request.reservation?.txnId;
+  return 'txnId' in request ? request.txnId : undefined;
 }
 
 function count(counters: Counters, kind: RangeRequest['kind'], isLocal: boolean): void {

@@ -53,7 +53,9 @@ export class PresumedChecks implements Presumptions, Assumptions {
     const { clock, nodes } = this.#txn.services;
     // Any two of three nodes are a majority, so a remote prepare will be a gather by itself.
     if (nodes().length <= 3) return;
-    this.#gathering = Promise.resolve(clock.tryGather()).then(
+    const gather = clock.tryGather();
+    this.#txn.cancellation.meter?.trace?.watch({ name: 'clock round', detail: 'gather' }, gather);
+    this.#gathering = Promise.resolve(gather).then(
       () => true,
       (error: unknown) => {
         if (!(error instanceof KvError)) throw error;

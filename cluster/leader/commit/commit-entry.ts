@@ -92,8 +92,16 @@ export function proposeCommit(
     };
     if (isBroken('TXN-9') && onePhase) resolve({ kind: 'committed', ts });
     const done = (isApplied: boolean): void => {
-      resolve(isApplied ? answerApplied(replica, attemptId, result) : { kind: 'lost' });
+      if (!isApplied) {
+        resolve({ kind: 'lost' });
+        return;
+      }
+      const reply = answerApplied(replica, attemptId, result);
+      job.asked.observer?.onApplied();
+      job.asked.observer?.watch('clock round', reply);
+      resolve(reply);
     };
+    job.asked.observer?.onProposal(command);
     if (!replica.propose(leader, command, done, holder)) {
       resolve({ kind: 'unavailable', reason: 'its Raft log is not accepting entries' });
     } else if (job.asked.acceptsEarlyReply === true) planEarlyReply(job, holder, resolve);

@@ -102,7 +102,14 @@ async function waitForSchema(job: CommitJob, fence: Key): Promise<RangeReply | u
   const now = replica.host.env.clock.monotonicMs();
   const untilMs = holdsLocks ? Math.min(deadlineMs, now + SCHEMA_WAIT_MS) : deadlineMs;
   const wanted = { key: fence, txnId, strength: 'share' } as const;
-  const outcome = await waitInQueue(replica, leader, wanted, untilMs, job.cancellation);
+  const outcome = await waitInQueue(
+    replica,
+    leader,
+    wanted,
+    untilMs,
+    job.cancellation,
+    job.asked.observer,
+  );
   if (outcome !== 'granted') return blocked('tableLock');
   locks.releaseKeys(txnId, [fence]);
   return undefined;
@@ -137,6 +144,6 @@ function dueTo(
   return { ...refusal, obstacle, blockedBy: holder.attemptId };
 }
 
-function waitForHolder({ replica }: CommitJob, holder: PendingCommit): CommitWait {
-  return waitUntil(replica.waitForHolder(holder).then(() => undefined));
+function waitForHolder({ replica, asked }: CommitJob, holder: PendingCommit): CommitWait {
+  return waitUntil(replica.waitForHolder(holder, asked.observer).then(() => undefined));
 }

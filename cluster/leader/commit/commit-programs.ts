@@ -96,7 +96,14 @@ async function waitForTurn(job: CommitJob, key: Key): Promise<RangeReply | undef
   // Register before waiting, because other programs can run between the grant and the moment when this function
   // resumes.
   leader.turns.set(commit.txnId, key);
-  const outcome = await waitInQueue(replica, leader, wanted, untilMs, cancellation);
+  const outcome = await waitInQueue(
+    replica,
+    leader,
+    wanted,
+    untilMs,
+    cancellation,
+    job.asked.observer,
+  );
   if (outcome !== 'granted') leader.turns.delete(commit.txnId);
   if (outcome === 'timeout' && untilMs < deadlineMs) return job.queueTimeout;
   if (outcome !== 'granted') return refused('elsewhere');

@@ -403,8 +403,12 @@ function gatherGuarded(
 export async function gather(job: CommitJob, ticket?: number): Promise<RangeReply | undefined> {
   const { clock, relays } = job.replica.host;
   try {
-    if (ticket === undefined) await job.leader.guard.gather(clock);
-    else await relays.whenGathered(txnNode(job.commit.txnId), ticket);
+    const gathered =
+      ticket === undefined
+        ? job.leader.guard.gather(clock)
+        : relays.whenGathered(txnNode(job.commit.txnId), ticket);
+    job.asked.observer?.watch('clock round', gathered);
+    await gathered;
   } catch (error) {
     if (!(error instanceof KvError) || error.code !== 'unavailable') throw error;
     return { kind: 'unavailable', reason: error.message };

@@ -51,10 +51,10 @@ export function resolveTxn(
     if (attemptTime(request.attemptId) < replica.state.horizon) return { kind: 'done' };
   }
   if (holder === undefined || request.commitTs === 0) {
-    return decide(replica, leader, request.attemptId, request.commitTs);
+    return decide(replica, leader, request, request.commitTs);
   }
   const isAwaited = holder.waiters.length > 0;
-  const reply = decide(replica, leader, request.attemptId, request.commitTs, !isAwaited);
+  const reply = decide(replica, leader, request, request.commitTs, !isAwaited);
   // The client may already know about the commit. The prepare record still blocks the next owner of these rows.
   if (holder.txnId !== undefined) leader.release(holder.txnId, request.commitTs);
   return reply;
@@ -107,7 +107,7 @@ export function voteOnTxn(
   if (isBroken('TXN-11 marker'))
     return { kind: 'vote', vote: 'aborted', ts: TS_ZERO, spans: undefined };
   reached('vote: an abort was recorded for an unprepared attempt');
-  const marker = decide(replica, leader, attemptId, TS_ZERO);
+  const marker = decide(replica, leader, request, TS_ZERO);
   return Promise.resolve(marker).then((reply): MaybePromise<RangeReply> => {
     return reply.kind === 'aborted' || reply.kind === 'committed' ? again() : reply;
   });
@@ -116,7 +116,7 @@ export function voteOnTxn(
 function decide(
   replica: Replica,
   leader: LeaderState,
-  attemptId: AttemptId,
+  { attemptId, observer }: ResolveRequest | VoteRequest,
   commitTs: Timestamp,
   mayDelay = false,
 ): Promise<RangeReply> {
@@ -126,10 +126,12 @@ function decide(
   return new Promise((resolve) => {
     const done = (isApplied: boolean): void => {
       leader.deciding.delete(attemptId);
+      if (isApplied) observer?.onApplied();
       const applied = isApplied ? outcomeOf(replica, attemptId) : undefined;
       resolve(applied ?? { kind: 'lost' });
     };
     const command = { kind: 'resolve', ts: hlc.read(), attemptId, commitTs } as const;
+    observer?.onProposal(command);
     if (mayDelay) {
       replica.proposeLater(leader, command, done);
       return;
@@ -184,9 +186,11 @@ export function stagePart(
     };
   }
   const command = { kind: 'stage', ts: host.hlc.read(), attemptId, part, chunk } as const;
+  request.observer?.onProposal(command);
   return replica.proposeAndWait(leader, command).then((isApplied): RangeReply => {
     if (!isApplied)
       return { kind: 'unavailable', reason: 'part of a large transaction could not be replicated' };
+    request.observer?.onApplied();
     const count = state.staged.get(attemptId)?.spans.length ?? 0;
     return part < count ? { kind: 'done' } : refused('stagedLost');
   });

@@ -57,6 +57,7 @@ import type { LeaderState } from '../leader-state.ts';
 import { whenReleased } from '../leader-state.ts';
 import type { PendingCommit } from '../commit/pending-writes.ts';
 import type { Replica } from '../../replica/replica.ts';
+import type { RequestObserver } from '../../protocol/bodies/traces.ts';
 
 /**
  * The reply to a request that was cancelled, or whose gateway has been silent for a while. If that gateway is back and
@@ -107,9 +108,9 @@ function lockOrWait(
   for (const span of request.revalidate) if (!spanCovers(descriptor, span)) return moved(replica);
   const answered = leader.earlyReplies.awaitedBy(request);
   if (answered !== undefined) {
-    return Promise.all(answered.map(whenReleased)).then(() =>
-      replica.handle(request, cancellation),
-    );
+    const released = Promise.all(answered.map(whenReleased));
+    request.observer?.watch('commit wait', released);
+    return released.then(() => replica.handle(request, cancellation));
   }
   for (const { tableId } of leader.locks.hasClaims ? request.fences : []) {
     const fence = replica.fences.keyOf(tableId);
@@ -125,6 +126,7 @@ function lockOrWait(
       wanted,
       deadlineOf(replica, request),
       cancellation,
+      request.observer,
     );
     return waiting.then((outcome) => REFUSALS[outcome] ?? replica.handle(request, cancellation));
   }
@@ -254,13 +256,15 @@ function retryWhenDecided(
 ): Promise<RangeReply> | undefined {
   if (holder?.isPrepare !== true) return undefined;
   if (leader.deciding.has(holder.attemptId))
-    return replica.waitForHolder(holder).then(() => replica.handle(request, cancellation));
+    return replica
+      .waitForHolder(holder, request.observer)
+      .then(() => replica.handle(request, cancellation));
   const { responsive, scheduler } = replica.host.env;
   const leftMs = holder.sinceMs + DECIDED_WITHIN_MS - responsive.nowMs();
   if (leftMs <= 0) return undefined;
   const decided = new Promise<void>((resolve) => {
     const timer = scheduler.after(leftMs, resolve);
-    void replica.waitForHolder(holder).then(() => {
+    void replica.waitForHolder(holder, request.observer).then(() => {
       timer.cancel();
       resolve();
     });
@@ -281,7 +285,14 @@ async function lockSlow(job: LockJob, first: number): Promise<RangeReply> {
     const wanted = { key, txnId, strength };
     const wasHeld = leader.locks.holdsKey(key, txnId);
     job.hasCollided ||= leader.pending.writerOfKey(key, TS_MAX) === undefined;
-    const outcome = await waitInQueue(replica, leader, wanted, deadline, job.cancellation);
+    const outcome = await waitInQueue(
+      replica,
+      leader,
+      wanted,
+      deadline,
+      job.cancellation,
+      request.observer,
+    );
     if (outcome !== 'granted') return REFUSALS[outcome];
     if (leader.isClosed) return notLeader(replica);
     // A split may have ended this wait without granting the lock, or moved some remaining keys to the other half.
@@ -309,10 +320,11 @@ export function waitInQueue(
   { key, txnId, strength }: WantedLock,
   deadlineMs: number,
   cancellation: Cancellation | undefined,
+  observer: RequestObserver | undefined,
 ): Promise<'granted' | 'timeout' | 'cancelled'> {
   if (cancellation?.isCancelled === true) return Promise.resolve('cancelled');
   replica.host.env.counters.lockWaits++;
-  return new Promise((resolve) => {
+  const waiting = new Promise<'granted' | 'timeout' | 'cancelled'>((resolve) => {
     const finish = (outcome: 'granted' | 'timeout' | 'cancelled'): void => {
       timer?.cancel();
       cancellation?.offCancel(onCancel);
@@ -333,6 +345,8 @@ export function waitInQueue(
     // This wait may close a cycle that includes a reservation.
     leader.reservations.recheck();
   });
+  observer?.watch('lock wait', waiting);
+  return waiting;
 }
 
 /** Waits for pending writes to the locked keys, and then reads their newest values. Starts over after every wait. */
@@ -384,6 +398,7 @@ function readLocked(job: LockJob): MaybePromise<RangeReply> {
   const snapshot = isMoving ? now : request.readTs;
   if (!replica.admitSnapshot(leader, snapshot)) {
     const raised = raiseCeiling(replica, leader, snapshot);
+    request.observer?.watch('ceiling wait', raised);
     return isPromise(raised) ? raised.then(() => readAgain(job)) : raised;
   }
   if (leader.recentReads !== undefined) {
@@ -401,7 +416,8 @@ function readLocked(job: LockJob): MaybePromise<RangeReply> {
     const fences = replica.fences.tablesOf(request.revalidate);
     for (const fence of replica.fences.spansOf(fences)) {
       const changing = leader.pending.writerOfSpan(fence, TS_MAX);
-      if (changing !== undefined) return replica.waitForHolder(changing).then(() => readAgain(job));
+      if (changing !== undefined)
+        return replica.waitForHolder(changing, request.observer).then(() => readAgain(job));
     }
     const freezes = mvcc.freezeCount();
     const same = validateReads(job, reads, fences);
@@ -449,7 +465,9 @@ function keysToRead({ replica, request, keys }: LockJob): readonly Key[] {
 function readAfter(job: LockJob, holder: PendingCommit): MaybePromise<RangeReply> {
   const isLong = job.request.wait === 'nowait' && holder.isPrepare;
   if (isLong) return retryWhenDecided(job, holder) ?? refuseNowait(job);
-  return job.replica.waitForHolder(holder).then(() => readAgain({ ...job, hasWaited: true }));
+  return job.replica
+    .waitForHolder(holder, job.request.observer)
+    .then(() => readAgain({ ...job, hasWaited: true }));
 }
 
 /**

@@ -34,6 +34,7 @@ import type { PendingCommit } from '../commit/pending-writes.ts';
 import type { Replica } from '../../replica/replica.ts';
 import type { ReadAt } from '../../replica/state-read.ts';
 import { ifStillReadable, keysAt, rowsAt } from '../../replica/state-read.ts';
+import type { RequestObserver } from '../../protocol/bodies/traces.ts';
 
 type Read = GetRequest | ScanRequest;
 
@@ -53,7 +54,8 @@ export function readRows(
   const blocked =
     ts === 0
       ? admitLatest(replica, leader, request)
-      : (admitAt(replica, leader, ts) ?? waitFor(replica, writerOf(replica, leader, request, ts)));
+      : (admitAt(replica, leader, ts, request.observer) ??
+        waitFor(replica, writerOf(replica, leader, request, ts), request.observer));
   if (isPromise(blocked)) return blocked.then(() => replica.handle(request, cancellation));
   if (blocked !== undefined) return blocked;
 
@@ -107,7 +109,8 @@ export function revalidate(
   const reads = unsettledReads(replica, leader.pending, asked, indexedRows);
   const spans = [...reads, ...replica.fences.spansOf(fences)];
   const blocked =
-    admitAt(replica, leader, toTs) ?? waitFor(replica, firstSpanWriter(leader, spans, toTs));
+    admitAt(replica, leader, toTs, request.observer) ??
+    waitFor(replica, firstSpanWriter(leader, spans, toTs), request.observer);
   if (isPromise(blocked)) return blocked.then(() => replica.handle(request, cancellation));
   if (blocked !== undefined) return blocked;
   if (fromTs < replica.state.threshold) return { kind: 'tooOld' };
@@ -256,14 +259,26 @@ function rowExists(mvcc: Mvcc, { start }: Span): boolean {
  */
 type Blocked = Promise<void> | RangeReply | undefined;
 
-function admitAt(replica: Replica, leader: LeaderState, ts: Timestamp): Blocked {
+function admitAt(
+  replica: Replica,
+  leader: LeaderState,
+  ts: Timestamp,
+  observer: RequestObserver | undefined,
+): Blocked {
   replica.host.hlc.forward(ts);
   if (ts < replica.state.threshold) return { kind: 'tooOld' };
-  return replica.admitSnapshot(leader, ts) ? undefined : raiseCeiling(replica, leader, ts);
+  if (replica.admitSnapshot(leader, ts)) return undefined;
+  const raised = raiseCeiling(replica, leader, ts);
+  observer?.watch('ceiling wait', raised);
+  return raised;
 }
 
-function waitFor(replica: Replica, writer: PendingCommit | undefined): Blocked {
-  if (writer !== undefined && !isBroken('TXN-4')) return replica.waitForHolder(writer);
+function waitFor(
+  replica: Replica,
+  writer: PendingCommit | undefined,
+  observer: RequestObserver | undefined,
+): Blocked {
+  if (writer !== undefined && !isBroken('TXN-4')) return replica.waitForHolder(writer, observer);
   return undefined;
 }
 
@@ -287,9 +302,14 @@ function admitLatest(replica: Replica, leader: LeaderState, read: Read): Blocked
     return { kind: 'unavailable', reason: 'its leader has no valid lease' };
   }
   const { guard } = leader;
-  if (guard.blocks(read)) return guard.whenUnguarded();
+  if (guard.blocks(read)) {
+    const unguarded = guard.whenUnguarded();
+    read.observer?.watch('commit wait', unguarded);
+    return unguarded;
+  }
   const writer = writerOf(replica, leader, read, TS_MAX);
-  if (writer !== undefined && !isBroken('TXN-3')) return replica.waitForHolder(writer);
+  if (writer !== undefined && !isBroken('TXN-3'))
+    return replica.waitForHolder(writer, read.observer);
   if (read.kind === 'scan' || read.isNonTransactional !== true)
     guard.noteRead(read, replica.host.clock);
   return undefined;

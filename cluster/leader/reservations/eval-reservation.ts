@@ -46,9 +46,10 @@ export async function reserveAndRead(
   const { clock } = replica.host.env;
   const sinceMs = clock.monotonicMs();
   const queued = reservations.acquire(claim, cancellation);
+  request.observer?.watch('reservation wait', queued);
   if (queued !== undefined) await queued;
   const waitedMs = queued === undefined ? 0 : Math.max(1, Math.ceil(clock.monotonicMs() - sinceMs));
-  const deciding = whenDecided(replica, leader, claim);
+  const deciding = whenDecided(replica, leader, claim, request);
   if (deciding !== undefined) await deciding;
   // Later reads of a reserved table do not come here, so the snapshot must be fresh for all of it.
   const claimed = keys === undefined ? [span] : spans;
@@ -124,12 +125,13 @@ function whenDecided(
   replica: Replica,
   { pending }: LeaderState,
   claim: Claim,
+  { observer }: Read,
 ): Promise<unknown> | undefined {
   const writers = [...pending.values()].filter(({ isPrepare, keys }) => {
     return isPrepare && keys.some((key) => hasKey(claim, key));
   });
   if (writers.length === 0) return undefined;
-  return Promise.all(writers.map((holder) => replica.waitForHolder(holder)));
+  return Promise.all(writers.map((holder) => replica.waitForHolder(holder, observer)));
 }
 
 /** Returns the leader's clock if the spans have a write above `snapshot`, and otherwise `snapshot`. */

@@ -43,8 +43,9 @@ export function lockAfterReservations(
     txnId,
     waitMaxMs: timeoutMs > 0 ? TIMED_LOCK_WAIT_MAX_MS : LOCK_WAIT_MAX_MS,
   });
-  return reservations
-    .acquire(claim, cancellation)
+  const queued = reservations.acquire(claim, cancellation);
+  request.observer?.watch('reservation wait', queued);
+  return queued
     ?.then(() => replica.handle(request, cancellation))
     .finally(() => reservations.remove(claim));
 }
@@ -78,6 +79,7 @@ export function waitForReservations(
   });
   const queued = leader.reservations.acquire(claim, cancellation);
   if (queued === undefined) return undefined;
+  job.asked.observer?.watch('reservation wait', queued);
   job.claim = claim;
   // Latest reads must not wait for the holder. The commit guards its keys and gathers again after the wait.
   if (job.guarded !== undefined) leader.guard.leave(job.guarded);

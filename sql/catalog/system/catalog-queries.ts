@@ -124,6 +124,7 @@ export const CATALOG_QUERIES: Readonly<Record<string, ViewQuery>> = {
   pg_prepared_statements: allOf('pg_prepared_statement'),
   pg_settings: allOf('pg_show_all_settings'),
   quorate_table_modes: allOf('quorate_get_table_modes'),
+  quorate_trace: allOf('quorate_get_trace'),
   pg_stat_conflicts: allOf('pg_stat_get_conflicts'),
   pg_stat_queries: allOf('pg_stat_get_queries'),
   pg_stat_index_suggestions: allOf('pg_stat_get_index_suggestions'),

@@ -41,6 +41,7 @@ const OWN_VIEWS: readonly Listed[] = [
     oid: 12922,
     columns: serverSetColumns('quorate_get_table_modes').join(' '),
   },
+  { name: 'quorate_trace', oid: 12926, columns: serverSetColumns('quorate_get_trace').join(' ') },
   {
     name: 'pg_stat_conflicts',
     oid: 12900,

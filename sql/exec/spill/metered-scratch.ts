@@ -1,6 +1,6 @@
 /** Wraps scratch files so that the number of files and the bytes read and written are recorded in a `Meter`. */
 import type { ScratchFile, ScratchFiles } from '../../../base/scratch.ts';
-import type { Meter } from '../../../base/kv/meter.ts';
+import type { Meter } from '../../../base/meter.ts';
 
 export function meteredScratch(scratch: ScratchFiles, meter: Meter): ScratchFiles {
   return {

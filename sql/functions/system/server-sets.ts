@@ -96,6 +96,7 @@ pg_stat_get_queries
   userid:oid dbid:oid toplevel:bool queryid:int8 query:text ${RUN_COLUMNS.join(' ')}
   ${RUN_COLUMNS.map((column) => `recent_${column}`).join(' ')}
   last_call:timestamptz last_failure:timestamptz last_sqlstate:text plan:text plan_changed:timestamptz
+  wait_time:float8 recent_wait_time:float8
 pg_stat_get_query_nodes
   node_id:int4 state:text evictions:int8 stats_reset:timestamptz
 pg_stat_get_replication_slots
@@ -126,6 +127,8 @@ quorate_check_catalog
   datname:name problem:text
 quorate_get_table_modes
   relid:oid schemaname:name relname:name mode:text reason:text defers_updates:bool
+quorate_get_trace
+  step:int4 start_ms:float8 duration_ms:float8 event:text sent_by:int4 node_id:int4 range_id:int8 detail:text
 quorate_leader
   node_id:int4 host:text port:int4 range_id:int8
 `;

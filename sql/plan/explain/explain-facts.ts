@@ -1,5 +1,5 @@
 /** The estimates and measurements that EXPLAIN reports. Each has a text form, and fields for the structured formats. */
-import type { Meter, Usage } from '../../../base/kv/meter.ts';
+import type { Meter, Usage } from '../../../base/meter.ts';
 import type { Cost } from './explain-costs.ts';
 import type { ExplainValue } from './explain-formats.ts';
 import type { Measured } from './measured-node.ts';

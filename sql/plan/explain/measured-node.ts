@@ -11,8 +11,8 @@ import type { Batch, Operator, Visit } from '../../exec/operator.ts';
 import type { Narrow } from '../../exec/vectors/selection.ts';
 import type { Row } from '../../types/datum.ts';
 import type { LookUps, PlanNode } from '../plan-node.ts';
-import type { Meter } from '../../../base/kv/meter.ts';
-import { Usage } from '../../../base/kv/meter.ts';
+import type { Meter } from '../../../base/meter.ts';
+import { Usage } from '../../../base/meter.ts';
 
 export interface Instruments {
   readonly clock: { monotonicMs(): number };

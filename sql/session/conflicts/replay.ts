@@ -142,6 +142,7 @@ export class Replayer implements BlockReplayer {
       log.replays++;
       counters.txnReplays++;
       recordConflict(this.#ctx, 'replays', cause);
+      const event = this.#ctx.tracer?.noteRerun('replay', cause);
       const startMs = clock.monotonicMs();
       const allowedMs = Math.max(REPLAY_MS, clock.wallMs() - block.startMs - log.replayMs);
       try {
@@ -154,6 +155,7 @@ export class Replayer implements BlockReplayer {
         if (!choice.mayTryAgain(error)) break;
         if (isStaleSnapshot(error)) cause = error;
       } finally {
+        this.#ctx.tracer?.trace?.finish(event);
         log.replayMs += clock.monotonicMs() - startMs;
       }
     }

@@ -74,6 +74,8 @@ export class Pipeline {
     const outcome = this.#outcomes[index];
     if (outcome === undefined) return undefined;
     this.#outcomes[index] = undefined;
+    const { tracer } = this.#ctx;
+    if (tracer !== undefined) tracer.continues = this.#outcomes[index + 1] !== undefined;
     this.#ctx.tracker.addTime(this.#shareMs);
     return yield* wait(outcome());
   }

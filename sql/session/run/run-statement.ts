@@ -69,6 +69,7 @@ import type { Plan } from '../../plan/statement-planner.ts';
 import { withStandardStrings } from '../../parser/standard-strings.ts';
 import { takeTurn } from '../conflicts/table-modes.ts';
 import { databaseMode } from '../../catalog/tables/concurrency-mode.ts';
+import { SessionTracer } from '../stats/session-tracer.ts';
 
 /** The only statement of a Query message, unparsed. It differs from an earlier row program only in its literals. */
 interface KnownText {
@@ -180,6 +181,7 @@ export class StatementLifecycle {
       } catch (error) {
         const failure = translateError(ctx, error);
         if (unit === undefined || !unit.canRetry(failure, sink)) throw failure;
+        ctx.tracer?.noteRerun('retry', failure);
         unit.restart(failure, sink);
         job.portal?.restart();
         i = unit.index;
@@ -245,6 +247,7 @@ export class StatementLifecycle {
         mode.sink.complete(tag);
       } else if (job.portal?.isDone === true) ctx.tracker.finish(mode.maxRows);
       else if (job.portal !== undefined) ctx.tracker.suspend(job.portal, mode.maxRows);
+      ctx.tracer?.endStatement(traits.endsBlock);
       if (timer !== undefined && traits.endsBlock) this.#timeout.noteSuccess();
     } finally {
       timer?.cancel();
@@ -256,7 +259,9 @@ export class StatementLifecycle {
     if (ctx.options.isUntracked?.() !== true) ctx.shared.env.counters.sqlStatements++;
     if (ctx.block?.isFailed === true && !traits.isAllowedInFailedBlock)
       throw ctx.block.abortedBy ?? inFailedTransaction();
-    const { clientUser } = ctx.settings.config;
+    const { clientUser, isTracing } = ctx.settings.config;
+    if (isTracing) ctx.tracer ??= new SessionTracer(ctx);
+    ctx.tracer?.beginStatement(text, parsed, traits);
     const statement = new BlockStatement(clientUser, ctx.block, text, parsed?.start, parsed?.end);
     ctx.statement = statement;
     this.#hooks.onStatement();

@@ -33,6 +33,7 @@ export function* failureOf(ctx: SessionContext, error: unknown): Steps<unknown> 
   yield* cacheConflictTable(ctx, blamed);
   let failure = translateError(ctx, blamed);
   ctx.tracker.fail(failure);
+  ctx.tracer?.noteError(failure);
   if (failure instanceof SqlError && failure.retry === 'transaction') ctx.contention.noteConflict();
   if (ctx.block?.isExplicit === true) ctx.block.fail();
   else abandonBlock(ctx);

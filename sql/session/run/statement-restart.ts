@@ -12,7 +12,6 @@ import type { KvMark } from '../../../base/kv/kv-client.ts';
 import { KvError, SchemaMismatch, isAbort } from '../../../base/kv/kv-errors.ts';
 import type { CatalogMark } from '../../catalog/store/txn-catalog.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
-import { meterOf } from '../../../base/kv/meter.ts';
 import { cancellationOf } from '../../../base/cancellation.ts';
 import type { SessionWith } from '../state/session-context.ts';
 import type { RewindableSession, SessionMark } from '../state/session-mark.ts';
@@ -21,7 +20,9 @@ import { canRewindSession, markSession, rewindSession } from '../state/session-m
 const RESTARTS_MAX = 20;
 
 type RestartContext = RewindableSession &
-  SessionWith<'advisory' | 'block' | 'recorder' | 'signal' | 'shared.catalogCache' | 'shared.env'>;
+  SessionWith<
+    'advisory' | 'block' | 'recorder' | 'signal' | 'tracer' | 'shared.catalogCache' | 'shared.env'
+  >;
 
 /** The point to which the transaction is rolled back when a statement restarts. */
 interface StatementStart {
@@ -92,8 +93,9 @@ export function restartOrThrow(
   }
   rewindSession(ctx, session);
   ctx.recorder.undoDraws(point.drawCount);
-  const meter = meterOf(cancellationOf(ctx.signal));
+  const meter = cancellationOf(ctx.signal).meter;
   if (meter !== undefined) meter.retries++;
+  ctx.tracer?.noteRerun('restart', error);
   const schema = restarts === 0 ? 'newest' : isWriting?.() === true ? 'moved' : 'snapshot';
   return rewind(ctx, error, schema, isOfBlock ? point : undefined);
 }

@@ -91,6 +91,7 @@ const DEFINITIONS: readonly SettingDefinition[] = [
   milliseconds('client_connection_check_interval'),
   enumerated('row_programs', 'on', ['on', 'off', 'always']),
   bool('transaction_replay', 'on'),
+  bool('transaction_trace', 'off'),
   exactSize('txn_max_bytes', '4GB'),
   exactSize('work_mem', '64MB', 64),
   integer('max_parallel_workers_per_gather', '2', 0, 1024),

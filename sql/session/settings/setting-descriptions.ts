@@ -90,6 +90,8 @@ export const SETTING_DESCRIPTIONS: Readonly<Record<string, string>> = {
     'Whether a transaction block with a serialization conflict runs again in the server, and continues if its results are identical.',
   transaction_timeout:
     'Terminates a session whose transaction lasts this long, as in PostgreSQL 17. 0 disables the timeout. Replication connections ignore it.',
+  transaction_trace:
+    'Whether the session traces its transactions. The view quorate_trace shows the last one.',
   txn_max_bytes:
     'Maximum size of the writes of one transaction. A larger transaction fails with 54000. The default scales with --memory.',
   wal_sender_timeout:

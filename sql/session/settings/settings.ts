@@ -90,6 +90,7 @@ export interface SessionConfig {
   readonly isDefaultReadOnly: boolean;
   readonly isReplayOn: boolean;
   readonly backdatesCommits: boolean;
+  readonly isTracing: boolean;
   /** The isolation level that the client or its defaults have asked for, if any. */
   readonly chosenIsolation: string | undefined;
   readonly rowPrograms: 'on' | 'off' | 'always';
@@ -589,6 +590,7 @@ export class Settings {
       rowPrograms: this.show('row_programs') as SessionConfig['rowPrograms'],
       backdatesCommits: this.show('backdate_commits') === 'on',
       chosenIsolation: this.#chosenIsolation(),
+      isTracing: this.show('transaction_trace') === 'on',
       isReplayOn: this.show('transaction_replay') === 'on',
       isRowSecurityOn,
       isReplica: this.show('session_replication_role') === 'replica',

@@ -27,6 +27,7 @@ import type { DrawOrder } from '../conflicts/draw-order.ts';
 import type { BlockSequences } from '../../sequences/sequence-forecasts.ts';
 import { minTimestamp } from '../../../base/timestamp.ts';
 import { must } from '../../../base/assert.ts';
+import type { Trace } from '../../../base/trace.ts';
 
 /**
  * Resolves sequence names for the running statement. Fails with 42P01 for a missing relation, and 42809 for one that is
@@ -68,6 +69,7 @@ const TAKE_MAX = 1024;
 const LOOKUPS_MAX = 100;
 
 interface DrawingSession {
+  readonly tracer?: { readonly trace: Trace | undefined } | undefined;
   readonly shared: { readonly kv: Pick<KvClient, 'now'> };
   readonly block:
     | {
@@ -309,9 +311,11 @@ export class SequenceState implements SequenceHooks {
       this.#ctx.allocatorOf(pool.sequence.descriptor).isRemote(pool.sequence);
     const hasSnapshot = block?.txn.snapshotTs !== undefined;
     const opening = isRemote && !hasSnapshot ? this.#openAhead(block.txn) : undefined;
-    pool.taken = yield* this.#retryIfChanged(name, pool, () =>
-      this.#ctx.allocatorOf(pool.sequence.descriptor).allocate(pool.sequence, count),
-    );
+    pool.taken = yield* this.#retryIfChanged(name, pool, () => {
+      const taking = this.#ctx.allocatorOf(pool.sequence.descriptor).allocate(pool.sequence, count);
+      this.#ctx.tracer?.trace?.watch({ name: 'sequence wait' }, taking);
+      return taking;
+    });
     if (opening !== undefined) yield* wait(opening);
     const drawnAt = minTimestamp(askedAt, pool.taken.askedAt ?? askedAt);
     block?.drawOrder.noteSequence(pool.sequence.descriptor, drawnAt, pool.taken.values);

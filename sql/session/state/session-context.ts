@@ -37,11 +37,11 @@ import type { CtidNumbers } from '../evaluation/ctid-numbers.ts';
 import type { BlockReplayer } from '../conflicts/block-replayer.ts';
 import type { SchemaProgress } from '../../activity/known-session.ts';
 import type { CopyCounts } from '../../exec/copy/copy-counts.ts';
-import type { Meter } from '../../../base/kv/meter.ts';
+import type { Meter } from '../../../base/meter.ts';
 import type { Offloader } from '../../functions/eval-context.ts';
 import type { SessionRoutines, SessionTriggers } from '../routines/session-routines.ts';
 import type { SharedState } from '../node/shared-state.ts';
-import type { Steps } from '../../../base/steps.ts';
+import type { Steps, WaitTime } from '../../../base/steps.ts';
 import type { ScanTally } from '../../exec/scan-tally.ts';
 import type { StatementTracker } from '../stats/statement-tracker.ts';
 import type { Effects } from './effects.ts';
@@ -49,6 +49,7 @@ import type { RewindableSession, SessionMark } from './session-mark.ts';
 import type { SessionRandom } from './session-random.ts';
 import type { SessionReplication } from '../node/features.ts';
 import type { Turn } from '../conflicts/turns.ts';
+import type { SessionTracer } from '../stats/session-tracer.ts';
 
 export interface NewBlock {
   /** Overrides the setting `txn_max_bytes`. */
@@ -144,6 +145,10 @@ export interface SessionContext {
   readonly statement: BlockStatement | undefined;
   readonly turn: Turn;
   readonly tracker: StatementTracker;
+  /** How long the session's messages have been suspended, in total. */
+  readonly waited: WaitTime;
+  /** Undefined until the session turns `transaction_trace` on. */
+  readonly tracer: SessionTracer | undefined;
   /** Counts the rows that the statement reads. Undefined if it is not tracked, and while earlier ones are replayed. */
   readonly tally: ScanTally | undefined;
   readonly effects: Effects;
@@ -228,6 +233,8 @@ type Unobservable =
   | 'contention'
   | 'turn'
   | 'tracker'
+  | 'waited'
+  | 'tracer'
   | 'tally'
   | 'slice'
   | 'scratch'

@@ -3,7 +3,7 @@
  * All other code has the interface, through which no field can be assigned.
  */
 import { BulkPacer } from '../../../base/bulk-pacer.ts';
-import { Cancellation } from '../../../base/cancellation.ts';
+import { Cancellation, cancellationOf } from '../../../base/cancellation.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import type { ScratchFiles } from '../../../base/scratch.ts';
 import type { DeferredPorts } from '../../exec/constraints/deferred-constraints.ts';
@@ -55,7 +55,7 @@ import { CtidNumbers } from '../evaluation/ctid-numbers.ts';
 import type { BlockReplayer } from '../conflicts/block-replayer.ts';
 import type { SchemaProgress } from '../../activity/known-session.ts';
 import type { CopyCounts } from '../../exec/copy/copy-counts.ts';
-import type { Meter } from '../../../base/kv/meter.ts';
+import type { Meter } from '../../../base/meter.ts';
 import type {
   NestedSession,
   NewBlock,
@@ -64,7 +64,7 @@ import type {
 } from './session-context.ts';
 import type { SessionRoutines, SessionTriggers } from '../routines/session-routines.ts';
 import type { SharedState } from '../node/shared-state.ts';
-import type { Steps } from '../../../base/steps.ts';
+import type { Steps, WaitTime } from '../../../base/steps.ts';
 import { meteredScratch } from '../../exec/spill/metered-scratch.ts';
 import type { ScanTally } from '../../exec/scan-tally.ts';
 import { StatementTracker } from '../stats/statement-tracker.ts';
@@ -74,6 +74,7 @@ import type { SessionReplication } from '../node/features.ts';
 import { localeOfDatabase } from '../../catalog/roles/database-locale.ts';
 import { Turn } from '../conflicts/turns.ts';
 import { databaseMode } from '../../catalog/tables/concurrency-mode.ts';
+import type { SessionTracer } from '../stats/session-tracer.ts';
 
 /** Maps severities to their level in `client_min_messages`, where the names differ. INFO is always sent. */
 const LEVELS: Partial<Record<Notice['severity'], string>> = { INFO: 'error', DEBUG: 'debug1' };
@@ -108,6 +109,8 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
   readonly recorder: StatementRecorder = new StatementRecorder(this);
   readonly effects: Effects;
   readonly tracker: StatementTracker = new StatementTracker(this);
+  readonly waited: WaitTime;
+  tracer: SessionTracer | undefined;
   readonly kvOfPlans: Execution['kv'] = {
     latestGet: (key, table, signal) => this.shared.kv.latestGet(key, table, signal),
     latestScan: (...request) => this.shared.kv.latestScan(...request),
@@ -181,6 +184,7 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
     this.effects = effects ?? new Effects(this.recorder);
     this.shared = shared;
     this.options = options;
+    this.waited = { clock: shared.env.clock, ms: 0 };
     this.#roles = rolesIn(INITIAL_ROLES, shared.catalogCache.database);
     const user = new SessionUser(options.user, roleOid, () => this.roles);
     this.keptMemory = new SessionMemory(shared.memory, () => borrowerOf(this.settings.config));
@@ -212,6 +216,7 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
 
   /** Releases the session's memory after it has ended. */
   releaseMemory(): void {
+    this.tracer?.discard();
     this.prepared.clear();
     this.temporary.close();
     if (this.kept !== this.shared) {
@@ -308,6 +313,8 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
     if (this.#abortCount === 0) return;
     this.#abortCount = 0;
     this.#abort = new AbortController();
+    if (this.tracer?.trace !== undefined)
+      cancellationOf(this.#abort.signal).meter = cancellationOf(this.signal).meter;
     this.signal = this.#abort.signal;
     this.block?.txn.listenTo(this.signal);
   }
@@ -427,11 +434,14 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
 
   measure(meter: Meter): () => void {
     const { scratch } = this;
-    const detach = meter.attach(this.signal);
+    const cancellation = cancellationOf(this.signal);
+    const outer = cancellation.meter;
+    meter.trace = outer?.trace;
+    cancellation.meter = meter;
     this.scratch = scratch && meteredScratch(scratch, meter);
     return () => {
       this.scratch = scratch;
-      detach();
+      cancellation.meter = outer;
     };
   }
 

@@ -4,7 +4,7 @@
  */
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
-import { Meter, Usage } from '../../../base/kv/meter.ts';
+import { Meter, Usage } from '../../../base/meter.ts';
 import { notSupported } from '../../errors/sql-error.ts';
 import type { Explain } from '../../parser/ast/ast-statement.ts';
 import type { Analysis } from '../../plan/explain/explain-facts.ts';

@@ -56,6 +56,16 @@ export function isFilteredForSession(ctx: PrivilegeContext, table: TableDescript
   return isFilteredByRowSecurity(table, nonSuperuserPrivileges(ctx), ctx.settings.config);
 }
 
+export function mayReadAllRows(ctx: PrivilegeContext, table: TableDescriptor): boolean {
+  const privileges = nonSuperuserPrivileges(ctx);
+  if (privileges === undefined) return true;
+  return (
+    privileges.canUse(table.schema) &&
+    relationPrivileges(privileges, table).includes('r') &&
+    !isFilteredByRowSecurity(table, privileges, { isRowSecurityOn: true })
+  );
+}
+
 /**
  * Checks the privilege for LOCK TABLE. ACCESS SHARE requires SELECT, and every stronger mode requires a privilege that
  * modifies the table.

@@ -148,6 +148,7 @@ export function* discard(
     | 'sequences'
     | 'settings'
     | 'temporary'
+    | 'tracer'
   >,
   statement: Discard,
 ): Steps<string> {
@@ -158,6 +159,7 @@ export function* discard(
     ctx.settings.set('session_authorization', undefined, false);
     ctx.settings.resetAll();
     ctx.prepared.clear();
+    ctx.tracer?.discard();
     ctx.advisory.releaseSessionLocks();
     ctx.notifications.close();
     yield* wait(ctx.advisory.whenReleased());

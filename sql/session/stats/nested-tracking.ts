@@ -17,6 +17,7 @@ export function* trackNested(
     | 'options'
     | 'settings'
     | 'tally'
+    | 'waited'
     | 'shared.catalogCache'
     | 'shared.env'
     | 'shared.statementCounts'

@@ -13,8 +13,10 @@ import type { SessionOptions } from '../session-api.ts';
 import type { Settings } from '../settings/settings.ts';
 import { countCall, countFailure } from '../../activity/run-counts.ts';
 import type { StatementEntry } from '../../activity/statement-entry.ts';
+import type { WaitTime } from '../../../base/steps.ts';
 
 interface TrackerContext {
+  readonly waited: WaitTime;
   readonly settings: Pick<Settings, 'config'>;
   readonly options: Pick<SessionOptions, 'isUntracked'>;
   readonly shared: Pick<SharedState, 'catalogCache' | 'env' | 'statementCounts'>;
@@ -23,7 +25,7 @@ interface TrackerContext {
 /** For each portal that is suspended at its row limit, the tracker that keeps its measurements, and since when. */
 const suspended = new WeakMap<
   Portal,
-  { readonly keeper: StatementTracker; readonly sinceMs: number }
+  { readonly keeper: StatementTracker; readonly sinceMs: number; readonly waitedMs: number }
 >();
 
 export class StatementTracker {
@@ -37,6 +39,8 @@ export class StatementTracker {
   #plan: Plan | undefined;
   #user = 0;
   #startMs = 0;
+  /** The session's total wait time, minus that of this statement. */
+  #otherWaitMs = 0;
   #earlierRows = 0;
 
   constructor(ctx: TrackerContext, isNested = false) {
@@ -61,6 +65,7 @@ export class StatementTracker {
       this.#isOpen = true;
       this.#user = this.#ctx.settings.config.user.oid;
       this.#startMs = this.#ctx.shared.env.clock.monotonicMs();
+      this.#otherWaitMs = this.#ctx.waited.ms;
       this.#earlierRows = 0;
     }
     this.#text = text;
@@ -75,6 +80,7 @@ export class StatementTracker {
   /** Adds to the statement's time, so that the statements of a batch can share the time of its request. */
   addTime(ms: number): void {
     this.#startMs -= ms;
+    this.#otherWaitMs -= ms;
   }
 
   /** Sets the measurements aside until the portal continues. If it is closed instead, it is counted then. */
@@ -83,7 +89,11 @@ export class StatementTracker {
     this.#earlierRows += rows;
     const keeper = new StatementTracker(this.#ctx);
     keeper.#takeOver(this, 0);
-    suspended.set(portal, { keeper, sinceMs: this.#ctx.shared.env.clock.monotonicMs() });
+    suspended.set(portal, {
+      keeper,
+      sinceMs: this.#ctx.shared.env.clock.monotonicMs(),
+      waitedMs: this.#ctx.waited.ms,
+    });
     portal.onClose = () => {
       const closing = new StatementTracker(this.#ctx);
       closing.resume(portal);
@@ -97,6 +107,7 @@ export class StatementTracker {
     if (paused === undefined) return;
     suspended.delete(portal);
     this.#takeOver(paused.keeper, this.#ctx.shared.env.clock.monotonicMs() - paused.sinceMs);
+    this.#otherWaitMs += this.#ctx.waited.ms - paused.waitedMs;
   }
 
   /** Moves the open statement of `other` to this tracker, and leaves `pausedMs` out of its time. */
@@ -108,6 +119,7 @@ export class StatementTracker {
     this.#plan = other.#plan;
     this.#user = other.#user;
     this.#startMs = other.#startMs + pausedMs;
+    this.#otherWaitMs = other.#otherWaitMs;
     this.#earlierRows = other.#earlierRows;
     other.discard();
   }
@@ -118,7 +130,9 @@ export class StatementTracker {
     const nowMs = this.#ctx.shared.env.clock.monotonicMs();
     const entry = this.#entry();
     const ms = nowMs - this.#startMs;
-    countCall(entry.countsAt(nowMs), ms, this.#earlierRows + rows, this.#tally.rows);
+    const counts = entry.countsAt(nowMs);
+    counts.waitMs += this.#ctx.waited.ms - this.#otherWaitMs;
+    countCall(counts, ms, this.#earlierRows + rows, this.#tally.rows);
     this.#close(entry, nowMs, ms);
   }
 
@@ -128,6 +142,7 @@ export class StatementTracker {
     const nowMs = this.#ctx.shared.env.clock.monotonicMs();
     const entry = this.#entry();
     const ms = nowMs - this.#startMs;
+    entry.countsAt(nowMs).waitMs += this.#ctx.waited.ms - this.#otherWaitMs;
     noteFailure(entry, error, nowMs, ms, this.#tally.rows);
     this.#close(entry, nowMs, ms);
   }

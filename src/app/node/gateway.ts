@@ -47,6 +47,7 @@ import { shortcutsWithout } from '../../../base/shortcuts.ts';
 import { ReadLeases } from '../../../cluster/gateway/reads/read-leases.ts';
 import { ParentLocks } from '../../../cluster/gateway/locks/parent-locks.ts';
 import { BulkWindow } from '../../../cluster/gateway/commit/bulk-window.ts';
+import { handleTraced } from '../../../cluster/store/traced-requests.ts';
 
 interface GatewayParts {
   readonly self: NodeId;
@@ -91,6 +92,8 @@ export function makeGateway(parts: GatewayParts): Gateway {
   const shortcuts = shortcutsWithout(settings.shortcutsOff);
   const sender = new RangeSender(env, self, {
     local: store,
+    handleTraced: (request, cancellation) => handleTraced(store, env.clock, request, cancellation),
+    version: parts.version,
     transport,
     message: rangeMessages(() => parts.version.current).range,
   });

@@ -75,6 +75,7 @@ import { shortcutsWithout } from '../../../base/shortcuts.ts';
 import type { RangeReply, RangeRequest } from '../../../cluster/protocol/requests.ts';
 import type { CallContext } from '../../../cluster/transport/transport.ts';
 import { allMaybe, type MaybePromise } from '../../../base/maybe-promise.ts';
+import { handleTraced } from '../../../cluster/store/traced-requests.ts';
 
 /**
  * How far the boot clock may drift from the monotonic clock during a lease before the machine counts as having been
@@ -507,6 +508,10 @@ export abstract class KvNode {
       ? confirmsCommit
       : undefined;
     transport.register(messages.range, handle, mayDelay);
+    transport.register(MESSAGES.tracedRange, (request, context) => {
+      const cancellation = waitsForLocks(request) ? context.cancellation() : undefined;
+      return handleTraced(store, env.clock, request, cancellation, context.from);
+    });
     transport.register(messages.ranges, (requests, context) =>
       allMaybe(requests.map((request) => handle(request, context))),
     );

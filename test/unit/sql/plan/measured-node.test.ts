@@ -7,7 +7,7 @@ import type { Batch, Operator } from '../../../../sql/exec/operator.ts';
 import { explained } from '../../../../sql/plan/explain/explained.ts';
 import { measured } from '../../../../sql/plan/explain/measured-node.ts';
 import type { PlanNode } from '../../../../sql/plan/plan-node.ts';
-import { Meter, Usage } from '../../../../base/kv/meter.ts';
+import { Meter, Usage } from '../../../../base/meter.ts';
 
 let nowMs = 0;
 const clock = { monotonicMs: (): number => nowMs };

@@ -1,10 +1,8 @@
 /**
- * Measures one statement's cluster requests and scratch file use, for `EXPLAIN ANALYZE`. A meter is looked up by the
- * statement's cancellation signal, which all its calls already carry. While no meter is attached, the lookup costs one
- * comparison.
+ * Measures one statement's cluster requests and scratch file use, for `EXPLAIN ANALYZE`. A traced transaction has
+ * a meter too. The meter is attached to the statement's `Cancellation`, which all its calls already carry.
  */
-import type { Cancellation } from '../cancellation.ts';
-import { cancellationOf } from '../cancellation.ts';
+import type { Trace } from './trace.ts';
 
 /** Resources used by an operator and its children. Bytes read from ranges count both keys and values. */
 export class Usage {
@@ -34,6 +32,7 @@ export class Meter {
   lockWaits = 0;
   lockWaitMs = 0;
   retries = 0;
+  trace: Trace | undefined;
 
   /** Counts a round trip. Concurrent round trips count as one. */
   async roundTrip<T>(answer: Promise<T>): Promise<T> {
@@ -42,18 +41,4 @@ export class Meter {
     this.rounds = Math.max(this.rounds, round);
     return value;
   }
-
-  /** Attaches this meter to a statement's signal. Returns a function that detaches it. */
-  attach(signal: AbortSignal): () => void {
-    const cancellation = cancellationOf(signal);
-    attached.set(cancellation, this);
-    return () => attached.delete(cancellation);
-  }
-}
-
-/** The attached meters, at most one per session. */
-const attached = new Map<Cancellation | undefined, Meter>();
-
-export function meterOf(cancellation: Cancellation | undefined): Meter | undefined {
-  return attached.size === 0 ? undefined : attached.get(cancellation);
 }

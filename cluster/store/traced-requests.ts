@@ -1,0 +1,97 @@
+/** Evaluates a request of a traced transaction, and reports its waits, its sync and its replication with the reply. */
+import type { Cancellation } from '../../base/cancellation.ts';
+import type { Clock } from '../../base/env/env.ts';
+import type { NodeId } from '../../base/ids.ts';
+import { rangeId } from '../../base/ids.ts';
+import type { MaybePromise } from '../../base/maybe-promise.ts';
+import { thenMaybe } from '../../base/maybe-promise.ts';
+import type {
+  LeaderEvent,
+  LeaderReport,
+  LeaderWait,
+  RequestObserver,
+} from '../protocol/bodies/traces.ts';
+import type { RangeRequest, TracedReply } from '../protocol/requests.ts';
+import type { RaftGroup } from './raft-group.ts';
+import type { Store } from './store.ts';
+
+/** Further waits of one request are only counted. */
+const WAITS_MAX = 64;
+
+export function handleTraced(
+  store: Store,
+  clock: Clock,
+  request: RangeRequest,
+  cancellation: Cancellation | undefined,
+  from?: NodeId,
+): MaybePromise<TracedReply> {
+  const observer = new Observer(clock, store.group(rangeId(request.rangeId)));
+  const observed = Object.assign({}, request, { observer });
+  return thenMaybe(store.handle(observed, cancellation, from), (reply) => ({
+    reply,
+    report: observer.report(),
+  }));
+}
+
+class Observer implements RequestObserver {
+  readonly #clock: Clock;
+  readonly #group: RaftGroup | undefined;
+  readonly #arrivalMs: number;
+  readonly #events: { name: LeaderEvent['name']; startMs: number; endMs?: number }[] = [];
+  #droppedCount = 0;
+  #proposedMs = 0;
+  #hasReplied = false;
+
+  constructor(clock: Clock, group: RaftGroup | undefined) {
+    this.#clock = clock;
+    this.#group = group;
+    this.#arrivalMs = clock.monotonicMs();
+  }
+
+  watch(name: LeaderWait, work: unknown): void {
+    if (!(work instanceof Promise)) return;
+    if (this.#events.length >= WAITS_MAX) {
+      this.#droppedCount++;
+      return;
+    }
+    const event = { name, startMs: this.#clock.monotonicMs() };
+    this.#events.push(event);
+    const end = (): unknown => Object.assign(event, { endMs: this.#clock.monotonicMs() });
+    work.then(end, end);
+  }
+
+  onProposal(command: object): void {
+    this.#proposedMs = this.#clock.monotonicMs();
+    const group = this.#group;
+    group?.watchSyncs(() => {
+      if (this.#hasReplied) return true;
+      const index = group.replica.leaderState?.indexOf(command);
+      if (index === undefined || group.raft.status().persistedIndex < index) return false;
+      this.#addSinceProposal('sync');
+      return true;
+    });
+  }
+
+  onApplied(): void {
+    this.#addSinceProposal('replicate');
+  }
+
+  #addSinceProposal(name: LeaderEvent['name']): void {
+    this.#events.push({ name, startMs: this.#proposedMs, endMs: this.#clock.monotonicMs() });
+  }
+
+  /** A wait that the request has abandoned ends with the reply. */
+  report(): LeaderReport {
+    this.#hasReplied = true;
+    const nowMs = this.#clock.monotonicMs();
+    return {
+      elapsedMs: nowMs - this.#arrivalMs,
+      events: this.#events.map(({ name, startMs, endMs = nowMs }) => ({
+        name,
+        offsetMs: startMs - this.#arrivalMs,
+        durationMs: endMs - startMs,
+      })),
+      droppedCount: this.#droppedCount,
+    };
+  }
+}
