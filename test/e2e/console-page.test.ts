@@ -120,6 +120,16 @@ describe.skipIf(!wantsChromium())('the console in a browser', () => {
     expect(await tab.page.locator('.exchange', { hasText: 'SET LOCAL' }).count()).toBe(1);
   });
 
+  it('draws a trace as a sequence diagram', async () => {
+    await tab.ask('SET transaction_trace = on', 3);
+    await tab.ask(`INSERT INTO pets AS "${MARKUP}" VALUES (-5), (5)`, 3);
+    await tab.press('Trace');
+    const diagram = tab.page.getByRole('figure', { name: 'Sequence diagram' });
+    expect(await diagram.getByTitle('client to node 3').innerText()).toContain(MARKUP);
+    expect(await diagram.getByText(/^vote, range \d+: yes/).count()).toBeGreaterThanOrEqual(2);
+    await tab.ask('RESET transaction_trace', 3);
+  });
+
   it('replays a scenario, step by step', async () => {
     await tab.go('Replays');
     await tab.press(SCENARIOS['split-vote']);

@@ -71,7 +71,7 @@ export function testDataTab(shared: () => SharedConsole): void {
       'CREATE INDEX orders_buyer ON public.orders USING btree (buyer)',
     );
     expect(await cell(used, 'scans')).toBe('1');
-    const unused = tab.panel('Unused indexes in shop');
+    const unused = tab.panel('Indexes not scanned yet in shop');
     expect(await unused.locator('[data-name="index"]').allInnerTexts()).toEqual([`${MARKUP}_i`]);
     await unused.getByText(/Node \d started only/).waitFor();
     expect(await cell(await find('salaries'), 'ranges')).toBe('2');

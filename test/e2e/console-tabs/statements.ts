@@ -4,6 +4,25 @@ import type { SharedConsole } from '../../support/demo-console.ts';
 import { MARKUP } from '../../support/demo-console.ts';
 
 export function testStatementsTab(shared: () => SharedConsole): void {
+  it('separates waiting from work, and says why COMMIT has failed', async () => {
+    const { demo, tab } = shared();
+    const [client, other] = await Promise.all([demo.connect(1), demo.connect(2)]);
+    onTestFinished(() => client.close());
+    onTestFinished(() => other.close());
+    await client.query('CREATE TABLE tallies (n int); SET read_reservations = off');
+    await client.query('BEGIN; SELECT count(*) FROM tallies; INSERT INTO tallies VALUES (1)');
+    await other.query('INSERT INTO tallies VALUES (2)');
+    await expect(client.query('COMMIT')).rejects.toThrow('could not serialize');
+    await tab.go('Statements');
+    const list = tab.panel('Statements');
+    const row = list.getByRole('row', { name: /COMMIT.*serialization failure/ }).first();
+    for (const name of ['waiting', 'work'])
+      expect(parseFloat(await row.locator(`[data-name="${name}"]`).innerText())).toBeGreaterThan(0);
+    await tab.press('Details', row);
+    await list.getByText('1 failure: SELECT count(*) FROM tallies').waitFor();
+    await client.query('DROP TABLE tallies; SELECT pg_stat_reset_conflicts()');
+  });
+
   it('suggests an index that works, and shows the statement with its plan', async () => {
     const { demo, tab } = shared();
     const client = await demo.connect(2);

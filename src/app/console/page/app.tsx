@@ -25,6 +25,9 @@ import { ReplaysView } from './replay/replays-view.tsx';
 import { StatementsView } from './statements/statements-view.tsx';
 import type { ViewProps } from './view-props.ts';
 
+/** The user of the README's URL. No role has this name, so only a demo is sure to admit it. */
+const DEMO_USER = 'quorate';
+
 const TABS: readonly { name: string; title: string; View: ComponentType<ViewProps> }[] = [
   { name: 'health', title: 'Health', View: HealthView },
   { name: 'data', title: 'Data', View: DataView },
@@ -36,10 +39,10 @@ const TABS: readonly { name: string; title: string; View: ComponentType<ViewProp
   { name: 'replays', title: 'Replays', View: ReplaysView },
 ];
 
-/** A demo opens on the Live tab, and a node on the Health tab. `#operate` is another name for the Health tab. */
+/** A demo opens on the SQL tab, and a node on the Health tab. `#operate` is another name for the Health tab. */
 function shownTab(asked: string, about: About | undefined): string | undefined {
   if (TABS.some(({ name }) => name === asked)) return asked;
-  return about && (about.isDemo && asked !== 'operate' ? 'live' : 'health');
+  return about && (about.isDemo && asked !== 'operate' ? 'sql' : 'health');
 }
 
 export function App() {
@@ -51,10 +54,10 @@ export function App() {
   const login = useMemo(
     (): Login => ({
       ...typed,
-      user: about?.user ?? typed.user ?? DEFAULT_NAME,
+      user: about?.user ?? typed.user ?? (about?.isDemo === true ? DEMO_USER : DEFAULT_NAME),
       database: typed.database ?? DEFAULT_NAME,
     }),
-    [typed, about?.user],
+    [typed, about?.user, about?.isDemo],
   );
   const prompt = usePrompt(login);
   const sessions = useMemo(() => new ViewerSessions(login), [login]);

@@ -23,6 +23,9 @@ const STATE = `
   SELECT node_id, state, ${agoMs('min(stats_reset) OVER ()')}, current_setting('pg_stat_statements.track') <> 'none',
     has_function_privilege('pg_stat_reset_queries()', 'EXECUTE')
   FROM pg_stat_query_nodes ORDER BY node_id`;
+const CONFLICTS = `
+  SELECT concat(userid, ' ', dbid, ' '), query, sum(failures) FROM pg_stat_conflicts
+  WHERE failures > 0 AND queryid IS NOT NULL GROUP BY 1, 2 ORDER BY 3 DESC LIMIT ${STATEMENTS_MAX}`;
 const DATABASES = 'SELECT datname FROM pg_database WHERE NOT datistemplate ORDER BY datname';
 
 /** `prefix` selects the columns of the window. Hidden statements come last, and count only in the sums. */
@@ -37,6 +40,7 @@ function statementsQuery(prefix: string, ofDatabase: string): string {
     'max_time',
     'rows',
     'rows_read',
+    'wait_time',
   ];
   return `
     SELECT count(*) OVER (), count(queryid) OVER (), sum(${prefix}total_time) OVER (),
@@ -68,6 +72,7 @@ export async function statementsReport(
   const needs = widened(
     ((await viewer.rows('Suggested indexes', suggestionsQuery(ofDatabase))) ?? []).map(needOf),
   );
+  const conflicts = (await viewer.rows('Conflicts', CONFLICTS)) ?? [];
   const databases = (await viewer.rows('Databases', DATABASES)) ?? [];
   const nodes = (await viewer.rows('Nodes', STATE)) ?? [];
   for (const [node, state] of nodes) {
@@ -79,7 +84,7 @@ export async function statementsReport(
   const [count = 0, visibleCount = 0, totalMs = 0] = (rows[0] ?? []).map(Number);
   const [, , collectedMs, isCollecting, mayReset] = nodes[0] ?? [];
   return {
-    statements: rows.slice(0, visibleCount).map((row) => summaryOf(row.slice(3), needs)),
+    statements: rows.slice(0, visibleCount).map((row) => summaryOf(row.slice(3), needs, conflicts)),
     count,
     totalMs,
     hiddenCount: count - visibleCount,
@@ -103,6 +108,7 @@ function numberOf(text: string | null | undefined): number | undefined {
 function summaryOf(
   [key, queryId, query, database, user, lastSqlState, plan, ...numbers]: Row,
   needs: readonly Need[],
+  conflicts: readonly Row[],
 ): StatementSummary {
   const [
     planChangedAgoMs,
@@ -115,7 +121,9 @@ function summaryOf(
     maxMs = 0,
     rows = 0,
     rowsRead = 0,
+    waitMs,
   ] = numbers.map(numberOf);
+  const isFailedCommit = failures > 0 && /^(?:commit|end)\b/i.test(query ?? '');
   return {
     key: key ?? '',
     queryId: queryId ?? '',
@@ -127,6 +135,7 @@ function summaryOf(
     lastSqlState: lastSqlState ?? undefined,
     lastCondition: lastSqlState ? describeCondition(lastSqlState) : undefined,
     totalMs,
+    waitMs,
     p50Ms,
     p95Ms,
     p99Ms,
@@ -135,6 +144,10 @@ function summaryOf(
     rowsRead,
     plan: plan ?? undefined,
     planChangedAgoMs,
+    conflicts: conflicts
+      .filter(([owner]) => isFailedCommit && key?.startsWith(owner ?? ''))
+      .slice(0, EXAMPLES_MAX)
+      .map(([, read, count]) => ({ query: read ?? '', failures: Number(count) })),
     commands: [...new Set(needs.filter((need) => need.key === key).map(({ command }) => command))],
   };
 }

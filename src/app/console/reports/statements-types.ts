@@ -35,6 +35,8 @@ export interface StatementSummary {
   /** The name of that SQLSTATE. */
   readonly lastCondition: string | undefined;
   readonly totalMs: number;
+  /** The part of `totalMs` that the statement waited. Undefined if a node of version 5 ran it. */
+  readonly waitMs: number | undefined;
   readonly p50Ms: number | undefined;
   readonly p95Ms: number | undefined;
   readonly p99Ms: number | undefined;
@@ -45,6 +47,8 @@ export interface StatementSummary {
   readonly planChangedAgoMs: number | undefined;
   /** The CREATE INDEX statements that are suggested for it. */
   readonly commands: readonly string[];
+  /** For a COMMIT that has failed, the reads of its role that caused the most serialization failures. */
+  readonly conflicts: readonly { readonly query: string; readonly failures: number }[];
 }
 
 export interface IndexSuggestion {

@@ -4,6 +4,7 @@ import { LoginRefusal } from '../net/sql-session.ts';
 import { DataTable } from '../parts/data-table.tsx';
 import { counted, formatMs } from '../parts/format.ts';
 import type { PromptAnswer } from './prompt-sessions.ts';
+import { TraceDiagram, isTrace } from './trace-diagram.tsx';
 
 export interface Exchange {
   readonly id: number;
@@ -35,9 +36,13 @@ export function ExchangeView({ exchange: { node, sql, answer } }: { exchange: Ex
       {done?.notices.map((notice, i) => (
         <Problem key={i} problem={notice} />
       ))}
-      {done?.results.map((result, i) => (
-        <Result key={i} result={result} />
-      ))}
+      {done?.results.map((result, i) =>
+        isTrace(result) ? (
+          <TraceResult key={i} result={result} />
+        ) : (
+          <Result key={i} result={result} />
+        ),
+      )}
       {done?.error && <Problem problem={done.error} isError />}
     </div>
   );
@@ -71,6 +76,18 @@ function Problem({ problem, isError = false }: { problem: SqlProblem; isError?: 
       {detail !== undefined && <p>{detail}</p>}
       {hint !== undefined && <p>Hint: {hint}</p>}
     </div>
+  );
+}
+
+function TraceResult({ result }: { result: StatementResult }) {
+  return (
+    <>
+      <TraceDiagram rows={result.rows} />
+      <details>
+        <summary>Rows</summary>
+        <Result result={result} />
+      </details>
+    </>
   );
 }
 

@@ -9,6 +9,7 @@ import { ExchangeView } from './exchange-view.tsx';
 import { SqlInput } from './sql-input.tsx';
 
 const TRANSACTION_WORDS = { open: 'in a transaction', failed: 'in a failed transaction' };
+const TRACE = 'SET transaction_trace = on; SELECT * FROM quorate_trace';
 
 interface Props {
   readonly view: ViewProps;
@@ -39,9 +40,17 @@ function ShownPrompt({ view: { about, login, onLogin, prompt }, nodes }: Props) 
     [exchanges],
   );
   const transaction = sessions.at(node)?.transaction ?? 'idle';
+  const isRunning = exchanges.some((each) => each.node === node && each.answer === undefined);
   const tools = (
     <>
       {transaction !== 'idle' && <span class="chip">{TRANSACTION_WORDS[transaction]}</span>}
+      <button
+        title="Turn tracing on, and draw the last traced transaction"
+        disabled={isRunning || transaction !== 'idle'}
+        onClick={() => void run(TRACE)}
+      >
+        Trace
+      </button>
       {nodes.length > 1 && (
         <select
           aria-label="Node to query"
@@ -76,7 +85,7 @@ function ShownPrompt({ view: { about, login, onLogin, prompt }, nodes }: Props) 
       </div>
       <SqlInput
         state={prompt.input}
-        isRunning={exchanges.some((each) => each.node === node && each.answer === undefined)}
+        isRunning={isRunning}
         onRun={(sql) => void run(sql)}
         onCancel={() => sessions.at(node)?.cancel()}
       />

@@ -20,6 +20,13 @@ export function SqlView(view: ViewProps) {
   return (
     <div class="sql-tab">
       <Alarm failure={failure} isOld={false} />
+      {view.prompt.exchanges.length === 0 && (
+        <p class="remark">
+          To see what a transaction does in the cluster, press Trace, run the transaction, and press
+          Trace again. The <a href="#live">Live tab</a> shows the Raft logs
+          {about.node === undefined && ', and has a guided tour'}.
+        </p>
+      )}
       <PromptView view={view} nodes={about.node === undefined ? members : [about.node]} />
     </div>
   );

@@ -9,7 +9,7 @@ import { ReportView } from '../parts/report-view.tsx';
 import type { ViewProps } from '../view-props.ts';
 import { amountField, Name } from './cells.tsx';
 import { TableList } from './table-list.tsx';
-import { UnusedList } from './unused-list.tsx';
+import { UnusedList, isTooEarly } from './unused-list.tsx';
 
 const EVERY_MS = 5000;
 /** The pause before the next request while the first measurement of some tables is not finished. */
@@ -53,11 +53,11 @@ export function DataView(view: ViewProps) {
   );
 }
 
-interface DatabaseListProps extends Pick<DataReport, 'databases' | 'chosen'> {
+interface DatabaseListProps extends Pick<DataReport, 'databases' | 'chosen' | 'counting'> {
   readonly onChoose: (database: string) => void;
 }
 
-function DatabaseList({ databases, chosen, onChoose }: DatabaseListProps) {
+function DatabaseList({ databases, chosen, counting, onChoose }: DatabaseListProps) {
   return (
     <List<DatabaseSummary>
       title="Databases"
@@ -77,7 +77,16 @@ function DatabaseList({ databases, chosen, onChoose }: DatabaseListProps) {
         },
         { name: 'tables', amount: ({ tableCount }) => tableCount, format: formatNumber },
         amountField('size', ({ bytes }) => bytes, formatBytes),
-        { name: 'unused indexes', amount: ({ unusedCount }) => unusedCount, format: formatNumber },
+        {
+          name: 'unused indexes',
+          amount: ({ unusedCount }) => unusedCount,
+          format: (count) =>
+            count > 0 && isTooEarly(counting) ? (
+              <span class="faint">too early to say</span>
+            ) : (
+              formatNumber(count)
+            ),
+        },
       ]}
     />
   );

@@ -13,11 +13,15 @@ interface Props {
   readonly counting: ScanCounting;
 }
 
+export function isTooEarly({ forMs }: ScanCounting): boolean {
+  return forMs < TRUSTED_AFTER_MS;
+}
+
 export function UnusedList({ database, indexes, counting }: Props) {
   const doubts = indexes.length === 0 ? [] : doubtsOf(counting);
   return (
     <List<IndexSummary>
-      title={`Unused indexes in ${database}`}
+      title={`${isTooEarly(counting) ? 'Indexes not scanned yet' : 'Unused indexes'} in ${database}`}
       none="Every index has been scanned, or enforces a constraint."
       note={
         <>

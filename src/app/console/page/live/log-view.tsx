@@ -210,6 +210,8 @@ export function LogLegend() {
       </span>
       <span>· = no entry yet</span>
       <span>t2 = term 2</span>
+      <span>ceil = reserves timestamps for reads</span>
+      <span>gc = garbage collection</span>
     </p>
   );
 }

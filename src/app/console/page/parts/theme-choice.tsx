@@ -21,9 +21,9 @@ export function ThemeChoice() {
       value={theme}
       onChange={(event) => choose(event.currentTarget.value)}
     >
-      <option value="system">auto</option>
-      <option value="light">light</option>
-      <option value="dark">dark</option>
+      <option value="system">system theme</option>
+      <option value="light">light theme</option>
+      <option value="dark">dark theme</option>
     </select>
   );
 }

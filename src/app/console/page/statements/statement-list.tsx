@@ -18,7 +18,7 @@ export function StatementList({ report, isTotal }: Props) {
     hiddenCount > 0 &&
       `Hidden: ${counted(hiddenCount, 'statement')} of other roles. Members of pg_read_all_stats see all.`,
     statements.length > 0 &&
-      'Times include waiting for locks and for commits. If all writes are slow but read few rows, see the Health tab.',
+      'Work is computation at the gateway. Waiting is for locks, reservations, disks and other nodes. A trace in the SQL tab shows which.',
   ];
   return (
     <List
@@ -33,10 +33,13 @@ export function StatementList({ report, isTotal }: Props) {
         {
           name: 'statement',
           text: ({ query }) => query,
-          show: ({ query, commands }) => (
+          show: ({ query, commands, failures, lastCondition }) => (
             <>
               <Statement query={query} />
               {commands.length > 0 && <span class="lacks-index">index suggested</span>}
+              {failures > 0 && lastCondition !== undefined && (
+                <span class="bad"> last failure: {lastCondition}</span>
+              )}
             </>
           ),
         },
@@ -49,6 +52,12 @@ export function StatementList({ report, isTotal }: Props) {
               <span class="faint share">{Math.round((100 * ms) / (allMs || 1))}%</span>
             </>
           ),
+        },
+        { name: 'waiting', amount: ({ waitMs }) => waitMs, format: formatMs },
+        {
+          name: 'work',
+          amount: ({ totalMs, waitMs }) => (waitMs === undefined ? undefined : totalMs - waitMs),
+          format: formatMs,
         },
         { name: 'calls', amount: ({ calls }) => calls, format: formatNumber },
         { name: 'p50', amount: ({ p50Ms }) => p50Ms, format: formatMs },
@@ -92,6 +101,14 @@ function Details({ statement }: { readonly statement: StatementSummary }) {
           ` The last failure was ${lastSqlState} ${statement.lastCondition ?? ''}.`}{' '}
         Query id {queryId}.
       </p>
+      {statement.conflicts.length > 0 && (
+        <h3>Statements of this user that caused serialization failures</h3>
+      )}
+      {statement.conflicts.map((each) => (
+        <pre key={each.query}>
+          {counted(each.failures, 'failure')}: {each.query}
+        </pre>
+      ))}
       {plan !== undefined && (
         <>
           <h3>
