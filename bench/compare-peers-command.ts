@@ -35,7 +35,7 @@ import type { TargetsResult } from './result-file.ts';
 import { TARGETS_FORMAT, writeResult } from './result-file.ts';
 import { ROUTINE_GROUP } from './targets/routine-targets.ts';
 import type { LatencyFlags, PeersFlags } from '../src/bin/cli/bench-commands.ts';
-import { UsageError } from '../src/bin/cli/flag-parser.ts';
+import { UsageError } from '../src/app/flags/flag-parser.ts';
 import { didYouMean } from '../base/similar-words.ts';
 
 /** Groups that do not use etcd or PostgreSQL need no port for it. */

@@ -19,7 +19,7 @@ import { WORKLOADS, findWorkload } from './workloads/catalog.ts';
 import type { Definition } from './workloads/definition.ts';
 import { parseValues } from './workloads/definition.ts';
 import type { RunFlags } from '../src/bin/cli/bench-commands.ts';
-import { UsageError, parseFlags, unknownOption } from '../src/bin/cli/flag-parser.ts';
+import { UsageError, parseFlags, unknownOption } from '../src/app/flags/flag-parser.ts';
 import { didYouMean } from '../base/similar-words.ts';
 import { runningCluster } from './driver/running-cluster.ts';
 

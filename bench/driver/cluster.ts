@@ -10,7 +10,7 @@ import path from 'node:path';
 import process from 'node:process';
 import { QuorateError } from '../../base/errors.ts';
 import { programPath } from '../../src/app/host/package.ts';
-import { NO_LATENCY, delayArguments } from '../../src/bin/cli/delay-flags.ts';
+import { NO_LATENCY, delayArguments } from '../../src/app/flags/delay-flags.ts';
 import type { Latency } from './latency.ts';
 import {
   countersOf,

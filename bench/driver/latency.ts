@@ -5,7 +5,7 @@
 import type { Latency } from '../../base/env/node/latency/delayed-ports.ts';
 import { QuorateError } from '../../base/errors.ts';
 import type { LatencyFlags } from '../../src/bin/cli/bench-commands.ts';
-import { delaysOf } from '../../src/bin/cli/delay-flags.ts';
+import { delaysOf } from '../../src/app/flags/delay-flags.ts';
 import { totalCounters } from './observe.ts';
 import type { NodeUsage, Settings } from './result.ts';
 

@@ -6,7 +6,7 @@
 import process from 'node:process';
 import { QuorateError } from '../../base/errors.ts';
 import { parseCommandLine } from './cli/command-line.ts';
-import { UsageError } from './cli/flag-parser.ts';
+import { UsageError } from '../app/flags/flag-parser.ts';
 import { GROUP_AND_OTHERS } from '../app/host/directory/data-directory.ts';
 
 /** The exit status that a shell reports for a process killed by SIGPIPE. */

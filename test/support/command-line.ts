@@ -3,7 +3,7 @@ import process from 'node:process';
 import { vi } from 'vitest';
 import { QuorateError } from '../../base/errors.ts';
 import { parseCommandLine } from '../../src/bin/cli/command-line.ts';
-import { parseFlags } from '../../src/bin/cli/flag-parser.ts';
+import { parseFlags } from '../../src/app/flags/flag-parser.ts';
 import type { StartFlags } from '../../src/bin/cli/server-commands.ts';
 import { START_FLAGS } from '../../src/bin/cli/server-commands.ts';
 

@@ -6,7 +6,7 @@ import path from 'node:path';
 import type { NodeSettings } from '../../app/node/config.ts';
 import { ConfigError } from '../../app/node/config.ts';
 import { parseListenAddress } from '../../app/node/listen-addresses.ts';
-import type { Flags } from './definition.ts';
+import type { Flags } from '../../app/flags/definition.ts';
 import { switchOf } from './setting-flags.ts';
 
 export const ACCESS_FLAGS = {

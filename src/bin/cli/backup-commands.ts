@@ -1,8 +1,8 @@
 /** Defines `quorate backup` and `quorate restore`. Each subcommand runs one SQL statement. */
 import { BACKUP_STORE_FLAGS } from './backup-flags.ts';
 import { CLUSTER_FLAGS } from './cluster-flags.ts';
-import type { CommandDefinition, FlagValues, Flags } from './definition.ts';
-import { command } from './definition.ts';
+import type { CommandDefinition, FlagValues, Flags } from '../../app/flags/definition.ts';
+import { command } from '../../app/flags/definition.ts';
 
 const LOCATION_TEXT = "`file:NAME` below the nodes' `--backup-dir`, or `s3://BUCKET/PREFIX`.";
 const LOCATION = { '<location>': LOCATION_TEXT };

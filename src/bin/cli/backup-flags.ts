@@ -5,7 +5,7 @@
 import path from 'node:path';
 import type { BackupSettings } from '../../app/node/config.ts';
 import { ConfigError, DEFAULT_S3_REGION } from '../../app/node/config.ts';
-import type { FlagValues, Flags } from './definition.ts';
+import type { FlagValues, Flags } from '../../app/flags/definition.ts';
 
 export const BACKUP_STORE_FLAGS = {
   'backup-dir': {

@@ -1,7 +1,7 @@
 /** Defines `quorate bench`. The benchmarks themselves are in bench/. */
-import type { CommandDefinition, FlagValues, Flags } from './definition.ts';
-import { command } from './definition.ts';
-import { DELAY_FLAGS } from './delay-flags.ts';
+import type { CommandDefinition, FlagValues, Flags } from '../../app/flags/definition.ts';
+import { command } from '../../app/flags/definition.ts';
+import { DELAY_FLAGS } from '../../app/flags/delay-flags.ts';
 
 interface IntegerFlag {
   readonly value: string;

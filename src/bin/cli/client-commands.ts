@@ -1,6 +1,6 @@
 /** Defines the commands that are clients of a running cluster, over SQL or HTTP. */
-import type { CommandDefinition, FlagValues, Flags } from './definition.ts';
-import { command } from './definition.ts';
+import type { CommandDefinition, FlagValues, Flags } from '../../app/flags/definition.ts';
+import { command } from '../../app/flags/definition.ts';
 import { CLUSTER_FLAGS } from './cluster-flags.ts';
 
 export const SQL_FLAGS = {

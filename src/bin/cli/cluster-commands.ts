@@ -1,8 +1,8 @@
 /** Defines the commands that administer a cluster: membership, upgrades, certificates and recovery. */
 import { DOCTOR_FLAGS } from './client-commands.ts';
 import { CA_DAYS, CERTIFICATE_DAYS } from './defaults.ts';
-import type { CommandDefinition, FlagValues, Flags } from './definition.ts';
-import { command } from './definition.ts';
+import type { CommandDefinition, FlagValues, Flags } from '../../app/flags/definition.ts';
+import { command } from '../../app/flags/definition.ts';
 import { CLUSTER_FLAGS } from './cluster-flags.ts';
 
 const ONE_NODE = {

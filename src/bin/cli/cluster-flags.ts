@@ -1,5 +1,5 @@
 /** The flags with which every client command names its cluster. commands/connect/cluster-name.ts gives them meaning. */
-import type { FlagValues, Flags } from './definition.ts';
+import type { FlagValues, Flags } from '../../app/flags/definition.ts';
 
 export const CLUSTER_FLAGS = {
   data: {

@@ -6,7 +6,7 @@ import { ConfigError } from '../../app/node/config.ts';
 import { readConfigFile } from './config-file.ts';
 import { packageVersion } from '../../app/host/package.ts';
 import { QUORATE } from './commands.ts';
-import type { CommandDefinition, CommandInput, Flags } from './definition.ts';
+import type { CommandDefinition, CommandInput, Flags } from '../../app/flags/definition.ts';
 import {
   UsageError,
   addFlags,
@@ -14,7 +14,7 @@ import {
   throwUsageErrors,
   unknownCommand,
   unknownOption,
-} from './flag-parser.ts';
+} from '../../app/flags/flag-parser.ts';
 import { withoutPasswords } from '../../app/client/connection-string.ts';
 import { didYouMean } from '../../../base/similar-words.ts';
 

@@ -12,7 +12,7 @@ import {
   RECOVER,
   UPGRADE,
 } from './cluster-commands.ts';
-import type { CommandDefinition } from './definition.ts';
+import type { CommandDefinition } from '../../app/flags/definition.ts';
 import { MIGRATE } from './migrate-commands.ts';
 import { DEMO, START } from './server-commands.ts';
 import { CHECK, SIM } from './testing-commands.ts';

@@ -1,7 +1,7 @@
 /** Defines `quorate migrate` and its steps. */
 import { CLUSTER_FLAGS } from './cluster-flags.ts';
-import type { CommandDefinition, FlagValues, Flags } from './definition.ts';
-import { command } from './definition.ts';
+import type { CommandDefinition, FlagValues, Flags } from '../../app/flags/definition.ts';
+import { command } from '../../app/flags/definition.ts';
 
 const URL = 'postgres://admin@old-db/shop -d shop';
 const SOURCE = {

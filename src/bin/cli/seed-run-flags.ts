@@ -1,5 +1,5 @@
 /** The flags of `quorate sim` that shape a random run. A scenario is fixed, and accepts none of them. */
-import type { Flags } from './definition.ts';
+import type { Flags } from '../../app/flags/definition.ts';
 
 const FROM_SEED = 'chosen by the seed';
 

@@ -1,10 +1,10 @@
 /** Defines the commands that run nodes. */
 import { MEMBERS_MAX, NODES_PER_HOST_MAX } from '../../app/node/config.ts';
 import { ACCESS_FLAGS } from './access-flags.ts';
-import { DELAY_FLAGS } from './delay-flags.ts';
+import { DELAY_FLAGS } from '../../app/flags/delay-flags.ts';
 import { SETTING_FLAGS } from './setting-flags.ts';
-import type { CommandDefinition, FlagValues, Flags } from './definition.ts';
-import { command } from './definition.ts';
+import type { CommandDefinition, FlagValues, Flags } from '../../app/flags/definition.ts';
+import { command } from '../../app/flags/definition.ts';
 import { DEMO_DIR, RESTART_AFTER_MAX_S, RESTART_AFTER_S } from './defaults.ts';
 
 const RESTART_AFTER = `Restart a node this long after its process exits, at most ${RESTART_AFTER_MAX_S}. With 0, it stays down.`;

@@ -22,7 +22,7 @@ import {
 } from '../../app/node/config.ts';
 import type { BackupStoreValues } from './backup-flags.ts';
 import { BACKUP_STORE_FLAGS, backupSettingsOf } from './backup-flags.ts';
-import type { Flags } from './definition.ts';
+import type { Flags } from '../../app/flags/definition.ts';
 import { REMOVED_SHORTCUTS, SHORTCUTS } from '../../../base/shortcuts.ts';
 
 const onOff = (isOn: boolean): string => (isOn ? 'on' : 'off');

@@ -1,6 +1,6 @@
 /** Defines the commands that test Quorate's correctness. */
-import type { CommandDefinition, FlagValues, Flags } from './definition.ts';
-import { command } from './definition.ts';
+import type { CommandDefinition, FlagValues, Flags } from '../../app/flags/definition.ts';
+import { command } from '../../app/flags/definition.ts';
 import { SEED_RUN_FLAGS } from './seed-run-flags.ts';
 
 const SIM_FLAGS = {

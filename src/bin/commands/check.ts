@@ -8,7 +8,7 @@ import process from 'node:process';
 import readline from 'node:readline';
 import { checkTransactions, explain } from '../../app/check/check-history.ts';
 import { HistoryError, TransactionCollector, parseEvent } from '../../app/check/history.ts';
-import { UsageError, unknownOption } from '../cli/flag-parser.ts';
+import { UsageError, unknownOption } from '../../app/flags/flag-parser.ts';
 
 export async function runCheck(file: string): Promise<number> {
   try {

@@ -16,7 +16,7 @@ import { intOf, sharedPortOf } from '../../app/host/supervisor/host-options.ts';
 import { runHost } from '../../app/host/supervisor/supervisor.ts';
 import { ServiceNotifier } from '../../app/host/process/service-notifier.ts';
 import { RESTART_AFTER_MAX_S } from '../cli/defaults.ts';
-import { delayArguments, delaysOf } from '../cli/delay-flags.ts';
+import { delayArguments, delaysOf } from '../../app/flags/delay-flags.ts';
 import type { DemoFlags } from '../cli/server-commands.ts';
 
 export async function runDemo(flags: DemoFlags): Promise<number> {

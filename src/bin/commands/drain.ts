@@ -14,7 +14,7 @@ import { printable } from '../../app/terminal/printable.ts';
 import { ConfigError, decodeConfig } from '../../app/node/config.ts';
 import { membersOf } from '../../app/node/members.ts';
 import type { ClusterFlags } from '../cli/cluster-flags.ts';
-import { UsageError } from '../cli/flag-parser.ts';
+import { UsageError } from '../../app/flags/flag-parser.ts';
 import { Connector } from './connect/connector.ts';
 import { describeError } from '../../app/terminal/error-report.ts';
 import { quoteForShell } from './sql/psql-command.ts';

@@ -1,7 +1,7 @@
 /** `quorate restore`: builds the RESTORE statement of each subcommand, and runs it. */
 import { quoteIdentifier, quoteLiteral } from '../../../sql/parser/print/print.ts';
 import type { RestoreFlags, RestoreTableFlags } from '../cli/backup-commands.ts';
-import { UsageError } from '../cli/flag-parser.ts';
+import { UsageError } from '../../app/flags/flag-parser.ts';
 import type { StatementOptions } from './backup-statement.ts';
 import { asOfClause, runBackupStatement, withOptions } from './backup-statement.ts';
 

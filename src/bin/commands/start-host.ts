@@ -27,7 +27,7 @@ import { formatMembers } from '../../app/node/members.ts';
 import { networkWarnings } from '../../app/node/network-trust.ts';
 import { hostWarnings } from '../../app/node/host-warnings.ts';
 import { ACCESS_FLAGS, accessSettingsOf } from '../cli/access-flags.ts';
-import { delayArguments, delaysOf } from '../cli/delay-flags.ts';
+import { delayArguments, delaysOf } from '../../app/flags/delay-flags.ts';
 import { addNode } from '../../app/host/supervisor/add-node.ts';
 import type { HostNode, CurrentMembership } from '../../app/host/directory/host-nodes.ts';
 import {

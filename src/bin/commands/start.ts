@@ -18,7 +18,7 @@ import { membersOf } from '../../app/node/members.ts';
 import { checkNetworkTrust } from '../../app/node/network-trust.ts';
 import type { Admission } from '../../app/node/node-ports.ts';
 import { accessSettingsOf } from '../cli/access-flags.ts';
-import { delaysOf } from '../cli/delay-flags.ts';
+import { delaysOf } from '../../app/flags/delay-flags.ts';
 import { readRules } from '../../app/host/process/client-rules.ts';
 import { STOPPED } from '../../app/host/process/exit-codes.ts';
 import { knownNodes } from '../../app/host/directory/host-nodes.ts';

@@ -3,7 +3,7 @@ import { upgradeProgressOf } from '../../app/admin/upgrade-progress.ts';
 import { ConfigError } from '../../app/node/config.ts';
 import type { StatusFlags } from '../cli/client-commands.ts';
 import type { CLUSTER_FLAGS } from '../cli/cluster-flags.ts';
-import type { FlagValues } from '../cli/definition.ts';
+import type { FlagValues } from '../../app/flags/definition.ts';
 import { Connector } from './connect/connector.ts';
 import { MemberSql, StatementError } from './member-sql.ts';
 import { printJson, printLines, withStatusSource } from './status/verdict.ts';

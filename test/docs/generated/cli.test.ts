@@ -2,7 +2,7 @@
 import { it } from 'vitest';
 import { ACCESS_FLAGS } from '../../../src/bin/cli/access-flags.ts';
 import { QUORATE } from '../../../src/bin/cli/commands.ts';
-import type { CommandDefinition, Flags } from '../../../src/bin/cli/definition.ts';
+import type { CommandDefinition, Flags } from '../../../src/app/flags/definition.ts';
 import { SETTING_FLAGS } from '../../../src/bin/cli/setting-flags.ts';
 import { flagTable } from './flag-table.ts';
 import { codeBlock, expectPage, list, prose, table } from './page.ts';

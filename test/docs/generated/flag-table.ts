@@ -1,6 +1,6 @@
 /** Formats flag definitions for the reference pages. */
-import type { Flags } from '../../../src/bin/cli/definition.ts';
-import { flagDefault, flagDescription, flagSyntax } from '../../../src/bin/cli/definition.ts';
+import type { Flags } from '../../../src/app/flags/definition.ts';
+import { flagDefault, flagDescription, flagSyntax } from '../../../src/app/flags/definition.ts';
 import { table } from './page.ts';
 
 export function flagTable(flags: Flags): string {

@@ -7,7 +7,7 @@ import { checkBackupSettings } from '../../../src/app/host/stores/check-settings
 import { NodeBackupPorts } from '../../../src/app/host/stores/node-backup-ports.ts';
 import { parseCredentials } from '../../../src/app/host/stores/secret-files.ts';
 import { parseConfigFile } from '../../../src/bin/cli/config-file.ts';
-import { parseFlags } from '../../../src/bin/cli/flag-parser.ts';
+import { parseFlags } from '../../../src/app/flags/flag-parser.ts';
 import { SETTING_FLAGS, argumentsOf, settingsOf } from '../../../src/bin/cli/setting-flags.ts';
 
 let dir: string;

@@ -9,7 +9,7 @@ import { upgradeProgressOf } from '../../../app/admin/upgrade-progress.ts';
 import { formatSize } from '../../../app/node/memory-shares.ts';
 import { formatTime } from '../../../../base/env/node/net/certificate-files.ts';
 import type { STATUS_FLAGS } from '../../cli/client-commands.ts';
-import type { FlagValues } from '../../cli/definition.ts';
+import type { FlagValues } from '../../../app/flags/definition.ts';
 import type { ListedRange, RangeNames } from './range-list.ts';
 import { listRanges, rangeLine, readRangeNames, tableLines } from './range-list.ts';
 import type { Survey } from './survey.ts';

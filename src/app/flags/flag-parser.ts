@@ -3,7 +3,7 @@ import { Command, Option } from 'commander';
 import { QuorateError } from '../../../base/errors.ts';
 import type { Flag, FlagValues, Flags } from './definition.ts';
 import { flagDefault, flagDescription, flagSyntax } from './definition.ts';
-import { withoutPasswords } from '../../app/client/connection-string.ts';
+import { withoutPasswords } from '../client/connection-string.ts';
 import { didYouMean } from '../../../base/similar-words.ts';
 
 /** An invalid command line. The message is one line that ends with a pointer to the help. */

@@ -3,7 +3,7 @@
  * saved, so that it cannot outlast an experiment.
  */
 import type { Latency } from '../../../base/env/node/latency/delayed-ports.ts';
-import { ConfigError } from '../../app/node/config.ts';
+import { ConfigError } from '../node/config.ts';
 import type { FlagValues, Flags } from './definition.ts';
 
 /** A longer round trip or sync comes too close to the election timeout. */
