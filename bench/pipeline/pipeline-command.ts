@@ -28,7 +28,7 @@ import { renderReport } from './report.ts';
 import { SplitTable } from './split-table.ts';
 import type { Cell, CellGroup } from './sweeps.ts';
 import { planCells, warmUpSecondsOf } from './sweeps.ts';
-import type { PipelineFlags } from '../../src/bin/cli/bench-commands.ts';
+import type { PipelineFlags } from './flags.ts';
 
 const WORKLOAD = 'point-write';
 /** Enough rows to make conflicts between clients rare, but few enough to load quickly. */
