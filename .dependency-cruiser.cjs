@@ -66,8 +66,14 @@ module.exports = {
     {
       name: 'bench-is-imported-by-its-command-only',
       severity: 'error',
-      from: { pathNot: '^(bench/|test/|src/bin/cli/bench-commands\\.ts)' },
+      from: { pathNot: '^(bench/|test/|src/bin/(cli/bench-commands|commands/connect/bench-cluster)\\.ts)' },
       to: { path: '^bench/' },
+    },
+    {
+      name: 'bench-is-below-the-command-line',
+      severity: 'error',
+      from: { path: '^bench/' },
+      to: { path: '^src/bin/' },
     },
     {
       name: 'rules-are-broken-by-the-simulator-only',

@@ -34,7 +34,8 @@ import { versionOf } from './peers/programs.ts';
 import type { TargetsResult } from './result-file.ts';
 import { TARGETS_FORMAT, writeResult } from './result-file.ts';
 import { ROUTINE_GROUP } from './targets/routine-targets.ts';
-import type { LatencyFlags, PeersFlags } from '../src/bin/cli/bench-commands.ts';
+import type { LatencyFlags } from './flags/common-flags.ts';
+import type { PeersFlags } from './flags/target-flags.ts';
 import { UsageError } from '../src/app/flags/flag-parser.ts';
 import { didYouMean } from '../base/similar-words.ts';
 

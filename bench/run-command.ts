@@ -18,10 +18,10 @@ import { SqlFailure } from './workload.ts';
 import { WORKLOADS, findWorkload } from './workloads/catalog.ts';
 import type { Definition } from './workloads/definition.ts';
 import { parseValues } from './workloads/definition.ts';
-import type { RunFlags } from '../src/bin/cli/bench-commands.ts';
+import type { RunFlags } from './flags/workload-flags.ts';
 import { UsageError, parseFlags, unknownOption } from '../src/app/flags/flag-parser.ts';
 import { didYouMean } from '../base/similar-words.ts';
-import { runningCluster } from './driver/running-cluster.ts';
+import type { ClusterFinder } from './driver/cluster.ts';
 
 const COMMAND = 'quorate bench run';
 
@@ -45,9 +45,10 @@ export async function runRunCommand(
   flags: RunFlags,
   operands: readonly string[],
   args: readonly string[],
+  findCluster: ClusterFinder,
 ): Promise<number> {
   const plan = planOf(flags, operands);
-  const opened = await openTarget(plan);
+  const opened = await openTarget(plan, findCluster);
   const began = new Date().toISOString();
   const measurements: Measurement[] = [];
   try {
@@ -135,7 +136,7 @@ interface Opened {
   close(): Promise<void>;
 }
 
-async function openTarget({ where, load }: Plan): Promise<Opened> {
+async function openTarget({ where, load }: Plan, findCluster: ClusterFinder): Promise<Opened> {
   const close = (): Promise<void> => Promise.resolve();
   const latency = latencyOf(load);
   if (where.data !== undefined || where.url !== undefined) {
@@ -143,7 +144,7 @@ async function openTarget({ where, load }: Plan): Promise<Opened> {
     if (where.set.length > 0) {
       throw new QuorateError('config', '--set cannot be used with --data or --url');
     }
-    const target = await runningCluster(where);
+    const target = await findCluster(where);
     return { target, settings: { nodes: target.nodes.length, isFresh: false }, close };
   }
   const options: ClusterOptions = {

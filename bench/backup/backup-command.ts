@@ -2,7 +2,7 @@
  * `quorate bench backup` measures backups and restores, and checks them against their benchmark targets. It is separate
  * from `compare-peers` because it has options for the size of the data.
  */
-import type { BackupBenchFlags } from '../../src/bin/cli/bench-commands.ts';
+import type { BackupBenchFlags } from '../flags/target-flags.ts';
 import { runAndReport } from '../compare-peers-command.ts';
 import { joined } from '../targets/benchmark-target.ts';
 import { failureTargets } from './failure-targets.ts';

@@ -4,7 +4,7 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { QuorateError } from '../../base/errors.ts';
-import type { BackupBenchFlags } from '../../src/bin/cli/bench-commands.ts';
+import type { BackupBenchFlags } from '../flags/target-flags.ts';
 import { withSession } from '../driver/measure.ts';
 import type { Target } from '../driver/target.ts';
 import { POLL_MS, waitFor } from '../driver/wait.ts';

@@ -4,7 +4,7 @@
  */
 import process from 'node:process';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { BackupBenchFlags } from '../../src/bin/cli/bench-commands.ts';
+import type { BackupBenchFlags } from '../flags/target-flags.ts';
 import { withSession } from '../driver/measure.ts';
 import { BLOBS_PER_MIB, CREATE_BLOBS, MIB, PeakMemory, copyBlobs } from '../driver/peak-memory.ts';
 import type { Minio } from '../peers/minio.ts';

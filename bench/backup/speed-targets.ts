@@ -4,7 +4,7 @@
  */
 import path from 'node:path';
 import { must } from '../../base/assert.ts';
-import type { BackupBenchFlags } from '../../src/bin/cli/bench-commands.ts';
+import type { BackupBenchFlags } from '../flags/target-flags.ts';
 import { withSession } from '../driver/measure.ts';
 import { connectSession } from '../driver/session.ts';
 import type { Endpoint, Target } from '../driver/target.ts';

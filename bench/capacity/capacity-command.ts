@@ -7,7 +7,7 @@ import os from 'node:os';
 import path from 'node:path';
 import process from 'node:process';
 import { QuorateError } from '../../base/errors.ts';
-import type { CapacityBenchFlags } from '../../src/bin/cli/bench-commands.ts';
+import type { CapacityBenchFlags } from '../flags/workload-flags.ts';
 import { DEFAULT_NODE_COUNT, clusterIn, portsOf, startCluster } from '../driver/cluster.ts';
 import { RESTART_FLAGS } from '../driver/node-faults.ts';
 import { anonymousBytesOf } from '../driver/observe.ts';

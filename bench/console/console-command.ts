@@ -16,7 +16,7 @@ import type { Estimate } from '../statistics.ts';
 import { estimateOf } from '../statistics.ts';
 import type { View } from './viewer.ts';
 import { VIEWS, Viewer } from './viewer.ts';
-import type { ConsoleFlags } from '../../src/bin/cli/bench-commands.ts';
+import type { ConsoleFlags } from '../flags/workload-flags.ts';
 
 const ROWS = 20_000;
 const SHARE_MAX = 0.03;

@@ -2,7 +2,7 @@
  * `quorate bench coord` compares Quorate's keys, watches, locks and leases with etcd's, and checks them against their
  * benchmark targets. All cells form one group, so that both clusters stay warm.
  */
-import type { CoordBenchFlags } from '../../src/bin/cli/bench-commands.ts';
+import type { CoordBenchFlags } from '../flags/target-flags.ts';
 import { runAndReport } from '../compare-peers-command.ts';
 import { whyNoEtcd } from '../peers/etcd.ts';
 import type { BenchmarkTarget, Cell, Part } from '../targets/benchmark-target.ts';

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { must } from '../../base/assert.ts';
 import { QuorateError } from '../../base/errors.ts';
-import type { CoordBenchFlags } from '../../src/bin/cli/bench-commands.ts';
+import type { CoordBenchFlags } from '../flags/target-flags.ts';
 import type { LocalCluster } from '../driver/cluster.ts';
 import { withSession } from '../driver/measure.ts';
 import type { CellRun, Sample } from '../targets/benchmark-target.ts';

@@ -1,7 +1,7 @@
 /** `quorate bench cost` counts the work of one transaction on all nodes, and shows where it arises. */
 import path from 'node:path';
 import { must } from '../../base/assert.ts';
-import type { CostFlags } from '../../src/bin/cli/bench-commands.ts';
+import type { CostFlags } from '../flags/simulation-flags.ts';
 import { chosen } from '../chosen.ts';
 import { packageRoot } from '../../src/app/host/package.ts';
 import { aligned } from '../targets/report.ts';

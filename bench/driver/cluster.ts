@@ -54,6 +54,11 @@ export interface ClusterOptions {
   readonly program?: string;
 }
 
+/** Finds a running cluster by `--data` or `--url`. The command line supplies it, with its rules for logging in. */
+export type ClusterFinder = (
+  flags: Readonly<Partial<Record<'data' | 'url' | 'http', string | undefined>>>,
+) => Promise<QuorateTarget>;
+
 export const DEFAULT_NODE_COUNT = 3;
 
 export function portsOf(

@@ -4,7 +4,7 @@
  */
 import type { Latency } from '../../base/env/node/latency/delayed-ports.ts';
 import { QuorateError } from '../../base/errors.ts';
-import type { LatencyFlags } from '../../src/bin/cli/bench-commands.ts';
+import type { LatencyFlags } from '../flags/common-flags.ts';
 import { delaysOf } from '../../src/app/flags/delay-flags.ts';
 import { totalCounters } from './observe.ts';
 import type { NodeUsage, Settings } from './result.ts';

@@ -9,7 +9,7 @@ import { spreadOf } from '../statistics.ts';
 import type { Task, Times } from './probe.ts';
 import { STEPS } from './probe.ts';
 import { callInNewProcess, cellOf, figureOf, findPGlite, urlInDist } from './sides.ts';
-import type { EmbeddedFlags } from '../../src/bin/cli/bench-commands.ts';
+import type { EmbeddedFlags } from '../flags/workload-flags.ts';
 
 export async function runEmbeddedCommand({ repeat, tables, rows }: EmbeddedFlags): Promise<number> {
   const ourUrl = urlInDist('src/testing/entry.js');

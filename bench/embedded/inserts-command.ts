@@ -3,7 +3,7 @@
  * installed. Each repetition runs each case and side in a new process, alternately.
  */
 import process from 'node:process';
-import type { InsertsFlags } from '../../src/bin/cli/bench-commands.ts';
+import type { InsertsFlags } from '../flags/workload-flags.ts';
 import { spreadOf } from '../statistics.ts';
 import { aligned } from '../targets/report.ts';
 import type { InsertCase, InsertTask } from './insert-probe.ts';

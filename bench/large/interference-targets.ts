@@ -5,7 +5,7 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { must } from '../../base/assert.ts';
-import type { LargeBenchFlags } from '../../src/bin/cli/bench-commands.ts';
+import type { LargeBenchFlags } from '../flags/target-flags.ts';
 import { run } from '../backup/backup-jobs.ts';
 import { percentileOf, scheduledLatencies } from '../driver/scheduled-latency.ts';
 import type { DriverSession, Target } from '../driver/target.ts';

@@ -3,7 +3,7 @@
  * synchronous standbys. It runs on pgbench's tables at a tenth of `--rows` first, and then on new servers at the full
  * size. Bulk changes cannot be undone, so everything is measured once.
  */
-import type { LargeBenchFlags } from '../../src/bin/cli/bench-commands.ts';
+import type { LargeBenchFlags } from '../flags/target-flags.ts';
 import { runAndReport } from '../compare-peers-command.ts';
 import { joined } from '../targets/benchmark-target.ts';
 import { interferenceTargets } from './interference-targets.ts';

@@ -1,7 +1,7 @@
 /** The servers of `quorate bench large`, with pgbench's tables at one size. Asking for another size replaces them. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { must } from '../../base/assert.ts';
-import type { LargeBenchFlags } from '../../src/bin/cli/bench-commands.ts';
+import type { LargeBenchFlags } from '../flags/target-flags.ts';
 import { run } from '../backup/backup-jobs.ts';
 import type { LocalCluster } from '../driver/cluster.ts';
 import { clusterIn } from '../driver/cluster.ts';

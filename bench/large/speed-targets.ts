@@ -3,7 +3,7 @@
  * other. The time of bulk work is given per million rows, so that the sizes are comparable.
  */
 import { must } from '../../base/assert.ts';
-import type { LargeBenchFlags } from '../../src/bin/cli/bench-commands.ts';
+import type { LargeBenchFlags } from '../flags/target-flags.ts';
 import { run } from '../backup/backup-jobs.ts';
 import { PGBENCH_INVARIANTS, runPgbench, whyNoPgbench } from '../peers/pgbench.ts';
 import type { BenchmarkTarget, Cell, Part, Sample } from '../targets/benchmark-target.ts';

@@ -5,8 +5,9 @@
 import process from 'node:process';
 import { must } from '../../base/assert.ts';
 import { QuorateError } from '../../base/errors.ts';
-import type { NoRetryFlags } from '../../src/bin/cli/bench-commands.ts';
-import { settingsOf } from '../../src/bin/cli/setting-flags.ts';
+import type { NoRetryFlags } from '../flags/workload-flags.ts';
+import { MECHANISMS } from '../../base/contention/mechanisms.ts';
+import { chosen } from '../chosen.ts';
 import { DEFAULT_NODE_COUNT, portsOf, startCluster } from '../driver/cluster.ts';
 import type { Database, Sql } from '../driver/database.ts';
 import { databaseOf } from '../driver/database.ts';
@@ -21,17 +22,19 @@ import { simulate } from '../layouts/simulated-cluster.ts';
 import type { Phase } from './report.ts';
 import { formatPattern } from './report.ts';
 import { splitTables } from './split-tables.ts';
-import { runningCluster } from '../driver/running-cluster.ts';
+import type { ClusterFinder } from '../driver/cluster.ts';
 import { didYouMean } from '../../base/similar-words.ts';
 import { MODE_VALUES } from '../../sql/catalog/tables/concurrency-mode.ts';
 
 const CLIENTS_MAX = 250;
 
-export async function runNoRetryCommand(flags: NoRetryFlags): Promise<number> {
+export async function runNoRetryCommand(flags: NoRetryFlags, findCluster: ClusterFinder): Promise<number> {
   const patterns = flags.only?.split(',').map(patternNamed) ?? PATTERNS;
   const counts = flags.clients?.split(',').map(clientCountOf);
   const { without = 'none', simulate: seed } = flags;
-  const settings = settingsOf({ 'contention-off': without });
+  const mechanisms = MECHANISMS.map((name) => ({ name }));
+  const off = without === 'none' ? [] : chosen('--without', without, mechanisms);
+  const settings = { contentionOff: off.map(({ name }) => name) };
   if (!MODE_VALUES.includes(flags.mode ?? 'auto'))
     throw new QuorateError('config', `--mode must be one of ${MODE_VALUES.join(', ')}`);
   const isRunning = flags.url !== undefined || flags.data !== undefined;
@@ -51,7 +54,7 @@ export async function runNoRetryCommand(flags: NoRetryFlags): Promise<number> {
     let withQuorate: (work: (database: Database) => Promise<Phase[]>) => Promise<Phase[]>;
     if (seed !== undefined) withQuorate = (work) => simulate(seed, settings, work);
     else if (isRunning) {
-      const target = await runningCluster(flags);
+      const target = await findCluster(flags);
       withQuorate = (work) => work(databaseOf(target));
     } else {
       const options = { nodes: DEFAULT_NODE_COUNT, flags: ['--contention-off', without] };

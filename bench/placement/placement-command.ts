@@ -12,7 +12,7 @@ import { measure, withSession } from '../driver/measure.ts';
 import type { Target } from '../driver/target.ts';
 import type { Field } from '../workload.ts';
 import { HotKeys, TABLE } from './hot-keys.ts';
-import type { PlacementFlags } from '../../src/bin/cli/bench-commands.ts';
+import type { PlacementFlags } from '../flags/workload-flags.ts';
 
 const WINDOW_S = 5;
 const SPLIT_MAX_S = 60;

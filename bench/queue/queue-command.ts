@@ -8,7 +8,7 @@ import { latencyOf } from '../driver/latency.ts';
 import { measure, withSession } from '../driver/measure.ts';
 import type { Measurement } from '../driver/result.ts';
 import { JobQueue } from './job-queue.ts';
-import type { QueueFlags } from '../../src/bin/cli/bench-commands.ts';
+import type { QueueFlags } from '../flags/workload-flags.ts';
 
 const WARM_UP_SECONDS = 10;
 const SHARE_MIN = 0.8;

@@ -2,7 +2,7 @@
  * Measures the rates at which a slot is drained, a subscription copies a table, and a subscription applies changes.
  * Each source is written once, and has one slot for each measurement that reads its changes.
  */
-import type { ReplicationBenchFlags } from '../../src/bin/cli/bench-commands.ts';
+import type { ReplicationBenchFlags } from '../flags/target-flags.ts';
 import { whyNoPostgres } from '../peers/postgres.ts';
 import type { Cell, Limits, Part, Sample } from '../targets/benchmark-target.ts';
 import { joined } from '../targets/benchmark-target.ts';

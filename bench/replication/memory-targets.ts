@@ -3,7 +3,7 @@
  * arrives through a subscription. Each measurement has a new cluster.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { ReplicationBenchFlags } from '../../src/bin/cli/bench-commands.ts';
+import type { ReplicationBenchFlags } from '../flags/target-flags.ts';
 import { BLOBS_PER_MIB, CREATE_BLOBS, MIB, PeakMemory, copyBlobs } from '../driver/peak-memory.ts';
 import { whyNoPostgres } from '../peers/postgres.ts';
 import type { Part, Sample } from '../targets/benchmark-target.ts';

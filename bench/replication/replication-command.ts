@@ -1,5 +1,5 @@
 /** `quorate bench replication` measures replication slots and subscriptions against their benchmark targets. */
-import type { ReplicationBenchFlags } from '../../src/bin/cli/bench-commands.ts';
+import type { ReplicationBenchFlags } from '../flags/target-flags.ts';
 import { runAndReport } from '../compare-peers-command.ts';
 import { bulkTargets } from './bulk-targets.ts';
 import { memoryTargets } from './memory-targets.ts';

@@ -3,7 +3,7 @@
  * lag is measured with a probe: a client whose commits are timed on the same clock as their arrival at the consumer.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { ReplicationBenchFlags } from '../../src/bin/cli/bench-commands.ts';
+import type { ReplicationBenchFlags } from '../flags/target-flags.ts';
 import { LatencyHistogram } from '../driver/histogram.ts';
 import { loadPgbench, runPgbench, whyNoPgbench } from '../peers/pgbench.ts';
 import { whyNoPostgres } from '../peers/postgres.ts';

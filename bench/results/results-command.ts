@@ -7,7 +7,7 @@ import path from 'node:path';
 import process from 'node:process';
 import { QuorateError } from '../../base/errors.ts';
 import { packageRoot } from '../../src/app/host/package.ts';
-import type { ResultsFlags } from '../../src/bin/cli/bench-commands.ts';
+import type { ResultsFlags } from '../flags/target-flags.ts';
 import { runAndReport } from '../compare-peers-command.ts';
 import { versionOf } from '../peers/programs.ts';
 import {

@@ -3,7 +3,7 @@
  * restarts Quorate's nodes on the loaded data, so it does not depend on the code that earlier rows have warmed up.
  */
 import { must } from '../../base/assert.ts';
-import type { ResultsFlags } from '../../src/bin/cli/bench-commands.ts';
+import type { ResultsFlags } from '../flags/target-flags.ts';
 import { GROUPS } from '../compare-peers-command.ts';
 import { keyParts } from '../coord/coord-command.ts';
 import type { Cell, Group } from '../targets/benchmark-target.ts';

@@ -4,7 +4,7 @@
  */
 import process from 'node:process';
 import { QuorateError } from '../../base/errors.ts';
-import type { RoundTripsFlags } from '../../src/bin/cli/bench-commands.ts';
+import type { RoundTripsFlags } from '../flags/simulation-flags.ts';
 import { chosen } from '../chosen.ts';
 import { portsOf } from '../driver/cluster.ts';
 import type { Layout } from '../layouts/layouts.ts';

@@ -2,7 +2,7 @@
 import process from 'node:process';
 import { must } from '../../base/assert.ts';
 import { SHORTCUTS } from '../../base/shortcuts.ts';
-import type { ShortcutsFlags } from '../../src/bin/cli/bench-commands.ts';
+import type { ShortcutsFlags } from '../flags/simulation-flags.ts';
 import { chosen } from '../chosen.ts';
 import { CallCounter } from '../cost/v8-counts.ts';
 import type { Layout } from '../layouts/layouts.ts';

@@ -4,7 +4,7 @@
  */
 import { must } from '../../base/assert.ts';
 import { QuorateError } from '../../base/errors.ts';
-import type { ScaleFlags } from '../../src/bin/cli/bench-commands.ts';
+import type { ScaleFlags } from '../flags/simulation-flags.ts';
 import { chosen } from '../chosen.ts';
 import { latencyOf } from '../driver/latency.ts';
 import { REPLICAS } from '../layouts/layouts.ts';

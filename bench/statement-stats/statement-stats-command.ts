@@ -5,7 +5,7 @@
  */
 import fs from 'node:fs';
 import path from 'node:path';
-import type { StatementStatsFlags } from '../../src/bin/cli/bench-commands.ts';
+import type { StatementStatsFlags } from '../flags/workload-flags.ts';
 import { DEFAULT_NODE_COUNT, portsOf, startCluster } from '../driver/cluster.ts';
 import type { Target } from '../driver/target.ts';
 import { withSession } from '../driver/measure.ts';

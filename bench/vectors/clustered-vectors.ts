@@ -1,6 +1,6 @@
 /** Random vectors from a mixture of normal distributions, whose centers have the standard deviation 1. */
 import { must } from '../../base/assert.ts';
-import type { VectorBenchFlags } from '../../src/bin/cli/bench-commands.ts';
+import type { VectorBenchFlags } from '../flags/workload-flags.ts';
 import { SeededRandom } from '../driver/random.ts';
 
 /** Returns a function that draws the next vector, as text. */

@@ -4,7 +4,7 @@
  */
 import process from 'node:process';
 import { must } from '../../base/assert.ts';
-import type { VectorBenchFlags } from '../../src/bin/cli/bench-commands.ts';
+import type { VectorBenchFlags } from '../flags/workload-flags.ts';
 import { portsOf, startCluster } from '../driver/cluster.ts';
 import type { Target } from '../driver/target.ts';
 import { startPostgres } from '../peers/postgres.ts';

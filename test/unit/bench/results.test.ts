@@ -7,7 +7,7 @@ import type { TargetsResult } from '../../../bench/result-file.ts';
 import { ROWS, fromStart, resultGroups } from '../../../bench/results/rows.ts';
 import type { BenchmarkTargetResult, Cell } from '../../../bench/targets/benchmark-target.ts';
 import { Resources } from '../../../bench/targets/resources.ts';
-import type { ResultsFlags } from '../../../src/bin/cli/bench-commands.ts';
+import type { ResultsFlags } from '../../../bench/flags/target-flags.ts';
 import { runCommandLine } from '../../support/command-line.ts';
 import { ROOT } from '../../support/project-root.ts';
 

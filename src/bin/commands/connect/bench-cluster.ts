@@ -1,16 +1,16 @@
-/** A cluster that is already running, named as for every other command: by `--data` or `--url`. */
+/** Finds the running cluster of a benchmark, which is named as for every other command: by `--data` or `--url`. */
 import {
   addressesOf,
   parametersFrom,
   sslModeOf,
-} from '../../src/app/client/connection-parameters.ts';
-import { VARIABLES, parseConnectionString } from '../../src/app/client/connection-string.ts';
-import { listedNodes, membersIn } from '../../src/app/host/directory/host-nodes.ts';
-import { QuorateError } from '../../base/errors.ts';
-import type { ClusterFlags } from '../../src/bin/cli/cluster-flags.ts';
-import { Connector } from '../../src/bin/commands/connect/connector.ts';
-import type { ClusterNode } from './cluster.ts';
-import { QuorateTarget } from './cluster.ts';
+} from '../../../app/client/connection-parameters.ts';
+import { VARIABLES, parseConnectionString } from '../../../app/client/connection-string.ts';
+import { listedNodes, membersIn } from '../../../app/host/directory/host-nodes.ts';
+import { QuorateError } from '../../../../base/errors.ts';
+import type { ClusterFlags } from '../../cli/cluster-flags.ts';
+import { Connector } from './connector.ts';
+import type { ClusterNode } from '../../../../bench/driver/cluster.ts';
+import { QuorateTarget } from '../../../../bench/driver/cluster.ts';
 
 /** `http` lists the HTTP addresses of the nodes, in the order of their SQL addresses. */
 export async function runningCluster(

@@ -1,0 +1,119 @@
+/** The flags of the commands that measure in the simulator. */
+import type { FlagValues, Flags } from '../../src/app/flags/definition.ts';
+import { LATENCY_FLAGS, integer, portFlags } from './common-flags.ts';
+
+export const ROUND_TRIPS_FLAGS = {
+  schema: {
+    value: 'name,...',
+    description: 'Schemas to measure: `plain`, `shop`, `tracker` or `tpcb`.',
+    shownDefault: 'all schemas',
+  },
+  layout: {
+    value: 'name,...',
+    description: 'Layouts to measure: `one-range`, `3-split` or `6-split`.',
+    shownDefault: 'all layouts',
+  },
+  only: {
+    value: 'name,...',
+    description: 'Transactions to measure.',
+    shownDefault: 'all transactions',
+  },
+  trace: {
+    value: 'node',
+    range: [1, 6],
+    description: 'Also print every message of the transactions that run through this node.',
+  },
+  rtt: {
+    value: 'ms',
+    range: [1, 200],
+    description:
+      'Round-trip time between nodes. A count is exact if other delays stay below 45% of it.',
+    shownDefault: '50, or 100 with --processes',
+  },
+  processes: {
+    description: 'Run real processes that delay their messages, instead of the simulator.',
+  },
+  ...portFlags(65_000),
+} as const satisfies Flags;
+
+export type RoundTripsFlags = FlagValues<typeof ROUND_TRIPS_FLAGS>;
+
+export const SHORTCUTS_FLAGS = {
+  only: {
+    value: 'name,...',
+    description: 'Shortcuts to measure.',
+    shownDefault: 'all shortcuts',
+  },
+  workload: {
+    value: 'name,...',
+    description: 'Workloads to run for each of these shortcuts.',
+    shownDefault: 'those in which the shortcut can matter',
+  },
+  layout: {
+    value: 'name,...',
+    description: 'Layouts to measure: `one-range`, `3-split`, `6-split` or `24-split`.',
+    shownDefault: 'those in which the shortcut can matter',
+  },
+  seed: {
+    value: 'n',
+    range: [1, 1_000_000],
+    description: 'Seed of the simulator and the clients.',
+    default: 1,
+  },
+} as const satisfies Flags;
+
+export type ShortcutsFlags = FlagValues<typeof SHORTCUTS_FLAGS>;
+
+export const COST_FLAGS = {
+  only: {
+    value: 'name,...',
+    description:
+      'Workloads to measure: `pgbench-S`, `pgbench-N`, `tpcb-split`, `insert`, `touch`, `comment`, `queue`, ' +
+      '`order`, `tpcc` or `tpcc-partitioned`.',
+    default: 'pgbench-N,tpcb-split,comment,order',
+  },
+  by: {
+    value: 'folder|file|function',
+    description: 'How the counts are grouped.',
+    default: 'folder',
+  },
+  top: integer('Number of groups to show.', 20, 0, 10_000),
+} as const satisfies Flags;
+
+export type CostFlags = FlagValues<typeof COST_FLAGS>;
+
+export const SCALE_FLAGS = {
+  nodes: {
+    value: 'n,...',
+    description: 'Sizes of the clusters with split tables, from 3 to 48.',
+    default: '3,6,12',
+  },
+  only: {
+    value: 'name,...',
+    description:
+      'Workloads to measure: `read`, `update`, `transfer`, `join`, `order`, `tenant-order`, `tenant-order-near`, ' +
+      '`tenants`, `tenants-near`, `tpcc`, `tpcc-near` or `tpcc-copies`.',
+    default: 'read,update,transfer,tenant-order,tenant-order-near',
+  },
+  clients: integer('Number of sessions for each node.', 24, 1, 1000),
+  seconds: integer(
+    'Real time of each measurement on three nodes. It grows in proportion to the nodes.',
+    2,
+    1,
+    3600,
+  ),
+  warmup: integer('Seconds in which V8 optimizes the code of each workload.', 20, 0, 3600),
+  placement: {
+    description:
+      'For each size above three, also measure the layout that placement finds within five simulated minutes after the nodes have joined.',
+  },
+  chart: { value: 'file', description: 'Also draw the rates, as an SVG file.' },
+  calibrate: {
+    description:
+      'Compare the simulated CPU time with that of real processes, on one and three nodes.',
+  },
+  ...LATENCY_FLAGS,
+  ...portFlags(65_000),
+} as const satisfies Flags;
+
+export type ScaleFlags = FlagValues<typeof SCALE_FLAGS>;
