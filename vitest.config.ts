@@ -77,7 +77,6 @@ const SHARED = {
   // Transformed modules are kept on disk, which halves the startup time of every run after the first.
   experimental: { fsModuleCache: true },
   sequence: { groupOrder: 1 },
-  benchmark: { include: [] },
 };
 
 /** In CI these tiers get only the CPU time that the tests with real processes leave. */
@@ -130,7 +129,6 @@ export default defineConfig({
           ...tier('e2e', ['test/**/*.test.ts'], [...QUICK, ...SLOW, ...SIM]),
           maxWorkers: Math.max(2, availableParallelism() - 1),
           sequence: { groupOrder: 2 },
-          benchmark: { include: ['bench/micro/**/*.bench.ts'] },
         },
       },
     ].map((project) => ({ ...project, plugins: [productImports(), directExports()] })),

@@ -16,7 +16,15 @@ import { encodeChunk } from '../../storage/codec/write-chunk.ts';
 import { LevelEngine } from '../../storage/engine/level-engine.ts';
 import { stagedKey } from '../../storage/mvcc/mvcc-key.ts';
 import { MvccStore } from '../../storage/mvcc/mvcc-store.ts';
-import { immediateScheduler } from './immediate-scheduler.ts';
+import type { Scheduler } from '../../base/env/env.ts';
+
+/** Deferred work runs in the next event-loop iteration, and timers never fire. */
+const immediateScheduler: Scheduler = {
+  after: () => ({ cancel: () => undefined }),
+  defer: (fn) => void setImmediate(fn),
+  deferLast: (fn) => void setImmediate(fn),
+  sleep: () => Promise.reject(new Error('not used')),
+};
 
 const ROWS = Number(process.argv[2] ?? 200_000);
 
