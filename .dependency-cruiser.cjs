@@ -66,7 +66,9 @@ module.exports = {
     {
       name: 'bench-is-imported-by-its-command-only',
       severity: 'error',
-      from: { pathNot: '^(bench/|test/|src/bin/(cli/bench-commands|commands/connect/bench-cluster)\\.ts)' },
+      from: {
+        pathNot: '^(bench/|test/|src/bin/(cli/bench-commands|commands/connect/bench-cluster)\\.ts)',
+      },
       to: { path: '^bench/' },
     },
     {

@@ -1,6 +1,14 @@
-/** Parses flags that select some of a benchmark's parts by name. */
+/** Parses flags whose values are comma-separated lists. */
 import { QuorateError } from '../base/errors.ts';
 import { didYouMean } from '../base/similar-words.ts';
+
+export function numbersIn(flag: string, list: string, min: number, max: number): number[] {
+  return list.split(',').map((text) => {
+    const value = Number(text);
+    if (Number.isInteger(value) && value >= min && value <= max) return value;
+    throw new QuorateError('config', `${flag} takes numbers from ${min} to ${max}, not "${text}"`);
+  });
+}
 
 /** Returns the parts that a comma-separated list names, in their own order. Without a list, returns all of them. */
 export function chosen<Part extends { readonly name: string }>(

@@ -5,10 +5,14 @@
  *
  * Comparing results from different machines or Node.js versions produces a warning.
  */
+import process from 'node:process';
+import { groupBy } from '../base/collections/group-by.ts';
 import { mergeDistributions } from './driver/histogram.ts';
 import type { Measurement, RunResult } from './driver/result.ts';
+import { readResult } from './result-file.ts';
 import type { Spread } from './statistics.ts';
-import { spreadOf } from './statistics.ts';
+import { spreadOf, sumBy } from './statistics.ts';
+import { aligned } from './table.ts';
 
 export interface ComparedPair {
   readonly label: string;
@@ -36,9 +40,14 @@ export interface Comparison {
   readonly onlyB: readonly string[];
 }
 
+export function runCompareCommand(a: string, b: string): number {
+  process.stdout.write(formatComparison(compareResults(readResult(a), readResult(b))));
+  return 0;
+}
+
 export function compareResults(a: RunResult, b: RunResult): Comparison {
-  const left = groupOf(a.measurements);
-  const right = groupOf(b.measurements);
+  const left = groupBy(a.measurements, labelOf);
+  const right = groupBy(b.measurements, labelOf);
   const pairs: ComparedPair[] = [];
   for (const [label, measuredA] of left) {
     const measuredB = right.get(label);
@@ -50,18 +59,6 @@ export function compareResults(a: RunResult, b: RunResult): Comparison {
     onlyA: [...left.keys()].filter((label) => !right.has(label)),
     onlyB: [...right.keys()].filter((label) => !left.has(label)),
   };
-}
-
-/** Groups the repetitions of each measurement under one label. */
-function groupOf(measurements: readonly Measurement[]): Map<string, Measurement[]> {
-  const groups = new Map<string, Measurement[]>();
-  for (const measured of measurements) {
-    const label = labelOf(measured);
-    const group = groups.get(label);
-    if (group === undefined) groups.set(label, [measured]);
-    else group.push(measured);
-  }
-  return groups;
 }
 
 function labelOf({ workload, target, parameters }: Measurement): string {
@@ -94,13 +91,8 @@ function overall({ latency }: Measurement): { readonly p50: number; readonly p99
 }
 
 function cpuPerOperation({ nodes, operations }: Measurement): number | undefined {
-  if (operations === 0 || nodes.length === 0) return undefined;
-  let seconds = 0;
-  for (const { cpuSeconds } of nodes) {
-    if (cpuSeconds === undefined) return undefined;
-    seconds += cpuSeconds;
-  }
-  return (seconds / operations) * 1e6;
+  const us = (sumBy(nodes, (node) => node.cpuSeconds ?? NaN) / operations) * 1e6;
+  return nodes.length > 0 && Number.isFinite(us) ? us : undefined;
 }
 
 export function compareFigures(a: readonly number[], b: readonly number[]): ComparedFigure {
@@ -133,11 +125,13 @@ function warningsOf(a: RunResult, b: RunResult): readonly string[] {
 export function formatComparison({ warnings, pairs, onlyA, onlyB }: Comparison): string {
   const lines = warnings.map((warning) => `warning: ${warning}`);
   for (const { label, throughput, p50, p99, cpu } of pairs) {
-    lines.push(label);
-    lines.push(figureLine('throughput, /s', throughput, 1));
-    lines.push(figureLine('p50, ms', p50, 1000));
-    lines.push(figureLine('p99, ms', p99, 1000));
-    if (cpu !== undefined) lines.push(figureLine('CPU of nodes per operation, us', cpu, 1));
+    const rows = [
+      rowOf('throughput, /s', throughput, 1),
+      rowOf('p50, ms', p50, 1000),
+      rowOf('p99, ms', p99, 1000),
+    ];
+    if (cpu !== undefined) rows.push(rowOf('CPU of nodes per operation, us', cpu, 1));
+    lines.push(label, aligned([['figure', 'A', 'B', 'B / A', 'verdict'], ...rows]));
   }
   if (pairs.length === 0) lines.push('the two files have no measurement in common');
   for (const label of onlyA) lines.push(`only in A: ${label}`);
@@ -145,15 +139,9 @@ export function formatComparison({ warnings, pairs, onlyA, onlyB }: Comparison):
   return `${lines.join('\n')}\n`;
 }
 
-function figureLine(name: string, { a, b, ratio, verdict }: ComparedFigure, unit: number): string {
-  const side = ({ median, min, max, count }: Spread): string => {
-    const shown = [median, min, max].map((value) => number(value / unit));
-    return `${shown[0] ?? ''} (${shown[1] ?? ''} to ${shown[2] ?? ''}, n=${count})`;
-  };
-  const times = ratio === undefined ? '-' : `x ${ratio.toFixed(3)}`;
-  return `  ${name.padEnd(32)} ${side(a)} -> ${side(b)}  ${times}  ${verdict}`;
-}
-
-function number(value: number): string {
-  return value >= 100 ? value.toFixed(0) : value.toFixed(3);
+function rowOf(name: string, { a, b, ratio, verdict }: ComparedFigure, unit: number): string[] {
+  const shown = (value: number): string => (value / unit).toFixed(value / unit >= 100 ? 0 : 3);
+  const side = ({ median, min, max, count }: Spread): string =>
+    `${shown(median)} (${shown(min)} to ${shown(max)}, n=${count})`;
+  return [name, side(a), side(b), ratio?.toFixed(3) ?? '-', verdict];
 }

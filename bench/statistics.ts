@@ -1,5 +1,9 @@
 /** Summary statistics for repeated measurements: median, range, mean and margin of error. */
 
+export function sumBy<Item>(items: readonly Item[], valueOf: (item: Item) => number): number {
+  return items.reduce((sum, item) => sum + valueOf(item), 0);
+}
+
 export interface Spread {
   readonly count: number;
   readonly median: number;

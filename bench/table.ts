@@ -1,145 +1,38 @@
-/** Formats measurements as text, with the nodes' resource usage and counters to help explain each result. */
-import { mergeDistributions } from './driver/histogram.ts';
-import { measuredLatency } from './driver/latency.ts';
-import { totalCounters } from './driver/observe.ts';
-import type { Distribution, GcUsage, Measurement } from './driver/result.ts';
-import { spreadOf } from './statistics.ts';
-import { tpmCOf } from './workloads/tpcc/definition.ts';
+/** Prints the lines and tables of all benchmarks. Tables are Markdown, so that they can be pasted into a document. */
 
-/** Formats one measurement as several lines, ending with a newline. */
-export function formatMeasurement(measured: Measurement): string {
-  const { latency, mode } = measured;
-  const lines = [headline(measured), `  throughput   ${throughputOf(measured)}`];
-  const tpmC = tpmCOf(measured);
-  if (tpmC !== undefined) lines.push(`  tpmC         ${tpmC.toFixed(0)}`);
-  const kinds = Object.entries(latency);
-  const from = mode === 'open' ? 'from scheduled start' : 'service time';
-  lines.push(`  latency, ms  (${from}) ${'p50'.padStart(12)}      p90      p99    p99.9      max`);
-  for (const [kind, each] of kinds) lines.push(distributionLine(kind, each));
-  if (kinds.length > 1) {
-    lines.push(distributionLine('all', mergeDistributions(Object.values(latency))));
-  }
-  if (measured.serviceTime !== undefined) {
-    for (const [kind, each] of Object.entries(measured.serviceTime)) {
-      lines.push(distributionLine(`${kind}, service time`, each));
-    }
-  }
-  lines.push(...openLines(measured));
-  lines.push(`  errors       ${countsOf(measured.errors)}`);
-  if (Object.keys(measured.retries).length > 0) {
-    lines.push(`  retries      ${countsOf(measured.retries)}`);
-  }
-  lines.push(...costLines(measured));
-  const { violations } = measured;
-  lines.push(`  check        ${violations.length === 0 ? 'holds' : 'VIOLATED'}`);
-  for (const violation of violations) lines.push(`    ${violation}`);
-  return `${lines.join('\n')}\n`;
+type Row = readonly string[];
+
+export function print(line: string): void {
+  process.stdout.write(`${line}\n`);
 }
 
-/** Formats the median and range of the throughput over several repetitions. */
-export function formatSummary(measurements: readonly Measurement[]): string {
-  const { median, min, max } = spreadOf(measurements.map(({ throughput }) => throughput));
-  const away = median === 0 ? 0 : ((max - min) / median) * 100;
-  return (
-    `${measurements.length} repetitions: median ${round(median)} /s, ` +
-    `${round(min)} to ${round(max)} (${away.toFixed(1)} % of the median)\n`
-  );
+/** Returns a table that ends with a newline. The first row is the header. */
+export function aligned(rows: readonly Row[]): string {
+  const [header = [], ...body] = rows;
+  const widths = header.map((_, i) => Math.max(...rows.map((row) => row[i]?.length ?? 0)));
+  const rule = widths.map((width) => '-'.repeat(width));
+  return [header, rule, ...body].map((row) => `${lineOf(row, widths)}\n`).join('');
 }
 
-function headline({
-  workload,
-  target,
-  mode,
-  rate,
-  clients,
-  seconds,
-  ...rest
-}: Measurement): string {
-  const parameters = Object.entries(rest.parameters)
-    .filter(([name]) => name !== 'clients' && name !== 'rate')
-    .map(([name, value]) => `${name} ${value}`);
-  const loop = mode === 'open' ? `open loop, ${rate ?? 0} /s scheduled` : 'closed loop';
-  const what = [`${clients} clients`, loop, `${seconds.toFixed(1)} s`, ...parameters];
-  return `${workload} on ${target}, repetition ${rest.repetition}: ${what.join(', ')}`;
+/** Prints a header, and returns a function that prints one row. A column is as wide as its heading. */
+export function startTable(header: Row): (row: Row) => void {
+  process.stdout.write(aligned([header]));
+  const widths = header.map(({ length }) => length);
+  return (row) => print(lineOf(row, widths));
 }
 
-function throughputOf({ throughput, units }: Measurement): string {
-  const operations = `${round(throughput)} operations/s`;
-  if (units === undefined) return operations;
-  return `${operations}, ${round(throughput * units.perOperation)} ${units.name}/s`;
+function lineOf(row: Row, widths: readonly number[]): string {
+  return `| ${row.map((cell, i) => cell.padEnd(widths[i] ?? 0)).join(' | ')} |`;
 }
 
-function distributionLine(kind: string, { p50, p90, p99, p999, max, count }: Distribution): string {
-  const cells = [p50, p90, p99, p999, max].map((each) => milliseconds(each).padStart(9));
-  return `    ${kind.padEnd(30)}${cells.join('')}   (${count})`;
-}
-
-function openLines({ mode, backlog, driver }: Measurement): readonly string[] {
-  if (mode !== 'open') return [];
-  const { startDelay } = driver;
-  const lines = [`  backlog      ${backlog ?? 0} scheduled operations were unfinished at the end`];
-  if (startDelay !== undefined && startDelay.count > 0) {
-    lines.push(
-      `  timer        idle clients started their operations late by p50 ` +
-        `${milliseconds(startDelay.p50)} ms, p99 ${milliseconds(startDelay.p99)} ms (included in latency)`,
-    );
-  }
-  return lines;
-}
-
-function costLines(measured: Measurement): readonly string[] {
-  const { nodes, driver, operations, seconds } = measured;
-  const perOperation = (value: number): number => (operations === 0 ? 0 : value / operations);
-  const lines = nodes.map(({ name, cpuSeconds, rssMaxBytes, gc }) => {
-    const cpu =
-      cpuSeconds === undefined
-        ? 'CPU unknown'
-        : `${(perOperation(cpuSeconds) * 1000).toFixed(4)} ms CPU per operation ` +
-          `(${((cpuSeconds / seconds) * 100).toFixed(0)} % of a core)`;
-    const rss =
-      rssMaxBytes === undefined ? '' : `, ${Math.round(rssMaxBytes / 1048576)} MiB peak memory`;
-    return `  ${name.padEnd(12)} ${cpu}${rss}${pausesOf(gc)}`;
-  });
-  const us = (perOperation(driver.cpuSeconds) * 1e6).toFixed(1);
-  lines.push(
-    `  driver       ${us} us CPU per operation ` +
-      `(${((driver.cpuSeconds / seconds) * 100).toFixed(0)} % of a core), ` +
-      `longest stall ${milliseconds(driver.stallMax)} ms`,
-  );
-  const { rttMs, syncDelayMs } = measuredLatency(nodes);
-  if (rttMs > 0 || syncDelayMs > 0) {
-    lines.push(
-      `  real delays  ${rttMs.toFixed(2)} ms per round trip and ${syncDelayMs.toFixed(2)} ms per sync, on average`,
-    );
-  }
-  const totals = Object.entries(totalCounters(nodes)).filter(([, value]) => value !== 0);
-  if (totals.length > 0) lines.push('  per operation, summed over all nodes:');
-  for (const [name, value] of totals.sort(([a], [b]) => (a < b ? -1 : 1))) {
-    lines.push(`    ${name.padEnd(28)} ${significant(perOperation(value))}`);
-  }
-  return lines;
-}
-
-function pausesOf(gc: GcUsage | undefined): string {
-  if (gc === undefined) return '';
-  const { pauses, ms, longestMs } = gc;
-  return `, GC ${ms.toFixed(0)} ms in ${pauses} pauses, longest ${longestMs.toFixed(1)} ms`;
-}
-
-function countsOf(counts: Readonly<Record<string, number>>): string {
+/** Formats counts by SQLSTATE, such as `40001: 3, 40P01: 1`. */
+export function formatErrors(counts: Readonly<Record<string, number>>): string {
   const parts = Object.entries(counts).map(([state, count]) => `${state}: ${count}`);
-  return parts.length === 0 ? 'none' : parts.join(', ');
+  return parts.join(', ') || 'none';
 }
 
-/** Formats microseconds as milliseconds. */
-function milliseconds(us: number): string {
-  return (us / 1000).toFixed(us < 100_000 ? 3 : 0);
-}
-
-function round(value: number): string {
-  return value >= 100 ? value.toFixed(0) : value.toFixed(2);
-}
-
-function significant(value: number): string {
-  return value >= 1000 ? value.toFixed(0) : String(Number(value.toPrecision(3)));
+/** Prints the violations of a data check, and returns the command's exit code. */
+export function reportViolations(violations: readonly string[]): number {
+  for (const violation of violations) print(`VIOLATED: ${violation}`);
+  return violations.length === 0 ? 0 : 1;
 }

@@ -1,73 +1,46 @@
-/** A cluster with a backup directory and pgbench's tables, which a benchmark may destroy and replace. */
+/** A cluster with a backup directory and pgbench's tables. */
 import fs from 'node:fs';
 import path from 'node:path';
-import process from 'node:process';
-import { must } from '../../base/assert.ts';
-import type { LocalCluster, QuorateTarget } from '../driver/cluster.ts';
-import { clusterIn } from '../driver/cluster.ts';
+import type { LocalCluster } from '../driver/cluster.ts';
+import { runSql } from '../driver/queries.ts';
+import type { Target } from '../driver/target.ts';
+import type { BackupBenchFlags } from '../flags/target-flags.ts';
 import { loadPgbench } from '../peers/pgbench.ts';
-import { temporaryDirectory } from '../peers/programs.ts';
-import type { Resources } from '../targets/resources.ts';
-import { run } from './backup-jobs.ts';
+import type { Runner } from '../runner.ts';
+import type { Cell, CellRun, Sample } from '../targets/benchmark-target.ts';
 
 /** A killed node stays down for longer than any measurement that needs it down. */
 const RESTART_AFTER_SECONDS = 20;
 
-export class BackupCluster {
-  readonly #resources: Resources;
-  readonly #backups = temporaryDirectory('quorate-bench-backups-');
-  #cluster: LocalCluster | undefined;
-  #locationCount = 0;
+export function withAccounts(runner: Runner, target: Target, scale: number): Promise<Target> {
+  return runner.load(target, { name: 'pgbench', load: () => loadPgbench(target, scale) });
+}
 
-  /** Returns the cluster of the current group, and starts and loads it on first use. */
-  static async loaded(resources: Resources, scale: number): Promise<BackupCluster> {
-    const cluster = resources.own('backup cluster', () => new BackupCluster(resources));
-    await resources.once('pgbench on the backup cluster', async () => {
-      await cluster.startEmpty();
-      await loadPgbench(must(cluster.target.endpoints[0]), scale);
+export interface BackupTrial extends BackupBenchFlags {
+  readonly cluster: LocalCluster;
+  readonly target: Target;
+  /** An unused location. After the measurement, its job is ended and its files are deleted. */
+  readonly location: string;
+  readonly run: CellRun;
+}
+
+export function onBackupCluster(
+  flags: BackupBenchFlags,
+  work: (trial: BackupTrial) => Promise<Sample>,
+): Cell['measure'] {
+  return async (runner, run) => {
+    const backups = runner.once('backups', () => ({ dir: runner.directory(), count: 0 }));
+    const cluster = await runner.cluster({
+      flags: [`--backup-dir=${backups.dir}`, `--restart-after=${RESTART_AFTER_SECONDS}`],
     });
-    return cluster;
-  }
-
-  private constructor(resources: Resources) {
-    this.#resources = resources;
-  }
-
-  /** The nodes, with their current process ids. Node `n` is at index `n - 1`. */
-  get target(): QuorateTarget {
-    return clusterIn(must(this.#cluster).dir);
-  }
-
-  /** Stops the current cluster, deletes its data directories, and starts a new one. */
-  async startEmpty(): Promise<void> {
-    await this.#cluster?.stop();
-    this.#cluster = await this.#resources.startQuorate([
-      '--backup-dir',
-      this.#backups.dir,
-      '--restart-after',
-      String(RESTART_AFTER_SECONDS),
-    ]);
-  }
-
-  kill(nodeIds: readonly number[]): void {
-    const { nodes } = this.target;
-    for (const id of nodeIds) process.kill(must(nodes[id - 1]?.pid), 'SIGKILL');
-  }
-
-  /** Runs `work` with an unused location. Afterward, it ends the location's job and deletes its files. */
-  async withLocation<T>(work: (location: string) => Promise<T>): Promise<T> {
-    const name = `backup${++this.#locationCount}`;
+    const target = await withAccounts(runner, cluster.target, flags.scale);
+    const name = `backup${++backups.count}`;
     try {
-      return await work(`file:${name}`);
+      return await work({ ...flags, cluster, target, location: `file:${name}`, run });
     } finally {
       // The statement fails if the location has no job, as after a standalone backup.
-      await run(this.target, `CANCEL BACKUP 'file:${name}'`).catch(() => undefined);
-      fs.rmSync(path.join(this.#backups.dir, name), { recursive: true, force: true });
+      await runSql(target, `CANCEL BACKUP 'file:${name}'`).catch(() => undefined);
+      fs.rmSync(path.join(backups.dir, name), { recursive: true, force: true });
     }
-  }
-
-  async stop(): Promise<void> {
-    await this.#cluster?.stop();
-    this.#backups.remove();
-  }
+  };
 }

@@ -3,8 +3,7 @@
  * from `compare-peers` because it has options for the size of the data.
  */
 import type { BackupBenchFlags } from '../flags/target-flags.ts';
-import { runAndReport } from '../compare-peers-command.ts';
-import { joined } from '../targets/benchmark-target.ts';
+import { runAndReport } from '../targets/run-and-report.ts';
 import { failureTargets } from './failure-targets.ts';
 import { memoryTargets } from './memory-targets.ts';
 import { speedTargets } from './speed-targets.ts';
@@ -14,8 +13,6 @@ export function runBackupCommand(
   args: readonly string[],
 ): Promise<number> {
   // These parts form one group, so that pgbench's tables are loaded only once.
-  const parts = [joined(speedTargets(flags), failureTargets(flags)), memoryTargets(flags)];
-  // Each cell checks its own data.
-  const groups = parts.map((part) => ({ ...part, check: () => Promise.resolve([]) }));
+  const groups = [[...speedTargets(flags), ...failureTargets(flags)], memoryTargets(flags)];
   return runAndReport(groups, flags, ['bench', 'backup', ...args]);
 }

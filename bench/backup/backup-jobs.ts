@@ -1,23 +1,17 @@
 /** Helpers for starting and observing backup jobs. */
 import { QuorateError } from '../../base/errors.ts';
 import { withSession } from '../driver/measure.ts';
+import { failedChecks, runSql } from '../driver/queries.ts';
 import type { Target } from '../driver/target.ts';
 import { waitFor } from '../driver/wait.ts';
 import { PGBENCH_INVARIANTS } from '../peers/pgbench.ts';
 import type { Field, Session } from '../workload.ts';
-
-export const TPCB = ['-M', 'prepared'];
 
 /** Times are in Unix milliseconds, and 0 if the job has none yet. */
 export interface Job {
   readonly nodeId: number;
   readonly restorableToMs: number;
   readonly resolvedMs: number;
-}
-
-/** Runs one statement on a new session, and returns its rows. */
-export function run(target: Target, sql: string): Promise<readonly (readonly Field[])[]> {
-  return withSession(target, async (session) => (await session.query(sql))[0]?.rows ?? []);
 }
 
 export async function jobOf(session: Session, location: string): Promise<Job> {
@@ -48,18 +42,13 @@ export function catchUp(target: Target, location: string): Promise<void> {
 
 /** Starts a continuous backup, and waits until it has written its full backup and a segment. */
 export async function startContinuous(target: Target, location: string): Promise<void> {
-  await run(target, `BACKUP TO '${location}' WITH (continuous)`);
+  await runSql(target, `BACKUP TO '${location}' WITH (continuous)`);
   await catchUp(target, location);
 }
 
 /** Checks pgbench's restored tables, and returns the violations. */
-export async function checkPgbench(session: Session, scale: number): Promise<string[]> {
+export function checkPgbench(target: Target, scale: number): Promise<string[]> {
   const isComplete = `select count(*) = ${scale * 100_000} from pgbench_accounts`;
-  const violations: string[] = [];
-  for (const [description, sql] of [...PGBENCH_INVARIANTS, ['all accounts exist', isComplete]]) {
-    const [result] = await session.query(sql);
-    if (result?.rows[0]?.[0] !== 't')
-      violations.push(`after a restore, the check "${description}" failed`);
-  }
-  return violations;
+  const checks = { ...PGBENCH_INVARIANTS, 'all accounts exist': isComplete };
+  return withSession(target, (session) => failedChecks(session, checks));
 }

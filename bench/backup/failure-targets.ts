@@ -2,20 +2,24 @@
  * Measures a continuous backup under pgbench's load and `kill -9`: how soon its feed resumes after the loss of a range
  * leader, and how much committed work is lost with the whole cluster.
  */
+import process from 'node:process';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { must } from '../../base/assert.ts';
 import { QuorateError } from '../../base/errors.ts';
-import type { BackupBenchFlags } from '../flags/target-flags.ts';
+import type { LocalCluster } from '../driver/cluster.ts';
 import { withSession } from '../driver/measure.ts';
+import { runSql } from '../driver/queries.ts';
 import type { Target } from '../driver/target.ts';
 import { POLL_MS, waitFor } from '../driver/wait.ts';
-import { runPgbench, whyNoPgbench } from '../peers/pgbench.ts';
-import type { Part, Sample } from '../targets/benchmark-target.ts';
-import { joined, limitedTo } from '../targets/benchmark-target.ts';
-import type { Resources } from '../targets/resources.ts';
+import type { BackupBenchFlags } from '../flags/target-flags.ts';
+import { PREPARED, runPgbench } from '../peers/pgbench.ts';
+import type { Group, Sample } from '../targets/benchmark-target.ts';
+import { limitedTo } from '../targets/benchmark-target.ts';
 import type { Session } from '../workload.ts';
 import { SqlFailure } from '../workload.ts';
-import { BackupCluster } from './backup-cluster.ts';
-import { TPCB, catchUp, checkPgbench, jobOf, run, startContinuous } from './backup-jobs.ts';
+import type { BackupTrial } from './backup-cluster.ts';
+import { onBackupCluster } from './backup-cluster.ts';
+import { catchUp, checkPgbench, jobOf, startContinuous } from './backup-jobs.ts';
 
 const NODE_IDS = [1, 2, 3];
 const RESUME_MAX_MS = 3000;
@@ -25,59 +29,56 @@ const LOAD_SECONDS = 10;
 /** How long before the next expected segment the cluster is killed. */
 const KILL_MARGIN_MS = 300;
 
-export function failureTargets(flags: BackupBenchFlags): Part {
-  const common = { unit: 'milliseconds', missing: whyNoPgbench } as const;
-  return joined(
+export function failureTargets(flags: BackupBenchFlags): Group {
+  const common = { unit: 'milliseconds', needs: ['pgbench'] } as const;
+  return [
     limitedTo(
       RESUME_MAX_MS,
       { ...common, name: 'resume-leader', title: 'feed resumes after kill -9 of a leader' },
-      { phase: 3, measure: (resources) => resume(resources, flags, false) },
+      { phase: 3, measure: onBackupCluster(flags, (trial) => resume(trial, false)) },
     ),
     limitedTo(
       RESUME_MAX_MS,
       { ...common, name: 'resume-job', title: 'the same, if that node also runs the job' },
-      { phase: 3, measure: (resources) => resume(resources, flags, true) },
+      { phase: 3, measure: onBackupCluster(flags, (trial) => resume(trial, true)) },
     ),
     limitedTo(
       LOSS_MAX_MS,
       { ...common, name: 'loss', title: 'work lost with the whole cluster' },
-      { phase: 4, measure: (resources) => loss(resources, flags) },
+      { phase: 4, measure: onBackupCluster(flags, loss) },
     ),
-  );
+  ];
+}
+
+function kill({ target: { nodes } }: LocalCluster, nodeIds: readonly number[]): void {
+  for (const id of nodeIds) process.kill(must(nodes[id - 1]?.pid), 'SIGKILL');
 }
 
 /** Measures the time from a leader's death until the job's resolved timestamp has passed that moment. */
-async function resume(
-  resources: Resources,
-  { scale, clients }: BackupBenchFlags,
-  killsJob: boolean,
-): Promise<Sample> {
-  const cluster = await BackupCluster.loaded(resources, scale);
-  const { target } = cluster;
-  return cluster.withLocation(async (location) => {
-    await startContinuous(target, location);
-    const { nodeId: runner } = await withSession(target, (session) => jobOf(session, location));
-    const victim = killsJob ? runner : (runner % NODE_IDS.length) + 1;
-    const survivors = target.endpoints.filter((_, i) => i !== victim - 1);
-    const session = await target.connect(victim % NODE_IDS.length);
-    // pgbench stops a client whose commit has an unknown outcome, and then reports a failure.
-    const load = { script: TPCB, scale, clients, seconds: LOAD_SECONDS };
-    const loading = runPgbench(survivors, load).catch(() => undefined);
-    try {
-      await sleep(LOAD_BEFORE_KILL_MS);
-      await waitFor('the leadership transfer', () => makeLeader(session, victim));
-      cluster.kill([victim]);
-      const killedMs = Date.now();
-      await waitFor('the feed', () =>
-        orFalse(async () => (await jobOf(session, location)).resolvedMs > killedMs),
-      );
-      return { value: Date.now() - killedMs, failed: 0, violations: [] };
-    } finally {
-      session.close();
-      await loading;
-      await waitFor(`node ${victim}`, () => serves(target, victim));
-    }
-  });
+async function resume(trial: BackupTrial, killsJob: boolean): Promise<Sample> {
+  const { cluster, target, location, scale, clients } = trial;
+  await startContinuous(target, location);
+  const { nodeId: runner } = await withSession(target, (session) => jobOf(session, location));
+  const victim = killsJob ? runner : (runner % NODE_IDS.length) + 1;
+  const survivors = target.endpoints.filter((_, i) => i !== victim - 1);
+  const session = await target.connect(victim % NODE_IDS.length);
+  // pgbench stops a client whose commit has an unknown outcome, and then reports a failure.
+  const load = { script: PREPARED, scale, clients, seconds: LOAD_SECONDS };
+  const loading = runPgbench(survivors, load).catch(() => undefined);
+  try {
+    await sleep(LOAD_BEFORE_KILL_MS);
+    await waitFor('the leadership transfer', () => makeLeader(session, victim));
+    kill(cluster, [victim]);
+    const killedMs = Date.now();
+    await waitFor('the feed', () =>
+      orFalse(async () => (await jobOf(session, location)).resolvedMs > killedMs),
+    );
+    return { value: Date.now() - killedMs };
+  } finally {
+    session.close();
+    await loading;
+    await waitFor(`node ${victim}`, () => serves(target, victim));
+  }
 }
 
 /** Returns whether the node leads a range of pgbench's accounts. If not, it starts a transfer. */
@@ -108,28 +109,24 @@ async function orFalse(ask: () => Promise<boolean>): Promise<boolean> {
  * Kills all nodes just before a segment, and restores the backup into a new cluster. A client inserts numbered marks
  * meanwhile. The result is the time from the acknowledgment of the last restored mark to that of the last mark.
  */
-async function loss(resources: Resources, { scale, clients }: BackupBenchFlags): Promise<Sample> {
-  const cluster = await BackupCluster.loaded(resources, scale);
-  const { target } = cluster;
-  await run(target, 'DROP TABLE IF EXISTS marks; CREATE TABLE marks (n int PRIMARY KEY)');
-  return cluster.withLocation(async (location) => {
-    await startContinuous(target, location);
-    const load = { script: TPCB, scale, clients, seconds: 3600 };
-    const loading = runPgbench(target.endpoints, load).catch(() => undefined);
-    const marking = withSession(target, markUntilFailure);
-    await catchUp(target, location);
-    await withSession(target, (session) => untilSegmentIsDue(session, location));
-    cluster.kill(NODE_IDS);
-    const [acknowledgedMs] = await Promise.all([marking, loading]);
-    await cluster.startEmpty();
-    await run(cluster.target, `RESTORE CLUSTER FROM '${location}'`);
-    const [[count, last] = []] = await run(cluster.target, 'SELECT count(*), max(n) FROM marks');
-    const violations = await withSession(cluster.target, (session) => checkPgbench(session, scale));
-    if (count !== last) violations.push(`${count} of the first ${last} marks were restored`);
-    const value = (acknowledgedMs.at(-1) ?? 0) - (acknowledgedMs[Number(last) - 1] ?? Infinity);
-    if (value > 1000) return { value, failed: 0, violations };
-    throw new QuorateError('bench', 'a segment was written just before the kill: run this again');
-  });
+async function loss({ cluster, target, location, scale, clients }: BackupTrial): Promise<Sample> {
+  await runSql(target, 'DROP TABLE IF EXISTS marks; CREATE TABLE marks (n int PRIMARY KEY)');
+  await startContinuous(target, location);
+  const load = { script: PREPARED, scale, clients, seconds: 3600 };
+  const loading = runPgbench(target.endpoints, load).catch(() => undefined);
+  const marking = withSession(target, markUntilFailure);
+  await catchUp(target, location);
+  await withSession(target, (session) => untilSegmentIsDue(session, location));
+  kill(cluster, NODE_IDS);
+  const [acknowledgedMs] = await Promise.all([marking, loading]);
+  await cluster.restart('empty');
+  await runSql(cluster.target, `RESTORE CLUSTER FROM '${location}'`);
+  const [[count, last] = []] = await runSql(cluster.target, 'SELECT count(*), max(n) FROM marks');
+  const violations = await checkPgbench(target, scale);
+  if (count !== last) violations.push(`${count} of the first ${last} marks were restored`);
+  const value = (acknowledgedMs.at(-1) ?? 0) - (acknowledgedMs[Number(last) - 1] ?? Infinity);
+  if (value > 1000) return { value, violations };
+  throw new QuorateError('bench', 'a segment was written just before the kill: run this again');
 }
 
 /** Returns the time at which each mark was acknowledged. Mark `n` is at index `n - 1`. */

@@ -5,15 +5,16 @@
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
-import process from 'node:process';
 import { QuorateError } from '../../base/errors.ts';
-import type { CapacityBenchFlags } from '../flags/workload-flags.ts';
-import { DEFAULT_NODE_COUNT, clusterIn, portsOf, startCluster } from '../driver/cluster.ts';
-import { RESTART_FLAGS } from '../driver/node-faults.ts';
+import { chosen } from '../chosen.ts';
+import type { LocalCluster } from '../driver/cluster.ts';
+import { restartingCluster } from '../driver/node-faults.ts';
 import { anonymousBytesOf } from '../driver/observe.ts';
 import { MIB } from '../driver/peak-memory.ts';
 import { percentileOf } from '../driver/scheduled-latency.ts';
-import { temporaryDirectory } from '../peers/programs.ts';
+import type { CapacityBenchFlags } from '../flags/workload-flags.ts';
+import { withRunner } from '../runner.ts';
+import { startTable } from '../table.ts';
 import type { Setting, Step } from './capacity-steps.ts';
 import { REBUILT_NODE, STEPS, checkSums } from './capacity-steps.ts';
 import { Documents } from './documents.ts';
@@ -26,37 +27,25 @@ const COLUMNS = ['seconds', 'p50 ms', 'p99 ms', 'max ms', 'elections', 'peak MiB
 
 export async function runCapacityCommand(flags: CapacityBenchFlags): Promise<number> {
   const bytes = flags.megabytes * 1e6;
-  const steps = chosenSteps(flags.only);
+  const offered = Object.entries(STEPS).map(([name, step]) => ({ name, step }));
+  const steps = chosen('--only', flags.only, offered);
   requireDiskSpace(bytes * DISK_FACTOR);
-  const backups = temporaryDirectory('quorate-bench-backups-');
-  const cluster = await startCluster({
-    nodes: DEFAULT_NODE_COUNT,
-    ...portsOf(flags),
-    flags: [`--memory=${flags.memory}MiB`, `--backup-dir=${backups.dir}`, ...RESTART_FLAGS],
-  });
-  try {
+  return withRunner(flags, async (runner) => {
+    const cluster = await runner.cluster(restartingCluster(flags.memory, runner.directory()));
     const documents = new Documents(bytes);
-    const workload = new SteadyWorkload(cluster.target, documents);
-    const setting = { dir: cluster.dir, documents, workload };
-    printRow('step', COLUMNS, '');
-    if (!(await measure(setting, 'load', load))) return 1;
-    const results = [await measure(setting, 'sums', () => checkSums(setting, 1))];
-    for (const [name, step] of steps) results.push(await measure(setting, name, step));
-    results.push(await measure(setting, 'sums', () => checkSums(setting, REBUILT_NODE)));
+    const setting = { cluster, documents, workload: new SteadyWorkload(cluster.target, documents) };
+    const printRow = startTable(['operation', ...COLUMNS, 'remarks']);
+    const report = async (name: string, step: Step): Promise<boolean> => {
+      const { isOk, cells } = await measure(setting, step);
+      printRow([name, ...cells]);
+      return isOk;
+    };
+    if (!(await report('load', load))) return 1;
+    const results = [await report('sums', () => checkSums(setting, 1))];
+    for (const { name, step } of steps) results.push(await report(name, step));
+    results.push(await report('sums', () => checkSums(setting, REBUILT_NODE)));
     return results.includes(false) ? 1 : 0;
-  } finally {
-    await cluster.stop();
-    backups.remove();
-  }
-}
-
-function chosenSteps(only: string | undefined): [string, Step][] {
-  const all = Object.keys(STEPS);
-  const names = only?.split(',') ?? all;
-  const unknown = names.find((name) => !all.includes(name));
-  if (unknown !== undefined)
-    throw new QuorateError('config', `unknown step "${unknown}": choose from ${all.join(', ')}`);
-  return Object.entries(STEPS).filter(([name]) => names.includes(name));
+  });
 }
 
 function requireDiskSpace(bytes: number): void {
@@ -66,10 +55,10 @@ function requireDiskSpace(bytes: number): void {
   throw new QuorateError('config', `${needs}: set TMPDIR, or lower --megabytes`);
 }
 
-async function load({ dir, documents }: Setting): Promise<string> {
+async function load({ cluster, documents }: Setting): Promise<string> {
   const seconds: string[] = [];
   let sinceMs = performance.now();
-  await documents.load(clusterIn(dir), (rows) => {
+  await documents.load(cluster.target, (rows) => {
     if (rows * 5 < (seconds.length + 1) * documents.rows) return;
     seconds.push(((performance.now() - sinceMs) / 1000).toFixed(0));
     sinceMs = performance.now();
@@ -77,31 +66,34 @@ async function load({ dir, documents }: Setting): Promise<string> {
   return `${documents.rows} rows; seconds for each fifth: ${seconds.join(', ')}`;
 }
 
-/** Runs a step and prints its row. Memory and disk space are those of the largest node. Returns false if it failed. */
-async function measure(setting: Setting, name: string, step: Step): Promise<boolean> {
-  const { dir, workload } = setting;
-  const before = await electionsByProcess(dir);
+/** Runs a step and returns its row. Memory and disk space are those of the largest node. */
+async function measure(setting: Setting, step: Step): Promise<{ isOk: boolean; cells: string[] }> {
+  const { cluster, workload } = setting;
+  const before = await electionsByProcess(cluster);
   let peakBytes = 0;
   const sampler = setInterval(() => {
-    for (const { pid = 0 } of clusterIn(dir).nodes)
+    for (const { pid = 0 } of cluster.target.nodes)
       peakBytes = Math.max(peakBytes, anonymousBytesOf(pid) ?? 0);
   }, SAMPLE_MS);
-  const startMs = performance.now();
-  const work = step(setting).then(
-    (remark) => ({ isOk: true, remark }),
-    (error: unknown) => ({ isOk: false, remark: `FAILED: ${String(error)}` }),
-  );
-  const beside = step === load ? { times: [], failures: [] } : workload.runBeside(work);
-  const { isOk, remark } = await work;
-  const seconds = (performance.now() - startMs) / 1000;
-  const { times, failures } = await beside;
+  let [isOk, remark, seconds] = [true, '', 0];
+  const work = async (): Promise<void> => {
+    const startMs = performance.now();
+    remark = await step(setting).catch((error: unknown) => {
+      isOk = false;
+      return `FAILED: ${String(error)}`;
+    });
+    seconds = (performance.now() - startMs) / 1000;
+  };
+  const { times, failures } = await (step === load
+    ? work().then(() => ({ times: [], failures: [] }))
+    : workload.runBeside(work));
   clearInterval(sampler);
   let elections = 0;
-  for (const [pid, count] of await electionsByProcess(dir))
+  for (const [pid, count] of await electionsByProcess(cluster))
     elections += count - (before.get(pid) ?? 0);
   const longest = times.reduce((most: number, time) => Math.max(most, time), 0);
   const latencies = [percentileOf(times, 50), percentileOf(times, 99), longest];
-  const disk = clusterIn(dir).nodes.map((_, i) => bytesIn(path.join(dir, `node${i + 1}`)));
+  const disk = cluster.target.nodes.map((_, i) => bytesIn(path.join(cluster.dir, `node${i + 1}`)));
   const cells = [
     seconds.toFixed(0),
     ...latencies.map((time) => (times.length === 0 ? '-' : (time / 1000).toFixed(0))),
@@ -110,13 +102,12 @@ async function measure(setting: Setting, name: string, step: Step): Promise<bool
     (Math.max(...disk) / 1e9).toFixed(1),
   ];
   const failed = `${failures.length} of ${times.length} failed (${[...new Set(failures)].join(', ')})`;
-  printRow(name, cells, [remark, failures.length > 0 ? failed : ''].filter(Boolean).join('; '));
-  return isOk;
+  const remarks = [remark, failures.length > 0 ? failed : ''].filter(Boolean).join('; ');
+  return { isOk, cells: [...cells, remarks] };
 }
 
 /** The counters of a node start again with each process. */
-async function electionsByProcess(dir: string): Promise<Map<number | undefined, number>> {
-  const target = clusterIn(dir);
+async function electionsByProcess({ target }: LocalCluster): Promise<Map<unknown, number>> {
   const observed = await target.observe();
   return new Map(target.nodes.map(({ pid }, i) => [pid, observed[i]?.counters.raftElections ?? 0]));
 }
@@ -126,9 +117,4 @@ function bytesIn(dir: string): number {
   for (const name of fs.readdirSync(dir, { recursive: true, encoding: 'utf8' }))
     bytes += fs.statSync(path.join(dir, name), { throwIfNoEntry: false })?.size ?? 0;
   return bytes;
-}
-
-function printRow(name: string, cells: readonly string[], remark: string): void {
-  const line = `${name.padEnd(8)}${cells.map((cell) => cell.padStart(10)).join('')}  ${remark}`;
-  process.stdout.write(`${line.trimEnd()}\n`);
 }

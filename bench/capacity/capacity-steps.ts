@@ -1,12 +1,13 @@
 /** The operations that `quorate bench capacity` measures beside the steady workload, in the order in which they run. */
-import process from 'node:process';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { programPath } from '../../src/app/host/package.ts';
-import { run } from '../backup/backup-jobs.ts';
-import { clusterIn } from '../driver/cluster.ts';
+import type { LocalCluster } from '../driver/cluster.ts';
+import { sqlOf } from '../driver/database.ts';
+import { withSession } from '../driver/measure.ts';
 import { loseDisk, restartNode, untilHealthy } from '../driver/node-faults.ts';
+import { runSql } from '../driver/queries.ts';
 import { waitFor } from '../driver/wait.ts';
-import { runProgram } from '../peers/programs.ts';
+import type { RangePlace } from '../layouts/layouts.ts';
+import { rangesOf } from '../layouts/layouts.ts';
 import type { Documents } from './documents.ts';
 import type { SteadyWorkload } from './steady-workload.ts';
 
@@ -18,7 +19,7 @@ const FILLED_SHARE = 0.6;
 const RANGES_POLL_MS = 2000;
 
 export interface Setting {
-  readonly dir: string;
+  readonly cluster: LocalCluster;
   readonly documents: Documents;
   readonly workload: SteadyWorkload;
 }
@@ -28,31 +29,31 @@ export type Step = (setting: Setting) => Promise<string>;
 
 export const STEPS: Readonly<Record<string, Step>> = {
   quiet: () => sleep(QUIET_MS, ''),
-  restart: ({ dir }) => restartLeader(dir, 'SIGTERM'),
-  kill: ({ dir }) => restartLeader(dir, 'SIGKILL'),
-  index: async ({ dir, documents }) => {
-    await run(clusterIn(dir), 'CREATE INDEX ON documents (title)');
+  restart: ({ cluster }) => restartLeader(cluster, 'SIGTERM'),
+  kill: ({ cluster }) => restartLeader(cluster, 'SIGKILL'),
+  index: async ({ cluster, documents }) => {
+    await runSql(cluster.target, 'CREATE INDEX ON documents (title)');
     const id = documents.rows - 1;
     const lookup = `SELECT id FROM documents WHERE title = 'Document ${id}'`;
-    if ((await run(clusterIn(dir), lookup)).join() !== String(id))
+    if ((await runSql(cluster.target, lookup)).join() !== String(id))
       throw new Error('the new index lacks a row');
     return '';
   },
-  backup: async ({ dir }) => {
-    const [row] = await run(clusterIn(dir), "BACKUP TO 'file:capacity' WITH (standalone)");
+  backup: async ({ cluster }) => {
+    const [row] = await runSql(cluster.target, "BACKUP TO 'file:capacity' WITH (standalone)");
     return `${(Number(row?.[3]) / 1e9).toFixed(1)} GB`;
   },
-  rebuild: async ({ dir }) => {
-    await loseDisk(dir, REBUILT_NODE);
-    await untilHealthy(dir, REBUILT_NODE);
+  rebuild: async ({ cluster }) => {
+    await loseDisk(cluster, REBUILT_NODE);
+    await untilHealthy(cluster, REBUILT_NODE);
     return '';
   },
-  add: async ({ dir }) => {
-    await runProgram(process.execPath, [programPath(), 'node', 'add', '--data', dir]);
+  add: async ({ cluster }) => {
+    await cluster.addNode();
     let remark = '';
     await waitFor('the new node to be filled', async () => {
       await sleep(RANGES_POLL_MS);
-      const ranges = await rangesOf(dir);
+      const ranges = await rangesIn(cluster);
       const own = ranges.filter(({ replicas }) => replicas.includes(ADDED_NODE));
       remark = `${own.length} of ${ranges.length} ranges`;
       return own.length >= Math.floor(ranges.length * FILLED_SHARE);
@@ -63,36 +64,36 @@ export const STEPS: Readonly<Record<string, Step>> = {
 
 /** Checks all rows through one node, and that the workload has lost no update. */
 export async function checkSums(
-  { dir, documents, workload }: Setting,
+  { cluster, documents, workload }: Setting,
   nodeId: number,
 ): Promise<string> {
-  const session = await clusterIn(dir).connect(nodeId - 1);
+  const session = await cluster.target.connect(nodeId - 1);
   const least = workload.updates.acknowledged;
   const revisions = await documents.check(session).finally(() => session.close());
   if (revisions < least || revisions > workload.updates.sent)
     throw new Error(`found ${revisions} updates; expected ${least} to ${workload.updates.sent}`);
   if (workload.wrongReads > 0) throw new Error(`${workload.wrongReads} reads missed their row`);
-  return `${(await rangesOf(dir)).length} ranges`;
+  return `${(await rangesIn(cluster)).length} ranges`;
 }
 
-async function rangesOf(dir: string): Promise<{ leader: number; replicas: number[] }[]> {
-  return (await run(clusterIn(dir), 'SHOW RANGES')).map((row) => ({
-    leader: Number(row[3]),
-    replicas: String(row[4]).split(',').map(Number),
-  }));
+function rangesIn({ target }: LocalCluster): Promise<readonly RangePlace[]> {
+  return withSession(target, (session) => rangesOf(sqlOf(session)));
 }
 
 /** Restarts the node that leads the most ranges. */
-async function restartLeader(dir: string, signal: 'SIGTERM' | 'SIGKILL'): Promise<string> {
-  const ranges = await rangesOf(dir);
-  const counts = clusterIn(dir).nodes.map(
+async function restartLeader(
+  cluster: LocalCluster,
+  signal: 'SIGTERM' | 'SIGKILL',
+): Promise<string> {
+  const ranges = await rangesIn(cluster);
+  const counts = cluster.target.nodes.map(
     (_, i) => ranges.filter(({ leader }) => leader === i + 1).length,
   );
   const most = Math.max(...counts);
   const nodeId = counts.indexOf(most) + 1;
-  await restartNode(dir, nodeId, signal);
+  await restartNode(cluster, nodeId, signal);
   const startMs = performance.now();
-  await untilHealthy(dir, nodeId);
+  await untilHealthy(cluster, nodeId);
   const seconds = (performance.now() - startMs) / 1000;
   return `led ${most} ranges; healthy ${seconds.toFixed(0)} s after its start`;
 }

@@ -1,8 +1,10 @@
 /** The table of `quorate bench capacity`: wide rows with one secondary index, and checksums that are known in advance. */
 import { randomBytes } from 'node:crypto';
 import { must } from '../../base/assert.ts';
+import { withSession } from '../driver/measure.ts';
 import type { Target } from '../driver/target.ts';
 import type { Session } from '../workload.ts';
+import { copyRows } from '../workloads/support.ts';
 
 const BODY_BYTES = 16_000;
 /** Rows repeat these bodies, but too far apart for compression to notice. */
@@ -37,9 +39,11 @@ export class Documents {
   }
 
   async load(target: Target, onProgress: (rows: number) => void): Promise<void> {
-    const sessions = await Promise.all(
-      Array.from({ length: LOADERS }, (_, i) => target.connect(i, LOADERS)),
-    );
+    await withSession(target, async (session) => {
+      await session.query(SCHEMA);
+      const bodies = this.#bodies.map((body, n) => `${n}\t${body}`);
+      await copyRows(session, 'bodies', bodies);
+    });
     let [next, loaded] = [0, 0];
     const copyAll = async (session: Session): Promise<void> => {
       while (next < this.rows) {
@@ -49,14 +53,7 @@ export class Documents {
         onProgress((loaded += to - from));
       }
     };
-    try {
-      await must(sessions[0]).query(SCHEMA);
-      const bodies = this.#bodies.map((body, n) => `${n}\t${body}\n`);
-      await must(sessions[0]).copyIn('COPY bodies FROM STDIN', bodies);
-      await Promise.all(sessions.map(copyAll));
-    } finally {
-      for (const session of sessions) session.close();
-    }
+    await Promise.all(Array.from({ length: LOADERS }, (_, i) => withSession(target, copyAll, i)));
   }
 
   /** Reads every row, and throws if a checksum is wrong. Returns the sum of the revisions. */

@@ -3,10 +3,9 @@
  * benchmark targets. All cells form one group, so that both clusters stay warm.
  */
 import type { CoordBenchFlags } from '../flags/target-flags.ts';
-import { runAndReport } from '../compare-peers-command.ts';
-import { whyNoEtcd } from '../peers/etcd.ts';
-import type { BenchmarkTarget, Cell, Part } from '../targets/benchmark-target.ts';
-import { joined, limitedTo } from '../targets/benchmark-target.ts';
+import type { BenchmarkTarget, Cell, Group, Heading } from '../targets/benchmark-target.ts';
+import { limitedTo } from '../targets/benchmark-target.ts';
+import { runAndReport } from '../targets/run-and-report.ts';
 import type { Coordinator } from './coordinator.ts';
 import { EtcdCoordinator, RecipeCoordinator } from './etcd-coordinator.ts';
 import { measureKeyRate } from './key-rates.ts';
@@ -16,6 +15,7 @@ import type { Measurement, Side } from './sides.ts';
 import { etcdApiSides, measureOn, sqlSide } from './sides.ts';
 import type { WatchShape } from './watch-latency.ts';
 import { measureWatchLatency } from './watch-latency.ts';
+import type { Trial } from './window.ts';
 
 /** Later windows only need to open their connections and fill their queues. */
 const LATER_WARM_UP_SECONDS = 0.25;
@@ -32,55 +32,43 @@ const MANY_WATCHERS = {
   percentile: 99,
 } as const;
 
-interface Comparison extends Pick<BenchmarkTarget, 'name' | 'title' | 'unit'> {
-  /** The limit for Quorate's result divided by etcd's. Without it, the ratio is only reported. */
-  readonly bar?: number | undefined;
-}
-
 export function runCoordCommand(flags: CoordBenchFlags, args: readonly string[]): Promise<number> {
-  const part = joined(
-    ...keyParts(flags),
-    ...watchParts(flags),
-    ...lockParts(flags),
-    leasePart(flags),
-  );
-  // Each cell checks its own data.
-  const group = { ...part, check: () => Promise.resolve([]) };
+  const group = [keyTargets, watchTargets, lockTargets, leaseTargets].flatMap((of) => of(flags));
   return runAndReport([group], flags, ['bench', 'coord', ...args]);
 }
 
-export function keyParts(flags: CoordBenchFlags): Part[] {
+export function keyTargets(flags: CoordBenchFlags): Group {
   const sides = etcdApiSides(flags, EtcdCoordinator);
   return (['put', 'get'] as const).flatMap((operation) =>
     (['leader', 'spread'] as const).map((placement) => {
       const isAtLeader = placement === 'leader';
       const name = `${operation}-${placement}`;
       const title = `${operation}, 64 clients at ${isAtLeader ? 'the leader' : 'all members'}`;
-      return compared(
-        { name, title, unit: 'per second', bar: isAtLeader ? 1.5 : undefined },
-        sides,
-        {
-          data: 'keys',
-          run: (trial) => measureKeyRate(trial, operation, placement),
-        },
-      );
+      const limits = isAtLeader ? { bar: 1.5 } : undefined;
+      const run = (trial: Trial<EtcdCoordinator>) => measureKeyRate(trial, operation, placement);
+      return compared({ name, title, unit: 'per second', limits }, sides, { data: 'keys', run });
     }),
   );
 }
 
-function watchParts(flags: CoordBenchFlags): Part[] {
+function watchTargets(flags: CoordBenchFlags): Group {
   const sides = etcdApiSides<Coordinator>(flags, EtcdCoordinator);
   const unit = 'microseconds';
   const watching = (shape: WatchShape): Measurement => ({
     data: 'keys',
     run: (trial) => measureWatchLatency(trial, shape),
   });
-  const single = (['leader', 'follower'] as const).map((placement) => {
+  const single = (['leader', 'follower'] as const).flatMap((placement) => {
     const title = `write to event, ${placement}, median`;
-    const comparison = { name: `watch-${placement}`, title, unit, bar: 1.25 } as const;
-    const measurement = watching({ ...ONE_WATCHER, placement });
-    return joined(compared(comparison, sides, measurement), inSql(flags, comparison, measurement));
+    const heading: Heading = { name: `watch-${placement}`, title, unit, limits: { bar: 1.25 } };
+    return inBothInterfaces(flags, heading, watching({ ...ONE_WATCHER, placement }));
   });
+  const fanOut = (name: string, title: string, keys: number): BenchmarkTarget =>
+    compared(
+      { name, title, unit, limits: { bar: 1 } },
+      sides,
+      watching({ ...MANY_WATCHERS, keys }),
+    );
   return [
     ...single,
     compared(
@@ -88,32 +76,21 @@ function watchParts(flags: CoordBenchFlags): Part[] {
       sides,
       watching({ ...ONE_WATCHER, placement: 'follower', writesAtFollower: true }),
     ),
-    compared(
-      { name: 'fanout-shared', title: '1,000 watchers of one key, p99', unit, bar: 1 },
-      sides,
-      watching({ ...MANY_WATCHERS, keys: 1 }),
-    ),
-    compared(
-      { name: 'fanout-separate', title: '1,000 watchers of 1,000 keys, p99', unit, bar: 1 },
-      sides,
-      watching({ ...MANY_WATCHERS, keys: MANY_WATCHERS.watchers }),
-    ),
+    fanOut('fanout-shared', '1,000 watchers of one key, p99', 1),
+    fanOut('fanout-separate', '1,000 watchers of 1,000 keys, p99', MANY_WATCHERS.watchers),
   ];
 }
 
-function lockParts(flags: CoordBenchFlags): Part[] {
+function lockTargets(flags: CoordBenchFlags): Group {
   const unit = 'per second';
   const locking = (contenders: number): Measurement => ({
     data: 'locks',
     run: (trial) => measureLockRate(trial, contenders),
   });
-  const service = [4, 64].map((count) => {
+  const service = [4, 64].flatMap((count) => {
     const title = `lock hand-overs, ${count} contenders`;
-    const comparison = { name: `lock-c${count}`, title, unit, bar: 1 } as const;
-    return joined(
-      compared(comparison, etcdApiSides<Coordinator>(flags, EtcdCoordinator), locking(count)),
-      inSql(flags, comparison, locking(count)),
-    );
+    const heading: Heading = { name: `lock-c${count}`, title, unit, limits: { bar: 1 } };
+    return inBothInterfaces(flags, heading, locking(count));
   });
   const recipe = compared(
     { name: 'lock-recipe', title: 'client-side lock, 4 contenders', unit },
@@ -124,55 +101,46 @@ function lockParts(flags: CoordBenchFlags): Part[] {
 }
 
 /** The target is about the worst lease, so each side is measured once and no median hides a late expiry. */
-function leasePart(flags: CoordBenchFlags): Part {
+function leaseTargets(flags: CoordBenchFlags): Group {
   const [quorate, etcd] = etcdApiSides(flags, EtcdCoordinator);
-  const measurement: Measurement = { data: 'keys', run: measureLeaseExpiry };
   const cell = (side: Side): Cell => ({
-    ...cellOf('lease', side, measurement, 1),
+    ...cellOf('lease', side, { data: 'keys', run: measureLeaseExpiry }, 1),
     phase: 1,
     isMeasuredOnce: true,
   });
   const title = 'latest lease expiry after TTL / 0.9';
-  const unit = 'milliseconds';
-  const limited = limitedTo(
-    LEASE_DELAY_MAX_MS,
-    { name: 'lease-quorate', title, unit, missing: () => undefined, limits: { bar: 1 } },
-    cell(quorate),
-  );
-  const etcdCell = cell(etcd);
-  const sqlCell = cell(sqlSide(flags, 'bench_leased'));
-  const targets = [
-    targetOf({ name: 'lease-etcd', title, unit }, 'lease-quorate', etcdCell.name),
-    targetOf({ name: 'sql-lease', title: `SQL: ${title}`, unit }, sqlCell.name, etcdCell.name),
+  const heading: Heading = { name: 'lease-quorate', title, unit: 'milliseconds' };
+  const limited = limitedTo(LEASE_DELAY_MAX_MS, { ...heading, limits: { bar: 1 } }, cell(quorate));
+  const beside = { ...heading, peer: 'etcd', needs: ['etcd'], theirs: cell(etcd) };
+  const inSql = cell(sqlSide(flags, 'bench_leased'));
+  return [
+    limited,
+    { ...beside, name: 'lease-etcd', ours: limited.ours },
+    { ...beside, name: 'sql-lease', title: `SQL: ${title}`, ours: inSql },
   ];
-  return joined(limited, { cells: [etcdCell, sqlCell], targets });
 }
 
 function compared<C extends Coordinator>(
-  comparison: Comparison,
+  heading: Heading,
   [quorate, etcd]: readonly [Side<C>, Side<C>],
   measurement: Measurement<C>,
-): Part {
-  const share = comparison.bar === undefined ? UNTARGETED_SHARE : 1;
-  const ours = cellOf(comparison.name, quorate, measurement, share);
-  const theirs = cellOf(comparison.name, etcd, measurement, share);
-  return { cells: [ours, theirs], targets: [targetOf(comparison, ours.name, theirs.name)] };
+): BenchmarkTarget {
+  const share = heading.limits === undefined ? UNTARGETED_SHARE : 1;
+  const ours = cellOf(heading.name, quorate, measurement, share);
+  const theirs = cellOf(heading.name, etcd, measurement, share);
+  return { ...heading, peer: 'etcd', needs: ['etcd'], ours, theirs };
 }
 
-/** Repeats a comparison through SQL, without a target. It reuses that comparison's cell for etcd. */
-function inSql(
+/** Compares etcd with Quorate's etcd port, and then with its SQL interface, which has no limits. */
+function inBothInterfaces(
   flags: CoordBenchFlags,
-  { name, title, unit }: Comparison,
+  heading: Heading,
   measurement: Measurement,
-): Part {
-  const cell = cellOf(name, sqlSide(flags, 'bench_keys'), measurement, UNTARGETED_SHARE);
-  const comparison = { name: `sql-${name}`, title: `SQL: ${title}`, unit };
-  return { cells: [cell], targets: [targetOf(comparison, cell.name, `${name}, etcd`)] };
-}
-
-function targetOf({ bar, ...rest }: Comparison, ours: string, theirs: string): BenchmarkTarget {
-  const limits = bar === undefined ? undefined : { bar };
-  return { ...rest, peer: 'etcd', ours, theirs, limits, missing: whyNoEtcd };
+): Group {
+  const { name, title } = heading;
+  const api = compared(heading, etcdApiSides<Coordinator>(flags, EtcdCoordinator), measurement);
+  const ours = cellOf(name, sqlSide(flags, 'bench_keys'), measurement, UNTARGETED_SHARE);
+  return [api, { ...api, name: `sql-${name}`, title: `SQL: ${title}`, ours, limits: undefined }];
 }
 
 function cellOf<C extends Coordinator>(
@@ -182,11 +150,10 @@ function cellOf<C extends Coordinator>(
   timeShare: number,
 ): Cell {
   const name = `${comparisonName}, ${side.name}`;
-  const measure: Cell['measure'] = async (resources, { repetition, warmUpSeconds, seconds }) => {
+  const measure: Cell['measure'] = async (runner, { repetition, warmUpSeconds, seconds }) => {
     const warmUp = repetition === 1 ? warmUpSeconds * timeShare : LATER_WARM_UP_SECONDS;
     const run = { warmUpSeconds: Math.min(warmUp, warmUpSeconds), seconds: seconds * timeShare };
-    const sample = await measureOn(side, measurement, resources, run);
-    return { ...sample, violations: sample.violations.map((each) => `${name}: ${each}`) };
+    return measureOn(side, measurement, runner, run);
   };
   return { name, measure };
 }

@@ -2,11 +2,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { must } from '../../base/assert.ts';
 import { QuorateError } from '../../base/errors.ts';
-import type { CoordBenchFlags } from '../flags/target-flags.ts';
 import type { LocalCluster } from '../driver/cluster.ts';
-import { withSession } from '../driver/measure.ts';
+import { runSql } from '../driver/queries.ts';
+import type { CoordBenchFlags } from '../flags/target-flags.ts';
+import type { Runner } from '../runner.ts';
 import type { CellRun, Sample } from '../targets/benchmark-target.ts';
-import type { Resources } from '../targets/resources.ts';
 import { SqlFailure } from '../workload.ts';
 import type { Coordinator, OnFailure } from './coordinator.ts';
 import type { KeyTable } from './sql-coordinator.ts';
@@ -23,7 +23,7 @@ const TRIES_MAX = 3;
 /** One system and one of its interfaces. */
 export interface Side<C extends Coordinator = Coordinator> {
   readonly name: string;
-  readonly start: (resources: Resources) => Promise<Started<C>>;
+  readonly start: (runner: Runner) => Promise<Started<C>>;
 }
 
 interface Started<C extends Coordinator> {
@@ -37,23 +37,8 @@ export interface Measurement<C extends Coordinator = Coordinator> {
   readonly run: (trial: Trial<C>) => Promise<Sample>;
 }
 
-/** Quorate with its etcd port, which starts on first use, and the number of measurements so far. */
-class Servers {
-  quorate: Promise<LocalCluster> | undefined;
-  trials = 0;
-
-  static of(resources: Resources): Servers {
-    return resources.own('coordination servers', () => new Servers());
-  }
-
-  async stop(): Promise<void> {
-    await (await this.quorate?.catch(() => undefined))?.stop();
-  }
-}
-
-function quorateOf(resources: Resources, flags: CoordBenchFlags): Promise<LocalCluster> {
-  const port = String(flags['quorate-etcd-port']);
-  return (Servers.of(resources).quorate ??= resources.startQuorate(['--etcd-port', port]));
+function quorateOf(runner: Runner, flags: CoordBenchFlags): Promise<LocalCluster> {
+  return runner.cluster({ flags: ['--etcd-port', String(flags['quorate-etcd-port'])] });
 }
 
 function pidsOf({ target }: LocalCluster): number[] {
@@ -63,8 +48,8 @@ function pidsOf({ target }: LocalCluster): number[] {
 type ClientClass<C> = new (urls: readonly string[], onFailure: OnFailure) => C;
 
 export function etcdSide<C extends Coordinator>(Client: ClientClass<C>): Side<C> {
-  const start: Side<C>['start'] = async (resources) => {
-    const { urls, pids } = await resources.etcd();
+  const start: Side<C>['start'] = async (runner) => {
+    const { urls, pids } = await runner.etcd();
     return { pids, connect: (onFailure) => new Client(urls, onFailure) };
   };
   return { name: 'etcd', start };
@@ -75,8 +60,8 @@ export function etcdApiSides<C extends Coordinator>(
   flags: CoordBenchFlags,
   Client: ClientClass<C>,
 ): readonly [quorate: Side<C>, etcd: Side<C>] {
-  const quorate: Side<C>['start'] = async (resources) => {
-    const cluster = await quorateOf(resources, flags);
+  const quorate: Side<C>['start'] = async (runner) => {
+    const cluster = await quorateOf(runner, flags);
     const port = flags['quorate-etcd-port'];
     const urls = cluster.target.nodes.map(({ host }, i) => `http://${host}:${port + i}`);
     return { pids: pidsOf(cluster), connect: (onFailure) => new Client(urls, onFailure) };
@@ -85,14 +70,10 @@ export function etcdApiSides<C extends Coordinator>(
 }
 
 export function sqlSide(flags: CoordBenchFlags, table: KeyTable): Side {
-  const start: Side['start'] = async (resources) => {
-    const cluster = await quorateOf(resources, flags);
+  const start: Side['start'] = async (runner) => {
+    const cluster = await quorateOf(runner, flags);
     const { target } = cluster;
-    await resources.once('coordination tables', () =>
-      withSession(target, async (session) => {
-        for (const statement of SQL_SCHEMA) await session.query(statement);
-      }),
-    );
+    await runner.once('coordination tables', () => runSql(target, ...SQL_SCHEMA));
     return {
       pids: pidsOf(cluster),
       connect: (onFailure) => new SqlCoordinator(target, table, onFailure),
@@ -105,18 +86,19 @@ export function sqlSide(flags: CoordBenchFlags, table: KeyTable): Side {
 export async function measureOn<C extends Coordinator>(
   side: Side<C>,
   { data, run }: Measurement<C>,
-  resources: Resources,
+  runner: Runner,
   { warmUpSeconds, seconds }: Pick<CellRun, 'warmUpSeconds' | 'seconds'>,
 ): Promise<Sample> {
-  const started = await side.start(resources);
+  const started = await side.start(runner);
   const maxMs = (warmUpSeconds + seconds) * 1000 + OVERTIME_MAX_MS;
   for (let tries = 0; tries < TRIES_MAX; tries++) {
     const sample = await withCoordinator(started, maxMs, async (coordinator) => {
       const leader = await findLeader(coordinator, data);
-      const prefix = `bench/${++Servers.of(resources).trials}`;
+      const prefix = `bench/${++runner.once('trials', () => ({ count: 0 })).count}`;
       const window = new Window(started.pids, warmUpSeconds, seconds);
       const taken = await run({ coordinator, leader, prefix, window });
-      const counts = taken.violations.length > 0 || (await coordinator.leaderOf(data)) === leader;
+      const { violations = [] } = taken;
+      const counts = violations.length > 0 || (await coordinator.leaderOf(data)) === leader;
       return counts ? taken : undefined;
     });
     if (sample !== undefined) return sample;

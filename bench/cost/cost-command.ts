@@ -1,10 +1,11 @@
 /** `quorate bench cost` counts the work of one transaction on all nodes, and shows where it arises. */
 import path from 'node:path';
+import process from 'node:process';
 import { must } from '../../base/assert.ts';
-import type { CostFlags } from '../flags/simulation-flags.ts';
-import { chosen } from '../chosen.ts';
 import { packageRoot } from '../../src/app/host/package.ts';
-import { aligned } from '../targets/report.ts';
+import { chosen } from '../chosen.ts';
+import type { CostFlags } from '../flags/simulation-flags.ts';
+import { aligned } from '../table.ts';
 import type { ByFunction, Cost } from './cost-process.ts';
 import { FIGURES, measureCosts, sumOf } from './cost-process.ts';
 import { COST_WORKLOADS } from './workloads.ts';

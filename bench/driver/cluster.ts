@@ -9,8 +9,10 @@ import os from 'node:os';
 import path from 'node:path';
 import process from 'node:process';
 import { QuorateError } from '../../base/errors.ts';
-import { programPath } from '../../src/app/host/package.ts';
 import { NO_LATENCY, delayArguments } from '../../src/app/flags/delay-flags.ts';
+import { programPath } from '../../src/app/host/package.ts';
+import { killOnExit, runProgram } from '../peers/programs.ts';
+import { stopOnSignal } from './interruption.ts';
 import type { Latency } from './latency.ts';
 import {
   countersOf,
@@ -20,6 +22,7 @@ import {
   pausesOf,
   rssBytesOf,
 } from './observe.ts';
+import { endpointOf } from './queries.ts';
 import { connectSession } from './session.ts';
 import type { DriverSession, Endpoint, Observation, Target } from './target.ts';
 
@@ -46,8 +49,6 @@ export interface ClusterOptions {
   readonly flags?: readonly string[] | undefined;
   /** The delays that the nodes add to their messages and syncs. */
   readonly latency?: Latency | undefined;
-  /** Flags for the Node.js processes, such as `['--prof']`. */
-  readonly nodeFlags?: readonly string[] | undefined;
   /** The Node.js executable that runs the cluster. The default is this process's. */
   readonly node?: string;
   /** The built `quorate` program. The default is this package's. */
@@ -68,11 +69,10 @@ export function portsOf(
 }
 
 export class QuorateTarget implements Target {
-  readonly name: string;
+  readonly name = 'quorate';
   readonly nodes: readonly ClusterNode[];
 
-  constructor(nodes: readonly ClusterNode[], name = 'quorate') {
-    this.name = name;
+  constructor(nodes: readonly ClusterNode[]) {
     this.nodes = nodes;
   }
 
@@ -89,9 +89,7 @@ export class QuorateTarget implements Target {
   }
 
   connect(index: number): Promise<DriverSession> {
-    const endpoint = this.endpoints[index % this.nodes.length];
-    if (endpoint === undefined) throw new QuorateError('bench', 'the cluster has no nodes');
-    return connectSession(endpoint);
+    return connectSession(endpointOf(this, index));
   }
 
   observe(): Promise<readonly Observation[]> {
@@ -116,14 +114,8 @@ async function observeNode({ name, host, httpPort, pid }: ClusterNode): Promise<
 }
 
 /** Returns the running cluster that `quorate demo` started in this directory. */
-export function clusterIn(dir: string): QuorateTarget {
-  const file = path.join(dir, 'cluster.json');
-  let text: string;
-  try {
-    text = fs.readFileSync(file, 'utf8');
-  } catch {
-    throw new QuorateError('config', `${file} does not exist`);
-  }
+function clusterIn(dir: string): QuorateTarget {
+  const text = fs.readFileSync(path.join(dir, 'cluster.json'), 'utf8');
   const { nodes } = JSON.parse(text) as {
     nodes: { id: number; pid: number; host: string; sqlPort: number; httpPort: number }[];
   };
@@ -131,32 +123,28 @@ export function clusterIn(dir: string): QuorateTarget {
 }
 
 export interface LocalCluster {
+  /** The nodes, with their current process ids. Node `n` is at index `n - 1`. */
   readonly target: QuorateTarget;
   readonly dir: string;
-  /** Replaces the processes with new ones, on the same data and ports. */
-  restart(): Promise<void>;
+  /** Replaces the processes with new ones on the same ports. With `'empty'`, they form a new cluster. */
+  restart(data?: 'empty'): Promise<void>;
+  addNode(): Promise<unknown>;
   /** Shuts the processes down cleanly and removes their data. */
   stop(): Promise<void>;
 }
 
 /** Starts a cluster in a new temporary directory. If it fails to start, rejects with the cluster's output. */
 export async function startCluster(options: ClusterOptions): Promise<LocalCluster> {
+  const { node = process.execPath, program = programPath() } = options;
   const dir = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-bench-'));
   const args = [
-    ...(options.nodeFlags ?? []),
-    options.program ?? programPath(),
     ...(options.isDemo === false ? ['start', '--nodes-per-host'] : ['demo', '--nodes']),
     String(options.nodes),
-    '--data',
-    dir,
-    '--restart-after',
-    '0',
-    '--sql-port',
-    String(options.sqlPort),
-    '--http-port',
-    String(options.httpPort),
-    '--peer-port',
-    String(options.peerPort),
+    `--data=${dir}`,
+    '--restart-after=0',
+    `--sql-port=${options.sqlPort}`,
+    `--http-port=${options.httpPort}`,
+    `--peer-port=${options.peerPort}`,
     ...delayArguments(options.latency ?? NO_LATENCY),
     ...(options.flags ?? []),
   ];
@@ -165,39 +153,24 @@ export async function startCluster(options: ClusterOptions): Promise<LocalCluste
     await ended(child);
     fs.rmSync(dir, { recursive: true, force: true });
   };
-  const start = async (): Promise<QuorateTarget> => {
-    child = spawn(options.node ?? process.execPath, args, { stdio: ['ignore', 'pipe', 'pipe'] });
-    stopWithThisProcess(child, stop);
-    await untilServes(child);
-    return clusterIn(dir);
+  const start = async (): Promise<void> => {
+    child = spawn(node, [program, ...args], { stdio: ['ignore', 'pipe', 'pipe'] });
+    child.once('exit', killOnExit(child, 'SIGTERM')).once('exit', stopOnSignal(stop));
+    await untilServes(child).catch(async (error: unknown) => {
+      await stop();
+      throw error;
+    });
   };
-  try {
-    const restart = async (): Promise<void> => {
-      await ended(child);
-      cluster.target = await start();
-    };
-    const cluster = { target: await start(), dir, restart, stop };
-    return cluster;
-  } catch (error) {
-    await stop();
-    throw error;
-  }
-}
-
-/** Stops the cluster when this process exits for any reason except SIGKILL. SIGINT and SIGTERM also remove its data. */
-function stopWithThisProcess(child: ChildProcess, stop: () => Promise<void>): void {
-  const onExit = (): void => {
-    child.kill('SIGTERM');
+  await start();
+  return {
+    get target() {
+      return clusterIn(dir);
+    },
+    dir,
+    restart: (data) => (data === 'empty' ? stop() : ended(child)).then(start),
+    addNode: () => runProgram(node, [program, 'node', 'add', '--data', dir]),
+    stop,
   };
-  const onSignal = (): void => void stop().finally(() => process.exit(1));
-  process.once('exit', onExit);
-  process.once('SIGINT', onSignal);
-  process.once('SIGTERM', onSignal);
-  child.once('exit', () => {
-    process.off('exit', onExit);
-    process.off('SIGINT', onSignal);
-    process.off('SIGTERM', onSignal);
-  });
 }
 
 async function ended(child: ChildProcess): Promise<void> {

@@ -78,12 +78,3 @@ export function mergeDistributions(parts: readonly Distribution[]): Distribution
   for (const part of parts) merged.add(LatencyHistogram.decode(part.histogram));
   return merged.toDistribution();
 }
-
-/** Returns the latency in microseconds at each of the given percentiles, for plotting. */
-export function percentilesOf(
-  distribution: Distribution,
-  percents: readonly number[],
-): readonly number[] {
-  const histogram = LatencyHistogram.decode(distribution.histogram);
-  return percents.map((percent) => histogram.percentile(percent));
-}

@@ -5,7 +5,15 @@ import os from 'node:os';
 import path from 'node:path';
 import process from 'node:process';
 import { packageRoot, packageVersion } from '../../src/app/host/package.ts';
-import type { Build, Machine } from './result.ts';
+import type { Build, Machine, RunResult } from './result.ts';
+
+/** Returns the fields that every result file has, for a run that starts now. */
+export function describeRun(
+  command: readonly string[],
+): Pick<RunResult, 'date' | 'machine' | 'build' | 'command'> {
+  const date = new Date().toISOString();
+  return { date, machine: describeMachine(), build: describeBuild(), command };
+}
 
 export function describeMachine(): Machine {
   const cpus = os.cpus();

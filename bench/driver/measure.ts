@@ -9,37 +9,52 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Workload } from '../workload.ts';
 import { SessionWorker } from './client.ts';
 import { Load } from './load.ts';
-import { usageBetween } from './observe.ts';
+import { observed } from './observe.ts';
 import { SeededRandom } from './random.ts';
 import { Recorder } from './recorder.ts';
 import type { DriverUsage, Measurement } from './result.ts';
 import { SharedSessions } from './shared-session.ts';
 import type { DriverSession, Measure, MeasureOptions, Target } from './target.ts';
+import { timeMs } from './wait.ts';
 
 /** Time allowed for operations still in progress after the window. Their connections are then closed. */
 const DRAIN_MAX_MS = 30_000;
-const RSS_INTERVAL_MS = 1000;
 /** Sampling interval for the driver's own event-loop stalls. */
 const STALL_RESOLUTION_MS = 10;
 /** Index of the random stream for arrival times, chosen to differ from all client streams. */
 const SCHEDULE_STREAM = 1_000_000;
 
 export const measure: Measure = async (target, workload, options) => {
-  if (options.isLoading !== false) {
-    await withSession(target, (session) => workload.load(session));
-  }
-  const workers = await makeWorkers(target, workload, options);
+  if (options.isLoading !== false) await withSession(target, (session) => workload.load(session));
+  const workers: SessionWorker[] = [];
   let windowed: Windowed;
   try {
+    const connect = connectorOf(target, options);
+    for (let i = 0; i < options.clients; i++) {
+      const random = new SeededRandom(seedOf(options), i);
+      const client = workload.client(i, options.clients, random);
+      workers.push(new SessionWorker(client, random, await connect(i), () => connect(i)));
+    }
     windowed = await runWindow(target, workers, options);
   } finally {
     for (const worker of workers) worker.close();
   }
-  const violations =
-    options.isChecking === false
-      ? []
-      : await withSession(target, (session) => workload.check(session));
-  const { clients, connections, rate } = options;
+  return checkedMeasurement(target, workload, options, windowed);
+};
+
+type Windowed = Omit<
+  Measurement,
+  'workload' | 'parameters' | 'target' | 'repetition' | 'mode' | 'clients' | 'violations'
+>;
+
+/** Checks the data after a window, and completes its measurement. */
+export async function checkedMeasurement(
+  target: Target,
+  workload: Workload,
+  options: MeasureOptions,
+  windowed: Windowed,
+): Promise<Measurement> {
+  const { clients, connections, rate, isChecking = true } = options;
   return {
     workload: workload.name,
     parameters: {
@@ -55,45 +70,20 @@ export const measure: Measure = async (target, workload, options) => {
     rate,
     units: options.units,
     ...windowed,
-    violations,
+    violations: isChecking ? await withSession(target, (session) => workload.check(session)) : [],
   };
-};
+}
 
 export async function withSession<T>(
   target: Target,
   use: (session: DriverSession) => Promise<T>,
+  client = 0,
 ): Promise<T> {
-  const session = await target.connect(0, 1);
+  const session = await target.connect(client);
   try {
     return await use(session);
   } finally {
     session.close();
-  }
-}
-
-async function makeWorkers(
-  target: Target,
-  workload: Workload,
-  options: MeasureOptions,
-): Promise<SessionWorker[]> {
-  const { clients } = options;
-  const seed = seedOf(options);
-  const opened: DriverSession[] = [];
-  try {
-    const workers: SessionWorker[] = [];
-    const connectAt = connectorOf(target, options);
-    for (let i = 0; i < clients; i++) {
-      const connect = (): Promise<DriverSession> => connectAt(i);
-      const session = await connect();
-      opened.push(session);
-      const random = new SeededRandom(seed, i);
-      const client = workload.client(i, clients, random);
-      workers.push(new SessionWorker(client, random, session, connect));
-    }
-    return workers;
-  } catch (error) {
-    for (const session of opened) session.close();
-    throw error;
   }
 }
 
@@ -111,19 +101,6 @@ function seedOf({ seed, repetition }: MeasureOptions): number {
   return (seed ?? 1) + (repetition ?? 1) - 1;
 }
 
-type Windowed = Omit<
-  Measurement,
-  | 'workload'
-  | 'parameters'
-  | 'target'
-  | 'repetition'
-  | 'mode'
-  | 'clients'
-  | 'rate'
-  | 'units'
-  | 'violations'
->;
-
 async function runWindow(
   target: Target,
   workers: readonly SessionWorker[],
@@ -139,17 +116,26 @@ async function runWindow(
     load.start();
     await Promise.race([sleep(options.warmUpSeconds * 1000), load.ended]);
   }
-  const watch = new WindowMonitor(target);
-  const before = await target.observe();
-  watch.begin();
-  load.beginWindow();
-  const startedAt = performance.now();
-  if (!isTimed) load.start();
-  await (isTimed ? Promise.race([sleep(options.seconds * 1000), load.ended]) : load.ended);
-  const backlog = load.endWindow();
-  const seconds = (performance.now() - startedAt) / 1000;
-  const driver = watch.end(recorder, rate !== undefined);
-  const after = await target.observe();
+  const [{ backlog, seconds, driver }, nodes] = await observed(target, async () => {
+    const stalls = monitorEventLoopDelay({ resolution: STALL_RESOLUTION_MS });
+    const cpuBefore = process.cpuUsage();
+    stalls.enable();
+    load.beginWindow();
+    const ms = await timeMs(() => {
+      if (isTimed) return Promise.race([sleep(options.seconds * 1000), load.ended]);
+      load.start();
+      return load.ended;
+    });
+    const backlog = load.endWindow();
+    stalls.disable();
+    const { user, system } = process.cpuUsage(cpuBefore);
+    const driver: DriverUsage = {
+      cpuSeconds: (user + system) / 1e6,
+      stallMax: Math.max(0, Math.round(stalls.max / 1000 - STALL_RESOLUTION_MS * 1000)),
+      startDelay: rate === undefined ? undefined : recorder.delay,
+    };
+    return { backlog, seconds: ms / 1000, driver };
+  });
   await drain(load, workers);
   return {
     seconds: Number(seconds.toFixed(3)),
@@ -161,7 +147,7 @@ async function runWindow(
     errors: recorder.errors,
     retries: recorder.retries,
     driver,
-    nodes: usageBetween(before, after, watch.rssMax),
+    nodes,
   };
 }
 
@@ -173,45 +159,5 @@ async function drain(load: Load, workers: readonly SessionWorker[]): Promise<voi
     await load.stop();
   } finally {
     clearTimeout(timer);
-  }
-}
-
-/**
- * Monitors the measurement window. It samples the nodes' resident memory once a second, and tracks the driver's own CPU
- * time and stalls.
- */
-class WindowMonitor {
-  readonly #target: Target;
-  readonly #stalls = monitorEventLoopDelay({ resolution: STALL_RESOLUTION_MS });
-  readonly rssMax: (number | undefined)[] = [];
-  #timer: NodeJS.Timeout | undefined;
-  #cpu = process.cpuUsage();
-
-  constructor(target: Target) {
-    this.#target = target;
-  }
-
-  begin(): void {
-    this.#cpu = process.cpuUsage();
-    this.#stalls.enable();
-    this.#timer = setInterval(() => this.#sample(), RSS_INTERVAL_MS);
-  }
-
-  end(recorder: Recorder, isOpen: boolean): DriverUsage {
-    clearInterval(this.#timer);
-    this.#stalls.disable();
-    const { user, system } = process.cpuUsage(this.#cpu);
-    const stallMax = this.#stalls.max / 1000 - STALL_RESOLUTION_MS * 1000;
-    return {
-      cpuSeconds: (user + system) / 1e6,
-      stallMax: Math.max(0, Math.round(stallMax)),
-      startDelay: isOpen ? recorder.delay : undefined,
-    };
-  }
-
-  #sample(): void {
-    for (const [i, bytes] of this.#target.sampleRss().entries()) {
-      if (bytes !== undefined) this.rssMax[i] = Math.max(bytes, this.rssMax[i] ?? 0);
-    }
   }
 }

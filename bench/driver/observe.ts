@@ -4,32 +4,51 @@
  */
 import fs from 'node:fs';
 import type { GcUsage, NodeUsage } from './result.ts';
-import type { Observation, Pauses } from './target.ts';
+import type { Observation, Pauses, Target } from './target.ts';
 
 /** The time unit of /proc/PID/stat. Linux reports 100 ticks per second to user space. */
 const TICKS_PER_SECOND = 100;
+const RSS_INTERVAL_MS = 1000;
 const STATUS_TIMEOUT_MS = 3000;
 
 /** Returns the user and system CPU time of all threads of a process since it started. */
 export function cpuSecondsOf(pid: number): number | undefined {
-  const text = readText(`/proc/${pid}/stat`);
-  return text === undefined ? undefined : cpuSecondsIn(text);
+  return cpuSecondsIn(readText(`/proc/${pid}/stat`));
 }
 
 /** Returns the user and system CPU time of the thread that runs a node's event loop. */
 export function mainThreadSecondsOf(pid: number): number | undefined {
-  const text = readText(`/proc/${pid}/task/${pid}/stat`);
-  return text === undefined ? undefined : cpuSecondsIn(text);
+  return cpuSecondsIn(readText(`/proc/${pid}/task/${pid}/stat`));
+}
+
+/** Returns the CPU time of this process's children that have exited. */
+export function exitedChildrenSeconds(): number {
+  return cpuSecondsIn(readText('/proc/self/stat'), 13) ?? 0;
 }
 
 /**
- * Parses the CPU time from /proc/PID/stat. The program name is in parentheses and can contain any character, so parsing
- * starts after the last `)`.
+ * Parses the user time at index `at` of /proc/PID/stat, and the system time after it. The program name is in
+ * parentheses and can contain any character, so the fields count from the last `)`.
  */
-export function cpuSecondsIn(stat: string): number | undefined {
+export function cpuSecondsIn(stat = '', at = 11): number | undefined {
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-  const ticks = Number(fields[11]) + Number(fields[12]);
+  const ticks = Number(fields[at]) + Number(fields[at + 1]);
   return Number.isFinite(ticks) ? ticks / TICKS_PER_SECOND : undefined;
+}
+
+/** Runs the work, and returns its result with the nodes' usage meanwhile. */
+export async function observed<T>(
+  target: Target,
+  work: () => Promise<T>,
+): Promise<[result: T, nodes: readonly NodeUsage[]]> {
+  const before = await target.observe();
+  const rssMax: (number | undefined)[] = [];
+  const sampler = setInterval(() => {
+    for (const [i, bytes] of target.sampleRss().entries())
+      if (bytes !== undefined) rssMax[i] = Math.max(bytes, rssMax[i] ?? 0);
+  }, RSS_INTERVAL_MS);
+  const result = await work().finally(() => clearInterval(sampler));
+  return [result, usageBetween(before, await target.observe(), rssMax)];
 }
 
 export function rssBytesOf(pid: number): number | undefined {

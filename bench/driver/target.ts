@@ -53,7 +53,7 @@ export interface Target {
    * Connects client number `index` of `count`. A target with several nodes spreads the clients evenly. Rejects with a
    * `SqlFailure`.
    */
-  connect(index: number, count: number): Promise<DriverSession>;
+  connect(index: number, count?: number): Promise<DriverSession>;
   /**
    * Returns one observation per node, always in the same order. It never rejects, and omits values that are
    * unavailable.

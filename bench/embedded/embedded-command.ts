@@ -3,13 +3,14 @@
  * with PGlite if it is installed. Each repetition runs each side in a new process, alternately.
  */
 import process from 'node:process';
-import { aligned } from '../targets/report.ts';
+import { timeMs } from '../driver/wait.ts';
+import type { EmbeddedFlags } from '../flags/workload-flags.ts';
 import { runProgram } from '../peers/programs.ts';
 import { spreadOf } from '../statistics.ts';
+import { aligned } from '../table.ts';
 import type { Task, Times } from './probe.ts';
 import { STEPS } from './probe.ts';
 import { callInNewProcess, cellOf, figureOf, findPGlite, urlInDist } from './sides.ts';
-import type { EmbeddedFlags } from '../flags/workload-flags.ts';
 
 export async function runEmbeddedCommand({ repeat, tables, rows }: EmbeddedFlags): Promise<number> {
   const ourUrl = urlInDist('src/testing/entry.js');
@@ -18,7 +19,7 @@ export async function runEmbeddedCommand({ repeat, tables, rows }: EmbeddedFlags
   const theirs: Times[] = [];
   const empty: number[] = [];
   for (let i = 0; i < repeat; i++) {
-    empty.push(await emptyProcessMs());
+    empty.push(await timeMs(() => runProgram(process.execPath, ['-e', '0'])));
     ours.push(await measure({ side: 'quorate', url: ourUrl, tables, rows }));
     if (theirUrl === undefined) continue;
     theirs.push(await measure({ side: 'pglite', url: theirUrl, tables, rows }));
@@ -28,12 +29,6 @@ export async function runEmbeddedCommand({ repeat, tables, rows }: EmbeddedFlags
       `${tableOf(ours, theirs)}Node.js ${process.version}; "node -e 0" takes ${cellOf(empty)}\n`,
   );
   return 0;
-}
-
-async function emptyProcessMs(): Promise<number> {
-  const began = performance.now();
-  await runProgram(process.execPath, ['-e', '0']);
-  return performance.now() - began;
 }
 
 function measure(task: Task): Promise<Times> {

@@ -5,9 +5,9 @@
 import process from 'node:process';
 import type { InsertsFlags } from '../flags/workload-flags.ts';
 import { spreadOf } from '../statistics.ts';
-import { aligned } from '../targets/report.ts';
+import { aligned } from '../table.ts';
 import type { InsertCase, InsertTask } from './insert-probe.ts';
-import { callInNewProcess, cellOf, findPackage, findPGlite, urlInDist } from './sides.ts';
+import { callInNewProcess, cellOf, findPGlite, findPackage, urlInDist } from './sides.ts';
 
 const SERIAL = {
   schema: ['CREATE TABLE t (id serial PRIMARY KEY, name text, parent int)'],

@@ -22,7 +22,9 @@ export function port(description: string, byDefault: number, max: number): Integ
   return { ...integer(description, byDefault, 1, max), value: 'port' };
 }
 
-export function portFlags(max: number): Record<'sql-port' | 'http-port' | 'peer-port', IntegerFlag> {
+export function portFlags(
+  max: number,
+): Record<'sql-port' | 'http-port' | 'peer-port', IntegerFlag> {
   return {
     'sql-port': port('First SQL port of the new cluster.', 17_432, max),
     'http-port': port('First HTTP port of the new cluster.', 17_480, max),
@@ -30,7 +32,10 @@ export function portFlags(max: number): Record<'sql-port' | 'http-port' | 'peer-
   };
 }
 
-export const RESULT_FILE = { value: 'file', description: 'Write the results to this JSON file.' } as const;
+export const RESULT_FILE = {
+  value: 'file',
+  description: 'Write the results to this JSON file.',
+} as const;
 
 export const LATENCY_FLAGS = {
   profile: {

@@ -1,6 +1,13 @@
 /** The flags of the commands that measure benchmark targets. */
 import type { FlagValues, Flags } from '../../src/app/flags/definition.ts';
-import { LATENCY_FLAGS, POSTGRES_PORT, RESULT_FILE, integer, port, portFlags } from './common-flags.ts';
+import {
+  LATENCY_FLAGS,
+  POSTGRES_PORT,
+  RESULT_FILE,
+  integer,
+  port,
+  portFlags,
+} from './common-flags.ts';
 
 export const PEERS_FLAGS = {
   only: {

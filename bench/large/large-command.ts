@@ -4,14 +4,12 @@
  * size. Bulk changes cannot be undone, so everything is measured once.
  */
 import type { LargeBenchFlags } from '../flags/target-flags.ts';
-import { runAndReport } from '../compare-peers-command.ts';
-import { joined } from '../targets/benchmark-target.ts';
+import { runAndReport } from '../targets/run-and-report.ts';
 import { interferenceTargets } from './interference-targets.ts';
 import { speedTargets } from './speed-targets.ts';
 
 export function runLargeCommand(flags: LargeBenchFlags, args: readonly string[]): Promise<number> {
   // The parts form one group, so that the tables are loaded only once. Each cell checks its own data.
-  const parts = joined(speedTargets(flags), interferenceTargets(flags));
-  const group = { ...parts, check: () => Promise.resolve([]) };
+  const group = [...speedTargets(flags), ...interferenceTargets(flags)];
   return runAndReport([group], { ...flags, repeat: 1 }, ['bench', 'large', ...args]);
 }

@@ -2,111 +2,82 @@
  * Compares the load, the bulk changes and small statements with PostgreSQL at both sizes, and the two sizes with each
  * other. The time of bulk work is given per million rows, so that the sizes are comparable.
  */
-import { must } from '../../base/assert.ts';
+import { runSql } from '../driver/queries.ts';
+import type { Target } from '../driver/target.ts';
 import type { LargeBenchFlags } from '../flags/target-flags.ts';
-import { run } from '../backup/backup-jobs.ts';
-import { PGBENCH_INVARIANTS, runPgbench, whyNoPgbench } from '../peers/pgbench.ts';
-import type { BenchmarkTarget, Cell, Part, Sample } from '../targets/benchmark-target.ts';
-import type { Side } from '../targets/postgres-comparison.ts';
-import {
-  SIDES,
-  benchmarkTargetOf,
-  cellName,
-  throughputTargetOf,
-} from '../targets/postgres-comparison.ts';
-import type { Resources } from '../targets/resources.ts';
+import { PGBENCH_INVARIANTS, PREPARED, runPgbench } from '../peers/pgbench.ts';
+import type {
+  BenchmarkTarget,
+  Cell,
+  CellRun,
+  Group,
+  Heading,
+  Sample,
+} from '../targets/benchmark-target.ts';
+import { toolSample } from '../targets/benchmark-target.ts';
+import { againstPostgres, withMemoizedCells } from '../targets/postgres-comparison.ts';
 import type { BulkChange } from './bulk-changes.ts';
 import { BULK_CHANGES, ROWS_PER_SCALE, sliceOf, violationsOf } from './bulk-changes.ts';
 import type { Cost } from './large-servers.ts';
 import { LargeServers, scalesOf } from './large-servers.ts';
 
-const SIZES = ['small', 'large'] as const;
-type Size = (typeof SIZES)[number];
+type Size = 'small' | 'large';
 
 interface Setting {
   readonly servers: LargeServers;
-  readonly side: Side;
+  readonly target: Target;
+  readonly load: Cost;
   readonly scale: number;
-  readonly flags: LargeBenchFlags;
+  readonly clients: number;
+  readonly run: CellRun;
 }
 
-interface Work {
-  readonly name: string;
-  readonly title: string;
-  readonly isRate: boolean;
-  readonly measure: (setting: Setting) => Promise<Sample>;
+type Work = (setting: Setting) => Promise<Sample>;
+
+export function speedTargets(flags: LargeBenchFlags): Group {
+  const atSize = (size: Size, heading: Heading, work: Work): BenchmarkTarget => {
+    const scale = scalesOf(flags)[size];
+    const name = `${heading.name}-${size}`;
+    const title = `${heading.title}, table of ${scale / 10} M rows`;
+    // The small size comes before all other cells, because a change of size replaces the servers.
+    const sized = { ...heading, name, title, phase: size === 'small' ? -1 : 0, needs: ['pgbench'] };
+    const target = againstPostgres(sized, async (runner, system, run) => {
+      const servers = LargeServers.of(runner, flags);
+      const loaded = await servers.loaded(system, scale);
+      return work({ ...loaded, servers, scale, clients: flags.clients, run });
+    });
+    return withMemoizedCells(target);
+  };
+  const times = (name: string, title: string, work: Work): Group => {
+    const heading: Heading = { name, title: `${title} per M rows`, unit: 'milliseconds' };
+    const small = atSize('small', heading, work);
+    const large = atSize('large', { ...heading, limits: { bar: 2, aim: 1 } }, work);
+    const growth = { peer: 'itself at the small size', theirs: small.ours, limits: { bar: 1.2 } };
+    return [small, large, { ...large, ...growth, name: `${name}-growth` }];
+  };
+  const rates = (name: string, script: string): Group => {
+    const heading: Heading = { name, title: `pgbench ${script}`, unit: 'per second' };
+    const work: Work = (setting) => rate(setting, script);
+    const [small, large] = [atSize('small', heading, work), atSize('large', heading, work)];
+    const measure: Cell['measure'] = async (runner, run) => {
+      const valueOf = async (cell: Cell) => (await cell.measure(runner, run)).value;
+      const ratio = (await valueOf(small.ours)) / (await valueOf(small.theirs));
+      return { value: ratio * (await valueOf(large.theirs)) };
+    };
+    const theirs = { name: `${name}, expected`, measure };
+    const growth = { peer: "the small size's ratio", theirs, limits: { bar: 0.9 } };
+    return [small, large, { ...large, ...growth, name: `${name}-growth` }];
+  };
+  // The small statements come before the changes, and find the tables as loaded.
+  return [
+    ...times('load', 'pgbench -i', load),
+    ...rates('reads', '-S'),
+    ...rates('writes', '-N'),
+    ...BULK_CHANGES.flatMap((each, i) => times(each.name, each.title, (at) => change(at, each, i))),
+  ];
 }
 
-/** In the order in which they run. The small statements come before the changes, and find the tables as loaded. */
-const WORKS: readonly Work[] = [
-  { name: 'load', title: 'pgbench -i', isRate: false, measure: load },
-  { name: 'reads', title: 'pgbench -S', isRate: true, measure: (at) => rate(at, '-S') },
-  { name: 'writes', title: 'pgbench -N', isRate: true, measure: (at) => rate(at, '-N') },
-  ...BULK_CHANGES.map((each, i): Work => ({
-    name: each.name,
-    title: each.title,
-    isRate: false,
-    measure: (at) => change(at, each, i),
-  })),
-];
-
-export function speedTargets(flags: LargeBenchFlags): Part {
-  const scales = scalesOf(flags);
-  /** Takes each sample only once, because the cell of the expected rate uses those of other cells. */
-  const sampleOf = (resources: Resources, work: Work, size: Size, side: Side): Promise<Sample> => {
-    const servers = LargeServers.of(resources, flags);
-    return resources.own(cellName(`${work.name}-${size}`, side), () =>
-      work.measure({ servers, side, scale: scales[size], flags }),
-    );
-  };
-  const cellsOf = (work: Work, size: Size): Cell[] =>
-    SIDES.map((side) => ({
-      name: cellName(`${work.name}-${size}`, side),
-      measure: (resources) => sampleOf(resources, work, size, side),
-    }));
-  const expectedRate = (work: Work): Cell => ({
-    name: `${work.name}, expected`,
-    measure: async (resources) => {
-      const ours = await sampleOf(resources, work, 'small', 'quorate');
-      const theirs = await sampleOf(resources, work, 'small', 'postgres');
-      const { value } = await sampleOf(resources, work, 'large', 'postgres');
-      return { value: (value * ours.value) / theirs.value, failed: 0, violations: [] };
-    },
-  });
-  const comparison = ({ name, title, isRate }: Work, size: Size): BenchmarkTarget => {
-    const task = { name: `${name}-${size}`, missing: whyNoPgbench };
-    const table = `table of ${scales[size] / 10} M rows`;
-    if (isRate)
-      return throughputTargetOf({ ...task, title: `${title}, ${table}`, limits: undefined });
-    const limits = size === 'large' ? { bar: 2, aim: 1 } : undefined;
-    const perRow = benchmarkTargetOf({ ...task, title: `${title} per M rows, ${table}`, limits });
-    return { ...perRow, unit: 'milliseconds' };
-  };
-  const growth = (work: Work): BenchmarkTarget => ({
-    ...comparison(work, 'large'),
-    name: `${work.name}-growth`,
-    ...(work.isRate
-      ? { peer: "the small size's ratio", theirs: `${work.name}, expected`, limits: { bar: 0.9 } }
-      : {
-          peer: 'itself at the small size',
-          theirs: cellName(`${work.name}-small`, 'quorate'),
-          limits: { bar: 1.2 },
-        }),
-  });
-  return {
-    cells: [
-      ...SIZES.flatMap((size) => WORKS.flatMap((work) => cellsOf(work, size))),
-      ...WORKS.filter(({ isRate }) => isRate).map(expectedRate),
-    ],
-    targets: WORKS.flatMap((work) => [
-      ...SIZES.map((size) => comparison(work, size)),
-      growth(work),
-    ]),
-  };
-}
-
-async function load({ servers, side, scale }: Setting): Promise<Sample> {
-  const { target, load: cost } = await servers.loaded(side, scale);
+async function load({ target, load: cost, scale }: Setting): Promise<Sample> {
   const rows = scale * ROWS_PER_SCALE;
   const check = `SELECT count(*) = ${rows} AND sum(aid) = ${rows}::bigint * ${rows + 1} / 2
     FROM pgbench_accounts`;
@@ -114,35 +85,36 @@ async function load({ servers, side, scale }: Setting): Promise<Sample> {
 }
 
 async function change(
-  { servers, side, scale }: Setting,
+  { servers, target, scale }: Setting,
   { title, prepare, statement, check }: BulkChange,
   index: number,
 ): Promise<Sample> {
-  const { target } = await servers.loaded(side, scale);
   const slice = sliceOf(scale, index);
-  if (prepare !== undefined) await run(target, prepare(slice));
+  if (prepare !== undefined) await runSql(target, prepare(slice));
   await servers.settle();
-  const cost = await servers.costOf(side, () => run(target, statement(slice)));
+  const cost = await servers.costOf(target, () => runSql(target, statement(slice)));
   return perMillion(cost, slice.rows, await violationsOf(target, title, check(slice)));
 }
 
 function perMillion(cost: Cost, rows: number, violations: readonly string[]): Sample {
   const { seconds, cpuSeconds, elections } = cost;
   const details = { seconds, 'CPU seconds': cpuSeconds, elections };
-  return { value: (seconds * 1e9) / rows, failed: 0, violations, details };
+  return { value: (seconds * 1e9) / rows, violations, details };
 }
 
-async function rate({ servers, side, scale, flags }: Setting, script: string): Promise<Sample> {
-  const { target } = await servers.loaded(side, scale);
-  const { clients, seconds, warmup } = flags;
-  const options = { script: [script, '-M', 'prepared'], scale, clients };
+async function rate(
+  { servers, target, scale, clients, run }: Setting,
+  script: string,
+): Promise<Sample> {
+  const options = { script: [script, ...PREPARED], scale, clients };
   await servers.settle();
-  let outcome = { throughput: 0, failed: 0 };
-  await servers.costOf(side, async () => {
-    if (warmup > 0) await runPgbench(target.endpoints, { ...options, seconds: warmup });
-    outcome = await runPgbench(target.endpoints, { ...options, seconds });
+  let sample: Sample = { value: 0 };
+  await servers.costOf(target, async () => {
+    sample = await toolSample(run, (seconds) =>
+      runPgbench(target.endpoints, { ...options, seconds }),
+    );
   });
-  const [, balances] = must(PGBENCH_INVARIANTS[1]);
-  const violations = script === '-S' ? [] : await violationsOf(target, 'pgbench -N', balances);
-  return { value: outcome.throughput, failed: outcome.failed, violations };
+  if (script === '-S') return sample;
+  const balances = PGBENCH_INVARIANTS['accounts and history agree'];
+  return { ...sample, violations: await violationsOf(target, 'pgbench -N', balances) };
 }

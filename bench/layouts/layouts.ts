@@ -79,15 +79,16 @@ export async function setReplicas(clock: Clock, sql: Sql, count: number): Promis
   }
 }
 
-/** Transfers leaderships until every range has the leader that `choose` returns for it, by range id. */
+/** Transfers leaderships until every range of the cluster or table has the leader that `choose` returns for its id. */
 export async function placeLeaders(
   clock: Clock,
   sql: Sql,
   choose: (ranges: readonly RangePlace[]) => ReadonlyMap<number, number>,
+  table?: string,
 ): Promise<void> {
   const deadlineMs = clock.nowMs() + LEADERS_MAX_MS;
   while (clock.nowMs() < deadlineMs) {
-    const ranges = await rangesOf(sql);
+    const ranges = await rangesOf(sql, table);
     const leaders = choose(ranges);
     const misplaced = ranges.filter(
       ({ id, leader }) => leader === undefined || (leaders.get(id) ?? leader) !== leader,

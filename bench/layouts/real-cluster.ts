@@ -1,31 +1,17 @@
 /** Starts clusters of real processes with three replicas of each range, and arranges their ranges. */
-import { execFile } from 'node:child_process';
-import process from 'node:process';
-import { promisify } from 'node:util';
-import { QuorateError } from '../../base/errors.ts';
-import { programPath } from '../../src/app/host/package.ts';
-import type { ClusterOptions, LocalCluster } from '../driver/cluster.ts';
-import { clusterIn, startCluster } from '../driver/cluster.ts';
 import type { Clock, Sql } from '../driver/database.ts';
+import type { Target } from '../driver/target.ts';
+import type { Runner } from '../runner.ts';
 import { REPLICAS, evenLeaders, placeLeaders, rangesOf, setReplicas } from './layouts.ts';
 
 /** With these flags, the nodes do not split ranges, and do not bring the leaders of related ranges together. */
 const FIXED_LAYOUT = ['--auto-split', 'off', '--shortcuts-off', 'gathered-leaders'];
 
 /** Nodes beyond the first three join later, because a new cluster has as many replicas as founding members. */
-export async function startWithThreeReplicas(
-  options: Omit<ClusterOptions, 'flags'>,
-): Promise<Pick<LocalCluster, 'target' | 'stop'>> {
-  const cluster = await startCluster({ ...options, nodes: REPLICAS, flags: FIXED_LAYOUT });
-  try {
-    const add = [programPath(), 'node', 'add', '--data', cluster.dir];
-    for (let count = REPLICAS; count < options.nodes; count++)
-      await promisify(execFile)(process.execPath, add);
-    return { target: clusterIn(cluster.dir), stop: () => cluster.stop() };
-  } catch (error) {
-    await cluster.stop();
-    throw new QuorateError('bench', `could not add a node: ${(error as Error).message}`);
-  }
+export async function startWithThreeReplicas(runner: Runner, nodes: number): Promise<Target> {
+  const cluster = await runner.cluster({ nodes: REPLICAS, flags: FIXED_LAYOUT });
+  for (let count = REPLICAS; count < nodes; count++) await cluster.addNode();
+  return cluster.target;
 }
 
 /**

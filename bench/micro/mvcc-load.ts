@@ -8,6 +8,8 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import process from 'node:process';
+import type { Scheduler } from '../../base/env/env.ts';
 import { makeAttemptId, nodeId, rangeId } from '../../base/ids.ts';
 import type { Key } from '../../base/span.ts';
 import { KEY_MAX, KEY_MIN, pointSpan } from '../../base/span.ts';
@@ -16,7 +18,7 @@ import { encodeChunk } from '../../storage/codec/write-chunk.ts';
 import { LevelEngine } from '../../storage/engine/level-engine.ts';
 import { stagedKey } from '../../storage/mvcc/mvcc-key.ts';
 import { MvccStore } from '../../storage/mvcc/mvcc-store.ts';
-import type { Scheduler } from '../../base/env/env.ts';
+import { startTable } from '../table.ts';
 
 /** Deferred work runs in the next event-loop iteration, and timers never fire. */
 const immediateScheduler: Scheduler = {
@@ -43,14 +45,23 @@ function name(row: number): Key {
   return `\x10\x01\x02\x01\x01${String(row).padStart(8, '0')}\x01` as Key;
 }
 
+const COLUMNS = ['µs per operation', 'heap MiB', 'external MiB', 'resident MiB'];
+const printRow = startTable(['operation'.padEnd(32), ...COLUMNS]);
+
+async function repeat(label: string, count: number, operation: () => unknown): Promise<void> {
+  const startMs = performance.now();
+  for (let i = 0; i < count; i++) {
+    const result = operation();
+    if (result instanceof Promise) await result;
+  }
+  report(label, count, startMs);
+}
+
 function report(label: string, count: number, startMs: number): void {
   const ms = performance.now() - startMs;
   const { heapUsed, external, rss } = process.memoryUsage();
   const mib = [heapUsed, external, rss].map((bytes) => Math.round(bytes / (1 << 20)));
-  console.log(
-    `${label.padEnd(34)} ${((ms * 1000) / count).toFixed(2).padStart(9)} us/op` +
-      `   heap ${mib[0]} external ${mib[1]} rss ${mib[2]} MiB`,
-  );
+  printRow([label, ((ms * 1000) / count).toFixed(2), ...mib.map(String)]);
 }
 
 async function settled(): Promise<void> {
@@ -85,32 +96,25 @@ function random(): number {
   return seed % ROWS;
 }
 
-let started = performance.now();
-for (let i = 0; i < 100_000; i++) await store.get(name(random()), ts as Timestamp);
-report('get, mostly engine', 100_000, started);
+const key = (): Key => name(random());
+const now = (): Timestamp => ts as Timestamp;
 
-started = performance.now();
-for (let i = 0; i < 100_000; i++)
-  store.apply([{ key: name(random()), value }], ++ts as Timestamp, id);
-report('apply of one row, random', 100_000, started);
-started = performance.now();
+await repeat('get, mostly engine', 100_000, () => store.get(key(), now()));
+await repeat('apply of one row, random', 100_000, () =>
+  store.apply([{ key: key(), value }], ++ts as Timestamp, id),
+);
+let started = performance.now();
 checkpoint();
 await settled();
 report('checkpoint of the applied rows', 100_000, started);
 
-started = performance.now();
-for (let i = 0; i < 100_000; i++) void store.get(name(random()), ts as Timestamp);
-report('get, half in memory', 100_000, started);
-
-started = performance.now();
-for (let i = 0; i < 200_000; i++) store.newerInMemory(pointSpan(name(random())), ts as Timestamp);
-report('validation of a point read', 200_000, started);
-
-started = performance.now();
-for (let i = 0; i < 2_000; i++) {
-  await store.scan({ start: name(random()), end: KEY_MAX }, ts as Timestamp, { limitRows: 10 });
-}
-report('scan of 10 rows', 2_000, started);
+await repeat('get, half in memory', 100_000, () => void store.get(key(), now()));
+await repeat('validation of a point read', 200_000, () =>
+  store.newerInMemory(pointSpan(key()), now()),
+);
+await repeat('scan of 10 rows', 2_000, () =>
+  store.scan({ start: key(), end: KEY_MAX }, now(), { limitRows: 10 }),
+);
 
 started = performance.now();
 let count = 0;

@@ -4,33 +4,37 @@
  */
 import process from 'node:process';
 import { must } from '../../base/assert.ts';
-import { QuorateError } from '../../base/errors.ts';
-import type { NoRetryFlags } from '../flags/workload-flags.ts';
 import { MECHANISMS } from '../../base/contention/mechanisms.ts';
-import { chosen } from '../chosen.ts';
-import { DEFAULT_NODE_COUNT, portsOf, startCluster } from '../driver/cluster.ts';
+import { QuorateError } from '../../base/errors.ts';
+import { MODE_VALUES } from '../../sql/catalog/tables/concurrency-mode.ts';
+import { chosen, numbersIn } from '../chosen.ts';
+import type { ClusterFinder } from '../driver/cluster.ts';
 import type { Database, Sql } from '../driver/database.ts';
 import { databaseOf } from '../driver/database.ts';
 import { cannotDelay, latencyOf } from '../driver/latency.ts';
-import type { Target } from '../driver/target.ts';
-import { SERIALIZABLE, startPostgres, whyNoPostgres } from '../peers/postgres.ts';
-import type { IsolationLevel, Pattern } from './pattern.ts';
-import { PatternRun } from './pattern.ts';
+import type { NoRetryFlags } from '../flags/workload-flags.ts';
+import { simulate } from '../layouts/simulated-cluster.ts';
+import { SERIALIZABLE, whyNoPostgres } from '../peers/postgres.ts';
+import { withRunner } from '../runner.ts';
+import { print } from '../table.ts';
 import { PATTERNS } from './all-patterns.ts';
 import { MECHANISM_PATTERNS } from './mechanism-patterns.ts';
-import { simulate } from '../layouts/simulated-cluster.ts';
+import type { IsolationLevel, Pattern } from './pattern.ts';
+import { PatternRun } from './pattern.ts';
 import type { Phase } from './report.ts';
 import { formatPattern } from './report.ts';
 import { splitTables } from './split-tables.ts';
-import type { ClusterFinder } from '../driver/cluster.ts';
-import { didYouMean } from '../../base/similar-words.ts';
-import { MODE_VALUES } from '../../sql/catalog/tables/concurrency-mode.ts';
 
 const CLIENTS_MAX = 250;
 
-export async function runNoRetryCommand(flags: NoRetryFlags, findCluster: ClusterFinder): Promise<number> {
-  const patterns = flags.only?.split(',').map(patternNamed) ?? PATTERNS;
-  const counts = flags.clients?.split(',').map(clientCountOf);
+export async function runNoRetryCommand(
+  flags: NoRetryFlags,
+  findCluster: ClusterFinder,
+): Promise<number> {
+  const offered = [...PATTERNS, ...MECHANISM_PATTERNS];
+  const patterns = flags.only?.split(',').flatMap((name) => chosen('--only', name, offered));
+  const counts =
+    flags.clients === undefined ? undefined : numbersIn('--clients', flags.clients, 1, CLIENTS_MAX);
   const { without = 'none', simulate: seed } = flags;
   const mechanisms = MECHANISMS.map((name) => ({ name }));
   const off = without === 'none' ? [] : chosen('--without', without, mechanisms);
@@ -49,73 +53,35 @@ export async function runNoRetryCommand(flags: NoRetryFlags, findCluster: Cluste
     throw cannotDelay('a running or simulated cluster', 'omit --url, --data and --simulate');
   if (latency !== undefined && !flags['quorate-only'])
     throw cannotDelay('PostgreSQL', 'add --quorate-only');
-  const servers: { stop(): Promise<void> }[] = [];
-  try {
-    let withQuorate: (work: (database: Database) => Promise<Phase[]>) => Promise<Phase[]>;
-    if (seed !== undefined) withQuorate = (work) => simulate(seed, settings, work);
-    else if (isRunning) {
-      const target = await findCluster(flags);
-      withQuorate = (work) => work(databaseOf(target));
-    } else {
-      const options = { nodes: DEFAULT_NODE_COUNT, flags: ['--contention-off', without] };
-      const cluster = await startCluster({ ...options, ...portsOf(flags), latency });
-      servers.push(cluster);
-      withQuorate = (work) => work(databaseOf(cluster.target));
-    }
-    const peers = new Map<IsolationLevel, Target>();
-    let whyNot = flags['quorate-only'] ? '--quorate-only was given' : whyNoPostgres();
-    if (seed !== undefined) whyNot = '--simulate was given';
-    if (whyNot === undefined) {
-      const postgres = await startPostgres({ port: flags['postgres-port'], standbys: 2 });
-      servers.push(postgres);
-      peers.set('read committed', postgres.target('postgres', ''));
-      peers.set('serializable', postgres.target('postgres', SERIALIZABLE));
-    } else process.stdout.write(`PostgreSQL is not measured: ${whyNot}\n\n`);
-
+  const running = isRunning ? await findCluster(flags) : undefined;
+  let whyNot = flags['quorate-only'] ? '--quorate-only was given' : whyNoPostgres();
+  if (seed !== undefined) whyNot = '--simulate was given';
+  if (whyNot !== undefined) print(`PostgreSQL is not measured: ${whyNot}\n`);
+  const levels: IsolationLevel[] = whyNot === undefined ? ['read committed', 'serializable'] : [];
+  return withRunner(flags, async (runner) => {
+    const real = async (): Promise<Database> =>
+      databaseOf(running ?? (await runner.quorate({ flags: ['--contention-off', without] })));
     let exitCode = 0;
-    for (const pattern of patterns) {
+    for (const pattern of patterns ?? PATTERNS) {
       const clients = counts ?? (pattern.clients === undefined ? [8, 32] : [pattern.clients]);
-      const quorate = await withQuorate((database) =>
-        measurePattern(database, pattern, clients, flags),
-      );
+      const work = (database: Database, how = flags) =>
+        measurePattern(database, pattern, clients, how);
+      const quorate = await (seed === undefined
+        ? work(await real())
+        : simulate(seed, settings, work));
       const postgres = new Map<IsolationLevel, readonly Phase[]>();
-      for (const [level, peer] of peers)
-        postgres.set(
-          level,
-          await measurePattern(databaseOf(peer), pattern, clients, {
-            ...flags,
-            split: false,
-            mode: undefined,
-          }),
+      for (const level of levels) {
+        const peer = databaseOf(
+          await runner.postgres(level === 'serializable' ? SERIALIZABLE : ''),
         );
+        postgres.set(level, await work(peer, { ...flags, split: false, mode: undefined }));
+      }
       const judged = flags.mode === 'serial' ? { ...pattern, failureTarget: 0 } : pattern;
       process.stdout.write(`${formatPattern({ pattern: judged, quorate, postgres })}\n`);
       if (quorate.some(({ isInvariantTrue }) => !isInvariantTrue)) exitCode = 1;
     }
     return exitCode;
-  } finally {
-    for (const server of servers) await server.stop();
-  }
-}
-
-function patternNamed(name: string): Pattern {
-  const all = [...PATTERNS, ...MECHANISM_PATTERNS];
-  const pattern = all.find((each) => each.name === name);
-  if (pattern !== undefined) return pattern;
-  const names = all.map((each) => each.name);
-  throw new QuorateError(
-    'config',
-    `unknown pattern "${name}"${didYouMean(name, names)}; the patterns are ${names.join(', ')}`,
-  );
-}
-
-function clientCountOf(text: string): number {
-  const count = Number(text);
-  if (Number.isInteger(count) && count >= 1 && count <= CLIENTS_MAX) return count;
-  throw new QuorateError(
-    'config',
-    `--clients takes numbers from 1 to ${CLIENTS_MAX}, not "${text}"`,
-  );
+  });
 }
 
 /** Measures a cold phase with the first client count, and then a warm phase on the same tables with each count. */

@@ -1,5 +1,5 @@
 /** Formats the measurements of one pattern, and compares them with the benchmark targets. */
-import { aligned } from '../targets/report.ts';
+import { aligned, formatErrors } from '../table.ts';
 import type { IsolationLevel, Outcome, Pattern } from './pattern.ts';
 
 /** The highest acceptable shares of failed operations, before and after the cluster has seen the pattern. */
@@ -61,9 +61,7 @@ function cellsOf(phase: Phase, ratio: string, target: string): string[] {
     ratio,
     isInvariantTrue ? 'holds' : 'VIOLATED',
     target,
-    Object.entries(errors)
-      .map(([state, count]) => `${state}: ${count}`)
-      .join(', '),
+    formatErrors(errors),
   ];
 }
 

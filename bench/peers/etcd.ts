@@ -18,10 +18,6 @@ export interface Etcd {
   stop(): Promise<void>;
 }
 
-export function whyNoEtcd(): string | undefined {
-  return findProgram('etcd') === undefined ? 'etcd is not installed' : undefined;
-}
-
 /** Starts etcd on six consecutive ports from `port`: a client port and a peer port for each member. */
 export async function startEtcd(port: number): Promise<Etcd> {
   const file = findProgram('etcd');

@@ -5,10 +5,13 @@
  * Caveats: the processes end a few milliseconds apart, and clients may not divide evenly (16 on three nodes is 6 + 5 +
  * 5).
  */
-import process from 'node:process';
+import fs from 'node:fs';
+import path from 'node:path';
+import { must } from '../../base/assert.ts';
 import { QuorateError } from '../../base/errors.ts';
-import type { Endpoint } from '../driver/target.ts';
-import { findProgram, runProgram } from './programs.ts';
+import { endpointOf } from '../driver/queries.ts';
+import type { Endpoint, Target } from '../driver/target.ts';
+import { runClient } from './client-programs.ts';
 
 export interface PgbenchRun {
   /** The pgbench flags that select the script and protocol, such as `['-N', '-M', 'prepared']`. */
@@ -17,6 +20,8 @@ export interface PgbenchRun {
   readonly scale?: number;
   readonly clients: number;
   readonly seconds: number;
+  /** Transactions per second of all clients, for an open loop. */
+  readonly rate?: number | undefined;
 }
 
 export interface ToolOutcome {
@@ -29,27 +34,47 @@ export interface PgbenchOutcome extends ToolOutcome {
   readonly succeeded: number;
 }
 
-export function whyNoPgbench(): string | undefined {
-  return findProgram('pgbench') === undefined ? 'pgbench is not installed' : undefined;
+export function loadPgbench(target: Target, scale: number): Promise<unknown> {
+  return runClient('pgbench', endpointOf(target), ['-i', '-q', '-s', String(scale)]);
 }
 
-export async function loadPgbench(address: Endpoint, scale: number): Promise<void> {
-  await pgbench(address, ['-i', '-q', '-s', String(scale)]);
+/** Returns the arguments that make pgbench run the scripts, which it writes into `dir`. */
+export function scriptFiles(dir: string, texts: readonly string[]): string[] {
+  return texts.flatMap((text, i) => {
+    const file = path.join(dir, `${i}.sql`);
+    fs.writeFileSync(file, `${text}\n`);
+    return ['-f', file];
+  });
 }
 
+/** Rejects on any non-zero exit code, including 2, which means that some clients were aborted. */
 export async function runPgbench(
   nodes: readonly Endpoint[],
-  { script, scale = 1, clients, seconds }: PgbenchRun,
+  run: PgbenchRun,
 ): Promise<PgbenchOutcome> {
-  const outputs = await Promise.all(
-    shares(clients, nodes.length).map(async (count, i) => {
-      const node = nodes[i];
-      if (count === 0 || node === undefined) return '';
-      const load = ['-c', String(count), '-j', '1', '-T', String(seconds)];
-      return pgbench(node, ['-n', '-s', String(scale), ...load, ...script]);
-    }),
-  );
-  return sumPgbenchOutcomes(outputs.filter((output) => output !== '').map(parsePgbench));
+  return sumPgbenchOutcomes((await pgbenchOutputs(nodes, run)).map(parsePgbench));
+}
+
+export function pgbenchOutputs(
+  nodes: readonly Endpoint[],
+  { script, scale = 1, clients, seconds, rate }: PgbenchRun,
+  exitCodes?: readonly number[],
+): Promise<string[]> {
+  return onEachNode(nodes, clients, (node, count) => {
+    const load = ['-n', '-s', String(scale), '-c', String(count), '-j', '1', '-T', String(seconds)];
+    if (rate !== undefined) load.push('-R', String((rate * count) / clients));
+    return runClient('pgbench', node, [...load, ...script], exitCodes);
+  });
+}
+
+/** Runs a program for each node that gets some of the clients, and returns the outputs. */
+export function onEachNode(
+  nodes: readonly Endpoint[],
+  clients: number,
+  run: (node: Endpoint, clients: number) => Promise<string>,
+): Promise<string[]> {
+  const counts = shares(clients, nodes.length).filter((count) => count > 0);
+  return Promise.all(counts.map((count, i) => run(must(nodes[i]), count)));
 }
 
 /** Divides clients among nodes as evenly as possible. The first nodes get the remainder. */
@@ -82,30 +107,14 @@ export function parsePgbench(output: string): PgbenchOutcome {
 }
 
 /**
- * Runs pgbench and returns its output. Rejects on any non-zero exit code, including 2, which means that some clients
- * were aborted.
- */
-function pgbench(address: Endpoint, args: readonly string[]): Promise<string> {
-  const { host, port, user, database, options } = address;
-  const where = ['-h', host, '-p', String(port), '-U', user];
-  return runProgram(findProgram('pgbench') ?? 'pgbench', [...where, ...args, database], {
-    env: { ...process.env, PGOPTIONS: options ?? '', PGSSLMODE: 'disable' },
-  });
-}
-
-/**
  * TPC-B's invariants, as queries that return true. They must hold even if transactions failed. The `-N` script
  * exercises only the second one.
  */
-export const PGBENCH_INVARIANTS: readonly (readonly [description: string, sql: string])[] = [
-  [
-    'branches and tellers agree',
-    `select (select sum(bbalance) from pgbench_branches) =
-       (select sum(tbalance) from pgbench_tellers)`,
-  ],
-  [
-    'accounts and history agree',
-    `select (select sum(abalance) from pgbench_accounts) =
-       (select coalesce(sum(delta), 0) from pgbench_history)`,
-  ],
-];
+export const PGBENCH_INVARIANTS = {
+  'branches and tellers agree': `select (select sum(bbalance) from pgbench_branches) =
+    (select sum(tbalance) from pgbench_tellers)`,
+  'accounts and history agree': `select (select sum(abalance) from pgbench_accounts) =
+    (select coalesce(sum(delta), 0) from pgbench_history)`,
+};
+
+export const PREPARED = ['-M', 'prepared'];

@@ -10,14 +10,17 @@ import fs from 'node:fs';
 import path from 'node:path';
 import process from 'node:process';
 import { QuorateError } from '../../base/errors.ts';
+import { queryNumber, runSql, targetAt } from '../driver/queries.ts';
 import { connectSession } from '../driver/session.ts';
-import type { DriverSession, Endpoint, Observation, Target } from '../driver/target.ts';
-import { treeCpuSeconds, treeRssBytes } from './processes.ts';
+import type { Observation, Target } from '../driver/target.ts';
+import { waitFor } from '../driver/wait.ts';
+import { treeCpuSeconds } from './processes.ts';
 import { Server, findProgram, runProgram, temporaryDirectory, versionOf } from './programs.ts';
 
 const VERSIONS = ['18', '17', '16', '15'];
 const HOST = '127.0.0.1';
-const POLLS_MAX = 600;
+const LOGIN = { host: HOST, user: 'bench', database: 'postgres' };
+const STANDBYS_MAX_MS = 30_000;
 const CONFIGURATION = `shared_buffers = '1GB'
 max_connections = 300
 max_wal_size = '4GB'
@@ -48,50 +51,11 @@ export interface Installation {
   readonly user: { readonly uid: number; readonly gid: number } | undefined;
 }
 
-type NamedServer = readonly [name: string, server: Server];
-
-export class Postgres {
+export interface Postgres {
   readonly port: number;
-  readonly #removeData: () => void;
-  /** The running servers. `startPostgres` appends to this array as each one starts. */
-  readonly #servers: readonly NamedServer[];
-
-  constructor(port: number, servers: readonly NamedServer[], removeData: () => void) {
-    this.port = port;
-    this.#servers = servers;
-    this.#removeData = removeData;
-  }
-
-  /**
-   * Returns a target whose sessions all connect to the primary. `settings` has `-c name=value` options separated by
-   * spaces.
-   */
-  target(name: string, settings: string): Target {
-    const servers = this.#servers;
-    const session = { user: 'bench', database: 'postgres', options: settings };
-    const endpoint: Endpoint = { host: HOST, port: this.port, ...session };
-    return {
-      name,
-      endpoints: [endpoint],
-      connect: (): Promise<DriverSession> => connectSession(endpoint),
-      observe: (): Promise<readonly Observation[]> =>
-        Promise.resolve(
-          servers.map(([node, { pid }]) => ({
-            name: node,
-            cpuSeconds: treeCpuSeconds(pid),
-            rssBytes: treeRssBytes(pid),
-            counters: {},
-            gauges: {},
-          })),
-        ),
-      sampleRss: () => servers.map(([, { pid }]) => treeRssBytes(pid)),
-    };
-  }
-
-  async stop(): Promise<void> {
-    for (const [, server] of [...this.#servers].reverse()) await server.stop();
-    this.#removeData();
-  }
+  /** Returns a target whose sessions all connect to the primary. `settings` has options such as `-c name=value`. */
+  target(name: string, settings: string): Target;
+  stop(): Promise<void>;
 }
 
 export function whyNoPostgres(version?: string): string | undefined {
@@ -106,8 +70,26 @@ export async function startPostgres(options: PostgresOptions): Promise<Postgres>
   const { user } = installation;
   const { dir, remove } = temporaryDirectory('quorate-bench-postgres-');
   if (user !== undefined) fs.chownSync(dir, user.uid, user.gid);
-  const servers: NamedServer[] = [];
-  const postgres = new Postgres(options.port, servers, remove);
+  const { port } = options;
+  const servers: [name: string, server: Server][] = [];
+  const usage = (): Observation[] =>
+    servers.map(([name, { pid }]) => ({
+      name,
+      cpuSeconds: treeCpuSeconds(pid),
+      counters: {},
+      gauges: {},
+    }));
+  const postgres: Postgres = {
+    port,
+    target: (name, settings) => ({
+      ...targetAt(name, [{ ...LOGIN, port, options: settings }]),
+      observe: () => Promise.resolve(usage()),
+    }),
+    stop: async () => {
+      for (const [, server] of servers.toReversed()) await server.stop();
+      remove();
+    },
+  };
   try {
     await initialize(installation, dir, options.configuration ?? '');
     servers.push(['primary', await serve(installation, dir, 'primary', options.port)]);
@@ -116,7 +98,7 @@ export async function startPostgres(options: PostgresOptions): Promise<Postgres>
       await copyPrimary(installation, dir, name, options.port);
       servers.push([name, await serve(installation, dir, name, options.port + 1 + i)]);
     }
-    if (standbys.length > 0) await waitForStandbys(options.port, standbys);
+    if (standbys.length > 0) await waitForStandbys(postgres.target('primary', ''), standbys);
     return postgres;
   } catch (error) {
     await postgres.stop();
@@ -166,12 +148,8 @@ async function serve(
     // SIGINT requests a fast shutdown, which ends sessions immediately and shuts down cleanly.
     { ...user, cwd: dir, log: path.join(dir, `${name}.log`), stopSignal: 'SIGINT' },
   );
-  await server.whenReady(async () => (await connectPlain(port)).close());
+  await server.whenReady(async () => (await connectSession({ ...LOGIN, port })).close());
   return server;
-}
-
-function connectPlain(port: number): Promise<DriverSession> {
-  return connectSession({ host: HOST, port, user: 'bench', database: 'postgres' });
 }
 
 async function copyPrimary(
@@ -189,28 +167,14 @@ async function copyPrimary(
  * Makes commits wait for one standby. It does so only once both are streaming, because commits would otherwise block
  * forever.
  */
-async function waitForStandbys(port: number, names: readonly string[]): Promise<void> {
-  const session = await connectPlain(port);
-  try {
-    await untilTrue(session, standbysWhere("state = 'streaming'", names.length));
-    const value = `ANY 1 (${names.join(', ')})`;
-    await session.query(`alter system set synchronous_standby_names = '${value}'`);
-    await session.query('select pg_reload_conf()');
-    await untilTrue(session, standbysWhere("sync_state = 'quorum'", names.length));
-  } finally {
-    session.close();
-  }
-}
-
-function standbysWhere(condition: string, count: number): string {
-  return `select count(*) = ${count} from pg_stat_replication where ${condition}`;
-}
-
-async function untilTrue(session: DriverSession, sql: string): Promise<void> {
-  for (let polls = 0; polls < POLLS_MAX; polls++) {
-    const [result] = await session.query(sql);
-    if (result?.rows[0]?.[0] === 't') return;
-    await session.query('select pg_sleep(0.05)');
-  }
-  throw new QuorateError('bench', 'the PostgreSQL standbys did not start replicating');
+async function waitForStandbys(primary: Target, names: readonly string[]): Promise<void> {
+  const untilAll = (condition: string): Promise<void> => {
+    const count = `select count(*) from pg_stat_replication where ${condition}`;
+    const isDone = async () => (await queryNumber(primary, count)) === names.length;
+    return waitFor("PostgreSQL's standbys to replicate", isDone, { maxMs: STANDBYS_MAX_MS });
+  };
+  await untilAll("state = 'streaming'");
+  const setting = `synchronous_standby_names = 'ANY 1 (${names.join(', ')})'`;
+  await runSql(primary, `alter system set ${setting}`, 'select pg_reload_conf()');
+  await untilAll("sync_state = 'quorum'");
 }

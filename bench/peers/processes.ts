@@ -1,6 +1,6 @@
 /** Reads the resource usage of multi-process servers from /proc. The results are undefined on systems without /proc. */
 import fs from 'node:fs';
-import { cpuSecondsOf, rssBytesOf } from '../driver/observe.ts';
+import { cpuSecondsOf } from '../driver/observe.ts';
 
 /**
  * Returns the CPU seconds of a process and its running children. Children that have exited are not counted, so the sum
@@ -10,16 +10,6 @@ export function treeCpuSeconds(pid: number): number | undefined {
   const own = cpuSecondsOf(pid);
   if (own === undefined) return undefined;
   return childrenOf(pid).reduce((sum, child) => sum + (cpuSecondsOf(child) ?? 0), own);
-}
-
-/**
- * Returns the resident bytes of a process and its children. Shared pages count once per process, so this is an upper
- * bound.
- */
-export function treeRssBytes(pid: number): number | undefined {
-  const own = rssBytesOf(pid);
-  if (own === undefined) return undefined;
-  return childrenOf(pid).reduce((sum, child) => sum + (rssBytesOf(child) ?? 0), own);
 }
 
 export function childrenOf(pid: number): number[] {

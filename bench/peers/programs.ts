@@ -25,6 +25,10 @@ export function findProgram(name: string, directories: readonly string[] = []): 
     .find((file) => isExecutable(file));
 }
 
+export function whyNotInstalled(program: string): string | undefined {
+  return findProgram(program) === undefined ? `${program} is not installed` : undefined;
+}
+
 /** Returns the version number that a program prints, or undefined if the program cannot run. */
 export function versionOf(program: string): string | undefined {
   return /\d+(\.\d+)*/.exec(String(spawnSync(program, ['--version']).stdout))?.[0];
@@ -40,13 +44,14 @@ function isExecutable(file: string): boolean {
 }
 
 /**
- * Runs a program to completion and returns its combined stdout and stderr. If it fails, rejects with the end of that
- * output.
+ * Runs a program to completion and returns its combined stdout and stderr. Unless it exits with one of `exitCodes`,
+ * rejects with the end of that output.
  */
 export function runProgram(
   file: string,
   args: readonly string[],
   options: SpawnOptions = {},
+  exitCodes: readonly unknown[] = [0],
 ): Promise<string> {
   return new Promise((resolve, reject) => {
     const child = spawn(file, args, { ...options, stdio: ['ignore', 'pipe', 'pipe'] });
@@ -60,7 +65,7 @@ export function runProgram(
     child.once('error', (cause) => reject(failure(file, cause.message)));
     child.once('close', (code) => {
       end();
-      if (code === 0) resolve(output);
+      if (exitCodes.includes(code)) resolve(output);
       else reject(failure(file, output.trim().slice(-2000)));
     });
   });
@@ -71,8 +76,8 @@ function failure(file: string, why: string): QuorateError<'bench'> {
 }
 
 /** Arranges for the child to be killed when this process exits. Returns a function that cancels this. */
-function killOnExit(child: ChildProcess): () => void {
-  const onExit = (): void => void child.kill('SIGKILL');
+export function killOnExit(child: ChildProcess, signal: NodeJS.Signals = 'SIGKILL'): () => void {
+  const onExit = (): void => void child.kill(signal);
   // Prepend the listener, so that children are killed before their directories are removed.
   process.prependOnceListener('exit', onExit);
   return () => void process.off('exit', onExit);

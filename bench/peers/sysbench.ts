@@ -6,20 +6,16 @@
  * retrying. Any other error ends the run.
  */
 import { randomInt } from 'node:crypto';
-import process from 'node:process';
 import { QuorateError } from '../../base/errors.ts';
 import type { Endpoint } from '../driver/target.ts';
+import { libpqEnvironment } from './client-programs.ts';
 import type { ToolOutcome } from './pgbench.ts';
-import { shares, sumOutcomes } from './pgbench.ts';
-import { findProgram, runProgram } from './programs.ts';
+import { onEachNode, sumOutcomes } from './pgbench.ts';
+import { runProgram } from './programs.ts';
 
 const SCRIPT = 'oltp_read_write';
 const TABLES = 4;
 const ROWS = 50_000;
-
-export function whyNoSysbench(): string | undefined {
-  return findProgram('sysbench') === undefined ? 'sysbench is not installed' : undefined;
-}
 
 export async function loadSysbench(address: Endpoint): Promise<void> {
   await sysbench(address, ['prepare']);
@@ -29,16 +25,12 @@ export async function runSysbench(
   nodes: readonly Endpoint[],
   { threads, seconds }: { readonly threads: number; readonly seconds: number },
 ): Promise<ToolOutcome> {
-  const outputs = await Promise.all(
-    shares(threads, nodes.length).map(async (count, i) => {
-      const node = nodes[i];
-      if (count === 0 || node === undefined) return '';
-      // The default seed is the current second, so the processes would all run the same transactions and conflict.
-      const seed = `--rand-seed=${randomInt(1, 2 ** 31)}`;
-      return sysbench(node, [`--threads=${count}`, `--time=${seconds}`, seed, 'run']);
-    }),
-  );
-  return sumOutcomes(outputs.filter((output) => output !== '').map(parseSysbench));
+  const outputs = await onEachNode(nodes, threads, (node, count) => {
+    // The default seed is the current second, so the processes would all run the same transactions and conflict.
+    const seed = `--rand-seed=${randomInt(1, 2 ** 31)}`;
+    return sysbench(node, [`--threads=${count}`, `--time=${seconds}`, seed, 'run']);
+  });
+  return sumOutcomes(outputs.map(parseSysbench));
 }
 
 export function parseSysbench(output: string): ToolOutcome {
@@ -50,11 +42,9 @@ export function parseSysbench(output: string): ToolOutcome {
 }
 
 function sysbench(address: Endpoint, args: readonly string[]): Promise<string> {
-  const { host, port, user, database, options } = address;
+  const { host, port, user, database } = address;
   const where = [`--pgsql-host=${host}`, `--pgsql-port=${port}`, `--pgsql-user=${user}`];
   const size = [`--tables=${TABLES}`, `--table-size=${ROWS}`, `--pgsql-db=${database}`];
-  const file = findProgram('sysbench') ?? 'sysbench';
-  return runProgram(file, [SCRIPT, '--db-driver=pgsql', ...where, ...size, ...args], {
-    env: { ...process.env, PGOPTIONS: options ?? '', PGSSLMODE: 'disable' },
-  });
+  const env = libpqEnvironment(address);
+  return runProgram('sysbench', [SCRIPT, '--db-driver=pgsql', ...where, ...size, ...args], { env });
 }

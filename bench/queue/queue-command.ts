@@ -2,56 +2,42 @@
  * `quorate bench queue` runs a job queue on a new cluster and prints its throughput for each minute. The exit code is 1
  * if a check fails, or if the last minute is more than 20 % slower than the first.
  */
-import process from 'node:process';
-import { portsOf, startCluster } from '../driver/cluster.ts';
-import { latencyOf } from '../driver/latency.ts';
-import { measure, withSession } from '../driver/measure.ts';
-import type { Measurement } from '../driver/result.ts';
-import { JobQueue } from './job-queue.ts';
+import { totalCounters } from '../driver/observe.ts';
 import type { QueueFlags } from '../flags/workload-flags.ts';
+import { withRunner } from '../runner.ts';
+import { sumBy } from '../statistics.ts';
+import { formatErrors, reportViolations, startTable } from '../table.ts';
+import { jobQueue } from './job-queue.ts';
 
 const WARM_UP_SECONDS = 10;
 const SHARE_MIN = 0.8;
 
-export async function runQueueCommand(plan: QueueFlags): Promise<number> {
-  const cluster = await startCluster({
-    nodes: plan.nodes,
-    ...portsOf(plan),
-    latency: latencyOf(plan),
-  });
-  try {
-    const { target } = cluster;
-    const workload = new JobQueue(plan.backlog, plan.steps > 1);
-    await withSession(target, (session) => workload.load(session));
+const COLUMNS = ['jobs/s', 'of the first minute', 'CPU µs per job', 'deleted rows scanned per job'];
+
+export function runQueueCommand(flags: QueueFlags): Promise<number> {
+  return withRunner(flags, async (runner) => {
+    const target = await runner.quorate({ nodes: flags.nodes });
+    const workload = jobQueue(flags.backlog, flags.steps > 1);
+    const printRow = startTable(['minute', ...COLUMNS, 'errors']);
     let first: number | undefined;
     let share = 1;
-    for (let minute = 1; minute <= plan.minutes; minute++) {
-      const measured = await measure(target, workload, {
-        clients: plan.clients,
+    for (let minute = 1; minute <= flags.minutes; minute++) {
+      const { throughput, operations, nodes, errors } = await runner.measure(target, workload, {
+        clients: flags.clients,
         warmUpSeconds: minute === 1 ? WARM_UP_SECONDS : 0,
         seconds: 60,
         repetition: minute,
-        isLoading: false,
-        isChecking: false,
       });
-      share = measured.throughput / (first ??= measured.throughput);
-      process.stdout.write(`minute ${minute}: ${describe(measured, share)}\n`);
+      share = throughput / (first ??= throughput);
+      printRow([
+        String(minute),
+        throughput.toFixed(0),
+        `${Math.round(share * 100)} %`,
+        ((sumBy(nodes, (node) => node.cpuSeconds ?? NaN) * 1e6) / operations).toFixed(0),
+        ((totalCounters(nodes).deadKeysScanned ?? 0) / operations).toFixed(1),
+        formatErrors(errors),
+      ]);
     }
-    const violations = await withSession(target, (session) => workload.check(session));
-    for (const violation of violations) process.stdout.write(`VIOLATED: ${violation}\n`);
-    return violations.length === 0 && share >= SHARE_MIN ? 0 : 1;
-  } finally {
-    await cluster.stop();
-  }
-}
-
-function describe({ throughput, operations, nodes, errors }: Measurement, share: number): string {
-  const cpuSeconds = nodes.reduce((sum, node) => sum + (node.cpuSeconds ?? NaN), 0);
-  const stepped = nodes.reduce((sum, { counters }) => sum + (counters.deadKeysScanned ?? 0), 0);
-  return [
-    `${Math.round(throughput)} jobs/s (${Math.round(share * 100)} % of the first minute)`,
-    `${Math.round((cpuSeconds * 1e6) / operations)} us of CPU per job`,
-    `${(stepped / operations).toFixed(1)} deleted rows scanned per job`,
-    ...Object.entries(errors).map(([state, count]) => `${count} failed with ${state}`),
-  ].join(', ');
+    return reportViolations(await runner.check()) === 0 && share >= SHARE_MIN ? 0 : 1;
+  });
 }

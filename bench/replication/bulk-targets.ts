@@ -2,13 +2,16 @@
  * Measures the rates at which a slot is drained, a subscription copies a table, and a subscription applies changes.
  * Each source is written once, and has one slot for each measurement that reads its changes.
  */
+import { withSession } from '../driver/measure.ts';
+import { differences, endpointOf, runSql } from '../driver/queries.ts';
+import type { Target } from '../driver/target.ts';
+import { timeMs } from '../driver/wait.ts';
 import type { ReplicationBenchFlags } from '../flags/target-flags.ts';
-import { whyNoPostgres } from '../peers/postgres.ts';
-import type { Cell, Limits, Part, Sample } from '../targets/benchmark-target.ts';
-import { joined } from '../targets/benchmark-target.ts';
-import type { Resources } from '../targets/resources.ts';
+import type { Runner } from '../runner.ts';
+import type { Cell, Group, Limits, Sample } from '../targets/benchmark-target.ts';
+import type { Session } from '../workload.ts';
 import type { System } from './database.ts';
-import { Database, differences, fromSlot, targetOf } from './database.ts';
+import { createDatabase, createSlot, dropSlot, fromSlot, timeSubscription } from './database.ts';
 import { SlotConsumer } from './slot-consumer.ts';
 
 type Shape = 'small' | 'large';
@@ -28,143 +31,107 @@ const CHANGES = {
   delete: 'DELETE FROM items WHERE id BETWEEN $1 AND $2',
 };
 
-export function bulkTargets(flags: ReplicationBenchFlags): Part {
-  const bulk = new Bulk(flags);
-  let phase = 0;
-  const compare = (
-    name: string,
-    title: string,
-    peer: System,
-    measure: (resources: Resources, system: System, repetition: number) => Promise<Sample>,
-  ): Part => {
-    const isApply = name === 'apply';
+interface Bulk {
+  readonly runner: Runner;
+  /** A quarter of the rows is a whole number of small transactions. */
+  readonly rows: number;
+  readonly repeat: number;
+  readonly repetition: number;
+}
+
+type Work = (bulk: Bulk, system: System) => Promise<Sample>;
+
+export function bulkTargets(flags: ReplicationBenchFlags): Group {
+  const rows = Math.ceil(flags.rows / (4 * SMALL_ROWS)) * 4 * SMALL_ROWS;
+  const works: [name: string, title: string, work: Work][] = [
+    ['drain-small', 'draining small transactions', (bulk, from) => drain(bulk, from, 'small')],
+    ['drain-large', 'draining large transactions', (bulk, from) => drain(bulk, from, 'large')],
+    ['copy-in', 'initial copy from PostgreSQL', (bulk, to) => copy(bulk, 'PostgreSQL', to)],
+    ['copy-out', 'initial copy to PostgreSQL', (bulk, from) => copy(bulk, from, 'PostgreSQL')],
+    ['apply', 'applying small transactions', apply],
+  ];
+  return works.map(([name, title, work], phase) => {
+    const peer = name.startsWith('drain') ? 'PostgreSQL' : 'PostgreSQL ANY 1';
     const cell = (system: System): Cell => ({
       name: `${name}, ${system}`,
       phase,
-      isMeasuredOnce: isApply,
-      measure: (resources, { repetition }) => measure(resources, system, repetition),
+      isMeasuredOnce: work === apply,
+      measure: (runner, run) => work({ ...flags, ...run, runner, rows }, system),
     });
-    phase++;
-    const [ours, theirs] = [cell('Quorate'), cell(peer)];
-    const target = { name, title: `${title}, ${bulk.rows} rows`, peer, missing: whyNoPostgres };
-    const limits = isApply ? undefined : HALF_OF_PEER;
-    return {
-      cells: [ours, theirs],
-      targets: [{ ...target, ours: ours.name, theirs: theirs.name, limits, unit: 'per second' }],
-    };
-  };
-  return joined(
-    ...(['small', 'large'] as const).map((shape) =>
-      compare(
-        `drain-${shape}`,
-        `draining ${shape} transactions`,
-        'PostgreSQL',
-        (resources, system, n) => bulk.drain(resources, system, shape, n),
-      ),
-    ),
-    compare('copy-in', 'initial copy from PostgreSQL', 'PostgreSQL ANY 1', (resources, system) =>
-      bulk.copy(resources, 'PostgreSQL', system),
-    ),
-    compare('copy-out', 'initial copy to PostgreSQL', 'PostgreSQL ANY 1', (resources, system) =>
-      bulk.copy(resources, system, 'PostgreSQL'),
-    ),
-    compare('apply', 'applying small transactions', 'PostgreSQL ANY 1', (resources, system) =>
-      bulk.apply(resources, system),
-    ),
-  );
+    const heading = { name, title: `${title}, ${rows} rows`, peer, needs: ['postgres'] };
+    const limits = work === apply ? undefined : HALF_OF_PEER;
+    return { ...heading, ours: cell('Quorate'), theirs: cell(peer), limits, unit: 'per second' };
+  });
 }
 
-class Bulk {
-  /** A quarter of the rows is a whole number of small transactions. */
-  readonly rows: number;
-  readonly #repeat: number;
-  #subscriberCount = 0;
-
-  constructor({ rows, repeat }: ReplicationBenchFlags) {
-    this.rows = Math.ceil(rows / (4 * SMALL_ROWS)) * 4 * SMALL_ROWS;
-    this.#repeat = repeat;
+async function drain(bulk: Bulk, system: System, shape: Shape): Promise<Sample> {
+  const source = await changedDatabase(bulk, system, shape);
+  const slot = `${shape}_${bulk.repetition}`;
+  const consumer = await SlotConsumer.start(endpointOf(source), slot, 'finished');
+  try {
+    const isDrained = () => consumer.arrivalsMs.length > 0 && consumer.isBetweenTransactions;
+    const ms = await timeMs(() => consumer.readUntil(isDrained));
+    const violations = differences('rows that were drained', consumer.rows - 1, bulk.rows);
+    return { value: (bulk.rows * 1000) / ms, violations };
+  } finally {
+    consumer.close();
+    await dropSlot(source, slot);
   }
+}
 
-  async drain(
-    resources: Resources,
-    system: System,
-    shape: Shape,
-    repetition: number,
-  ): Promise<Sample> {
-    const source = await this.#changed(resources, system, shape);
-    const slot = `${shape}_${repetition}`;
-    const consumer = await SlotConsumer.start(source.endpoint(0), slot, 'finished');
-    try {
-      const startMs = performance.now();
-      await consumer.readUntil(
-        () => consumer.arrivalsMs.length > 0 && consumer.isBetweenTransactions,
-      );
-      const value = (this.rows * 1000) / (performance.now() - startMs);
-      const violations = differences('rows that were drained', consumer.rows - 1, this.rows);
-      return { value, failed: 0, violations };
-    } finally {
-      consumer.close();
-      await source.dropSlot(slot);
+async function copy(bulk: Bulk, from: System, to: System): Promise<Sample> {
+  const source = await bulk.runner.once(`the rows to copy on ${from}`, async () => {
+    const database = await createDatabase(bulk.runner, from, 'loaded', ITEMS);
+    await change(database, 'insert', 0, bulk.rows, bulk.rows / 4);
+    // PostgreSQL would otherwise vacuum the new rows during a measurement.
+    await runSql(database, 'VACUUM ANALYZE items');
+    return database;
+  });
+  // PostgreSQL reports `f` when the copy has committed, and `r` up to a second later.
+  const isCopied = "SELECT bool_and(srsubstate IN ('f', 's', 'r')) FROM pg_subscription_rel";
+  return subscribe(bulk, source, to, 'copy_data = true', isCopied);
+}
+
+async function apply(bulk: Bulk, to: System): Promise<Sample> {
+  const source = await changedDatabase(bulk, 'PostgreSQL', 'small');
+  const isApplied = 'SELECT count(*) = 1 FROM finished';
+  return subscribe(bulk, source, to, fromSlot(applySlotOf(to)), isApplied);
+}
+
+async function subscribe(
+  { runner, rows }: Bulk,
+  source: Target,
+  to: System,
+  options: string,
+  isDone: string,
+): Promise<Sample> {
+  const subscribers = runner.once('subscribers', () => ({ count: 0 }));
+  const subscriber = await createDatabase(runner, to, `subscriber_${++subscribers.count}`, SCHEMA);
+  const seconds = await timeSubscription(subscriber, source, options, isDone);
+  const [actual, expected] = [await runSql(subscriber, SUMMARY), await runSql(source, SUMMARY)];
+  const violations = differences(`count and sums on ${to}`, actual.join(), expected.join());
+  // PostgreSQL would otherwise vacuum this table during a later measurement. Quorate would delete a dropped one.
+  if (to !== 'Quorate') await runSql(subscriber, 'DROP TABLE items');
+  return { value: rows / seconds, violations };
+}
+
+/** Returns a database whose slots are followed by all the changes. */
+function changedDatabase(bulk: Bulk, system: System, shape: Shape): Promise<Target> {
+  return bulk.runner.once(`${shape} transactions on ${system}`, async () => {
+    const source = await createDatabase(bulk.runner, system, shape, SCHEMA);
+    for (let n = 1; n <= bulk.repeat; n++) await createSlot(source, `${shape}_${n}`);
+    if (system === 'PostgreSQL' && shape === 'small') {
+      for (const to of ['Quorate', 'PostgreSQL ANY 1'] as const)
+        await createSlot(source, applySlotOf(to));
     }
-  }
-
-  async copy(resources: Resources, from: System, to: System): Promise<Sample> {
-    const target = await targetOf(resources, from);
-    await resources.once(`the rows to copy on ${from}`, async () => {
-      const source = await Database.create(target, 'loaded', ITEMS);
-      await change(source, 'insert', 0, this.rows, this.rows / 4);
-      // PostgreSQL would otherwise vacuum the new rows during a measurement.
-      await source.run('VACUUM ANALYZE items');
-    });
-    // PostgreSQL reports `f` when the copy has committed, and `r` up to a second later.
-    const isCopied = "SELECT bool_and(srsubstate IN ('f', 's', 'r')) FROM pg_subscription_rel";
-    const source = new Database(target, 'loaded');
-    return this.#subscribe(resources, source, to, 'copy_data = true', isCopied);
-  }
-
-  async apply(resources: Resources, to: System): Promise<Sample> {
-    const source = await this.#changed(resources, 'PostgreSQL', 'small');
-    const isApplied = 'SELECT count(*) = 1 FROM finished';
-    return this.#subscribe(resources, source, to, fromSlot(applySlotOf(to)), isApplied);
-  }
-
-  async #subscribe(
-    resources: Resources,
-    source: Database,
-    to: System,
-    options: string,
-    isDone: string,
-  ): Promise<Sample> {
-    const name = `subscriber_${++this.#subscriberCount}`;
-    const subscriber = await Database.create(await targetOf(resources, to), name, SCHEMA);
-    const seconds = await subscriber.timeSubscription(source, options, isDone);
-    const [actual, expected] = await Promise.all([subscriber.run(SUMMARY), source.run(SUMMARY)]);
-    const violations = differences(`count and sums on ${to}`, actual.join(), expected.join());
-    // PostgreSQL would otherwise vacuum this table during a later measurement. Quorate would delete a dropped one.
-    if (to !== 'Quorate') await subscriber.run('DROP TABLE items');
-    return { value: this.rows / seconds, failed: 0, violations };
-  }
-
-  /** Returns a database whose slots are followed by all the changes. */
-  async #changed(resources: Resources, system: System, shape: Shape): Promise<Database> {
-    const target = await targetOf(resources, system);
-    await resources.once(`${shape} transactions on ${system}`, async () => {
-      const source = await Database.create(target, shape, SCHEMA);
-      for (let n = 1; n <= this.#repeat; n++) await source.createSlot(`${shape}_${n}`);
-      if (system === 'PostgreSQL' && shape === 'small') {
-        for (const to of ['Quorate', 'PostgreSQL ANY 1'] as const)
-          await source.createSlot(applySlotOf(to));
-      }
-      const quarter = this.rows / 4;
-      const size = shape === 'small' ? SMALL_ROWS : quarter;
-      await change(source, 'insert', 0, 2 * quarter, size);
-      await change(source, 'update', 0, quarter, size);
-      await change(source, 'delete', quarter, 2 * quarter, size);
-      await source.run('INSERT INTO finished VALUES (1)');
-      await source.run('VACUUM ANALYZE items');
-    });
-    return new Database(target, shape);
-  }
+    const quarter = bulk.rows / 4;
+    const size = shape === 'small' ? SMALL_ROWS : quarter;
+    await change(source, 'insert', 0, 2 * quarter, size);
+    await change(source, 'update', 0, quarter, size);
+    await change(source, 'delete', quarter, 2 * quarter, size);
+    await runSql(source, 'INSERT INTO finished VALUES (1)', 'VACUUM ANALYZE items');
+    return source;
+  });
 }
 
 function applySlotOf(subscriber: System): string {
@@ -173,7 +140,7 @@ function applySlotOf(subscriber: System): string {
 
 /** Changes the rows with ids in `[from, to)`, in transactions of `size` rows. Only small ones run concurrently. */
 async function change(
-  database: Database,
+  database: Target,
   name: keyof typeof CHANGES,
   from: number,
   to: number,
@@ -181,12 +148,12 @@ async function change(
 ): Promise<void> {
   const statement = { name, text: CHANGES[name] };
   let next = from;
-  const write = (writer: number): Promise<void> =>
-    database.withSession(writer, async (session) => {
-      while (next < to) {
-        next += size;
-        await session.execute(statement, [String(next - size), String(next - 1)]);
-      }
-    });
-  await Promise.all(Array.from({ length: size === SMALL_ROWS ? WRITERS : 1 }, (_, i) => write(i)));
+  const write = async (session: Session): Promise<void> => {
+    while (next < to) {
+      next += size;
+      await session.execute(statement, [String(next - size), String(next - 1)]);
+    }
+  };
+  const length = size === SMALL_ROWS ? WRITERS : 1;
+  await Promise.all(Array.from({ length }, (_, i) => withSession(database, write, i)));
 }

@@ -3,90 +3,67 @@
  * arrives through a subscription. Each measurement has a new cluster.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
+import { withSession } from '../driver/measure.ts';
+import { BLOBS_PER_MIB, CREATE_BLOBS, MIB, copyBlobs, peakMemory } from '../driver/peak-memory.ts';
+import { differences, endpointOf, queryNumber, runSql } from '../driver/queries.ts';
+import type { Target } from '../driver/target.ts';
 import type { ReplicationBenchFlags } from '../flags/target-flags.ts';
-import { BLOBS_PER_MIB, CREATE_BLOBS, MIB, PeakMemory, copyBlobs } from '../driver/peak-memory.ts';
-import { whyNoPostgres } from '../peers/postgres.ts';
-import type { Part, Sample } from '../targets/benchmark-target.ts';
-import { joined, limitedTo } from '../targets/benchmark-target.ts';
-import type { Resources } from '../targets/resources.ts';
-import { Database, differences, fromSlot, targetOf } from './database.ts';
+import type { Runner } from '../runner.ts';
+import { withRunner } from '../runner.ts';
+import type { Group, Sample } from '../targets/benchmark-target.ts';
+import { limitedTo } from '../targets/benchmark-target.ts';
+import { createDatabase, createSlot, fromSlot, timeSubscription } from './database.ts';
 import { SlotConsumer } from './slot-consumer.ts';
 
 /** The name of the databases and of the slot. */
 const NAME = 'huge';
 
 /** Moves the transaction into or out of the database, and returns the number of rows that have arrived. */
-type Transfer = (
-  database: Database,
-  flags: ReplicationBenchFlags,
-  resources: Resources,
-) => Promise<number>;
+type Transfer = (database: Target, flags: ReplicationBenchFlags, runner: Runner) => Promise<number>;
 
-export function memoryTargets(flags: ReplicationBenchFlags): Part {
-  const target = (
-    name: string,
-    how: string,
-    transfer: Transfer,
-    missing: () => string | undefined,
-  ): Part =>
-    limitedTo(
-      flags.memory,
-      { name, title: `peak memory with ${flags.write} MiB ${how}`, unit: 'MiB', missing },
-      { isMeasuredOnce: true, measure: (resources) => peakMemory(resources, flags, transfer) },
-    );
-  return joined(
-    target('memory-slot', 'for a stalled consumer', toStalledConsumer, () => undefined),
-    target('memory-subscription', 'from a publisher', fromPublisher, whyNoPostgres),
-  );
+export function memoryTargets(flags: ReplicationBenchFlags): Group {
+  const target = (name: string, how: string, transfer: Transfer, needs: string[] = []) => {
+    const title = `peak memory with ${flags.write} MiB ${how}`;
+    const measure = () => withRunner(flags, (runner) => measureTransfer(runner, flags, transfer));
+    const cell = { isMeasuredOnce: true, measure };
+    return limitedTo(flags.memory, { name, title, unit: 'MiB', needs }, cell);
+  };
+  return [
+    target('memory-slot', 'for a stalled consumer', toStalledConsumer),
+    target('memory-subscription', 'from a publisher', fromPublisher, ['postgres']),
+  ];
 }
 
-const toStalledConsumer: Transfer = async (database, { write, seconds }) => {
-  await database.createSlot(NAME);
-  const consumer = await SlotConsumer.start(database.endpoint(0), NAME);
-  try {
-    consumer.stall();
-    await database.withSession(0, (session) => copyBlobs(session, 0, write));
-    await sleep(seconds * 1000);
-    await consumer.readUntil(() => consumer.rows > 0);
-    return consumer.rows;
-  } finally {
-    consumer.close();
-  }
+const toStalledConsumer: Transfer = async (database, { write, seconds }, runner) => {
+  await createSlot(database, NAME);
+  const consumer = await SlotConsumer.start(endpointOf(database), NAME);
+  runner.keep({ stop: () => consumer.close() });
+  consumer.stall();
+  await withSession(database, (session) => copyBlobs(session, 0, write));
+  await sleep(seconds * 1000);
+  await consumer.readUntil(() => consumer.rows > 0);
+  return consumer.rows;
 };
 
-const fromPublisher: Transfer = async (database, { write }, resources) => {
-  const source = await Database.create(await targetOf(resources, 'PostgreSQL'), NAME, CREATE_BLOBS);
-  await source.createSlot(NAME);
-  await source.withSession(0, (session) => copyBlobs(session, 0, write));
-  await database.timeSubscription(
-    source,
-    fromSlot(NAME),
-    'SELECT count(*) = 1 FROM blobs WHERE id = 0',
-  );
-  return Number((await database.run('SELECT count(*) FROM blobs'))[0]);
+const fromPublisher: Transfer = async (database, { write }, runner) => {
+  const source = await createDatabase(runner, 'PostgreSQL', NAME, CREATE_BLOBS);
+  await createSlot(source, NAME);
+  await withSession(source, (session) => copyBlobs(session, 0, write));
+  const hasArrived = 'SELECT count(*) = 1 FROM blobs WHERE id = 0';
+  await timeSubscription(database, source, fromSlot(NAME), hasArrived);
+  return queryNumber(database, 'SELECT count(*) FROM blobs');
 };
 
-async function peakMemory(
-  resources: Resources,
+async function measureTransfer(
+  runner: Runner,
   flags: ReplicationBenchFlags,
   transfer: Transfer,
 ): Promise<Sample> {
-  const cluster = await resources.startQuorate(['--memory', `${flags.memory}MiB`]);
-  const peaks = new PeakMemory(cluster.target);
-  try {
-    const database = await Database.create(cluster.target, NAME, CREATE_BLOBS);
+  return peakMemory(await runner.quorate({ flags: [`--memory=${flags.memory}MiB`] }), async () => {
+    const database = await createDatabase(runner, 'Quorate', NAME, CREATE_BLOBS);
     // The default depends on the memory budget, and can be below the size of the transaction.
-    await database.run(`ALTER DATABASE ${NAME} SET txn_max_bytes = ${2 * flags.write * MIB}`);
-    const rows = await transfer(database, flags, resources);
-    const mibs = peaks.mibOfNodes();
-    return {
-      value: Math.max(...mibs),
-      failed: 0,
-      violations: differences('rows of the transaction', rows, flags.write * BLOBS_PER_MIB),
-      details: Object.fromEntries(mibs.map((mib, i) => [`node ${i + 1}, MiB`, mib])),
-    };
-  } finally {
-    peaks.stop();
-    await cluster.stop();
-  }
+    await runSql(database, `ALTER DATABASE ${NAME} SET txn_max_bytes = ${2 * flags.write * MIB}`);
+    const rows = await transfer(database, flags, runner);
+    return differences('rows of the transaction', rows, flags.write * BLOBS_PER_MIB);
+  });
 }

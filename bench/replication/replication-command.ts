@@ -1,6 +1,6 @@
 /** `quorate bench replication` measures replication slots and subscriptions against their benchmark targets. */
 import type { ReplicationBenchFlags } from '../flags/target-flags.ts';
-import { runAndReport } from '../compare-peers-command.ts';
+import { runAndReport } from '../targets/run-and-report.ts';
 import { bulkTargets } from './bulk-targets.ts';
 import { memoryTargets } from './memory-targets.ts';
 import { slotTargets } from './slot-targets.ts';
@@ -9,8 +9,6 @@ export function runReplicationCommand(
   flags: ReplicationBenchFlags,
   args: readonly string[],
 ): Promise<number> {
-  const parts = [slotTargets(flags), bulkTargets(flags), memoryTargets(flags)];
-  // Each cell checks its own data.
-  const groups = parts.map((part) => ({ ...part, check: () => Promise.resolve([]) }));
+  const groups = [slotTargets(flags), bulkTargets(flags), memoryTargets(flags)];
   return runAndReport(groups, flags, ['bench', 'replication', ...args]);
 }

@@ -3,15 +3,17 @@
  * lag is measured with a probe: a client whose commits are timed on the same clock as their arrival at the consumer.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { ReplicationBenchFlags } from '../flags/target-flags.ts';
 import { LatencyHistogram } from '../driver/histogram.ts';
-import { loadPgbench, runPgbench, whyNoPgbench } from '../peers/pgbench.ts';
-import { whyNoPostgres } from '../peers/postgres.ts';
-import type { Cell, CellRun, Part, Sample } from '../targets/benchmark-target.ts';
-import { joined, limitedTo } from '../targets/benchmark-target.ts';
-import type { Resources } from '../targets/resources.ts';
+import { withSession } from '../driver/measure.ts';
+import { differences, endpointOf, queryNumber, runSql } from '../driver/queries.ts';
+import type { Target } from '../driver/target.ts';
+import type { ReplicationBenchFlags } from '../flags/target-flags.ts';
+import { loadPgbench, runPgbench } from '../peers/pgbench.ts';
+import type { Runner } from '../runner.ts';
+import type { BenchmarkTarget, Cell, Group, Sample } from '../targets/benchmark-target.ts';
+import { limitedTo } from '../targets/benchmark-target.ts';
 import type { System } from './database.ts';
-import { Database, differences, targetOf } from './database.ts';
+import { createDatabase, createSlot, dropSlot } from './database.ts';
 import { SlotConsumer } from './slot-consumer.ts';
 
 const LAG_MAX_US = 50_000;
@@ -36,89 +38,58 @@ interface SlotWindow {
   readonly lag: Sample;
 }
 
-export function slotTargets(flags: ReplicationBenchFlags): Part {
+export function slotTargets(flags: ReplicationBenchFlags): Group {
   // The throughput and the lag of one repetition come from the same window.
-  const windows = new Map<string, Promise<SlotWindow>>();
-  const withSlot = (system: System, figure: keyof SlotWindow): Cell['measure'] => {
-    return async (resources, run) => {
-      const key = `${system} ${run.repetition}`;
-      const window =
-        windows.get(key) ?? runWithSlot(await loaded(resources, flags, system), flags, run);
-      windows.set(key, window);
-      return (await window)[figure];
-    };
-  };
-  const cellsOf = (system: System): Cell[] => [
-    {
+  const withSlot = (name: string, system: System, figure: keyof SlotWindow): Cell => ({
+    name,
+    measure: async (runner, { repetition }) => {
+      const run = async () => runWithSlot(await loaded(runner, flags, system), flags);
+      return (await runner.once(`window ${repetition} on ${system}`, run))[figure];
+    },
+  });
+  const costOn = (system: System): Omit<BenchmarkTarget, 'name'> => ({
+    title: `TPC-B with a slot on ${system}, c${flags.clients}`,
+    peer: 'itself without a slot',
+    ours: withSlot(`${system} with a slot`, system, 'throughput'),
+    theirs: {
       name: `${system} without a slot`,
-      measure: async (resources, run) =>
-        (await runLoad(await loaded(resources, flags, system), flags, run)).throughput,
+      measure: async (runner) =>
+        (await runLoad(await loaded(runner, flags, system), flags)).throughput,
     },
-    { name: `${system} with a slot`, measure: withSlot(system, 'throughput') },
-  ];
-  const whyNoPeer = (): string | undefined => whyNoPgbench() ?? whyNoPostgres();
-  const costOf = (system: System) =>
-    ({
-      title: `TPC-B with a slot on ${system}, c${flags.clients}`,
-      peer: 'itself without a slot',
-      ours: `${system} with a slot`,
-      theirs: `${system} without a slot`,
-      unit: 'per second',
-    }) as const;
+    isPeerFirst: true,
+    unit: 'per second',
+    needs: ['pgbench'],
+  });
   const lag = { title: 'lag under TPC-B, p99', unit: 'microseconds' } as const;
-  const limits = { bar: 0.85, aim: 0.95 };
-  return joined(
-    {
-      cells: cellsOf('Quorate'),
-      targets: [{ ...costOf('Quorate'), name: 'slot-cost', limits, missing: whyNoPgbench }],
-    },
-    limitedTo(
-      LAG_MAX_US,
-      { ...lag, name: 'slot-lag', missing: whyNoPgbench },
-      { measure: withSlot('Quorate', 'lag') },
-    ),
-    {
-      cells: [...cellsOf(PEER), { name: `lag on ${PEER}`, measure: withSlot(PEER, 'lag') }],
-      targets: [
-        { ...costOf(PEER), name: 'slot-postgres-cost' },
-        {
-          ...lag,
-          name: 'slot-postgres-lag',
-          peer: PEER,
-          ours: 'slot-lag',
-          theirs: `lag on ${PEER}`,
-        },
-      ].map((target) => ({ ...target, limits: undefined, missing: whyNoPeer })),
-    },
-  );
+  const ours = withSlot('slot-lag', 'Quorate', 'lag');
+  const theirs = withSlot(`lag on ${PEER}`, PEER, 'lag');
+  const needs = ['pgbench', 'postgres'];
+  return [
+    { ...costOn('Quorate'), name: 'slot-cost', limits: { bar: 0.85, aim: 0.95 } },
+    limitedTo(LAG_MAX_US, { ...lag, name: ours.name, needs: ['pgbench'] }, ours),
+    { ...costOn(PEER), name: 'slot-postgres-cost', needs },
+    { ...lag, name: 'slot-postgres-lag', peer: PEER, ours, theirs, needs },
+  ];
 }
 
-async function loaded(
-  resources: Resources,
-  flags: ReplicationBenchFlags,
-  system: System,
-): Promise<Database> {
-  const target = await targetOf(resources, system);
-  await resources.once(`pgbench on ${system}`, async () => {
-    const database = await Database.create(target, 'tpcb', 'CREATE TABLE probes (n int)');
-    await loadPgbench(database.endpoint(0), flags.scale);
+function loaded(runner: Runner, flags: ReplicationBenchFlags, system: System): Promise<Target> {
+  return runner.once(`pgbench on ${system}`, async () => {
+    const database = await createDatabase(runner, system, 'tpcb', 'CREATE TABLE probes (n int)');
+    await loadPgbench(database, flags.scale);
     // Only Quorate has code to compile. With a slot, the warm-up covers the code of both kinds of window.
     const seconds = Math.min(flags.warmup, system === 'Quorate' ? Infinity : 2);
-    if (seconds > 0) await runWithSlot(database, flags, { seconds });
+    if (seconds > 0) await runWithSlot(database, { ...flags, seconds });
+    return database;
   });
-  return new Database(target, 'tpcb');
 }
 
-async function runLoad(
-  database: Database,
-  { scale, clients }: ReplicationBenchFlags,
-  { seconds }: Pick<CellRun, 'seconds'>,
-): Promise<Window> {
+async function runLoad(database: Target, flags: ReplicationBenchFlags): Promise<Window> {
+  const { scale, clients, seconds } = flags;
   const probes: Probe[] = [];
   const endMs = performance.now() + seconds * 1000;
   const [{ throughput, failed }] = await Promise.all([
     runPgbench(database.endpoints, { script: ['-M', 'prepared'], scale, clients, seconds }),
-    database.withSession(0, async (session) => {
+    withSession(database, async (session) => {
       while (performance.now() < endMs) {
         const sentMs = performance.now();
         await session.execute(PROBE, []);
@@ -127,23 +98,18 @@ async function runLoad(
       }
     }),
   ]);
-  return { throughput: { value: throughput, failed, violations: [] }, probes };
+  return { throughput: { value: throughput, failed }, probes };
 }
 
-async function runWithSlot(
-  database: Database,
-  flags: ReplicationBenchFlags,
-  run: Pick<CellRun, 'seconds'>,
-): Promise<SlotWindow> {
-  const countTransfers = async (): Promise<number> =>
-    Number((await database.run('SELECT count(*) FROM pgbench_history'))[0]);
+async function runWithSlot(database: Target, flags: ReplicationBenchFlags): Promise<SlotWindow> {
+  const countTransfers = () => queryNumber(database, 'SELECT count(*) FROM pgbench_history');
   const before = await countTransfers();
-  await database.createSlot(SLOT);
-  const consumer = await SlotConsumer.start(database.endpoint(1), SLOT, 'probes');
+  await createSlot(database, SLOT);
+  const consumer = await SlotConsumer.start(endpointOf(database, 1), SLOT, 'probes');
   try {
-    const { throughput, probes } = await runLoad(database, flags, run);
+    const { throughput, probes } = await runLoad(database, flags);
     // This last probe follows every other commit.
-    await database.run(PROBE.text);
+    await runSql(database, PROBE.text);
     await consumer.readUntil(
       () => consumer.arrivalsMs.length > probes.length && consumer.isBetweenTransactions,
     );
@@ -156,14 +122,11 @@ async function runWithSlot(
     };
   } finally {
     consumer.close();
-    await database.dropSlot(SLOT);
+    await dropSlot(database, SLOT);
   }
 }
 
-function lagOf(
-  probes: readonly Probe[],
-  arrivalsMs: readonly number[],
-): Omit<Sample, 'violations'> {
+function lagOf(probes: readonly Probe[], arrivalsMs: readonly number[]): Sample {
   const since = (event: keyof Probe): LatencyHistogram => {
     const histogram = LatencyHistogram.empty();
     probes.forEach((probe, i) => histogram.record(((arrivalsMs[i] ?? NaN) - probe[event]) * 1000));
@@ -177,5 +140,5 @@ function lagOf(
     'from sending p99, ms': total.percentile(99) / 1000,
     probes: probes.length,
   };
-  return { value: lag.percentile(99), failed: 0, details };
+  return { value: lag.percentile(99), details };
 }

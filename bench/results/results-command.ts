@@ -8,7 +8,6 @@ import process from 'node:process';
 import { QuorateError } from '../../base/errors.ts';
 import { packageRoot } from '../../src/app/host/package.ts';
 import type { ResultsFlags } from '../flags/target-flags.ts';
-import { runAndReport } from '../compare-peers-command.ts';
 import { versionOf } from '../peers/programs.ts';
 import {
   makeDirectory,
@@ -17,6 +16,7 @@ import {
   writeResult,
   writeText,
 } from '../result-file.ts';
+import { runAndReport } from '../targets/run-and-report.ts';
 import { problemsOf, renderPage, renderSummary } from './page.ts';
 import { resultGroups } from './rows.ts';
 

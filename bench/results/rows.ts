@@ -2,12 +2,10 @@
  * The rows of the published results, and how they are measured. A row is a benchmark target. Each throughput row
  * restarts Quorate's nodes on the loaded data, so it does not depend on the code that earlier rows have warmed up.
  */
-import { must } from '../../base/assert.ts';
-import type { ResultsFlags } from '../flags/target-flags.ts';
 import { GROUPS } from '../compare-peers-command.ts';
-import { keyParts } from '../coord/coord-command.ts';
-import type { Cell, Group } from '../targets/benchmark-target.ts';
-import { joined } from '../targets/benchmark-target.ts';
+import { keyTargets } from '../coord/coord-command.ts';
+import type { ResultsFlags } from '../flags/target-flags.ts';
+import type { BenchmarkTarget, Cell, Group } from '../targets/benchmark-target.ts';
 
 /** `warmUps` multiplies `--warmup`, because more code takes longer to compile. Queries have their own warm-up. */
 type Row = readonly [target: string, title: string, warmUps?: number];
@@ -44,70 +42,57 @@ const LATER_WARM_UP_SECONDS = 0.5;
 
 /** `nodes` has the path of each other Node.js executable, by its version. */
 export function resultGroups(flags: ResultsFlags, nodes: ReadonlyMap<string, string>): Group[] {
-  const etcd = { ...joined(...keyParts(flags)), check: () => Promise.resolve([]) };
-  return [...GROUPS, etcd].flatMap((group) => {
+  return [...GROUPS, keyTargets(flags)].map((group) => {
     let phases = 0;
-    const parts = ROWS.flatMap(([name, title, warmUps]) => {
-      const target = group.targets.find((each) => each.name === name);
+    return ROWS.flatMap(([name, title, warmUps]) => {
+      const target = group.find((each) => each.name === name);
       if (target === undefined) return [];
-      const [theirs, ours] = [target.theirs, target.ours].map((wanted) =>
-        must(group.cells.find((cell) => cell.name === wanted)),
-      ) as [Cell, Cell];
-      const measured = (cell: Cell, isPeer: boolean): Cell => {
-        if (warmUps === undefined) return cell;
-        return isPeer ? asPeer(cell) : fromStart(cell, flags.cold, warmUps * flags.warmup);
-      };
-      const partOf = (suffix: string, shown: string, own: Cell) => {
-        // The peer comes first, so that it loads its data before any window of Quorate.
-        const cells = [measured(theirs, theirs.variant === undefined), measured(own, false)];
-        const names = { ours: ours.name + suffix, theirs: theirs.name + suffix };
+      const rowOf = (suffix: string, shown: string, own: Cell): BenchmarkTarget => {
         const phase = phases++;
-        return {
-          cells: cells.map((cell) => ({ ...cell, name: cell.name + suffix, phase })),
-          targets: [{ ...target, ...names, name: name + suffix, title: shown }],
+        const measured = (cell: Cell, isPeer: boolean): Cell => {
+          const renamed = { ...cell, name: cell.name + suffix, phase };
+          if (warmUps === undefined) return renamed;
+          return isPeer ? asPeer(renamed) : fromStart(renamed, flags.cold, warmUps * flags.warmup);
         };
+        const ours = measured(own, false);
+        const theirs = measured(target.theirs, target.theirs.variant === undefined);
+        // The peer comes first, so that it loads its data before any window of Quorate.
+        return { ...target, name: name + suffix, title: shown, ours, theirs, isPeerFirst: true };
       };
+      const first = rowOf('', title, target.ours);
       // The versions do not alternate, because V8 discards optimized code in a process that is idle for a minute or two.
-      const others = ON_ALL_VERSIONS.includes(name) ? [...nodes] : [];
-      return [
-        partOf('', title, ours),
-        ...others.map(([version, node]) =>
-          partOf(`-node-${version}`, `${title}, on Node.js ${version}`, {
-            ...ours,
-            variant: { node },
-          }),
-        ),
-      ];
+      const others = (ON_ALL_VERSIONS.includes(name) ? [...nodes] : []).map(([version, node]) => {
+        const cell = { ...target.ours, variant: { node } };
+        return rowOf(`-node-${version}`, `${title}, on Node.js ${version}`, cell);
+      });
+      return [first, ...others];
     });
-    return parts.length === 0 ? [] : { ...joined(...parts), check: group.check };
   });
 }
 
 function asPeer(cell: Cell): Cell {
-  const measure: Cell['measure'] = (resources, run) => {
+  const measure: Cell['measure'] = (runner, run) => {
     const warmUpSeconds = run.repetition === 1 ? PEER_WARM_UP_SECONDS : LATER_WARM_UP_SECONDS;
-    return cell.measure(resources, { ...run, warmUpSeconds });
+    return cell.measure(runner, { ...run, warmUpSeconds });
   };
   return { ...cell, measure };
 }
 
 /** Returns a cell that restarts the nodes, measures their first seconds and warms them up, before its first window. */
 export function fromStart(cell: Cell, coldSeconds: number, warmUpSeconds: number): Cell {
-  const measure: Cell['measure'] = async (resources, run) => {
+  const measure: Cell['measure'] = async (runner, run) => {
     if (run.repetition > 1)
-      return cell.measure(resources, { ...run, warmUpSeconds: LATER_WARM_UP_SECONDS });
+      return cell.measure(runner, { ...run, warmUpSeconds: LATER_WARM_UP_SECONDS });
     const violations: string[] = [];
     const take = async (warmUp: number, seconds: number) => {
-      const sample = await cell.measure(resources, { ...run, warmUpSeconds: warmUp, seconds });
-      violations.push(...sample.violations);
+      const sample = await cell.measure(runner, { ...run, warmUpSeconds: warmUp, seconds });
+      violations.push(...(sample.violations ?? []));
       return sample;
     };
     // A cell loads its data when it first runs, and loading warms the nodes up.
-    await resources.once('load before the restart', async () => {
-      await take(0, 1);
-    });
-    await resources.restartQuorate();
-    const { value, failed } = await take(0, coldSeconds);
+    await runner.once('load before the restart', () => take(0, 1));
+    await (await runner.cluster()).restart();
+    const { value, failed = 0 } = await take(0, coldSeconds);
     return { ...(await take(warmUpSeconds, run.seconds)), violations, cold: { value, failed } };
   };
   return { ...cell, measure };

@@ -3,12 +3,14 @@
  * have the same latency and disk and CPU take no time. A statement's latency therefore gives the number of sequential
  * messages.
  */
-import { must } from '../../base/assert.ts';
+import { groupBy } from '../../base/collections/group-by.ts';
 import { SimClient } from '../../src/app/sim/client.ts';
-import { EmbeddedCluster } from '../../src/app/sim/cluster.ts';
-import { SimWorld } from '../../src/app/sim/world.ts';
+import type { EmbeddedCluster } from '../../src/app/sim/cluster.ts';
+import { REPLICAS } from '../layouts/layouts.ts';
+import { SimulatedCluster } from '../layouts/simulated-cluster.ts';
 import { spreadOf } from '../statistics.ts';
-import type { Script } from './statements.ts';
+import { SETTLE_MS } from './by-layout.ts';
+import type { Script, Step } from './statements.ts';
 
 interface Place {
   /** Describes which ranges the client's node leads. */
@@ -30,11 +32,6 @@ const SET_UP = [
   'ALTER TABLE t SPLIT AT VALUES (100)',
   'ALTER TABLE t SPLIT AT VALUES (200)',
 ];
-/**
- * Wait after leadership transfers. A new leader's clock starts ahead of the other clocks, and its lease takes a few
- * heartbeats.
- */
-const SETTLE_MS = 5000;
 /** Unmeasured runs, in which nodes cache range locations and plans. */
 const WARM_UP_TIMES = 5;
 const TIMES = 5;
@@ -48,70 +45,53 @@ export async function measureRoundTrips(
   scripts: readonly Script[],
   oneWayMs: number,
 ): Promise<Costs> {
-  const world = new SimWorld(1);
-  const cluster = new EmbeddedCluster(world, { size: 3 });
-  await cluster.start();
+  const simulated = await SimulatedCluster.start(1, REPLICAS);
+  const { cluster } = simulated;
+  const { world } = cluster;
   const admin = await world.settle(SimClient.connect(world, cluster, 1));
   for (const text of SET_UP) await world.settle(admin.query(text));
-  cluster.net.faults = {
-    lossRate: 0,
-    duplicateRate: 0,
-    delayMinMs: oneWayMs,
-    delayMaxMs: oneWayMs,
-  };
+  simulated.setLatency(oneWayMs);
   const costs = new Map<string, number[]>();
   for (const { node, leaders } of PLACES) {
     for (const [i, leader] of leaders.entries()) {
       await world.settle(admin.query(`ALTER RANGE ${i + 1} TRANSFER LEADER TO ${leader}`));
     }
     await world.run(SETTLE_MS);
-    const runner = new ScriptRunner(cluster, node);
+    const run = scriptRunner(cluster, node);
     for (const script of scripts) {
-      for (const [name, ms] of await runner.measure(script)) {
-        costs.set(name, [...(costs.get(name) ?? []), spreadOf(ms).median]);
+      const times: StepTime[] = [];
+      for (let i = 0; i < WARM_UP_TIMES + TIMES; i++) {
+        const taken = await world.settle(run(script));
+        await world.run(PAUSE_MS);
+        if (i >= WARM_UP_TIMES) times.push(...taken);
       }
+      for (const [name, steps] of groupBy(times, (step) => step.name))
+        costs.set(name, [...(costs.get(name) ?? []), spreadOf(steps.map(({ ms }) => ms)).median]);
     }
   }
   return costs;
 }
 
-class ScriptRunner {
-  readonly #cluster: EmbeddedCluster;
-  readonly #node: number;
-  #client: SimClient | undefined;
-  #number = 0;
+type StepTime = Step & { readonly ms: number };
 
-  constructor(cluster: EmbeddedCluster, node: number) {
-    this.#cluster = cluster;
-    this.#node = node;
-  }
-
-  async measure(script: Script): Promise<ReadonlyMap<string, readonly number[]>> {
-    const { world } = this.#cluster;
-    const taken = new Map<string, number[]>();
-    for (let i = 0; i < WARM_UP_TIMES + TIMES; i++) {
-      const run = await world.settle(this.#run(script));
-      await world.run(PAUSE_MS);
-      if (i < WARM_UP_TIMES) continue;
-      for (const [name, ms] of run) taken.set(name, [...(taken.get(name) ?? []), ms]);
-    }
-    return taken;
-  }
-
-  async #run({ steps, isNewSession }: Script): Promise<ReadonlyMap<string, number>> {
-    const { world } = this.#cluster;
-    const taken = new Map<string, number>();
-    const number = String(++this.#number);
+function scriptRunner(
+  cluster: EmbeddedCluster,
+  node: number,
+): (script: Script) => Promise<StepTime[]> {
+  const { world } = cluster;
+  let client: SimClient | undefined;
+  let runs = 0;
+  return async ({ steps, isNewSession }) => {
+    const times: StepTime[] = [];
+    const number = String(++runs);
     let fromMs = world.nowMs;
-    if (isNewSession === true) this.#client?.close();
-    if (this.#client?.isLost !== false) {
-      this.#client = await SimClient.connect(world, this.#cluster, this.#node);
-    }
-    for (const { name, text } of steps) {
-      await must(this.#client).query(text.replaceAll('?', number));
-      if (name !== undefined) taken.set(name, world.nowMs - fromMs);
+    if (isNewSession === true) client?.close();
+    if (client?.isLost !== false) client = await SimClient.connect(world, cluster, node);
+    for (const step of steps) {
+      await client.query(step.text.replaceAll('?', number));
+      times.push({ ...step, ms: world.nowMs - fromMs });
       fromMs = world.nowMs;
     }
-    return taken;
-  }
+    return times;
+  };
 }

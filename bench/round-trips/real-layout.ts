@@ -1,11 +1,12 @@
 /** Measures the round trips of transactions on real processes, which delay the messages between them. */
-import type { ClusterOptions } from '../driver/cluster.ts';
+import type { portsOf } from '../driver/cluster.ts';
 import { databaseOf } from '../driver/database.ts';
 import type { Layout } from '../layouts/layouts.ts';
 import { rangesOf } from '../layouts/layouts.ts';
 import { spreadRanges, startWithThreeReplicas } from '../layouts/real-cluster.ts';
 import type { Schema, Transaction } from '../layouts/schema.ts';
 import { loadSchema } from '../layouts/schema.ts';
+import { withRunner } from '../runner.ts';
 import { SETTLE_MS, TransactionRunner } from './by-layout.ts';
 import type { Counts } from './simulated-layout.ts';
 
@@ -19,16 +20,12 @@ export async function measureOnProcesses(
   schema: Schema,
   layout: Layout,
   transactions: readonly Transaction[],
-  {
-    rttMs,
-    ...ports
-  }: { rttMs: number } & Pick<ClusterOptions, 'sqlPort' | 'httpPort' | 'peerPort'>,
+  rttMs: number,
+  ports: Parameters<typeof portsOf>[0],
 ): Promise<RealCounts> {
   const { nodes } = layout;
-  const latency = { rttMs, syncDelayMs: 0 };
-  const cluster = await startWithThreeReplicas({ nodes, latency, ...ports });
-  try {
-    const database = databaseOf(cluster.target);
+  return withRunner({ ...ports, rtt: String(rttMs) }, async (servers) => {
+    const database = databaseOf(await startWithThreeReplicas(servers, nodes));
     const admin = await database.connect(0, nodes);
     await loadSchema(admin.sql, schema, layout.isSplit);
     await spreadRanges(database, admin.sql, nodes);
@@ -48,7 +45,5 @@ export async function measureOnProcesses(
     runner.close();
     admin.close();
     return { counts, movedRanges };
-  } finally {
-    await cluster.stop();
-  }
+  });
 }

@@ -1,13 +1,10 @@
 /** Formats the results of `quorate bench round-trips`. */
 import type { RangePlace } from '../layouts/layouts.ts';
 import type { Transaction } from '../layouts/schema.ts';
-import { aligned } from '../targets/report.ts';
+import { aligned } from '../table.ts';
 import type { Costs } from './by-leader.ts';
 import type { Counts, Trace } from './simulated-layout.ts';
 import { meanTrips, messagesOf } from './simulated-layout.ts';
-
-const NAME_WIDTH = 42;
-const CELL_WIDTH = 10;
 
 /** `measured` has the costs at each of the latencies in `oneWaysMs`. */
 export function formatPlace(
@@ -17,22 +14,13 @@ export function formatPlace(
   oneWaysMs: readonly number[],
 ): string {
   const names = [...(measured[0]?.keys() ?? [])];
-  const head = oneWaysMs.map((oneWayMs) => `${oneWayMs} ms`);
+  const head = oneWaysMs.map((oneWayMs) => `${oneWayMs} ms one way`);
   const rows = names.map((name) => {
     const times = measured.map((costs) => costs.get(name)?.[place] ?? 0);
     const trips = (times.at(-1) ?? 0) / (2 * (oneWaysMs.at(-1) ?? 1));
-    return line(`  ${name}`, [trips.toFixed(0), ...times.map((ms) => `${ms.toFixed(0)} ms`)]);
+    return [name, trips.toFixed(0), ...times.map((ms) => `${ms.toFixed(0)} ms`)];
   });
-  return [
-    `the client's node leads ${leads}`,
-    line('  one-way latency between nodes', ['trips', ...head]),
-    ...rows,
-    '',
-  ].join('\n');
-}
-
-function line(name: string, cells: readonly string[]): string {
-  return name.padEnd(NAME_WIDTH) + cells.map((cell) => cell.padStart(CELL_WIDTH)).join('');
+  return `the client's node leads ${leads}\n${aligned([['statement', 'trips', ...head], ...rows])}`;
 }
 
 export function formatCounts(counts: ReadonlyMap<Transaction, Counts>): string {

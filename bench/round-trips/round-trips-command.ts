@@ -2,14 +2,13 @@
  * `quorate bench round-trips` counts the round trips between nodes. It shows single statements on a plain table by the
  * ranges that the client's node leads, and the transactions of three applications by the layout of their tables.
  */
-import process from 'node:process';
 import { QuorateError } from '../../base/errors.ts';
-import type { RoundTripsFlags } from '../flags/simulation-flags.ts';
 import { chosen } from '../chosen.ts';
-import { portsOf } from '../driver/cluster.ts';
+import type { RoundTripsFlags } from '../flags/simulation-flags.ts';
 import type { Layout } from '../layouts/layouts.ts';
 import { LAYOUTS } from '../layouts/layouts.ts';
 import type { Schema, Transaction } from '../layouts/schema.ts';
+import { print } from '../table.ts';
 import { SCHEMAS } from './by-layout.ts';
 import type { Costs } from './by-leader.ts';
 import { PLACES, measureRoundTrips } from './by-leader.ts';
@@ -93,12 +92,9 @@ async function printReal(
   transactions: readonly Transaction[],
   flags: RoundTripsFlags,
 ): Promise<void> {
-  const options = { rttMs: flags.rtt ?? REAL_RTT_MS, ...portsOf(flags) };
-  const { counts, movedRanges } = await measureOnProcesses(schema, layout, transactions, options);
+  const rttMs = flags.rtt ?? REAL_RTT_MS;
+  const measured = await measureOnProcesses(schema, layout, transactions, rttMs, flags);
+  const { counts, movedRanges } = measured;
   print(formatCounts(counts));
   if (movedRanges > 0) print(`${movedRanges} ranges moved during the measurement\n`);
-}
-
-function print(text: string): void {
-  process.stdout.write(`${text}\n`);
 }

@@ -2,12 +2,12 @@
 import process from 'node:process';
 import { must } from '../../base/assert.ts';
 import { SHORTCUTS } from '../../base/shortcuts.ts';
-import type { ShortcutsFlags } from '../flags/simulation-flags.ts';
 import { chosen } from '../chosen.ts';
 import { CallCounter } from '../cost/v8-counts.ts';
+import type { ShortcutsFlags } from '../flags/simulation-flags.ts';
 import type { Layout } from '../layouts/layouts.ts';
 import { LAYOUTS } from '../layouts/layouts.ts';
-import { aligned } from '../targets/report.ts';
+import { aligned } from '../table.ts';
 import type { Cost, Measurement } from './shortcut-costs.ts';
 import { METRICS, measureTrial } from './shortcut-costs.ts';
 import { CASES, CLIENTS, WORKLOADS } from './shortcut-workloads.ts';

@@ -1,6 +1,6 @@
 /** Prints the simulated rates of a scenario, and the costs that explain them. */
 import type { MachineUsage } from '../machines/machines.ts';
-import { aligned } from '../targets/report.ts';
+import { aligned } from '../table.ts';
 import type { Sample } from './simulated-run.ts';
 
 const COSTS: Readonly<Record<string, (node: MachineUsage) => number>> = {

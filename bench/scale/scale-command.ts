@@ -2,13 +2,14 @@
  * `quorate bench scale` simulates the rate of a growing cluster. Each database is loaded into three nodes with one
  * range, and then into a new cluster of each size with its ranges spread evenly.
  */
+import process from 'node:process';
 import { must } from '../../base/assert.ts';
-import { QuorateError } from '../../base/errors.ts';
-import type { ScaleFlags } from '../flags/simulation-flags.ts';
-import { chosen } from '../chosen.ts';
+import { chosen, numbersIn } from '../chosen.ts';
 import { latencyOf } from '../driver/latency.ts';
+import type { ScaleFlags } from '../flags/simulation-flags.ts';
 import { REPLICAS } from '../layouts/layouts.ts';
 import { writeText } from '../result-file.ts';
+import { print } from '../table.ts';
 import { calibrate } from './calibration.ts';
 import type { DataSet, Scenario } from './data-sets.ts';
 import { DATA_SETS } from './data-sets.ts';
@@ -28,7 +29,7 @@ interface DataSetResult extends Curves {
 }
 
 export async function runScaleCommand(flags: ScaleFlags): Promise<number> {
-  const sizes = [...new Set(flags.nodes.split(',').map(nodeCountOf))];
+  const sizes = [...new Set(numbersIn('--nodes', flags.nodes, REPLICAS, NODES_MAX))];
   const offered = DATA_SETS.flatMap(({ scenarios }) => scenarios);
   const wanted = chosen('--only', flags.only, offered);
   const options: RunOptions = {
@@ -53,15 +54,6 @@ export async function runScaleCommand(flags: ScaleFlags): Promise<number> {
   if (results.some(({ isWrong }) => isWrong)) return 1;
   if (flags.chart !== undefined) writeText(flags.chart, renderScaleChart(results, sizes));
   return 0;
-}
-
-function nodeCountOf(text: string): number {
-  const count = Number(text);
-  if (Number.isInteger(count) && count >= REPLICAS && count <= NODES_MAX) return count;
-  throw new QuorateError(
-    'config',
-    `--nodes takes numbers from ${REPLICAS} to ${NODES_MAX}, not "${text}"`,
-  );
 }
 
 function baselinesOf(scenarios: readonly Scenario[]): readonly Scenario[] {
@@ -129,8 +121,4 @@ async function measurePlacement(
     samples: new Map(results.flatMap(({ samples }) => [...samples])),
     violations: results.flatMap(({ violations }) => violations),
   };
-}
-
-function print(text: string): void {
-  process.stdout.write(`${text}\n`);
 }

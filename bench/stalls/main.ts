@@ -10,6 +10,7 @@ import fs from 'node:fs';
 import process from 'node:process';
 import { setTimeout } from 'node:timers/promises';
 import { WireClient } from '../../src/app/client/wire-client.ts';
+import { startTable } from '../table.ts';
 import { HEAVY_STATEMENTS, SETUP } from './statements.ts';
 
 const STALL_MS_MAX = 100;
@@ -45,7 +46,7 @@ async function longestStallMs(witness: WireClient, isRunning: () => boolean): Pr
 
 const [client, witness] = [await connect(), await connect()];
 for (const sql of SETUP) await client.query(sql);
-console.log('stall ms  total ms  statement');
+const printRow = startTable(['stall ms', 'total ms', 'statement, and its error if any']);
 for (const [name, sql] of Object.entries(HEAVY_STATEMENTS)) {
   if (!new RegExp(pattern).test(name)) continue;
   const startMs = threadCpuMs();
@@ -55,8 +56,8 @@ for (const [name, sql] of Object.entries(HEAVY_STATEMENTS)) {
     (error: unknown) => (failure = `  (${(error as Error).message.slice(0, 60)})`),
   );
   const stallMs = await longestStallMs(witness, () => failure === undefined);
-  const columns = [stallMs, threadCpuMs() - startMs].map((ms) => ms.toFixed(0).padStart(8));
-  console.log(`${columns.join('  ')}  ${name}${await running}`);
+  const columns = [stallMs, threadCpuMs() - startMs].map((ms) => ms.toFixed(0));
+  printRow([...columns, `${name}${await running}`]);
   if (stallMs > STALL_MS_MAX) process.exitCode = 1;
 }
 client.close();

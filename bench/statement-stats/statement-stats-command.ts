@@ -3,15 +3,14 @@
  * alternately with `pg_stat_statements.track` on and off, and compares the nodes' CPU time per transaction. The exit
  * code is 1 if a workload costs at least 3 % more, beyond the margin of error.
  */
-import fs from 'node:fs';
-import path from 'node:path';
-import type { StatementStatsFlags } from '../flags/workload-flags.ts';
-import { DEFAULT_NODE_COUNT, portsOf, startCluster } from '../driver/cluster.ts';
+import { observed, totalCounters } from '../driver/observe.ts';
+import { runSql } from '../driver/queries.ts';
 import type { Target } from '../driver/target.ts';
-import { withSession } from '../driver/measure.ts';
-import { runPgbench } from '../peers/pgbench.ts';
-import { temporaryDirectory } from '../peers/programs.ts';
+import type { StatementStatsFlags } from '../flags/workload-flags.ts';
+import { runPgbench, scriptFiles } from '../peers/pgbench.ts';
+import { withRunner } from '../runner.ts';
 import { estimateOf } from '../statistics.ts';
+import { startTable } from '../table.ts';
 import { SHOP } from '../workloads/applications/shop.ts';
 import { WEBAPP } from '../workloads/applications/webapp.ts';
 
@@ -30,39 +29,21 @@ const WORKLOADS = [
   })),
 ];
 
-export async function runStatementStatsCommand(flags: StatementStatsFlags): Promise<number> {
-  const cluster = await startCluster({
-    nodes: DEFAULT_NODE_COUNT,
-    ...portsOf(flags),
-    isDemo: false,
-    flags: [],
-  });
-  const { dir, remove } = temporaryDirectory('quorate-bench-script-');
-  try {
+export function runStatementStatsCommand(flags: StatementStatsFlags): Promise<number> {
+  return withRunner(flags, async (runner) => {
+    const target = await runner.quorate({ isDemo: false });
     const setUp = [WEBAPP, SHOP].flatMap(({ tables, data }) => [...tables, ...data]);
-    await withSession(cluster.target, async (session) => {
-      for (const sql of [...setUp, 'analyze']) await session.query(sql);
-    });
+    await runSql(target, ...setUp, 'analyze');
+    const printRow = startTable(['workload and protocol', 'CPU time with / without statistics']);
     let isCheap = true;
     for (const { name, protocol, scripts } of WORKLOADS) {
-      const files = scripts.flatMap((text, i) => {
-        const file = path.join(dir, `${i}.sql`);
-        fs.writeFileSync(file, `${text}\n`);
-        return ['-f', file];
-      });
-      const { mean, margin } = estimateOf(
-        await ratiosOf(cluster.target, ['-M', protocol, ...files], flags),
-      );
-      process.stdout.write(
-        `${name}: ${mean.toFixed(3)} (± ${margin.toFixed(3)}) times the CPU time without statistics\n`,
-      );
+      const script = ['-M', protocol, ...scriptFiles(runner.directory(), scripts)];
+      const { mean, margin } = estimateOf(await ratiosOf(target, script, flags));
+      printRow([name, `${mean.toFixed(3)} ± ${margin.toFixed(3)}`]);
       isCheap &&= mean - margin < RATIO_MAX;
     }
     return isCheap ? 0 : 1;
-  } finally {
-    remove();
-    await cluster.stop();
-  }
+  });
 }
 
 /** Each repetition runs off, on, on and off, which cancels out a steady drift. */
@@ -74,13 +55,10 @@ async function ratiosOf(
   const cost = async (track: 'top' | 'none', seconds = flags.seconds): Promise<number> => {
     const options = `-c pg_stat_statements.track=${track}`;
     const nodes = target.endpoints.map((endpoint) => ({ ...endpoint, options }));
-    const beforeMs = await cpuMsOf(target);
-    const { succeeded, failed } = await runPgbench(nodes, {
-      script,
-      clients: flags.clients,
-      seconds,
-    });
-    return ((await cpuMsOf(target)) - beforeMs) / (succeeded + failed);
+    const run = { script, clients: flags.clients, seconds };
+    const [{ succeeded, failed }, usage] = await observed(target, () => runPgbench(nodes, run));
+    const { cpuUserMs = NaN, cpuSystemMs = NaN } = totalCounters(usage);
+    return (cpuUserMs + cpuSystemMs) / (succeeded + failed);
   };
   for (const track of ['none', 'top'] as const) await cost(track, WARM_UP_SECONDS / 2);
   const ratios: number[] = [];
@@ -90,12 +68,4 @@ async function ratiosOf(
     ratios.push(tracked / (before + (await cost('none'))));
   }
   return ratios;
-}
-
-async function cpuMsOf(target: Target): Promise<number> {
-  const nodes = await target.observe();
-  return nodes.reduce(
-    (sum, { counters }) => sum + (counters['cpuUserMs'] ?? NaN) + (counters['cpuSystemMs'] ?? NaN),
-    0,
-  );
 }

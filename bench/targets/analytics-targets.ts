@@ -5,17 +5,20 @@
  *
  * Caveats: all data fits in memory, and PostgreSQL can run one query with a parallel worker on each core.
  */
+import { must } from '../../base/assert.ts';
+import type { Data } from '../runner.ts';
+import type { Session } from '../workload.ts';
+import { copyRows, numbered } from '../workloads/support.ts';
 import { loadTpch } from '../workloads/tpch/load.ts';
 import { tpchQueries } from '../workloads/tpch/queries.ts';
 import { tpchScale } from '../workloads/tpch/scale.ts';
 import type { BenchmarkTarget, Cell, Group } from './benchmark-target.ts';
-import { SIDES, benchmarkTargetOf, cellName } from './postgres-comparison.ts';
+import { geometricMean } from './benchmark-target.ts';
 import { loadFacts } from './facts.ts';
 import { LARGE_SCAN_GROUPS } from './large-scan-targets.ts';
+import { withMemoizedCells } from './postgres-comparison.ts';
 import { SHAPES, loadShapes } from './shapes.ts';
-import { DOCUMENT_LOOK_UP, loadDocuments } from './documents.ts';
-import type { Data, TimedQuery } from './timed-queries.ts';
-import { answers, cellOf, groupOf } from './timed-queries.ts';
+import { queryCell, queryTarget } from './timed-queries.ts';
 
 const SCALE = tpchScale(0.1);
 const SEED = 12;
@@ -38,12 +41,12 @@ function overFacts(
   title: string,
   sql: string,
   { bar = 4, aim = 1.5 } = {},
-): TimedQuery {
+): BenchmarkTarget {
   const limits = { bar, aim };
-  return { name: `analytics-${name}`, title, sql, limits, data: MILLION };
+  return queryTarget({ name: `analytics-${name}`, title, sql, limits, data: MILLION });
 }
 
-const FACT_QUERIES: readonly TimedQuery[] = [
+const FACT_QUERIES: Group = [
   overFacts('count', 'count of 1 M rows', 'select count(*) from facts'),
   overFacts(
     'filter',
@@ -119,45 +122,58 @@ const FACT_QUERIES: readonly TimedQuery[] = [
   overFacts('tail', 'count of the last 1,000 rows', 'select count(*) from facts where id > 999000'),
 ];
 
-const QUOTIENT_AVERAGES: TimedQuery = {
+const QUOTIENTS = `create table quotients as select i as id, i % 1000 as category,
+  i::bigint * 7919 % 1000003 / 7.0 as share from generate_series(1, 1000000) i`;
+
+const QUOTIENT_AVERAGES = queryTarget({
   name: 'analytics-avg-quotients',
   title: 'averages of 1 M numerics with 20 digits',
   sql: 'select category, avg(share) from quotients group by category order by category',
   limits: STRICT,
-  data: {
-    name: 'quotients',
-    load: async (session) => {
-      await session.query(`create table quotients as select i as id, i % 1000 as category,
-        i::bigint * 7919 % 1000003 / 7.0 as share from generate_series(1, 1000000) i`);
-    },
-  },
-};
+  data: { name: 'quotients', load: (session) => session.query(QUOTIENTS) },
+});
 
-const SHAPE_QUERIES: readonly TimedQuery[] = Object.entries(SHAPES).map(([name, [title, sql]]) => ({
-  name: `analytics-shape-${name}`,
-  title,
-  sql,
-  limits: { bar: 5, aim: 2 },
-  data: SMALL,
-}));
+const PLANNED = { bar: 5, aim: 2 };
 
-const GIN_LOOK_UP: TimedQuery = {
+const SHAPE_QUERIES = Object.entries(SHAPES).map(([name, [title, sql]]) =>
+  queryTarget({ name: `analytics-shape-${name}`, title, sql, limits: PLANNED, data: SMALL }),
+);
+
+/** Each state matches half of the documents, and each owner matches about ten. */
+function documentRow(id: number): string {
+  const state = id % 2 === 0 ? 'open' : 'closed';
+  return `${id}\t${JSON.stringify({ state, owner: id % 100_003, tags: [`tag ${id % 1000}`] })}`;
+}
+
+async function loadDocuments(session: Session): Promise<void> {
+  await session.query('create table documents (id int primary key, body jsonb)');
+  await copyRows(session, 'documents', numbered(1, 1_000_000, documentRow));
+  await session.query('create index on documents using gin (body)');
+}
+
+const GIN_LOOK_UP = queryTarget({
   name: 'gin-look-up',
   title: 'GIN lookup in 1 M documents',
-  sql: DOCUMENT_LOOK_UP,
+  sql: `select id, body from documents where body @> '{"state": "open", "owner": 4711}' order by id`,
   limits: { bar: 3, aim: 1.5 },
   data: { name: 'documents', load: loadDocuments },
+});
+
+const TPCH_QUERIES = tpchQueries(SCALE).map(({ number, sql }) => {
+  const heading = { name: `analytics-tpch-q${number}`, title: `TPC-H, query ${number}` };
+  return withMemoizedCells(queryTarget({ ...heading, sql, data: TPCH }));
+});
+
+const tpchCells = (side: 'ours' | 'theirs'): Cell[] => TPCH_QUERIES.map((query) => query[side]);
+
+const TPCH_MEAN: BenchmarkTarget = {
+  ...must(TPCH_QUERIES[0]),
+  name: 'analytics-tpch',
+  title: 'TPC-H, geometric mean',
+  limits: PLANNED,
+  ours: geometricMean('analytics-tpch, quorate', tpchCells('ours')),
+  theirs: geometricMean('analytics-tpch, postgres', tpchCells('theirs')),
 };
-
-const TPCH_QUERIES: readonly TimedQuery[] = tpchQueries(SCALE).map(({ number, sql }) => ({
-  name: `analytics-tpch-q${number}`,
-  title: `TPC-H, query ${number}`,
-  sql,
-  limits: undefined,
-  data: TPCH,
-}));
-
-const MEAN = 'analytics-tpch';
 
 const SPLIT: Data = {
   name: 'facts in six ranges',
@@ -168,49 +184,27 @@ const SPLIT: Data = {
   },
 };
 
-/** Compares Quorate with itself: a scan distributed to the range leaders against the same scan at the gateway. */
-function spreadGroup(): Group {
-  const cellWith = (name: string, workers: number): Cell => {
-    const sql = `set max_parallel_workers_per_gather = ${workers}; ${LIKE}`;
-    return cellOf({ name, sql, data: SPLIT }, 'quorate');
-  };
-  const [spread, alone] = [cellWith('at the leaders', 2), cellWith('at the gateway', 0)];
-  const target: BenchmarkTarget = {
-    name: 'analytics-spread',
-    title: 'scan pushed down to the leaders of six ranges',
-    peer: 'the same scan at the gateway',
-    ours: spread.name,
-    theirs: alone.name,
-    limits: undefined,
-    unit: 'microseconds',
-    missing: () => undefined,
-  };
-  const check = (): Promise<string[]> => {
-    const isSame = answers.get(spread.name) === answers.get(alone.name);
-    return Promise.resolve(
-      isSame
-        ? []
-        : ['the scan at the leaders and the scan at the gateway returned different results'],
-    );
-  };
-  return { cells: [spread, alone], targets: [target], check };
+function splitScan(where: string, workers: number): Cell {
+  const sql = `set max_parallel_workers_per_gather = ${workers}; ${LIKE}`;
+  return queryCell(`${where}, quorate`, { name: 'split scan', sql, data: SPLIT });
 }
+
+const PUSHED_DOWN: BenchmarkTarget = {
+  name: 'analytics-spread',
+  title: 'scan pushed down to the leaders of six ranges',
+  peer: 'the same scan at the gateway',
+  ours: splitScan('at the leaders', 2),
+  theirs: splitScan('at the gateway', 0),
+  unit: 'microseconds',
+};
 
 /** Each group gets its own servers, so that one group's tables do not evict another's from memory. */
 export const ANALYTICS_GROUPS: readonly Group[] = [
-  groupOf(FACT_QUERIES, { targets: [] }),
-  groupOf([QUOTIENT_AVERAGES], { targets: [] }),
-  spreadGroup(),
+  FACT_QUERIES,
+  [QUOTIENT_AVERAGES],
+  [PUSHED_DOWN],
   ...LARGE_SCAN_GROUPS,
-  groupOf([GIN_LOOK_UP], { targets: [] }),
-  groupOf(SHAPE_QUERIES, { targets: [] }),
-  groupOf(TPCH_QUERIES, {
-    means: SIDES.map((side) => ({
-      name: cellName(MEAN, side),
-      of: TPCH_QUERIES.map(({ name }) => cellName(name, side)),
-    })),
-    targets: [
-      benchmarkTargetOf({ name: MEAN, title: 'TPC-H, geometric mean', limits: { bar: 5, aim: 2 } }),
-    ],
-  }),
+  [GIN_LOOK_UP],
+  SHAPE_QUERIES,
+  [TPCH_MEAN, ...TPCH_QUERIES],
 ];

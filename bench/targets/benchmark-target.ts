@@ -2,22 +2,25 @@
  * The model of the benchmark target suite.
  * - A *cell* is one measurement on one side, such as a workload with 64 clients on Quorate.
  * - A *benchmark target* compares two cells and sets limits for their ratio.
- * - A *group* is a list of cells that share servers and data. Each repetition measures every cell once, in order, so
- *   the two sides alternate.
+ * - A *group* is a list of targets that share servers and data. Each repetition measures every cell once, in the order
+ *   of the targets, so the two sides alternate.
  */
-import type { Resources, Variant } from './resources.ts';
+import type { Measurement } from '../driver/result.ts';
+import type { ToolOutcome } from '../peers/pgbench.ts';
+import type { Runner, Variant } from '../runner.ts';
+import { sumBy } from '../statistics.ts';
 
 export interface Sample {
   /** The measured value, in the unit of the target. */
   readonly value: number;
   /** Number of operations that failed in the measurement window. */
-  readonly failed: number;
+  readonly failed?: number;
   /** Violations found by the data check after the run. */
-  readonly violations: readonly string[];
+  readonly violations?: readonly string[];
   /** Further figures that explain the value, by their column headings. */
   readonly details?: Readonly<Record<string, number>>;
   /** The result in the first seconds of new node processes. Only a cell's first sample can have it. */
-  readonly cold?: Pick<Sample, 'value' | 'failed'>;
+  readonly cold?: { readonly value: number; readonly failed: number };
 }
 
 export interface CellRun {
@@ -29,6 +32,7 @@ export interface CellRun {
 }
 
 export interface Cell {
+  /** Within a group, cells with the same name are one cell. */
   readonly name: string;
   /** The cells of one phase finish all their repetitions before a higher phase starts. The default is 0. */
   readonly phase?: number;
@@ -37,7 +41,7 @@ export interface Cell {
   /** If set, the cell runs on that variant's cluster. */
   readonly variant?: Variant;
   /** Takes one sample. Any missing data is loaded first, outside the measurement window. */
-  readonly measure: (resources: Resources, run: CellRun) => Promise<Sample>;
+  readonly measure: (runner: Runner, run: CellRun) => Promise<Sample>;
 }
 
 /**
@@ -54,30 +58,22 @@ export interface BenchmarkTarget {
   readonly name: string;
   readonly title: string;
   readonly peer: string;
-  /** Name of the cell or mean that is judged. `theirs` names its baseline. Both must be in the same group. */
-  readonly ours: string;
-  readonly theirs: string;
+  /** The cell that is judged. `theirs` is its baseline. */
+  readonly ours: Cell;
+  readonly theirs: Cell;
+  /** If true, `theirs` is measured before `ours`. */
+  readonly isPeerFirst?: boolean;
   /** Limits for the ratio of the medians. Undefined if the ratio is only reported. */
-  readonly limits: Limits | undefined;
+  readonly limits?: Limits | undefined;
   readonly unit: 'per second' | 'microseconds' | 'milliseconds' | 'MiB' | 'events';
-  /** Returns the reason why the target cannot be measured on this machine, or undefined if it can. */
-  readonly missing: () => string | undefined;
+  /** The programs that must be installed. */
+  readonly needs?: readonly string[];
 }
 
-/** A derived cell. Each of its samples is the geometric mean of the samples of other cells. */
-export interface Mean {
-  readonly name: string;
-  /** Names of the cells to average, which must be in the same group. */
-  readonly of: readonly string[];
-}
+export type Group = readonly BenchmarkTarget[];
 
-export interface Group {
-  readonly cells: readonly Cell[];
-  readonly means?: readonly Mean[];
-  readonly targets: readonly BenchmarkTarget[];
-  /** Checks the data after the last repetition and returns the violations. */
-  readonly check: (resources: Resources) => Promise<readonly string[]>;
-}
+/** The description of a target, without its two sides. */
+export type Heading = Omit<BenchmarkTarget, 'peer' | 'ours' | 'theirs'>;
 
 export interface BenchmarkTargetResult {
   readonly name: string;
@@ -119,49 +115,56 @@ export function verdictOf(
 
 /** Returns a group that compares Quorate's side of each target with the same cell on a variant, named `peer`. */
 export function comparedWith(group: Group, peer: string, variant: Variant): Group {
-  const rename = (name: string): string => `${name}, ${peer}`;
-  const { cells, means = [], targets } = group;
-  return {
-    ...group,
-    cells: cells.flatMap((cell) => [
-      cell,
-      { ...cell, name: rename(cell.name), variant: { ...cell.variant, ...variant } },
-    ]),
-    means: [...means, ...means.map(({ name, of }) => ({ name: rename(name), of: of.map(rename) }))],
-    targets: targets.map((each) => ({
-      ...each,
-      peer,
-      theirs: rename(each.ours),
-      limits: undefined,
-    })),
-  };
+  return group.map((target) => {
+    const { ours } = target;
+    const theirs = {
+      ...ours,
+      name: `${ours.name}, ${peer}`,
+      variant: { ...ours.variant, ...variant },
+    };
+    return { ...target, peer, theirs, limits: undefined };
+  });
 }
-
-/** Cells and targets that become part of a group. */
-export type Part = Pick<Group, 'cells' | 'targets'>;
 
 /** Returns a target whose cell must stay at or below `limit`. The limit is a second cell with a constant value. */
 export function limitedTo(
   limit: number,
-  target: Pick<BenchmarkTarget, 'name' | 'title' | 'unit' | 'missing'> & { limits?: Limits },
+  heading: Heading,
   cell: Omit<Cell, 'name'>,
-): Part {
-  const { name, limits = { bar: 1, aim: 0.5 } } = target;
-  const theirs = `${name}, limit`;
-  const measure: Cell['measure'] = () =>
-    Promise.resolve({ value: limit, failed: 0, violations: [] });
-  return {
-    cells: [
-      { ...cell, name },
-      { ...cell, name: theirs, measure },
-    ],
-    targets: [{ ...target, peer: 'the limit', ours: name, theirs, limits }],
-  };
+): BenchmarkTarget {
+  const { name, limits = { bar: 1, aim: 0.5 } } = heading;
+  const measure = (): Promise<Sample> => Promise.resolve({ value: limit });
+  const theirs = { ...cell, name: `${name}, limit`, measure };
+  return { ...heading, peer: 'the limit', ours: { ...cell, name }, theirs, limits };
 }
 
-export function joined(...parts: readonly Part[]): Part {
-  return {
-    cells: parts.flatMap(({ cells }) => cells),
-    targets: parts.flatMap(({ targets }) => targets),
+/** Returns a cell that takes one sample per repetition, however many other cells derive their values from it. */
+export function memoized(cell: Cell): Cell {
+  const measure: Cell['measure'] = (runner, run) =>
+    runner.once(`sample ${run.repetition} of ${cell.name}`, () => cell.measure(runner, run));
+  return { ...cell, measure };
+}
+
+/** Returns the geometric mean of memoized cells. It runs after them, so that their sides still alternate. */
+export function geometricMean(name: string, cells: readonly Cell[]): Cell {
+  const measure: Cell['measure'] = async (runner, run) => {
+    let logarithms = 0;
+    for (const cell of cells) logarithms += Math.log((await cell.measure(runner, run)).value);
+    return { value: Math.exp(logarithms / cells.length) };
   };
+  return { name, phase: 1, measure };
+}
+
+/** Runs a load generator for the warm-up, and again for the window. */
+export async function toolSample(
+  { warmUpSeconds, seconds }: CellRun,
+  runFor: (seconds: number) => Promise<ToolOutcome>,
+): Promise<Sample> {
+  if (warmUpSeconds >= 1) await runFor(warmUpSeconds);
+  const { throughput, failed } = await runFor(seconds);
+  return { value: throughput, failed };
+}
+
+export function driverSample({ throughput, errors, violations }: Measurement): Sample {
+  return { value: throughput, failed: sumBy(Object.values(errors), Number), violations };
 }

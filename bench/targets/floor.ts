@@ -6,48 +6,38 @@
  * Caveat: the two parts are measured separately, and the disk is not shared with two other replicas.
  */
 import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import fs from 'node:fs';
 import net from 'node:net';
-import os from 'node:os';
 import path from 'node:path';
 import process from 'node:process';
 import { QuorateError } from '../../base/errors.ts';
+import type { Runner } from '../runner.ts';
+import { spreadOf } from '../statistics.ts';
+import type { CellRun, Sample } from './benchmark-target.ts';
 
 const FILE_BYTES = 4 << 20;
 const WRITE_BYTES = 512;
 const MESSAGE = Buffer.alloc(64, 'm');
 
-export interface Floor {
-  readonly syncUs: number;
-  readonly roundTripUs: number;
+/** The medians settle within a second. */
+const SECONDS_MAX = 4;
+
+export async function measureFloor(runner: Runner, { seconds }: CellRun): Promise<Sample> {
+  const halfMs = Math.min(seconds, SECONDS_MAX) * 500;
+  const syncUs = await measureSync(runner.directory(), halfMs);
+  return { value: syncUs + (await measureRoundTrip(halfMs)) };
 }
 
-/** Measures both parts of the latency floor, in about `seconds` in total. */
-export async function measureFloor(seconds: number): Promise<Floor> {
-  const half = (seconds / 2) * 1000;
-  return { syncUs: measureSync(half), roundTripUs: await measureRoundTrip(half) };
-}
-
-function measureSync(milliseconds: number): number {
-  const dir = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-bench-sync-'));
+function measureSync(dir: string, forMs: number): Promise<number> {
   const fd = fs.openSync(path.join(dir, 'file'), 'w');
-  try {
-    fs.writeSync(fd, Buffer.alloc(FILE_BYTES));
-    fs.fsyncSync(fd);
-    const bytes = Buffer.alloc(WRITE_BYTES, 'w');
-    const times: number[] = [];
-    const end = performance.now() + milliseconds;
-    for (let at = 0; performance.now() < end; at = (at + WRITE_BYTES) % FILE_BYTES) {
-      const start = performance.now();
-      fs.writeSync(fd, bytes, 0, WRITE_BYTES, at);
-      fs.fdatasyncSync(fd);
-      times.push(performance.now() - start);
-    }
-    return medianUs(times);
-  } finally {
-    fs.closeSync(fd);
-    fs.rmSync(dir, { recursive: true });
-  }
+  fs.writeSync(fd, Buffer.alloc(FILE_BYTES));
+  fs.fsyncSync(fd);
+  const bytes = Buffer.alloc(WRITE_BYTES, 'w');
+  return medianUs(forMs, (i) => {
+    fs.writeSync(fd, bytes, 0, WRITE_BYTES, (i * WRITE_BYTES) % FILE_BYTES);
+    fs.fdatasyncSync(fd);
+  }).finally(() => fs.closeSync(fd));
 }
 
 /** Source of an echo server. It runs in its own process and exits when its standard input closes. */
@@ -69,32 +59,22 @@ async function measureRoundTrip(milliseconds: number): Promise<number> {
       child.once('exit', () => reject(new QuorateError('bench', 'the echo server did not start')));
     });
     const socket = net.connect({ host: '127.0.0.1', port, noDelay: true });
-    const times: number[] = [];
-    await new Promise<void>((resolve, reject) => {
-      const end = performance.now() + milliseconds;
-      let start = 0;
-      const send = (): void => {
-        start = performance.now();
-        socket.write(MESSAGE);
-      };
-      socket.once('connect', send);
-      socket.once('error', reject);
-      socket.on('data', () => {
-        const now = performance.now();
-        times.push(now - start);
-        if (now < end) send();
-        else resolve();
-      });
-    });
-    socket.destroy();
-    return medianUs(times);
+    return await medianUs(milliseconds, () => {
+      socket.write(MESSAGE);
+      return once(socket, 'data');
+    }).finally(() => socket.destroy());
   } finally {
     child.stdin.end();
     child.kill();
   }
 }
 
-function medianUs(milliseconds: number[]): number {
-  milliseconds.sort((a, b) => a - b);
-  return (milliseconds[milliseconds.length >> 1] ?? 0) * 1000;
+async function medianUs(forMs: number, operation: (index: number) => unknown): Promise<number> {
+  const times: number[] = [];
+  for (const endMs = performance.now() + forMs; performance.now() < endMs;) {
+    const startMs = performance.now();
+    await operation(times.length);
+    times.push(performance.now() - startMs);
+  }
+  return spreadOf(times).median * 1000;
 }

@@ -3,12 +3,14 @@
  * psql's `\d` on one table, the queries that an ORM uses to read all tables, and migrations that change the schema
  * and inspect it by turns.
  */
-import { must } from '../../base/assert.ts';
+import { endpointOf, runSql } from '../driver/queries.ts';
 import type { Target } from '../driver/target.ts';
-import { runPsql, whyNoPsql } from '../peers/psql.ts';
-import type { Cell, Group } from './benchmark-target.ts';
-import type { ComparedTask, Side } from './postgres-comparison.ts';
-import { SIDES, benchmarkTargetOf, cellName, targetOf } from './postgres-comparison.ts';
+import { meanTimeUs } from '../driver/wait.ts';
+import { runClient } from '../peers/client-programs.ts';
+import type { Data } from '../runner.ts';
+import { numbered } from '../workloads/support.ts';
+import type { BenchmarkTarget, Group, Heading } from './benchmark-target.ts';
+import { againstPostgres, serverOf } from './postgres-comparison.ts';
 
 const TABLES = 1000;
 /** Number of `\d` commands per psql process, enough to amortize its startup time. */
@@ -64,93 +66,66 @@ const INSPECTED_MIGRATION: readonly string[] = [
   `DROP TABLE migrated`,
 ];
 
-interface Work extends ComparedTask {
-  /** Runs the task and returns how many times it was performed. */
-  readonly run: (target: Target) => Promise<number>;
+function createTable(i: number): string {
+  const reference = i === 0 ? '' : `, FOREIGN KEY (owner) REFERENCES t${i - 1}`;
+  return `CREATE TABLE t${i} (${COLUMNS}${reference})`;
 }
 
-const runsStatements =
-  (statements: readonly string[]): Work['run'] =>
-  async (target) => {
-    await runAll(target, statements);
-    return 1;
-  };
+const SCHEMA: Data = {
+  name: 'tables',
+  load: (_, target) => runSql(target, ...numbered(0, TABLES, createTable)),
+};
 
-const WORKS: readonly Work[] = [
-  {
-    name: 'describe-table',
-    title: `psql's \\d of one of ${TABLES} tables`,
-    limits: { bar: 3, aim: 1 },
-    missing: whyNoPsql,
-    run: async ({ endpoints }) => {
-      const lines = Array.from({ length: DESCRIPTIONS }, (_, i) => `\\d t${i * 7}`);
-      await runPsql(must(endpoints[0]), lines);
-      return DESCRIPTIONS;
-    },
-  },
-  {
-    name: 'introspection',
-    title: `all columns, keys and indexes of ${TABLES} tables`,
-    limits: { bar: 3, aim: 1 },
-    run: runsStatements(ORM_QUERIES),
-  },
-  {
-    name: 'migration-step',
-    title: `create, inspect and drop a table among ${TABLES} tables`,
-    limits: undefined,
-    run: runsStatements(MIGRATION),
-  },
-  {
-    name: 'migration',
-    title: `a migration with catalog queries among ${TABLES} tables`,
-    limits: { bar: 1.5, aim: 1 },
-    run: runsStatements(INSPECTED_MIGRATION),
-  },
-  {
-    name: 'migration-block',
-    title: `the same migration in one transaction`,
-    limits: { bar: 1.5, aim: 1 },
-    run: runsStatements(['BEGIN', ...INSPECTED_MIGRATION, 'COMMIT']),
-  },
-];
-
-function tables(): string[] {
-  return Array.from({ length: TABLES }, (_, i) => {
-    const reference = i === 0 ? '' : `, FOREIGN KEY (owner) REFERENCES t${i - 1}`;
-    return `CREATE TABLE t${i} (${COLUMNS}${reference})`;
+/** One call of `work` performs the task `count` times. */
+function task(
+  heading: Omit<Heading, 'unit'>,
+  work: (target: Target) => Promise<unknown>,
+  count = 1,
+): BenchmarkTarget {
+  return againstPostgres({ ...heading, unit: 'microseconds' }, async (runner, system, run) => {
+    const target = await runner.load(await serverOf(runner, system), SCHEMA);
+    if (run.warmUpSeconds > 0) await meanTimeUs(run.warmUpSeconds * 1000, () => work(target));
+    return { value: (await meanTimeUs(run.seconds * 1000, () => work(target))) / count };
   });
 }
 
-async function runAll(target: Target, statements: readonly string[]): Promise<void> {
-  const session = await target.connect(0, 1);
-  try {
-    for (const sql of statements) await session.query(sql);
-  } finally {
-    session.close();
-  }
+function describeTables(target: Target): Promise<unknown> {
+  const commands = numbered(0, DESCRIPTIONS, (i) => `--command=\\d t${i * 7}`);
+  return runClient('psql', endpointOf(target), ['-X', '-q', '-v', 'ON_ERROR_STOP=1', ...commands]);
 }
 
-function cellOf({ name, run }: Work, side: Side): Cell {
-  return {
-    name: cellName(name, side),
-    measure: async (resources, { warmUpSeconds, seconds }) => {
-      const target = await targetOf(resources, side);
-      await resources.once(`tables on ${side}`, () => runAll(target, tables()));
-      const repeatedly = async (forMs: number): Promise<number> => {
-        const start = performance.now();
-        let count = 0;
-        do count += await run(target);
-        while (performance.now() < start + forMs);
-        return ((performance.now() - start) * 1000) / count;
-      };
-      if (warmUpSeconds > 0) await repeatedly(warmUpSeconds * 1000);
-      return { value: await repeatedly(seconds * 1000), failed: 0, violations: [] };
+const READS = { limits: { bar: 3, aim: 1 } };
+const CHANGES = { limits: { bar: 1.5, aim: 1 } };
+
+export const INTROSPECTION_GROUP: Group = [
+  task(
+    {
+      ...READS,
+      name: 'describe-table',
+      title: `psql's \\d of one of ${TABLES} tables`,
+      needs: ['psql'],
     },
-  };
-}
-
-export const INTROSPECTION_GROUP: Group = {
-  cells: WORKS.flatMap((work) => SIDES.map((side) => cellOf(work, side))),
-  targets: WORKS.map(benchmarkTargetOf),
-  check: () => Promise.resolve([]),
-};
+    describeTables,
+    DESCRIPTIONS,
+  ),
+  task(
+    { ...READS, name: 'introspection', title: `all columns, keys and indexes of ${TABLES} tables` },
+    (target) => runSql(target, ...ORM_QUERIES),
+  ),
+  task(
+    { name: 'migration-step', title: `create, inspect and drop a table among ${TABLES} tables` },
+    (target) => runSql(target, ...MIGRATION),
+  ),
+  task(
+    {
+      ...CHANGES,
+      name: 'migration',
+      title: `a migration with catalog queries among ${TABLES} tables`,
+    },
+    (target) => runSql(target, ...INSPECTED_MIGRATION),
+  ),
+  task(
+    { ...CHANGES, name: 'migration-block', title: 'the same migration in one transaction' },
+    (target) => runSql(target, 'BEGIN', ...INSPECTED_MIGRATION, 'COMMIT'),
+  ),
+];

@@ -4,10 +4,10 @@
  *
  * Caveat: the scans are repeated, and the columns that they read fit in the cache. A first scan reads LevelDB.
  */
-import type { BenchmarkTarget, Cell, Group } from './benchmark-target.ts';
+import type { Data } from '../runner.ts';
+import type { Cell, Group } from './benchmark-target.ts';
 import { copyFacts, createFacts } from './facts.ts';
-import type { Data } from './timed-queries.ts';
-import { cellOf } from './timed-queries.ts';
+import { queryCell } from './timed-queries.ts';
 
 const SCANS: Readonly<Record<string, readonly [title: string, sql: (table: string) => string]>> = {
   sum: ['sum', (table) => `select sum(amount) from ${table} where category < 500`],
@@ -23,23 +23,25 @@ function cellOver(millions: number, name: string, sqlOf: (table: string) => stri
       for (let million = 0; million < millions; million++) await copyFacts(session, table, million);
     },
   };
-  return cellOf({ name: `${name} over ${millions} M rows`, sql: sqlOf(table), data }, 'quorate');
+  return queryCell(`${name} over ${millions} M rows, quorate`, {
+    name: table,
+    sql: sqlOf(table),
+    data,
+  });
 }
 
 /** Each scan gets its own servers, because the columns of both together do not fit in the cache. */
 export const LARGE_SCAN_GROUPS: readonly Group[] = Object.entries(SCANS).map(
-  ([name, [title, sqlOf]]) => {
-    const [large, small] = [cellOver(10, name, sqlOf), cellOver(1, name, sqlOf)];
-    const target: BenchmarkTarget = {
+  ([name, [title, sqlOf]]) => [
+    {
       name: `large-scan-${name}`,
       title: `${title} over 10 M rows`,
       peer: 'the same scan of 1 M rows',
-      ours: large.name,
-      theirs: small.name,
+      ours: cellOver(10, name, sqlOf),
+      theirs: cellOver(1, name, sqlOf),
+      isPeerFirst: true,
       limits: { bar: 12, aim: 10 },
       unit: 'microseconds',
-      missing: () => undefined,
-    };
-    return { cells: [small, large], targets: [target], check: () => Promise.resolve([]) };
-  },
+    },
+  ],
 );

@@ -2,77 +2,51 @@
  * Measures bulk loading on Quorate and on PostgreSQL with two standbys: COPY of a million rows, CREATE INDEX on them,
  * and `pgbench -i`. Each task runs once per repetition and is undone outside the timed section.
  */
-import { must } from '../../base/assert.ts';
+import { withSession } from '../driver/measure.ts';
+import { runSql } from '../driver/queries.ts';
 import type { Target } from '../driver/target.ts';
-import { loadPgbench, whyNoPgbench } from '../peers/pgbench.ts';
+import { timeMs } from '../driver/wait.ts';
+import { loadPgbench } from '../peers/pgbench.ts';
 import type { Session } from '../workload.ts';
-import type { Cell, Group } from './benchmark-target.ts';
-import type { ComparedTask, Side } from './postgres-comparison.ts';
-import { SIDES, benchmarkTargetOf, cellName, targetOf } from './postgres-comparison.ts';
+import type { BenchmarkTarget, Group, Heading } from './benchmark-target.ts';
 import { copyFacts, createFacts } from './facts.ts';
+import { againstPostgres, serverOf } from './postgres-comparison.ts';
 
 const LIMITS = { bar: 2, aim: 1 };
 const PGBENCH_SCALE = 10;
 
-interface Work extends ComparedTask {
-  readonly prepare: (session: Session) => Promise<void>;
-  readonly run: (session: Session, target: Target) => Promise<unknown>;
-  readonly undo: string;
+const DROP_TABLES = `drop table if exists loaded,
+  pgbench_accounts, pgbench_branches, pgbench_tellers, pgbench_history`;
+
+/** `work` returns the milliseconds of its timed section. */
+function task(
+  heading: Omit<Heading, 'unit'>,
+  work: (session: Session, target: Target) => Promise<number>,
+): BenchmarkTarget {
+  return againstPostgres(
+    { ...heading, limits: LIMITS, unit: 'microseconds' },
+    async (runner, system) => {
+      const target = await serverOf(runner, system);
+      const ms = await withSession(target, (session) => work(session, target));
+      await runSql(target, DROP_TABLES);
+      return { value: ms * 1000 };
+    },
+  );
 }
 
-const WORKS: readonly Work[] = [
-  {
-    name: 'loading-copy',
-    title: 'COPY of 1 M rows',
-    limits: LIMITS,
-    prepare: (session) => createFacts(session, 'loaded'),
-    run: (session) => copyFacts(session, 'loaded'),
-    undo: 'drop table loaded',
-  },
-  {
-    name: 'loading-index',
-    title: 'CREATE INDEX on 1 M rows',
-    limits: LIMITS,
-    prepare: async (session) => {
-      await createFacts(session, 'loaded');
-      await copyFacts(session, 'loaded');
-    },
-    run: (session) => session.query('create index on loaded (amount)'),
-    undo: 'drop table loaded',
-  },
-  {
-    name: 'loading-pgbench',
-    title: `pgbench -i -s ${PGBENCH_SCALE}`,
-    limits: LIMITS,
-    missing: whyNoPgbench,
-    prepare: () => Promise.resolve(),
-    run: (_, { endpoints }) => loadPgbench(must(endpoints[0]), PGBENCH_SCALE),
-    undo: 'drop table pgbench_accounts, pgbench_branches, pgbench_tellers, pgbench_history',
-  },
+async function timeCopy(session: Session): Promise<number> {
+  await createFacts(session, 'loaded');
+  return timeMs(() => copyFacts(session, 'loaded'));
+}
+
+export const LOADING_GROUP: Group = [
+  task({ name: 'loading-copy', title: 'COPY of 1 M rows' }, timeCopy),
+  task({ name: 'loading-index', title: 'CREATE INDEX on 1 M rows' }, async (session) => {
+    await timeCopy(session);
+    return timeMs(() => session.query('create index on loaded (amount)'));
+  }),
+  task(
+    { name: 'loading-pgbench', title: `pgbench -i -s ${PGBENCH_SCALE}`, needs: ['pgbench'] },
+    (_, target) => timeMs(() => loadPgbench(target, PGBENCH_SCALE)),
+  ),
 ];
-
-function cellOf({ name, prepare, run, undo }: Work, side: Side): Cell {
-  return {
-    name: cellName(name, side),
-    measure: async (resources) => {
-      const target = await targetOf(resources, side);
-      const session = await target.connect(0, 1);
-      try {
-        await prepare(session);
-        const start = performance.now();
-        await run(session, target);
-        const value = (performance.now() - start) * 1000;
-        await session.query(undo);
-        return { value, failed: 0, violations: [] };
-      } finally {
-        session.close();
-      }
-    },
-  };
-}
-
-export const LOADING_GROUP: Group = {
-  cells: WORKS.flatMap((work) => SIDES.map((side) => cellOf(work, side))),
-  targets: WORKS.map(benchmarkTargetOf),
-  check: () => Promise.resolve([]),
-};

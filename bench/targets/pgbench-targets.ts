@@ -4,261 +4,125 @@
  * for one additional TPC-B comparison. All other writes run at SERIALIZABLE, which matches Quorate's isolation.
  * PostgreSQL always has `enable_seqscan = off`, which gives it its best plan.
  */
-import type { DriverSession, Endpoint, Target } from '../driver/target.ts';
-import { PGBENCH_INVARIANTS, loadPgbench, runPgbench, whyNoPgbench } from '../peers/pgbench.ts';
-import { NO_SEQSCAN, SERIALIZABLE, whyNoPostgres } from '../peers/postgres.ts';
-import type { BenchmarkTarget, Cell, Group, Part } from './benchmark-target.ts';
-import { joined } from './benchmark-target.ts';
-import type { Resources } from './resources.ts';
+import { observed, totalCounters } from '../driver/observe.ts';
+import { failedChecks } from '../driver/queries.ts';
+import type { Target } from '../driver/target.ts';
+import { PGBENCH_INVARIANTS, PREPARED, loadPgbench, runPgbench } from '../peers/pgbench.ts';
+import { NO_SEQSCAN, SERIALIZABLE } from '../peers/postgres.ts';
+import type { Data, Runner } from '../runner.ts';
+import type { BenchmarkTarget, Cell, Group, Limits } from './benchmark-target.ts';
+import { toolSample } from './benchmark-target.ts';
+import { READ_COMMITTED_PEER, SERIALIZABLE_PEER } from './postgres-comparison.ts';
 
 const SCALE = 10;
-const PREPARED = ['-M', 'prepared'];
-
-const SCRIPTS = {
-  S: ['-S', ...PREPARED],
-  'S-simple': ['-S', '-M', 'simple'],
-  N: ['-N', ...PREPARED],
-  tpcb: PREPARED,
-} as const;
-
-type Script = keyof typeof SCRIPTS;
-type Side = 'quorate' | 'serializable' | 'read committed' | 'alone';
-
-interface Wanted {
-  readonly script: Script;
-  readonly clients: number;
-  readonly side: Side;
-}
-
-const SESSIONS: Readonly<Record<Exclude<Side, 'quorate'>, string>> = {
-  serializable: `${SERIALIZABLE} ${NO_SEQSCAN}`,
-  'read committed': NO_SEQSCAN,
-  alone: `${SERIALIZABLE} ${NO_SEQSCAN}`,
-};
-
-const PEERS: Readonly<Record<Exclude<Side, 'quorate'>, string>> = {
-  serializable: 'PostgreSQL ANY 1, serializable',
-  'read committed': 'PostgreSQL ANY 1, read committed',
-  alone: 'PostgreSQL without standbys, serializable',
-};
-
-function cellName({ script, clients, side }: Wanted): string {
-  return `${script} c${clients}, ${side}`;
-}
-
-function cellOf(wanted: Wanted): Cell {
-  const { script, clients, side } = wanted;
-  return {
-    name: cellName(wanted),
-    measure: async (resources, { warmUpSeconds, seconds }) => {
-      const nodes = await loaded(resources, side);
-      const run = { script: SCRIPTS[script], scale: SCALE, clients };
-      if (warmUpSeconds >= 1) await runPgbench(nodes, { ...run, seconds: warmUpSeconds });
-      const { throughput, failed } = await runPgbench(nodes, { ...run, seconds });
-      return { value: throughput, failed, violations: [] };
-    },
-  };
-}
-
-/**
- * Returns the endpoints of a side, with pgbench's tables loaded. Both isolation levels of replicated PostgreSQL use the
- * same server.
- */
-async function loaded(resources: Resources, side: Side): Promise<readonly Endpoint[]> {
-  const { endpoints } = await targetOf(resources, side);
-  const [first] = endpoints;
-  if (first !== undefined) {
-    await resources.once(loadOf(side), () => loadPgbench(first, SCALE));
-  }
-  return endpoints;
-}
-
-function loadOf(side: Side): string {
-  if (side === 'quorate') return 'pgbench on quorate';
-  return side === 'alone' ? 'pgbench on postgres alone' : 'pgbench on postgres';
-}
-
-function targetOf(resources: Resources, side: Side): Promise<Target> {
-  if (side === 'quorate') return resources.quorate();
-  return resources.postgres(side === 'alone' ? 0 : 2, SESSIONS[side]);
-}
-
-interface PeerTarget extends Pick<BenchmarkTarget, 'name' | 'title' | 'limits'> {
-  readonly script: Script;
-  readonly clients: number;
-  readonly against: Exclude<Side, 'quorate'>;
-}
-
-const PEER_TARGETS: readonly PeerTarget[] = [
-  ...[16, 64].map((clients): PeerTarget => ({
-    name: `pgbench-S-c${clients}`,
-    title: `pgbench -S prepared, c${clients}`,
-    script: 'S',
-    clients,
-    against: 'read committed',
-    limits: { bar: 0.6, aim: 1 },
-  })),
-  {
-    name: 'pgbench-S-simple-c16',
-    title: 'pgbench -S simple, c16',
-    script: 'S-simple',
-    clients: 16,
-    against: 'read committed',
-    limits: { bar: 0.6, aim: 1 },
-  },
-  ...[16, 64].map((clients): PeerTarget => ({
-    name: `pgbench-N-c${clients}`,
-    title: `pgbench -N prepared, c${clients}`,
-    script: 'N',
-    clients,
-    against: 'serializable',
-    limits: { bar: 0.7, aim: 1.1 },
-  })),
-  {
-    name: 'tpcb-c16',
-    title: 'pgbench TPC-B prepared, c16',
-    script: 'tpcb',
-    clients: 16,
-    against: 'serializable',
-    limits: { bar: 1.5, aim: 2.5 },
-  },
-  {
-    name: 'tpcb-c64',
-    title: 'pgbench TPC-B prepared, c64',
-    script: 'tpcb',
-    clients: 64,
-    against: 'serializable',
-    limits: { bar: 3, aim: 5 },
-  },
-  ...[16, 64].map((clients): PeerTarget => ({
-    name: `tpcb-rc-c${clients}`,
-    title: `pgbench TPC-B prepared, c${clients}`,
-    script: 'tpcb',
-    clients,
-    against: 'read committed',
-    limits: { bar: 0.8, aim: 1.2 },
-  })),
-  {
-    name: 'pgbench-N-alone',
-    title: 'pgbench -N prepared, c16',
-    script: 'N',
-    clients: 16,
-    against: 'alone',
-    limits: undefined,
-  },
-  {
-    name: 'tpcb-alone',
-    title: 'pgbench TPC-B prepared, c16',
-    script: 'tpcb',
-    clients: 16,
-    against: 'alone',
-    limits: undefined,
-  },
-];
-
-const SCALING: BenchmarkTarget = {
-  name: 'tpcb-scaling',
-  title: 'pgbench TPC-B prepared, c64 over c16',
-  peer: 'itself',
-  ours: cellName({ script: 'tpcb', clients: 64, side: 'quorate' }),
-  theirs: cellName({ script: 'tpcb', clients: 16, side: 'quorate' }),
-  limits: { bar: 0.9, aim: 1.1 },
-  unit: 'per second',
-  missing: whyNoPgbench,
-};
-
 /** This many clients saturate three nodes on a small machine. */
 const SATURATING_CLIENTS = 32;
-const OVERLOAD_FACTOR = 10;
+const OVERLOAD_CLIENTS = 10 * SATURATING_CLIENTS;
+
+const SCRIPTS = {
+  S: { title: 'pgbench -S prepared', args: ['-S', ...PREPARED] },
+  'S-simple': { title: 'pgbench -S simple', args: ['-S', '-M', 'simple'] },
+  N: { title: 'pgbench -N prepared', args: ['-N', ...PREPARED] },
+  tpcb: { title: 'pgbench TPC-B prepared', args: PREPARED },
+};
+type Script = keyof typeof SCRIPTS;
+
+const PEERS = {
+  serializable: SERIALIZABLE_PEER,
+  'read committed': READ_COMMITTED_PEER,
+  alone: 'PostgreSQL without standbys, serializable',
+};
+type Peer = keyof typeof PEERS;
+
+const TABLES: Data = {
+  name: 'pgbench',
+  load: (_, target) => loadPgbench(target, SCALE),
+  check: (session) => failedChecks(session, PGBENCH_INVARIANTS),
+};
+
+/** Both isolation levels of replicated PostgreSQL use the same server and the same tables. */
+async function loaded(runner: Runner, side: Peer | 'quorate'): Promise<Target> {
+  if (side === 'quorate') return runner.load(await runner.quorate(), TABLES);
+  const settings = side === 'read committed' ? NO_SEQSCAN : `${SERIALIZABLE} ${NO_SEQSCAN}`;
+  const standbys = side === 'alone' ? 0 : 2;
+  return runner.load(await runner.postgres(settings, { standbys }), TABLES);
+}
+
+function cellOf(script: Script, clients: number, side: Peer | 'quorate' = 'quorate'): Cell {
+  const load = { script: SCRIPTS[script].args, scale: SCALE, clients };
+  const measure: Cell['measure'] = async (runner, run) => {
+    const { endpoints } = await loaded(runner, side);
+    return toolSample(run, (seconds) => runPgbench(endpoints, { ...load, seconds }));
+  };
+  return { name: `${script} c${clients}, ${side}`, measure };
+}
+
+function against(
+  peer: Peer,
+  name: string,
+  script: Script,
+  clients: number,
+  limits?: Limits,
+): BenchmarkTarget {
+  return {
+    name,
+    title: `${SCRIPTS[script].title}, c${clients}`,
+    peer: PEERS[peer],
+    ours: cellOf(script, clients),
+    theirs: cellOf(script, clients, peer),
+    limits,
+    unit: 'per second',
+    needs: ['pgbench', 'postgres'],
+  };
+}
 
 /** Like a plain cell, but an election during the measurement is a violation. */
 function overloadCell(script: Script, clients: number): Cell {
-  const { name, measure } = cellOf({ script, clients, side: 'quorate' });
-  const electionsOf = async (resources: Resources): Promise<number> => {
-    const nodes = await (await resources.quorate()).observe();
-    return nodes.reduce((sum, { counters }) => sum + (counters['raftElections'] ?? 0), 0);
+  const plain = cellOf(script, clients);
+  const measure: Cell['measure'] = async (runner, run) => {
+    const target = await loaded(runner, 'quorate');
+    const [sample, nodes] = await observed(target, () => plain.measure(runner, run));
+    const elections = totalCounters(nodes).raftElections ?? 0;
+    const violations = elections === 0 ? [] : [`the load caused ${elections} elections`];
+    return { ...sample, violations, details: { elections } };
   };
-  return {
-    name,
-    // The other cells must not run on the history that these leave behind.
-    phase: 1,
-    measure: async (resources, run) => {
-      await loaded(resources, 'quorate');
-      const before = await electionsOf(resources);
-      const sample = await measure(resources, run);
-      const elections = (await electionsOf(resources)) - before;
-      const violations = elections === 0 ? [] : [`${name}: the load caused ${elections} elections`];
-      return { ...sample, violations, details: { elections } };
-    },
-  };
+  // The other cells must not run on the history that these leave behind.
+  return { ...plain, phase: 1, measure };
 }
 
-function overloadPart(script: Script): Part {
-  const saturated = overloadCell(script, SATURATING_CLIENTS);
-  const overloaded = overloadCell(script, OVERLOAD_FACTOR * SATURATING_CLIENTS);
-  const what = script === 'tpcb' ? 'TPC-B' : `-${script}`;
-  const target: BenchmarkTarget = {
-    name: `overload-${script}`,
-    title: `pgbench ${what} prepared, c${OVERLOAD_FACTOR * SATURATING_CLIENTS} over c${SATURATING_CLIENTS}`,
-    peer: 'itself',
-    ours: overloaded.name,
-    theirs: saturated.name,
-    limits: { bar: 0.8, aim: 1 },
-    unit: 'per second',
-    missing: whyNoPgbench,
-  };
-  return { cells: [saturated, overloaded], targets: [target] };
-}
+const ITSELF = {
+  peer: 'itself',
+  isPeerFirst: true,
+  unit: 'per second',
+  needs: ['pgbench'],
+} as const;
 
-const OVERLOAD = joined(overloadPart('S'), overloadPart('N'), overloadPart('tpcb'));
-
-function benchmarkTargetOf({ script, clients, against, ...target }: PeerTarget): BenchmarkTarget {
-  return {
-    ...target,
-    peer: PEERS[against],
-    ours: cellName({ script, clients, side: 'quorate' }),
-    theirs: cellName({ script, clients, side: against }),
-    unit: 'per second',
-    missing: () => whyNoPgbench() ?? whyNoPostgres(),
-  };
-}
-
-/** Returns the cells without duplicates. Several targets share one Quorate cell. */
-function distinctCells(): Cell[] {
-  const cells = new Map<string, Cell>();
-  for (const { script, clients, against } of PEER_TARGETS) {
-    for (const side of ['quorate', against] as const) {
-      const cell = cellOf({ script, clients, side });
-      cells.set(cell.name, cell);
-    }
-  }
-  return [...cells.values()];
-}
-
-export const PGBENCH_GROUP: Group = {
-  cells: [...distinctCells(), ...OVERLOAD.cells],
-  targets: [...PEER_TARGETS.map(benchmarkTargetOf), SCALING, ...OVERLOAD.targets],
-  check: async (resources) => {
-    const violations: string[] = [];
-    for (const side of ['quorate', 'read committed', 'alone'] as const) {
-      if (!resources.isDone(loadOf(side))) continue;
-      const session = await (await targetOf(resources, side)).connect(0, 1);
-      violations.push(...(await checkInvariants(side, session)));
-    }
-    return violations;
+export const PGBENCH_GROUP: Group = [
+  against('read committed', 'pgbench-S-c16', 'S', 16, { bar: 0.6, aim: 1 }),
+  against('read committed', 'pgbench-S-c64', 'S', 64, { bar: 0.6, aim: 1 }),
+  against('read committed', 'pgbench-S-simple-c16', 'S-simple', 16, { bar: 0.6, aim: 1 }),
+  against('serializable', 'pgbench-N-c16', 'N', 16, { bar: 0.7, aim: 1.1 }),
+  against('serializable', 'pgbench-N-c64', 'N', 64, { bar: 0.7, aim: 1.1 }),
+  against('serializable', 'tpcb-c16', 'tpcb', 16, { bar: 1.5, aim: 2.5 }),
+  against('serializable', 'tpcb-c64', 'tpcb', 64, { bar: 3, aim: 5 }),
+  against('read committed', 'tpcb-rc-c16', 'tpcb', 16, { bar: 0.8, aim: 1.2 }),
+  against('read committed', 'tpcb-rc-c64', 'tpcb', 64, { bar: 0.8, aim: 1.2 }),
+  against('alone', 'pgbench-N-alone', 'N', 16),
+  against('alone', 'tpcb-alone', 'tpcb', 16),
+  {
+    ...ITSELF,
+    name: 'tpcb-scaling',
+    title: `${SCRIPTS.tpcb.title}, c64 over c16`,
+    ours: cellOf('tpcb', 64),
+    theirs: cellOf('tpcb', 16),
+    limits: { bar: 0.9, aim: 1.1 },
   },
-};
-
-async function checkInvariants(side: Side, session: DriverSession): Promise<string[]> {
-  const violations: string[] = [];
-  try {
-    for (const [description, sql] of PGBENCH_INVARIANTS) {
-      const [result] = await session.query(sql);
-      if (result?.rows[0]?.[0] !== 't')
-        violations.push(`pgbench on ${side}: the check "${description}" failed`);
-    }
-  } finally {
-    session.close();
-  }
-  return violations;
-}
+  ...(['S', 'N', 'tpcb'] as const).map((script) => ({
+    ...ITSELF,
+    name: `overload-${script}`,
+    title: `${SCRIPTS[script].title}, c${OVERLOAD_CLIENTS} over c${SATURATING_CLIENTS}`,
+    ours: overloadCell(script, OVERLOAD_CLIENTS),
+    theirs: overloadCell(script, SATURATING_CLIENTS),
+    limits: { bar: 0.8, aim: 1 },
+  })),
+];

@@ -1,46 +1,38 @@
-/** Helpers for tasks that are measured on both Quorate and PostgreSQL with two standbys. */
+/** Defines targets that run the same measurement on Quorate and on PostgreSQL with two standbys. */
 import type { Target } from '../driver/target.ts';
-import { whyNoPostgres } from '../peers/postgres.ts';
-import type { BenchmarkTarget, Limits } from './benchmark-target.ts';
-import type { Resources } from './resources.ts';
+import type { Runner } from '../runner.ts';
+import type { BenchmarkTarget, Cell, CellRun, Heading, Sample } from './benchmark-target.ts';
+import { memoized } from './benchmark-target.ts';
 
-export const SIDES = ['quorate', 'postgres'] as const;
-export type Side = (typeof SIDES)[number];
+export type SqlSystem = 'quorate' | 'postgres';
 
-export function targetOf(resources: Resources, side: Side): Promise<Target> {
-  return side === 'quorate' ? resources.quorate() : resources.postgres(2, '');
+export const READ_COMMITTED_PEER = 'PostgreSQL ANY 1, read committed';
+export const SERIALIZABLE_PEER = 'PostgreSQL ANY 1, serializable';
+
+/** `settings` apply to PostgreSQL's sessions. */
+export function serverOf(runner: Runner, system: SqlSystem, settings = ''): Promise<Target> {
+  return system === 'quorate' ? runner.quorate() : runner.postgres(settings);
 }
 
-export function cellName(work: string, side: Side): string {
-  return `${work}, ${side}`;
-}
-
-export interface ComparedTask {
-  readonly name: string;
-  readonly title: string;
-  readonly limits: Limits | undefined;
-  /** Returns the reason why the task cannot run on this machine. Omit it if the task needs only PostgreSQL. */
-  readonly missing?: (() => string | undefined) | undefined;
-}
-
-export function benchmarkTargetOf({ name, title, limits, missing }: ComparedTask): BenchmarkTarget {
+export function againstPostgres(
+  heading: Heading & { readonly peer?: string; readonly phase?: number },
+  measure: (runner: Runner, system: SqlSystem, run: CellRun) => Promise<Sample>,
+): BenchmarkTarget {
+  const { name, unit, needs = [], phase = 0 } = heading;
+  const cellOn = (system: SqlSystem): Cell => ({
+    name: `${name}, ${system}`,
+    phase,
+    measure: (runner, run) => measure(runner, system, run),
+  });
   return {
-    name,
-    title,
-    limits,
-    peer: 'PostgreSQL ANY 1',
-    unit: 'microseconds',
-    ours: cellName(name, 'quorate'),
-    theirs: cellName(name, 'postgres'),
-    missing: () => missing?.() ?? whyNoPostgres(),
+    peer: unit === 'per second' ? READ_COMMITTED_PEER : 'PostgreSQL ANY 1',
+    ...heading,
+    ours: cellOn('quorate'),
+    theirs: cellOn('postgres'),
+    needs: [...needs, 'postgres'],
   };
 }
 
-/** Returns a target that compares rates instead of times. */
-export function throughputTargetOf(task: ComparedTask): BenchmarkTarget {
-  return {
-    ...benchmarkTargetOf(task),
-    peer: 'PostgreSQL ANY 1, read committed',
-    unit: 'per second',
-  };
+export function withMemoizedCells(target: BenchmarkTarget): BenchmarkTarget {
+  return { ...target, ours: memoized(target.ours), theirs: memoized(target.theirs) };
 }

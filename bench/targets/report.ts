@@ -1,5 +1,6 @@
 /** Formats the results of the benchmark targets as Markdown tables. */
 import { spreadOf } from '../statistics.ts';
+import { aligned } from '../table.ts';
 import type { BenchmarkTargetResult, CellResult, Verdict } from './benchmark-target.ts';
 
 const VERDICT_LABELS: Readonly<Record<Verdict, string>> = {
@@ -80,13 +81,4 @@ export function formatDetails(targets: readonly BenchmarkTargetResult[]): string
     tables.set(headings.join(), [...rows, [cell, ...figures]]);
   }
   return [...tables.values()].map((rows) => `\n${aligned(rows)}`).join('');
-}
-
-export function aligned(rows: readonly (readonly string[])[]): string {
-  const widths = (rows[0] ?? []).map((_, i) => Math.max(...rows.map((row) => row[i]?.length ?? 0)));
-  const line = (row: readonly string[]): string =>
-    `| ${row.map((cell, i) => cell.padEnd(widths[i] ?? 0)).join(' | ')} |`;
-  const [header = [], ...rest] = rows;
-  const rule = `| ${widths.map((width) => '-'.repeat(width)).join(' | ')} |`;
-  return [line(header), rule, ...rest.map(line)].map((each) => `${each}\n`).join('');
 }

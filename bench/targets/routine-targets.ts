@@ -1,7 +1,7 @@
 /** Measures the cost of PL/pgSQL functions and triggers. */
-import type { Group } from './benchmark-target.ts';
-import type { Data, TimedQuery } from './timed-queries.ts';
-import { groupOf } from './timed-queries.ts';
+import type { Data } from '../runner.ts';
+import type { Group, Limits } from './benchmark-target.ts';
+import { queryTarget } from './timed-queries.ts';
 
 const SCHEMA = `
   create function steps(n int) returns bigint language plpgsql as $$
@@ -24,40 +24,24 @@ const SCHEMA = `
   create trigger stamp before update on stamped for each row execute function stamp();
   create trigger note after update on noted for each row execute function note()`;
 
-const DATA: Data = {
-  name: 'routines',
-  load: async (session) => {
-    await session.query(SCHEMA);
-  },
-};
+const DATA: Data = { name: 'routines', load: (session) => session.query(SCHEMA) };
 
 /** A write waits for its fsyncs, so it needs several seconds to run often enough for V8 to optimize it. */
 const WARM_UP_MS = 6000;
 const TRIGGER_LIMITS = { bar: 2, aim: 1 };
 
-function timedQuery(name: string, title: string, sql: string, limits = TRIGGER_LIMITS): TimedQuery {
-  return { name: `routines-${name}`, title, sql, limits, data: DATA, warmUpMs: WARM_UP_MS };
-}
-
-export const ROUTINE_GROUP: Group = groupOf(
+const QUERIES: readonly [name: string, title: string, sql: string, limits?: Limits][] = [
+  ['loop', 'PL/pgSQL loop of 1 M steps', 'select steps(1000000)', { bar: 3, aim: 1.5 }],
   [
-    timedQuery('loop', 'PL/pgSQL loop of 1 M steps', 'select steps(1000000)', { bar: 3, aim: 1.5 }),
-    timedQuery(
-      'stamp',
-      'BEFORE trigger that sets a column, 1 row',
-      'update stamped set n = n + 1 where id = 1',
-    ),
-    timedQuery(
-      'stamps',
-      'BEFORE trigger that sets a column, 10,000 rows',
-      'update stamped set n = n + 1',
-    ),
-    timedQuery(
-      'note',
-      'AFTER trigger that inserts, 1 row',
-      'update noted set n = n + 1 where id = 1',
-    ),
-    timedQuery('notes', 'AFTER trigger that inserts, 1,000 rows', 'update noted set n = n + 1'),
+    'stamp',
+    'BEFORE trigger that sets a column, 1 row',
+    'update stamped set n = n + 1 where id = 1',
   ],
-  { targets: [] },
+  ['stamps', 'BEFORE trigger that sets a column, 10,000 rows', 'update stamped set n = n + 1'],
+  ['note', 'AFTER trigger that inserts, 1 row', 'update noted set n = n + 1 where id = 1'],
+  ['notes', 'AFTER trigger that inserts, 1,000 rows', 'update noted set n = n + 1'],
+];
+
+export const ROUTINE_GROUP: Group = QUERIES.map(([name, title, sql, limits = TRIGGER_LIMITS]) =>
+  queryTarget({ name: `routines-${name}`, title, sql, limits, data: DATA, warmUpMs: WARM_UP_MS }),
 );

@@ -4,185 +4,113 @@
  * reported as not measured, and the other cells continue.
  */
 import { must } from '../../base/assert.ts';
+import { groupBy } from '../../base/collections/group-by.ts';
 import { QuorateError } from '../../base/errors.ts';
-import { spreadOf } from '../statistics.ts';
+import { whyNoMinio } from '../peers/minio.ts';
+import { whyNoPostgres } from '../peers/postgres.ts';
+import { whyNotInstalled } from '../peers/programs.ts';
+import type { Runner } from '../runner.ts';
+import { spreadOf, sumBy } from '../statistics.ts';
+import { print, reportViolations } from '../table.ts';
+import { SqlFailure } from '../workload.ts';
 import type {
   BenchmarkTarget,
   BenchmarkTargetResult,
   Cell,
   CellResult,
   Group,
-  Mean,
   Sample,
 } from './benchmark-target.ts';
 import { verdictOf } from './benchmark-target.ts';
-import type { Resources } from './resources.ts';
 
-export interface RunOptions {
+export interface Schedule {
   readonly repeat: number;
   readonly seconds: number;
-  /** Warm-up before a cell's first window. Later windows get at most `LATER_WARM_UP_SECONDS`. */
-  readonly warmUpSeconds: number;
-  /**
-   * Names or prefixes of the targets to run. For example, `tpcb` also selects `tpcb-c16`. Undefined runs all targets.
-   */
-  readonly only: ReadonlySet<string> | undefined;
-  /** Receives progress messages, one line at a time. */
-  readonly print: (line: string) => void;
-}
-
-export interface GroupsResult {
-  readonly targets: readonly BenchmarkTargetResult[];
-  readonly violations: readonly string[];
+  /** Seconds of warm-up before a cell's first window. Later windows get at most `LATER_WARM_UP_SECONDS`. */
+  readonly warmup: number;
 }
 
 /** Later windows need little warm-up, because the code is already compiled and the data is cached. */
 const LATER_WARM_UP_SECONDS = 2;
 
-interface CellSamples {
-  readonly samples: Sample[];
-  failure?: string;
-  /** True if the failure is a bug in the benchmark, and not an error of a server or a tool. */
-  isBug?: boolean;
-}
+/** The samples of each cell, or the message of its failure. */
+type Outcomes = Map<string, readonly Sample[] | string>;
 
-export async function runGroups(
-  groups: readonly Group[],
-  makeResources: () => Resources,
-  options: RunOptions,
-): Promise<GroupsResult> {
-  const targets: BenchmarkTargetResult[] = [];
-  const violations: string[] = [];
-  const only = options.only && [...options.only];
-  for (const group of groups) {
-    const wanted = group.targets.filter(
-      (target) => only?.some((name) => isNamed(target, name)) ?? true,
-    );
-    const possible = wanted.filter((target) => target.missing() === undefined);
-    const means = new Map((group.means ?? []).map((mean) => [mean.name, mean]));
-    const compared = possible.flatMap(({ ours, theirs }) => [ours, theirs]);
-    const names = new Set(compared.flatMap((name) => means.get(name)?.of ?? [name]));
-    const cells = group.cells.filter(({ name }) => names.has(name));
-    const noted = new Map<string, CellSamples>(cells.map(({ name }) => [name, { samples: [] }]));
-    if (cells.length > 0) {
-      violations.push(...(await runGroup(group, cells, noted, makeResources(), options)));
-    }
-    for (const mean of means.values()) {
-      if (compared.includes(mean.name)) noted.set(mean.name, meanOf(mean, noted));
-    }
-    targets.push(...wanted.map((target) => resultOf(target, noted)));
-  }
-  return { targets, violations };
-}
-
-/** Returns whether the `--only` value selects this target. */
-export function isNamed({ name }: Pick<BenchmarkTarget, 'name'>, only: string): boolean {
-  return name === only || name.startsWith(`${only}-`);
-}
-
-/** Runs one group on its own servers, so that it cannot affect the next group. Returns the violations found. */
-async function runGroup(
+export async function runGroup(
   group: Group,
-  cells: readonly Cell[],
-  noted: ReadonlyMap<string, CellSamples>,
-  resources: Resources,
-  options: RunOptions,
-): Promise<string[]> {
-  try {
-    for (const phase of phasesOf(cells)) {
-      for (let repetition = 1; repetition <= options.repeat; repetition++) {
-        for (const cell of phase) {
-          const of = must(noted.get(cell.name));
-          if (of.failure === undefined && (repetition === 1 || cell.isMeasuredOnce !== true))
-            await runCell(cell, of, resources.of(cell.variant), { ...options, repetition });
-        }
-      }
+  runner: Runner,
+  { repeat, seconds, warmup }: Schedule,
+): Promise<{ targets: BenchmarkTargetResult[]; violations: string[] }> {
+  const outcomes: Outcomes = new Map();
+  const violations: string[] = [];
+  const runCell = async (cell: Cell, repetition: number): Promise<void> => {
+    const { name, variant, isMeasuredOnce = false } = cell;
+    const earlier = outcomes.get(name) ?? [];
+    if (typeof earlier === 'string' || (isMeasuredOnce && repetition > 1)) return;
+    const warmUpSeconds = repetition === 1 ? warmup : Math.min(LATER_WARM_UP_SECONDS, warmup);
+    try {
+      const sample = await cell.measure(runner.of(variant), { warmUpSeconds, seconds, repetition });
+      outcomes.set(name, [...earlier, sample]);
+      print(`${repetition}: ${name}: ${formatSample(sample)}`);
+      const found = (sample.violations ?? []).map((violation) => `${name}: ${violation}`);
+      reportViolations(found);
+      violations.push(...found);
+    } catch (error) {
+      const { message, stack } = error as Error;
+      const isBug = !(error instanceof QuorateError || error instanceof SqlFailure);
+      if (isBug) violations.push(`the benchmark ${name} crashed: ${message}`);
+      outcomes.set(name, message);
+      print(`${repetition}: ${name}: ${isBug ? stack : message}`);
     }
-    const violations = [...noted].flatMap(([name, { samples, failure, isBug }]) => [
-      ...samples.flatMap((sample) => sample.violations),
-      ...(isBug === true ? [`the benchmark ${name} crashed: ${failure}`] : []),
-    ]);
-    const unchecked = (error: unknown): string[] => [
-      `a data check could not run: ${String(error)}`,
-    ];
-    for (const each of new Set(cells.map(({ variant }) => resources.of(variant))))
-      violations.push(...(await group.check(each).catch(unchecked)));
-    return violations;
-  } finally {
-    await resources.stop();
+  };
+  for (const cells of phasesOf(group.filter((target) => whyMissing(target) === undefined))) {
+    for (let repetition = 1; repetition <= repeat; repetition++)
+      for (const cell of cells) await runCell(cell, repetition);
   }
+  violations.push(...(await runner.check()));
+  return { targets: group.map((target) => resultOf(target, outcomes)), violations };
 }
 
-function phasesOf(cells: readonly Cell[]): Cell[][] {
-  const numbers = [...new Set(cells.map(({ phase = 0 }) => phase))].sort((a, b) => a - b);
-  return numbers.map((number) => cells.filter(({ phase = 0 }) => phase === number));
+/** Returns the distinct cells of each phase, in the order in which they run. */
+export function phasesOf(group: Group): Cell[][] {
+  const cells = group
+    .flatMap(({ ours, theirs, isPeerFirst }) => (isPeerFirst ? [theirs, ours] : [ours, theirs]))
+    .filter((cell, i, all) => all.findIndex(({ name }) => name === cell.name) === i)
+    .sort((a, b) => (a.phase ?? 0) - (b.phase ?? 0));
+  return [...groupBy(cells, ({ phase = 0 }) => phase).values()];
 }
 
-async function runCell(
-  cell: Cell,
-  noted: CellSamples,
-  resources: Resources,
-  options: RunOptions & { readonly repetition: number },
-): Promise<void> {
-  const { seconds, repetition, print } = options;
-  const isFirst = repetition === 1;
-  const warmUpSeconds = isFirst
-    ? options.warmUpSeconds
-    : Math.min(LATER_WARM_UP_SECONDS, options.warmUpSeconds);
-  try {
-    const sample = await cell.measure(resources, { warmUpSeconds, seconds, repetition });
-    noted.samples.push(sample);
-    const failed = sample.failed === 0 ? '' : `, ${sample.failed} failed`;
-    const cold = sample.cold === undefined ? '' : `, cold ${sample.cold.value.toFixed(0)}`;
-    print(`${repetition}: ${cell.name}: ${sample.value.toFixed(0)}${failed}${cold}`);
-    for (const violation of sample.violations) print(`   VIOLATED: ${violation}`);
-  } catch (error) {
-    noted.isBug = !(error instanceof QuorateError) && !hasSqlState(error);
-    noted.failure = (error as Error).message;
-    print(`${repetition}: ${cell.name}: ${noted.isBug ? (error as Error).stack : noted.failure}`);
-  }
-}
-
-function meanOf({ of }: Mean, noted: ReadonlyMap<string, CellSamples>): CellSamples {
-  const cells = of.map((name) => must(noted.get(name)));
-  const failure = cells.find((cell) => cell.failure !== undefined)?.failure;
-  if (failure !== undefined) return { samples: [], failure };
-  const samples = must(cells[0]).samples.map((_, repetition): Sample => {
-    const each = cells.map((cell) => must(cell.samples[repetition]));
-    const logarithms = each.reduce((sum, { value }) => sum + Math.log(value), 0);
-    const failed = each.reduce((sum, sample) => sum + sample.failed, 0);
-    return { value: Math.exp(logarithms / each.length), failed, violations: [] };
+function whyMissing({ needs = [] }: BenchmarkTarget): string | undefined {
+  const reasons = needs.map((program) => {
+    if (program === 'postgres') return whyNoPostgres();
+    return program === 'minio' ? whyNoMinio() : whyNotInstalled(program);
   });
-  return { samples };
+  return reasons.find((reason) => reason !== undefined);
 }
 
-function hasSqlState(error: unknown): boolean {
-  return error instanceof Error && 'sqlState' in error;
+function formatSample({ value, failed = 0, cold }: Sample): string {
+  const figure = value.toFixed(0) + (failed === 0 ? '' : `, ${failed} failed`);
+  return cold === undefined ? figure : `${figure}, cold ${cold.value.toFixed(0)}`;
 }
 
-function resultOf(
-  target: BenchmarkTarget,
-  noted: ReadonlyMap<string, CellSamples>,
-): BenchmarkTargetResult {
-  const { name, title, peer, unit, limits, missing } = target;
+function resultOf(target: BenchmarkTarget, outcomes: Outcomes): BenchmarkTargetResult {
+  const { name, title, peer, unit, limits } = target;
   const head = { name, title, peer, unit, limits };
-  const [ours, theirs] = [noted.get(target.ours), noted.get(target.theirs)];
-  const why = missing() ?? ours?.failure ?? theirs?.failure;
-  if (ours === undefined || theirs === undefined || why !== undefined) {
-    return { ...head, verdict: 'not measured', why };
-  }
+  const ours = whyMissing(target) ?? must(outcomes.get(target.ours.name));
+  if (typeof ours === 'string') return { ...head, verdict: 'not measured', why: ours };
+  const theirs = must(outcomes.get(target.theirs.name));
+  if (typeof theirs === 'string') return { ...head, verdict: 'not measured', why: theirs };
   const [left, right] = [cellResult(target.ours, ours), cellResult(target.theirs, theirs)];
   const ratio = left.median / right.median;
   const measured = { ...head, ours: left, theirs: right, ratio };
-  if (ours.samples.some(({ violations }) => violations.length > 0)) {
+  if (ours.some(({ violations = [] }) => violations.length > 0))
     return { ...measured, verdict: 'missed', why: 'a data check failed' };
-  }
   return { ...measured, verdict: verdictOf(target, ratio) };
 }
 
-function cellResult(cell: string, { samples }: CellSamples): CellResult {
+function cellResult({ name: cell }: Cell, samples: readonly Sample[]): CellResult {
   const values = samples.map(({ value }) => value);
-  const failed = samples.reduce((sum, sample) => sum + sample.failed, 0);
+  const failed = sumBy(samples, (sample) => sample.failed ?? 0);
   const { median } = spreadOf(values);
   const result = { cell, median, samples: values, failed, cold: samples[0]?.cold };
   const details = samples.map((sample) => sample.details).filter((each) => each !== undefined);

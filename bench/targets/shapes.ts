@@ -15,19 +15,13 @@ export async function loadShapes(session: Session): Promise<void> {
     `create table pairs (id int, v int);
      create table numbers (id int primary key, mixed int, turned int, ten int, thousand int, word text)`,
   );
-  await copyRows(
-    session,
-    'pairs',
-    times(PAIRS, (id) => `${id}\t${id % 100}`),
-  );
-  await copyRows(session, 'numbers', times(NUMBERS, numbersRow));
+  const fill = (table: string, rows: number, row: (id: number) => string): Promise<void> =>
+    copyRows(session, table, times(rows, row));
+  await fill('pairs', PAIRS, (id) => `${id}\t${id % 100}`);
+  await fill('numbers', NUMBERS, numbersRow);
   for (const link of times(LINKS, (i) => `link${i}`)) {
     await session.query(`create table ${link} (id int primary key, next int)`);
-    await copyRows(
-      session,
-      link,
-      times(LINK_ROWS, (id) => `${id}\t${(id + 3) % LINK_ROWS}`),
-    );
+    await fill(link, LINK_ROWS, (id) => `${id}\t${(id + 3) % LINK_ROWS}`);
   }
 }
 

@@ -2,14 +2,14 @@
  * `quorate bench vectors` compares the vector index with both of pgvector's. Each index gets the lowest search setting
  * that reaches the wanted recall, starting from the default. One client sends the queries, to each node in turn.
  */
-import process from 'node:process';
 import { must } from '../../base/assert.ts';
+import { QuorateError } from '../../base/errors.ts';
+import { meanTimeUs, timeMs } from '../driver/wait.ts';
 import type { VectorBenchFlags } from '../flags/workload-flags.ts';
-import { portsOf, startCluster } from '../driver/cluster.ts';
-import type { Target } from '../driver/target.ts';
-import { startPostgres } from '../peers/postgres.ts';
+import { withRunner } from '../runner.ts';
 import { spreadOf } from '../statistics.ts';
-import type { Session } from '../workload.ts';
+import { startTable } from '../table.ts';
+import type { Session, Statement } from '../workload.ts';
 import { clusteredVectors } from './clustered-vectors.ts';
 import { wordVectors } from './word-vectors.ts';
 
@@ -31,11 +31,6 @@ const METHODS = {
 
 type Answers = readonly (readonly unknown[])[];
 
-interface Statement {
-  readonly name: string;
-  readonly text: string;
-}
-
 interface Setup {
   readonly flags: VectorBenchFlags;
   readonly dimensions: number;
@@ -52,32 +47,21 @@ interface Workload extends Setup {
 export async function runVectorsCommand(flags: VectorBenchFlags): Promise<number> {
   const setup = setupOf(flags);
   const configuration = "maintenance_work_mem = '1GB'";
-  const postgres = await startPostgres({
-    port: flags['postgres-port'],
-    standbys: 2,
-    version: '18',
-    configuration,
+  return withRunner(flags, async (runner) => {
+    const theirs = await runner.sessions(
+      await runner.postgres('', { version: '18', configuration }),
+    );
+    const ours = await runner.sessions(await runner.quorate({ nodes: flags.nodes }));
+    await compare(setup, ours, theirs);
+    return 0;
   });
-  try {
-    const cluster = await startCluster({ nodes: flags.nodes, ...portsOf(flags), flags: [] });
-    try {
-      await connected(cluster.target, (ours) =>
-        connected(postgres.target('PostgreSQL', ''), (theirs) => compare(setup, ours, theirs)),
-      );
-      return 0;
-    } finally {
-      await cluster.stop();
-    }
-  } finally {
-    await postgres.stop();
-  }
 }
 
 function setupOf(flags: VectorBenchFlags): Setup {
   const { distance = 'l2', embeddings, dimensions, rows } = flags;
   const operator = OPERATORS.get(distance);
   if (operator === undefined)
-    throw new Error(`--distance must be l2, cosine or ip, not "${distance}".`);
+    throw new QuorateError('config', `--distance must be l2, cosine or ip, not "${distance}"`);
   const order = `ORDER BY v ${operator} $1 LIMIT ${NEAREST}`;
   return {
     flags,
@@ -90,20 +74,6 @@ function setupOf(flags: VectorBenchFlags): Setup {
       filtered: { name: 'filtered', text: `SELECT id FROM items WHERE id % 20 = 0 ${order}` },
     },
   };
-}
-
-async function connected(
-  target: Target,
-  use: (sessions: readonly Session[]) => Promise<void>,
-): Promise<void> {
-  const sessions = await Promise.all(
-    target.endpoints.map((_, i, all) => target.connect(i, all.length)),
-  );
-  try {
-    await use(sessions);
-  } finally {
-    for (const session of sessions) session.close();
-  }
 }
 
 async function compare(
@@ -131,10 +101,11 @@ async function compare(
   const plain = (await search(theirs, statements.plain, checked)).answers;
   const filtered = (await search(theirs, statements.filtered, checked)).answers;
   const workload = { ...setup, checked, exact: { plain, filtered } };
-  printRow('index', ['build s', 'setting', 'recall', 'query ms', 'filtered recall', 'filtered ms']);
-  printRow('Quorate', await measure(workload, ours, 'hnsw'));
-  printRow('pgvector ivfflat', await measure(workload, theirs, 'ivfflat'));
-  printRow('pgvector hnsw', await measure(workload, theirs, 'hnsw'));
+  const columns = ['build s', 'setting', 'recall', 'query ms', 'filtered recall', 'filtered ms'];
+  const printRow = startTable(['system and index', ...columns]);
+  printRow(['Quorate', ...(await measure(workload, ours, 'hnsw'))]);
+  for (const method of ['ivfflat', 'hnsw'] as const)
+    printRow([`pgvector ${method}`, ...(await measure(workload, theirs, method))]);
 }
 
 async function measure(
@@ -147,11 +118,8 @@ async function measure(
   // pgvector's manual recommends this number of lists.
   const options = method === 'ivfflat' ? `WITH (lists = ${Math.ceil(flags.rows / 1000)})` : '';
   await first.query('DROP INDEX IF EXISTS nearest');
-  const startMs = performance.now();
-  await first.query(
-    `CREATE INDEX nearest ON items USING ${method} (v ${operatorClass}) ${options}`,
-  );
-  const buildSeconds = (performance.now() - startMs) / 1000;
+  const create = `CREATE INDEX nearest ON items USING ${method} (v ${operatorClass}) ${options}`;
+  const buildSeconds = (await timeMs(() => first.query(create))) / 1000;
   let tuned = { value: 0, recall: 0 };
   for (const value of values) {
     for (const each of sessions) await each.query(`SET ${setting} = ${value}`);
@@ -161,13 +129,10 @@ async function measure(
     };
     if (tuned.recall >= RECALL_MIN) break;
   }
-  for (const endMs = performance.now() + flags.warmup * 1000; performance.now() < endMs;)
-    await search(sessions, statements.plain, Array.from({ length: CHECKED_QUERIES }, draw));
-  const timed = await search(
-    sessions,
-    statements.plain,
-    Array.from({ length: TIMED_QUERIES }, draw),
-  );
+  const searchNew = (length: number) =>
+    search(sessions, statements.plain, Array.from({ length }, draw));
+  if (flags.warmup > 0) await meanTimeUs(flags.warmup * 1000, () => searchNew(CHECKED_QUERIES));
+  const timed = await searchNew(TIMED_QUERIES);
   const filtered = await search(sessions, statements.filtered, checked);
   return [
     buildSeconds.toFixed(1),
@@ -200,11 +165,5 @@ function recallOf(answers: Answers, exact: Answers): number {
   return (
     exact.flatMap((ids, i) => ids.filter((id) => answers[i]?.includes(id))).length /
     exact.flat().length
-  );
-}
-
-function printRow(name: string, cells: readonly string[]): void {
-  process.stdout.write(
-    `${name.padEnd(16)}${cells.map((cell, i) => cell.padStart(i < 4 ? 10 : 17)).join('')}\n`,
   );
 }

@@ -8,10 +8,20 @@
  * The check verifies that the total balance is unchanged. If no transfer had an unknown outcome, each account must also
  * match the acknowledged transfers exactly.
  */
-import type { Client, Field, Random, Result, Session, Statement, Workload } from '../workload.ts';
+import type { Session, Statement, Workload } from '../workload.ts';
 import { define } from './definition.ts';
 import { spreadTable } from './ranges.ts';
-import { BEGIN, COMMIT, Violations, allRows, copyRows, isOutcomeUnknown } from './support.ts';
+import {
+  BEGIN,
+  COMMIT,
+  ExpectedSum,
+  Violations,
+  allRows,
+  clientsRunning,
+  numbered,
+  recreateTable,
+  sendAll,
+} from './support.ts';
 
 const TABLE = 'bench_bank';
 const START = 1000;
@@ -27,12 +37,6 @@ interface Shape {
   readonly ranges: number;
   readonly cross: number;
   readonly trips: string;
-}
-
-interface Transfer {
-  readonly from: number;
-  readonly to: number;
-  readonly amount: number;
 }
 
 export const bank = define({
@@ -53,113 +57,71 @@ export const bank = define({
       meaning: 'each: one round trip per statement; one: all four statements in one round trip',
     },
   },
-  make: (shape) => new Bank(shape),
+  make: bankOf,
 });
 
-export class Bank implements Workload {
-  readonly name = 'bank';
-  readonly summary = 'Transfers between accounts.';
-  readonly #shape: Shape;
-  readonly #violations = new Violations();
+function bankOf(shape: Shape): Workload {
+  const { rows } = shape;
+  // Each range has at least two accounts. With one range, no transfer crosses ranges.
+  const ranges = Math.min(shape.ranges, rows >> 1);
+  const cross = ranges === 1 ? 0 : shape.cross;
+  const startOf = (range: number): number => Math.floor((range * rows) / ranges);
+  const violations = new Violations();
   /** Expected balance of each account, according to the acknowledged transfers. */
-  #balances: number[] = [];
-  #unknown = 0;
+  const balances = new Array<number>(rows);
+  let transfers = new ExpectedSum();
 
-  /** Adjusts the shape so that each range has at least two accounts. With one range, no transfer crosses ranges. */
-  constructor(shape: Shape) {
-    const ranges = Math.min(shape.ranges, shape.rows >> 1);
-    this.#shape = { ...shape, ranges, cross: ranges === 1 ? 0 : shape.cross };
-  }
-
-  async load(session: Session): Promise<void> {
-    const { rows, ranges } = this.#shape;
-    this.#balances = new Array<number>(rows).fill(START);
-    this.#unknown = 0;
-    await session.query(`DROP TABLE IF EXISTS ${TABLE}`);
-    await session.query(`CREATE TABLE ${TABLE} (id integer PRIMARY KEY, balance bigint NOT NULL)`);
-    await copyRows(session, TABLE, accountsOf(rows));
-    const splits = Array.from({ length: ranges - 1 }, (_, i) => this.#startOf(i + 1));
+  const load = async (session: Session): Promise<void> => {
+    balances.fill(START);
+    transfers = new ExpectedSum();
+    const lines = numbered(0, rows, (id) => `${id}\t${START}`);
+    await recreateTable(session, TABLE, 'id integer PRIMARY KEY, balance bigint NOT NULL', lines);
+    const splits = Array.from({ length: ranges - 1 }, (_, i) => startOf(i + 1));
     await spreadTable(session, TABLE, splits);
-  }
+  };
 
-  client(_index: number, _count: number, random: Random): Client {
-    return { run: (session) => this.#run(session, this.#draw(random)) };
-  }
-
-  /** Returns the first account of a range. */
-  #startOf(range: number): number {
-    return Math.floor((range * this.#shape.rows) / this.#shape.ranges);
-  }
-
-  #draw(random: Random): Transfer & { readonly kind: string } {
-    const { ranges, cross } = this.#shape;
+  const client = clientsRunning(async (session, random) => {
     const isCross = random.between(1, 100) <= cross;
     const first = random.between(0, ranges - 1);
     const second = isCross ? (first + random.between(1, ranges - 1)) % ranges : first;
-    const from = random.between(this.#startOf(first), this.#startOf(first + 1) - 1);
-    let to = random.between(this.#startOf(second), this.#startOf(second + 1) - 1);
-    if (to === from) to = from > this.#startOf(first) ? from - 1 : from + 1;
+    const from = random.between(startOf(first), startOf(first + 1) - 1);
+    let to = random.between(startOf(second), startOf(second + 1) - 1);
+    if (to === from) to = from > startOf(first) ? from - 1 : from + 1;
     const amount = random.between(1, AMOUNT_MAX);
-    return { from, to, amount, kind: isCross ? 'across ranges' : 'one range' };
-  }
-
-  async #run(session: Session, transfer: Transfer & { readonly kind: string }): Promise<string> {
-    const { from, to, amount } = transfer;
     const adds = [
       [ADD, [String(from), String(-amount)]] as const,
       [ADD, [String(to), String(amount)]] as const,
     ];
     if (from > to) adds.reverse();
-    try {
-      const calls = [[BEGIN, []] as const, ...adds, [COMMIT, []] as const];
-      this.#verify(await this.#send(session, calls));
-    } catch (error) {
-      if (isOutcomeUnknown(error)) this.#unknown++;
-      throw error;
-    }
-    this.#balances[from] = (this.#balances[from] ?? 0) - amount;
-    this.#balances[to] = (this.#balances[to] ?? 0) + amount;
-    return transfer.kind;
-  }
-
-  async #send(
-    session: Session,
-    calls: readonly (readonly [Statement, readonly Field[]])[],
-  ): Promise<readonly Result[]> {
-    if (this.#shape.trips === 'one') return session.pipeline(calls);
-    const results: Result[] = [];
-    for (const [statement, values] of calls) {
-      results.push(await session.execute(statement, values));
-    }
-    return results;
-  }
-
-  #verify(results: readonly Result[]): void {
+    const results = await transfers.add(1, () =>
+      sendAll({ isPipelined: shape.trips === 'one' }, session, [
+        [BEGIN, []],
+        ...adds,
+        [COMMIT, []],
+      ]),
+    );
     const tags = results.map(({ tag }) => tag).join(', ');
-    if (tags === 'BEGIN, UPDATE 1, UPDATE 1, COMMIT') return;
-    this.#violations.add(`a transfer returned the command tags ${tags}`);
-  }
+    violations.expectTag({ tag: tags }, 'BEGIN, UPDATE 1, UPDATE 1, COMMIT');
+    balances[from] = (balances[from] ?? 0) - amount;
+    balances[to] = (balances[to] ?? 0) + amount;
+    return isCross ? 'across ranges' : 'one range';
+  });
 
-  async check(session: Session): Promise<readonly string[]> {
-    const { rows } = this.#shape;
+  const check = async (session: Session): Promise<readonly string[]> => {
     const found = new Violations();
-    const text = `SELECT id, balance FROM ${TABLE} WHERE id > $1 ORDER BY id LIMIT $2`;
     let count = 0;
     let sum = 0;
-    for await (const [id, balance] of allRows(session, 'bank_check', text, '-1')) {
+    for await (const [id, balance] of allRows(session, TABLE, ['id', 'balance'])) {
       count++;
       sum += Number(balance);
-      const expected = this.#balances[Number(id)];
-      if (this.#unknown === 0 && Number(balance) !== expected) {
-        found.add(`account ${id ?? ''} has ${balance ?? 'NULL'} instead of ${expected ?? 0}`);
-      }
+      const expected = balances[Number(id)];
+      if (transfers.unknown === 0 && Number(balance) !== expected)
+        found.add(`account ${id} has ${balance} instead of ${expected}`);
     }
     if (count !== rows) found.add(`there are ${count} accounts instead of ${rows}`);
     if (sum !== rows * START) found.add(`the balances add up to ${sum} instead of ${rows * START}`);
-    return [...this.#violations.list, ...found.list];
-  }
-}
+    return [...violations.list, ...found.list];
+  };
 
-function* accountsOf(rows: number): Generator<string> {
-  for (let id = 0; id < rows; id++) yield `${id}\t${START}`;
+  return { name: 'bank', summary: 'Transfers between accounts.', load, client, check };
 }

@@ -8,7 +8,15 @@
 import { measure } from '../driver/measure.ts';
 import type { Client, Session, Workload } from '../workload.ts';
 import { define } from './definition.ts';
-import { Violations, copyRows, isOutcomeUnknown, padded, scalar } from './support.ts';
+import {
+  Violations,
+  copyRows,
+  isOutcomeUnknown,
+  numbered,
+  padded,
+  recreateTable,
+  scalar,
+} from './support.ts';
 
 const TABLE = 'bench_bulk';
 /** Number of rows per COPY during loading. */
@@ -67,10 +75,10 @@ class BulkChange implements Workload {
   async load(session: Session): Promise<void> {
     const { rows, bytes } = this.#shape;
     this.#slices = [];
-    await session.query(`DROP TABLE IF EXISTS ${TABLE}`);
-    await session.query(`CREATE TABLE ${TABLE} (id int PRIMARY KEY, n int, value text)`);
+    await recreateTable(session, TABLE, 'id int PRIMARY KEY, n int, value text');
+    const row = (id: number): string => `${id}\t0\t${padded(String(id), bytes)}`;
     for (let first = 0; first < rows; first += LOAD_ROWS) {
-      await copyRows(session, TABLE, linesOf(first, Math.min(rows, first + LOAD_ROWS), bytes));
+      await copyRows(session, TABLE, numbered(first, Math.min(LOAD_ROWS, rows - first), row));
     }
   }
 
@@ -113,8 +121,4 @@ class BulkChange implements Workload {
     }
     return found;
   }
-}
-
-function* linesOf(from: number, to: number, bytes: number): Generator<string> {
-  for (let id = from; id < to; id++) yield `${id}\t0\t${padded(String(id), bytes)}`;
 }

@@ -7,9 +7,18 @@
  * The check verifies that each counter includes every acknowledged increment. Increments with an unknown outcome may or
  * may not be included.
  */
-import type { Client, Random, Session, Statement, Workload } from '../workload.ts';
+import type { Session, Statement, Workload } from '../workload.ts';
 import { define } from './definition.ts';
-import { BEGIN, Violations, allRows, commit, copyRows, isOutcomeUnknown } from './support.ts';
+import {
+  BEGIN,
+  COMMIT,
+  ExpectedSum,
+  Violations,
+  allRows,
+  clientsRunning,
+  numbered,
+  recreateTable,
+} from './support.ts';
 
 const TABLE = 'bench_counters';
 
@@ -24,7 +33,8 @@ const LOCK: Statement = {
 };
 const SET: Statement = { name: 'counter_set', text: `UPDATE ${TABLE} SET n = $2 WHERE id = $1` };
 
-type Increment = (session: Session, id: string, violations: Violations) => Promise<void>;
+/** Increments one counter, and returns the kind of the operation. */
+type Increment = (session: Session, id: string, violations: Violations) => Promise<string>;
 
 export const hotRow = define({
   name: 'hot-row',
@@ -38,7 +48,12 @@ export const hotRow = define({
     },
   },
   make: ({ hot, block }) =>
-    new Counters('hot-row', hot, 'increment', block === 'yes' ? incrementInBlock : increment),
+    counters('hot-row', hot, async (session, id, violations) => {
+      if (block === 'yes') await session.execute(BEGIN, []);
+      violations.expectTag(await session.execute(INCREMENT, [id]), 'UPDATE 1');
+      if (block === 'yes') violations.expectTag(await session.execute(COMMIT, []), 'COMMIT');
+      return 'increment';
+    }),
 });
 
 export const readModifyWrite = define({
@@ -52,101 +67,44 @@ export const readModifyWrite = define({
       meaning: 'use SELECT ... FOR UPDATE; without it, a conflict aborts the transaction at commit',
     },
   },
-  make: ({ rows, lock }) => {
-    const select = lock === 'yes' ? LOCK : READ;
-    return new Counters('read-modify-write', rows, 'read-modify-write', (session, id, found) =>
-      readAndWrite(session, id, select, found),
-    );
-  },
+  make: ({ rows, lock }) =>
+    counters('read-modify-write', rows, async (session, id, violations) => {
+      await session.execute(BEGIN, []);
+      const read = await session.execute(lock === 'yes' ? LOCK : READ, [id]);
+      const next = String(Number(read.rows[0]?.[0]) + 1);
+      violations.expectTag(await session.execute(SET, [id, next]), 'UPDATE 1');
+      violations.expectTag(await session.execute(COMMIT, []), 'COMMIT');
+      return 'read-modify-write';
+    }),
 });
 
-async function increment(session: Session, id: string, violations: Violations): Promise<void> {
-  const { tag } = await session.execute(INCREMENT, [id]);
-  if (tag !== 'UPDATE 1')
-    violations.add(`an increment of row ${id} returned the command tag ${tag}`);
-}
-
-async function incrementInBlock(
-  session: Session,
-  id: string,
-  violations: Violations,
-): Promise<void> {
-  await session.execute(BEGIN, []);
-  await increment(session, id, violations);
-  await commit(session, violations);
-}
-
-async function readAndWrite(
-  session: Session,
-  id: string,
-  select: Statement,
-  violations: Violations,
-): Promise<void> {
-  await session.execute(BEGIN, []);
-  const { rows } = await session.execute(select, [id]);
-  const { tag } = await session.execute(SET, [id, String(Number(rows[0]?.[0]) + 1)]);
-  if (tag !== 'UPDATE 1') violations.add(`an update of row ${id} returned the command tag ${tag}`);
-  await commit(session, violations);
-}
-
-class Counters implements Workload {
-  readonly name: string;
-  readonly summary = 'Counters that are incremented.';
-  readonly #rows: number;
-  readonly #kind: string;
-  readonly #increment: Increment;
-  readonly #violations = new Violations();
-  /** Number of acknowledged increments for each row. */
-  #acknowledged: number[] = [];
-  #unknown: number[] = [];
-
-  constructor(name: string, rows: number, kind: string, increment: Increment) {
-    this.name = name;
-    this.#rows = rows;
-    this.#kind = kind;
-    this.#increment = increment;
-  }
-
-  async load(session: Session): Promise<void> {
-    this.#acknowledged = new Array<number>(this.#rows).fill(0);
-    this.#unknown = new Array<number>(this.#rows).fill(0);
-    await session.query(`DROP TABLE IF EXISTS ${TABLE}`);
-    await session.query(`CREATE TABLE ${TABLE} (id integer PRIMARY KEY, n bigint NOT NULL)`);
-    await copyRows(session, TABLE, rowsOf(this.#rows));
-  }
-
-  client(_index: number, _count: number, random: Random): Client {
-    return { run: (session) => this.#run(session, random.between(0, this.#rows - 1)) };
-  }
-
-  async #run(session: Session, id: number): Promise<string> {
-    try {
-      await this.#increment(session, String(id), this.#violations);
-      this.#acknowledged[id] = (this.#acknowledged[id] ?? 0) + 1;
-      return this.#kind;
-    } catch (error) {
-      if (isOutcomeUnknown(error)) this.#unknown[id] = (this.#unknown[id] ?? 0) + 1;
-      throw error;
-    }
-  }
-
-  async check(session: Session): Promise<readonly string[]> {
-    const found = new Violations();
-    const text = `SELECT id, n FROM ${TABLE} WHERE id > $1 ORDER BY id LIMIT $2`;
-    let count = 0;
-    for await (const [id, n] of allRows(session, 'counter_check', text, '-1')) {
-      count++;
-      const min = this.#acknowledged[Number(id)] ?? 0;
-      const max = min + (this.#unknown[Number(id)] ?? 0);
-      if (Number(n) >= min && Number(n) <= max) continue;
-      const expected = min === max ? `${min}` : `${min} to ${max}`;
-      found.add(`counter ${id ?? ''} has the value ${n ?? 'NULL'} after ${expected} increments`);
-    }
-    if (count !== this.#rows) found.add(`there are ${count} counters instead of ${this.#rows}`);
-    return [...this.#violations.list, ...found.list];
-  }
-}
-
-function* rowsOf(rows: number): Generator<string> {
-  for (let id = 0; id < rows; id++) yield `${id}\t0`;
+function counters(name: string, rows: number, increment: Increment): Workload {
+  const violations = new Violations();
+  /** The increments of each row that has had any. */
+  const sums = new Array<ExpectedSum | undefined>(rows);
+  return {
+    name,
+    summary: 'Counters that are incremented.',
+    load: (session) => {
+      sums.fill(undefined);
+      const lines = numbered(0, rows, (id) => `${id}\t0`);
+      return recreateTable(session, TABLE, 'id integer PRIMARY KEY, n bigint NOT NULL', lines);
+    },
+    client: clientsRunning((session, random) => {
+      const id = random.between(0, rows - 1);
+      const sum = (sums[id] ??= new ExpectedSum());
+      return sum.add(1, () => increment(session, String(id), violations));
+    }),
+    check: async (session) => {
+      const found = new Violations();
+      let count = 0;
+      for await (const [id, n] of allRows(session, TABLE, ['id', 'n'])) {
+        count++;
+        const sum = sums[Number(id)] ?? new ExpectedSum();
+        for (const violation of sum.check(`counter ${id}`, Number(n))) found.add(violation);
+      }
+      if (count !== rows) found.add(`there are ${count} counters instead of ${rows}`);
+      return [...violations.list, ...found.list];
+    },
+  };
 }

@@ -6,9 +6,16 @@
  * The check verifies that acknowledged batches are complete, that rejected batches are absent, and that batches with an
  * unknown outcome are one or the other.
  */
-import type { Client, Field, Session, Statement, Workload } from '../workload.ts';
+import type { Client, Field, Result, Session, Workload } from '../workload.ts';
 import { define } from './definition.ts';
-import { Violations, allRows, isOutcomeUnknown, padded } from './support.ts';
+import {
+  Violations,
+  allRows,
+  isOutcomeUnknown,
+  numbered,
+  padded,
+  recreateTable,
+} from './support.ts';
 
 const TABLE = 'bench_ingest';
 /** Distance between the key ranges of two clients with `--order own`. */
@@ -36,7 +43,7 @@ export const batchInsert = define({
     bytes: BYTES,
     order: ORDER,
   },
-  make: (shape) => new Ingest('batch-insert', shape, insertBatch),
+  make: (shape) => ingest('batch-insert', shape, inserter(shape.batch)),
   units: ({ batch }) => ({ name: 'rows', perOperation: batch }),
 });
 
@@ -48,7 +55,7 @@ export const copyIn = define({
     bytes: BYTES,
     order: ORDER,
   },
-  make: (shape) => new Ingest('copy', shape, copyBatch),
+  make: (shape) => ingest('copy', shape, copyBatch),
   units: ({ batch }) => ({ name: 'rows', perOperation: batch }),
 });
 
@@ -59,120 +66,69 @@ interface Batch {
   readonly value: string;
 }
 
-type Write = (session: Session, batch: Batch) => Promise<string>;
+type Write = (session: Session, batch: Batch) => Promise<Result>;
 
-/** Cached INSERT statements by row count, because their text is long. */
-const statements = new Map<number, Statement>();
-
-async function insertBatch(session: Session, batch: Batch): Promise<string> {
-  const values: Field[] = [];
-  for (let i = 0; i < batch.rows; i++) {
-    values.push(String(batch.firstId + i), String(batch.number), batch.value);
-  }
-  const { tag } = await session.execute(insertOf(batch.rows), values);
-  return tag;
+function inserter(rows: number): Write {
+  const places = numbered(0, rows, (i) => `($${3 * i + 1}, $${3 * i + 2}, $${3 * i + 3})`);
+  const text = `INSERT INTO ${TABLE} (id, batch, value) VALUES ${[...places].join(', ')}`;
+  const statement = { name: `ingest_${rows}`, text };
+  return (session, { firstId, number, value }) => {
+    const values: Field[] = [];
+    for (let i = 0; i < rows; i++) values.push(String(firstId + i), String(number), value);
+    return session.execute(statement, values);
+  };
 }
 
-function insertOf(rows: number): Statement {
-  let found = statements.get(rows);
-  if (found === undefined) {
-    const places = Array.from({ length: rows }, (_, i) => {
-      return `($${3 * i + 1}, $${3 * i + 2}, $${3 * i + 3})`;
-    });
-    const text = `INSERT INTO ${TABLE} (id, batch, value) VALUES ${places.join(', ')}`;
-    found = { name: `ingest_${rows}`, text };
-    statements.set(rows, found);
-  }
-  return found;
-}
+const copyBatch: Write = (session, { firstId, number, rows, value }) => {
+  const lines = numbered(firstId, rows, (id) => `${id}\t${number}\t${value}\n`);
+  return session.copyIn(`COPY ${TABLE} FROM STDIN`, lines);
+};
 
-async function copyBatch(session: Session, batch: Batch): Promise<string> {
-  const { tag } = await session.copyIn(`COPY ${TABLE} FROM STDIN`, linesOf(batch));
-  return tag;
-}
+function ingest(name: string, { batch: rows, bytes, order }: Shape, write: Write): Workload {
+  const violations = new Violations();
+  /** The outcome of each batch that was not rejected. */
+  const outcomes = new Map<number, 'acknowledged' | 'unknown'>();
+  let lastNumber = 0;
 
-function* linesOf({ firstId, number, rows, value }: Batch): Generator<string> {
-  for (let i = 0; i < rows; i++) yield `${firstId + i}\t${number}\t${value}\n`;
-}
+  const load = (session: Session): Promise<void> => {
+    outcomes.clear();
+    const columns = 'id bigint PRIMARY KEY, batch bigint NOT NULL, value text NOT NULL';
+    return recreateTable(session, TABLE, columns);
+  };
 
-export class Ingest implements Workload {
-  readonly name: string;
-  readonly summary = 'Batches of new rows.';
-  readonly #shape: Shape;
-  readonly #write: Write;
-  readonly #violations = new Violations();
-  readonly #acknowledged = new Set<number>();
-  readonly #unknown = new Set<number>();
-  #lastNumber = 0;
+  const client = (index: number): Client => ({
+    run: async (session) => {
+      // Batch numbers are never reused, so keys are never reused either.
+      const number = ++lastNumber;
+      const firstId = (order === 'own' ? index * CLIENT_STRIDE : 0) + number * rows;
+      const value = padded(`${number}`, bytes).slice(0, bytes);
+      try {
+        const { tag } = await write(session, { number, firstId, rows, value });
+        if (!tag.endsWith(` ${rows}`)) violations.add(`a batch returned the command tag ${tag}`);
+      } catch (error) {
+        if (isOutcomeUnknown(error)) outcomes.set(number, 'unknown');
+        throw error;
+      }
+      outcomes.set(number, 'acknowledged');
+      return name;
+    },
+  });
 
-  constructor(name: string, shape: Shape, write: Write) {
-    this.name = name;
-    this.#shape = shape;
-    this.#write = write;
-  }
-
-  async load(session: Session): Promise<void> {
-    this.#acknowledged.clear();
-    this.#unknown.clear();
-    await session.query(`DROP TABLE IF EXISTS ${TABLE}`);
-    await session.query(
-      `CREATE TABLE ${TABLE} (id bigint PRIMARY KEY, batch bigint NOT NULL, value text NOT NULL)`,
-    );
-  }
-
-  client(index: number): Client {
-    return { run: (session) => this.#run(session, index) };
-  }
-
-  async #run(session: Session, index: number): Promise<string> {
-    const { batch: rows, bytes, order } = this.#shape;
-    // Batch numbers are never reused, so keys are never reused either.
-    const number = ++this.#lastNumber;
-    const base = order === 'own' ? index * CLIENT_STRIDE : 0;
-    const value = padded(`${number}`, bytes).slice(0, bytes);
-    try {
-      const tag = await this.#write(session, {
-        number,
-        firstId: base + number * rows,
-        rows,
-        value,
-      });
-      if (!tag.endsWith(` ${rows}`))
-        this.#violations.add(`a batch returned the command tag ${tag}`);
-    } catch (error) {
-      if (isOutcomeUnknown(error)) this.#unknown.add(number);
-      throw error;
-    }
-    this.#acknowledged.add(number);
-    return this.name;
-  }
-
-  async check(session: Session): Promise<readonly string[]> {
+  const check = async (session: Session): Promise<readonly string[]> => {
     const found = new Violations();
-    const missing = new Set(this.#acknowledged);
-    const text = `SELECT id, batch FROM ${TABLE} WHERE id > $1 ORDER BY id LIMIT $2`;
-    let current = -1;
-    let count = 0;
-    // Checks the batch that the scan has just finished. The rows of a batch have consecutive keys.
-    const close = (): void => {
-      if (current < 0) return;
-      missing.delete(current);
-      const { batch } = this.#shape;
-      if (count !== batch) found.add(`batch ${current} has ${count} rows instead of ${batch}`);
-      if (!this.#acknowledged.has(current) && !this.#unknown.has(current)) {
-        found.add(`batch ${current} is in the table, although it was rejected`);
-      }
-    };
-    for await (const [, batch] of allRows(session, 'ingest_check', text, '-1')) {
-      if (Number(batch) !== current) {
-        close();
-        current = Number(batch);
-        count = 0;
-      }
-      count++;
+    const counts = new Map<number, number>();
+    for await (const [, batch] of allRows(session, TABLE, ['id', 'batch']))
+      counts.set(Number(batch), (counts.get(Number(batch)) ?? 0) + 1);
+    for (const [n, count] of counts) {
+      if (count !== rows) found.add(`batch ${n} has ${count} rows instead of ${rows}`);
+      if (!outcomes.has(n)) found.add(`batch ${n} is in the table, although it was rejected`);
     }
-    close();
-    for (const number of missing) found.add(`batch ${number} was acknowledged but is missing`);
-    return [...this.#violations.list, ...found.list];
-  }
+    for (const [n, outcome] of outcomes) {
+      if (outcome === 'acknowledged' && !counts.has(n))
+        found.add(`batch ${n} was acknowledged but is missing`);
+    }
+    return [...violations.list, ...found.list];
+  };
+
+  return { name, summary: 'Batches of new rows.', load, client, check };
 }

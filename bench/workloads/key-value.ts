@@ -8,12 +8,21 @@
  * The checks verify that each read returns the right row with intact contents, and that each row ends with a value that
  * could be its last write.
  */
-import type { Client, Field, Random, Result, Session, Statement, Workload } from '../workload.ts';
+import { must } from '../../base/assert.ts';
+import type { Random, Session, Statement, Workload } from '../workload.ts';
 import type { Parameters } from './definition.ts';
 import { define } from './definition.ts';
 import { FIRST, LastWrites } from './last-writes.ts';
-import type { Write } from './last-writes.ts';
-import { Violations, allRows, copyRows, isOutcomeUnknown, padded, scalar } from './support.ts';
+import {
+  Violations,
+  allRows,
+  clientsRunning,
+  isOutcomeUnknown,
+  numbered,
+  padded,
+  recreateTable,
+  scalar,
+} from './support.ts';
 
 const TABLE = 'bench_kv';
 
@@ -53,7 +62,7 @@ export const pointRead = define({
   name: 'point-read',
   summary: 'SELECT of one row by its primary key, autocommit.',
   parameters: LOCAL,
-  make: (values) => new KeyValue('point-read', values, (table) => new Reader(table)),
+  make: (values) => keyValue('point-read', values, read),
   units: ({ pipeline }) => statements(pipeline),
 });
 
@@ -64,10 +73,7 @@ export const pointWrite = define({
     ...LOCAL,
     by: { default: 'upsert', choices: ['upsert', 'update'], meaning: 'kind of write statement' },
   },
-  make: (values) => {
-    const statement = values.by === 'update' ? UPDATE : WRITE;
-    return new KeyValue('point-write', values, (table) => new Writer(table, statement));
-  },
+  make: (values) => keyValue('point-write', values, write),
   units: ({ pipeline }) => statements(pipeline),
 });
 
@@ -79,8 +85,7 @@ export const rangeScan = define({
     bytes: BYTES,
     length: { default: 100, min: 1, max: 1_000_000, meaning: 'rows per scan' },
   },
-  make: (values) =>
-    new KeyValue('range-scan', values, (table) => new Scanner(table, values.length)),
+  make: (values) => keyValue('range-scan', values, scan),
   units: ({ length, rows }) => ({ name: 'rows', perOperation: Math.min(length, rows) }),
 });
 
@@ -92,69 +97,56 @@ interface Shape {
   readonly rows: number;
   readonly bytes: number;
   readonly pipeline?: number;
+  readonly by?: string;
+  readonly length?: number;
 }
 
-class KeyValue implements Workload {
-  readonly name: string;
-  readonly summary = 'One table with integer keys and text values.';
-  readonly shape: Shape;
-  readonly writes = new LastWrites();
-  readonly violations = new Violations();
-  readonly #clientOf: (table: KeyValue) => { run(s: Session, r: Random): Promise<string> };
-  #lastValue = 0;
+interface Table extends Shape {
+  readonly writes: LastWrites;
+  readonly violations: Violations;
+  lastVersion: number;
+}
 
-  constructor(
-    name: string,
-    shape: Shape,
-    clientOf: (table: KeyValue) => { run(s: Session, r: Random): Promise<string> },
-  ) {
-    this.name = name;
-    this.shape = shape;
-    this.#clientOf = clientOf;
-  }
+type Operation = (table: Table, session: Session, random: Random) => Promise<string>;
 
-  async load(session: Session): Promise<void> {
-    const { rows, bytes } = this.shape;
-    this.writes.clear();
-    await session.query(`DROP TABLE IF EXISTS ${TABLE}`);
-    await session.query(`CREATE TABLE ${TABLE} (id bigint PRIMARY KEY, value text NOT NULL)`);
-    await copyRows(session, TABLE, rowsOf(rows, bytes));
-  }
+function keyValue(name: string, shape: Shape, operation: Operation): Workload {
+  const table = {
+    ...shape,
+    writes: new LastWrites(),
+    violations: new Violations(),
+    lastVersion: 0,
+  };
+  return {
+    name,
+    summary: 'One table with integer keys and text values.',
+    load: (session) => {
+      table.writes.clear();
+      const lines = numbered(0, shape.rows, (id) => `${id}\t${valueOf(id, FIRST, shape.bytes)}`);
+      return recreateTable(session, TABLE, 'id bigint PRIMARY KEY, value text NOT NULL', lines);
+    },
+    client: clientsRunning((session, random) => operation(table, session, random)),
+    check: (session) => check(table, session),
+  };
+}
 
-  client(_index: number, _count: number, random: Random): Client {
-    const client = this.#clientOf(this);
-    return { run: (session) => client.run(session, random) };
-  }
-
-  async check(session: Session): Promise<readonly string[]> {
-    const { rows, bytes } = this.shape;
-    const found = new Violations();
-    const text = `SELECT id, value FROM ${TABLE} WHERE id > $1 ORDER BY id LIMIT $2`;
-    let expected = 0;
-    for await (const [id, value] of allRows(session, 'kv_check', text, '-1')) {
-      const version = /^\d+:(\d+):/.exec(value ?? '')?.[1] ?? '';
-      const isWhole = value === valueOf(expected, version, bytes);
-      if (id !== String(expected)) found.add(`row ${expected} is missing or out of order`);
-      else if (!isWhole) found.add(`row ${id} contains a value that was never written`);
-      else if (!this.writes.isPossibleValue(id, version)) {
-        const may = this.writes.describe(id);
-        found.add(`row ${id} contains write ${version}, but the last write was ${may}`);
-      }
-      expected = Number(id) + 1;
+async function check(table: Table, session: Session): Promise<readonly string[]> {
+  const { rows, bytes, writes, violations } = table;
+  const found = new Violations();
+  let expected = 0;
+  for await (const [id, value] of allRows(session, TABLE, ['id', 'value'])) {
+    const version = /^\d+:(\d+):/.exec(value ?? '')?.[1] ?? '';
+    const isWhole = value === valueOf(expected, version, bytes);
+    if (id !== String(expected)) found.add(`row ${expected} is missing or out of order`);
+    else if (!isWhole) found.add(`row ${id} contains a value that was never written`);
+    else if (!writes.isPossibleValue(id, version)) {
+      const may = writes.describe(id);
+      found.add(`row ${id} contains write ${version}, but the last write was ${may}`);
     }
-    const count = Number(await scalar(session, `SELECT count(*) FROM ${TABLE}`));
-    if (count !== rows) found.add(`the table has ${count} rows instead of ${rows}`);
-    return [...this.violations.list, ...found.list];
+    expected = Number(id) + 1;
   }
-
-  /** Returns a version number that no write has used yet. */
-  nextVersion(): string {
-    return String(++this.#lastValue);
-  }
-}
-
-function* rowsOf(rows: number, bytes: number): Generator<string> {
-  for (let id = 0; id < rows; id++) yield `${id}\t${valueOf(id, FIRST, bytes)}`;
+  const count = Number(await scalar(session, `SELECT count(*) FROM ${TABLE}`));
+  if (count !== rows) found.add(`the table has ${count} rows instead of ${rows}`);
+  return [...violations.list, ...found.list];
 }
 
 /** Returns a value that identifies its row and the write that produced it. */
@@ -162,91 +154,47 @@ function valueOf(id: number, version: string, bytes: number): string {
   return padded(`${id}:${version}:`, bytes);
 }
 
-class Reader {
-  readonly #table: KeyValue;
-
-  constructor(table: KeyValue) {
-    this.#table = table;
+const read: Operation = async ({ rows, bytes, pipeline = 1, violations }, session, random) => {
+  const ids: string[] = [];
+  while (ids.length < pipeline) ids.push(String(random.between(0, rows - 1)));
+  const results = await session.pipeline(ids.map((id) => [READ, [id]]));
+  for (const [i, id] of ids.entries()) {
+    const found = results[i]?.rows ?? [];
+    const value = found[0]?.[0] ?? '';
+    if (found.length !== 1 || !value.startsWith(`${id}:`) || value.length < bytes)
+      violations.add(`a read of row ${id} returned "${value.slice(0, 40)}"`);
   }
+  return 'read';
+};
 
-  async run(session: Session, random: Random): Promise<string> {
-    const { rows, pipeline = 1 } = this.#table.shape;
-    if (pipeline === 1) {
-      const id = random.between(0, rows - 1);
-      this.#verify(id, await session.execute(READ, [String(id)]));
-      return 'read';
-    }
-    const ids = Array.from({ length: pipeline }, () => random.between(0, rows - 1));
-    const results = await session.pipeline(ids.map((id) => [READ, [String(id)]] as const));
-    for (const [i, id] of ids.entries()) this.#verify(id, results[i]);
-    return 'read';
+const write: Operation = async (table, session, random) => {
+  const { rows, bytes, pipeline = 1, writes } = table;
+  const statement = table.by === 'update' ? UPDATE : WRITE;
+  const ids = new Set<number>();
+  while (ids.size < Math.min(pipeline, rows)) ids.add(random.between(0, rows - 1));
+  // Write keys in sorted order, so that transactions with several writes cannot deadlock.
+  const sorted = [...ids].sort((a, b) => a - b);
+  const begun = sorted.map((id) => writes.begin(String(id), String(++table.lastVersion)));
+  try {
+    await session.pipeline(
+      begun.map(({ key, value }) => [statement, [key, valueOf(Number(key), value, bytes)]]),
+    );
+    for (const each of begun) writes.acknowledged(each);
+    return 'write';
+  } catch (error) {
+    if (!isOutcomeUnknown(error)) for (const each of begun) writes.failed(each);
+    throw error;
   }
+};
 
-  #verify(id: number, result: Result | undefined): void {
-    const { bytes } = this.#table.shape;
-    const value = result?.rows[0]?.[0] ?? '';
-    if (result?.rows.length === 1 && value.startsWith(`${id}:`) && value.length >= bytes) return;
-    this.#table.violations.add(`a read of row ${id} returned "${value.slice(0, 40)}"`);
-  }
-}
-
-class Writer {
-  readonly #table: KeyValue;
-  readonly #statement: Statement;
-
-  constructor(table: KeyValue, statement: Statement) {
-    this.#table = table;
-    this.#statement = statement;
-  }
-
-  async run(session: Session, random: Random): Promise<string> {
-    const { rows, pipeline = 1 } = this.#table.shape;
-    const ids = new Set<number>();
-    while (ids.size < Math.min(pipeline, rows)) ids.add(random.between(0, rows - 1));
-    // Write keys in sorted order, so that transactions with several writes cannot deadlock.
-    const sorted = pipeline === 1 ? [...ids] : [...ids].sort((a, b) => a - b);
-    const writes = sorted.map((id) => this.#begin(id));
-    try {
-      const calls = writes.map(({ values }) => [this.#statement, values] as const);
-      if (calls.length === 1) await session.execute(...(calls[0] ?? [this.#statement, []]));
-      else await session.pipeline(calls);
-      for (const { write } of writes) this.#table.writes.acknowledged(write);
-      return 'write';
-    } catch (error) {
-      if (!isOutcomeUnknown(error))
-        for (const { write } of writes) this.#table.writes.failed(write);
-      throw error;
-    }
-  }
-
-  #begin(id: number): { write: Write; values: readonly Field[] } {
-    const version = this.#table.nextVersion();
-    const write = this.#table.writes.begin(String(id), version);
-    return { write, values: [String(id), valueOf(id, version, this.#table.shape.bytes)] };
-  }
-}
-
-class Scanner {
-  readonly #table: KeyValue;
-  readonly #length: number;
-
-  constructor(table: KeyValue, length: number) {
-    this.#table = table;
-    this.#length = length;
-  }
-
-  async run(session: Session, random: Random): Promise<string> {
-    const { rows } = this.#table.shape;
-    const length = Math.min(this.#length, rows);
-    const first = random.between(0, rows - length);
-    const result = await session.execute(SCAN, [String(first), String(length)]);
-    const isRight =
-      result.rows.length === length &&
-      result.rows.every(([id], i) => id === String(first + i)) &&
-      result.rows.every(([id, value]) => value?.startsWith(`${id ?? ''}:`));
-    if (!isRight) {
-      this.#table.violations.add(`a scan of ${length} rows from ${first} returned the wrong rows`);
-    }
-    return 'scan';
-  }
-}
+const scan: Operation = async (table, session, random) => {
+  const length = Math.min(must(table.length), table.rows);
+  const first = random.between(0, table.rows - length);
+  const { rows } = await session.execute(SCAN, [String(first), String(length)]);
+  const isRight =
+    rows.length === length &&
+    rows.every(([id, value], i) => id === String(first + i) && value?.startsWith(`${id}:`));
+  if (!isRight)
+    table.violations.add(`a scan of ${length} rows from ${first} returned the wrong rows`);
+  return 'scan';
+};

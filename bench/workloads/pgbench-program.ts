@@ -5,18 +5,17 @@
  * Caveats: logging every transaction is costly, so `select-only` logs only one in twenty. pgbench also ends a client at
  * its first error other than 40001 or 40P01, which is counted as `aborted`.
  */
-import { spawn } from 'node:child_process';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
-import process from 'node:process';
 import readline from 'node:readline';
 import { QuorateError } from '../../base/errors.ts';
 import { LatencyHistogram } from '../driver/histogram.ts';
-import { withSession } from '../driver/measure.ts';
-import { cpuSecondsOf, usageBetween } from '../driver/observe.ts';
-import type { Measurement } from '../driver/result.ts';
-import type { Endpoint, Measure, MeasureOptions, Target } from '../driver/target.ts';
+import { checkedMeasurement, withSession } from '../driver/measure.ts';
+import { exitedChildrenSeconds, observed } from '../driver/observe.ts';
+import type { Measure, MeasureOptions, Target } from '../driver/target.ts';
+import { pgbenchOutputs } from '../peers/pgbench.ts';
+import { temporaryDirectory, whyNotInstalled } from '../peers/programs.ts';
+import { sumBy } from '../statistics.ts';
 import type { Workload } from '../workload.ts';
 
 /** A workload that pgbench can run: it names a built-in script and accepts pgbench's transaction counts. */
@@ -35,59 +34,59 @@ interface Outcome {
 
 const SCRIPT_FLAGS = { tpcb: [], 'simple-update': ['-N'], 'select-only': ['-S'] } as const;
 const SELECT_SAMPLING = '0.05';
-const SAMPLE_MS = 500;
+
+/** pgbench exits with 2 if it has aborted some clients. */
+const EXIT_CODES = [0, 2];
 
 export const measureByProgram: Measure = async (target, workload, options) => {
   const scripted = workload as Scripted;
-  const { clients, rate } = options;
-  if (options.retriesMax !== undefined && options.retriesMax > 0) {
-    throw new QuorateError('config', '--retries cannot be used with --through pgbench');
-  }
+  const { retriesMax = 0, warmUpSeconds } = options;
+  const problem =
+    retriesMax > 0 ? '--retries cannot be used with --through pgbench' : whyNotInstalled('pgbench');
+  if (problem !== undefined) throw new QuorateError('config', problem);
   await withSession(target, (session) => workload.load(session));
-  const logs = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-pgbench-'));
-  try {
-    if (options.warmUpSeconds > 0) {
-      creditAll(scripted, await runAll(target, scripted, options, options.warmUpSeconds));
-    }
-    const usage = new ProgramUsage(target);
-    const before = await target.observe();
-    const outcomes = await runAll(target, scripted, options, options.seconds, { logs, usage });
-    usage.stop();
-    const after = await target.observe();
-    creditAll(scripted, outcomes);
-    const operations = outcomes.reduce((sum, { processed }) => sum + processed, 0);
-    const throughput = outcomes.reduce((sum, each) => sum + each.throughput, 0);
-    return {
-      workload: workload.name,
-      parameters: { ...options.parameters, clients, ...(rate === undefined ? {} : { rate }) },
-      target: target.name,
-      repetition: options.repetition ?? 1,
-      mode: rate === undefined ? 'closed' : 'open',
-      clients,
-      rate,
+  if (warmUpSeconds > 0) await runAll(target, scripted, { ...options, seconds: warmUpSeconds }, []);
+  const { dir, remove } = temporaryDirectory('quorate-pgbench-');
+  const logging = ['-l', `--log-prefix=${path.join(dir, 'log')}`];
+  if (scripted.script === 'select-only') logging.push(`--sampling-rate=${SELECT_SAMPLING}`);
+  const cpuBefore = exitedChildrenSeconds();
+  const [outcomes, nodes] = await observed(target, () =>
+    runAll(target, scripted, options, logging),
+  );
+  return checkedMeasurement(
+    target,
+    workload,
+    { ...options, connections: undefined },
+    {
       seconds: Math.max(...outcomes.map(({ seconds }) => seconds)),
-      operations,
-      throughput: Number(throughput.toFixed(2)),
-      latency: { [scripted.script]: (await readLogs(logs)).toDistribution() },
+      operations: sumBy(outcomes, ({ processed }) => processed),
+      throughput: Number(sumBy(outcomes, ({ throughput }) => throughput).toFixed(2)),
+      latency: { [scripted.script]: (await readLogs(dir).finally(remove)).toDistribution() },
       errors: failuresOf(outcomes),
       retries: {},
-      violations: await withSession(target, (session) => workload.check(session)),
-      driver: { cpuSeconds: usage.cpuSeconds, stallMax: 0 },
-      nodes: usageBetween(before, after, usage.rssMax),
-    } satisfies Measurement;
-  } finally {
-    fs.rmSync(logs, { recursive: true, force: true });
-  }
+      driver: { cpuSeconds: exitedChildrenSeconds() - cpuBefore, stallMax: 0 },
+      nodes,
+    },
+  );
 };
 
-/**
- * Reports pgbench's transaction counts to the workload. Each aborted client had one transaction with an unknown
- * outcome.
- */
-function creditAll(scripted: Scripted, outcomes: readonly Outcome[]): void {
-  for (const { processed, failures } of outcomes) {
-    scripted.credit(processed, failures['aborted'] ?? 0);
-  }
+/** Runs pgbench, and reports its transaction counts to the workload. */
+async function runAll(
+  { endpoints }: Target,
+  scripted: Scripted,
+  options: MeasureOptions,
+  logging: readonly string[],
+): Promise<readonly Outcome[]> {
+  const { scale, protocol } = scripted.shape;
+  const script = ['-M', protocol, '--failures-detailed', ...SCRIPT_FLAGS[scripted.script]];
+  const run = { ...options, scale, script: [...script, ...logging] };
+  return (await pgbenchOutputs(endpoints, run, EXIT_CODES)).map((text) => {
+    const outcome = parseSummary(text);
+    if (outcome === undefined) throw new QuorateError('bench', `pgbench failed:\n${text.trim()}`);
+    // Each aborted client had one transaction with an unknown outcome.
+    scripted.credit(outcome.processed, outcome.failures['aborted'] ?? 0);
+    return outcome;
+  });
 }
 
 function failuresOf(outcomes: readonly Outcome[]): Record<string, number> {
@@ -98,110 +97,6 @@ function failuresOf(outcomes: readonly Outcome[]): Record<string, number> {
     }
   }
   return total;
-}
-
-/** Samples the nodes' resident memory and the CPU time of the pgbench processes while they run. */
-class ProgramUsage {
-  readonly rssMax: (number | undefined)[] = [];
-  readonly #cpu = new Map<number, number>();
-  readonly #target: Target;
-  readonly #timer: NodeJS.Timeout;
-
-  constructor(target: Target) {
-    this.#target = target;
-    this.#timer = setInterval(() => this.#sample(), SAMPLE_MS);
-  }
-
-  watch(pid: number): void {
-    this.#cpu.set(pid, 0);
-  }
-
-  stop(): void {
-    clearInterval(this.#timer);
-  }
-
-  /** CPU time as of the last sample, which is slightly less than the final total. */
-  get cpuSeconds(): number {
-    return [...this.#cpu.values()].reduce((sum, each) => sum + each, 0);
-  }
-
-  #sample(): void {
-    for (const pid of this.#cpu.keys()) {
-      const seconds = cpuSecondsOf(pid);
-      if (seconds !== undefined) this.#cpu.set(pid, seconds);
-    }
-    for (const [i, bytes] of this.#target.sampleRss().entries()) {
-      if (bytes !== undefined) this.rssMax[i] = Math.max(bytes, this.rssMax[i] ?? 0);
-    }
-  }
-}
-
-interface Watched {
-  readonly logs: string;
-  readonly usage: ProgramUsage;
-}
-
-function runAll(
-  target: Target,
-  scripted: Scripted,
-  options: MeasureOptions,
-  seconds: number,
-  watched?: Watched,
-): Promise<readonly Outcome[]> {
-  const { endpoints } = target;
-  const { clients, rate } = options;
-  const runs = endpoints.flatMap((endpoint, i) => {
-    const share = Math.floor(clients / endpoints.length) + (i < clients % endpoints.length ? 1 : 0);
-    if (share === 0) return [];
-    const { scale, protocol } = scripted.shape;
-    const args = [
-      '-n',
-      '-s',
-      String(scale),
-      '-M',
-      protocol,
-      '-c',
-      String(share),
-      '-j',
-      '1',
-      '-T',
-      String(seconds),
-      '--failures-detailed',
-      ...SCRIPT_FLAGS[scripted.script],
-      ...(rate === undefined ? [] : ['-R', String((rate * share) / clients)]),
-    ];
-    if (watched !== undefined) {
-      args.push('-l', `--log-prefix=${path.join(watched.logs, `node${i}`)}`);
-      if (scripted.script === 'select-only') args.push(`--sampling-rate=${SELECT_SAMPLING}`);
-    }
-    return [runProgram(endpoint, args, watched?.usage)];
-  });
-  return Promise.all(runs);
-}
-
-function runProgram(
-  { host, port, user, database, options, environment }: Endpoint,
-  args: readonly string[],
-  usage: ProgramUsage | undefined,
-): Promise<Outcome> {
-  return new Promise((resolve, reject) => {
-    const address = ['-h', host, '-p', String(port), '-U', user];
-    const env = { ...process.env, PGSSLMODE: 'disable', PGOPTIONS: options ?? '', ...environment };
-    const child = spawn('pgbench', [...address, ...args, database], { env });
-    if (child.pid !== undefined) usage?.watch(child.pid);
-    let text = '';
-    child.stdout.on('data', (chunk: Buffer) => (text += chunk.toString()));
-    child.stderr.on('data', (chunk: Buffer) => (text += chunk.toString()));
-    child.once('error', (error: NodeJS.ErrnoException) => {
-      const why = error.code === 'ENOENT' ? 'is not installed' : error.message;
-      reject(new QuorateError('config', `pgbench ${why}`));
-    });
-    child.once('close', () => {
-      const outcome = parseSummary(text);
-      if (outcome !== undefined) resolve(outcome);
-      else reject(new QuorateError('bench', `pgbench failed:\n${text.trim()}`));
-    });
-  });
 }
 
 /** Parses pgbench's final summary. Returns undefined if pgbench ended before printing it. */

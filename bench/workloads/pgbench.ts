@@ -10,7 +10,16 @@ import type { Client, Field, Random, Session, Statement, Workload } from '../wor
 import type { Definition } from './definition.ts';
 import { define } from './definition.ts';
 import { measureByProgram } from './pgbench-program.ts';
-import { BEGIN, COMMIT, ExpectedSum, Violations, copyRows, scalar } from './support.ts';
+import {
+  BEGIN,
+  COMMIT,
+  ExpectedSum,
+  Violations,
+  copyRows,
+  numbered,
+  recreateTable,
+  scalar,
+} from './support.ts';
 
 const TELLERS = 10;
 const ACCOUNTS = 100_000;
@@ -102,22 +111,12 @@ export class Pgbench implements Workload {
     this.#expectedHistory = new ExpectedSum();
     await makeTables(session);
     const { scale, accounts = ACCOUNTS } = this.shape;
-    await copyRows(
-      session,
-      'pgbench_branches',
-      numbered(scale, (bid) => `${bid}\t0\t\\N`),
-    );
-    await copyRows(
-      session,
-      'pgbench_tellers',
-      numbered(scale * TELLERS, (tid) => `${tid}\t${Math.ceil(tid / TELLERS)}\t0\t\\N`),
-    );
+    const fill = (table: string, perBranch: number, row: (id: number) => string): Promise<void> =>
+      copyRows(session, `pgbench_${table}`, numbered(1, scale * perBranch, row));
     const filler = ' '.repeat(84);
-    await copyRows(
-      session,
-      'pgbench_accounts',
-      numbered(scale * accounts, (aid) => `${aid}\t${Math.ceil(aid / accounts)}\t0\t${filler}`),
-    );
+    await fill('branches', 1, (bid) => `${bid}\t0\t\\N`);
+    await fill('tellers', TELLERS, (tid) => `${tid}\t${Math.ceil(tid / TELLERS)}\t0\t\\N`);
+    await fill('accounts', accounts, (aid) => `${aid}\t${Math.ceil(aid / accounts)}\t0\t${filler}`);
   }
 
   /** Accounts for transactions that the external pgbench program has run. */
@@ -157,8 +156,7 @@ export class Pgbench implements Workload {
   }
 
   #expect(tag: string, expected: string): void {
-    if (tag !== expected)
-      this.#violations.add(`a statement returned the command tag ${tag} instead of ${expected}`);
+    this.#violations.expectTag({ tag }, expected);
   }
 
   async check(session: Session): Promise<readonly string[]> {
@@ -185,13 +183,8 @@ async function makeTables(session: Session): Promise<void> {
     ['tellers', 'tid int PRIMARY KEY, bid int, tbalance int, filler char(84)'],
     ['branches', 'bid int PRIMARY KEY, bbalance int, filler char(88)'],
   ] as const) {
-    await session.query(`DROP TABLE IF EXISTS pgbench_${table}`);
-    await session.query(`CREATE TABLE pgbench_${table} (${columns})`);
+    await recreateTable(session, `pgbench_${table}`, columns);
   }
-}
-
-function* numbered(count: number, row: (number: number) => string): Generator<string> {
-  for (let number = 1; number <= count; number++) yield row(number);
 }
 
 /** Executes a statement and returns its command tag. */

@@ -2,7 +2,7 @@
  * Helpers shared by the workloads: loading tables, padding values, reading tables in pages, and tracking acknowledged
  * writes.
  */
-import type { Field, Session, Statement } from '../workload.ts';
+import type { Field, Random, Result, Session, Statement, Workload } from '../workload.ts';
 import { SqlFailure } from '../workload.ts';
 
 /** Rows per page when a check reads a table. */
@@ -13,6 +13,33 @@ const VIOLATIONS_MAX = 10;
 /** Pads a string to the given length. A longer string is returned unchanged. */
 export function padded(text: string, characters: number): string {
   return text.padEnd(characters, 'x');
+}
+
+/** Returns the clients of a workload in which all clients repeat the same operation. */
+export function clientsRunning(
+  run: (session: Session, random: Random) => Promise<string>,
+): Workload['client'] {
+  return (_index, _count, random) => ({ run: (session) => run(session, random) });
+}
+
+export async function recreateTable(
+  session: Session,
+  table: string,
+  columns: string,
+  rows?: Iterable<string>,
+): Promise<void> {
+  await session.query(`DROP TABLE IF EXISTS ${table}`);
+  await session.query(`CREATE TABLE ${table} (${columns})`);
+  if (rows !== undefined) await copyRows(session, table, rows);
+}
+
+/** Yields a text for each of the `count` numbers from `first` on. */
+export function* numbered(
+  first: number,
+  count: number,
+  textOf: (n: number) => string,
+): Generator<string> {
+  for (let n = first; n < first + count; n++) yield textOf(n);
 }
 
 /** Fills a table with COPY. Each row is a string of tab-separated values without a newline. */
@@ -28,18 +55,16 @@ function* lines(rows: Iterable<string>): Generator<string> {
   for (const row of rows) yield `${row}\n`;
 }
 
-/**
- * Yields all rows in key order, using keyset pagination. In `text`, $1 is the key after which a page starts and $2 is
- * the LIMIT. The key must be the first column.
- */
+/** Yields all rows whose key is above `after`, using keyset pagination. The key must be the first column. */
 export async function* allRows(
   session: Session,
-  name: string,
-  text: string,
-  before: string,
+  table: string,
+  columns: readonly string[],
+  after = '-1',
 ): AsyncGenerator<readonly Field[]> {
-  const statement: Statement = { name, text };
-  let after = before;
+  const [key] = columns;
+  const text = `SELECT ${columns.join(', ')} FROM ${table} WHERE ${key} > $1 ORDER BY ${key} LIMIT $2`;
+  const statement: Statement = { name: `check_${table}`, text };
   for (;;) {
     const { rows } = await session.execute(statement, [after, String(PAGE_ROWS)]);
     yield* rows;
@@ -57,10 +82,16 @@ export async function scalar(session: Session, text: string): Promise<string> {
 export const BEGIN: Statement = { name: 'begin', text: 'BEGIN' };
 export const COMMIT: Statement = { name: 'commit', text: 'COMMIT' };
 
-/** Commits and checks the command tag, because a COMMIT that rolls back reports this only in its tag. */
-export async function commit(session: Session, violations: Violations): Promise<void> {
-  const { tag } = await session.execute(COMMIT, []);
-  if (tag !== 'COMMIT') violations.add(`a COMMIT returned the command tag ${tag}`);
+/** Executes statements in one round trip, or else in one round trip each. */
+export async function sendAll(
+  { isPipelined }: { readonly isPipelined: boolean },
+  session: Session,
+  calls: Parameters<Session['pipeline']>[0],
+): Promise<Result[]> {
+  if (isPipelined) return session.pipeline(calls);
+  const results: Result[] = [];
+  for (const [statement, values] of calls) results.push(await session.execute(statement, values));
+  return results;
 }
 
 /** Returns whether an error leaves the outcome unknown: 40003, or a lost connection. */
@@ -76,6 +107,12 @@ export class Violations {
 
   add(sentence: string): void {
     if (this.#count++ < VIOLATIONS_MAX) this.#found.push(sentence);
+  }
+
+  /** Checks a command tag. A COMMIT that rolls back, for example, reports this only in its tag. */
+  expectTag({ tag }: Pick<Result, 'tag'>, expected: string): void {
+    if (tag !== expected)
+      this.add(`a statement returned the command tag ${tag} instead of ${expected}`);
   }
 
   get list(): readonly string[] {

@@ -14,7 +14,14 @@ import type { Definition } from './definition.ts';
 import { define } from './definition.ts';
 import { Zipfian, scatter, scrambled } from './distributions.ts';
 import { FIRST, LastWrites } from './last-writes.ts';
-import { Violations, allRows, copyRows, isOutcomeUnknown, padded } from './support.ts';
+import {
+  Violations,
+  allRows,
+  isOutcomeUnknown,
+  numbered,
+  padded,
+  recreateTable,
+} from './support.ts';
 
 const TABLE = 'usertable';
 const FIELDS = 10;
@@ -24,68 +31,27 @@ const ALL = ['ycsb_key', ...COLUMNS].join(', ');
 
 type Kind = 'read' | 'update' | 'insert' | 'scan' | 'read-modify-write';
 
-interface Mix {
-  readonly letter: string;
-  readonly summary: string;
-  /** The percentage of each kind of operation. They sum to 100. */
-  readonly shares: readonly (readonly [Kind, number])[];
-  readonly isLatest?: boolean;
-}
+/** `percent` of the operations are of the kind `usual`, and the rest of the kind `other`. */
+type Mix = readonly [usual: Kind, percent: number, other: Kind];
 
-const MIXES: readonly Mix[] = [
-  {
-    letter: 'a',
-    summary: 'half reads, half updates',
-    shares: [
-      ['read', 50],
-      ['update', 50],
-    ],
-  },
-  {
-    letter: 'b',
-    summary: '95 % reads, 5 % updates',
-    shares: [
-      ['read', 95],
-      ['update', 5],
-    ],
-  },
-  { letter: 'c', summary: 'reads only', shares: [['read', 100]] },
-  {
-    letter: 'd',
-    summary: '95 % reads of the latest records, 5 % inserts',
-    isLatest: true,
-    shares: [
-      ['read', 95],
-      ['insert', 5],
-    ],
-  },
-  {
-    letter: 'e',
-    summary: '95 % scans of up to 100 records, 5 % inserts',
-    shares: [
-      ['scan', 95],
-      ['insert', 5],
-    ],
-  },
-  {
-    letter: 'f',
-    summary: 'half reads, half read-modify-writes',
-    shares: [
-      ['read', 50],
-      ['read-modify-write', 50],
-    ],
-  },
+const MIXES: readonly [letter: string, summary: string, ...mix: Mix][] = [
+  ['a', 'half reads, half updates', 'read', 50, 'update'],
+  ['b', '95 % reads, 5 % updates', 'read', 95, 'update'],
+  ['c', 'reads only', 'read', 100, 'read'],
+  ['d', '95 % reads of the latest records, 5 % inserts', 'read', 95, 'insert'],
+  ['e', '95 % scans of up to 100 records, 5 % inserts', 'scan', 95, 'insert'],
+  ['f', 'half reads, half read-modify-writes', 'read', 50, 'read-modify-write'],
 ];
 
-export const ycsbWorkloads: readonly Definition[] = MIXES.map((mix) =>
+export const ycsbWorkloads: readonly Definition[] = MIXES.map(([letter, summary, ...mix]) =>
   define({
-    name: `ycsb-${mix.letter}`,
-    summary: `YCSB ${mix.letter.toUpperCase()}: ${mix.summary}.`,
+    name: `ycsb-${letter}`,
+    summary: `YCSB ${letter.toUpperCase()}: ${summary}.`,
     parameters: {
       rows: { default: 100_000, min: 2, max: 50_000_000, meaning: 'number of records to load' },
       bytes: { default: 100, min: 30, max: 100_000, meaning: 'bytes in each of the ten fields' },
     },
-    make: (shape) => new Ycsb(mix, shape),
+    make: (shape) => new Ycsb(letter, mix, shape),
   }),
 );
 
@@ -99,85 +65,45 @@ const SCAN: Statement = {
 };
 const INSERT: Statement = {
   name: 'ycsb_insert',
-  text: `INSERT INTO ${TABLE} (${ALL}) VALUES (${COLUMNS.map((_, i) => `$${i + 2}`).reduce(
-    (all, each) => `${all}, ${each}`,
-    '$1',
-  )})`,
+  text: `INSERT INTO ${TABLE} (${ALL}) VALUES ($1, ${COLUMNS.map((_, i) => `$${i + 2}`).join(', ')})`,
 };
 const UPDATES: readonly Statement[] = COLUMNS.map((column) => ({
   name: `ycsb_update_${column}`,
   text: `UPDATE ${TABLE} SET ${column} = $2 WHERE ycsb_key = $1`,
 }));
 
-/** Tracks which records exist. Each record number is assigned only once. All inserts below `count` have finished. */
-class Records {
-  readonly #pending = new Set<number>();
-  /** Records whose insert was rejected. `unknown` has those whose insert had an unknown outcome. */
-  readonly absent = new Set<number>();
-  readonly unknown = new Set<number>();
-  #next: number;
-
-  constructor(count: number) {
-    this.#next = count;
-  }
-
-  get next(): number {
-    return this.#next;
-  }
-
-  begin(): number {
-    const id = this.#next++;
-    this.#pending.add(id);
-    return id;
-  }
-
-  ended(id: number, outcome: 'acknowledged' | 'refused' | 'unknown'): void {
-    this.#pending.delete(id);
-    if (outcome === 'refused') this.absent.add(id);
-    if (outcome === 'unknown') this.unknown.add(id);
-  }
-
-  /** The lowest record number whose insert has not finished. */
-  get count(): number {
-    let lowest = this.#next;
-    for (const id of this.#pending) lowest = Math.min(lowest, id);
-    return lowest;
-  }
-
-  isCertain(id: number): boolean {
-    return !this.absent.has(id) && !this.unknown.has(id);
-  }
-}
-
 export class Ycsb implements Workload {
   readonly name: string;
-  readonly summary: string;
+  readonly summary = 'Records with ten fields and a hashed key.';
   readonly #mix: Mix;
   readonly #shape: { readonly rows: number; readonly bytes: number };
   readonly #violations = new Violations();
   readonly #writes = new LastWrites();
   #popularity: Zipfian;
-  #records: Records;
+  /** The number of the next record to insert. No number is assigned twice. */
+  #nextId: number;
+  /** The records whose inserts are in progress, in rising order. */
+  readonly #pending = new Set<number>();
+  readonly #failedInserts = new Map<number, 'rejected' | 'unknown'>();
   #lastVersion = 0;
 
-  constructor(mix: Mix, shape: { readonly rows: number; readonly bytes: number }) {
-    this.name = `ycsb-${mix.letter}`;
-    this.summary = mix.summary;
+  constructor(letter: string, mix: Mix, shape: { readonly rows: number; readonly bytes: number }) {
+    this.name = `ycsb-${letter}`;
     this.#mix = mix;
     this.#shape = shape;
     this.#popularity = new Zipfian(shape.rows);
-    this.#records = new Records(shape.rows);
+    this.#nextId = shape.rows;
   }
 
   async load(session: Session): Promise<void> {
     const { rows, bytes } = this.#shape;
     this.#writes.clear();
     this.#popularity = new Zipfian(rows);
-    this.#records = new Records(rows);
+    this.#nextId = rows;
+    this.#failedInserts.clear();
     const columns = COLUMNS.map((column) => `${column} text NOT NULL`).join(', ');
-    await session.query(`DROP TABLE IF EXISTS ${TABLE}`);
-    await session.query(`CREATE TABLE ${TABLE} (ycsb_key text PRIMARY KEY, ${columns})`);
-    await copyRows(session, TABLE, recordsOf(rows, bytes));
+    const lines = numbered(0, rows, (id) => recordOf(id, bytes).join('\t'));
+    await recreateTable(session, TABLE, `ycsb_key text PRIMARY KEY, ${columns}`, lines);
   }
 
   client(_index: number, _count: number, random: Random): Client {
@@ -185,7 +111,8 @@ export class Ycsb implements Workload {
   }
 
   async #run(session: Session, random: Random): Promise<string> {
-    const kind = this.#draw(random);
+    const [usual, percent, other] = this.#mix;
+    const kind = random.between(1, 100) <= percent ? usual : other;
     if (kind === 'insert') return this.#insert(session);
     const id = this.#choose(random);
     if (kind === 'scan') return this.#scan(session, id, random.between(1, SCAN_MAX));
@@ -194,28 +121,19 @@ export class Ycsb implements Workload {
     return kind;
   }
 
-  #draw(random: Random): Kind {
-    let left = random.between(1, 100);
-    for (const [kind, share] of this.#mix.shares) {
-      left -= share;
-      if (left <= 0) return kind;
-    }
-    return 'read';
-  }
-
   /** Chooses a record whose insert has finished. */
   #choose(random: Random): number {
-    const { count } = this.#records;
+    const [count = this.#nextId] = this.#pending;
     this.#popularity.grow(count);
     const rank = this.#popularity.next(random);
     // In the "latest" distribution, rank 0 is the newest record. Otherwise, ranks are scattered over all records.
-    return this.#mix.isLatest === true ? Math.max(0, count - 1 - rank) : scrambled(rank, count);
+    return this.name === 'ycsb-d' ? Math.max(0, count - 1 - rank) : scrambled(rank, count);
   }
 
   async #read(session: Session, id: number): Promise<void> {
     const { rows } = await session.execute(READ, [keyOf(id)]);
     const [row] = rows;
-    if (row === undefined && !this.#records.isCertain(id)) return;
+    if (row === undefined && this.#failedInserts.has(id)) return;
     if (row === undefined || rows.length !== 1 || !isIntact(row, id, this.#shape.bytes)) {
       this.#violations.add(`a read of record ${id} returned ${rows.length} rows or a wrong value`);
     }
@@ -249,7 +167,7 @@ export class Ycsb implements Workload {
       const { tag } = await session.execute(statement, [keyOf(id), value]);
       if (tag === 'UPDATE 1') this.#writes.acknowledged(write);
       else this.#writes.failed(write);
-      if (tag !== 'UPDATE 1' && this.#records.isCertain(id)) {
+      if (tag !== 'UPDATE 1' && !this.#failedInserts.has(id)) {
         this.#violations.add(`an update of record ${id} returned the command tag ${tag}`);
       }
     } catch (error) {
@@ -259,23 +177,23 @@ export class Ycsb implements Workload {
   }
 
   async #insert(session: Session): Promise<string> {
-    const id = this.#records.begin();
-    const fields = COLUMNS.map((_, i) => fieldOf(id, i, FIRST, this.#shape.bytes));
+    const id = this.#nextId++;
+    this.#pending.add(id);
     try {
-      await session.execute(INSERT, [keyOf(id), ...fields]);
+      await session.execute(INSERT, recordOf(id, this.#shape.bytes));
     } catch (error) {
-      this.#records.ended(id, isOutcomeUnknown(error) ? 'unknown' : 'refused');
+      this.#failedInserts.set(id, isOutcomeUnknown(error) ? 'unknown' : 'rejected');
       throw error;
+    } finally {
+      this.#pending.delete(id);
     }
-    this.#records.ended(id, 'acknowledged');
     return 'insert';
   }
 
   async check(session: Session): Promise<readonly string[]> {
     const found = new Violations();
-    const text = `SELECT ${ALL} FROM ${TABLE} WHERE ycsb_key > $1 ORDER BY ycsb_key LIMIT $2`;
     const seen = new Set<number>();
-    for await (const row of allRows(session, 'ycsb_check', text, '')) {
+    for await (const row of allRows(session, TABLE, ['ycsb_key', ...COLUMNS], '')) {
       const id = ownerOf(row);
       seen.add(id);
       if (!isIntact(row, id, this.#shape.bytes)) {
@@ -284,12 +202,12 @@ export class Ycsb implements Workload {
       }
       this.#checkFields(row, id, found);
     }
-    const { next, absent } = this.#records;
-    for (let id = 0; id < next; id++) {
-      if (this.#records.isCertain(id) && !seen.has(id)) found.add(`record ${id} is missing`);
+    for (let id = 0; id < this.#nextId; id++) {
+      if (!this.#failedInserts.has(id) && !seen.has(id)) found.add(`record ${id} is missing`);
     }
     for (const id of seen) {
-      if (id >= next || absent.has(id)) found.add(`record ${id} exists but was never inserted`);
+      if (id >= this.#nextId || this.#failedInserts.get(id) === 'rejected')
+        found.add(`record ${id} exists but was never inserted`);
     }
     return [...this.#violations.list, ...found.list];
   }
@@ -305,6 +223,10 @@ export class Ycsb implements Workload {
       );
     }
   }
+}
+
+function recordOf(id: number, bytes: number): string[] {
+  return [keyOf(id), ...COLUMNS.map((_, i) => fieldOf(id, i, FIRST, bytes))];
 }
 
 function keyOf(id: number): string {
@@ -333,11 +255,4 @@ function isIntact(row: readonly Field[], id: number, bytes: number): boolean {
     if (value !== fieldOf(id, field, versionOf(value), bytes)) return false;
   }
   return true;
-}
-
-function* recordsOf(rows: number, bytes: number): Generator<string> {
-  for (let id = 0; id < rows; id++) {
-    const fields = COLUMNS.map((_, i) => fieldOf(id, i, FIRST, bytes));
-    yield `${keyOf(id)}\t${fields.join('\t')}`;
-  }
 }

@@ -14,7 +14,7 @@ import {
   meanTrips,
   messagesOf,
 } from '../../bench/round-trips/simulated-layout.ts';
-import { aligned } from '../../bench/targets/report.ts';
+import { aligned } from '../../bench/table.ts';
 import { ROOT } from '../support/project-root.ts';
 
 const BOUNDS = path.join(ROOT, 'test/sim/round-trips.txt');

@@ -4,8 +4,9 @@
  * queues the transaction and responds immediately.
  */
 import type { Session, Statement } from '../../workload.ts';
+import { sendAll } from '../support.ts';
 import type { Call, Terminal } from './terminal.ts';
-import { BEGIN, COMMIT, firstRow, sendAll } from './terminal.ts';
+import { BEGIN, COMMIT, firstRow } from './terminal.ts';
 
 const OLDEST: Statement = {
   name: 'tpcc_oldest_order',

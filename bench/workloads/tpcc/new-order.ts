@@ -6,6 +6,7 @@
  * Stock rows are updated in warehouse and item order, regardless of the line order, so that orders cannot deadlock.
  */
 import type { Field, Session, Statement } from '../../workload.ts';
+import { sendAll } from '../support.ts';
 import { drawCustomer, drawItem } from './draw.ts';
 import { districtInfoColumn } from './schema.ts';
 import type { Terminal } from './terminal.ts';
@@ -16,7 +17,6 @@ import {
   drawDistrict,
   drawRemoteWarehouse,
   firstRow,
-  sendAll,
 } from './terminal.ts';
 
 const LINES_MAX = 15;

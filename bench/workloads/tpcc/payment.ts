@@ -4,18 +4,18 @@
  * after it.
  */
 import type { Session, Statement } from '../../workload.ts';
+import { sendAll } from '../support.ts';
 import { drawHundredths } from './draw.ts';
-import type { Terminal, CustomerSelector } from './terminal.ts';
+import type { CustomerSelector, Terminal } from './terminal.ts';
 import {
   BEGIN,
   COMMIT,
   CUSTOMERS_BY_NAME,
+  drawCustomerSelector,
   drawDistrict,
   drawRemoteWarehouse,
-  drawCustomerSelector,
   firstRow,
   middleOf,
-  sendAll,
 } from './terminal.ts';
 
 /** Maximum length of `c_data` (clause 2.5.2.2). */

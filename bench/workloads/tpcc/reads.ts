@@ -1,15 +1,15 @@
 /** TPC-C's two read-only transactions: Order-Status (clause 2.6) and Stock-Level (clause 2.8). */
 import type { Session, Statement } from '../../workload.ts';
+import { sendAll } from '../support.ts';
 import type { Terminal } from './terminal.ts';
 import {
   BEGIN_READ_ONLY,
   COMMIT,
   CUSTOMERS_BY_NAME,
-  drawDistrict,
   drawCustomerSelector,
+  drawDistrict,
   firstRow,
   middleOf,
-  sendAll,
 } from './terminal.ts';
 
 /** Number of recent orders that Stock-Level examines. */

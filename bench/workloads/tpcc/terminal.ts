@@ -1,8 +1,5 @@
-/**
- * Helpers shared by the five TPC-C transactions: the terminal's state, and sending independent statements either
- * pipelined in one round trip or one at a time.
- */
-import type { Field, Random, Result, Session, Statement } from '../../workload.ts';
+/** The state of a TPC-C terminal, and the statements and draws that its five transactions share. */
+import type { Field, Random, Result, Statement } from '../../workload.ts';
 import { drawCustomer, drawLastName } from './draw.ts';
 import type { Scale } from './scale.ts';
 
@@ -25,17 +22,6 @@ export const BEGIN: Statement = { name: 'tpcc_begin', text: 'begin' };
 export const BEGIN_READ_ONLY: Statement = { name: 'tpcc_begin_ro', text: 'begin read only' };
 export const COMMIT: Statement = { name: 'tpcc_commit', text: 'commit' };
 export const ROLLBACK: Statement = { name: 'tpcc_rollback', text: 'rollback' };
-
-export async function sendAll(
-  { isPipelined }: Terminal,
-  session: Session,
-  calls: readonly Call[],
-): Promise<Result[]> {
-  if (isPipelined) return session.pipeline(calls);
-  const results: Result[] = [];
-  for (const [statement, values] of calls) results.push(await session.execute(statement, values));
-  return results;
-}
 
 /** Returns the first row of a result. Throws if there is none, because the loaded data guarantees one. */
 export function firstRow(result: Result | undefined, what: string): readonly Field[] {

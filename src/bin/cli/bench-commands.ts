@@ -1,7 +1,30 @@
 /** Defines `quorate bench`. The benchmarks themselves are in bench/. */
-import { BACKUP_FLAGS, COORD_FLAGS, LARGE_FLAGS, PEERS_FLAGS, REPLICATION_FLAGS, RESULTS_FLAGS } from '../../../bench/flags/target-flags.ts';
-import { CAPACITY_FLAGS, CONSOLE_FLAGS, EMBEDDED_FLAGS, INSERTS_FLAGS, NO_RETRY_FLAGS, PLACEMENT_FLAGS, QUEUE_FLAGS, RUN_FLAGS, STATEMENT_STATS_FLAGS, VECTOR_FLAGS } from '../../../bench/flags/workload-flags.ts';
-import { COST_FLAGS, ROUND_TRIPS_FLAGS, SCALE_FLAGS, SHORTCUTS_FLAGS } from '../../../bench/flags/simulation-flags.ts';
+import {
+  BACKUP_FLAGS,
+  COORD_FLAGS,
+  LARGE_FLAGS,
+  PEERS_FLAGS,
+  REPLICATION_FLAGS,
+  RESULTS_FLAGS,
+} from '../../../bench/flags/target-flags.ts';
+import {
+  CAPACITY_FLAGS,
+  CONSOLE_FLAGS,
+  EMBEDDED_FLAGS,
+  INSERTS_FLAGS,
+  NO_RETRY_FLAGS,
+  PLACEMENT_FLAGS,
+  QUEUE_FLAGS,
+  RUN_FLAGS,
+  STATEMENT_STATS_FLAGS,
+  VECTOR_FLAGS,
+} from '../../../bench/flags/workload-flags.ts';
+import {
+  COST_FLAGS,
+  ROUND_TRIPS_FLAGS,
+  SCALE_FLAGS,
+  SHORTCUTS_FLAGS,
+} from '../../../bench/flags/simulation-flags.ts';
 import { PIPELINE_FLAGS } from '../../../bench/pipeline/flags.ts';
 import type { CommandDefinition } from '../../app/flags/definition.ts';
 import { command } from '../../app/flags/definition.ts';
@@ -60,7 +83,12 @@ export const BENCH: CommandDefinition = {
       flags: RUN_FLAGS,
       keepsUnknownFlags: true,
       run: async ({ flags, operands, args }) =>
-        (await import('../../../bench/run-command.ts')).runRunCommand(flags, operands, args, findCluster),
+        (await import('../../../bench/run-command.ts')).runRunCommand(
+          flags,
+          operands,
+          args,
+          findCluster,
+        ),
     }),
     command({
       name: 'list',
@@ -75,7 +103,7 @@ export const BENCH: CommandDefinition = {
       operands: { '<a>': 'The baseline result.', '<b>': 'The result to compare with it.' },
       examples: ['bench compare before.json after.json'],
       run: async ({ operands: [a = '', b = ''] }) =>
-        (await import('../../../bench/compare-command.ts')).runCompareCommand(a, b),
+        (await import('../../../bench/compare.ts')).runCompareCommand(a, b),
     }),
     command({
       name: 'pipeline',
@@ -132,7 +160,10 @@ export const BENCH: CommandDefinition = {
       examples: ['bench no-retry --only stock,cart --clients 8 --quorate-only'],
       flags: NO_RETRY_FLAGS,
       run: async ({ flags }) =>
-        (await import('../../../bench/no-retry/no-retry-command.ts')).runNoRetryCommand(flags, findCluster),
+        (await import('../../../bench/no-retry/no-retry-command.ts')).runNoRetryCommand(
+          flags,
+          findCluster,
+        ),
     }),
     command({
       name: 'backup',

@@ -2,40 +2,41 @@
  * Tests the benchmark targets: how results are judged, that the compared systems run alternately, and that a failure of
  * one does not affect the others.
  */
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { QuorateError } from '../../../base/errors.ts';
-import { ANALYTICS_GROUPS } from '../../../bench/targets/analytics-targets.ts';
-import { APPLICATION_GROUPS } from '../../../bench/targets/application-targets.ts';
-import { REPORT_INTERFERENCE_GROUP } from '../../../bench/targets/report-interference-targets.ts';
-import { LOADING_GROUP } from '../../../bench/targets/loading-targets.ts';
+import { GROUPS } from '../../../bench/compare-peers-command.ts';
+import { targetAt } from '../../../bench/driver/queries.ts';
+import type { DriverSession, Target } from '../../../bench/driver/target.ts';
+import type { Runner } from '../../../bench/runner.ts';
+import { withRunner } from '../../../bench/runner.ts';
 import type {
   BenchmarkTarget,
   Cell,
   CellRun,
   Group,
 } from '../../../bench/targets/benchmark-target.ts';
-import { comparedWith, verdictOf } from '../../../bench/targets/benchmark-target.ts';
-import { ETCD_GROUP, SWITCH_GROUP } from '../../../bench/targets/driver-targets.ts';
-import { PGBENCH_GROUP } from '../../../bench/targets/pgbench-targets.ts';
+import {
+  comparedWith,
+  geometricMean,
+  memoized,
+  verdictOf,
+} from '../../../bench/targets/benchmark-target.ts';
 import { formatBenchmarkTargets, formatDetails } from '../../../bench/targets/report.ts';
-import { Resources } from '../../../bench/targets/resources.ts';
-import { runGroups } from '../../../bench/targets/run-groups.ts';
-import { SYSBENCH_GROUP } from '../../../bench/targets/sysbench-targets.ts';
-import { TPCC_GROUP } from '../../../bench/targets/tpcc-targets.ts';
+import { selectTargets } from '../../../bench/targets/run-and-report.ts';
+import { runGroup } from '../../../bench/targets/run-groups.ts';
+import { SqlFailure } from '../../../bench/workload.ts';
 
-const PORTS = { sql: 1, http: 1, peer: 1, postgres: 1, etcd: 1 };
+const PORTS = { 'sql-port': 1, 'http-port': 1, 'peer-port': 1 };
 
-function targetOf(name: string, ours: string, theirs: string): BenchmarkTarget {
-  return {
-    name,
-    title: name,
-    peer: 'the other',
-    ours,
-    theirs,
-    limits: { bar: 1, aim: 2 },
-    unit: 'per second',
-    missing: () => undefined,
-  };
+/** A server whose sessions can only be closed. */
+const SERVER: Target = {
+  ...targetAt('server', []),
+  connect: () => Promise.resolve({ close() {} } as DriverSession),
+};
+
+function targetOf(name: string, ours: Cell, theirs: Cell): BenchmarkTarget {
+  const limits = { bar: 1, aim: 2 };
+  return { name, title: name, peer: 'the other', ours, theirs, limits, unit: 'per second' };
 }
 
 interface Journal {
@@ -46,7 +47,7 @@ interface Journal {
 function cellOf(journal: Journal, name: string, values: readonly number[]): Cell {
   return {
     name,
-    measure: (_resources: Resources, { repetition, warmUpSeconds }: CellRun) => {
+    measure: (_runner: Runner, { repetition, warmUpSeconds }: CellRun) => {
       journal.runs.push(`${name}${repetition}`);
       journal.warmUps.push(warmUpSeconds);
       const value = values[repetition - 1];
@@ -56,16 +57,16 @@ function cellOf(journal: Journal, name: string, values: readonly number[]): Cell
   };
 }
 
-async function run(group: Group, only?: ReadonlySet<string>) {
-  const lines: string[] = [];
-  const options = {
-    repeat: 3,
-    seconds: 1,
-    warmUpSeconds: 8,
-    only,
-    print: (l: string) => lines.push(l),
-  };
-  return runGroups([group], () => new Resources(PORTS), options);
+function run(group: Group): ReturnType<typeof runGroup> {
+  const output = vi.spyOn(process.stdout, 'write').mockReturnValue(true);
+  const schedule = { repeat: 3, seconds: 1, warmup: 8 };
+  return withRunner(PORTS, (runner) => runGroup(group, runner, schedule)).finally(() =>
+    output.mockRestore(),
+  );
+}
+
+function steady(name: string, journal: Journal = { runs: [], warmUps: [] }): Cell {
+  return cellOf(journal, name, [1, 1, 1]);
 }
 
 describe('the verdict for a ratio', () => {
@@ -86,19 +87,18 @@ describe('the verdict for a ratio', () => {
 describe('groups of benchmark cells', () => {
   it('run their cells alternately, do one full warm-up, and compare medians', async () => {
     const journal: Journal = { runs: [], warmUps: [] };
-    const cells = [cellOf(journal, 'a', [10, 90, 30]), cellOf(journal, 'b', [20, 10, 15])];
-    const check = () => Promise.resolve(['the sums differ']);
-    const { targets, violations } = await run({ cells, targets: [targetOf('x', 'a', 'b')], check });
+    const [a, b] = [cellOf(journal, 'a', [10, 90, 30]), cellOf(journal, 'b', [20, 10, 15])];
+    const { targets, violations } = await run([targetOf('x', a, b)]);
     expect(journal.runs).toEqual(['a1', 'b1', 'a2', 'b2', 'a3', 'b3']);
     expect(journal.warmUps).toEqual([8, 8, 2, 2, 2, 2]);
     expect(targets[0]?.ratio).toBe(2);
     expect(targets[0]?.verdict).toBe('aim');
     expect(targets[0]?.ours?.failed).toBe(3);
-    expect(violations).toEqual(['the sums differ']);
+    expect(violations).toEqual([]);
   });
 
   it('miss a target whose data check failed, and report the details of each cell', async () => {
-    const measure: Cell['measure'] = (_resources, { repetition }) =>
+    const measure: Cell['measure'] = (_runner, { repetition }) =>
       Promise.resolve({
         value: 9,
         failed: 0,
@@ -106,83 +106,71 @@ describe('groups of benchmark cells', () => {
         details: { cpu: 10 * repetition },
       });
     const once = { ...cellOf({ runs: [], warmUps: [] }, 'b', [1]), isMeasuredOnce: true };
-    const cells = [{ name: 'a', measure }, once];
-    const check = () => Promise.resolve([]);
-    const { targets } = await run({ cells, targets: [targetOf('x', 'a', 'b')], check });
+    const { targets, violations } = await run([targetOf('x', { name: 'a', measure }, once)]);
+    expect(violations).toContain('a: lost');
     expect(targets[0]).toMatchObject({ ratio: 9, verdict: 'missed', theirs: { samples: [1] } });
     expect(formatDetails(targets)).toContain('| a           | 20 ± 50 % |');
   });
 
   it('finish all repetitions of one phase before the next phase', async () => {
     const journal: Journal = { runs: [], warmUps: [] };
-    const cells = [
-      { ...cellOf(journal, 'a', [1, 1, 1]), phase: 1 },
-      cellOf(journal, 'b', [1, 1, 1]),
-    ];
-    await run({ cells, targets: [targetOf('x', 'a', 'b')], check: () => Promise.resolve([]) });
+    await run([targetOf('x', { ...steady('a', journal), phase: 1 }, steady('b', journal))]);
     expect(journal.runs).toEqual(['b1', 'b2', 'b3', 'a1', 'a2', 'a3']);
   });
 
-  it('measure only the cells that the selected targets compare', async () => {
+  it('measure a cell that two targets share only once in each repetition', async () => {
     const journal: Journal = { runs: [], warmUps: [] };
-    const cells = ['a', 'b', 'c'].map((name) => cellOf(journal, name, [1, 1, 1]));
-    const targets = [targetOf('x', 'a', 'b'), targetOf('y', 'a', 'c')];
-    const group = { cells, targets, check: () => Promise.resolve([]) };
-    const found = await run(group, new Set(['y']));
-    expect(found.targets.map(({ name }) => name)).toEqual(['y']);
-    expect(new Set(journal.runs)).toEqual(new Set(['a1', 'a2', 'a3', 'c1', 'c2', 'c3']));
+    await run(
+      ['b', 'c'].map((peer) => targetOf(peer, steady('a', journal), steady(peer, journal))),
+    );
+    expect(journal.runs.join(' ')).toBe('a1 b1 c1 a2 b2 c2 a3 b3 c3');
   });
 
-  it('select targets by name prefix, but only at a word boundary', async () => {
-    const cells = [cellOf({ runs: [], warmUps: [] }, 'a', [1, 1, 1])];
-    const targets = ['scan', 'scan-all', 'scanner'].map((name) => targetOf(name, 'a', 'a'));
-    const group = { cells, targets, check: () => Promise.resolve([]) };
-    const found = await run(group, new Set(['scan']));
-    expect(found.targets.map(({ name }) => name)).toEqual(['scan', 'scan-all']);
+  it('select targets by name prefix, but only at a word boundary', () => {
+    const group = ['scan', 'scan-all', 'scanner'].map((name) =>
+      targetOf(name, steady('a'), steady('b')),
+    );
+    expect(selectTargets([group], 'scan')).toEqual([group.slice(0, 2)]);
+    expect(() => selectTargets([group], 'sca')).toThrow('unknown benchmark "sca"');
   });
 
-  it('can compare the geometric mean of several cells', async () => {
+  it('can compare the geometric mean of several cells, without measuring them again', async () => {
     const journal: Journal = { runs: [], warmUps: [] };
-    const cells = [
-      cellOf(journal, 'a', [1, 2, 3]),
-      cellOf(journal, 'b', [4, 8, 12]),
-      cellOf(journal, 'c', [1, 1, 1]),
-      cellOf(journal, 'd', [1]),
-    ];
-    const means = [
-      { name: 'a and b', of: ['a', 'b'] },
-      { name: 'c and d', of: ['c', 'd'] },
-    ];
-    const targets = [targetOf('x', 'a and b', 'c'), targetOf('y', 'c and d', 'c')];
-    const found = await run({ cells, means, targets, check: () => Promise.resolve([]) });
+    const a = memoized(cellOf(journal, 'a', [1, 2, 3]));
+    const b = memoized(cellOf(journal, 'b', [4, 8, 12]));
+    const broken = cellOf({ runs: [], warmUps: [] }, 'c', [1]);
+    const found = await run([
+      targetOf('x', geometricMean('a and b', [a, b]), a),
+      targetOf('y', geometricMean('b and c', [b, broken]), b),
+    ]);
     expect(found.targets[0]?.ours?.samples.map(Math.round)).toEqual([2, 4, 6]);
     expect(found.targets[1]?.why).toBe('it broke');
-    expect(journal.runs).toContain('b3');
+    expect(journal.runs.join(' ')).toBe('a1 b1 a2 b2 a3 b3');
   });
 
   it('can compare two builds alternately, each with its own data and its own check', async () => {
-    const used: Resources[] = [];
-    const measure: Cell['measure'] = (resources) => {
-      used.push(resources);
-      return Promise.resolve({ value: resources === used[0] ? 30 : 20, failed: 0, violations: [] });
+    const used: Runner[] = [];
+    const load = vi.fn(() => Promise.resolve());
+    const measure: Cell['measure'] = async (runner) => {
+      used.push(runner);
+      const check = () => Promise.resolve([`side ${used.indexOf(runner)}`]);
+      await runner.load(SERVER, { name: 'rows', load, check });
+      return { value: runner === used[0] ? 30 : 20 };
     };
-    const cells = [{ name: 'a', measure }, cellOf({ runs: [], warmUps: [] }, 'peer', [])];
-    const check = (resources: Resources) => Promise.resolve([`side ${used.indexOf(resources)}`]);
-    const group = { cells, targets: [targetOf('x', 'a', 'peer')], check };
+    const group = [targetOf('x', { name: 'a', measure }, steady('peer'))];
     const { targets, violations } = await run(comparedWith(group, 'old', { program: 'old.js' }));
-    expect(used.map((resources) => used.indexOf(resources))).toEqual([0, 1, 0, 1, 0, 1]);
+    expect(used.map((runner) => used.indexOf(runner))).toEqual([0, 1, 0, 1, 0, 1]);
+    expect(load).toHaveBeenCalledTimes(2);
     expect(targets).toMatchObject([{ peer: 'old', ratio: 1.5, verdict: 'compared' }]);
-    expect(violations).toEqual(['side 0', 'side 1']);
+    expect(violations).toEqual(['rows on server: side 0', 'rows on server: side 1']);
   });
 
   it('keep their samples if a cell or the check crashes, and report that as a violation', async () => {
     const crash = () => Promise.reject(new TypeError('a bug'));
-    const cells = [
-      { name: 'a', measure: crash },
-      cellOf({ runs: [], warmUps: [] }, 'b', [1, 1, 1]),
-    ];
-    const targets = [targetOf('x', 'a', 'b'), targetOf('y', 'b', 'b')];
-    const found = await run({ cells, targets, check: crash });
+    const data = { name: 'rows', load: () => Promise.resolve(), check: crash };
+    const a: Cell = { name: 'a', measure: (runner) => runner.load(SERVER, data).then(crash) };
+    const b = steady('b');
+    const found = await run([targetOf('x', a, b), targetOf('y', b, b)]);
     expect(found.targets.map(({ verdict }) => verdict)).toEqual(['not measured', 'bar']);
     expect(found.violations).toEqual([
       'the benchmark a crashed: a bug',
@@ -192,44 +180,40 @@ describe('groups of benchmark cells', () => {
 
   it('continue without a cell that failed or whose program is missing', async () => {
     const journal: Journal = { runs: [], warmUps: [] };
-    const cells = [
-      cellOf(journal, 'a', [1, 1, 1]),
-      cellOf(journal, 'b', [1]),
-      cellOf(journal, 'c', [1, 1, 1]),
-    ];
-    const absent = { ...targetOf('z', 'a', 'd'), missing: () => 'd is not installed' };
-    const targets = [targetOf('x', 'a', 'b'), targetOf('y', 'a', 'c'), absent];
-    const found = await run({ cells, targets, check: () => Promise.resolve([]) });
+    const a = steady('a');
+    const found = await run([
+      targetOf('x', a, cellOf(journal, 'b', [1])),
+      targetOf('y', a, steady('c')),
+      { ...targetOf('z', a, steady('d', journal)), needs: ['no-such-program'] },
+    ]);
     const verdicts = found.targets.map(({ verdict, why }) => [verdict, why]);
     expect(verdicts).toEqual([
       ['not measured', 'it broke'],
       ['bar', undefined],
-      ['not measured', 'd is not installed'],
+      ['not measured', 'no-such-program is not installed'],
     ]);
-    expect(journal.runs).not.toContain('b3');
+    expect(journal.runs).toEqual(['b1', 'b2']);
   });
 });
 
+it('the runner stops its servers in reverse order after a failure, and leaves no signal handler', async () => {
+  const stopped: string[] = [];
+  const handlers = process.listenerCount('SIGINT');
+  const running = withRunner(PORTS, (runner) => {
+    runner.keep({ stop: () => stopped.push('first') });
+    runner.of({ nodes: 6 }).keep({ stop: () => stopped.push('second') });
+    return Promise.reject(new SqlFailure('53100', 'the disk is full'));
+  });
+  await expect(running).rejects.toThrow('the benchmark failed: the disk is full (53100)');
+  expect(stopped).toEqual(['second', 'first']);
+  expect(process.listenerCount('SIGINT')).toBe(handlers);
+});
+
 describe('the benchmark targets', () => {
-  const groups = [
-    ...APPLICATION_GROUPS,
-    TPCC_GROUP,
-    PGBENCH_GROUP,
-    ETCD_GROUP,
-    SYSBENCH_GROUP,
-    SWITCH_GROUP,
-    ...ANALYTICS_GROUPS,
-    REPORT_INTERFERENCE_GROUP,
-    LOADING_GROUP,
-  ];
-  it.each(groups)('refer only to cells of their own group', ({ cells, means = [], targets }) => {
-    const names = [...cells, ...means].map(({ name }) => name);
-    for (const name of means.flatMap(({ of }) => of)) expect(names).toContain(name);
-    expect(new Set(names).size).toBe(names.length);
-    for (const { ours, theirs } of targets) {
-      expect(names).toContain(ours);
-      expect(names).toContain(theirs);
-    }
+  it('have distinct names, and each compares two different cells', () => {
+    const targets = GROUPS.flat();
+    expect(new Set(targets.map(({ name }) => name)).size).toBe(targets.length);
+    expect(targets.filter(({ ours, theirs }) => ours.name === theirs.name)).toEqual([]);
   });
 
   it('are printed with their medians and the spread of their samples', () => {

@@ -7,7 +7,7 @@ import { compareFigures, compareResults, formatComparison } from '../../../bench
 import { LatencyHistogram } from '../../../bench/driver/histogram.ts';
 import type { Measurement, RunResult } from '../../../bench/driver/result.ts';
 import { RESULT_FORMAT } from '../../../bench/driver/result.ts';
-import { formatMeasurement } from '../../../bench/table.ts';
+import { formatMeasurement } from '../../../bench/run-report.ts';
 
 function measured(
   throughput: number,
@@ -86,7 +86,7 @@ describe('compareResults', () => {
     expect(pairs[0]?.cpu?.ratio).toBeCloseTo(105 / 215, 1);
     expect([onlyA.length, onlyB.length, warnings.length]).toEqual([2, 1, 0]);
     const text = formatComparison(compareResults(a, b));
-    expect(text).toContain('x 2.048  differs');
+    expect(text).toContain('| 2.048 | differs');
   });
 
   it('warns about different machines and about results that failed their check', () => {
@@ -109,9 +109,9 @@ describe('formatMeasurement', () => {
     expect(text).toContain('100 operations/s, 1000 rows/s');
     expect(text).toContain('40001: 3');
     expect(text).toContain('5.0000 ms CPU per operation (50 % of a core)');
-    expect(text).toMatch(/syncs +0\.1\n/);
+    expect(text).toMatch(/syncs +\| 0\.1 /);
     expect(text).toContain('VIOLATED\n    a row is gone');
-    expect(text).toMatch(/op +1\.500/);
+    expect(text).toMatch(/op +\| 1\.500/);
     expect(text).not.toContain('GC');
   });
 

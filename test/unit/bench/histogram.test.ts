@@ -1,10 +1,6 @@
 /** Checks that latency histograms keep three significant digits, survive serialization, and can be merged. */
 import { describe, expect, it } from 'vitest';
-import {
-  LatencyHistogram,
-  mergeDistributions,
-  percentilesOf,
-} from '../../../bench/driver/histogram.ts';
+import { LatencyHistogram, mergeDistributions } from '../../../bench/driver/histogram.ts';
 
 function of(values: Iterable<number>): LatencyHistogram {
   const histogram = LatencyHistogram.empty();
@@ -50,7 +46,8 @@ describe('LatencyHistogram', () => {
     // Serialization rounds the maximum, which was the only exact value.
     expect({ ...read, max: 0 }).toEqual({ ...written, max: 0 });
     expect(Math.abs(read.max - written.max) / written.max).toBeLessThan(0.001);
-    expect(percentilesOf(written, [50, 99])).toEqual([written.p50, written.p99]);
+    const decoded = LatencyHistogram.decode(written.histogram);
+    expect([decoded.percentile(50), decoded.percentile(99)]).toEqual([written.p50, written.p99]);
   });
 
   it('merges distributions', () => {

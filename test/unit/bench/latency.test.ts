@@ -1,7 +1,7 @@
 /** Tests the benchmarks' flags for latency, and that they are refused where one side would not get the delays. */
 import { describe, expect, it } from 'vitest';
 import { describeLatency, latencyOf } from '../../../bench/driver/latency.ts';
-import { Resources } from '../../../bench/targets/resources.ts';
+import { Runner } from '../../../bench/runner.ts';
 import { BENCH } from '../../../src/bin/cli/bench-commands.ts';
 import { runCommandLine } from '../../support/command-line.ts';
 
@@ -43,9 +43,11 @@ describe('the latency of a benchmark', () => {
   });
 
   it('keeps a peer from starting, also for a variant', async () => {
-    const ports = { sql: 1, http: 1, peer: 1, postgres: 1, etcd: 1 };
-    const resources = new Resources(ports, { latency: latencyOf({ rtt: '1' }) }).of({ nodes: 6 });
-    await expect(resources.postgres(2, '')).rejects.toThrow('cannot delay PostgreSQL');
-    expect(() => resources.etcd()).toThrow('cannot delay etcd');
+    const ports = { 'sql-port': 1, 'http-port': 1, 'peer-port': 1 };
+    const owner = new Runner({ ...ports, rtt: '1' });
+    const runner = owner.of({ nodes: 6 });
+    await expect(runner.postgres()).rejects.toThrow('cannot delay PostgreSQL');
+    expect(() => runner.etcd()).toThrow('cannot delay etcd');
+    await owner.stop();
   });
 });

@@ -3,11 +3,13 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { afterAll, expect, it, vi } from 'vitest';
+import type { LocalCluster } from '../../../bench/driver/cluster.ts';
+import type { ResultsFlags } from '../../../bench/flags/target-flags.ts';
 import type { TargetsResult } from '../../../bench/result-file.ts';
 import { ROWS, fromStart, resultGroups } from '../../../bench/results/rows.ts';
+import { Runner } from '../../../bench/runner.ts';
 import type { BenchmarkTargetResult, Cell } from '../../../bench/targets/benchmark-target.ts';
-import { Resources } from '../../../bench/targets/resources.ts';
-import type { ResultsFlags } from '../../../bench/flags/target-flags.ts';
+import { phasesOf } from '../../../bench/targets/run-groups.ts';
 import { runCommandLine } from '../../support/command-line.ts';
 import { ROOT } from '../../support/project-root.ts';
 
@@ -121,15 +123,16 @@ it.each<[string, Partial<TargetsResult>]>([
 
 it('loads, restarts the nodes, and measures them cold before it warms them up', async () => {
   const steps: string[] = [];
-  const resources = new Resources({ sql: 1, http: 1, peer: 1, postgres: 1, etcd: 1 });
-  resources.restartQuorate = () => Promise.resolve(void steps.push('restart'));
-  const measure: Cell['measure'] = (_resources, { warmUpSeconds, seconds }) => {
+  const runner = new Runner({ 'sql-port': 1, 'http-port': 1, 'peer-port': 1 });
+  const restart = (): Promise<void> => Promise.resolve(void steps.push('restart'));
+  runner.cluster = () => Promise.resolve({ restart } as LocalCluster);
+  const measure: Cell['measure'] = (_runner, { warmUpSeconds, seconds }) => {
     steps.push(`${warmUpSeconds}+${seconds}`);
     return Promise.resolve({ value: seconds, failed: 0, violations: seconds > 3 ? ['lost'] : [] });
   };
   const cell = fromStart({ name: 'a', measure }, 10, 30);
-  const first = await cell.measure(resources, { warmUpSeconds: 5, seconds: 3, repetition: 1 });
-  await cell.measure(resources, { warmUpSeconds: 2, seconds: 3, repetition: 2 });
+  const first = await cell.measure(runner, { warmUpSeconds: 5, seconds: 3, repetition: 1 });
+  await cell.measure(runner, { warmUpSeconds: 2, seconds: 3, repetition: 2 });
   expect(steps).toEqual(['0+1', 'restart', '0+10', '30+3', '0.5+3']);
   expect(first).toMatchObject({ value: 3, cold: { value: 10 }, violations: ['lost'] });
 });
@@ -137,12 +140,10 @@ it('loads, restarts the nodes, and measures them cold before it warms them up', 
 it('finds the cells of every row, and runs two rows on each other version of Node.js', () => {
   const flags = { cold: 10, warmup: 5 } as ResultsFlags;
   const groups = resultGroups(flags, new Map([['24.1.0', '/node']]));
-  const targets = groups.flatMap((group) => group.targets);
-  expect(targets).toHaveLength(ROWS.length + 2);
-  for (const group of groups) {
-    const compared = group.targets.flatMap(({ ours, theirs }) => [ours, theirs]);
-    expect(group.cells.map(({ name }) => name).sort()).toEqual([...new Set(compared)].sort());
-  }
-  const cells = groups.flatMap((group) => group.cells);
+  expect(groups.flat()).toHaveLength(ROWS.length + 2);
+  // Each row has a phase of its own, in which the peer comes first.
+  const phases = groups.flatMap(phasesOf);
+  expect(phases).toEqual(groups.flat().map(({ ours, theirs }) => [theirs, ours]));
+  const cells = phases.flat();
   expect(cells.filter(({ variant }) => variant?.node === '/node')).toHaveLength(2);
 });

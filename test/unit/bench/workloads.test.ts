@@ -186,8 +186,13 @@ describe('detects a faulty database that', () => {
       }),
       /a scan of 9 rows/,
     ],
-    ['hot-row', 'loses an increment', once('counter_', 9, dropped('UPDATE 1')), /has the value/],
-    ['hot-row', 'increments twice', once('counter_', 9, repeated), /has the value/],
+    [
+      'hot-row',
+      'loses an increment',
+      once('counter_', 9, dropped('UPDATE 1')),
+      /counter \d+: found/,
+    ],
+    ['hot-row', 'increments twice', once('counter_', 9, repeated), /counter \d+: found/],
     [
       'hot-row',
       'finds no row',
@@ -201,7 +206,7 @@ describe('detects a faulty database that', () => {
         const { rows, tag } = await run();
         return { rows: [[String(Number(rows[0]?.[0]) - 1)]], tag };
       }),
-      /has the value/,
+      /counter \d+: found/,
     ],
     ['bank', 'loses one side', once('bank_add', 9, dropped('UPDATE 1')), /the balances add up to/],
     ['bank', 'adds twice', once('bank_add', 9, repeated), /account \d+ has/],
