@@ -1,8 +1,9 @@
 /** Generates the results page and the README's section from the saved results of one run and its updates. */
 import type { TargetsResult } from '../result-file.ts';
 import { spreadOf } from '../statistics.ts';
+import { aligned } from '../table.ts';
 import type { BenchmarkTargetResult } from '../targets/benchmark-target.ts';
-import { aligned, withSpread } from '../targets/report.ts';
+import { withSpread } from '../targets/report.ts';
 import { ROWS } from './rows.ts';
 
 type Row = BenchmarkTargetResult & { readonly run: TargetsResult };
