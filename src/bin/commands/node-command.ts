@@ -95,7 +95,7 @@ async function add({ dir }: Target): Promise<void> {
     }
     await sleep(POLL_MS);
   }
-  print(`node ${added.nodeId} serves requests: ${psqlFor(added)}`);
+  print(`node ${added.nodeId} serves: ${psqlFor(added)}`);
 }
 
 async function recommission({ sql }: Target, id: number): Promise<void> {

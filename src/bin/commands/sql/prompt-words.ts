@@ -10,6 +10,7 @@ Type:  \q, exit or quit   to leave, or press Ctrl-D
        \d NAME            to describe a table, view, index or sequence
        \d                 to list tables, views and sequences
        \dt \di \dv \ds    to list tables, indexes, views or sequences
+       \dm                to list materialized views
        \l \dn \du         to list databases, schemas or roles
        Ctrl-C             to cancel a statement, or to discard an unfinished one
 A list takes a pattern, as in \dt sales.order*. Add + for comments, as in \dt+.
