@@ -177,6 +177,15 @@ export class Runner {
   async stop(): Promise<void> {
     this.#made.clear();
     this.#checks.length = 0;
-    for (const cleanUp of this.#cleanUps.splice(0).reverse()) await cleanUp();
+    // A failed step must not leave the other servers running, because they would keep this process alive.
+    const errors: unknown[] = [];
+    for (const cleanUp of this.#cleanUps.splice(0).reverse()) {
+      try {
+        await cleanUp();
+      } catch (error) {
+        errors.push(error);
+      }
+    }
+    if (errors.length > 0) throw errors[0];
   }
 }

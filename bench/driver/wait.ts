@@ -17,6 +17,7 @@ export async function waitFor(
     await clock.sleep(pollMs);
   }
 }
+
 /** Returns how many milliseconds the work took. */
 export async function timeMs(work: () => Promise<unknown>): Promise<number> {
   const startMs = performance.now();

@@ -36,7 +36,9 @@ function readsBeside(name: string, work: (target: Target, ms: number) => Promise
     const reader = { target, nodes: [0], everyMs: EVERY_MS };
     await runBeside(() => sleep(warmUpSeconds * 1000), reader, read);
     const { times, failures } = await runBeside(() => work(target, seconds * 1000), reader, read);
-    return { value: percentileOf(times, 99), failed: failures.length };
+    // A read that fails at once would lower the percentile.
+    const violations = [...new Set(failures)].map((state) => `a point read failed with ${state}`);
+    return { value: percentileOf(times, 99), failed: failures.length, violations };
   };
   return { name, measure };
 }

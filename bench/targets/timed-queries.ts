@@ -38,7 +38,7 @@ export async function timeQuery(
     const value = await meanTimeUs(seconds * 1000 * WINDOW_SHARE, query);
     const answer = JSON.stringify(results.at(-1)?.rows);
     const isSame = answer === runner.once(`the answer to ${name}`, () => answer);
-    return { value, violations: isSame ? [] : ["the result differs from Quorate's first result"] };
+    return { value, violations: isSame ? [] : ["the result differs from the query's first run"] };
   });
 }
 

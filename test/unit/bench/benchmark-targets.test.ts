@@ -209,6 +209,17 @@ it('the runner stops its servers in reverse order after a failure, and leaves no
   expect(process.listenerCount('SIGINT')).toBe(handlers);
 });
 
+it('the runner stops the other servers if one fails to stop', async () => {
+  const stopped: string[] = [];
+  const running = withRunner(PORTS, (runner) => {
+    runner.keep({ stop: () => stopped.push('first') });
+    runner.keep({ stop: () => Promise.reject(new Error('the directory is not empty')) });
+    return Promise.resolve();
+  });
+  await expect(running).rejects.toThrow('the directory is not empty');
+  expect(stopped).toEqual(['first']);
+});
+
 describe('the benchmark targets', () => {
   it('have distinct names, and each compares two different cells', () => {
     const targets = GROUPS.flat();
