@@ -1,46 +1,10 @@
 /** Defines `quorate bench`. The benchmarks themselves are in bench/. */
 import type { CommandDefinition, FlagValues, Flags } from './definition.ts';
 import { command } from './definition.ts';
-import { DELAY_FLAGS } from './delay-flags.ts';
-
-interface IntegerFlag {
-  readonly value: string;
-  readonly description: string;
-  readonly default: number;
-  readonly range: readonly [min: number, max: number];
-}
-
-function integer(
-  description: string,
-  byDefault: number,
-  min = 1,
-  max = Number.MAX_SAFE_INTEGER,
-): IntegerFlag {
-  return { value: 'n', description, default: byDefault, range: [min, max] };
-}
-
-function port(description: string, byDefault: number, max: number): IntegerFlag {
-  return { ...integer(description, byDefault, 1, max), value: 'port' };
-}
-
-function portFlags(max: number): Record<'sql-port' | 'http-port' | 'peer-port', IntegerFlag> {
-  return {
-    'sql-port': port('First SQL port of the new cluster.', 17_432, max),
-    'http-port': port('First HTTP port of the new cluster.', 17_480, max),
-    'peer-port': port('First peer port of the new cluster.', 17_532, max),
-  };
-}
+import { LATENCY_FLAGS, integer, port, portFlags } from '../../../bench/flags/common-flags.ts';
+import { PIPELINE_FLAGS, REPORT_FLAGS } from '../../../bench/pipeline/flags.ts';
 
 const RESULT_FILE = { value: 'file', description: 'Write the results to this JSON file.' } as const;
-
-const LATENCY_FLAGS = {
-  profile: {
-    value: 'rack|zones|regions',
-    description:
-      'Set `--rtt` and `--sync-delay` as for one rack (0.2 and 0.1), three zones (2 and 1) or three regions (60 and 1).',
-  },
-  ...DELAY_FLAGS,
-} as const satisfies Flags;
 
 export type LatencyFlags = FlagValues<typeof LATENCY_FLAGS>;
 
@@ -257,47 +221,6 @@ const RUN_FLAGS = {
 } as const satisfies Flags;
 
 export type RunFlags = FlagValues<typeof RUN_FLAGS>;
-
-const PIPELINE_FLAGS = {
-  quick: { description: 'Measure fewer settings, for a shorter time.' },
-  only: {
-    value: 'name,...',
-    description:
-      'Sweeps to run: `clients`, `across-ranges`, `raft-batch`, `raft-pipeline`, `group-commit` or `client-pipelining`.',
-    shownDefault: 'all sweeps',
-  },
-  seconds: {
-    value: 'n',
-    description: 'Length of each measurement.',
-    range: [1, 3600],
-    shownDefault: '5, or 2 with --quick',
-  },
-  repeat: {
-    value: 'n',
-    description: 'Number of repetitions.',
-    range: [1, 100],
-    shownDefault: '3, or 1 with --quick',
-  },
-  warmup: {
-    value: 'n',
-    description: 'Seconds of warm-up for each new cluster.',
-    range: [1, 3600],
-    shownDefault: '10, or 6 with --quick',
-  },
-  out: {
-    value: 'dir',
-    description: 'Directory for `bench-report.html` and `bench-report.json`.',
-    default: '.',
-  },
-  readme: {
-    value: 'file',
-    description: "Update the chart and its caption in this copy of the project's `README.md`.",
-  },
-  ...LATENCY_FLAGS,
-  ...portFlags(65_000),
-} as const satisfies Flags;
-
-export type PipelineFlags = FlagValues<typeof PIPELINE_FLAGS>;
 
 const CONSOLE_FLAGS = {
   ranges: integer('Number of ranges in the table.', 1),
@@ -584,7 +507,8 @@ export const BENCH: CommandDefinition = {
     command({
       name: 'pipeline',
       summary: 'Measure the effect of batching and pipelining',
-      details: 'Writes an HTML report.',
+      details:
+        'Simulates a rack, zones and regions, unless a flag sets the latency. Prints tables, and writes an HTML report.',
       examples: ['bench pipeline --quick --profile zones --out ./report'],
       flags: PIPELINE_FLAGS,
       run: async ({ flags, args }) =>
@@ -598,14 +522,7 @@ export const BENCH: CommandDefinition = {
       summary: 'Regenerate the HTML report of a pipeline result',
       operands: { '<file>': 'The JSON result of `quorate bench pipeline`.' },
       examples: ['bench report bench-report.json'],
-      flags: {
-        out: {
-          value: 'file',
-          description: 'HTML file to write.',
-          shownDefault: "the result's name with .html",
-        },
-        readme: PIPELINE_FLAGS.readme,
-      },
+      flags: REPORT_FLAGS,
       run: async ({ flags, operands: [file = ''] }) =>
         (await import('../../../bench/pipeline/report-command.ts')).runReportCommand(file, flags),
     }),
