@@ -6,6 +6,8 @@ import { SqlFailure } from '../workload.ts';
 import type { Machines } from './machines.ts';
 
 const CONFLICTS: ReadonlySet<string> = new Set(['40001', '40P01']);
+/** An operation that conflicts more often than this fails the run, which might otherwise never end. */
+const RETRIES_MAX = 1000;
 
 export interface Load {
   readonly clients: number;
@@ -18,6 +20,8 @@ export class ClosedLoop {
   succeeded = 0;
   /** The attempts that ended with a serialization conflict or a deadlock. Each is retried. */
   conflicts = 0;
+  /** Receives the duration of each successful operation, including its retries. */
+  onSuccess: ((ms: number) => void) | undefined;
   readonly #machines: Machines;
   readonly #ended: Promise<unknown>;
   #failure: { readonly error: unknown } | undefined;
@@ -67,13 +71,18 @@ export class ClosedLoop {
     const worker = new SessionWorker(client(index, random), random, session, () =>
       machines.connect(node),
     );
+    let [startMs, retries] = [0, 0];
     while (!this.#isStopped) {
       if (this.#paused !== undefined) await this.#paused;
+      if (retries === 0) startMs = machines.simulated.nowMs();
       try {
         await worker.run();
         this.succeeded++;
+        this.onSuccess?.(machines.simulated.nowMs() - startMs);
+        retries = 0;
       } catch (error) {
         if (!(error instanceof SqlFailure) || !CONFLICTS.has(error.sqlState)) throw error;
+        if (++retries > RETRIES_MAX) throw error;
         this.conflicts++;
         worker.rewind();
       }

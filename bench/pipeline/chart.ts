@@ -1,6 +1,5 @@
 /**
- * Renders line charts as inline SVG. One kind has evenly spaced categories on the x axis and a linear or logarithmic y
- * axis. The other plots latency against throughput, on two logarithmic axes.
+ * Renders line charts as inline SVG, with evenly spaced categories on the x axis and a linear or logarithmic y axis.
  *
  * Lines differ in color, dash pattern and marker. Colors come from the CSS classes `.s0` to `.s3`, so they follow the
  * page's color scheme. The chart fits a phone screen without scaling, which keeps its text readable.
@@ -16,9 +15,9 @@ export interface ChartPoint {
   readonly max: number;
 }
 
-export interface ChartLine<P = ChartPoint> {
+export interface ChartLine {
   readonly label: string;
-  readonly points: readonly P[];
+  readonly points: readonly ChartPoint[];
 }
 
 export interface Chart {
@@ -31,12 +30,6 @@ export interface Chart {
   readonly isLogarithmic: boolean;
 }
 
-/** A chart whose points have a throughput `x` and a latency `y`. */
-export interface CurveChart {
-  readonly title: string;
-  readonly lines: readonly ChartLine<ChartPoint & { readonly x: number }>[];
-}
-
 export const WIDTH = 350;
 export const HEIGHT = 240;
 const LEFT = 52;
@@ -45,8 +38,6 @@ const TOP = 26;
 const BOTTOM = 44;
 const MARKER = 4;
 const TICKS = 5;
-/** A tick that is closer than this to an end of the x axis gets no label. */
-const LABEL_WIDTH = 32;
 
 interface Scale {
   readonly ticks: readonly number[];
@@ -65,41 +56,7 @@ export function renderChart(chart: Chart): Markup {
     ${scale.ticks.map((tick) => yTick(tick, scale.toY(tick)))}
     ${chart.places.map((place) => xTick(place, xOf(place)))}
     <text class="x-label" x="${middle}" y="${HEIGHT - 6}">${chart.xLabel}</text>
-    ${chart.lines.map((line, i) => renderLine(line, i, ({ place }) => xOf(place), scale))}
-  </svg>`;
-}
-
-/** Renders latency against throughput. The axes cover `all`, so that several charts can be compared. */
-export function renderCurves({ title, lines }: CurveChart, all: CurveChart['lines']): Markup {
-  const scale = scaleOf({ lines: all, isLogarithmic: true });
-  const rates = all.flatMap(({ points }) => points.map(({ x }) => x));
-  const ticks = logTicks(Math.min(...rates), Math.max(...rates));
-  const xOf = (rate: number): number => LEFT + logShare(rate, ticks) * (WIDTH - LEFT - RIGHT);
-  const isClear = (tick: number, i: number): boolean =>
-    i === 0 ||
-    i === ticks.length - 1 ||
-    Math.min(xOf(tick) - LEFT, WIDTH - RIGHT - xOf(tick)) >= LABEL_WIDTH;
-  const description = lines.map(({ label, points }) => {
-    const values = points.map(
-      ({ place, x, y }) => `${place}: ${formatNumber(x)} per second at ${formatNumber(y)} ms`,
-    );
-    return `${label}: ${values.join(', ')}.`;
-  });
-  // The first line is the default setting. It is drawn last, so that no other line hides it.
-  const drawn = lines.map((line, i) => renderLine(line, i, ({ x }) => xOf(x), scale)).reverse();
-  return html`<svg
-    viewBox="0 0 ${WIDTH} ${HEIGHT}"
-    role="img"
-    aria-label="${title}. ${description.join(' ')}"
-  >
-    <text class="y-label" x="2" y="12">median latency, ms (log scale)</text>
-    ${scale.ticks.map((tick) => yTick(tick, scale.toY(tick)))}
-    ${ticks.map((tick) => html`<path class="grid" d="M${fixed(xOf(tick))} ${TOP}V${HEIGHT - BOTTOM}" />`)}
-    ${ticks.filter(isClear).map((tick) => xTick(formatNumber(tick), xOf(tick)))}
-    <text class="x-label" x="${(LEFT + WIDTH - RIGHT) / 2}" y="${HEIGHT - 6}">
-      transactions per second (log scale)
-    </text>
-    ${drawn}
+    ${chart.lines.map((line, i) => renderLine(line, i, xOf, scale))}
   </svg>`;
 }
 
@@ -121,13 +78,13 @@ function xTick(place: string, x: number): Markup {
   return html`<text class="x-tick" x="${fixed(x)}" y="${HEIGHT - BOTTOM + 16}">${place}</text>`;
 }
 
-function renderLine<P extends ChartPoint>(
-  { label, points }: ChartLine<P>,
+function renderLine(
+  { label, points }: ChartLine,
   index: number,
-  xOf: (point: P) => number,
+  xOf: (place: string) => number,
   scale: Scale,
 ): Markup {
-  const at = points.map((point) => ({ ...point, x: xOf(point), top: scale.toY(point.y) }));
+  const at = points.map((point) => ({ ...point, x: xOf(point.place), top: scale.toY(point.y) }));
   const path = at.map(({ x, top }, i) => `${i === 0 ? 'M' : 'L'}${fixed(x)} ${fixed(top)}`);
   return html`<g class="s${index}"
     ><path class="line" d="${path.join('')}" /> ${at.map(
@@ -172,7 +129,7 @@ export function renderMarker(index: number, x: number, y: number): Markup {
 
 /* ---------- scales ---------- */
 
-function scaleOf({ lines, isLogarithmic }: Pick<Chart, 'lines' | 'isLogarithmic'>): Scale {
+function scaleOf({ lines, isLogarithmic }: Chart): Scale {
   const values = lines.flatMap(({ points }) => points.flatMap(({ y, min, max }) => [y, min, max]));
   const positive = values.filter((value) => value > 0);
   const max = positive.length === 0 ? 1 : Math.max(...positive);

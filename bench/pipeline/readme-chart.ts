@@ -1,18 +1,17 @@
 /** Generates the README's chart of batching and pipelining, and the caption below it, from one result. */
 import path from 'node:path';
 import { QuorateError } from '../../base/errors.ts';
-import { describeLatency } from '../driver/latency.ts';
 import type { RunResult } from '../driver/result.ts';
 import { makeDirectory, readText, writeText } from '../result-file.ts';
-import type { Curves } from './curves.ts';
-import { curvesOf, requestedLatency } from './curves.ts';
-import { mainFindings } from './findings.ts';
 import { LEGEND_TOP, panelLeft, renderImage, renderLegendEntry } from './image.ts';
+import { chartOf } from './report.ts';
+import type { Summary } from './summary.ts';
+import { environmentsOf } from './summary.ts';
 import { SETTINGS } from './sweeps.ts';
+import { rateTable } from './tables.ts';
 
 const GENERATED = /(?<=<!-- The command `quorate bench pipeline --readme` .*-->\n)[^]*?(?=<!--)/;
 const CHART_FILE = 'docs/pipeline.svg';
-const LINE_MAX = 120;
 const LEGEND_HEIGHT = 34;
 const LEGEND_STEP = 150;
 
@@ -22,11 +21,12 @@ export function checkReadme(readme: string): void {
     throw new QuorateError('config', `${readme} lacks the comments around the generated chart`);
 }
 
-/** Writes the chart and updates the README. Throws if the result is incomplete or a data check has failed. */
+/** Publishes the result's last latency. Throws if the result is incomplete or a data check has failed. */
 export function updateReadme(readme: string, result: RunResult): void {
   checkReadme(readme);
-  const curves = curvesOf(result);
-  const series = curves.flatMap(({ summary }) => summary.series);
+  const { title = '', summaries = [] } = environmentsOf(result).at(-1) ?? {};
+  const curves = summaries.filter(({ sweep }) => sweep.layout !== undefined);
+  const series = curves.flatMap((summary) => summary.series);
   if (curves.length < 2 || series.some(({ points }) => points.length === 0)) {
     throw new QuorateError('config', '--readme needs the whole sweeps clients and across-ranges');
   }
@@ -37,42 +37,33 @@ export function updateReadme(readme: string, result: RunResult): void {
   writeText(chart, renderReadmeChart(curves));
   writeText(
     readme,
-    readText(readme).replace(GENERATED, () => captionOf(result, curves)),
+    readText(readme).replace(GENERATED, () => captionOf(title, curves)),
   );
 }
 
-function renderReadmeChart(curves: readonly Curves[]): string {
+function renderReadmeChart(curves: readonly Summary[]): string {
   const labels = Object.values(SETTINGS).map(({ label }) => label);
   const left = (panelLeft(curves.length) - labels.length * LEGEND_STEP) / 2 + panelLeft(0);
   const legend = labels.map((label, i) =>
     renderLegendEntry(label, i, left + i * LEGEND_STEP, LEGEND_TOP + LEGEND_HEIGHT - 18),
   );
-  const panels = curves.map(({ layout, chart }) => ({ title: layout, chart }));
+  const panels = curves.map((each) => ({
+    title: each.sweep.layout ?? '',
+    chart: chartOf(each, 'throughput'),
+  }));
   return renderImage(panels, legend, LEGEND_HEIGHT);
 }
 
-function captionOf(result: RunResult, curves: readonly Curves[]): string {
-  const { machine, build, measurements } = result;
-  const counts = measurements.map(({ clients }) => clients);
-  const commit = build.commit?.replace(/^(\w{8})\w*/, '$1') ?? 'unknown';
-  const method =
-    `Each line shows upserts from ${Math.min(...counts)} to ${Math.max(...counts)} clients under one setting of ` +
-    `Raft, with ${describeLatency(requestedLatency(result))}. Across ranges, a transaction writes two rows. ` +
-    `Lower and further right is better. All processes ran on ${machine.cpus} cores, at commit ${commit}.`;
-  const findings = curves.map(({ layout, summary }) =>
-    wrapped(`- **${layout}.** ${mainFindings(summary).join(' ')}`, '  '),
-  );
-  const image = `![Median latency against throughput with batching, pipelining, both and neither](${CHART_FILE})`;
-  return `\n${image}\n\n${wrapped(method, '')}\n\n${findings.join('\n')}\n\n`;
-}
-
-function wrapped(text: string, indent: string): string {
-  const lines: string[] = [];
-  for (const word of text.split(' ')) {
-    const line = lines.pop();
-    if (line === undefined) lines.push(word);
-    else if (line.length + 1 + word.length <= LINE_MAX) lines.push(`${line} ${word}`);
-    else lines.push(line, indent + word);
-  }
-  return lines.join('\n');
+function captionOf(title: string, curves: readonly Summary[]): string {
+  const findings = curves.map((summary) => {
+    const rows = rateTable(summary).slice(1);
+    const [batching, pipelining] = [-2, -1].map((column) => {
+      const gains = rows.map((row) => parseFloat(row.at(column) ?? '')).filter(Number.isFinite);
+      return `${Math.min(...gains).toFixed(2)} to ${Math.max(...gains).toFixed(2)}`;
+    });
+    return `- **${summary.sweep.layout}.** Batching multiplies throughput by ${batching}, and pipelining by ${pipelining}.`;
+  });
+  const image = `![Throughput by clients with batching, pipelining, both and neither](${CHART_FILE})`;
+  const method = `${title}.\nA transaction upserts one row, or two rows across ranges. The gains depend on the number of clients:`;
+  return `\n${image}\n\n${method}\n\n${findings.join('\n')}\n\n`;
 }

@@ -35,16 +35,9 @@ body { margin: 0; background: var(--page); color: var(--text); font: 16px/1.5 sy
 main { max-width: 1120px; margin: 0 auto; padding: 16px; }
 h1 { font-size: 1.6rem; line-height: 1.2; margin: 8px 0; }
 h2 { font-size: 1.2rem; line-height: 1.3; margin: 40px 0 4px; }
-h3 { font-size: 1rem; margin: 0 0 4px; }
-figure li { font-size: 0.9rem; margin: 4px 0; }
-figure ul { padding-left: 20px; }
+h3 { font-size: 1rem; margin: 28px 0 4px; }
 p { margin: 4px 0 12px; max-width: 46rem; }
 .lead { color: var(--soft); }
-code { font-family: ui-monospace, monospace; font-size: 0.9em; }
-.headlines { display: grid; grid-template-columns: repeat(auto-fit, minmax(150px, 1fr)); gap: 12px; margin: 16px 0; }
-.headlines div { background: var(--card); border-radius: 8px; padding: 10px 14px; }
-.headlines b { display: block; font-size: 1.6rem; line-height: 1.3; }
-.headlines span { color: var(--soft); font-size: 0.85rem; line-height: 1.35; display: block; }
 .facts { margin: 16px 0; font-size: 0.9rem; }
 .facts div { display: grid; grid-template-columns: 7rem 1fr; gap: 8px; padding: 3px 0; border-top: 1px solid var(--rule); }
 .facts dt { color: var(--soft); }
@@ -63,8 +56,6 @@ summary { cursor: pointer; color: var(--soft); padding: 6px 0; }
 table { border-collapse: collapse; font-size: 0.82rem; font-variant-numeric: tabular-nums; }
 th, td { padding: 3px 10px; text-align: right; white-space: nowrap; border-top: 1px solid var(--rule); }
 thead th { border-top: 0; color: var(--soft); font-weight: 500; white-space: normal; vertical-align: bottom; }
-th[scope=row], thead th:first-child { text-align: left; font-weight: 500; }
-tbody + tbody tr:first-child > * { border-top-width: 2px; }
-#reading li { max-width: 46rem; margin: 4px 0; }
+td:first-child, thead th:first-child { text-align: left; font-weight: 500; }
 @media print { details > * { display: block; } }
 `);

@@ -18,7 +18,7 @@ export interface Cell {
   readonly clients: number;
 }
 
-export type Axis = keyof Cell;
+type Axis = keyof Cell;
 
 export interface Line {
   readonly label: string;
@@ -35,7 +35,7 @@ export interface Sweep {
   readonly values: readonly (string | number)[];
   readonly quickValues: readonly (string | number)[];
   readonly lines: readonly Line[];
-  /** Set if the lines are the four `SETTINGS`. It names the chart of latency against throughput. */
+  /** Set if the lines are the four `SETTINGS`. It is the title of the README's chart. */
   readonly layout?: string;
 }
 
@@ -61,7 +61,7 @@ export const SETTINGS = {
 export const SWEEPS: readonly Sweep[] = [
   {
     id: 'clients',
-    title: 'Raft batching and pipelining, by number of clients',
+    title: 'Raft batching and pipelining in one range',
     what:
       'Batching puts all pending entries into one append and one disk sync. Pipelining sends the next append ' +
       'before the previous one is acknowledged. With both off, entries are replicated one at a time.',
@@ -74,10 +74,10 @@ export const SWEEPS: readonly Sweep[] = [
   },
   {
     id: 'across-ranges',
-    title: 'The same across ranges',
+    title: 'Raft batching and pipelining across ranges',
     what:
-      'The table has six ranges, and each node leads two. A transaction writes two random rows, so five of six ' +
-      'transactions commit across ranges. Each range batches and pipelines its own entries.',
+      'The table has six ranges, and each node leads two. A transaction writes two rows. ' +
+      'Each range batches and pipelines its own entries.',
     axis: 'clients',
     axisLabel: 'clients',
     values: [1, 4, 16, 64, 256],

@@ -4,6 +4,7 @@ import os from 'node:os';
 import path from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { renderReport } from '../../../../bench/pipeline/report.ts';
+import { readResult } from '../../../../bench/result-file.ts';
 import { measurementOf, runOf } from './fixture.ts';
 import { runCommandLine } from '../../../support/command-line.ts';
 
@@ -18,10 +19,43 @@ describe('quorate bench pipeline', () => {
     [['--seconds', '0'], '--seconds takes a whole number from 1 to 3600, not "0"'],
     [['--repeat', 'x'], '--repeat takes a whole number'],
     [['--only', 'raft-batch,disk'], 'unknown sweep "disk"; use one of: clients,'],
+    [['--real', 'some'], '--real takes check, all or none'],
+    [['--init', 'a.sql'], '--init needs --script'],
     [['--slow'], "unknown option '--slow'"],
   ])('refuses %j', async (args, message) => {
     await expect(runCommandLine('bench', 'pipeline', ...args)).rejects.toThrow(message);
   });
+});
+
+describe('quorate bench pipeline --script', () => {
+  async function run(script: string, init: string): Promise<number> {
+    const files = Object.entries({ script, init }).flatMap(([name, text]) => {
+      fs.writeFileSync(path.join(dir, name), text);
+      return [`--${name}`, path.join(dir, name)];
+    });
+    const flags = ['--quick', '--real', 'none', '--rtt', '20', '--out', dir];
+    return runCommandLine('bench', 'pipeline', ...flags, ...files);
+  }
+
+  it('simulates the script under the given latency', async () => {
+    const script =
+      "-- a user's comment\n\\set n random(1, 9 * :scale)\nUPDATE t SET n = n + :n WHERE id = :client_id";
+    const init =
+      'CREATE TABLE t (id int PRIMARY KEY, n int);\nINSERT INTO t SELECT generate_series(0, 63), 0';
+    expect(await run(script, init)).toBe(0);
+    const [first] = readResult(path.join(dir, 'bench-report.json')).measurements;
+    expect(first).toMatchObject({ target: 'simulated', workload: 'script', clients: 1 });
+    expect(first?.throughput).toBeCloseTo(1000 / 21, -1);
+  });
+
+  it.each([
+    ['\\set a 1', '', 'contains no SQL statement'],
+    ['SELECT :a', '', 'undefined variable :a'],
+    ['\\sleep 1\nSELECT 1;', '', 'cannot run the pgbench script at "\\sleep'],
+    ['TABLE t', '', 'create the tables with --init'],
+    ['BEGIN', '', 'ends inside a transaction'],
+    ['SELECT 1', 'SELECT 1;\nSELECT 1 / 0;', 'init, line 2: division by zero'],
+  ])('refuses %j', (script, init, message) => expect(run(script, init)).rejects.toThrow(message));
 });
 
 describe('quorate bench report', () => {

@@ -6,8 +6,6 @@ import { summarize } from '../../../../bench/pipeline/summary.ts';
 import { SWEEPS, planCells } from '../../../../bench/pipeline/sweeps.ts';
 import { measurementOf, runOf } from './fixture.ts';
 
-const OFF = { 'raft-batch': 'off', 'raft-pipeline': 'off' };
-
 function everything(): string {
   const cells = planCells(undefined, false).flatMap((group) => group.cells);
   return renderReport(runOf(cells.map((cell) => measurementOf({ cell }))));
@@ -31,10 +29,7 @@ describe('the report', () => {
     const page = everything();
     expect(page.trimStart().startsWith('<!doctype html>')).toBe(true);
     expect(unbalanced(page)).toEqual([]);
-    for (const { id, title } of SWEEPS) {
-      expect(page).toContain(`id="${id}"`);
-      expect(page).toContain(escapeHtml(title));
-    }
+    for (const { title } of SWEEPS) expect(page).toContain(escapeHtml(title));
     expect(page).not.toMatch(/NaN|undefined|Infinity|\[object/);
   });
 
@@ -63,18 +58,6 @@ describe('the report', () => {
     expect(page).toContain('&lt;script&gt;alert(&quot;1&quot;)&lt;/script&gt; &#39;&amp;');
     expect(page).not.toMatch(/<(script|i|u)>/);
     expect(page).toContain('<li>&lt;u&gt;</li>');
-  });
-
-  it('leads with the speedup of batching and pipelining over neither', () => {
-    const page = renderReport(
-      runOf([
-        measurementOf({ throughput: 8400, cell: { clients: 64 } }),
-        measurementOf({ throughput: 1000, cell: { ...OFF, clients: 64 } }),
-        measurementOf({ throughput: 300, cell: { clients: 1 } }),
-      ]),
-    );
-    expect(page).toContain('<b>8.4×</b>');
-    expect(page.match(/×<\/b>/g)).toHaveLength(1);
   });
 
   it('says so when there are no measurements', () => {

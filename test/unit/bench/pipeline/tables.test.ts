@@ -1,12 +1,12 @@
-/** Tests that the report's verdicts and the README's chart follow from the measured numbers. */
+/** Tests that the report's tables and the README's chart follow from the measured numbers. */
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { SaxesParser } from 'saxes';
 import { afterAll, describe, expect, it } from 'vitest';
 import type { Measurement } from '../../../../bench/driver/result.ts';
-import { curvesOf } from '../../../../bench/pipeline/curves.ts';
-import { mainFindings } from '../../../../bench/pipeline/findings.ts';
+import { environmentsOf } from '../../../../bench/pipeline/summary.ts';
+import { checkTable, formatResult, rateTable } from '../../../../bench/pipeline/tables.ts';
 import { updateReadme } from '../../../../bench/pipeline/readme-chart.ts';
 import { renderReport } from '../../../../bench/pipeline/report.ts';
 import type { Cell } from '../../../../bench/pipeline/sweeps.ts';
@@ -28,46 +28,41 @@ function line(cell: Partial<Cell>, rates: readonly number[]): Measurement[] {
   });
 }
 
-function pipeliningVerdict(on: readonly number[][], off: readonly number[]): string | undefined {
-  const measured = [
-    ...on.flatMap((rates) => line({}, rates)),
-    ...line(SETTINGS.batching.cell, off),
-  ];
-  return mainFindings(curvesOf(runOf(measured))[0]!.summary)[0];
+function under(rtt: number, target: string, measured: Measurement[]): Measurement[] {
+  return measured.map((each) => ({
+    ...each,
+    target,
+    parameters: { ...each.parameters, rtt, 'sync-delay': 1 },
+  }));
 }
 
-describe('a verdict', () => {
-  it('names the load from which a technique pays, and its largest effect', () => {
-    expect(pipeliningVerdict([[10, 42, 200, 640]], [10, 40, 100, 400])).toBe(
-      'Pipelining pays from 16 clients on. With 16 clients, it raises throughput from 100 to 200 transactions per ' +
-        'second, at a median latency of 80 ms instead of 160 ms.',
-    );
-  });
+it('a gain compares the defaults with the setting that lacks the technique', () => {
+  const result = runOf([
+    ...line({}, [10, 60]),
+    ...line(SETTINGS.batching.cell, [20, 40]),
+    ...line(SETTINGS.pipelining.cell, [5]),
+  ]);
+  expect(rateTable(environmentsOf(result)[0]!.summaries[0]!).slice(1)).toEqual([
+    ['1', '10', '20', '5', '–', '2.00×', '0.50×'],
+    ['4', '60', '40', '–', '–', '–', '1.50×'],
+  ]);
+});
 
-  it('says where it stops paying, and where it costs', () => {
-    expect(pipeliningVerdict([[10, 60, 130, 300]], [10, 40, 100, 400])).toMatch(
-      /^Pipelining pays with 4 or 16 clients\. .* It lowers throughput by up to 25 % with 64 clients\.$/,
-    );
-  });
-
-  it('claims nothing for a difference of a few operations', () => {
-    expect(pipeliningVerdict([[2, 8]], [1, 5])).toContain('makes no clear difference');
-  });
-
-  it('claims nothing for a small difference, or one within the range of the repetitions', () => {
-    const none = 'Pipelining makes no clear difference with 1 or 4 clients.';
-    expect(pipeliningVerdict([[11, 44]], [10, 40])).toBe(none);
-    expect(
-      pipeliningVerdict(
-        [
-          [10, 39],
-          [10, 80],
-          [10, 90],
-        ],
-        [10, 40],
-      ),
-    ).toBe(none);
-  });
+it('simulated points are labeled, and never mixed with real ones or with other latencies', () => {
+  const result = runOf([
+    ...under(2, 'simulated', line({}, [200, 800])),
+    ...under(60, 'simulated', line({}, [16, 64])),
+    ...under(60, 'quorate', line({}, [12])),
+  ]);
+  const rates = environmentsOf(result).map(({ summaries }) => rateTable(summaries[0]!)[1]?.[1]);
+  expect(rates).toEqual(['200', '16']);
+  expect(checkTable(result)?.map((row) => row.slice(-4, -1))).toEqual([
+    ['simulated', 'real', 'ratio'],
+    ['16', '12', '0.75×'],
+  ]);
+  for (const text of [formatResult(result), renderReport(result)])
+    expect(text).toMatch(/Simulated machines, with 60 ms[^]*simulated transactions per second/);
+  expect(renderReport(runOf(line({}, [1, 2])))).not.toMatch(/simulat/i);
 });
 
 it('a saturated setting gets a longer warm-up, and then no more clients', () => {
@@ -93,7 +88,7 @@ describe('the published chart', () => {
     const text = fs.readFileSync(readme, 'utf8');
     expect(text).toContain('](docs/pipeline.svg)');
     expect(text.replace(/\s+/g, ' ')).toMatch(
-      /60 ms added .* \(three regions\).*\*\*Across ranges\.\*\* Batching pays .* from 13\.3 to 40 transactions/,
+      /60 ms added .* \(three regions\).*\*\*Across ranges\.\*\* Batching .* by 1\.00 to 3\.00, and pipelining by 1\.00 to 2\.00/,
     );
     const image = fs.readFileSync(path.join(dir, 'docs/pipeline.svg'), 'utf8');
     new SaxesParser().write(image).close();
@@ -111,6 +106,8 @@ describe('the published chart', () => {
   it('has a report that states the real delays', () => {
     const counters = { delayedFrames: 10, delayedFrameMs: 305, delayedSyncs: 4, delayedSyncMs: 5 };
     const measured = [measurementOf({ counters })];
-    expect(renderReport(runOf(measured, { settings }))).toContain('61 and 1.25 ms with 64 clients');
+    expect(renderReport(runOf(measured, { settings }))).toContain(
+      '61 ms per round trip and 1.25 ms per sync',
+    );
   });
 });

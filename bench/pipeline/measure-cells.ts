@@ -1,0 +1,125 @@
+/** Measures a group of cells on a new cluster of three nodes, which are simulated machines or real processes. */
+import { must } from '../../base/assert.ts';
+import { DEFAULT_SETTINGS } from '../../src/app/node/config.ts';
+import { DEFAULT_NODE_COUNT as NODES, portsOf, startCluster } from '../driver/cluster.ts';
+import type { Clock } from '../driver/database.ts';
+import { REAL_CLOCK, sqlOf } from '../driver/database.ts';
+import type { Latency } from '../driver/latency.ts';
+import { latencySettings } from '../driver/latency.ts';
+import { measure, withSession } from '../driver/measure.ts';
+import type { Measurement } from '../driver/result.ts';
+import type { MeasureOptions } from '../driver/target.ts';
+import { evenLeaders, placeLeaders } from '../layouts/layouts.ts';
+import { SimulatedCluster } from '../layouts/simulated-cluster.ts';
+import { CostModel } from '../machines/cost-model.ts';
+import { Machines } from '../machines/machines.ts';
+import { measureSteadyState } from '../machines/steady-state.ts';
+import type { Session, Workload } from '../workload.ts';
+import { DisjointUpserts } from '../workloads/disjoint-upserts.ts';
+import type { PipelineFlags } from './flags.ts';
+import type { Cell, CellGroup } from './sweeps.ts';
+import { warmUpSecondsOf } from './sweeps.ts';
+
+const WARM_UP_CLIENTS = 32;
+const SCRIPT_WARM_UP_RUNS = 180;
+const STATEMENTS_MIN = 120;
+const RETRIES_MAX = 100;
+
+export interface Experiment extends CellGroup {
+  readonly latency: Latency | undefined;
+  /** The user's workload, which replaces the upserts. */
+  readonly script?: Workload | undefined;
+}
+
+export async function simulateCells({
+  cells,
+  ranges,
+  latency,
+  script,
+}: Experiment): Promise<Measurement[]> {
+  const first = must(cells[0]);
+  const limit = (flag: string, on: number): number => ({ on, off: 1 })[flag] ?? Number(flag);
+  const simulated = await SimulatedCluster.start(1, NODES, {
+    raftBatch: limit(first['raft-batch'], DEFAULT_SETTINGS.raftBatch),
+    raftPipeline: limit(first['raft-pipeline'], DEFAULT_SETTINGS.raftPipeline),
+    groupCommit: first['group-commit'] === 'on',
+    logSegmentBytes: 4 << 20,
+    autoSplit: false,
+    autovacuum: false,
+  });
+  simulated.stopPlacement();
+  const machines = new Machines(simulated);
+  const workload = script ?? new DisjointUpserts(ranges);
+  const session = await simulated.run(machines.connect(1));
+  await simulated.run(arrange(simulated, session, workload));
+  machines.startCpus(new CostModel(machines), latency);
+  const measurements: Measurement[] = [];
+  // A script's tables need many commits to settle on a concurrency mode. Upserts only have to find the leaders.
+  await measureSteadyState(
+    machines,
+    workload,
+    { clients: NODES },
+    script ? SCRIPT_WARM_UP_RUNS : 0,
+  );
+  for (const cell of cells) {
+    if (warmUpSecondsOf(cell, measurements.at(-1)) === undefined) continue;
+    const options = configure(workload, cell, latency);
+    const operations = STATEMENTS_MIN / cell.pipeline;
+    measurements.push(await measureSteadyState(machines, workload, options, operations));
+  }
+  return checked(measurements, await simulated.run(workload.check(session)));
+}
+
+export async function measureProcesses(
+  { cells, ranges, flags: settings, latency, script }: Experiment,
+  flags: PipelineFlags,
+  repetition: number,
+): Promise<Measurement[]> {
+  // Without automatic splits, a busy table keeps the number of ranges that its cell names.
+  const all = [...settings, '--auto-split', 'off'];
+  const cluster = await startCluster({ nodes: NODES, ...portsOf(flags), flags: all, latency });
+  try {
+    const workload = script ?? new DisjointUpserts(ranges);
+    await withSession(cluster.target, (session) => arrange(REAL_CLOCK, session, workload));
+    const run = (cell: Cell, warmUpSeconds: number, seconds: number): Promise<Measurement> =>
+      measure(cluster.target, workload, {
+        ...configure(workload, cell, latency),
+        warmUpSeconds,
+        seconds,
+        repetition,
+        seed: cell.clients,
+        retriesMax: RETRIES_MAX,
+        isLoading: false,
+        isChecking: false,
+      });
+    await run({ ...must(cells[0]), clients: WARM_UP_CLIENTS }, 0, flags.warmup);
+    const measurements: Measurement[] = [];
+    for (const cell of cells) {
+      const warmUp = warmUpSecondsOf(cell, measurements.at(-1));
+      if (warmUp !== undefined) measurements.push(await run(cell, warmUp, flags.seconds ?? 2));
+    }
+    return checked(measurements, await withSession(cluster.target, (each) => workload.check(each)));
+  } finally {
+    await cluster.stop();
+  }
+}
+
+/** Node 1 leads the first range and serves the first client, so a single client is connected to that leader. */
+async function arrange(clock: Clock, session: Session, workload: Workload): Promise<void> {
+  await workload.load(session);
+  await placeLeaders(clock, sqlOf(session), (ranges) => evenLeaders(ranges, NODES));
+}
+
+function configure(
+  workload: Workload,
+  cell: Cell,
+  latency: Latency | undefined,
+): Pick<MeasureOptions, 'clients' | 'parameters' | 'units'> {
+  if (workload instanceof DisjointUpserts) workload.statements = cell.pipeline;
+  const units = { name: 'statements', perOperation: cell.pipeline };
+  return { clients: cell.clients, parameters: { ...cell, ...latencySettings(latency) }, units };
+}
+
+function checked(all: readonly Measurement[], violations: readonly string[]): Measurement[] {
+  return all.with(-1, { ...must(all.at(-1)), violations });
+}
