@@ -25,7 +25,7 @@ export type RunnerFlags = Parameters<typeof portsOf>[0] &
 
 /** How a Quorate cluster differs from the default: three nodes of this build, with default settings. */
 export type Variant = Partial<
-  Pick<ClusterOptions, 'nodes' | 'flags' | 'isDemo' | 'node' | 'program'>
+  Pick<ClusterOptions, 'nodes' | 'flags' | 'isDemo' | 'node' | 'program' | 'latency'>
 >;
 
 /** Tables that several measurements share. Every `Workload` is such a data set. */

@@ -25,7 +25,7 @@ import {
   SCALE_FLAGS,
   SHORTCUTS_FLAGS,
 } from '../../../bench/flags/simulation-flags.ts';
-import { PIPELINE_FLAGS } from '../../../bench/pipeline/flags.ts';
+import { PIPELINE_FLAGS, REPORT_FLAGS } from '../../../bench/pipeline/flags.ts';
 import type { CommandDefinition } from '../../app/flags/definition.ts';
 import { command } from '../../app/flags/definition.ts';
 import type { ClusterFinder } from '../../../bench/driver/cluster.ts';
@@ -108,7 +108,8 @@ export const BENCH: CommandDefinition = {
     command({
       name: 'pipeline',
       summary: 'Measure the effect of batching and pipelining',
-      details: 'Writes an HTML report.',
+      details:
+        'Simulates a rack, zones and regions, unless a flag sets the latency. Prints tables, and writes an HTML report.',
       examples: ['bench pipeline --quick --profile zones --out ./report'],
       flags: PIPELINE_FLAGS,
       run: async ({ flags, args }) =>
@@ -122,14 +123,7 @@ export const BENCH: CommandDefinition = {
       summary: 'Regenerate the HTML report of a pipeline result',
       operands: { '<file>': 'The JSON result of `quorate bench pipeline`.' },
       examples: ['bench report bench-report.json'],
-      flags: {
-        out: {
-          value: 'file',
-          description: 'HTML file to write.',
-          shownDefault: "the result's name with .html",
-        },
-        readme: PIPELINE_FLAGS.readme,
-      },
+      flags: REPORT_FLAGS,
       run: async ({ flags, operands: [file = ''] }) =>
         (await import('../../../bench/pipeline/report-command.ts')).runReportCommand(file, flags),
     }),
