@@ -110,7 +110,7 @@ it('marks the rows of an update, and names its commit', async () => {
 
 it('selects only rows that exist and are rates for the README', () => {
   const rates = resultGroups({ cold: 10, warmup: 5 } as ResultsFlags, new Map())
-    .flatMap((group) => group.targets)
+    .flat()
     .filter(({ unit }) => unit === 'per second')
     .map(({ name }) => name);
   expect(SUMMARY_ROWS.filter((name) => !rates.includes(name))).toEqual([]);

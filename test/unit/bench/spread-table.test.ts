@@ -1,18 +1,8 @@
 /** Tests splitting a loaded table and placing its leaders, by checking the statements sent to a fake database. */
 import { describe, expect, it } from 'vitest';
-import { SplitTable } from '../../../../bench/pipeline/split-table.ts';
-import type { Result, Session, Workload } from '../../../../bench/workload.ts';
-import { SqlFailure } from '../../../../bench/workload.ts';
-
-const INNER: Workload = {
-  name: 'inner',
-  summary: 'Nothing.',
-  load: async (session) => {
-    await session.query('LOAD');
-  },
-  client: () => ({ run: () => Promise.resolve('write') }),
-  check: () => Promise.resolve(['wrong']),
-};
+import { spreadTable } from '../../../bench/workloads/ranges.ts';
+import type { Result, Session } from '../../../bench/workload.ts';
+import { SqlFailure } from '../../../bench/workload.ts';
 
 /** Returns a fake database whose ranges have the given leaders. It rejects the first leadership transfer. */
 function database(leaders: number[]): { session: Session; output: string[] } {
@@ -35,24 +25,16 @@ function database(leaders: number[]): { session: Session; output: string[] } {
 }
 
 describe('a split table', () => {
-  it('is loaded, then split into equal ranges, whose leaders are spread', async () => {
+  it('is split into ranges, whose leaders are spread', async () => {
     const leaders = [2, 2, 2, 2];
     const { session, output } = database(leaders);
-    await new SplitTable(INNER, { rows: 100, ranges: 4 }).load(session);
-    expect(output.slice(0, 4)).toEqual([
-      'LOAD',
+    await spreadTable(session, 'bench_kv', [25, 50, 75]);
+    expect(output.slice(0, 3)).toEqual([
       'ALTER TABLE bench_kv SPLIT AT VALUES (25)',
       'ALTER TABLE bench_kv SPLIT AT VALUES (50)',
       'ALTER TABLE bench_kv SPLIT AT VALUES (75)',
     ]);
     expect(leaders).toEqual([1, 2, 3, 1]);
     expect(output.filter((text) => text.startsWith('ALTER RANGE 11'))).toEqual([]);
-  });
-
-  it('otherwise delegates to the wrapped workload', async () => {
-    const { session } = database([1]);
-    const table = new SplitTable(INNER, { rows: 1, ranges: 1 });
-    expect(table.name).toBe('inner');
-    expect(await table.check(session)).toEqual(['wrong']);
   });
 });
