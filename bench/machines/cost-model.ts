@@ -26,8 +26,12 @@ export class CostModel implements TaskTimer {
     this.#startMs = this.#workMs();
   }
 
+  elapsed(): number {
+    return this.#workMs() - this.#startMs;
+  }
+
   stop(): number {
-    return TASK_MS + this.#workMs() - this.#startMs;
+    return TASK_MS + this.elapsed();
   }
 
   #workMs(): number {

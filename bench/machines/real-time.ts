@@ -17,6 +17,10 @@ export class RealTime implements TaskTimer {
     this.#startMs = performance.now();
   }
 
+  elapsed(): number {
+    return Math.min(performance.now() - this.#startMs, TASK_MAX_MS);
+  }
+
   stop(): number {
     const tookMs = performance.now() - this.#startMs;
     const ownMs = Math.min(tookMs, TASK_MAX_MS);

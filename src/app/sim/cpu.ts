@@ -23,7 +23,9 @@ export interface SystemCalls {
 /** Tells how long tasks take, including the promise continuations that they start. */
 export interface TaskTimer {
   start(): void;
-  /** Returns the milliseconds since `start`. */
+  /** Returns the milliseconds that the task has taken so far. Without this method, clocks stand still during a task. */
+  elapsed?(): number;
+  /** Returns the milliseconds since `start`, and at least the last result of `elapsed`. */
   stop(): number;
 }
 
@@ -90,11 +92,15 @@ export class SimCpu {
     const task = this.#next();
     if (task === undefined) return;
     this.#world.afterEvent = this.#finish;
+    this.#world.taskMs = this.#taskMs;
     this.#timer.start();
     task();
   };
 
+  readonly #taskMs = (): number => this.#timer.elapsed?.() ?? 0;
+
   readonly #finish = (): void => {
+    this.#world.taskMs = undefined;
     const tookMs = this.#timer.stop() + this.#systemMs;
     this.#systemMs = 0;
     this.busyMs += tookMs;

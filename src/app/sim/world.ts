@@ -74,6 +74,8 @@ export class SimWorld {
   onBetweenEvents: (() => void) | undefined;
   /** Set during an event. It is called once, when the promise continuations of that event have run. */
   afterEvent: (() => void) | undefined;
+  /** Set while a simulated CPU runs a task. Returns the task's time since `nowMs`, which monotonic clocks include. */
+  taskMs: (() => number) | undefined;
 
   constructor(seed: number) {
     this.random = seededRandom(seed);
@@ -208,11 +210,15 @@ export class SimClock implements Clock {
   }
 
   monotonicMs(): number {
-    return ((this.#suspendedAt ?? this.#world.nowMs) - this.#suspendedMs) * this.rate;
+    return ((this.#suspendedAt ?? this.#nowMs()) - this.#suspendedMs) * this.rate;
   }
 
   bootMs(): number {
-    return this.#world.nowMs * this.rate;
+    return this.#nowMs() * this.rate;
+  }
+
+  #nowMs(): number {
+    return this.#world.nowMs + (this.#world.taskMs?.() ?? 0);
   }
 
   suspend(): void {

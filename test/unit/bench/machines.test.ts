@@ -4,7 +4,7 @@ import { SeededRandom } from '../../../bench/driver/random.ts';
 import type { Session } from '../../../bench/workload.ts';
 import { scriptClient } from '../../../bench/workloads/pgbench-script.ts';
 import { SimCpu } from '../../../src/app/sim/cpu.ts';
-import { SimWorld } from '../../../src/app/sim/world.ts';
+import { SimClock, SimWorld } from '../../../src/app/sim/world.ts';
 
 /** Each task takes 1 ms, and only sending and receiving cost more. */
 function newCpu() {
@@ -63,6 +63,24 @@ it("a task's promise continuations are part of its time", async () => {
   cpu.input(() => note('next'));
   await world.run(100);
   expect(log).toEqual(['11 next']);
+});
+
+it('the monotonic clock advances during a task, so a time budget can end it', async () => {
+  const world = new SimWorld(1);
+  const clock = new SimClock(world, { skewMs: 0, rate: 1 });
+  let workMs = 0;
+  const timer = { start: () => void (workMs = 0), elapsed: () => workMs, stop: () => workMs };
+  const cpu = new SimCpu(world, { send: 0, receive: 0, sync: 0, wake: 0 }, timer);
+  const readings: number[] = [];
+  const work = () => {
+    workMs += 3;
+    readings.push(clock.monotonicMs());
+  };
+  cpu.input(() => [1, 2].forEach(work));
+  cpu.input(work);
+  world.after(20, () => readings.push(clock.monotonicMs()));
+  await world.run(100);
+  expect(readings).toEqual([3, 6, 9, 20]);
 });
 
 async function callsOf(text: string, runs = 1): Promise<unknown[][]> {
