@@ -4,7 +4,7 @@
  */
 import { ByteDecodeError, type ByteReader, type ByteWriter } from '../bytes.ts';
 import type { Key, Span } from '../span.ts';
-import type { TableFence } from './kv-client.ts';
+import type { TableFence } from './kv-txn.ts';
 
 /**
  * Reads a counted list. Every item takes at least one byte, so a count above the remaining bytes is rejected before

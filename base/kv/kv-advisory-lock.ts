@@ -6,7 +6,7 @@
  * so long that the others consider it dead. In the last case, `onLost` is called before any other session can acquire
  * the lock.
  */
-import type { LockWait } from './kv-client.ts';
+import type { LockWait } from './kv-txn.ts';
 
 /**
  * A lock name is a byte string. A name whose first byte is at least this value has the long form, which ends with a

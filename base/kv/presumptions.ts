@@ -2,7 +2,7 @@
  * Presumed checks (TXN-34). The uniqueness and foreign key checks of a statement almost always pass. A statement that
  * is a whole transaction may therefore presume that they do, without reading anything. Its commit verifies them.
  */
-import type { FencedKey, LockOptions } from './kv-client.ts';
+import type { FencedKey, LockOptions } from './kv-txn.ts';
 
 export interface Presumption extends FencedKey {
   /** A key that is presumed to be `unused` must be written by the transaction afterwards. */

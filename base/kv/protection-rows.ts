@@ -7,7 +7,8 @@ import { asBuffer } from '../bytes.ts';
 import { prefixSpan, type Key, type Span } from '../span.ts';
 import { maxTimestamp, minTimestamp, type Timestamp } from '../timestamp.ts';
 import { ROW_END, SYSTEM_SPAN } from './keyspace.ts';
-import type { KvClient, KvRow, KvTxn, SessionTxn } from './kv-client.ts';
+import type { KvClient } from './kv-client.ts';
+import type { KvRow, KvTxn, SessionTxn } from './kv-txn.ts';
 import { KvError } from './kv-errors.ts';
 import type { Protection, Protections } from './protections.ts';
 

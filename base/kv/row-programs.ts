@@ -7,7 +7,7 @@ import type { NodeId } from '../ids.ts';
 import type { MaybePromise } from '../maybe-promise.ts';
 import type { Key, Span } from '../span.ts';
 import type { Timestamp } from '../timestamp.ts';
-import type { KvTxn, TableFence } from './kv-client.ts';
+import type { KvTxn, TableFence } from './kv-txn.ts';
 
 /**
  * What a row program may do: read, lock, check and write single keys. At a leader, a call that would have to wait

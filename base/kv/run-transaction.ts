@@ -1,5 +1,6 @@
 /** Runs the internal transactions that belong to no session. */
-import type { BeginOptions, KvClient, SessionTxn } from './kv-client.ts';
+import type { KvClient } from './kv-client.ts';
+import type { BeginOptions, SessionTxn } from './kv-txn.ts';
 import { KvError } from './kv-errors.ts';
 import { untilAborted } from '../cancellation.ts';
 import type { Timestamp } from '../timestamp.ts';

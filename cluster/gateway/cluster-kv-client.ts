@@ -14,7 +14,6 @@ import type { Timestamp } from '../../base/timestamp.ts';
 import { TS_ZERO, addMs } from '../../base/timestamp.ts';
 import type { ClusterAdmin } from '../../base/kv/cluster-admin.ts';
 import type {
-  BeginOptions,
   KvClient,
   LatestGet,
   LatestScan,
@@ -23,9 +22,8 @@ import type {
   RangeInfo,
   ScanRunner,
   SchemaListener,
-  SessionTxn,
-  TableFence,
 } from '../../base/kv/kv-client.ts';
+import type { BeginOptions, SessionTxn, TableFence } from '../../base/kv/kv-txn.ts';
 import type {
   HeldAdvisoryLock,
   AdvisoryLockOptions,

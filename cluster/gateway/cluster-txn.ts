@@ -31,7 +31,7 @@ import type {
   TableFence,
   KvWrite,
   ReadSelector,
-} from '../../base/kv/kv-client.ts';
+} from '../../base/kv/kv-txn.ts';
 import { CandidateReads } from '../../base/kv/candidate-reads.ts';
 import { TABLES_SPAN, MESSAGES_SPAN } from '../../base/kv/keyspace.ts';
 import type { ReadConflict } from '../../base/kv/kv-errors.ts';

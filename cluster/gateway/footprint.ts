@@ -9,7 +9,7 @@
 import { yieldToEventLoop } from '../../storage/mvcc/maintenance/batch-writer.ts';
 import { must } from '../../base/assert.ts';
 import { isConstraintLockKey, tableSpan } from '../../base/kv/keyspace.ts';
-import type { KvMark, StateBeforeReplay } from '../../base/kv/kv-client.ts';
+import type { KvMark, StateBeforeReplay } from '../../base/kv/kv-txn.ts';
 import type { TableUse } from '../../base/kv/lock-queue.ts';
 import { excludes } from '../../base/kv/lock-strength.ts';
 import type { MaybePromise } from '../../base/maybe-promise.ts';

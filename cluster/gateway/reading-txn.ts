@@ -23,7 +23,7 @@ import type {
   ScanOptions,
   TableFence,
   TxnStatement,
-} from '../../base/kv/kv-client.ts';
+} from '../../base/kv/kv-txn.ts';
 import { KvError, SchemaMismatch, ReadConflict } from '../../base/kv/kv-errors.ts';
 import type { ReadAdvisor } from '../../base/kv/read-advisor.ts';
 import type { ReadFilter } from '../../base/kv/read-filter.ts';

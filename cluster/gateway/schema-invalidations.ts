@@ -11,7 +11,8 @@
  */
 import type { NodeId } from '../../base/ids.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
-import type { SchemaListener, TableFence } from '../../base/kv/kv-client.ts';
+import type { SchemaListener } from '../../base/kv/kv-client.ts';
+import type { TableFence } from '../../base/kv/kv-txn.ts';
 import type { Transport } from '../transport/transport.ts';
 import { MESSAGES } from '../protocol/peer-messages.ts';
 import { LruCache } from '../../base/lru-cache.ts';

@@ -3,7 +3,7 @@
  * with which its writes were planned. The commit verifies the planned versions. Both kinds carry a write sequence
  * number, so that ROLLBACK TO can drop them.
  */
-import type { NewFence, TableFence, FencedKey } from '../../base/kv/kv-client.ts';
+import type { NewFence, TableFence, FencedKey } from '../../base/kv/kv-txn.ts';
 import type { Key } from '../../base/span.ts';
 import { groupBy } from '../../base/collections/group-by.ts';
 import { must } from '../../base/assert.ts';

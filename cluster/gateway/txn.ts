@@ -1,5 +1,5 @@
 /** What the parts of a transaction share: its snapshot, locks, reservations and commit. `ClusterTxn` implements it. */
-import type { LockOptions } from '../../base/kv/kv-client.ts';
+import type { LockOptions } from '../../base/kv/kv-txn.ts';
 import type { KvError } from '../../base/kv/kv-errors.ts';
 import type { RowTxn } from '../../base/kv/row-programs.ts';
 import type { Key } from '../../base/span.ts';

@@ -8,7 +8,7 @@ import { thenMaybe, isPromise } from '../../base/maybe-promise.ts';
 import type { Key, Span } from '../../base/span.ts';
 import { isExistenceCheck, keyAfter, pointSpan } from '../../base/span.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
-import type { NewFence, TableFence } from '../../base/kv/kv-client.ts';
+import type { NewFence, TableFence } from '../../base/kv/kv-txn.ts';
 import { fenceKey, isFenceKey, tableIdOf } from '../../base/kv/keyspace.ts';
 import type { Mvcc } from '../../storage/mvcc/mvcc.ts';
 import type { Command } from '../replica/command.ts';

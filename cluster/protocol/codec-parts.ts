@@ -5,7 +5,7 @@
 import { type ByteReader, type ByteWriter, ByteDecodeError } from '../../base/bytes.ts';
 import { type NodeId, NODE_ID_MAX, nodeId } from '../../base/ids.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
-import type { NewFence } from '../../base/kv/kv-client.ts';
+import type { NewFence } from '../../base/kv/kv-txn.ts';
 import type { LogPosition, Write } from './requests.ts';
 import {
   readList,

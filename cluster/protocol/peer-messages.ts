@@ -6,7 +6,7 @@
  * release ignores a field that it does not know.
  */
 import type { NodeId, RangeId, TxnId } from '../../base/ids.ts';
-import type { TableFence } from '../../base/kv/kv-client.ts';
+import type { TableFence } from '../../base/kv/kv-txn.ts';
 import type { DroppedSpan } from '../../base/kv/space-admin.ts';
 import type { Key, Span } from '../../base/span.ts';
 import type { MembershipRecord } from '../membership/membership-record.ts';

@@ -10,7 +10,7 @@ import {
   writeNumbers,
   writeSpans,
 } from '../../base/kv/field-codec.ts';
-import type { NewFence, TableFence } from '../../base/kv/kv-client.ts';
+import type { NewFence, TableFence } from '../../base/kv/kv-txn.ts';
 import type { LockStrength } from '../../base/kv/lock-strength.ts';
 import type { FilteredRead } from '../../base/kv/read-filter.ts';
 import {

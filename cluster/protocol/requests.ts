@@ -9,7 +9,7 @@ import type { AttemptId, NodeId, TxnId } from '../../base/ids.ts';
 import type { DecodedColumns, PackedPart } from '../../base/packed-rows.ts';
 import type { Key, Span } from '../../base/span.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
-import type { KvRow, LockWait, NewFence, TableFence } from '../../base/kv/kv-client.ts';
+import type { KvRow, LockWait, NewFence, TableFence } from '../../base/kv/kv-txn.ts';
 import type { LockStrength } from '../../base/kv/lock-strength.ts';
 import type { FilteredRead } from '../../base/kv/read-filter.ts';
 import type { ReservationMode } from '../../base/kv/read-advisor.ts';

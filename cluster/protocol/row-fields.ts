@@ -2,7 +2,7 @@
 import { type ByteReader, type ByteWriter, ByteDecodeError } from '../../base/bytes.ts';
 import { type PackedPart, PackedRows, allOf } from '../../base/packed-rows.ts';
 import type { Key } from '../../base/span.ts';
-import type { KvRow } from '../../base/kv/kv-client.ts';
+import type { KvRow } from '../../base/kv/kv-txn.ts';
 import { readList } from '../../base/kv/field-codec.ts';
 import type { Field } from './fields.ts';
 

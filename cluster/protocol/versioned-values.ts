@@ -1,6 +1,6 @@
 /** The values in the reply to a `get` request with `isVersioned`: the commit timestamp, followed by the stored bytes. */
 import { asBuffer } from '../../base/bytes.ts';
-import type { KvVersion } from '../../base/kv/kv-client.ts';
+import type { KvVersion } from '../../base/kv/kv-txn.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
 
 const TIMESTAMP_BYTES = 8;

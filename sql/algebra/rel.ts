@@ -4,7 +4,7 @@
  * and messages.
  */
 import { unreachable } from '../../base/assert.ts';
-import type { LockWait } from '../../base/kv/kv-client.ts';
+import type { LockWait } from '../../base/kv/kv-txn.ts';
 import type { LockStrength } from '../../base/kv/lock-strength.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
 import type { ResolvedAggregate, ResolvedSetFunction } from '../functions/function-types.ts';

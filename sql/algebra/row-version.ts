@@ -3,7 +3,7 @@
  * column of its scans holds a *version*: the text `commit timestamp:xmin`. All three hidden columns derive from it.
  */
 import { indexPrefix } from '../../base/kv/keyspace.ts';
-import type { KvVersion } from '../../base/kv/kv-client.ts';
+import type { KvVersion } from '../../base/kv/kv-txn.ts';
 import { prefixSpan } from '../../base/span.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
 import { storageIdOf } from '../catalog/descriptors.ts';

@@ -3,7 +3,8 @@
  * database that has the extension. Its other calls work without a start, and cost nothing until they are used.
  */
 import { cancellationOf } from '../../base/cancellation.ts';
-import type { KvClient, KvTxn } from '../../base/kv/kv-client.ts';
+import type { KvClient } from '../../base/kv/kv-client.ts';
+import type { KvTxn } from '../../base/kv/kv-txn.ts';
 import { KvError } from '../../base/kv/kv-errors.ts';
 import { run, type Steps } from '../../base/steps.ts';
 import { databasesOf } from '../catalog/roles/databases.ts';

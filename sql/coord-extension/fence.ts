@@ -1,5 +1,5 @@
 /** `coord.fence(name, token)`: lets the transaction commit only while the lock is granted with this token. */
-import type { TableFence } from '../../base/kv/kv-client.ts';
+import type { TableFence } from '../../base/kv/kv-txn.ts';
 import { KvError } from '../../base/kv/kv-errors.ts';
 import { isBroken } from '../../base/sim-hooks/mutant.ts';
 import type { Key } from '../../base/span.ts';

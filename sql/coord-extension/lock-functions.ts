@@ -1,6 +1,6 @@
 /** `coord.lock`, `coord.try_lock` and `coord.unlock`. */
 import { cancellationOf } from '../../base/cancellation.ts';
-import type { TableFence } from '../../base/kv/kv-client.ts';
+import type { TableFence } from '../../base/kv/kv-txn.ts';
 import { KvError } from '../../base/kv/kv-errors.ts';
 import type { MaybePromise } from '../../base/maybe-promise.ts';
 import { run, wait, type Steps } from '../../base/steps.ts';

@@ -4,7 +4,7 @@
  * operation, such as a trigger that the end of a lease fires, they belong to the owner.
  */
 import { must } from '../../base/assert.ts';
-import type { KvTxn } from '../../base/kv/kv-client.ts';
+import type { KvTxn } from '../../base/kv/kv-txn.ts';
 import { SchemaMismatch } from '../../base/kv/kv-errors.ts';
 import { runTransaction } from '../../base/kv/run-transaction.ts';
 import type { Steps } from '../../base/steps.ts';

@@ -2,7 +2,8 @@
 import type { CoordDatabase } from './coord-tables.ts';
 import type { DatabaseLeases } from './leases/database-leases.ts';
 import type { DatabaseLocks } from './locks/database-locks.ts';
-import type { KvClient, SessionTxn } from '../../base/kv/kv-client.ts';
+import type { KvClient } from '../../base/kv/kv-client.ts';
+import type { SessionTxn } from '../../base/kv/kv-txn.ts';
 import type { CatalogCache } from '../catalog/store/catalog-cache.ts';
 import type { TxnCatalog } from '../catalog/store/txn-catalog.ts';
 import type { SqlError } from '../errors/sql-error.ts';

@@ -2,7 +2,7 @@
  * The rows of `coord.counters`. A counter's row stays locked until the transaction ends, so its numbers are in commit
  * order, and a rollback returns them.
  */
-import type { KvTxn, LockOptions } from '../../base/kv/kv-client.ts';
+import type { KvTxn, LockOptions } from '../../base/kv/kv-txn.ts';
 import type { MaybePromise } from '../../base/maybe-promise.ts';
 import { thenMaybe } from '../../base/maybe-promise.ts';
 import { SqlError } from '../errors/sql-error.ts';

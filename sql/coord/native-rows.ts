@@ -2,7 +2,7 @@
  * Reads and writes rows of the extension's tables without a plan. A write takes no row lock, so an open transaction
  * cannot delay it. It checks no constraint and fires no trigger.
  */
-import type { KvReads, KvRow, KvTxn, ScanOptions } from '../../base/kv/kv-client.ts';
+import type { KvReads, KvRow, KvTxn, ScanOptions } from '../../base/kv/kv-txn.ts';
 import type { Span } from '../../base/span.ts';
 import { wait, type Steps } from '../../base/steps.ts';
 import type { TableCodec } from '../exec/tables/table-codec.ts';

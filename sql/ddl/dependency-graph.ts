@@ -5,7 +5,7 @@
  * index.
  */
 import { must } from '../../base/assert.ts';
-import type { KvTxn } from '../../base/kv/kv-client.ts';
+import type { KvTxn } from '../../base/kv/kv-txn.ts';
 import type { Key } from '../../base/span.ts';
 import type { Steps } from '../../base/steps.ts';
 import { wait } from '../../base/steps.ts';

@@ -5,7 +5,8 @@
 import { sha256 } from '@noble/hashes/sha2.js';
 import { GROUP_IDS, RECOVERY_KEY, isGroupId } from '../../base/kv/keyspace.ts';
 import type { Key } from '../../base/span.ts';
-import type { KvClient, KvTxn, LockOptions } from '../../base/kv/kv-client.ts';
+import type { KvClient } from '../../base/kv/kv-client.ts';
+import type { KvTxn, LockOptions } from '../../base/kv/kv-txn.ts';
 import { runTransaction } from '../../base/kv/run-transaction.ts';
 import {
   FIRST_OBJECT_ID,

@@ -4,7 +4,8 @@
  */
 import type { Key } from '../../base/span.ts';
 import { CATALOG_SPAN } from '../../base/kv/keyspace.ts';
-import type { KvClient, LockOptions, SessionTxn } from '../../base/kv/kv-client.ts';
+import type { KvClient } from '../../base/kv/kv-client.ts';
+import type { LockOptions, SessionTxn } from '../../base/kv/kv-txn.ts';
 import { isDescriptorKey } from '../catalog/store/catalog-keys.ts';
 import { decodeDescriptor } from '../catalog/store/descriptor-codec.ts';
 import { isFixedOid } from '../types/enumeration.ts';

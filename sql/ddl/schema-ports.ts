@@ -1,5 +1,6 @@
 /** The interface through which DDL statements use their session. */
-import type { SessionTxn, LockOptions, NodeInfo } from '../../base/kv/kv-client.ts';
+import type { NodeInfo } from '../../base/kv/kv-client.ts';
+import type { SessionTxn, LockOptions } from '../../base/kv/kv-txn.ts';
 import type { Steps } from '../../base/steps.ts';
 import type {
   Descriptor,

@@ -9,7 +9,8 @@
  */
 import { must } from '../../base/assert.ts';
 import { TABLES_SPAN, MESSAGES_SPAN, CATALOG_SPAN } from '../../base/kv/keyspace.ts';
-import type { KvClient, KvRow } from '../../base/kv/kv-client.ts';
+import type { KvClient } from '../../base/kv/kv-client.ts';
+import type { KvRow } from '../../base/kv/kv-txn.ts';
 import { KvError } from '../../base/kv/kv-errors.ts';
 import { type FeedChange, type FeedOptions, type KvFeed, RANK } from '../../base/kv/kv-feed.ts';
 import { nextSteadily, type SteadyFeedPorts } from '../../base/kv/steady-feed.ts';

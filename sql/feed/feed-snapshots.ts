@@ -1,5 +1,6 @@
 /** The snapshots at which feeds read the catalog. */
-import type { KvClient, SessionTxn } from '../../base/kv/kv-client.ts';
+import type { KvClient } from '../../base/kv/kv-client.ts';
+import type { SessionTxn } from '../../base/kv/kv-txn.ts';
 import { minTimestamp, type Timestamp } from '../../base/timestamp.ts';
 
 type Snapshots = Pick<KvClient, 'begin' | 'now'>;

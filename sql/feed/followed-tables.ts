@@ -1,6 +1,6 @@
 /** The descriptors of one database at one timestamp, and the tables among them that a feed follows. */
 import { must } from '../../base/assert.ts';
-import type { KvRow } from '../../base/kv/kv-client.ts';
+import type { KvRow } from '../../base/kv/kv-txn.ts';
 import { tableIdOf } from '../../base/kv/keyspace.ts';
 import type { Span, Key } from '../../base/span.ts';
 import type { Descriptor, TableDescriptor } from '../catalog/descriptors.ts';

@@ -3,7 +3,7 @@
  * after its schema version has changed.
  */
 import { KvError } from '../../base/kv/kv-errors.ts';
-import type { KvTxn } from '../../base/kv/kv-client.ts';
+import type { KvTxn } from '../../base/kv/kv-txn.ts';
 import { LongWork } from '../../base/long-work.ts';
 import { must } from '../../base/assert.ts';
 import type { Steps } from '../../base/steps.ts';

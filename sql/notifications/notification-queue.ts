@@ -16,7 +16,8 @@
  */
 import type { Key } from '../../base/span.ts';
 import { prefixSpan } from '../../base/span.ts';
-import type { KvClient, KvTxn, LockOptions } from '../../base/kv/kv-client.ts';
+import type { KvClient } from '../../base/kv/kv-client.ts';
+import type { KvTxn, LockOptions } from '../../base/kv/kv-txn.ts';
 import { KvError } from '../../base/kv/kv-errors.ts';
 import type { KvAdvisoryLock } from '../../base/kv/kv-advisory-lock.ts';
 import { NOTIFICATIONS_SPAN } from '../../base/kv/keyspace.ts';

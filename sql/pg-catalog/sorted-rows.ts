@@ -6,7 +6,7 @@ import { must } from '../../base/assert.ts';
 import type { Key, Span } from '../../base/span.ts';
 import type { Steps } from '../../base/steps.ts';
 import type { LongWork } from '../../base/long-work.ts';
-import type { KvCursor, KvRow, ScanOptions } from '../../base/kv/kv-client.ts';
+import type { KvCursor, KvRow, ScanOptions } from '../../base/kv/kv-txn.ts';
 
 const BATCH_ROWS = 1000;
 /** A page is split when it has more rows than this. */

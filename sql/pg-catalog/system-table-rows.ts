@@ -7,7 +7,7 @@ import type { Counters } from '../../base/counters.ts';
 import type { Key } from '../../base/span.ts';
 import type { Steps } from '../../base/steps.ts';
 import type { LongWork } from '../../base/long-work.ts';
-import type { KvRow } from '../../base/kv/kv-client.ts';
+import type { KvRow } from '../../base/kv/kv-txn.ts';
 import type { TableCodec } from '../exec/tables/table-codec.ts';
 import { codecOf } from '../exec/tables/table-codec.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';

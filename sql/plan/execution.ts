@@ -1,5 +1,6 @@
 /** The environment of one execution of a plan: its transaction, parameters and limits. */
-import type { KvClient, KvReads, KvTxn, LockOptions } from '../../base/kv/kv-client.ts';
+import type { KvClient } from '../../base/kv/kv-client.ts';
+import type { KvReads, KvTxn, LockOptions } from '../../base/kv/kv-txn.ts';
 import type { RowKeySet } from '../exec/spill/row-key-set.ts';
 import type { StatementMemory } from '../exec/node-memory.ts';
 import type { RowSource } from '../exec/operators/scan-operators.ts';

@@ -1,6 +1,6 @@
 /** The frame (sql/compile/frame.ts) in which plan nodes run. */
 import type { CandidateReads } from '../../base/kv/candidate-reads.ts';
-import type { KvTxn, LockOptions } from '../../base/kv/kv-client.ts';
+import type { KvTxn, LockOptions } from '../../base/kv/kv-txn.ts';
 import type { LockTarget } from '../algebra/rel.ts';
 import type { ColumnId } from '../algebra/scalar.ts';
 import type { ScalarFrame } from '../compile/frame.ts';

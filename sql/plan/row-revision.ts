@@ -1,5 +1,5 @@
 /** Reads the `row_revision` of a single row. */
-import type { TableFence } from '../../base/kv/kv-client.ts';
+import type { TableFence } from '../../base/kv/kv-txn.ts';
 import { thenMaybe, type MaybePromise } from '../../base/maybe-promise.ts';
 import type { Key } from '../../base/span.ts';
 import { revisionOf } from '../exec/operators/revision-operator.ts';

@@ -4,7 +4,7 @@
  * and plans again. Plans are immutable and shared between sessions.
  */
 import type { Execution } from './execution.ts';
-import type { TableFence } from '../../base/kv/kv-client.ts';
+import type { TableFence } from '../../base/kv/kv-txn.ts';
 import type { Key } from '../../base/span.ts';
 import type { Steps } from '../../base/steps.ts';
 import type { Work } from '../../base/work.ts';

@@ -1,7 +1,8 @@
 /** Binds a change to the arguments of one execution, so that the key-value layer can run it at a leader or defer it. */
 import type { NodeId } from '../../base/ids.ts';
 import { tableSpan } from '../../base/kv/keyspace.ts';
-import type { KvClient, KvTxn, TableFence } from '../../base/kv/kv-client.ts';
+import type { KvClient } from '../../base/kv/kv-client.ts';
+import type { KvTxn, TableFence } from '../../base/kv/kv-txn.ts';
 import { KvError } from '../../base/kv/kv-errors.ts';
 import type {
   BoundProgram,

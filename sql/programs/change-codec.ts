@@ -12,7 +12,7 @@
 import { sha256 } from '@noble/hashes/sha2.js';
 import { ByteWriter, type ByteReader } from '../../base/bytes.ts';
 import type { NodeId } from '../../base/ids.ts';
-import type { TableFence } from '../../base/kv/kv-client.ts';
+import type { TableFence } from '../../base/kv/kv-txn.ts';
 import { PROGRAM_TAG } from '../../base/kv/row-programs.ts';
 import type { Key } from '../../base/span.ts';
 import type { Scalar } from '../algebra/scalar.ts';

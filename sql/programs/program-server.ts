@@ -5,7 +5,7 @@
  */
 import { must } from '../../base/assert.ts';
 import { ByteDecodeError, ByteReader, ByteWriter } from '../../base/bytes.ts';
-import type { TableFence } from '../../base/kv/kv-client.ts';
+import type { TableFence } from '../../base/kv/kv-txn.ts';
 import { KvError } from '../../base/kv/kv-errors.ts';
 import { PROGRAM_TAG, type ProgramRunner, type RowTxn } from '../../base/kv/row-programs.ts';
 import { abandon, isPromise } from '../../base/maybe-promise.ts';

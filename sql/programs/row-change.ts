@@ -7,7 +7,7 @@
  * calls the first two.
  */
 import { must } from '../../base/assert.ts';
-import type { FencedKey, KvRow, LockedRow, LockOptions } from '../../base/kv/kv-client.ts';
+import type { FencedKey, KvRow, LockedRow, LockOptions } from '../../base/kv/kv-txn.ts';
 import type { LockStrength } from '../../base/kv/lock-strength.ts';
 import type { RowTxn } from '../../base/kv/row-programs.ts';
 import { eachMaybe, isPromise, type MaybePromise } from '../../base/maybe-promise.ts';

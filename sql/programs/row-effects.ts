@@ -10,7 +10,7 @@
  */
 import { must } from '../../base/assert.ts';
 import { ByteWriter, type ByteReader } from '../../base/bytes.ts';
-import type { FencedKey, LockOptions, TableFence } from '../../base/kv/kv-client.ts';
+import type { FencedKey, LockOptions, TableFence } from '../../base/kv/kv-txn.ts';
 import { PROGRAM_TAG, type RowTxn } from '../../base/kv/row-programs.ts';
 import type { Key } from '../../base/span.ts';
 import { wait, type Steps } from '../../base/steps.ts';

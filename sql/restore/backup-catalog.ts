@@ -4,7 +4,7 @@
  */
 import { must } from '../../base/assert.ts';
 import type { BackupSnapshot, ReserveMemory } from '../../base/kv/backups.ts';
-import type { KvRow } from '../../base/kv/kv-client.ts';
+import type { KvRow } from '../../base/kv/kv-txn.ts';
 import type { Span } from '../../base/span.ts';
 import { pointSpan } from '../../base/span.ts';
 import type { Steps } from '../../base/steps.ts';

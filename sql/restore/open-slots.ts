@@ -3,7 +3,7 @@
  * decodes them, but it does decode their later changes. An empty table counts too: DROP TABLE is not decoded either, so
  * a consumer may still have the rows of its predecessor.
  */
-import type { KvTxn } from '../../base/kv/kv-client.ts';
+import type { KvTxn } from '../../base/kv/kv-txn.ts';
 import type { Steps } from '../../base/steps.ts';
 import { wait } from '../../base/steps.ts';
 import { isPublishable } from '../catalog/publications.ts';

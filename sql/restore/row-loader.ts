@@ -6,7 +6,8 @@
 import { must } from '../../base/assert.ts';
 import type { BackupSnapshot } from '../../base/kv/backups.ts';
 import { indexPrefix, tablePrefix } from '../../base/kv/keyspace.ts';
-import type { KvClient, TableFence } from '../../base/kv/kv-client.ts';
+import type { KvClient } from '../../base/kv/kv-client.ts';
+import type { TableFence } from '../../base/kv/kv-txn.ts';
 import { KvError, SchemaMismatch } from '../../base/kv/kv-errors.ts';
 import { unpacked } from '../../base/packed-rows.ts';
 import type { Span } from '../../base/span.ts';

@@ -4,7 +4,7 @@
  * and encoded again. All other rows are copied as bytes.
  */
 import { must } from '../../base/assert.ts';
-import type { KvRow } from '../../base/kv/kv-client.ts';
+import type { KvRow } from '../../base/kv/kv-txn.ts';
 import type { Steps } from '../../base/steps.ts';
 import type { CheckDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
 import { namedIndexes } from '../catalog/descriptors.ts';

@@ -8,7 +8,7 @@
  * reported are lost when it stops.
  */
 import { run } from '../../base/steps.ts';
-import type { KvTxn } from '../../base/kv/kv-client.ts';
+import type { KvTxn } from '../../base/kv/kv-txn.ts';
 import { KvError } from '../../base/kv/kv-errors.ts';
 import type { CatalogCache } from '../catalog/store/catalog-cache.ts';
 import { MAINTENANCE_SPAN, statisticsKey, maintenanceKey } from '../catalog/store/catalog-keys.ts';

@@ -3,7 +3,8 @@
  * Client transactions never read or write these rows, so the rows cause no conflicts for them.
  */
 import type { Key } from '../../base/span.ts';
-import type { KvClient, KvTxn } from '../../base/kv/kv-client.ts';
+import type { KvClient } from '../../base/kv/kv-client.ts';
+import type { KvTxn } from '../../base/kv/kv-txn.ts';
 import { MAINTENANCE_SPAN } from '../catalog/store/catalog-keys.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
 import type { Analyses } from '../catalog/tables/statistics.ts';

@@ -5,7 +5,8 @@
 import { describe, expect, it } from 'vitest';
 import type { Key } from '../../base/span.ts';
 import { prefixSpan } from '../../base/span.ts';
-import type { KvClient, KvReads, LockOptions, SessionTxn } from '../../base/kv/kv-client.ts';
+import type { KvClient } from '../../base/kv/kv-client.ts';
+import type { KvReads, LockOptions, SessionTxn } from '../../base/kv/kv-txn.ts';
 import type {
   AdvisoryLockWait,
   KvAdvisoryLock,

@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { nodeId, rangeId } from '../../base/ids.ts';
 import type { MaybePromise } from '../../base/maybe-promise.ts';
 import type { Key } from '../../base/span.ts';
-import type { KvTxn } from '../../base/kv/kv-client.ts';
+import type { KvTxn } from '../../base/kv/kv-txn.ts';
 import { KvError } from '../../base/kv/kv-errors.ts';
 import { tablePrefix } from '../../base/kv/keyspace.ts';
 import { EmbeddedCluster } from '../../src/app/sim/cluster.ts';

@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { assert, must } from '../../base/assert.ts';
 import { bulkSizes } from '../../base/bulk-sizes.ts';
-import type { SessionTxn } from '../../base/kv/kv-client.ts';
+import type { SessionTxn } from '../../base/kv/kv-txn.ts';
 import { KvError } from '../../base/kv/kv-errors.ts';
 import type { Probe } from '../../base/sim-hooks/probe.ts';
 import type { Steps } from '../../base/steps.ts';

@@ -1,7 +1,7 @@
 /** Tests replication slots and the replication protocol on simulated clusters, with failures and faulty consumers. */
 import { serialize } from 'pg-protocol';
 import { describe, expect, it } from 'vitest';
-import type { KvTxn } from '../../base/kv/kv-client.ts';
+import type { KvTxn } from '../../base/kv/kv-txn.ts';
 import { encodeMessageRow } from '../../sql/catalog/replication/message-rows.ts';
 import { GarbageSweeper } from '../../sql/objects/table/indexes/garbage-sweeper.ts';
 import { formatLsn, parseLsn } from '../../sql/catalog/replication/lsn.ts';

@@ -3,7 +3,7 @@
  * backup, whatever location a statement names.
  */
 import type { BackupCursor, Backups } from '../../base/kv/backups.ts';
-import type { KvRow } from '../../base/kv/kv-client.ts';
+import type { KvRow } from '../../base/kv/kv-txn.ts';
 import type { PackedRows } from '../../base/packed-rows.ts';
 import { packRows } from '../../base/packed-rows.ts';
 import type { Span } from '../../base/span.ts';

@@ -1,5 +1,5 @@
 /** What a `LocalTxn` needs from the store of committed data. */
-import type { NewFence, TableFence } from '../../base/kv/kv-client.ts';
+import type { NewFence, TableFence } from '../../base/kv/kv-txn.ts';
 import type { FilteredRead } from '../../base/kv/read-filter.ts';
 import type { MaybePromise } from '../../base/maybe-promise.ts';
 import type { Key, Span } from '../../base/span.ts';

@@ -1,6 +1,6 @@
 /**
  * A transaction of `LocalKv`: its snapshot, its locks and the validation of its reads, which are recorded as spans. See
- * base/kv/kv-client.ts for the contract of each method.
+ * base/kv/kv-txn.ts for the contract of each method.
  */
 import type { MaybePromise } from '../../base/maybe-promise.ts';
 import { eachMaybe, thenMaybe } from '../../base/maybe-promise.ts';
@@ -37,7 +37,7 @@ import type {
   TableFence,
   KvWrite,
   ReadSelector,
-} from '../../base/kv/kv-client.ts';
+} from '../../base/kv/kv-txn.ts';
 import type { LockGroup } from '../../base/kv/kv-advisory-lock.ts';
 import type { TableUse } from '../../base/kv/lock-queue.ts';
 import type { LockStrength } from '../../base/kv/lock-strength.ts';

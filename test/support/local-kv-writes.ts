@@ -1,5 +1,5 @@
 /** The uncommitted writes of a `LocalTxn`. They have an undo log, so a savepoint mark is just a log length. */
-import type { KvRow, KvWrite, NewFence, TableFence } from '../../base/kv/kv-client.ts';
+import type { KvRow, KvWrite, NewFence, TableFence } from '../../base/kv/kv-txn.ts';
 import { KvError } from '../../base/kv/kv-errors.ts';
 import type { Key, Span } from '../../base/span.ts';
 import { spanContains } from '../../base/span.ts';

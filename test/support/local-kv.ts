@@ -20,18 +20,20 @@ import { KEY_MAX, KEY_MIN, spanContains, spansOverlap } from '../../base/span.ts
 import type { Timestamp } from '../../base/timestamp.ts';
 import { TS_MAX, addMs, timestampOfUnixMs } from '../../base/timestamp.ts';
 import type {
-  BeginOptions,
   KvClient,
-  KvRow,
   LatestGet,
   LatestScan,
-  NewFence,
   NodeInfo,
   RangeInfo,
+} from '../../base/kv/kv-client.ts';
+import type {
+  BeginOptions,
+  KvRow,
+  NewFence,
   ScanOptions,
   SessionTxn,
   TableFence,
-} from '../../base/kv/kv-client.ts';
+} from '../../base/kv/kv-txn.ts';
 import type {
   HeldAdvisoryLock,
   AdvisoryLockOptions,

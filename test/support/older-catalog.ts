@@ -3,7 +3,8 @@ import type { CatalogPart } from '../../sql/catalog/store/catalog-keys.ts';
 import { FIRST_KEYS } from '../../sql/catalog/store/catalog-keys.ts';
 import { encodeSchemaVersion } from '../../sql/catalog/store/schema-version.ts';
 import { rowsIn } from '../../sql/catalog/store/catalog-reads.ts';
-import type { KvClient, KvRow, KvTxn } from '../../base/kv/kv-client.ts';
+import type { KvClient } from '../../base/kv/kv-client.ts';
+import type { KvRow, KvTxn } from '../../base/kv/kv-txn.ts';
 import { run } from '../../base/steps.ts';
 
 export async function editCatalog(

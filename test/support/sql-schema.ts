@@ -18,7 +18,7 @@ import { SchemaEditor } from '../../sql/ddl/schema-editor.ts';
 import { createSchemaWith } from '../../sql/objects/schema/schema-elements.ts';
 import { createSequence } from '../../sql/objects/sequence/sequence-change.ts';
 import { TEXT } from '../../sql/types/sql-type.ts';
-import type { KvTxn } from '../../base/kv/kv-client.ts';
+import type { KvTxn } from '../../base/kv/kv-txn.ts';
 import type { Steps } from '../../base/steps.ts';
 import { run, wait } from '../../base/steps.ts';
 import type { LocalKv } from './local-kv.ts';

@@ -11,7 +11,7 @@
  * proposes its vote (leader/commit/conditions.ts). A refusal has no effect, and tells the client nothing. The gateway
  * *confirms* the assumption by doing the work that the statement skipped, and commits again (commit.ts).
  */
-import type { KvMark } from '../../../base/kv/kv-client.ts';
+import type { KvMark } from '../../../base/kv/kv-txn.ts';
 import type { Participants } from './participants.ts';
 import type { Refusal } from './vote.ts';
 

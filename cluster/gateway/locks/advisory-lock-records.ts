@@ -14,7 +14,8 @@ import type { Key } from '../../../base/span.ts';
 import { prefixSpan } from '../../../base/span.ts';
 import type { HeldAdvisoryLock, AdvisoryLockStrength } from '../../../base/kv/kv-advisory-lock.ts';
 import { advisoryLockNameLength } from '../../../base/kv/kv-advisory-lock.ts';
-import type { KvRow, KvTxn, KvClient } from '../../../base/kv/kv-client.ts';
+import type { KvClient } from '../../../base/kv/kv-client.ts';
+import type { KvRow, KvTxn } from '../../../base/kv/kv-txn.ts';
 import { ADVISORY_LOCKS_SPAN } from '../../../base/kv/keyspace.ts';
 import { runTransaction } from '../../../base/kv/run-transaction.ts';
 

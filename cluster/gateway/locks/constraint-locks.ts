@@ -15,7 +15,7 @@ import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import type { Key } from '../../../base/span.ts';
 import { spanContains } from '../../../base/span.ts';
 import { constraintLockKey } from '../../../base/kv/keyspace.ts';
-import type { ConstraintLockOptions, TableFence, KvMark } from '../../../base/kv/kv-client.ts';
+import type { ConstraintLockOptions, TableFence, KvMark } from '../../../base/kv/kv-txn.ts';
 import type { LockStrength } from '../../../base/kv/lock-strength.ts';
 import { includes } from '../../../base/kv/lock-strength.ts';
 import { filtered } from '../../../base/short-list.ts';

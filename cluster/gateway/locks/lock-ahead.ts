@@ -8,7 +8,7 @@
  */
 import type { Key, Span } from '../../../base/span.ts';
 import { spanHasAll } from '../../../base/span.ts';
-import type { TableFence, UpcomingLock } from '../../../base/kv/kv-client.ts';
+import type { TableFence, UpcomingLock } from '../../../base/kv/kv-txn.ts';
 import type { LockStrength } from '../../../base/kv/lock-strength.ts';
 import { includes } from '../../../base/kv/lock-strength.ts';
 

@@ -8,7 +8,7 @@ import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { isPromise, thenMaybe } from '../../../base/maybe-promise.ts';
 import type { Key, Span } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
-import type { LockOptions, TableFence } from '../../../base/kv/kv-client.ts';
+import type { LockOptions, TableFence } from '../../../base/kv/kv-txn.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { LockedReply, LockRequest, RangeReply, Unrouted } from '../../protocol/requests.ts';

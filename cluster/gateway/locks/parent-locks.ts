@@ -14,7 +14,7 @@
 import { ChurnMap } from '../../../base/collections/churn-map.ts';
 import type { TxnId } from '../../../base/ids.ts';
 import { ROW_END, indexPrefix } from '../../../base/kv/keyspace.ts';
-import type { LockOptions } from '../../../base/kv/kv-client.ts';
+import type { LockOptions } from '../../../base/kv/kv-txn.ts';
 import { ignoreKvError } from '../../../base/kv/kv-errors.ts';
 import type { LockStrength } from '../../../base/kv/lock-strength.ts';
 import { includes } from '../../../base/kv/lock-strength.ts';

@@ -10,11 +10,7 @@ import { must } from '../../../base/assert.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
 import type { Key } from '../../../base/span.ts';
 import { spanContains } from '../../../base/span.ts';
-import type {
-  SkipLockedOptions,
-  SkipLockedResult,
-  TableFence,
-} from '../../../base/kv/kv-client.ts';
+import type { SkipLockedOptions, SkipLockedResult, TableFence } from '../../../base/kv/kv-txn.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import { atKey } from '../routing/by-range.ts';

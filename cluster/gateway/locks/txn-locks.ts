@@ -25,7 +25,7 @@ import type {
   LockOptions,
   LockedRow,
   TableFence,
-} from '../../../base/kv/kv-client.ts';
+} from '../../../base/kv/kv-txn.ts';
 import type { LockStrength } from '../../../base/kv/lock-strength.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { LockGrant, LockedReply } from '../../protocol/requests.ts';

@@ -17,7 +17,7 @@
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { thenMaybe } from '../../../base/maybe-promise.ts';
 import type { Key } from '../../../base/span.ts';
-import type { TableFence, KvMark } from '../../../base/kv/kv-client.ts';
+import type { TableFence, KvMark } from '../../../base/kv/kv-txn.ts';
 import type { DeferrableProgram } from '../../../base/kv/row-programs.ts';
 import { must } from '../../../base/assert.ts';
 import { KvError, SchemaMismatch } from '../../../base/kv/kv-errors.ts';

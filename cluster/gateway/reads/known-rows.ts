@@ -9,7 +9,7 @@
 import { must } from '../../../base/assert.ts';
 import type { Key } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
-import type { TableFence } from '../../../base/kv/kv-client.ts';
+import type { TableFence } from '../../../base/kv/kv-txn.ts';
 import type { LockStrength } from '../../../base/kv/lock-strength.ts';
 import { includes } from '../../../base/kv/lock-strength.ts';
 import { appended } from '../../../base/short-list.ts';

@@ -2,7 +2,7 @@
  * Fetches the rows that a statement is about to read, all in one round trip. They go to `KnownRows`, and not to the read
  * set. An error is left to the read itself.
  */
-import type { FencedKey, TableFence } from '../../../base/kv/kv-client.ts';
+import type { FencedKey, TableFence } from '../../../base/kv/kv-txn.ts';
 import { ignoreKvError } from '../../../base/kv/kv-errors.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { allEnded } from '../../../base/maybe-promise.ts';

@@ -22,7 +22,7 @@ import { READ_LEASE_MS } from '../../protocol/requests.ts';
 import type { PrepareRequest } from '../../protocol/requests.ts';
 import type { RangeRouter } from '../routing/range-router.ts';
 import type { NodeId } from '../../../base/ids.ts';
-import type { TableFence } from '../../../base/kv/kv-client.ts';
+import type { TableFence } from '../../../base/kv/kv-txn.ts';
 import { type LeasedRead, LeasedRows } from './leased-rows.ts';
 
 /** A lease is renewed when this much of it is left, and no commit relies on it in its last moments. */

@@ -27,7 +27,7 @@ import {
 import type { CandidateReads } from '../../../base/kv/candidate-reads.ts';
 import { coversOf } from '../../../base/kv/candidate-reads.ts';
 import { indexPrefixOf, tableIdOf } from '../../../base/kv/keyspace.ts';
-import type { ReadSelector } from '../../../base/kv/kv-client.ts';
+import type { ReadSelector } from '../../../base/kv/kv-txn.ts';
 import { ReadConflict } from '../../../base/kv/kv-errors.ts';
 import type { FilteredRead, PredicateRead, ReadFilter } from '../../../base/kv/read-filter.ts';
 import { filteredWithin } from '../../../base/kv/read-filter.ts';

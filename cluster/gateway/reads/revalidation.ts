@@ -1,5 +1,5 @@
 /** Checks that a transaction's reads are still valid at a later timestamp, so that its snapshot can advance (TXN-13). */
-import type { ReadSelector } from '../../../base/kv/kv-client.ts';
+import type { ReadSelector } from '../../../base/kv/kv-txn.ts';
 import type { Key, Span } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';

@@ -12,7 +12,7 @@ import type { Span } from '../../../base/span.ts';
 import { intersectSpans, keyAfter } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import { TS_ZERO } from '../../../base/timestamp.ts';
-import type { KvCursor, KvRow, ScanOptions, TableFence } from '../../../base/kv/kv-client.ts';
+import type { KvCursor, KvRow, ScanOptions, TableFence } from '../../../base/kv/kv-txn.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { RangeReply, ScanRequest, Unrouted, Write } from '../../protocol/requests.ts';

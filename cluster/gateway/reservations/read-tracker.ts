@@ -7,7 +7,7 @@ import type { ContentionTracker } from '../../../base/contention/contention-trac
 import type { Key, Span } from '../../../base/span.ts';
 import { spanContains, spanCovers } from '../../../base/span.ts';
 import { tableIdOf } from '../../../base/kv/keyspace.ts';
-import type { LockOptions, TableFence, TxnStatement } from '../../../base/kv/kv-client.ts';
+import type { LockOptions, TableFence, TxnStatement } from '../../../base/kv/kv-txn.ts';
 import type { ReadConflict } from '../../../base/kv/kv-errors.ts';
 import { excludes } from '../../../base/kv/lock-strength.ts';
 import type { ReadAdvisor, ReservationMode } from '../../../base/kv/read-advisor.ts';

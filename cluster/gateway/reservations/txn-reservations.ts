@@ -21,7 +21,7 @@ import {
 import { TS_ZERO } from '../../../base/timestamp.ts';
 import type { Timer } from '../../../base/env/env.ts';
 import { tableSpan } from '../../../base/kv/keyspace.ts';
-import type { TableFence } from '../../../base/kv/kv-client.ts';
+import type { TableFence } from '../../../base/kv/kv-txn.ts';
 import { KvError, ReadConflict } from '../../../base/kv/kv-errors.ts';
 import type {
   ReadAdvisor,

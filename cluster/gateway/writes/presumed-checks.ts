@@ -6,7 +6,7 @@
  */
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import type { Key } from '../../../base/span.ts';
-import type { TableFence, KvMark } from '../../../base/kv/kv-client.ts';
+import type { TableFence, KvMark } from '../../../base/kv/kv-txn.ts';
 import type { Presumption, Presumptions } from '../../../base/kv/presumptions.ts';
 import { existenceCheckOf, spanContains } from '../../../base/span.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';

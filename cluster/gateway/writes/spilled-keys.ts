@@ -3,7 +3,7 @@
  * each key that is added out of order, and almost none for keys added in order.
  */
 import type { Key } from '../../../base/span.ts';
-import type { KvKeySet } from '../../../base/kv/kv-client.ts';
+import type { KvKeySet } from '../../../base/kv/kv-txn.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { SpillOptions } from './page-store.ts';
 import { WriteBuffer } from './write-buffer.ts';

@@ -17,7 +17,7 @@ import type { TxnId } from '../../../base/ids.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
 import type { Key } from '../../../base/span.ts';
 import { TS_MAX, type Timestamp } from '../../../base/timestamp.ts';
-import type { KvVersion, LockOptions, LockedRow, TableFence } from '../../../base/kv/kv-client.ts';
+import type { KvVersion, LockOptions, LockedRow, TableFence } from '../../../base/kv/kv-txn.ts';
 import { constraintLockKey } from '../../../base/kv/keyspace.ts';
 import type { LockStrength } from '../../../base/kv/lock-strength.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';

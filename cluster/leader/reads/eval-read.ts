@@ -18,7 +18,7 @@ import type { Key, Span } from '../../../base/span.ts';
 import { isExistenceCheck, spanCovers, spanHasAll } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import { TS_MAX } from '../../../base/timestamp.ts';
-import type { TableFence } from '../../../base/kv/kv-client.ts';
+import type { TableFence } from '../../../base/kv/kv-txn.ts';
 import type { Mvcc } from '../../../storage/mvcc/mvcc.ts';
 import type {
   GetRequest,

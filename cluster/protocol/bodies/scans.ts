@@ -1,7 +1,7 @@
 /** The steps of distributed scans, which run a plan fragment over part of a range. */
 import type { Key, Span } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
-import type { TableFence } from '../../../base/kv/kv-client.ts';
+import type { TableFence } from '../../../base/kv/kv-txn.ts';
 import type { ScannedRows } from '../../../base/kv/scan-programs.ts';
 
 export interface ScanStep {

@@ -4,7 +4,7 @@
  * others. There is one entry for each batch. A key takes a few bytes, because it shares its prefix with the one before.
  */
 import { ByteReader, ByteWriter } from '../../../base/bytes.ts';
-import type { KvRow, KvTxn } from '../../../base/kv/kv-client.ts';
+import type { KvRow, KvTxn } from '../../../base/kv/kv-txn.ts';
 import { encodeId } from '../../../base/kv/keyspace.ts';
 import type { Key } from '../../../base/span.ts';
 import { prefixSpan } from '../../../base/span.ts';

@@ -8,7 +8,8 @@
  */
 import { asBuffer } from '../../../base/bytes.ts';
 import { MESSAGES_SPAN, encodeId, ROW_END } from '../../../base/kv/keyspace.ts';
-import type { KvRow, KvClient } from '../../../base/kv/kv-client.ts';
+import type { KvClient } from '../../../base/kv/kv-client.ts';
+import type { KvRow } from '../../../base/kv/kv-txn.ts';
 import { runTransaction } from '../../../base/kv/run-transaction.ts';
 import { type Span, prefixSpan, type Key } from '../../../base/span.ts';
 import { SqlError } from '../../errors/sql-error.ts';

@@ -1,5 +1,6 @@
 /** Removes slots, or frees their history, after a node has died, a database was dropped or a recovery has run. */
-import type { KvClient, KvTxn } from '../../../base/kv/kv-client.ts';
+import type { KvClient } from '../../../base/kv/kv-client.ts';
+import type { KvTxn } from '../../../base/kv/kv-txn.ts';
 import { protectionIn, releaseIn } from '../../../base/kv/protection-rows.ts';
 import { slotProtectionOwner } from '../../../base/kv/protections.ts';
 import { runTransaction } from '../../../base/kv/run-transaction.ts';

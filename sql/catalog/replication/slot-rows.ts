@@ -5,7 +5,7 @@
 import { must } from '../../../base/assert.ts';
 import { asBuffer } from '../../../base/bytes.ts';
 import { RECOVERY_KEY, ROW_END, SYSTEM_SPAN } from '../../../base/kv/keyspace.ts';
-import type { KvRow, KvTxn } from '../../../base/kv/kv-client.ts';
+import type { KvRow, KvTxn } from '../../../base/kv/kv-txn.ts';
 import { protectionIn, releaseIn } from '../../../base/kv/protection-rows.ts';
 import { slotProtectionOwner, type Protection } from '../../../base/kv/protections.ts';
 import { prefixSpan, type Key } from '../../../base/span.ts';

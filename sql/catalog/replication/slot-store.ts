@@ -2,7 +2,8 @@
  * The transactions on replication slots. Each changes a slot and its protection atomically, and is safe to repeat after
  * an ambiguous commit. The caller takes the slot's lock (slot-lock.ts).
  */
-import type { KvClient, SessionTxn } from '../../../base/kv/kv-client.ts';
+import type { KvClient } from '../../../base/kv/kv-client.ts';
+import type { SessionTxn } from '../../../base/kv/kv-txn.ts';
 import { advanceIn, protectIn } from '../../../base/kv/protection-rows.ts';
 import { slotProtectionOwner } from '../../../base/kv/protections.ts';
 import { runTransaction } from '../../../base/kv/run-transaction.ts';

@@ -9,7 +9,7 @@
 import { asBuffer } from '../../../base/bytes.ts';
 import type { NodeId } from '../../../base/ids.ts';
 import { encodeId } from '../../../base/kv/keyspace.ts';
-import type { KvRow, KvTxn } from '../../../base/kv/kv-client.ts';
+import type { KvRow, KvTxn } from '../../../base/kv/kv-txn.ts';
 import type { Key } from '../../../base/span.ts';
 import { prefixSpan } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';

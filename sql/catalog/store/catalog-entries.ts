@@ -1,5 +1,5 @@
 /** The catalog entries that are not descriptors: schemas, extensions and comments. */
-import type { KvRow } from '../../../base/kv/kv-client.ts';
+import type { KvRow } from '../../../base/kv/kv-txn.ts';
 import { derivedSchemaOid } from '../tables/part-oids.ts';
 import type { DatabaseKeys } from './catalog-keys.ts';
 import { FIRST_OBJECT_ID } from './catalog-keys.ts';

@@ -8,7 +8,8 @@
  * that refill them wait for the recovery of a prepared change.
  */
 import { run } from '../../../base/steps.ts';
-import type { KvClient, SchemaListener, TableFence } from '../../../base/kv/kv-client.ts';
+import type { KvClient, SchemaListener } from '../../../base/kv/kv-client.ts';
+import type { TableFence } from '../../../base/kv/kv-txn.ts';
 import { KvError, ignoreKvError } from '../../../base/kv/kv-errors.ts';
 import type { CatalogCache } from './catalog-cache.ts';
 import { ROLES_ID } from '../roles/roles-descriptor.ts';

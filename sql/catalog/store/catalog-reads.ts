@@ -1,5 +1,6 @@
 /** Reads of the catalog that need no `TxnCatalog`, and the key that finds a descriptor's database from its id. */
-import type { KvClient, KvRow, KvTxn } from '../../../base/kv/kv-client.ts';
+import type { KvClient } from '../../../base/kv/kv-client.ts';
+import type { KvRow, KvTxn } from '../../../base/kv/kv-txn.ts';
 import type { Span } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';

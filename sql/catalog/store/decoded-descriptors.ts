@@ -1,5 +1,5 @@
 /** Remembers decoded descriptors, so that reading them again decodes only those that have changed. */
-import type { KvRow } from '../../../base/kv/kv-client.ts';
+import type { KvRow } from '../../../base/kv/kv-txn.ts';
 import type { Key } from '../../../base/span.ts';
 import { decodeDescriptor } from './descriptor-codec.ts';
 import type { Descriptor } from '../descriptors.ts';

@@ -11,7 +11,8 @@
  * change.
  */
 import { must } from '../../../base/assert.ts';
-import type { KvClient, KvRow, SessionTxn } from '../../../base/kv/kv-client.ts';
+import type { KvClient } from '../../../base/kv/kv-client.ts';
+import type { KvRow, SessionTxn } from '../../../base/kv/kv-txn.ts';
 import type { Key } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { keyAfter } from '../../../base/span.ts';

@@ -2,7 +2,7 @@
  * Reads and writes the schemas, extensions and comments of a database. Unlike descriptors, these entries have no cache
  * and no schema fence, so every access goes through the transaction.
  */
-import type { SessionTxn } from '../../../base/kv/kv-client.ts';
+import type { SessionTxn } from '../../../base/kv/kv-txn.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
 import { FIRST_DATABASE } from '../../functions/system/databases.ts';

@@ -14,7 +14,7 @@ import {
 } from '../../../base/collections/sorted-map.ts';
 import type { Key, Span } from '../../../base/span.ts';
 import { indexPrefixOf } from '../../../base/kv/keyspace.ts';
-import type { KvCursor, KvRow, ScanOptions } from '../../../base/kv/kv-client.ts';
+import type { KvCursor, KvRow, ScanOptions } from '../../../base/kv/kv-txn.ts';
 
 /** The memory overhead of an entry, in addition to its key and value. */
 const ENTRY_BYTES = 64;

@@ -3,7 +3,7 @@
  * its row of `coord.locks` lasts until the transaction ends. The permission to write the lock's `fenced_by` tables ends
  * earlier if the call is rolled back.
  */
-import type { KvTxn, TableFence } from '../../../base/kv/kv-client.ts';
+import type { KvTxn, TableFence } from '../../../base/kv/kv-txn.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import type { Key } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';

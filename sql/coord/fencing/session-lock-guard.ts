@@ -6,7 +6,7 @@
  * owner, who could also reset the parameter. It cannot affect a lock holder, because the lock must be free.
  */
 import { must } from '../../../base/assert.ts';
-import type { KvTxn, TableFence } from '../../../base/kv/kv-client.ts';
+import type { KvTxn, TableFence } from '../../../base/kv/kv-txn.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import type { Span } from '../../../base/span.ts';
 import { keyAfter } from '../../../base/span.ts';

@@ -3,7 +3,7 @@
  * closed before its snapshot is taken, so each read is linearizable. Latest reads would starve on the revision row.
  */
 import { must } from '../../../base/assert.ts';
-import type { KvVersion, SessionTxn } from '../../../base/kv/kv-client.ts';
+import type { KvVersion, SessionTxn } from '../../../base/kv/kv-txn.ts';
 import { SchemaMismatch } from '../../../base/kv/kv-errors.ts';
 import { isPromise } from '../../../base/maybe-promise.ts';
 import { spanContains, type Key } from '../../../base/span.ts';

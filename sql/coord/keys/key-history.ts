@@ -8,7 +8,7 @@
 import { must } from '../../../base/assert.ts';
 import { asBuffer } from '../../../base/bytes.ts';
 import { RECOVERY_KEY, ROW_END, SYSTEM_SPAN, tableSpan } from '../../../base/kv/keyspace.ts';
-import type { SessionTxn } from '../../../base/kv/kv-client.ts';
+import type { SessionTxn } from '../../../base/kv/kv-txn.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import { runTransaction, type RunOptions } from '../../../base/kv/run-transaction.ts';
 import type { Key } from '../../../base/span.ts';

@@ -1,6 +1,6 @@
 /** An etcd transaction as a row program, which runs and commits in one request to the leader of the keys' range. */
 import { must } from '../../../base/assert.ts';
-import type { TableFence } from '../../../base/kv/kv-client.ts';
+import type { TableFence } from '../../../base/kv/kv-txn.ts';
 import type { BoundProgram, ProgramCommit, RowTxn } from '../../../base/kv/row-programs.ts';
 import type { Key } from '../../../base/span.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';

@@ -1,6 +1,6 @@
 /** The reads of the key store: of the present, of past revisions, and of this node's replica alone. */
 import { must } from '../../../base/assert.ts';
-import type { SessionTxn } from '../../../base/kv/kv-client.ts';
+import type { SessionTxn } from '../../../base/kv/kv-txn.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import { LongWork } from '../../../base/long-work.ts';
 import { run, wait, type Steps } from '../../../base/steps.ts';

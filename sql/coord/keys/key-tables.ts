@@ -2,7 +2,7 @@
 import { must } from '../../../base/assert.ts';
 import { asBuffer } from '../../../base/bytes.ts';
 import { tablePrefix } from '../../../base/kv/keyspace.ts';
-import type { KvRow, KvVersion } from '../../../base/kv/kv-client.ts';
+import type { KvRow, KvVersion } from '../../../base/kv/kv-txn.ts';
 import { pointSpan, type Key, type Span } from '../../../base/span.ts';
 import { wait, type Steps } from '../../../base/steps.ts';
 import { indexSpan, type IndexCodec, type TableCodec } from '../../exec/tables/table-codec.ts';

@@ -1,6 +1,6 @@
 /** Reads etcd's keys through a transaction. */
 import { assert, must } from '../../../base/assert.ts';
-import type { KvCursor, KvRow, KvTxn, TableFence } from '../../../base/kv/kv-client.ts';
+import type { KvCursor, KvRow, KvTxn, TableFence } from '../../../base/kv/kv-txn.ts';
 import type { LongWork } from '../../../base/long-work.ts';
 import type { Key, Span } from '../../../base/span.ts';
 import { wait, type Steps } from '../../../base/steps.ts';

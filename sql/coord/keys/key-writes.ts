@@ -4,7 +4,7 @@
  * writer. Everything else is an ordinary transaction that first locks the revision row.
  */
 import { must } from '../../../base/assert.ts';
-import type { SessionTxn } from '../../../base/kv/kv-client.ts';
+import type { SessionTxn } from '../../../base/kv/kv-txn.ts';
 import { KvError, SchemaMismatch } from '../../../base/kv/kv-errors.ts';
 import { wait, type Steps } from '../../../base/steps.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';

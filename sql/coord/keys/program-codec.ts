@@ -4,7 +4,7 @@
  */
 import { must } from '../../../base/assert.ts';
 import { ByteReader, ByteWriter } from '../../../base/bytes.ts';
-import type { TableFence } from '../../../base/kv/kv-client.ts';
+import type { TableFence } from '../../../base/kv/kv-txn.ts';
 import type { Compare, KeyValue, RequestOp, TxnRequest } from './key-requests.ts';
 import { NO_BYTES, type KeyCodecs } from './key-tables.ts';
 import type { TxnOutcome } from './txn-evaluator.ts';

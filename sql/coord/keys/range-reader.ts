@@ -2,7 +2,7 @@
  * Evaluates a Range request. It counts all keys of the range, but decodes only those that can be in the result, and
  * keeps at most about twice the limit in memory.
  */
-import type { KvCursor, KvRow } from '../../../base/kv/kv-client.ts';
+import type { KvCursor, KvRow } from '../../../base/kv/kv-txn.ts';
 import { spanContains, type Key, type Span } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
 import type { KeyValue, RangeRequest, RangeResponse } from './key-requests.ts';

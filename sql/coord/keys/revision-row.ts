@@ -2,7 +2,7 @@
  * ETCD-1: every commit that changes `coord.kv` also writes the revision row. Two commits that write one key never share
  * a timestamp, so revisions are unique. The row's version timestamp at a snapshot is the revision of the store.
  */
-import type { KvTxn } from '../../../base/kv/kv-client.ts';
+import type { KvTxn } from '../../../base/kv/kv-txn.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';

@@ -3,7 +3,7 @@
  * etcd, all compares see the state before the transaction, including those of nested transactions. Range reads are
  * evaluated afterwards (txn-response.ts).
  */
-import type { KvCursor } from '../../../base/kv/kv-client.ts';
+import type { KvCursor } from '../../../base/kv/kv-txn.ts';
 import { wait, type Steps } from '../../../base/steps.ts';
 import { liveLease } from '../leases/lease-rows.ts';
 import { KeyError } from './key-errors.ts';

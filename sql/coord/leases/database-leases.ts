@@ -1,7 +1,7 @@
 /** The leases of one database at one node: the calls of `Leases`, and the background work that expires them. */
 import { must } from '../../../base/assert.ts';
 import { asBuffer } from '../../../base/bytes.ts';
-import type { KvTxn } from '../../../base/kv/kv-client.ts';
+import type { KvTxn } from '../../../base/kv/kv-txn.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { Timer } from '../../../base/kv/shared-feed/change-source.ts';
 import { LongWork } from '../../../base/long-work.ts';

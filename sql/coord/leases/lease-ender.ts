@@ -7,7 +7,7 @@
  */
 import { must } from '../../../base/assert.ts';
 import { cancellationOf, untilAborted } from '../../../base/cancellation.ts';
-import type { KvTxn } from '../../../base/kv/kv-client.ts';
+import type { KvTxn } from '../../../base/kv/kv-txn.ts';
 import { isAbort, KvError, LeaderChange, ReadConflict } from '../../../base/kv/kv-errors.ts';
 import type { Timer } from '../../../base/kv/shared-feed/change-source.ts';
 import { wait, type Steps } from '../../../base/steps.ts';

@@ -4,7 +4,7 @@
  * other nodes step in a little later. A node that acts wrongly is harmless, because the transaction checks COORD-1.
  */
 import type { FeedChange } from '../../../base/kv/kv-feed.ts';
-import type { SessionTxn } from '../../../base/kv/kv-client.ts';
+import type { SessionTxn } from '../../../base/kv/kv-txn.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { Timer } from '../../../base/kv/shared-feed/change-source.ts';
 import { nextSteadily } from '../../../base/kv/steady-feed.ts';

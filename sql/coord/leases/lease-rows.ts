@@ -1,5 +1,5 @@
 /** The rows of `coord.leases`, and the rules for when and by which role a lease can be used. */
-import type { KvRow, KvTxn } from '../../../base/kv/kv-client.ts';
+import type { KvRow, KvTxn } from '../../../base/kv/kv-txn.ts';
 import { wait, type Steps } from '../../../base/steps.ts';
 import { denied } from '../../catalog/roles/denials.ts';
 import type { RolePrivileges } from '../../catalog/roles/role-privileges.ts';

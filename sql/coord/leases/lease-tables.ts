@@ -1,5 +1,5 @@
 /** The tables that leases and locks use, and the transactions that a node runs on them outside any session. */
-import type { SessionTxn } from '../../../base/kv/kv-client.ts';
+import type { SessionTxn } from '../../../base/kv/kv-txn.ts';
 import { KvError, SchemaMismatch } from '../../../base/kv/kv-errors.ts';
 import { runTransaction } from '../../../base/kv/run-transaction.ts';
 import { run, type Steps } from '../../../base/steps.ts';

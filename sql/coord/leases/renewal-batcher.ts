@@ -6,7 +6,7 @@
  */
 import { must } from '../../../base/assert.ts';
 import { untilAborted } from '../../../base/cancellation.ts';
-import type { KvTxn } from '../../../base/kv/kv-client.ts';
+import type { KvTxn } from '../../../base/kv/kv-txn.ts';
 import { wait, type Steps } from '../../../base/steps.ts';
 import type { RolePrivileges } from '../../catalog/roles/role-privileges.ts';
 import { putRow } from '../native-rows.ts';

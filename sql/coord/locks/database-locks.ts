@@ -4,7 +4,7 @@
  */
 import { must } from '../../../base/assert.ts';
 import { untilAborted } from '../../../base/cancellation.ts';
-import type { KvTxn, TableFence } from '../../../base/kv/kv-client.ts';
+import type { KvTxn, TableFence } from '../../../base/kv/kv-txn.ts';
 import { KvError, SchemaMismatch } from '../../../base/kv/kv-errors.ts';
 import type { Timer } from '../../../base/kv/shared-feed/change-source.ts';
 import type { SharedFeed } from '../../../base/kv/shared-feed/shared-feed.ts';

@@ -7,7 +7,7 @@
  * leave the lock free. That waiter learns of it from the feed (database-locks.ts), and calls `grantIfFree`.
  */
 import { must } from '../../../base/assert.ts';
-import type { KvRow, KvTxn } from '../../../base/kv/kv-client.ts';
+import type { KvRow, KvTxn } from '../../../base/kv/kv-txn.ts';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import { wait, type Steps } from '../../../base/steps.ts';
 import type { RolePrivileges } from '../../catalog/roles/role-privileges.ts';

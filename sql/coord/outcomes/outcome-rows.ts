@@ -3,7 +3,7 @@
  * without a row commits a tombstone. Each reads the key's absence first, so at most one of them commits. Neither takes
  * a lock, so a question never waits for a session.
  */
-import type { KvTxn } from '../../../base/kv/kv-client.ts';
+import type { KvTxn } from '../../../base/kv/kv-txn.ts';
 import type { Key } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';

@@ -6,7 +6,7 @@
  * the cluster's clock jumps forward, the sweeper follows it only at the rate of this node's monotonic clock.
  */
 import { KvError, SchemaMismatch } from '../../../base/kv/kv-errors.ts';
-import type { SessionTxn } from '../../../base/kv/kv-client.ts';
+import type { SessionTxn } from '../../../base/kv/kv-txn.ts';
 import { runTransaction } from '../../../base/kv/run-transaction.ts';
 import type { Key } from '../../../base/span.ts';
 import { keyAfter } from '../../../base/span.ts';

@@ -2,7 +2,7 @@
  * Reports an online rewrite as one in a transaction appears: an update of each row, or an insert if the rows have new
  * keys. The commit that publishes it writes no rows, so they are read from the table.
  */
-import type { KvRow } from '../../../base/kv/kv-client.ts';
+import type { KvRow } from '../../../base/kv/kv-txn.ts';
 import { keyAfter, type Span } from '../../../base/span.ts';
 import { justBefore, type Timestamp } from '../../../base/timestamp.ts';
 import { isRewrittenOnline, type TableDescriptor } from '../../catalog/descriptors.ts';

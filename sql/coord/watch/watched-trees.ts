@@ -1,6 +1,7 @@
 /** The watched tables at one timestamp, each with the partitions and children that store its rows. */
 import { must } from '../../../base/assert.ts';
-import type { KvClient, SessionTxn } from '../../../base/kv/kv-client.ts';
+import type { KvClient } from '../../../base/kv/kv-client.ts';
+import type { SessionTxn } from '../../../base/kv/kv-txn.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { childIdsOf, ordinalsIn, rowAt } from '../../catalog/partitions/inheritance-tree.ts';

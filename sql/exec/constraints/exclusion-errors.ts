@@ -2,7 +2,7 @@
 import { must } from '../../../base/assert.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
-import type { KvReads } from '../../../base/kv/kv-client.ts';
+import type { KvReads } from '../../../base/kv/kv-txn.ts';
 import { asWritten } from '../../catalog/tables/exclusion.ts';
 import { indexedType } from '../../catalog/tables/index-classes.ts';
 import { SqlError } from '../../errors/sql-error.ts';

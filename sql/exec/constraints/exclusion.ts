@@ -16,7 +16,7 @@ import type { Key, Span } from '../../../base/span.ts';
 import { prefixEnd, prefixSpan } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
-import type { KvReads, KvRow, ScanOptions } from '../../../base/kv/kv-client.ts';
+import type { KvReads, KvRow, ScanOptions } from '../../../base/kv/kv-txn.ts';
 import { indexedType } from '../../catalog/tables/index-classes.ts';
 import { FOLD_CONTEXT } from '../../compile/fold-context.ts';
 import { resolveBinary } from '../../functions/operators/operators.ts';

@@ -33,7 +33,7 @@ import type {
   FencedKey,
   KvTxn,
   TableFence,
-} from '../../../base/kv/kv-client.ts';
+} from '../../../base/kv/kv-txn.ts';
 import type { Member } from '../../catalog/partitions/inheritance-tree.ts';
 import { columnIdIn, rowAt } from '../../catalog/partitions/inheritance-tree.ts';
 import { codecsOf, leafFor, memberAt } from '../tables/partition-routes.ts';

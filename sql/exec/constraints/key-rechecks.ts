@@ -8,7 +8,7 @@ import { must } from '../../../base/assert.ts';
 import type { Key } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
-import type { KvTxn } from '../../../base/kv/kv-client.ts';
+import type { KvTxn } from '../../../base/kv/kv-txn.ts';
 import { isExclusion } from '../../catalog/tables/exclusion.ts';
 import { uniqueViolation } from '../../errors/sql-error.ts';
 import type { Row } from '../../types/datum.ts';

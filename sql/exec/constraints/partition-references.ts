@@ -5,7 +5,7 @@
  */
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
-import type { KvTxn } from '../../../base/kv/kv-client.ts';
+import type { KvTxn } from '../../../base/kv/kv-txn.ts';
 import { SchemaMismatch } from '../../../base/kv/kv-errors.ts';
 import type {
   ForeignKeyDescriptor,

@@ -7,7 +7,7 @@
  */
 import { must } from '../../../base/assert.ts';
 import { ROW_END } from '../../../base/kv/keyspace.ts';
-import type { KvReads, ScanOptions } from '../../../base/kv/kv-client.ts';
+import type { KvReads, ScanOptions } from '../../../base/kv/kv-txn.ts';
 import type { Key, Span } from '../../../base/span.ts';
 import { prefixEnd, prefixSpan } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';

@@ -1,5 +1,5 @@
 /** States uniqueness and foreign key checks as presumptions (TXN-34), each with the error of the ordinary check. */
-import type { LockOptions } from '../../../base/kv/kv-client.ts';
+import type { LockOptions } from '../../../base/kv/kv-txn.ts';
 import type { Presumption, Presumptions } from '../../../base/kv/presumptions.ts';
 import type { Key } from '../../../base/span.ts';
 import { SqlError } from '../../errors/sql-error.ts';

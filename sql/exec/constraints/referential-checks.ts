@@ -10,7 +10,7 @@
 import type { Key } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { NO_STEPS, wait } from '../../../base/steps.ts';
-import type { FencedKey } from '../../../base/kv/kv-client.ts';
+import type { FencedKey } from '../../../base/kv/kv-txn.ts';
 import type { Row } from '../../types/datum.ts';
 import type { Deferral } from './deferred-constraints.ts';
 import type { ForeignKeyLink, Reference } from './foreign-key-link.ts';

@@ -1,6 +1,6 @@
 /** What foreign keys, deferrable constraints and triggers need from their statement and session. */
 import type { Steps } from '../../../base/steps.ts';
-import type { KvReads, KvTxn, LockOptions } from '../../../base/kv/kv-client.ts';
+import type { KvReads, KvTxn, LockOptions } from '../../../base/kv/kv-txn.ts';
 import type { ReadFilter } from '../../../base/kv/read-filter.ts';
 import type { ColumnDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
 import type { EvalContext } from '../../functions/eval-context.ts';

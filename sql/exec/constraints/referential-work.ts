@@ -9,7 +9,7 @@ import type { ReferentialPorts } from './referential-ports.ts';
 import { must } from '../../../base/assert.ts';
 import type { Key } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
-import type { ConstraintLockOptions } from '../../../base/kv/kv-client.ts';
+import type { ConstraintLockOptions } from '../../../base/kv/kv-txn.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { isCheckedAfterwards } from '../../catalog/tables/exclusion.ts';
 import { isPartitioned, ordinalsIn, tablesOf } from '../../catalog/partitions/inheritance-tree.ts';

@@ -11,7 +11,7 @@
 import type { Key, Span } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
-import type { KvRow, ScanOptions } from '../../../base/kv/kv-client.ts';
+import type { KvRow, ScanOptions } from '../../../base/kv/kv-txn.ts';
 import type { Member } from '../../catalog/partitions/inheritance-tree.ts';
 import { columnIdIn, isPartitioned, membersOf } from '../../catalog/partitions/inheritance-tree.ts';
 import type { Row } from '../../types/datum.ts';

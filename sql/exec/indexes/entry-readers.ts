@@ -1,7 +1,7 @@
 /** Row readers that decode index entries without fetching the table row. See table-codec.ts for the entry format. */
 import type { PackedRows } from '../../../base/packed-rows.ts';
 import { indexPrefix } from '../../../base/kv/keyspace.ts';
-import type { KvRow } from '../../../base/kv/kv-client.ts';
+import type { KvRow } from '../../../base/kv/kv-txn.ts';
 import type { IndexDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
 import { storageIdOf } from '../../catalog/descriptors.ts';
 import { compileKeyDecoder } from '../../rowcodec/row-key.ts';

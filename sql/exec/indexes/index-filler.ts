@@ -14,7 +14,7 @@ import { keyAfter, prefixSpan } from '../../../base/span.ts';
 import { wait } from '../../../base/steps.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { indexPrefix } from '../../../base/kv/keyspace.ts';
-import type { KvRow, KvTxn } from '../../../base/kv/kv-client.ts';
+import type { KvRow, KvTxn } from '../../../base/kv/kv-txn.ts';
 import { SchemaMismatch } from '../../../base/kv/kv-errors.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { storageIdOf } from '../../catalog/descriptors.ts';

@@ -11,7 +11,7 @@ import type { Key, Span } from '../../../base/span.ts';
 import { keyAfter, prefixEnd } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
-import type { KvReads, KvRow, TableFence } from '../../../base/kv/kv-client.ts';
+import type { KvReads, KvRow, TableFence } from '../../../base/kv/kv-txn.ts';
 import { ROW_END } from '../../../base/kv/keyspace.ts';
 import type { Yielder } from '../operator.ts';
 

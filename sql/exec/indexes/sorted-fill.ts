@@ -19,7 +19,7 @@ import type { Key } from '../../../base/span.ts';
 import { keyAfter } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
-import type { SessionTxn } from '../../../base/kv/kv-client.ts';
+import type { SessionTxn } from '../../../base/kv/kv-txn.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { EntryPorts } from './index-entries.ts';
 import { eachSortedEntries } from './index-entries.ts';

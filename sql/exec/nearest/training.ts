@@ -1,6 +1,6 @@
 /** Computes the centroids of a vector index, by k-means on a sample of the table. The result is repeatable. */
 import { must } from '../../../base/assert.ts';
-import type { KvCursor } from '../../../base/kv/kv-client.ts';
+import type { KvCursor } from '../../../base/kv/kv-txn.ts';
 import type { Steps } from '../../../base/steps.ts';
 import type { VectorTraining } from '../../catalog/descriptors.ts';
 import { MATRIX_BYTES_MAX } from '../../extensions/vector/kernels.ts';

@@ -1,5 +1,6 @@
 /** The interfaces between an online schema change and the copies of its tables. */
-import type { KvClient, KvTxn } from '../../../base/kv/kv-client.ts';
+import type { KvClient } from '../../../base/kv/kv-client.ts';
+import type { KvTxn } from '../../../base/kv/kv-txn.ts';
 import type { PackedRows } from '../../../base/packed-rows.ts';
 import type { Key, Span } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';

@@ -4,7 +4,7 @@
  */
 import { must } from '../../../base/assert.ts';
 import { bulkSizes } from '../../../base/bulk-sizes.ts';
-import type { LockOptions } from '../../../base/kv/kv-client.ts';
+import type { LockOptions } from '../../../base/kv/kv-txn.ts';
 import type { Steps } from '../../../base/steps.ts';
 import type {
   IndexDescriptor,

@@ -9,7 +9,7 @@ import type {
   KvVersion,
   ScanOptions,
   SessionTxn,
-} from '../../../base/kv/kv-client.ts';
+} from '../../../base/kv/kv-txn.ts';
 import { publishedTimestamp } from '../../../base/kv/run-transaction.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import type { PackedPart } from '../../../base/packed-rows.ts';

@@ -1,6 +1,6 @@
 /** Copies the rows and index entries of a table unchanged to another storage id. */
 import { indexPrefix, tablePrefix } from '../../../base/kv/keyspace.ts';
-import type { KvTxn } from '../../../base/kv/kv-client.ts';
+import type { KvTxn } from '../../../base/kv/kv-txn.ts';
 import { rowsOfPart } from '../../../base/packed-rows.ts';
 import { keyAfter, prefixSpan, type Key, type Span } from '../../../base/span.ts';
 import { wait, type Steps } from '../../../base/steps.ts';

@@ -9,7 +9,7 @@
 import { must } from '../../../base/assert.ts';
 import { asBuffer } from '../../../base/bytes.ts';
 import { ROW_END, indexPrefix } from '../../../base/kv/keyspace.ts';
-import type { KvRow, KvTxn } from '../../../base/kv/kv-client.ts';
+import type { KvRow, KvTxn } from '../../../base/kv/kv-txn.ts';
 import { allOf, packRows, valuesOfPart, type PackedPart } from '../../../base/packed-rows.ts';
 import { keyAfter, prefixSpan, type Key, type Span } from '../../../base/span.ts';
 import { wait, type Steps } from '../../../base/steps.ts';

@@ -1,6 +1,6 @@
 /** The row source of a scan that finds candidates for SKIP LOCKED. It marks each read as such (TXN-23). */
 import type { CandidateReads } from '../../../base/kv/candidate-reads.ts';
-import type { KvReads, KvTxn } from '../../../base/kv/kv-client.ts';
+import type { KvReads, KvTxn } from '../../../base/kv/kv-txn.ts';
 import type { ReadFilter } from '../../../base/kv/read-filter.ts';
 import { attempt } from '../../../base/kv/read-filter.ts';
 import { thenMaybe } from '../../../base/maybe-promise.ts';

@@ -2,7 +2,7 @@
  * A lookup by key locks its rows before it reads them. If that fails with 55P03, the client concludes that a matching
  * row exists, as it could in PostgreSQL. That must be true, and must stay in the read set (TXN-26).
  */
-import type { KvRow, KvTxn, TableFence } from '../../../base/kv/kv-client.ts';
+import type { KvRow, KvTxn, TableFence } from '../../../base/kv/kv-txn.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { Key } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';

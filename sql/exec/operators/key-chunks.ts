@@ -2,7 +2,7 @@
  * How many rows of a table to fetch by key in one request. A request cannot be cut short, so its size is chosen from the
  * widest row that recent requests returned. This is a guess about speed and memory; results do not depend on it.
  */
-import type { KvRow } from '../../../base/kv/kv-client.ts';
+import type { KvRow } from '../../../base/kv/kv-txn.ts';
 import type { TableCodec } from '../tables/table-codec.ts';
 import { isVariableSize } from '../../types/datum-size.ts';
 

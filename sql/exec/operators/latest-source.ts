@@ -6,13 +6,8 @@ import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { thenMaybe } from '../../../base/maybe-promise.ts';
 import { allOf, packRows } from '../../../base/packed-rows.ts';
 import type { Key, Span } from '../../../base/span.ts';
-import type {
-  KvClient,
-  KvCursor,
-  LatestScan,
-  ScanOptions,
-  TableFence,
-} from '../../../base/kv/kv-client.ts';
+import type { KvClient, LatestScan } from '../../../base/kv/kv-client.ts';
+import type { KvCursor, ScanOptions, TableFence } from '../../../base/kv/kv-txn.ts';
 import { internalError } from '../../errors/sql-error.ts';
 import type { RowSource } from './scan-operators.ts';
 

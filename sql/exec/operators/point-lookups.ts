@@ -6,7 +6,7 @@
 import type { Key } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
-import type { KvRow } from '../../../base/kv/kv-client.ts';
+import type { KvRow } from '../../../base/kv/kv-txn.ts';
 import type { ReadFilter } from '../../../base/kv/read-filter.ts';
 import { internalError } from '../../errors/sql-error.ts';
 import type { Datum } from '../../types/datum.ts';

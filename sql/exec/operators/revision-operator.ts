@@ -3,7 +3,7 @@
  * are read a second time, in batches. That read has no filter (TXN-20): any later write to a row is a conflict.
  */
 import { must } from '../../../base/assert.ts';
-import type { KvTxn, KvVersion } from '../../../base/kv/kv-client.ts';
+import type { KvTxn, KvVersion } from '../../../base/kv/kv-txn.ts';
 import type { Key } from '../../../base/span.ts';
 import { wait, type Steps } from '../../../base/steps.ts';
 import type { Datum, Row } from '../../types/datum.ts';

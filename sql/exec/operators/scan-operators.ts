@@ -13,7 +13,7 @@ import type {
   KvTxn,
   LockedRow,
   LockOptions,
-} from '../../../base/kv/kv-client.ts';
+} from '../../../base/kv/kv-txn.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { ReadFilter } from '../../../base/kv/read-filter.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';

@@ -20,7 +20,7 @@ import type {
   SkipLockedResult,
   KvTxn,
   LockOptions,
-} from '../../../base/kv/kv-client.ts';
+} from '../../../base/kv/kv-txn.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { Row } from '../../types/datum.ts';
 import { evaluating } from '../evaluation-wait.ts';

@@ -5,7 +5,7 @@
  */
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
-import type { KvRow } from '../../../base/kv/kv-client.ts';
+import type { KvRow } from '../../../base/kv/kv-txn.ts';
 import { evaluating } from '../evaluation-wait.ts';
 import type { Batch, ExecPorts, Operator, Visit } from '../operator.ts';
 import { Yielder, visitRows } from '../operator.ts';

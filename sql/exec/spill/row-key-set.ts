@@ -4,7 +4,7 @@
  */
 import { bulkSizes } from '../../../base/bulk-sizes.ts';
 import type { Key } from '../../../base/span.ts';
-import type { KvKeySet, KvTxn } from '../../../base/kv/kv-client.ts';
+import type { KvKeySet, KvTxn } from '../../../base/kv/kv-txn.ts';
 
 /** Memory overhead of one key in a `Set`, in addition to its characters. */
 const ENTRY_BYTES = 60;

@@ -13,7 +13,7 @@ import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import type { Key } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { run, wait } from '../../../base/steps.ts';
-import type { KvRow } from '../../../base/kv/kv-client.ts';
+import type { KvRow } from '../../../base/kv/kv-txn.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { storageIdOf } from '../../catalog/descriptors.ts';
 import type { Member } from '../../catalog/partitions/inheritance-tree.ts';

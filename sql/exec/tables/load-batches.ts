@@ -6,7 +6,8 @@
 import { must } from '../../../base/assert.ts';
 import { bulkSizes } from '../../../base/bulk-sizes.ts';
 import { groupStartOf, tablePrefix, tableSpan } from '../../../base/kv/keyspace.ts';
-import type { KvClient, KvRow, SessionTxn, TableFence } from '../../../base/kv/kv-client.ts';
+import type { KvClient } from '../../../base/kv/kv-client.ts';
+import type { KvRow, SessionTxn, TableFence } from '../../../base/kv/kv-txn.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import { PackedRows, allOf } from '../../../base/packed-rows.ts';
 import type { Key } from '../../../base/span.ts';

@@ -4,7 +4,7 @@
  * without a guard cannot write it.
  */
 import { must } from '../../../base/assert.ts';
-import type { KvTxn } from '../../../base/kv/kv-client.ts';
+import type { KvTxn } from '../../../base/kv/kv-txn.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { thenMaybe } from '../../../base/maybe-promise.ts';
 import type { Steps } from '../../../base/steps.ts';

@@ -3,7 +3,7 @@ import type { PackedPart } from '../../../base/packed-rows.ts';
 import { allOf, packRows } from '../../../base/packed-rows.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
-import type { KvCursor } from '../../../base/kv/kv-client.ts';
+import type { KvCursor } from '../../../base/kv/kv-txn.ts';
 
 export function* eachPart(cursor: KvCursor, visit: (part: PackedPart) => Steps<void>): Steps<void> {
   try {

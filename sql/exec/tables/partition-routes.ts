@@ -20,7 +20,7 @@ import {
 } from '../../catalog/partitions/partition-map.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import type { KvRow } from '../../../base/kv/kv-client.ts';
+import type { KvRow } from '../../../base/kv/kv-txn.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import type { DetailContext, RowShape } from '../constraints/constraint-details.ts';
 import { keyText, rowDetail } from '../constraints/constraint-details.ts';

@@ -8,7 +8,7 @@ import { unpacked } from '../../../base/packed-rows.ts';
 import type { Key } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
-import type { KvTxn } from '../../../base/kv/kv-client.ts';
+import type { KvTxn } from '../../../base/kv/kv-txn.ts';
 import type { IndexDescriptor } from '../../catalog/descriptors.ts';
 import { isPlainIndex } from '../../catalog/descriptors.ts';
 import { SqlError } from '../../errors/sql-error.ts';

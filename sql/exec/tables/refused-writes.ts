@@ -1,5 +1,5 @@
 /** Refuses the updates and deletes that a publication could not send (sql/catalog/tables/replica-identity.ts). */
-import type { KvTxn } from '../../../base/kv/kv-client.ts';
+import type { KvTxn } from '../../../base/kv/kv-txn.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';

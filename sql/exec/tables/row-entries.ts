@@ -23,7 +23,7 @@ import { keyDetail, rowDetail } from '../constraints/constraint-details.ts';
 import { piecesIn } from '../indexes/entry-values.ts';
 import { checkDirectRow } from './partition-routes.ts';
 import type { IndexCodec, TableCodec } from './table-codec.ts';
-import type { KvTxn, TableFence } from '../../../base/kv/kv-client.ts';
+import type { KvTxn, TableFence } from '../../../base/kv/kv-txn.ts';
 import { type MaybePromise } from '../../../base/maybe-promise.ts';
 import { codecOf } from './table-codec.ts';
 import { storableRowCheck } from './storable-rows.ts';

@@ -1,5 +1,5 @@
 /** The interface through which DDL statements use the executor. */
-import type { LockOptions } from '../../../base/kv/kv-client.ts';
+import type { LockOptions } from '../../../base/kv/kv-txn.ts';
 import type { Steps } from '../../../base/steps.ts';
 import type { Datum } from '../../types/datum.ts';
 import type {

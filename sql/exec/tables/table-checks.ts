@@ -1,6 +1,6 @@
 /** Validates the constraints that relate the rows of a whole table to each other, or to those of another table. */
 import { ROW_END, tableSpan } from '../../../base/kv/keyspace.ts';
-import type { KvReads, KvTxn } from '../../../base/kv/kv-client.ts';
+import type { KvReads, KvTxn } from '../../../base/kv/kv-txn.ts';
 import { unpacked } from '../../../base/packed-rows.ts';
 import { prefixSpan, type Key } from '../../../base/span.ts';
 import { wait, type Steps } from '../../../base/steps.ts';

@@ -17,7 +17,7 @@ import type { PackedPart, PackedRows, PackedValues } from '../../../base/packed-
 import { allOf, keyedValues } from '../../../base/packed-rows.ts';
 import type { Key, Span } from '../../../base/span.ts';
 import { prefixEnd, prefixSpan } from '../../../base/span.ts';
-import type { KvRow, TableFence } from '../../../base/kv/kv-client.ts';
+import type { KvRow, TableFence } from '../../../base/kv/kv-txn.ts';
 import { ROW_END, indexPrefix } from '../../../base/kv/keyspace.ts';
 import type {
   ColumnDescriptor,

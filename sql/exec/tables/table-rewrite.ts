@@ -15,13 +15,8 @@ import { prefixSpan } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
 import { ROW_END, indexPrefix, tablePrefix } from '../../../base/kv/keyspace.ts';
-import type {
-  KvClient,
-  LockOptions,
-  KvRow,
-  SessionTxn,
-  TableFence,
-} from '../../../base/kv/kv-client.ts';
+import type { KvClient } from '../../../base/kv/kv-client.ts';
+import type { LockOptions, KvRow, SessionTxn, TableFence } from '../../../base/kv/kv-txn.ts';
 import type {
   CheckDescriptor,
   ColumnDescriptor,

@@ -8,7 +8,8 @@ import type { Key, Span } from '../../../base/span.ts';
 import { keyAfter } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
-import type { KvClient, KvCursor, KvReads, KvRow } from '../../../base/kv/kv-client.ts';
+import type { KvClient } from '../../../base/kv/kv-client.ts';
+import type { KvCursor, KvReads, KvRow } from '../../../base/kv/kv-txn.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { isPlainIndex } from '../../catalog/descriptors.ts';
 import type {

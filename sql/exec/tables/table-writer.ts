@@ -15,7 +15,7 @@ import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { thenMaybe } from '../../../base/maybe-promise.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
-import type { FencedKey, KvRow, KvTxn, LockOptions } from '../../../base/kv/kv-client.ts';
+import type { FencedKey, KvRow, KvTxn, LockOptions } from '../../../base/kv/kv-txn.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import type { Datum, Row } from '../../types/datum.ts';

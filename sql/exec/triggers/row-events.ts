@@ -5,7 +5,7 @@
  */
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import type { Key } from '../../../base/span.ts';
-import type { FencedKey } from '../../../base/kv/kv-client.ts';
+import type { FencedKey } from '../../../base/kv/kv-txn.ts';
 import { run } from '../../../base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { ordinalsIn, rowAt } from '../../catalog/partitions/inheritance-tree.ts';

@@ -2,7 +2,7 @@
 import type { Key } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
-import type { KvReads } from '../../../base/kv/kv-client.ts';
+import type { KvReads } from '../../../base/kv/kv-txn.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import type { TriggerDescriptor } from '../../catalog/routines/routines.ts';
 import type { Row } from '../../types/datum.ts';

@@ -5,7 +5,7 @@ import type { TriggerDescriptor } from '../../catalog/routines/routines.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import type { TriggerEvent } from '../../parser/ast/ast-routine.ts';
 import type { Row } from '../../types/datum.ts';
-import type { KvReads } from '../../../base/kv/kv-client.ts';
+import type { KvReads } from '../../../base/kv/kv-txn.ts';
 import type { TransitionTable } from './transition-table.ts';
 
 export type RowEvent = Exclude<TriggerEvent, 'truncate'>;

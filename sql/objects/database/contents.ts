@@ -3,7 +3,7 @@
  * rows and index entries under new ids. The index entries of a dropped database are removed later
  * (see garbage-sweeper.ts).
  */
-import type { KvTxn, NewFence } from '../../../base/kv/kv-client.ts';
+import type { KvTxn, NewFence } from '../../../base/kv/kv-txn.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
 import type { CatalogPart } from '../../catalog/store/catalog-keys.ts';

@@ -7,7 +7,7 @@
  * `roles` has a row for each role that an object names, so DROP ROLE reads only the rows of its role. It leaves a
  * tombstone there, which every new row of that role reads. Whichever of the two commits later then has a conflict.
  */
-import type { KvReads, KvRow, KvTxn, LockOptions } from '../../../base/kv/kv-client.ts';
+import type { KvReads, KvRow, KvTxn, LockOptions } from '../../../base/kv/kv-txn.ts';
 import { keyAfter, type Key, type Span } from '../../../base/span.ts';
 import { wait, type Steps } from '../../../base/steps.ts';
 import type { Acl } from '../../catalog/roles/acl.ts';

@@ -1,6 +1,6 @@
 /** Finds and creates the hidden tables of large objects. A database gets them with its first large object. */
 import { must } from '../../../base/assert.ts';
-import type { KvTxn, LockOptions } from '../../../base/kv/kv-client.ts';
+import type { KvTxn, LockOptions } from '../../../base/kv/kv-txn.ts';
 import { wait, type Steps } from '../../../base/steps.ts';
 import type { Descriptor, TableDescriptor } from '../../catalog/descriptors.ts';
 import type { TxnCatalog } from '../../catalog/store/txn-catalog.ts';

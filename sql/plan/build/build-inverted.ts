@@ -7,7 +7,7 @@ import { keyAfter, prefixEnd, prefixSpan } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
 import { indexPrefix } from '../../../base/kv/keyspace.ts';
-import type { KvRow } from '../../../base/kv/kv-client.ts';
+import type { KvRow } from '../../../base/kv/kv-txn.ts';
 import type { ScanRel } from '../../algebra/rel.ts';
 import { compileScalar } from '../../compile/compile-scalar.ts';
 import type { Frame } from '../frame.ts';

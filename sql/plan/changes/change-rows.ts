@@ -9,7 +9,7 @@ import type { Key } from '../../../base/span.ts';
 import { must } from '../../../base/assert.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
-import type { KvTxn } from '../../../base/kv/kv-client.ts';
+import type { KvTxn } from '../../../base/kv/kv-txn.ts';
 import { SqlError, internalError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { evaluating, evaluatingWhile } from '../../exec/evaluation-wait.ts';

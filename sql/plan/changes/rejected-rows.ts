@@ -3,7 +3,7 @@
  * confirmed its plan. The plan may be older than the newest schema, or newer than the snapshot. The error would then
  * show the client a schema that does not belong to its transaction (TXN-26).
  */
-import type { TableFence } from '../../../base/kv/kv-client.ts';
+import type { TableFence } from '../../../base/kv/kv-txn.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
 import { isTemporaryId } from '../../catalog/temporary/temporary-ids.ts';

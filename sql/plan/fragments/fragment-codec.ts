@@ -8,7 +8,7 @@
  * test/unit/sql/plan/fragments.test.ts lists those fields.
  */
 import { ByteReader, ByteWriter } from '../../../base/bytes.ts';
-import type { TableFence } from '../../../base/kv/kv-client.ts';
+import type { TableFence } from '../../../base/kv/kv-txn.ts';
 import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import { readRow, writeRow } from '../../exec/spill/datum-codec.ts';
 import { jsonReplacer, jsonReviver } from '../../compile/scalar-codec.ts';

@@ -4,7 +4,7 @@
  * because a new row may take numbers from sequences. The change can then be tried at the leader first.
  */
 import { must } from '../../../base/assert.ts';
-import type { KvRow, TableFence, UpcomingLock } from '../../../base/kv/kv-client.ts';
+import type { KvRow, TableFence, UpcomingLock } from '../../../base/kv/kv-txn.ts';
 import { lazy } from '../../../base/lazy.ts';
 import type { Steps } from '../../../base/steps.ts';
 import type { ColumnId, Scalar } from '../../algebra/scalar.ts';

@@ -3,7 +3,7 @@
  * creates a promise only when it has to wait. It always runs at the gateway.
  */
 import { must } from '../../../base/assert.ts';
-import type { KvRow, UpcomingLock } from '../../../base/kv/kv-client.ts';
+import type { KvRow, UpcomingLock } from '../../../base/kv/kv-txn.ts';
 import { thenMaybe, type MaybePromise } from '../../../base/maybe-promise.ts';
 import type { Key } from '../../../base/span.ts';
 import type { ColumnId, Scalar } from '../../algebra/scalar.ts';

@@ -1,6 +1,6 @@
 /** The part of a row program that finds a row by its primary key, and locks it. */
 import { must } from '../../../base/assert.ts';
-import type { KvRow, LockedRow, UpcomingLock } from '../../../base/kv/kv-client.ts';
+import type { KvRow, LockedRow, UpcomingLock } from '../../../base/kv/kv-txn.ts';
 import { thenMaybe, type MaybePromise } from '../../../base/maybe-promise.ts';
 import type { Key } from '../../../base/span.ts';
 import { run } from '../../../base/steps.ts';

@@ -3,7 +3,7 @@
  * that a window needs are read first, with one request for each table, and its changes then run without waiting.
  */
 import { must } from '../../../base/assert.ts';
-import type { KvRow } from '../../../base/kv/kv-client.ts';
+import type { KvRow } from '../../../base/kv/kv-txn.ts';
 import type { Key } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';

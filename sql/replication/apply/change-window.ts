@@ -3,7 +3,7 @@
  * read, and finds their rows.
  */
 import { asBuffer } from '../../../base/bytes.ts';
-import type { KvRow } from '../../../base/kv/kv-client.ts';
+import type { KvRow } from '../../../base/kv/kv-txn.ts';
 import type { Key } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';

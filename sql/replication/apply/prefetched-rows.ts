@@ -3,7 +3,7 @@
  * in their order without waiting. A key that was not requested, or that the transaction has written, is read from the
  * transaction. The choice of keys therefore affects only speed.
  */
-import type { KvTxn, LockOptions, TableFence } from '../../../base/kv/kv-client.ts';
+import type { KvTxn, LockOptions, TableFence } from '../../../base/kv/kv-txn.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { thenMaybe } from '../../../base/maybe-promise.ts';
 import type { Key } from '../../../base/span.ts';

@@ -5,7 +5,7 @@
  * Rows are compared by identity and not by equality, so NULLs and types such as `json` need no special case. A scan
  * begins where the last one found its last row, because a publisher usually changes rows in the order of their loading.
  */
-import type { KvRow, KvTxn } from '../../../base/kv/kv-client.ts';
+import type { KvRow, KvTxn } from '../../../base/kv/kv-txn.ts';
 import type { Key, Span } from '../../../base/span.ts';
 import { spanContains } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';

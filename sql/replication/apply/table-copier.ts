@@ -5,7 +5,7 @@
 import { must } from '../../../base/assert.ts';
 import { bulkSizes } from '../../../base/bulk-sizes.ts';
 import { tableIdOf, tablePrefix } from '../../../base/kv/keyspace.ts';
-import type { KvTxn } from '../../../base/kv/kv-client.ts';
+import type { KvTxn } from '../../../base/kv/kv-txn.ts';
 import { PublisherError } from '../../../base/publishers.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
 import { type Key, spanContains } from '../../../base/span.ts';

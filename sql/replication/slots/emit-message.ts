@@ -1,5 +1,5 @@
 /** The session's part of `pg_logical_emit_message`. */
-import type { KvRow } from '../../../base/kv/kv-client.ts';
+import type { KvRow } from '../../../base/kv/kv-txn.ts';
 import { runTransaction } from '../../../base/kv/run-transaction.ts';
 import { type Steps, wait } from '../../../base/steps.ts';
 import { type Timestamp, TS_ZERO } from '../../../base/timestamp.ts';

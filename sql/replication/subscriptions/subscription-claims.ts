@@ -3,7 +3,8 @@
  * seen, so a node that acts on outdated knowledge changes nothing.
  */
 import { must } from '../../../base/assert.ts';
-import type { KvClient, LockOptions, SessionTxn } from '../../../base/kv/kv-client.ts';
+import type { KvClient } from '../../../base/kv/kv-client.ts';
+import type { LockOptions, SessionTxn } from '../../../base/kv/kv-txn.ts';
 import { runTransaction } from '../../../base/kv/run-transaction.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { run, wait } from '../../../base/steps.ts';

@@ -1,5 +1,5 @@
 /** The rows that show the state of subscriptions. They combine the stored rows with the workers' reports. */
-import type { KvTxn } from '../../../base/kv/kv-client.ts';
+import type { KvTxn } from '../../../base/kv/kv-txn.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
 import { describedDatabase } from '../../catalog/roles/databases.ts';

@@ -5,7 +5,7 @@
 import type { Counters } from '../../../base/counters.ts';
 import type { LongWork } from '../../../base/long-work.ts';
 import type { Steps } from '../../../base/steps.ts';
-import type { KvRow } from '../../../base/kv/kv-client.ts';
+import type { KvRow } from '../../../base/kv/kv-txn.ts';
 import type { CatalogCache } from '../../catalog/store/catalog-cache.ts';
 import { seenFrom } from '../../catalog/store/catalog-cache.ts';
 import type { CatalogView } from '../../catalog/store/catalog-changes.ts';

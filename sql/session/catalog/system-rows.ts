@@ -5,7 +5,7 @@ import { run } from '../../../base/steps.ts';
 import type { Steps } from '../../../base/steps.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { thenMaybe } from '../../../base/maybe-promise.ts';
-import type { KvCursor, TableFence } from '../../../base/kv/kv-client.ts';
+import type { KvCursor, TableFence } from '../../../base/kv/kv-txn.ts';
 import type { ServerVersion } from '../../catalog/system/server-version.ts';
 import { SortedRows } from '../../pg-catalog/sorted-rows.ts';
 import type { SystemCatalog } from '../../pg-catalog/system-catalog.ts';

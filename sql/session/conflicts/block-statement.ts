@@ -2,7 +2,7 @@
  * A statement that a client has run in a transaction block. The read set remembers it for each of its reads, so that a
  * serialization conflict can be traced back to it (`ReadConflict.statement`).
  */
-import type { TxnStatement } from '../../../base/kv/kv-client.ts';
+import type { TxnStatement } from '../../../base/kv/kv-txn.ts';
 import type { NoWaitLocking } from '../../plan/build/build-lock.ts';
 import type { ColumnUse } from '../../plan/column-uses.ts';
 import type { CurrentUser } from '../state/session-user.ts';

@@ -4,7 +4,7 @@
  * match costs a check of the scans, and at worst a serialization failure.
  */
 import { indexPrefix } from '../../../base/kv/keyspace.ts';
-import type { SessionTxn } from '../../../base/kv/kv-client.ts';
+import type { SessionTxn } from '../../../base/kv/kv-txn.ts';
 import { prefixSpan, keyAfter } from '../../../base/span.ts';
 import { type Steps, wait } from '../../../base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';

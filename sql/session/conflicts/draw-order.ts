@@ -10,7 +10,7 @@
 import { must } from '../../../base/assert.ts';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
-import type { ReadSelector, SessionTxn } from '../../../base/kv/kv-client.ts';
+import type { ReadSelector, SessionTxn } from '../../../base/kv/kv-txn.ts';
 import { ReadConflict } from '../../../base/kv/kv-errors.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';

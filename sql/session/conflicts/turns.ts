@@ -6,7 +6,8 @@
  * participant to the commit, and can be released while the client is idle. Serializability does not depend on them.
  */
 import type { LockGroup } from '../../../base/kv/kv-advisory-lock.ts';
-import type { KvClient, KvTxn, SessionTxn } from '../../../base/kv/kv-client.ts';
+import type { KvClient } from '../../../base/kv/kv-client.ts';
+import type { KvTxn, SessionTxn } from '../../../base/kv/kv-txn.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { Key } from '../../../base/span.ts';
 import type { SessionEnv, SessionTimer } from '../../exec/session-env.ts';

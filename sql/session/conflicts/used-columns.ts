@@ -6,7 +6,7 @@
  * - The value can also reach a column on a path that no plan shows. A scan that orders by a written column therefore
  *   counts if the column contains the value, if a routine computes the column, or if no plan stores the value anywhere.
  */
-import type { ReadSelector, SessionTxn } from '../../../base/kv/kv-client.ts';
+import type { ReadSelector, SessionTxn } from '../../../base/kv/kv-txn.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { TS_MAX, type Timestamp, minTimestamp, unixMsOf } from '../../../base/timestamp.ts';
 import type { ColumnDescriptor, SequenceDescriptor } from '../../catalog/descriptors.ts';

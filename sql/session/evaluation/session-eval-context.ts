@@ -52,7 +52,7 @@ import type { SqlType } from '../../types/sql-type.ts';
 import { isTemporaryId } from '../../catalog/temporary/temporary-ids.ts';
 import { bytesIn } from '../../catalog/temporary/temporary-rows.ts';
 import { tableIdOf } from '../../../base/kv/keyspace.ts';
-import type { KvReads, KvTxn } from '../../../base/kv/kv-client.ts';
+import type { KvReads, KvTxn } from '../../../base/kv/kv-txn.ts';
 import { publishedTimestamp } from '../../../base/kv/run-transaction.ts';
 import type { RolePrivileges } from '../../catalog/roles/role-privileges.ts';
 import { privilegesOfRole } from '../../catalog/roles/role-privileges.ts';

@@ -3,7 +3,7 @@
  * primary key as its catalog, so a read of the catalog becomes the same read under another key prefix.
  */
 import { must } from '../../../base/assert.ts';
-import type { KvCursor, KvRow, ScanOptions } from '../../../base/kv/kv-client.ts';
+import type { KvCursor, KvRow, ScanOptions } from '../../../base/kv/kv-txn.ts';
 import { thenMaybe, type MaybePromise } from '../../../base/maybe-promise.ts';
 import type { Key, Span } from '../../../base/span.ts';
 import { run, wait, type Steps } from '../../../base/steps.ts';

@@ -2,7 +2,7 @@
  * The large object descriptors of a transaction. As in PostgreSQL, a rollback to a savepoint closes those that were
  * opened since, and leaves the positions of the others. A rerun (TXN-25) restores everything, so the state is immutable.
  */
-import type { KvReads } from '../../../base/kv/kv-client.ts';
+import type { KvReads } from '../../../base/kv/kv-txn.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { LayeredMap } from '../../pg-catalog/layered-map.ts';

@@ -5,7 +5,7 @@
 import { must } from '../../../base/assert.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
-import type { KvReads } from '../../../base/kv/kv-client.ts';
+import type { KvReads } from '../../../base/kv/kv-txn.ts';
 import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { MemoryBudget } from '../../exec/memory-budget.ts';

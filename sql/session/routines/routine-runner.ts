@@ -1,7 +1,7 @@
 /** Runs the functions, procedures and triggers of one session, in its transaction. Calls are strictly nested. */
 import type { Steps } from '../../../base/steps.ts';
 import { run, wait } from '../../../base/steps.ts';
-import type { KvReads, SessionTxn } from '../../../base/kv/kv-client.ts';
+import type { KvReads, SessionTxn } from '../../../base/kv/kv-txn.ts';
 import { KvError, SchemaMismatch } from '../../../base/kv/kv-errors.ts';
 import type { BindContext } from '../../binder/bind-context.ts';
 import type { Variables } from '../../binder/variables.ts';

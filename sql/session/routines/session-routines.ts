@@ -5,7 +5,7 @@ import type { Activation } from '../../routines/activation.ts';
 import type { BufferedInserts } from './buffered-inserts.ts';
 import type { Datum } from '../../types/datum.ts';
 import type { Firing, TriggerHost } from '../../exec/triggers/trigger-host.ts';
-import type { KvReads } from '../../../base/kv/kv-client.ts';
+import type { KvReads } from '../../../base/kv/kv-txn.ts';
 import type { QueryingWork } from '../../functions/eval-context.ts';
 import type { RoutineCall } from '../../algebra/routine-call.ts';
 import type { RoutineDescriptor } from '../../catalog/routines/routines.ts';

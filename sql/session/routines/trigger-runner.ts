@@ -1,7 +1,7 @@
 /** Fires the triggers of one session: their conditions, and their functions with NEW, OLD and the TG_ variables. */
 import { must } from '../../../base/assert.ts';
 import type { Steps } from '../../../base/steps.ts';
-import type { KvReads } from '../../../base/kv/kv-client.ts';
+import type { KvReads } from '../../../base/kv/kv-txn.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { ownerOf, privilegesOfRole } from '../../catalog/roles/role-privileges.ts';
 import type { RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';

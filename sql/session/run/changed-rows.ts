@@ -3,7 +3,7 @@ import { must } from '../../../base/assert.ts';
 import type { Key } from '../../../base/span.ts';
 import { type Steps, wait } from '../../../base/steps.ts';
 import { tableIdOf } from '../../../base/kv/keyspace.ts';
-import type { KvReads, SessionTxn } from '../../../base/kv/kv-client.ts';
+import type { KvReads, SessionTxn } from '../../../base/kv/kv-txn.ts';
 import { type TableCodec, codecOf } from '../../exec/tables/table-codec.ts';
 import { emptyRow } from '../../exec/tables/table-writer.ts';
 import type { Plan } from '../../plan/statement-planner.ts';

@@ -1,6 +1,6 @@
 /** Builds the execution context of a statement from the session's state. */
 import { must } from '../../../base/assert.ts';
-import type { LockOptions } from '../../../base/kv/kv-client.ts';
+import type { LockOptions } from '../../../base/kv/kv-txn.ts';
 import type { ExecPorts } from '../../exec/operator.ts';
 import type { EvalContext } from '../../functions/eval-context.ts';
 import type { Datum } from '../../types/datum.ts';

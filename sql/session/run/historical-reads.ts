@@ -7,7 +7,7 @@
  * only if a schema fence reports a mismatch, or if a name no longer resolves.
  */
 import { type Steps, wait } from '../../../base/steps.ts';
-import type { SessionTxn } from '../../../base/kv/kv-client.ts';
+import type { SessionTxn } from '../../../base/kv/kv-txn.ts';
 import { SchemaMismatch } from '../../../base/kv/kv-errors.ts';
 import { TxnCatalog } from '../../catalog/store/txn-catalog.ts';
 import type { SqlError } from '../../errors/sql-error.ts';

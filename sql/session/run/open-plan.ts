@@ -1,6 +1,6 @@
 /** One attempt to execute a plan, up to its first batch of rows. */
 import { wait, type Steps } from '../../../base/steps.ts';
-import type { KvReads } from '../../../base/kv/kv-client.ts';
+import type { KvReads } from '../../../base/kv/kv-txn.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { Yielder } from '../../exec/operator.ts';

@@ -31,7 +31,7 @@
  * The functions are generators (base/steps.ts), so a statement that never has to wait creates no promise.
  */
 import { must } from '../../../base/assert.ts';
-import type { UpcomingLock } from '../../../base/kv/kv-client.ts';
+import type { UpcomingLock } from '../../../base/kv/kv-txn.ts';
 import { wait, type Steps } from '../../../base/steps.ts';
 import { SqlError, inFailedTransaction } from '../../errors/sql-error.ts';
 import { Yielder } from '../../exec/operator.ts';

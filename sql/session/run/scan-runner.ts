@@ -5,7 +5,8 @@
  */
 import { ByteWriter } from '../../../base/bytes.ts';
 import { type Steps, run } from '../../../base/steps.ts';
-import type { KvCursor, ScanRunner } from '../../../base/kv/kv-client.ts';
+import type { ScanRunner } from '../../../base/kv/kv-client.ts';
+import type { KvCursor } from '../../../base/kv/kv-txn.ts';
 import { rootFrame } from '../../plan/frame.ts';
 import { SqlError, internalError } from '../../errors/sql-error.ts';
 import { Yielder, visitRows } from '../../exec/operator.ts';

@@ -8,7 +8,7 @@
  */
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { type Steps, wait } from '../../../base/steps.ts';
-import type { KvMark } from '../../../base/kv/kv-client.ts';
+import type { KvMark } from '../../../base/kv/kv-txn.ts';
 import { KvError, SchemaMismatch, isAbort } from '../../../base/kv/kv-errors.ts';
 import type { CatalogMark } from '../../catalog/store/txn-catalog.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';

@@ -3,7 +3,7 @@
  * take them (cluster/gateway/locks/lock-ahead.ts). Their keys are computed without the session. That can have no
  * effect, and a statement that needs a sequence or random numbers ends the prediction.
  */
-import type { UpcomingLock } from '../../../base/kv/kv-client.ts';
+import type { UpcomingLock } from '../../../base/kv/kv-txn.ts';
 import { programFrame } from '../../plan/frame.ts';
 import { programContext } from '../../programs/no-session.ts';
 import type { UpcomingStatement } from '../session-api.ts';

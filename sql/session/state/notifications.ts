@@ -4,7 +4,7 @@
  * connection then sends them to the client.
  */
 import { type Steps, wait } from '../../../base/steps.ts';
-import type { KvTxn, StateBeforeReplay } from '../../../base/kv/kv-client.ts';
+import type { KvTxn, StateBeforeReplay } from '../../../base/kv/kv-txn.ts';
 import { SqlError, invalidParameterValue } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { EvaluationWait } from '../../exec/evaluation-wait.ts';

@@ -1,6 +1,6 @@
 /** The rows of `COPY table TO`: a scan of the table in key order, which returns the selected columns. */
 import { must } from '../../../base/assert.ts';
-import type { KvCursor } from '../../../base/kv/kv-client.ts';
+import type { KvCursor } from '../../../base/kv/kv-txn.ts';
 import type { PackedPart } from '../../../base/packed-rows.ts';
 import { wait, type Steps } from '../../../base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';

@@ -2,7 +2,7 @@
  * The part of COMMIT that locks the extension's tables whose descriptors a block has changed without a table lock
  * (`SchemaEditor.write`). The lock only keeps a stream of writers from starving the commit, so it is optional.
  */
-import type { LockOptions } from '../../../base/kv/kv-client.ts';
+import type { LockOptions } from '../../../base/kv/kv-txn.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import { wait, type Steps } from '../../../base/steps.ts';
 import { isScriptMember } from '../../objects/extension/members.ts';

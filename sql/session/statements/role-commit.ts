@@ -2,7 +2,7 @@
  * The part of COMMIT that checks what a block's schema changes need from the roles (role-dependencies.ts). The roles
  * descriptor joins the read set only here, so the checked version is the one at the commit timestamp.
  */
-import type { KvMark, LockOptions, SessionTxn } from '../../../base/kv/kv-client.ts';
+import type { KvMark, LockOptions, SessionTxn } from '../../../base/kv/kv-txn.ts';
 import { KvError, ReadConflict } from '../../../base/kv/kv-errors.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';

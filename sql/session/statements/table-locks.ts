@@ -7,7 +7,7 @@ import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
 import type { LockStrength } from '../../../base/kv/lock-strength.ts';
 import { excludes } from '../../../base/kv/lock-strength.ts';
-import type { LockOptions } from '../../../base/kv/kv-client.ts';
+import type { LockOptions } from '../../../base/kv/kv-txn.ts';
 import { KvError, SchemaMismatch } from '../../../base/kv/kv-errors.ts';
 import { isSystemRelation } from '../../catalog/system/system-table.ts';
 import { SqlError } from '../../errors/sql-error.ts';

@@ -3,7 +3,7 @@
  * Misuse that PostgreSQL only warns about is a warning here too.
  */
 import { must } from '../../../base/assert.ts';
-import type { KvMark } from '../../../base/kv/kv-client.ts';
+import type { KvMark } from '../../../base/kv/kv-txn.ts';
 import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { SqlState } from '../../errors/sqlstate.ts';

@@ -26,7 +26,7 @@ import type { Settings } from '../settings/settings.ts';
 import type { SharedState } from '../node/shared-state.ts';
 import type { SqlState } from '../../errors/sqlstate.ts';
 import type { Effects } from '../state/effects.ts';
-import type { SessionTxn } from '../../../base/kv/kv-client.ts';
+import type { SessionTxn } from '../../../base/kv/kv-txn.ts';
 
 type Scope = 'session' | 'transaction';
 

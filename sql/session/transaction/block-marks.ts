@@ -1,5 +1,5 @@
 /** The earlier states of a transaction block, to which a savepoint or a replay returns. */
-import type { KvMark } from '../../../base/kv/kv-client.ts';
+import type { KvMark } from '../../../base/kv/kv-txn.ts';
 import type { DeferredMark } from '../../exec/constraints/deferred-constraints.ts';
 import type { CatalogMark } from '../../catalog/store/txn-catalog.ts';
 import type { TableLock } from '../../activity/known-session.ts';

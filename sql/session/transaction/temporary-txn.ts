@@ -33,7 +33,7 @@ import type {
   TxnStatement,
   KvWrite,
   ReadSelector,
-} from '../../../base/kv/kv-client.ts';
+} from '../../../base/kv/kv-txn.ts';
 import type { TableUse } from '../../../base/kv/lock-queue.ts';
 import { isTemporaryId } from '../../catalog/temporary/temporary-ids.ts';
 import { scanIn, valueIn } from '../../catalog/temporary/temporary-rows.ts';

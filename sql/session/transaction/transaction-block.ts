@@ -9,7 +9,7 @@
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
-import type { SessionTxn, StateBeforeReplay } from '../../../base/kv/kv-client.ts';
+import type { SessionTxn, StateBeforeReplay } from '../../../base/kv/kv-txn.ts';
 import type { TransactionName } from '../../coord/outcomes/outcome-rows.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';

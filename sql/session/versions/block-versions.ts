@@ -2,7 +2,7 @@
  * The id of one transaction, and the `xmin` of the rows that it writes. Each is assigned on first use, and survives a
  * rollback to a savepoint. A restart or a replay may replace the id (XID-4). The replaced ids are aborted at the end.
  */
-import type { SessionTxn } from '../../../base/kv/kv-client.ts';
+import type { SessionTxn } from '../../../base/kv/kv-txn.ts';
 import { type Span, keyAfter } from '../../../base/span.ts';
 import { type Steps, wait } from '../../../base/steps.ts';
 import { TS_MAX, type Timestamp } from '../../../base/timestamp.ts';

@@ -9,7 +9,8 @@
 import { must } from '../../../base/assert.ts';
 import type { NodeId } from '../../../base/ids.ts';
 import { ROW_END, SYSTEM_SPAN, encodeId } from '../../../base/kv/keyspace.ts';
-import type { KvClient, KvTxn, SessionTxn } from '../../../base/kv/kv-client.ts';
+import type { KvClient } from '../../../base/kv/kv-client.ts';
+import type { KvTxn, SessionTxn } from '../../../base/kv/kv-txn.ts';
 import { KvError, LeaderChange } from '../../../base/kv/kv-errors.ts';
 import { runTransaction } from '../../../base/kv/run-transaction.ts';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';

@@ -6,7 +6,7 @@
 import { GARBAGE_SPAN } from '../../../sql/catalog/store/catalog-keys.ts';
 import { must } from '../../../base/assert.ts';
 import { CATALOG_SPAN, TABLES_SPAN, indexPrefixOf, isFenceKey } from '../../../base/kv/keyspace.ts';
-import type { KvCursor, SessionTxn } from '../../../base/kv/kv-client.ts';
+import type { KvCursor, SessionTxn } from '../../../base/kv/kv-txn.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { PackedPart } from '../../../base/packed-rows.ts';
 import { allOf, packRows } from '../../../base/packed-rows.ts';

@@ -9,7 +9,8 @@
  * A builder can lose its lock without noticing, for example while its node is paused. That is safe, because it writes,
  * publishes and drops only its own index id, and a committed id is never reused.
  */
-import type { KvClient, KvTxn, LockOptions, SessionTxn } from '../../../../base/kv/kv-client.ts';
+import type { KvClient } from '../../../../base/kv/kv-client.ts';
+import type { KvTxn, LockOptions, SessionTxn } from '../../../../base/kv/kv-txn.ts';
 import { KvError, isAbort } from '../../../../base/kv/kv-errors.ts';
 import { runTransaction } from '../../../../base/kv/run-transaction.ts';
 import { type Steps, run, wait } from '../../../../base/steps.ts';

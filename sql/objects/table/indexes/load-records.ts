@@ -10,7 +10,8 @@
  * **An online schema change** loads indexes of live tables, so it cannot use their fences. All its transactions read
  * its *step record* instead. That record also tells `discardLoad` whether the indexes have been published.
  */
-import type { KvClient, KvTxn, LockOptions } from '../../../../base/kv/kv-client.ts';
+import type { KvClient } from '../../../../base/kv/kv-client.ts';
+import type { KvTxn, LockOptions } from '../../../../base/kv/kv-txn.ts';
 import { releaseIn } from '../../../../base/kv/protection-rows.ts';
 import { runTransaction } from '../../../../base/kv/run-transaction.ts';
 import type { Key } from '../../../../base/span.ts';

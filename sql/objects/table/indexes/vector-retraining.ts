@@ -7,7 +7,7 @@
  * constant factor, so all rebuilds of a growing table together cost about as much as the last one.
  */
 import { KvError } from '../../../../base/kv/kv-errors.ts';
-import type { KvCursor } from '../../../../base/kv/kv-client.ts';
+import type { KvCursor } from '../../../../base/kv/kv-txn.ts';
 import { type Span, prefixSpan } from '../../../../base/span.ts';
 import { type Steps, run, wait } from '../../../../base/steps.ts';
 import type {

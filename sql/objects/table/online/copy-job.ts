@@ -5,7 +5,7 @@
  */
 import { must } from '../../../../base/assert.ts';
 import { RECOVERY_KEY, indexPrefix, tableIdOf } from '../../../../base/kv/keyspace.ts';
-import type { KvTxn } from '../../../../base/kv/kv-client.ts';
+import type { KvTxn } from '../../../../base/kv/kv-txn.ts';
 import { advanceIn } from '../../../../base/kv/protection-rows.ts';
 import { isBroken } from '../../../../base/sim-hooks/mutant.ts';
 import { reached } from '../../../../base/sim-hooks/probe.ts';

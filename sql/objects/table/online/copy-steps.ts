@@ -5,7 +5,7 @@
  */
 import { sha256 } from '@noble/hashes/sha2.js';
 import { must } from '../../../../base/assert.ts';
-import type { SessionTxn } from '../../../../base/kv/kv-client.ts';
+import type { SessionTxn } from '../../../../base/kv/kv-txn.ts';
 import { ignoreKvError } from '../../../../base/kv/kv-errors.ts';
 import { protectIn } from '../../../../base/kv/protection-rows.ts';
 import type { Key } from '../../../../base/span.ts';

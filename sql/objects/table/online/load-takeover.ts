@@ -4,7 +4,7 @@
  * discard anything (SCHEMA-1). The load's lock only keeps two running statements from taking each other's work.
  */
 import { must } from '../../../../base/assert.ts';
-import type { LockOptions, SessionTxn } from '../../../../base/kv/kv-client.ts';
+import type { LockOptions, SessionTxn } from '../../../../base/kv/kv-txn.ts';
 import { KvError } from '../../../../base/kv/kv-errors.ts';
 import { protectIn, protectionIn, releaseIn } from '../../../../base/kv/protection-rows.ts';
 import { keyAfter, type Key } from '../../../../base/span.ts';

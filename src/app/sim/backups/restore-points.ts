@@ -6,7 +6,7 @@ import type { Random } from '../../../../base/env/env.ts';
 import type { BackupSnapshot, Backups } from '../../../../base/kv/backups.ts';
 import { BackupError } from '../../../../base/kv/backups.ts';
 import { indexPrefixOf } from '../../../../base/kv/keyspace.ts';
-import type { KvRow } from '../../../../base/kv/kv-client.ts';
+import type { KvRow } from '../../../../base/kv/kv-txn.ts';
 import { allOf, unpacked } from '../../../../base/packed-rows.ts';
 import { formatKey, type Key, type Span } from '../../../../base/span.ts';
 import { TS_ZERO, type Timestamp } from '../../../../base/timestamp.ts';

@@ -7,7 +7,7 @@ import { LOAD_SPAN } from '../../../../sql/catalog/store/catalog-keys.ts';
 import { microsOfTimestamp, timestampOfMicros } from '../../../../sql/exec/session-env.ts';
 import { BackupError } from '../../../../base/kv/backups.ts';
 import { tablePrefix, tableSpan } from '../../../../base/kv/keyspace.ts';
-import type { KvRow } from '../../../../base/kv/kv-client.ts';
+import type { KvRow } from '../../../../base/kv/kv-txn.ts';
 import { reached } from '../../../../base/sim-hooks/probe.ts';
 import type { Key } from '../../../../base/span.ts';
 import { TS_MAX, TS_ZERO, type Timestamp } from '../../../../base/timestamp.ts';

@@ -5,7 +5,7 @@
 import { ChunkWrites } from '../../../../storage/codec/write-chunk.ts';
 import { must } from '../../../../base/assert.ts';
 import { TABLES_SPAN, isFenceKey } from '../../../../base/kv/keyspace.ts';
-import type { KvRow } from '../../../../base/kv/kv-client.ts';
+import type { KvRow } from '../../../../base/kv/kv-txn.ts';
 import type { FeedChange } from '../../../../base/kv/kv-feed.ts';
 import { reached } from '../../../../base/sim-hooks/probe.ts';
 import { KEY_MIN, spanContains, type Key, type Span } from '../../../../base/span.ts';

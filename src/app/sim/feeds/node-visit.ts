@@ -1,5 +1,6 @@
 /** Lets the simulator use the key-value client of one node, until that node stops or fails to answer. */
-import type { KvClient, SessionTxn } from '../../../../base/kv/kv-client.ts';
+import type { KvClient } from '../../../../base/kv/kv-client.ts';
+import type { SessionTxn } from '../../../../base/kv/kv-txn.ts';
 import { KvError } from '../../../../base/kv/kv-errors.ts';
 import type { Timestamp } from '../../../../base/timestamp.ts';
 import { ConnectionLost } from '../client.ts';

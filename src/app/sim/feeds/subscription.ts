@@ -9,7 +9,7 @@
  */
 import { isQuorum } from '../../../../cluster/clock/acceptors.ts';
 import { SYSTEM_SPAN } from '../../../../base/kv/keyspace.ts';
-import type { KvRow, KvTxn } from '../../../../base/kv/kv-client.ts';
+import type { KvRow, KvTxn } from '../../../../base/kv/kv-txn.ts';
 import { KvError } from '../../../../base/kv/kv-errors.ts';
 import { formatKey, spanContains, type Key, type Span } from '../../../../base/span.ts';
 import { TS_MAX, TS_ZERO, type Timestamp } from '../../../../base/timestamp.ts';

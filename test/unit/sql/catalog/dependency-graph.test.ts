@@ -2,7 +2,8 @@
 import { describe, expect, it } from 'vitest';
 import { FIRST_KEYS } from '../../../../sql/catalog/store/catalog-keys.ts';
 import type { Session } from '../../../../sql/session/session-api.ts';
-import type { KvClient, KvTxn } from '../../../../base/kv/kv-client.ts';
+import type { KvClient } from '../../../../base/kv/kv-client.ts';
+import type { KvTxn } from '../../../../base/kv/kv-txn.ts';
 import {
   deleteAll,
   editCatalog,

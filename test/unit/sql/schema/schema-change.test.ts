@@ -5,7 +5,7 @@ import { CatalogCache } from '../../../../sql/catalog/store/catalog-cache.ts';
 import { TableWriter } from '../../../../sql/exec/tables/table-writer.ts';
 import { codecOf } from '../../../../sql/exec/tables/table-codec.ts';
 import type { TableDescriptor } from '../../../../sql/catalog/descriptors.ts';
-import type { KvTxn } from '../../../../base/kv/kv-client.ts';
+import type { KvTxn } from '../../../../base/kv/kv-txn.ts';
 import { DEFAULT_FORMAT } from '../../../../sql/types/format-context.ts';
 import type { Datum } from '../../../../sql/types/datum.ts';
 import { LocalKv } from '../../../support/local-kv.ts';
