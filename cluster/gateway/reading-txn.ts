@@ -27,7 +27,7 @@ import type {
 import { KvError, SchemaMismatch, ReadConflict } from '../../base/kv/kv-errors.ts';
 import type { ReadAdvisor } from '../../base/kv/read-advisor.ts';
 import type { ReadFilter } from '../../base/kv/read-filter.ts';
-import type { RangeReply } from '../protocol/requests.ts';
+import type { RangeReply } from '../protocol/replies.ts';
 import { decodeVersioned } from '../protocol/versioned-values.ts';
 import type { Footprint } from './footprint.ts';
 import { KEPT_KEYS_MAX } from './reads/known-rows.ts';

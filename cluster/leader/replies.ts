@@ -2,7 +2,7 @@
 import type { MaybePromise } from '../../base/maybe-promise.ts';
 import { reached } from '../../base/sim-hooks/probe.ts';
 import type { Key } from '../../base/span.ts';
-import type { RangeReply, RefusedReply } from '../protocol/requests.ts';
+import type { RangeReply, RefusedReply } from '../protocol/replies.ts';
 import type { LeaderState } from './leader-state.ts';
 import type { Replica } from '../replica/replica.ts';
 import type { CommitObstacle } from '../../base/kv/kv-errors.ts';

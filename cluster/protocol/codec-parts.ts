@@ -6,7 +6,8 @@ import { type ByteReader, type ByteWriter, ByteDecodeError } from '../../base/by
 import { type NodeId, NODE_ID_MAX, nodeId } from '../../base/ids.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
 import type { NewFence } from '../../base/kv/kv-txn.ts';
-import type { LogPosition, Write } from './requests.ts';
+import type { Write } from './requests.ts';
+import type { LogPosition } from './replies.ts';
 import {
   readList,
   writeFences,

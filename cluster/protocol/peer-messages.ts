@@ -59,7 +59,8 @@ import type {
 } from './bodies/snapshots.ts';
 import { REPLY, REQUEST, TRACED_REPLY } from './range-codec.ts';
 import type { RangeDescriptor } from './range-descriptor.ts';
-import type { RangeReply, RangeRequest, TracedReply } from './requests.ts';
+import type { RangeRequest } from './requests.ts';
+import type { RangeReply, TracedReply } from './replies.ts';
 
 /** A scan step may be blocked by an undecided transaction or a stalled node. */
 const SCAN_STEP_TIMEOUT_MS = 2000;

@@ -49,21 +49,17 @@ import {
 import { hasFilters, readFilters, writeFilters } from './filter-codec.ts';
 import type {
   DeferredProgram,
-  EarlyReply,
   LockGrant,
   LockRequest,
-  LockedValue,
-  LogPosition,
   PresumedPart,
-  RangeReply,
   RangeRequest,
   Reservation,
   Routed,
   RowLock,
-  TracedReply,
   Unrouted,
   Write,
 } from './requests.ts';
+import type { EarlyReply, LockedValue, LogPosition, RangeReply, TracedReply } from './replies.ts';
 import { PACKED_PART, ROWS } from './row-fields.ts';
 
 /** Lower tags belong to version 5. */

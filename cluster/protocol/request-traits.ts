@@ -1,6 +1,7 @@
 /** How routing, admission and statistics treat each kind of range request. A new kind must state all of its traits. */
 import { isPoint } from '../../base/span.ts';
-import type { RangeReply, RangeRequest, Unrouted } from './requests.ts';
+import type { RangeRequest, Unrouted } from './requests.ts';
+import type { RangeReply } from './replies.ts';
 
 interface RequestTraits {
   /**

@@ -49,8 +49,9 @@ import {
   WAIT,
   WRITES,
 } from './range-codec.ts';
-import type { PrepareRequest, RangeReply, RangeRequest } from './requests.ts';
-import { isRead } from './requests.ts';
+import type { PrepareRequest, RangeRequest } from './requests.ts';
+import type { RangeReply } from './replies.ts';
+import { isRead } from './replies.ts';
 import { PACKED_PART, ROWS } from './row-fields.ts';
 import type { NodeId, TxnId } from '../../base/ids.ts';
 import { makeAttemptId, txnNode } from '../../base/ids.ts';

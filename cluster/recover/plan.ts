@@ -14,7 +14,7 @@ import { TS_ZERO, addMs, maxTimestamp } from '../../base/timestamp.ts';
 import { acceptorsOf, isQuorum } from '../clock/acceptors.ts';
 import type { MembershipRecord, MemberNode } from '../membership/membership-record.ts';
 import type { RangeDescriptor } from '../protocol/range-descriptor.ts';
-import type { LogPosition } from '../protocol/requests.ts';
+import type { LogPosition } from '../protocol/replies.ts';
 import type { Replayed } from './replay.ts';
 
 export interface SurveyedReplica extends Pick<Replayed, 'sureGeneration' | 'madeBy'> {

@@ -23,7 +23,7 @@ import { stagedKey } from '../../storage/mvcc/mvcc-key.ts';
 import type { VersionRecord } from '../../storage/mvcc/mvcc-types.ts';
 import type { RangeDescriptor } from '../protocol/range-descriptor.ts';
 import { readReplicaSet, writeReplicaSet } from '../protocol/range-descriptor.ts';
-import type { LogPosition } from '../protocol/requests.ts';
+import type { LogPosition } from '../protocol/replies.ts';
 import { ClosedTimestamp } from './closed-timestamp.ts';
 import { type PrepareCommand, decodePrepare, encodePrepare } from './command.ts';
 import { type TransferredLocks, NO_LOCKS } from './transferred-locks.ts';

@@ -9,15 +9,8 @@ import { KEY_MIN, intersectSpans, keyAfter, prefixSpan, spanContains } from '../
 import type { Timestamp } from '../../base/timestamp.ts';
 import { TABLES_SPAN, indexPrefixOf } from '../../base/kv/keyspace.ts';
 import { moved } from '../leader/replies.ts';
-import type {
-  GetRequest,
-  LogPosition,
-  PackedReply,
-  RangeReply,
-  RowsReply,
-  ScanRequest,
-  Unrouted,
-} from '../protocol/requests.ts';
+import type { GetRequest, ScanRequest, Unrouted } from '../protocol/requests.ts';
+import type { LogPosition, PackedReply, RangeReply, RowsReply } from '../protocol/replies.ts';
 import { encodeVersioned } from '../protocol/versioned-values.ts';
 import { run, wait, type Steps } from '../../base/steps.ts';
 import { appended } from '../../base/short-list.ts';

@@ -22,7 +22,7 @@ import type { Key, Span } from '../../base/span.ts';
 import { spanCovers } from '../../base/span.ts';
 import type { Env } from '../../base/env/env.ts';
 import { ignoreDamagedEntry } from '../../storage/engine/engine.ts';
-import type { RangeReply } from '../protocol/requests.ts';
+import type { RangeReply } from '../protocol/replies.ts';
 import type { RaftGroup } from './raft-group.ts';
 
 export interface DamagePorts {

@@ -16,7 +16,8 @@ import { attemptTime } from '../../base/ids.ts';
 import type { MaybePromise } from '../../base/maybe-promise.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
 import { TICKS_PER_MS } from '../../base/timestamp.ts';
-import type { RangeReply, RangeRequest } from '../protocol/requests.ts';
+import type { RangeRequest } from '../protocol/requests.ts';
+import type { RangeReply } from '../protocol/replies.ts';
 import { isOnlyParticipant } from '../protocol/requests.ts';
 import type { RaftGroup } from './raft-group.ts';
 

@@ -23,7 +23,7 @@ import type { LogAppend, LogEntry, RaftLogStore } from '../../storage/raftlog/ra
 import { pickRoundRobin } from '../placement/leader-choice.ts';
 import type { ReplicaSet } from '../protocol/range-descriptor.ts';
 import { replicaNodesOf } from '../protocol/range-descriptor.ts';
-import type { LogPosition, RangeReply } from '../protocol/requests.ts';
+import type { LogPosition, RangeReply } from '../protocol/replies.ts';
 import { decodeMessage, encodeMessage } from '../raft/codec.ts';
 import type { Entry, Message } from '../raft/messages.ts';
 import type { Configuration } from '../raft/quorum.ts';

@@ -11,7 +11,8 @@ import type {
   LeaderWait,
   RequestObserver,
 } from '../protocol/bodies/traces.ts';
-import type { RangeRequest, TracedReply } from '../protocol/requests.ts';
+import type { RangeRequest } from '../protocol/requests.ts';
+import type { TracedReply } from '../protocol/replies.ts';
 import type { RaftGroup } from './raft-group.ts';
 import type { Store } from './store.ts';
 

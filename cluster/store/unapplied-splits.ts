@@ -10,7 +10,7 @@ import { isBroken } from '../../base/sim-hooks/mutant.ts';
 import type { Key } from '../../base/span.ts';
 import type { LocatedReplica } from '../protocol/bodies/placement.ts';
 import type { RangeDescriptor } from '../protocol/range-descriptor.ts';
-import type { LogPosition } from '../protocol/requests.ts';
+import type { LogPosition } from '../protocol/replies.ts';
 import type { Entry } from '../raft/messages.ts';
 import { splitIn, stateMergedBy } from '../replica/command.ts';
 import { RangeState } from '../replica/range-state.ts';

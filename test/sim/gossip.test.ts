@@ -5,7 +5,7 @@ import type { NodeId } from '../../base/ids.ts';
 import { nodeId } from '../../base/ids.ts';
 import { unixMsOf } from '../../base/timestamp.ts';
 import { MESSAGES } from '../../cluster/protocol/peer-messages.ts';
-import type { RangeReply } from '../../cluster/protocol/requests.ts';
+import type { RangeReply } from '../../cluster/protocol/replies.ts';
 import { DiskMonitor } from '../../cluster/space/disk-monitor.ts';
 import { Distances } from '../../cluster/transport/distances.ts';
 import { PING_MS, SILENT_MS } from '../../cluster/transport/peer-monitor.ts';

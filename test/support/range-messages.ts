@@ -1,6 +1,7 @@
 /** Random range requests and replies, for the tests of their codecs. */
 import fc from 'fast-check';
-import type { RangeReply, RangeRequest } from '../../cluster/protocol/requests.ts';
+import type { RangeRequest } from '../../cluster/protocol/requests.ts';
+import type { RangeReply } from '../../cluster/protocol/replies.ts';
 import { NODE_ID_MAX } from '../../base/ids.ts';
 import { ByteWriter } from '../../base/bytes.ts';
 import { allOf, packRows } from '../../base/packed-rows.ts';

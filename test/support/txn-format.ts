@@ -10,13 +10,11 @@ import type { Command } from '../../cluster/replica/command.ts';
 import type { TransferredLocks } from '../../cluster/replica/transferred-locks.ts';
 import type {
   GetRequest,
-  RangeReply,
   RangeRequest,
-  RowsReply,
   ScanRequest,
-  ValuesReply,
   Write,
 } from '../../cluster/protocol/requests.ts';
+import type { RangeReply, RowsReply, ValuesReply } from '../../cluster/protocol/replies.ts';
 import { unpacked } from '../../base/packed-rows.ts';
 import type { Key, Span } from '../../base/span.ts';
 import { isExistenceCheck } from '../../base/span.ts';

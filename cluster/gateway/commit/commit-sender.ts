@@ -16,13 +16,8 @@ import { reached } from '../../../base/sim-hooks/probe.ts';
 import type { QuorumClock } from '../../clock/quorum-clock.ts';
 import type { RelayedGathers } from '../../clock/relayed-gathers.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
-import type {
-  EarlyReply,
-  LogPosition,
-  PrepareRequest,
-  RunRequest,
-  Unrouted,
-} from '../../protocol/requests.ts';
+import type { PrepareRequest, RunRequest, Unrouted } from '../../protocol/requests.ts';
+import type { EarlyReply, LogPosition } from '../../protocol/replies.ts';
 import type { Deadline } from '../../transport/deadlines.ts';
 import { Deadlines } from '../../transport/deadlines.ts';
 import type { RangeRouter, SendOptions, SendResult } from '../routing/range-router.ts';

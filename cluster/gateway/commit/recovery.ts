@@ -21,7 +21,8 @@ import type { QuorumClock } from '../../clock/quorum-clock.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import { byRange, placeSpan } from '../routing/by-range.ts';
 import type { RangeRouter } from '../routing/range-router.ts';
-import type { RangeReply, Unrouted, VoteReply } from '../../protocol/requests.ts';
+import type { Unrouted } from '../../protocol/requests.ts';
+import type { RangeReply, VoteReply } from '../../protocol/replies.ts';
 import { ForgetQueue, type Forgettable } from './forget-queue.ts';
 import { LruCache } from '../../../base/lru-cache.ts';
 

@@ -11,7 +11,7 @@ import type { Key } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import { TS_ZERO, TS_MAX, minTimestamp } from '../../../base/timestamp.ts';
 import { KvError, SchemaMismatch, LeaderChange } from '../../../base/kv/kv-errors.ts';
-import type { CommittedReply, PreparedReply, RefusedReply } from '../../protocol/requests.ts';
+import type { CommittedReply, PreparedReply, RefusedReply } from '../../protocol/replies.ts';
 import { MOVED_TOO_OFTEN } from '../routing/by-range.ts';
 import type { SendResult } from '../routing/range-router.ts';
 import { FIND_LEADER_MS } from '../routing/range-router.ts';

@@ -20,7 +20,8 @@ import type { LockOptions, TableFence, KvMark } from '../../../base/kv/kv-txn.ts
 import type { LockStrength } from '../../../base/kv/lock-strength.ts';
 import { includes } from '../../../base/kv/lock-strength.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
-import type { LockedReply, RowLock, TryLockRequest } from '../../protocol/requests.ts';
+import type { RowLock, TryLockRequest } from '../../protocol/requests.ts';
+import type { LockedReply } from '../../protocol/replies.ts';
 import type { Assumptions } from '../commit/assumptions.ts';
 import type { Participants } from '../commit/participants.ts';
 import type { Refusal } from '../commit/vote.ts';

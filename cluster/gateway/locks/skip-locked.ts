@@ -14,7 +14,7 @@ import type { SkipLockedOptions, SkipLockedResult, TableFence } from '../../../b
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import { atKey } from '../routing/by-range.ts';
-import type { LockedReply } from '../../protocol/requests.ts';
+import type { LockedReply } from '../../protocol/replies.ts';
 import type { Txn } from '../txn.ts';
 import type { TxnLocks } from './txn-locks.ts';
 

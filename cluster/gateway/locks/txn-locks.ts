@@ -28,7 +28,8 @@ import type {
 } from '../../../base/kv/kv-txn.ts';
 import type { LockStrength } from '../../../base/kv/lock-strength.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
-import type { LockGrant, LockedReply } from '../../protocol/requests.ts';
+import type { LockGrant } from '../../protocol/requests.ts';
+import type { LockedReply } from '../../protocol/replies.ts';
 import type { Opener } from '../reads/txn-snapshot.ts';
 import { byRange, placeKey, placeSpan } from '../routing/by-range.ts';
 import type { Txn, Values } from '../txn.ts';

@@ -1,7 +1,7 @@
 /** Builds the waits-for graph from the reports of the gateways, and finds its cycles. Has no side effects. */
 import { must } from '../../../base/assert.ts';
 import type { TxnId } from '../../../base/ids.ts';
-import type { LockWaits } from '../../protocol/requests.ts';
+import type { LockWaits } from '../../protocol/replies.ts';
 import type { WaitReport } from '../../protocol/bodies/locks.ts';
 
 /**

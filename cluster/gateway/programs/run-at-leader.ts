@@ -15,7 +15,8 @@ import type { BoundProgram, ProgramCommit } from '../../../base/kv/row-programs.
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { SendResult } from '../routing/range-router.ts';
-import type { CommittedReply, RunRequest, Unrouted } from '../../protocol/requests.ts';
+import type { RunRequest, Unrouted } from '../../protocol/requests.ts';
+import type { CommittedReply } from '../../protocol/replies.ts';
 import type { TxnServices } from '../txn-services.ts';
 import { REQUEST_TIMEOUT_MS } from '../txn-services.ts';
 import { learnOutcome, voteOf } from '../commit/vote.ts';

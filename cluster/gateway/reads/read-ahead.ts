@@ -7,7 +7,7 @@ import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { isPromise } from '../../../base/maybe-promise.ts';
 import type { Span } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
-import type { RangeReply } from '../../protocol/requests.ts';
+import type { RangeReply } from '../../protocol/replies.ts';
 
 /** The maximum number of read-ahead requests. Each buffers at most one batch. */
 const AHEAD_MAX = 16;

@@ -30,8 +30,9 @@ import type {
 } from '../../../base/kv/read-advisor.ts';
 import type { ReadFilter } from '../../../base/kv/read-filter.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
-import type { RangeReply, ReadReply, Reservation } from '../../protocol/requests.ts';
-import { isRead } from '../../protocol/requests.ts';
+import type { Reservation } from '../../protocol/requests.ts';
+import type { RangeReply, ReadReply } from '../../protocol/replies.ts';
+import { isRead } from '../../protocol/replies.ts';
 import { coveredPart } from '../../protocol/reservations.ts';
 import type { SnapshotRead } from '../../replica/closed-read.ts';
 import { byRange, placeKey } from '../routing/by-range.ts';

@@ -15,7 +15,7 @@ import type { Key } from '../../../base/span.ts';
 import { spanContains } from '../../../base/span.ts';
 import { appended } from '../../../base/short-list.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
-import type { DescribeReply, RangeReply } from '../../protocol/requests.ts';
+import type { DescribeReply, RangeReply } from '../../protocol/replies.ts';
 import type { RangeRouter, SendOptions } from './range-router.ts';
 
 /** How often one item is routed again. Each `moved` reply has brought a newer descriptor, so no pause is needed. */

@@ -7,7 +7,8 @@ import { isPromise } from '../../../base/maybe-promise.ts';
 import { sizeOfPart } from '../../../base/packed-rows.ts';
 import type { Clock } from '../../../base/env/env.ts';
 import type { Meter, Usage } from '../../../base/meter.ts';
-import type { RangeReply, RangeRequest } from '../../protocol/requests.ts';
+import type { RangeRequest } from '../../protocol/requests.ts';
+import type { RangeReply } from '../../protocol/replies.ts';
 
 interface Sent extends Pick<RangeRequest, 'kind' | 'rangeId'> {
   readonly isRemote: boolean;

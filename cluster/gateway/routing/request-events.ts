@@ -3,7 +3,8 @@ import { tableIdOf } from '../../../base/kv/keyspace.ts';
 import type { Trace, TraceEvent } from '../../../base/trace.ts';
 import type { Key } from '../../../base/span.ts';
 import type { LeaderEvent, LeaderReport } from '../../protocol/bodies/traces.ts';
-import type { RangeReply, RangeRequest, RefusedReply, Unrouted } from '../../protocol/requests.ts';
+import type { RangeRequest, Unrouted } from '../../protocol/requests.ts';
+import type { RangeReply, RefusedReply } from '../../protocol/replies.ts';
 
 /** The events whose names differ from the kinds of their requests. */
 const NAMES: Partial<Record<RangeRequest['kind'], string>> = {

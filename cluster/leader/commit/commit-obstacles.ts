@@ -7,7 +7,7 @@ import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
 import type { Key } from '../../../base/span.ts';
 import { TS_MAX, TS_ZERO } from '../../../base/timestamp.ts';
-import type { RangeReply, RefusedReply } from '../../protocol/requests.ts';
+import type { RangeReply, RefusedReply } from '../../protocol/replies.ts';
 import { isOnlyParticipant } from '../../protocol/requests.ts';
 import type { CommitJob, CommitWait, CommitKeys } from './commit-job.ts';
 import { waitUntil } from './commit-job.ts';

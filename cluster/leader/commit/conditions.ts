@@ -6,13 +6,8 @@ import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
 import { isExistenceCheck } from '../../../base/span.ts';
 import { TS_MAX } from '../../../base/timestamp.ts';
-import type {
-  PresumedPart,
-  RefusedReply,
-  RangeReply,
-  RowLock,
-  Write,
-} from '../../protocol/requests.ts';
+import type { PresumedPart, RowLock, Write } from '../../protocol/requests.ts';
+import type { RefusedReply, RangeReply } from '../../protocol/replies.ts';
 import { isAvailable } from '../locks/eval-try-lock.ts';
 import { readConflict } from '../replies.ts';
 import type { CommitJob, CommitWait } from './commit-job.ts';

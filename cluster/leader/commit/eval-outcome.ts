@@ -15,11 +15,11 @@ import type { Timestamp } from '../../../base/timestamp.ts';
 import { TS_ZERO } from '../../../base/timestamp.ts';
 import type {
   ForgetRequest,
-  RangeReply,
   ResolveRequest,
   StageRequest,
   VoteRequest,
 } from '../../protocol/requests.ts';
+import type { RangeReply } from '../../protocol/replies.ts';
 import { chunkSpan } from '../../../storage/codec/write-chunk.ts';
 import { moved, refused, whenApplied } from '../replies.ts';
 import type { LeaderState } from '../leader-state.ts';

@@ -32,11 +32,10 @@ import type {
   CheckGrantRequest,
   LockGrant,
   LockRequest,
-  LockedValue,
-  RangeReply,
   ReleaseRequest,
   UnlockRequest,
 } from '../../protocol/requests.ts';
+import type { LockedValue, RangeReply } from '../../protocol/replies.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
 import { tableSpan } from '../../../base/kv/keyspace.ts';
 import { appended } from '../../../base/short-list.ts';

@@ -33,7 +33,7 @@ import { isConstraintLockKey, isFenceKey } from '../../../base/kv/keyspace.ts';
 import type { LockQueue } from '../../../base/kv/lock-queue.ts';
 import type { LockStrength } from '../../../base/kv/lock-strength.ts';
 import { excludes, includes } from '../../../base/kv/lock-strength.ts';
-import type { LockWaits } from '../../protocol/requests.ts';
+import type { LockWaits } from '../../protocol/replies.ts';
 import type {
   EpochName,
   TransferredLocks,

@@ -12,7 +12,7 @@
  */
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
-import type { LogPosition } from '../../protocol/requests.ts';
+import type { LogPosition } from '../../protocol/replies.ts';
 import type { Replica } from '../../replica/replica.ts';
 import { closedPositionFor } from './eval-read.ts';
 

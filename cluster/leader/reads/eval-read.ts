@@ -20,13 +20,8 @@ import type { Timestamp } from '../../../base/timestamp.ts';
 import { TS_MAX } from '../../../base/timestamp.ts';
 import type { TableFence } from '../../../base/kv/kv-txn.ts';
 import type { Mvcc } from '../../../storage/mvcc/mvcc.ts';
-import type {
-  GetRequest,
-  LogPosition,
-  RangeReply,
-  RevalidateRequest,
-  ScanRequest,
-} from '../../protocol/requests.ts';
+import type { GetRequest, RevalidateRequest, ScanRequest } from '../../protocol/requests.ts';
+import type { LogPosition, RangeReply } from '../../protocol/replies.ts';
 import { unsettledReads } from '../commit/filtered-reads.ts';
 import { moved, LOG_REFUSED } from '../replies.ts';
 import type { LeaderState } from '../leader-state.ts';

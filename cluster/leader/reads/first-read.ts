@@ -14,8 +14,9 @@ import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { thenMaybe } from '../../../base/maybe-promise.ts';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import { pointSpan } from '../../../base/span.ts';
-import type { GetRequest, RangeReply, ScanRequest } from '../../protocol/requests.ts';
-import { isRead } from '../../protocol/requests.ts';
+import type { GetRequest, ScanRequest } from '../../protocol/requests.ts';
+import type { RangeReply } from '../../protocol/replies.ts';
+import { isRead } from '../../protocol/replies.ts';
 import type { Replica } from '../../replica/replica.ts';
 
 export function readFirst(

@@ -20,7 +20,7 @@ import { reached } from '../../../base/sim-hooks/probe.ts';
 import type { Span } from '../../../base/span.ts';
 import type { Env, Timer } from '../../../base/env/env.ts';
 import { FILTER_STEPS_MAX } from '../../../base/kv/read-filter.ts';
-import type { LockWaits } from '../../protocol/requests.ts';
+import type { LockWaits } from '../../protocol/replies.ts';
 import { WAIT_MAX_MS } from '../../protocol/reservations.ts';
 import type { LockTable } from '../locks/lock-table.ts';
 import type { Claim } from './reservation-claims.ts';

@@ -1,6 +1,6 @@
 /** The messages that detect deadlocks and abandoned locks. */
 import type { NodeId, TxnId } from '../../../base/ids.ts';
-import type { LockWaits } from '../requests.ts';
+import type { LockWaits } from '../replies.ts';
 
 /** The lock waits of one gateway's transactions. */
 export interface WaitReport {

@@ -1,5 +1,5 @@
 /** The messages with which members report their status, and with which a member that has lost data is rebuilt. */
-import type { LogPosition } from '../requests.ts';
+import type { LogPosition } from '../replies.ts';
 
 /**
  * The state of a member:

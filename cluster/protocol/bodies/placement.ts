@@ -4,7 +4,7 @@ import type { LiveSize } from '../../../base/span-measure.ts';
 import type { Span } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import type { RangeDescriptor } from '../range-descriptor.ts';
-import type { LogPosition } from '../requests.ts';
+import type { LogPosition } from '../replies.ts';
 
 /** One replica's report of a range: its applied state, and the leader that it knows. */
 export interface LocatedReplica {

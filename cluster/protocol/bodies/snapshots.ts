@@ -1,5 +1,5 @@
 /** The messages that transfer a Raft snapshot. */
-import type { LogPosition } from '../requests.ts';
+import type { LogPosition } from '../replies.ts';
 
 /** Identifies the transfer that a message belongs to. `transfer` is a random number chosen by the sender. */
 export interface SnapshotAddress {

@@ -17,7 +17,7 @@ import type { RangeDescriptor } from '../../../cluster/protocol/range-descriptor
 import { replicaNodesOf } from '../../../cluster/protocol/range-descriptor.ts';
 import { membersOf, quorumValue } from '../../../cluster/raft/quorum.ts';
 import { LedRange } from '../../../cluster/membership/led-range.ts';
-import type { LogPosition } from '../../../cluster/protocol/requests.ts';
+import type { LogPosition } from '../../../cluster/protocol/replies.ts';
 import type { RaftGroup } from '../../../cluster/store/raft-group.ts';
 import type { Store } from '../../../cluster/store/store.ts';
 import type { Transport } from '../../../cluster/transport/transport.ts';

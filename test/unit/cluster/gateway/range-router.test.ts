@@ -10,7 +10,7 @@ import type { RangeDescriptor } from '../../../../cluster/protocol/range-descrip
 import { firstReplicas } from '../../../../cluster/protocol/range-descriptor.ts';
 import { RangeRouter } from '../../../../cluster/gateway/routing/range-router.ts';
 import type { RangeSender } from '../../../../cluster/gateway/routing/range-sender.ts';
-import type { RangeReply } from '../../../../cluster/protocol/requests.ts';
+import type { RangeReply } from '../../../../cluster/protocol/replies.ts';
 import { SimClock, SimProcess, SimWorld } from '../../../../src/app/sim/world.ts';
 
 const MEMBERS = [nodeId(1), nodeId(2), nodeId(3)];

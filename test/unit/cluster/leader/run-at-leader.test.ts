@@ -6,9 +6,9 @@ import { beforeEach, describe, expect, it, vi } from 'vitest';
 import type {
   DeferredProgram,
   PrepareRequest,
-  RangeReply,
   RunRequest,
 } from '../../../../cluster/protocol/requests.ts';
+import type { RangeReply } from '../../../../cluster/protocol/replies.ts';
 import type { AttemptId, TxnId } from '../../../../base/ids.ts';
 import { makeAttemptId, nodeId } from '../../../../base/ids.ts';
 import { KEY_MAX, KEY_MIN, key } from '../../../../base/span.ts';

@@ -4,7 +4,7 @@
  */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { LogPosition, RangeReply } from '../../../../cluster/protocol/requests.ts';
+import type { LogPosition, RangeReply } from '../../../../cluster/protocol/replies.ts';
 import { readClosed } from '../../../../cluster/replica/closed-read.ts';
 import type { AttemptId, TxnId } from '../../../../base/ids.ts';
 import { makeAttemptId, nodeId } from '../../../../base/ids.ts';

@@ -1,6 +1,7 @@
 /** Tests the leader's side of a range on a single replica: reads, locks, votes and decisions. */
 import { beforeEach, describe, expect, it } from 'vitest';
-import type { PrepareRequest, RangeReply } from '../../../../cluster/protocol/requests.ts';
+import type { PrepareRequest } from '../../../../cluster/protocol/requests.ts';
+import type { RangeReply } from '../../../../cluster/protocol/replies.ts';
 import type { AttemptId } from '../../../../base/ids.ts';
 import { must } from '../../../../base/assert.ts';
 import { makeAttemptId, nodeId } from '../../../../base/ids.ts';

@@ -1,6 +1,7 @@
 /** Tests changes to a range that happen while a request is waiting for the disk. */
 import { beforeEach, describe, expect, it } from 'vitest';
-import type { RangeReply, Unrouted } from '../../../../cluster/protocol/requests.ts';
+import type { Unrouted } from '../../../../cluster/protocol/requests.ts';
+import type { RangeReply } from '../../../../cluster/protocol/replies.ts';
 import { makeAttemptId, nodeId } from '../../../../base/ids.ts';
 import type { Key } from '../../../../base/span.ts';
 import { KEY_MAX, KEY_MIN, key } from '../../../../base/span.ts';
