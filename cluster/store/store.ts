@@ -1,18 +1,6 @@
 /**
- * The store: all replicas of one node (multi-Raft). It drives their ticks and runs the Ready loop, which connects Raft,
- * the shared log and the state machines. Each round of the loop does the following for all ranges that have work:
- *
- * 1. It collects the `Ready` batches and sends the messages that need no sync. A leader thus replicates entries in
- *    parallel with its own disk write.
- * 2. It appends the new entries of all ranges to the log in one durable write (group commit).
- * 3. It applies the entries that are already committed.
- * 4. When the write is durable, it notifies Raft and sends the messages that had to wait (acknowledgements and votes).
- *
- * Invariants:
- * - An entry forwards the HLC before it is acknowledged. Its timestamp is covered by a clock ceiling that is written in
- *   the same sync or an earlier one (CLOCK-1).
- * - The entries of a range are applied one at a time, in log order.
- * - A failed sync terminates the node.
+ * The store: all replicas of one node (multi-Raft). It creates and removes them, passes requests and Raft messages to
+ * them, and drives their ticks. A replica that has work is scheduled in the Ready loop (ready-loop.ts).
  *
  * Requests are evaluated in cluster/leader. Replicas are moved between nodes in cluster/membership.
  */
@@ -27,7 +15,6 @@ import type { Key, Span } from '../../base/span.ts';
 import { KEY_MAX, KEY_MIN, pointSpan } from '../../base/span.ts';
 import type { LockQueue } from '../../base/kv/lock-queue.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
-import { TS_ZERO, maxTimestamp } from '../../base/timestamp.ts';
 import type { Env } from '../../base/env/env.ts';
 import { ignoreDamagedEntry } from '../../storage/engine/engine.ts';
 import type { Mvcc } from '../../storage/mvcc/mvcc.ts';
@@ -41,7 +28,7 @@ import type { ReplicaHost } from '../replica/replica.ts';
 import type { ClosedAt, SnapshotRead } from '../replica/closed-read.ts';
 import { rowsAround } from '../replica/state-read.ts';
 import { RaftGroup } from './raft-group.ts';
-import type { GroupLog, GroupOptions, GroupPorts, Persisting } from './raft-group.ts';
+import type { GroupLog, GroupOptions, GroupPorts } from './raft-group.ts';
 import { Checkpoints } from './checkpoints.ts';
 import { DamagedReplicas, unavailableIfDamaged } from './damaged-replicas.ts';
 import { ReplicaRemover } from './replica-removal.ts';
@@ -49,6 +36,7 @@ import { rangesIn, stateBlob } from './local-blobs.ts';
 import type { QuiescencePorts } from './quiescence/quiescent-ranges.ts';
 import { QuiescentRanges } from './quiescence/quiescent-ranges.ts';
 import { RangeFinder } from './range-finder.ts';
+import { ReadyLoop } from './ready-loop.ts';
 import { leadsEverything } from './sole-leader.ts';
 import type { Locate } from './unapplied-splits.ts';
 import { UnappliedSplits } from './unapplied-splits.ts';
@@ -58,7 +46,6 @@ import type { KeyLease } from '../../base/kv/key-lease.ts';
 import { leaseKeys } from '../leader/reads/lease-keys.ts';
 import { FlowControl, bulkBytesOf } from './flow-control.ts';
 import { TICK_MS } from '../../base/responsive-clock.ts';
-import { appended } from '../../base/short-list.ts';
 
 export interface StorePorts {
   readonly env: Env;
@@ -121,19 +108,16 @@ export class Store {
   readonly #host: ReplicaHost;
   readonly #options: StoreOptions;
   readonly #flow: FlowControl;
+  readonly #loop: ReadyLoop;
   readonly #groups = new Map<RangeId, RaftGroup>();
   readonly #finder = new RangeFinder<RaftGroup>();
-  /** Groups to visit in the next round of the Ready loop, without duplicates. */
-  #dirty: RaftGroup[] = [];
   /**
    * Ranges that this node gets Raft messages for but does not have, with the time of the first message since the last
    * snapshot request.
    */
   readonly #unknown = new Map<RangeId, number>();
-  #isScheduled = false;
   #isStopped = false;
   #discardCount = 0;
-  #onProgress: (() => void) | undefined;
   #lastLeaderTickMs = 0;
   /** Ticks elapsed since the time by which the previous process of this node had certainly exited. */
   #ticks = 0;
@@ -175,6 +159,7 @@ export class Store {
       readHlc: () => host.hlc.read(),
       hasCheckpointBacklog: () => ports.mvcc.hasCheckpointBacklog(),
     });
+    this.#loop = new ReadyLoop(ports, host.hlc, this.#flow);
     this.unappliedSplits = new UnappliedSplits(ports.locate);
     ports.mvcc.setDamageHandler((span) => this.damaged.tryRepair(span));
     ports.mvcc.setPageBounds((key) => {
@@ -190,8 +175,8 @@ export class Store {
       idleTicks: Math.ceil(options.quietAfterMs / TICK_MS),
       group: (range) => this.#groups.get(range),
       listensTo: (peer) => !this.#isStopped && ports.isVotingMember() && ports.accepts(peer),
-      schedule: (group) => this.#schedule(group),
-      onAnswered: () => this.#onProgress?.(),
+      schedule: (group) => this.#loop.schedule(group),
+      onAnswered: () => this.#loop.onProgress?.(),
     });
     this.#options = withSharedTails(options, this.#groups);
     this.#host = {
@@ -254,6 +239,7 @@ export class Store {
   async stop(): Promise<void> {
     await this.#transferLeadershipsForShutdown();
     this.#isStopped = true;
+    this.#loop.stop();
     this.#ports.env.responsive.stop();
     this.#ports.mvcc.disableCheckpointPacing();
     for (const group of this.#groups.values()) group.replica.onFollower();
@@ -423,7 +409,7 @@ export class Store {
 
   /** Sets the listener that is called after ranges may have applied entries, changed roles or heard from followers. */
   onProgress(listener: () => void): void {
-    this.#onProgress = listener;
+    this.#loop.onProgress = listener;
   }
 
   groupsIn(span: Span): readonly RaftGroup[] {
@@ -443,7 +429,7 @@ export class Store {
       return;
     }
     group.step(from, bytes);
-    this.#schedule(group);
+    this.#loop.schedule(group);
   }
 
   /**
@@ -469,7 +455,7 @@ export class Store {
     for (const group of this.#groups.values()) {
       group.reportUnreachable(peer);
       group.replica.releaseLocksOf(peer);
-      this.#schedule(group);
+      this.#loop.schedule(group);
     }
   }
 
@@ -477,7 +463,7 @@ export class Store {
     this.quiet.wakeAll();
     for (const group of this.#groups.values()) {
       group.raft.stepDown();
-      this.#schedule(group);
+      this.#loop.schedule(group);
     }
   }
 
@@ -551,15 +537,9 @@ export class Store {
     deletion.then(() => this.#discardCount--, this.#ports.onFatal);
   }
 
-  /**
-   * Passes all of the group's unwritten entries and hard state to the log. This must precede a snapshot installation,
-   * because the Raft node that is created afterwards assumes that they have been written.
-   */
+  /** See `ReadyLoop.saveLog`. */
   saveLog(group: RaftGroup): void {
-    while (group.hasWork()) {
-      const taken = group.takeReady();
-      if (taken !== undefined) this.#persist([taken]);
-    }
+    this.#loop.saveLog(group);
   }
 
   forwardClock(ts: number): void {
@@ -580,7 +560,7 @@ export class Store {
     this.quiet.add(group);
     this.#unknown.delete(id);
     group.learnFromSplits((range) => this.#ports.recovered.has(range));
-    this.#schedule(group);
+    this.#loop.schedule(group);
     return group;
   }
 
@@ -610,7 +590,7 @@ export class Store {
         this.#ports.mvcc.hasCheckpointBacklog() ||
         raft.backlogBytes > this.#options.tailsBytesMax / 2,
       isBacklogged: () => this.#backlogBytes() > this.#options.tailsBytesMax,
-      schedule: (group) => this.#schedule(group),
+      schedule: (group) => this.#loop.schedule(group),
       onSplit: (right) => this.#addGroup(right, false),
       takeOver: (right) => this.departures.takeOver(right),
       onMerged: (right, into) => this.departures.onMerged(right.rangeId, into.state.descriptor),
@@ -623,62 +603,9 @@ export class Store {
     return bytes;
   }
 
-  /* ---------- the Ready loop ---------- */
-
   #wake(range: RangeId): void {
     const group = this.#groups.get(range);
-    if (group !== undefined) this.#schedule(group);
-  }
-
-  #schedule(group: RaftGroup): void {
-    if (!group.isDirty) this.#dirty = appended(this.#dirty, group);
-    group.isDirty = true;
-    if (this.#isScheduled || this.#isStopped) return;
-    this.#isScheduled = true;
-    this.#ports.env.scheduler.defer(this.#runScheduled);
-  }
-
-  readonly #runScheduled = (): void => {
-    this.#isScheduled = false;
-    this.#runReady();
-  };
-
-  #runReady(): void {
-    if (this.#isStopped) return;
-    const groups = this.#dirty;
-    this.#dirty = [];
-    for (const group of groups) group.isDirty = false;
-    let persisting: Persisting[] = [];
-    for (const group of groups) {
-      const taken = group.takeReady();
-      if (taken !== undefined) persisting = appended(persisting, taken);
-    }
-    if (persisting.length > 0 && this.#ports.log.isGroupCommit) this.#persist(persisting);
-    else for (const each of persisting) this.#persist([each]);
-    for (const group of groups) {
-      group.applyCommitted();
-      group.replica.leaderState?.earlyReplies.sendDue(group.raft, group.state.appliedIndex);
-      if (group.hasWork()) this.#schedule(group);
-    }
-    this.#flow.update();
-    this.#onProgress?.();
-  }
-
-  #persist(persisting: readonly Persisting[]): void {
-    const { log, ceiling, onFatal } = this.#ports;
-    let newest: Timestamp = TS_ZERO;
-    for (const taken of persisting) newest = maxTimestamp(newest, taken.newestTs);
-    if (!isBroken('CLOCK-2')) this.#host.hlc.forward(newest);
-    const clockCeiling = ceiling.ceilingForBatch(newest);
-    const ranges = persisting.map((taken) => taken.log);
-    log.append({ ranges, clockCeiling }).then(() => {
-      if (this.#isStopped) return;
-      if (clockCeiling !== undefined) ceiling.onSynced(clockCeiling);
-      for (const taken of persisting) {
-        taken.group.onPersisted(taken);
-        this.#schedule(taken.group);
-      }
-    }, onFatal);
+    if (group !== undefined) this.#loop.schedule(group);
   }
 
   /* ---------- time ---------- */
