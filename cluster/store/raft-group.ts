@@ -1,16 +1,13 @@
 /**
  * Connects one range's Raft node to its replica. It feeds messages and ticks to Raft, processes each `Ready` batch, and
- * starts snapshots for peers that the log can no longer catch up. Committed entries are applied one at a time. A large
- * commit or a split can take several event-loop iterations.
+ * starts snapshots for peers that the log can no longer catch up. It queues committed entries for entry-applier.ts.
  *
- * Committed entries wait in a queue, and Raft is notified only after they are applied. While a snapshot is being
- * installed, no messages are processed and no entries are applied. Afterward the Raft node is recreated from the
- * snapshot's position.
+ * While a snapshot is being installed, no messages are processed and no entries are applied. Afterward the Raft node is
+ * recreated from the snapshot's position.
  */
 import { assert } from '../../base/assert.ts';
 import { bulkSizes } from '../../base/bulk-sizes.ts';
 import type { MaybePromise } from '../../base/maybe-promise.ts';
-import { isPromise } from '../../base/maybe-promise.ts';
 import type { NodeId, RangeId } from '../../base/ids.ts';
 import { rangeId } from '../../base/ids.ts';
 import { isBroken } from '../../base/sim-hooks/mutant.ts';
@@ -18,14 +15,13 @@ import { reached } from '../../base/sim-hooks/probe.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
 import { TS_ZERO, maxTimestamp } from '../../base/timestamp.ts';
 import type { Env } from '../../base/env/env.ts';
-import { DamagedEntry } from '../../storage/engine/engine.ts';
 import type { LogAppend, LogEntry, RaftLogStore } from '../../storage/raftlog/raft-log-store.ts';
 import { pickRoundRobin } from '../placement/leader-choice.ts';
 import type { ReplicaSet } from '../protocol/range-descriptor.ts';
 import { replicaNodesOf } from '../protocol/range-descriptor.ts';
 import type { LogPosition, RangeReply } from '../protocol/replies.ts';
 import { decodeMessage, encodeMessage } from '../raft/codec.ts';
-import type { Entry, Message } from '../raft/messages.ts';
+import type { Message } from '../raft/messages.ts';
 import type { Configuration } from '../raft/quorum.ts';
 import type { RaftOptions } from '../raft/raft-node.ts';
 import { RaftNode } from '../raft/raft-node.ts';
@@ -36,16 +32,16 @@ import {
   encodeCommand,
   replicaSetIn,
   splitIn,
-  stateMergedBy,
 } from '../replica/command.ts';
-import { RangeState } from '../replica/range-state.ts';
+import type { RangeState } from '../replica/range-state.ts';
 import type { RaftHandle, ReplicaHost } from '../replica/replica.ts';
 import { Replica } from '../replica/replica.ts';
 import type { ClosedAt, SnapshotRead } from '../replica/closed-read.ts';
-import type { Applied } from '../replica/apply.ts';
 import { readClosed } from '../replica/closed-read.ts';
 import { ApplyQueue } from './apply-queue.ts';
 import { DataCondition } from './data-condition.ts';
+import type { ApplierPorts } from './entry-applier.ts';
+import { EntryApplier } from './entry-applier.ts';
 import { AppendTimes } from './replication-lag.ts';
 
 export interface GroupPorts {
@@ -113,13 +109,12 @@ interface Quiescence {
 
 /** Maximum number of already checkpointed entries that are kept in the log for lagging peers. */
 const RETAINED_ENTRIES_MAX = 50_000;
-/** Maximum number of one range's entries that are applied without yielding to the event loop. */
-const APPLIED_ENTRIES_MAX = 2000;
 
 export class RaftGroup {
   readonly state: RangeState;
   readonly replica: Replica;
   readonly data = new DataCondition();
+  readonly applier: EntryApplier;
   readonly #ports: GroupPorts;
   readonly #options: GroupOptions;
   readonly #host: ReplicaHost;
@@ -131,7 +126,6 @@ export class RaftGroup {
   /** Number of appends that were passed to the log and are not durable yet. */
   #persistingCount = 0;
   readonly #toApply = new ApplyQueue();
-  #isApplying = false;
   /** True once the replica is being removed from this node. */
   #isRetired = false;
   /** True while the group is queued for the store's next `Ready` pass. */
@@ -164,6 +158,7 @@ export class RaftGroup {
     this.replica = new Replica(host, start.state, this.#handle());
     const isOwnLog = isHistoryOf(start.state, start.log);
     this.#raft = this.#makeRaft(start.log, isOwnLog, start.ticks);
+    this.applier = new EntryApplier(this.#applierPorts(), this.#raft);
     if (!isOwnLog) this.#forgetLog();
   }
 
@@ -208,11 +203,6 @@ export class RaftGroup {
 
   get isRetired(): boolean {
     return this.#isRetired;
-  }
-
-  /** True while an entry is being applied asynchronously. */
-  get isApplying(): boolean {
-    return this.#isApplying;
   }
 
   /** True if every entry in the log is durable and applied, and Raft has no pending output. */
@@ -436,82 +426,6 @@ export class RaftGroup {
       this.#syncWatchers = this.#syncWatchers.filter((isDone) => !isDone());
   }
 
-  /** Applies committed entries until the queue is empty, an entry has to wait, or it is time to yield. */
-  applyCommitted(): void {
-    let left = APPLIED_ENTRIES_MAX;
-    while (!this.#isApplying && !this.data.isInstalling && !this.data.needsSnapshot) {
-      if (left-- === 0) {
-        this.#ports.schedule(this);
-        return;
-      }
-      const entry = this.#toApply.take();
-      if (entry === undefined) return;
-      const merged = stateMergedBy(entry.data);
-      if (merged === undefined) this.#applyOne(entry);
-      else this.#applyMerge(entry, RangeState.decode(merged));
-    }
-  }
-
-  #applyOne(entry: Entry): void {
-    const result = this.replica.apply(entry);
-    if (isPromise(result)) this.#awaitApplied(entry, result);
-    else this.#onApplied(entry, result.right);
-  }
-
-  #awaitApplied(entry: Entry, result: Promise<Applied>): void {
-    this.#isApplying = true;
-    result.then(
-      ({ right }) => {
-        this.#isApplying = false;
-        this.#onApplied(entry, right);
-        this.#ports.schedule(this);
-        this.applyCommitted();
-      },
-      (error: unknown) => {
-        if (!(error instanceof DamagedEntry)) {
-          this.#ports.onFatal(error);
-          return;
-        }
-        // A split met corruption while reading its schema fence. It has changed nothing yet, so a snapshot can repair
-        // the replica.
-        this.#isApplying = false;
-        this.abandonData();
-      },
-    );
-  }
-
-  /**
-   * RANGE-3: applies a merge. The entry contains no rows, so the right range's rows must come from its local replica.
-   * Without them, this replica stalls until it gets a snapshot.
-   */
-  #applyMerge(entry: Entry, right: RangeState): void {
-    this.#isApplying = true;
-    const apply = (hasRows: boolean): void => {
-      this.#isApplying = false;
-      if (hasRows) {
-        this.#applyOne(entry);
-        this.#ports.onMerged(right, this);
-      } else {
-        reached('merge: a replica lacked the data of the right range');
-        this.data.isStalled = true;
-        this.#toApply.clear();
-        this.#raft.stepDown();
-      }
-      this.#ports.schedule(this);
-    };
-    this.#ports
-      .takeOver(right)
-      .then(apply)
-      .catch((error: unknown) => this.#ports.onFatal(error));
-  }
-
-  #onApplied(entry: Entry, right: RangeState | undefined): void {
-    this.#raft.applied(entry.index);
-    if (right === undefined) return;
-    right.origin = { index: entry.index, term: entry.term };
-    this.#ports.onSplit(right);
-  }
-
   /**
    * Truncates the log after a checkpoint has covered it up to `index`, but keeps the entries that slightly lagging
    * peers need.
@@ -578,6 +492,21 @@ export class RaftGroup {
         this.#raft.stepDown();
         this.#ports.schedule(this);
       },
+    };
+  }
+
+  #applierPorts(): ApplierPorts {
+    const { onFatal, onSplit, takeOver } = this.#ports;
+    return {
+      replica: this.replica,
+      data: this.data,
+      queue: this.#toApply,
+      onFatal,
+      onSplit,
+      takeOver,
+      onMerged: (right) => this.#ports.onMerged(right, this),
+      onDamaged: () => this.abandonData(),
+      schedule: () => this.#ports.schedule(this),
     };
   }
 
@@ -649,7 +578,7 @@ export class RaftGroup {
 
   /** Starts installing a snapshot. No messages are processed and no entries are applied until the install ends. */
   beginInstall(onAbandoned?: () => void): void {
-    assert(!this.#isApplying, 'cannot install a snapshot while an entry is being applied');
+    assert(!this.applier.isApplying, 'cannot install a snapshot while an entry is being applied');
     this.wake();
     this.data.beginInstall(onAbandoned);
     this.#toApply.clear();
@@ -676,6 +605,7 @@ export class RaftGroup {
     const entries = continues ? this.#raft.entriesAfter(appliedIndex) : [];
     this.state.replaceBy(snapshot);
     this.#raft = this.#makeRaft({ hardState, entries }, continues);
+    this.applier.reportTo(this.#raft);
     this.data.endInstall();
     this.replica.fences.clear();
     if (!continues) this.#forgetLog();

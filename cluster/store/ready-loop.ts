@@ -91,7 +91,7 @@ export class ReadyLoop {
     if (persisting.length > 0 && this.#ports.log.isGroupCommit) this.#persist(persisting);
     else for (const each of persisting) this.#persist([each]);
     for (const group of groups) {
-      group.applyCommitted();
+      group.applier.applyCommitted();
       group.replica.leaderState?.earlyReplies.sendDue(group.raft, group.state.appliedIndex);
       if (group.hasWork()) this.schedule(group);
     }

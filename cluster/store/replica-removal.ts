@@ -126,7 +126,7 @@ export class ReplicaRemover {
     const right = this.#ports.group(frozen.rangeId);
     if (right === undefined) return false;
     right.learnCommitted({ index, term });
-    while (right.state.appliedIndex < index || right.isApplying) {
+    while (right.state.appliedIndex < index || right.applier.isApplying) {
       if (!right.hasData || right.data.needsSnapshot || right.raft.commitIndex < index)
         return false;
       await env.scheduler.sleep(APPLIED_POLL_MS);

@@ -303,7 +303,7 @@ export class SnapshotTransfer {
     const { commitIndex } = group.raft;
     const isBehind = group.data.needsSnapshot || state.appliedIndex > commitIndex;
     if (!isBehind && !group.data.isInstalling) return { index: commitIndex };
-    if (group.isApplying || !group.mayInstall(state.appliedIndex)) return REFUSED;
+    if (group.applier.isApplying || !group.mayInstall(state.appliedIndex)) return REFUSED;
     if (!store.unappliedSplits.mayDiscardRows(group, state.descriptor)) return REFUSED;
     if (store.checkpoints.hasUnrecorded) {
       reached('snapshot: refused until a checkpoint records a split or merge');

@@ -517,7 +517,7 @@ export class Store {
    * the range. Returns false if the replica cannot be deleted yet.
    */
   discard(group: RaftGroup, by: RangeDescriptor): boolean {
-    if (group.isApplying || group.data.isInstalling || this.#isStopped) return false;
+    if (group.applier.isApplying || group.data.isInstalling || this.#isStopped) return false;
     if (!this.unappliedSplits.mayDiscardRows(group, by)) return false;
     if (this.checkpoints.hasUnrecorded) {
       this.checkpoints.schedule();

@@ -34,7 +34,7 @@ export async function untilReplayed(
     if (behind.length === 0) return;
     const entries = behind.reduce((sum, group) => sum + backlogOf(group), 0);
     const nowMs = clock.monotonicMs();
-    if (entries !== last.entries || behind.some(({ isApplying }) => isApplying)) {
+    if (entries !== last.entries || behind.some(({ applier }) => applier.isApplying)) {
       last = { entries, atMs: nowMs };
     } else if (nowMs - last.atMs > STALLED_MAX_MS) {
       log.warn({ entries }, 'node: log replay is making no progress; continuing startup');

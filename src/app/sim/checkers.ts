@@ -67,7 +67,7 @@ export class ReplicaChecker {
     const even = new Map<string, [Machine, RaftGroup][]>();
     for (const [machine, group] of this.#groups()) {
       const { rangeId, state } = group;
-      if (group.data.isBroken || group.data.isInstalling || group.isApplying) continue;
+      if (group.data.isBroken || group.data.isInstalling || group.applier.isApplying) continue;
       const key = `${rangeId}/${state.appliedIndex}`;
       const replicas = even.get(key);
       if (replicas === undefined) even.set(key, [[machine, group]]);

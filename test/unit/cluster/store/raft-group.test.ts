@@ -204,7 +204,7 @@ it('answers heartbeats while many entries wait to be applied, and applies them i
   ask(group, { kind: 'append', prevIndex: 100, prevTerm: 5, entries, commit: 20_100, sentAt: 0 });
   ask(group, { kind: 'heartbeat', commit: 20_100, sentAt: 0 });
   expect(sent.at(-1)?.kind).toBe('heartbeatReply');
-  group.applyCommitted();
+  group.applier.applyCommitted();
   expect(group.state.appliedIndex).toBe(2100);
 });
 
