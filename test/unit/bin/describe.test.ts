@@ -165,6 +165,27 @@ it('sees the search path, the temporary tables and the open transaction of the s
 });
 
 it.each([
+  ['\\dt', /^pg_temp_1\|pg_class\|table\|.*\npublic\|item\|.*\n$/],
+  ['\\d', /^pg_temp_1\|pg_class\|/],
+  ['\\di', /^pg_temp_1\|pg_index\|index\|postgres\|pg_class\n/],
+  ['\\dv', /^pg_temp_1\|pg_roles\|view\|/],
+  ['\\ds', /^pg_temp_1\|pg_namespace\|sequence\|/],
+  ['\\d pg_class', /^mine\|integer\|/m],
+  ['\\du', /^ann\|/],
+  ['\\dn', /^public\|/],
+])('%s works with temporary relations that are named like catalogs', async (command, rows) => {
+  const create = `CREATE TEMP TABLE pg_class (mine int); CREATE INDEX pg_index ON pg_temp.pg_class (mine);
+    CREATE TEMP VIEW pg_roles AS SELECT 1 AS n; CREATE TEMP SEQUENCE pg_namespace`;
+  const stdout = expect.stringMatching(rows);
+  expect(await sql('-qAt', create, command)).toEqual({ code: 0, stdout, stderr: '' });
+});
+
+it('omits a temporary table that a user table hides', async () => {
+  const create = 'SET search_path = public, pg_temp; CREATE TEMP TABLE item ()';
+  expect((await sql('-qAt', create, '\\dt')).stdout).toBe('public|item|table|postgres\n');
+});
+
+it.each([
   ['\\d missing', 'no relation matches "missing"'],
   ['\\d "item', 'add the closing double quote'],
   ['\\dt a b', 'put a name with spaces in double quotes'],

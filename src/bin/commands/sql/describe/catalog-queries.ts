@@ -13,6 +13,13 @@ export interface Selection extends NamePattern {
 
 const IS_USER_SCHEMA = `n.nspname !~ '^pg_(catalog$|toast)' AND n.nspname <> 'information_schema'`;
 
+/**
+ * Selects the relations that a pattern without a schema can match. The server searches pg_catalog before the temporary
+ * schema, so a temporary relation with the name of a system relation is not visible. psql lists it on PostgreSQL.
+ */
+const IS_ON_PATH = `(pg_catalog.pg_table_is_visible(c.oid) OR n.oid = pg_catalog.pg_my_temp_schema() AND c.relname IN (
+  SELECT relname FROM pg_catalog.pg_class WHERE relnamespace = 'pg_catalog'::pg_catalog.regnamespace))`;
+
 const RELATION_TYPE = `CASE c.relkind WHEN 'r' THEN 'table' WHEN 'p' THEN 'partitioned table' WHEN 'v' THEN 'view'
   WHEN 'm' THEN 'materialized view' WHEN 'i' THEN 'index' WHEN 'I' THEN 'partitioned index' WHEN 'S' THEN 'sequence'
   WHEN 'c' THEN 'composite type' ELSE 'relation' END`;
@@ -23,7 +30,7 @@ function relations(columns: string, kinds: string, selection: Selection): Catalo
   const text = `SELECT ${columns}
     FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
     WHERE c.relkind::pg_catalog.text ~ $1 AND c.relname ~ $2 AND ${showsSystem || IS_USER_SCHEMA}
-      AND ${schema === undefined ? 'pg_catalog.pg_table_is_visible(c.oid)' : 'n.nspname ~ $3'}
+      AND ${schema === undefined ? IS_ON_PATH : 'n.nspname ~ $3'}
     ORDER BY n.nspname, c.relname`;
   return [text, [`[${kinds}]`, name, ...(schema === undefined ? [] : [schema])]];
 }
