@@ -10,6 +10,7 @@ import { ROW_REVISION, SYSTEM_COLUMNS } from '../catalog-names.ts';
 import type { IndexColumn, TableDescriptor } from '../descriptors.ts';
 
 type Table = Pick<TableDescriptor, 'name' | 'columns'>;
+type RowExpressions = Pick<TableDescriptor, 'checks' | 'indexes'>;
 
 /** Returns `sql` itself unless it has a qualified column, or calls the whole row by another name than the table's. */
 export function withOwnReferences(sql: string, table: Table): string {
@@ -65,7 +66,27 @@ function mapReferences<T>(node: T, map: (ref: Reference) => Expr): T {
 
 /** Makes the whole-row references of a table follow its name. Generated columns cannot have any. */
 export function withRowRenamed(table: TableDescriptor): TableDescriptor {
-  const own = (sql: string): string => withOwnReferences(sql, table);
+  return { ...table, ...mapExpressions(table, (sql) => withOwnReferences(sql, table)) };
+}
+
+/**
+ * Writes the whole-row references `t` of a table as `t.*`. Call it before a column takes the name `t`, because they
+ * would then refer to that column.
+ */
+export function withRowStarred(table: Table & RowExpressions): RowExpressions {
+  const { name } = table;
+  return mapExpressions(table, (sql) => {
+    const parsed = parseExpression(sql);
+    const changed = mapReferences(parsed, (ref) =>
+      ref.kind === 'column ref' && ref.parts.join('\0') === name && !isColumn(table, name)
+        ? { kind: 'star ref', qualifier: [name], position: ref.position }
+        : ref,
+    );
+    return changed === parsed ? sql : printExpression(changed);
+  });
+}
+
+function mapExpressions(table: RowExpressions, own: (sql: string) => string): RowExpressions {
   const inKey = <T extends { readonly columns: readonly IndexColumn[] }>(key: T): T => ({
     ...key,
     columns: key.columns.map(({ expression, ...column }) => {
@@ -73,7 +94,6 @@ export function withRowRenamed(table: TableDescriptor): TableDescriptor {
     }),
   });
   return {
-    ...table,
     checks: table.checks.map((check) => ({ ...check, sql: own(check.sql) })),
     indexes: table.indexes.map((each) => ({
       ...inKey(each),

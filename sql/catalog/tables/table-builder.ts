@@ -22,6 +22,7 @@ import type {
   TableDescriptor,
 } from '../descriptors.ts';
 import { usesColumn, needsColumn } from './index-parts.ts';
+import { withRowStarred } from './own-references.ts';
 import type { Owned } from '../roles/role-privileges.ts';
 import { ownerOf } from '../roles/role-privileges.ts';
 import type { TableStatistics } from './statistics.ts';
@@ -154,6 +155,7 @@ export class TableBuilder {
   }
 
   addColumn(column: NewColumn): ColumnDescriptor {
+    this.prepareColumnName(column.name);
     // System relations may have columns with reserved names, such as `xmin`.
     const isOwn = column.isHidden !== true && this.id >= FIRST_OBJECT_ID;
     if (isOwn) checkColumnName(column.name);
@@ -291,6 +293,14 @@ export class TableBuilder {
     if (at < 0) this.primary = changed;
     else this.indexes = this.indexes.with(at, changed);
     return changed;
+  }
+
+  /** Keeps the meaning of whole-row references if a column is about to take the table's name. */
+  prepareColumnName(name: string): void {
+    if (name !== this.name) return;
+    const { checks, indexes } = withRowStarred(this);
+    this.checks = [...checks];
+    this.indexes = [...indexes];
   }
 
   /** Renames an index. This also renames its constraint, which shares the name. */

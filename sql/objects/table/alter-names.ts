@@ -50,6 +50,7 @@ export function renameColumn(alteration: Alteration, from: string, to: string): 
     );
   }
   checkColumnName(to);
+  builder.prepareColumnName(to);
   const { expressions } = editor.ports;
   builder.checks = builder.checks.map((check) => {
     const expr = parseExpression(check.sql);

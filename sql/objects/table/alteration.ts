@@ -19,6 +19,7 @@ import { codecOf } from '../../exec/tables/table-codec.ts';
 import type { AlterTableAction, ObjectMove, TableConstraint } from '../../parser/ast/ast-schema.ts';
 import { parseExpression } from '../../parser/parse.ts';
 import type { Datum } from '../../types/datum.ts';
+import { sameType } from '../../types/sql-type.ts';
 import type { Reference } from './constraints/foreign-keys.ts';
 import { updateReferencedTables, verifyReference } from './constraints/foreign-keys.ts';
 import { changeTable, tableWithId } from './partitions/inheritance-links.ts';
@@ -147,9 +148,11 @@ function* finish(alteration: Alteration): Steps<void> {
 function renewWholeRowIndexes({ before, builder, rewrite, newIndexes }: Alteration): void {
   const hasSameColumns =
     builder.columns.length === before.columns.length &&
-    builder.columns.every(({ id, generatedSql }, i) => {
+    builder.columns.every(({ id, generatedSql, isVirtual, type }, i) => {
       const old = before.columns[i];
-      return id === old?.id && generatedSql === old.generatedSql;
+      if (id !== old?.id || generatedSql !== old.generatedSql) return false;
+      // A virtual column keeps its id when a new type changes its values.
+      return !isVirtual || sameType(type, old.type);
     });
   if (hasSameColumns && rewrite === undefined) return;
   const oldIds = new Set(before.indexes.map(({ id }) => id));

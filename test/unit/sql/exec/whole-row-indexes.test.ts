@@ -68,3 +68,32 @@ it.each(['ALTER g SET EXPRESSION AS (nullif(k, 1))', 'ALTER v TYPE bigint USING 
     });
   },
 );
+
+it('rebuilds the index when a virtual column gets another type', async () => {
+  const run = await connect();
+  await run(`CREATE TABLE t (k int, u int, g numeric GENERATED ALWAYS AS (k * 0.1) VIRTUAL);
+    CREATE FUNCTION f(r t) RETURNS bool IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN r.g > 0; END'`);
+  await run('CREATE UNIQUE INDEX ON t (u) WHERE f(t); INSERT INTO t VALUES (1, 1)');
+  await run('ALTER TABLE t ALTER g TYPE int');
+  await run('INSERT INTO t VALUES (100, 1)');
+  await expect(run('INSERT INTO t VALUES (200, 1)')).rejects.toMatchObject({ sqlState: '23505' });
+});
+
+it.each([
+  ['t (u int, v int)', 'ALTER TABLE t ADD t int DEFAULT 1'],
+  ['t (u int, v int, w int DEFAULT 1)', 'ALTER TABLE t RENAME w TO t'],
+  ['p (u int, v int); CREATE TABLE t () INHERITS (p)', 'ALTER TABLE p ADD t int DEFAULT 1'],
+])(
+  'keeps whole-row references when a column takes the name of the table (%#)',
+  async (table, change) => {
+    const run = await connect();
+    await run(`CREATE TABLE ${table}; CREATE UNIQUE INDEX i ON t (u) WHERE t IS NOT NULL;
+    ALTER TABLE t ADD CHECK (u > 0 OR t IS NOT NULL); INSERT INTO t VALUES (1, 1)`);
+    await run(change);
+    await run('INSERT INTO t VALUES (1, NULL)');
+    await expect(run('INSERT INTO t VALUES (1, 1)')).rejects.toMatchObject({ sqlState: '23505' });
+    await expect(run('INSERT INTO t VALUES (0, NULL)')).rejects.toMatchObject({
+      sqlState: '23514',
+    });
+  },
+);
