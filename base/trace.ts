@@ -7,7 +7,7 @@
 
 /** A longer trace keeps its first events, and counts the others. */
 const EVENTS_MAX = 999;
-/** The memory of an event without its text, or of a callback. */
+/** The memory of an event without its text, of a callback, or of a table id. */
 const ITEM_BYTES = 320;
 
 export interface TraceEvent {
@@ -20,7 +20,7 @@ export interface TraceEvent {
   /** True if the gateway sent a request to `node`. */
   readonly isRequest?: boolean;
   readonly rangeId?: number | undefined;
-  /** The storage id of a table that the request used. It decides which roles may see `rangeId`. */
+  /** The storage id of the first table that the request used. */
   readonly tableId?: number | undefined;
   detail?: string | undefined;
 }
@@ -36,6 +36,10 @@ export class Trace {
   readonly clock: { monotonicMs(): number };
   readonly events: TraceEvent[] = [];
   droppedCount = 0;
+  /** The storage ids of all tables that the transaction used. They decide which roles may see its ranges. */
+  readonly tableIds = new Set<number>();
+  /** True if `tableIds` is incomplete, because the trace was full. */
+  hasUnknownTables = false;
   readonly #memory: TraceMemory;
   #bytes = 0;
   #isReleased = false;
@@ -56,6 +60,13 @@ export class Trace {
     const event = Object.assign({ startMs: this.clock.monotonicMs() }, fields);
     this.events.push(event);
     return event;
+  }
+
+  /** `id` is undefined for a key outside the tables. */
+  noteTable(id: number | undefined): void {
+    if (id === undefined || this.tableIds.has(id)) return;
+    if (this.#take(this.tableIds.size, ITEM_BYTES)) this.tableIds.add(id);
+    else this.hasUnknownTables = true;
   }
 
   finish(event: TraceEvent | undefined, detail = event?.detail): void {
@@ -91,6 +102,7 @@ export class Trace {
     this.end();
     this.#isReleased = true;
     this.events.length = 0;
+    this.tableIds.clear();
     this.#memory.giveBack(this.#bytes);
     this.#bytes = 0;
   }

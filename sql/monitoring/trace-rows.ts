@@ -1,8 +1,11 @@
 /**
- * Builds the rows of `quorate_trace` from the session's last trace. Range boundaries reveal keys, so a range and its
- * leader are shown only if the user may read all rows of a table that the transaction used there.
+ * Builds the rows of `quorate_trace` from the session's last trace. Range boundaries reveal keys, so ranges and their
+ * leaders are shown only if the user may read all rows of every table that the transaction used.
+ *
+ * A test for each table would not be enough. Tables share ranges, and a SECURITY DEFINER function or a view can use a
+ * protected value as the key of a readable table.
  */
-import type { TraceEvent } from '../../base/trace.ts';
+import type { Trace, TraceEvent } from '../../base/trace.ts';
 import type { SystemRow } from '../catalog/system/system-row.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
@@ -23,7 +26,7 @@ export function traceRows(ctx: TraceContext, isSeen: (role: number) => boolean):
   }
   const { events, droppedCount } = last.trace;
   const gateway = ctx.shared.kv.nodeId;
-  const isPlaceShown = placeVisibility(ctx, events);
+  const isPlaceShown = placeVisibility(ctx, last.trace);
   const firstMs = events[0]?.startMs ?? 0;
   const rows = events
     .toSorted((a, b) => a.startMs - b.startMs)
@@ -48,18 +51,20 @@ export function traceRows(ctx: TraceContext, isSeen: (role: number) => boolean):
 
 function placeVisibility(
   ctx: TraceContext,
-  events: readonly TraceEvent[],
+  { events, tableIds, hasUnknownTables }: Trace,
 ): (event: TraceEvent) => boolean {
   if (ctx.settings.config.user.isSuperuser) return () => true;
-  const isReadable = ({ tableId }: TraceEvent): boolean => {
+  const isReadable = (tableId: number): boolean => {
     const table = cachedTable(ctx.shared, tableId);
     return table !== undefined && mayReadAllRows(ctx, table);
   };
-  const ranges = new Set(events.filter(isReadable).map(({ rangeId }) => rangeId));
-  return (event) => {
-    if (event.tableId !== undefined) return isReadable(event);
-    return event.rangeId === undefined || ranges.has(event.rangeId);
-  };
+  // An opening round names no range, but it goes to the leaders of the ranges that are read.
+  if (hasUnknownTables || ![...tableIds].every(isReadable))
+    return ({ node, rangeId }) => node === undefined && rangeId === undefined;
+  const ranges = new Set(
+    events.flatMap(({ tableId, rangeId }) => (tableId === undefined ? [] : rangeId)),
+  );
+  return ({ rangeId }) => rangeId === undefined || ranges.has(rangeId);
 }
 
 function rounded(ms: number): number {

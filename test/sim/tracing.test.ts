@@ -154,6 +154,46 @@ it("hides passwords, other roles' traces, and the ranges of protected tables", a
   expect(await placesAfter('ALTER TABLE t ENABLE ROW LEVEL SECURITY', 7)).toBe('0 0');
 });
 
+/** The role `ann` may read `t`. It may not read `secret`, whose rows share a range with those of `t` from 100 on. */
+async function startWithSecret() {
+  const started = await start();
+  await started.run(
+    'CREATE TABLE secret (id int PRIMARY KEY, pick int); INSERT INTO secret VALUES (1, 200)',
+    `CREATE FUNCTION peek() RETURNS int SECURITY DEFINER LANGUAGE plpgsql AS $$
+      DECLARE picked int := (SELECT pick FROM secret WHERE id = 1);
+      BEGIN RETURN (SELECT v FROM t WHERE id = picked); END $$`,
+    `CREATE FUNCTION audit() RETURNS trigger SECURITY DEFINER LANGUAGE plpgsql AS
+      'BEGIN UPDATE secret SET pick = 200 WHERE id = 1; RETURN new; END'`,
+    'CREATE TRIGGER audit AFTER INSERT ON t FOR EACH ROW EXECUTE FUNCTION audit()',
+    'CREATE VIEW picked AS SELECT v FROM t WHERE id = (SELECT pick FROM secret WHERE id = 1)',
+    'CREATE TABLE own (id int PRIMARY KEY); INSERT INTO own VALUES (1)',
+    'ALTER TABLE own ENABLE ROW LEVEL SECURITY; CREATE POLICY p ON own USING (true)',
+    'CREATE ROLE ann; GRANT ALL ON t, picked, own TO ann; GRANT INSERT ON secret TO ann',
+  );
+  const places = (): Promise<string> =>
+    started.select(
+      `count(range_id), count(node_id) FILTER (WHERE sent_by IS NOT NULL) FROM quorate_trace`,
+    );
+  return { ...started, places };
+}
+
+it.each([
+  ['a SECURITY DEFINER function', 'SELECT peek()'],
+  ['a trigger', 'INSERT INTO t VALUES (300, 0)'],
+  ['a view', 'SELECT * FROM picked'],
+  ['a write in the range of a readable table', `${add(200)}; INSERT INTO secret VALUES (2)`],
+  ['row security', `${add(200)}; DELETE FROM own`],
+])('hides all ranges and leaders if %s has used protected rows', async (_, text) => {
+  const { run, of, places } = await startWithSecret();
+  await run('SET ROLE ann', add(200));
+  expect(await places()).toMatch(/^[1-9]\d* [1-9]/);
+  expect(await run(text)).toMatch(/^[A-Z]/);
+  expect(await places()).toBe('0 0');
+  expect(await of('.*')).not.toMatch(/pick FROM|SET pick|200/);
+  await run('RESET ROLE');
+  expect(await places()).toMatch(/^[1-9]/);
+});
+
 it('truncates a long trace', async () => {
   const { run, of } = await start();
   await run('SELECT 1;'.repeat(1100));

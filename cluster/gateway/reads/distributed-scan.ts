@@ -140,6 +140,7 @@ export class DistributedScan implements ScanPieces {
     lane.isBusy = true;
     try {
       const asked = leaderScans.requestStep(lane.node, step, this.#cancellation);
+      this.#outer.meter?.trace?.noteTable(tableIdOf(step.span.start));
       this.#outer.meter?.trace?.watch(
         {
           name: 'distributed scan',

@@ -29,7 +29,7 @@ import { TxnRounds } from './txn-rounds.ts';
 import type { KeyLease } from '../../../base/kv/key-lease.ts';
 import { REQUEST_TIMEOUT_MS } from '../txn-services.ts';
 import type { ReadingTxn } from '../reading-txn.ts';
-import { tableOf } from '../routing/request-events.ts';
+import { traceTables } from '../routing/request-events.ts';
 
 /** Access to this node's replicas, both leaders and followers. */
 export interface LocalReplicas {
@@ -275,7 +275,7 @@ export class FollowerReads {
           name: 'follower read',
           startMs,
           rangeId: descriptor.rangeId,
-          tableId: tableOf(request),
+          tableId: traceTables(meter.trace, request),
         }),
       );
       return reply;

@@ -40,6 +40,7 @@ function getInRange(
   const cached = leased && readLeases.rows.find(leased);
   if (cached !== undefined) {
     env.counters.readLeaseCacheHits++;
+    txn.cancellation.meter?.trace?.noteTable(fences[0]?.tableId);
     return cached;
   }
   const sent = txn.followerReads.send(range, { kind: 'get', keys, ts, fences, isVersioned });

@@ -56,7 +56,8 @@ export function traceRequest(
 ): TraceEvent | undefined {
   const { kind, rangeId } = request;
   const name = kind === 'prepare' && request.onePhase ? 'commit' : (NAMES[kind] ?? kind);
-  return trace.add({ name, node, isRequest: true, rangeId, tableId: tableOf(request), detail });
+  const tableId = traceTables(trace, request);
+  return trace.add({ name, node, isRequest: true, rangeId, tableId, detail });
 }
 
 export function traceReply(
@@ -106,23 +107,40 @@ function describe(reply: RangeReply): string {
   }
 }
 
-export function tableOf(request: Unrouted): number | undefined {
-  const key = firstKeyOf(request);
-  return key === undefined ? undefined : tableIdOf(key);
+/** Notes all tables that a request uses, and returns the first. */
+export function traceTables(trace: Trace, request: Unrouted): number | undefined {
+  let first: number | undefined;
+  for (const key of keysOf(request)) {
+    const id = tableIdOf(key);
+    trace.noteTable(id);
+    first ??= id;
+  }
+  // Staged writes are not repeated in the prepare.
+  if (request.kind === 'prepare')
+    for (const { tableId } of request.planned) trace.noteTable(tableId);
+  return first;
 }
 
-function firstKeyOf(request: Unrouted): Key | undefined {
+function keysOf(request: Unrouted): readonly Key[] {
   switch (request.kind) {
     case 'get':
+      return request.keys;
     case 'lock':
-      return request.keys[0];
+      return [...request.keys, ...request.alsoRead];
+    case 'tryLock':
+      return request.locks.map(({ key }) => key);
     case 'scan':
-      return request.span.start;
+      return [request.span.start];
+    case 'revalidate':
+      return request.spans.map(({ start }) => start);
     case 'run':
-      return request.anchor;
+      return [request.anchor];
     case 'prepare':
-      return (request.writes[0] ?? request.deferred[0])?.key;
+      return [
+        ...[...request.writes, ...request.deferred].map(({ key }) => key),
+        ...request.reads.map(({ start }) => start),
+      ];
     default:
-      return undefined;
+      return [];
   }
 }
