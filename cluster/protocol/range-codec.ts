@@ -10,7 +10,7 @@ import {
   writeNumbers,
   writeSpans,
 } from '../../base/kv/field-codec.ts';
-import type { NewFence, TableFence } from '../../base/kv/kv-client.ts';
+import type { NewFence, TableFence } from '../../base/kv/kv-txn.ts';
 import type { LockStrength } from '../../base/kv/lock-strength.ts';
 import type { FilteredRead } from '../../base/kv/read-filter.ts';
 import {
@@ -49,21 +49,17 @@ import {
 import { hasFilters, readFilters, writeFilters } from './filter-codec.ts';
 import type {
   DeferredProgram,
-  EarlyReply,
   LockGrant,
   LockRequest,
-  LockedValue,
-  LogPosition,
   PresumedPart,
-  RangeReply,
   RangeRequest,
   Reservation,
   Routed,
   RowLock,
-  TracedReply,
   Unrouted,
   Write,
 } from './requests.ts';
+import type { EarlyReply, LockedValue, LogPosition, RangeReply, TracedReply } from './replies.ts';
 import { PACKED_PART, ROWS } from './row-fields.ts';
 
 /** Lower tags belong to version 5. */

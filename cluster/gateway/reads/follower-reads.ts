@@ -18,8 +18,8 @@ import type { RangeId } from '../../../base/ids.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import { TS_ZERO } from '../../../base/timestamp.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
-import type { LogPosition, RangeReply, ReadReply } from '../../protocol/requests.ts';
-import { isRead } from '../../protocol/requests.ts';
+import type { LogPosition, RangeReply, ReadReply } from '../../protocol/replies.ts';
+import { isRead } from '../../protocol/replies.ts';
 import { WAIT_MAX_MS } from '../../protocol/reservations.ts';
 import type { ClosedAt, SnapshotRead } from '../../replica/closed-read.ts';
 import type { LockQueue } from '../../../base/kv/lock-queue.ts';
@@ -29,7 +29,7 @@ import { TxnRounds } from './txn-rounds.ts';
 import type { KeyLease } from '../../../base/kv/key-lease.ts';
 import { REQUEST_TIMEOUT_MS } from '../txn-services.ts';
 import type { ReadingTxn } from '../reading-txn.ts';
-import { tableOf } from '../routing/request-events.ts';
+import { traceTables } from '../routing/request-events.ts';
 
 /** Access to this node's replicas, both leaders and followers. */
 export interface LocalReplicas {
@@ -275,7 +275,7 @@ export class FollowerReads {
           name: 'follower read',
           startMs,
           rangeId: descriptor.rangeId,
-          tableId: tableOf(request),
+          tableId: traceTables(meter.trace, request),
         }),
       );
       return reply;

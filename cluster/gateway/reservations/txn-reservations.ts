@@ -21,7 +21,7 @@ import {
 import { TS_ZERO } from '../../../base/timestamp.ts';
 import type { Timer } from '../../../base/env/env.ts';
 import { tableSpan } from '../../../base/kv/keyspace.ts';
-import type { TableFence } from '../../../base/kv/kv-client.ts';
+import type { TableFence } from '../../../base/kv/kv-txn.ts';
 import { KvError, ReadConflict } from '../../../base/kv/kv-errors.ts';
 import type {
   ReadAdvisor,
@@ -30,8 +30,9 @@ import type {
 } from '../../../base/kv/read-advisor.ts';
 import type { ReadFilter } from '../../../base/kv/read-filter.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
-import type { RangeReply, ReadReply, Reservation } from '../../protocol/requests.ts';
-import { isRead } from '../../protocol/requests.ts';
+import type { Reservation } from '../../protocol/requests.ts';
+import type { RangeReply, ReadReply } from '../../protocol/replies.ts';
+import { isRead } from '../../protocol/replies.ts';
 import { coveredPart } from '../../protocol/reservations.ts';
 import type { SnapshotRead } from '../../replica/closed-read.ts';
 import { byRange, placeKey } from '../routing/by-range.ts';
