@@ -4,7 +4,9 @@
  *
  * The reads of a queue claim are exempt from validation. The rows that it returns are validated as locked rows, so all
  * that it can miss are rows that concurrent transactions put into its condition or ahead in its order. The exemption
- * ends if the claim finds nothing, or if its transaction writes other rows of the table.
+ * ends if the claim finds nothing, or if its transaction writes other rows of the table. Such writes do not end it for
+ * a claim that reached its limit without a cutoff, as in a join (`staysClaim`). Its reads do not show where it stopped,
+ * so it would conflict with every other worker.
  */
 import { isBroken } from '../sim-hooks/mutant.ts';
 import type { Key, Span } from '../span.ts';

@@ -6,6 +6,8 @@
  * - Reserved values are handed out only while the reserve is open, and only after a read confirms that the row and the
  *   descriptor are unchanged. Values are therefore ordered across all nodes, and `setval` and `ALTER SEQUENCE` take
  *   effect immediately.
+ * - Sequences are not transactional, so the confirming read is exempt from TXN-5. Otherwise each `nextval` could make
+ *   the next write in the catalog's range wait for a gather.
  * - Any other writer of the row asks the owner to close the reserve, and continues after the last used value, which
  *   leaves no gap. If the owner does not respond or no longer knows the reserve, the writer continues after the whole
  *   reserve.

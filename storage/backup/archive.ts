@@ -1,7 +1,7 @@
 /**
  * An archive is the backups at one location, as one operation accesses them. This folder defines their format, which
- * knows keys, values and timestamps but neither the cluster nor SQL. docs/internals/11-feeds-and-backups.md describes
- * it.
+ * knows keys, values and timestamps but neither the cluster nor SQL. docs/internals/11-feeds-and-backups.md gives an
+ * overview.
  */
 import type { BackupPorts, ObjectStore } from '../../base/env/object-store.ts';
 import type { ReserveMemory } from '../../base/kv/backups.ts';

@@ -248,7 +248,10 @@ function isUnchangedInMemory(mvcc: Mvcc, span: Span, fromTs: Timestamp): boolean
   return isExistenceCheck(span) ? rowExists(mvcc, span) : !mvcc.newerInMemory(span, fromTs);
 }
 
-/** Validates an existence check, which requires only that the key's newest version is not a deletion (TXN-18). */
+/**
+ * Validates an existence check, which requires only that the key's newest version is not a deletion (TXN-18). A row
+ * that was deleted and recreated passes: the check counts as a read at the commit timestamp, so history is irrelevant.
+ */
 function rowExists(mvcc: Mvcc, { start }: Span): boolean {
   return isBroken('TXN-18') || mvcc.newest(start)?.value !== undefined;
 }

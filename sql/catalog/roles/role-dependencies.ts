@@ -9,6 +9,9 @@
  *
  * COMMIT replays both in their original order on the version that it reads within the transaction. The transaction thus
  * has the same effect as if it had run on that version (role-commit.ts).
+ *
+ * A concurrent DROP ROLE is safe in both commit orders. If it commits first, a condition fails. If the schema change
+ * commits first, it changes a descriptor that DROP ROLE has scanned (role-uses.ts), so DROP ROLE fails validation.
  */
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import { SqlError } from '../../errors/sql-error.ts';
