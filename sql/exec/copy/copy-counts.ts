@@ -4,6 +4,7 @@ export interface CopyCounts {
   /** 0 for the COPY of a query. */
   tableId: number;
   bytes: number;
+  /** With WHERE, ON_ERROR or a BEFORE trigger, the row counts advance in batches. */
   rows: number;
   /** Rows that the WHERE clause has rejected. */
   excludedRows: number;

@@ -143,6 +143,7 @@ export function* resolveStandardBody(
   const body = yield* withNamesInTxn(editor, (names) => expressions.standardBody(routine, names));
   if (routine.schema === TEMPORARY_SCHEMA || routine.isSecurityDefiner) return body;
   // A permanent routine cannot depend on a temporary relation, so `pg_temp.t` refers to the calling session's table.
+  // A SECURITY DEFINER routine must not use its caller's table. It has kept the dependency above, and is rejected.
   const uses = body.uses.filter(
     (use) => !isTemporaryId(use.relationId) || parseKeyName(use.name).namespace !== 'relation',
   );

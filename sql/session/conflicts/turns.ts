@@ -4,6 +4,7 @@
  *
  * The locks belong to helper transactions that write nothing. They therefore outlast savepoints and retries, add no
  * participant to the commit, and can be released while the client is idle. Serializability does not depend on them.
+ * As with other locks, a waiting transaction delays the transactions behind it.
  */
 import type { LockGroup } from '../../../base/kv/kv-advisory-lock.ts';
 import type { KvClient, KvTxn, SessionTxn } from '../../../base/kv/kv-client.ts';

@@ -243,6 +243,7 @@ const TYPE_CHANGE_BLOCKERS: Partial<Record<Address['kind'], string>> = {
   default: 'by a generated column',
 };
 
+/** If several objects prevent the change, the error may name another one than PostgreSQL does. */
 export function* rejectTypeChangeIfUsed(
   editor: SchemaEditor,
   column: Address,

@@ -7,7 +7,8 @@
  * key is unlocked has been abandoned. It is dropped by the next CREATE INDEX with its name, or by the garbage sweeper.
  *
  * A builder can lose its lock without noticing, for example while its node is paused. That is safe, because it writes,
- * publishes and drops only its own index id, and a committed id is never reused.
+ * publishes and drops only its own index id, and a committed id is never reused. If another CREATE INDEX has replaced
+ * its index meanwhile, it fails with 55000.
  */
 import type { KvClient, KvTxn, LockOptions, SessionTxn } from '../../../../base/kv/kv-client.ts';
 import { KvError, isAbort } from '../../../../base/kv/kv-errors.ts';

@@ -2,6 +2,8 @@
  * Takes over the load of an online schema change whose gateway has failed. One transaction moves its records and its
  * protection to a new key. To the old gateway, the load then looks discarded, so it can neither write nor publish nor
  * discard anything (SCHEMA-1). The load's lock only keeps two running statements from taking each other's work.
+ *
+ * The statement continues at the last checkpoint, and reports that in a notice. An unfinished index is built again.
  */
 import { must } from '../../../../base/assert.ts';
 import type { LockOptions, SessionTxn } from '../../../../base/kv/kv-client.ts';

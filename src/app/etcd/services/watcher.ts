@@ -47,7 +47,7 @@ export interface WatcherStart {
   readonly store: KeyStore;
   readonly span: Span;
   readonly after: Timestamp;
-  /** The revision in the header of the `created` response. */
+  /** The revision in the header of the `created` response. For a watch that starts in the past, it is `after`. */
   readonly revision: number;
 }
 

@@ -75,6 +75,7 @@ function numberType(
   hasExplicitStrings: boolean,
 ): FoundType {
   const { numbers, firstSpaced, currency } = profile;
+  // A number would lose a leading zero, or the difference between two currencies.
   const odd = profile.firstCode ?? profile.otherCurrency;
   if (odd !== undefined) return { type: TEXT, note: `because of ${describe(odd)}` };
   if (hasExplicitStrings && profile.knownNumberCount < profile.valueCount) {

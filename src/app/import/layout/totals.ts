@@ -63,6 +63,7 @@ export class TotalCheck {
     this.#columns.forEach((column, i) => column.add(textOf(row.cells[i])));
   }
 
+  /** A last row such as `Total,200` is a total only if it cannot be an ordinary row, or if its numbers add up. */
   isTotal({ cells }: Row): boolean {
     const at = cells.findIndex(isFilled);
     const label = textOf(cells[at]);

@@ -1,7 +1,7 @@
 /**
  * Decides which cluster a command means, from its flags, its arguments and the `PG*` variables. The precedence is that
  * of libpq: the command line, then the environment, then the defaults. The exceptions protect users whose variables
- * describe another server. docs/reference/cli.md states them.
+ * describe another server. docs/guide/command-line.md states them.
  */
 import path from 'node:path';
 import process from 'node:process';
