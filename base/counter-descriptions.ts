@@ -42,7 +42,7 @@ export const COUNTER_DESCRIPTIONS = {
   },
   'Admission control': {
     sqlRequestsQueued:
-      'Requests of SQL and etcd clients that waited because this node was overloaded.',
+      'Requests of SQL and etcd clients that waited for their turn, in a burst or an overload.',
     sqlRequestsQueuedNow: 'Requests of SQL and etcd clients that are waiting for their turn.',
     sqlQueueMs: 'Total time that requests of SQL and etcd clients waited for their turn.',
     bulkWritesQueued: 'Bulk writes that waited at this gateway behind other bulk writes.',

@@ -1,4 +1,4 @@
-/** Checks on simulated machines that the defaults lose nothing below CPU saturation, and that the guide's formulas hold. */
+/** Checks on simulated machines that the defaults lose at most 5 percent, and that the guide's formulas hold. */
 import { describe, expect, it } from 'vitest';
 import { latencyOf } from '../../bench/driver/latency.ts';
 import { simulateCells } from '../../bench/pipeline/measure-cells.ts';
@@ -30,6 +30,25 @@ describe.each(['rack', 'zones', 'regions'])('with the latency of %s', (profile) 
       }
     },
   );
+});
+
+describe.each(['rack', 'zones'])('with busy nodes and the latency of %s', (profile) => {
+  it.each([
+    [{ ranges: 1 }, { 'raft-pipeline': 'off' }, [64, 256]],
+    [{ ranges: 1 }, { 'group-commit': 'off' }, [64]],
+    [{ ranges: 6, pipeline: 2 }, { 'raft-pipeline': 'off' }, [64]],
+  ])('the defaults lose at most 5 percent in %j against %j', async (layout, off, counts) => {
+    const defaults = await ratesOf(profile, layout, counts);
+    const rates = await ratesOf(profile, { ...layout, ...off }, counts);
+    for (const [i, rate] of rates.entries())
+      expect(defaults[i]! / rate, `${counts[i]} clients`).toBeGreaterThan(0.95);
+  });
+});
+
+it('a burst of requests does not merge the clients into one batch', async () => {
+  // One batch would reach 6,500, because the leader's CPU would idle while it is replicated.
+  const [rate] = await ratesOf('zones', {}, [64]);
+  expect(rate).toBeGreaterThan(8000);
 });
 
 it.each([

@@ -1,7 +1,12 @@
 /**
- * Admission control for the requests on one port. An event-loop iteration starts requests for `BUDGET_MS`, and
+ * Admission control for the requests on one port. An event-loop iteration starts requests within a time budget, and
  * further requests wait here for a later iteration. Raft's ticks and messages are handled in every iteration, so their
- * delay does not grow with the number of clients. A node that keeps up with its clients never queues a request.
+ * delay does not grow with the number of clients.
+ *
+ * Messages and log writes leave at the end of an iteration, so the budget also sizes their batches. It starts short, so
+ * that the first requests of a burst are replicated while the node works on the others. Otherwise all clients would
+ * merge into one batch, the node would idle while that batch waits for its peers, and Raft would have nothing to
+ * pipeline. The budget doubles while requests keep waiting, because a saturated node needs the savings of large batches.
  *
  * Requests of open transactions go first, because those hold locks and snapshots. Other requests get every ninth turn at
  * least, and each class is served in FIFO order. A request keeps no place once it has started, so the queue cannot
@@ -10,11 +15,9 @@
 import type { Env } from '../../../base/env/env.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 
-/**
- * With a longer budget, the clients of a busy node form one batch, and the node idles while that batch waits for its
- * peers. Those peers also wait longer for this node's clock and sequences.
- */
-const BUDGET_MS = 2;
+const BUDGET_MIN_MS = 0.5;
+/** With a longer budget, peers would wait longer for this node's acknowledgments, clock and sequences. */
+const BUDGET_MAX_MS = 2;
 /** This many requests of open transactions may start in a row while another request waits. */
 const OVERTAKES_MAX = 8;
 
@@ -29,6 +32,7 @@ export class RequestQueue {
   readonly #inTransaction = new Map<() => void, number>();
   readonly #others = new Map<() => void, number>();
   #overtakes = 0;
+  #budgetMs = BUDGET_MIN_MS;
   /** The monotonic time at which this iteration's budget is spent. Undefined before its first request. */
   #budgetEndMs: number | undefined;
 
@@ -74,7 +78,7 @@ export class RequestQueue {
   #hasBudget(): boolean {
     const nowMs = this.#env.clock.monotonicMs();
     if (this.#budgetEndMs === undefined) {
-      this.#budgetEndMs = nowMs + BUDGET_MS;
+      this.#budgetEndMs = nowMs + this.#budgetMs;
       this.#env.scheduler.deferLast(this.#endIteration);
     }
     return nowMs < this.#budgetEndMs;
@@ -82,6 +86,7 @@ export class RequestQueue {
 
   readonly #endIteration = (): void => {
     this.#budgetEndMs = undefined;
+    this.#budgetMs = this.#size > 0 ? Math.min(2 * this.#budgetMs, BUDGET_MAX_MS) : BUDGET_MIN_MS;
     // A deferred task runs after the next iteration's timers and input, and before its output is sent.
     if (this.#size > 0) this.#env.scheduler.defer(this.#startWaiting);
   };

@@ -5,46 +5,53 @@ import { RequestQueue } from '../../../src/app/pgwire/request-queue.ts';
 import { ManualScheduler } from '../../support/manual-scheduler.ts';
 
 /**
- * Submits requests that take 0.5 ms each, and returns those that started together. A capital letter stands for a request
- * of an open transaction.
+ * Submits requests that take 0.25 ms each, and returns those that started together. A capital letter stands for a
+ * request of an open transaction. A space ends a burst, and the next one arrives when the queue is empty.
  */
 async function started(requests: string, counters = new Counters()): Promise<string[]> {
   let nowMs = 0;
   const scheduler = new ManualScheduler('manual');
   const queue = new RequestQueue({ clock: { monotonicMs: () => nowMs }, scheduler, counters });
   let order = '';
-  for (const name of requests) {
-    const start = (): void => {
-      order += name;
-      nowMs += 0.5;
-    };
-    if (queue.admits()) start();
-    else queue.add(start, name < 'a');
-  }
-  for (let left = requests.length; left > 0; left--) {
-    order += ' ';
-    await scheduler.runIteration();
+  for (const burst of requests.split(' ')) {
+    for (const name of burst) {
+      const start = (): void => {
+        order += name;
+        nowMs += 0.25;
+      };
+      if (queue.admits()) start();
+      else queue.add(start, name < 'a');
+    }
+    for (let left = burst.length; left > 0; left--) {
+      order += ' ';
+      await scheduler.runIteration();
+    }
   }
   return order.trim().split(/ +/);
 }
 
 it('queues nothing within the budget', async () => {
   const counters = new Counters();
-  expect(await started('abCd', counters)).toEqual(['abCd']);
+  expect(await started('aB', counters)).toEqual(['aB']);
   expect(counters.sqlRequestsQueued).toBe(0);
 });
 
-it('starts requests for 2 ms in each iteration, in order', async () => {
+it('starts requests in order, and doubles the budget from 0.5 ms to 2 ms while some wait', async () => {
   const counters = new Counters();
-  expect(await started('abcdefghij', counters)).toEqual(['abcd', 'efgh', 'ij']);
+  const batches = await started('abcdefghijklmnopqrstuvwx', counters);
+  expect(batches).toEqual(['ab', 'cdef', 'ghijklmn', 'opqrstuv', 'wx']);
   expect(counters).toMatchObject({
-    sqlRequestsQueued: 6,
+    sqlRequestsQueued: 22,
     sqlRequestsQueuedNow: 0,
-    sqlQueueMs: 7.5,
+    sqlQueueMs: 57.75,
   });
 });
 
+it('returns to the short budget once the queue is empty', async () => {
+  expect(await started('abcdefg hijk')).toEqual(['ab', 'cdef', 'g', 'hi', 'jk']);
+});
+
 it('prefers open transactions, but gives other requests every ninth turn', async () => {
-  const order = await started('abcdxyzABCDEFGHIJKLMNOPQ');
-  expect(order.join('')).toBe('abcdABCDEFGHxIJKLMNOPyQz');
+  const order = await started('abxyzABCDEFGHIJKLMNOPQ');
+  expect(order.join('')).toBe('abABCDEFGHxIJKLMNOPyQz');
 });
