@@ -1,11 +1,12 @@
 /**
  * `quorate bench run WORKLOAD` measures one workload on a new local cluster or on a running one. It prints the results
  * with the nodes' resource usage, and can write them as JSON. The exit code is 1 if a data check fails.
+ * `quorate bench list` prints the workloads.
  */
 import process from 'node:process';
 import { QuorateError } from '../base/errors.ts';
 import { didYouMean } from '../base/similar-words.ts';
-import { UsageError, parseFlags, unknownOption } from '../src/app/flags/flag-parser.ts';
+import { UsageError, unknownOption } from '../src/app/flags/flag-parser.ts';
 import type { ClusterFinder } from './driver/cluster.ts';
 import { cannotDelay, latencyOf, latencySettings } from './driver/latency.ts';
 import { describeRun } from './driver/machine.ts';
@@ -16,11 +17,21 @@ import type { RunFlags } from './flags/workload-flags.ts';
 import { writeResult } from './result-file.ts';
 import { formatMeasurement, formatSummary } from './run-report.ts';
 import { withRunner } from './runner.ts';
-import { WORKLOADS, findWorkload } from './workloads/catalog.ts';
+import { print } from './table.ts';
+import { WORKLOADS } from './workloads/catalog.ts';
 import type { Definition, Values } from './workloads/definition.ts';
 import { parseValues } from './workloads/definition.ts';
 
 const COMMAND = 'quorate bench run';
+
+export function runListCommand(): number {
+  for (const { name, summary, parameters } of WORKLOADS) {
+    print(`${name}\n  ${summary}`);
+    for (const [flag, { range, value, description, default: usual }] of Object.entries(parameters))
+      print(`    --${flag} ${range?.join('..') ?? value} (${usual}): ${description}`);
+  }
+  return 0;
+}
 
 /** `operands` are the workload's name and its own flags. */
 export async function runRunCommand(
@@ -44,7 +55,7 @@ export async function runRunCommand(
       : findCluster({ data, url, http }));
     const run = describeRun(['bench', 'run', ...args]);
     const measurements: Measurement[] = [];
-    const measureBy = definition.measureBy(values) ?? measure;
+    const measureBy = definition.measureBy?.(values) ?? measure;
     for (let repetition = 1; repetition <= flags.repeat; repetition++) {
       const measured = await measureBy(target, definition.make(values), {
         clients: flags.clients,
@@ -56,7 +67,7 @@ export async function runRunCommand(
         seed: flags.seed,
         repetition,
         parameters: values,
-        units: definition.units(values),
+        units: definition.units?.(values),
       });
       measurements.push(measured);
       process.stdout.write(formatMeasurement(measured));
@@ -82,7 +93,7 @@ function workloadIn(
   const at = operands.findIndex((operand) => !/^--[^=]+=/.test(operand));
   const name = operands[at] ?? '';
   const parameters = operands.filter((_, i) => i !== at);
-  const definition = findWorkload(name);
+  const definition = WORKLOADS.find((each) => each.name === name);
   if (definition === undefined) {
     if (name.startsWith('-'))
       throw new UsageError(unknownOption(name, Object.keys(flags)), COMMAND);
@@ -92,11 +103,7 @@ function workloadIn(
       COMMAND,
     );
   }
-  const workloadFlags = Object.fromEntries(
-    Object.keys(definition.parameters).map((flag) => [flag, { value: 'value', description: '' }]),
-  );
-  const texts = parseFlags(COMMAND, workloadFlags, parameters, Object.keys(flags));
-  return { definition, values: parseValues(definition.parameters, texts) };
+  return { definition, values: parseValues(definition.parameters, parameters, Object.keys(flags)) };
 }
 
 function settingOf(text: string): [name: string, value: string] {

@@ -5,13 +5,12 @@ import { totalCounters } from './driver/observe.ts';
 import type { GcUsage, Measurement } from './driver/result.ts';
 import { spreadOf } from './statistics.ts';
 import { aligned, formatErrors } from './table.ts';
-import { tpmCOf } from './workloads/tpcc/definition.ts';
+import { tpmCOf } from './workloads/tpcc/tpcc.ts';
 
 /** Formats one measurement as several lines, ending with a newline. */
 export function formatMeasurement(measured: Measurement): string {
   const lines = [headline(measured), `  throughput   ${throughputOf(measured)}`];
-  const tpmC = tpmCOf(measured);
-  if (tpmC !== undefined) lines.push(`  tpmC         ${tpmC.toFixed(0)}`);
+  if (measured.workload === 'tpcc') lines.push(`  tpmC         ${tpmCOf(measured).toFixed(0)}`);
   lines.push(`\n${latencyTable(measured)}`, ...openLines(measured));
   lines.push(`  errors       ${formatErrors(measured.errors)}`);
   if (Object.keys(measured.retries).length > 0) {

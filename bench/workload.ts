@@ -13,6 +13,8 @@ export interface Statement {
   readonly text: string;
 }
 
+export type Call = readonly [Statement, readonly Field[]];
+
 export interface Result {
   readonly rows: readonly (readonly Field[])[];
   /** The command tag, for example `INSERT 0 1`. */
@@ -42,7 +44,7 @@ export interface Session {
    * Executes several statements with one Sync, in one round trip. They form one transaction unless they include
    * transaction commands.
    */
-  pipeline(calls: readonly (readonly [Statement, readonly Field[]])[]): Promise<Result[]>;
+  pipeline(calls: readonly Call[]): Promise<Result[]>;
   /** Sends a simple Query message and returns one result per statement. */
   query(text: string): Promise<Result[]>;
   /** Runs `COPY ... FROM STDIN`, sending the chunks with backpressure. */
@@ -68,9 +70,7 @@ export interface Client {
 
 export interface Workload {
   readonly name: string;
-  /** A one-sentence description for reports. */
-  readonly summary: string;
-  /** Creates and fills the tables, dropping any that an earlier run left. */
+  /** Creates and fills the tables, dropping any that an earlier run left. Call it once, before the clients. */
   load(session: Session): Promise<void>;
   client(index: number, count: number, random: Random): Client;
   /** Checks the data after the clients have stopped. Returns one sentence per violation, or an empty list. */

@@ -17,7 +17,6 @@ export function hotKeys(rows: number): Workload {
   const increments = new ExpectedSum();
   return {
     name: 'hot-keys',
-    summary: 'reads and increments in the first 5 % of a large table',
     load: async (session) => {
       await session.query(`CREATE TABLE ${TABLE} (id int PRIMARY KEY, n int, filler text)`);
       await session.query(

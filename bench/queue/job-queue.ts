@@ -40,7 +40,6 @@ export function jobQueue(backlog: number, hasStates: boolean): Workload {
   let lastId = backlog;
   return {
     name: 'queue',
-    summary: 'Jobs that are added to a table and taken from it in order.',
     load: async (session) => {
       await recreateTable(session, TABLE, COLUMNS);
       if (hasStates) await session.query(`CREATE INDEX ON ${TABLE} (state, id)`);

@@ -64,7 +64,6 @@ async function measureProcesses(
   for (const scenario of scenarios) {
     const workload: Workload = {
       name: scenario.name,
-      summary: scenario.title,
       load: () => Promise.resolve(),
       client: (index, _count, random) => scenario.client(index, random, partsOf(nodes)),
       check: () => Promise.resolve([]),

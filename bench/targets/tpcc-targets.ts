@@ -5,7 +5,7 @@
  */
 import { runSql } from '../driver/queries.ts';
 import type { Runner } from '../runner.ts';
-import { tpcc } from '../workloads/tpcc/definition.ts';
+import { tpcc } from '../workloads/tpcc/tpcc.ts';
 import type { CellRun, Group, Sample } from './benchmark-target.ts';
 import { driverSample } from './benchmark-target.ts';
 import type { SqlSystem } from './postgres-comparison.ts';

@@ -8,8 +8,10 @@
  * The check verifies that the total balance is unchanged. If no transfer had an unknown outcome, each account must also
  * match the acknowledged transfers exactly.
  */
-import type { Session, Statement, Workload } from '../workload.ts';
-import { define } from './definition.ts';
+import { integer } from '../flags/common-flags.ts';
+import type { Call, Session, Workload } from '../workload.ts';
+import type { Values } from './definition.ts';
+import { choice, define } from './definition.ts';
 import { spreadTable } from './ranges.ts';
 import {
   BEGIN,
@@ -27,40 +29,23 @@ const TABLE = 'bench_bank';
 const START = 1000;
 const AMOUNT_MAX = 100;
 
-const ADD: Statement = {
-  name: 'bank_add',
-  text: `UPDATE ${TABLE} SET balance = balance + $2 WHERE id = $1`,
-};
+const ADD = { name: 'bank_add', text: `UPDATE ${TABLE} SET balance = balance + $2 WHERE id = $1` };
 
-interface Shape {
-  readonly rows: number;
-  readonly ranges: number;
-  readonly cross: number;
-  readonly trips: string;
-}
+const PARAMETERS = {
+  rows: integer('number of accounts', 30_000, 4, 10_000_000),
+  ranges: integer('number of ranges; their leaders are assigned round-robin', 3, 1, 100),
+  cross: integer('percent of transfers across two ranges', 50, 0, 100),
+  trips: choice('one round trip for each statement, or one for all four', 'each', 'one'),
+};
 
 export const bank = define({
   name: 'bank',
   summary: 'Transfers between two accounts. Some transfers span ranges with different leaders.',
-  parameters: {
-    rows: { default: 30_000, min: 4, max: 10_000_000, meaning: 'number of accounts' },
-    ranges: {
-      default: 3,
-      min: 1,
-      max: 100,
-      meaning: 'number of ranges; their leaders are assigned round-robin',
-    },
-    cross: { default: 50, min: 0, max: 100, meaning: 'percent of transfers across two ranges' },
-    trips: {
-      default: 'each',
-      choices: ['each', 'one'],
-      meaning: 'each: one round trip per statement; one: all four statements in one round trip',
-    },
-  },
+  parameters: PARAMETERS,
   make: bankOf,
 });
 
-function bankOf(shape: Shape): Workload {
+function bankOf(shape: Values<typeof PARAMETERS>): Workload {
   const { rows } = shape;
   // Each range has at least two accounts. With one range, no transfer crosses ranges.
   const ranges = Math.min(shape.ranges, rows >> 1);
@@ -68,12 +53,10 @@ function bankOf(shape: Shape): Workload {
   const startOf = (range: number): number => Math.floor((range * rows) / ranges);
   const violations = new Violations();
   /** Expected balance of each account, according to the acknowledged transfers. */
-  const balances = new Array<number>(rows);
-  let transfers = new ExpectedSum();
+  const balances = new Array<number>(rows).fill(START);
+  const transfers = new ExpectedSum();
 
   const load = async (session: Session): Promise<void> => {
-    balances.fill(START);
-    transfers = new ExpectedSum();
     const lines = numbered(0, rows, (id) => `${id}\t${START}`);
     await recreateTable(session, TABLE, 'id integer PRIMARY KEY, balance bigint NOT NULL', lines);
     const splits = Array.from({ length: ranges - 1 }, (_, i) => startOf(i + 1));
@@ -88,18 +71,11 @@ function bankOf(shape: Shape): Workload {
     let to = random.between(startOf(second), startOf(second + 1) - 1);
     if (to === from) to = from > startOf(first) ? from - 1 : from + 1;
     const amount = random.between(1, AMOUNT_MAX);
-    const adds = [
-      [ADD, [String(from), String(-amount)]] as const,
-      [ADD, [String(to), String(amount)]] as const,
-    ];
-    if (from > to) adds.reverse();
-    const results = await transfers.add(1, () =>
-      sendAll({ isPipelined: shape.trips === 'one' }, session, [
-        [BEGIN, []],
-        ...adds,
-        [COMMIT, []],
-      ]),
-    );
+    const debit: Call = [ADD, [String(from), String(-amount)]];
+    const credit: Call = [ADD, [String(to), String(amount)]];
+    const adds = from < to ? [debit, credit] : [credit, debit];
+    const calls: Call[] = [[BEGIN, []], ...adds, [COMMIT, []]];
+    const results = await transfers.add(1, () => sendAll(session, shape.trips === 'one', calls));
     const tags = results.map(({ tag }) => tag).join(', ');
     violations.expectTag({ tag: tags }, 'BEGIN, UPDATE 1, UPDATE 1, COMMIT');
     balances[from] = (balances[from] ?? 0) - amount;
@@ -123,5 +99,5 @@ function bankOf(shape: Shape): Workload {
     return [...violations.list, ...found.list];
   };
 
-  return { name: 'bank', summary: 'Transfers between accounts.', load, client, check };
+  return { name: 'bank', load, client, check };
 }

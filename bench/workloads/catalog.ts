@@ -3,10 +3,10 @@ import { bank } from './bank.ts';
 import { bulkChange } from './bulk-change.ts';
 import { hotRow, readModifyWrite } from './counters.ts';
 import type { Definition } from './definition.ts';
-import { batchInsert, copyIn } from './ingest.ts';
+import { ingestWorkloads } from './ingest.ts';
 import { pointRead, pointWrite, rangeScan } from './key-value.ts';
 import { pgbenchWorkloads } from './pgbench.ts';
-import { tpcc } from './tpcc/definition.ts';
+import { tpcc } from './tpcc/tpcc.ts';
 import { ycsbWorkloads } from './ycsb.ts';
 
 export const WORKLOADS: readonly Definition[] = [
@@ -16,14 +16,9 @@ export const WORKLOADS: readonly Definition[] = [
   hotRow,
   bank,
   rangeScan,
-  batchInsert,
-  copyIn,
+  ...ingestWorkloads,
   bulkChange,
   ...ycsbWorkloads,
   ...pgbenchWorkloads,
   tpcc,
 ];
-
-export function findWorkload(name: string): Definition | undefined {
-  return WORKLOADS.find((each) => each.name === name);
-}

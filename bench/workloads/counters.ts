@@ -7,8 +7,9 @@
  * The check verifies that each counter includes every acknowledged increment. Increments with an unknown outcome may or
  * may not be included.
  */
-import type { Session, Statement, Workload } from '../workload.ts';
-import { define } from './definition.ts';
+import { integer } from '../flags/common-flags.ts';
+import type { Session, Workload } from '../workload.ts';
+import { choice, define } from './definition.ts';
 import {
   BEGIN,
   COMMIT,
@@ -18,20 +19,17 @@ import {
   clientsRunning,
   numbered,
   recreateTable,
+  statements,
 } from './support.ts';
 
 const TABLE = 'bench_counters';
 
-const INCREMENT: Statement = {
-  name: 'counter_increment',
-  text: `UPDATE ${TABLE} SET n = n + 1 WHERE id = $1`,
-};
-const READ: Statement = { name: 'counter_read', text: `SELECT n FROM ${TABLE} WHERE id = $1` };
-const LOCK: Statement = {
-  name: 'counter_lock',
-  text: `SELECT n FROM ${TABLE} WHERE id = $1 FOR UPDATE`,
-};
-const SET: Statement = { name: 'counter_set', text: `UPDATE ${TABLE} SET n = $2 WHERE id = $1` };
+const SQL = statements('counter', {
+  increment: `UPDATE ${TABLE} SET n = n + 1 WHERE id = $1`,
+  read: `SELECT n FROM ${TABLE} WHERE id = $1`,
+  lock: `SELECT n FROM ${TABLE} WHERE id = $1 FOR UPDATE`,
+  set: `UPDATE ${TABLE} SET n = $2 WHERE id = $1`,
+});
 
 /** Increments one counter, and returns the kind of the operation. */
 type Increment = (session: Session, id: string, violations: Violations) => Promise<string>;
@@ -40,17 +38,13 @@ export const hotRow = define({
   name: 'hot-row',
   summary: 'UPDATE ... SET n = n + 1 of one of a few rows that all clients share.',
   parameters: {
-    hot: { default: 1, min: 1, max: 100_000, meaning: 'number of shared rows' },
-    block: {
-      default: 'no',
-      choices: ['no', 'yes'],
-      meaning: 'BEGIN, UPDATE, COMMIT in three round trips instead of autocommit',
-    },
+    hot: integer('number of shared rows', 1, 1, 100_000),
+    block: choice('BEGIN, UPDATE, COMMIT in three round trips instead of autocommit', 'no', 'yes'),
   },
   make: ({ hot, block }) =>
     counters('hot-row', hot, async (session, id, violations) => {
       if (block === 'yes') await session.execute(BEGIN, []);
-      violations.expectTag(await session.execute(INCREMENT, [id]), 'UPDATE 1');
+      violations.expectTag(await session.execute(SQL.increment, [id]), 'UPDATE 1');
       if (block === 'yes') violations.expectTag(await session.execute(COMMIT, []), 'COMMIT');
       return 'increment';
     }),
@@ -60,19 +54,19 @@ export const readModifyWrite = define({
   name: 'read-modify-write',
   summary: 'BEGIN, SELECT, UPDATE, COMMIT of one row, each a round trip.',
   parameters: {
-    rows: { default: 100_000, min: 1, max: 10_000_000, meaning: 'number of rows in the table' },
-    lock: {
-      default: 'yes',
-      choices: ['yes', 'no'],
-      meaning: 'use SELECT ... FOR UPDATE; without it, a conflict aborts the transaction at commit',
-    },
+    rows: integer('number of rows in the table', 100_000, 1, 10_000_000),
+    lock: choice(
+      'use SELECT ... FOR UPDATE; without it, a conflict aborts the commit',
+      'yes',
+      'no',
+    ),
   },
   make: ({ rows, lock }) =>
     counters('read-modify-write', rows, async (session, id, violations) => {
       await session.execute(BEGIN, []);
-      const read = await session.execute(lock === 'yes' ? LOCK : READ, [id]);
+      const read = await session.execute(lock === 'yes' ? SQL.lock : SQL.read, [id]);
       const next = String(Number(read.rows[0]?.[0]) + 1);
-      violations.expectTag(await session.execute(SET, [id, next]), 'UPDATE 1');
+      violations.expectTag(await session.execute(SQL.set, [id, next]), 'UPDATE 1');
       violations.expectTag(await session.execute(COMMIT, []), 'COMMIT');
       return 'read-modify-write';
     }),
@@ -84,9 +78,7 @@ function counters(name: string, rows: number, increment: Increment): Workload {
   const sums = new Array<ExpectedSum | undefined>(rows);
   return {
     name,
-    summary: 'Counters that are incremented.',
     load: (session) => {
-      sums.fill(undefined);
       const lines = numbered(0, rows, (id) => `${id}\t0`);
       return recreateTable(session, TABLE, 'id integer PRIMARY KEY, n bigint NOT NULL', lines);
     },

@@ -1,91 +1,55 @@
 /** The command-line definition of a workload: its name, its parameters with their bounds, and its factory. */
 import { QuorateError } from '../../base/errors.ts';
+import type { Flag } from '../../src/app/flags/definition.ts';
+import { parseFlags } from '../../src/app/flags/flag-parser.ts';
 import type { Units } from '../driver/result.ts';
 import type { Measure } from '../driver/target.ts';
 import type { Workload } from '../workload.ts';
 
-export interface NumberParameter {
-  readonly default: number;
-  readonly min: number;
-  readonly max: number;
-  readonly meaning: string;
+/** A flag that `integer` or `choice` defines. */
+interface Parameter extends Flag {
+  readonly value: string;
+  readonly default: number | string;
+  readonly choices?: readonly string[];
 }
 
-export interface ChoiceParameter {
-  readonly default: string;
-  readonly choices: readonly string[];
-  readonly meaning: string;
-}
+type Parameters = Readonly<Record<string, Parameter>>;
 
-export type Parameter = NumberParameter | ChoiceParameter;
-
-export type Parameters = Readonly<Record<string, Parameter>>;
-
-export type ValuesOf<P extends Parameters> = {
-  readonly [K in keyof P]: P[K] extends NumberParameter ? number : string;
+export type Values<P extends Parameters = Parameters> = {
+  readonly [K in keyof P]: P[K]['default'];
 };
 
-/** The value of every parameter of a workload, by name. */
-export type Values = Readonly<Record<string, number | string>>;
-
-export interface Definition {
-  readonly name: string;
-  readonly summary: string;
-  readonly parameters: Parameters;
-  make(values: Values): Workload;
-  /** Returns the units of one operation, if it consists of several statements or rows. */
-  units(values: Values): Units | undefined;
-  /** Returns a custom measurement procedure for these values, or undefined to use the standard `measure`. */
-  measureBy(values: Values): Measure | undefined;
-}
-
-export interface TypedDefinition<P extends Parameters> {
+export interface Definition<P extends Parameters = Parameters> {
   readonly name: string;
   readonly summary: string;
   readonly parameters: P;
-  readonly make: (values: ValuesOf<P>) => Workload;
-  readonly units?: (values: ValuesOf<P>) => Units | undefined;
-  readonly measureBy?: (values: ValuesOf<P>) => Measure | undefined;
+  make(values: Values<P>): Workload;
+  /** Returns the units of one operation, if it consists of several statements or rows. */
+  units?(values: Values<P>): Units | undefined;
+  /** Returns a custom measurement procedure for these values, or undefined to use the standard `measure`. */
+  measureBy?(values: Values<P>): Measure | undefined;
 }
 
-export function define<const P extends Parameters>(typed: TypedDefinition<P>): Definition {
-  const { name, summary, parameters, make, units, measureBy } = typed;
-  return {
-    name,
-    summary,
-    parameters,
-    make: (values) => make(values as ValuesOf<P>),
-    units: (values) => units?.(values as ValuesOf<P>),
-    measureBy: (values) => measureBy?.(values as ValuesOf<P>),
-  };
+/** Infers the types of the values from the parameters. */
+export function define<P extends Parameters>(definition: Definition<P>): Definition<P> {
+  return definition;
 }
 
-/**
- * Parses parameter values, using the defaults for missing ones. An invalid value throws a `QuorateError` that names the
- * flag and its bounds.
- */
+/** The first choice is the default. */
+export function choice(description: string, ...choices: [string, ...string[]]) {
+  return { value: choices.join('|'), description, default: choices[0], choices };
+}
+
+/** Parses a workload's own flags. `others` names the command's flags, for suggestions. */
 export function parseValues(
   parameters: Parameters,
-  texts: Readonly<Record<string, string | undefined>>,
+  args: readonly string[],
+  others?: readonly string[],
 ): Values {
-  const values: Record<string, number | string> = {};
-  for (const [name, parameter] of Object.entries(parameters)) {
-    const text = texts[name];
-    values[name] = text === undefined ? parameter.default : parseValue(name, parameter, text);
+  const values: Values = parseFlags('quorate bench run', parameters, args, others);
+  for (const [name, { choices }] of Object.entries(parameters)) {
+    if (choices?.includes(String(values[name])) === false)
+      throw new QuorateError('config', `--${name} takes ${choices.join(' or ')}`);
   }
   return values;
-}
-
-function parseValue(name: string, parameter: Parameter, text: string): number | string {
-  if ('choices' in parameter) {
-    if (parameter.choices.includes(text)) return text;
-    throw new QuorateError('config', `--${name} takes ${parameter.choices.join(' or ')}`);
-  }
-  const { min, max } = parameter;
-  const value = Number(text);
-  if (text.trim() !== '' && Number.isSafeInteger(value) && value >= min && value <= max) {
-    return value;
-  }
-  const message = `--${name} takes a whole number from ${min} to ${max}, not "${text}"`;
-  throw new QuorateError('config', message);
 }

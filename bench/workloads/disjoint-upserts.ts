@@ -17,7 +17,6 @@ const UPSERT: Statement = {
 
 export class DisjointUpserts implements Workload {
   readonly name = 'upserts';
-  readonly summary = 'Upserts of rows that no other client writes.';
   /** The number of statements before each Sync. They form one transaction, and write to consecutive ranges. */
   statements = 1;
   readonly #ranges: number;

@@ -9,45 +9,36 @@
 import type { Random } from '../workload.ts';
 
 /** YCSB's skew parameter. With it, the most popular of 100,000 records gets one in 13 requests. */
-export const ZIPFIAN_THETA = 0.99;
+const THETA = 0.99;
+const ZETA_OF_TWO = 1 + 0.5 ** THETA;
+const ALPHA = 1 / (1 - THETA);
 
 /** Draws Zipf-distributed ranks from 0 (the most popular) to `count - 1`. The count can grow between draws. */
 export class Zipfian {
-  readonly #theta: number;
   #count = 0;
   /** Sum of 1 / i ^ theta for i from 1 to `count`. */
   #zeta = 0;
-  readonly #zetaOfTwo: number;
-  readonly #alpha: number;
   #eta = 0;
 
-  /** Requires `0 < theta < 1`. Takes time proportional to `count`. */
-  constructor(count: number, theta = ZIPFIAN_THETA) {
-    this.#theta = theta;
-    this.#zetaOfTwo = 1 + 0.5 ** theta;
-    this.#alpha = 1 / (1 - theta);
+  constructor(count: number) {
     this.grow(count);
-  }
-
-  get count(): number {
-    return this.#count;
   }
 
   /** Increases the number of records, in time proportional to the increase. */
   grow(count: number): void {
     if (count <= this.#count) return;
-    for (let i = this.#count + 1; i <= count; i++) this.#zeta += 1 / i ** this.#theta;
+    for (let i = this.#count + 1; i <= count; i++) this.#zeta += 1 / i ** THETA;
     this.#count = count;
-    const rest = 1 - (2 / count) ** (1 - this.#theta);
-    this.#eta = rest / (1 - this.#zetaOfTwo / this.#zeta);
+    const rest = 1 - (2 / count) ** (1 - THETA);
+    this.#eta = rest / (1 - ZETA_OF_TWO / this.#zeta);
   }
 
   next(random: Random): number {
     const uniform = random.next();
     const scaled = uniform * this.#zeta;
     if (scaled < 1 || this.#count === 1) return 0;
-    if (scaled < this.#zetaOfTwo || this.#count === 2) return 1;
-    const rank = Math.floor(this.#count * (this.#eta * uniform - this.#eta + 1) ** this.#alpha);
+    if (scaled < ZETA_OF_TWO || this.#count === 2) return 1;
+    const rank = Math.floor(this.#count * (this.#eta * uniform - this.#eta + 1) ** ALPHA);
     return Math.min(rank, this.#count - 1);
   }
 }

@@ -6,8 +6,9 @@
  * The check verifies that acknowledged batches are complete, that rejected batches are absent, and that batches with an
  * unknown outcome are one or the other.
  */
+import { integer } from '../flags/common-flags.ts';
 import type { Client, Field, Result, Session, Workload } from '../workload.ts';
-import { define } from './definition.ts';
+import { choice, define } from './definition.ts';
 import {
   Violations,
   allRows,
@@ -21,43 +22,33 @@ const TABLE = 'bench_ingest';
 /** Distance between the key ranges of two clients with `--order own`. */
 const CLIENT_STRIDE = 1_000_000_000_000;
 
-interface Shape {
-  readonly batch: number;
-  readonly bytes: number;
-  readonly order: string;
+export const ingestWorkloads = [
+  ingestion(
+    'batch-insert',
+    'INSERT of several new rows in one statement, autocommit.',
+    100,
+    10_000,
+  ),
+  ingestion('copy', 'COPY ... FROM STDIN of new rows, each COPY a transaction.', 1000, 1_000_000),
+];
+
+function ingestion(name: string, summary: string, usualBatch: number, batchMax: number) {
+  return define({
+    name,
+    summary,
+    parameters: {
+      batch: integer('rows per statement', usualBatch, 1, batchMax),
+      bytes: integer('bytes of text in each row', 100, 1, 1_000_000),
+      order: choice(
+        "append to each client's own key span, or at the end of the table",
+        'own',
+        'end',
+      ),
+    },
+    make: ({ batch, bytes, order }) => ingest(name, batch, bytes, order),
+    units: ({ batch }) => ({ name: 'rows', perOperation: batch }),
+  });
 }
-
-const BYTES = { default: 100, min: 1, max: 1_000_000, meaning: 'bytes of text in each row' };
-const ORDER = {
-  default: 'own',
-  choices: ['own', 'end'],
-  meaning:
-    'own: each client appends to its own key span; end: all clients append at the end of the table',
-} as const;
-
-export const batchInsert = define({
-  name: 'batch-insert',
-  summary: 'INSERT of several new rows in one statement, autocommit.',
-  parameters: {
-    batch: { default: 100, min: 1, max: 10_000, meaning: 'rows per INSERT' },
-    bytes: BYTES,
-    order: ORDER,
-  },
-  make: (shape) => ingest('batch-insert', shape, inserter(shape.batch)),
-  units: ({ batch }) => ({ name: 'rows', perOperation: batch }),
-});
-
-export const copyIn = define({
-  name: 'copy',
-  summary: 'COPY ... FROM STDIN of new rows, each COPY a transaction.',
-  parameters: {
-    batch: { default: 1000, min: 1, max: 1_000_000, meaning: 'rows per COPY' },
-    bytes: BYTES,
-    order: ORDER,
-  },
-  make: (shape) => ingest('copy', shape, copyBatch),
-  units: ({ batch }) => ({ name: 'rows', perOperation: batch }),
-});
 
 interface Batch {
   readonly number: number;
@@ -84,17 +75,13 @@ const copyBatch: Write = (session, { firstId, number, rows, value }) => {
   return session.copyIn(`COPY ${TABLE} FROM STDIN`, lines);
 };
 
-function ingest(name: string, { batch: rows, bytes, order }: Shape, write: Write): Workload {
+function ingest(name: string, rows: number, bytes: number, order: string): Workload {
+  const write = name === 'copy' ? copyBatch : inserter(rows);
   const violations = new Violations();
   /** The outcome of each batch that was not rejected. */
   const outcomes = new Map<number, 'acknowledged' | 'unknown'>();
   let lastNumber = 0;
-
-  const load = (session: Session): Promise<void> => {
-    outcomes.clear();
-    const columns = 'id bigint PRIMARY KEY, batch bigint NOT NULL, value text NOT NULL';
-    return recreateTable(session, TABLE, columns);
-  };
+  const columns = 'id bigint PRIMARY KEY, batch bigint NOT NULL, value text NOT NULL';
 
   const client = (index: number): Client => ({
     run: async (session) => {
@@ -130,5 +117,5 @@ function ingest(name: string, { batch: rows, bytes, order }: Shape, write: Write
     return [...violations.list, ...found.list];
   };
 
-  return { name, summary: 'Batches of new rows.', load, client, check };
+  return { name, load: (session) => recreateTable(session, TABLE, columns), client, check };
 }

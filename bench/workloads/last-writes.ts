@@ -38,19 +38,13 @@ export class LastWrites {
 
   /** Lists the possible values of a key, for error messages. */
   describe(key: string): string {
-    return [...(this.#candidates.get(key)?.keys() ?? [FIRST])].join(' or ');
-  }
-
-  /** Forgets all writes, for when the table has been reloaded. */
-  clear(): void {
-    this.#candidates.clear();
+    return [...this.#of(key).keys()].join(' or ');
   }
 
   #of(key: string): Map<string, Write> {
     let found = this.#candidates.get(key);
     if (found === undefined) {
-      const first: Write = { key, value: FIRST, began: 0, ended: 0 };
-      found = new Map([[FIRST, first]]);
+      found = new Map([[FIRST, { key, value: FIRST, began: 0, ended: 0 }]]);
       this.#candidates.set(key, found);
     }
     return found;

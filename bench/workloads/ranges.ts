@@ -13,22 +13,21 @@ const SYNTAX_ERROR = '42601';
 const REPLICAS_MAX_MS = 60_000;
 
 /**
- * Splits a table at the given primary key values and assigns the leaders to nodes round-robin. Returns false if the
- * database has no ranges. Rejects if the leaders cannot be placed.
+ * Splits a table at the given primary key values and assigns the leaders to nodes round-robin. Rejects if the
+ * leaders cannot be placed.
  */
 export async function spreadTable(
   session: Session,
   table: string,
   splits: readonly number[],
-): Promise<boolean> {
+): Promise<void> {
   try {
     for (const at of splits) await session.query(`ALTER TABLE ${table} SPLIT AT VALUES (${at})`);
   } catch (error) {
-    if (error instanceof SqlFailure && error.sqlState === SYNTAX_ERROR) return false;
+    if (error instanceof SqlFailure && error.sqlState === SYNTAX_ERROR) return;
     throw error;
   }
   await placeLeaders(REAL_CLOCK, sqlOf(session), inRotation, table);
-  return true;
 }
 
 /** Puts the n-th range on its n-th replica, wrapping around. */

@@ -2,13 +2,25 @@
  * Helpers shared by the workloads: loading tables, padding values, reading tables in pages, and tracking acknowledged
  * writes.
  */
-import type { Field, Random, Result, Session, Statement, Workload } from '../workload.ts';
+import type { Call, Field, Random, Result, Session, Statement, Workload } from '../workload.ts';
 import { SqlFailure } from '../workload.ts';
 
 /** Rows per page when a check reads a table. */
 const PAGE_ROWS = 2000;
 /** Maximum number of violations that a check lists. Further ones are only counted. */
 const VIOLATIONS_MAX = 10;
+
+/** Gives each statement a name that consists of the prefix and its key. */
+export function statements<Key extends string>(
+  prefix: string,
+  texts: Readonly<Record<Key, string>>,
+): Record<Key, Statement> {
+  const named = Object.entries(texts).map(([key, text]) => [
+    key,
+    { name: `${prefix}_${key}`, text },
+  ]);
+  return Object.fromEntries(named) as Record<Key, Statement>;
+}
 
 /** Pads a string to the given length. A longer string is returned unchanged. */
 export function padded(text: string, characters: number): string {
@@ -83,11 +95,7 @@ export const BEGIN: Statement = { name: 'begin', text: 'BEGIN' };
 export const COMMIT: Statement = { name: 'commit', text: 'COMMIT' };
 
 /** Executes statements in one round trip, or else in one round trip each. */
-export async function sendAll(
-  { isPipelined }: { readonly isPipelined: boolean },
-  session: Session,
-  calls: Parameters<Session['pipeline']>[0],
-): Promise<Result[]> {
+export async function sendAll(session: Session, isPipelined: boolean, calls: readonly Call[]) {
   if (isPipelined) return session.pipeline(calls);
   const results: Result[] = [];
   for (const [statement, values] of calls) results.push(await session.execute(statement, values));

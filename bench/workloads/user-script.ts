@@ -32,7 +32,6 @@ export function userScript(file: string, initFile: string | undefined): Workload
   const statements = initFile === undefined ? [] : statementsOf(readText(initFile));
   return {
     name: 'script',
-    summary: `The pgbench script ${file}.`,
     load: async (session) => {
       for (const { text, line } of statements) {
         await session.query(text).catch((error: unknown) => {

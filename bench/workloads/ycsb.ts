@@ -9,18 +9,21 @@
  * The checks verify that each read matches its key, and that each field ends with a value that could be its last write.
  * Every acknowledged insert must be present, and no record may exist that was never inserted.
  */
-import type { Client, Field, Random, Session, Statement, Workload } from '../workload.ts';
-import type { Definition } from './definition.ts';
+import { must } from '../../base/assert.ts';
+import { integer } from '../flags/common-flags.ts';
+import type { Field, Session, Statement, Workload } from '../workload.ts';
 import { define } from './definition.ts';
 import { Zipfian, scatter, scrambled } from './distributions.ts';
 import { FIRST, LastWrites } from './last-writes.ts';
 import {
   Violations,
   allRows,
+  clientsRunning,
   isOutcomeUnknown,
   numbered,
   padded,
   recreateTable,
+  statements,
 } from './support.ts';
 
 const TABLE = 'usertable';
@@ -43,186 +46,128 @@ const MIXES: readonly [letter: string, summary: string, ...mix: Mix][] = [
   ['f', 'half reads, half read-modify-writes', 'read', 50, 'read-modify-write'],
 ];
 
-export const ycsbWorkloads: readonly Definition[] = MIXES.map(([letter, summary, ...mix]) =>
+export const ycsbWorkloads = MIXES.map(([letter, summary, ...mix]) =>
   define({
     name: `ycsb-${letter}`,
     summary: `YCSB ${letter.toUpperCase()}: ${summary}.`,
     parameters: {
-      rows: { default: 100_000, min: 2, max: 50_000_000, meaning: 'number of records to load' },
-      bytes: { default: 100, min: 30, max: 100_000, meaning: 'bytes in each of the ten fields' },
+      rows: integer('number of records to load', 100_000, 2, 50_000_000),
+      bytes: integer('bytes in each of the ten fields', 100, 30, 100_000),
     },
-    make: (shape) => new Ycsb(letter, mix, shape),
+    make: ({ rows, bytes }) => ycsb(letter, mix, rows, bytes),
   }),
 );
 
-const READ: Statement = {
-  name: 'ycsb_read',
-  text: `SELECT ${ALL} FROM ${TABLE} WHERE ycsb_key = $1`,
-};
-const SCAN: Statement = {
-  name: 'ycsb_scan',
-  text: `SELECT ${ALL} FROM ${TABLE} WHERE ycsb_key >= $1 ORDER BY ycsb_key LIMIT $2`,
-};
-const INSERT: Statement = {
-  name: 'ycsb_insert',
-  text: `INSERT INTO ${TABLE} (${ALL}) VALUES ($1, ${COLUMNS.map((_, i) => `$${i + 2}`).join(', ')})`,
-};
+const SQL = statements('ycsb', {
+  read: `SELECT ${ALL} FROM ${TABLE} WHERE ycsb_key = $1`,
+  scan: `SELECT ${ALL} FROM ${TABLE} WHERE ycsb_key >= $1 ORDER BY ycsb_key LIMIT $2`,
+  insert: `INSERT INTO ${TABLE} (${ALL}) VALUES ($1, ${COLUMNS.map((_, i) => `$${i + 2}`).join(', ')})`,
+});
 const UPDATES: readonly Statement[] = COLUMNS.map((column) => ({
   name: `ycsb_update_${column}`,
   text: `UPDATE ${TABLE} SET ${column} = $2 WHERE ycsb_key = $1`,
 }));
 
-export class Ycsb implements Workload {
-  readonly name: string;
-  readonly summary = 'Records with ten fields and a hashed key.';
-  readonly #mix: Mix;
-  readonly #shape: { readonly rows: number; readonly bytes: number };
-  readonly #violations = new Violations();
-  readonly #writes = new LastWrites();
-  #popularity: Zipfian;
-  /** The number of the next record to insert. No number is assigned twice. */
-  #nextId: number;
+function ycsb(letter: string, [usual, percent, other]: Mix, rows: number, bytes: number): Workload {
+  const violations = new Violations();
+  const writes = new LastWrites();
+  const popularity = new Zipfian(rows);
   /** The records whose inserts are in progress, in rising order. */
-  readonly #pending = new Set<number>();
-  readonly #failedInserts = new Map<number, 'rejected' | 'unknown'>();
-  #lastVersion = 0;
+  const pending = new Set<number>();
+  const failedInserts = new Map<number, 'rejected' | 'unknown'>();
+  /** The number of the next record to insert. No number is assigned twice. */
+  let nextId = rows;
+  let lastVersion = 0;
 
-  constructor(letter: string, mix: Mix, shape: { readonly rows: number; readonly bytes: number }) {
-    this.name = `ycsb-${letter}`;
-    this.#mix = mix;
-    this.#shape = shape;
-    this.#popularity = new Zipfian(shape.rows);
-    this.#nextId = shape.rows;
-  }
-
-  async load(session: Session): Promise<void> {
-    const { rows, bytes } = this.#shape;
-    this.#writes.clear();
-    this.#popularity = new Zipfian(rows);
-    this.#nextId = rows;
-    this.#failedInserts.clear();
+  const load = (session: Session): Promise<void> => {
     const columns = COLUMNS.map((column) => `${column} text NOT NULL`).join(', ');
     const lines = numbered(0, rows, (id) => recordOf(id, bytes).join('\t'));
-    await recreateTable(session, TABLE, `ycsb_key text PRIMARY KEY, ${columns}`, lines);
-  }
+    return recreateTable(session, TABLE, `ycsb_key text PRIMARY KEY, ${columns}`, lines);
+  };
 
-  client(_index: number, _count: number, random: Random): Client {
-    return { run: (session) => this.#run(session, random) };
-  }
-
-  async #run(session: Session, random: Random): Promise<string> {
-    const [usual, percent, other] = this.#mix;
+  const client = clientsRunning(async (session, random) => {
     const kind = random.between(1, 100) <= percent ? usual : other;
-    if (kind === 'insert') return this.#insert(session);
-    const id = this.#choose(random);
-    if (kind === 'scan') return this.#scan(session, id, random.between(1, SCAN_MAX));
-    if (kind !== 'update') await this.#read(session, id);
-    if (kind !== 'read') await this.#update(session, id, random.between(0, FIELDS - 1));
-    return kind;
-  }
-
-  /** Chooses a record whose insert has finished. */
-  #choose(random: Random): number {
-    const [count = this.#nextId] = this.#pending;
-    this.#popularity.grow(count);
-    const rank = this.#popularity.next(random);
+    if (kind === 'insert') return insert(session);
+    // Only records whose inserts have finished are chosen.
+    const [count = nextId] = pending;
+    popularity.grow(count);
+    const rank = popularity.next(random);
     // In the "latest" distribution, rank 0 is the newest record. Otherwise, ranks are scattered over all records.
-    return this.name === 'ycsb-d' ? Math.max(0, count - 1 - rank) : scrambled(rank, count);
+    const id = letter === 'd' ? Math.max(0, count - 1 - rank) : scrambled(rank, count);
+    if (kind === 'scan') return scan(session, keyOf(id), random.between(1, SCAN_MAX));
+    if (kind !== 'update') await read(session, id);
+    if (kind !== 'read') await update(session, id, random.between(0, FIELDS - 1));
+    return kind;
+  });
+
+  async function read(session: Session, id: number): Promise<void> {
+    const { rows: found } = await session.execute(SQL.read, [keyOf(id)]);
+    if (found.length === 0 && failedInserts.has(id)) return;
+    if (found.length !== 1 || !isIntact(must(found[0]), id, bytes))
+      violations.add(`a read of record ${id} returned ${found.length} rows or a wrong value`);
   }
 
-  async #read(session: Session, id: number): Promise<void> {
-    const { rows } = await session.execute(READ, [keyOf(id)]);
-    const [row] = rows;
-    if (row === undefined && this.#failedInserts.has(id)) return;
-    if (row === undefined || rows.length !== 1 || !isIntact(row, id, this.#shape.bytes)) {
-      this.#violations.add(`a read of record ${id} returned ${rows.length} rows or a wrong value`);
+  async function scan(session: Session, first: string, length: number): Promise<Kind> {
+    const { rows: found } = await session.execute(SQL.scan, [first, String(length)]);
+    for (const [i, row] of found.entries()) {
+      const [key, previous] = [row[0] ?? '', found[i - 1]?.[0] ?? ''];
+      if (key < first || key <= previous || !isIntact(row, ownerOf(row), bytes))
+        violations.add(`a scan from ${first} returned ${key} out of order or with a wrong value`);
     }
-  }
-
-  async #scan(session: Session, id: number, length: number): Promise<string> {
-    const first = keyOf(id);
-    const { rows } = await session.execute(SCAN, [first, String(length)]);
-    let before = '';
-    for (const row of rows) {
-      const key = row[0] ?? '';
-      const number = ownerOf(row);
-      if (key < first || key <= before || !isIntact(row, number, this.#shape.bytes)) {
-        this.#violations.add(
-          `a scan from ${first} returned ${key} out of order (after "${before}") or with a wrong value`,
-        );
-      }
-      before = key;
-    }
-    if (rows.length > length)
-      this.#violations.add(`a scan of ${length} records returned ${rows.length} rows`);
+    if (found.length > length) violations.add(`a scan of ${length} returned ${found.length} rows`);
     return 'scan';
   }
 
-  async #update(session: Session, id: number, field: number): Promise<void> {
-    const version = String(++this.#lastVersion);
-    const write = this.#writes.begin(`${id}.${field}`, version);
-    const value = fieldOf(id, field, version, this.#shape.bytes);
-    const statement = UPDATES[field] ?? READ;
+  async function update(session: Session, id: number, field: number): Promise<void> {
+    const write = writes.begin(`${id}.${field}`, String(++lastVersion));
+    const value = fieldOf(id, field, write.value, bytes);
     try {
-      const { tag } = await session.execute(statement, [keyOf(id), value]);
-      if (tag === 'UPDATE 1') this.#writes.acknowledged(write);
-      else this.#writes.failed(write);
-      if (tag !== 'UPDATE 1' && !this.#failedInserts.has(id)) {
-        this.#violations.add(`an update of record ${id} returned the command tag ${tag}`);
-      }
+      const result = await session.execute(must(UPDATES[field]), [keyOf(id), value]);
+      if (result.tag === 'UPDATE 1') writes.acknowledged(write);
+      else writes.failed(write);
+      if (!failedInserts.has(id)) violations.expectTag(result, 'UPDATE 1');
     } catch (error) {
-      if (!isOutcomeUnknown(error)) this.#writes.failed(write);
+      if (!isOutcomeUnknown(error)) writes.failed(write);
       throw error;
     }
   }
 
-  async #insert(session: Session): Promise<string> {
-    const id = this.#nextId++;
-    this.#pending.add(id);
+  async function insert(session: Session): Promise<Kind> {
+    const id = nextId++;
+    pending.add(id);
     try {
-      await session.execute(INSERT, recordOf(id, this.#shape.bytes));
+      await session.execute(SQL.insert, recordOf(id, bytes));
+      return 'insert';
     } catch (error) {
-      this.#failedInserts.set(id, isOutcomeUnknown(error) ? 'unknown' : 'rejected');
+      failedInserts.set(id, isOutcomeUnknown(error) ? 'unknown' : 'rejected');
       throw error;
     } finally {
-      this.#pending.delete(id);
+      pending.delete(id);
     }
-    return 'insert';
   }
 
-  async check(session: Session): Promise<readonly string[]> {
+  async function check(session: Session): Promise<readonly string[]> {
     const found = new Violations();
     const seen = new Set<number>();
     for await (const row of allRows(session, TABLE, ['ycsb_key', ...COLUMNS], '')) {
       const id = ownerOf(row);
       seen.add(id);
-      if (!isIntact(row, id, this.#shape.bytes)) {
-        found.add(`record ${row[0] ?? ''} contains a value that was never written`);
-        continue;
-      }
-      this.#checkFields(row, id, found);
-    }
-    for (let id = 0; id < this.#nextId; id++) {
-      if (!this.#failedInserts.has(id) && !seen.has(id)) found.add(`record ${id} is missing`);
-    }
-    for (const id of seen) {
-      if (id >= this.#nextId || this.#failedInserts.get(id) === 'rejected')
+      if (id >= nextId || failedInserts.get(id) === 'rejected')
         found.add(`record ${id} exists but was never inserted`);
+      if (!isIntact(row, id, bytes))
+        found.add(`record ${row[0]} has a value that was never written`);
+      for (let field = 0; field < FIELDS; field++) {
+        const [key, version] = [`${id}.${field}`, versionOf(row[field + 1] ?? '')];
+        if (!writes.isPossibleValue(key, version))
+          found.add(`field ${key} contains write ${version} instead of ${writes.describe(key)}`);
+      }
     }
-    return [...this.#violations.list, ...found.list];
+    for (let id = 0; id < nextId; id++)
+      if (!failedInserts.has(id) && !seen.has(id)) found.add(`record ${id} is missing`);
+    return [...violations.list, ...found.list];
   }
 
-  #checkFields(row: readonly Field[], id: number, found: Violations): void {
-    for (let field = 0; field < FIELDS; field++) {
-      const version = versionOf(row[field + 1] ?? '');
-      const register = `${id}.${field}`;
-      if (this.#writes.isPossibleValue(register, version)) continue;
-      const may = this.#writes.describe(register);
-      found.add(
-        `field ${field} of record ${id} contains write ${version}, but the last write was ${may}`,
-      );
-    }
-  }
+  return { name: `ycsb-${letter}`, load, client, check };
 }
 
 function recordOf(id: number, bytes: number): string[] {

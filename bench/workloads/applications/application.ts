@@ -3,6 +3,7 @@
  * checks that the data must pass afterward. The same SQL runs on Quorate and on PostgreSQL.
  */
 import type { Session } from '../../workload.ts';
+import { scalar } from '../support.ts';
 
 export interface Application {
   readonly name: string;
@@ -18,7 +19,7 @@ export interface Script {
   readonly name: string;
   /** The script in pgbench's syntax. */
   readonly text: string;
-  readonly isReadOnly: boolean;
+  readonly isReadOnly?: true;
   readonly total?: Total;
 }
 
@@ -27,9 +28,10 @@ interface Total {
   readonly of: string;
   readonly sql: string;
   readonly loaded: number;
-  readonly perSuccess: number;
-  /** The most that a failed run adds. It is 0 if the script is a single transaction. */
-  readonly perFailureMax: number;
+  /** What a successful run adds. The default is 1. */
+  readonly perSuccess?: number;
+  /** The most that a failed run adds. The default is 0, as for a script that is a single transaction. */
+  readonly perFailureMax?: number;
 }
 
 /** The runs of one script since the data was loaded, including those of warm-ups. */
@@ -44,24 +46,20 @@ export async function checkApplication(
   { invariants }: Pick<Application, 'invariants'>,
   runs: ReadonlyMap<Script, Runs>,
 ): Promise<string[]> {
+  const numberOf = async (sql: string) => Number.parseFloat(await scalar(session, sql));
   const violations: string[] = [];
   for (const [description, sql] of invariants) {
-    const rows = await numberOf(session, sql);
+    const rows = await numberOf(sql);
     if (rows !== 0) violations.push(`the check "${description}" failed for ${rows} of the rows`);
   }
   for (const [{ total }, { succeeded, failed }] of runs) {
     if (total === undefined) continue;
-    const min = total.loaded + succeeded * total.perSuccess;
-    const max = min + failed * total.perFailureMax;
-    const found = await numberOf(session, total.sql);
+    const min = total.loaded + succeeded * (total.perSuccess ?? 1);
+    const max = min + failed * (total.perFailureMax ?? 0);
+    const found = await numberOf(total.sql);
     if (found >= min && found <= max) continue;
     const expected = min === max ? String(min) : `${min} to ${max}`;
     violations.push(`the number of ${total.of} is ${found}, but should be ${expected}`);
   }
   return violations;
-}
-
-async function numberOf(session: Session, sql: string): Promise<number> {
-  const [result] = await session.query(sql);
-  return Number(result?.rows[0]?.[0]);
 }

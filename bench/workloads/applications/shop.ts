@@ -141,7 +141,6 @@ const scriptsOf = ({ customers, products, orders }: Size): readonly Script[] => 
   },
   {
     name: 'upsert',
-    isReadOnly: false,
     // Half of the runs update the customer's loaded cart item. Nearly all others insert a row.
     text: `${anyCustomer(customers)}
       \\set product case when random(0, 1) = 0 then :customer else random(1, ${products}) end
@@ -150,17 +149,10 @@ const scriptsOf = ({ customers, products, orders }: Size): readonly Script[] => 
       on conflict (customer_id, product_id)
       do update set quantity = cart_items.quantity + excluded.quantity, updated_at = now()
       returning id, quantity;`,
-    total: {
-      of: 'units in carts',
-      sql: 'select sum(quantity) from cart_items',
-      loaded: customers,
-      perSuccess: 1,
-      perFailureMax: 0,
-    },
+    total: { of: 'units in carts', sql: 'select sum(quantity) from cart_items', loaded: customers },
   },
   {
     name: 'order',
-    isReadOnly: false,
     text: `${anyCustomer(customers)}
       ${LINES.map((line) => drawLine(line, products)).join('\n')}
       \\set total ${LINES.map((line) => `:price${line}`).join(' + ')}
@@ -171,13 +163,7 @@ const scriptsOf = ({ customers, products, orders }: Size): readonly Script[] => 
       values ${LINES.map((line) => `(:order_id, ${orderedProduct(line)}, 1, :price${line})`).join(', ')};
       update products set stock = stock - 1 where id in (${LINES.map(orderedProduct).join(', ')});
       commit;`,
-    total: {
-      of: 'orders',
-      sql: 'select count(*) from orders',
-      loaded: orders,
-      perSuccess: 1,
-      perFailureMax: 0,
-    },
+    total: { of: 'orders', sql: 'select count(*) from orders', loaded: orders },
   },
 ];
 

@@ -54,7 +54,7 @@ const dataOf = ({ users, posts }: Size): readonly string[] => [
 
 const anyUser = (users: number): string => `\\set user random(1, ${users})`;
 
-const readsOf = ({ users, posts }: Size): readonly Script[] => [
+const scriptsOf = ({ users, posts }: Size): readonly Script[] => [
   {
     name: 'login',
     isReadOnly: true,
@@ -91,34 +91,22 @@ const readsOf = ({ users, posts }: Size): readonly Script[] => [
         where comments.post_id = posts.id) thread on true
       where posts.id = :post;`,
   },
-];
-
-const writesOf = ({ users, posts }: Size): readonly Script[] => [
   {
     name: 'insert',
-    isReadOnly: false,
     text: `${anyUser(users)}
       insert into posts (author_id, title, content, labels)
       values (:user, 'New topic', 'What do you all think?', '{news,help}')
       returning id, created_at;`,
-    total: {
-      of: 'posts',
-      sql: 'select count(*) from posts',
-      loaded: posts,
-      perSuccess: 1,
-      perFailureMax: 0,
-    },
+    total: { of: 'posts', sql: 'select count(*) from posts', loaded: posts },
   },
   {
     name: 'touch',
-    isReadOnly: false,
     text: `${anyUser(users)}
       update users set last_visit = now(), preferences = preferences || '{"welcomed": true}'
       where id = :user returning id, last_visit;`,
   },
   {
     name: 'comment',
-    isReadOnly: false,
     text: `${anyUser(users)}
       \\set post random_zipfian(1, ${posts}, 1.1)
       begin;
@@ -132,13 +120,10 @@ const writesOf = ({ users, posts }: Size): readonly Script[] => [
       of: 'comments',
       sql: 'select count(*) from comments',
       loaded: posts * COMMENTS_PER_POST,
-      perSuccess: 1,
-      perFailureMax: 0,
     },
   },
   {
     name: 'queue',
-    isReadOnly: false,
     text: `insert into jobs (task, arguments) values ('notify', '{"user": 7}');
       delete from jobs where id = (
         select id from jobs where due_at <= now() order by due_at, id
@@ -159,7 +144,7 @@ export const webappOf = (size: Size): Application => ({
   name: 'webapp',
   tables: TABLES,
   data: dataOf(size),
-  scripts: [...readsOf(size), ...writesOf(size)],
+  scripts: scriptsOf(size),
   invariants: [
     [
       "comment_count is the number of the post's comments",

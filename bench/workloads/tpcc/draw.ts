@@ -17,26 +17,18 @@ const SYLLABLES = ['BAR', 'OUGHT', 'ABLE', 'PRI', 'PRES', 'ESE', 'ANTI', 'CALLY'
 const LETTERS = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz';
 const LAST_NAMES = 1000;
 
-/**
- * Implements NURand, the non-uniform distribution of clause 2.1.6. `a` is 255, 1023 or 8191, depending on the column.
- */
-function nonUniform(
-  random: Random,
-  spread: { readonly a: number; readonly c: number },
-  min: number,
-  max: number,
-): number {
-  const { a, c } = spread;
+/** Implements NURand, the non-uniform distribution of clause 2.1.6. `a` and `c` depend on the column. */
+function nonUniform(random: Random, a: number, c: number, min: number, max: number): number {
   const mixed = random.between(0, a) | random.between(min, max);
   return ((mixed + c) % (max - min + 1)) + min;
 }
 
 export function drawCustomer(random: Random, customers: number): number {
-  return nonUniform(random, { a: 1023, c: C_CUSTOMER }, 1, customers);
+  return nonUniform(random, 1023, C_CUSTOMER, 1, customers);
 }
 
 export function drawItem(random: Random, items: number): number {
-  return nonUniform(random, { a: 8191, c: C_ITEM }, 1, items);
+  return nonUniform(random, 8191, C_ITEM, 1, items);
 }
 
 /**
@@ -45,7 +37,7 @@ export function drawItem(random: Random, items: number): number {
  */
 export function drawLastName(random: Random, customers: number): string {
   const names = Math.min(LAST_NAMES, customers);
-  return lastName(nonUniform(random, { a: 255, c: C_LAST }, 0, names - 1));
+  return lastName(nonUniform(random, 255, C_LAST, 0, names - 1));
 }
 
 /**
@@ -54,7 +46,7 @@ export function drawLastName(random: Random, customers: number): string {
  */
 export function loadedLastName(random: Random, customer: number): string {
   if (customer <= LAST_NAMES) return lastName(customer - 1);
-  return lastName(nonUniform(random, { a: 255, c: C_LAST_LOADED }, 0, LAST_NAMES - 1));
+  return lastName(nonUniform(random, 255, C_LAST_LOADED, 0, LAST_NAMES - 1));
 }
 
 /** Builds a last name from three syllables, one for each decimal digit (clause 4.3.2.3). */
@@ -78,10 +70,6 @@ export function drawDigits(random: Random, length: number): string {
   return text;
 }
 
-export function drawZip(random: Random): string {
-  return `${drawDigits(random, 4)}11111`;
-}
-
 /** Draws an item's or stock's data string. One in ten contains `ORIGINAL` at a random position (clause 4.3.3.1). */
 export function drawData(random: Random): string {
   const text = drawText(random, 26, 50);
@@ -92,21 +80,14 @@ export function drawData(random: Random): string {
 
 /** Draws a uniform amount from `min` to `max` hundredths, formatted like `12.34`. */
 export function drawHundredths(random: Random, min: number, max: number): string {
-  return hundredths(random.between(min, max));
+  return (random.between(min, max) / 100).toFixed(2);
 }
 
-export function hundredths(amount: number): string {
-  return (amount / 100).toFixed(2);
-}
-
-/** Returns the numbers 1 to `count` in random order. */
-export function drawPermutation(random: Random, count: number): number[] {
-  const numbers = Array.from({ length: count }, (_, i) => i + 1);
-  for (let i = count - 1; i > 0; i--) {
+/** Shuffles the items in place (Fisher-Yates), and returns them. */
+export function shuffle<Item>(random: Random, items: Item[]): Item[] {
+  for (let i = items.length - 1; i > 0; i--) {
     const other = random.between(0, i);
-    const held = numbers[i] ?? 0;
-    numbers[i] = numbers[other] ?? 0;
-    numbers[other] = held;
+    [items[i], items[other]] = [items[other] as Item, items[i] as Item];
   }
-  return numbers;
+  return items;
 }

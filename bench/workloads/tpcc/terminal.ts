@@ -1,27 +1,31 @@
 /** The state of a TPC-C terminal, and the statements and draws that its five transactions share. */
 import type { Field, Random, Result, Statement } from '../../workload.ts';
+import { statements } from '../support.ts';
 import { drawCustomer, drawLastName } from './draw.ts';
 import type { Scale } from './scale.ts';
 
-export type Call = readonly [Statement, readonly Field[]];
+type Value = Field | number | undefined;
+
+/** A statement with its parameters. */
+export type Step = readonly [Statement, ...Value[]];
+
+/** Executes independent statements, which share one round trip if the terminal pipelines them. */
+export type Send = (...steps: readonly Step[]) => Promise<Result[]>;
 
 export interface Terminal {
   readonly scale: Scale;
   readonly random: Random;
-  /**
-   * The terminal's home warehouse. `district` is the district that its Stock-Level transactions examine (clause
-   * 2.8.1.1).
-   */
+  /** The terminal's home warehouse. */
   readonly warehouse: number;
+  /** The district that its Stock-Level transactions examine (clause 2.8.1.1). */
   readonly district: number;
-  readonly isPipelined: boolean;
   readonly hasItemCopies: boolean;
 }
 
-export const BEGIN: Statement = { name: 'tpcc_begin', text: 'begin' };
-export const BEGIN_READ_ONLY: Statement = { name: 'tpcc_begin_ro', text: 'begin read only' };
-export const COMMIT: Statement = { name: 'tpcc_commit', text: 'commit' };
-export const ROLLBACK: Statement = { name: 'tpcc_rollback', text: 'rollback' };
+const SQL = statements('tpcc', {
+  byName: `select c_id from customer where c_w_id = $1 and c_d_id = $2 and c_last = $3
+    order by c_first`,
+});
 
 /** Returns the first row of a result. Throws if there is none, because the loaded data guarantees one. */
 export function firstRow(result: Result | undefined, what: string): readonly Field[] {
@@ -42,32 +46,23 @@ export function drawRemoteWarehouse({ scale, random, warehouse }: Terminal): num
 }
 
 /**
- * A customer as entered at the terminal: by ID in 40 % of the cases, and otherwise by last name (clauses 2.5.1.2 and
- * 2.6.1.2).
+ * Begins a transaction for a customer of the district, and returns the customer's ID. The customer is entered by ID in
+ * 40 % of the cases (clauses 2.5.1.2 and 2.6.1.2). Otherwise it is the middle one among those with a last name, ordered
+ * by first name and rounding up (clause 2.5.2.2).
  */
-export type CustomerSelector =
-  | { readonly kind: 'number'; readonly id: number }
-  | { readonly kind: 'name'; readonly last: string };
-
-export function drawCustomerSelector({ scale, random }: Terminal): CustomerSelector {
-  const { customersPerDistrict } = scale;
+export async function beginForCustomer(
+  { scale: { customersPerDistrict }, random }: Terminal,
+  send: Send,
+  begin: Statement,
+  district: readonly number[],
+): Promise<Value> {
   if (random.between(1, 100) > 60) {
-    return { kind: 'number', id: drawCustomer(random, customersPerDistrict) };
+    const id = drawCustomer(random, customersPerDistrict);
+    await send([begin]);
+    return id;
   }
-  return { kind: 'name', last: drawLastName(random, customersPerDistrict) };
-}
-
-export const CUSTOMERS_BY_NAME: Statement = {
-  name: 'tpcc_customers_by_name',
-  text: `select c_id from customer where c_w_id = $1 and c_d_id = $2 and c_last = $3
-         order by c_first`,
-};
-
-/**
- * Returns the ID of the middle customer among those with one last name, ordered by first name and rounding up (clause
- * 2.5.2.2).
- */
-export function middleOf(result: Result | undefined): number {
-  const rows = result?.rows ?? [];
-  return Number(firstRow({ rows: rows.slice(Math.ceil(rows.length / 2) - 1), tag: '' }, 'name')[0]);
+  const name = drawLastName(random, customersPerDistrict);
+  const [, found] = await send([begin], [SQL.byName, ...district, name]);
+  const rows = found?.rows ?? [];
+  return firstRow({ rows: rows.slice(Math.ceil(rows.length / 2) - 1), tag: '' }, 'name')[0];
 }

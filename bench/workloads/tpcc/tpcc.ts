@@ -6,17 +6,23 @@
  * The results are not valid TPC-C results, for three reasons. Terminals have no keying or think times (use an open loop
  * to pace them). Delivery runs synchronously instead of being queued. Any number of terminals can share a warehouse.
  */
-import type { Client, Random, Session, Workload } from '../../workload.ts';
+import { must } from '../../../base/assert.ts';
+import { SeededRandom } from '../../driver/random.ts';
+import type { Measurement } from '../../driver/result.ts';
+import { integer } from '../../flags/common-flags.ts';
+import type { Call, Client, Random, Session, Workload } from '../../workload.ts';
+import { choice, define } from '../definition.ts';
 import { createPartitions } from '../partitions.ts';
+import { sendAll } from '../support.ts';
 import { checkConsistency } from './consistency.ts';
-import type { Kind } from './deck.ts';
-import { Deck } from './deck.ts';
 import { delivery } from './delivery.ts';
-import { loadItems, loadWarehouse } from './load.ts';
+import { shuffle } from './draw.ts';
+import { loadRows } from './load.ts';
 import { newOrder } from './new-order.ts';
 import { payment } from './payment.ts';
 import { orderStatus, stockLevel } from './reads.ts';
 import type { Scale } from './scale.ts';
+import { FULL_SCALE, TEST_SCALE } from './scale.ts';
 import {
   CREATE_ITEM_COPIES,
   CREATE_TABLES,
@@ -24,7 +30,7 @@ import {
   TABLES_BY_WAREHOUSE,
   partitionedByWarehouse,
 } from './schema.ts';
-import type { Terminal } from './terminal.ts';
+import type { Step, Terminal } from './terminal.ts';
 
 export interface TpccOptions {
   readonly scale: Scale;
@@ -40,14 +46,42 @@ export interface TpccOptions {
   readonly hasItemCopies?: boolean;
 }
 
-const TRANSACTIONS: Readonly<
-  Record<Kind, (terminal: Terminal, session: Session) => Promise<void>>
-> = { neworder: newOrder, payment, orderstatus: orderStatus, delivery, stocklevel: stockLevel };
+const TRANSACTIONS = {
+  neworder: newOrder,
+  payment,
+  orderstatus: orderStatus,
+  delivery,
+  stocklevel: stockLevel,
+};
+type Kind = keyof typeof TRANSACTIONS;
+
+/** A terminal draws its transactions from a shuffled deck of these 23 cards (clause 5.2.4.2). */
+const CARDS = [
+  ...new Array<Kind>(10).fill('neworder'),
+  ...new Array<Kind>(10).fill('payment'),
+  ...(['orderstatus', 'delivery', 'stocklevel'] as const),
+];
+
+export const tpcc = define({
+  name: 'tpcc',
+  summary: 'TPC-C: order entry, five transactions over nine tables, no keying and think times.',
+  parameters: {
+    warehouses: integer('number of warehouses; each takes about 100 MB at full size', 1, 1, 10_000),
+    size: choice('as specified, or with 200 items and 30 customers per district', 'full', 'test'),
+    pipeline: choice('send independent statements in one round trip', 'on', 'off'),
+    split: choice('give each warehouse eight ranges of its own (Quorate only)', 'off', 'on'),
+  },
+  make: ({ warehouses, size, pipeline, split }) =>
+    new Tpcc({
+      scale: { ...(size === 'full' ? FULL_SCALE : TEST_SCALE), warehouses },
+      random: new SeededRandom(1),
+      isPipelined: pipeline === 'on',
+      isSplit: split === 'on',
+    }),
+});
 
 export class Tpcc implements Workload {
   readonly name = 'tpcc';
-  readonly summary =
-    'TPC-C: order entry, five transactions over nine tables, without keying and think times.';
   readonly #options: TpccOptions;
 
   constructor(options: TpccOptions) {
@@ -66,10 +100,7 @@ export class Tpcc implements Workload {
         await session.query(statement);
     }
     if (isSplit) await splitByWarehouse(session, scale.warehouses);
-    await loadItems(session, scale, random);
-    for (let warehouse = 1; warehouse <= scale.warehouses; warehouse++) {
-      await loadWarehouse(session, scale, random, warehouse);
-    }
+    await loadRows(session, scale, random);
     if (hasItemCopies) {
       await session.query(
         'insert into item_copy select w_id, i_id, i_name, i_price, i_data from warehouse, item',
@@ -81,18 +112,18 @@ export class Tpcc implements Workload {
   /** Returns a terminal. Terminals are assigned round-robin to warehouses, and then to districts. */
   client(index: number, _count: number, random: Random): Client {
     const { scale, isPipelined, hasItemCopies = false } = this.#options;
-    const deck = new Deck(random);
     const district = 1 + (Math.floor(index / scale.warehouses) % scale.districtsPerWarehouse);
     const warehouse = 1 + (index % scale.warehouses);
-    const terminal: Terminal = { scale, random, warehouse, district, isPipelined, hasItemCopies };
-    return {
-      run: async (session) => {
-        const kind = deck.top();
-        await TRANSACTIONS[kind](terminal, session);
-        deck.take();
-        return kind;
-      },
+    const terminal: Terminal = { scale, random, warehouse, district, hasItemCopies };
+    let deck: Kind[] = [];
+    const run = async (session: Session): Promise<string> => {
+      if (deck.length === 0) deck = shuffle(random, [...CARDS]);
+      const transaction = TRANSACTIONS[must(deck.at(-1))];
+      await transaction(terminal, (...steps) => sendAll(session, isPipelined, steps.map(callOf)));
+      // A card is removed only after a success, so a failed kind is drawn again.
+      return must(deck.pop());
     };
+    return { run };
   }
 
   check(session: Session): Promise<readonly string[]> {
@@ -100,9 +131,13 @@ export class Tpcc implements Workload {
   }
 }
 
+function callOf([statement, ...values]: Step): Call {
+  return [statement, values.map((value) => value?.toString() ?? null)];
+}
+
 /** Returns New-Orders per minute, TPC-C's metric. Intentionally rolled-back orders are included (clause 5.4). */
-export function tpmC(newOrders: number, seconds: number): number {
-  return (newOrders / seconds) * 60;
+export function tpmCOf({ latency, seconds }: Pick<Measurement, 'latency' | 'seconds'>): number {
+  return ((latency['neworder']?.count ?? 0) / seconds) * 60;
 }
 
 /** Splits each table into one range per warehouse, and assigns the leaders to the replicas round-robin. */

@@ -95,24 +95,19 @@ export function drawPhone(random: Random, nation: number): string {
   return `${nation + 10}-${area}-${line}-${random.between(1000, 9999)}`;
 }
 
-/** Draws comments as random substrings of one long generated text. */
-export class Texts {
-  readonly #text: string;
-
-  constructor(random: Random) {
-    let text = '';
-    while (text.length < TEXT_LENGTH) {
-      const [who, where] = [ADJECTIVES, ADJECTIVES].map((adjectives) =>
-        [oneOf(random, adjectives), oneOf(random, NOUNS)].join(' '),
-      );
-      text += `${who} ${oneOf(random, VERBS)} ${oneOf(random, PLACES)} ${where}. `;
-    }
-    this.#text = text;
+/** Returns a function that draws comments, as random substrings of one long generated text. */
+export function textSource(source: Random): (random: Random, min: number, max: number) => string {
+  const sentence = [ADJECTIVES, NOUNS, ADJECTIVES, NOUNS, VERBS, PLACES];
+  let text = '';
+  while (text.length < TEXT_LENGTH) {
+    const [kind, subject, otherKind, object, verb, place] = sentence.map((list) =>
+      oneOf(source, list),
+    );
+    text += `${kind} ${subject} ${verb} ${place} ${otherKind} ${object}. `;
   }
-
-  draw(random: Random, lengthMin: number, lengthMax: number): string {
+  return (random, lengthMin, lengthMax) => {
     const length = random.between(lengthMin, lengthMax);
     const start = random.between(0, TEXT_LENGTH - length);
-    return this.#text.slice(start, start + length);
-  }
+    return text.slice(start, start + length);
+  };
 }

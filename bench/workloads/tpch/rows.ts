@@ -16,10 +16,10 @@ import {
   REGIONS,
   SEGMENTS,
   TYPES,
-  Texts,
   drawPartName,
   drawPhone,
   oneOf,
+  textSource,
 } from './drawn-values.ts';
 
 const DAY_MS = 86_400_000;
@@ -37,8 +37,7 @@ const DATES = Array.from({ length: LAST_ORDER_DAY + 200 }, (_, day) =>
 /** Range of an account balance, in hundredths. */
 const BALANCE = [-99_999, 999_999] as const;
 
-type Table = 'part' | 'supplier' | 'partsupp' | 'customer' | 'order' | 'text';
-const STREAMS: readonly Table[] = ['part', 'supplier', 'partsupp', 'customer', 'order', 'text'];
+const STREAMS = ['part', 'supplier', 'partsupp', 'customer', 'order', 'text'] as const;
 
 interface Line {
   readonly cells: string;
@@ -50,23 +49,23 @@ interface Line {
 export class TpchRows {
   readonly #scale: TpchScale;
   readonly #seed: number;
-  readonly #texts: Texts;
+  readonly #text: ReturnType<typeof textSource>;
 
   constructor(scale: TpchScale, seed: number) {
     this.#scale = scale;
     this.#seed = seed;
-    this.#texts = new Texts(this.#random('text', 0));
+    this.#text = textSource(this.#random('text', 0));
   }
 
   *region(): Generator<string> {
     for (const [key, name] of REGIONS.entries()) {
-      yield [key, name, this.#comment(this.#random('text', 1 + key), 31, 115)].join('\t');
+      yield [key, name, this.#text(this.#random('text', 1 + key), 31, 115)].join('\t');
     }
   }
 
   *nation(): Generator<string> {
     for (const [key, [name, region]] of NATIONS.entries()) {
-      yield [key, name, region, this.#comment(this.#random('text', 10 + key), 31, 114)].join('\t');
+      yield [key, name, region, this.#text(this.#random('text', 10 + key), 31, 114)].join('\t');
     }
   }
 
@@ -80,16 +79,9 @@ export class TpchRows {
       const nation = random.between(0, NATIONS.length - 1);
       const remark = key % step === 0 ? key / step : 0;
       const about = remark % 2 === 1 ? 'Complaints' : 'Recommends';
-      const comment = this.#comment(random, 25, 75);
-      yield [
-        key,
-        numbered('Supplier', key),
-        this.#comment(random, 10, 40),
-        nation,
-        drawPhone(random, nation),
-        hundredths(random.between(...BALANCE)),
-        remark > 0 && remark <= 2 * remarked ? `Customer ${comment}${about}` : comment,
-      ].join('\t');
+      const text = this.#text(random, 25, 75);
+      const comment = remark > 0 && remark <= 2 * remarked ? `Customer ${text}${about}` : text;
+      yield [...this.#partner('Supplier', key, nation, random), comment].join('\t');
     }
   }
 
@@ -106,7 +98,7 @@ export class TpchRows {
         random.between(1, 50),
         oneOf(random, CONTAINERS),
         hundredths(retailPrice(key)),
-        this.#comment(random, 5, 22),
+        this.#text(random, 5, 22),
       ].join('\t');
     }
   }
@@ -120,7 +112,7 @@ export class TpchRows {
           supplierOf(this.#scale, part, index),
           random.between(1, 9999),
           hundredths(random.between(100, 100_000)),
-          this.#comment(random, 49, 198),
+          this.#text(random, 49, 198),
         ].join('\t');
       }
     }
@@ -130,17 +122,15 @@ export class TpchRows {
     for (let key = 1; key <= this.#scale.customers; key++) {
       const random = this.#random('customer', key);
       const nation = random.between(0, NATIONS.length - 1);
-      yield [
-        key,
-        numbered('Customer', key),
-        this.#comment(random, 10, 40),
-        nation,
-        drawPhone(random, nation),
-        hundredths(random.between(...BALANCE)),
-        oneOf(random, SEGMENTS),
-        this.#comment(random, 29, 116),
-      ].join('\t');
+      const partner = this.#partner('Customer', key, nation, random);
+      yield [...partner, oneOf(random, SEGMENTS), this.#text(random, 29, 116)].join('\t');
     }
+  }
+
+  /** Returns the columns that suppliers and customers share: key, name, address, nation, phone and balance. */
+  #partner(kind: string, key: number, nation: number, random: Random): (string | number)[] {
+    const contact = [this.#text(random, 10, 40), nation, drawPhone(random, nation)];
+    return [key, numbered(kind, key), ...contact, hundredths(random.between(...BALANCE))];
   }
 
   *orders(): Generator<string> {
@@ -160,7 +150,7 @@ export class TpchRows {
         oneOf(random, PRIORITIES),
         numbered('Clerk', random.between(1, clerks)),
         0,
-        this.#comment(random, 19, 78),
+        this.#text(random, 19, 78),
       ].join('\t');
     }
   }
@@ -202,18 +192,14 @@ export class TpchRows {
         DATES[receiptDay],
         oneOf(random, INSTRUCTIONS),
         oneOf(random, MODES),
-        this.#comment(random, 10, 43),
+        this.#text(random, 10, 43),
       ].join('\t');
       yield { cells, isShipped, price: (price * (100 - discount) * (100 + tax)) / 10_000 };
     }
   }
 
-  #random(table: Table, row: number): Random {
+  #random(table: (typeof STREAMS)[number], row: number): Random {
     return new SeededRandom(this.#seed * STREAMS.length + STREAMS.indexOf(table), row);
-  }
-
-  #comment(random: Random, lengthMin: number, lengthMax: number): string {
-    return this.#texts.draw(random, lengthMin, lengthMax);
   }
 }
 
@@ -239,6 +225,5 @@ function numbered(what: string, key: number): string {
 }
 
 function hundredths(amount: number): string {
-  const digits = String(Math.abs(amount)).padStart(3, '0');
-  return `${amount < 0 ? '-' : ''}${digits.slice(0, -2)}.${digits.slice(-2)}`;
+  return (amount / 100).toFixed(2);
 }

@@ -94,7 +94,7 @@ export const BENCH: CommandDefinition = {
       name: 'list',
       summary: 'List the workloads and their parameters',
       examples: ['bench list'],
-      run: async () => (await import('../../../bench/list-command.ts')).runListCommand(),
+      run: async () => (await import('../../../bench/run-command.ts')).runListCommand(),
     }),
     command({
       name: 'compare',

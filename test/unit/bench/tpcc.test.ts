@@ -3,14 +3,14 @@
  * after the transactions, and each condition must detect data that violates it.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { mergeDistributions } from '../../../bench/driver/histogram.ts';
 import { SeededRandom } from '../../../bench/driver/random.ts';
 import type { WireSession } from '../../../bench/driver/session.ts';
 import { connectSession } from '../../../bench/driver/session.ts';
 import { checkConsistency } from '../../../bench/workloads/tpcc/consistency.ts';
-import { Deck, KINDS } from '../../../bench/workloads/tpcc/deck.ts';
-import { drawCustomer, drawPermutation, lastName } from '../../../bench/workloads/tpcc/draw.ts';
+import { drawCustomer, lastName, shuffle } from '../../../bench/workloads/tpcc/draw.ts';
 import type { Scale } from '../../../bench/workloads/tpcc/scale.ts';
-import { Tpcc, tpmC } from '../../../bench/workloads/tpcc/tpcc.ts';
+import { Tpcc, tpmCOf } from '../../../bench/workloads/tpcc/tpcc.ts';
 import type { LocalServer } from '../../support/local-server.ts';
 import { startLocalServer } from '../../support/local-server.ts';
 
@@ -60,14 +60,23 @@ describe('TPC-C, loaded', () => {
 describe('TPC-C, run', () => {
   it.each([true, false])('stays consistent, pipelined: %s', async (isPipelined) => {
     const client = tpcc(isPipelined).client(1, 4, new SeededRandom(11));
+    const closed = await connectSession({
+      host: '127.0.0.1',
+      port: server.port,
+      user: 'q',
+      database: 'quorate',
+    });
+    closed.close();
     const kinds = new Map<string, number>();
     for (let i = 0; i < 46; i++) {
+      // A failure must not use up a card of the deck.
+      await expect(client.run(closed)).rejects.toThrow('closed');
       const kind = await client.run(session);
       kinds.set(kind, (kinds.get(kind) ?? 0) + 1);
     }
     expect(kinds.get('neworder')).toBe(20);
     expect(kinds.get('payment')).toBe(20);
-    expect(kinds.get('delivery')).toBe(2);
+    for (const kind of ['delivery', 'orderstatus', 'stocklevel']) expect(kinds.get(kind)).toBe(2);
     expect(await checkConsistency(session, SCALE)).toEqual([]);
     expect(session.isInTransaction).toBe(false);
   });
@@ -128,25 +137,17 @@ describe("TPC-C's random values", () => {
   });
 
   it('permutes', () => {
-    const drawn = drawPermutation(new SeededRandom(1), 100);
+    const drawn = shuffle(
+      new SeededRandom(1),
+      Array.from({ length: 100 }, (_, i) => i + 1),
+    );
     expect(drawn).not.toEqual([...drawn].sort((a, b) => a - b));
     expect(new Set(drawn).size).toBe(100);
     expect(Math.max(...drawn)).toBe(100);
   });
 
-  it('deals a full deck, and offers the same card until it is taken', () => {
-    const deck = new Deck(new SeededRandom(9));
-    expect(deck.top()).toBe(deck.top());
-    const dealt = Array.from({ length: 23 }, () => {
-      const card = deck.top();
-      deck.take();
-      return card;
-    });
-    const counts = KINDS.map((kind) => dealt.filter((card) => card === kind).length);
-    expect(counts).toEqual([10, 10, 1, 1, 1]);
-  });
-
   it('computes tpmC as New-Order transactions per minute', () => {
-    expect(tpmC(50, 10)).toBe(300);
+    const neworder = { ...mergeDistributions([]), count: 50 };
+    expect(tpmCOf({ latency: { neworder }, seconds: 10 })).toBe(300);
   });
 });

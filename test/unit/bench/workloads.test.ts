@@ -9,7 +9,7 @@ import { SeededRandom } from '../../../bench/driver/random.ts';
 import type { DriverSession } from '../../../bench/driver/target.ts';
 import type { Field, Result, Session, Statement, Workload } from '../../../bench/workload.ts';
 import { SqlFailure } from '../../../bench/workload.ts';
-import { WORKLOADS, findWorkload } from '../../../bench/workloads/catalog.ts';
+import { WORKLOADS } from '../../../bench/workloads/catalog.ts';
 import { parseValues } from '../../../bench/workloads/definition.ts';
 import type { LocalServer } from '../../support/local-server.ts';
 import { startLocalServer } from '../../support/local-server.ts';
@@ -34,9 +34,12 @@ const SMALL: Readonly<Record<string, string>> = {
 };
 
 function make(name: string, more: Readonly<Record<string, string>> = {}): Workload {
-  const definition = findWorkload(name);
+  const definition = WORKLOADS.find((each) => each.name === name);
   if (definition === undefined) throw new Error(`there is no ${name}`);
-  return definition.make(parseValues(definition.parameters, { ...SMALL, ...more }));
+  const args = Object.entries({ ...SMALL, ...more })
+    .filter(([flag]) => flag in definition.parameters)
+    .map(([flag, value]) => `--${flag}=${value}`);
+  return definition.make(parseValues(definition.parameters, args));
 }
 
 type Call = { readonly name: string; readonly values: readonly Field[] };
@@ -91,8 +94,9 @@ const CLIENTS = 4;
  * without the fault. SQL errors of operations are ignored.
  */
 async function violationsOf(workload: Workload, lie: Lie): Promise<readonly string[]> {
+  const [clients, operations] = workload.name === 'bulk-change' ? [1, 2] : [CLIENTS, OPERATIONS];
   const sessions: DriverSession[] = [];
-  for (let i = 0; i <= CLIENTS; i++) {
+  for (let i = 0; i <= clients; i++) {
     const { port } = server;
     const options = { host: '127.0.0.1', port, user: 'quorate', database: 'quorate' };
     sessions.push(await connectSession(options));
@@ -102,9 +106,9 @@ async function violationsOf(workload: Workload, lie: Lie): Promise<readonly stri
   await workload.load(own);
   await Promise.all(
     others.map(async (session, i) => {
-      const client = workload.client(i, CLIENTS, new SeededRandom(5, i));
+      const client = workload.client(i, clients, new SeededRandom(5, i));
       const lying = new LyingSession(session, lie);
-      for (let n = 0; n < OPERATIONS; n++) {
+      for (let n = 0; n < operations; n++) {
         await client.run(lying).catch(async (error: unknown) => {
           if (!(error instanceof SqlFailure)) throw error;
           if (session.isInTransaction) await session.query('ROLLBACK');
@@ -210,7 +214,8 @@ describe('detects a faulty database that', () => {
     ],
     ['bank', 'loses one side', once('bank_add', 9, dropped('UPDATE 1')), /the balances add up to/],
     ['bank', 'adds twice', once('bank_add', 9, repeated), /account \d+ has/],
-    ['bulk-change', 'loses an update', once('bulk_update', 9, dropped('UPDATE 15')), /DELETE 0/],
+    ['bulk-change', 'loses an update', once('update', 1, dropped('UPDATE 60')), /DELETE 0/],
+    ['bulk-change', 'loses a delete', once('delete', 1, dropped('DELETE 60')), /60 rows remain/],
     [
       'batch-insert',
       'loses a batch',
