@@ -13,13 +13,7 @@ import { ANALYTICS_GROUPS } from './targets/analytics-targets.ts';
 import { APPLICATION_GROUPS } from './targets/application-targets.ts';
 import type { Group } from './targets/benchmark-target.ts';
 import { comparedWith } from './targets/benchmark-target.ts';
-import {
-  ETCD_GROUP,
-  ONE_CLIENT_GROUP,
-  SIX_NODES_GROUP,
-  SWITCH_GROUP,
-  TRANSFER_GROUP,
-} from './targets/driver-targets.ts';
+import { ETCD_GROUP, SELF_GROUPS } from './targets/driver-targets.ts';
 import { INTROSPECTION_GROUP } from './targets/introspection-targets.ts';
 import { LOADING_GROUP } from './targets/loading-targets.ts';
 import { PGBENCH_GROUP } from './targets/pgbench-targets.ts';
@@ -27,18 +21,15 @@ import { REPORT_INTERFERENCE_GROUP } from './targets/report-interference-targets
 import { ROUTINE_GROUP } from './targets/routine-targets.ts';
 import { runAndReport, selects } from './targets/run-and-report.ts';
 import { SYSBENCH_GROUP } from './targets/sysbench-targets.ts';
-import { TPCC_GROUP } from './targets/tpcc-targets.ts';
+import { TPCC_TARGET } from './targets/tpcc-targets.ts';
 
 export const GROUPS: readonly Group[] = [
   ...APPLICATION_GROUPS,
-  TPCC_GROUP,
+  [TPCC_TARGET],
   PGBENCH_GROUP,
   ETCD_GROUP,
   SYSBENCH_GROUP,
-  ONE_CLIENT_GROUP,
-  TRANSFER_GROUP,
-  SIX_NODES_GROUP,
-  SWITCH_GROUP,
+  ...SELF_GROUPS,
   INTROSPECTION_GROUP,
   ...ANALYTICS_GROUPS,
   ROUTINE_GROUP,
@@ -56,11 +47,8 @@ export async function runComparePeersCommand(
   const names = GROUPS.flat().map(({ name }) => name);
   const isTarget = (word: string): boolean => names.some((name) => selects(word, name));
   if (selection !== undefined && !selection.split(',').every(isTarget)) {
-    const known = [...commands, ...names];
-    throw new UsageError(
-      `unknown command or benchmark target '${selection}'${didYouMean(selection, known)}`,
-      'quorate bench',
-    );
+    const problem = `unknown command or benchmark target '${selection}'`;
+    throw new UsageError(problem + didYouMean(selection, [...commands, ...names]), 'quorate bench');
   }
   const only = chosen.only ?? selection;
   const groups = chosen.baseline === undefined ? GROUPS : againstBuild(chosen.baseline);

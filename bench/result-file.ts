@@ -47,11 +47,7 @@ function readJson(file: string, format: string, list: string): unknown {
 }
 
 export function readText(file: string): string {
-  try {
-    return fs.readFileSync(file, 'utf8');
-  } catch (cause) {
-    throw new QuorateError('config', `cannot read ${file}: ${codeOf(cause)}`);
-  }
+  return attempt(`read ${file}`, () => fs.readFileSync(file, 'utf8'));
 }
 
 export function writeResult(file: string, result: RunResult | TargetsResult): void {
@@ -59,21 +55,18 @@ export function writeResult(file: string, result: RunResult | TargetsResult): vo
 }
 
 export function writeText(file: string, text: string): void {
-  try {
-    fs.writeFileSync(file, text);
-  } catch (cause) {
-    throw new QuorateError('config', `cannot write ${file}: ${codeOf(cause)}`);
-  }
+  attempt(`write ${file}`, () => fs.writeFileSync(file, text));
 }
 
 export function makeDirectory(dir: string): void {
-  try {
-    fs.mkdirSync(dir, { recursive: true });
-  } catch (cause) {
-    throw new QuorateError('config', `cannot create directory ${dir}: ${codeOf(cause)}`);
-  }
+  attempt(`create directory ${dir}`, () => fs.mkdirSync(dir, { recursive: true }));
 }
 
-function codeOf(cause: unknown): string {
-  return (cause as NodeJS.ErrnoException).code ?? String(cause);
+function attempt<T>(what: string, action: () => T): T {
+  try {
+    return action();
+  } catch (cause) {
+    const reason = (cause as NodeJS.ErrnoException).code ?? String(cause);
+    throw new QuorateError('config', `cannot ${what}: ${reason}`);
+  }
 }

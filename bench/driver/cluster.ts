@@ -11,17 +11,10 @@ import process from 'node:process';
 import { QuorateError } from '../../base/errors.ts';
 import { NO_LATENCY, delayArguments } from '../../src/app/flags/delay-flags.ts';
 import { programPath } from '../../src/app/host/package.ts';
-import { killOnExit, runProgram } from '../peers/programs.ts';
+import { endProcess, killOnExit, runProgram } from '../peers/programs.ts';
 import { stopOnSignal } from './interruption.ts';
 import type { Latency } from './latency.ts';
-import {
-  countersOf,
-  cpuSecondsOf,
-  fetchStatus,
-  mainThreadSecondsOf,
-  pausesOf,
-  rssBytesOf,
-} from './observe.ts';
+import { observeNode } from './observe.ts';
 import { endpointOf } from './queries.ts';
 import { connectSession } from './session.ts';
 import type { DriverSession, Endpoint, Observation, Target } from './target.ts';
@@ -77,15 +70,8 @@ export class QuorateTarget implements Target {
   }
 
   get endpoints(): readonly Endpoint[] {
-    return this.nodes.map(
-      ({ host, sqlPort, login }) =>
-        login ?? {
-          host,
-          port: sqlPort,
-          user: 'quorate',
-          database: 'quorate',
-        },
-    );
+    const usual = { user: 'quorate', database: 'quorate' };
+    return this.nodes.map(({ host, sqlPort, login }) => login ?? { ...usual, host, port: sqlPort });
   }
 
   connect(index: number): Promise<DriverSession> {
@@ -93,24 +79,11 @@ export class QuorateTarget implements Target {
   }
 
   observe(): Promise<readonly Observation[]> {
-    return Promise.all(this.nodes.map((node) => observeNode(node)));
+    const observations = this.nodes.map(({ name, host, httpPort, pid }) =>
+      observeNode(name, httpPort === undefined ? undefined : `http://${host}:${httpPort}`, pid),
+    );
+    return Promise.all(observations);
   }
-
-  sampleRss(): readonly (number | undefined)[] {
-    return this.nodes.map(({ pid }) => (pid === undefined ? undefined : rssBytesOf(pid)));
-  }
-}
-
-async function observeNode({ name, host, httpPort, pid }: ClusterNode): Promise<Observation> {
-  const status = httpPort === undefined ? undefined : await fetchStatus(host, httpPort);
-  return {
-    name,
-    cpuSeconds: pid === undefined ? undefined : cpuSecondsOf(pid),
-    mainThreadSeconds: pid === undefined ? undefined : mainThreadSecondsOf(pid),
-    rssBytes: pid === undefined ? undefined : rssBytesOf(pid),
-    ...countersOf(status),
-    pauses: pausesOf(status),
-  };
 }
 
 /** Returns the running cluster that `quorate demo` started in this directory. */
@@ -150,7 +123,7 @@ export async function startCluster(options: ClusterOptions): Promise<LocalCluste
   ];
   let child: ChildProcess;
   const stop = async (): Promise<void> => {
-    await ended(child);
+    await endProcess(child, 'SIGTERM');
     fs.rmSync(dir, { recursive: true, force: true });
   };
   const start = async (): Promise<void> => {
@@ -167,17 +140,10 @@ export async function startCluster(options: ClusterOptions): Promise<LocalCluste
       return clusterIn(dir);
     },
     dir,
-    restart: (data) => (data === 'empty' ? stop() : ended(child)).then(start),
+    restart: (data) => (data === 'empty' ? stop() : endProcess(child, 'SIGTERM')).then(start),
     addNode: () => runProgram(node, [program, 'node', 'add', '--data', dir]),
     stop,
   };
-}
-
-async function ended(child: ChildProcess): Promise<void> {
-  if (child.exitCode !== null || child.signalCode !== null) return;
-  const exited = new Promise((resolve) => child.once('exit', resolve));
-  child.kill('SIGTERM');
-  await exited;
 }
 
 /**

@@ -2,41 +2,23 @@
  * Latency histograms in microseconds, based on HdrHistogram. They keep three significant digits from 1 µs to ten
  * minutes, so a percentile is accurate to 0.1 %. Their memory use does not depend on the number of operations.
  */
-import {
-  build,
-  decodeFromCompressedBase64,
-  encodeIntoCompressedBase64,
-  type Histogram,
-} from 'hdr-histogram-js';
+import { build, decodeFromCompressedBase64, encodeIntoCompressedBase64 } from 'hdr-histogram-js';
 import type { Distribution } from './result.ts';
 
 /** Ten minutes. Longer latencies are recorded as this value. */
 const LATENCY_MAX_US = 600_000_000;
 
 export class LatencyHistogram {
-  readonly #histogram: Histogram;
-
-  private constructor(histogram: Histogram) {
-    this.#histogram = histogram;
-  }
+  readonly #histogram = build({
+    bitBucketSize: 32,
+    autoResize: false,
+    lowestDiscernibleValue: 1,
+    highestTrackableValue: LATENCY_MAX_US,
+    numberOfSignificantValueDigits: 3,
+  });
 
   static empty(): LatencyHistogram {
-    return new LatencyHistogram(
-      build({
-        bitBucketSize: 32,
-        autoResize: false,
-        lowestDiscernibleValue: 1,
-        highestTrackableValue: LATENCY_MAX_US,
-        numberOfSignificantValueDigits: 3,
-      }),
-    );
-  }
-
-  /** Decodes the text in `Distribution.histogram`. Throws if it is invalid. */
-  static decode(text: string): LatencyHistogram {
-    const merged = LatencyHistogram.empty();
-    merged.#histogram.add(decodeFromCompressedBase64(text));
-    return merged;
+    return new LatencyHistogram();
   }
 
   get count(): number {
@@ -49,8 +31,8 @@ export class LatencyHistogram {
     this.#histogram.recordValue(whole < 1 ? 1 : Math.min(whole, LATENCY_MAX_US));
   }
 
-  add(other: LatencyHistogram): void {
-    this.#histogram.add(other.#histogram);
+  add({ histogram }: Distribution): void {
+    this.#histogram.add(decodeFromCompressedBase64(histogram));
   }
 
   /** Returns a percentile in microseconds, or 0 if the histogram is empty. */
@@ -75,6 +57,6 @@ export class LatencyHistogram {
 
 export function mergeDistributions(parts: readonly Distribution[]): Distribution {
   const merged = LatencyHistogram.empty();
-  for (const part of parts) merged.add(LatencyHistogram.decode(part.histogram));
+  for (const part of parts) merged.add(part);
   return merged.toDistribution();
 }

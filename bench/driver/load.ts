@@ -11,6 +11,8 @@
  * separately (`delay`).
  */
 import { SqlFailure } from '../workload.ts';
+import type { Clock } from './database.ts';
+import { REAL_CLOCK } from './database.ts';
 import type { Recorder } from './recorder.ts';
 
 /** One simulated user, as the load generator sees it. */
@@ -22,13 +24,6 @@ export interface Worker {
   run(): Promise<string>;
   /** Called before a retry, so that the worker repeats the same operation. */
   rewind(): void;
-}
-
-export interface LoadClock {
-  /** Monotonic time in microseconds. */
-  now(): number;
-  /** Calls `call` after at least `afterMs` milliseconds. */
-  wake(afterMs: number, call: () => void): void;
 }
 
 export interface LoadOptions {
@@ -46,51 +41,47 @@ const RETRIABLE = new Set(['40001', '40P01', '40003']);
 /** Time that a worker waits after losing its connection. */
 const RECONNECT_PAUSE_MS = 100;
 
-export const systemLoadClock: LoadClock = {
-  now: () => performance.now() * 1000,
-  wake: (afterMs, call) => void setTimeout(call, afterMs),
-};
-
 /** Runs the workers' loops. Call `start`, `beginWindow`, `endWindow` and `stop`, in that order. */
 export class Load {
   readonly #workers: readonly Worker[];
   readonly #options: LoadOptions;
   readonly #recorder: Recorder;
-  readonly #clock: LoadClock;
+  readonly #clock: Clock;
   readonly #idle: (() => void)[] = [];
+  #isRecording = false;
   #isStopped = false;
   #hasTimer = false;
   /** In an open loop, the time when the next operation becomes due. */
   #nextDue = 0;
   #windowStart = 0;
-  #dueCount = 0;
-  #doneCount = 0;
-  #ended: Promise<void> = Promise.resolve();
+  /** The number of operations that became due in the window, and have started but not finished. */
+  #unfinished = 0;
+  /** Resolves when all workers have finished. Rejects as soon as a worker throws an error other than `SqlFailure`. */
+  ended: Promise<unknown> = Promise.resolve();
 
   constructor(
     workers: readonly Worker[],
     options: LoadOptions,
-    recorder: Recorder,
-    clock: LoadClock = systemLoadClock,
+    into: Recorder,
+    clock = REAL_CLOCK,
   ) {
     this.#workers = workers;
     this.#options = options;
-    this.#recorder = recorder;
+    this.#recorder = into;
     this.#clock = clock;
   }
 
   start(): void {
     this.#restartSchedule();
-    const loops = this.#workers.map((worker) => this.#loop(worker));
-    this.#ended = Promise.all(loops).then(() => undefined);
-    // Callers get the error from `stop` or `ended`. Until then, it must not count as an unhandled rejection.
-    this.#ended.catch(() => undefined);
+    this.ended = Promise.all(this.#workers.map((worker) => this.#loop(worker)));
+    // An error stops the other workers. Callers get it from `stop` or `ended`.
+    this.ended.catch(() => void this.stop());
   }
 
   /** Starts the measurement window. Recording begins, and the warm-up's backlog is discarded. */
   beginWindow(): void {
     this.#restartSchedule();
-    this.#recorder.isOn = true;
+    this.#isRecording = true;
   }
 
   /**
@@ -98,86 +89,76 @@ export class Load {
    * window and have not finished.
    */
   endWindow(): number {
-    this.#recorder.isOn = false;
+    this.#isRecording = false;
     const { rate } = this.#options;
     if (rate === undefined) return 0;
-    const now = this.#clock.now();
+    const now = this.#nowUs();
     while (this.#nextDue <= now) this.#takeDue(rate);
-    return this.#dueCount - this.#doneCount;
+    return this.#unfinished;
   }
 
   /**
    * Starts no further operations, and resolves when all workers have finished. Rejects if a worker threw an error other
    * than `SqlFailure`.
    */
-  stop(): Promise<void> {
+  stop(): Promise<unknown> {
     this.#isStopped = true;
     for (const wake of this.#idle.splice(0)) wake();
-    return this.#ended;
-  }
-
-  /** Resolves when all workers have finished. Rejects as soon as a worker throws an error other than `SqlFailure`. */
-  get ended(): Promise<void> {
-    return this.#ended;
+    return this.ended;
   }
 
   async #loop(worker: Worker): Promise<void> {
     const { rate, operationsEach = Infinity } = this.#options;
-    try {
-      for (let done = 0; done < operationsEach && !this.#isStopped; done++) {
-        const due = rate === undefined ? this.#clock.now() : await this.#nextOperation(rate);
-        if (due === undefined) return;
-        await this.#operate(worker, due);
-      }
-    } catch (error) {
-      this.#isStopped = true;
-      for (const wake of this.#idle.splice(0)) wake();
-      throw error;
+    for (let done = 0; done < operationsEach && !this.#isStopped; done++) {
+      const due = rate === undefined ? this.#nowUs() : await this.#nextOperation(rate);
+      if (due === undefined) return;
+      await this.#operate(worker, due);
     }
   }
 
   async #operate(worker: Worker, dueAt: number): Promise<void> {
-    const startedAt = this.#clock.now();
+    const startedAt = this.#nowUs();
     for (let retries = 0; ; retries++) {
       try {
         const kind = await worker.run();
-        const now = this.#clock.now();
-        this.#ranDue(dueAt);
+        const now = this.#nowUs();
         // In an open loop, an operation that was due before the window belongs to the warm-up and is not recorded.
-        if (this.#options.rate === undefined || dueAt >= this.#windowStart) {
+        const isCounted = this.#finish(dueAt) || this.#options.rate === undefined;
+        if (isCounted && this.#isRecording)
           this.#recorder.succeeded(kind, now - dueAt, now - startedAt);
-        }
         return;
       } catch (error) {
         if (!(error instanceof SqlFailure)) throw error;
-        const isLast = retries >= this.#options.retriesMax || this.#isStopped;
-        if (isLast || !RETRIABLE.has(error.sqlState)) {
-          this.#ranDue(dueAt);
-          this.#recorder.failed(error.sqlState);
-          if (error.sqlState.startsWith('08')) await this.#pause(RECONNECT_PAUSE_MS);
+        const { sqlState } = error;
+        const isRetried =
+          retries < this.#options.retriesMax && !this.#isStopped && RETRIABLE.has(sqlState);
+        if (this.#isRecording) this.#recorder.failed(sqlState, isRetried);
+        if (!isRetried) {
+          this.#finish(dueAt);
+          if (sqlState.startsWith('08')) await this.#clock.sleep(RECONNECT_PAUSE_MS);
           return;
         }
-        this.#recorder.retried(error.sqlState);
         worker.rewind();
       }
     }
   }
 
-  #ranDue(dueAt: number): void {
-    if (dueAt >= this.#windowStart) this.#doneCount++;
+  /** Returns whether the operation became due in the window. */
+  #finish(dueAt: number): boolean {
+    if (dueAt >= this.#windowStart) this.#unfinished--;
+    return dueAt >= this.#windowStart;
   }
 
-  #pause(milliseconds: number): Promise<void> {
-    return new Promise((resolve) => this.#clock.wake(milliseconds, resolve));
+  #nowUs(): number {
+    return this.#clock.nowMs() * 1000;
   }
 
   /* ---------- the schedule of the open loop ---------- */
 
   #restartSchedule(): void {
     const { rate } = this.#options;
-    this.#windowStart = this.#clock.now();
-    this.#dueCount = 0;
-    this.#doneCount = 0;
+    this.#windowStart = this.#nowUs();
+    this.#unfinished = 0;
     if (rate !== undefined) this.#nextDue = this.#windowStart + this.#gap(rate);
   }
 
@@ -189,7 +170,7 @@ export class Load {
   #takeDue(rate: number): number {
     const due = this.#nextDue;
     this.#nextDue += this.#gap(rate);
-    this.#dueCount++;
+    this.#unfinished++;
     return due;
   }
 
@@ -199,10 +180,10 @@ export class Load {
   async #nextOperation(rate: number): Promise<number | undefined> {
     let hasWaited = false;
     while (!this.#isStopped) {
-      const now = this.#clock.now();
+      const now = this.#nowUs();
       if (this.#nextDue <= now) {
         const due = this.#takeDue(rate);
-        if (hasWaited) this.#recorder.delayed(now - due);
+        if (hasWaited && this.#isRecording) this.#recorder.delay.record(now - due);
         // Pass the next operation to the longest-idle worker: immediately if it is already due, and otherwise by a
         // timer.
         if (this.#nextDue <= now) this.#idle.shift()?.();
@@ -219,10 +200,9 @@ export class Load {
   #setTimer(now: number): void {
     if (this.#hasTimer) return;
     this.#hasTimer = true;
-    this.#clock.wake(Math.max(1, Math.ceil((this.#nextDue - now) / 1000)), () => {
+    void this.#clock.sleep(Math.max(1, Math.ceil((this.#nextDue - now) / 1000))).then(() => {
       this.#hasTimer = false;
-      const wake = this.#idle.shift();
-      if (wake !== undefined) wake();
+      this.#idle.shift()?.();
     });
   }
 }

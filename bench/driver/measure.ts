@@ -13,7 +13,7 @@ import { observed } from './observe.ts';
 import { SeededRandom } from './random.ts';
 import { Recorder } from './recorder.ts';
 import type { DriverUsage, Measurement } from './result.ts';
-import { SharedSessions } from './shared-session.ts';
+import { sharedSessions } from './shared-session.ts';
 import type { DriverSession, Measure, MeasureOptions, Target } from './target.ts';
 import { timeMs } from './wait.ts';
 
@@ -26,13 +26,15 @@ const SCHEDULE_STREAM = 1_000_000;
 
 export const measure: Measure = async (target, workload, options) => {
   if (options.isLoading !== false) await withSession(target, (session) => workload.load(session));
+  const { clients, connections } = options;
+  const own = (index: number) => target.connect(index, connections ?? clients);
+  const connect = connections === undefined ? own : sharedSessions(connections, own);
   const workers: SessionWorker[] = [];
   let windowed: Windowed;
   try {
-    const connect = connectorOf(target, options);
-    for (let i = 0; i < options.clients; i++) {
+    for (let i = 0; i < clients; i++) {
       const random = new SeededRandom(seedOf(options), i);
-      const client = workload.client(i, options.clients, random);
+      const client = workload.client(i, clients, random);
       workers.push(new SessionWorker(client, random, await connect(i), () => connect(i)));
     }
     windowed = await runWindow(target, workers, options);
@@ -87,16 +89,6 @@ export async function withSession<T>(
   }
 }
 
-/** Returns a function that connects the client with a given index, using either its own connection or a shared one. */
-function connectorOf(
-  target: Target,
-  { clients, connections }: MeasureOptions,
-): (client: number) => Promise<DriverSession> {
-  if (connections === undefined) return (client) => target.connect(client, clients);
-  const shared = new SharedSessions(connections, (index) => target.connect(index, connections));
-  return (client) => shared.lease(client);
-}
-
 function seedOf({ seed, repetition }: MeasureOptions): number {
   return (seed ?? 1) + (repetition ?? 1) - 1;
 }
@@ -132,11 +124,12 @@ async function runWindow(
     const driver: DriverUsage = {
       cpuSeconds: (user + system) / 1e6,
       stallMax: Math.max(0, Math.round(stalls.max / 1000 - STALL_RESOLUTION_MS * 1000)),
-      startDelay: rate === undefined ? undefined : recorder.delay,
+      startDelay: rate === undefined ? undefined : recorder.delay.toDistribution(),
     };
     return { backlog, seconds: ms / 1000, driver };
   });
-  await drain(load, workers);
+  const timer = setTimeout(() => workers.forEach((worker) => worker.close()), DRAIN_MAX_MS);
+  await load.stop().finally(() => clearTimeout(timer));
   return {
     seconds: Number(seconds.toFixed(3)),
     operations: recorder.operations,
@@ -149,15 +142,4 @@ async function runWindow(
     driver,
     nodes,
   };
-}
-
-async function drain(load: Load, workers: readonly SessionWorker[]): Promise<void> {
-  const timer = setTimeout(() => {
-    for (const worker of workers) worker.close();
-  }, DRAIN_MAX_MS);
-  try {
-    await load.stop();
-  } finally {
-    clearTimeout(timer);
-  }
 }

@@ -13,24 +13,19 @@ const STATUS_TIMEOUT_MS = 3000;
 
 /** Returns the user and system CPU time of all threads of a process since it started. */
 export function cpuSecondsOf(pid: number): number | undefined {
-  return cpuSecondsIn(readText(`/proc/${pid}/stat`));
-}
-
-/** Returns the user and system CPU time of the thread that runs a node's event loop. */
-export function mainThreadSecondsOf(pid: number): number | undefined {
-  return cpuSecondsIn(readText(`/proc/${pid}/task/${pid}/stat`));
+  return cpuSecondsIn(procFile(pid, 'stat'));
 }
 
 /** Returns the CPU time of this process's children that have exited. */
 export function exitedChildrenSeconds(): number {
-  return cpuSecondsIn(readText('/proc/self/stat'), 13) ?? 0;
+  return cpuSecondsIn(procFile(process.pid, 'stat'), 13) ?? 0;
 }
 
 /**
  * Parses the user time at index `at` of /proc/PID/stat, and the system time after it. The program name is in
  * parentheses and can contain any character, so the fields count from the last `)`.
  */
-export function cpuSecondsIn(stat = '', at = 11): number | undefined {
+export function cpuSecondsIn(stat: string, at = 11): number | undefined {
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
   const ticks = Number(fields[at]) + Number(fields[at + 1]);
   return Number.isFinite(ticks) ? ticks / TICKS_PER_SECOND : undefined;
@@ -44,44 +39,49 @@ export async function observed<T>(
   const before = await target.observe();
   const rssMax: (number | undefined)[] = [];
   const sampler = setInterval(() => {
-    for (const [i, bytes] of target.sampleRss().entries())
+    for (const [i, bytes] of before.map(({ pid }) => rssBytesOf(pid)).entries())
       if (bytes !== undefined) rssMax[i] = Math.max(bytes, rssMax[i] ?? 0);
   }, RSS_INTERVAL_MS);
   const result = await work().finally(() => clearInterval(sampler));
   return [result, usageBetween(before, await target.observe(), rssMax)];
 }
 
-export function rssBytesOf(pid: number): number | undefined {
-  return statusBytes(pid, /^VmRSS:\s+(\d+) kB/m);
+function rssBytesOf(pid: number | undefined, field = 'VmRSS'): number | undefined {
+  const kib = new RegExp(`^${field}:\\s+(\\d+) kB`, 'm').exec(procFile(pid, 'status'))?.[1];
+  return kib === undefined ? undefined : Number(kib) * 1024;
 }
 
 /** Returns the resident size without mapped files, whose pages the kernel can drop at any time. */
 export function anonymousBytesOf(pid: number): number | undefined {
-  return statusBytes(pid, /^RssAnon:\s+(\d+) kB/m);
+  return rssBytesOf(pid, 'RssAnon');
 }
 
-function statusBytes(pid: number, line: RegExp): number | undefined {
-  const kib = line.exec(readText(`/proc/${pid}/status`) ?? '')?.[1];
-  return kib === undefined ? undefined : Number(kib) * 1024;
+export function childrenOf(pid: number): number[] {
+  return procFile(pid, `task/${pid}/children`).match(/\d+/g)?.map(Number) ?? [];
 }
 
-function readText(file: string): string | undefined {
+/** Returns an empty text if the process is unknown or has ended. */
+function procFile(pid: number | undefined, name: string): string {
   try {
-    return fs.readFileSync(file, 'utf8');
+    return pid === undefined ? '' : fs.readFileSync(`/proc/${pid}/${name}`, 'utf8');
   } catch {
-    return undefined;
+    return '';
   }
 }
 
-/** Fetches `GET /status`. Returns undefined if the node does not respond. */
-export async function fetchStatus(host: string, httpPort: number): Promise<unknown> {
-  try {
-    const signal = AbortSignal.timeout(STATUS_TIMEOUT_MS);
-    const response = await fetch(`http://${host}:${httpPort}/status`, { signal });
-    return await response.json();
-  } catch {
-    return undefined;
-  }
+export async function observeNode(name: string, url?: string, pid?: number): Promise<Observation> {
+  const signal = AbortSignal.timeout(STATUS_TIMEOUT_MS);
+  const response = url === undefined ? undefined : fetch(`${url}/status`, { signal });
+  const status = await response?.then((each) => each.json()).catch(() => undefined);
+  return {
+    name,
+    pid,
+    cpuSeconds: cpuSecondsIn(procFile(pid, 'stat')),
+    mainThreadSeconds: cpuSecondsIn(procFile(pid, `task/${pid}/stat`)),
+    rssBytes: rssBytesOf(pid),
+    ...countersOf(status),
+    pauses: pausesOf(status),
+  };
 }
 
 /** Returns whether a metric is a gauge. Unlike a counter, a gauge has no meaningful difference over a window. */
@@ -94,14 +94,9 @@ export function countersOf(status: unknown): Pick<Observation, 'counters' | 'gau
   const counters: Record<string, number> = {};
   const gauges: Record<string, number> = {};
   const visit = (value: unknown, path: string): void => {
-    if (typeof value === 'number') {
-      if (isGauge(path)) gauges[path] = value;
-      else counters[path] = value;
-    } else if (typeof value === 'object' && value !== null) {
-      for (const [key, each] of Object.entries(value)) {
-        visit(each, path === '' ? key : `${path}.${key}`);
-      }
-    }
+    if (typeof value === 'number') (isGauge(path) ? gauges : counters)[path] = value;
+    if (typeof value !== 'object' || value === null) return;
+    for (const [key, each] of Object.entries(value)) visit(each, path ? `${path}.${key}` : key);
   };
   visit((status as { counters?: unknown } | undefined)?.counters, '');
   return { counters, gauges };
@@ -140,7 +135,9 @@ export function usageBetween(
   return after.map((node, i) => {
     const first = before[i];
     const rss = [first?.rssBytes, node.rssBytes, rssMax[i]].filter((each) => each !== undefined);
-    const counters = differences(first?.counters ?? {}, node.counters);
+    const counters: Record<string, number> = {};
+    for (const [name, value] of Object.entries(node.counters))
+      counters[name] = difference(first?.counters[name] ?? 0, value) ?? value;
     return {
       name: node.name,
       cpuSeconds: difference(first?.cpuSeconds, node.cpuSeconds),
@@ -159,23 +156,9 @@ function difference(before: number | undefined, after: number | undefined): numb
   return after < before ? after : Number((after - before).toFixed(6));
 }
 
-function differences(
-  before: Readonly<Record<string, number>>,
-  after: Readonly<Record<string, number>>,
-): Record<string, number> {
-  const result: Record<string, number> = {};
-  for (const [name, value] of Object.entries(after)) {
-    result[name] = difference(before[name] ?? 0, value) ?? value;
-  }
-  return result;
-}
-
 export function totalCounters(nodes: readonly NodeUsage[]): Record<string, number> {
   const totals: Record<string, number> = {};
-  for (const { counters } of nodes) {
-    for (const [name, value] of Object.entries(counters)) {
-      totals[name] = (totals[name] ?? 0) + value;
-    }
-  }
+  for (const [name, value] of nodes.flatMap(({ counters }) => Object.entries(counters)))
+    totals[name] = (totals[name] ?? 0) + value;
   return totals;
 }

@@ -47,7 +47,6 @@ export function targetAt(name: string, endpoints: readonly Endpoint[]): Target {
     endpoints,
     connect: (index) => connectSession(endpointOf({ endpoints }, index)),
     observe: () => Promise.resolve([]),
-    sampleRss: () => [],
   };
 }
 

@@ -105,7 +105,7 @@ export interface Distribution {
   readonly p99: number;
   readonly p999: number;
   readonly max: number;
-  /** The full distribution as a compressed HdrHistogram (V2) in base64. `LatencyHistogram.decode` reads it. */
+  /** The full distribution as a compressed HdrHistogram (V2) in base64. */
   readonly histogram: string;
 }
 

@@ -18,12 +18,11 @@ import type {
 import { collect, emptyResult } from '../../src/app/client/client-connection.ts';
 import type { TcpConnection } from '../../src/app/client/login.ts';
 import { logIn } from '../../src/app/client/login.ts';
-import type { Field, Result, Statement } from '../workload.ts';
+import type { Call, Field, Result, Statement } from '../workload.ts';
 import { SqlFailure } from '../workload.ts';
 import type { DriverSession, Endpoint } from './target.ts';
 
 type Connection = ClientConnection<PlainSocket & { send(bytes: Buffer): Promise<unknown> }>;
-type Call = readonly [Statement, readonly Field[]];
 
 const CONNECT_MAX_MS = 10_000;
 /** Rows are batched into CopyData messages of about this size. */

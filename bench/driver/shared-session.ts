@@ -6,85 +6,23 @@
  * clients of the connection.
  */
 import { QuorateError } from '../../base/errors.ts';
-import type { Field, Result, Statement } from '../workload.ts';
 import type { DriverSession } from './target.ts';
 
-interface Shared {
-  readonly session: DriverSession;
-  clients: number;
-}
+type Connect = (index: number) => Promise<DriverSession>;
 
-export class SharedSessions {
-  readonly #count: number;
-  readonly #connect: (index: number) => Promise<DriverSession>;
-  readonly #open: (Promise<Shared> | undefined)[] = [];
-
-  /** Manages `count` connections. Each is opened with `connect` on first use, and reopened if it is lost. */
-  constructor(count: number, connect: (index: number) => Promise<DriverSession>) {
-    this.#count = count;
-    this.#connect = connect;
-  }
-
-  /** Returns a session for a client. Clients are assigned to connections round-robin. */
-  async lease(client: number): Promise<DriverSession> {
-    const index = client % this.#count;
-    const opening = (this.#open[index] ??= this.#openAt(index));
-    const shared = await opening;
-    if (!shared.session.isClosed) return new Lease(shared);
-    // The first client to notice the lost connection clears the slot, so that it is reopened only once.
-    if (this.#open[index] === opening) this.#open[index] = undefined;
-    return this.lease(client);
-  }
-
-  async #openAt(index: number): Promise<Shared> {
-    try {
-      return { session: await this.#connect(index), clients: 0 };
-    } catch (error) {
-      this.#open[index] = undefined;
-      throw error;
-    }
-  }
-}
-
-class Lease implements DriverSession {
-  readonly #shared: Shared;
-  #isClosed = false;
-
-  constructor(shared: Shared) {
-    this.#shared = shared;
-    shared.clients++;
-  }
-
-  get isInTransaction(): boolean {
-    return this.#shared.session.isInTransaction;
-  }
-
-  get isClosed(): boolean {
-    return this.#isClosed || this.#shared.session.isClosed;
-  }
-
-  execute(statement: Statement, values: readonly Field[]): Promise<Result> {
-    return this.#shared.session.execute(statement, values);
-  }
-
-  pipeline(calls: readonly (readonly [Statement, readonly Field[]])[]): Promise<Result[]> {
-    return this.#shared.session.pipeline(calls);
-  }
-
-  query(): Promise<Result[]> {
-    return refused();
-  }
-
-  copyIn(): Promise<Result> {
-    return refused();
-  }
-
-  /** The last client to close its lease closes the connection. */
-  close(): void {
-    if (this.#isClosed) return;
-    this.#isClosed = true;
-    if (--this.#shared.clients === 0) this.#shared.session.close();
-  }
+/**
+ * Returns a function that assigns `count` connections to clients round-robin. Each is opened on first use, and reopened
+ * if it is lost. Closing a session closes it for all its clients.
+ */
+export function sharedSessions(count: number, connect: Connect): Connect {
+  const sessions: Promise<DriverSession>[] = [];
+  // The clients of a connection wait for each other here, so that only the first one opens it.
+  const reuseOrOpen = async (index: number): Promise<DriverSession> => {
+    const session = await sessions[index]?.catch(() => undefined);
+    if (session?.isClosed === false) return session;
+    return Object.assign(await connect(index), { query: refused, copyIn: refused });
+  };
+  return (client) => (sessions[client % count] = reuseOrOpen(client % count));
 }
 
 function refused(): Promise<never> {

@@ -20,6 +20,8 @@ export interface DriverSession extends Session {
 /** A node's resource usage and counters, cumulative since its processes started. Missing values are unknown. */
 export interface Observation {
   readonly name: string;
+  /** The process whose resident memory is sampled. */
+  readonly pid?: number | undefined;
   readonly cpuSeconds?: number | undefined;
   readonly mainThreadSeconds?: number | undefined;
   readonly rssBytes?: number | undefined;
@@ -59,11 +61,6 @@ export interface Target {
    * unavailable.
    */
   observe(): Promise<readonly Observation[]>;
-  /**
-   * Returns the resident bytes of each node, in the order of `observe`. It is cheap enough to call once a second. Empty
-   * if unknown.
-   */
-  sampleRss(): readonly (number | undefined)[];
 }
 
 export interface MeasureOptions {

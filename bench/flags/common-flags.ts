@@ -2,6 +2,8 @@
 import type { FlagValues, Flags } from '../../src/app/flags/definition.ts';
 import { DELAY_FLAGS } from '../../src/app/flags/delay-flags.ts';
 
+const UNBOUNDED = Number.MAX_SAFE_INTEGER;
+
 interface IntegerFlag {
   readonly value: string;
   readonly description: string;
@@ -9,22 +11,15 @@ interface IntegerFlag {
   readonly range: readonly [min: number, max: number];
 }
 
-export function integer(
-  description: string,
-  byDefault: number,
-  min = 1,
-  max = Number.MAX_SAFE_INTEGER,
-): IntegerFlag {
-  return { value: 'n', description, default: byDefault, range: [min, max] };
+export function integer(description: string, usual: number, min = 1, max = UNBOUNDED): IntegerFlag {
+  return { value: 'n', description, default: usual, range: [min, max] };
 }
 
 export function port(description: string, byDefault: number, max: number): IntegerFlag {
   return { ...integer(description, byDefault, 1, max), value: 'port' };
 }
 
-export function portFlags(
-  max: number,
-): Record<'sql-port' | 'http-port' | 'peer-port', IntegerFlag> {
+export function portFlags(max: number) {
   return {
     'sql-port': port('First SQL port of the new cluster.', 17_432, max),
     'http-port': port('First HTTP port of the new cluster.', 17_480, max),
@@ -32,10 +27,16 @@ export function portFlags(
   };
 }
 
-export const RESULT_FILE = {
-  value: 'file',
-  description: 'Write the results to this JSON file.',
-} as const;
+export function text(value: string, description: string) {
+  return { value, description };
+}
+
+/** A comma-separated list of names. `shownDefault` says what the command does without it. */
+export function names(description: string, shownDefault: string) {
+  return { value: 'name,...', description, shownDefault };
+}
+
+export const RESULT_FILE = text('file', 'Write the results to this JSON file.');
 
 export const LATENCY_FLAGS = {
   profile: {

@@ -1,23 +1,11 @@
 /** The flags of the commands that measure in the simulator. */
 import type { FlagValues, Flags } from '../../src/app/flags/definition.ts';
-import { LATENCY_FLAGS, integer, portFlags } from './common-flags.ts';
+import { LATENCY_FLAGS, integer, names, portFlags, text } from './common-flags.ts';
 
 export const ROUND_TRIPS_FLAGS = {
-  schema: {
-    value: 'name,...',
-    description: 'Schemas to measure: `plain`, `shop`, `tracker` or `tpcb`.',
-    shownDefault: 'all schemas',
-  },
-  layout: {
-    value: 'name,...',
-    description: 'Layouts to measure: `one-range`, `3-split` or `6-split`.',
-    shownDefault: 'all layouts',
-  },
-  only: {
-    value: 'name,...',
-    description: 'Transactions to measure.',
-    shownDefault: 'all transactions',
-  },
+  schema: names('Schemas to measure: `plain`, `shop`, `tracker` or `tpcb`.', 'all schemas'),
+  layout: names('Layouts to measure: `one-range`, `3-split` or `6-split`.', 'all layouts'),
+  only: names('Transactions to measure.', 'all transactions'),
   trace: {
     value: 'node',
     range: [1, 6],
@@ -39,27 +27,16 @@ export const ROUND_TRIPS_FLAGS = {
 export type RoundTripsFlags = FlagValues<typeof ROUND_TRIPS_FLAGS>;
 
 export const SHORTCUTS_FLAGS = {
-  only: {
-    value: 'name,...',
-    description: 'Shortcuts to measure.',
-    shownDefault: 'all shortcuts',
-  },
-  workload: {
-    value: 'name,...',
-    description: 'Workloads to run for each of these shortcuts.',
-    shownDefault: 'those in which the shortcut can matter',
-  },
-  layout: {
-    value: 'name,...',
-    description: 'Layouts to measure: `one-range`, `3-split`, `6-split` or `24-split`.',
-    shownDefault: 'those in which the shortcut can matter',
-  },
-  seed: {
-    value: 'n',
-    range: [1, 1_000_000],
-    description: 'Seed of the simulator and the clients.',
-    default: 1,
-  },
+  only: names('Shortcuts to measure.', 'all shortcuts'),
+  workload: names(
+    'Workloads to run for each of these shortcuts.',
+    'those in which the shortcut can matter',
+  ),
+  layout: names(
+    'Layouts to measure: `one-range`, `3-split`, `6-split` or `24-split`.',
+    'those in which the shortcut can matter',
+  ),
+  seed: integer('Seed of the simulator and the clients.', 1, 1, 1_000_000),
 } as const satisfies Flags;
 
 export type ShortcutsFlags = FlagValues<typeof SHORTCUTS_FLAGS>;
@@ -107,7 +84,7 @@ export const SCALE_FLAGS = {
     description:
       'For each size above three, also measure the layout that placement finds within five simulated minutes after the nodes have joined.',
   },
-  chart: { value: 'file', description: 'Also draw the rates, as an SVG file.' },
+  chart: text('file', 'Also draw the rates, as an SVG file.'),
   calibrate: {
     description:
       'Compare the simulated CPU time with that of real processes, on one and three nodes.',

@@ -5,38 +5,37 @@ import {
   POSTGRES_PORT,
   RESULT_FILE,
   integer,
+  names,
   port,
   portFlags,
+  text,
 } from './common-flags.ts';
 
+function parts(list: string) {
+  return names(`Parts to measure: ${list}, or a single target.`, 'all targets');
+}
+
+/** The flags of every command that saves a comparison with PostgreSQL. */
+const BESIDE_POSTGRES = { out: RESULT_FILE, ...portFlags(65_000), 'postgres-port': POSTGRES_PORT };
+
 export const PEERS_FLAGS = {
-  only: {
-    value: 'name,...',
-    description: 'Benchmark targets to measure, by name or prefix.',
-    shownDefault: 'all targets',
-  },
+  only: names('Benchmark targets to measure, by name or prefix.', 'all targets'),
   repeat: integer('Number of repetitions.', 3, 1, 100),
   seconds: integer('Length of each measurement.', 15, 1, 3600),
   warmup: integer('Seconds of warm-up before the first measurement of each system.', 8, 0, 3600),
-  baseline: {
-    value: 'dir',
-    description: 'Compare with the build of Quorate in this directory, instead of with the peers.',
-  },
+  baseline: text(
+    'dir',
+    'Compare with the build of Quorate in this directory, instead of with the peers.',
+  ),
   ...LATENCY_FLAGS,
-  out: RESULT_FILE,
-  ...portFlags(65_000),
-  'postgres-port': POSTGRES_PORT,
+  ...BESIDE_POSTGRES,
   'etcd-port': port('First port for etcd.', 17_560, 65_000),
 } as const satisfies Flags;
 
 export type PeersFlags = FlagValues<typeof PEERS_FLAGS>;
 
 export const BACKUP_FLAGS = {
-  only: {
-    ...PEERS_FLAGS.only,
-    description:
-      'Parts to measure: `full`, `restore`, `throughput`, `resume`, `loss` or `memory`, or a single target.',
-  },
+  only: parts('`full`, `restore`, `throughput`, `resume`, `loss` or `memory`'),
   scale: integer("Scale of pgbench's tables.", 20, 1, 10_000),
   clients: integer("Number of pgbench's clients.", 16, 1, 256),
   repeat: PEERS_FLAGS.repeat,
@@ -44,20 +43,14 @@ export const BACKUP_FLAGS = {
   warmup: integer('Seconds of warm-up before the first throughput measurements.', 20, 0, 3600),
   memory: integer('Memory budget of each node in MiB, for the part `memory`.', 512, 512),
   write: integer('MiB that the part `memory` writes.', 1024),
-  out: RESULT_FILE,
-  ...portFlags(65_000),
-  'postgres-port': POSTGRES_PORT,
+  ...BESIDE_POSTGRES,
   's3-port': port('Port for MinIO.', 17_570, 65_000),
 } as const satisfies Flags;
 
 export type BackupBenchFlags = FlagValues<typeof BACKUP_FLAGS>;
 
 export const REPLICATION_FLAGS = {
-  only: {
-    ...PEERS_FLAGS.only,
-    description:
-      'Parts to measure: `slot`, `drain`, `copy`, `apply` or `memory`, or a single target.',
-  },
+  only: parts('`slot`, `drain`, `copy`, `apply` or `memory`'),
   scale: integer("Scale of pgbench's tables.", 10, 1, 10_000),
   clients: BACKUP_FLAGS.clients,
   repeat: integer('Number of repetitions.', 3, 1, 20),
@@ -71,38 +64,27 @@ export const REPLICATION_FLAGS = {
   ),
   memory: BACKUP_FLAGS.memory,
   write: BACKUP_FLAGS.write,
-  out: RESULT_FILE,
-  ...portFlags(65_000),
-  'postgres-port': POSTGRES_PORT,
+  ...BESIDE_POSTGRES,
 } as const satisfies Flags;
 
 export type ReplicationBenchFlags = FlagValues<typeof REPLICATION_FLAGS>;
 
 export const LARGE_FLAGS = {
-  only: {
-    ...PEERS_FLAGS.only,
-    description:
-      'Parts to measure: `load`, `reads`, `writes`, `update`, `delete`, `create`, `retype`, `p99` or `elections`, ' +
-      'or a single target.',
-  },
+  only: parts(
+    '`load`, `reads`, `writes`, `update`, `delete`, `create`, `retype`, `p99` or `elections`',
+  ),
   rows: integer("Number of pgbench's accounts at the large size.", 6_000_000, 1_000_000, 1e9),
   memory: integer("Memory budget of each node, and PostgreSQL's shared buffers, in MiB.", 512, 512),
   clients: integer("Number of pgbench's clients.", 15, 1, 256),
   seconds: integer('Length of each rate measurement, and of the quiet p99.', 10, 1, 3600),
   warmup: integer('Seconds of warm-up before each of those.', 10, 0, 3600),
-  out: RESULT_FILE,
-  ...portFlags(65_000),
-  'postgres-port': POSTGRES_PORT,
+  ...BESIDE_POSTGRES,
 } as const satisfies Flags;
 
 export type LargeBenchFlags = FlagValues<typeof LARGE_FLAGS>;
 
 export const COORD_FLAGS = {
-  only: {
-    ...PEERS_FLAGS.only,
-    description:
-      'Parts to measure: `put`, `get`, `watch`, `fanout`, `lock`, `lease` or `sql`, or a single target.',
-  },
+  only: parts('`put`, `get`, `watch`, `fanout`, `lock`, `lease` or `sql`'),
   repeat: PEERS_FLAGS.repeat,
   seconds: integer(
     'Length of each measurement. Those without a target take half as long.',

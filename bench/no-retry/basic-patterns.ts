@@ -1,7 +1,8 @@
 /** Patterns that each isolate one cause of serialization conflicts. */
+import type { Random } from '../workload.ts';
 import { Zipfian } from '../workloads/distributions.ts';
 import type { Pattern } from './pattern.ts';
-import { inBlock, rowOf, valueOf } from './pattern.ts';
+import { inBlock } from './pattern.ts';
 
 /** Scans a table without an index for one value, and inserts that value. No two transactions use the same one. */
 const checkout: Pattern = {
@@ -11,11 +12,9 @@ const checkout: Pattern = {
   operation: inBlock(async (sql, { serial }) => {
     const login = `shopper-${serial}`;
     const id =
-      (await valueOf(sql('SELECT id FROM shoppers WHERE login = $1', login))) ??
-      (await valueOf(
-        sql('INSERT INTO shoppers (login) VALUES ($1) RETURNING id, joined_at', login),
-      ));
-    await sql('INSERT INTO purchases (shopper_id) VALUES ($1) RETURNING id', id);
+      (await sql.value`SELECT id FROM shoppers WHERE login = ${login}`) ??
+      (await sql.value`INSERT INTO shoppers (login) VALUES (${login}) RETURNING id, joined_at`);
+    await sql`INSERT INTO purchases (shopper_id) VALUES (${id}) RETURNING id`;
   }),
   invariant: `SELECT count(*) = count(DISTINCT s.id) AND count(*) = count(p.id)
     FROM shoppers s LEFT JOIN purchases p ON p.shopper_id = s.id`,
@@ -28,32 +27,24 @@ const children: Pattern = {
   setup: `CREATE TABLE albums (id serial PRIMARY KEY, name text);
     CREATE TABLE photos (id serial PRIMARY KEY, album_id int REFERENCES albums, file text)`,
   operation: inBlock(async (sql, { serial }) => {
-    const album = await valueOf(
-      sql('INSERT INTO albums (name) VALUES ($1) RETURNING id', `album ${serial}`),
-    );
-    const saved = await sql(
-      "INSERT INTO photos (album_id, file) VALUES ($1, 'front.jpg'), ($1, 'back.jpg') RETURNING id",
-      album,
-    );
-    await sql(
-      'SELECT id FROM photos WHERE album_id = $1 AND id NOT IN ($2, $3)',
-      album,
-      ...saved.flat(),
-    );
+    const name = `album ${serial}`;
+    const album = await sql.value`INSERT INTO albums (name) VALUES (${name}) RETURNING id`;
+    const [[front] = [], [back] = []] = await sql`INSERT INTO photos (album_id, file)
+      VALUES (${album}, 'front.jpg'), ($1, 'back.jpg') RETURNING id`;
+    await sql`SELECT id FROM photos WHERE album_id = ${album} AND id NOT IN (${front}, ${back})`;
   }),
   invariant: 'SELECT count(*) = 2 * (SELECT count(*) FROM albums) FROM photos',
   rateTarget: ['read committed', 0.5],
 };
 
+const anyPool = (random: Random): string => `pool ${random.between(0, 1)}`;
+
 const claimOldest = inBlock(async (sql, { random }) => {
-  const id = await valueOf(
-    sql(
-      `SELECT * FROM tasks WHERE pool = $1 AND status = 'waiting' ORDER BY queued_at, id LIMIT 1 FOR UPDATE`,
-      `pool ${random.between(0, 1)}`,
-    ),
-  );
+  const id =
+    await sql.value`SELECT * FROM tasks WHERE pool = ${anyPool(random)} AND status = 'waiting'
+    ORDER BY queued_at, id LIMIT 1 FOR UPDATE`;
   if (id === undefined) return;
-  await sql("UPDATE tasks SET status = 'started', starts = starts + 1 WHERE id = $1", id);
+  await sql`UPDATE tasks SET status = 'started', starts = starts + 1 WHERE id = ${id}`;
 });
 
 /** Producers append tasks, while consumers lock the oldest waiting task without an index and without SKIP LOCKED. */
@@ -64,7 +55,7 @@ const claim: Pattern = {
     INSERT INTO tasks (pool) SELECT 'pool ' || i % 2 FROM generate_series(1, 50) i`,
   operation: (sql, call) =>
     call.client % 2 === 0
-      ? sql('INSERT INTO tasks (pool) VALUES ($1)', `pool ${call.random.between(0, 1)}`)
+      ? sql`INSERT INTO tasks (pool) VALUES (${anyPool(call.random)})`
       : claimOldest(sql, call),
   invariant: "SELECT bool_and(starts = (status = 'started')::int) FROM tasks",
   rateTarget: ['read committed', 0.5],
@@ -77,8 +68,8 @@ const slots: Pattern = {
     CREATE TABLE tickets (id serial PRIMARY KEY);
     INSERT INTO quotas VALUES (1, 'workers', 0)`,
   operation: inBlock(async (sql) => {
-    const id = await valueOf(sql('SELECT * FROM quotas WHERE tag IN ($1)', 'workers'));
-    await sql('UPDATE quotas SET taken = taken + 1 WHERE id = $1', id);
+    const id = await sql.value`SELECT * FROM quotas WHERE tag IN (${'workers'})`;
+    await sql`UPDATE quotas SET taken = taken + 1 WHERE id = ${id}`;
     await sql('INSERT INTO tickets DEFAULT VALUES');
   }),
   invariant: 'SELECT count(*) = (SELECT taken FROM quotas) FROM tickets',
@@ -92,11 +83,9 @@ const stock: Pattern = {
     CREATE TABLE shipments (id serial PRIMARY KEY, article_id int REFERENCES articles);
     INSERT INTO articles SELECT generate_series(1, 3), 1000000`,
   operation: inBlock(async (sql, { random }) => {
-    const [id, onHand] = await rowOf(
-      sql('SELECT * FROM articles WHERE id = $1', random.between(1, 3)),
-    );
-    await sql('INSERT INTO shipments (article_id) VALUES ($1)', id);
-    await sql('UPDATE articles SET on_hand = $1 WHERE id = $2', Number(onHand) - 1, id);
+    const [id, onHand] = await sql.row`SELECT * FROM articles WHERE id = ${random.between(1, 3)}`;
+    await sql`INSERT INTO shipments (article_id) VALUES (${id})`;
+    await sql`UPDATE articles SET on_hand = ${Number(onHand) - 1} WHERE id = ${id}`;
   }),
   invariant: `SELECT bool_and(on_hand + (SELECT count(*) FROM shipments WHERE article_id = a.id) = 1000000)
     FROM articles a`,
@@ -110,20 +99,17 @@ const position: Pattern = {
     CREATE INDEX ON cards (board, rank)`,
   operation: inBlock(async (sql, { random }) => {
     const board = random.between(1, 4);
-    const highest = await valueOf(
-      sql('SELECT coalesce(max(rank), 0) FROM cards WHERE board = $1', board),
-    );
-    await sql('INSERT INTO cards (board, rank) VALUES ($1, $2)', board, Number(highest) + 1);
+    const highest =
+      await sql.value`SELECT coalesce(max(rank), 0) FROM cards WHERE board = ${board}`;
+    await sql`INSERT INTO cards (board, rank) VALUES (${board}, ${Number(highest) + 1})`;
   }),
   invariant: 'SELECT NOT EXISTS (SELECT FROM cards GROUP BY board, rank HAVING count(*) > 1)',
   rateTarget: ['serializable', 1],
 };
 
 const recordVisit = inBlock(async (sql, { random }) => {
-  const [id, , pings] = await rowOf(
-    sql('SELECT * FROM members WHERE id = $1', random.between(1, 10)),
-  );
-  await sql('INSERT INTO visits (member_id, pings) VALUES ($1, $2)', id, pings);
+  const [id, , pings] = await sql.row`SELECT * FROM members WHERE id = ${random.between(1, 10)}`;
+  await sql`INSERT INTO visits (member_id, pings) VALUES (${id}, ${pings})`;
 });
 
 /** A transaction reads a row that it never writes, while single statements keep updating that row. */
@@ -134,10 +120,7 @@ const bystander: Pattern = {
     INSERT INTO members (id) SELECT generate_series(1, 10)`,
   operation: (sql, call) =>
     call.random.next() < 0.5
-      ? sql(
-          'UPDATE members SET active_at = now(), pings = pings + 1 WHERE id = $1',
-          call.random.between(1, 10),
-        )
+      ? sql`UPDATE members SET active_at = now(), pings = pings + 1 WHERE id = ${call.random.between(1, 10)}`
       : recordVisit(sql, call),
   invariant:
     'SELECT NOT EXISTS (SELECT FROM visits v JOIN members m ON m.id = member_id WHERE v.pings > m.pings)',
@@ -163,14 +146,11 @@ function comment(): Pattern {
     operation: inBlock(async (sql, { random }) => {
       const author = random.between(1, AUTHORS);
       const post = 1 + (popularity ??= new Zipfian(POSTS)).next(random);
-      await sql('SELECT id, name FROM authors WHERE id = $1', author);
-      await sql('SELECT id, title, replies FROM posts WHERE id = $1', post);
-      await sql(
-        "INSERT INTO comments (post_id, author_id, content) VALUES ($1, $2, 'Thanks') RETURNING id",
-        post,
-        author,
-      );
-      await sql('UPDATE posts SET replies = replies + 1 WHERE id = $1', post);
+      await sql`SELECT id, name FROM authors WHERE id = ${author}`;
+      await sql`SELECT id, title, replies FROM posts WHERE id = ${post}`;
+      await sql`INSERT INTO comments (post_id, author_id, content)
+        VALUES (${post}, ${author}, 'Thanks') RETURNING id`;
+      await sql`UPDATE posts SET replies = replies + 1 WHERE id = ${post}`;
     }),
     invariant:
       'SELECT bool_and(replies = (SELECT count(*) FROM comments WHERE post_id = p.id)) FROM posts p',

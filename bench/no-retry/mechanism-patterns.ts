@@ -4,7 +4,7 @@
 import type { Random } from '../workload.ts';
 import { transfer } from './orm-patterns.ts';
 import type { Pattern } from './pattern.ts';
-import { inBlock, valueOf } from './pattern.ts';
+import { inBlock } from './pattern.ts';
 
 /** Like pgbench's TPC-B at scale 1: every transaction adds to the same row, without reading it. */
 const hotRow: Pattern = {
@@ -14,8 +14,8 @@ const hotRow: Pattern = {
     INSERT INTO branches VALUES (1, 0)`,
   operation: inBlock(async (sql, { random }) => {
     const delta = random.between(1, 99);
-    await sql('UPDATE branches SET balance = balance + $1 WHERE id = $2', delta, 1);
-    await sql('INSERT INTO history (delta) VALUES ($1)', delta);
+    await sql`UPDATE branches SET balance = balance + ${delta} WHERE id = ${1}`;
+    await sql`INSERT INTO history (delta) VALUES (${delta})`;
   }),
   invariant: 'SELECT sum(delta) = (SELECT balance FROM branches) FROM history',
 };
@@ -55,11 +55,11 @@ const manyReads: Pattern = {
     INSERT INTO users VALUES (1, 0)`,
   operation: (sql, call) =>
     call.client % 4 === 0
-      ? sql('UPDATE users SET logins = logins + 1 WHERE id = $1', 1)
+      ? sql`UPDATE users SET logins = logins + 1 WHERE id = ${1}`
       : inBlock(async () => {
           const alias = `u${Math.floor(call.serial / 20)}`;
-          const logins = await valueOf(sql(`SELECT logins FROM users ${alias} WHERE id = $1`, 1));
-          await sql('INSERT INTO entries (logins) VALUES ($1)', logins);
+          const logins = await sql.value(`SELECT logins FROM users ${alias} WHERE id = $1`, 1);
+          await sql`INSERT INTO entries (logins) VALUES (${logins})`;
         })(sql, call),
   invariant: 'SELECT max(logins) <= (SELECT logins FROM users) FROM entries',
 };
@@ -67,7 +67,7 @@ const manyReads: Pattern = {
 /** As a scheduler does, blocks poll a row that other requests update, and one in five then runs `write`. */
 function polling(name: string, write: string): Pattern {
   const poll = inBlock(async (sql, { random }) => {
-    const turn = await valueOf(sql('SELECT turn FROM schedules WHERE id = $1', 1));
+    const turn = await sql.value`SELECT turn FROM schedules WHERE id = ${1}`;
     if (random.next() < 0.2) await sql(write, turn);
   });
   return {
@@ -77,7 +77,7 @@ function polling(name: string, write: string): Pattern {
       INSERT INTO schedules VALUES (1, 0, 0)`,
     operation: (sql, call) =>
       call.random.next() < 0.2
-        ? sql('UPDATE schedules SET turn = turn + 1 WHERE id = $1', 1)
+        ? sql`UPDATE schedules SET turn = turn + 1 WHERE id = ${1}`
         : poll(sql, call),
     invariant: 'SELECT turn >= seen AND turn >= ALL (SELECT seen FROM runs) FROM schedules',
   };

@@ -2,7 +2,6 @@
  * `quorate bench no-retry` runs application transactions without retry loops on Quorate and on PostgreSQL, and prints a
  * table for each pattern. The exit code is 1 if an invariant is violated on Quorate. A missed target is not an error.
  */
-import process from 'node:process';
 import { must } from '../../base/assert.ts';
 import { MECHANISMS } from '../../base/contention/mechanisms.ts';
 import { QuorateError } from '../../base/errors.ts';
@@ -17,14 +16,16 @@ import { simulate } from '../layouts/simulated-cluster.ts';
 import { SERIALIZABLE, whyNoPostgres } from '../peers/postgres.ts';
 import { withRunner } from '../runner.ts';
 import { print } from '../table.ts';
-import { PATTERNS } from './all-patterns.ts';
+import { BASIC_PATTERNS } from './basic-patterns.ts';
 import { MECHANISM_PATTERNS } from './mechanism-patterns.ts';
+import { ORM_PATTERNS } from './orm-patterns.ts';
 import type { IsolationLevel, Pattern } from './pattern.ts';
 import { PatternRun } from './pattern.ts';
 import type { Phase } from './report.ts';
 import { formatPattern } from './report.ts';
 import { splitTables } from './split-tables.ts';
 
+export const PATTERNS: readonly Pattern[] = [...BASIC_PATTERNS, ...ORM_PATTERNS];
 const CLIENTS_MAX = 250;
 
 export async function runNoRetryCommand(
@@ -42,12 +43,11 @@ export async function runNoRetryCommand(
   if (!MODE_VALUES.includes(flags.mode ?? 'auto'))
     throw new QuorateError('config', `--mode must be one of ${MODE_VALUES.join(', ')}`);
   const isRunning = flags.url !== undefined || flags.data !== undefined;
-  if (isRunning && (flags.without !== undefined || seed !== undefined)) {
+  if (isRunning && (flags.without !== undefined || seed !== undefined))
     throw new QuorateError(
       'config',
-      '--without and --simulate need a new cluster: omit --url and --data',
+      '--without and --simulate cannot be used with --url or --data',
     );
-  }
   const latency = latencyOf(flags);
   if (latency !== undefined && (isRunning || seed !== undefined))
     throw cannotDelay('a running or simulated cluster', 'omit --url, --data and --simulate');
@@ -71,13 +71,14 @@ export async function runNoRetryCommand(
         : simulate(seed, settings, work));
       const postgres = new Map<IsolationLevel, readonly Phase[]>();
       for (const level of levels) {
-        const peer = databaseOf(
-          await runner.postgres(level === 'serializable' ? SERIALIZABLE : ''),
+        const server = await runner.postgres(level === 'serializable' ? SERIALIZABLE : '');
+        postgres.set(
+          level,
+          await work(databaseOf(server), { ...flags, split: false, mode: undefined }),
         );
-        postgres.set(level, await work(peer, { ...flags, split: false, mode: undefined }));
       }
       const judged = flags.mode === 'serial' ? { ...pattern, failureTarget: 0 } : pattern;
-      process.stdout.write(`${formatPattern({ pattern: judged, quorate, postgres })}\n`);
+      print(formatPattern({ pattern: judged, quorate, postgres }));
       if (quorate.some(({ isInvariantTrue }) => !isInvariantTrue)) exitCode = 1;
     }
     return exitCode;

@@ -1,20 +1,19 @@
 /** Patterns that follow the statements which Rails, Django, Prisma and Hibernate send for common model operations. */
-import type { Sql, Value } from '../driver/database.ts';
+import type { Value } from '../driver/database.ts';
 import { sqlStateOf } from '../driver/database.ts';
-import type { Pattern } from './pattern.ts';
-import { inBlock, rowOf, valueOf } from './pattern.ts';
+import type { Pattern, Queries } from './pattern.ts';
+import { inBlock } from './pattern.ts';
 
 /** This many consecutive operations use the same new name, so that they race to create it. */
 const RIVALS = 4;
 
-async function getOrCreateLabel(sql: Sql, name: string): Promise<Value> {
-  const find = (): Promise<Value> =>
-    valueOf(sql('SELECT id, name FROM labels WHERE name = $1 LIMIT 21', name));
+async function getOrCreateLabel(sql: Queries, name: string): Promise<Value> {
+  const find = () => sql.value`SELECT id, name FROM labels WHERE name = ${name} LIMIT 21`;
   const found = await find();
   if (found !== undefined) return found;
   await sql('SAVEPOINT create_label');
   try {
-    const id = await valueOf(sql('INSERT INTO labels (name) VALUES ($1) RETURNING id', name));
+    const id = await sql.value`INSERT INTO labels (name) VALUES (${name}) RETURNING id`;
     await sql('RELEASE SAVEPOINT create_label');
     return id;
   } catch (error) {
@@ -31,11 +30,8 @@ const getOrCreate: Pattern = {
     CREATE TABLE labelings (id serial PRIMARY KEY, label_id int NOT NULL REFERENCES labels, name text)`,
   operation: inBlock(async (sql, { serial }) => {
     const name = `label ${Math.floor(serial / RIVALS)}`;
-    await sql(
-      'INSERT INTO labelings (label_id, name) VALUES ($1, $2)',
-      await getOrCreateLabel(sql, name),
-      name,
-    );
+    const label = await getOrCreateLabel(sql, name);
+    await sql`INSERT INTO labelings (label_id, name) VALUES (${label}, ${name})`;
   }),
   invariant: `SELECT bool_and(l.name IS NOT DISTINCT FROM g.name)
     FROM labels l LEFT JOIN labelings g ON g.label_id = l.id`,
@@ -48,13 +44,9 @@ const uniqueness: Pattern = {
     'CREATE TABLE signups (id bigserial PRIMARY KEY, email text, created_at timestamptz DEFAULT now())',
   operation: inBlock(async (sql, { serial }) => {
     const email = `Person${Math.floor(serial / RIVALS)}@example.com`;
-    const taken = await sql(
-      'SELECT 1 AS one FROM signups WHERE lower(email) = lower($1) LIMIT $2',
-      email,
-      1,
-    );
-    if (taken.length === 0)
-      await sql('INSERT INTO signups (email) VALUES ($1) RETURNING id', email);
+    const taken =
+      await sql`SELECT 1 AS one FROM signups WHERE lower(email) = lower(${email}) LIMIT ${1}`;
+    if (taken.length === 0) await sql`INSERT INTO signups (email) VALUES (${email}) RETURNING id`;
   }),
   invariant: 'SELECT count(*) = count(DISTINCT email) FROM signups',
 };
@@ -67,23 +59,17 @@ const counterCache: Pattern = {
     CREATE INDEX ON votes (topic_id);
     INSERT INTO topics SELECT i, 'topic ' || i FROM generate_series(1, 5) i`,
   operation: inBlock(async (sql, { random }) => {
-    const topic = await valueOf(
-      sql('SELECT topics.* FROM topics WHERE id = $1 LIMIT $2', random.between(1, 5), 1),
-    );
+    const topic =
+      await sql.value`SELECT topics.* FROM topics WHERE id = ${random.between(1, 5)} LIMIT ${1}`;
     let change = 1;
     if (random.next() < 0.75)
-      await sql('INSERT INTO votes (topic_id) VALUES ($1) RETURNING id', topic);
+      await sql`INSERT INTO votes (topic_id) VALUES (${topic}) RETURNING id`;
     else {
-      const vote = await valueOf(
-        sql('SELECT votes.* FROM votes WHERE topic_id = $1 ORDER BY id LIMIT $2', topic, 1),
-      );
-      change = -(await sql('DELETE FROM votes WHERE id = $1 RETURNING id', vote)).length;
+      const vote =
+        await sql.value`SELECT votes.* FROM votes WHERE topic_id = ${topic} ORDER BY id LIMIT ${1}`;
+      change = -(await sql`DELETE FROM votes WHERE id = ${vote} RETURNING id`).length;
     }
-    await sql(
-      'UPDATE topics SET votes_count = coalesce(votes_count, 0) + $1 WHERE id = $2',
-      change,
-      topic,
-    );
+    await sql`UPDATE topics SET votes_count = coalesce(votes_count, 0) + ${change} WHERE id = ${topic}`;
   }),
   invariant: `SELECT bool_and(coalesce(votes_count, 0) = (SELECT count(*) FROM votes WHERE topic_id = t.id))
     FROM topics t`,
@@ -98,19 +84,11 @@ const touch: Pattern = {
     INSERT INTO projects (id) SELECT generate_series(0, 2);
     INSERT INTO issues (id, project_id) SELECT i, i % 3 FROM generate_series(1, 300) i`,
   operation: inBlock(async (sql, { serial, random }) => {
-    const [id, project] = await rowOf(
-      sql('SELECT issues.* FROM issues WHERE id = $1', random.between(1, 300)),
-    );
-    await sql(
-      'UPDATE issues SET subject = $1, updated_at = now() WHERE id = $2',
-      `edit ${serial}`,
-      id,
-    );
-    await sql('SELECT projects.* FROM projects WHERE id = $1', project);
-    await sql(
-      'UPDATE projects SET updated_at = greatest(updated_at, now()) WHERE id = $1',
-      project,
-    );
+    const [id, project] =
+      await sql.row`SELECT issues.* FROM issues WHERE id = ${random.between(1, 300)}`;
+    await sql`UPDATE issues SET subject = ${`edit ${serial}`}, updated_at = now() WHERE id = ${id}`;
+    await sql`SELECT projects.* FROM projects WHERE id = ${project}`;
+    await sql`UPDATE projects SET updated_at = greatest(updated_at, now()) WHERE id = ${project}`;
   }),
   invariant:
     'SELECT bool_and(p.updated_at >= i.updated_at) FROM issues i JOIN projects p ON p.id = project_id',
@@ -123,18 +101,13 @@ const version: Pattern = {
     CREATE TABLE revisions (page_id int REFERENCES pages, version int, PRIMARY KEY (page_id, version));
     INSERT INTO pages (id) SELECT generate_series(1, 10)`,
   operation: inBlock(async (sql, { serial, random }) => {
-    const [id, seen] = await rowOf(
-      sql('SELECT p.id, p.version, p.content FROM pages p WHERE p.id = $1', random.between(1, 10)),
-    );
+    const [id, seen] =
+      await sql.row`SELECT p.id, p.version, p.content FROM pages p WHERE p.id = ${random.between(1, 10)}`;
     const next = Number(seen) + 1;
-    const updated = await sql(
-      'UPDATE pages SET content = $1, version = $2 WHERE id = $3 AND version = $4 RETURNING id',
-      `text ${serial}`,
-      next,
-      id,
-      seen,
-    );
-    if (updated.length > 0) await sql('INSERT INTO revisions VALUES ($1, $2)', id, next);
+    const text = `text ${serial}`;
+    const updated = await sql`UPDATE pages SET content = ${text}, version = ${next}
+      WHERE id = ${id} AND version = ${seen} RETURNING id`;
+    if (updated.length > 0) await sql`INSERT INTO revisions VALUES (${id}, ${next})`;
   }),
   invariant:
     'SELECT bool_and(version = (SELECT count(*) FROM revisions WHERE page_id = p.id)) FROM pages p',
@@ -154,10 +127,9 @@ const audit: Pattern = {
     CREATE TRIGGER log_price AFTER UPDATE ON prices FOR EACH ROW EXECUTE FUNCTION log_price();
     INSERT INTO prices SELECT generate_series(1, 50), 0`,
   operation: inBlock(async (sql, { random }) => {
-    const [id, cents] = await rowOf(
-      sql('SELECT id, cents FROM prices WHERE id = $1', random.between(1, 50)),
-    );
-    await sql('UPDATE prices SET cents = $1 WHERE id = $2', Number(cents) + 1, id);
+    const [id, cents] =
+      await sql.row`SELECT id, cents FROM prices WHERE id = ${random.between(1, 50)}`;
+    await sql`UPDATE prices SET cents = ${Number(cents) + 1} WHERE id = ${id}`;
   }),
   invariant: 'SELECT bool_and(new_cents = number AND old_cents = number - 1) FROM price_log',
 };
@@ -171,13 +143,9 @@ const defaults: Pattern = {
     CREATE TABLE mails (token_id uuid PRIMARY KEY REFERENCES tokens, number bigint, secret text, issued_at text)`,
   operation: inBlock(async (sql, { random }) => {
     const owner = random.between(1, 20);
-    await sql('SELECT count(*) < 100000 FROM tokens WHERE owner = $1', owner);
-    const token = await rowOf(
-      sql(
-        'INSERT INTO tokens (owner) VALUES ($1) RETURNING id, number, secret, issued_at::text',
-        owner,
-      ),
-    );
+    await sql`SELECT count(*) < 100000 FROM tokens WHERE owner = ${owner}`;
+    const token =
+      await sql.row`INSERT INTO tokens (owner) VALUES (${owner}) RETURNING id, number, secret, issued_at::text`;
     await sql('INSERT INTO mails VALUES ($1, $2, $3, $4)', ...token);
   }),
   invariant: `SELECT count(*) = (SELECT count(*) FROM tokens) FROM tokens t JOIN mails m
@@ -192,7 +160,7 @@ const nestedSet: Pattern = {
     INSERT INTO folders (tree, lft, rgt) SELECT generate_series(1, 40), 1, 2`,
   operation: inBlock(async (sql, { random }) => {
     const tree = random.between(1, 40);
-    const nodes = await sql('SELECT rgt FROM folders WHERE tree = $1 ORDER BY id LIMIT 3', tree);
+    const nodes = await sql`SELECT rgt FROM folders WHERE tree = ${tree} ORDER BY id LIMIT 3`;
     const edge = nodes[random.between(0, nodes.length - 1)]?.[0];
     await sql(
       `UPDATE folders SET lft = CASE WHEN lft > $2 THEN lft + 2 ELSE lft END, rgt = rgt + 2
@@ -200,12 +168,7 @@ const nestedSet: Pattern = {
       tree,
       edge,
     );
-    await sql(
-      'INSERT INTO folders (tree, lft, rgt) VALUES ($1, $2, $3)',
-      tree,
-      edge,
-      Number(edge) + 1,
-    );
+    await sql`INSERT INTO folders (tree, lft, rgt) VALUES (${tree}, ${edge}, ${Number(edge) + 1})`;
   }),
   invariant: `SELECT NOT EXISTS (SELECT FROM (SELECT tree, lft AS bound FROM folders UNION ALL SELECT tree, rgt FROM folders) b
     GROUP BY tree HAVING count(DISTINCT bound) <> count(*) OR max(bound) <> count(*))`,
@@ -220,11 +183,11 @@ export const transfer = (name: string, wallets: number): Pattern => ({
     const from = random.between(0, wallets - 1);
     const to = (from + random.between(1, wallets - 1)) % wallets;
     const load = async (id: number): Promise<number> =>
-      Number(await valueOf(sql('SELECT balance FROM wallets WHERE id = $1', id)));
+      Number(await sql.value`SELECT balance FROM wallets WHERE id = ${id}`);
     const [source, target] = [await load(from), await load(to)];
     const amount = Math.min(source, random.between(1, 50));
-    await sql('UPDATE wallets SET balance = $1 WHERE id = $2', source - amount, from);
-    await sql('UPDATE wallets SET balance = $1 WHERE id = $2', target + amount, to);
+    await sql`UPDATE wallets SET balance = ${source - amount} WHERE id = ${from}`;
+    await sql`UPDATE wallets SET balance = ${target + amount} WHERE id = ${to}`;
   }),
   invariant: `SELECT sum(balance) = ${1000 * wallets} AND min(balance) >= 0 FROM wallets`,
 });
@@ -237,20 +200,14 @@ const cart: Pattern = {
     CREATE TABLE cart_lines (id serial PRIMARY KEY, cart_id int REFERENCES carts, good_id int REFERENCES goods);
     INSERT INTO goods SELECT i, 10 * i FROM generate_series(1, 60) i`,
   operation: inBlock(async (sql, { random }) => {
-    const ids = [0, 20, 40].map((offset) => offset + random.between(1, 20));
-    const goods = await sql(
-      'SELECT id, price, sold FROM goods WHERE id IN ($1, $2, $3) ORDER BY id',
-      ...ids,
-    );
+    const [a, b, c] = [0, 20, 40].map((offset) => offset + random.between(1, 20));
+    const goods =
+      await sql`SELECT id, price, sold FROM goods WHERE id IN (${a}, ${b}, ${c}) ORDER BY id`;
     const total = goods.reduce((sum, [, price]) => sum + Number(price), 0);
-    const id = await valueOf(sql('INSERT INTO carts (total) VALUES ($1) RETURNING id', total));
-    await sql(
-      'INSERT INTO cart_lines (cart_id, good_id) VALUES ($1, $2), ($1, $3), ($1, $4)',
-      id,
-      ...ids,
-    );
-    for (const good of ids) await sql('UPDATE goods SET sold = sold + 1 WHERE id = $1', good);
-    await sql('SELECT id, good_id FROM cart_lines WHERE cart_id IN ($1)', id);
+    const id = await sql.value`INSERT INTO carts (total) VALUES (${total}) RETURNING id`;
+    await sql`INSERT INTO cart_lines (cart_id, good_id) VALUES (${id}, ${a}), ($1, ${b}), ($1, ${c})`;
+    for (const good of [a, b, c]) await sql`UPDATE goods SET sold = sold + 1 WHERE id = ${good}`;
+    await sql`SELECT id, good_id FROM cart_lines WHERE cart_id IN (${id})`;
   }),
   invariant: `SELECT sum(sold) = 3 * (SELECT count(*) FROM carts) AND sum(sold * price) = (SELECT sum(total) FROM carts)
     FROM goods`,
@@ -264,21 +221,16 @@ const booking: Pattern = {
     CREATE INDEX ON bookings (room_id, day);
     INSERT INTO rooms SELECT generate_series(1, 4), 10`,
   operation: inBlock(async (sql, { serial, random }) => {
-    const [room, day, seats] = [
-      random.between(1, 4),
-      Math.floor(serial / 32),
-      random.between(1, 3),
-    ];
-    const free = await valueOf(
-      sql(
-        `SELECT r.seats - coalesce(sum(b.seats), 0) FROM rooms r
+    const [room, seats] = [random.between(1, 4), random.between(1, 3)];
+    const day = Math.floor(serial / 32);
+    const free = await sql.value(
+      `SELECT r.seats - coalesce(sum(b.seats), 0) FROM rooms r
           LEFT JOIN bookings b ON b.room_id = r.id AND b.day = $2 WHERE r.id = $1 GROUP BY r.seats`,
-        room,
-        day,
-      ),
+      room,
+      day,
     );
     if (Number(free) < seats) return;
-    await sql('INSERT INTO bookings (room_id, day, seats) VALUES ($1, $2, $3)', room, day, seats);
+    await sql`INSERT INTO bookings (room_id, day, seats) VALUES (${room}, ${day}, ${seats})`;
   }),
   invariant:
     'SELECT NOT EXISTS (SELECT FROM bookings GROUP BY room_id, day HAVING sum(seats) > 10)',
@@ -293,13 +245,9 @@ const rollup: Pattern = {
     INSERT INTO invoices (id) SELECT generate_series(1, 20)`,
   operation: inBlock(async (sql, { random }) => {
     const id = random.between(1, 20);
-    await sql(
-      'INSERT INTO charges (invoice_id, amount) VALUES ($1, $2) RETURNING id',
-      id,
-      random.between(1, 99),
-    );
-    const total = await valueOf(sql('SELECT sum(amount) FROM charges WHERE invoice_id = $1', id));
-    await sql('UPDATE invoices SET total = $1 WHERE id = $2', total, id);
+    await sql`INSERT INTO charges (invoice_id, amount) VALUES (${id}, ${random.between(1, 99)}) RETURNING id`;
+    const total = await sql.value`SELECT sum(amount) FROM charges WHERE invoice_id = ${id}`;
+    await sql`UPDATE invoices SET total = ${total} WHERE id = ${id}`;
   }),
   invariant: `SELECT bool_and(total = (SELECT coalesce(sum(amount), 0) FROM charges WHERE invoice_id = i.id))
     FROM invoices i`,
@@ -312,15 +260,11 @@ const collection: Pattern = {
     CREATE TABLE staff_roles (staff_id int REFERENCES staff, role text);
     INSERT INTO staff SELECT i, 'employee ' || i FROM generate_series(1, 30) i`,
   operation: inBlock(async (sql, { serial, random }) => {
-    const id = await valueOf(
-      sql(
-        'SELECT s.id, s.name, r.role FROM staff s LEFT JOIN staff_roles r ON r.staff_id = s.id WHERE s.id = $1',
-        random.between(1, 30),
-      ),
-    );
-    await sql('DELETE FROM staff_roles WHERE staff_id = $1', id);
+    const id = await sql.value`SELECT s.id, s.name, r.role FROM staff s
+      LEFT JOIN staff_roles r ON r.staff_id = s.id WHERE s.id = ${random.between(1, 30)}`;
+    await sql`DELETE FROM staff_roles WHERE staff_id = ${id}`;
     for (const role of ['reader', 'editor'])
-      await sql('INSERT INTO staff_roles VALUES ($1, $2)', id, `${role} ${serial}`);
+      await sql`INSERT INTO staff_roles VALUES (${id}, ${`${role} ${serial}`})`;
   }),
   invariant: 'SELECT NOT EXISTS (SELECT FROM staff_roles GROUP BY staff_id HAVING count(*) <> 2)',
 };

@@ -16,11 +16,24 @@ export interface Call {
   readonly random: Random;
 }
 
+/**
+ * Executes a text with numbered parameters, or a template whose values become parameters. In a template, `$1` repeats
+ * the first value.
+ */
+type Query<Result> = (text: string | TemplateStringsArray, ...values: Value[]) => Promise<Result>;
+
+export interface Queries extends Query<Awaited<ReturnType<Sql>>> {
+  /** Returns the first row, or an empty row. */
+  readonly row: Query<readonly Value[]>;
+  /** Returns the first value, or undefined if there are no rows. */
+  readonly value: Query<Value>;
+}
+
 export interface Pattern {
   readonly name: string;
   /** Statements that create and fill the tables. */
   readonly setup: string;
-  operation(sql: Sql, call: Call): Promise<unknown>;
+  operation(sql: Queries, call: Call): Promise<unknown>;
   /** A query that returns true if the data is correct. */
   readonly invariant: string;
   /** The number of clients, if the pattern is defined for only one number. */
@@ -75,7 +88,7 @@ export class PatternRun {
   async run(clients: readonly Sql[], operations: number, isOver = () => false): Promise<Outcome> {
     const outcome = { succeeded: 0, failed: 0, errors: {} as Record<string, number> };
     const seed = this.#serial;
-    const runClient = async (sql: Sql, client: number): Promise<void> => {
+    const runClient = async (sql: Queries, client: number): Promise<void> => {
       const random = new SeededRandom(seed, client);
       await sql(`SET search_path = ${SCHEMA}`);
       for (let i = client; i < operations && !isOver(); i += clients.length) {
@@ -91,24 +104,25 @@ export class PatternRun {
         }
       }
     };
-    await Promise.all(clients.map(runClient));
+    await Promise.all(clients.map(queriesOf).map(runClient));
     return outcome;
   }
 
   async isInvariantTrue(): Promise<boolean> {
-    const value = await valueOf(this.#admin(this.#pattern.invariant));
+    const value = await queriesOf(this.#admin).value(this.#pattern.invariant);
     return value === true || value === 't';
   }
 }
 
-/** Returns the first row of a result, or an empty row. */
-export async function rowOf(result: ReturnType<Sql>): Promise<readonly Value[]> {
-  return (await result)[0] ?? [];
-}
-
-/** Returns the first value of a result, or undefined if it has no rows. */
-export async function valueOf(result: ReturnType<Sql>): Promise<Value> {
-  return (await rowOf(result))[0];
+function queriesOf(sql: Sql): Queries {
+  const rows = (text: string | TemplateStringsArray, ...values: Value[]) =>
+    sql(
+      typeof text === 'string' ? text : text.reduce((all, part, i) => `${all}$${i}${part}`),
+      ...values,
+    );
+  const row: Queries['row'] = async (...call) => (await rows(...call))[0] ?? [];
+  const value: Queries['value'] = async (...call) => (await row(...call))[0];
+  return Object.assign(rows, { row, value });
 }
 
 /** Returns an operation that runs `body` between BEGIN and COMMIT. */

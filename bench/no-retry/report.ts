@@ -20,17 +20,7 @@ export interface PatternResult {
   readonly postgres: ReadonlyMap<IsolationLevel, readonly Phase[]>;
 }
 
-const HEADER = [
-  'phase',
-  'clients',
-  'system',
-  'failed',
-  'ok/s',
-  'ratio',
-  'invariant',
-  'target',
-  'errors',
-];
+const HEADER = ['phase', 'system', 'failed', 'ok/s', 'ratio', 'invariant', 'target', 'errors'];
 
 /** Returns a table that ends with a newline. A ratio is Quorate's rate divided by the rate in that row. */
 export function formatPattern({ pattern, quorate, postgres }: PatternResult): string {
@@ -45,12 +35,12 @@ export function formatPattern({ pattern, quorate, postgres }: PatternResult): st
       const ratio = rateOf(ours) / rateOf(theirs);
       const [targetLevel, least = 0] = pattern.rateTarget ?? [];
       const rateTarget = targetLevel === level ? verdict(`ratio >= ${least}`, ratio >= least) : '';
-      return [['', '', `PostgreSQL, ${level}`, ...cellsOf(theirs, ratio.toFixed(2), rateTarget)]];
+      return [['', `PostgreSQL, ${level}`, ...cellsOf(theirs, ratio.toFixed(2), rateTarget)]];
     });
-    const phase = [ours.isCold ? 'cold' : 'warm', String(ours.clients)];
-    return [[...phase, 'Quorate', ...cellsOf(ours, '', target)], ...others];
+    const phase = `${ours.isCold ? 'cold' : 'warm'}, ${ours.clients} clients`;
+    return [[phase, 'Quorate', ...cellsOf(ours, '', target)], ...others];
   });
-  return `${pattern.name}\n${aligned([HEADER, ...rows]).trimEnd()}\n`;
+  return `${pattern.name}\n${aligned([HEADER, ...rows])}`;
 }
 
 function cellsOf(phase: Phase, ratio: string, target: string): string[] {

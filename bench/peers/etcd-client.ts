@@ -8,7 +8,6 @@
 import type { RangeResponse, TxnResponse } from '../../sql/coord/keys/key-requests.ts';
 import type { Headed, LeaseWithTtl } from '../../src/app/etcd/etcd-api.ts';
 import { etcdMessages } from '../../src/app/etcd/messages/etcd-messages.ts';
-import type { MessageType } from '../../src/app/etcd/messages/message-type.ts';
 import { WatchStream } from './etcd-watch.ts';
 import { failure, GrpcConnection, type GrpcStream } from './grpc-connection.ts';
 import { decode, encode, type OnMessage } from './grpc-frames.ts';
@@ -16,6 +15,19 @@ import { decode, encode, type OnMessage } from './grpc-frames.ts';
 const KV = '/etcdserverpb.KV';
 const LEASE = '/etcdserverpb.Lease';
 const LOCK = '/v3lockpb.Lock';
+
+/** The path of each unary call, with the message types of its request and its response. */
+const CALLS = {
+  put: [`${KV}/Put`, 'putRequest', 'headerOnly'],
+  range: [`${KV}/Range`, 'rangeRequest', 'rangeResponse'],
+  delete: [`${KV}/DeleteRange`, 'deleteRequest', 'headerOnly'],
+  txn: [`${KV}/Txn`, 'txnRequest', 'txnResponse'],
+  grant: [`${LEASE}/LeaseGrant`, 'grantRequest', 'leaseResponse'],
+  revoke: [`${LEASE}/LeaseRevoke`, 'leaseId', 'empty'],
+  lock: [`${LOCK}/Lock`, 'lockRequest', 'lockResponse'],
+  unlock: [`${LOCK}/Unlock`, 'unlockRequest', 'headerOnly'],
+  status: ['/etcdserverpb.Maintenance/Status', 'empty', 'statusResponse'],
+} as const;
 
 /** The key that a call found, if any, and the revision of the response. */
 export interface KeyAtRevision {
@@ -44,22 +56,18 @@ export class EtcdClient {
 
   /** Returns the revision of the write. */
   async put(key: string, value: string, lease?: bigint): Promise<number> {
-    const { putRequest, headerOnly } = this.#types;
-    return (await this.#call(`${KV}/Put`, putRequest, pairOf(key, value, lease), headerOnly)).header
-      .revision;
+    return (await this.#call('put', pairOf(key, value, lease))).header.revision;
   }
 
   /** Reads a key linearizably. Returns undefined if the key does not exist. */
   async get(key: string): Promise<string | undefined> {
-    const { kvs } = await this.#range({ key: Buffer.from(key) });
+    const { kvs } = await this.#call<RangeResponse>('range', { key: Buffer.from(key) });
     return (kvs[0]?.value as Buffer | undefined)?.toString();
   }
 
   /** Returns the revision of the deletion. */
   async delete(key: Uint8Array): Promise<number> {
-    const { deleteRequest, headerOnly } = this.#types;
-    return (await this.#call(`${KV}/DeleteRange`, deleteRequest, { key }, headerOnly)).header
-      .revision;
+    return (await this.#call('delete', { key })).header.revision;
   }
 
   /** Reads and overwrites an existing key in one transaction. Returns false if the key does not exist. */
@@ -82,19 +90,14 @@ export class EtcdClient {
 
   /** Returns the newest key of the directory that was created before `revision`. */
   async predecessor(directory: string, revision: number): Promise<KeyAtRevision> {
-    const { header, kvs } = await this.#range(byCreation(directory, 'DESCEND', revision - 1));
+    const request = byCreation(directory, 'DESCEND', revision - 1);
+    const { header, kvs } = await this.#call<RangeResponse>('range', request);
     return { key: kvs[0]?.key, revision: header.revision };
   }
 
   /** Returns the id of a new lease. Rejects if the server grants a different TTL. */
   async grantLease(ttlSeconds: number): Promise<bigint> {
-    const { grantRequest, leaseResponse } = this.#types;
-    const lease = await this.#call<LeaseWithTtl>(
-      `${LEASE}/LeaseGrant`,
-      grantRequest,
-      { ttl: ttlSeconds },
-      leaseResponse,
-    );
+    const lease = await this.#call<LeaseWithTtl>('grant', { ttl: ttlSeconds });
     if (lease.ttl !== ttlSeconds)
       throw failure(`got a TTL of ${lease.ttl} s instead of ${ttlSeconds} s`);
     return lease.id;
@@ -113,38 +116,25 @@ export class EtcdClient {
   }
 
   async revokeLease(id: bigint): Promise<void> {
-    await this.#call(`${LEASE}/LeaseRevoke`, this.#types.leaseId, { id }, this.#types.empty);
+    await this.#call('revoke', { id });
   }
 
   /** Waits for a lock of the Lock service, and returns the key for `unlock`. */
   async lock(name: string, lease: bigint): Promise<{ key: Buffer; revision: number }> {
-    const { lockRequest, lockResponse } = this.#types;
     const request = { name: Buffer.from(name), lease };
-    const { header, key } = await this.#call<Headed & { key: Buffer }>(
-      `${LOCK}/Lock`,
-      lockRequest,
-      request,
-      lockResponse,
-    );
+    const { header, key } = await this.#call<Headed & { key: Buffer }>('lock', request);
     if (key.length === 0) throw failure(`the lock ${name} was granted without a key`);
     return { key, revision: header.revision };
   }
 
   /** Returns the revision of the release. */
   async unlock(key: Buffer): Promise<number> {
-    const { unlockRequest, headerOnly } = this.#types;
-    return (await this.#call(`${LOCK}/Unlock`, unlockRequest, { key }, headerOnly)).header.revision;
+    return (await this.#call('unlock', { key })).header.revision;
   }
 
   /** Returns whether the connected member considers itself the leader. */
   async isLeader(): Promise<boolean> {
-    const { empty, statusResponse } = this.#types;
-    const status = await this.#call<Status>(
-      '/etcdserverpb.Maintenance/Status',
-      empty,
-      {},
-      statusResponse,
-    );
+    const status = await this.#call<Status>('status', {});
     return status.leader === status.header.memberId;
   }
 
@@ -159,29 +149,20 @@ export class EtcdClient {
     this.#connection.close();
   }
 
-  #range(request: object): Promise<RangeResponse> {
-    return this.#call(`${KV}/Range`, this.#types.rangeRequest, request, this.#types.rangeResponse);
-  }
-
   #txn(compare: object, success: readonly object[]): Promise<TxnResponse> {
-    const { txnRequest, txnResponse } = this.#types;
-    return this.#call(`${KV}/Txn`, txnRequest, { compare: [compare], success }, txnResponse);
+    return this.#call('txn', { compare: [compare], success });
   }
 
-  #call<Response = Headed>(
-    path: string,
-    type: MessageType,
-    request: object,
-    responseType: MessageType,
-  ): Promise<Response> {
+  #call<Response = Headed>(name: keyof typeof CALLS, request: object): Promise<Response> {
+    const [path, type, responseType] = CALLS[name];
     return new Promise((resolve, reject) => {
       let response: unknown;
-      const onMessage: OnMessage = (frame) => (response = decode(responseType, frame));
+      const onMessage: OnMessage = (frame) => (response = decode(this.#types[responseType], frame));
       const onEnd = (error?: Error): void => {
         if (error === undefined && response !== undefined) resolve(response as Response);
         else reject(error ?? failure('no answer'));
       };
-      this.#connection.open(path, onMessage, onEnd).end(encode(type, request));
+      this.#connection.open(path, onMessage, onEnd).end(encode(this.#types[type], request));
     });
   }
 
@@ -192,20 +173,12 @@ export class EtcdClient {
   }
 }
 
-function pairOf(
-  key: string,
-  value: string,
-  lease = 0n,
-): { key: Buffer; value: Buffer; lease: bigint } {
+function pairOf(key: string, value: string, lease = 0n) {
   return { key: Buffer.from(key), value: Buffer.from(value), lease };
 }
 
 /** Returns a request for the oldest or newest key of a directory. A `maxCreateRevision` of 0 sets no limit. */
-function byCreation(
-  directory: string,
-  sortOrder: 'ASCEND' | 'DESCEND',
-  maxCreateRevision: number,
-): object {
+function byCreation(directory: string, sortOrder: 'ASCEND' | 'DESCEND', maxCreateRevision: number) {
   // '0' is the character after '/'.
   const [key, rangeEnd] = [Buffer.from(`${directory}/`), Buffer.from(`${directory}0`)];
   return { key, rangeEnd, limit: 1, sortOrder, sortTarget: 'CREATE', maxCreateRevision };

@@ -4,7 +4,7 @@
  */
 import path from 'node:path';
 import { QuorateError } from '../../base/errors.ts';
-import { Server, findProgram, temporaryDirectory } from './programs.ts';
+import { Server, findProgram, startServers } from './programs.ts';
 
 const HOST = '127.0.0.1';
 const MEMBERS = 3;
@@ -19,36 +19,28 @@ export interface Etcd {
 }
 
 /** Starts etcd on six consecutive ports from `port`: a client port and a peer port for each member. */
-export async function startEtcd(port: number): Promise<Etcd> {
-  const file = findProgram('etcd');
-  if (file === undefined) throw new QuorateError('bench', 'etcd is not installed');
-  const { dir, remove } = temporaryDirectory('quorate-bench-etcd-');
+export function startEtcd(port: number): Promise<Etcd> {
   const members = Array.from({ length: MEMBERS }, (_, i) => ({
     name: `member${i + 1}`,
     clientUrl: `http://${HOST}:${port + 2 * i}`,
     peerUrl: `http://${HOST}:${port + 2 * i + 1}`,
   }));
   const cluster = members.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join(',');
-  const servers = members.map(({ name, clientUrl, peerUrl }) => {
-    const data = path.join(dir, name);
-    const urls = ['--listen-client-urls', clientUrl, '--advertise-client-urls', clientUrl];
-    const peers = ['--listen-peer-urls', peerUrl, '--initial-advertise-peer-urls', peerUrl];
-    const rest = ['--initial-cluster', cluster, '--quota-backend-bytes', String(QUOTA_BYTES)];
-    const args = ['--name', name, '--data-dir', data, ...urls, ...peers, ...rest];
-    return new Server(file, [...args, '--log-level', 'warn'], { log: `${data}.log` });
-  });
-  const stop = async (): Promise<void> => {
-    await Promise.all(servers.map((server) => server.stop()));
-    remove();
-  };
-  try {
-    const urls = members.map(({ clientUrl }) => clientUrl);
+  const urls = members.map(({ clientUrl }) => clientUrl);
+  return startServers('etcd', async (dir, servers) => {
+    const file = findProgram('etcd');
+    if (file === undefined) throw new QuorateError('bench', 'etcd is not installed');
+    for (const { name, clientUrl, peerUrl } of members) {
+      const data = path.join(dir, name);
+      const clients = ['--listen-client-urls', clientUrl, '--advertise-client-urls', clientUrl];
+      const peers = ['--listen-peer-urls', peerUrl, '--initial-advertise-peer-urls', peerUrl];
+      const rest = ['--initial-cluster', cluster, '--quota-backend-bytes', String(QUOTA_BYTES)];
+      const args = ['--name', name, '--data-dir', data, ...clients, ...peers, ...rest];
+      servers.push(new Server(file, [...args, '--log-level', 'warn'], { log: `${data}.log` }));
+    }
     for (const [i, url] of urls.entries()) await servers[i]?.whenReady(() => requireLeader(url));
-    return { urls, pids: servers.map(({ pid }) => pid), stop };
-  } catch (error) {
-    await stop();
-    throw error;
-  }
+    return { urls, pids: servers.map(({ pid }) => pid) };
+  });
 }
 
 /** Rejects unless the member knows a leader. */

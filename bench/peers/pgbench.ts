@@ -7,10 +7,10 @@
  */
 import fs from 'node:fs';
 import path from 'node:path';
-import { must } from '../../base/assert.ts';
 import { QuorateError } from '../../base/errors.ts';
 import { endpointOf } from '../driver/queries.ts';
 import type { Endpoint, Target } from '../driver/target.ts';
+import { sumBy } from '../statistics.ts';
 import { runClient } from './client-programs.ts';
 
 export interface PgbenchRun {
@@ -27,11 +27,8 @@ export interface PgbenchRun {
 export interface ToolOutcome {
   /** Transactions per second, summed over all processes. */
   readonly throughput: number;
-  readonly failed: number;
-}
-
-export interface PgbenchOutcome extends ToolOutcome {
   readonly succeeded: number;
+  readonly failed: number;
 }
 
 export function loadPgbench(target: Target, scale: number): Promise<unknown> {
@@ -48,11 +45,8 @@ export function scriptFiles(dir: string, texts: readonly string[]): string[] {
 }
 
 /** Rejects on any non-zero exit code, including 2, which means that some clients were aborted. */
-export async function runPgbench(
-  nodes: readonly Endpoint[],
-  run: PgbenchRun,
-): Promise<PgbenchOutcome> {
-  return sumPgbenchOutcomes((await pgbenchOutputs(nodes, run)).map(parsePgbench));
+export async function runPgbench(nodes: readonly Endpoint[], run: PgbenchRun) {
+  return sumOutcomes((await pgbenchOutputs(nodes, run)).map(parsePgbench));
 }
 
 export function pgbenchOutputs(
@@ -67,44 +61,37 @@ export function pgbenchOutputs(
   });
 }
 
-/** Runs a program for each node that gets some of the clients, and returns the outputs. */
-export function onEachNode(
-  nodes: readonly Endpoint[],
+/** Divides the clients evenly, with the remainder on the first nodes, and runs a program for each node that gets any. */
+export function onEachNode<Node, Output>(
+  nodes: readonly Node[],
   clients: number,
-  run: (node: Endpoint, clients: number) => Promise<string>,
-): Promise<string[]> {
-  const counts = shares(clients, nodes.length).filter((count) => count > 0);
-  return Promise.all(counts.map((count, i) => run(must(nodes[i]), count)));
-}
-
-/** Divides clients among nodes as evenly as possible. The first nodes get the remainder. */
-export function shares(clients: number, nodes: number): number[] {
-  return Array.from(
-    { length: nodes },
-    (_, i) => Math.floor(clients / nodes) + (i < clients % nodes ? 1 : 0),
-  );
+  run: (node: Node, clients: number) => Promise<Output>,
+): Promise<Output[]> {
+  const used = nodes.slice(0, clients);
+  return Promise.all(used.map((node, i) => run(node, Math.ceil((clients - i) / nodes.length))));
 }
 
 export function sumOutcomes(outcomes: readonly ToolOutcome[]): ToolOutcome {
-  return {
-    throughput: outcomes.reduce((sum, { throughput }) => sum + throughput, 0),
-    failed: outcomes.reduce((sum, { failed }) => sum + failed, 0),
+  const sum = (field: keyof ToolOutcome): number => sumBy(outcomes, (outcome) => outcome[field]);
+  return { throughput: sum('throughput'), succeeded: sum('succeeded'), failed: sum('failed') };
+}
+
+/** Returns the parser of a tool's summary. Each pattern captures one number. */
+export function summaryParser(tool: string, rate: RegExp, succeeded: RegExp, failed: RegExp) {
+  return (output: string): ToolOutcome => {
+    if (!rate.test(output))
+      throw new QuorateError('bench', `${tool} did not report a transaction rate:\n${output}`);
+    const number = (pattern: RegExp): number => Number(pattern.exec(output)?.[1] ?? 0);
+    return { throughput: number(rate), succeeded: number(succeeded), failed: number(failed) };
   };
 }
 
-export function sumPgbenchOutcomes(outcomes: readonly PgbenchOutcome[]): PgbenchOutcome {
-  const succeeded = outcomes.reduce((sum, outcome) => sum + outcome.succeeded, 0);
-  return { ...sumOutcomes(outcomes), succeeded };
-}
-
-export function parsePgbench(output: string): PgbenchOutcome {
-  const tps = /^tps = ([\d.]+)/m.exec(output)?.[1];
-  if (tps === undefined)
-    throw new QuorateError('bench', `pgbench did not report a transaction rate:\n${output}`);
-  const failed = /^number of failed transactions: (\d+)/m.exec(output)?.[1];
-  const succeeded = /^number of transactions actually processed: (\d+)/m.exec(output)?.[1];
-  return { throughput: Number(tps), failed: Number(failed ?? 0), succeeded: Number(succeeded) };
-}
+export const parsePgbench = summaryParser(
+  'pgbench',
+  /^tps = ([\d.]+)/m,
+  /^number of transactions actually processed: (\d+)/m,
+  /^number of failed transactions: (\d+)/m,
+);
 
 /**
  * TPC-B's invariants, as queries that return true. They must hold even if transactions failed. The `-N` script

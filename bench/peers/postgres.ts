@@ -10,12 +10,13 @@ import fs from 'node:fs';
 import path from 'node:path';
 import process from 'node:process';
 import { QuorateError } from '../../base/errors.ts';
+import { childrenOf, cpuSecondsOf } from '../driver/observe.ts';
 import { queryNumber, runSql, targetAt } from '../driver/queries.ts';
 import { connectSession } from '../driver/session.ts';
 import type { Observation, Target } from '../driver/target.ts';
 import { waitFor } from '../driver/wait.ts';
-import { treeCpuSeconds } from './processes.ts';
-import { Server, findProgram, runProgram, temporaryDirectory, versionOf } from './programs.ts';
+import { sumBy } from '../statistics.ts';
+import { Server, findProgram, runProgram, startServers, versionOf } from './programs.ts';
 
 const VERSIONS = ['18', '17', '16', '15'];
 const HOST = '127.0.0.1';
@@ -64,46 +65,50 @@ export function whyNoPostgres(version?: string): string | undefined {
 }
 
 /** Starts PostgreSQL. On failure, rejects with a `QuorateError` that includes the server's output. */
-export async function startPostgres(options: PostgresOptions): Promise<Postgres> {
-  const installation = findInstallation(options.version);
-  if (typeof installation === 'string') throw new QuorateError('bench', installation);
-  const { user } = installation;
-  const { dir, remove } = temporaryDirectory('quorate-bench-postgres-');
-  if (user !== undefined) fs.chownSync(dir, user.uid, user.gid);
-  const { port } = options;
-  const servers: [name: string, server: Server][] = [];
-  const usage = (): Observation[] =>
-    servers.map(([name, { pid }]) => ({
-      name,
-      cpuSeconds: treeCpuSeconds(pid),
-      counters: {},
-      gauges: {},
-    }));
-  const postgres: Postgres = {
-    port,
-    target: (name, settings) => ({
-      ...targetAt(name, [{ ...LOGIN, port, options: settings }]),
-      observe: () => Promise.resolve(usage()),
-    }),
-    stop: async () => {
-      for (const [, server] of servers.toReversed()) await server.stop();
-      remove();
-    },
-  };
-  try {
-    await initialize(installation, dir, options.configuration ?? '');
-    servers.push(['primary', await serve(installation, dir, 'primary', options.port)]);
-    const standbys = Array.from({ length: options.standbys }, (_, i) => `standby${i + 1}`);
-    for (const [i, name] of standbys.entries()) {
-      await copyPrimary(installation, dir, name, options.port);
-      servers.push([name, await serve(installation, dir, name, options.port + 1 + i)]);
+export function startPostgres(options: PostgresOptions): Promise<Postgres> {
+  const { port, standbys, version, configuration = '' } = options;
+  const names = ['primary', 'standby1', 'standby2'].slice(0, 1 + standbys);
+  return startServers('postgres', async (dir, servers) => {
+    const installation = findInstallation(version);
+    if (typeof installation === 'string') throw new QuorateError('bench', installation);
+    const { bin, user } = installation;
+    if (user !== undefined) fs.chownSync(dir, user.uid, user.gid);
+    const asUser = { ...user, cwd: dir };
+    for (const [i, name] of names.entries()) {
+      const data = path.join(dir, name);
+      const create = (program: string, ...args: string[]): Promise<string> =>
+        runProgram(path.join(bin, program), ['-D', data, '-U', LOGIN.user, ...args], asUser);
+      if (name === 'primary') {
+        // The C locale sorts strings by code point, as Quorate does.
+        await create('initdb', '--auth=trust', '--locale=C', '--encoding=UTF8');
+        const lines = `${CONFIGURATION}unix_socket_directories = '${dir}'\n${configuration}\n`;
+        fs.appendFileSync(path.join(data, 'postgresql.conf'), lines);
+      } else {
+        const source = ['-h', HOST, '-p', String(port), '-d', `application_name=${name}`];
+        await create('pg_basebackup', ...source, '-R', '-X', 'stream', '-c', 'fast');
+      }
+      // SIGINT requests a fast shutdown, which ends sessions immediately and shuts down cleanly.
+      const how = { ...asUser, log: `${data}.log`, stopSignal: 'SIGINT' } as const;
+      const server = new Server(path.join(bin, 'postgres'), ['-D', data, `-p${port + i}`], how);
+      servers.push(server);
+      await server.whenReady(async () =>
+        (await connectSession({ ...LOGIN, port: port + i })).close(),
+      );
     }
-    if (standbys.length > 0) await waitForStandbys(postgres.target('primary', ''), standbys);
-    return postgres;
-  } catch (error) {
-    await postgres.stop();
-    throw error;
-  }
+    const target = (name: string, settings: string): Target => ({
+      ...targetAt(name, [{ ...LOGIN, port, options: settings }]),
+      observe: () => Promise.resolve(servers.map(({ pid }, i) => usageOf(names[i] ?? '', pid))),
+    });
+    if (standbys > 0) await waitForStandbys(target('primary', ''), names.slice(1));
+    return { port, target };
+  });
+}
+
+/** Sums the CPU time of a server's processes. Those that have exited are not counted, so the sum can decrease. */
+function usageOf(name: string, pid: number): Observation {
+  const own = cpuSecondsOf(pid);
+  const others = sumBy(childrenOf(pid), (child) => cpuSecondsOf(child) ?? 0);
+  return { name, cpuSeconds: own === undefined ? own : own + others, counters: {}, gauges: {} };
 }
 
 /**
@@ -125,42 +130,6 @@ export function findInstallation(version: string | undefined): Installation | st
   const line = /^postgres:[^:]*:(\d+):(\d+):/m.exec(fs.readFileSync('/etc/passwd', 'utf8'));
   if (line === null) return 'PostgreSQL cannot run as root, and the user "postgres" does not exist';
   return { bin, user: { uid: Number(line[1]), gid: Number(line[2]) } };
-}
-
-async function initialize({ bin, user }: Installation, dir: string, more: string): Promise<void> {
-  const data = path.join(dir, 'primary');
-  // The C locale sorts strings by code point, as Quorate does.
-  const args = ['-D', data, '-U', 'bench', '--auth=trust', '--locale=C', '--encoding=UTF8'];
-  await runProgram(path.join(bin, 'initdb'), args, { ...user, cwd: dir });
-  const configuration = `${CONFIGURATION}unix_socket_directories = '${dir}'\n${more}\n`;
-  fs.appendFileSync(path.join(data, 'postgresql.conf'), configuration);
-}
-
-async function serve(
-  { bin, user }: Installation,
-  dir: string,
-  name: string,
-  port: number,
-): Promise<Server> {
-  const server = new Server(
-    path.join(bin, 'postgres'),
-    ['-D', path.join(dir, name), '-p', String(port)],
-    // SIGINT requests a fast shutdown, which ends sessions immediately and shuts down cleanly.
-    { ...user, cwd: dir, log: path.join(dir, `${name}.log`), stopSignal: 'SIGINT' },
-  );
-  await server.whenReady(async () => (await connectSession({ ...LOGIN, port })).close());
-  return server;
-}
-
-async function copyPrimary(
-  { bin, user }: Installation,
-  dir: string,
-  name: string,
-  port: number,
-): Promise<void> {
-  const source = ['-h', HOST, '-p', String(port), '-U', 'bench', '-d', `application_name=${name}`];
-  const args = [...source, '-D', path.join(dir, name), '-R', '-X', 'stream', '-c', 'fast'];
-  await runProgram(path.join(bin, 'pg_basebackup'), args, { ...user, cwd: dir });
 }
 
 /**

@@ -4,6 +4,7 @@
  */
 import type { ChildProcess, SpawnOptions } from 'node:child_process';
 import { spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
@@ -83,11 +84,13 @@ export function killOnExit(child: ChildProcess, signal: NodeJS.Signals = 'SIGKIL
   return () => void process.off('exit', onExit);
 }
 
+/** Sends the signal unless the child has ended, and waits for its exit. */
+export async function endProcess(child: ChildProcess, signal: NodeJS.Signals): Promise<void> {
+  if (child.pid !== undefined && child.kill(signal)) await once(child, 'exit');
+}
+
 /** Creates a temporary directory. It is removed by `remove`, or when this process exits. */
-export function temporaryDirectory(prefix: string): {
-  readonly dir: string;
-  readonly remove: () => void;
-} {
+export function temporaryDirectory(prefix: string): { dir: string; remove: () => void } {
   const dir = fs.mkdtempSync(path.join(os.tmpdir(), prefix));
   const onExit = (): void => fs.rmSync(dir, { recursive: true, force: true, maxRetries: 5 });
   process.once('exit', onExit);
@@ -100,7 +103,6 @@ export function temporaryDirectory(prefix: string): {
 
 export class Server {
   readonly #child: ChildProcess;
-  readonly #name: string;
   readonly #log: string;
   readonly #stopSignal: NodeJS.Signals;
 
@@ -114,7 +116,6 @@ export class Server {
     const fd = fs.openSync(log, 'a');
     this.#child = spawn(file, args, { ...spawnOptions, stdio: ['ignore', fd, fd] });
     fs.closeSync(fd);
-    this.#name = path.basename(file);
     this.#log = log;
     this.#stopSignal = stopSignal;
     this.#child.once('error', () => undefined);
@@ -136,7 +137,7 @@ export class Server {
         const hasEnded = this.#child.pid === undefined || this.#child.exitCode !== null;
         if (hasEnded || performance.now() > deadline) {
           const output = fs.readFileSync(this.#log, 'utf8').trim().slice(-2000);
-          throw failure(this.#name, output === '' ? String(cause) : output);
+          throw failure(this.#child.spawnfile, output === '' ? String(cause) : output);
         }
       }
       await sleep(START_POLL_MS);
@@ -144,12 +145,26 @@ export class Server {
   }
 
   async stop(): Promise<void> {
-    const child = this.#child;
-    if (child.pid === undefined || child.exitCode !== null || child.signalCode !== null) return;
-    const exited = new Promise((resolve) => child.once('exit', resolve));
-    child.kill(this.#stopSignal);
-    const timer = setTimeout(() => child.kill('SIGKILL'), STOP_MAX_MS);
-    await exited;
-    clearTimeout(timer);
+    const timer = setTimeout(() => this.#child.kill('SIGKILL'), STOP_MAX_MS);
+    await endProcess(this.#child, this.#stopSignal).finally(() => clearTimeout(timer));
+  }
+}
+
+/**
+ * Lets `start` run servers in a new temporary directory, and add them to the list. Returns its result, with a function
+ * that stops the servers and removes the directory. That also happens if `start` fails.
+ */
+export async function startServers<T>(
+  name: string,
+  start: (dir: string, servers: Server[]) => Promise<T>,
+): Promise<T & { stop(): Promise<void> }> {
+  const { dir, remove } = temporaryDirectory(`quorate-bench-${name}-`);
+  const servers: Server[] = [];
+  const stop = () => Promise.all(servers.map((server) => server.stop())).then(remove);
+  try {
+    return { ...(await start(dir, servers)), stop };
+  } catch (error) {
+    await stop();
+    throw error;
   }
 }

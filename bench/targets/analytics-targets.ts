@@ -12,13 +12,13 @@ import { copyRows, numbered } from '../workloads/support.ts';
 import { loadTpch } from '../workloads/tpch/load.ts';
 import { tpchQueries } from '../workloads/tpch/queries.ts';
 import { tpchScale } from '../workloads/tpch/scale.ts';
-import type { BenchmarkTarget, Cell, Group } from './benchmark-target.ts';
+import type { BenchmarkTarget, Cell, Group, Limits } from './benchmark-target.ts';
 import { geometricMean } from './benchmark-target.ts';
 import { loadFacts } from './facts.ts';
 import { LARGE_SCAN_GROUPS } from './large-scan-targets.ts';
 import { withMemoizedCells } from './postgres-comparison.ts';
 import { SHAPES, loadShapes } from './shapes.ts';
-import { queryCell, queryTarget } from './timed-queries.ts';
+import { queryCell, queryTarget, queryTargets } from './timed-queries.ts';
 
 const SCALE = tpchScale(0.1);
 const SEED = 12;
@@ -36,90 +36,46 @@ const LIKE = `select count(*) from facts where note like '%777%'`;
 
 const STRICT = { bar: 2, aim: 1 };
 
-function overFacts(
-  name: string,
-  title: string,
-  sql: string,
-  { bar = 4, aim = 1.5 } = {},
-): BenchmarkTarget {
-  const limits = { bar, aim };
-  return queryTarget({ name: `analytics-${name}`, title, sql, limits, data: MILLION });
+function overFacts(limits: Limits, queries: Readonly<Record<string, string>>): Group {
+  return queryTargets({ prefix: 'analytics', data: MILLION, limits }, queries);
 }
 
-const FACT_QUERIES: Group = [
-  overFacts('count', 'count of 1 M rows', 'select count(*) from facts'),
-  overFacts(
-    'filter',
-    'sum over half of 1 M rows',
-    'select sum(amount) from facts where category < 500',
-  ),
-  overFacts('like', 'LIKE search in 1 M rows', LIKE, STRICT),
-  overFacts(
-    'ilike',
-    'ILIKE search in 1 M rows',
-    `select count(*) from facts where note ilike '%E 77_7%'`,
-    STRICT,
-  ),
-  overFacts(
-    'text-range',
-    'text comparison in 1 M rows',
-    `select count(*) from facts where note > 'note 777'`,
-    STRICT,
-  ),
-  overFacts(
-    'avg',
-    'numeric averages of 1,000 groups',
-    'select category, avg(price) from facts group by category order by category',
-    STRICT,
-  ),
-  overFacts(
-    'extremes',
-    'numeric sum, minimum and maximum',
-    'select sum(price), min(price), max(price) from facts',
-    STRICT,
-  ),
-  overFacts(
-    'top-text',
-    'top ten by text',
-    'select id, note from facts order by note limit 10',
-    STRICT,
-  ),
-  overFacts(
-    'top-keys',
-    'top ten by two keys, descending',
-    'select id, note from facts order by category desc, note desc limit 10',
-    STRICT,
-  ),
-  overFacts(
-    'group',
-    'sums of 1,000 groups',
+const SCANS = {
+  'count: count of 1 M rows': 'select count(*) from facts',
+  'filter: sum over half of 1 M rows': 'select sum(amount) from facts where category < 500',
+  'group: sums of 1,000 groups':
     'select category, count(*), sum(amount) from facts group by category order by category',
-  ),
-  overFacts(
-    'join',
-    'join with 100 k rows, then GROUP BY',
-    `select kind, count(*), sum(amount) from facts join items on item = items.id
-     group by kind order by kind`,
-  ),
-  overFacts(
-    'top',
-    'top ten without an index',
-    'select id, amount from facts order by amount limit 10',
-  ),
-  overFacts(
-    'range',
-    '1,000 rows by the primary key',
+  'join: join with 100 k rows, then GROUP BY':
+    'select kind, count(*), sum(amount) from facts join items on item = items.id group by kind order by kind',
+  'top: top ten without an index': 'select id, amount from facts order by amount limit 10',
+  'max: largest primary key': 'select max(id) from facts',
+  'tail: count of the last 1,000 rows': 'select count(*) from facts where id > 999000',
+};
+
+const TEXT_AND_NUMERIC_SCANS = {
+  'like: LIKE search in 1 M rows': LIKE,
+  'ilike: ILIKE search in 1 M rows': `select count(*) from facts where note ilike '%E 77_7%'`,
+  'text-range: text comparison in 1 M rows': `select count(*) from facts where note > 'note 777'`,
+  'avg: numeric averages of 1,000 groups':
+    'select category, avg(price) from facts group by category order by category',
+  'extremes: numeric sum, minimum and maximum':
+    'select sum(price), min(price), max(price) from facts',
+  'top-text: top ten by text': 'select id, note from facts order by note limit 10',
+  'top-keys: top ten by two keys, descending':
+    'select id, note from facts order by category desc, note desc limit 10',
+};
+
+const LOOKUPS = {
+  'range: 1,000 rows by the primary key':
     'select * from facts where id between 500001 and 501000 order by id',
-    { bar: 2 },
-  ),
-  overFacts(
-    'index',
-    '1,000 scattered rows by an index',
+  'index: 1,000 scattered rows by an index':
     'select * from facts where item between 5001 and 5100 order by item, id',
-    { bar: 2 },
-  ),
-  overFacts('max', 'largest primary key', 'select max(id) from facts'),
-  overFacts('tail', 'count of the last 1,000 rows', 'select count(*) from facts where id > 999000'),
+};
+
+const FACT_QUERIES: Group = [
+  ...overFacts({ bar: 4, aim: 1.5 }, SCANS),
+  ...overFacts(STRICT, TEXT_AND_NUMERIC_SCANS),
+  ...overFacts({ bar: 2, aim: 1.5 }, LOOKUPS),
 ];
 
 const QUOTIENTS = `create table quotients as select i as id, i % 1000 as category,
@@ -134,10 +90,6 @@ const QUOTIENT_AVERAGES = queryTarget({
 });
 
 const PLANNED = { bar: 5, aim: 2 };
-
-const SHAPE_QUERIES = Object.entries(SHAPES).map(([name, [title, sql]]) =>
-  queryTarget({ name: `analytics-shape-${name}`, title, sql, limits: PLANNED, data: SMALL }),
-);
 
 /** Each state matches half of the documents, and each owner matches about ten. */
 function documentRow(id: number): string {
@@ -205,6 +157,6 @@ export const ANALYTICS_GROUPS: readonly Group[] = [
   [PUSHED_DOWN],
   ...LARGE_SCAN_GROUPS,
   [GIN_LOOK_UP],
-  SHAPE_QUERIES,
+  queryTargets({ prefix: 'analytics-shape', data: SMALL, limits: PLANNED }, SHAPES),
   [TPCH_MEAN, ...TPCH_QUERIES],
 ];

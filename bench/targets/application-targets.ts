@@ -6,8 +6,8 @@ import { must } from '../../base/assert.ts';
 import { DEFAULT_NODE_COUNT } from '../driver/cluster.ts';
 import { runSql } from '../driver/queries.ts';
 import type { Endpoint } from '../driver/target.ts';
-import type { PgbenchOutcome } from '../peers/pgbench.ts';
-import { runPgbench, scriptFiles, sumPgbenchOutcomes } from '../peers/pgbench.ts';
+import type { ToolOutcome } from '../peers/pgbench.ts';
+import { runPgbench, scriptFiles, sumOutcomes } from '../peers/pgbench.ts';
 import type { Runner } from '../runner.ts';
 import type { Application, Runs, Script } from '../workloads/applications/application.ts';
 import { checkApplication } from '../workloads/applications/application.ts';
@@ -63,13 +63,13 @@ async function runOnEachNodeInTurn(
   nodes: readonly Endpoint[],
   script: readonly string[],
   seconds: number,
-): Promise<PgbenchOutcome> {
+): Promise<ToolOutcome> {
   const run = { script, clients: 1, seconds: Math.ceil(seconds / DEFAULT_NODE_COUNT) };
-  const turns: PgbenchOutcome[] = [];
+  const turns: ToolOutcome[] = [];
   for (let turn = 0; turn < DEFAULT_NODE_COUNT; turn++) {
     turns.push(await runPgbench([must(nodes[turn % nodes.length])], run));
   }
-  const sum = sumPgbenchOutcomes(turns);
+  const sum = sumOutcomes(turns);
   return { ...sum, throughput: sum.throughput / DEFAULT_NODE_COUNT };
 }
 

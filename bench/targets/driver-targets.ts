@@ -82,17 +82,15 @@ function bankOf(ranges: number, cross: number): Workload {
   return bank.make({ rows: 30_000, ranges, cross, trips: 'each' });
 }
 
-export const TRANSFER_GROUP: Group = [
-  {
-    name: 'transfers',
-    title: `transfers across two ranges, c${MANY}`,
-    peer: 'transfers within one range',
-    limits: { bar: 0.5, aim: 0.7 },
-    ours: driven('transfers across ranges', () => bankOf(3, 100)),
-    theirs: driven('transfers in a range', () => bankOf(3, 0)),
-    unit: 'per second',
-  },
-];
+const TRANSFERS: BenchmarkTarget = {
+  name: 'transfers',
+  title: `transfers across two ranges, c${MANY}`,
+  peer: 'transfers within one range',
+  limits: { bar: 0.5, aim: 0.7 },
+  ours: driven('transfers across ranges', () => bankOf(3, 100)),
+  theirs: driven('transfers in a range', () => bankOf(3, 0)),
+  unit: 'per second',
+};
 
 /** The table is loaded once, because its replicas take a while to reach all nodes. */
 function splitTransfers(nodes: number): Cell {
@@ -110,32 +108,28 @@ function splitTransfers(nodes: number): Cell {
   return { name: `transfers on ${nodes} nodes`, variant: { nodes }, measure: measureCell };
 }
 
-export const SIX_NODES_GROUP: Group = [
-  {
-    name: 'six-nodes',
-    title: 'transfers across 12 ranges on six nodes, c24',
-    peer: 'Quorate on three nodes',
-    ours: splitTransfers(6),
-    theirs: splitTransfers(3),
-    unit: 'per second',
-  },
-];
+const SIX_NODES: BenchmarkTarget = {
+  name: 'six-nodes',
+  title: 'transfers across 12 ranges on six nodes, c24',
+  peer: 'Quorate on three nodes',
+  ours: splitTransfers(6),
+  theirs: splitTransfers(3),
+  unit: 'per second',
+};
 
 /* ---------- batching and pipelining ---------- */
 
 const SWITCHED_OFF = { flags: ['--raft-batch', 'off', '--raft-pipeline', 'off'] };
 
-export const SWITCH_GROUP: Group = [
-  {
-    name: 'raft-switches',
-    title: `autocommit writes, c${MANY}, batching and pipelining`,
-    peer: 'batching and pipelining off',
-    limits: { bar: 8, aim: 20 },
-    ours: driven('upsert, switched on', upsert, SHARED),
-    theirs: { ...driven('upsert, switched off', upsert, SHARED), variant: SWITCHED_OFF },
-    unit: 'per second',
-  },
-];
+const SWITCHES: BenchmarkTarget = {
+  name: 'raft-switches',
+  title: `autocommit writes, c${MANY}, batching and pipelining`,
+  peer: 'batching and pipelining off',
+  limits: { bar: 8, aim: 20 },
+  ours: driven('upsert, switched on', upsert, SHARED),
+  theirs: { ...driven('upsert, switched off', upsert, SHARED), variant: SWITCHED_OFF },
+  unit: 'per second',
+};
 
 /* ---------- one client ---------- */
 
@@ -150,14 +144,15 @@ async function upsertAtLeader(runner: Runner, run: CellRun): Promise<Sample> {
   return { ...driverSample(measured), value: measured.latency['write']?.p50 ?? NaN };
 }
 
-export const ONE_CLIENT_GROUP: Group = [
-  {
-    name: 'one-client',
-    title: 'one client, autocommit write, p50',
-    peer: 'one fdatasync and one loopback round trip',
-    limits: { bar: 3, aim: 2 },
-    ours: { name: 'upsert c1, p50', measure: upsertAtLeader },
-    theirs: { name: 'fdatasync and round trip, p50', measure: measureFloor },
-    unit: 'microseconds',
-  },
-];
+const ONE_CLIENT: BenchmarkTarget = {
+  name: 'one-client',
+  title: 'one client, autocommit write, p50',
+  peer: 'one fdatasync and one loopback round trip',
+  limits: { bar: 3, aim: 2 },
+  ours: { name: 'upsert c1, p50', measure: upsertAtLeader },
+  theirs: { name: 'fdatasync and round trip, p50', measure: measureFloor },
+  unit: 'microseconds',
+};
+
+/** The groups that need no other database. Each has one target. */
+export const SELF_GROUPS = [[ONE_CLIENT], [TRANSFERS], [SIX_NODES], [SWITCHES]];

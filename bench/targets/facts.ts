@@ -1,6 +1,6 @@
 /** Test data: a fact table with a million rows, and the table of 100,000 items that it refers to. */
 import type { Session } from '../workload.ts';
-import { copyRows } from '../workloads/support.ts';
+import { copyRows, numbered } from '../workloads/support.ts';
 
 const FACTS = 1_000_000;
 const ITEMS = 100_000;
@@ -9,7 +9,8 @@ const FACTS_COLUMNS = `id int primary key, category int, item int, amount int, p
 
 export async function loadFacts(session: Session): Promise<void> {
   await session.query('create table items (id int primary key, kind int, name text)');
-  await copyRows(session, 'items', items());
+  const items = numbered(1, ITEMS, (id) => `${id}\t${id % 10}\titem ${id}`);
+  await copyRows(session, 'items', items);
   await createFacts(session, 'facts');
   await copyFacts(session, 'facts');
 }
@@ -20,18 +21,11 @@ export async function createFacts(session: Session, table: string): Promise<void
 
 /** Loads a million rows. `million` selects which: 0 is the first. */
 export function copyFacts(session: Session, table: string, million = 0): Promise<void> {
-  return copyRows(session, table, facts(million * FACTS));
+  return copyRows(session, table, numbered(million * FACTS + 1, FACTS, factRow));
 }
 
-function* items(): Generator<string> {
-  for (let id = 1; id <= ITEMS; id++) yield `${id}\t${id % 10}\titem ${id}`;
-}
-
-/** Generates the fact rows. The amounts of a million rows are distinct, because the multiplier is coprime to the modulus. */
-function* facts(skipped: number): Generator<string> {
-  for (let id = skipped + 1; id <= skipped + FACTS; id++) {
-    const amount = (id * 7919) % 1_000_003;
-    const item = (amount % ITEMS) + 1;
-    yield `${id}\t${id % 1000}\t${item}\t${amount}\t${(id % 10_000) / 100}\tnote ${id}`;
-  }
+/** The amounts of a million rows are distinct, because the multiplier is coprime to the modulus. */
+function factRow(id: number): string {
+  const amount = (id * 7919) % 1_000_003;
+  return `${id}\t${id % 1000}\t${(amount % ITEMS) + 1}\t${amount}\t${(id % 10_000) / 100}\tnote ${id}`;
 }

@@ -9,7 +9,7 @@ import { meanTimeUs } from '../driver/wait.ts';
 import { runClient } from '../peers/client-programs.ts';
 import type { Data } from '../runner.ts';
 import { numbered } from '../workloads/support.ts';
-import type { BenchmarkTarget, Group, Heading } from './benchmark-target.ts';
+import type { Group, Heading } from './benchmark-target.ts';
 import { againstPostgres, serverOf } from './postgres-comparison.ts';
 
 const TABLES = 1000;
@@ -65,6 +65,7 @@ const INSPECTED_MIGRATION: readonly string[] = [
   ...MIGRATION_CHANGES.flatMap((change) => [change, ...INSPECTION]),
   `DROP TABLE migrated`,
 ];
+const IN_BLOCK = ['BEGIN', ...INSPECTED_MIGRATION, 'COMMIT'];
 
 function createTable(i: number): string {
   const reference = i === 0 ? '' : `, FOREIGN KEY (owner) REFERENCES t${i - 1}`;
@@ -77,12 +78,8 @@ const SCHEMA: Data = {
 };
 
 /** One call of `work` performs the task `count` times. */
-function task(
-  heading: Omit<Heading, 'unit'>,
-  work: (target: Target) => Promise<unknown>,
-  count = 1,
-): BenchmarkTarget {
-  return againstPostgres({ ...heading, unit: 'microseconds' }, async (runner, system, run) => {
+function task(name: string, title: string, work: (target: Target) => Promise<unknown>, count = 1) {
+  return againstPostgres({ name, title, unit: 'microseconds' }, async (runner, system, run) => {
     const target = await runner.load(await serverOf(runner, system), SCHEMA);
     if (run.warmUpSeconds > 0) await meanTimeUs(run.warmUpSeconds * 1000, () => work(target));
     return { value: (await meanTimeUs(run.seconds * 1000, () => work(target))) / count };
@@ -96,36 +93,30 @@ function describeTables(target: Target): Promise<unknown> {
 
 const READS = { limits: { bar: 3, aim: 1 } };
 const CHANGES = { limits: { bar: 1.5, aim: 1 } };
+const AMONG = `among ${TABLES} tables`;
+
+function queries(
+  name: string,
+  title: string,
+  texts: readonly string[],
+  more: Partial<Heading> = {},
+) {
+  return { ...task(name, title, (target) => runSql(target, ...texts)), ...more };
+}
 
 export const INTROSPECTION_GROUP: Group = [
-  task(
-    {
-      ...READS,
-      name: 'describe-table',
-      title: `psql's \\d of one of ${TABLES} tables`,
-      needs: ['psql'],
-    },
-    describeTables,
-    DESCRIPTIONS,
-  ),
-  task(
-    { ...READS, name: 'introspection', title: `all columns, keys and indexes of ${TABLES} tables` },
-    (target) => runSql(target, ...ORM_QUERIES),
-  ),
-  task(
-    { name: 'migration-step', title: `create, inspect and drop a table among ${TABLES} tables` },
-    (target) => runSql(target, ...MIGRATION),
-  ),
-  task(
-    {
-      ...CHANGES,
-      name: 'migration',
-      title: `a migration with catalog queries among ${TABLES} tables`,
-    },
-    (target) => runSql(target, ...INSPECTED_MIGRATION),
-  ),
-  task(
-    { ...CHANGES, name: 'migration-block', title: 'the same migration in one transaction' },
-    (target) => runSql(target, 'BEGIN', ...INSPECTED_MIGRATION, 'COMMIT'),
-  ),
+  {
+    ...task(
+      'describe-table',
+      `psql's \\d of one of ${TABLES} tables`,
+      describeTables,
+      DESCRIPTIONS,
+    ),
+    ...READS,
+    needs: ['psql', 'postgres'],
+  },
+  queries('introspection', `all columns, keys and indexes of ${TABLES} tables`, ORM_QUERIES, READS),
+  queries('migration-step', `create, inspect and drop a table ${AMONG}`, MIGRATION),
+  queries('migration', `a migration with catalog queries ${AMONG}`, INSPECTED_MIGRATION, CHANGES),
+  queries('migration-block', 'the same migration in one transaction', IN_BLOCK, CHANGES),
 ];

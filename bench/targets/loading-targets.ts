@@ -12,26 +12,22 @@ import type { BenchmarkTarget, Group, Heading } from './benchmark-target.ts';
 import { copyFacts, createFacts } from './facts.ts';
 import { againstPostgres, serverOf } from './postgres-comparison.ts';
 
-const LIMITS = { bar: 2, aim: 1 };
+const JUDGED = { limits: { bar: 2, aim: 1 }, unit: 'microseconds' } as const;
 const PGBENCH_SCALE = 10;
 
 const DROP_TABLES = `drop table if exists loaded,
   pgbench_accounts, pgbench_branches, pgbench_tellers, pgbench_history`;
 
-/** `work` returns the milliseconds of its timed section. */
-function task(
-  heading: Omit<Heading, 'unit'>,
-  work: (session: Session, target: Target) => Promise<number>,
-): BenchmarkTarget {
-  return againstPostgres(
-    { ...heading, limits: LIMITS, unit: 'microseconds' },
-    async (runner, system) => {
-      const target = await serverOf(runner, system);
-      const ms = await withSession(target, (session) => work(session, target));
-      await runSql(target, DROP_TABLES);
-      return { value: ms * 1000 };
-    },
-  );
+/** Returns the milliseconds of its timed section. */
+type Work = (session: Session, target: Target) => Promise<number>;
+
+function task(heading: Omit<Heading, 'unit'>, work: Work): BenchmarkTarget {
+  return againstPostgres({ ...heading, ...JUDGED }, async (runner, system) => {
+    const target = await serverOf(runner, system);
+    const ms = await withSession(target, (session) => work(session, target));
+    await runSql(target, DROP_TABLES);
+    return { value: ms * 1000 };
+  });
 }
 
 async function timeCopy(session: Session): Promise<number> {

@@ -11,50 +11,39 @@ const VERDICT_LABELS: Readonly<Record<Verdict, string>> = {
   'not measured': 'not measured',
 };
 
-const UNIT_SUFFIXES: Readonly<Record<BenchmarkTargetResult['unit'], string>> = {
+const UNITS = {
   'per second': '',
   microseconds: ' µs',
   milliseconds: ' ms',
   MiB: ' MiB',
   events: '',
 };
+const HEADER = [
+  'benchmark',
+  'compared with',
+  'Quorate',
+  'other',
+  'ratio',
+  'target',
+  'stretch goal',
+];
 
 /** Returns the table, ending with a newline. Each side shows its median, its spread and any failed operations. */
 export function formatBenchmarkTargets(targets: readonly BenchmarkTargetResult[]): string {
-  const header = [
-    'benchmark',
-    'compared with',
-    'Quorate',
-    'other',
-    'ratio',
-    'target',
-    'stretch goal',
-    '',
-  ];
-  const rows = targets.map((target) => {
-    const [limit, aim] = limitsOf(target);
-    const ratio = target.ratio === undefined ? '-' : target.ratio.toFixed(2);
-    const verdict =
-      target.why === undefined
-        ? VERDICT_LABELS[target.verdict]
-        : `${VERDICT_LABELS[target.verdict]}: ${target.why}`;
-    const sides = [sideOf(target.ours, target.unit), sideOf(target.theirs, target.unit)];
-    const oneLine = verdict.replace(/\s+/g, ' ');
-    return [target.title, target.peer, ...sides, ratio, limit, aim, oneLine];
+  const rows = targets.map(({ title, peer, unit, limits, ours, theirs, ratio, verdict, why }) => {
+    const figures = [sideOf(ours, unit), sideOf(theirs, unit), ratio?.toFixed(2) ?? '-'];
+    const bar = limits && `${unit === 'per second' ? '' : 'at most '}${limits.bar}`;
+    const reason = why === undefined ? '' : `: ${why.replace(/\s+/g, ' ')}`;
+    const outcome = VERDICT_LABELS[verdict] + reason;
+    return [title, peer, ...figures, bar ?? '-', String(limits?.aim ?? '-'), outcome];
   });
-  return aligned([header, ...rows]);
-}
-
-function limitsOf({ limits, unit }: BenchmarkTargetResult): [string, string] {
-  if (limits === undefined) return ['-', '-'];
-  const { bar, aim } = limits;
-  return [unit === 'per second' ? String(bar) : `at most ${bar}`, String(aim ?? '-')];
+  return aligned([[...HEADER, ''], ...rows]);
 }
 
 function sideOf(side: CellResult | undefined, unit: BenchmarkTargetResult['unit']): string {
   if (side === undefined) return '-';
   const { median, samples, failed } = side;
-  const measured = withSpread(median.toFixed(0) + UNIT_SUFFIXES[unit], samples);
+  const measured = withSpread(median.toFixed(0) + UNITS[unit], samples);
   return failed === 0 ? measured : `${measured}, ${failed} failed`;
 }
 

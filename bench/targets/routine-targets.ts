@@ -1,7 +1,7 @@
 /** Measures the cost of PL/pgSQL functions and triggers. */
 import type { Data } from '../runner.ts';
-import type { Group, Limits } from './benchmark-target.ts';
-import { queryTarget } from './timed-queries.ts';
+import type { Group } from './benchmark-target.ts';
+import { queryTargets } from './timed-queries.ts';
 
 const SCHEMA = `
   create function steps(n int) returns bigint language plpgsql as $$
@@ -28,20 +28,17 @@ const DATA: Data = { name: 'routines', load: (session) => session.query(SCHEMA) 
 
 /** A write waits for its fsyncs, so it needs several seconds to run often enough for V8 to optimize it. */
 const WARM_UP_MS = 6000;
-const TRIGGER_LIMITS = { bar: 2, aim: 1 };
+const COMMON = { prefix: 'routines', data: DATA, warmUpMs: WARM_UP_MS };
 
-const QUERIES: readonly [name: string, title: string, sql: string, limits?: Limits][] = [
-  ['loop', 'PL/pgSQL loop of 1 M steps', 'select steps(1000000)', { bar: 3, aim: 1.5 }],
-  [
-    'stamp',
-    'BEFORE trigger that sets a column, 1 row',
-    'update stamped set n = n + 1 where id = 1',
-  ],
-  ['stamps', 'BEFORE trigger that sets a column, 10,000 rows', 'update stamped set n = n + 1'],
-  ['note', 'AFTER trigger that inserts, 1 row', 'update noted set n = n + 1 where id = 1'],
-  ['notes', 'AFTER trigger that inserts, 1,000 rows', 'update noted set n = n + 1'],
+const LOOPS = { 'loop: PL/pgSQL loop of 1 M steps': 'select steps(1000000)' };
+const TRIGGERS = {
+  'stamp: BEFORE trigger that sets a column, 1 row': 'update stamped set n = n + 1 where id = 1',
+  'stamps: BEFORE trigger that sets a column, 10,000 rows': 'update stamped set n = n + 1',
+  'note: AFTER trigger that inserts, 1 row': 'update noted set n = n + 1 where id = 1',
+  'notes: AFTER trigger that inserts, 1,000 rows': 'update noted set n = n + 1',
+};
+
+export const ROUTINE_GROUP: Group = [
+  ...queryTargets({ ...COMMON, limits: { bar: 3, aim: 1.5 } }, LOOPS),
+  ...queryTargets({ ...COMMON, limits: { bar: 2, aim: 1 } }, TRIGGERS),
 ];
-
-export const ROUTINE_GROUP: Group = QUERIES.map(([name, title, sql, limits = TRIGGER_LIMITS]) =>
-  queryTarget({ name: `routines-${name}`, title, sql, limits, data: DATA, warmUpMs: WARM_UP_MS }),
-);

@@ -39,71 +39,36 @@ function times(count: number, make: (i: number) => string): string[] {
 const SELF_JOIN = 'select count(*) from numbers a join numbers b on a.mixed = b.turned';
 const LITTLE_MEMORY = `set work_mem = '64kB'`;
 
-/** Maps each query's name to its description and its SQL text. */
-export const SHAPES: Readonly<Record<string, readonly [string, string]>> = {
-  'exists-on': [
-    'EXISTS in ON',
-    `select count(*), count(b.id) from pairs a
+export const SHAPES = {
+  'exists-on: EXISTS in ON': `select count(*), count(b.id) from pairs a
      left join pairs b on a.id = b.id and exists (select 1 from pairs c where c.v = b.id)`,
-  ],
-  'exists-nested': [
-    'NOT EXISTS within EXISTS',
-    `select count(*) from pairs a, pairs b where a.v = b.v and exists (
+  'exists-nested: NOT EXISTS within EXISTS': `select count(*) from pairs a, pairs b where a.v = b.v and exists (
        select 1 from pairs c where b.id = c.id and not exists (select 1 from pairs d where a.v = d.v))`,
-  ],
-  'exists-or': [
-    'EXISTS under OR',
-    `select count(*) from numbers a
+  'exists-or: EXISTS under OR': `select count(*) from numbers a
      where exists (select 1 from numbers b where b.mixed = a.turned) or ten < 0`,
-  ],
-  'exists-or-key': [
-    'EXISTS under OR, by primary key',
-    `select count(*) from numbers a
+  'exists-or-key: EXISTS under OR, by primary key': `select count(*) from numbers a
      where exists (select 1 from numbers b where b.id = a.turned) or ten < 0`,
-  ],
-  exists: [
-    'EXISTS',
+  'exists: EXISTS':
     'select count(*) from numbers a where exists (select 1 from numbers b where b.thousand = a.turned)',
-  ],
-  scalar: [
-    'correlated scalar subquery',
+  'scalar: correlated scalar subquery':
     'select sum((select max(b.id) from pairs b where b.v = a.id)) from pairs a where id < 500',
-  ],
-  chain: [
-    `chain join of ${LINKS} tables`,
-    `select count(*), sum(link0.id * link${LINKS - 1}.next) from ${times(LINKS, (i) => `link${i}`).join(', ')}
+  [`chain: chain join of ${LINKS} tables`]: `select count(*), sum(link0.id * link${LINKS - 1}.next) from ${times(LINKS, (i) => `link${i}`).join(', ')}
      where ${times(LINKS - 1, (i) => `link${i}.next = link${i + 1}.id`).join(' and ')}`,
-  ],
-  never: ['WHERE 1 = 0', 'select * from generate_series(1, 100000000) where 1 = 0'],
-  join: ['join of 10,000 rows', SELF_JOIN],
-  'join-full': ['full join', 'select count(*) from pairs a full join pairs b on a.id = b.v'],
-  'join-keys': [
-    'join of three tables by primary key',
-    `select count(*), sum(c.ten) from numbers a
+  'never: WHERE 1 = 0': 'select * from generate_series(1, 100000000) where 1 = 0',
+  'join: join of 10,000 rows': SELF_JOIN,
+  'join-full: full join': 'select count(*) from pairs a full join pairs b on a.id = b.v',
+  'join-keys: join of three tables by primary key': `select count(*), sum(c.ten) from numbers a
      join numbers b on b.id = a.mixed join numbers c on c.id = b.turned`,
-  ],
-  'join-or': [
-    'join with an OR condition',
+  'join-or: join with an OR condition':
     'select count(*) from pairs a join pairs b on a.id = b.id or a.v = b.id',
-  ],
-  top: ['top ten by a text column', 'select word from numbers order by word limit 10'],
-  count: ['count of 10,000 rows', 'select count(*) from numbers'],
-  like: ['LIKE', `select count(*) from numbers where word like '%AAAA%'`],
-  union: [
-    'UNION',
+  'top: top ten by a text column': 'select word from numbers order by word limit 10',
+  'count: count of 10,000 rows': 'select count(*) from numbers',
+  'like: LIKE': `select count(*) from numbers where word like '%AAAA%'`,
+  'union: UNION':
     'select count(*) from (select mixed from numbers union select turned from numbers) u',
-  ],
-  series: [
-    'generate_series for each row, sorted',
+  'series: generate_series for each row, sorted':
     'select id, generate_series(1, 10) from numbers order by mixed limit 7',
-  ],
-  'series-limit': [
-    'generate_series with LIMIT',
-    'select * from generate_series(1, 100000) limit 3',
-  ],
-  'spill-group': [
-    'GROUP BY with 64 kB of work_mem',
-    `${LITTLE_MEMORY}; select count(*), max(n) from (select count(*) n from numbers group by mixed) g`,
-  ],
-  'spill-join': ['join with 64 kB of work_mem', `${LITTLE_MEMORY}; ${SELF_JOIN}`],
+  'series-limit: generate_series with LIMIT': 'select * from generate_series(1, 100000) limit 3',
+  'spill-group: GROUP BY with 64 kB of work_mem': `${LITTLE_MEMORY}; select count(*), max(n) from (select count(*) n from numbers group by mixed) g`,
+  'spill-join: join with 64 kB of work_mem': `${LITTLE_MEMORY}; ${SELF_JOIN}`,
 };

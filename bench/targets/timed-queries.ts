@@ -3,7 +3,14 @@ import { withSession } from '../driver/measure.ts';
 import { meanTimeUs } from '../driver/wait.ts';
 import type { Data, Runner } from '../runner.ts';
 import type { Result } from '../workload.ts';
-import type { BenchmarkTarget, Cell, CellRun, Heading, Sample } from './benchmark-target.ts';
+import type {
+  BenchmarkTarget,
+  Cell,
+  CellRun,
+  Heading,
+  Limits,
+  Sample,
+} from './benchmark-target.ts';
 import type { SqlSystem } from './postgres-comparison.ts';
 import { againstPostgres, serverOf } from './postgres-comparison.ts';
 
@@ -44,6 +51,17 @@ export async function timeQuery(
 
 export function queryTarget(query: TimedQuery & Omit<Heading, 'unit'>): BenchmarkTarget {
   return againstPostgres({ ...query, unit: 'microseconds' }, (...on) => timeQuery(query, ...on));
+}
+
+/** Returns a target for each query. A key is the end of the target's name, a colon and the title. */
+export function queryTargets(
+  common: Pick<TimedQuery, 'data' | 'warmUpMs'> & { prefix: string; limits: Limits },
+  queries: Readonly<Record<string, string>>,
+): BenchmarkTarget[] {
+  return Object.entries(queries).map(([key, sql]) => {
+    const [name, title = ''] = key.split(': ');
+    return queryTarget({ ...common, name: `${common.prefix}-${name}`, title, sql });
+  });
 }
 
 /** Returns a cell that runs the query on Quorate. */

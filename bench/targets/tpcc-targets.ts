@@ -4,34 +4,21 @@
  * with `FOR UPDATE`, and the others with `UPDATE ... RETURNING`. Each side is loaded once, and checked at the end.
  */
 import { runSql } from '../driver/queries.ts';
-import type { Runner } from '../runner.ts';
 import { tpcc } from '../workloads/tpcc/tpcc.ts';
-import type { CellRun, Group, Sample } from './benchmark-target.ts';
 import { driverSample } from './benchmark-target.ts';
-import type { SqlSystem } from './postgres-comparison.ts';
 import { againstPostgres, serverOf } from './postgres-comparison.ts';
 
-const WAREHOUSES = 4;
+const PARAMETERS = { warehouses: 4, size: 'full', pipeline: 'on', split: 'off' };
 const CLIENTS = 15;
+const TITLE = `TPC-C, ${PARAMETERS.warehouses} warehouses, c${CLIENTS}`;
 
-const TITLE = `TPC-C, ${WAREHOUSES} warehouses, c${CLIENTS}`;
-
-async function measureTpcc(runner: Runner, system: SqlSystem, run: CellRun): Promise<Sample> {
-  const workload = tpcc.make({
-    warehouses: WAREHOUSES,
-    size: 'full',
-    pipeline: 'on',
-    split: 'off',
-  });
-  const target = await runner.load(await serverOf(runner, system), workload);
-  // Autovacuum would otherwise process the new rows during a measurement.
-  if (system === 'postgres') await runner.once('vacuum', () => runSql(target, 'vacuum'));
-  return driverSample(await runner.measure(target, workload, { ...run, clients: CLIENTS }));
-}
-
-export const TPCC_GROUP: Group = [
-  againstPostgres(
-    { name: 'tpcc', title: TITLE, limits: { bar: 0.8, aim: 1.5 }, unit: 'per second' },
-    measureTpcc,
-  ),
-];
+export const TPCC_TARGET = againstPostgres(
+  { name: 'tpcc', title: TITLE, limits: { bar: 0.8, aim: 1.5 }, unit: 'per second' },
+  async (runner, system, run) => {
+    const workload = tpcc.make(PARAMETERS);
+    const target = await runner.load(await serverOf(runner, system), workload);
+    // Autovacuum would otherwise process the new rows during a measurement.
+    if (system === 'postgres') await runner.once('vacuum', () => runSql(target, 'vacuum'));
+    return driverSample(await runner.measure(target, workload, { ...run, clients: CLIENTS }));
+  },
+);

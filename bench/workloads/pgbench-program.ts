@@ -12,24 +12,18 @@ import { QuorateError } from '../../base/errors.ts';
 import { LatencyHistogram } from '../driver/histogram.ts';
 import { checkedMeasurement, withSession } from '../driver/measure.ts';
 import { exitedChildrenSeconds, observed } from '../driver/observe.ts';
-import type { Measure, MeasureOptions, Target } from '../driver/target.ts';
-import { pgbenchOutputs } from '../peers/pgbench.ts';
+import type { Measure } from '../driver/target.ts';
+import { parsePgbench, pgbenchOutputs, sumOutcomes } from '../peers/pgbench.ts';
 import { temporaryDirectory, whyNotInstalled } from '../peers/programs.ts';
 import { sumBy } from '../statistics.ts';
 import type { Workload } from '../workload.ts';
+import type { ExpectedSum } from './support.ts';
 
 /** A workload that pgbench can run: it names a built-in script and accepts pgbench's transaction counts. */
 interface Scripted extends Workload {
   readonly script: 'tpcb' | 'simple-update' | 'select-only';
   readonly shape: { readonly scale: number; readonly protocol: string };
-  credit(acknowledged: number, unknown: number): void;
-}
-
-interface Outcome {
-  readonly processed: number;
-  readonly failures: Readonly<Record<string, number>>;
-  readonly seconds: number;
-  readonly throughput: number;
+  readonly history: ExpectedSum;
 }
 
 const SCRIPT_FLAGS = { tpcb: [], 'simple-update': ['-N'], 'select-only': ['-S'] } as const;
@@ -39,82 +33,53 @@ const SELECT_SAMPLING = '0.05';
 const EXIT_CODES = [0, 2];
 
 export const measureByProgram: Measure = async (target, workload, options) => {
-  const scripted = workload as Scripted;
+  const { script, shape, history } = workload as Scripted;
   const { retriesMax = 0, warmUpSeconds } = options;
   const problem =
     retriesMax > 0 ? '--retries cannot be used with --through pgbench' : whyNotInstalled('pgbench');
   if (problem !== undefined) throw new QuorateError('config', problem);
+  const run = async (seconds: number, logging: readonly string[]) => {
+    const args = ['-M', shape.protocol, '--failures-detailed', ...SCRIPT_FLAGS[script], ...logging];
+    const load = { ...options, seconds, scale: shape.scale, script: args };
+    const outputs = await pgbenchOutputs(target.endpoints, load, EXIT_CODES);
+    const [outcomes, errors] = [outputs.map(parsePgbench), failuresIn(outputs.join(''))];
+    if (script !== 'select-only') {
+      history.acknowledged += sumOutcomes(outcomes).succeeded;
+      // Each aborted client had one transaction with an unknown outcome.
+      history.unknown += errors['aborted'] ?? 0;
+    }
+    return { outcomes, errors };
+  };
   await withSession(target, (session) => workload.load(session));
-  if (warmUpSeconds > 0) await runAll(target, scripted, { ...options, seconds: warmUpSeconds }, []);
+  if (warmUpSeconds > 0) await run(warmUpSeconds, []);
   const { dir, remove } = temporaryDirectory('quorate-pgbench-');
   const logging = ['-l', `--log-prefix=${path.join(dir, 'log')}`];
-  if (scripted.script === 'select-only') logging.push(`--sampling-rate=${SELECT_SAMPLING}`);
+  if (script === 'select-only') logging.push(`--sampling-rate=${SELECT_SAMPLING}`);
   const cpuBefore = exitedChildrenSeconds();
-  const [outcomes, nodes] = await observed(target, () =>
-    runAll(target, scripted, options, logging),
-  );
-  return checkedMeasurement(
-    target,
-    workload,
-    { ...options, connections: undefined },
-    {
-      seconds: Math.max(...outcomes.map(({ seconds }) => seconds)),
-      operations: sumBy(outcomes, ({ processed }) => processed),
-      throughput: Number(sumBy(outcomes, ({ throughput }) => throughput).toFixed(2)),
-      latency: { [scripted.script]: (await readLogs(dir).finally(remove)).toDistribution() },
-      errors: failuresOf(outcomes),
-      retries: {},
-      driver: { cpuSeconds: exitedChildrenSeconds() - cpuBefore, stallMax: 0 },
-      nodes,
-    },
-  );
+  const [{ outcomes, errors }, nodes] = await observed(target, () => run(options.seconds, logging));
+  const { succeeded, throughput } = sumOutcomes(outcomes);
+  const window = {
+    seconds: Math.max(...outcomes.map((each) => each.succeeded / (each.throughput || Infinity))),
+    operations: succeeded,
+    throughput: Number(throughput.toFixed(2)),
+    latency: { [script]: (await readLogs(dir).finally(remove)).toDistribution() },
+    errors,
+    retries: {},
+    driver: { cpuSeconds: exitedChildrenSeconds() - cpuBefore, stallMax: 0 },
+    nodes,
+  };
+  return checkedMeasurement(target, workload, { ...options, connections: undefined }, window);
 };
 
-/** Runs pgbench, and reports its transaction counts to the workload. */
-async function runAll(
-  { endpoints }: Target,
-  scripted: Scripted,
-  options: MeasureOptions,
-  logging: readonly string[],
-): Promise<readonly Outcome[]> {
-  const { scale, protocol } = scripted.shape;
-  const script = ['-M', protocol, '--failures-detailed', ...SCRIPT_FLAGS[scripted.script]];
-  const run = { ...options, scale, script: [...script, ...logging] };
-  return (await pgbenchOutputs(endpoints, run, EXIT_CODES)).map((text) => {
-    const outcome = parseSummary(text);
-    if (outcome === undefined) throw new QuorateError('bench', `pgbench failed:\n${text.trim()}`);
-    // Each aborted client had one transaction with an unknown outcome.
-    scripted.credit(outcome.processed, outcome.failures['aborted'] ?? 0);
-    return outcome;
-  });
-}
-
-function failuresOf(outcomes: readonly Outcome[]): Record<string, number> {
-  const total: Record<string, number> = {};
-  for (const { failures } of outcomes) {
-    for (const [state, count] of Object.entries(failures)) {
-      if (count > 0) total[state] = (total[state] ?? 0) + count;
-    }
-  }
-  return total;
-}
-
-/** Parses pgbench's final summary. Returns undefined if pgbench ended before printing it. */
-export function parseSummary(text: string): Outcome | undefined {
-  const number = (pattern: RegExp): number => Number(pattern.exec(text)?.[1] ?? 0);
-  if (!text.includes('tps = ')) return undefined;
-  const processed = number(/transactions actually processed: (\d+)/);
-  const throughput = number(/tps = ([\d.]+)/);
-  return {
-    processed,
-    throughput,
-    failures: {
-      '40001': number(/serialization failures: (\d+)/),
-      '40P01': number(/deadlock failures: (\d+)/),
-      aborted: [...text.matchAll(/client \d+ aborted/g)].length,
-    },
-    seconds: throughput === 0 ? 0 : processed / throughput,
+/** Counts the failures in the summaries of any number of pgbench processes, by SQLSTATE. */
+export function failuresIn(output: string): Record<string, number> {
+  const sum = (pattern: RegExp) => sumBy([...output.matchAll(pattern)], ([, n = 1]) => Number(n));
+  const counts = {
+    '40001': sum(/serialization failures: (\d+)/g),
+    '40P01': sum(/deadlock failures: (\d+)/g),
+    aborted: sum(/client \d+ aborted/g),
   };
+  return Object.fromEntries(Object.entries(counts).filter(([, count]) => count > 0));
 }
 
 /**

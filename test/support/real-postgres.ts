@@ -7,7 +7,7 @@ import path from 'node:path';
 import process from 'node:process';
 import type { Installation } from '../../bench/peers/postgres.ts';
 import { findInstallation } from '../../bench/peers/postgres.ts';
-import { childrenOf } from '../../bench/peers/processes.ts';
+import { childrenOf } from '../../bench/driver/observe.ts';
 import { Server, runProgram, temporaryDirectory } from '../../bench/peers/programs.ts';
 import { WireClient } from '../../src/app/client/wire-client.ts';
 import { must } from '../../base/assert.ts';

@@ -6,20 +6,10 @@
  * Unlike in the specification, `history` has a primary key (the warehouse and a random ID), which keeps its rows with
  * their warehouse. Foreign keys are optional in the specification and are not declared.
  */
-export const TABLES = [
-  'order_line',
-  'new_order',
-  'orders',
-  'history',
-  'stock',
-  'customer',
-  'district',
-  'warehouse',
-  'item',
-] as const;
 
-/** The tables whose primary key starts with the warehouse. */
-export const TABLES_BY_WAREHOUSE = TABLES.filter((table) => table !== 'item');
+/** The tables whose primary key starts with the warehouse, in the order of their partitions. */
+export const TABLES_BY_WAREHOUSE =
+  'warehouse district customer stock history orders new_order order_line'.split(' ');
 
 const ADDRESS = (prefix: string): string =>
   `${prefix}_street_1 varchar(20) not null, ${prefix}_street_2 varchar(20) not null,

@@ -26,7 +26,6 @@ import { FULL_SCALE, TEST_SCALE } from './scale.ts';
 import {
   CREATE_ITEM_COPIES,
   CREATE_TABLES,
-  TABLES,
   TABLES_BY_WAREHOUSE,
   partitionedByWarehouse,
 } from './schema.ts';
@@ -90,12 +89,12 @@ export class Tpcc implements Workload {
 
   async load(session: Session): Promise<void> {
     const { scale, random, isSplit, isPartitioned = false, hasItemCopies = false } = this.#options;
-    for (const table of [...TABLES, 'item_copy'])
+    for (const table of [...TABLES_BY_WAREHOUSE.toReversed(), 'item', 'item_copy'])
       await session.query(`drop table if exists ${table}`);
     for (const statement of hasItemCopies ? [...CREATE_TABLES, CREATE_ITEM_COPIES] : CREATE_TABLES)
       await session.query(isPartitioned ? partitionedByWarehouse(statement) : statement);
     if (isPartitioned) {
-      const tables = [...TABLES_BY_WAREHOUSE.toReversed(), ...(hasItemCopies ? ['item_copy'] : [])];
+      const tables = [...TABLES_BY_WAREHOUSE, ...(hasItemCopies ? ['item_copy'] : [])];
       for (const statement of createPartitions(tables, scale.warehouses))
         await session.query(statement);
     }
@@ -142,7 +141,7 @@ export function tpmCOf({ latency, seconds }: Pick<Measurement, 'latency' | 'seco
 
 /** Splits each table into one range per warehouse, and assigns the leaders to the replicas round-robin. */
 async function splitByWarehouse(session: Session, warehouses: number): Promise<void> {
-  for (const table of TABLES_BY_WAREHOUSE) {
+  for (const table of TABLES_BY_WAREHOUSE.toReversed()) {
     const values = Array.from({ length: warehouses }, (_, i) => `(${i + 1})`);
     await session.query(`alter table ${table} split at values ${values.join(', ')}`);
     const [shown] = await session.query(`show ranges from table ${table}`);

@@ -7,7 +7,7 @@ import os from 'node:os';
 import path from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import { WORKLOADS } from '../../../bench/workloads/catalog.ts';
-import { parseSummary } from '../../../bench/workloads/pgbench-program.ts';
+import { failuresIn } from '../../../bench/workloads/pgbench-program.ts';
 import { runCommandLine } from '../../support/command-line.ts';
 
 const dir = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-bench-test-'));
@@ -92,12 +92,7 @@ describe("pgbench's summary", () => {
       'latency average = 1.0 ms',
       'tps = 1000.5 (without initial connection time)',
     ].join('\n');
-    expect(parseSummary(text)).toEqual({
-      processed: 2000,
-      throughput: 1000.5,
-      seconds: 2000 / 1000.5,
-      failures: { '40001': 3, '40P01': 2, aborted: 1 },
-    });
-    expect(parseSummary('connection refused')).toBeUndefined();
+    expect(failuresIn(text)).toEqual({ '40001': 3, '40P01': 2, aborted: 1 });
+    expect(failuresIn(`${text}\n${text}`)).toEqual({ '40001': 6, '40P01': 4, aborted: 2 });
   });
 });

@@ -3,7 +3,7 @@
  * is noise.
  */
 import { describe, expect, it } from 'vitest';
-import { compareFigures, compareResults, formatComparison } from '../../../bench/compare.ts';
+import { compareFigures, compareResults } from '../../../bench/compare.ts';
 import { LatencyHistogram } from '../../../bench/driver/histogram.ts';
 import type { Measurement, RunResult } from '../../../bench/driver/result.ts';
 import { RESULT_FORMAT } from '../../../bench/driver/result.ts';
@@ -50,18 +50,15 @@ function resultOf(measurements: readonly Measurement[], node = 'v20.0.0'): RunRe
 
 describe('compareFigures', () => {
   it('is the ratio of the medians', () => {
-    expect(compareFigures([1, 100, 10], [20, 22])).toMatchObject({
-      ratio: 2.1,
-      verdict: 'within noise',
-    });
-    expect(compareFigures([0], [1]).ratio).toBeUndefined();
+    expect(compareFigures([1, 100, 10], [20, 22]).slice(2)).toEqual(['2.100', 'within noise']);
+    expect(compareFigures([0], [1])[2]).toBe('-');
   });
 
   it('reports noise when repetitions overlap, and unknown noise without repetitions', () => {
-    expect(compareFigures([10, 12], [12, 15]).verdict).toBe('within noise');
-    expect(compareFigures([10, 12], [12.1, 15]).verdict).toBe('differs');
-    expect(compareFigures([12.1, 15], [10, 12]).verdict).toBe('differs');
-    expect(compareFigures([10], [20, 21]).verdict).toBe('noise unknown');
+    expect(compareFigures([10, 12], [12, 15]).at(-1)).toBe('within noise');
+    expect(compareFigures([10, 12], [12.1, 15]).at(-1)).toBe('differs');
+    expect(compareFigures([12.1, 15], [10, 12]).at(-1)).toBe('differs');
+    expect(compareFigures([10], [20, 21]).at(-1)).toBe('noise unknown');
   });
 });
 
@@ -78,22 +75,22 @@ describe('compareResults', () => {
       measured(230, 2, { parameters: { rows: 10, clients: 4 } }),
       measured(7, 1, { target: 'other' }),
     ]);
-    const { pairs, onlyA, onlyB, warnings } = compareResults(a, b);
-    expect(pairs.map(({ label }) => label)).toEqual(['w on t, clients=4 rows=10']);
-    expect(pairs[0]?.throughput).toMatchObject({ verdict: 'differs' });
-    expect(pairs[0]?.throughput.ratio).toBeCloseTo(215 / 105, 5);
-    expect(pairs[0]?.p50.ratio).toBe(1);
-    expect(pairs[0]?.cpu?.ratio).toBeCloseTo(105 / 215, 1);
-    expect([onlyA.length, onlyB.length, warnings.length]).toEqual([2, 1, 0]);
-    const text = formatComparison(compareResults(a, b));
-    expect(text).toContain('| 2.048 | differs');
+    const text = compareResults(a, b);
+    expect(text.match(/^\w.*/gm)).toEqual([
+      'w on t, clients=4 rows=10',
+      'only in A: gone on t, clients=4 rows=10',
+      'only in A: w on t, clients=8 rows=10',
+      'only in B: w on other, clients=4 rows=10',
+    ]);
+    expect(text).toMatch(/throughput.*\| 2\.048 \| differs/);
+    expect(text).toMatch(/p50.*\| 1\.000 \|/);
+    expect(text).toMatch(/CPU.*\| 0\.490 \|/);
   });
 
   it('warns about different machines and about results that failed their check', () => {
     const a = resultOf([measured(1, 1)]);
     const b = resultOf([measured(1, 1, { violations: ['money is gone'] })], 'v22.0.0');
-    const { warnings } = compareResults(a, b);
-    expect(warnings).toHaveLength(2);
+    expect(compareResults(a, b).match(/^warning: /gm)).toHaveLength(2);
   });
 });
 

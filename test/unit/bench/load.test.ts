@@ -1,6 +1,7 @@
 /** Tests the closed and open load loops with a virtual clock. */
 import { describe, expect, it } from 'vitest';
-import type { LoadClock, LoadOptions, Worker } from '../../../bench/driver/load.ts';
+import type { Clock } from '../../../bench/driver/database.ts';
+import type { LoadOptions, Worker } from '../../../bench/driver/load.ts';
 import { Load } from '../../../bench/driver/load.ts';
 import { Recorder } from '../../../bench/driver/recorder.ts';
 import { SeededRandom } from '../../../bench/driver/random.ts';
@@ -11,21 +12,19 @@ const MS = 1000;
 /**
  * A virtual clock in microseconds. Timers fire in order, and all work that one triggers finishes before the next fires.
  */
-class TestClock implements LoadClock {
+class TestClock implements Clock {
   #now = 0;
   #order = 0;
   readonly #timers: { readonly at: number; readonly order: number; call(): void }[] = [];
 
-  now(): number {
-    return this.#now;
+  nowMs(): number {
+    return this.#now / MS;
   }
 
-  wake(afterMs: number, call: () => void): void {
-    this.#timers.push({ at: this.#now + afterMs * MS, order: this.#order++, call });
-  }
-
-  sleep(us: number): Promise<void> {
-    return new Promise((resolve) => this.wake(us / MS, resolve));
+  sleep(ms: number): Promise<void> {
+    return new Promise((call) =>
+      this.#timers.push({ at: this.#now + ms * MS, order: this.#order++, call }),
+    );
   }
 
   async runUntil(end: number): Promise<void> {
@@ -64,7 +63,7 @@ function workerOf(run: () => Promise<string>): Worker & { rewinds: number } {
 function timed(clock: TestClock, durationOf: (index: number) => number): Worker {
   let count = 0;
   return workerOf(async () => {
-    await clock.sleep(durationOf(count++));
+    await clock.sleep(durationOf(count++) / MS);
     return 'op';
   });
 }
@@ -93,7 +92,7 @@ describe('the closed loop', () => {
     const recorder = new Recorder();
     let count = 0;
     const worker = workerOf(async () => {
-      await clock.sleep(MS);
+      await clock.sleep(1);
       count++;
       if (count === 2) throw new SqlFailure('23505', 'twice');
       if (count === 3) throw new SqlFailure('08006', 'gone');
@@ -113,7 +112,7 @@ describe('the closed loop', () => {
     const recorder = new Recorder();
     let count = 0;
     const worker = workerOf(async () => {
-      await clock.sleep(MS);
+      await clock.sleep(1);
       if (++count % 3 !== 0) throw new SqlFailure('40001', 'conflict');
       return 'op';
     });
@@ -133,7 +132,7 @@ describe('the closed loop', () => {
     const clock = new TestClock();
     const recorder = new Recorder();
     const worker = workerOf(async () => {
-      await clock.sleep(MS);
+      await clock.sleep(1);
       throw new SqlFailure('40P01', 'deadlock');
     });
     const load = new Load([worker], { ...CLOSED, retriesMax: 1 }, recorder, clock);
@@ -213,7 +212,7 @@ describe('the open loop', () => {
     const clock = new TestClock();
     const recorder = new Recorder();
     // The warm-up completes only five operations in 250 ms, which leaves a backlog of 245.
-    const worker = timed(clock, () => (clock.now() < 250 * MS ? 50 * MS : 500));
+    const worker = timed(clock, () => (clock.nowMs() < 250 ? 50 * MS : 500));
     const load = new Load([worker], steady, recorder, clock);
     load.start();
     await clock.runUntil(260 * MS);

@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Sql, Value } from '../../../bench/driver/database.ts';
 import { PatternRun } from '../../../bench/no-retry/pattern.ts';
-import { PATTERNS } from '../../../bench/no-retry/all-patterns.ts';
+import { PATTERNS } from '../../../bench/no-retry/no-retry-command.ts';
 import { MECHANISM_PATTERNS } from '../../../bench/no-retry/mechanism-patterns.ts';
 import { simulate } from '../../../bench/layouts/simulated-cluster.ts';
 import type { Phase } from '../../../bench/no-retry/report.ts';

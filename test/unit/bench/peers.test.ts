@@ -1,6 +1,6 @@
 /** Tests parsing the output of other benchmark tools, and the distribution of clients. */
 import { describe, expect, it } from 'vitest';
-import { parsePgbench, shares, sumOutcomes } from '../../../bench/peers/pgbench.ts';
+import { onEachNode, parsePgbench, sumOutcomes } from '../../../bench/peers/pgbench.ts';
 import { findProgram, runProgram } from '../../../bench/peers/programs.ts';
 import { parseSysbench } from '../../../bench/peers/sysbench.ts';
 
@@ -26,24 +26,26 @@ describe('the output of external tools', () => {
       '    queries:                             6264   (2084.62 per sec.)',
       '    ignored errors:                      210    (69.89 per sec.)',
     ].join('\n');
-    expect(parseSysbench(output)).toEqual({ throughput: 34.61, failed: 210 });
+    expect(parseSysbench(output)).toEqual({ throughput: 34.61, succeeded: 104, failed: 210 });
     expect(() => parseSysbench('FATAL: ...')).toThrow('sysbench did not report a transaction rate');
   });
 
   it('of several processes is summed', () => {
     const parts = [
-      { throughput: 10, failed: 1 },
-      { throughput: 5, failed: 2 },
+      { throughput: 10, succeeded: 4, failed: 1 },
+      { throughput: 5, succeeded: 3, failed: 2 },
     ];
-    expect(sumOutcomes(parts)).toEqual({ throughput: 15, failed: 3 });
+    expect(sumOutcomes(parts)).toEqual({ throughput: 15, succeeded: 7, failed: 3 });
   });
 });
 
 describe('clients', () => {
-  it('are distributed evenly, with the remainder on the first nodes', () => {
-    expect(shares(16, 3)).toEqual([6, 5, 5]);
-    expect(shares(64, 1)).toEqual([64]);
-    expect(shares(1, 3)).toEqual([1, 0, 0]);
+  it('are distributed evenly, with the remainder on the first nodes', async () => {
+    const shares = (clients: number, nodes: number) =>
+      onEachNode(Array.from({ length: nodes }), clients, (_, count) => Promise.resolve(count));
+    expect(await shares(16, 3)).toEqual([6, 5, 5]);
+    expect(await shares(64, 1)).toEqual([64]);
+    expect(await shares(1, 3)).toEqual([1]);
   });
 });
 

@@ -1,10 +1,10 @@
 /**
- * Tests benchmark clients that share connections: how connections are assigned, when they close, and what clients may
+ * Tests benchmark clients that share connections: how connections are assigned, when they reopen, and what clients may
  * not do.
  */
 import { describe, expect, it } from 'vitest';
 import type { DriverSession } from '../../../bench/driver/target.ts';
-import { SharedSessions } from '../../../bench/driver/shared-session.ts';
+import { sharedSessions } from '../../../bench/driver/shared-session.ts';
 
 class Connection implements DriverSession {
   readonly isInTransaction = false;
@@ -25,9 +25,9 @@ class Connection implements DriverSession {
   }
 }
 
-function sharing(count: number): { shared: SharedSessions; made: Connection[] } {
+function sharing(count: number): { shared: ReturnType<typeof sharedSessions>; made: Connection[] } {
   const made: Connection[] = [];
-  const shared = new SharedSessions(count, (index) => {
+  const shared = sharedSessions(count, (index) => {
     const connection = new Connection(index);
     made.push(connection);
     return Promise.resolve(connection);
@@ -35,10 +35,10 @@ function sharing(count: number): { shared: SharedSessions; made: Connection[] } 
   return { shared, made };
 }
 
-describe('SharedSessions', () => {
+describe('sharedSessions', () => {
   it('assigns connections to clients round-robin, opening each once', async () => {
     const { shared, made } = sharing(2);
-    const leases = await Promise.all([0, 1, 2, 3, 4].map((client) => shared.lease(client)));
+    const leases = await Promise.all([0, 1, 2, 3, 4].map((client) => shared(client)));
     expect(made.map(({ index }) => index)).toEqual([0, 1]);
     const used = await Promise.all(
       leases.map(async (lease) => (await lease.execute({ name: '', text: '' }, [])).rows[0]?.[0]),
@@ -46,32 +46,22 @@ describe('SharedSessions', () => {
     expect(used).toEqual(['0', '1', '0', '1', '0']);
   });
 
-  it('closes a connection when its last client closes', async () => {
-    const { shared, made } = sharing(1);
-    const [one, two] = [await shared.lease(0), await shared.lease(1)];
-    one.close();
-    one.close();
-    expect([one.isClosed, two.isClosed, made[0]?.isClosed]).toEqual([true, false, false]);
-    two.close();
-    expect(made[0]?.isClosed).toBe(true);
-  });
-
   it('reconnects once for all clients after a lost connection, and retries a failed connect', async () => {
     const { shared, made } = sharing(1);
-    await shared.lease(0);
+    await shared(0);
     made[0]?.close();
-    const again = await Promise.all([shared.lease(0), shared.lease(1)]);
+    const again = await Promise.all([shared(0), shared(1)]);
     expect([made.length, ...again.map(({ isClosed }) => isClosed)]).toEqual([2, false, false]);
     let tries = 0;
-    const failing = new SharedSessions(1, (index) =>
+    const failing = sharedSessions(1, (index) =>
       ++tries === 1 ? Promise.reject(new Error('refused')) : Promise.resolve(new Connection(index)),
     );
-    await expect(failing.lease(0)).rejects.toThrow('refused');
-    expect((await failing.lease(0)).isClosed).toBe(false);
+    await expect(failing(0)).rejects.toThrow('refused');
+    expect((await failing(0)).isClosed).toBe(false);
   });
 
   it('rejects operations that need a dedicated connection', async () => {
-    const lease = await sharing(1).shared.lease(0);
+    const lease = await sharing(1).shared(0);
     await expect(lease.query('BEGIN')).rejects.toThrow('omit --connections');
     await expect(lease.copyIn('COPY t FROM STDIN', [])).rejects.toThrow('omit --connections');
   });
