@@ -13,7 +13,7 @@ import { ANALYTICS_GROUPS } from './targets/analytics-targets.ts';
 import { APPLICATION_GROUPS } from './targets/application-targets.ts';
 import type { Group } from './targets/benchmark-target.ts';
 import { comparedWith } from './targets/benchmark-target.ts';
-import { ETCD_GROUP, SELF_GROUPS } from './targets/driver-targets.ts';
+import { ETCD_GROUP, SELF_GROUPS, TPCC_TARGET } from './targets/driver-targets.ts';
 import { INTROSPECTION_GROUP } from './targets/introspection-targets.ts';
 import { LOADING_GROUP } from './targets/loading-targets.ts';
 import { PGBENCH_GROUP } from './targets/pgbench-targets.ts';
@@ -21,7 +21,6 @@ import { REPORT_INTERFERENCE_GROUP } from './targets/report-interference-targets
 import { ROUTINE_GROUP } from './targets/routine-targets.ts';
 import { runAndReport, selects } from './targets/run-and-report.ts';
 import { SYSBENCH_GROUP } from './targets/sysbench-targets.ts';
-import { TPCC_TARGET } from './targets/tpcc-targets.ts';
 
 export const GROUPS: readonly Group[] = [
   ...APPLICATION_GROUPS,

@@ -28,7 +28,7 @@ export interface Estimate {
 
 export function estimateOf(values: readonly number[]): Estimate {
   const count = values.length;
-  const mean = values.reduce((sum, value) => sum + value, 0) / count;
-  const squares = values.reduce((sum, value) => sum + (value - mean) ** 2, 0);
+  const mean = sumBy(values, Number) / count;
+  const squares = sumBy(values, (value) => (value - mean) ** 2);
   return { mean, margin: count < 2 ? Infinity : 2 * Math.sqrt(squares / (count - 1) / count) };
 }

@@ -42,12 +42,6 @@ export interface Build {
 }
 
 /**
- * In a closed loop, each client starts an operation when its previous one ends. In an open loop, operations start at a
- * given rate.
- */
-export type Mode = 'closed' | 'open';
-
-/**
  * One run of one workload on one target. Measurements with equal `workload`, `parameters` and `target` are repetitions,
  * and differ in `repetition`.
  */
@@ -61,7 +55,8 @@ export interface Measurement {
   readonly target: string;
   /** The repetition number, starting at 1. */
   readonly repetition: number;
-  readonly mode: Mode;
+  /** A closed loop starts a client's operation when its previous one ends. An open loop starts them at a given rate. */
+  readonly mode: 'closed' | 'open';
   readonly clients: number;
   /** The requested operations per second. Open loop only. */
   readonly rate?: number | undefined;

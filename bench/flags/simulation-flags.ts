@@ -49,11 +49,7 @@ export const COST_FLAGS = {
       '`order`, `tpcc` or `tpcc-partitioned`.',
     default: 'pgbench-N,tpcb-split,comment,order',
   },
-  by: {
-    value: 'folder|file|function',
-    description: 'How the counts are grouped.',
-    default: 'folder',
-  },
+  by: { ...text('folder|file|function', 'How the counts are grouped.'), default: 'folder' },
   top: integer('Number of groups to show.', 20, 0, 10_000),
 } as const satisfies Flags;
 

@@ -61,7 +61,7 @@ export function pgbenchOutputs(
   });
 }
 
-/** Divides the clients evenly, with the remainder on the first nodes, and runs a program for each node that gets any. */
+/** Runs a program for each node that gets any of the clients. The first nodes get the remainder. */
 export function onEachNode<Node, Output>(
   nodes: readonly Node[],
   clients: number,

@@ -20,10 +20,8 @@ const STOP_MAX_MS = 15_000;
 /** Returns the path of an executable, searching `directories` first and then PATH. */
 export function findProgram(name: string, directories: readonly string[] = []): string | undefined {
   const searched = [...directories, ...(process.env['PATH'] ?? '').split(path.delimiter)];
-  return searched
-    .filter((directory) => directory !== '')
-    .map((directory) => path.join(directory, name))
-    .find((file) => isExecutable(file));
+  const files = searched.filter(Boolean).map((directory) => path.join(directory, name));
+  return files.find(isExecutable);
 }
 
 export function whyNotInstalled(program: string): string | undefined {

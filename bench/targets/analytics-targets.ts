@@ -14,8 +14,7 @@ import { tpchQueries } from '../workloads/tpch/queries.ts';
 import { tpchScale } from '../workloads/tpch/scale.ts';
 import type { BenchmarkTarget, Cell, Group, Limits } from './benchmark-target.ts';
 import { geometricMean } from './benchmark-target.ts';
-import { loadFacts } from './facts.ts';
-import { LARGE_SCAN_GROUPS } from './large-scan-targets.ts';
+import { copyFacts, createFacts, loadFacts } from './facts.ts';
 import { withMemoizedCells } from './postgres-comparison.ts';
 import { SHAPES, loadShapes } from './shapes.ts';
 import { queryCell, queryTarget, queryTargets } from './timed-queries.ts';
@@ -149,6 +148,50 @@ const PUSHED_DOWN: BenchmarkTarget = {
   theirs: splitScan('at the gateway', 0),
   unit: 'microseconds',
 };
+
+function cellOver(millions: number, name: string, sqlOf: (table: string) => string): Cell {
+  const table = `facts_${millions}m`;
+  const data: Data = {
+    name: table,
+    load: async (session) => {
+      await createFacts(session, table);
+      for (let million = 0; million < millions; million++) await copyFacts(session, table, million);
+    },
+  };
+  const query = { name: table, sql: sqlOf(table), data };
+  return queryCell(`${name} over ${millions} M rows, quorate`, query);
+}
+
+/**
+ * Compares Quorate with itself: a scan of ten million rows, which do not fit in the page cache, against the same scan of
+ * one million rows. A ratio of 10 means that the time per row is the same.
+ *
+ * Caveat: the scans are repeated, and the columns that they read fit in the cache. A first scan reads LevelDB.
+ */
+function largeScan(name: string, title: string, sqlOf: (table: string) => string): BenchmarkTarget {
+  return {
+    name: `large-scan-${name}`,
+    title: `${title} over 10 M rows`,
+    peer: 'the same scan of 1 M rows',
+    ours: cellOver(10, name, sqlOf),
+    theirs: cellOver(1, name, sqlOf),
+    isPeerFirst: true,
+    limits: { bar: 12, aim: 10 },
+    unit: 'microseconds',
+  };
+}
+
+/** Each scan gets its own servers, because the columns of both together do not fit in the cache. */
+const LARGE_SCAN_GROUPS: readonly Group[] = [
+  [largeScan('sum', 'sum', (table) => `select sum(amount) from ${table} where category < 500`)],
+  [
+    largeScan(
+      'like',
+      'LIKE search',
+      (table) => `select count(*) from ${table} where note like '%777%'`,
+    ),
+  ],
+];
 
 /** Each group gets its own servers, so that one group's tables do not evict another's from memory. */
 export const ANALYTICS_GROUPS: readonly Group[] = [

@@ -75,12 +75,8 @@ export type Group = readonly BenchmarkTarget[];
 /** The description of a target, without its two sides. */
 export type Heading = Omit<BenchmarkTarget, 'peer' | 'ours' | 'theirs'>;
 
-export interface BenchmarkTargetResult {
-  readonly name: string;
-  readonly title: string;
+export interface BenchmarkTargetResult extends Omit<Heading, 'isPeerFirst' | 'needs'> {
   readonly peer: string;
-  readonly unit: BenchmarkTarget['unit'];
-  readonly limits: Limits | undefined;
   /** Undefined if the target could not be measured. `why` then gives the reason. */
   readonly ours?: CellResult | undefined;
   readonly theirs?: CellResult | undefined;
@@ -103,7 +99,7 @@ export type Verdict = 'aim' | 'bar' | 'missed' | 'compared' | 'not measured';
 
 /** Judges a ratio against a target's limits. Except for rates, the limits are upper bounds. */
 export function verdictOf(
-  { limits, unit }: Pick<BenchmarkTarget, 'limits' | 'unit'>,
+  { limits, unit }: Pick<Heading, 'limits' | 'unit'>,
   ratio: number,
 ): Verdict {
   if (limits === undefined) return 'compared';
@@ -117,11 +113,8 @@ export function verdictOf(
 export function comparedWith(group: Group, peer: string, variant: Variant): Group {
   return group.map((target) => {
     const { ours } = target;
-    const theirs = {
-      ...ours,
-      name: `${ours.name}, ${peer}`,
-      variant: { ...ours.variant, ...variant },
-    };
+    const name = `${ours.name}, ${peer}`;
+    const theirs = { ...ours, name, variant: { ...ours.variant, ...variant } };
     return { ...target, peer, theirs, limits: undefined };
   });
 }

@@ -1,7 +1,7 @@
 /**
- * Benchmark targets that Quorate's own load driver measures: Quorate against etcd, cross-range against single-range
- * transactions, six nodes against three, Raft with and without batching and pipelining, and one client against the
- * machine's latency floor. Most runs recreate their tables, so that their check knows every write.
+ * Benchmark targets that Quorate's own load driver measures: TPC-C, Quorate against etcd, cross-range against
+ * single-range transactions, six nodes against three, Raft with and without batching and pipelining, and one client
+ * against the machine's latency floor. Most runs recreate their tables, so that their check knows every write.
  */
 import { EtcdCoordinator } from '../coord/etcd-coordinator.ts';
 import type { KeyOperation } from '../coord/key-rates.ts';
@@ -10,15 +10,18 @@ import { etcdSide, measureOn } from '../coord/sides.ts';
 import type { Trial } from '../coord/window.ts';
 import { REAL_CLOCK, sqlOf } from '../driver/database.ts';
 import { measure, withSession } from '../driver/measure.ts';
+import { runSql } from '../driver/queries.ts';
 import { REPLICAS, setReplicas } from '../layouts/layouts.ts';
 import type { Runner } from '../runner.ts';
 import type { Session, Workload } from '../workload.ts';
 import { bank } from '../workloads/bank.ts';
 import { pointRead, pointWrite } from '../workloads/key-value.ts';
 import { spreadTable, untilOnAllNodes } from '../workloads/ranges.ts';
+import { tpcc } from '../workloads/tpcc/tpcc.ts';
 import type { BenchmarkTarget, Cell, CellRun, Group, Sample } from './benchmark-target.ts';
 import { driverSample } from './benchmark-target.ts';
 import { measureFloor } from './floor.ts';
+import { againstPostgres, serverOf } from './postgres-comparison.ts';
 
 const MANY = 64;
 /**
@@ -40,6 +43,28 @@ function driven(name: string, workload: () => Workload, connections?: number): C
 }
 
 const upsert = (): Workload => pointWrite.make({ ...KEYS, by: 'upsert' });
+
+/* ---------- TPC-C ---------- */
+
+const TPCC = { warehouses: 4, size: 'full', pipeline: 'on', split: 'off' };
+const TERMINALS = 15;
+const TPCC_TITLE = `TPC-C, ${TPCC.warehouses} warehouses, c${TERMINALS}`;
+
+/**
+ * Runs TPC-C with Quorate's load driver, on Quorate and on PostgreSQL with two standbys at READ COMMITTED. The
+ * transactions stay consistent at that level, because they lock every row from which they compute a write: Delivery
+ * with `FOR UPDATE`, and the others with `UPDATE ... RETURNING`. Each side is loaded once, and checked at the end.
+ */
+export const TPCC_TARGET = againstPostgres(
+  { name: 'tpcc', title: TPCC_TITLE, limits: { bar: 0.8, aim: 1.5 }, unit: 'per second' },
+  async (runner, system, run) => {
+    const workload = tpcc.make(TPCC);
+    const target = await runner.load(await serverOf(runner, system), workload);
+    // Autovacuum would otherwise process the new rows during a measurement.
+    if (system === 'postgres') await runner.once('vacuum', () => runSql(target, 'vacuum'));
+    return driverSample(await runner.measure(target, workload, { ...run, clients: TERMINALS }));
+  },
+);
 
 /* ---------- etcd ---------- */
 

@@ -3,12 +3,13 @@
  * executed as written. The tables have no secondary indexes. Each query returns a few rows in a defined order.
  */
 import type { Session } from '../workload.ts';
-import { copyRows } from '../workloads/support.ts';
+import { copyRows, numbered } from '../workloads/support.ts';
 
 const PAIRS = 5000;
 const NUMBERS = 10_000;
 const LINKS = 64;
 const LINK_ROWS = 10;
+const LINK_TABLES = [...numbered(0, LINKS, (i) => `link${i}`)];
 
 export async function loadShapes(session: Session): Promise<void> {
   await session.query(
@@ -16,10 +17,10 @@ export async function loadShapes(session: Session): Promise<void> {
      create table numbers (id int primary key, mixed int, turned int, ten int, thousand int, word text)`,
   );
   const fill = (table: string, rows: number, row: (id: number) => string): Promise<void> =>
-    copyRows(session, table, times(rows, row));
+    copyRows(session, table, numbered(0, rows, row));
   await fill('pairs', PAIRS, (id) => `${id}\t${id % 100}`);
   await fill('numbers', NUMBERS, numbersRow);
-  for (const link of times(LINKS, (i) => `link${i}`)) {
+  for (const link of LINK_TABLES) {
     await session.query(`create table ${link} (id int primary key, next int)`);
     await fill(link, LINK_ROWS, (id) => `${id}\t${(id + 3) % LINK_ROWS}`);
   }
@@ -32,10 +33,7 @@ function numbersRow(id: number): string {
   return [id, mixed, NUMBERS - 1 - id, mixed % 10, mixed % 1000, word].join('\t');
 }
 
-function times(count: number, make: (i: number) => string): string[] {
-  return Array.from({ length: count }, (_, i) => make(i));
-}
-
+const CHAIN = LINK_TABLES.slice(1).map((next, i) => `link${i}.next = ${next}.id`);
 const SELF_JOIN = 'select count(*) from numbers a join numbers b on a.mixed = b.turned';
 const LITTLE_MEMORY = `set work_mem = '64kB'`;
 
@@ -52,8 +50,8 @@ export const SHAPES = {
     'select count(*) from numbers a where exists (select 1 from numbers b where b.thousand = a.turned)',
   'scalar: correlated scalar subquery':
     'select sum((select max(b.id) from pairs b where b.v = a.id)) from pairs a where id < 500',
-  [`chain: chain join of ${LINKS} tables`]: `select count(*), sum(link0.id * link${LINKS - 1}.next) from ${times(LINKS, (i) => `link${i}`).join(', ')}
-     where ${times(LINKS - 1, (i) => `link${i}.next = link${i + 1}.id`).join(' and ')}`,
+  [`chain: chain join of ${LINKS} tables`]: `select count(*), sum(link0.id * link${LINKS - 1}.next)
+     from ${LINK_TABLES.join(', ')} where ${CHAIN.join(' and ')}`,
   'never: WHERE 1 = 0': 'select * from generate_series(1, 100000000) where 1 = 0',
   'join: join of 10,000 rows': SELF_JOIN,
   'join-full: full join': 'select count(*) from pairs a full join pairs b on a.id = b.v',
@@ -69,6 +67,7 @@ export const SHAPES = {
   'series: generate_series for each row, sorted':
     'select id, generate_series(1, 10) from numbers order by mixed limit 7',
   'series-limit: generate_series with LIMIT': 'select * from generate_series(1, 100000) limit 3',
-  'spill-group: GROUP BY with 64 kB of work_mem': `${LITTLE_MEMORY}; select count(*), max(n) from (select count(*) n from numbers group by mixed) g`,
+  'spill-group: GROUP BY with 64 kB of work_mem': `${LITTLE_MEMORY};
+     select count(*), max(n) from (select count(*) n from numbers group by mixed) g`,
   'spill-join: join with 64 kB of work_mem': `${LITTLE_MEMORY}; ${SELF_JOIN}`,
 };

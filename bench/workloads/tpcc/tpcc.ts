@@ -61,6 +61,8 @@ const CARDS = [
   ...(['orderstatus', 'delivery', 'stocklevel'] as const),
 ];
 
+const FILL_ITEM_COPIES = `insert into item_copy select w_id, i_id, i_name, i_price, i_data from warehouse, item`;
+
 export const tpcc = define({
   name: 'tpcc',
   summary: 'TPC-C: order entry, five transactions over nine tables, no keying and think times.',
@@ -91,20 +93,15 @@ export class Tpcc implements Workload {
     const { scale, random, isSplit, isPartitioned = false, hasItemCopies = false } = this.#options;
     for (const table of [...TABLES_BY_WAREHOUSE.toReversed(), 'item', 'item_copy'])
       await session.query(`drop table if exists ${table}`);
-    for (const statement of hasItemCopies ? [...CREATE_TABLES, CREATE_ITEM_COPIES] : CREATE_TABLES)
-      await session.query(isPartitioned ? partitionedByWarehouse(statement) : statement);
-    if (isPartitioned) {
-      const tables = [...TABLES_BY_WAREHOUSE, ...(hasItemCopies ? ['item_copy'] : [])];
-      for (const statement of createPartitions(tables, scale.warehouses))
-        await session.query(statement);
-    }
+    const statements = [...CREATE_TABLES, ...(hasItemCopies ? [CREATE_ITEM_COPIES] : [])];
+    const tables = [...TABLES_BY_WAREHOUSE, ...(hasItemCopies ? ['item_copy'] : [])];
+    const schema = isPartitioned
+      ? [...statements.map(partitionedByWarehouse), ...createPartitions(tables, scale.warehouses)]
+      : statements;
+    for (const statement of schema) await session.query(statement);
     if (isSplit) await splitByWarehouse(session, scale.warehouses);
     await loadRows(session, scale, random);
-    if (hasItemCopies) {
-      await session.query(
-        'insert into item_copy select w_id, i_id, i_name, i_price, i_data from warehouse, item',
-      );
-    }
+    if (hasItemCopies) await session.query(FILL_ITEM_COPIES);
     await session.query('analyze');
   }
 

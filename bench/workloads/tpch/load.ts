@@ -4,10 +4,10 @@
  */
 import type { Session } from '../../workload.ts';
 import { copyRows } from '../support.ts';
-import { TpchRows } from './rows.ts';
+import { tpchRows } from './rows.ts';
 import type { TpchScale } from './scale.ts';
 
-type Table = keyof TpchRows;
+type Table = keyof ReturnType<typeof tpchRows>;
 
 const TABLES: Readonly<Record<Table, string>> = {
   region: 'r_regionkey int primary key, r_name char(25) not null, r_comment varchar(152)',
@@ -46,10 +46,10 @@ const INDEXES: Readonly<Partial<Record<Table, string>>> = {
 };
 
 export async function loadTpch(session: Session, scale: TpchScale, seed: number): Promise<void> {
-  const rows = new TpchRows(scale, seed);
+  const rows = tpchRows(scale, seed);
   for (const name of Object.keys(TABLES) as Table[]) {
     await session.query(`create table ${name} (${TABLES[name]})`);
-    await copyRows(session, name, rows[name]());
+    await copyRows(session, name, rows[name]);
     if (name in INDEXES) await session.query(`create index on ${name} (${INDEXES[name]})`);
   }
 }

@@ -4,6 +4,7 @@
  * the `lineitem` table.
  */
 import { SeededRandom } from '../../driver/random.ts';
+import { sumBy } from '../../statistics.ts';
 import type { Random } from '../../workload.ts';
 import type { TpchScale } from './scale.ts';
 import { SUPPLIERS_PER_PART, supplierOf } from './scale.ts';
@@ -38,169 +39,106 @@ const DATES = Array.from({ length: LAST_ORDER_DAY + 200 }, (_, day) =>
 const BALANCE = [-99_999, 999_999] as const;
 
 const STREAMS = ['part', 'supplier', 'partsupp', 'customer', 'order', 'text'] as const;
+type Stream = (typeof STREAMS)[number];
 
-interface Line {
-  readonly cells: string;
-  readonly isShipped: boolean;
-  /** The line's price in hundredths, after discount and tax. */
-  readonly price: number;
-}
+type Cells = readonly (string | number | undefined)[];
+type RowsOf = (key: number, random: Random) => readonly Cells[];
 
-export class TpchRows {
-  readonly #scale: TpchScale;
-  readonly #seed: number;
-  readonly #text: ReturnType<typeof textSource>;
+/** Returns the COPY lines of each table. They can be read once. */
+export function tpchRows(scale: TpchScale, seed: number) {
+  const streamOf = (stream: Stream, row: number): Random =>
+    new SeededRandom(seed * STREAMS.length + STREAMS.indexOf(stream), row);
+  const text = textSource(streamOf('text', 0));
 
-  constructor(scale: TpchScale, seed: number) {
-    this.#scale = scale;
-    this.#seed = seed;
-    this.#text = textSource(this.#random('text', 0));
-  }
-
-  *region(): Generator<string> {
-    for (const [key, name] of REGIONS.entries()) {
-      yield [key, name, this.#text(this.#random('text', 1 + key), 31, 115)].join('\t');
-    }
-  }
-
-  *nation(): Generator<string> {
-    for (const [key, [name, region]] of NATIONS.entries()) {
-      yield [key, name, region, this.#text(this.#random('text', 10 + key), 31, 114)].join('\t');
-    }
-  }
-
-  *supplier(): Generator<string> {
-    const { factor, suppliers } = this.#scale;
-    // Equal numbers of suppliers get complaints and recommendations, spread evenly over the keys.
-    const remarked = Math.max(1, Math.round(5 * factor));
-    const step = Math.floor(suppliers / (2 * remarked));
-    for (let key = 1; key <= suppliers; key++) {
-      const random = this.#random('supplier', key);
-      const nation = random.between(0, NATIONS.length - 1);
-      const remark = key % step === 0 ? key / step : 0;
-      const about = remark % 2 === 1 ? 'Complaints' : 'Recommends';
-      const text = this.#text(random, 25, 75);
-      const comment = remark > 0 && remark <= 2 * remarked ? `Customer ${text}${about}` : text;
-      yield [...this.#partner('Supplier', key, nation, random), comment].join('\t');
-    }
-  }
-
-  *part(): Generator<string> {
-    for (let key = 1; key <= this.#scale.parts; key++) {
-      const random = this.#random('part', key);
-      const maker = random.between(1, 5);
-      yield [
-        key,
-        drawPartName(random),
-        `Manufacturer#${maker}`,
-        `Brand#${maker}${random.between(1, 5)}`,
-        oneOf(random, TYPES),
-        random.between(1, 50),
-        oneOf(random, CONTAINERS),
-        hundredths(retailPrice(key)),
-        this.#text(random, 5, 22),
-      ].join('\t');
-    }
-  }
-
-  *partsupp(): Generator<string> {
-    for (let part = 1; part <= this.#scale.parts; part++) {
-      const random = this.#random('partsupp', part);
-      for (let index = 0; index < SUPPLIERS_PER_PART; index++) {
-        yield [
-          part,
-          supplierOf(this.#scale, part, index),
-          random.between(1, 9999),
-          hundredths(random.between(100, 100_000)),
-          this.#text(random, 49, 198),
-        ].join('\t');
-      }
-    }
-  }
-
-  *customer(): Generator<string> {
-    for (let key = 1; key <= this.#scale.customers; key++) {
-      const random = this.#random('customer', key);
-      const nation = random.between(0, NATIONS.length - 1);
-      const partner = this.#partner('Customer', key, nation, random);
-      yield [...partner, oneOf(random, SEGMENTS), this.#text(random, 29, 116)].join('\t');
-    }
+  /** `rowsOf` returns the rows that belong to one key. */
+  function* table(stream: Stream, first: number, count: number, rowsOf: RowsOf): Generator<string> {
+    for (let key = first; key < first + count; key++)
+      for (const cells of rowsOf(key, streamOf(stream, key))) yield cells.join('\t');
   }
 
   /** Returns the columns that suppliers and customers share: key, name, address, nation, phone and balance. */
-  #partner(kind: string, key: number, nation: number, random: Random): (string | number)[] {
-    const contact = [this.#text(random, 10, 40), nation, drawPhone(random, nation)];
+  function partner(kind: string, key: number, nation: number, random: Random): Cells {
+    const contact = [text(random, 10, 40), nation, drawPhone(random, nation)];
     return [key, numbered(kind, key), ...contact, hundredths(random.between(...BALANCE))];
   }
 
-  *orders(): Generator<string> {
-    const { customers, clerks, orders } = this.#scale;
-    for (let index = 0; index < orders; index++) {
-      const random = this.#random('order', index);
-      const day = random.between(0, LAST_ORDER_DAY);
-      const lines = [...this.#lines(random, orderKey(index), day)];
+  function drawOrder(index: number, random: Random) {
+    const day = random.between(0, LAST_ORDER_DAY);
+    const length = random.between(1, 7);
+    const lines = Array.from({ length }, (_, i) => drawLine(random, orderKey(index), i + 1, day));
+    return { day, lines };
+  }
+
+  /** The result's `price` is in hundredths, after discount and tax. */
+  function drawLine(random: Random, order: number, line: number, orderDay: number) {
+    const part = random.between(1, scale.parts);
+    const supplier = supplierOf(scale, part, random.between(0, SUPPLIERS_PER_PART - 1));
+    const quantity = random.between(1, 50);
+    const [discount, tax] = [random.between(0, 10), random.between(0, 8)];
+    const shipDay = orderDay + random.between(1, 121);
+    const commitDay = orderDay + random.between(30, 90);
+    const receiptDay = shipDay + random.between(1, 30);
+    const isShipped = shipDay <= CURRENT_DAY;
+    const returned = random.between(0, 1) === 0 ? 'R' : 'A';
+    const price = quantity * retailPrice(part);
+    const amounts = [price, discount, tax].map(hundredths);
+    const state = [receiptDay <= CURRENT_DAY ? returned : 'N', isShipped ? 'F' : 'O'];
+    const dates = [shipDay, commitDay, receiptDay].map((day) => DATES[day]);
+    const notes = [oneOf(random, INSTRUCTIONS), oneOf(random, MODES), text(random, 10, 43)];
+    const cells = [order, part, supplier, line, quantity, ...amounts, ...state, ...dates, ...notes];
+    return { cells, isShipped, price: (price * (100 - discount) * (100 + tax)) / 10_000 };
+  }
+
+  // Equal numbers of suppliers get complaints and recommendations, spread evenly over the keys.
+  const remarked = Math.max(1, Math.round(5 * scale.factor));
+  const step = Math.floor(scale.suppliers / (2 * remarked));
+
+  return {
+    region: REGIONS.map(
+      (name, key) => `${key}\t${name}\t${text(streamOf('text', 1 + key), 31, 115)}`,
+    ),
+    nation: NATIONS.map((nation, key) =>
+      [key, ...nation, text(streamOf('text', 10 + key), 31, 114)].join('\t'),
+    ),
+    supplier: table('supplier', 1, scale.suppliers, (key, random) => {
+      const nation = random.between(0, NATIONS.length - 1);
+      const remark = key % step === 0 ? key / step : 0;
+      const about = remark % 2 === 1 ? 'Complaints' : 'Recommends';
+      const plain = text(random, 25, 75);
+      const comment = remark > 0 && remark <= 2 * remarked ? `Customer ${plain}${about}` : plain;
+      return [[...partner('Supplier', key, nation, random), comment]];
+    }),
+    part: table('part', 1, scale.parts, (key, random) => {
+      const maker = random.between(1, 5);
+      const name = drawPartName(random);
+      const origin = [`Manufacturer#${maker}`, `Brand#${maker}${random.between(1, 5)}`];
+      const form = [oneOf(random, TYPES), random.between(1, 50), oneOf(random, CONTAINERS)];
+      return [[key, name, ...origin, ...form, hundredths(retailPrice(key)), text(random, 5, 22)]];
+    }),
+    partsupp: table('partsupp', 1, scale.parts, (part, random) =>
+      Array.from({ length: SUPPLIERS_PER_PART }, (_, index) => {
+        const offer = [random.between(1, 9999), hundredths(random.between(100, 100_000))];
+        return [part, supplierOf(scale, part, index), ...offer, text(random, 49, 198)];
+      }),
+    ),
+    customer: table('customer', 1, scale.customers, (key, random) => {
+      const common = partner('Customer', key, random.between(0, NATIONS.length - 1), random);
+      return [[...common, oneOf(random, SEGMENTS), text(random, 29, 116)]];
+    }),
+    orders: table('order', 0, scale.orders, (index, random) => {
+      const { day, lines } = drawOrder(index, random);
       const shipped = lines.filter(({ isShipped }) => isShipped).length;
       const status = shipped === 0 ? 'O' : shipped === lines.length ? 'F' : 'P';
-      yield [
-        orderKey(index),
-        drawBuyer(random, customers),
-        status,
-        hundredths(Math.round(lines.reduce((sum, { price }) => sum + price, 0))),
-        DATES[day],
-        oneOf(random, PRIORITIES),
-        numbered('Clerk', random.between(1, clerks)),
-        0,
-        this.#text(random, 19, 78),
-      ].join('\t');
-    }
-  }
-
-  *lineitem(): Generator<string> {
-    for (let index = 0; index < this.#scale.orders; index++) {
-      const random = this.#random('order', index);
-      const day = random.between(0, LAST_ORDER_DAY);
-      for (const { cells } of this.#lines(random, orderKey(index), day)) yield cells;
-    }
-  }
-
-  *#lines(random: Random, order: number, orderDay: number): Generator<Line> {
-    const count = random.between(1, 7);
-    for (let line = 1; line <= count; line++) {
-      const part = random.between(1, this.#scale.parts);
-      const supplier = supplierOf(this.#scale, part, random.between(0, SUPPLIERS_PER_PART - 1));
-      const quantity = random.between(1, 50);
-      const [discount, tax] = [random.between(0, 10), random.between(0, 8)];
-      const shipDay = orderDay + random.between(1, 121);
-      const commitDay = orderDay + random.between(30, 90);
-      const receiptDay = shipDay + random.between(1, 30);
-      const isShipped = shipDay <= CURRENT_DAY;
-      const returned = random.between(0, 1) === 0 ? 'R' : 'A';
-      const price = quantity * retailPrice(part);
-      const cells = [
-        order,
-        part,
-        supplier,
-        line,
-        quantity,
-        hundredths(price),
-        hundredths(discount),
-        hundredths(tax),
-        receiptDay <= CURRENT_DAY ? returned : 'N',
-        isShipped ? 'F' : 'O',
-        DATES[shipDay],
-        DATES[commitDay],
-        DATES[receiptDay],
-        oneOf(random, INSTRUCTIONS),
-        oneOf(random, MODES),
-        this.#text(random, 10, 43),
-      ].join('\t');
-      yield { cells, isShipped, price: (price * (100 - discount) * (100 + tax)) / 10_000 };
-    }
-  }
-
-  #random(table: (typeof STREAMS)[number], row: number): Random {
-    return new SeededRandom(this.#seed * STREAMS.length + STREAMS.indexOf(table), row);
-  }
+      const total = hundredths(Math.round(sumBy(lines, ({ price }) => price)));
+      const sale = [orderKey(index), drawBuyer(random, scale.customers), status, total, DATES[day]];
+      const priority = oneOf(random, PRIORITIES);
+      const clerk = numbered('Clerk', random.between(1, scale.clerks));
+      return [[...sale, priority, clerk, 0, text(random, 19, 78)]];
+    }),
+    lineitem: table('order', 0, scale.orders, (index, random) =>
+      drawOrder(index, random).lines.map(({ cells }) => cells),
+    ),
+  };
 }
 
 /** Returns a sparse order key. Only the first 8 of every 32 keys are used. */

@@ -14,7 +14,7 @@ import { startPostgres } from '../../../bench/peers/postgres.ts';
 import { loadTpch } from '../../../bench/workloads/tpch/load.ts';
 import type { TpchQuery } from '../../../bench/workloads/tpch/queries.ts';
 import { tpchQueries } from '../../../bench/workloads/tpch/queries.ts';
-import { TpchRows } from '../../../bench/workloads/tpch/rows.ts';
+import { tpchRows } from '../../../bench/workloads/tpch/rows.ts';
 import { tpchScale } from '../../../bench/workloads/tpch/scale.ts';
 import type { LocalServer } from '../../support/local-server.ts';
 import { startLocalServer } from '../../support/local-server.ts';
@@ -101,7 +101,7 @@ describe('ANALYZE on more rows than its sample size', () => {
 describe('the rows of TPC-H', () => {
   it('are the same for the same seed', () => {
     const ten = (seed: number): string[] => {
-      const rows = new TpchRows(SCALE, seed).orders();
+      const rows = tpchRows(SCALE, seed).orders;
       return Array.from({ length: 10 }, () => String(rows.next().value));
     };
     expect(ten(3)).toEqual(ten(3));
