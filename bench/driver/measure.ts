@@ -30,14 +30,15 @@ export const measure: Measure = async (target, workload, options) => {
   const own = (index: number) => target.connect(index, connections ?? clients);
   const connect = connections === undefined ? own : sharedSessions(connections, own);
   const workers: SessionWorker[] = [];
+  const seed = (options.seed ?? 1) + (options.repetition ?? 1) - 1;
   let windowed: Windowed;
   try {
     for (let i = 0; i < clients; i++) {
-      const random = new SeededRandom(seedOf(options), i);
+      const random = new SeededRandom(seed, i);
       const client = workload.client(i, clients, random);
       workers.push(new SessionWorker(client, random, await connect(i), () => connect(i)));
     }
-    windowed = await runWindow(target, workers, options);
+    windowed = await runWindow(target, workers, options, new SeededRandom(seed, SCHEDULE_STREAM));
   } finally {
     for (const worker of workers) worker.close();
   }
@@ -89,17 +90,13 @@ export async function withSession<T>(
   }
 }
 
-function seedOf({ seed, repetition }: MeasureOptions): number {
-  return (seed ?? 1) + (repetition ?? 1) - 1;
-}
-
 async function runWindow(
   target: Target,
   workers: readonly SessionWorker[],
   options: MeasureOptions,
+  schedule: SeededRandom,
 ): Promise<Windowed> {
   const { rate, retriesMax = 0, operationsEach } = options;
-  const schedule = new SeededRandom(seedOf(options), SCHEDULE_STREAM);
   const recorder = new Recorder();
   const random = (): number => schedule.next();
   const load = new Load(workers, { rate, retriesMax, operationsEach, random }, recorder);

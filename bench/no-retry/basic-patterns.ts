@@ -8,9 +8,8 @@ import { inBlock } from './pattern.ts';
 const anyPool = (random: Random): string => `pool ${random.between(0, 1)}`;
 
 const claimOldest = inBlock(async (sql, { random }) => {
-  const id =
-    await sql.value`SELECT * FROM tasks WHERE pool = ${anyPool(random)} AND status = 'waiting'
-    ORDER BY queued_at, id LIMIT 1 FOR UPDATE`;
+  const id = await sql.value`SELECT * FROM tasks WHERE pool = ${anyPool(random)}
+    AND status = 'waiting' ORDER BY queued_at, id LIMIT 1 FOR UPDATE`;
   if (id === undefined) return;
   await sql`UPDATE tasks SET status = 'started', starts = starts + 1 WHERE id = ${id}`;
 });

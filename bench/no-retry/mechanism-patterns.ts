@@ -63,8 +63,8 @@ export const MECHANISM_PATTERNS: readonly Pattern[] = [
     invariant: `SELECT ${TABLES.map((table) => `(SELECT sum(k) FROM ${table})`).join(' + ')} = 0`,
   },
   /**
-   * As in Redmine, many different statements read the current user, while other requests update that row. A new statement
-   * appears after every 20 operations.
+   * As in Redmine, many different statements read the current user, while other requests update that row. A new
+   * statement appears after every 20 operations.
    */
   {
     name: 'many-reads',

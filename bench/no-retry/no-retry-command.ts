@@ -44,10 +44,7 @@ export async function runNoRetryCommand(
     throw new QuorateError('config', `--mode must be one of ${MODE_VALUES.join(', ')}`);
   const isRunning = flags.url !== undefined || flags.data !== undefined;
   if (isRunning && (flags.without !== undefined || seed !== undefined))
-    throw new QuorateError(
-      'config',
-      '--without and --simulate cannot be used with --url or --data',
-    );
+    throw new QuorateError('config', '--without and --simulate conflict with --url and --data');
   const latency = latencyOf(flags);
   if (latency !== undefined && (isRunning || seed !== undefined))
     throw cannotDelay('a running or simulated cluster', 'omit --url, --data and --simulate');
@@ -58,6 +55,7 @@ export async function runNoRetryCommand(
   if (seed !== undefined) whyNot = '--simulate was given';
   if (whyNot !== undefined) print(`PostgreSQL is not measured: ${whyNot}\n`);
   const levels: IsolationLevel[] = whyNot === undefined ? ['read committed', 'serializable'] : [];
+  const onPostgres = { ...flags, split: false, mode: undefined };
   return withRunner(flags, async (runner) => {
     const real = async (): Promise<Database> =>
       databaseOf(running ?? (await runner.quorate({ flags: ['--contention-off', without] })));
@@ -72,10 +70,7 @@ export async function runNoRetryCommand(
       const postgres = new Map<IsolationLevel, readonly Phase[]>();
       for (const level of levels) {
         const server = await runner.postgres(level === 'serializable' ? SERIALIZABLE : '');
-        postgres.set(
-          level,
-          await work(databaseOf(server), { ...flags, split: false, mode: undefined }),
-        );
+        postgres.set(level, await work(databaseOf(server), onPostgres));
       }
       const judged = flags.mode === 'serial' ? { ...pattern, failureTarget: 0 } : pattern;
       print(formatPattern({ pattern: judged, quorate, postgres }));

@@ -147,7 +147,7 @@ export const ORM_PATTERNS: readonly Pattern[] = [
     }),
     invariant: 'SELECT bool_and(new_cents = number AND old_cents = number - 1) FROM price_log',
   },
-  /** The client receives values from volatile defaults and stores them elsewhere, while an aggregate's input changes. */
+  /** The client receives values from volatile defaults and stores them elsewhere, while a count's input changes. */
   {
     name: 'defaults',
     setup: `CREATE TABLE tokens (id uuid PRIMARY KEY DEFAULT gen_random_uuid(), number bigserial, owner int,
@@ -174,15 +174,12 @@ export const ORM_PATTERNS: readonly Pattern[] = [
       const tree = random.between(1, 40);
       const nodes = await sql`SELECT rgt FROM folders WHERE tree = ${tree} ORDER BY id LIMIT 3`;
       const edge = nodes[random.between(0, nodes.length - 1)]?.[0];
-      await sql(
-        `UPDATE folders SET lft = CASE WHEN lft > $2 THEN lft + 2 ELSE lft END, rgt = rgt + 2
-          WHERE tree = $1 AND rgt >= $2`,
-        tree,
-        edge,
-      );
+      await sql`UPDATE folders SET lft = CASE WHEN lft > ${edge} THEN lft + 2 ELSE lft END, rgt = rgt + 2
+        WHERE tree = ${tree} AND rgt >= $1`;
       await sql`INSERT INTO folders (tree, lft, rgt) VALUES (${tree}, ${edge}, ${Number(edge) + 1})`;
     }),
-    invariant: `SELECT NOT EXISTS (SELECT FROM (SELECT tree, lft AS bound FROM folders UNION ALL SELECT tree, rgt FROM folders) b
+    invariant: `SELECT NOT EXISTS (
+      SELECT FROM (SELECT tree, lft AS bound FROM folders UNION ALL SELECT tree, rgt FROM folders) b
       GROUP BY tree HAVING count(DISTINCT bound) <> count(*) OR max(bound) <> count(*))`,
   },
   transfer('transfer', 100),
@@ -203,8 +200,8 @@ export const ORM_PATTERNS: readonly Pattern[] = [
       for (const good of [a, b, c]) await sql`UPDATE goods SET sold = sold + 1 WHERE id = ${good}`;
       await sql`SELECT id, good_id FROM cart_lines WHERE cart_id IN (${id})`;
     }),
-    invariant: `SELECT sum(sold) = 3 * (SELECT count(*) FROM carts) AND sum(sold * price) = (SELECT sum(total) FROM carts)
-      FROM goods`,
+    invariant: `SELECT sum(sold) = 3 * (SELECT count(*) FROM carts)
+      AND sum(sold * price) = (SELECT sum(total) FROM carts) FROM goods`,
   },
   /** A join with an aggregate checks the free seats before an insert. READ COMMITTED overbooks. */
   {
@@ -216,12 +213,8 @@ export const ORM_PATTERNS: readonly Pattern[] = [
     operation: inBlock(async (sql, { serial, random }) => {
       const [room, seats] = [random.between(1, 4), random.between(1, 3)];
       const day = Math.floor(serial / 32);
-      const free = await sql.value(
-        `SELECT r.seats - coalesce(sum(b.seats), 0) FROM rooms r
-            LEFT JOIN bookings b ON b.room_id = r.id AND b.day = $2 WHERE r.id = $1 GROUP BY r.seats`,
-        room,
-        day,
-      );
+      const free = await sql.value`SELECT r.seats - coalesce(sum(b.seats), 0) FROM rooms r
+        LEFT JOIN bookings b ON b.room_id = r.id AND b.day = ${day} WHERE r.id = ${room} GROUP BY r.seats`;
       if (Number(free) < seats) return;
       await sql`INSERT INTO bookings (room_id, day, seats) VALUES (${room}, ${day}, ${seats})`;
     }),

@@ -2,8 +2,8 @@
  * Finds and runs third-party programs, which are optional. Servers run as children of this process and are killed when
  * it exits.
  */
-import type { ChildProcess, SpawnOptions } from 'node:child_process';
-import { spawn, spawnSync } from 'node:child_process';
+import type { ChildProcess, ExecFileOptions, SpawnOptions } from 'node:child_process';
+import { execFile, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import fs from 'node:fs';
 import os from 'node:os';
@@ -12,7 +12,7 @@ import process from 'node:process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { QuorateError } from '../../base/errors.ts';
 
-const OUTPUT_LENGTH_MAX = 1 << 20;
+const OUTPUT_BYTES_MAX = 64 << 20;
 const START_MAX_MS = 60_000;
 const START_POLL_MS = 50;
 const STOP_MAX_MS = 15_000;
@@ -43,30 +43,22 @@ function isExecutable(file: string): boolean {
 }
 
 /**
- * Runs a program to completion and returns its combined stdout and stderr. Unless it exits with one of `exitCodes`,
+ * Runs a program to completion and returns its stdout, followed by its stderr. Unless it exits with one of `exitCodes`,
  * rejects with the end of that output.
  */
 export function runProgram(
   file: string,
   args: readonly string[],
-  options: SpawnOptions = {},
+  options: ExecFileOptions = {},
   exitCodes: readonly unknown[] = [0],
 ): Promise<string> {
   return new Promise((resolve, reject) => {
-    const child = spawn(file, args, { ...options, stdio: ['ignore', 'pipe', 'pipe'] });
-    const end = killOnExit(child);
-    let output = '';
-    const hear = (chunk: Buffer): void => {
-      if (output.length < OUTPUT_LENGTH_MAX) output += chunk.toString();
-    };
-    child.stdout.on('data', hear);
-    child.stderr.on('data', hear);
-    child.once('error', (cause) => reject(failure(file, cause.message)));
-    child.once('close', (code) => {
-      end();
-      if (exitCodes.includes(code)) resolve(output);
-      else reject(failure(file, output.trim().slice(-2000)));
+    const how = { ...options, encoding: 'utf8', maxBuffer: OUTPUT_BYTES_MAX } as const;
+    const child = execFile(file, args, how, (error, stdout, stderr) => {
+      if (exitCodes.includes(error === null ? 0 : error.code)) resolve(stdout + stderr);
+      else reject(failure(file, (stdout + stderr).trim().slice(-2000) || String(error)));
     });
+    child.once('close', killOnExit(child)).stdin?.end();
   });
 }
 

@@ -163,8 +163,8 @@ function cellOver(millions: number, name: string, sqlOf: (table: string) => stri
 }
 
 /**
- * Compares Quorate with itself: a scan of ten million rows, which do not fit in the page cache, against the same scan of
- * one million rows. A ratio of 10 means that the time per row is the same.
+ * Compares Quorate with itself: a scan of ten million rows, which do not fit in the page cache, against the same scan
+ * of one million rows. A ratio of 10 means that the time per row is the same.
  *
  * Caveat: the scans are repeated, and the columns that they read fit in the cache. A first scan reads LevelDB.
  */

@@ -55,11 +55,7 @@ export const readModifyWrite = define({
   summary: 'BEGIN, SELECT, UPDATE, COMMIT of one row, each a round trip.',
   parameters: {
     rows: integer('number of rows in the table', 100_000, 1, 10_000_000),
-    lock: choice(
-      'use SELECT ... FOR UPDATE; without it, a conflict aborts the commit',
-      'yes',
-      'no',
-    ),
+    lock: choice('use FOR UPDATE; without it, a conflict aborts the commit', 'yes', 'no'),
   },
   make: ({ rows, lock }) =>
     counters('read-modify-write', rows, async (session, id, violations) => {

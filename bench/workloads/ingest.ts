@@ -22,16 +22,6 @@ const TABLE = 'bench_ingest';
 /** Distance between the key ranges of two clients with `--order own`. */
 const CLIENT_STRIDE = 1_000_000_000_000;
 
-export const ingestWorkloads = [
-  ingestion(
-    'batch-insert',
-    'INSERT of several new rows in one statement, autocommit.',
-    100,
-    10_000,
-  ),
-  ingestion('copy', 'COPY ... FROM STDIN of new rows, each COPY a transaction.', 1000, 1_000_000),
-];
-
 function ingestion(name: string, summary: string, usualBatch: number, batchMax: number) {
   return define({
     name,
@@ -39,44 +29,40 @@ function ingestion(name: string, summary: string, usualBatch: number, batchMax: 
     parameters: {
       batch: integer('rows per statement', usualBatch, 1, batchMax),
       bytes: integer('bytes of text in each row', 100, 1, 1_000_000),
-      order: choice(
-        "append to each client's own key span, or at the end of the table",
-        'own',
-        'end',
-      ),
+      order: choice("append to each client's own key span, or to the table", 'own', 'end'),
     },
     make: ({ batch, bytes, order }) => ingest(name, batch, bytes, order),
     units: ({ batch }) => ({ name: 'rows', perOperation: batch }),
   });
 }
 
-interface Batch {
-  readonly number: number;
-  readonly firstId: number;
-  readonly rows: number;
-  readonly value: string;
-}
+export const ingestWorkloads = [
+  ingestion('batch-insert', 'INSERT of several new rows, autocommit.', 100, 10_000),
+  ingestion('copy', 'COPY ... FROM STDIN of new rows, each COPY a transaction.', 1000, 1_000_000),
+];
 
-type Write = (session: Session, batch: Batch) => Promise<Result>;
+type Write = (session: Session, firstId: number, batch: number, value: string) => Promise<Result>;
 
 function inserter(rows: number): Write {
   const places = numbered(0, rows, (i) => `($${3 * i + 1}, $${3 * i + 2}, $${3 * i + 3})`);
   const text = `INSERT INTO ${TABLE} (id, batch, value) VALUES ${[...places].join(', ')}`;
   const statement = { name: `ingest_${rows}`, text };
-  return (session, { firstId, number, value }) => {
+  return (session, firstId, batch, value) => {
     const values: Field[] = [];
-    for (let i = 0; i < rows; i++) values.push(String(firstId + i), String(number), value);
+    for (let i = 0; i < rows; i++) values.push(String(firstId + i), String(batch), value);
     return session.execute(statement, values);
   };
 }
 
-const copyBatch: Write = (session, { firstId, number, rows, value }) => {
-  const lines = numbered(firstId, rows, (id) => `${id}\t${number}\t${value}\n`);
-  return session.copyIn(`COPY ${TABLE} FROM STDIN`, lines);
-};
+function copier(rows: number): Write {
+  return (session, firstId, batch, value) => {
+    const lines = numbered(firstId, rows, (id) => `${id}\t${batch}\t${value}\n`);
+    return session.copyIn(`COPY ${TABLE} FROM STDIN`, lines);
+  };
+}
 
 function ingest(name: string, rows: number, bytes: number, order: string): Workload {
-  const write = name === 'copy' ? copyBatch : inserter(rows);
+  const write = name === 'copy' ? copier(rows) : inserter(rows);
   const violations = new Violations();
   /** The outcome of each batch that was not rejected. */
   const outcomes = new Map<number, 'acknowledged' | 'unknown'>();
@@ -90,7 +76,7 @@ function ingest(name: string, rows: number, bytes: number, order: string): Workl
       const firstId = (order === 'own' ? index * CLIENT_STRIDE : 0) + number * rows;
       const value = padded(`${number}`, bytes).slice(0, bytes);
       try {
-        const { tag } = await write(session, { number, firstId, rows, value });
+        const { tag } = await write(session, firstId, number, value);
         if (!tag.endsWith(` ${rows}`)) violations.add(`a batch returned the command tag ${tag}`);
       } catch (error) {
         if (isOutcomeUnknown(error)) outcomes.set(number, 'unknown');

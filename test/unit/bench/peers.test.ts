@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { onEachNode, parsePgbench, sumOutcomes } from '../../../bench/peers/pgbench.ts';
 import { findProgram, runProgram } from '../../../bench/peers/programs.ts';
-import { parseSysbench } from '../../../bench/peers/sysbench.ts';
+import { parseSysbench } from '../../../bench/targets/sysbench-targets.ts';
 
 describe('the output of external tools', () => {
   it('pgbench: parses the rate and the counts', () => {
