@@ -28,7 +28,11 @@ export class SessionWorker implements Worker {
   }
 
   async run(): Promise<string> {
-    if (this.#session.isClosed) await this.#reconnect();
+    if (this.#session.isClosed) {
+      this.#session = await this.#connect();
+      // The run may have ended while the connection was being opened.
+      if (this.#isClosing) this.close();
+    }
     this.#random.mark();
     try {
       const kind = await this.#client.run(this.#session);
@@ -50,19 +54,11 @@ export class SessionWorker implements Worker {
     this.#session.close();
   }
 
-  async #reconnect(): Promise<void> {
-    this.#session = await this.#connect();
-    // The run may have ended while the connection was being opened.
-    if (this.#isClosing) this.close();
-  }
-
   /** Rolls back the open transaction. If that fails, the session is unusable and is closed. */
   async #rollback(): Promise<void> {
-    try {
-      await this.#session.query('ROLLBACK');
-    } catch (error) {
+    await this.#session.query('ROLLBACK').catch((error: unknown) => {
       if (!(error instanceof SqlFailure)) throw error;
-    }
+    });
     if (this.#session.isInTransaction) this.#session.close();
   }
 }

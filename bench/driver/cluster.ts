@@ -15,9 +15,8 @@ import { endProcess, killOnExit, runProgram } from '../peers/programs.ts';
 import { stopOnSignal } from './interruption.ts';
 import type { Latency } from './latency.ts';
 import { observeNode } from './observe.ts';
-import { endpointOf } from './queries.ts';
-import { connectSession } from './session.ts';
-import type { DriverSession, Endpoint, Observation, Target } from './target.ts';
+import { targetAt } from './queries.ts';
+import type { Endpoint, Target } from './target.ts';
 
 export interface ClusterNode {
   readonly name: string;
@@ -61,29 +60,22 @@ export function portsOf(
   return { sqlPort: flags['sql-port'], httpPort: flags['http-port'], peerPort: flags['peer-port'] };
 }
 
-export class QuorateTarget implements Target {
-  readonly name = 'quorate';
+export interface QuorateTarget extends Target {
   readonly nodes: readonly ClusterNode[];
+}
 
-  constructor(nodes: readonly ClusterNode[]) {
-    this.nodes = nodes;
-  }
-
-  get endpoints(): readonly Endpoint[] {
-    const usual = { user: 'quorate', database: 'quorate' };
-    return this.nodes.map(({ host, sqlPort, login }) => login ?? { ...usual, host, port: sqlPort });
-  }
-
-  connect(index: number): Promise<DriverSession> {
-    return connectSession(endpointOf(this, index));
-  }
-
-  observe(): Promise<readonly Observation[]> {
-    const observations = this.nodes.map(({ name, host, httpPort, pid }) =>
-      observeNode(name, httpPort === undefined ? undefined : `http://${host}:${httpPort}`, pid),
-    );
-    return Promise.all(observations);
-  }
+export function quorateTarget(nodes: readonly ClusterNode[]): QuorateTarget {
+  const usual = { user: 'quorate', database: 'quorate' };
+  const endpoints = nodes.map(
+    ({ host, sqlPort: port, login }) => login ?? { ...usual, host, port },
+  );
+  const observe = ({ name, host, httpPort, pid }: ClusterNode) =>
+    observeNode(name, httpPort === undefined ? undefined : `http://${host}:${httpPort}`, pid);
+  return {
+    ...targetAt('quorate', endpoints),
+    nodes,
+    observe: () => Promise.all(nodes.map(observe)),
+  };
 }
 
 /** Returns the running cluster that `quorate demo` started in this directory. */
@@ -92,7 +84,7 @@ function clusterIn(dir: string): QuorateTarget {
   const { nodes } = JSON.parse(text) as {
     nodes: { id: number; pid: number; host: string; sqlPort: number; httpPort: number }[];
   };
-  return new QuorateTarget(nodes.map(({ id, ...node }) => ({ name: `node ${id}`, ...node })));
+  return quorateTarget(nodes.map(({ id, ...node }) => ({ name: `node ${id}`, ...node })));
 }
 
 export interface LocalCluster {

@@ -60,11 +60,8 @@ export class WatchStream {
     const { id } = response;
     if (response.created) this.#confirm(id);
     for (const { type, kv } of response.events) {
-      this.#watches.get(id)?.({
-        isDelete: type === 'DELETE',
-        revision: kv.modRevision,
-        value: kv.value,
-      });
+      const event = { isDelete: type === 'DELETE', revision: kv.modRevision, value: kv.value };
+      this.#watches.get(id)?.(event);
     }
     if (!response.canceled || !this.#watches.has(id)) return;
     const reason = response.cancelReason || 'no reason given';

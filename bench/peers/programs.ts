@@ -55,8 +55,9 @@ export function runProgram(
   return new Promise((resolve, reject) => {
     const how = { ...options, encoding: 'utf8', maxBuffer: OUTPUT_BYTES_MAX } as const;
     const child = execFile(file, args, how, (error, stdout, stderr) => {
-      if (exitCodes.includes(error === null ? 0 : error.code)) resolve(stdout + stderr);
-      else reject(failure(file, (stdout + stderr).trim().slice(-2000) || String(error)));
+      const output = stdout + stderr;
+      if (exitCodes.includes(error === null ? 0 : error.code)) resolve(output);
+      else reject(failure(file, output.trim().slice(-2000) || (error?.message ?? '')));
     });
     child.once('close', killOnExit(child)).stdin?.end();
   });

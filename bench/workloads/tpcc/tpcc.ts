@@ -55,10 +55,12 @@ const TRANSACTIONS = {
 type Kind = keyof typeof TRANSACTIONS;
 
 /** A terminal draws its transactions from a shuffled deck of these 23 cards (clause 5.2.4.2). */
-const CARDS = [
+const CARDS: readonly Kind[] = [
   ...new Array<Kind>(10).fill('neworder'),
   ...new Array<Kind>(10).fill('payment'),
-  ...(['orderstatus', 'delivery', 'stocklevel'] as const),
+  'orderstatus',
+  'delivery',
+  'stocklevel',
 ];
 
 const FILL_ITEM_COPIES = `insert into item_copy select w_id, i_id, i_name, i_price, i_data from warehouse, item`;

@@ -9,8 +9,8 @@ import { listedNodes, membersIn } from '../../../app/host/directory/host-nodes.t
 import { QuorateError } from '../../../../base/errors.ts';
 import type { ClusterFlags } from '../../cli/cluster-flags.ts';
 import { Connector } from './connector.ts';
-import type { ClusterNode } from '../../../../bench/driver/cluster.ts';
-import { QuorateTarget } from '../../../../bench/driver/cluster.ts';
+import type { ClusterNode, QuorateTarget } from '../../../../bench/driver/cluster.ts';
+import { quorateTarget } from '../../../../bench/driver/cluster.ts';
 
 /** `http` lists the HTTP addresses of the nodes, in the order of their SQL addresses. */
 export async function runningCluster(
@@ -36,7 +36,7 @@ export async function runningCluster(
       ...(data === undefined ? { httpPort: httpPorts?.[i] } : processIn(data, nodeId)),
     });
   }
-  return new QuorateTarget(nodes);
+  return quorateTarget(nodes);
 }
 
 function environmentOf({ name: { parameters } }: Connector, password = ''): Record<string, string> {
