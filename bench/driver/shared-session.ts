@@ -15,14 +15,21 @@ type Connect = (index: number) => Promise<DriverSession>;
  * if it is lost. Closing a session closes it for all its clients.
  */
 export function sharedSessions(count: number, connect: Connect): Connect {
-  const sessions: Promise<DriverSession>[] = [];
-  // The clients of a connection wait for each other here, so that only the first one opens it.
+  const sessions: (Promise<DriverSession> | undefined)[] = [];
+  // The clients of a connection wait for each other here, so that they share one attempt to open it.
   const reuseOrOpen = async (index: number): Promise<DriverSession> => {
-    const session = await sessions[index]?.catch(() => undefined);
+    const session = await sessions[index];
     if (session?.isClosed === false) return session;
     return Object.assign(await connect(index), { query: refused, copyIn: refused });
   };
-  return (client) => (sessions[client % count] = reuseOrOpen(client % count));
+  return (client) => {
+    const index = client % count;
+    const opening = (sessions[index] = reuseOrOpen(index));
+    return opening.catch((error: unknown) => {
+      if (sessions[index] === opening) sessions[index] = undefined;
+      throw error;
+    });
+  };
 }
 
 function refused(): Promise<never> {

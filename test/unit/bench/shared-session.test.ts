@@ -56,7 +56,7 @@ describe('sharedSessions', () => {
     const failing = sharedSessions(1, (index) =>
       ++tries === 1 ? Promise.reject(new Error('refused')) : Promise.resolve(new Connection(index)),
     );
-    await expect(failing(0)).rejects.toThrow('refused');
+    await Promise.all([0, 1].map((client) => expect(failing(client)).rejects.toThrow('refused')));
     expect((await failing(0)).isClosed).toBe(false);
   });
 
