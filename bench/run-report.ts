@@ -18,7 +18,9 @@ export function formatMeasurement(measured: Measurement): string {
     throughput: `${round(throughput)} operations/s${unitRate}`,
     tpmC: workload === 'tpcc' && tpmCOf(measured).toFixed(0),
     backlog: backlog !== undefined && `${backlog} scheduled operations were unfinished at the end`,
-    timer: late && `idle clients started late by p50 ${ms(late.p50)} ms, p99 ${ms(late.p99)} ms`,
+    timer:
+      late?.count &&
+      `idle clients started late by p50 ${ms(late.p50)} ms, p99 ${ms(late.p99)} ms (included in latency)`,
     errors: formatErrors(measured.errors),
     retries: Object.keys(retries).length > 0 && formatErrors(retries),
     ...Object.fromEntries(nodes.map((node) => [node.name, usageOf(node, measured)])),

@@ -69,6 +69,7 @@ function procFile(pid: number | undefined, name: string): string {
   }
 }
 
+/** The counters are empty if the node has no HTTP `url`, or does not respond. */
 export async function observeNode(name: string, url?: string, pid?: number): Promise<Observation> {
   const signal = AbortSignal.timeout(STATUS_TIMEOUT_MS);
   const response = url === undefined ? undefined : fetch(`${url}/status`, { signal });

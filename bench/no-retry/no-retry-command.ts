@@ -43,8 +43,10 @@ export async function runNoRetryCommand(
   if (!MODE_VALUES.includes(flags.mode ?? 'auto'))
     throw new QuorateError('config', `--mode must be one of ${MODE_VALUES.join(', ')}`);
   const isRunning = flags.url !== undefined || flags.data !== undefined;
-  if (isRunning && (flags.without !== undefined || seed !== undefined))
-    throw new QuorateError('config', '--without and --simulate conflict with --url and --data');
+  if (isRunning && (flags.without !== undefined || seed !== undefined)) {
+    const problem = '--without and --simulate need a new cluster: omit --url and --data';
+    throw new QuorateError('config', problem);
+  }
   const latency = latencyOf(flags);
   if (latency !== undefined && (isRunning || seed !== undefined))
     throw cannotDelay('a running or simulated cluster', 'omit --url, --data and --simulate');
