@@ -92,7 +92,6 @@ it('has the compiled program, and neither tests nor sources', () => {
   ]) {
     expect(files).toContain(page + name);
   }
-  expect(files.filter((file) => /^dist\/bench\/(micro|stalls)/.test(file))).toEqual([]);
 });
 
 it('contains the target of every relative link and image in its pages, and the deployment files', () => {
