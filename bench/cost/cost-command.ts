@@ -1,55 +1,72 @@
 /** `quorate bench cost` counts the work of one transaction on all nodes, and shows where it arises. */
+import { execFile } from 'node:child_process';
 import path from 'node:path';
-import process from 'node:process';
+import { promisify } from 'node:util';
 import { must } from '../../base/assert.ts';
 import { packageRoot } from '../../src/app/host/package.ts';
 import { chosen } from '../chosen.ts';
 import type { CostFlags } from '../flags/simulation-flags.ts';
-import { aligned } from '../table.ts';
-import type { ByFunction, Cost } from './cost-process.ts';
-import { FIGURES, measureCosts, sumOf } from './cost-process.ts';
+import { TRAFFIC } from '../machines/machines.ts';
+import { aligned, print } from '../table.ts';
+import type { Counts } from './v8-counts.ts';
+import { sumOf } from './v8-counts.ts';
 import { COST_WORKLOADS } from './workloads.ts';
 
+export const FIGURES = ['calls', 'functions', 'bytes'] as const;
 const TITLES = { calls: 'calls', functions: 'distinct functions', bytes: 'allocated bytes' };
-const TRAFFIC = {
-  messages: 'messages',
-  entries: 'log entries',
-  socketWrites: 'socket writes',
-  syncs: 'syncs',
-};
+
+/** Means per transaction, on all nodes together. `functions` has a 1 for each function that runs regularly. */
+export interface Cost extends Readonly<Record<(typeof FIGURES)[number], Counts>> {
+  readonly name: string;
+  readonly counters: Readonly<Record<string, number>>;
+}
+
+/** V8 optimizes the same functions at the same moments in every run, and draws the same allocation samples. */
+const V8_FLAGS = [
+  '--no-concurrent-recompilation',
+  '--no-concurrent-osr',
+  '--no-flush-bytecode',
+  '--random-seed=1',
+  '--min-semi-space-size=64',
+  '--max-semi-space-size=64',
+];
+const OUTPUT_BYTES_MAX = 256 << 20;
 
 /** Each maps the key of a function to the name of its group. */
 const GROUPINGS = [
   { name: 'folder', groupOf: folderOf },
-  { name: 'file', groupOf: fileOf },
+  { name: 'file', groupOf: (key: string): string => key.slice(0, key.indexOf(':')) },
   { name: 'function', groupOf: (key: string): string => key },
 ];
 
-function fileOf(key: string): string {
-  return key.slice(0, key.indexOf(':'));
+function folderOf(key: string): string {
+  const folders = path.posix.dirname(key.slice(0, key.indexOf(':'))).split('/');
+  return folders.slice(0, folders[0] === 'src' ? 3 : 2).join('/');
 }
 
-function folderOf(key: string): string {
-  const folders = path.posix.dirname(fileOf(key)).split('/');
-  return folders.slice(0, folders[0] === 'src' ? 3 : 2).join('/');
+/** Measures the named workloads in a new process, which runs measure.ts. */
+export async function measureCosts(names: readonly string[]): Promise<readonly Cost[]> {
+  const args = [...V8_FLAGS, path.join(packageRoot(), 'dist/bench/cost/measure.js'), ...names];
+  const run = promisify(execFile)(process.execPath, args, { maxBuffer: OUTPUT_BYTES_MAX });
+  return JSON.parse((await run).stdout) as Cost[];
 }
 
 export async function runCostCommand({ only, by, top }: CostFlags): Promise<number> {
   const names = chosen('--only', only, COST_WORKLOADS).map(({ name }) => name);
   const { groupOf } = must(chosen('--by', by, GROUPINGS)[0]);
-  const costs = await measureCosts(path.join(packageRoot(), 'dist'), { names });
-  const tables = FIGURES.filter((figure) => by !== 'function' || figure !== 'functions').map(
-    (figure) => {
-      const columns = costs.map((cost) => grouped(cost[figure], groupOf));
-      return aligned([[TITLES[figure], ...names], ...rowsOf(columns, top)]);
-    },
-  );
-  process.stdout.write(`Means per transaction, on all three nodes together.\n\n`);
-  process.stdout.write([...tables, trafficTable(costs)].join('\n'));
+  const costs = await measureCosts(names);
+  print('Means per transaction, on all three nodes together.\n');
+  for (const figure of FIGURES.filter((each) => by !== 'function' || each !== 'functions')) {
+    const columns = costs.map((cost) => grouped(cost[figure], groupOf));
+    print(aligned([[TITLES[figure], ...names], ...rowsOf(columns, top)]));
+  }
+  const meansOf = (name: string) => costs.map(({ counters }) => must(counters[name]).toFixed(2));
+  const traffic = Object.entries(TRAFFIC).map(([title, name]) => [title, ...meansOf(name)]);
+  print(aligned([['traffic', ...names], ...traffic]));
   return 0;
 }
 
-function grouped(counts: ByFunction, groupOf: (key: string) => string): ByFunction {
+function grouped(counts: Counts, groupOf: (key: string) => string): Counts {
   const sums: Record<string, number> = {};
   for (const [key, count] of Object.entries(counts))
     sums[groupOf(key)] = (sums[groupOf(key)] ?? 0) + count;
@@ -57,27 +74,12 @@ function grouped(counts: ByFunction, groupOf: (key: string) => string): ByFuncti
 }
 
 /** Returns the totals, and the `top` groups with the largest shares of them. */
-function rowsOf(columns: readonly ByFunction[], top: number): string[][] {
+function rowsOf(columns: readonly Counts[], top: number): string[][] {
+  const whole = (count = 0): string => Math.round(count).toLocaleString('en-US');
   const totals = columns.map(sumOf);
-  const shares = [...new Set(columns.flatMap(Object.keys))].map((group) => ({
-    group,
-    share: columns.reduce((sum, column, i) => sum + (column[group] ?? 0) / (totals[i] ?? 1), 0),
-  }));
-  const largest = shares.sort((a, b) => b.share - a.share).slice(0, top);
-  return [
-    ['total', ...totals.map(whole)],
-    ...largest.map(({ group }) => [group, ...columns.map((column) => whole(column[group] ?? 0))]),
-  ];
-}
-
-function trafficTable(costs: readonly Cost[]): string {
-  const rows = Object.entries(TRAFFIC).map(([figure, title]) => [
-    title,
-    ...costs.map((cost) => cost[figure as keyof typeof TRAFFIC].toFixed(2)),
-  ]);
-  return aligned([['traffic', ...costs.map(({ name }) => name)], ...rows]);
-}
-
-function whole(count: number): string {
-  return Math.round(count).toLocaleString('en-US');
+  const shareOf = (group: string): number =>
+    columns.reduce((sum, column, i) => sum + (column[group] ?? 0) / (totals[i] ?? 1), 0);
+  const groups = [...new Set(columns.flatMap(Object.keys))].sort((a, b) => shareOf(b) - shareOf(a));
+  const rowOf = (group: string) => [group, ...columns.map((column) => whole(column[group]))];
+  return [['total', ...totals.map(whole)], ...groups.slice(0, top).map(rowOf)];
 }

@@ -2,13 +2,17 @@
  * Counts function calls and allocated bytes through V8's inspector, for each function of the server. The simulator, the
  * benchmark and its clients do not count. A function is known by its file, so in a bundle they all count.
  */
-import type { HeapProfiler } from 'node:inspector';
+import type { HeapProfiler, Profiler } from 'node:inspector';
 import { Session } from 'node:inspector';
 import { must } from '../../base/assert.ts';
 
 /** A count for each function. Its key is the file's path within the project, a colon, and the function's name. */
-export type Counts = ReadonlyMap<string, number>;
+export type Counts = Readonly<Record<string, number>>;
 
+type Coverage = Profiler.TakePreciseCoverageReturnType;
+type Sampled = HeapProfiler.StopSamplingReturnType;
+
+const SAMPLE_BYTES = 1024;
 const NOT_THE_SERVER = /^(bench|src\/app\/(sim|client)|node_modules\/pg-protocol)\//;
 
 /** Returns undefined for Node.js's own modules and V8's builtins. */
@@ -24,16 +28,6 @@ function ask(session: Session, method: string, parameters: object = {}): unknown
   return answer.result;
 }
 
-interface Coverage {
-  readonly result: readonly {
-    readonly url: string;
-    readonly functions: readonly {
-      readonly functionName: string;
-      readonly ranges: readonly { readonly startOffset: number; readonly count: number }[];
-    }[];
-  }[];
-}
-
 /** Counts calls with precise coverage, which disables the optimizing compiler until `close`. */
 export class CallCounter {
   readonly #session = new Session();
@@ -46,14 +40,14 @@ export class CallCounter {
 
   /** Returns the calls since the last `take`. */
   take(): Counts {
-    const calls = new Map<string, number>();
+    const calls: Record<string, number> = {};
     const { result } = ask(this.#session, 'Profiler.takePreciseCoverage') as Coverage;
     for (const { url, functions } of result) {
       const file = fileOf(url);
       if (file === undefined || NOT_THE_SERVER.test(file)) continue;
       for (const { functionName, ranges } of functions) {
         const { startOffset, count } = must(ranges[0]);
-        if (count > 0) calls.set(`${file}:${functionName}@${startOffset}`, count);
+        if (count > 0) calls[`${file}:${functionName}@${startOffset}`] = count;
       }
     }
     return calls;
@@ -65,39 +59,33 @@ export class CallCounter {
 }
 
 /**
- * Samples the heap allocations of `work`, about once in `intervalBytes`. A function is charged for the builtins that it
- * calls and the functions that were inlined into it. The contents of large buffers are outside the heap.
+ * Samples the heap allocations of `work`. A function is charged for the builtins that it calls and the functions that
+ * were inlined into it. The contents of large buffers are outside the heap.
  */
-export async function countAllocations(
-  intervalBytes: number,
-  work: () => Promise<void>,
-): Promise<Counts> {
+export async function countAllocations(work: () => Promise<void>): Promise<Counts> {
   const session = new Session();
   session.connect();
   ask(session, 'HeapProfiler.startSampling', {
-    samplingInterval: intervalBytes,
+    samplingInterval: SAMPLE_BYTES,
     includeObjectsCollectedByMajorGC: true,
     includeObjectsCollectedByMinorGC: true,
   });
   await work();
-  const { profile } = ask(
-    session,
-    'HeapProfiler.stopSampling',
-  ) as HeapProfiler.StopSamplingReturnType;
+  const { profile } = ask(session, 'HeapProfiler.stopSampling') as Sampled;
   session.disconnect();
-  const bytes = new Map<string, number>();
+  const bytes: Record<string, number> = {};
   const visit = (node: HeapProfiler.SamplingHeapProfileNode, caller: string | undefined): void => {
     const { url, functionName, lineNumber } = node.callFrame;
     const file = fileOf(url);
     const name = file === undefined ? caller : `${file}:${functionName}@${lineNumber + 1}`;
     if (name !== undefined && node.selfSize > 0 && !NOT_THE_SERVER.test(name))
-      bytes.set(name, (bytes.get(name) ?? 0) + node.selfSize);
+      bytes[name] = (bytes[name] ?? 0) + node.selfSize;
     for (const child of node.children) visit(child, name);
   };
   visit(profile.head, undefined);
   return bytes;
 }
 
-export function totalOf(counts: Counts): number {
-  return [...counts.values()].reduce((sum, count) => sum + count, 0);
+export function sumOf(counts: Counts): number {
+  return Object.values(counts).reduce((sum, count) => sum + count, 0);
 }

@@ -1,5 +1,6 @@
 /** The transactions of `quorate bench cost`, with their databases. All run on three nodes. */
 import { must } from '../../base/assert.ts';
+import { smallTpcc } from '../scale/data-sets.ts';
 import type { Client, Random, Session } from '../workload.ts';
 import type { Application } from '../workloads/applications/application.ts';
 import { shopOf } from '../workloads/applications/shop.ts';
@@ -7,9 +8,6 @@ import { webappOf } from '../workloads/applications/webapp.ts';
 import type { Script } from '../workloads/pgbench.ts';
 import { Pgbench } from '../workloads/pgbench.ts';
 import { scriptClient } from '../workloads/pgbench-script.ts';
-import { TEST_SCALE } from '../workloads/tpcc/scale.ts';
-import { Tpcc } from '../workloads/tpcc/tpcc.ts';
-import { SeededRandom } from '../driver/random.ts';
 
 export interface CostWorkload {
   readonly name: string;
@@ -22,16 +20,15 @@ export interface CostWorkload {
 export type CostDatabase = (session: Session) => Promise<void>;
 
 /** With more accounts, one-off work such as indexing the loaded keys would outlast the warm-up. */
-const PGBENCH_SHAPE = { scale: 1, accounts: 10_000, protocol: 'prepared' };
+const ACCOUNTS = 10_000;
+const PGBENCH_SHAPE = { scale: 1, accounts: ACCOUNTS, protocol: 'prepared' };
 
 const PGBENCH: CostDatabase = (session) => new Pgbench('tpcb', PGBENCH_SHAPE).load(session);
 
 /** Three ranges: the history and half of the accounts, the other accounts, and the tellers and branches. */
 const SPLIT_PGBENCH: CostDatabase = async (session) => {
   await PGBENCH(session);
-  await session.query(
-    `ALTER TABLE pgbench_accounts SPLIT AT VALUES (${PGBENCH_SHAPE.accounts / 2})`,
-  );
+  await session.query(`ALTER TABLE pgbench_accounts SPLIT AT VALUES (${ACCOUNTS / 2})`);
   await session.query('ALTER TABLE pgbench_tellers SPLIT AT VALUES (0)');
 };
 
@@ -40,10 +37,7 @@ function pgbench(name: string, script: Script, database: CostDatabase, runs: num
   return { name, database, runs, client: (index, random) => workload.client(index, 0, random) };
 }
 
-function scriptsOf(
-  application: Application,
-  runs: Readonly<Record<string, number>>,
-): CostWorkload[] {
+function scriptsOf(application: Application, runs: Record<string, number>): CostWorkload[] {
   const database: CostDatabase = async (session) => {
     for (const text of [...application.tables, ...application.data, 'analyze'])
       await session.query(text);
@@ -57,15 +51,9 @@ function scriptsOf(
 
 /** Three small warehouses, with five clients each. */
 function tpcc(name: string, isPartitioned: boolean): CostWorkload {
-  const scale = { ...TEST_SCALE, items: 1000, warehouses: 3 };
-  const options = { scale, isPipelined: true, isSplit: false, isPartitioned };
-  const workload = new Tpcc({ ...options, random: new SeededRandom(1) });
-  return {
-    name,
-    database: (session) => workload.load(session),
-    client: (index, random) => workload.client(index, 0, random),
-    runs: 150,
-  };
+  const workload = smallTpcc(3, { isPartitioned });
+  const client: CostWorkload['client'] = (index, random) => workload.client(index, 0, random);
+  return { name, database: (session) => workload.load(session), client, runs: 150 };
 }
 
 export const COST_WORKLOADS: readonly CostWorkload[] = [

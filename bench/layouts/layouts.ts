@@ -1,7 +1,7 @@
 /** The ways in which benchmarks spread their tables over nodes, and the statements that arrange them. */
-import { QuorateError } from '../../base/errors.ts';
 import type { Clock, Sql } from '../driver/database.ts';
 import { sqlStateOf } from '../driver/database.ts';
+import { waitFor } from '../driver/wait.ts';
 
 export interface Layout {
   readonly name: string;
@@ -19,9 +19,8 @@ export const LAYOUTS: readonly Layout[] = [
 
 export const REPLICAS = 3;
 
-const POLL_MS = 200;
-const LEADERS_MAX_MS = 60_000;
-const REPLICAS_MAX_MS = 300_000;
+const LEADERS_WAIT = { maxMs: 60_000, pollMs: 200 };
+const REPLICAS_WAIT = { maxMs: 300_000, pollMs: 200 };
 
 export interface RangePlace {
   readonly id: number;
@@ -71,38 +70,37 @@ export function evenLeaders(ranges: readonly RangePlace[], nodes: number): Map<n
 export async function setReplicas(clock: Clock, sql: Sql, count: number): Promise<void> {
   await sql(`ALTER CLUSTER SET (replicas = ${count})`);
   const reachable = Math.min(count, (await sql('SHOW NODES')).length);
-  const deadlineMs = clock.nowMs() + REPLICAS_MAX_MS;
-  while ((await rangesOf(sql)).some(({ replicas }) => replicas.length !== reachable)) {
-    if (clock.nowMs() > deadlineMs)
-      throw new QuorateError('bench', `the ranges did not reach ${reachable} replicas`);
-    await clock.sleep(POLL_MS);
-  }
+  const isDone = async () =>
+    (await rangesOf(sql)).every((each) => each.replicas.length === reachable);
+  await waitFor(`${reachable} replicas of each range`, isDone, { clock, ...REPLICAS_WAIT });
 }
 
 /** Transfers leaderships until every range of the cluster or table has the leader that `choose` returns for its id. */
-export async function placeLeaders(
+export function placeLeaders(
   clock: Clock,
   sql: Sql,
   choose: (ranges: readonly RangePlace[]) => ReadonlyMap<number, number>,
   table?: string,
 ): Promise<void> {
-  const deadlineMs = clock.nowMs() + LEADERS_MAX_MS;
-  while (clock.nowMs() < deadlineMs) {
+  const transfer = async (): Promise<boolean> => {
     const ranges = await rangesOf(sql, table);
     const leaders = choose(ranges);
     const misplaced = ranges.filter(
       ({ id, leader }) => leader === undefined || (leaders.get(id) ?? leader) !== leader,
     );
-    if (misplaced.length === 0) return;
     for (const { id } of misplaced.filter(({ id }) => leaders.has(id))) {
       // A transfer fails during an election or a replica move. The next round repeats it.
-      await sql(`ALTER RANGE ${id} TRANSFER LEADER TO ${leaders.get(id)}`).catch(
-        (error: unknown) => {
-          if (sqlStateOf(error) === undefined) throw error;
-        },
-      );
+      await sql(`ALTER RANGE ${id} TRANSFER LEADER TO ${leaders.get(id)}`).catch(ignoreSqlError);
     }
-    await clock.sleep(POLL_MS);
-  }
-  throw new QuorateError('bench', 'could not transfer the range leaders to the chosen nodes');
+    return misplaced.length === 0;
+  };
+  return waitFor('the transfer of the range leaders', transfer, { clock, ...LEADERS_WAIT });
+}
+
+export function spreadLeaders(clock: Clock, sql: Sql, nodes: number): Promise<void> {
+  return placeLeaders(clock, sql, (ranges) => evenLeaders(ranges, nodes));
+}
+
+function ignoreSqlError(error: unknown): void {
+  if (sqlStateOf(error) === undefined) throw error;
 }

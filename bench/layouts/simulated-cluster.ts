@@ -12,12 +12,13 @@ import { EmbeddedCluster } from '../../src/app/sim/cluster.ts';
 import { CollectingSink } from '../../src/app/sim/collecting-sink.ts';
 import { SimWorld } from '../../src/app/sim/world.ts';
 import type { Connection, Database, Sql, Value } from '../driver/database.ts';
+import { waitFor } from '../driver/wait.ts';
+import { sumBy } from '../statistics.ts';
 import { REPLICAS, rangesOf } from './layouts.ts';
 
 const SYNC_MS = 1;
 const RUN_MAX_MS = 24 * 3_600_000;
-const POLL_MS = 10;
-const WAIT_MAX_MS = 30_000;
+const WAIT = { maxMs: 30_000, pollMs: 10 };
 /** The distances of a range's replicas from its first one. With these, no range has the first range's three nodes. */
 const REPLICA_OFFSETS = [0, 1, 3];
 
@@ -45,9 +46,8 @@ export class SimulatedCluster implements Database {
     settings: Partial<NodeSettings> = {},
   ): Promise<SimulatedCluster> {
     const size = Math.min(nodes, REPLICAS);
-    const cluster = new EmbeddedCluster(new SimWorld(seed), { size, settings });
-    await cluster.start();
-    const simulated = new SimulatedCluster(cluster);
+    const simulated = new this(new EmbeddedCluster(new SimWorld(seed), { size, settings }));
+    await simulated.cluster.start();
     await simulated.grow(nodes);
     return simulated;
   }
@@ -62,7 +62,7 @@ export class SimulatedCluster implements Database {
     if (cluster.machines.length >= nodes) return;
     while (cluster.machines.length < nodes) await cluster.join();
     const areReady = (): boolean => cluster.machines.every(({ node }) => node?.isReady === true);
-    await this.run(this.#until('the new nodes did not become ready', areReady));
+    await this.run(waitFor('the new nodes', areReady, { clock: this, ...WAIT }));
   }
 
   /** Advances virtual time until `work` is done. The methods below make progress only during this call. */
@@ -87,26 +87,20 @@ export class SimulatedCluster implements Database {
       processId: client,
       onFatal: () => undefined,
     });
-    const prepared = new Map<string, readonly SqlType[]>();
-    return {
-      close: () => session.close(),
-      sql: async (text, ...values) => {
-        const sink = new CollectingSink(() => session.format());
-        if (values.length === 0) await session.simpleQuery(text, sink);
-        else await execute(session, prepared, { text, values, sink });
-        return sink.results.at(-1)?.rows ?? [];
-      },
-    };
+    return { sql: sqlOn(session), close: () => session.close() };
   }
 
   /** Gives every message between nodes exactly this latency. */
   setLatency(oneWayMs: number): void {
-    this.cluster.net.faults = {
-      lossRate: 0,
-      duplicateRate: 0,
-      delayMinMs: oneWayMs,
-      delayMaxMs: oneWayMs,
-    };
+    const delays = { delayMinMs: oneWayMs, delayMaxMs: oneWayMs };
+    this.cluster.net.faults = { lossRate: 0, duplicateRate: 0, ...delays };
+  }
+
+  /** Returns the sum of a counter over all nodes. */
+  total(counter: 'netMessagesSent' | 'raftProposed' | 'logEntries' | 'logSyncs'): number {
+    return sumBy(this.cluster.machines, ({ node }) =>
+      Number(must(node).status().counters[counter]),
+    );
   }
 
   stopPlacement(): void {
@@ -119,58 +113,55 @@ export class SimulatedCluster implements Database {
     if (nodes <= REPLICAS) return;
     for (const [i, { id }] of (await rangesOf(sql)).entries()) {
       if (i === 0) continue;
-      await this.#until(`range ${id} has no leader`, () => this.#leaderOf(id) !== undefined);
-      const { leader, group } = must(this.#leaderOf(id));
+      const { leader, group } = await this.#settledLeaderOf(id);
       const voters = REPLICA_OFFSETS.map((offset) => nodeId(1 + ((i + offset) % nodes)));
       const { changes } = must(this.cluster.at(leader).node);
       const whyNot = await changes.move(nodeId(leader), group.state.descriptor, voters);
       if (whyNot !== undefined)
         throw new QuorateError('bench', `could not move range ${id}: ${whyNot}`);
-      await this.#until(`range ${id} did not move`, () => this.#leaderOf(id) !== undefined);
+      await this.#settledLeaderOf(id);
     }
   }
 
-  /** Returns undefined while the range's leader or replicas are changing. */
-  #leaderOf(range: number): { leader: number; group: RaftGroup } | undefined {
-    for (const { id, node } of this.cluster.machines) {
-      const group = [...must(node).store.groups()].find(({ rangeId }) => rangeId === range);
-      const { isServing = false, isTransferring = false } = group?.replica.leaderState ?? {};
-      if (group !== undefined && isServing && !isTransferring && isSettled(group.state.descriptor))
-        return { leader: id, group };
-    }
-    return undefined;
-  }
-
-  async #until(failure: string, isDone: () => boolean): Promise<void> {
-    const deadlineMs = this.nowMs() + WAIT_MAX_MS;
-    while (!isDone()) {
-      if (this.nowMs() > deadlineMs) throw new QuorateError('bench', failure);
-      await this.sleep(POLL_MS);
-    }
+  /** Waits while the range's leader or replicas are changing. */
+  async #settledLeaderOf(range: number): Promise<{ leader: number; group: RaftGroup }> {
+    const find = () =>
+      this.cluster.machines.flatMap(({ id, node }) => {
+        const group = [...must(node).store.groups()].find(({ rangeId }) => rangeId === range);
+        const { isServing = false, isTransferring = false } = group?.replica.leaderState ?? {};
+        if (group === undefined || !isServing || isTransferring) return [];
+        return isSettled(group.state.descriptor) ? [{ leader: id, group }] : [];
+      });
+    await waitFor(`a leader of range ${range}`, () => find().length > 0, { clock: this, ...WAIT });
+    return must(find()[0]);
   }
 }
 
-/** Executes a statement through the extended protocol. Its text is also its name. */
-async function execute(
-  session: Session,
-  prepared: Map<string, readonly SqlType[]>,
-  { text, values, sink }: { text: string; values: readonly Value[]; sink: CollectingSink },
-): Promise<void> {
-  try {
-    if (!prepared.has(text)) {
-      await session.parse(text, text, []);
-      prepared.set(text, (await session.describeStatement(text)).parameterTypes);
+/** A statement with values goes through the extended protocol. Its text is also its name. */
+function sqlOn(session: Session): Sql {
+  const prepared = new Map<string, readonly SqlType[]>();
+  const execute = async (text: string, values: Value[], sink: CollectingSink): Promise<void> => {
+    try {
+      if (!prepared.has(text)) {
+        await session.parse(text, text, []);
+        prepared.set(text, (await session.describeStatement(text)).parameterTypes);
+      }
+      const parameters = must(prepared.get(text)).map((type, i) => {
+        const field = values[i]?.toString();
+        return field === undefined ? null : decodeText(type, field, session.reading());
+      });
+      session.bind('', text, parameters);
+      await session.execute('', 0, true, sink);
+    } catch (error) {
+      session.fail();
+      throw error;
+    } finally {
+      await session.sync();
     }
-    const parameters = must(prepared.get(text)).map((type, i) => {
-      const field = values[i]?.toString();
-      return field === undefined ? null : decodeText(type, field, session.reading());
-    });
-    session.bind('', text, parameters);
-    await session.execute('', 0, true, sink);
-  } catch (error) {
-    session.fail();
-    throw error;
-  } finally {
-    await session.sync();
-  }
+  };
+  return async (text, ...values) => {
+    const sink = new CollectingSink(() => session.format());
+    await (values.length === 0 ? session.simpleQuery(text, sink) : execute(text, values, sink));
+    return sink.results.at(-1)?.rows ?? [];
+  };
 }

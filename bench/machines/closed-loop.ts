@@ -1,6 +1,8 @@
 /** Clients of simulated machines. Each starts its next operation when the previous one has ended. */
 import { SessionWorker } from '../driver/client.ts';
+import { usageBetween } from '../driver/observe.ts';
 import { SeededRandom } from '../driver/random.ts';
+import type { NodeUsage } from '../driver/result.ts';
 import type { Client, Random } from '../workload.ts';
 import { SqlFailure } from '../workload.ts';
 import type { Machines } from './machines.ts';
@@ -16,15 +18,22 @@ export interface Load {
   readonly nodeOf?: ((index: number) => number) | undefined;
 }
 
-export class ClosedLoop {
-  succeeded = 0;
+export interface Sample {
+  readonly operations: number;
   /** The attempts that ended with a serialization conflict or a deadlock. Each is retried. */
-  conflicts = 0;
+  readonly conflicts: number;
+  readonly simulatedMs: number;
+  readonly nodes: readonly NodeUsage[];
+}
+
+export class ClosedLoop {
   /** Receives the duration of each successful operation, including its retries. */
   onSuccess: ((ms: number) => void) | undefined;
   readonly #machines: Machines;
   readonly #ended: Promise<unknown>;
   #failure: { readonly error: unknown } | undefined;
+  #succeeded = 0;
+  #conflicts = 0;
   #isStopped = false;
   #paused: Promise<void> | undefined;
 
@@ -44,8 +53,25 @@ export class ClosedLoop {
   }
 
   run(operations: number): Promise<void> {
-    const end = this.succeeded + operations;
-    return this.runUntil(() => this.succeeded >= end);
+    const end = this.#succeeded + operations;
+    return this.runUntil(() => this.#succeeded >= end);
+  }
+
+  /** Measures the next `operations`, and further ones until `realSeconds` have passed. */
+  async measure(operations: number, realSeconds = 0): Promise<Sample> {
+    const { simulated } = this.#machines;
+    const [before, fromMs] = [this.#machines.observe(), simulated.nowMs()];
+    const [succeeded, conflicts] = [this.#succeeded, this.#conflicts];
+    const endMs = performance.now() + 1000 * realSeconds;
+    await this.runUntil(
+      () => this.#succeeded >= succeeded + operations && performance.now() >= endMs,
+    );
+    return {
+      operations: this.#succeeded - succeeded,
+      conflicts: this.#conflicts - conflicts,
+      simulatedMs: simulated.nowMs() - fromMs,
+      nodes: usageBetween(before, this.#machines.observe(), []),
+    };
   }
 
   /** Advances virtual time by `ms`, during which no operation starts. */
@@ -77,13 +103,13 @@ export class ClosedLoop {
       if (retries === 0) startMs = machines.simulated.nowMs();
       try {
         await worker.run();
-        this.succeeded++;
+        this.#succeeded++;
         this.onSuccess?.(machines.simulated.nowMs() - startMs);
         retries = 0;
       } catch (error) {
         if (!(error instanceof SqlFailure) || !CONFLICTS.has(error.sqlState)) throw error;
         if (++retries > RETRIES_MAX) throw error;
-        this.conflicts++;
+        this.#conflicts++;
         worker.rewind();
       }
     }

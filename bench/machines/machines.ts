@@ -8,7 +8,9 @@ import type { SystemCalls, TaskTimer } from '../../src/app/sim/cpu.ts';
 import { SimCpu } from '../../src/app/sim/cpu.ts';
 import { SimClock, SimProcess } from '../../src/app/sim/world.ts';
 import type { Latency } from '../driver/latency.ts';
+import { countersOf } from '../driver/observe.ts';
 import { WireSession } from '../driver/session.ts';
+import type { Observation } from '../driver/target.ts';
 import type { SimulatedCluster } from '../layouts/simulated-cluster.ts';
 
 /** `quorate bench scale --calibrate` compares the result with real processes on loopback. */
@@ -16,35 +18,6 @@ export const SYSTEM_CALLS: SystemCalls = { send: 0.03, receive: 0.02, sync: 0.08
 
 /** The network and the disk of one rack. */
 const RACK: Latency = { rttMs: 0.2, syncDelayMs: 0.5 };
-
-export interface MachineUsage {
-  readonly busyMs: number;
-  /** To clients and to other nodes. */
-  readonly socketWrites: number;
-  readonly syncs: number;
-  readonly messages: number;
-  /** The log entries that the node has proposed. */
-  readonly entries: number;
-  /** The commit requests that the node has sent to other nodes. */
-  readonly remoteCommits: number;
-}
-
-export function usageBetween(
-  before: readonly MachineUsage[],
-  after: readonly MachineUsage[],
-): readonly MachineUsage[] {
-  return after.map((usage, i) => {
-    const since = (name: keyof MachineUsage): number => usage[name] - must(before[i])[name];
-    return {
-      busyMs: since('busyMs'),
-      socketWrites: since('socketWrites'),
-      syncs: since('syncs'),
-      messages: since('messages'),
-      entries: since('entries'),
-      remoteCommits: since('remoteCommits'),
-    };
-  });
-}
 
 export class Machines {
   readonly simulated: SimulatedCluster;
@@ -54,11 +27,8 @@ export class Machines {
     const { world, dialers } = simulated.cluster;
     this.simulated = simulated;
     this.#clients = new SimProcess(world, new SimClock(world, { skewMs: 0, rate: 1 }));
-    dialers.links = {
-      delayMinMs: RACK.rttMs / 2,
-      delayMaxMs: RACK.rttMs / 2,
-      packetBytes: 1 << 16,
-    };
+    const oneWayMs = RACK.rttMs / 2;
+    dialers.links = { delayMinMs: oneWayMs, delayMaxMs: oneWayMs, packetBytes: 1 << 16 };
   }
 
   get count(): number {
@@ -80,11 +50,7 @@ export class Machines {
     const connection = new ClientConnection(
       (handlers) => {
         const socket = dialer.dial({ host: `sim${node}`, port: 1 }, handlers);
-        const send = (bytes: Buffer): Promise<void> => {
-          socket.write(bytes);
-          return Promise.resolve();
-        };
-        return { ...socket, send };
+        return { ...socket, send: (bytes: Buffer) => Promise.resolve(socket.write(bytes)) };
       },
       { lost: (reason) => new Error(reason) },
     );
@@ -94,18 +60,28 @@ export class Machines {
     return new WireSession(connection);
   }
 
-  usage(): readonly MachineUsage[] {
-    return this.simulated.cluster.machines.map(({ process, node }) => {
+  /** Advances virtual time until `work` is done with a new session on the first node. */
+  withSession<T>(work: (session: WireSession) => Promise<T>): Promise<T> {
+    const done = this.connect(1).then((session) => work(session).finally(() => session.close()));
+    return this.simulated.run(done);
+  }
+
+  /** Besides a node's counters, it reports `socketWrites` to clients and to other nodes, and `diskSyncs`. */
+  observe(): Observation[] {
+    return this.simulated.cluster.machines.map(({ id, node, process }) => {
       const { busyMs, calls } = must(process?.cpu);
-      const { counters } = must(node).env;
-      return {
-        busyMs,
-        socketWrites: calls.send,
-        syncs: calls.sync,
-        messages: counters.netMessagesSent,
-        entries: counters.raftProposed,
-        remoteCommits: counters.rangePreparesRemote,
-      };
+      const { counters, gauges } = countersOf(must(node).status());
+      const all = { ...counters, socketWrites: calls.send, diskSyncs: calls.sync };
+      return { name: `node ${id}`, cpuSeconds: busyMs / 1000, counters: all, gauges };
     });
   }
 }
+
+/** The counters that explain the cost of a transaction, by their column headings. */
+export const TRAFFIC = {
+  messages: 'netMessagesSent',
+  'socket writes': 'socketWrites',
+  'log entries': 'raftProposed',
+  syncs: 'diskSyncs',
+  'remote commits': 'rangePreparesRemote',
+};

@@ -1,9 +1,7 @@
 /** Measures a closed loop on simulated machines, and reports it in the format of a real measurement. */
-import { must } from '../../base/assert.ts';
 import { LatencyHistogram } from '../driver/histogram.ts';
-import { countersOf, usageBetween } from '../driver/observe.ts';
 import type { Measurement } from '../driver/result.ts';
-import type { MeasureOptions, Observation } from '../driver/target.ts';
+import type { MeasureOptions } from '../driver/target.ts';
 import type { Workload } from '../workload.ts';
 import { SqlFailure } from '../workload.ts';
 import { ClosedLoop } from './closed-loop.ts';
@@ -35,13 +33,11 @@ export async function measureSteadyState(
   const retries: Record<string, number> = {};
   try {
     await loop.run(WARM_UP_RUNS_PER_CLIENT * clients);
-    const [before, { conflicts }] = [observe(machines), loop];
     const histogram = LatencyHistogram.empty();
     loop.onSuccess = (ms) => histogram.record(1000 * ms);
-    await loop.run(Math.max(operationsMin, RUNS_PER_CLIENT * clients));
-    latency = histogram.toDistribution();
-    nodes = usageBetween(before, observe(machines), []);
-    retries['40001'] = loop.conflicts - conflicts;
+    const sample = await loop.measure(Math.max(operationsMin, RUNS_PER_CLIENT * clients));
+    [latency, nodes] = [histogram.toDistribution(), sample.nodes];
+    retries['40001'] = sample.conflicts;
     await loop.stop();
   } catch (error) {
     if (!(error instanceof SqlFailure) || !OVERLOAD.test(error.sqlState)) throw error;
@@ -69,12 +65,4 @@ export async function measureSteadyState(
     driver: { cpuSeconds: 0, stallMax: 0 },
     nodes,
   };
-}
-
-function observe({ simulated }: Machines): Observation[] {
-  return simulated.cluster.machines.map(({ id, node, process }) => ({
-    name: `node ${id}`,
-    cpuSeconds: must(process?.cpu).busyMs / 1000,
-    ...countersOf(must(node).status()),
-  }));
 }

@@ -5,19 +5,15 @@
  * page's color scheme. The chart fits a phone screen without scaling, which keeps its text readable.
  */
 import type { Markup } from './html.ts';
-import { html } from './html.ts';
+import { tag } from './html.ts';
+import { CHART_STYLE } from './style.ts';
 
-export interface ChartPoint {
+interface Point {
   readonly place: string;
   readonly y: number;
   /** The range of the repetitions. It is drawn as a whisker if it is large enough to see. */
-  readonly min: number;
-  readonly max: number;
-}
-
-export interface ChartLine {
-  readonly label: string;
-  readonly points: readonly ChartPoint[];
+  readonly min?: number;
+  readonly max?: number;
 }
 
 export interface Chart {
@@ -26,38 +22,89 @@ export interface Chart {
   /** Label of the y axis, including the unit. */
   readonly yLabel: string;
   readonly places: readonly string[];
-  readonly lines: readonly ChartLine[];
+  readonly lines: readonly { readonly label: string; readonly points: readonly Point[] }[];
   readonly isLogarithmic: boolean;
 }
 
-export const WIDTH = 350;
-export const HEIGHT = 240;
-const LEFT = 52;
-const RIGHT = 14;
-const TOP = 26;
-const BOTTOM = 44;
-const MARKER = 4;
+const WIDTH = 350;
+/** The edges of the plot. */
+const [LEFT, RIGHT, TOP, BOTTOM] = [52, 336, 26, 196];
+const LEGEND = { top: 252, row: 18, narrowCharacters: 20 };
+const [MARGIN, TITLE_HEIGHT] = [12, 30];
 const TICKS = 5;
-
-interface Scale {
-  readonly ticks: readonly number[];
-  toY(value: number): number;
-}
+/** A circle, a square, a triangle and a diamond, as paths relative to their centers. */
+const MARKERS = [
+  'm-4 0a4 4 0 0 0 8 0a4 4 0 0 0-8 0z',
+  'm-4-4h8v8h-8z',
+  'm0-5l5 9h-10z',
+  'm0-5l5 5l-5 5l-5-5z',
+];
 
 export function renderChart(chart: Chart): Markup {
-  const scale = scaleOf(chart);
-  const xOf = (place: string): number => {
-    const step = (WIDTH - LEFT - RIGHT) / Math.max(1, chart.places.length);
-    return LEFT + step * (chart.places.indexOf(place) + 0.5);
-  };
-  const middle = (LEFT + WIDTH - RIGHT) / 2;
-  return html`<svg viewBox="0 0 ${WIDTH} ${HEIGHT}" role="img" aria-label="${describe(chart)}">
-    <text class="y-label" x="2" y="12">${chart.yLabel}</text>
-    ${scale.ticks.map((tick) => yTick(tick, scale.toY(tick)))}
-    ${chart.places.map((place) => xTick(place, xOf(place)))}
-    <text class="x-label" x="${middle}" y="${HEIGHT - 6}">${chart.xLabel}</text>
-    ${chart.lines.map((line, i) => renderLine(line, i, xOf, scale))}
-  </svg>`;
+  const { places, lines, xLabel, yLabel } = chart;
+  const { ticks, yOf } = scaleOf(chart);
+  const xOf = (place: string): number =>
+    fixed(LEFT + ((RIGHT - LEFT) * (places.indexOf(place) + 0.5)) / places.length);
+  const text = (kind: string, x: number, y: number, content: string): Markup =>
+    tag('text', { class: kind, x, y }, content);
+  const path = (kind: string, d: string): Markup => tag('path', { class: kind, d });
+  const axes = [
+    text('y-label', 2, 12, yLabel),
+    text('x-label', (LEFT + RIGHT) / 2, BOTTOM + 38, xLabel),
+    ticks.map((tick) => path('grid', `M${LEFT} ${yOf(tick)}H${RIGHT}`)),
+    ticks.map((tick) => text('y-tick', LEFT - 6, fixed(yOf(tick) + 4), formatNumber(tick))),
+    places.map((place) => text('x-tick', xOf(place), BOTTOM + 16, place)),
+  ];
+  const curves = lines.map(({ label, points }, i) => {
+    const marker = (x: number, y: number) => path('marker', `M${x} ${y}${MARKERS[i % 4]}`);
+    const marks = points.map(({ place, y, min = y, max = y }) => {
+      const whisker = path('whisker', `M${xOf(place)} ${yOf(min)}V${yOf(max)}`);
+      const title = tag('title', {}, `${label}, ${place}: ${formatNumber(y)}`);
+      return tag(
+        'g',
+        {},
+        yOf(min) - yOf(max) < 1 ? [] : whisker,
+        marker(xOf(place), yOf(y)),
+        title,
+      );
+    });
+    const steps = points.map(({ place, y }, n) => `${n === 0 ? 'M' : 'L'}${xOf(place)} ${yOf(y)}`);
+    const [x, y] = legendPlaceOf(chart, i);
+    const legend = [
+      path('line', `M${x} ${y}h40`),
+      marker(x + 20, y),
+      text('', x + 46, y + 4, label),
+    ];
+    return tag('g', { class: `s${i}` }, path('line', steps.join('')), marks, legend);
+  });
+  const viewBox = `0 0 ${WIDTH} ${heightOf(chart)}`;
+  return tag('svg', { viewBox, role: 'img', 'aria-label': describe(chart) }, axes, curves);
+}
+
+/** Returns an SVG file with the charts side by side. Its own background keeps it legible in either color scheme. */
+export function renderImage(charts: readonly Chart[]): string {
+  const leftOf = (index: number): number => MARGIN + index * (WIDTH + MARGIN);
+  const [width, height] = [leftOf(charts.length), TITLE_HEIGHT + Math.max(...charts.map(heightOf))];
+  const panels = charts.map((chart, i) => {
+    const box = { x: leftOf(i), y: TITLE_HEIGHT, width: WIDTH, height: heightOf(chart) };
+    const title = tag('text', { class: 'title', x: box.x + 2, y: box.y - 8 }, chart.title);
+    return [title, tag('svg', box, renderChart(chart))];
+  });
+  const style = tag('style', {}, { text: CHART_STYLE });
+  const card = tag('rect', { class: 'card', width, height, rx: 8 });
+  const size = { width, height, viewBox: `0 0 ${width} ${height}` };
+  return `${tag('svg', { xmlns: 'http://www.w3.org/2000/svg', ...size }, style, card, panels).text}\n`;
+}
+
+/** The legend is below the plot, and has two columns if the labels are short. */
+function legendPlaceOf({ lines }: Chart, index: number): [x: number, y: number] {
+  const columns = lines.every(({ label }) => label.length <= LEGEND.narrowCharacters) ? 2 : 1;
+  const row = Math.floor(index / columns);
+  return [MARGIN + ((index % columns) * WIDTH) / 2, LEGEND.top + row * LEGEND.row];
+}
+
+function heightOf(chart: Chart): number {
+  return legendPlaceOf(chart, chart.lines.length - 1)[1] + LEGEND.row;
 }
 
 /** Returns a text description of the chart for screen readers. */
@@ -69,124 +116,46 @@ function describe({ title, lines, yLabel, xLabel }: Chart): string {
   return `${title}. ${yLabel} by ${xLabel}. ${parts.join('. ')}.`;
 }
 
-function yTick(value: number, y: number): Markup {
-  return html`<path class="grid" d="M${LEFT} ${fixed(y)}H${WIDTH - RIGHT}" />
-    <text class="y-tick" x="${LEFT - 6}" y="${fixed(y + 4)}">${formatNumber(value)}</text>`;
-}
-
-function xTick(place: string, x: number): Markup {
-  return html`<text class="x-tick" x="${fixed(x)}" y="${HEIGHT - BOTTOM + 16}">${place}</text>`;
-}
-
-function renderLine(
-  { label, points }: ChartLine,
-  index: number,
-  xOf: (place: string) => number,
-  scale: Scale,
-): Markup {
-  const at = points.map((point) => ({ ...point, x: xOf(point.place), top: scale.toY(point.y) }));
-  const path = at.map(({ x, top }, i) => `${i === 0 ? 'M' : 'L'}${fixed(x)} ${fixed(top)}`);
-  return html`<g class="s${index}"
-    ><path class="line" d="${path.join('')}" /> ${at.map(
-      ({ place, x, top, y, min, max }) =>
-        html`<g
-          >${whisker(x, scale.toY(min), scale.toY(max))} ${renderMarker(index, x, top)}<title>
-            ${label}, ${place}: ${formatNumber(y)}
-          </title></g
-        >`,
-    )}</g
-  >`;
-}
-
-function whisker(x: number, low: number, high: number): Markup {
-  if (low - high < 1) return html``;
-  return html`<path class="whisker" d="M${fixed(x)} ${fixed(low)}V${fixed(high)}" />`;
-}
-
-/** Renders the marker shape of line number `index`, centered on the point. */
-export function renderMarker(index: number, x: number, y: number): Markup {
-  const r = MARKER;
-  switch (index % 4) {
-    case 0:
-      return html`<circle class="marker" cx="${fixed(x)}" cy="${fixed(y)}" r="${r}" />`;
-    case 1:
-      return html`<path
-        class="marker"
-        d="M${fixed(x - r)} ${fixed(y - r)}h${2 * r}v${2 * r}h${-2 * r}z"
-      />`;
-    case 2:
-      return html`<path
-        class="marker"
-        d="M${fixed(x)} ${fixed(y - r - 1)}l${r + 1} ${2 * r + 1}h${-2 * r - 2}z"
-      />`;
-    default:
-      return html`<path
-        class="marker"
-        d="M${fixed(x)} ${fixed(y - r - 1)}l${r + 1} ${r + 1}l${-r - 1} ${r + 1}l${-r - 1} ${-r - 1}z"
-      />`;
-  }
-}
-
-/* ---------- scales ---------- */
-
-function scaleOf({ lines, isLogarithmic }: Chart): Scale {
-  const values = lines.flatMap(({ points }) => points.flatMap(({ y, min, max }) => [y, min, max]));
+/** The axis runs from the first tick to the last. */
+function scaleOf({ lines, isLogarithmic }: Chart): {
+  ticks: number[];
+  yOf: (value: number) => number;
+} {
+  const values = lines.flatMap(({ points }) =>
+    points.flatMap(({ y, min = y, max = y }) => [y, min, max]),
+  );
   const positive = values.filter((value) => value > 0);
   const max = positive.length === 0 ? 1 : Math.max(...positive);
-  const min = Math.min(...positive, max);
-  return isLogarithmic ? logarithmic(min, max) : linear(max);
-}
-
-function linear(max: number): Scale {
-  const step = niceStep(max / TICKS);
-  const count = Math.max(1, Math.ceil(max / step - 1e-9));
-  const top = step * count;
-  return {
-    ticks: Array.from({ length: count + 1 }, (_, i) => Number((i * step).toPrecision(12))),
-    toY: (value) => HEIGHT - BOTTOM - (value / top) * (HEIGHT - TOP - BOTTOM),
-  };
-}
-
-/** Rounds up to 1, 2 or 5 times a power of ten. */
-function niceStep(value: number): number {
-  const power = 10 ** Math.floor(Math.log10(value));
-  const factor = [1, 2, 5, 10].find((each) => each * power >= value * (1 - 1e-9)) ?? 10;
-  return factor * power;
-}
-
-function logarithmic(min: number, max: number): Scale {
-  const ticks = logTicks(min, max);
-  const toY = (value: number): number =>
-    HEIGHT - BOTTOM - logShare(value, ticks) * (HEIGHT - TOP - BOTTOM);
-  return { ticks, toY };
-}
-
-/** Returns the position of a value on a logarithmic axis, from 0 at its first tick to 1 at its last. */
-function logShare(value: number, ticks: readonly number[]): number {
+  const ticks = isLogarithmic ? logTicks(Math.min(...positive, max), max) : linearTicks(max);
   const [low, high] = [ticks[0] ?? 1, ticks.at(-1) ?? 10];
-  return Math.log(Math.max(value, low) / low) / Math.log(high / low);
+  const shareOf = (value: number): number =>
+    isLogarithmic ? Math.log(Math.max(value, low) / low) / Math.log(high / low) : value / high;
+  return { ticks, yOf: (value) => fixed(BOTTOM - shareOf(value) * (BOTTOM - TOP)) };
+}
+
+/** Returns ticks from 0 to at least `max`. Their step is 1, 2 or 5 times a power of ten. */
+function linearTicks(max: number): number[] {
+  const power = 10 ** Math.floor(Math.log10(max / TICKS));
+  const step = power * ([1, 2, 5].find((each) => each * power * TICKS >= max * (1 - 1e-9)) ?? 10);
+  const count = Math.max(1, Math.ceil(max / step - 1e-9));
+  return Array.from({ length: count + 1 }, (_, i) => Number((i * step).toPrecision(12)));
 }
 
 /**
  * Returns ticks that cover `min` to `max` in a 1-2-5 sequence. If there would be too many, the inner ticks are only
  * powers of ten.
  */
-function logTicks(min: number, max: number): readonly number[] {
+function logTicks(min: number, max: number): number[] {
   const all: number[] = [];
   for (let power = Math.floor(Math.log10(min)); power <= Math.ceil(Math.log10(max)); power++) {
     for (const factor of [1, 2, 5]) all.push(Number((factor * 10 ** power).toPrecision(3)));
   }
-  const first = Math.max(
-    0,
-    all.findLastIndex((tick) => tick <= min),
-  );
+  const first = all.findLastIndex((tick, i) => i === 0 || tick <= min);
   const last = all.findIndex((tick) => tick >= max && tick > (all[first] ?? 0));
   const ticks = all.slice(first, last < 0 ? undefined : last + 1);
   const middle = ticks.slice(1, -1).filter((tick) => Number.isInteger(Math.log10(tick)));
   return ticks.length <= TICKS + 2 ? ticks : [...ticks.slice(0, 1), ...middle, ...ticks.slice(-1)];
 }
-
-/* ---------- numbers ---------- */
 
 /** Formats a number with about three significant digits, using k and M for large values. */
 export function formatNumber(value: number): string {

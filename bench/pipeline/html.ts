@@ -1,41 +1,21 @@
-/** HTML templating. Interpolated values are escaped unless they are already `Markup`. */
+/** Builds HTML and SVG elements. Texts and attribute values are escaped unless they are already `Markup`. */
 
-export class Markup {
+export interface Markup {
   readonly text: string;
-
-  constructor(text: string) {
-    this.text = text;
-  }
 }
 
-type Part = Markup | string | number | readonly Markup[];
+type Content = Markup | string | readonly Content[];
+type Attributes = Readonly<Record<string, string | number>>;
 
-/**
- * A template tag that escapes strings and numbers. The result is safe in element content and in double-quoted
- * attributes.
- */
-export function html(literals: TemplateStringsArray, ...parts: readonly Part[]): Markup {
-  const texts = literals.map((literal, i) => {
-    const part = parts[i];
-    return part === undefined ? literal : literal + textOf(part);
-  });
-  return new Markup(texts.join(''));
+/** An element without content closes itself, which is valid in SVG and for HTML's void elements. */
+export function tag(name: string, attributes: Attributes, ...content: readonly Content[]): Markup {
+  const pairs = Object.entries(attributes).map(([key, value]) => ` ${key}="${textOf(`${value}`)}"`);
+  const end = content.length === 0 ? '/>' : `>${textOf(content)}</${name}>`;
+  return { text: `<${name}${pairs.join('')}${end}` };
 }
 
-function textOf(part: Part): string {
-  if (part instanceof Markup) return part.text;
-  if (typeof part === 'object') return part.map(({ text }) => text).join('\n');
-  return escapeHtml(String(part));
-}
-
-const ENTITIES: Readonly<Record<string, string>> = {
-  '&': '&amp;',
-  '<': '&lt;',
-  '>': '&gt;',
-  '"': '&quot;',
-  "'": '&#39;',
-};
-
-export function escapeHtml(text: string): string {
-  return text.replace(/[&<>"']/g, (character) => ENTITIES[character] ?? character);
+function textOf(content: Content): string {
+  if (typeof content === 'string')
+    return content.replace(/[&<>"]/g, (c) => `&#${c.charCodeAt(0)};`);
+  return 'text' in content ? content.text : content.map(textOf).join('');
 }

@@ -9,7 +9,7 @@ import { latencySettings } from '../driver/latency.ts';
 import { measure, withSession } from '../driver/measure.ts';
 import type { Measurement } from '../driver/result.ts';
 import type { MeasureOptions } from '../driver/target.ts';
-import { evenLeaders, placeLeaders } from '../layouts/layouts.ts';
+import { spreadLeaders } from '../layouts/layouts.ts';
 import { SimulatedCluster } from '../layouts/simulated-cluster.ts';
 import { CostModel } from '../machines/cost-model.ts';
 import { Machines } from '../machines/machines.ts';
@@ -32,12 +32,8 @@ export interface Experiment extends CellGroup {
   readonly script?: Workload | undefined;
 }
 
-export async function simulateCells({
-  cells,
-  ranges,
-  latency,
-  script,
-}: Experiment): Promise<Measurement[]> {
+export async function simulateCells(experiment: Experiment): Promise<Measurement[]> {
+  const { cells, ranges, latency, script } = experiment;
   const first = must(cells[0]);
   const limit = (flag: string, on: number): number => ({ on, off: 1 })[flag] ?? Number(flag);
   const simulated = await SimulatedCluster.start(1, NODES, {
@@ -56,12 +52,8 @@ export async function simulateCells({
   machines.startCpus(new CostModel(machines), latency);
   const measurements: Measurement[] = [];
   // A script's tables need many commits to settle on a concurrency mode. Upserts only have to find the leaders.
-  await measureSteadyState(
-    machines,
-    workload,
-    { clients: NODES },
-    script ? SCRIPT_WARM_UP_RUNS : 0,
-  );
+  const warmUpRuns = script ? SCRIPT_WARM_UP_RUNS : 0;
+  await measureSteadyState(machines, workload, { clients: NODES }, warmUpRuns);
   for (const cell of cells) {
     if (warmUpSecondsOf(cell, measurements.at(-1)) === undefined) continue;
     const options = configure(workload, cell, latency);
@@ -106,7 +98,7 @@ export function measureProcesses(
 /** Node 1 leads the first range and serves the first client, so a single client is connected to that leader. */
 async function arrange(clock: Clock, session: Session, workload: Workload): Promise<void> {
   await workload.load(session);
-  await placeLeaders(clock, sqlOf(session), (ranges) => evenLeaders(ranges, NODES));
+  await spreadLeaders(clock, sqlOf(session), NODES);
 }
 
 function configure(

@@ -4,16 +4,17 @@
  */
 import path from 'node:path';
 import { QuorateError } from '../../base/errors.ts';
+import type { FlagValues } from '../../src/app/flags/definition.ts';
 import { DEFAULT_NODE_COUNT } from '../driver/cluster.ts';
 import { describeLatency, latencyOf } from '../driver/latency.ts';
-import { describeBuild, describeMachine } from '../driver/machine.ts';
+import { describeRun } from '../driver/machine.ts';
 import type { Measurement, RunResult } from '../driver/result.ts';
 import { RESULT_FORMAT } from '../driver/result.ts';
-import { makeDirectory, writeResult, writeText } from '../result-file.ts';
+import { makeDirectory, readResult, writeResult, writeText } from '../result-file.ts';
 import { print, reportViolations } from '../table.ts';
 import { SqlFailure } from '../workload.ts';
 import { userScript } from '../workloads/user-script.ts';
-import type { PipelineFlags } from './flags.ts';
+import type { PipelineFlags, REPORT_FLAGS } from './flags.ts';
 import type { Experiment } from './measure-cells.ts';
 import { measureProcesses, simulateCells } from './measure-cells.ts';
 import { checkReadme, updateReadme } from './readme-chart.ts';
@@ -38,10 +39,7 @@ export async function runPipelineCommand(
   const measurements: Measurement[] = [];
   const result: RunResult = {
     format: RESULT_FORMAT,
-    date: new Date().toISOString(),
-    machine: describeMachine(),
-    build: describeBuild(),
-    command: ['bench', 'pipeline', ...args],
+    ...describeRun(['bench', 'pipeline', ...args]),
     settings: { nodes: DEFAULT_NODE_COUNT, isFresh: true, real },
     measurements,
   };
@@ -72,6 +70,16 @@ export async function runPipelineCommand(
   return status;
 }
 
+/** `quorate bench report FILE.json` regenerates the HTML report from a saved result. */
+export function runReportCommand(file: string, flags: FlagValues<typeof REPORT_FLAGS>): number {
+  const out = flags.out ?? `${file.replace(/\.json$/, '')}.html`;
+  const result = readResult(file);
+  writeText(out, renderReport(result));
+  if (flags.readme !== undefined) updateReadme(flags.readme, result);
+  print(out);
+  return 0;
+}
+
 function experimentsOf(flags: PipelineFlags): Experiment[] {
   const script = flags.script === undefined ? undefined : userScript(flags.script, flags.init);
   const only = flags.only?.split(',') ?? (script && ['clients']);
@@ -88,7 +96,7 @@ function experimentsOf(flags: PipelineFlags): Experiment[] {
   };
   if (flags.real === 'all' || (flags.profile ?? flags.rtt ?? flags['sync-delay']) !== undefined)
     return under(flags, only);
-  const main = only ?? SWEEPS.filter(({ layout }) => layout !== undefined).map(({ id }) => id);
+  const main = only ?? SWEEPS.filter(({ layout }) => layout !== undefined).map(({ name }) => name);
   return ['rack', 'zones', 'regions'].flatMap((profile) =>
     under({ profile }, profile === 'zones' ? only : main),
   );
@@ -113,8 +121,6 @@ function checksOf(experiments: readonly Experiment[]): Experiment[] {
 function explainFailure(error: unknown): never {
   if (!(error instanceof SqlFailure)) throw error;
   const hint = error.sqlState === '42P01' ? '; create the tables with --init' : '';
-  throw new QuorateError(
-    'bench',
-    `a transaction failed with ${error.sqlState}: ${error.message}${hint}`,
-  );
+  const message = `a transaction failed with ${error.sqlState}: ${error.message}${hint}`;
+  throw new QuorateError('bench', message);
 }

@@ -3,17 +3,14 @@ import path from 'node:path';
 import { QuorateError } from '../../base/errors.ts';
 import type { RunResult } from '../driver/result.ts';
 import { makeDirectory, readText, writeText } from '../result-file.ts';
-import { LEGEND_TOP, panelLeft, renderImage, renderLegendEntry } from './image.ts';
+import { renderImage } from './chart.ts';
 import { chartOf } from './report.ts';
 import type { Summary } from './summary.ts';
 import { environmentsOf } from './summary.ts';
-import { SETTINGS } from './sweeps.ts';
 import { rateTable } from './tables.ts';
 
 const GENERATED = /(?<=<!-- The command `quorate bench pipeline --readme` .*-->\n)[^]*?(?=<!--)/;
 const CHART_FILE = 'docs/pipeline.svg';
-const LEGEND_HEIGHT = 34;
-const LEGEND_STEP = 150;
 
 /** Throws unless the file has the comments around the generated text. */
 export function checkReadme(readme: string): void {
@@ -34,24 +31,10 @@ export function updateReadme(readme: string, result: RunResult): void {
     throw new QuorateError('bench', `a data check failed, so ${readme} is unchanged`);
   const chart = path.join(path.dirname(readme), CHART_FILE);
   makeDirectory(path.dirname(chart));
-  writeText(chart, renderReadmeChart(curves));
-  writeText(
-    readme,
-    readText(readme).replace(GENERATED, () => captionOf(title, curves)),
-  );
-}
-
-function renderReadmeChart(curves: readonly Summary[]): string {
-  const labels = Object.values(SETTINGS).map(({ label }) => label);
-  const left = (panelLeft(curves.length) - labels.length * LEGEND_STEP) / 2 + panelLeft(0);
-  const legend = labels.map((label, i) =>
-    renderLegendEntry(label, i, left + i * LEGEND_STEP, LEGEND_TOP + LEGEND_HEIGHT - 18),
-  );
-  const panels = curves.map((each) => ({
-    title: each.sweep.layout ?? '',
-    chart: chartOf(each, 'throughput'),
-  }));
-  return renderImage(panels, legend, LEGEND_HEIGHT);
+  const panels = curves.map((each) => ({ ...chartOf(each), title: each.sweep.layout ?? '' }));
+  writeText(chart, renderImage(panels));
+  const text = readText(readme).replace(GENERATED, () => captionOf(title, curves));
+  writeText(readme, text);
 }
 
 function captionOf(title: string, curves: readonly Summary[]): string {

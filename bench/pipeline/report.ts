@@ -4,51 +4,47 @@
  */
 import { measuredLatency } from '../driver/latency.ts';
 import type { Build, Machine, Measurement, RunResult } from '../driver/result.ts';
-import { formatNumber, renderChart, renderMarker } from './chart.ts';
+import type { Chart } from './chart.ts';
+import { formatNumber, renderChart } from './chart.ts';
 import type { Markup } from './html.ts';
-import { html } from './html.ts';
+import { tag } from './html.ts';
 import { STYLE } from './style.ts';
-import type { Point, Series, Summary } from './summary.ts';
-import { environmentsOf, isSimulated } from './summary.ts';
+import type { Summary } from './summary.ts';
+import { environmentsOf, isSimulated, latencyAt, rateIn, spreadAt } from './summary.ts';
 import type { Table } from './tables.ts';
-import { CHECK_TITLE, GAIN_NOTE, checkTable, orDash, rateTable } from './tables.ts';
+import { CHECK_TITLE, GAIN_NOTE, checkTable, detailTable, rateTable } from './tables.ts';
+
+const LEAD =
+  'Each client sends its next transaction when the previous one has ended. Every write is synced on a majority of ' +
+  `three nodes. ${GAIN_NOTE}`;
 
 export function renderReport(result: RunResult): string {
-  const sections = environmentsOf(result).map(
-    ({ title, summaries }) =>
-      html`<h2>${title}</h2>
-        ${summaries.map(renderSweep)}`,
-  );
-  const checks = checkTable(result);
-  if (checks !== undefined)
-    sections.push(
-      html`<h2>${CHECK_TITLE}</h2>
-        ${renderTable(checks)}`,
+  const head = [
+    tag('meta', { charset: 'utf-8' }),
+    tag('meta', { name: 'viewport', content: 'width=device-width, initial-scale=1' }),
+    tag('meta', { name: 'color-scheme', content: 'light dark' }),
+    tag('title', {}, 'Quorate: batching and pipelining'),
+    tag('style', {}, { text: STYLE }),
+  ];
+  const main = [
+    tag('h1', {}, 'Batching and pipelining'),
+    tag('p', { class: 'lead' }, LEAD),
+    renderRun(result),
+  ];
+  const violations = new Set(result.measurements.flatMap((each) => each.violations));
+  const items = Array.from(violations, (text) => tag('li', {}, text));
+  if (items.length > 0)
+    main.push(
+      tag('section', { class: 'bad' }, tag('h2', {}, 'Checks failed'), tag('ul', {}, items)),
     );
-  const page = html`<!doctype html>
-    <html lang="en">
-      <head>
-        <meta charset="utf-8" />
-        <meta name="viewport" content="width=device-width, initial-scale=1" />
-        <meta name="color-scheme" content="light dark" />
-        <title>Quorate: batching and pipelining</title>
-        <style>
-          ${STYLE}
-        </style>
-      </head>
-      <body>
-        <main>
-          <h1>Batching and pipelining</h1>
-          <p class="lead">
-            Each client sends its next transaction when the previous one has ended. Every write is
-            synced on a majority of three nodes. ${GAIN_NOTE}
-          </p>
-          ${renderRun(result)} ${violationsOf(result)}
-          ${sections.length === 0 ? html`<p>This file contains no measurements.</p>` : sections}
-        </main>
-      </body>
-    </html> `;
-  return page.text;
+  if (result.measurements.length === 0)
+    main.push(tag('p', {}, 'This file contains no measurements.'));
+  for (const { title, summaries } of environmentsOf(result))
+    main.push(tag('h2', {}, title), ...summaries.map(renderSweep));
+  const checks = checkTable(result);
+  if (checks !== undefined) main.push(tag('h2', {}, CHECK_TITLE), renderTable(checks));
+  const body = tag('body', {}, tag('main', {}, main));
+  return `<!doctype html>\n${tag('html', { lang: 'en' }, tag('head', {}, head), body).text}\n`;
 }
 
 function renderRun(result: RunResult): Markup {
@@ -62,15 +58,10 @@ function renderRun(result: RunResult): Markup {
   ];
   if (real.length < measurements.length) facts.push(['Simulation', SIMULATION]);
   if (real.length > 0) facts.push(['Real processes', describeProcesses(real)]);
-  return html`<dl class="facts">
-    ${facts.map(
-      ([name, value]) =>
-        html`<div>
-          <dt>${name}</dt>
-          <dd>${value}</dd>
-        </div>`,
-    )}
-  </dl>`;
+  const rows = facts.map(([name, text]) =>
+    tag('div', {}, tag('dt', {}, name), tag('dd', {}, text)),
+  );
+  return tag('dl', { class: 'facts' }, rows);
 }
 
 const SIMULATION =
@@ -98,99 +89,54 @@ function machineOf({ cpus, cpuModel, memoryBytes, os, node }: Machine): string {
   return `${cpus} × ${cpuModel}, ${gib} GiB, ${os}, Node ${node}`;
 }
 
-function violationsOf({ measurements }: RunResult): Markup {
-  const all = [...new Set(measurements.flatMap(({ violations }) => violations))];
-  if (all.length === 0) return html``;
-  return html`<section class="bad">
-    <h2>Checks failed</h2>
-    <ul>
-      ${all.map((text) => html`<li>${text}</li>`)}
-    </ul>
-  </section>`;
-}
-
-function renderLegend(series: readonly Series[]): Markup {
-  return html`<ul class="legend">
-    ${series.map(
-      ({ label }, i) =>
-        html`<li class="s${i}">
-          <svg viewBox="0 0 34 12" aria-hidden="true">
-            <path class="line" d="M0 6H34" />
-            ${renderMarker(i, 17, 6)}</svg
-          >${label}
-        </li>`,
-    )}
-  </ul>`;
-}
-
+/** Returns the chart of a latency percentile, or else of the rate. */
 export function chartOf(
   { sweep, title, unit, values, series }: Summary,
-  of: 'throughput' | 'p50' | 'p99',
-): Markup {
-  return renderChart({
+  of?: 'p50' | 'p99',
+): Chart {
+  const lines = series.map(({ label, points }) => ({
+    label,
+    points: points.map((point) => {
+      const { median, min, max } = spreadAt(
+        point,
+        of === undefined ? rateIn(sweep) : latencyAt(of),
+      );
+      return { place: String(point.value), y: median, min, max };
+    }),
+  }));
+  const yLabel = `${of === undefined ? unit : `latency ${of}, milliseconds`} (log scale)`;
+  return {
     title,
     xLabel: sweep.axisLabel,
-    yLabel: `${of === 'throughput' ? unit : `latency ${of}, milliseconds`} (log scale)`,
+    yLabel,
     isLogarithmic: true,
     places: values.map(String),
-    lines: series.map(({ label, points }) => ({
-      label,
-      points: points.map((each) => ({ ...each[of], place: `${each.value}`, y: each[of].median })),
-    })),
-  });
+    lines,
+  };
 }
 
 function renderSweep(summary: Summary): Markup {
-  const { sweep, title, series } = summary;
-  const charts = (['throughput', 'p50', 'p99'] as const).map((of) => chartOf(summary, of));
-  const counts = series.flatMap(({ label, points }) =>
-    points.map((point) => [label, String(point.value), ...COLUMNS.map(([, of]) => of(point))]),
-  );
-  return html`<section>
-    <h3>${title}</h3>
-    <p>${sweep.what}</p>
-    ${renderLegend(series)}
-    <div class="charts">${charts.map((chart) => html`<figure>${chart}</figure>`)}</div>
-    ${renderTable(rateTable(summary))}
-    <details>
-      <summary>Latencies, and the counts of all nodes together</summary>
-      ${renderTable([['setting', sweep.axisLabel, ...COLUMNS.map(([name]) => name)], ...counts])}
-    </details>
-  </section>`;
+  const charts = [chartOf(summary), chartOf(summary, 'p50'), chartOf(summary, 'p99')];
+  const figures = charts.map((chart) => tag('figure', {}, renderChart(chart)));
+  const caption = tag('summary', {}, 'Latencies, and the counts of all nodes together');
+  return tag('section', {}, [
+    tag('h3', {}, summary.title),
+    tag('p', {}, summary.sweep.what),
+    tag('div', { class: 'charts' }, figures),
+    renderTable(rateTable(summary)),
+    tag('details', {}, caption, renderTable(detailTable(summary))),
+  ]);
 }
 
-const COLUMNS: readonly (readonly [string, (point: Point) => string])[] = [
-  ['p50 ms', ({ p50 }) => formatNumber(p50.median)],
-  ['p99 ms', ({ p99 }) => formatNumber(p99.median)],
-  ['entries per append', ({ entriesPerAppend }) => orDash(entriesPerAppend)],
-  ['appends in flight', ({ appendsInFlight }) => orDash(appendsInFlight)],
-  ['entries per sync', ({ entriesPerSync }) => orDash(entriesPerSync)],
-  ['syncs per transaction', ({ syncs }) => orDash(syncs)],
-  ['bytes per entry', ({ bytesPerEntry }) => orDash(bytesPerEntry)],
-  ['CPU ms per transaction', ({ cpuMs }) => orDash(cpuMs)],
-  ['cores busy', ({ coresBusy }) => orDash(coresBusy)],
-  ['retried', ({ retries }) => String(retries)],
-  ['failed', ({ errors }) => String(errors)],
-];
-
 function renderTable([header = [], ...rows]: Table): Markup {
-  const head = header.map((name) => html`<th scope="col">${name}</th>`);
-  const body = rows.map((row) => row.map((text) => html`<td>${text}</td>`));
-  return html`<div class="table" tabindex="0" role="region" aria-label="measurements">
-    <table>
-      <thead>
-        <tr>
-          ${head}
-        </tr>
-      </thead>
-      <tbody>
-        ${body.map(
-          (cells) =>
-            html`<tr>
-              ${cells}
-            </tr>`,
-        )}
-      </tbody>
-    </table>
-  </div>`;
+  const headings = header.map((name) => tag('th', { scope: 'col' }, name));
+  const body = rows
+    .map((row) => row.map((text) => tag('td', {}, text)))
+    .map((cells) => tag('tr', {}, cells));
+  const table = tag('table', {}, tag('thead', {}, tag('tr', {}, headings)), tag('tbody', {}, body));
+  return tag(
+    'div',
+    { class: 'table', tabindex: 0, role: 'region', 'aria-label': 'measurements' },
+    table,
+  );
 }

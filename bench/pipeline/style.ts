@@ -2,10 +2,9 @@
  * The report's style sheet. Its light and dark colors are based on the Okabe-Ito palette, which color-blind readers can
  * distinguish.
  */
-import { Markup } from './html.ts';
 
 /** The colors and the rules that a chart needs, also as a separate image. */
-export const CHART_STYLE = new Markup(`
+export const CHART_STYLE = `
 :root { --text: #1b1f24; --soft: #57606a; --page: #ffffff; --card: #f4f6f8; --rule: #d5dae0;
   --s0: #0072b2; --s1: #c04f00; --s2: #007a5a; --s3: #8a4a78; }
 @media (prefers-color-scheme: dark) {
@@ -26,9 +25,9 @@ svg .whisker { stroke-width: 1.5; opacity: 0.7; }
 .s1 .line { stroke-dasharray: 7 4; } .s2 .line { stroke-dasharray: 2 3; } .s3 .line { stroke-dasharray: 10 3 2 3; }
 svg .title { font-size: 14px; font-weight: 600; }
 svg .card { fill: var(--card); }
-`);
+`;
 
-export const STYLE = new Markup(`${CHART_STYLE.text}* { box-sizing: border-box; }
+export const STYLE = `${CHART_STYLE}* { box-sizing: border-box; }
 html { -webkit-text-size-adjust: 100%; }
 body { margin: 0; background: var(--page); color: var(--text); font: 16px/1.5 system-ui, sans-serif;
   overflow-wrap: break-word; }
@@ -44,9 +43,6 @@ p { margin: 4px 0 12px; max-width: 46rem; }
 .facts dd { margin: 0; min-width: 0; overflow-wrap: anywhere; }
 .bad { border: 2px solid #c0392b; border-radius: 8px; padding: 0 14px; }
 .bad h2 { margin-top: 12px; }
-.legend { list-style: none; display: flex; flex-wrap: wrap; gap: 4px 18px; margin: 0 0 8px; padding: 0; font-size: 0.9rem; }
-.legend li { display: flex; align-items: center; gap: 8px; }
-.legend svg { width: 34px; height: 12px; }
 .charts { display: grid; grid-template-columns: repeat(auto-fit, minmax(min(100%, 310px), 1fr)); gap: 12px; }
 figure { margin: 0; background: var(--card); border-radius: 8px; padding: 8px; min-width: 0; }
 figure svg { display: block; width: 100%; max-width: 520px; height: auto; margin: 0 auto; }
@@ -58,4 +54,4 @@ th, td { padding: 3px 10px; text-align: right; white-space: nowrap; border-top: 
 thead th { border-top: 0; color: var(--soft); font-weight: 500; white-space: normal; vertical-align: bottom; }
 td:first-child, thead th:first-child { text-align: left; font-weight: 500; }
 @media print { details > * { display: block; } }
-`);
+`;

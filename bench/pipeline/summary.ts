@@ -1,41 +1,18 @@
-/**
- * Computes the report's data: for each cell, the medians of its repetitions and metrics derived from the nodes'
- * counters. A cell is omitted if it was not measured or no operation succeeded.
- */
-import type { Latency } from '../driver/latency.ts';
+/** Sorts the measurements of a result into the report's sweeps, lines and points, and derives their figures. */
+import { groupBy } from '../../base/collections/group-by.ts';
 import { describeLatency } from '../driver/latency.ts';
 import type { Measurement, RunResult } from '../driver/result.ts';
 import { SIMULATED } from '../machines/steady-state.ts';
 import { totalCounters } from '../driver/observe.ts';
 import type { Spread } from '../statistics.ts';
-import { spreadOf } from '../statistics.ts';
-import type { Line, Sweep } from './sweeps.ts';
+import { spreadOf, sumBy } from '../statistics.ts';
+import type { Sweep } from './sweeps.ts';
 import { SWEEPS, cellAt, isCell } from './sweeps.ts';
 
+/** A cell with its repetitions. A cell has no point if it was not measured or no operation succeeded. */
 export interface Point {
   readonly value: string | number;
-  readonly repetitions: number;
-  /** The rate, in the unit of the summary. */
-  readonly throughput: Spread;
-  /** Milliseconds from sending a batch of statements until the response to its Sync. */
-  readonly p50: Spread;
-  readonly p99: Spread;
-  readonly entriesPerAppend: number;
-  readonly appendsInFlight: number;
-  readonly entriesPerSync: number;
-  /** Log syncs per operation, summed over all nodes. */
-  readonly syncs: number;
-  readonly cpuMs: number;
-  readonly bytesPerEntry: number;
-  /** Average number of CPU cores used by the nodes and the clients together. */
-  readonly coresBusy: number;
-  readonly errors: number;
-  readonly retries: number;
-}
-
-export interface Series {
-  readonly label: string;
-  readonly points: readonly Point[];
+  readonly runs: readonly Measurement[];
 }
 
 export interface Summary {
@@ -44,7 +21,7 @@ export interface Summary {
   readonly unit: string;
   /** The values of the sweep that some line has a point for. */
   readonly values: readonly (string | number)[];
-  readonly series: readonly Series[];
+  readonly series: readonly { readonly label: string; readonly points: readonly Point[] }[];
 }
 
 /** The sweeps under one latency, either all simulated or all on real processes. */
@@ -63,25 +40,29 @@ export function environmentsOf({ measurements, settings }: RunResult): Environme
   const titleOf = (each: Measurement): string => {
     // Results of earlier releases have one latency, in their settings.
     const { rtt, 'sync-delay': sync } = { ...settings, ...each.parameters };
-    const latency: Latency = { rttMs: Number(rtt), syncDelayMs: Number(sync) };
+    const latency = { rttMs: Number(rtt), syncDelayMs: Number(sync) };
     const kind = isSimulated(each) ? 'Simulated machines' : 'Real processes';
     return `${kind}, with ${describeLatency(rtt === undefined ? undefined : latency)}`;
   };
-  return [...new Set(swept.map(titleOf))].map((title) => {
-    const own = swept.filter((each) => titleOf(each) === title);
-    return { title, summaries: summarize(SWEEPS, own) };
-  });
+  return Array.from(groupBy(swept, titleOf), ([title, own]) => ({
+    title,
+    summaries: summarize(own),
+  }));
 }
 
 /** Summarizes the sweeps that were run. A sweep that only shares some cells with them has too few points. */
-export function summarize(
-  sweeps: readonly Sweep[],
-  measurements: readonly Measurement[],
-): readonly Summary[] {
+function summarize(measurements: readonly Measurement[]): readonly Summary[] {
   const isScript = measurements[0]?.workload === 'script';
   const prefix = measurements.some(isSimulated) ? 'simulated ' : '';
-  return sweeps.flatMap((sweep) => {
-    const series = sweep.lines.map((line) => seriesOf(sweep, line, measurements));
+  const succeeded = measurements.filter(({ operations }) => operations > 0);
+  return SWEEPS.flatMap((sweep) => {
+    const series = sweep.lines.map((line) => {
+      const points = sweep.values.map((value) => {
+        const cell = cellAt(sweep, line, value);
+        return { value, runs: succeeded.filter(({ parameters }) => isCell(parameters, cell)) };
+      });
+      return { label: line.label, points: points.filter(({ runs }) => runs.length > 0) };
+    });
     const measured = series.flatMap(({ points }) => points.map(({ value }) => value));
     const values = sweep.values.filter((value) => measured.includes(value));
     if (values.length < (sweep.values.includes('on') ? 3 : 2)) return [];
@@ -91,59 +72,43 @@ export function summarize(
   });
 }
 
-function seriesOf(sweep: Sweep, line: Line, measurements: readonly Measurement[]): Series {
-  const points = sweep.values.flatMap((value) => {
-    const cell = cellAt(sweep, line, value);
-    const found = measurements.filter(
-      ({ parameters, operations }) => isCell(parameters, cell) && operations > 0,
-    );
-    return found.length === 0 ? [] : [pointOf(value, found, sweep.axis === 'pipeline')];
-  });
-  return { label: line.label, points };
+export type Figure = (run: Measurement) => number;
+
+export function spreadAt({ runs }: Pick<Point, 'runs'>, figure: Figure): Spread {
+  return spreadOf(runs.map(figure));
 }
 
-export function pointOf(
-  value: string | number,
-  found: readonly Measurement[],
-  countsStatements: boolean,
-): Point {
-  const spread = (of: (each: Measurement) => number): Spread => spreadOf(found.map(of));
-  const ratio = (above: string, below: string): number =>
-    spread((each) => {
-      const totals = totalCounters(each.nodes);
-      const divisor = totals[below] ?? 0;
-      return divisor === 0 ? 0 : (totals[above] ?? 0) / divisor;
-    }).median;
-  return {
-    value,
-    repetitions: found.length,
-    throughput: spread(
-      ({ throughput, units }) => throughput * (countsStatements ? (units?.perOperation ?? 1) : 1),
-    ),
-    p50: spread((each) => latencyOf(each, 'p50')),
-    p99: spread((each) => latencyOf(each, 'p99')),
-    entriesPerAppend: ratio('raftAppendEntries', 'raftAppends'),
-    appendsInFlight: ratio('raftInflightSum', 'raftAppends'),
-    entriesPerSync: ratio('logEntries', 'logSyncs'),
-    bytesPerEntry: ratio('raftAppendBytes', 'raftAppendEntries'),
-    syncs: spread((each) => (totalCounters(each.nodes)['logSyncs'] ?? 0) / each.operations).median,
-    cpuMs: spread((each) => (cpuSecondsOf(each) * 1000) / each.operations).median,
-    coresBusy: spread((each) => (cpuSecondsOf(each) + each.driver.cpuSeconds) / each.seconds)
-      .median,
-    errors: sumOf(found.flatMap(({ errors }) => Object.values(errors))),
-    retries: sumOf(found.flatMap(({ retries }) => Object.values(retries))),
-  };
+/** The rate in the unit of the sweep's summary. */
+export function rateIn({ axis }: Sweep): Figure {
+  return (run) => run.throughput * (axis === 'pipeline' ? (run.units?.perOperation ?? 1) : 1);
 }
 
-/** Returns a latency percentile in milliseconds. The workload has only one kind of operation. */
-function latencyOf({ latency }: Measurement, which: 'p50' | 'p99'): number {
-  return (Object.values(latency)[0]?.[which] ?? 0) / 1000;
+/** Milliseconds from sending a batch of statements until the response to its Sync. There is one kind of operation. */
+export function latencyAt(percentile: 'p50' | 'p99'): Figure {
+  return ({ latency }) => (Object.values(latency)[0]?.[percentile] ?? 0) / 1000;
 }
 
-function cpuSecondsOf({ nodes }: Measurement): number {
-  return sumOf(nodes.map(({ cpuSeconds }) => cpuSeconds ?? 0));
+const total = (run: Measurement, counter: string): number => totalCounters(run.nodes)[counter] ?? 0;
+const cpuSeconds: Figure = ({ nodes }) => sumBy(nodes, (node) => node.cpuSeconds ?? 0);
+
+function ratio(above: string, below: string): Figure {
+  return (run) => (total(run, below) === 0 ? 0 : total(run, above) / total(run, below));
 }
 
-function sumOf(values: readonly number[]): number {
-  return values.reduce((sum, value) => sum + value, 0);
+/** The figures that explain a rate, by their column headings. The busy cores include those of the clients. */
+export const DETAILS: Readonly<Record<string, Figure>> = {
+  'p50 ms': latencyAt('p50'),
+  'p99 ms': latencyAt('p99'),
+  'entries per append': ratio('raftAppendEntries', 'raftAppends'),
+  'appends in flight': ratio('raftInflightSum', 'raftAppends'),
+  'entries per sync': ratio('logEntries', 'logSyncs'),
+  'syncs per transaction': (run) => total(run, 'logSyncs') / run.operations,
+  'bytes per entry': ratio('raftAppendBytes', 'raftAppendEntries'),
+  'CPU ms per transaction': (run) => (1000 * cpuSeconds(run)) / run.operations,
+  'cores busy': (run) => (cpuSeconds(run) + run.driver.cpuSeconds) / run.seconds,
+};
+
+/** Returns the number of failed or retried operations in all runs. */
+export function countIn(runs: readonly Measurement[], what: 'errors' | 'retries'): number {
+  return sumBy(runs, (run) => sumBy(Object.values(run[what]), Number));
 }

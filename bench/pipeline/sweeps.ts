@@ -3,7 +3,8 @@
  * and becomes one section of the report. A cell is an ordinary measurement that is identified by its parameters, so a
  * cell that several sweeps share is measured only once.
  */
-import { QuorateError } from '../../base/errors.ts';
+import { groupBy } from '../../base/collections/group-by.ts';
+import { chosen } from '../chosen.ts';
 import type { Settings } from '../driver/result.ts';
 
 /** One combination of settings. The string values are node flags: `off`, `on` or a number. */
@@ -26,7 +27,8 @@ export interface Line {
 }
 
 export interface Sweep {
-  readonly id: string;
+  /** The name for `--only`. */
+  readonly name: string;
   readonly title: string;
   /** Report text that explains what the setting does and what to look for. */
   readonly what: string;
@@ -58,30 +60,31 @@ export const SETTINGS = {
   neither: { label: 'both off', cell: { ...BATCH_ONLY, ...PIPELINE_ONLY } },
 } as const satisfies Record<string, Line>;
 
+const BY_CLIENTS = {
+  axis: 'clients',
+  axisLabel: 'clients',
+  values: [1, 4, 16, 64, 256],
+  quickValues: [1, 16, 64],
+} as const;
+
 export const SWEEPS: readonly Sweep[] = [
   {
-    id: 'clients',
+    name: 'clients',
     title: 'Raft batching and pipelining in one range',
     what:
       'Batching puts all pending entries into one append and one disk sync. Pipelining sends the next append ' +
       'before the previous one is acknowledged. With both off, entries are replicated one at a time.',
-    axis: 'clients',
-    axisLabel: 'clients',
-    values: [1, 4, 16, 64, 256],
-    quickValues: [1, 16, 64],
+    ...BY_CLIENTS,
     lines: Object.values(SETTINGS),
     layout: 'One range',
   },
   {
-    id: 'across-ranges',
+    name: 'across-ranges',
     title: 'Raft batching and pipelining across ranges',
     what:
       'The table has six ranges, and each node leads two. A transaction writes two rows. ' +
       'Each range batches and pipelines its own entries.',
-    axis: 'clients',
-    axisLabel: 'clients',
-    values: [1, 4, 16, 64, 256],
-    quickValues: [1, 16, 64],
+    ...BY_CLIENTS,
     lines: Object.values(SETTINGS).map(({ label, cell }) => ({
       label,
       cell: { ...cell, ranges: 6, pipeline: 2 },
@@ -89,7 +92,7 @@ export const SWEEPS: readonly Sweep[] = [
     layout: 'Across ranges',
   },
   {
-    id: 'raft-batch',
+    name: 'raft-batch',
     title: 'Raft batching: entries per append',
     what:
       '--raft-batch limits the entries in one append to a follower, and the entries of one range in one log sync. ' +
@@ -104,7 +107,7 @@ export const SWEEPS: readonly Sweep[] = [
     ],
   },
   {
-    id: 'raft-pipeline',
+    name: 'raft-pipeline',
     title: 'Raft pipelining: appends in flight',
     what:
       '--raft-pipeline limits the unacknowledged appends to one follower. If a single append ' +
@@ -119,7 +122,7 @@ export const SWEEPS: readonly Sweep[] = [
     ],
   },
   {
-    id: 'group-commit',
+    name: 'group-commit',
     title: 'Group commit across ranges',
     what:
       'A node keeps one log for all its ranges. With --group-commit on, their pending entries share one ' +
@@ -134,7 +137,7 @@ export const SWEEPS: readonly Sweep[] = [
     ],
   },
   {
-    id: 'client-pipelining',
+    name: 'client-pipelining',
     title: 'Client pipelining: statements per Sync',
     what:
       'A client that sends several statements before one Sync needs only one round trip and one commit, ' +
@@ -167,33 +170,16 @@ export interface CellGroup {
 }
 
 /** Returns the distinct cells of the named sweeps, grouped by cluster configuration. Throws for an unknown sweep. */
-export function planCells(ids: readonly string[] | undefined, isQuick: boolean): CellGroup[] {
-  const groups = new Map<string, { flags: string[]; ranges: number; cells: Map<string, Cell> }>();
-  for (const sweep of sweepsNamed(ids)) {
-    for (const value of isQuick ? sweep.quickValues : sweep.values) {
-      for (const line of sweep.lines) {
-        const cell = cellAt(sweep, line, value);
-        const flags = flagsOf(cell);
-        const key = `${flags.join(' ')} ${cell.ranges}`;
-        const group = groups.get(key) ?? { flags, ranges: cell.ranges, cells: new Map() };
-        groups.set(key, group);
-        group.cells.set(`${cell.pipeline} ${cell.clients}`, cell);
-      }
-    }
-  }
-  return [...groups.values()].map(({ flags, ranges, cells }) => {
-    const sorted = [...cells.values()].sort((a, b) => a.pipeline - b.pipeline);
-    return { flags, ranges, cells: sorted };
+export function planCells(names: readonly string[] | undefined, isQuick: boolean): CellGroup[] {
+  const all = chosen('--only', names?.join(), SWEEPS).flatMap((sweep) => {
+    const values = isQuick ? sweep.quickValues : sweep.values;
+    return values.flatMap((value) => sweep.lines.map((line) => cellAt(sweep, line, value)));
   });
-}
-
-function sweepsNamed(ids: readonly string[] | undefined): readonly Sweep[] {
-  if (ids === undefined) return SWEEPS;
-  return ids.map((id) => {
-    const sweep = SWEEPS.find((each) => each.id === id);
-    if (sweep !== undefined) return sweep;
-    const known = SWEEPS.map((each) => each.id).join(', ');
-    throw new QuorateError('config', `unknown sweep "${id}"; use one of: ${known}`);
+  const distinct = new Map(all.map((cell) => [JSON.stringify(cell), cell]));
+  const groups = groupBy([...distinct.values()], (cell) => [...flagsOf(cell), cell.ranges].join());
+  return Array.from(groups.values(), (cells) => {
+    const [first = DEFAULT_CELL] = cells.sort((a, b) => a.pipeline - b.pipeline);
+    return { flags: flagsOf(first), ranges: first.ranges, cells };
   });
 }
 

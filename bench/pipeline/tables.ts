@@ -3,7 +3,8 @@ import type { RunResult } from '../driver/result.ts';
 import { aligned } from '../table.ts';
 import { formatNumber } from './chart.ts';
 import type { Summary } from './summary.ts';
-import { environmentsOf, isSimulated, pointOf } from './summary.ts';
+import { DETAILS, countIn, environmentsOf, isSimulated, rateIn, spreadAt } from './summary.ts';
+import { DEFAULT_CELL } from './sweeps.ts';
 
 export type Table = readonly (readonly string[])[];
 
@@ -16,9 +17,10 @@ export const GAIN_NOTE =
 export function rateTable({ sweep, series, values }: Summary): Table {
   const hasGains = sweep.layout !== undefined;
   const rows = values.map((value) => {
-    const rates = series.map(
-      ({ points }) => points.find((point) => point.value === value)?.throughput.median ?? NaN,
-    );
+    const rates = series.map(({ points }) => {
+      const point = points.find((each) => each.value === value);
+      return point === undefined ? NaN : spreadAt(point, rateIn(sweep)).median;
+    });
     const [both = NaN, batching = NaN, pipelining = NaN] = rates;
     const gains = hasGains ? [both / pipelining, both / batching] : [];
     return [String(value), ...rates.map(orDash), ...gains.map(formatRatio)];
@@ -27,34 +29,37 @@ export function rateTable({ sweep, series, values }: Summary): Table {
   return [[sweep.axisLabel, ...series.map(({ label }) => label), ...gains], ...rows];
 }
 
+export function detailTable({ sweep, series }: Summary): Table {
+  const rows = series.flatMap(({ label, points }) =>
+    points.map(({ value, runs }) => {
+      const figures = Object.values(DETAILS).map((of) => orDash(spreadAt({ runs }, of).median));
+      return [label, value, ...figures, countIn(runs, 'retries'), countIn(runs, 'errors')].map(
+        String,
+      );
+    }),
+  );
+  return [['setting', sweep.axisLabel, ...Object.keys(DETAILS), 'retried', 'failed'], ...rows];
+}
+
 /** Compares the points that were both simulated and measured. Returns undefined if there are none. */
 export function checkTable({ measurements }: RunResult): Table | undefined {
-  const names = [
-    'rtt',
-    'ranges',
-    'raft-batch',
-    'raft-pipeline',
-    'group-commit',
-    'pipeline',
-    'clients',
-  ];
+  const names = ['rtt', ...Object.keys(DEFAULT_CELL)];
   const real = measurements.filter((each) => !isSimulated(each));
   const rows = measurements.filter(isSimulated).flatMap(({ parameters, throughput }) => {
-    const same = real.filter((each) =>
-      names.every((name) => each.parameters[name] === parameters[name]),
+    const runs = real.filter((run) =>
+      names.every((name) => run.parameters[name] === parameters[name]),
     );
-    if (same.length === 0) return [];
-    const { throughput: rate, errors } = pointOf('', same, false);
-    const figures = [
-      orDash(throughput),
-      orDash(rate.median),
-      formatRatio(rate.median / throughput),
+    if (runs.length === 0) return [];
+    const rate = spreadAt({ runs }, (run) => run.throughput).median;
+    const figures = [orDash(throughput), orDash(rate), formatRatio(rate / throughput)];
+    return [
+      [...names.map((name) => parameters[name] ?? 0), ...figures, countIn(runs, 'errors')].map(
+        String,
+      ),
     ];
-    return [[...names.map((name) => String(parameters[name] ?? 0)), ...figures, String(errors)]];
   });
-  return rows.length === 0
-    ? undefined
-    : [[...names, 'simulated', 'real', 'ratio', 'failed'], ...rows];
+  const header = [...names, 'simulated', 'real', 'ratio', 'failed'];
+  return rows.length === 0 ? undefined : [header, ...rows];
 }
 
 export function formatResult(result: RunResult): string {
@@ -67,7 +72,7 @@ export function formatResult(result: RunResult): string {
   return [...parts, GAIN_NOTE].join('\n');
 }
 
-export function orDash(value: number): string {
+function orDash(value: number): string {
   return value > 0 ? formatNumber(value) : '–';
 }
 

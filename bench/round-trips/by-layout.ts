@@ -34,91 +34,68 @@ const PAUSE_TRIPS = 1.37;
 /** A prime number, so that successive rows are distinct and far apart. */
 const ROW_STRIDE = 37;
 
-export class TransactionRunner {
-  /** The fraction of a one-way delay by which a duration is rounded up. */
-  rounding = 0.5;
-  readonly #database: Database;
-  readonly #schema: Schema;
-  readonly #rttMs: number;
-  readonly #gateways: readonly Connection[];
-  #lastUnique: number;
-  #drawn = 0;
+/** `rounding` is the fraction of a one-way delay by which a duration is rounded up. */
+interface Timing {
+  readonly nodes: number;
+  readonly rttMs: number;
+  readonly rounding?: number;
+}
 
-  static async connect(
-    database: Database,
-    { schema, nodes, rttMs }: { schema: Schema; nodes: number; rttMs: number },
-  ): Promise<TransactionRunner> {
-    const gateways: Connection[] = [];
-    for (let i = 0; i < nodes; i++) gateways.push(await database.connect(i, nodes));
-    return new TransactionRunner(database, schema, rttMs, gateways);
-  }
-
-  private constructor(
-    database: Database,
-    schema: Schema,
-    rttMs: number,
-    gateways: readonly Connection[],
-  ) {
-    this.#database = database;
-    this.#schema = schema;
-    this.#rttMs = rttMs;
-    this.#gateways = gateways;
-    this.#lastUnique = schema.rows;
-  }
-
+export interface TransactionRunner {
   /** Lets every gateway prepare the statements and find the ranges. */
-  async warmUp(transaction: Transaction): Promise<void> {
-    // A transaction gets the same rows whichever transactions ran before it.
-    this.#drawn = this.#schema.transactions.indexOf(transaction) * ROW_STRIDE;
-    for (const { sql } of this.#gateways) {
-      for (const halves of WARM_UP_RUNS) await transaction.run(sql, this.#draw(halves));
-    }
-  }
-
+  warmUp(transaction: Transaction): Promise<void>;
   /** Returns the mean number of round trips through each node. */
-  async measure(transaction: Transaction, pauseMs = PAUSE_TRIPS * this.#rttMs): Promise<number[]> {
-    const means: number[] = [];
-    for (let node = 1; node <= this.#gateways.length; node++) {
-      let trips = 0;
-      for (let run = 0; run < RUNS_PER_GATEWAY; run++) {
-        trips += await this.runOnce(transaction, node, run);
-        await this.#database.sleep(pauseMs);
-      }
-      means.push(trips / RUNS_PER_GATEWAY);
-    }
-    return means;
-  }
+  measure(transaction: Transaction, pauseMs?: number): Promise<number[]>;
+  /** Returns the round trips of one run, as a multiple of one half. */
+  runOnce(transaction: Transaction, node: number, run: number): Promise<number>;
+  close(): void;
+}
 
-  /** Returns the round trips of one run, as a multiple of one half. `onStep` receives each statement as it is sent. */
-  async runOnce(
-    transaction: Transaction,
-    node: number,
-    run: number,
-    onStep?: (text: string) => void,
-  ): Promise<number> {
-    const { sql } = must(this.#gateways[node - 1]);
-    const startMs = this.#database.nowMs();
-    await transaction.run(
-      (text, ...values) => {
-        onStep?.(values.length === 0 ? text : `${text} -- ${values.join(', ')}`);
-        return sql(text, ...values);
-      },
-      this.#draw(must(MEASURED_RUNS[run])),
-    );
-    const halves = (2 * (this.#database.nowMs() - startMs)) / this.#rttMs;
-    return Math.floor(halves + this.rounding) / 2;
-  }
-
-  close(): void {
-    for (const gateway of this.#gateways) gateway.close();
-  }
-
-  #draw(isUpper: Halves): Draw {
-    const half = this.#schema.rows / 2;
+/** Opens one session on each node. */
+export async function connectRunner(
+  database: Database,
+  schema: Schema,
+  { nodes, rttMs, rounding = 0.5 }: Timing,
+): Promise<TransactionRunner> {
+  const gateways: Connection[] = [];
+  for (let i = 0; i < nodes; i++) gateways.push(await database.connect(i, nodes));
+  const half = schema.rows / 2;
+  let [drawn, lastUnique] = [0, schema.rows];
+  const drawOf = (isUpper: Halves): Draw => {
     let count = 0;
-    return {
-      row: () => 1 + ((this.#drawn++ * ROW_STRIDE) % half) + (isUpper(count++) ? half : 0),
-      unique: () => ++this.#lastUnique,
-    };
-  }
+    const row = (): number => 1 + ((drawn++ * ROW_STRIDE) % half) + (isUpper(count++) ? half : 0);
+    return { row, unique: () => ++lastUnique };
+  };
+  const runOnce: TransactionRunner['runOnce'] = async (transaction, node, run) => {
+    const startMs = database.nowMs();
+    await transaction.run(must(gateways[node - 1]).sql, drawOf(must(MEASURED_RUNS[run])));
+    return Math.floor((2 * (database.nowMs() - startMs)) / rttMs + rounding) / 2;
+  };
+  return {
+    async warmUp(transaction) {
+      // A transaction gets the same rows whichever transactions ran before it.
+      drawn = schema.transactions.indexOf(transaction) * ROW_STRIDE;
+      for (const { sql } of gateways) {
+        for (const halves of WARM_UP_RUNS) await transaction.run(sql, drawOf(halves));
+      }
+    },
+    async measure(transaction, pauseMs = PAUSE_TRIPS * rttMs) {
+      const means: number[] = [];
+      for (let node = 1; node <= nodes; node++) {
+        let trips = 0;
+        for (let run = 0; run < RUNS_PER_GATEWAY; run++) {
+          trips += await runOnce(transaction, node, run);
+          await database.sleep(pauseMs);
+        }
+        means.push(trips / RUNS_PER_GATEWAY);
+      }
+      return means;
+    },
+    runOnce,
+    close: () => gateways.forEach((gateway) => gateway.close()),
+  };
+}
+
+export function meanOf(trips: readonly number[]): number {
+  return trips.reduce((sum, each) => sum + each, 0) / trips.length;
 }

@@ -44,12 +44,8 @@ export async function logMessages(
       stopRaft();
     };
   });
-  try {
-    await work();
-    return log;
-  } finally {
-    for (const stop of stops) stop();
-  }
+  await work().finally(() => stops.forEach((stop) => stop()));
+  return log;
 }
 
 /** Lists the kinds and ranges in a message's body, which may be a batch. */
@@ -57,14 +53,5 @@ function contentOf(body: unknown): string {
   if (typeof body !== 'object' || body === null || body instanceof Uint8Array) return '';
   const { kind, rangeId } = body as { kind?: unknown; rangeId?: unknown };
   if (typeof kind === 'string') return typeof rangeId === 'number' ? `${kind} r${rangeId}` : kind;
-  return Object.values(body)
-    .map(contentOf)
-    .filter((part) => part !== '')
-    .join(', ');
-}
-
-export function countByType(log: readonly LoggedMessage[]): Map<string, number> {
-  const counts = new Map<string, number>();
-  for (const { type } of log) counts.set(type, (counts.get(type) ?? 0) + 1);
-  return counts;
+  return Object.values(body).map(contentOf).filter(Boolean).join(', ');
 }

@@ -4,30 +4,33 @@
  */
 import { QuorateError } from '../../base/errors.ts';
 import { chosen } from '../chosen.ts';
+import { databaseOf } from '../driver/database.ts';
 import type { RoundTripsFlags } from '../flags/simulation-flags.ts';
 import type { Layout } from '../layouts/layouts.ts';
-import { LAYOUTS } from '../layouts/layouts.ts';
+import { LAYOUTS, REPLICAS, rangesOf, setReplicas, spreadLeaders } from '../layouts/layouts.ts';
 import type { Schema, Transaction } from '../layouts/schema.ts';
-import { print } from '../table.ts';
-import { SCHEMAS } from './by-layout.ts';
+import { loadSchema } from '../layouts/schema.ts';
+import { withRunner } from '../runner.ts';
+import { aligned, print } from '../table.ts';
+import { SCHEMAS, SETTLE_MS, connectRunner, meanOf } from './by-layout.ts';
 import type { Costs } from './by-leader.ts';
-import { PLACES, measureRoundTrips } from './by-leader.ts';
-import { measureOnProcesses } from './real-layout.ts';
-import {
-  formatCounts,
-  formatMessageTypes,
-  formatPlace,
-  formatRanges,
-  formatTrace,
-} from './report.ts';
-import type { Counts } from './simulated-layout.ts';
-import { SIMULATED_RTT_MS, SimulatedLayout } from './simulated-layout.ts';
-import { SCHEMA_CHANGES, TRANSACTIONS } from './statements.ts';
+import { PLACES, SCHEMA_CHANGES, TRANSACTIONS, measureRoundTrips } from './by-leader.ts';
+import { SIMULATED_RTT_MS, placesOf, simulateLayout } from './simulated-layout.ts';
 
 /** The simulated one-way latencies between nodes, for the plain table. */
 const ONE_WAYS_MS = [1, 10, 50];
 const REAL_RTT_MS = 100;
 const PLAIN = { name: 'plain' };
+/** With these flags, the nodes do not split ranges, and do not bring the leaders of related ranges together. */
+const FIXED_LAYOUT = ['--auto-split', 'off', '--shortcuts-off', 'gathered-leaders'];
+const HEADER = ['transaction', 'name', 'round trips', 'by gateway'];
+
+type Print = (
+  schema: Schema,
+  layout: Layout,
+  flags: RoundTripsFlags,
+  transactions: readonly Transaction[],
+) => Promise<void>;
 
 export async function runRoundTripsCommand(flags: RoundTripsFlags): Promise<number> {
   const named = chosen('--schema', flags.schema, [PLAIN, ...SCHEMAS]);
@@ -51,7 +54,7 @@ export async function runRoundTripsCommand(flags: RoundTripsFlags): Promise<numb
     if (transactions.length === 0) continue;
     for (const layout of layouts) {
       print(`${schema.name}: ${layout.title}`);
-      await (flags.processes ? printReal : printSimulated)(schema, layout, transactions, flags);
+      await (flags.processes ? printReal : printSimulated)(schema, layout, flags, transactions);
     }
   }
   return 0;
@@ -59,42 +62,72 @@ export async function runRoundTripsCommand(flags: RoundTripsFlags): Promise<numb
 
 async function printPlainTable(): Promise<void> {
   const measured: Costs[] = [];
-  for (const oneWayMs of ONE_WAYS_MS) {
+  for (const oneWayMs of ONE_WAYS_MS)
     measured.push(await measureRoundTrips([...TRANSACTIONS, SCHEMA_CHANGES], oneWayMs));
+  const header = ['statement', 'trips', ...ONE_WAYS_MS.map((ms) => `${ms} ms one way`)];
+  for (const [i, place] of PLACES.entries()) {
+    const rows = [...(measured[0]?.keys() ?? [])].map((name) => {
+      const times = measured.map((costs) => costs.get(name)?.[i] ?? 0);
+      const trips = (times.at(-1) ?? 0) / (2 * (ONE_WAYS_MS.at(-1) ?? 1));
+      return [name, trips.toFixed(0), ...times.map((ms) => `${ms.toFixed(0)} ms`)];
+    });
+    print(`the client's node leads ${place.name}\n${aligned([header, ...rows])}`);
   }
-  for (const [place, { name }] of PLACES.entries())
-    print(formatPlace(name, place, measured, ONE_WAYS_MS));
 }
 
-async function printSimulated(
-  schema: Schema,
-  layout: Layout,
-  transactions: readonly Transaction[],
-  { rtt: rttMs = SIMULATED_RTT_MS, trace: gateway }: RoundTripsFlags,
-): Promise<void> {
-  const simulated = await SimulatedLayout.start(schema, layout, rttMs);
-  if (gateway !== undefined) print(formatRanges(simulated.tables));
-  const counts = new Map<Transaction, Counts>();
+function rowOf({ title, name }: Transaction, trips: readonly number[]): string[] {
+  return [title, name, meanOf(trips).toFixed(1), trips.map((mean) => mean.toFixed(1)).join(' ')];
+}
+
+const printSimulated: Print = async (schema, layout, { rtt, trace: gateway }, transactions) => {
+  const simulated = await simulateLayout(schema, layout, rtt ?? SIMULATED_RTT_MS);
+  if (gateway !== undefined)
+    print(aligned([['table', 'ranges with their leaders and replicas'], ...simulated.tables]));
+  const rows = [[...HEADER, 'messages', 'log entries', 'syncs']];
   for (const transaction of transactions) {
-    const measured = await simulated.measure(transaction);
-    counts.set(transaction, measured);
+    const { trips, work, messagesByType } = await simulated.measure(transaction);
+    rows.push([...rowOf(transaction, trips), ...Object.values(work).map((n) => n.toFixed(1))]);
     if (gateway === undefined) continue;
     for (const trace of await simulated.trace(transaction, gateway))
-      print(`${transaction.title} through node ${gateway}: ${formatTrace(trace, rttMs)}`);
-    print(formatMessageTypes(measured));
+      print(`${transaction.title} through node ${gateway}: ${trace}`);
+    const types = messagesByType.filter(([, mean]) => mean >= 0.05).sort(([, a], [, b]) => b - a);
+    const means = types.map(([type, mean]) => `${mean.toFixed(1)} ${type}`);
+    print(`mean messages: ${means.join(', ') || 'none'}\n`);
   }
-  print(formatCounts(counts));
-}
+  print(aligned(rows));
+};
 
-async function printReal(
-  schema: Schema,
-  layout: Layout,
-  transactions: readonly Transaction[],
-  flags: RoundTripsFlags,
-): Promise<void> {
+/** Measures on real processes, which delay the messages between them. */
+const printReal: Print = (schema, { nodes, isSplit }, flags, transactions) => {
   const rttMs = flags.rtt ?? REAL_RTT_MS;
-  const measured = await measureOnProcesses(schema, layout, transactions, rttMs, flags);
-  const { counts, movedRanges } = measured;
-  print(formatCounts(counts));
-  if (movedRanges > 0) print(`${movedRanges} ranges moved during the measurement\n`);
-}
+  return withRunner({ ...flags, rtt: String(rttMs) }, async (servers) => {
+    // Nodes beyond the first three join later, because a new cluster has as many replicas as founding members.
+    const cluster = await servers.cluster({ nodes: REPLICAS, flags: FIXED_LAYOUT });
+    for (let count = REPLICAS; count < nodes; count++) await cluster.addNode();
+    const database = databaseOf(cluster.target);
+    const admin = await database.connect(0, nodes);
+    await loadSchema(admin.sql, schema, isSplit);
+    // Balancing would take minutes, because a range rests after each move. A change of the replica count takes effect
+    // at once and prefers the same nodes, so the count is raised and then lowered again.
+    if (nodes > REPLICAS && (await rangesOf(admin.sql)).length > 1) {
+      await setReplicas(database, admin.sql, 5);
+      await spreadLeaders(database, admin.sql, nodes);
+      await setReplicas(database, admin.sql, REPLICAS);
+    }
+    await spreadLeaders(database, admin.sql, nodes);
+    const before = await placesOf(admin.sql);
+    // CPU and disk times only add to a duration, and reach a quarter of a round trip over many steps.
+    const runner = await connectRunner(database, schema, { nodes, rttMs, rounding: 0.1 });
+    await database.sleep(SETTLE_MS);
+    const rows = [HEADER];
+    for (const transaction of transactions) {
+      await runner.warmUp(transaction);
+      rows.push(rowOf(transaction, await runner.measure(transaction)));
+    }
+    print(aligned(rows));
+    const moved = (await placesOf(admin.sql)).filter((place) => !before.includes(place));
+    if (moved.length > 0) print(`${moved.length} ranges moved during the measurement\n`);
+    runner.close();
+    admin.close();
+  });
+};

@@ -5,19 +5,18 @@
 import { must } from '../../base/assert.ts';
 import type { Shortcut } from '../../base/shortcuts.ts';
 import type { CallCounter } from '../cost/v8-counts.ts';
-import { totalOf } from '../cost/v8-counts.ts';
+import { sumOf } from '../cost/v8-counts.ts';
 import type { Sql } from '../driver/database.ts';
 import { sqlStateOf } from '../driver/database.ts';
 import { SeededRandom } from '../driver/random.ts';
 import type { Layout } from '../layouts/layouts.ts';
-import { evenLeaders, placeLeaders } from '../layouts/layouts.ts';
+import { spreadLeaders } from '../layouts/layouts.ts';
 import type { Draw } from '../layouts/schema.ts';
 import { loadSchema } from '../layouts/schema.ts';
 import { SimulatedCluster } from '../layouts/simulated-cluster.ts';
-import { RUNS_PER_GATEWAY, SETTLE_MS, TransactionRunner } from './by-layout.ts';
+import { RUNS_PER_GATEWAY, SETTLE_MS, connectRunner, meanOf } from './by-layout.ts';
 import type { Workload } from './shortcut-workloads.ts';
 import { CLIENTS } from './shortcut-workloads.ts';
-import { meanTrips } from './simulated-layout.ts';
 
 /** At this latency, 16 clients commit several hundred transactions per second, as they do on real processes. */
 const RTT_MS = 10;
@@ -47,48 +46,34 @@ export interface Trial {
   readonly calls: Pick<CallCounter, 'take'>;
 }
 
-export async function measureTrial(
-  trial: Trial,
-  shortcutsOff: readonly Shortcut[],
-): Promise<Measurement> {
-  const {
-    workload,
-    layout: { nodes, isSplit },
-  } = trial;
+export async function measureTrial(trial: Trial, shortcutsOff: Shortcut[]): Promise<Measurement> {
+  const { workload, layout, seed, calls } = trial;
+  const { nodes, isSplit } = layout;
   const { busyRequests } = PLACEMENT;
   const settings = { autovacuum: false, autoSplit: false, busyRequests, shortcutsOff };
-  const simulated = await SimulatedCluster.start(trial.seed, nodes, settings);
+  const simulated = await SimulatedCluster.start(seed, nodes, settings);
   if (workload.usesPlacement !== true) simulated.stopPlacement();
   const measure = async (): Promise<Measurement> => {
     const { sql } = await simulated.connect(0);
     await loadSchema(sql, workload.schema, isSplit);
     await simulated.spreadReplicas(sql);
-    await placeLeaders(simulated, sql, (ranges) => evenLeaders(ranges, nodes));
+    await spreadLeaders(simulated, sql, nodes);
     simulated.setLatency(RTT_MS / 2);
-    const alone = await runAlone(simulated, trial);
-    return { ...alone, concurrent: await runConcurrently(simulated, trial) };
+    const runner = await connectRunner(simulated, workload.schema, { nodes, rttMs: RTT_MS });
+    await runner.measure(workload);
+    // A table gets read leases only after it has stayed unwritten for this long.
+    await simulated.sleep(SETTLE_MS);
+    const placedMs = simulated.nowMs() + (workload.usesPlacement === true ? PLACEMENT.ms : 0);
+    while (simulated.nowMs() < placedMs) await runner.measure(workload, PLACEMENT.pauseMs);
+    simulated.stopPlacement();
+    await runner.measure(workload);
+    const stop = startCounting(simulated, calls);
+    const tripsByGateway = await runner.measure(workload);
+    const alone = stop(nodes * RUNS_PER_GATEWAY, meanOf(tripsByGateway));
+    runner.close();
+    return { alone, tripsByGateway, concurrent: await runConcurrently(simulated, trial) };
   };
   return simulated.run(measure());
-}
-
-async function runAlone(
-  simulated: SimulatedCluster,
-  { workload, layout: { nodes }, calls }: Trial,
-): Promise<Omit<Measurement, 'concurrent'>> {
-  const { schema } = workload;
-  const runner = await TransactionRunner.connect(simulated, { schema, nodes, rttMs: RTT_MS });
-  await runner.measure(workload);
-  // A table gets read leases only after it has stayed unwritten for this long.
-  await simulated.sleep(SETTLE_MS);
-  const placedMs = simulated.nowMs() + (workload.usesPlacement === true ? PLACEMENT.ms : 0);
-  while (simulated.nowMs() < placedMs) await runner.measure(workload, PLACEMENT.pauseMs);
-  simulated.stopPlacement();
-  await runner.measure(workload);
-  const stop = startCounting(simulated, calls);
-  const trips = await runner.measure(workload);
-  const alone = stop(nodes * RUNS_PER_GATEWAY, meanTrips({ trips }));
-  runner.close();
-  return { alone, tripsByGateway: trips };
 }
 
 /** The clients run before and after the measured window, so background work crosses both of its ends alike. */
@@ -134,15 +119,14 @@ async function runUntilCommitted(workload: Workload, sql: Sql, draw: Draw): Prom
 
 type StopCounting = (runs: number, trips: number) => Cost;
 
-function startCounting({ cluster }: SimulatedCluster, calls: Trial['calls']): StopCounting {
-  const total = (name: 'netMessagesSent' | 'raftProposed'): number =>
-    cluster.machines.reduce((sum, { node }) => sum + must(node).env.counters[name], 0);
-  const [messages, entries] = [total('netMessagesSent'), total('raftProposed')];
+function startCounting(simulated: SimulatedCluster, calls: Trial['calls']): StopCounting {
+  // Reading the nodes' counters calls their functions, so it stays outside the window.
+  const [messages, entries] = [simulated.total('netMessagesSent'), simulated.total('raftProposed')];
   calls.take();
   return (runs, trips) => ({
     trips,
-    calls: totalOf(calls.take()) / runs,
-    messages: (total('netMessagesSent') - messages) / runs,
-    entries: (total('raftProposed') - entries) / runs,
+    calls: sumOf(calls.take()) / runs,
+    messages: (simulated.total('netMessagesSent') - messages) / runs,
+    entries: (simulated.total('raftProposed') - entries) / runs,
   });
 }

@@ -18,17 +18,13 @@ export interface Workload extends Transaction {
   readonly usesPlacement?: boolean;
 }
 
+/** Returns a workload with tables of its own. */
 function workloadOf(
   name: string,
-  setUp: readonly string[],
-  splits: Schema['splits'],
+  tables: Pick<Schema, 'setUp' | 'splits'>,
   run: Transaction['run'],
 ): Workload {
-  const transaction = { name, title: name, run };
-  return {
-    ...transaction,
-    schema: { name, rows: ROWS, setUp, splits, transactions: [transaction] },
-  };
+  return { name, title: name, run, schema: { ...tables, name, rows: ROWS, transactions: [] } };
 }
 
 const SHOP = shopOf(ROWS);
@@ -36,49 +32,46 @@ const STANDARD: readonly Workload[] = [SHOP, tpcbOf(ROWS)].flatMap((schema) =>
   schema.transactions.map((transaction) => ({ ...transaction, schema })),
 );
 
-const READ_UPDATE = workloadOf('read-update', SHOP.setUp, SHOP.splits, async (sql, draw) => {
+const READ_UPDATE = workloadOf('read-update', SHOP, async (sql, draw) => {
   await found(sql('SELECT price FROM products WHERE id = $1', draw.row()));
   await sql('UPDATE products SET price = price + 1 WHERE id = $1', draw.row());
 });
 
-const TENANT = workloadOf(
-  'tenant',
-  [
+const NOTES = {
+  setUp: [
     'CREATE TABLE notes (tenant int, id int, PRIMARY KEY (tenant, id)) PARTITION BY LIST (tenant)',
     ...createPartitions(['notes'], 2),
   ],
-  { notes_1: '(0)', notes_2: '(0)' },
-  (sql, draw) =>
-    sql('INSERT INTO notes VALUES ($1, $2)', draw.row() > ROWS / 2 ? 2 : 1, draw.unique()),
-);
+  splits: { notes_1: '(0)', notes_2: '(0)' },
+};
+const addNote: Transaction['run'] = (sql, draw) =>
+  sql('INSERT INTO notes VALUES ($1, $2)', draw.row() > ROWS / 2 ? 2 : 1, draw.unique());
 
-/** Clients scan and extend the same part of an index, but no client's row matches another client's query. */
-const BOOKING = workloadOf(
-  'booking',
-  [
+const BOOKINGS = {
+  setUp: [
     'CREATE TABLE bookings (id int PRIMARY KEY, room int, guest int)',
     'CREATE INDEX ON bookings (room)',
   ],
-  { bookings: '(0), (1000000000)' },
-  block(async (sql, draw) => {
-    const guest = draw.row();
-    const room = Math.ceil(guest / CLIENTS);
-    await sql('SELECT count(*) FROM bookings WHERE room = $1 AND guest = $2', room, guest);
-    await sql('INSERT INTO bookings VALUES ($1, $2, $3)', draw.unique(), room, guest);
-  }),
-);
+  splits: { bookings: '(0), (1000000000)' },
+};
+/** Clients scan and extend the same part of an index, but no client's row matches another client's query. */
+const book = block(async (sql, draw) => {
+  const guest = draw.row();
+  const room = Math.ceil(guest / CLIENTS);
+  await sql('SELECT count(*) FROM bookings WHERE room = $1 AND guest = $2', room, guest);
+  await sql('INSERT INTO bookings VALUES ($1, $2, $3)', draw.unique(), room, guest);
+});
 
-const MIGRATION = workloadOf(
-  'migration',
-  Array.from({ length: CLIENTS }, (_, i) => `CREATE TABLE t${i} (id int PRIMARY KEY)`),
-  { t0: '(0)', t8: '(0)' },
-  block(async (sql, draw) => {
-    const [table, column] = [`t${draw.row() % CLIENTS}`, `c${draw.unique()}`];
-    await sql(`ALTER TABLE ${table} ADD ${column} int`);
-    await sql(`ALTER TABLE ${table} ALTER ${column} SET DEFAULT 0`);
-    await sql(`ALTER TABLE ${table} ALTER ${column} SET NOT NULL`);
-  }),
-);
+const EMPTY_TABLES = {
+  setUp: Array.from({ length: CLIENTS }, (_, i) => `CREATE TABLE t${i} (id int PRIMARY KEY)`),
+  splits: { t0: '(0)', t8: '(0)' },
+};
+const migrate = block(async (sql, draw) => {
+  const [table, column] = [`t${draw.row() % CLIENTS}`, `c${draw.unique()}`];
+  await sql(`ALTER TABLE ${table} ADD ${column} int`);
+  await sql(`ALTER TABLE ${table} ALTER ${column} SET DEFAULT 0`);
+  await sql(`ALTER TABLE ${table} ALTER ${column} SET NOT NULL`);
+});
 
 export const WORKLOADS: readonly Workload[] = [
   ...STANDARD,
@@ -88,9 +81,9 @@ export const WORKLOADS: readonly Workload[] = [
     usesPlacement: true,
   })),
   READ_UPDATE,
-  TENANT,
-  BOOKING,
-  { ...MIGRATION, runs: 2 * CLIENTS },
+  workloadOf('tenant', NOTES, addNote),
+  workloadOf('booking', BOOKINGS, book),
+  { ...workloadOf('migration', EMPTY_TABLES, migrate), runs: 2 * CLIENTS },
 ];
 
 const SIX = ['6-split'];

@@ -1,19 +1,17 @@
 /** `quorate bench shortcuts` switches off one shortcut at a time, and compares the costs with those of the defaults. */
-import process from 'node:process';
 import { must } from '../../base/assert.ts';
 import { SHORTCUTS } from '../../base/shortcuts.ts';
 import { chosen } from '../chosen.ts';
 import { CallCounter } from '../cost/v8-counts.ts';
 import type { ShortcutsFlags } from '../flags/simulation-flags.ts';
-import type { Layout } from '../layouts/layouts.ts';
 import { LAYOUTS } from '../layouts/layouts.ts';
-import { aligned } from '../table.ts';
+import { aligned, print } from '../table.ts';
 import type { Cost, Measurement } from './shortcut-costs.ts';
 import { METRICS, measureTrial } from './shortcut-costs.ts';
 import { CASES, CLIENTS, WORKLOADS } from './shortcut-workloads.ts';
 
 /** Gossip saves pings only in a cluster of more than seven nodes. */
-const LARGE: Layout = { name: '24-split', title: '24 nodes, split', nodes: 24, isSplit: true };
+const OFFERED = [...LAYOUTS, { name: '24-split', title: '24 nodes', nodes: 24, isSplit: true }];
 /** A lower count per transaction is background work, such as the log entries during a read-only workload. */
 const COUNT_MIN = 0.5;
 
@@ -32,10 +30,7 @@ export async function runShortcutsCommand(flags: ShortcutsFlags): Promise<number
       const [workloads, layouts] = CASES[name];
       const comparisons: Comparison[] = [];
       for (const workload of chosen('--workload', flags.workload ?? workloads.join(), WORKLOADS)) {
-        for (const layout of chosen('--layout', flags.layout ?? layouts.join(), [
-          ...LAYOUTS,
-          LARGE,
-        ])) {
+        for (const layout of chosen('--layout', flags.layout ?? layouts.join(), OFFERED)) {
           const trial = { workload, layout, seed: flags.seed, calls };
           const where = `${workload.name}, ${layout.name}`;
           const on = baselines.get(where) ?? (await measureTrial(trial, []));
@@ -43,9 +38,7 @@ export async function runShortcutsCommand(flags: ShortcutsFlags): Promise<number
           comparisons.push({ where, on, off: await measureTrial(trial, [name]) });
         }
       }
-      process.stdout.write(
-        `${name}: on / off\n${formatCosts(comparisons)}${formatBest(comparisons)}\n`,
-      );
+      print(`${name}: on / off\n${formatCosts(comparisons)}${formatBest(comparisons)}`);
     }
   } finally {
     calls.close();
@@ -73,17 +66,11 @@ function formatBest(comparisons: readonly Comparison[]): string {
     }),
   );
   const savings = comparisons.map(({ where, on, off }) => {
-    const value = Math.max(
-      ...off.tripsByGateway.map((trips, i) => trips - must(on.tripsByGateway[i])),
-    );
-    const mean = (off.alone.trips - on.alone.trips).toFixed(1);
-    return {
-      value,
-      text: `${value.toFixed(1)} through one gateway, ${mean} on average (${where})`,
-    };
+    const saved = off.tripsByGateway.map((trips, i) => trips - must(on.tripsByGateway[i]));
+    const [value, mean] = [Math.max(...saved), (off.alone.trips - on.alone.trips).toFixed(1)];
+    const text = `${value.toFixed(1)} through one gateway, ${mean} on average (${where})`;
+    return { value, text };
   });
-  const [gain, saving] = [gains, savings].map(
-    (all) => all.sort((a, b) => b.value - a.value)[0]?.text,
-  );
-  return `best gain with ${CLIENTS} clients: ${gain}\nmost round trips saved: ${saving}\n`;
+  const bestOf = (all: typeof gains) => all.sort((a, b) => b.value - a.value)[0]?.text;
+  return `best gain with ${CLIENTS} clients: ${bestOf(gains)}\nmost round trips saved: ${bestOf(savings)}\n`;
 }

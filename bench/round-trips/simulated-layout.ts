@@ -4,15 +4,15 @@
  * cluster is subtracted. These are counted in separate runs with a short latency, because a slow transaction also sets
  * off timers, such as that of deadlock detection.
  */
-import { must } from '../../base/assert.ts';
-import type { Layout, RangePlace } from '../layouts/layouts.ts';
-import { evenLeaders, placeLeaders, rangesOf } from '../layouts/layouts.ts';
+import type { Layout } from '../layouts/layouts.ts';
+import { rangesOf, spreadLeaders } from '../layouts/layouts.ts';
+import type { Sql } from '../driver/database.ts';
 import type { Schema, Transaction } from '../layouts/schema.ts';
 import { loadSchema } from '../layouts/schema.ts';
 import { SimulatedCluster } from '../layouts/simulated-cluster.ts';
-import { RUNS_PER_GATEWAY, SETTLE_MS, TransactionRunner } from './by-layout.ts';
-import type { LoggedMessage } from './message-log.ts';
-import { countByType, logMessages } from './message-log.ts';
+import { sumBy } from '../statistics.ts';
+import { RUNS_PER_GATEWAY, SETTLE_MS, connectRunner } from './by-layout.ts';
+import { logMessages } from './message-log.ts';
 
 /** Long enough that the delays for batching round to zero. Longer times cost more CPU for periodic traffic. */
 export const SIMULATED_RTT_MS = 50;
@@ -27,159 +27,128 @@ const HEARTBEAT = /^(raft heartbeat|quiet\.)/;
 /** Transactions use these messages, so a trace shows them even if an idle cluster sends them too. */
 const ALWAYS_TRACED = /^(raft append|clock\.|range\b)/;
 
-/** Means per transaction, summed over all nodes. */
-export interface Work {
-  readonly messagesByType: ReadonlyMap<string, number>;
-  readonly logEntries: number;
-  readonly logSyncs: number;
-}
-
 export interface Counts {
   /** The mean number of round trips through each node. */
   readonly trips: readonly number[];
-  readonly work?: Work;
+  /** Means per transaction, summed over all nodes. */
+  readonly work: { readonly messages: number; readonly entries: number; readonly syncs: number };
+  readonly messagesByType: readonly (readonly [type: string, mean: number])[];
 }
 
-export interface Trace {
-  readonly trips: number;
-  /** Times count from the start of the transaction. */
-  readonly steps: readonly { readonly sentMs: number; readonly text: string }[];
-  readonly messages: readonly LoggedMessage[];
+export interface SimulatedLayout {
+  /** Describes the ranges of each table. */
+  readonly tables: readonly (readonly [table: string, ranges: string])[];
+  measure(transaction: Transaction): Promise<Counts>;
+  /** Traces each of the measured runs through one node. Periodic messages are left out, and times are in round trips. */
+  trace(transaction: Transaction, node: number): Promise<string[]>;
 }
 
-interface Window extends Work {
-  readonly ms: number;
-}
-
-export class SimulatedLayout {
-  readonly #simulated: SimulatedCluster;
-  readonly #runner: TransactionRunner;
-  readonly #idle: Window;
-  readonly #rttMs: number;
-  /** The ranges of each table. */
-  readonly tables: ReadonlyMap<string, readonly RangePlace[]>;
-
-  static async start(schema: Schema, layout: Layout, rttMs: number): Promise<SimulatedLayout> {
-    const simulated = await SimulatedCluster.start(1, layout.nodes, { autovacuum: false });
-    simulated.stopPlacement();
-    const arrange = async (): Promise<SimulatedLayout> => {
-      const admin = await simulated.connect(0);
-      await loadSchema(admin.sql, schema, layout.isSplit);
-      await simulated.spreadReplicas(admin.sql);
-      await placeLeaders(simulated, admin.sql, (ranges) => evenLeaders(ranges, layout.nodes));
-      const tables = new Map<string, readonly RangePlace[]>();
-      for (const table of Object.keys(schema.splits))
-        tables.set(table, await rangesOf(admin.sql, table));
-      admin.close();
-      simulated.setLatency(SHORT_ONE_WAY_MS);
-      const runner = await TransactionRunner.connect(simulated, { schema, ...layout, rttMs });
-      await simulated.sleep(SETTLE_MS);
-      const idle = await windowOf(simulated, () => simulated.sleep(IDLE_MS));
-      return new SimulatedLayout(simulated, runner, { idle, rttMs }, tables);
-    };
-    return simulated.run(arrange());
-  }
-
-  private constructor(
-    simulated: SimulatedCluster,
-    runner: TransactionRunner,
-    { idle, rttMs }: { idle: Window; rttMs: number },
-    tables: SimulatedLayout['tables'],
-  ) {
-    this.#simulated = simulated;
-    this.#runner = runner;
-    this.#idle = idle;
-    this.#rttMs = rttMs;
-    this.tables = tables;
-  }
-
-  measure(transaction: Transaction): Promise<Counts> {
-    return this.#whenWarm(transaction, async () => {
-      const busy = await windowOf(this.#simulated, async () => {
-        await this.#runner.measure(transaction, WORK_PAUSE_MS);
-        await this.#simulated.sleep(BACKGROUND_MS);
-      });
-      const trips = await this.#withLatency(() => this.#runner.measure(transaction));
-      const idle = this.#idle;
-      const each = (count: number, idleCount = 0): number =>
-        Math.max(0, count - (idleCount * busy.ms) / idle.ms) / (trips.length * RUNS_PER_GATEWAY);
-      const types = [...busy.messagesByType].filter(([type]) => !HEARTBEAT.test(type));
-      const work = {
-        messagesByType: new Map(
-          types.map(([type, count]) => [type, each(count, idle.messagesByType.get(type))]),
-        ),
-        logEntries: each(busy.logEntries, idle.logEntries),
-        logSyncs: each(busy.logSyncs, idle.logSyncs),
-      };
-      return { trips, work };
-    });
-  }
-
-  /** Traces each of the measured runs through one node. Periodic messages are left out. */
-  trace(transaction: Transaction, node: number): Promise<Trace[]> {
-    return this.#whenWarm(transaction, () =>
-      this.#withLatency(async () => {
-        const simulated = this.#simulated;
-        const isShown = ({ type }: LoggedMessage): boolean =>
-          ALWAYS_TRACED.test(type) ||
-          !(HEARTBEAT.test(type) || this.#idle.messagesByType.has(type));
-        const traces: Trace[] = [];
-        for (let run = 0; run < RUNS_PER_GATEWAY; run++) {
-          const startMs = simulated.nowMs();
-          const steps: Trace['steps'][number][] = [];
-          const note = (text: string): void =>
-            void steps.push({ sentMs: simulated.nowMs() - startMs, text });
-          let trips = 0;
-          const log = await logMessages(simulated.cluster, async () => {
-            trips = await this.#runner.runOnce(transaction, node, run, note);
-            note('(the client has the last response)');
-            await simulated.sleep(5 * this.#rttMs + WORK_PAUSE_MS);
-          });
-          const messages = log
-            .filter(isShown)
-            .map((each) => ({ ...each, sentMs: each.sentMs - startMs }));
-          traces.push({ trips, steps, messages });
-        }
-        return traces;
-      }),
-    );
-  }
-
-  async #withLatency<T>(work: () => Promise<T>): Promise<T> {
-    this.#simulated.setLatency(this.#rttMs / 2);
+export async function simulateLayout(
+  schema: Schema,
+  layout: Layout,
+  rttMs: number,
+): Promise<SimulatedLayout> {
+  const { nodes, isSplit } = layout;
+  const simulated = await SimulatedCluster.start(1, nodes, { autovacuum: false });
+  simulated.stopPlacement();
+  const tables: [string, string][] = [];
+  const arrange = async () => {
+    const admin = await simulated.connect(0);
+    await loadSchema(admin.sql, schema, isSplit);
+    await simulated.spreadReplicas(admin.sql);
+    await spreadLeaders(simulated, admin.sql, nodes);
+    for (const table of Object.keys(schema.splits))
+      tables.push([table, (await placesOf(admin.sql, table)).join('; ')]);
+    admin.close();
+    simulated.setLatency(SHORT_ONE_WAY_MS);
+    const runner = await connectRunner(simulated, schema, { nodes, rttMs });
+    await simulated.sleep(SETTLE_MS);
+    return { runner, idle: await windowOf(simulated, () => simulated.sleep(IDLE_MS)) };
+  };
+  const { runner, idle } = await simulated.run(arrange());
+  const withLatency = async <T>(work: () => Promise<T>): Promise<T> => {
+    simulated.setLatency(rttMs / 2);
     const result = await work();
-    this.#simulated.setLatency(SHORT_ONE_WAY_MS);
-    await this.#simulated.sleep(2 * this.#rttMs);
+    simulated.setLatency(SHORT_ONE_WAY_MS);
+    await simulated.sleep(2 * rttMs);
     return result;
-  }
-
-  #whenWarm<T>(transaction: Transaction, work: () => Promise<T>): Promise<T> {
-    const simulated = this.#simulated;
-    const warm = this.#runner.warmUp(transaction).then(() => simulated.sleep(BACKGROUND_MS));
+  };
+  const whenWarm = <T>(transaction: Transaction, work: () => Promise<T>): Promise<T> => {
+    const warm = runner.warmUp(transaction).then(() => simulated.sleep(BACKGROUND_MS));
     return simulated.run(warm.then(work));
-  }
-}
+  };
 
-async function windowOf(simulated: SimulatedCluster, work: () => Promise<void>): Promise<Window> {
-  const total = (name: 'logEntries' | 'logSyncs'): number =>
-    simulated.cluster.machines.reduce(
-      (sum, { node }) => sum + Number(must(node).status().counters[name]),
-      0,
-    );
-  const [startMs, entries, syncs] = [simulated.nowMs(), total('logEntries'), total('logSyncs')];
-  const log = await logMessages(simulated.cluster, work);
+  const measure = async (transaction: Transaction): Promise<Counts> => {
+    const busy = await windowOf(simulated, async () => {
+      await runner.measure(transaction, WORK_PAUSE_MS);
+      await simulated.sleep(BACKGROUND_MS);
+    });
+    const trips = await withLatency(() => runner.measure(transaction));
+    const each = (count: number, idleCount = 0): number =>
+      Math.max(0, count - (idleCount * busy.ms) / idle.ms) / (nodes * RUNS_PER_GATEWAY);
+    const messagesByType = [...busy.byType]
+      .filter(([type]) => !HEARTBEAT.test(type))
+      .map(([type, count]) => [type, each(count, idle.byType.get(type))] as const);
+    const messages = sumBy(messagesByType, ([, mean]) => mean);
+    const [entries, syncs] = [each(busy.entries, idle.entries), each(busy.syncs, idle.syncs)];
+    return { trips, work: { messages, entries, syncs }, messagesByType };
+  };
+
+  const trace = async (transaction: Transaction, node: number): Promise<string[]> => {
+    const traces: string[] = [];
+    for (let run = 0; run < RUNS_PER_GATEWAY; run++) {
+      const startMs = simulated.nowMs();
+      const events: { sentMs: number; text: string }[] = [];
+      const note = (text: string) => events.push({ sentMs: simulated.nowMs(), text });
+      let trips = 0;
+      const log = await logMessages(simulated.cluster, async () => {
+        trips = await runner.runOnce(noting(transaction, note), node, run);
+        note('(the client has the last response)');
+        await simulated.sleep(5 * rttMs + WORK_PAUSE_MS);
+      });
+      for (const { sentMs, from, to, type, content } of log) {
+        if (ALWAYS_TRACED.test(type) || !(HEARTBEAT.test(type) || idle.byType.has(type)))
+          events.push({ sentMs, text: `    ${from} > ${to}  ${type}  ${content}`.trimEnd() });
+      }
+      const timeOf = (ms: number): string => ((ms - startMs) / rttMs).toFixed(2).padStart(6);
+      const sorted = events.sort((a, b) => a.sentMs - b.sentMs);
+      const lines = sorted.map(({ sentMs, text }) => `${timeOf(sentMs)}  ${text}\n`);
+      traces.push(`${trips} round trips\n${lines.join('')}`);
+    }
+    return traces;
+  };
+
   return {
-    ms: simulated.nowMs() - startMs,
-    messagesByType: countByType(log),
-    logEntries: total('logEntries') - entries,
-    logSyncs: total('logSyncs') - syncs,
+    tables,
+    measure: (transaction) => whenWarm(transaction, () => measure(transaction)),
+    trace: (each, node) => whenWarm(each, () => withLatency(() => trace(each, node))),
   };
 }
 
-export function meanTrips({ trips }: Counts): number {
-  return trips.reduce((sum, each) => sum + each, 0) / trips.length;
+/** Describes the leader and the replicas of each range of the cluster or table. */
+export async function placesOf(sql: Sql, table?: string): Promise<string[]> {
+  const ranges = await rangesOf(sql, table);
+  return ranges.map(({ id, leader, replicas }) => `r${id} at ${leader} of ${replicas.join()}`);
 }
 
-export function messagesOf({ messagesByType }: Work): number {
-  return [...messagesByType.values()].reduce((sum, each) => sum + each, 0);
+/** Returns a transaction that passes each statement to `note` as it is sent. */
+function noting(transaction: Transaction, note: (text: string) => unknown): Transaction {
+  const run: Transaction['run'] = (sql, draw) =>
+    transaction.run((text, ...values) => {
+      note(text.replaceAll(/\s+/g, ' ') + (values.length === 0 ? '' : ` -- ${values.join(', ')}`));
+      return sql(text, ...values);
+    }, draw);
+  return { ...transaction, run };
+}
+
+/** Counts the messages of each type, the log entries and the syncs while `work` runs. */
+async function windowOf(simulated: SimulatedCluster, work: () => Promise<void>) {
+  const startMs = simulated.nowMs();
+  const before = { entries: simulated.total('logEntries'), syncs: simulated.total('logSyncs') };
+  const byType = new Map<string, number>();
+  for (const { type } of await logMessages(simulated.cluster, work))
+    byType.set(type, (byType.get(type) ?? 0) + 1);
+  const entries = simulated.total('logEntries') - before.entries;
+  const syncs = simulated.total('logSyncs') - before.syncs;
+  return { ms: simulated.nowMs() - startMs, byType, entries, syncs };
 }

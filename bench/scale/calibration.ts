@@ -2,11 +2,10 @@
  * Compares simulated machines with real processes, on one node and on three. The processes share this machine's cores
  * with each other and with the clients, so it compares the main threads' CPU time per transaction, and not the rate.
  */
-import { must } from '../../base/assert.ts';
 import { measure, withSession } from '../driver/measure.ts';
-import type { Measurement } from '../driver/result.ts';
+import type { NodeUsage } from '../driver/result.ts';
 import { REPLICAS } from '../layouts/layouts.ts';
-import type { Runner, RunnerFlags } from '../runner.ts';
+import type { RunnerFlags } from '../runner.ts';
 import { withRunner } from '../runner.ts';
 import { sumBy } from '../statistics.ts';
 import { aligned } from '../table.ts';
@@ -16,6 +15,23 @@ import type { RunOptions } from './simulated-run.ts';
 import { partsOf, simulateCluster } from './simulated-run.ts';
 
 const RETRIES_MAX = 20;
+const HEADER = [
+  'workload',
+  'nodes',
+  'real CPU ms',
+  'simulated',
+  'error',
+  'real syncs',
+  'simulated',
+];
+
+/** Returns a mean per transaction, on all nodes together. */
+export function meanOf(
+  { nodes, operations }: { readonly nodes: readonly NodeUsage[]; readonly operations: number },
+  valueOf: (node: NodeUsage) => number | undefined,
+): number {
+  return sumBy(nodes, (node) => valueOf(node) ?? NaN) / operations;
+}
 
 export async function calibrate(
   data: DataSet,
@@ -23,60 +39,37 @@ export async function calibrate(
   options: RunOptions,
   flags: RunnerFlags,
 ): Promise<string> {
-  const rows = [
-    ['workload', 'nodes', 'real CPU ms', 'simulated', 'error', 'real syncs', 'simulated'],
-  ];
+  const rows = [HEADER];
   for (const nodes of [1, REPLICAS]) {
     const { samples } = await simulateCluster(data, scenarios, { nodes, isSplit: false }, options);
-    const real = await withRunner(flags, (runner) =>
-      measureProcesses(runner, data, scenarios, nodes, options),
-    );
-    for (const [scenario, sample] of samples) {
-      const { nodes: usage, operations } = must(real.get(scenario));
-      const realMs = (1000 * sumBy(usage, (node) => node.mainThreadSeconds ?? NaN)) / operations;
-      const realSyncs = sumBy(usage, (node) => node.counters['logSyncs'] ?? NaN) / operations;
-      const simulatedMs = sumBy(sample.nodes, (node) => node.busyMs) / sample.operations;
-      const syncs = sumBy(sample.nodes, (node) => node.syncs) / sample.operations;
-      rows.push([
-        scenario.name,
-        String(nodes),
-        realMs.toFixed(3),
-        simulatedMs.toFixed(3),
-        `${Math.round(100 * (simulatedMs / realMs - 1))}%`,
-        realSyncs.toFixed(2),
-        syncs.toFixed(2),
-      ]);
-    }
+    // Each process compiles the code for itself.
+    const times = { seconds: options.seconds, warmUpSeconds: options.warmUpSeconds * nodes };
+    const load = { ...times, clients: options.clientsPerNode * nodes, retriesMax: RETRIES_MAX };
+    await withRunner(flags, async (runner) => {
+      const target = await runner.quorate({ nodes, flags: ['--auto-split', 'off'] });
+      await withSession(target, (session) => data.load(session, partsOf(nodes), 'plain'));
+      for (const [scenario, sample] of samples) {
+        const workload: Workload = {
+          name: scenario.name,
+          summary: scenario.title,
+          load: () => Promise.resolve(),
+          client: (index, _count, random) => scenario.client(index, random, partsOf(nodes)),
+          check: () => Promise.resolve([]),
+        };
+        const real = await measure(target, workload, load);
+        const realMs = 1000 * meanOf(real, (node) => node.mainThreadSeconds);
+        const simulatedMs = 1000 * meanOf(sample, (node) => node.cpuSeconds);
+        rows.push([
+          scenario.name,
+          String(nodes),
+          realMs.toFixed(3),
+          simulatedMs.toFixed(3),
+          `${Math.round(100 * (simulatedMs / realMs - 1))}%`,
+          meanOf(real, (node) => node.counters['logSyncs']).toFixed(2),
+          meanOf(sample, (node) => node.counters['diskSyncs']).toFixed(2),
+        ]);
+      }
+    });
   }
   return aligned(rows);
-}
-
-async function measureProcesses(
-  runner: Runner,
-  data: DataSet,
-  scenarios: readonly Scenario[],
-  nodes: number,
-  { clientsPerNode, seconds, warmUpSeconds }: RunOptions,
-): Promise<ReadonlyMap<Scenario, Measurement>> {
-  const target = await runner.quorate({ nodes, flags: ['--auto-split', 'off'] });
-  const measured = new Map<Scenario, Measurement>();
-  await withSession(target, (session) => data.load(session, partsOf(nodes), 'plain'));
-  for (const scenario of scenarios) {
-    const workload: Workload = {
-      name: scenario.name,
-      summary: scenario.title,
-      load: () => Promise.resolve(),
-      client: (index, _count, random) => scenario.client(index, random, partsOf(nodes)),
-      check: () => Promise.resolve([]),
-    };
-    const options = {
-      clients: clientsPerNode * nodes,
-      retriesMax: RETRIES_MAX,
-      seconds,
-      // Each process compiles the code for itself.
-      warmUpSeconds: warmUpSeconds * nodes,
-    };
-    measured.set(scenario, await measure(target, workload, options));
-  }
-  return measured;
 }

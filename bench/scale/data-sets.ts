@@ -6,22 +6,16 @@ import { SeededRandom } from '../driver/random.ts';
 import type { RangePlace } from '../layouts/layouts.ts';
 import { rangesOf } from '../layouts/layouts.ts';
 import { found, loadSchema } from '../layouts/schema.ts';
-import { SHOP_INVARIANTS, shopOf } from '../layouts/shop.ts';
+import { SHOP_INVARIANTS, ZERO_BALANCE, shopOf } from '../layouts/shop.ts';
 import type { Client, Random, Session } from '../workload.ts';
 import type { Application } from '../workloads/applications/application.ts';
 import { checkApplication } from '../workloads/applications/application.ts';
 import { partitionOf } from '../workloads/partitions.ts';
 import { checkConsistency } from '../workloads/tpcc/consistency.ts';
-import type { Scale } from '../workloads/tpcc/scale.ts';
 import { TEST_SCALE } from '../workloads/tpcc/scale.ts';
 import { FIRST_PARTITIONED_TABLE } from '../workloads/tpcc/schema.ts';
 import { Tpcc } from '../workloads/tpcc/tpcc.ts';
-import {
-  TENANT_SHOP_INVARIANTS,
-  runTenantOrder,
-  runTenantShop,
-  tenantShopSetUp,
-} from './tenant-shop.ts';
+import * as tenantShop from './tenant-shop.ts';
 
 export interface Scenario {
   readonly name: string;
@@ -68,11 +62,9 @@ function numbersUpTo(count: number): number[] {
 const ACCOUNTS_PER_PART = 2000;
 const ADD = 'UPDATE accounts SET balance = balance + $2 WHERE id = $1';
 
-function accountScenario(
-  name: string,
-  title: string,
-  run: (sql: Sql, account: () => number) => Promise<unknown>,
-): Scenario {
+type AccountWork = (sql: Sql, account: () => number) => Promise<unknown>;
+
+function accountScenario(name: string, title: string, run: AccountWork): Scenario {
   const client: Scenario['client'] = (_index, random, parts) => {
     const account = (): number => random.between(0, parts * ACCOUNTS_PER_PART - 1);
     return { run: (session) => run(sqlFor(session), account).then(() => name) };
@@ -106,12 +98,7 @@ const ACCOUNTS: DataSet = {
     await session.query(`INSERT INTO accounts SELECT n, 0, 0 FROM generate_series(0, ${last}) n`);
   },
   partRanges: async (sql, parts) => (await rangesOf(sql)).slice(-parts),
-  check: checking([
-    [
-      'the balances add up to zero',
-      'SELECT count(*) FROM (SELECT FROM accounts HAVING sum(balance) <> 0) wrong',
-    ],
-  ]),
+  check: checking([ZERO_BALANCE]),
 };
 
 /* ---------- a shop with scattered rows, which always has 11 ranges ---------- */
@@ -121,14 +108,11 @@ const SHOP = shopOf(2000);
 function scatteredScenario(name: string): Scenario {
   const transaction = must(SHOP.transactions.find((each) => each.name === name));
   let lastUnique = SHOP.rows;
-  return {
-    name,
-    title: `shop with scattered rows: ${transaction.title}`,
-    client: (_index, random) => {
-      const draw = { row: () => random.between(1, SHOP.rows), unique: () => ++lastUnique };
-      return { run: (session) => transaction.run(sqlFor(session), draw).then(() => name) };
-    },
+  const client: Scenario['client'] = (_index, random) => {
+    const draw = { row: () => random.between(1, SHOP.rows), unique: () => ++lastUnique };
+    return { run: (session) => transaction.run(sqlFor(session), draw).then(() => name) };
   };
+  return { name, title: `shop with scattered rows: ${transaction.title}`, client };
 }
 
 const SCATTERED: DataSet = {
@@ -143,19 +127,12 @@ const SCATTERED: DataSet = {
 
 /** Returns a scenario in which each transaction is for a random tenant, and one with a fixed tenant for each client. */
 function tenantScenarios(name: string, title: string, ofTenant: Scenario['client']): Scenario[] {
-  const anywhere: Scenario = {
-    name,
-    title: `${title}, through any node`,
-    client: (index, random, parts) => {
-      const clients: Client[] = [];
-      return {
-        run: (session) => {
-          const i = random.between(0, parts - 1);
-          return (clients[i] ??= ofTenant(index * parts + i, random, parts)).run(session);
-        },
-      };
-    },
+  const client: Scenario['client'] = (index, random, parts) => {
+    const clients: Client[] = [];
+    const clientOf = (i: number) => (clients[i] ??= ofTenant(index * parts + i, random, parts));
+    return { run: (session) => clientOf(random.between(0, parts - 1)).run(session) };
   };
+  const anywhere = { name, title: `${title}, through any node`, client };
   const atLeader = { name: `${name}-near`, title: `${title}, through the leader` };
   return [anywhere, { ...atLeader, baseline: anywhere, isAtLeader: true, client: ofTenant }];
 }
@@ -176,7 +153,7 @@ function rangesOfTenants(table: string): DataSet['partRanges'] {
   };
 }
 
-function shopClient(run: typeof runTenantShop): Scenario['client'] {
+function shopClient(run: typeof tenantShop.runMix): Scenario['client'] {
   return (index, random, parts) => ({
     run: (session) => run(sqlFor(session), 1 + (index % parts), random),
   });
@@ -185,32 +162,30 @@ function shopClient(run: typeof runTenantShop): Scenario['client'] {
 const TENANT_SHOP: DataSet = {
   title: 'A shop by tenant',
   scenarios: [
-    ...tenantScenarios('tenant-order', "a tenant's order", shopClient(runTenantOrder)),
-    ...tenantScenarios('tenants', 'shop by tenant', shopClient(runTenantShop)),
+    ...tenantScenarios('tenant-order', "a tenant's order", shopClient(tenantShop.runOrder)),
+    ...tenantScenarios('tenants', 'shop by tenant', shopClient(tenantShop.runMix)),
   ],
   load: async (session, parts, layout) => {
-    for (const text of tenantShopSetUp(parts, layout !== 'plain')) await session.query(text);
+    for (const text of tenantShop.setUp(parts, layout !== 'plain')) await session.query(text);
     if (layout === 'split') await splitByTenant(session, 'shop_customers', parts);
   },
   partRanges: rangesOfTenants('shop_orders'),
-  check: checking(TENANT_SHOP_INVARIANTS),
+  check: checking(tenantShop.INVARIANTS),
 };
 
 /** Small enough to load within seconds. The size of a warehouse hardly affects the work of a transaction. */
-function scaleOf(warehouses: number): Scale {
-  return { ...TEST_SCALE, items: 1000, warehouses };
-}
+const SMALL_SCALE = { ...TEST_SCALE, items: 1000 };
 
-function tpccOf(
-  parts: number,
-  options: { isPartitioned?: boolean; hasItemCopies?: boolean },
+export function smallTpcc(
+  warehouses: number,
+  layout: { isPartitioned?: boolean; hasItemCopies?: boolean },
 ): Tpcc {
-  const random = new SeededRandom(1);
-  return new Tpcc({ scale: scaleOf(parts), random, isPipelined: true, isSplit: false, ...options });
+  const [scale, random] = [{ ...SMALL_SCALE, warehouses }, new SeededRandom(1)];
+  return new Tpcc({ scale, random, isPipelined: true, isSplit: false, ...layout });
 }
 
 const TPCC_SCENARIOS = tenantScenarios('tpcc', 'TPC-C by warehouse', (index, random, parts) =>
-  tpccOf(parts, {}).client(index, 0, random),
+  smallTpcc(parts, {}).client(index, 0, random),
 );
 
 const WAREHOUSES: DataSet = {
@@ -223,16 +198,16 @@ const WAREHOUSES: DataSet = {
       baseline: must(TPCC_SCENARIOS[0]),
       isAtLeader: true,
       client: (index, random, parts) =>
-        tpccOf(parts, { hasItemCopies: true }).client(index, 0, random),
+        smallTpcc(parts, { hasItemCopies: true }).client(index, 0, random),
     },
   ],
   load: async (session, parts, layout) => {
     const isPartitioned = layout !== 'plain';
-    await tpccOf(parts, { isPartitioned, hasItemCopies: isPartitioned }).load(session);
+    await smallTpcc(parts, { isPartitioned, hasItemCopies: isPartitioned }).load(session);
     if (layout === 'split') await splitByTenant(session, FIRST_PARTITIONED_TABLE, parts);
   },
   partRanges: rangesOfTenants('district'),
-  check: (session, parts) => checkConsistency(session, scaleOf(parts)),
+  check: (session, warehouses) => checkConsistency(session, { ...SMALL_SCALE, warehouses }),
 };
 
 export const DATA_SETS: readonly DataSet[] = [ACCOUNTS, SCATTERED, TENANT_SHOP, WAREHOUSES];

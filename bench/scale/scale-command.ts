@@ -2,123 +2,135 @@
  * `quorate bench scale` simulates the rate of a growing cluster. Each database is loaded into three nodes with one
  * range, and then into a new cluster of each size with its ranges spread evenly.
  */
-import process from 'node:process';
 import { must } from '../../base/assert.ts';
 import { chosen, numbersIn } from '../chosen.ts';
 import { latencyOf } from '../driver/latency.ts';
 import type { ScaleFlags } from '../flags/simulation-flags.ts';
 import { REPLICAS } from '../layouts/layouts.ts';
+import type { Sample } from '../machines/closed-loop.ts';
+import { TRAFFIC } from '../machines/machines.ts';
+import type { Chart } from '../pipeline/chart.ts';
+import { renderImage } from '../pipeline/chart.ts';
 import { writeText } from '../result-file.ts';
-import { print } from '../table.ts';
-import { calibrate } from './calibration.ts';
+import { sumBy } from '../statistics.ts';
+import { aligned, print, reportViolations } from '../table.ts';
+import { calibrate, meanOf } from './calibration.ts';
 import type { DataSet, Scenario } from './data-sets.ts';
 import { DATA_SETS } from './data-sets.ts';
-import { simulateJoins } from './joined-run.ts';
-import { LEGEND, formatScenario, rateOf } from './report.ts';
-import type { Curves } from './scale-chart.ts';
-import { renderScaleChart } from './scale-chart.ts';
-import type { ClusterResult, RunOptions, Sample } from './simulated-run.ts';
-import { simulateCluster } from './simulated-run.ts';
+import type { ClusterResult, RunOptions } from './simulated-run.ts';
+import { simulateCluster, simulateJoins } from './simulated-run.ts';
 
 const NODES_MAX = 48;
 const BASELINE = `${REPLICAS} nodes, one range`;
-
-interface DataSetResult extends Curves {
-  /** True if a data check has failed. */
-  readonly isWrong: boolean;
-}
+const LEGEND = `All rates are simulated: each node has a simulated CPU of its own.
+Costs are per transaction, on all nodes together. "busy" is the CPU use of the mean node and of the busiest one.
+`;
+const AXES = {
+  xLabel: 'simulated machines',
+  yLabel: 'simulated rate, over three machines with one range',
+  isLogarithmic: false,
+};
 
 export async function runScaleCommand(flags: ScaleFlags): Promise<number> {
   const sizes = [...new Set(numbersIn('--nodes', flags.nodes, REPLICAS, NODES_MAX))];
   const offered = DATA_SETS.flatMap(({ scenarios }) => scenarios);
   const wanted = chosen('--only', flags.only, offered);
-  const options: RunOptions = {
-    clientsPerNode: flags.clients,
-    seconds: flags.seconds,
-    warmUpSeconds: flags.warmup,
-    latency: latencyOf(flags),
-  };
-  const selections = DATA_SETS.map((data) => ({
-    data,
-    scenarios: data.scenarios.filter((scenario) => wanted.includes(scenario)),
-  })).filter(({ scenarios }) => scenarios.length > 0);
-  if (flags.calibrate) {
-    for (const { data, scenarios } of selections)
+  const { clients: clientsPerNode, seconds, warmup: warmUpSeconds } = flags;
+  const options = { clientsPerNode, seconds, warmUpSeconds, latency: latencyOf(flags) };
+  const charts: Chart[] = [];
+  const violations: string[] = [];
+  if (!flags.calibrate) print(LEGEND);
+  for (const data of DATA_SETS) {
+    const scenarios = data.scenarios.filter((scenario) => wanted.includes(scenario));
+    if (scenarios.length === 0) continue;
+    if (flags.calibrate) {
       print(await calibrate(data, baselinesOf(scenarios), options, flags));
-    return 0;
+      continue;
+    }
+    const results = await measureLayouts(data, scenarios, sizes, options, flags.placement);
+    for (const [layout, result] of results)
+      violations.push(...result.violations.map((violation) => `${layout}: ${violation}`));
+    const lines = scenarios.map((scenario) => {
+      const byLayout = new Map<string, Sample>();
+      for (const [layout, { samples }] of results) {
+        const sample = samples.get(
+          layout === BASELINE ? (scenario.baseline ?? scenario) : scenario,
+        );
+        if (sample !== undefined) byLayout.set(layout, sample);
+      }
+      print(`${scenario.name}: ${scenario.title}\n${formatScenario(byLayout)}`);
+      const rateIn = (layout: string): number => rateOf(must(byLayout.get(layout)));
+      const ratioOn = (nodes: number) => rateIn(`${nodes} nodes, split`) / rateIn(BASELINE);
+      const points = sizes.map((nodes) => ({ place: String(nodes), y: ratioOn(nodes) }));
+      return { label: scenario.title, points };
+    });
+    charts.push({ ...AXES, title: data.title, places: sizes.map(String), lines });
   }
-  print(LEGEND);
-  const results: DataSetResult[] = [];
-  for (const { data, scenarios } of selections)
-    results.push(await measureDataSet(data, scenarios, sizes, options, flags.placement));
-  if (results.some(({ isWrong }) => isWrong)) return 1;
-  if (flags.chart !== undefined) writeText(flags.chart, renderScaleChart(results, sizes));
-  return 0;
+  if (violations.length === 0 && charts.length > 0 && flags.chart !== undefined)
+    writeText(flags.chart, renderImage(charts));
+  return reportViolations(violations);
 }
 
 function baselinesOf(scenarios: readonly Scenario[]): readonly Scenario[] {
   return [...new Set(scenarios.map((each) => each.baseline ?? each))];
 }
 
-async function measureDataSet(
+/** Returns the result of each cluster, with the name of its layout. */
+async function measureLayouts(
   data: DataSet,
   scenarios: readonly Scenario[],
   sizes: readonly number[],
   options: RunOptions,
   measuresPlacement: boolean,
-): Promise<DataSetResult> {
-  const names = scenarios.map(({ name }) => name).join(', ');
-  const results = new Map<string, ClusterResult>();
-  process.stderr.write(`simulating ${names} on ${BASELINE}\n`);
+): Promise<[layout: string, ClusterResult][]> {
+  const results: [string, ClusterResult][] = [];
+  const add = async (layout: string, simulate: () => Promise<ClusterResult>) => {
+    process.stderr.write(`simulating ${layout}: ${data.title}\n`);
+    const result = await simulate();
+    results.push([layout, result]);
+    return result.samples;
+  };
   const oneRange = { nodes: REPLICAS, isSplit: false };
-  results.set(BASELINE, await simulateCluster(data, baselinesOf(scenarios), oneRange, options));
+  await add(BASELINE, () => simulateCluster(data, baselinesOf(scenarios), oneRange, options));
+  // The first split cluster runs code that one range does not. Later ones share its optimized code.
+  const later = { ...options, warmUpSeconds: options.seconds };
   for (const [i, nodes] of sizes.entries()) {
-    process.stderr.write(`simulating ${names} on ${nodes} nodes\n`);
-    // The first split cluster runs code that one range does not. All nodes share the optimized code.
-    const warm = { ...options, warmUpSeconds: i === 0 ? options.warmUpSeconds : options.seconds };
-    const result = await simulateCluster(data, scenarios, { nodes, isSplit: true }, warm);
-    results.set(splitLayout(nodes), result);
-    if (measuresPlacement && nodes > REPLICAS) {
-      const later = { ...options, warmUpSeconds: options.seconds };
-      results.set(`${nodes} nodes, placed`, await measurePlacement(data, result, nodes, later));
+    const samples = await add(`${nodes} nodes, split`, () =>
+      simulateCluster(data, scenarios, { nodes, isSplit: true }, i === 0 ? options : later),
+    );
+    // Placement follows the workload, so each scenario gets a cluster of its own.
+    for (const [scenario, sample] of measuresPlacement && nodes > REPLICAS ? samples : []) {
+      const growth = { nodes, scenario, rate: rateOf(sample) };
+      await add(`${nodes} nodes, placed`, () => simulateJoins(data, growth, later));
     }
   }
-  const curves = scenarios.map((scenario) => {
-    const byLayout = new Map<string, Sample>();
-    for (const [layout, { samples }] of results)
-      byLayout.set(layout, samples.get(scenario) ?? must(samples.get(must(scenario.baseline))));
-    print(`${scenario.name}: ${scenario.title}\n${formatScenario(byLayout)}`);
-    const rateIn = (layout: string): number => rateOf(must(byLayout.get(layout)));
-    const ratios = new Map(
-      sizes.map((nodes) => [nodes, rateIn(splitLayout(nodes)) / rateIn(BASELINE)]),
-    );
-    return { label: scenario.title, ratios };
+  return results;
+}
+
+function rateOf({ operations, simulatedMs }: Sample): number {
+  return (1000 * operations) / simulatedMs;
+}
+
+/** Returns a table of one scenario's samples by layout. The ratios refer to the first sample. */
+export function formatScenario(samples: ReadonlyMap<string, Sample>): string {
+  const [baseline = NaN] = [...samples.values()].map(rateOf);
+  const rows = [...samples].map(([layout, sample]) => {
+    const { conflicts, simulatedMs, nodes } = sample;
+    const busy = nodes.map(({ cpuSeconds = NaN }) => (1000 * cpuSeconds) / simulatedMs);
+    const shares = [sumBy(busy, Number) / busy.length, Math.max(...busy)];
+    return [
+      layout,
+      rateOf(sample).toFixed(0) + (conflicts === 0 ? '' : ` (${conflicts} retried)`),
+      (rateOf(sample) / baseline).toFixed(2),
+      shares.map((share) => `${Math.round(100 * share)}%`).join(', '),
+      (1000 * meanOf(sample, (node) => node.cpuSeconds)).toFixed(2),
+      ...Object.values(TRAFFIC).map((name) =>
+        meanOf(sample, (node) => node.counters[name]).toFixed(2),
+      ),
+    ];
   });
-  const wrong = [...results].flatMap(([layout, { violations }]) =>
-    violations.map((violation) => `WRONG on ${layout}: ${violation}`),
-  );
-  for (const line of wrong) print(line);
-  return { title: data.title, curves, isWrong: wrong.length > 0 };
-}
-
-function splitLayout(nodes: number): string {
-  return `${nodes} nodes, split`;
-}
-
-/** Placement follows the workload, so each scenario gets a cluster of its own. */
-async function measurePlacement(
-  data: DataSet,
-  byHand: ClusterResult,
-  nodes: number,
-  options: RunOptions,
-): Promise<ClusterResult> {
-  const results: ClusterResult[] = [];
-  for (const [scenario, sample] of byHand.samples) {
-    process.stderr.write(`simulating ${scenario.name} while ${nodes - REPLICAS} nodes join\n`);
-    results.push(await simulateJoins(data, { nodes, scenario, rate: rateOf(sample) }, options));
-  }
-  return {
-    samples: new Map(results.flatMap(({ samples }) => [...samples])),
-    violations: results.flatMap(({ violations }) => violations),
-  };
+  return aligned([
+    ['layout', 'simulated/s', 'ratio', 'busy', 'CPU ms', ...Object.keys(TRAFFIC)],
+    ...rows,
+  ]);
 }

@@ -20,7 +20,7 @@ const COLUMNS: Readonly<Record<string, string>> = {
   shop_accounts: 'balance bigint NOT NULL',
 };
 
-export function tenantShopSetUp(tenants: number, isPartitioned: boolean): string[] {
+export function setUp(tenants: number, isPartitioned: boolean): string[] {
   const partitioning = isPartitioned ? ' PARTITION BY LIST (tenant)' : '';
   const numbers = (rows: number): string =>
     `FROM generate_series(1, ${tenants}) t, generate_series(1, ${rows}) n`;
@@ -45,7 +45,7 @@ export function tenantShopSetUp(tenants: number, isPartitioned: boolean): string
 }
 
 /** Queries that count the rows that violate an invariant. */
-export const TENANT_SHOP_INVARIANTS = [
+export const INVARIANTS = [
   [
     "each tenant's balances add up to zero",
     'SELECT count(*) FROM (SELECT FROM shop_accounts GROUP BY tenant HAVING sum(balance) <> 0) wrong',
@@ -57,79 +57,43 @@ export const TENANT_SHOP_INVARIANTS = [
   ],
 ] as const;
 
+const JOIN = `SELECT c.name, p.name, l.quantity FROM shop_orders o
+  JOIN shop_customers c ON c.tenant = o.tenant AND c.id = o.customer_id
+  JOIN shop_lines l ON l.tenant = o.tenant AND l.order_id = o.id
+  JOIN shop_products p ON p.tenant = l.tenant AND p.id = l.product_id
+  WHERE o.tenant = $1 AND o.id = $2`;
+const ADD = 'UPDATE shop_accounts SET balance = balance + $3 WHERE tenant = $1 AND id = $2';
+const BY_EMAIL = 'SELECT id, name FROM shop_customers WHERE tenant = $1 AND email = $2';
+const NEW_ORDER = 'INSERT INTO shop_orders (tenant, customer_id) VALUES ($1, $2) RETURNING id';
+const NEW_LINE =
+  'INSERT INTO shop_lines (tenant, order_id, product_id, quantity) VALUES ($1, $2, $3, 1)';
+const SELL = 'UPDATE shop_products SET stock = stock - 1 WHERE tenant = $1 AND id = $2';
+
 /** Runs a transfer, a join or an order, with equal probability. Returns its name. */
-export async function runTenantShop(sql: Sql, tenant: number, random: Random): Promise<string> {
+export async function runMix(sql: Sql, tenant: number, random: Random): Promise<string> {
   const kind = random.between(1, 3);
   const row = (): number => random.between(1, ROWS);
-  if (kind === 1) {
-    await found(
-      sql(
-        `SELECT c.name, p.name, l.quantity FROM shop_orders o
-         JOIN shop_customers c ON c.tenant = o.tenant AND c.id = o.customer_id
-         JOIN shop_lines l ON l.tenant = o.tenant AND l.order_id = o.id
-         JOIN shop_products p ON p.tenant = l.tenant AND p.id = l.product_id
-         WHERE o.tenant = $1 AND o.id = $2`,
-        tenant,
-        row(),
-      ),
-    );
-    return 'join';
-  }
+  if (kind === 1) return found(sql(JOIN, tenant, row())).then(() => 'join');
   const pair = [row(), row()].sort((a, b) => a - b);
+  if (kind === 3) return order(sql, tenant, row(), pair);
   await sql('BEGIN');
-  if (kind === 2) await transfer(sql, tenant, pair);
-  else await order(sql, tenant, row(), pair);
+  await sql(ADD, tenant, pair[0], -1);
+  await sql(ADD, tenant, pair[1], 1);
   await sql('COMMIT');
-  return kind === 2 ? 'transfer' : 'order';
+  return 'transfer';
 }
 
 /** Orders one product, in four statements. */
-export async function runTenantOrder(sql: Sql, tenant: number, random: Random): Promise<string> {
+export function runOrder(sql: Sql, tenant: number, random: Random): Promise<string> {
+  return order(sql, tenant, random.between(1, ROWS), [random.between(1, ROWS)]);
+}
+
+async function order(sql: Sql, tenant: number, buyer: number, products: number[]): Promise<string> {
   await sql('BEGIN');
-  await order(sql, tenant, random.between(1, ROWS), [random.between(1, ROWS)]);
+  const [customer] = await found(sql(BY_EMAIL, tenant, `customer${buyer}@example.com`));
+  const [id] = await found(sql(NEW_ORDER, tenant, customer));
+  for (const product of products) await sql(NEW_LINE, tenant, id, product);
+  for (const product of products) await sql(SELL, tenant, product);
   await sql('COMMIT');
   return 'order';
-}
-
-async function transfer(sql: Sql, tenant: number, [from, to]: readonly number[]): Promise<void> {
-  const add = 'UPDATE shop_accounts SET balance = balance + $3 WHERE tenant = $1 AND id = $2';
-  await sql(add, tenant, from, -1);
-  await sql(add, tenant, to, 1);
-}
-
-async function order(
-  sql: Sql,
-  tenant: number,
-  buyer: number,
-  products: readonly number[],
-): Promise<void> {
-  const [customer] = await found(
-    sql(
-      'SELECT id, name FROM shop_customers WHERE tenant = $1 AND email = $2',
-      tenant,
-      `customer${buyer}@example.com`,
-    ),
-  );
-  const [id] = await found(
-    sql(
-      'INSERT INTO shop_orders (tenant, customer_id) VALUES ($1, $2) RETURNING id',
-      tenant,
-      customer,
-    ),
-  );
-  for (const product of products) {
-    await sql(
-      'INSERT INTO shop_lines (tenant, order_id, product_id, quantity) VALUES ($1, $2, $3, 1)',
-      tenant,
-      id,
-      product,
-    );
-  }
-  for (const product of products) {
-    await sql(
-      'UPDATE shop_products SET stock = stock - 1 WHERE tenant = $1 AND id = $2',
-      tenant,
-      product,
-    );
-  }
 }

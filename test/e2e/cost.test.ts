@@ -3,10 +3,9 @@
  * records them again. V8's objects differ between its versions, so bytes are compared only on the recorded Node.js.
  */
 import fs from 'node:fs';
-import path from 'node:path';
 import { expect, it } from 'vitest';
-import { FIGURES, measureCosts, sumOf } from '../../bench/cost/cost-process.ts';
-import { packageRoot } from '../../src/app/host/package.ts';
+import { FIGURES, measureCosts } from '../../bench/cost/cost-command.ts';
+import { sumOf } from '../../bench/cost/v8-counts.ts';
 
 const RECORD = new URL('cost.json', import.meta.url);
 const RISE_MAX = 1.03;
@@ -15,7 +14,7 @@ const FALL_MAX = 0.9;
 const NAMES = ['pgbench-N', 'tpcb-split', 'comment', 'order'];
 
 it('no count of a transaction has risen over its recorded value', async () => {
-  const costs = await measureCosts(path.join(packageRoot(), 'dist'), { names: NAMES });
+  const costs = await measureCosts(NAMES);
   const node = `${process.versions.node.split('.')[0]} ${process.arch}`;
   const counts: Record<string, number> = {};
   for (const cost of costs)

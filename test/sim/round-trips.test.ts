@@ -7,13 +7,8 @@ import path from 'node:path';
 import { expect, it } from 'vitest';
 import { must } from '../../base/assert.ts';
 import { LAYOUTS } from '../../bench/layouts/layouts.ts';
-import { SCHEMAS } from '../../bench/round-trips/by-layout.ts';
-import {
-  SIMULATED_RTT_MS,
-  SimulatedLayout,
-  meanTrips,
-  messagesOf,
-} from '../../bench/round-trips/simulated-layout.ts';
+import { SCHEMAS, meanOf } from '../../bench/round-trips/by-layout.ts';
+import { SIMULATED_RTT_MS, simulateLayout } from '../../bench/round-trips/simulated-layout.ts';
 import { aligned } from '../../bench/table.ts';
 import { ROOT } from '../support/project-root.ts';
 
@@ -50,13 +45,13 @@ function lineOf([key, { trips, messages }]: readonly [string, Bound]): string {
 for (const schema of SCHEMAS) {
   for (const layout of LAYOUTS) {
     it(`${schema.name} ${layout.name} stays within its bounds`, async () => {
-      const simulated = await SimulatedLayout.start(schema, layout, SIMULATED_RTT_MS);
+      const simulated = await simulateLayout(schema, layout, SIMULATED_RTT_MS);
       const measured = new Map<string, Bound>();
       for (const transaction of schema.transactions) {
         const counts = await simulated.measure(transaction);
         measured.set(`${schema.name} ${layout.name} ${transaction.name}`, {
-          trips: meanTrips(counts),
-          messages: messagesOf(must(counts.work)),
+          trips: meanOf(counts.trips),
+          messages: counts.work.messages,
         });
       }
       if (isUpdating)

@@ -125,7 +125,7 @@ export const BENCH: CommandDefinition = {
       examples: ['bench report bench-report.json'],
       flags: REPORT_FLAGS,
       run: async ({ flags, operands: [file = ''] }) =>
-        (await import('../../../bench/pipeline/report-command.ts')).runReportCommand(file, flags),
+        (await import('../../../bench/pipeline/pipeline-command.ts')).runReportCommand(file, flags),
     }),
     command({
       name: 'placement',

@@ -5,8 +5,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { expect, it } from 'vitest';
-import { PLACES, measureRoundTrips } from '../../../bench/round-trips/by-leader.ts';
-import { TRANSACTIONS } from '../../../bench/round-trips/statements.ts';
+import { PLACES, TRANSACTIONS, measureRoundTrips } from '../../../bench/round-trips/by-leader.ts';
 import { ROOT } from '../../support/project-root.ts';
 
 const ONE_WAY_MS = 10;

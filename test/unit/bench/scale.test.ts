@@ -6,13 +6,9 @@ import { evenLeaders, rangesOf } from '../../../bench/layouts/layouts.ts';
 import { simulate } from '../../../bench/layouts/simulated-cluster.ts';
 import { splitTables } from '../../../bench/no-retry/split-tables.ts';
 import { DATA_SETS } from '../../../bench/scale/data-sets.ts';
-import { formatScenario } from '../../../bench/scale/report.ts';
+import { formatScenario } from '../../../bench/scale/scale-command.ts';
 import { simulateCluster } from '../../../bench/scale/simulated-run.ts';
-import {
-  TENANT_SHOP_INVARIANTS,
-  runTenantShop,
-  tenantShopSetUp,
-} from '../../../bench/scale/tenant-shop.ts';
+import { INVARIANTS, runMix, setUp } from '../../../bench/scale/tenant-shop.ts';
 
 function leadersOf(replicas: readonly (readonly number[])[], nodes: number): number[] {
   const ranges = replicas.map((each, id) => ({ id, leader: undefined, replicas: each }));
@@ -33,12 +29,16 @@ it('leaders take turns, and make room for a range that has no other choice', () 
 
 it('the report gives rates in simulated time, and costs per transaction', () => {
   const node = (busyMs: number, messages: number) => ({
-    busyMs,
-    messages,
-    socketWrites: 2000,
-    entries: 1000,
-    syncs: 500,
-    remoteCommits: 250,
+    name: 'node',
+    cpuSeconds: busyMs / 1000,
+    gauges: {},
+    counters: {
+      netMessagesSent: messages,
+      socketWrites: 2000,
+      raftProposed: 1000,
+      diskSyncs: 500,
+      rangePreparesRemote: 250,
+    },
   });
   const small = { operations: 1000, conflicts: 0, simulatedMs: 2000 };
   const large = { operations: 1000, conflicts: 2, simulatedMs: 500 };
@@ -62,7 +62,7 @@ it("a client at its tenant's leader commits without a request to another node", 
   expect(result.violations).toEqual([]);
   const [anywhere, near] = [...result.samples.values()].map(
     ({ nodes, operations }) =>
-      nodes.reduce((sum, node) => sum + node.remoteCommits, 0) / operations,
+      nodes.reduce((sum, node) => sum + must(node.counters['rangePreparesRemote']), 0) / operations,
   );
   expect(near).toBeLessThan(0.1);
   expect(anywhere).toBeGreaterThan(0.4);
@@ -71,14 +71,14 @@ it("a client at its tenant's leader commits without a request to another node", 
 it("the tenants' shop keeps its invariants, and they notice a lost write", () =>
   simulate(1, {}, async (database) => {
     const { sql } = await database.connect(0, 1);
-    for (const text of tenantShopSetUp(2, true)) await sql(text);
+    for (const text of setUp(2, true)) await sql(text);
     const random = new SeededRandom(1);
     const kinds = new Set<string>();
-    for (let i = 0; i < 12; i++) kinds.add(await runTenantShop(sql, 1 + (i % 2), random));
+    for (let i = 0; i < 12; i++) kinds.add(await runMix(sql, 1 + (i % 2), random));
     expect([...kinds].sort()).toEqual(['join', 'order', 'transfer']);
     const violations = async (): Promise<unknown[]> => {
       const counts: unknown[] = [];
-      for (const [, query] of TENANT_SHOP_INVARIANTS) counts.push(...(await sql(query)).flat());
+      for (const [, query] of INVARIANTS) counts.push(...(await sql(query)).flat());
       return counts;
     };
     expect(await violations()).toEqual(['0', '0']);

@@ -20,7 +20,9 @@ function gridOf(svg: string): number[] {
 
 /** Returns the y coordinates of the chart's points. */
 function heightsOf(svg: string): number[] {
-  return [...svg.matchAll(/<circle[^>]* cy="([\d.]+)"/g)].map(([, y]) => Number(y));
+  return [...svg.matchAll(/class="marker" d="M[\d.]+ ([\d.]+)[^>]*><title/g)].map(([, y]) =>
+    Number(y),
+  );
 }
 
 describe('a linear axis', () => {
@@ -97,7 +99,7 @@ describe('a chart', () => {
   it('has an escaped text description in aria-label', () => {
     const chart = { ...chartOf([5], false), title: 'A "<b>"' };
     const svg = renderChart(chart).text;
-    expect(svg).toContain('aria-label="A &quot;&lt;b&gt;&quot;. y, ms by x. a: 0: 5."');
+    expect(svg).toContain('aria-label="A &#34;&#60;b&#62;&#34;. y, ms by x. a: 0: 5."');
   });
 
   it('shows the range of repetitions where there is one', () => {

@@ -18,7 +18,7 @@ describe('quorate bench pipeline', () => {
   it.each([
     [['--seconds', '0'], '--seconds takes a whole number from 1 to 3600, not "0"'],
     [['--repeat', 'x'], '--repeat takes a whole number'],
-    [['--only', 'raft-batch,disk'], 'unknown sweep "disk"; use one of: clients,'],
+    [['--only', 'raft-batch,disk'], 'unknown name "disk" in --only; the names are clients,'],
     [['--real', 'some'], '--real takes check, all or none'],
     [['--init', 'a.sql'], '--init needs --script'],
     [['--slow'], "unknown option '--slow'"],

@@ -1,9 +1,11 @@
 /** Checks that the ablation report is complete, self-contained and consistent with its JSON. */
 import { describe, expect, it } from 'vitest';
-import { escapeHtml, html } from '../../../../bench/pipeline/html.ts';
-import { renderReport } from '../../../../bench/pipeline/report.ts';
-import { summarize } from '../../../../bench/pipeline/summary.ts';
+import type { Measurement } from '../../../../bench/driver/result.ts';
+import { tag } from '../../../../bench/pipeline/html.ts';
+import { chartOf, renderReport } from '../../../../bench/pipeline/report.ts';
+import { environmentsOf } from '../../../../bench/pipeline/summary.ts';
 import { SWEEPS, planCells } from '../../../../bench/pipeline/sweeps.ts';
+import { detailTable } from '../../../../bench/pipeline/tables.ts';
 import { measurementOf, runOf } from './fixture.ts';
 
 function everything(): string {
@@ -29,7 +31,7 @@ describe('the report', () => {
     const page = everything();
     expect(page.trimStart().startsWith('<!doctype html>')).toBe(true);
     expect(unbalanced(page)).toEqual([]);
-    for (const { title } of SWEEPS) expect(page).toContain(escapeHtml(title));
+    for (const { title } of SWEEPS) expect(page).toContain(title);
     expect(page).not.toMatch(/NaN|undefined|Infinity|\[object/);
   });
 
@@ -55,9 +57,9 @@ describe('the report', () => {
     const page = renderReport(
       runOf([measurementOf({ violations: ['<u>'] })], { command, machine }),
     );
-    expect(page).toContain('&lt;script&gt;alert(&quot;1&quot;)&lt;/script&gt; &#39;&amp;');
+    expect(page).toContain("&#60;script&#62;alert(&#34;1&#34;)&#60;/script&#62; '&#38;");
     expect(page).not.toMatch(/<(script|i|u)>/);
-    expect(page).toContain('<li>&lt;u&gt;</li>');
+    expect(page).toContain('<li>&#60;u&#62;</li>');
   });
 
   it('says so when there are no measurements', () => {
@@ -66,61 +68,57 @@ describe('the report', () => {
 });
 
 describe('the summary', () => {
-  const clients = SWEEPS.filter(({ id }) => id === 'clients');
-  const pointOf = (made: readonly Parameters<typeof measurementOf>[0][]) => {
-    const other = measurementOf({ cell: { clients: 1 } });
-    const [summary] = summarize(clients, [other, ...made.map(measurementOf)]);
-    return summary?.series[0]?.points.find(({ value }) => value === 64);
-  };
+  const summarize = (runs: readonly Measurement[]) => environmentsOf(runOf(runs))[0]!.summaries;
+  /** The second point of the first line has the given runs. */
+  const summaryOf = (made: readonly Parameters<typeof measurementOf>[0][]) =>
+    summarize([{ cell: { clients: 1 } }, ...made].map(measurementOf))[0]!;
 
   it('takes medians and ranges of repetitions', () => {
-    const point = pointOf([
+    const summary = summaryOf([
       { repetition: 1, throughput: 100, p50: 9000 },
       { repetition: 2, throughput: 300, p50: 1000 },
       { repetition: 3, throughput: 200, p50: 2000 },
     ]);
-    expect(point).toMatchObject({
-      repetitions: 3,
-      throughput: { median: 200, min: 100, max: 300 },
-      p50: { median: 2, min: 1, max: 9 },
-      p99: { median: 4 },
-    });
+    const charts = [chartOf(summary), chartOf(summary, 'p50'), chartOf(summary, 'p99')];
+    expect(charts.map(({ lines }) => lines[0]?.points[1])).toMatchObject([
+      { y: 200, min: 100, max: 300 },
+      { y: 2, min: 1, max: 9 },
+      { y: 4 },
+    ]);
   });
 
   it('derives per-operation metrics from the counters of all nodes', () => {
     const raft = { raftAppends: 10, raftAppendEntries: 40, raftInflightSum: 25 };
     const counters = { ...raft, raftAppendBytes: 8000, logSyncs: 100, logEntries: 250 };
-    expect(pointOf([{ throughput: 100, counters }])).toMatchObject({
-      entriesPerAppend: 4,
-      appendsInFlight: 2.5,
-      bytesPerEntry: 200,
-      entriesPerSync: 2.5,
-      syncs: 1,
-      cpuMs: 10,
-      coresBusy: 1.5,
+    const [header, , row] = detailTable(summaryOf([{ throughput: 100, counters }]));
+    expect(Object.fromEntries(header!.map((name, i) => [name, row![i]]))).toMatchObject({
+      'entries per append': '4',
+      'appends in flight': '2.5',
+      'bytes per entry': '200',
+      'entries per sync': '2.5',
+      'syncs per transaction': '1',
+      'CPU ms per transaction': '10',
+      'cores busy': '1.5',
     });
   });
 
   it('counts statements, not Syncs', () => {
-    const sweeps = SWEEPS.filter(({ id }) => id === 'client-pipelining');
     const made = [1, 8].map((pipeline) => measurementOf({ cell: { pipeline, clients: 16 } }));
-    const [summary] = summarize(sweeps, made);
-    const rates = summary?.series[0]?.points.map(({ throughput }) => throughput.median);
-    expect(rates).toEqual([1000, 8000]);
+    const { lines } = chartOf(summarize(made)[0]!);
+    expect(lines[0]?.points.map(({ y }) => y)).toEqual([1000, 8000]);
   });
 
   it('omits a sweep with fewer than two points, and cells with no successful operation', () => {
     const [one, two] = [1, 64].map((each) => measurementOf({ cell: { clients: each } }));
-    expect(summarize(clients, [one!])).toEqual([]);
-    expect(summarize(clients, [one!, { ...two!, operations: 0 }])).toEqual([]);
-    expect(summarize(clients, [one!, two!])).toHaveLength(1);
+    expect(summarize([one!])).toEqual([]);
+    expect(summarize([one!, { ...two!, operations: 0 }])).toEqual([]);
+    expect(summarize([one!, two!])).toHaveLength(1);
   });
 });
 
-describe('a template', () => {
-  it('escapes texts and numbers, and keeps markup', () => {
-    const rows = ['<a>', 'b'].map((text) => html`<i title="${text}">${1}</i>`);
-    const whole = html`<b>${rows}</b>`;
-    expect(whole.text).toBe('<b><i title="&lt;a&gt;">1</i>\n<i title="b">1</i></b>');
-  });
+it('an element escapes texts and attributes, and keeps markup', () => {
+  const rows = ['<a>', 'b'].map((title) => tag('i', { title }, '&'));
+  expect(tag('b', {}, rows).text).toBe(
+    '<b><i title="&#60;a&#62;">&#38;</i><i title="b">&#38;</i></b>',
+  );
 });

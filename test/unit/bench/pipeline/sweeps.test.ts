@@ -54,7 +54,7 @@ describe('the plan of an ablation', () => {
       [64, 16],
       [64, 1],
     ]);
-    expect(() => planCells(['everything'], true)).toThrow('unknown sweep "everything"');
+    expect(() => planCells(['everything'], true)).toThrow('unknown name "everything"');
   });
 
   it('identifies a cell by its parameters', () => {
