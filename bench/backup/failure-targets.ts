@@ -2,14 +2,12 @@
  * Measures a continuous backup under pgbench's load and `kill -9`: how soon its feed resumes after the loss of a range
  * leader, and how much committed work is lost with the whole cluster.
  */
-import process from 'node:process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { must } from '../../base/assert.ts';
 import { QuorateError } from '../../base/errors.ts';
 import type { LocalCluster } from '../driver/cluster.ts';
 import { withSession } from '../driver/measure.ts';
 import { runSql } from '../driver/queries.ts';
-import type { Target } from '../driver/target.ts';
 import { POLL_MS, waitFor } from '../driver/wait.ts';
 import type { BackupBenchFlags } from '../flags/target-flags.ts';
 import { PREPARED, runPgbench } from '../peers/pgbench.ts';
@@ -17,9 +15,8 @@ import type { Group, Sample } from '../targets/benchmark-target.ts';
 import { limitedTo } from '../targets/benchmark-target.ts';
 import type { Session } from '../workload.ts';
 import { SqlFailure } from '../workload.ts';
-import type { BackupTrial } from './backup-cluster.ts';
-import { onBackupCluster } from './backup-cluster.ts';
-import { catchUp, checkPgbench, jobOf, startContinuous } from './backup-jobs.ts';
+import type { BackupTrial } from './backup-jobs.ts';
+import { catchUp, checkPgbench, jobOf, onBackupCluster, startContinuous } from './backup-jobs.ts';
 
 const NODE_IDS = [1, 2, 3];
 const RESUME_MAX_MS = 3000;
@@ -31,22 +28,15 @@ const KILL_MARGIN_MS = 300;
 
 export function failureTargets(flags: BackupBenchFlags): Group {
   const common = { unit: 'milliseconds', needs: ['pgbench'] } as const;
+  const resuming = (name: string, title: string, killsJob: boolean) => {
+    const measure = onBackupCluster(flags, (trial) => resume(trial, killsJob));
+    return limitedTo(RESUME_MAX_MS, { ...common, name, title }, { phase: 3, measure });
+  };
+  const lost = { ...common, name: 'loss', title: 'work lost with the whole cluster' };
   return [
-    limitedTo(
-      RESUME_MAX_MS,
-      { ...common, name: 'resume-leader', title: 'feed resumes after kill -9 of a leader' },
-      { phase: 3, measure: onBackupCluster(flags, (trial) => resume(trial, false)) },
-    ),
-    limitedTo(
-      RESUME_MAX_MS,
-      { ...common, name: 'resume-job', title: 'the same, if that node also runs the job' },
-      { phase: 3, measure: onBackupCluster(flags, (trial) => resume(trial, true)) },
-    ),
-    limitedTo(
-      LOSS_MAX_MS,
-      { ...common, name: 'loss', title: 'work lost with the whole cluster' },
-      { phase: 4, measure: onBackupCluster(flags, loss) },
-    ),
+    resuming('resume-leader', 'feed resumes after kill -9 of a leader', false),
+    resuming('resume-job', 'the same, if that node also runs the job', true),
+    limitedTo(LOSS_MAX_MS, lost, { phase: 4, measure: onBackupCluster(flags, loss) }),
   ];
 }
 
@@ -70,14 +60,14 @@ async function resume(trial: BackupTrial, killsJob: boolean): Promise<Sample> {
     await waitFor('the leadership transfer', () => makeLeader(session, victim));
     kill(cluster, [victim]);
     const killedMs = Date.now();
-    await waitFor('the feed', () =>
-      orFalse(async () => (await jobOf(session, location)).resolvedMs > killedMs),
-    );
+    const hasResumed = async () => (await jobOf(session, location)).resolvedMs > killedMs;
+    await waitFor('the feed', () => hasResumed().catch(falseIfFailed));
     return { value: Date.now() - killedMs };
   } finally {
     session.close();
     await loading;
-    await waitFor(`node ${victim}`, () => serves(target, victim));
+    const serves = () => withSession(target, () => Promise.resolve(true), victim - 1);
+    await waitFor(`node ${victim}`, () => serves().catch(falseIfFailed));
   }
 }
 
@@ -89,20 +79,9 @@ async function makeLeader(session: Session, nodeId: number): Promise<boolean> {
   return false;
 }
 
-function serves(target: Target, nodeId: number): Promise<boolean> {
-  return orFalse(async () => {
-    (await target.connect(nodeId - 1, NODE_IDS.length)).close();
-    return true;
-  });
-}
-
-async function orFalse(ask: () => Promise<boolean>): Promise<boolean> {
-  try {
-    return await ask();
-  } catch (error) {
-    if (error instanceof SqlFailure) return false;
-    throw error;
-  }
+function falseIfFailed(error: unknown): false {
+  if (error instanceof SqlFailure) return false;
+  throw error;
 }
 
 /**
@@ -132,12 +111,11 @@ async function loss({ cluster, target, location, scale, clients }: BackupTrial):
 /** Returns the time at which each mark was acknowledged. Mark `n` is at index `n - 1`. */
 async function markUntilFailure(session: Session): Promise<readonly number[]> {
   const acknowledgedMs: number[] = [];
-  const mark = async (): Promise<boolean> => {
-    await session.query(`INSERT INTO marks VALUES (${acknowledgedMs.length + 1})`);
+  const mark = () => session.query(`INSERT INTO marks VALUES (${acknowledgedMs.length + 1})`);
+  while (await mark().catch(falseIfFailed)) {
     acknowledgedMs.push(performance.now());
-    return true;
-  };
-  while (await orFalse(mark)) await sleep(POLL_MS);
+    await sleep(POLL_MS);
+  }
   return acknowledgedMs;
 }
 

@@ -14,9 +14,14 @@ import { temporaryDirectory } from '../peers/programs.ts';
 import type { Cell, Group, Sample } from '../targets/benchmark-target.ts';
 import { toolSample } from '../targets/benchmark-target.ts';
 import { READ_COMMITTED_PEER } from '../targets/postgres-comparison.ts';
-import type { BackupTrial } from './backup-cluster.ts';
-import { onBackupCluster, withAccounts } from './backup-cluster.ts';
-import { checkPgbench, jobOf, startContinuous } from './backup-jobs.ts';
+import type { BackupTrial } from './backup-jobs.ts';
+import {
+  checkPgbench,
+  jobOf,
+  onBackupCluster,
+  startContinuous,
+  withAccounts,
+} from './backup-jobs.ts';
 
 /** In a window of this length, the restorable point must advance, or the backup was not doing its work. */
 const SEGMENT_SECONDS_MAX = 20;
@@ -105,10 +110,7 @@ const pgRestore: Work = async (trial) => {
 };
 
 /** Times the work, and then checks and drops the database `restored`. */
-async function timeRestore(
-  { target, scale }: Trial,
-  work: () => Promise<unknown>,
-): Promise<Sample> {
+async function timeRestore({ target, scale }: Trial, work: () => Promise<unknown>) {
   const value = await timeMs(work);
   const violations = await checkPgbench(inDatabase(target, 'restored'), scale);
   await runSql(target, 'DROP DATABASE restored WITH (FORCE)');

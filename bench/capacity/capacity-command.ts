@@ -12,13 +12,13 @@ import { restartingCluster } from '../driver/node-faults.ts';
 import { anonymousBytesOf } from '../driver/observe.ts';
 import { MIB } from '../driver/peak-memory.ts';
 import { percentileOf } from '../driver/scheduled-latency.ts';
+import { timeMs } from '../driver/wait.ts';
 import type { CapacityBenchFlags } from '../flags/workload-flags.ts';
 import { withRunner } from '../runner.ts';
 import { startTable } from '../table.ts';
-import type { Setting, Step } from './capacity-steps.ts';
+import type { Step } from './capacity-steps.ts';
 import { REBUILT_NODE, STEPS, checkSums } from './capacity-steps.ts';
 import { Documents } from './documents.ts';
-import { SteadyWorkload } from './steady-workload.ts';
 
 /** Disk space for each byte of rows: four nodes and a backup, with room for compactions. */
 const DISK_FACTOR = 4;
@@ -32,18 +32,17 @@ export async function runCapacityCommand(flags: CapacityBenchFlags): Promise<num
   requireDiskSpace(bytes * DISK_FACTOR);
   return withRunner(flags, async (runner) => {
     const cluster = await runner.cluster(restartingCluster(flags.memory, runner.directory()));
-    const documents = new Documents(bytes);
-    const setting = { cluster, documents, workload: new SteadyWorkload(cluster.target, documents) };
+    const documents = new Documents(cluster.target, bytes);
     const printRow = startTable(['operation', ...COLUMNS, 'remarks']);
     const report = async (name: string, step: Step): Promise<boolean> => {
-      const { isOk, cells } = await measure(setting, step);
+      const { isOk, cells } = await measure(cluster, documents, step);
       printRow([name, ...cells]);
       return isOk;
     };
     if (!(await report('load', load))) return 1;
-    const results = [await report('sums', () => checkSums(setting, 1))];
+    const results = [await report('sums', checkSums(1))];
     for (const { name, step } of steps) results.push(await report(name, step));
-    results.push(await report('sums', () => checkSums(setting, REBUILT_NODE)));
+    results.push(await report('sums', checkSums(REBUILT_NODE)));
     return results.includes(false) ? 1 : 0;
   });
 }
@@ -55,38 +54,26 @@ function requireDiskSpace(bytes: number): void {
   throw new QuorateError('config', `${needs}: set TMPDIR, or lower --megabytes`);
 }
 
-async function load({ cluster, documents }: Setting): Promise<string> {
-  const seconds: string[] = [];
-  let sinceMs = performance.now();
-  await documents.load(cluster.target, (rows) => {
-    if (rows * 5 < (seconds.length + 1) * documents.rows) return;
-    seconds.push(((performance.now() - sinceMs) / 1000).toFixed(0));
-    sinceMs = performance.now();
-  });
-  return `${documents.rows} rows; seconds for each fifth: ${seconds.join(', ')}`;
-}
+const load: Step = (_cluster, documents) => documents.load();
 
 /** Runs a step and returns its row. Memory and disk space are those of the largest node. */
-async function measure(setting: Setting, step: Step): Promise<{ isOk: boolean; cells: string[] }> {
-  const { cluster, workload } = setting;
+async function measure(cluster: LocalCluster, documents: Documents, step: Step) {
   const before = await electionsByProcess(cluster);
   let peakBytes = 0;
   const sampler = setInterval(() => {
     for (const { pid = 0 } of cluster.target.nodes)
       peakBytes = Math.max(peakBytes, anonymousBytesOf(pid) ?? 0);
   }, SAMPLE_MS);
-  let [isOk, remark, seconds] = [true, '', 0];
-  const work = async (): Promise<void> => {
-    const startMs = performance.now();
-    remark = await step(setting).catch((error: unknown) => {
-      isOk = false;
-      return `FAILED: ${String(error)}`;
-    });
-    seconds = (performance.now() - startMs) / 1000;
+  let [isOk, remark, ms] = [true, '', 0];
+  const failed = (error: unknown): string => {
+    isOk = false;
+    return `FAILED: ${String(error)}`;
   };
+  const run = async () => (remark = await step(cluster, documents).catch(failed));
+  const work = async () => (ms = await timeMs(run));
   const { times, failures } = await (step === load
     ? work().then(() => ({ times: [], failures: [] }))
-    : workload.runBeside(work));
+    : documents.runBeside(work));
   clearInterval(sampler);
   let elections = 0;
   for (const [pid, count] of await electionsByProcess(cluster))
@@ -95,14 +82,14 @@ async function measure(setting: Setting, step: Step): Promise<{ isOk: boolean; c
   const latencies = [percentileOf(times, 50), percentileOf(times, 99), longest];
   const disk = cluster.target.nodes.map((_, i) => bytesIn(path.join(cluster.dir, `node${i + 1}`)));
   const cells = [
-    seconds.toFixed(0),
+    (ms / 1000).toFixed(0),
     ...latencies.map((time) => (times.length === 0 ? '-' : (time / 1000).toFixed(0))),
     String(elections),
     (peakBytes / MIB).toFixed(0),
     (Math.max(...disk) / 1e9).toFixed(1),
   ];
-  const failed = `${failures.length} of ${times.length} failed (${[...new Set(failures)].join(', ')})`;
-  const remarks = [remark, failures.length > 0 ? failed : ''].filter(Boolean).join('; ');
+  const errors = `${failures.length} of ${times.length} failed (${[...new Set(failures)].join(', ')})`;
+  const remarks = [remark, failures.length > 0 ? errors : ''].filter(Boolean).join('; ');
   return { isOk, cells: [...cells, remarks] };
 }
 

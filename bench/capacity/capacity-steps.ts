@@ -5,11 +5,10 @@ import { sqlOf } from '../driver/database.ts';
 import { withSession } from '../driver/measure.ts';
 import { loseDisk, restartNode, untilHealthy } from '../driver/node-faults.ts';
 import { runSql } from '../driver/queries.ts';
-import { waitFor } from '../driver/wait.ts';
+import { timeMs, waitFor } from '../driver/wait.ts';
 import type { RangePlace } from '../layouts/layouts.ts';
 import { rangesOf } from '../layouts/layouts.ts';
 import type { Documents } from './documents.ts';
-import type { SteadyWorkload } from './steady-workload.ts';
 
 const QUIET_MS = 20_000;
 export const REBUILT_NODE = 3;
@@ -18,20 +17,14 @@ const ADDED_NODE = 4;
 const FILLED_SHARE = 0.6;
 const RANGES_POLL_MS = 2000;
 
-export interface Setting {
-  readonly cluster: LocalCluster;
-  readonly documents: Documents;
-  readonly workload: SteadyWorkload;
-}
-
 /** Resolves to a remark for the report, which may be empty. */
-export type Step = (setting: Setting) => Promise<string>;
+export type Step = (cluster: LocalCluster, documents: Documents) => Promise<string>;
 
 export const STEPS: Readonly<Record<string, Step>> = {
   quiet: () => sleep(QUIET_MS, ''),
-  restart: ({ cluster }) => restartLeader(cluster, 'SIGTERM'),
-  kill: ({ cluster }) => restartLeader(cluster, 'SIGKILL'),
-  index: async ({ cluster, documents }) => {
+  restart: (cluster) => restartLeader(cluster, 'SIGTERM'),
+  kill: (cluster) => restartLeader(cluster, 'SIGKILL'),
+  index: async (cluster, documents) => {
     await runSql(cluster.target, 'CREATE INDEX ON documents (title)');
     const id = documents.rows - 1;
     const lookup = `SELECT id FROM documents WHERE title = 'Document ${id}'`;
@@ -39,16 +32,16 @@ export const STEPS: Readonly<Record<string, Step>> = {
       throw new Error('the new index lacks a row');
     return '';
   },
-  backup: async ({ cluster }) => {
+  backup: async (cluster) => {
     const [row] = await runSql(cluster.target, "BACKUP TO 'file:capacity' WITH (standalone)");
     return `${(Number(row?.[3]) / 1e9).toFixed(1)} GB`;
   },
-  rebuild: async ({ cluster }) => {
+  rebuild: async (cluster) => {
     await loseDisk(cluster, REBUILT_NODE);
     await untilHealthy(cluster, REBUILT_NODE);
     return '';
   },
-  add: async ({ cluster }) => {
+  add: async (cluster) => {
     await cluster.addNode();
     let remark = '';
     await waitFor('the new node to be filled', async () => {
@@ -62,18 +55,12 @@ export const STEPS: Readonly<Record<string, Step>> = {
   },
 };
 
-/** Checks all rows through one node, and that the workload has lost no update. */
-export async function checkSums(
-  { cluster, documents, workload }: Setting,
-  nodeId: number,
-): Promise<string> {
-  const session = await cluster.target.connect(nodeId - 1);
-  const least = workload.updates.acknowledged;
-  const revisions = await documents.check(session).finally(() => session.close());
-  if (revisions < least || revisions > workload.updates.sent)
-    throw new Error(`found ${revisions} updates; expected ${least} to ${workload.updates.sent}`);
-  if (workload.wrongReads > 0) throw new Error(`${workload.wrongReads} reads missed their row`);
-  return `${(await rangesIn(cluster)).length} ranges`;
+/** Returns a step that checks all rows through one node. */
+export function checkSums(nodeId: number): Step {
+  return async (cluster, documents) => {
+    await withSession(cluster.target, (session) => documents.check(session), nodeId - 1);
+    return `${(await rangesIn(cluster)).length} ranges`;
+  };
 }
 
 function rangesIn({ target }: LocalCluster): Promise<readonly RangePlace[]> {
@@ -81,19 +68,13 @@ function rangesIn({ target }: LocalCluster): Promise<readonly RangePlace[]> {
 }
 
 /** Restarts the node that leads the most ranges. */
-async function restartLeader(
-  cluster: LocalCluster,
-  signal: 'SIGTERM' | 'SIGKILL',
-): Promise<string> {
+async function restartLeader(cluster: LocalCluster, signal: 'SIGTERM' | 'SIGKILL') {
   const ranges = await rangesIn(cluster);
-  const counts = cluster.target.nodes.map(
-    (_, i) => ranges.filter(({ leader }) => leader === i + 1).length,
-  );
+  const ledBy = (id: number): number => ranges.filter(({ leader }) => leader === id).length;
+  const counts = cluster.target.nodes.map((_, i) => ledBy(i + 1));
   const most = Math.max(...counts);
   const nodeId = counts.indexOf(most) + 1;
   await restartNode(cluster, nodeId, signal);
-  const startMs = performance.now();
-  await untilHealthy(cluster, nodeId);
-  const seconds = (performance.now() - startMs) / 1000;
+  const seconds = (await timeMs(() => untilHealthy(cluster, nodeId))) / 1000;
   return `led ${most} ranges; healthy ${seconds.toFixed(0)} s after its start`;
 }

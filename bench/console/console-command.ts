@@ -5,10 +5,11 @@
  * is 1 if a view costs at least 3 % beyond the margin of error.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { must } from '../../base/assert.ts';
 import { QuorateError } from '../../base/errors.ts';
-import { queryStatus } from '../../src/app/admin/query-node.ts';
+import type { ReportRequest, SessionAnswer } from '../../src/app/console/api.ts';
+import { observed } from '../driver/observe.ts';
 import { runSql } from '../driver/queries.ts';
+import { timeMs } from '../driver/wait.ts';
 import type { ConsoleFlags } from '../flags/workload-flags.ts';
 import { TABLE, hotKeys } from '../placement/hot-keys.ts';
 import { withRunner } from '../runner.ts';
@@ -16,8 +17,6 @@ import type { Estimate } from '../statistics.ts';
 import { estimateOf } from '../statistics.ts';
 import { aligned, print } from '../table.ts';
 import { numbered } from '../workloads/support.ts';
-import type { View } from './viewer.ts';
-import { VIEWS, Viewer } from './viewer.ts';
 
 const ROWS = 20_000;
 const SHARE_MAX = 0.03;
@@ -25,6 +24,25 @@ const SHARE_MAX = 0.03;
 const SETTLE_MS = 8000;
 /** CPU time at idle varies little, so a few rounds are enough. */
 const ROUNDS_AT_REST = 4;
+
+type Poll = readonly [everyMs: number, route: string, report?: ReportRequest['name']];
+type Send = (route: string, report?: string) => Promise<unknown>;
+
+/** The requests that a browser repeats while it shows each view. */
+const VIEWS: Readonly<Record<string, readonly Poll[]>> = {
+  live: [[500, 'picture']],
+  health: [
+    [2000, 'figures'],
+    [5000, 'history'],
+  ],
+  data: [[5000, 'session/report', 'data']],
+  statements: [[5000, 'session/report', 'statements']],
+  activity: [
+    [2000, 'session/report', 'activity'],
+    [10_000, 'session/report', 'failures'],
+  ],
+  backups: [[2000, 'session/report', 'backups']],
+};
 
 export function runConsoleCommand(plan: ConsoleFlags): Promise<number> {
   const { 'http-port': httpPort, clients, seconds } = plan;
@@ -35,57 +53,75 @@ export function runConsoleCommand(plan: ConsoleFlags): Promise<number> {
     // The further ranges are empty, so that all rows stay in the first one.
     const starts = [...numbered(ROWS, plan.ranges - 1, (id) => `(${id})`)].join();
     if (starts !== '') await runSql(target, `ALTER TABLE ${TABLE} SPLIT AT VALUES ${starts}`);
-    const viewer = await Viewer.open(httpPort);
-    for (const view of VIEWS)
-      await viewer.whileViewing(view, () => sleep(SETTLE_MS / VIEWS.length));
-    const idle = (): Promise<number> => busyShare(httpPort, seconds * 1000);
-    const atRest = await costsOf(viewer, ROUNDS_AT_REST, idle, (viewed, alone) => viewed - alone);
+    const send = await openConsole(httpPort);
+    const views = Object.values(VIEWS);
+    for (const view of views) await whileViewing(send, view, () => sleep(SETTLE_MS / views.length));
+    const idle = async (): Promise<number> => {
+      const [ms, [node]] = await observed(target, () => timeMs(() => sleep(seconds * 1000)));
+      const { cpuUserMs = NaN, cpuSystemMs = NaN } = node?.counters ?? {};
+      return (cpuUserMs + cpuSystemMs) / ms;
+    };
+    const atRest = await costsOf(send, ROUNDS_AT_REST, idle, (viewed, alone) => viewed - alone);
     const busy = async (): Promise<number> =>
       (await runner.measure(target, workload, { clients, seconds, warmUpSeconds: 0 })).throughput;
-    for (const view of VIEWS) await viewer.whileViewing(view, busy);
-    const lostShare = (viewed: number, alone: number): number => 1 - viewed / alone;
-    const underLoad = await costsOf(viewer, plan.repetitions, busy, lostShare);
-    const rows = VIEWS.map((view, i) => [
-      view,
-      percent(must(atRest[i])),
-      percent(must(underLoad[i])),
-    ]);
+    for (const view of views) await whileViewing(send, view, busy);
+    const lost = await costsOf(send, plan.repetitions, busy, (viewed, alone) => 1 - viewed / alone);
+    const costs = views.map((_, i) => [atRest, lost].map((all) => estimateOf(all[i] ?? [])));
+    const rows = Object.keys(VIEWS).map((view, i) => [view, ...(costs[i] ?? []).map(percent)]);
     print(aligned([['view', 'share of a core while idle', 'throughput lost under load'], ...rows]));
-    return [...atRest, ...underLoad].every(({ mean, margin }) => mean - margin < SHARE_MAX) ? 0 : 1;
+    return costs.flat().every(({ mean, margin }) => mean - margin < SHARE_MAX) ? 0 : 1;
   });
 }
 
-async function busyShare(httpPort: number, forMs: number): Promise<number> {
-  const read = async (): Promise<{ busyMs: number; atMs: number }> => {
-    const { status, problem = '' } = await queryStatus({ host: '127.0.0.1', httpPort });
-    if (status === undefined) throw new QuorateError('bench', `the node ${problem}`);
-    const { cpuUserMs = NaN, cpuSystemMs = NaN } = status.counters;
-    return { busyMs: cpuUserMs + cpuSystemMs, atMs: status.uptimeMs };
-  };
-  const before = await read();
-  await sleep(forMs);
-  const after = await read();
-  return (after.busyMs - before.busyMs) / (after.atMs - before.atMs);
-}
-
-/** Returns the cost of each of `VIEWS`. */
+/** Returns the costs of each of `VIEWS`, one for each round. */
 async function costsOf(
-  viewer: Viewer,
+  send: Send,
   rounds: number,
   run: () => Promise<number>,
   costOf: (viewed: number, alone: number) => number,
-): Promise<Estimate[]> {
-  const costs = new Map(VIEWS.map((view): [View, number[]] => [view, []]));
+): Promise<number[][]> {
+  const costs: number[][] = [];
   let before = await run();
   for (let round = 0; round < rounds; round++) {
-    for (const [view, ofView] of costs) {
-      const viewed = await viewer.whileViewing(view, run);
-      const after = await run();
-      ofView.push(costOf(viewed, (before + after) / 2));
+    for (const [i, view] of Object.values(VIEWS).entries()) {
+      const [viewed, after] = [await whileViewing(send, view, run), await run()];
+      (costs[i] ??= []).push(costOf(viewed, (before + after) / 2));
       before = after;
     }
   }
-  return Array.from(costs.values(), estimateOf);
+  return costs;
+}
+
+async function openConsole(httpPort: number): Promise<Send> {
+  const call = async (route: string, body?: object): Promise<string> => {
+    const headers = { 'content-type': 'application/json' };
+    const request = body && { method: 'POST', headers, body: JSON.stringify(body) };
+    const response = await fetch(`http://127.0.0.1:${httpPort}/console/api/${route}`, request);
+    if (!response.ok) throw new QuorateError('bench', `${route}: ${await response.text()}`);
+    return response.text();
+  };
+  const answer = JSON.parse(await call('session', {})) as SessionAnswer;
+  if ('error' in answer) throw new QuorateError('bench', answer.error.message);
+  return (route, name) => call(route, name ? { session: answer.session, name } : undefined);
+}
+
+async function whileViewing<T>(
+  send: Send,
+  view: readonly Poll[],
+  work: () => Promise<T>,
+): Promise<T> {
+  const done = work();
+  let isOver = false;
+  let last: Promise<unknown> = Promise.resolve();
+  const over = Promise.allSettled([done]).then(() => (isOver = true));
+  const poll = async ([everyMs, route, report]: Poll): Promise<void> => {
+    while (!isOver) {
+      // A console session refuses concurrent requests, so they are sent one at a time.
+      last = last.then(() => send(route, report));
+      await Promise.all([last, Promise.race([sleep(everyMs), over])]);
+    }
+  };
+  return (await Promise.all([done, ...view.map(poll)]))[0];
 }
 
 function percent({ mean, margin }: Estimate): string {

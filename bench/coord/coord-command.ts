@@ -11,8 +11,8 @@ import { EtcdCoordinator, RecipeCoordinator } from './etcd-coordinator.ts';
 import { measureKeyRate } from './key-rates.ts';
 import { measureLeaseExpiry } from './lease-expiry.ts';
 import { measureLockRate } from './lock-rates.ts';
-import type { Measurement, Side } from './sides.ts';
-import { etcdApiSides, measureOn, sqlSide } from './sides.ts';
+import type { ClientClass, Measurement, Side } from './sides.ts';
+import { etcdSide, measureOn, sqlSide } from './sides.ts';
 import type { WatchShape } from './watch-latency.ts';
 import { measureWatchLatency } from './watch-latency.ts';
 import type { Trial } from './window.ts';
@@ -24,8 +24,10 @@ const UNTARGETED_SHARE = 0.5;
 const LEASE_DELAY_MAX_MS = 500;
 
 const ONE_WATCHER = { watchers: 1, keys: 1, connections: 1, writesPerSecond: 200, percentile: 50 };
+const FORWARDED = { ...ONE_WATCHER, placement: 'follower', writesAtFollower: true } as const;
 const MANY_WATCHERS = {
   watchers: 1000,
+  keys: 1000,
   connections: 10,
   placement: 'spread',
   writesPerSecond: 100,
@@ -38,47 +40,36 @@ export function runCoordCommand(flags: CoordBenchFlags, args: readonly string[])
 }
 
 export function keyTargets(flags: CoordBenchFlags): Group {
-  const sides = etcdApiSides(flags, EtcdCoordinator);
   return (['put', 'get'] as const).flatMap((operation) =>
     (['leader', 'spread'] as const).map((placement) => {
       const isAtLeader = placement === 'leader';
       const name = `${operation}-${placement}`;
       const title = `${operation}, 64 clients at ${isAtLeader ? 'the leader' : 'all members'}`;
       const limits = isAtLeader ? { bar: 1.5 } : undefined;
+      const heading: Heading = { name, title, unit: 'per second', limits };
       const run = (trial: Trial<EtcdCoordinator>) => measureKeyRate(trial, operation, placement);
-      return compared({ name, title, unit: 'per second', limits }, sides, { data: 'keys', run });
+      return compared(flags, heading, EtcdCoordinator, { data: 'keys', run });
     }),
   );
 }
 
 function watchTargets(flags: CoordBenchFlags): Group {
-  const sides = etcdApiSides<Coordinator>(flags, EtcdCoordinator);
-  const unit = 'microseconds';
-  const watching = (shape: WatchShape): Measurement => ({
-    data: 'keys',
-    run: (trial) => measureWatchLatency(trial, shape),
-  });
-  const single = (['leader', 'follower'] as const).flatMap((placement) => {
+  const watching = (name: string, title: string, bar: number | undefined, shape: WatchShape) => {
+    const limits = bar === undefined ? undefined : { bar };
+    const measurement: Measurement = { data: 'keys', run: (on) => measureWatchLatency(on, shape) };
+    return inBothInterfaces(flags, { name, title, unit: 'microseconds', limits }, measurement);
+  };
+  const single = (placement: 'leader' | 'follower'): Group => {
     const title = `write to event, ${placement}, median`;
-    const heading: Heading = { name: `watch-${placement}`, title, unit, limits: { bar: 1.25 } };
-    return inBothInterfaces(flags, heading, watching({ ...ONE_WATCHER, placement }));
-  });
-  const fanOut = (name: string, title: string, keys: number): BenchmarkTarget =>
-    compared(
-      { name, title, unit, limits: { bar: 1 } },
-      sides,
-      watching({ ...MANY_WATCHERS, keys }),
-    );
-  return [
-    ...single,
-    compared(
-      { name: 'watch-forwarded', title: 'write to event, both at a follower, median', unit },
-      sides,
-      watching({ ...ONE_WATCHER, placement: 'follower', writesAtFollower: true }),
-    ),
-    fanOut('fanout-shared', '1,000 watchers of one key, p99', 1),
-    fanOut('fanout-separate', '1,000 watchers of 1,000 keys, p99', MANY_WATCHERS.watchers),
+    return watching(`watch-${placement}`, title, 1.25, { ...ONE_WATCHER, placement });
+  };
+  // The other shapes are compared only through etcd's API.
+  const others = [
+    watching('watch-forwarded', 'write to event, both at a follower, median', undefined, FORWARDED),
+    watching('fanout-shared', '1,000 watchers of one key, p99', 1, { ...MANY_WATCHERS, keys: 1 }),
+    watching('fanout-separate', '1,000 watchers of 1,000 keys, p99', 1, MANY_WATCHERS),
   ];
+  return [...single('leader'), ...single('follower'), ...others.map(([api]) => api)];
 }
 
 function lockTargets(flags: CoordBenchFlags): Group {
@@ -92,17 +83,13 @@ function lockTargets(flags: CoordBenchFlags): Group {
     const heading: Heading = { name: `lock-c${count}`, title, unit, limits: { bar: 1 } };
     return inBothInterfaces(flags, heading, locking(count));
   });
-  const recipe = compared(
-    { name: 'lock-recipe', title: 'client-side lock, 4 contenders', unit },
-    etcdApiSides<Coordinator>(flags, RecipeCoordinator),
-    locking(4),
-  );
-  return [...service, recipe];
+  const recipe: Heading = { name: 'lock-recipe', title: 'client-side lock, 4 contenders', unit };
+  return [...service, compared<Coordinator>(flags, recipe, RecipeCoordinator, locking(4))];
 }
 
 /** The target is about the worst lease, so each side is measured once and no median hides a late expiry. */
 function leaseTargets(flags: CoordBenchFlags): Group {
-  const [quorate, etcd] = etcdApiSides(flags, EtcdCoordinator);
+  const [quorate, etcd] = [etcdSide(EtcdCoordinator, flags), etcdSide(EtcdCoordinator)];
   const cell = (side: Side): Cell => ({
     ...cellOf('lease', side, { data: 'keys', run: measureLeaseExpiry }, 1),
     phase: 1,
@@ -121,13 +108,14 @@ function leaseTargets(flags: CoordBenchFlags): Group {
 }
 
 function compared<C extends Coordinator>(
+  flags: CoordBenchFlags,
   heading: Heading,
-  [quorate, etcd]: readonly [Side<C>, Side<C>],
+  Client: ClientClass<C>,
   measurement: Measurement<C>,
 ): BenchmarkTarget {
   const share = heading.limits === undefined ? UNTARGETED_SHARE : 1;
-  const ours = cellOf(heading.name, quorate, measurement, share);
-  const theirs = cellOf(heading.name, etcd, measurement, share);
+  const ours = cellOf(heading.name, etcdSide(Client, flags), measurement, share);
+  const theirs = cellOf(heading.name, etcdSide(Client), measurement, share);
   return { ...heading, peer: 'etcd', needs: ['etcd'], ours, theirs };
 }
 
@@ -136,9 +124,9 @@ function inBothInterfaces(
   flags: CoordBenchFlags,
   heading: Heading,
   measurement: Measurement,
-): Group {
+): [api: BenchmarkTarget, sql: BenchmarkTarget] {
   const { name, title } = heading;
-  const api = compared(heading, etcdApiSides<Coordinator>(flags, EtcdCoordinator), measurement);
+  const api = compared<Coordinator>(flags, heading, EtcdCoordinator, measurement);
   const ours = cellOf(name, sqlSide(flags, 'bench_keys'), measurement, UNTARGETED_SHARE);
   return [api, { ...api, name: `sql-${name}`, title: `SQL: ${title}`, ours, limits: undefined }];
 }

@@ -21,14 +21,13 @@ export interface Grant {
   readonly unlock: () => Promise<number>;
 }
 
-/** A client with a lease of its own, which competes for one lock. */
-export interface Contender {
-  lock(): Promise<Grant>;
-  revokeLease(): Promise<void>;
-}
-
+/** A lease, with the connection that it was granted on. */
 export interface Lease {
+  lock(name: string): Promise<Grant>;
+  /** Creates a key that is deleted when the lease ends. */
+  createKey(key: string): Promise<unknown>;
   renew(): Promise<void>;
+  revoke(): Promise<void>;
 }
 
 /** The connections of one measurement. */
@@ -38,9 +37,7 @@ export interface Coordinator {
   writer(member: number): Promise<Write>;
   /** Starts the watchers on one new connection, and resolves once they are active. */
   watch(member: number, watchers: readonly Watcher[]): Promise<void>;
-  contender(member: number, lockName: string, ttlSeconds: number): Promise<Contender>;
-  /** Grants a lease, and creates a key that is deleted when the lease ends. */
-  leasedKey(member: number, key: string, ttlSeconds: number): Promise<Lease>;
+  grantLease(member: number, ttlSeconds: number): Promise<Lease>;
   close(): void;
 }
 

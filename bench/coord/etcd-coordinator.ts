@@ -2,15 +2,7 @@
 import { must } from '../../base/assert.ts';
 import { EtcdClient } from '../peers/etcd-client.ts';
 import type { WatchStream } from '../peers/etcd-watch.ts';
-import type {
-  Contender,
-  Coordinator,
-  Grant,
-  Lease,
-  OnFailure,
-  Watcher,
-  Write,
-} from './coordinator.ts';
+import type { Coordinator, Grant, Lease, OnFailure, Watcher, Write } from './coordinator.ts';
 
 /** Among 1, 4 and 64 shared connections, 4 gave etcd's best put throughput, and 64 used twice the CPU time. */
 const CONNECTIONS_PER_MEMBER = 4;
@@ -50,26 +42,19 @@ export class EtcdCoordinator implements Coordinator {
     await Promise.all(watchers.map(({ key, onEvent }) => stream.watch(Buffer.from(key), onEvent)));
   }
 
-  async contender(member: number, lockName: string, ttlSeconds: number): Promise<Contender> {
+  async grantLease(member: number, ttlSeconds: number): Promise<Lease> {
     const client = await this.client(member);
     const lease = await client.grantLease(ttlSeconds);
     return {
-      lock: () => this.lock(client, lockName, lease),
-      revokeLease: () => client.revokeLease(lease),
+      lock: (name) => this.lock(client, name, lease),
+      createKey: (key) => client.put(key, '', lease),
+      renew: () => client.renewLease(lease),
+      revoke: () => client.revokeLease(lease),
     };
   }
 
-  async leasedKey(member: number, key: string, ttlSeconds: number): Promise<Lease> {
-    const client = await this.client(member);
-    const lease = await client.grantLease(ttlSeconds);
-    await client.put(key, '', lease);
-    return { renew: () => client.renewLease(lease) };
-  }
-
   close(): void {
-    for (const opening of this.#opened) {
-      opening.then((client) => client.close()).catch(this.onFailure);
-    }
+    for (const each of this.#opened) each.then((client) => client.close()).catch(this.onFailure);
   }
 
   protected async lock(client: EtcdClient, name: string, lease: bigint): Promise<Grant> {

@@ -62,7 +62,8 @@ export async function measureLeaseExpiry({ coordinator, leader, prefix }: Trial)
   await coordinator.watch(leader, watchers);
   const renewals = leases.map(async (lease, i) => {
     await sleep(i * PHASE_STEP_MS);
-    const granted = await coordinator.leasedKey(i % MEMBERS, lease.key, lease.ttlMs / 1000);
+    const granted = await coordinator.grantLease(i % MEMBERS, lease.ttlMs / 1000);
+    await granted.createKey(lease.key);
     await sleep(RENEW_AFTER_MS);
     lease.sentMs = performance.now();
     await granted.renew();

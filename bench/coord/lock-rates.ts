@@ -1,7 +1,7 @@
 /** Measures how often one lock passes to a different contender. Each contender releases it and asks again at once. */
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
 import type { Sample } from '../targets/benchmark-target.ts';
-import type { Contender } from './coordinator.ts';
+import type { Lease } from './coordinator.ts';
 import type { Trial } from './window.ts';
 import { violationsOf } from './window.ts';
 
@@ -41,28 +41,26 @@ export class ExclusionCheck {
   }
 }
 
-export async function measureLockRate(
-  { coordinator, leader, prefix, window }: Trial,
-  count: number,
-): Promise<Sample> {
+export async function measureLockRate(trial: Trial, count: number): Promise<Sample> {
+  const { coordinator, leader, prefix, window } = trial;
   const ttlSeconds = Math.ceil(window.warmUpSeconds + window.seconds) + LEASE_MARGIN_SECONDS;
   const contenders = await Promise.all(
-    Array.from({ length: count }, () => coordinator.contender(leader, prefix, ttlSeconds)),
+    Array.from({ length: count }, () => coordinator.grantLease(leader, ttlSeconds)),
   );
   const check = new ExclusionCheck();
   let grants = 0;
-  let previous: Contender | undefined;
+  let previous: Lease | undefined;
   const hold = (): Promise<void> =>
     !window.isOpen && ++grants % LONG_HOLD.everyGrants === 0 ? sleep(LONG_HOLD.ms) : nextTurn();
   await window.repeat(
     contenders.map((contender) => async () => {
       const startMs = performance.now();
-      const { revision, unlock } = await contender.lock();
+      const { revision, unlock } = await contender.lock(prefix);
       if (contender !== previous) window.record(startMs);
       previous = contender;
       await check.granted(revision, hold, unlock);
     }),
   );
-  await Promise.all(contenders.map((contender) => contender.revokeLease()));
+  await Promise.all(contenders.map((contender) => contender.revoke()));
   return window.sample(window.rate, check.violations());
 }

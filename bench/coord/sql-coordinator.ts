@@ -1,8 +1,10 @@
 /** The measured operations through Quorate's `coord` extension. Keys are rows of ordinary tables. */
 import { QuorateError } from '../../base/errors.ts';
+import { sqlOf } from '../driver/database.ts';
 import type { DriverSession, Target } from '../driver/target.ts';
+import { rangesOf } from '../layouts/layouts.ts';
 import type { Field, Session, Statement } from '../workload.ts';
-import type { Contender, Coordinator, Lease, OnFailure, Watcher, Write } from './coordinator.ts';
+import type { Coordinator, OnFailure, Watcher } from './coordinator.ts';
 import { MEMBERS } from './coordinator.ts';
 
 /** The table that is watched. Leased keys have their own, so that other writes do not pay for the foreign key. */
@@ -27,90 +29,60 @@ const REVOKE = { name: 'revoke', text: 'SELECT coord.revoke_lease($1)' };
 const LOCK = { name: 'lock', text: 'SELECT coord.lock($1, $2)' };
 const UNLOCK = { name: 'unlock', text: 'SELECT coord.unlock($1, $2)' };
 
-export class SqlCoordinator implements Coordinator {
-  readonly #target: Target;
-  readonly #table: KeyTable;
-  readonly #onFailure: OnFailure;
-  readonly #opened: Promise<DriverSession>[] = [];
-
-  constructor(target: Target, table: KeyTable, onFailure: OnFailure) {
-    this.#table = table;
-    this.#target = target;
-    this.#onFailure = onFailure;
-  }
-
-  async leaderOf(data: 'keys' | 'locks'): Promise<number | undefined> {
-    const table = data === 'keys' ? this.#table : 'coord.locks';
-    const [ranges] = await (await this.#connect(0)).query(`SHOW RANGES FROM TABLE ${table}`);
-    const [, , , nodeId] = ranges?.rows[0] ?? [];
-    return Number(nodeId) > 0 ? Number(nodeId) - 1 : undefined;
-  }
-
-  async writer(member: number): Promise<Write> {
-    const session = await this.#connect(member);
-    return (key, value) => session.execute(PUT, [key, value]).then(() => undefined);
-  }
-
-  async watch(member: number, watchers: readonly Watcher[]): Promise<void> {
-    const session = await this.#connect(member);
-    const from = await valueOf(session, REVISION, []);
-    poll(session, this.#table, from, watchers).catch(this.#onFailure);
-  }
-
-  async contender(member: number, lockName: string, ttlSeconds: number): Promise<Contender> {
-    const session = await this.#connect(member);
-    const lease = await valueOf(session, GRANT, [`${ttlSeconds} s`]);
-    return {
-      lock: async () => {
-        const token = await valueOf(session, LOCK, [lockName, lease]);
-        const unlock = async (): Promise<number> => {
-          await requireTrue(session, UNLOCK, [lockName, token]);
-          return Number(token) + 1;
-        };
-        return { revision: Number(token), unlock };
-      },
-      revokeLease: () => requireTrue(session, REVOKE, [lease]),
-    };
-  }
-
-  async leasedKey(member: number, key: string, ttlSeconds: number): Promise<Lease> {
-    const session = await this.#connect(member);
-    const lease = await valueOf(session, GRANT, [`${ttlSeconds} s`]);
-    await session.execute(PUT_LEASED, [key, lease]);
-    return { renew: () => requireTrue(session, RENEW, [lease]) };
-  }
-
-  close(): void {
-    for (const opening of this.#opened) {
-      opening.then((session) => session.close()).catch(this.#onFailure);
-    }
-  }
-
-  #connect(member: number): Promise<DriverSession> {
-    const opening = this.#target.connect(member, MEMBERS);
-    this.#opened.push(opening);
+export function sqlCoordinator(target: Target, table: KeyTable, onFailure: OnFailure): Coordinator {
+  const opened: Promise<DriverSession>[] = [];
+  const connect = (member: number): Promise<DriverSession> => {
+    const opening = target.connect(member, MEMBERS);
+    opened.push(opening);
     return opening;
-  }
+  };
+  return {
+    async leaderOf(data) {
+      const [range] = await rangesOf(
+        sqlOf(await connect(0)),
+        data === 'keys' ? table : 'coord.locks',
+      );
+      return range?.leader === undefined ? undefined : range.leader - 1;
+    },
+    async writer(member) {
+      const session = await connect(member);
+      return (key, value) => session.execute(PUT, [key, value]).then(() => undefined);
+    },
+    async watch(member, watchers) {
+      const session = await connect(member);
+      poll(session, table, await valueOf(session, REVISION, []), watchers).catch(onFailure);
+    },
+    async grantLease(member, ttlSeconds) {
+      const session = await connect(member);
+      const lease = await valueOf(session, GRANT, [`${ttlSeconds} s`]);
+      return {
+        lock: async (name) => {
+          const token = await valueOf(session, LOCK, [name, lease]);
+          const unlock = () =>
+            requireTrue(session, UNLOCK, [name, token]).then(() => Number(token) + 1);
+          return { revision: Number(token), unlock };
+        },
+        createKey: (key) => session.execute(PUT_LEASED, [key, lease]),
+        renew: () => requireTrue(session, RENEW, [lease]),
+        revoke: () => requireTrue(session, REVOKE, [lease]),
+      };
+    },
+    close() {
+      for (const each of opened) each.then((session) => session.close()).catch(onFailure);
+    },
+  };
 }
 
 /** Passes events to the watchers until the session is closed, and then rejects. */
-async function poll(
-  session: Session,
-  table: KeyTable,
-  from: Field,
-  watchers: readonly Watcher[],
-): Promise<never> {
+async function poll(session: Session, table: KeyTable, from: Field, watchers: readonly Watcher[]) {
   const text = `SELECT revision, op, key->>'key', new->>'value' FROM coord.watch('${table}', after => $1)`;
   const statement = { name: 'watch', text };
   for (let after = from; ;) {
     const { rows } = await session.execute(statement, [after]);
-    for (const [revision = null, op, key, value] of rows) {
+    for (const [revision = null, op, key, text] of rows) {
       after = revision;
-      const event = {
-        isDelete: op === 'delete',
-        revision: Number(revision),
-        value: Buffer.from(value ?? ''),
-      };
+      const value = Buffer.from(text ?? '');
+      const event = { isDelete: op === 'delete', revision: Number(revision), value };
       for (const watcher of watchers) if (watcher.key === key) watcher.onEvent(event);
     }
   }

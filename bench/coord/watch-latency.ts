@@ -93,10 +93,8 @@ export class DeliveryCheck {
   }
 }
 
-export async function measureWatchLatency(
-  { coordinator, leader, prefix, window }: Trial,
-  shape: WatchShape,
-): Promise<Sample> {
+export async function measureWatchLatency(trial: Trial, shape: WatchShape): Promise<Sample> {
+  const { coordinator, leader, prefix, window } = trial;
   const { keys, connections, placement, writesPerSecond } = shape;
   const firstMeasured = Math.round(window.warmUpSeconds * writesPerSecond);
   const writes = firstMeasured + Math.round(window.seconds * writesPerSecond);

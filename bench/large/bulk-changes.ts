@@ -1,7 +1,4 @@
 /** The bulk changes of `quorate bench large`. Each affects a twelfth of pgbench's accounts, and has a data check. */
-import { withSession } from '../driver/measure.ts';
-import type { Target } from '../driver/target.ts';
-import { scalar } from '../workloads/support.ts';
 
 export const ROWS_PER_SCALE = 100_000;
 const SLICES = 12;
@@ -76,9 +73,3 @@ export function sliceOf(scale: number, index: number): Slice {
 export const INTERFERING_SLICES = BULK_CHANGES.length;
 /** The slice in which the small transactions work. No bulk change touches it. */
 export const SMALL_TRANSACTIONS_SLICE = SLICES - 1;
-
-/** Returns a violation unless the query returns true. */
-export async function violationsOf(target: Target, what: string, query: string): Promise<string[]> {
-  const answer = await withSession(target, (session) => scalar(session, query));
-  return answer === 't' ? [] : [`${target.name} has wrong data after ${what}`];
-}

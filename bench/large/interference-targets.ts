@@ -7,20 +7,26 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { loseDisk, untilHealthy } from '../driver/node-faults.ts';
 import { inDatabase, queryNumber, runSql } from '../driver/queries.ts';
 import { percentileOf, runBeside } from '../driver/scheduled-latency.ts';
-import type { Target } from '../driver/target.ts';
 import type { LargeBenchFlags } from '../flags/target-flags.ts';
 import { loadPgbench } from '../peers/pgbench.ts';
 import type { BenchmarkTarget, Cell, Group, Sample } from '../targets/benchmark-target.ts';
 import { limitedTo } from '../targets/benchmark-target.ts';
-import type { BulkChange } from './bulk-changes.ts';
 import {
   BULK_CHANGES,
   INTERFERING_SLICES,
   SMALL_TRANSACTIONS_SLICE,
   sliceOf,
-  violationsOf,
 } from './bulk-changes.ts';
-import { LargeServers, scalesOf } from './large-servers.ts';
+import type { Setting } from './large-servers.ts';
+import {
+  checked,
+  costOf,
+  runChange,
+  scalesOf,
+  serversOf,
+  settingOf,
+  settle,
+} from './large-servers.ts';
 
 const EVERY_MS = 100;
 /** The index of each client's node. */
@@ -31,32 +37,22 @@ const SMALL_UPDATE = {
   text: 'UPDATE pgbench_accounts SET abalance = abalance + 1 WHERE aid = $1',
 };
 
-interface Setting {
-  readonly servers: LargeServers;
-  readonly target: Target;
-  readonly scale: number;
-}
+type Work = (at: Setting) => Promise<Sample>;
 
 export function interferenceTargets(flags: LargeBenchFlags): Group {
   const { small, large: scale } = scalesOf(flags);
-  const cellOf = (name: string, work: (setting: Setting) => Promise<Sample>): Cell => ({
+  const cellOf = (name: string, work: Work): Cell => ({
     name: `p99, ${name}`,
     measure: async (runner) => {
-      const servers = LargeServers.of(runner, flags);
-      const { target } = await servers.loaded('quorate', scale);
-      await servers.settle();
-      return work({ servers, target, scale });
+      const at = await settingOf(runner, flags, 'quorate', scale);
+      return settle(at.servers).then(() => work(at));
     },
   });
   const quiet = cellOf('quiet', async (at) => {
     await p99During(at, () => sleep(flags.warmup * 1000));
     return p99During(at, () => sleep(flags.seconds * 1000));
   });
-  const during = (
-    name: string,
-    title: string,
-    work: (at: Setting) => Promise<Sample>,
-  ): BenchmarkTarget => ({
+  const during = (name: string, title: string, work: Work): BenchmarkTarget => ({
     name: `p99-${name}`,
     title: `p99 of small transactions during ${title}`,
     peer: 'no other work',
@@ -69,7 +65,11 @@ export function interferenceTargets(flags: LargeBenchFlags): Group {
   });
   const title = 'elections during the measurements above';
   return [
-    ...BULK_CHANGES.map((each, i) => during(each.name, each.title, (at) => change(at, each, i))),
+    ...BULK_CHANGES.map((each, i) =>
+      during(each.name, each.title, (at) =>
+        runChange(at, each, INTERFERING_SLICES + i, (work) => p99During(at, work)),
+      ),
+    ),
     during('load', 'a load', async (at) => {
       await runSql(at.target, 'CREATE DATABASE loaded');
       return p99During(at, () => loadPgbench(inDatabase(at.target, 'loaded'), small));
@@ -85,31 +85,20 @@ export function interferenceTargets(flags: LargeBenchFlags): Group {
     limitedTo(
       1,
       { name: 'elections', title, unit: 'events', limits: { bar: 0 }, needs: ['pgbench'] },
-      { measure: (runner) => Promise.resolve({ value: LargeServers.of(runner, flags).elections }) },
+      { measure: (runner) => Promise.resolve({ value: serversOf(runner, flags).elections }) },
     ),
   ];
 }
 
-async function change(at: Setting, bulk: BulkChange, index: number): Promise<Sample> {
-  const slice = sliceOf(at.scale, INTERFERING_SLICES + index);
-  if (bulk.prepare !== undefined) await runSql(at.target, bulk.prepare(slice));
-  await at.servers.settle();
-  const sample = await p99During(at, () => runSql(at.target, bulk.statement(slice)));
-  const violations = await violationsOf(at.target, bulk.title, bulk.check(slice));
-  return { ...sample, violations: violations.concat(sample.violations ?? []) };
-}
-
 /** Runs the work, and returns the p99 of the small transactions that were due meanwhile. None may be lost. */
-async function p99During(
-  { servers, target, scale }: Setting,
-  work: () => Promise<unknown>,
-): Promise<Sample> {
+async function p99During(at: Setting, work: () => Promise<unknown>): Promise<Sample> {
+  const { target, scale } = at;
   const { first, last, rows } = sliceOf(scale, SMALL_TRANSACTIONS_SLICE);
   const sum = `SELECT sum(abalance) FROM pgbench_accounts WHERE aid BETWEEN ${first} AND ${last}`;
   const before = await queryNumber(target, sum);
   let [seconds, elections] = [0, 0];
   const { times, failures } = await runBeside(
-    async () => ({ seconds, elections } = await servers.costOf(target, work)),
+    async () => ([, { seconds, elections }] = await costOf(at, work)),
     { target, nodes: NODES, everyMs: EVERY_MS },
     (session, client, i) => {
       const account = first + (((i * NODES.length + client) * 7919) % rows);
@@ -118,7 +107,7 @@ async function p99During(
   );
   const after = before + times.length;
   const isCounted = `SELECT (${sum}) BETWEEN ${after - failures.length} AND ${after}`;
-  const violations = await violationsOf(target, 'the small transactions', isCounted);
   const details = { seconds, 'median, µs': percentileOf(times, 50), elections };
-  return { value: percentileOf(times, 99), failed: failures.length, violations, details };
+  const sample = { value: percentileOf(times, 99), failed: failures.length, details };
+  return checked(at, sample, 'data after the small transactions', isCounted);
 }

@@ -6,6 +6,7 @@ import type { Schema, Transaction } from './schema.ts';
 import { block, found, scattered } from './schema.ts';
 
 const UUID_END = '-0000-4000-8000-000000000000';
+const NEW_EVENTS = 'INSERT INTO events (project, number, note)';
 
 /** The keys of the n-th project and member. Both sort by `n`. */
 const project = (n: number): string => `'p${String(n).padStart(6, '0')}'`;
@@ -66,7 +67,7 @@ const TRANSACTIONS: readonly Transaction[] = [
     title: 'insert of three rows',
     run: (sql, draw) => {
       const rows = [1, 2, 3].map(() => `(${project(draw.row())}, 2, 'mentioned')`);
-      return sql(`INSERT INTO events (project, number, note) VALUES ${rows.join(', ')}`);
+      return sql(`${NEW_EVENTS} VALUES ${rows.join(', ')}`);
     },
   },
   {
@@ -90,7 +91,7 @@ const TRANSACTIONS: readonly Transaction[] = [
         const [author] = await found(sql(`SELECT author FROM tickets WHERE ${ticket}`));
         await found(sql(`SELECT login FROM members WHERE id = '${author}'`));
         await sql(`UPDATE tickets SET is_open = false WHERE ${ticket}`);
-        await sql(`INSERT INTO events (project, number, note) VALUES (${key}, 2, 'closed')`);
+        await sql(`${NEW_EVENTS} VALUES (${key}, 2, 'closed')`);
       }
     }),
   },
@@ -99,9 +100,7 @@ const TRANSACTIONS: readonly Transaction[] = [
     title: 'block that begins with an insert',
     run: block(async (sql, draw) => {
       const key = project(draw.row());
-      await sql(
-        `INSERT INTO events (project, number, note) VALUES (${key}, 2, 'seen') RETURNING id`,
-      );
+      await sql(`${NEW_EVENTS} VALUES (${key}, 2, 'seen') RETURNING id`);
       await sql(`UPDATE members SET visits = visits + 1 WHERE id = ${member(draw.row())}`);
     }),
   },
@@ -109,7 +108,7 @@ const TRANSACTIONS: readonly Transaction[] = [
     name: 'copy',
     title: 'insert from a query',
     run: (sql, draw) =>
-      sql(`INSERT INTO events (project, number, note)
+      sql(`${NEW_EVENTS}
            SELECT project, number, title FROM tickets WHERE project = ${project(draw.row())}`),
   },
   {
@@ -145,7 +144,7 @@ export function trackerOf(rows: number): Schema {
       `INSERT INTO members SELECT ${memberIn('n')}, 'member' || n, n || '@example.com' ${numbers}`,
       `INSERT INTO tickets SELECT ${projectIn('n')}, k, ${memberIn(scattered('2 * n + k', rows))}, 'Ticket ' || k
          ${numbers}, generate_series(1, 2) k`,
-      "INSERT INTO events (project, number, note) SELECT project, number, 'opened' FROM tickets",
+      `${NEW_EVENTS} SELECT project, number, 'opened' FROM tickets`,
       'ANALYZE',
     ],
     splits: {

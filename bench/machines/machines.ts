@@ -50,7 +50,11 @@ export class Machines {
     const connection = new ClientConnection(
       (handlers) => {
         const socket = dialer.dial({ host: `sim${node}`, port: 1 }, handlers);
-        return { ...socket, send: (bytes: Buffer) => Promise.resolve(socket.write(bytes)) };
+        const send = (bytes: Buffer): Promise<void> => {
+          socket.write(bytes);
+          return Promise.resolve();
+        };
+        return { ...socket, send };
       },
       { lost: (reason) => new Error(reason) },
     );
@@ -85,3 +89,30 @@ export const TRAFFIC = {
   syncs: 'diskSyncs',
   'remote commits': 'rangePreparesRemote',
 };
+
+/** A longer task has probably met a garbage collection, or has lost its core to another process. */
+const TASK_MAX_MS = 2;
+
+/**
+ * Gives the tasks the time that they really take in this process.
+ *
+ * All machines share one heap, so a collection is as long as all of theirs together. The excess of a long task is
+ * therefore not charged to one machine at once. The following tasks of all machines pay it off, each by at most its own
+ * duration.
+ */
+export class RealTime implements TaskTimer {
+  #startMs = 0;
+  #owedMs = 0;
+
+  start(): void {
+    this.#startMs = performance.now();
+  }
+
+  stop(): number {
+    const tookMs = performance.now() - this.#startMs;
+    const ownMs = Math.min(tookMs, TASK_MAX_MS);
+    const paidMs = Math.min(this.#owedMs, ownMs);
+    this.#owedMs += tookMs - ownMs - paidMs;
+    return ownMs + paidMs;
+  }
+}

@@ -4,6 +4,7 @@ import { DEFAULT_SETTINGS } from '../../src/app/node/config.ts';
 import { DEFAULT_NODE_COUNT as NODES } from '../driver/cluster.ts';
 import type { Clock } from '../driver/database.ts';
 import { REAL_CLOCK, sqlOf } from '../driver/database.ts';
+import { LatencyHistogram } from '../driver/histogram.ts';
 import type { Latency } from '../driver/latency.ts';
 import { latencySettings } from '../driver/latency.ts';
 import { measure, withSession } from '../driver/measure.ts';
@@ -11,13 +12,16 @@ import type { Measurement } from '../driver/result.ts';
 import type { MeasureOptions } from '../driver/target.ts';
 import { spreadLeaders } from '../layouts/layouts.ts';
 import { SimulatedCluster } from '../layouts/simulated-cluster.ts';
+import type { Load } from '../machines/closed-loop.ts';
+import { ClosedLoop } from '../machines/closed-loop.ts';
 import { CostModel } from '../machines/cost-model.ts';
 import { Machines } from '../machines/machines.ts';
-import { measureSteadyState } from '../machines/steady-state.ts';
 import { withRunner } from '../runner.ts';
 import type { Session, Workload } from '../workload.ts';
+import { SqlFailure } from '../workload.ts';
 import { DisjointUpserts } from '../workloads/disjoint-upserts.ts';
 import type { PipelineFlags } from './flags.ts';
+import { SIMULATED } from './summary.ts';
 import type { Cell, CellGroup } from './sweeps.ts';
 import { warmUpSecondsOf } from './sweeps.ts';
 
@@ -25,6 +29,13 @@ const WARM_UP_CLIENTS = 32;
 const SCRIPT_WARM_UP_RUNS = 180;
 const STATEMENTS_MIN = 120;
 const RETRIES_MAX = 100;
+/** A client's first run prepares its statements, and does not meet a full queue. */
+const WARM_UP_RUNS_PER_CLIENT = 2;
+const RUNS_PER_CLIENT = 3;
+/** The SQLSTATEs of requests that time out in a long queue. */
+const OVERLOAD = /^(?:40003|57|58)/;
+
+type Shape = Pick<MeasureOptions, 'clients' | 'parameters' | 'units'>;
 
 export interface Experiment extends CellGroup {
   readonly latency: Latency | undefined;
@@ -61,6 +72,55 @@ export async function simulateCells(experiment: Experiment): Promise<Measurement
     measurements.push(await measureSteadyState(machines, workload, options, operations));
   }
   return checked(measurements, await simulated.run(workload.check(session)));
+}
+
+/** Reports a simulated closed loop as a real measurement. One that an overload has ended has no operations. */
+async function measureSteadyState(
+  machines: Machines,
+  workload: Workload,
+  { clients, parameters, units }: Shape,
+  operationsMin: number,
+): Promise<Measurement> {
+  const client: Load['client'] = (index, random) => workload.client(index, clients, random);
+  const loop = new ClosedLoop(machines, { clients, client });
+  let latency = LatencyHistogram.empty().toDistribution();
+  let nodes: Measurement['nodes'] = [];
+  const errors: Record<string, number> = {};
+  const retries: Record<string, number> = {};
+  try {
+    await loop.run(WARM_UP_RUNS_PER_CLIENT * clients);
+    const histogram = LatencyHistogram.empty();
+    loop.onSuccess = (ms) => histogram.record(1000 * ms);
+    const sample = await loop.measure(Math.max(operationsMin, RUNS_PER_CLIENT * clients));
+    [latency, nodes] = [histogram.toDistribution(), sample.nodes];
+    retries['40001'] = sample.conflicts;
+    await loop.stop();
+  } catch (error) {
+    if (!(error instanceof SqlFailure) || !OVERLOAD.test(error.sqlState)) throw error;
+    errors[error.sqlState] = 1;
+    // This call rejects with the same error, once the other clients have ended.
+    await loop.stop().catch(() => undefined);
+  }
+  // Operations end in bursts, so their number in a short window is imprecise. Little's law avoids that error.
+  const seconds = (latency.count * latency.mean) / (1e6 * clients);
+  return {
+    workload: workload.name,
+    parameters: { ...parameters, clients },
+    target: SIMULATED,
+    repetition: 1,
+    mode: 'closed',
+    clients,
+    units,
+    seconds,
+    operations: latency.count,
+    throughput: seconds === 0 ? 0 : latency.count / seconds,
+    latency: { [workload.name]: latency },
+    errors,
+    retries,
+    violations: [],
+    driver: { cpuSeconds: 0, stallMax: 0 },
+    nodes,
+  };
 }
 
 export function measureProcesses(
@@ -101,11 +161,7 @@ async function arrange(clock: Clock, session: Session, workload: Workload): Prom
   await spreadLeaders(clock, sqlOf(session), NODES);
 }
 
-function configure(
-  workload: Workload,
-  cell: Cell,
-  latency: Latency | undefined,
-): Pick<MeasureOptions, 'clients' | 'parameters' | 'units'> {
+function configure(workload: Workload, cell: Cell, latency: Latency | undefined): Shape {
   if (workload instanceof DisjointUpserts) workload.statements = cell.pipeline;
   const units = { name: 'statements', perOperation: cell.pipeline };
   return { clients: cell.clients, parameters: { ...cell, ...latencySettings(latency) }, units };

@@ -2,12 +2,14 @@
 import { groupBy } from '../../base/collections/group-by.ts';
 import { describeLatency } from '../driver/latency.ts';
 import type { Measurement, RunResult } from '../driver/result.ts';
-import { SIMULATED } from '../machines/steady-state.ts';
 import { totalCounters } from '../driver/observe.ts';
 import type { Spread } from '../statistics.ts';
 import { spreadOf, sumBy } from '../statistics.ts';
 import type { Sweep } from './sweeps.ts';
 import { SWEEPS, cellAt, isCell } from './sweeps.ts';
+
+/** The `target` of a simulated measurement. */
+export const SIMULATED = 'simulated';
 
 /** A cell with its repetitions. A cell has no point if it was not measured or no operation succeeded. */
 export interface Point {

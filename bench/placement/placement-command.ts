@@ -18,6 +18,7 @@ const SPLIT_MAX_S = 60;
 /** Time allowed for further splits after the first one. */
 const SETTLE_MS = 2000;
 
+const COLUMNS = ['operations/s', 'CPU µs per operation, by node', 'errors', 'range leaders'];
 const SHOW_RANGES = `SHOW RANGES FROM TABLE ${TABLE}`;
 
 export function runPlacementCommand(flags: PlacementFlags): Promise<number> {
@@ -32,13 +33,7 @@ export function runPlacementCommand(flags: PlacementFlags): Promise<number> {
     print(`split after ${((loadMs + splitMs) / 1000).toFixed(1)} s`);
     await sleep(SETTLE_MS);
     await printRanges(target);
-    const printRow = startTable([
-      'second',
-      'operations/s',
-      'CPU µs per operation, by node',
-      'errors',
-      'leaders of the ranges',
-    ]);
+    const printRow = startTable(['second', ...COLUMNS]);
     const window = { clients: flags.clients, warmUpSeconds: 0, seconds: WINDOW_S };
     for (let second = WINDOW_S; second <= flags.seconds; second += WINDOW_S) {
       const measured = await runner.measure(target, workload, { ...window, repetition: second });

@@ -18,6 +18,7 @@ type Shape = 'small' | 'large';
 
 const SMALL_ROWS = 10;
 const WRITERS = 16;
+const APPLY_SLOTS = { Quorate: 'apply_on_quorate', 'PostgreSQL ANY 1': 'apply_on_postgres' };
 const HALF_OF_PEER: Limits = { bar: 0.5, aim: 1 };
 const ITEMS = 'CREATE TABLE items (id int PRIMARY KEY, n int, at timestamptz, note text)';
 /** A row in `finished` follows the last change of `items`. */
@@ -95,7 +96,8 @@ async function copy(bulk: Bulk, from: System, to: System): Promise<Sample> {
 async function apply(bulk: Bulk, to: System): Promise<Sample> {
   const source = await changedDatabase(bulk, 'PostgreSQL', 'small');
   const isApplied = 'SELECT count(*) = 1 FROM finished';
-  return subscribe(bulk, source, to, fromSlot(applySlotOf(to)), isApplied);
+  const slot = APPLY_SLOTS[to === 'Quorate' ? to : 'PostgreSQL ANY 1'];
+  return subscribe(bulk, source, to, fromSlot(slot), isApplied);
 }
 
 async function subscribe(
@@ -120,10 +122,8 @@ function changedDatabase(bulk: Bulk, system: System, shape: Shape): Promise<Targ
   return bulk.runner.once(`${shape} transactions on ${system}`, async () => {
     const source = await createDatabase(bulk.runner, system, shape, SCHEMA);
     for (let n = 1; n <= bulk.repeat; n++) await createSlot(source, `${shape}_${n}`);
-    if (system === 'PostgreSQL' && shape === 'small') {
-      for (const to of ['Quorate', 'PostgreSQL ANY 1'] as const)
-        await createSlot(source, applySlotOf(to));
-    }
+    if (system === 'PostgreSQL' && shape === 'small')
+      for (const slot of Object.values(APPLY_SLOTS)) await createSlot(source, slot);
     const quarter = bulk.rows / 4;
     const size = shape === 'small' ? SMALL_ROWS : quarter;
     await change(source, 'insert', 0, 2 * quarter, size);
@@ -132,10 +132,6 @@ function changedDatabase(bulk: Bulk, system: System, shape: Shape): Promise<Targ
     await runSql(source, 'INSERT INTO finished VALUES (1)', 'VACUUM ANALYZE items');
     return source;
   });
-}
-
-function applySlotOf(subscriber: System): string {
-  return subscriber === 'Quorate' ? 'apply_on_quorate' : 'apply_on_postgres';
 }
 
 /** Changes the rows with ids in `[from, to)`, in transactions of `size` rows. Only small ones run concurrently. */

@@ -50,10 +50,8 @@ export class SlotConsumer {
         else if (message.name === 'error') this.#fail(message.message);
       })
       .then(({ error }) => this.#fail(error?.message ?? 'the server has ended it'));
-    this.#timer = setInterval(
-      () => connection.write(serialize.copyData(this.#status)),
-      ACKNOWLEDGE_MS,
-    );
+    const acknowledge = () => connection.write(serialize.copyData(this.#status));
+    this.#timer = setInterval(acknowledge, ACKNOWLEDGE_MS);
   }
 
   get isBetweenTransactions(): boolean {

@@ -8,7 +8,7 @@ import { withSession } from '../driver/measure.ts';
 import { differences, endpointOf, queryNumber, runSql } from '../driver/queries.ts';
 import type { Target } from '../driver/target.ts';
 import type { ReplicationBenchFlags } from '../flags/target-flags.ts';
-import { loadPgbench, runPgbench } from '../peers/pgbench.ts';
+import { PREPARED, loadPgbench, runPgbench } from '../peers/pgbench.ts';
 import type { Runner } from '../runner.ts';
 import type { BenchmarkTarget, Cell, Group, Sample } from '../targets/benchmark-target.ts';
 import { limitedTo } from '../targets/benchmark-target.ts';
@@ -28,15 +28,7 @@ interface Probe {
   readonly acknowledgedMs: number;
 }
 
-interface Window {
-  readonly throughput: Sample;
-  readonly probes: readonly Probe[];
-}
-
-interface SlotWindow {
-  readonly throughput: Sample;
-  readonly lag: Sample;
-}
+type SlotWindow = Readonly<Record<'throughput' | 'lag', Sample>>;
 
 export function slotTargets(flags: ReplicationBenchFlags): Group {
   // The throughput and the lag of one repetition come from the same window.
@@ -83,12 +75,12 @@ function loaded(runner: Runner, flags: ReplicationBenchFlags, system: System): P
   });
 }
 
-async function runLoad(database: Target, flags: ReplicationBenchFlags): Promise<Window> {
+async function runLoad(database: Target, flags: ReplicationBenchFlags) {
   const { scale, clients, seconds } = flags;
   const probes: Probe[] = [];
   const endMs = performance.now() + seconds * 1000;
   const [{ throughput, failed }] = await Promise.all([
-    runPgbench(database.endpoints, { script: ['-M', 'prepared'], scale, clients, seconds }),
+    runPgbench(database.endpoints, { script: PREPARED, scale, clients, seconds }),
     withSession(database, async (session) => {
       while (performance.now() < endMs) {
         const sentMs = performance.now();
@@ -116,10 +108,8 @@ async function runWithSlot(database: Target, flags: ReplicationBenchFlags): Prom
     const transfers = (await countTransfers()) - before;
     const expected = ROWS_PER_TRANSFER * transfers + probes.length + 1;
     const violations = differences('rows that the consumer received', consumer.rows, expected);
-    return {
-      throughput: { ...throughput, violations },
-      lag: { ...lagOf(probes, consumer.arrivalsMs), violations },
-    };
+    const lag = { ...lagOf(probes, consumer.arrivalsMs), violations };
+    return { throughput: { ...throughput, violations }, lag };
   } finally {
     consumer.close();
     await dropSlot(database, SLOT);

@@ -77,10 +77,8 @@ export async function measureTrial(trial: Trial, shortcutsOff: Shortcut[]): Prom
 }
 
 /** The clients run before and after the measured window, so background work crosses both of its ends alike. */
-async function runConcurrently(
-  simulated: SimulatedCluster,
-  { workload, layout, seed, calls }: Trial,
-): Promise<Cost> {
+async function runConcurrently(simulated: SimulatedCluster, trial: Trial): Promise<Cost> {
+  const { workload, layout, seed, calls } = trial;
   const runs = workload.runs ?? RUNS;
   const warmUpRuns = workload.runs ?? WARM_UP_RUNS_PER_NODE * Math.min(layout.nodes, CLIENTS);
   let [committed, totalMs, lastUnique] = [0, 0, 10_000];

@@ -8,8 +8,7 @@ import { REPLICAS, evenLeaders, placeLeaders } from '../layouts/layouts.ts';
 import { SimulatedCluster } from '../layouts/simulated-cluster.ts';
 import type { Load, Sample } from '../machines/closed-loop.ts';
 import { ClosedLoop } from '../machines/closed-loop.ts';
-import { Machines } from '../machines/machines.ts';
-import { RealTime } from '../machines/real-time.ts';
+import { Machines, RealTime } from '../machines/machines.ts';
 import type { DataSet, Scenario } from './data-sets.ts';
 
 const PARTS_PER_NODE = 2;

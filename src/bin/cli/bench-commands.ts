@@ -250,7 +250,7 @@ export const BENCH: CommandDefinition = {
       examples: ['bench inserts --repeat 5'],
       flags: INSERTS_FLAGS,
       run: async ({ flags }) =>
-        (await import('../../../bench/embedded/inserts-command.ts')).runInsertsCommand(flags),
+        (await import('../../../bench/embedded/embedded-command.ts')).runInsertsCommand(flags),
     }),
     command({
       name: 'cost',
