@@ -5,25 +5,76 @@
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { QuorateError } from '../../base/errors.ts';
 import { chosen } from '../chosen.ts';
 import type { LocalCluster } from '../driver/cluster.ts';
-import { restartingCluster } from '../driver/node-faults.ts';
+import { sqlOf } from '../driver/database.ts';
+import { withSession } from '../driver/measure.ts';
+import { loseDisk, restartNode, restartingCluster, untilHealthy } from '../driver/node-faults.ts';
 import { anonymousBytesOf } from '../driver/observe.ts';
 import { MIB } from '../driver/peak-memory.ts';
+import { runSql } from '../driver/queries.ts';
 import { percentileOf } from '../driver/scheduled-latency.ts';
-import { timeMs } from '../driver/wait.ts';
+import { timeMs, waitFor } from '../driver/wait.ts';
 import type { CapacityBenchFlags } from '../flags/workload-flags.ts';
+import type { RangePlace } from '../layouts/layouts.ts';
+import { rangesOf } from '../layouts/layouts.ts';
 import { withRunner } from '../runner.ts';
 import { startTable } from '../table.ts';
-import type { Step } from './capacity-steps.ts';
-import { REBUILT_NODE, STEPS, checkSums } from './capacity-steps.ts';
 import { Documents } from './documents.ts';
 
 /** Disk space for each byte of rows: four nodes and a backup, with room for compactions. */
 const DISK_FACTOR = 4;
 const SAMPLE_MS = 250;
 const COLUMNS = ['seconds', 'p50 ms', 'p99 ms', 'max ms', 'elections', 'peak MiB', 'disk GB'];
+const QUIET_MS = 20_000;
+const REBUILT_NODE = 3;
+const ADDED_NODE = 4;
+/** A new node counts as filled with this share of the ranges. Its even share is three quarters. */
+const FILLED_SHARE = 0.6;
+const RANGES_POLL_MS = 2000;
+
+/** Resolves to a remark for the report, which may be empty. */
+type Step = (cluster: LocalCluster, documents: Documents) => Promise<string>;
+
+const load: Step = (_cluster, documents) => documents.load();
+
+/** The operations beside the steady workload, in the order in which they run. */
+const STEPS: Readonly<Record<string, Step>> = {
+  quiet: () => sleep(QUIET_MS, ''),
+  restart: (cluster) => restartLeader(cluster, 'SIGTERM'),
+  kill: (cluster) => restartLeader(cluster, 'SIGKILL'),
+  index: async (cluster, documents) => {
+    await runSql(cluster.target, 'CREATE INDEX ON documents (title)');
+    const id = documents.rows - 1;
+    const lookup = `SELECT id FROM documents WHERE title = 'Document ${id}'`;
+    if ((await runSql(cluster.target, lookup)).join() !== String(id))
+      throw new Error('the new index lacks a row');
+    return '';
+  },
+  backup: async (cluster) => {
+    const [row] = await runSql(cluster.target, "BACKUP TO 'file:capacity' WITH (standalone)");
+    return `${(Number(row?.[3]) / 1e9).toFixed(1)} GB`;
+  },
+  rebuild: async (cluster) => {
+    await loseDisk(cluster, REBUILT_NODE);
+    await untilHealthy(cluster, REBUILT_NODE);
+    return '';
+  },
+  add: async (cluster) => {
+    await cluster.addNode();
+    let remark = '';
+    await waitFor('the new node to be filled', async () => {
+      await sleep(RANGES_POLL_MS);
+      const ranges = await rangesIn(cluster);
+      const own = ranges.filter(({ replicas }) => replicas.includes(ADDED_NODE));
+      remark = `${own.length} of ${ranges.length} ranges`;
+      return own.length >= Math.floor(ranges.length * FILLED_SHARE);
+    });
+    return remark;
+  },
+};
 
 export async function runCapacityCommand(flags: CapacityBenchFlags): Promise<number> {
   const bytes = flags.megabytes * 1e6;
@@ -53,8 +104,6 @@ function requireDiskSpace(bytes: number): void {
   const needs = `the run needs ${Math.ceil(bytes / 1e9)} GB of free space in ${os.tmpdir()}`;
   throw new QuorateError('config', `${needs}: set TMPDIR, or lower --megabytes`);
 }
-
-const load: Step = (_cluster, documents) => documents.load();
 
 /** Runs a step and returns its row. Memory and disk space are those of the largest node. */
 async function measure(cluster: LocalCluster, documents: Documents, step: Step) {
@@ -104,4 +153,28 @@ function bytesIn(dir: string): number {
   for (const name of fs.readdirSync(dir, { recursive: true, encoding: 'utf8' }))
     bytes += fs.statSync(path.join(dir, name), { throwIfNoEntry: false })?.size ?? 0;
   return bytes;
+}
+
+/** Returns a step that checks all rows through one node. */
+function checkSums(nodeId: number): Step {
+  return async (cluster, documents) => {
+    await withSession(cluster.target, (session) => documents.check(session), nodeId - 1);
+    return `${(await rangesIn(cluster)).length} ranges`;
+  };
+}
+
+function rangesIn({ target }: LocalCluster): Promise<readonly RangePlace[]> {
+  return withSession(target, (session) => rangesOf(sqlOf(session)));
+}
+
+/** Restarts the node that leads the most ranges. */
+async function restartLeader(cluster: LocalCluster, signal: 'SIGTERM' | 'SIGKILL') {
+  const ranges = await rangesIn(cluster);
+  const ledBy = (id: number): number => ranges.filter(({ leader }) => leader === id).length;
+  const counts = cluster.target.nodes.map((_, i) => ledBy(i + 1));
+  const most = Math.max(...counts);
+  const nodeId = counts.indexOf(most) + 1;
+  await restartNode(cluster, nodeId, signal);
+  const seconds = (await timeMs(() => untilHealthy(cluster, nodeId))) / 1000;
+  return `led ${most} ranges; healthy ${seconds.toFixed(0)} s after its start`;
 }

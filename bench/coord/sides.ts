@@ -20,12 +20,7 @@ const TRIES_MAX = 3;
 /** One system and one of its interfaces. */
 export interface Side<C extends Coordinator = Coordinator> {
   readonly name: string;
-  readonly start: (runner: Runner) => Promise<Started<C>>;
-}
-
-interface Started<C extends Coordinator> {
-  readonly pids: readonly number[];
-  readonly connect: (onFailure: OnFailure) => C;
+  start(runner: Runner): Promise<{ pids: readonly number[]; connect: (onFailure: OnFailure) => C }>;
 }
 
 export interface Measurement<C extends Coordinator = Coordinator> {

@@ -14,7 +14,7 @@ import { spreadOf } from '../statistics.ts';
 import { aligned, print } from '../table.ts';
 import type { InsertCase, Side } from './probe.ts';
 
-const HEADER = ['', 'Quorate', 'PGlite', 'Quorate / PGlite'];
+const HEADER = ['', 'Quorate', 'PGlite', 'times as fast'];
 
 const SERIAL = {
   schema: ['CREATE TABLE t (id serial PRIMARY KEY, name text, parent int)'],
@@ -90,7 +90,7 @@ async function compare(
       (figures[name] ??= { Quorate: [], PGlite: [] })[side.name].push(value);
   }
   return Object.entries(figures).map(([name, { Quorate: ours, PGlite: theirs }]) => {
-    const ratio = (spreadOf(ours).median / spreadOf(theirs).median).toPrecision(2);
+    const ratio = figureOf(spreadOf(theirs).median / spreadOf(ours).median);
     return [name, cellOf(ours), ...(theirs.length === 0 ? ['-', '-'] : [cellOf(theirs), ratio])];
   });
 }
@@ -120,9 +120,9 @@ function findPackage(name: string): string | undefined {
   }
 }
 
+const figureOf = (value: number): string => (value < 10 ? value.toPrecision(2) : value.toFixed(0));
+
 function cellOf(samples: readonly number[]): string {
-  const figureOf = (value: number): string =>
-    value < 10 ? value.toPrecision(2) : value.toFixed(0);
   const { median, min, max } = spreadOf(samples);
   return `${figureOf(median)} (${figureOf(min)} to ${figureOf(max)})`;
 }

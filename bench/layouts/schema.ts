@@ -45,13 +45,17 @@ export async function found(result: ReturnType<Sql>): Promise<readonly Value[]> 
   return row;
 }
 
-/** Returns a transaction's `run` that puts `body` between BEGIN and COMMIT. */
-export function block(body: Transaction['run']): Transaction['run'] {
-  return async (sql, draw) => {
+export function autocommit(name: string, title: string, run: Transaction['run']): Transaction {
+  return { name, title, run };
+}
+
+/** Returns a transaction that puts `body` between BEGIN and COMMIT. */
+export function block(name: string, title: string, body: Transaction['run']): Transaction {
+  return autocommit(name, title, async (sql, draw) => {
     await sql('BEGIN');
     await body(sql, draw);
     await sql('COMMIT');
-  };
+  });
 }
 
 /** Returns SQL that maps the numbers from 1 to `rows` to each other, in no apparent order. */

@@ -3,7 +3,7 @@
  * their tables. All statements are prepared.
  */
 import type { Schema, Transaction } from './schema.ts';
-import { block, found, scattered } from './schema.ts';
+import { autocommit, block, found, scattered } from './schema.ts';
 
 const LINES_PER_ORDER = 3;
 export const STOCK = 1_000_000;
@@ -39,74 +39,46 @@ function emailOf(customer: number): string {
 function transactionsOf(rows: number): readonly Transaction[] {
   const half = rows / 2;
   return [
-    {
-      name: 'key',
-      title: 'read by key',
-      run: (sql, draw) => found(sql('SELECT name FROM customers WHERE id = $1', draw.row())),
-    },
-    {
-      name: 'unique',
-      title: 'read by a unique index',
-      run: (sql, draw) => found(sql(BY_EMAIL, emailOf(draw.row()))),
-    },
-    {
-      name: 'join',
-      title: 'join of four tables',
-      run: (sql, draw) => found(sql(ORDER_DETAILS, draw.row())),
-    },
-    {
-      name: 'reads',
-      title: 'block of five reads',
-      run: block(async (sql, draw) => {
-        for (const table of ['customers', 'products', 'orders', 'order_lines', 'accounts']) {
-          const id = draw.row() * (table === 'order_lines' ? LINES_PER_ORDER : 1);
-          await found(sql(`SELECT * FROM ${table} WHERE id = $1`, id));
-        }
-      }),
-    },
-    {
-      name: 'update',
-      title: 'update by key',
-      run: (sql, draw) => sql('UPDATE products SET price = price + 1 WHERE id = $1', draw.row()),
-    },
-    {
-      name: 'insert',
-      title: 'insert with a foreign key',
-      run: (sql, draw) => found(sql(NEW_ORDER, draw.row())),
-    },
-    {
-      name: 'transfer',
-      title: 'transfer between two ranges',
-      run: block(async (sql, draw) => {
-        // Like the products of an order, the accounts are updated in key order, which avoids deadlocks.
-        await sql(ADD_TO_BALANCE, 1 + (draw.row() % half), -1);
-        await sql(ADD_TO_BALANCE, 1 + (draw.row() % half) + half, 1);
-      }),
-    },
-    {
-      name: 'order',
-      title: 'order of six statements',
-      run: block(async (sql, draw) => {
-        const products = [draw.row(), draw.row()].sort((a, b) => a - b);
-        const [customer] = await found(sql(BY_EMAIL, emailOf(draw.row())));
-        const [order] = await found(sql(NEW_ORDER, customer));
-        for (const product of products) await sql(NEW_LINE, order, product);
-        for (const product of products)
-          await sql('UPDATE products SET stock = stock - 1 WHERE id = $1', product);
-      }),
-    },
-    {
-      name: 'basket',
-      title: 'order with `id = ANY($1)`',
-      run: block(async (sql, draw) => {
-        const products = [draw.row(), draw.row()];
-        const ids = `{${products.join()}}`;
-        await found(sql('SELECT id, price, stock FROM products WHERE id = ANY($1)', ids));
-        const [order] = await found(sql(NEW_ORDER, draw.row()));
-        await sql(`${NEW_LINE}, ($1, $3, 1)`, order, ...products);
-        await sql('UPDATE products SET stock = stock - 1 WHERE id = ANY($1)', ids);
-      }),
-    },
+    autocommit('key', 'read by key', (sql, draw) =>
+      found(sql('SELECT name FROM customers WHERE id = $1', draw.row())),
+    ),
+    autocommit('unique', 'read by a unique index', (sql, draw) =>
+      found(sql(BY_EMAIL, emailOf(draw.row()))),
+    ),
+    autocommit('join', 'join of four tables', (sql, draw) => found(sql(ORDER_DETAILS, draw.row()))),
+    block('reads', 'block of five reads', async (sql, draw) => {
+      for (const table of ['customers', 'products', 'orders', 'order_lines', 'accounts']) {
+        const id = draw.row() * (table === 'order_lines' ? LINES_PER_ORDER : 1);
+        await found(sql(`SELECT * FROM ${table} WHERE id = $1`, id));
+      }
+    }),
+    autocommit('update', 'update by key', (sql, draw) =>
+      sql('UPDATE products SET price = price + 1 WHERE id = $1', draw.row()),
+    ),
+    autocommit('insert', 'insert with a foreign key', (sql, draw) =>
+      found(sql(NEW_ORDER, draw.row())),
+    ),
+    block('transfer', 'transfer between two ranges', async (sql, draw) => {
+      // Like the products of an order, the accounts are updated in key order, which avoids deadlocks.
+      await sql(ADD_TO_BALANCE, 1 + (draw.row() % half), -1);
+      await sql(ADD_TO_BALANCE, 1 + (draw.row() % half) + half, 1);
+    }),
+    block('order', 'order of six statements', async (sql, draw) => {
+      const products = [draw.row(), draw.row()].sort((a, b) => a - b);
+      const [customer] = await found(sql(BY_EMAIL, emailOf(draw.row())));
+      const [order] = await found(sql(NEW_ORDER, customer));
+      for (const product of products) await sql(NEW_LINE, order, product);
+      for (const product of products)
+        await sql('UPDATE products SET stock = stock - 1 WHERE id = $1', product);
+    }),
+    block('basket', 'order with `id = ANY($1)`', async (sql, draw) => {
+      const products = [draw.row(), draw.row()];
+      const ids = `{${products.join()}}`;
+      await found(sql('SELECT id, price, stock FROM products WHERE id = ANY($1)', ids));
+      const [order] = await found(sql(NEW_ORDER, draw.row()));
+      await sql(`${NEW_LINE}, ($1, $3, 1)`, order, ...products);
+      await sql('UPDATE products SET stock = stock - 1 WHERE id = ANY($1)', ids);
+    }),
   ];
 }
 

@@ -7,7 +7,7 @@ const TELLERS = 10 * BRANCHES;
 
 /** `rows` is the even number of accounts. */
 export function tpcbOf(rows: number): Schema {
-  const run = block(async (sql, draw) => {
+  const transaction = block('tpcb', 'TPC-B', async (sql, draw) => {
     const account = draw.row();
     const teller = Math.ceil((draw.row() * TELLERS) / rows);
     const branch = Math.ceil((draw.row() * BRANCHES) / rows);
@@ -31,6 +31,6 @@ export function tpcbOf(rows: number): Schema {
       'ANALYZE',
     ],
     splits: Object.fromEntries(sizes.map(([table, size]) => [table, `(0), (${size / 2 + 1})`])),
-    transactions: [{ name: 'tpcb', title: 'TPC-B', run }],
+    transactions: [transaction],
   };
 }

@@ -18,10 +18,8 @@ svg .y-tick { text-anchor: end; }
 svg .grid { stroke: var(--rule); stroke-width: 1; }
 svg .line { fill: none; stroke-width: 2; }
 svg .whisker { stroke-width: 1.5; opacity: 0.7; }
-.s0 .line, .s0 .whisker { stroke: var(--s0); } .s0 .marker { fill: var(--s0); }
-.s1 .line, .s1 .whisker { stroke: var(--s1); } .s1 .marker { fill: var(--s1); }
-.s2 .line, .s2 .whisker { stroke: var(--s2); } .s2 .marker { fill: var(--s2); }
-.s3 .line, .s3 .whisker { stroke: var(--s3); } .s3 .marker { fill: var(--s3); }
+.s0 { --own: var(--s0); } .s1 { --own: var(--s1); } .s2 { --own: var(--s2); } .s3 { --own: var(--s3); }
+.line, .whisker { stroke: var(--own); } .marker { fill: var(--own); }
 .s1 .line { stroke-dasharray: 7 4; } .s2 .line { stroke-dasharray: 2 3; } .s3 .line { stroke-dasharray: 10 3 2 3; }
 svg .title { font-size: 14px; font-weight: 600; }
 svg .card { fill: var(--card); }

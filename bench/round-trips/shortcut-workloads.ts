@@ -1,7 +1,7 @@
 /** The workloads of `quorate bench shortcuts`, and the workloads and layouts in which each shortcut can matter. */
 import type { Shortcuts } from '../../base/shortcuts.ts';
 import type { Schema, Transaction } from '../layouts/schema.ts';
-import { block, found } from '../layouts/schema.ts';
+import { autocommit, block, found } from '../layouts/schema.ts';
 import { shopOf } from '../layouts/shop.ts';
 import { tpcbOf } from '../layouts/tpcb.ts';
 import { createPartitions } from '../workloads/partitions.ts';
@@ -19,12 +19,8 @@ export interface Workload extends Transaction {
 }
 
 /** Returns a workload with tables of its own. */
-function workloadOf(
-  name: string,
-  tables: Pick<Schema, 'setUp' | 'splits'>,
-  run: Transaction['run'],
-): Workload {
-  return { name, title: name, run, schema: { ...tables, name, rows: ROWS, transactions: [] } };
+function workloadOf(tables: Pick<Schema, 'setUp' | 'splits'>, transaction: Transaction): Workload {
+  return { ...transaction, schema: { ...tables, name: 'own', rows: ROWS, transactions: [] } };
 }
 
 const SHOP = shopOf(ROWS);
@@ -32,7 +28,7 @@ const STANDARD: readonly Workload[] = [SHOP, tpcbOf(ROWS)].flatMap((schema) =>
   schema.transactions.map((transaction) => ({ ...transaction, schema })),
 );
 
-const READ_UPDATE = workloadOf('read-update', SHOP, async (sql, draw) => {
+const READ_UPDATE = autocommit('read-update', 'a read and an update', async (sql, draw) => {
   await found(sql('SELECT price FROM products WHERE id = $1', draw.row()));
   await sql('UPDATE products SET price = price + 1 WHERE id = $1', draw.row());
 });
@@ -44,8 +40,9 @@ const NOTES = {
   ],
   splits: { notes_1: '(0)', notes_2: '(0)' },
 };
-const addNote: Transaction['run'] = (sql, draw) =>
-  sql('INSERT INTO notes VALUES ($1, $2)', draw.row() > ROWS / 2 ? 2 : 1, draw.unique());
+const ADD_NOTE = autocommit('tenant', 'insert into a partition', (sql, draw) =>
+  sql('INSERT INTO notes VALUES ($1, $2)', draw.row() > ROWS / 2 ? 2 : 1, draw.unique()),
+);
 
 const BOOKINGS = {
   setUp: [
@@ -55,7 +52,7 @@ const BOOKINGS = {
   splits: { bookings: '(0), (1000000000)' },
 };
 /** Clients scan and extend the same part of an index, but no client's row matches another client's query. */
-const book = block(async (sql, draw) => {
+const BOOK = block('booking', 'a check and an insert', async (sql, draw) => {
   const guest = draw.row();
   const room = Math.ceil(guest / CLIENTS);
   await sql('SELECT count(*) FROM bookings WHERE room = $1 AND guest = $2', room, guest);
@@ -66,7 +63,7 @@ const EMPTY_TABLES = {
   setUp: Array.from({ length: CLIENTS }, (_, i) => `CREATE TABLE t${i} (id int PRIMARY KEY)`),
   splits: { t0: '(0)', t8: '(0)' },
 };
-const migrate = block(async (sql, draw) => {
+const MIGRATE = block('migration', 'three changes of a table', async (sql, draw) => {
   const [table, column] = [`t${draw.row() % CLIENTS}`, `c${draw.unique()}`];
   await sql(`ALTER TABLE ${table} ADD ${column} int`);
   await sql(`ALTER TABLE ${table} ALTER ${column} SET DEFAULT 0`);
@@ -80,10 +77,10 @@ export const WORKLOADS: readonly Workload[] = [
     name: `placed-${each.name}`,
     usesPlacement: true,
   })),
-  READ_UPDATE,
-  workloadOf('tenant', NOTES, addNote),
-  workloadOf('booking', BOOKINGS, book),
-  { ...workloadOf('migration', EMPTY_TABLES, migrate), runs: 2 * CLIENTS },
+  workloadOf(SHOP, READ_UPDATE),
+  workloadOf(NOTES, ADD_NOTE),
+  workloadOf(BOOKINGS, BOOK),
+  { ...workloadOf(EMPTY_TABLES, MIGRATE), runs: 2 * CLIENTS },
 ];
 
 const SIX = ['6-split'];

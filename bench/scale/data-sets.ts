@@ -5,7 +5,8 @@ import { sqlOf } from '../driver/database.ts';
 import { SeededRandom } from '../driver/random.ts';
 import type { RangePlace } from '../layouts/layouts.ts';
 import { rangesOf } from '../layouts/layouts.ts';
-import { found, loadSchema } from '../layouts/schema.ts';
+import type { Transaction } from '../layouts/schema.ts';
+import { autocommit, block, found, loadSchema } from '../layouts/schema.ts';
 import { SHOP_INVARIANTS, ZERO_BALANCE, shopOf } from '../layouts/shop.ts';
 import type { Client, Random, Session } from '../workload.ts';
 import type { Application } from '../workloads/applications/application.ts';
@@ -49,6 +50,19 @@ function sqlFor(session: Session): Sql {
   return must(prepared.get(session));
 }
 
+/** `rowOf` draws the row numbers. These transactions need no unique numbers. */
+function scenarioOf(
+  transaction: Transaction,
+  rowOf: (random: Random, parts: number) => number,
+): Scenario {
+  const { name, title } = transaction;
+  const client: Scenario['client'] = (_index, random, parts) => {
+    const draw = { row: () => rowOf(random, parts), unique: () => NaN };
+    return { run: (session) => transaction.run(sqlFor(session), draw).then(() => name) };
+  };
+  return { name, title, client };
+}
+
 function checking(invariants: Application['invariants']): DataSet['check'] {
   return (session) => checkApplication(session, { invariants }, new Map());
 }
@@ -60,35 +74,21 @@ function numbersUpTo(count: number): number[] {
 /* ---------- accounts ---------- */
 
 const ACCOUNTS_PER_PART = 2000;
+const READ = 'SELECT balance FROM accounts WHERE id = $1';
+const VISIT = 'UPDATE accounts SET visits = visits + 1 WHERE id = $1';
 const ADD = 'UPDATE accounts SET balance = balance + $2 WHERE id = $1';
-
-type AccountWork = (sql: Sql, account: () => number) => Promise<unknown>;
-
-function accountScenario(name: string, title: string, run: AccountWork): Scenario {
-  const client: Scenario['client'] = (_index, random, parts) => {
-    const account = (): number => random.between(0, parts * ACCOUNTS_PER_PART - 1);
-    return { run: (session) => run(sqlFor(session), account).then(() => name) };
-  };
-  return { name, title, client };
-}
 
 const ACCOUNTS: DataSet = {
   title: 'Accounts',
   scenarios: [
-    accountScenario('read', 'read by key', (sql, account) =>
-      found(sql('SELECT balance FROM accounts WHERE id = $1', account())),
-    ),
-    accountScenario('update', 'update by key', (sql, account) =>
-      sql('UPDATE accounts SET visits = visits + 1 WHERE id = $1', account()),
-    ),
-    accountScenario('transfer', 'transfer between random accounts', async (sql, account) => {
-      const [from, to] = [account(), account()].sort((a, b) => a - b);
-      await sql('BEGIN');
+    autocommit('read', 'read by key', (sql, draw) => found(sql(READ, draw.row()))),
+    autocommit('update', 'update by key', (sql, draw) => sql(VISIT, draw.row())),
+    block('transfer', 'transfer between random accounts', async (sql, draw) => {
+      const [from, to] = [draw.row(), draw.row()].sort((a, b) => a - b);
       await sql(ADD, from, -1);
       await sql(ADD, to, 1);
-      await sql('COMMIT');
     }),
-  ],
+  ].map((each) => scenarioOf(each, (random, n) => random.between(0, n * ACCOUNTS_PER_PART - 1))),
   load: async (session, parts, layout) => {
     await session.query('CREATE TABLE accounts (id int PRIMARY KEY, balance bigint, visits int)');
     const starts = numbersUpTo(parts).map((part) => `(${(part - 1) * ACCOUNTS_PER_PART})`);
@@ -105,19 +105,12 @@ const ACCOUNTS: DataSet = {
 
 const SHOP = shopOf(2000);
 
-function scatteredScenario(name: string): Scenario {
-  const transaction = must(SHOP.transactions.find((each) => each.name === name));
-  let lastUnique = SHOP.rows;
-  const client: Scenario['client'] = (_index, random) => {
-    const draw = { row: () => random.between(1, SHOP.rows), unique: () => ++lastUnique };
-    return { run: (session) => transaction.run(sqlFor(session), draw).then(() => name) };
-  };
-  return { name, title: `shop with scattered rows: ${transaction.title}`, client };
-}
-
 const SCATTERED: DataSet = {
   title: 'A shop with scattered rows',
-  scenarios: ['join', 'order'].map(scatteredScenario),
+  scenarios: SHOP.transactions
+    .filter(({ name }) => name === 'join' || name === 'order')
+    .map((each) => ({ ...each, title: `shop with scattered rows: ${each.title}` }))
+    .map((each) => scenarioOf(each, (random) => random.between(1, SHOP.rows))),
   load: (session, _parts, layout) => loadSchema(sqlFor(session), SHOP, layout === 'split'),
   partRanges: () => Promise.resolve([]),
   check: checking(SHOP_INVARIANTS),
