@@ -93,7 +93,7 @@ export async function probeStart(
   return Object.fromEntries(Object.entries(times).map(([step, all]) => [step, medianOf(all)]));
 }
 
-/** Returns the CPU time of a new database's first inserts in milliseconds, including all threads such as V8's compiler. */
+/** Returns the milliseconds of CPU time of a new database's first inserts, in all threads including V8's compiler. */
 export async function probeInserts(
   side: Side,
   { name, schema, insert, hasLiterals, isOnFork, usesDriver, nodes }: InsertCase,
