@@ -14,7 +14,6 @@ import type { Timestamp } from '../../base/timestamp.ts';
 import { TS_ZERO, addMs } from '../../base/timestamp.ts';
 import type { ClusterAdmin } from '../../base/kv/cluster-admin.ts';
 import type {
-  BeginOptions,
   KvClient,
   LatestGet,
   LatestScan,
@@ -23,9 +22,8 @@ import type {
   RangeInfo,
   ScanRunner,
   SchemaListener,
-  SessionTxn,
-  TableFence,
 } from '../../base/kv/kv-client.ts';
+import type { BeginOptions, SessionTxn, TableFence } from '../../base/kv/kv-txn.ts';
 import type {
   HeldAdvisoryLock,
   AdvisoryLockOptions,
@@ -36,7 +34,8 @@ import type { LockQueue } from '../../base/kv/lock-queue.ts';
 import type { SpaceAdmin } from '../../base/kv/space-admin.ts';
 import { atKey, describeAt, unlessMoved } from './routing/by-range.ts';
 import type { SendResult } from './routing/range-router.ts';
-import type { RangeReply, ScanRequest, Unrouted } from '../protocol/requests.ts';
+import type { ScanRequest, Unrouted } from '../protocol/requests.ts';
+import type { RangeReply } from '../protocol/replies.ts';
 import { ClusterAdvisoryLock } from './locks/advisory-lock.ts';
 import { AdvisoryLockRecords } from './locks/advisory-lock-records.ts';
 import { areSpansUnchanged } from './reads/revalidation.ts';

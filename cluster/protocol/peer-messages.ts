@@ -6,7 +6,7 @@
  * release ignores a field that it does not know.
  */
 import type { NodeId, RangeId, TxnId } from '../../base/ids.ts';
-import type { TableFence } from '../../base/kv/kv-client.ts';
+import type { TableFence } from '../../base/kv/kv-txn.ts';
 import type { DroppedSpan } from '../../base/kv/space-admin.ts';
 import type { Key, Span } from '../../base/span.ts';
 import type { MembershipRecord } from '../membership/membership-record.ts';
@@ -59,7 +59,8 @@ import type {
 } from './bodies/snapshots.ts';
 import { REPLY, REQUEST, TRACED_REPLY } from './range-codec.ts';
 import type { RangeDescriptor } from './range-descriptor.ts';
-import type { RangeReply, RangeRequest, TracedReply } from './requests.ts';
+import type { RangeRequest } from './requests.ts';
+import type { RangeReply, TracedReply } from './replies.ts';
 
 /** A scan step may be blocked by an undecided transaction or a stalled node. */
 const SCAN_STEP_TIMEOUT_MS = 2000;

@@ -6,6 +6,8 @@
  * - Reserved values are handed out only while the reserve is open, and only after a read confirms that the row and the
  *   descriptor are unchanged. Values are therefore ordered across all nodes, and `setval` and `ALTER SEQUENCE` take
  *   effect immediately.
+ * - Sequences are not transactional, so the confirming read is exempt from TXN-5. Otherwise each `nextval` could make
+ *   the next write in the catalog's range wait for a gather.
  * - Any other writer of the row asks the owner to close the reserve, and continues after the last used value, which
  *   leaves no gap. If the owner does not respond or no longer knows the reserve, the writer continues after the whole
  *   reserve.
@@ -17,7 +19,8 @@ import { must } from '../../base/assert.ts';
 import type { MaybePromise } from '../../base/maybe-promise.ts';
 import { abandon, isPromise, thenMaybe } from '../../base/maybe-promise.ts';
 import type { Key } from '../../base/span.ts';
-import type { KvClient, KvRow } from '../../base/kv/kv-client.ts';
+import type { KvClient } from '../../base/kv/kv-client.ts';
+import type { KvRow } from '../../base/kv/kv-txn.ts';
 import type { SequenceDescriptor } from '../catalog/descriptors.ts';
 import type { State, TakenNumbers, UnusedNumbers } from './sequence-numbers.ts';
 import { decodeState, encodeState, numbersAfter, withoutUnused } from './sequence-numbers.ts';
