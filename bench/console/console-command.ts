@@ -59,6 +59,7 @@ export function runConsoleCommand(plan: ConsoleFlags): Promise<number> {
     const idle = async (): Promise<number> => {
       const [ms, [node]] = await observed(target, () => timeMs(() => sleep(seconds * 1000)));
       const { cpuUserMs = NaN, cpuSystemMs = NaN } = node?.counters ?? {};
+      if (Number.isNaN(cpuUserMs)) throw new QuorateError('bench', 'the node does not respond');
       return (cpuUserMs + cpuSystemMs) / ms;
     };
     const atRest = await costsOf(send, ROUNDS_AT_REST, idle, (viewed, alone) => viewed - alone);

@@ -1,11 +1,12 @@
 /** Starts the compared systems, and runs one measurement on one of them. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { must } from '../../base/assert.ts';
 import { QuorateError } from '../../base/errors.ts';
 import { runSql } from '../driver/queries.ts';
-import { waitFor } from '../driver/wait.ts';
 import type { CoordBenchFlags } from '../flags/target-flags.ts';
 import type { Runner } from '../runner.ts';
 import type { CellRun, Sample } from '../targets/benchmark-target.ts';
+import { SqlFailure } from '../workload.ts';
 import type { Coordinator, OnFailure } from './coordinator.ts';
 import type { KeyTable } from './sql-coordinator.ts';
 import { SQL_SCHEMA, sqlCoordinator } from './sql-coordinator.ts';
@@ -14,7 +15,8 @@ import { Window } from './window.ts';
 
 /** The longest time that a measurement may take beyond its warm-up and its window. */
 const OVERTIME_MAX_SECONDS = 60;
-const LEADER_WAIT = { maxMs: 20_000, pollMs: 100 };
+const LEADER_MAX_MS = 20_000;
+const LEADER_POLL_MS = 100;
 const TRIES_MAX = 3;
 
 /** One system and one of its interfaces. */
@@ -95,13 +97,16 @@ export async function measureOn<C extends Coordinator>(
 
 /** A new cluster refuses calls for a moment, so errors count only at the deadline. */
 async function findLeader(coordinator: Coordinator, data: Measurement['data']): Promise<number> {
-  let found: unknown;
-  const isFound = async (): Promise<boolean> => {
-    found = await coordinator.leaderOf(data).catch((error: unknown) => error);
-    return typeof found === 'number';
-  };
-  await waitFor('a leader', isFound, LEADER_WAIT).catch((timeout: unknown) => {
-    throw found instanceof Error ? found : timeout;
-  });
-  return Number(found);
+  let problem = 'no member is the leader';
+  for (const endMs = performance.now() + LEADER_MAX_MS; performance.now() < endMs;) {
+    try {
+      const leader = await coordinator.leaderOf(data);
+      if (leader !== undefined) return leader;
+    } catch (error) {
+      if (!(error instanceof SqlFailure)) throw error;
+      problem = error.message;
+    }
+    await sleep(LEADER_POLL_MS);
+  }
+  throw new QuorateError('bench', `cannot find the leader: ${problem}`);
 }

@@ -38,10 +38,8 @@ export function sqlCoordinator(target: Target, table: KeyTable, onFailure: OnFai
   };
   return {
     async leaderOf(data) {
-      const [range] = await rangesOf(
-        sqlOf(await connect(0)),
-        data === 'keys' ? table : 'coord.locks',
-      );
+      const sql = sqlOf(await connect(0));
+      const [range] = await rangesOf(sql, data === 'keys' ? table : 'coord.locks');
       return range?.leader === undefined ? undefined : range.leader - 1;
     },
     async writer(member) {

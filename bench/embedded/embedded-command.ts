@@ -82,11 +82,8 @@ async function compare(
       const result = await ${probe}(...${JSON.stringify([side, ...args])});
       process.stdout.write('result ' + JSON.stringify(result) + '\\n', () => process.exit(0));`;
     const output = await runProgram(process.execPath, ['--input-type=module', '--eval', program]);
-    const result = JSON.parse(/^result (.*)/m.exec(output)?.[1] ?? output) as Record<
-      string,
-      number
-    >;
-    for (const [name, value] of Object.entries(result))
+    const json = /^result (.*)/m.exec(output)?.[1] ?? output;
+    for (const [name, value] of Object.entries(JSON.parse(json) as Record<string, number>))
       (figures[name] ??= { Quorate: [], PGlite: [] })[side.name].push(value);
   }
   return Object.entries(figures).map(([name, { Quorate: ours, PGlite: theirs }]) => {

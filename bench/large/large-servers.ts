@@ -89,10 +89,8 @@ export async function costOf<T>(
   });
   const elections = totalCounters(nodes).raftElections ?? 0;
   servers.elections += elections;
-  return [
-    result,
-    { seconds, 'CPU seconds': sumBy(nodes, (node) => node.cpuSeconds ?? 0), elections },
-  ];
+  const cpuSeconds = sumBy(nodes, (node) => node.cpuSeconds ?? 0);
+  return [result, { seconds, 'CPU seconds': cpuSeconds, elections }];
 }
 
 /** Waits for the checkpoints and compactions of earlier work, which would slow down the next measurement. */
@@ -119,7 +117,7 @@ export async function runChange(
 }
 
 /** Adds a violation to the sample unless the query returns true. */
-export async function checked({ target }: Setting, sample: Sample, what: string, query: string) {
+export async function checked({ target }: Setting, sample: Sample, what: string, query: string): Promise<Sample> {
   const found = await withSession(target, (session) => failedChecks(session, { [what]: query }));
   return { ...sample, violations: found.concat(sample.violations ?? []) };
 }

@@ -60,13 +60,8 @@ export function renderChart(chart: Chart): Markup {
     const marks = points.map(({ place, y, min = y, max = y }) => {
       const whisker = path('whisker', `M${xOf(place)} ${yOf(min)}V${yOf(max)}`);
       const title = tag('title', {}, `${label}, ${place}: ${formatNumber(y)}`);
-      return tag(
-        'g',
-        {},
-        yOf(min) - yOf(max) < 1 ? [] : whisker,
-        marker(xOf(place), yOf(y)),
-        title,
-      );
+      const isSpread = yOf(min) - yOf(max) >= 1;
+      return tag('g', {}, isSpread ? whisker : [], marker(xOf(place), yOf(y)), title);
     });
     const steps = points.map(({ place, y }, n) => `${n === 0 ? 'M' : 'L'}${xOf(place)} ${yOf(y)}`);
     const [x, y] = legendPlaceOf(chart, i);

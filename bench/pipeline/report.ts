@@ -94,13 +94,11 @@ export function chartOf(
   { sweep, title, unit, values, series }: Summary,
   of?: 'p50' | 'p99',
 ): Chart {
+  const figure = of === undefined ? rateIn(sweep) : latencyAt(of);
   const lines = series.map(({ label, points }) => ({
     label,
     points: points.map((point) => {
-      const { median, min, max } = spreadAt(
-        point,
-        of === undefined ? rateIn(sweep) : latencyAt(of),
-      );
+      const { median, min, max } = spreadAt(point, figure);
       return { place: String(point.value), y: median, min, max };
     }),
   }));
@@ -134,9 +132,6 @@ function renderTable([header = [], ...rows]: Table): Markup {
     .map((row) => row.map((text) => tag('td', {}, text)))
     .map((cells) => tag('tr', {}, cells));
   const table = tag('table', {}, tag('thead', {}, tag('tr', {}, headings)), tag('tbody', {}, body));
-  return tag(
-    'div',
-    { class: 'table', tabindex: 0, role: 'region', 'aria-label': 'measurements' },
-    table,
-  );
+  const scrollable = { class: 'table', tabindex: 0, role: 'region', 'aria-label': 'measurements' };
+  return tag('div', scrollable, table);
 }

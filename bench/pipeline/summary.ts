@@ -109,8 +109,3 @@ export const DETAILS: Readonly<Record<string, Figure>> = {
   'CPU ms per transaction': (run) => (1000 * cpuSeconds(run)) / run.operations,
   'cores busy': (run) => (cpuSeconds(run) + run.driver.cpuSeconds) / run.seconds,
 };
-
-/** Returns the number of failed or retried operations in all runs. */
-export function countIn(runs: readonly Measurement[], what: 'errors' | 'retries'): number {
-  return sumBy(runs, (run) => sumBy(Object.values(run[what]), Number));
-}

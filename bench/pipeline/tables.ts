@@ -1,9 +1,10 @@
 /** The tables that the terminal, the page and the README share. The first row of each is its header. */
-import type { RunResult } from '../driver/result.ts';
+import type { Measurement, RunResult } from '../driver/result.ts';
+import { sumBy } from '../statistics.ts';
 import { aligned } from '../table.ts';
 import { formatNumber } from './chart.ts';
 import type { Summary } from './summary.ts';
-import { DETAILS, countIn, environmentsOf, isSimulated, rateIn, spreadAt } from './summary.ts';
+import { DETAILS, environmentsOf, isSimulated, rateIn, spreadAt } from './summary.ts';
 import { DEFAULT_CELL } from './sweeps.ts';
 
 export type Table = readonly (readonly string[])[];
@@ -33,9 +34,7 @@ export function detailTable({ sweep, series }: Summary): Table {
   const rows = series.flatMap(({ label, points }) =>
     points.map(({ value, runs }) => {
       const figures = Object.values(DETAILS).map((of) => orDash(spreadAt({ runs }, of).median));
-      return [label, value, ...figures, countIn(runs, 'retries'), countIn(runs, 'errors')].map(
-        String,
-      );
+      return [label, String(value), ...figures, countIn(runs, 'retries'), countIn(runs, 'errors')];
     }),
   );
   return [['setting', sweep.axisLabel, ...Object.keys(DETAILS), 'retried', 'failed'], ...rows];
@@ -52,11 +51,8 @@ export function checkTable({ measurements }: RunResult): Table | undefined {
     if (runs.length === 0) return [];
     const rate = spreadAt({ runs }, (run) => run.throughput).median;
     const figures = [orDash(throughput), orDash(rate), formatRatio(rate / throughput)];
-    return [
-      [...names.map((name) => parameters[name] ?? 0), ...figures, countIn(runs, 'errors')].map(
-        String,
-      ),
-    ];
+    const settings = names.map((name) => String(parameters[name] ?? 0));
+    return [[...settings, ...figures, countIn(runs, 'errors')]];
   });
   const header = [...names, 'simulated', 'real', 'ratio', 'failed'];
   return rows.length === 0 ? undefined : [header, ...rows];
@@ -70,6 +66,11 @@ export function formatResult(result: RunResult): string {
   const checks = checkTable(result);
   if (checks !== undefined) parts.push(`# ${CHECK_TITLE}\n\n${aligned(checks)}`);
   return [...parts, GAIN_NOTE].join('\n');
+}
+
+/** Returns a cell with the number of failed or retried operations in all runs. */
+function countIn(runs: readonly Measurement[], what: 'errors' | 'retries'): string {
+  return String(sumBy(runs, (run) => sumBy(Object.values(run[what]), Number)));
 }
 
 function orDash(value: number): string {

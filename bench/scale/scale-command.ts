@@ -25,6 +25,7 @@ const BASELINE = `${REPLICAS} nodes, one range`;
 const LEGEND = `All rates are simulated: each node has a simulated CPU of its own.
 Costs are per transaction, on all nodes together. "busy" is the CPU use of the mean node and of the busiest one.
 `;
+const HEADER = ['layout', 'simulated/s', 'ratio', 'busy', 'CPU ms', ...Object.keys(TRAFFIC)];
 const AXES = {
   xLabel: 'simulated machines',
   yLabel: 'simulated rate, over three machines with one range',
@@ -38,7 +39,7 @@ export async function runScaleCommand(flags: ScaleFlags): Promise<number> {
   const { clients: clientsPerNode, seconds, warmup: warmUpSeconds } = flags;
   const options = { clientsPerNode, seconds, warmUpSeconds, latency: latencyOf(flags) };
   const charts: Chart[] = [];
-  const violations: string[] = [];
+  let exitCode = 0;
   if (!flags.calibrate) print(LEGEND);
   for (const data of DATA_SETS) {
     const scenarios = data.scenarios.filter((scenario) => wanted.includes(scenario));
@@ -48,14 +49,11 @@ export async function runScaleCommand(flags: ScaleFlags): Promise<number> {
       continue;
     }
     const results = await measureLayouts(data, scenarios, sizes, options, flags.placement);
-    for (const [layout, result] of results)
-      violations.push(...result.violations.map((violation) => `${layout}: ${violation}`));
     const lines = scenarios.map((scenario) => {
+      const baseline = scenario.baseline ?? scenario;
       const byLayout = new Map<string, Sample>();
       for (const [layout, { samples }] of results) {
-        const sample = samples.get(
-          layout === BASELINE ? (scenario.baseline ?? scenario) : scenario,
-        );
+        const sample = samples.get(layout === BASELINE ? baseline : scenario);
         if (sample !== undefined) byLayout.set(layout, sample);
       }
       print(`${scenario.name}: ${scenario.title}\n${formatScenario(byLayout)}`);
@@ -65,10 +63,12 @@ export async function runScaleCommand(flags: ScaleFlags): Promise<number> {
       return { label: scenario.title, points };
     });
     charts.push({ ...AXES, title: data.title, places: sizes.map(String), lines });
+    for (const [layout, { violations }] of results)
+      exitCode |= reportViolations(violations.map((violation) => `${layout}: ${violation}`));
   }
-  if (violations.length === 0 && charts.length > 0 && flags.chart !== undefined)
+  if (exitCode === 0 && charts.length > 0 && flags.chart !== undefined)
     writeText(flags.chart, renderImage(charts));
-  return reportViolations(violations);
+  return exitCode;
 }
 
 function baselinesOf(scenarios: readonly Scenario[]): readonly Scenario[] {
@@ -118,19 +118,15 @@ export function formatScenario(samples: ReadonlyMap<string, Sample>): string {
     const { conflicts, simulatedMs, nodes } = sample;
     const busy = nodes.map(({ cpuSeconds = NaN }) => (1000 * cpuSeconds) / simulatedMs);
     const shares = [sumBy(busy, Number) / busy.length, Math.max(...busy)];
+    const counts = Object.values(TRAFFIC).map((name) => meanOf(sample, (n) => n.counters[name]));
     return [
       layout,
       rateOf(sample).toFixed(0) + (conflicts === 0 ? '' : ` (${conflicts} retried)`),
       (rateOf(sample) / baseline).toFixed(2),
       shares.map((share) => `${Math.round(100 * share)}%`).join(', '),
       (1000 * meanOf(sample, (node) => node.cpuSeconds)).toFixed(2),
-      ...Object.values(TRAFFIC).map((name) =>
-        meanOf(sample, (node) => node.counters[name]).toFixed(2),
-      ),
+      ...counts.map((count) => count.toFixed(2)),
     ];
   });
-  return aligned([
-    ['layout', 'simulated/s', 'ratio', 'busy', 'CPU ms', ...Object.keys(TRAFFIC)],
-    ...rows,
-  ]);
+  return aligned([HEADER, ...rows]);
 }
