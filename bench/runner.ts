@@ -4,8 +4,8 @@
  */
 import { must } from '../base/assert.ts';
 import { QuorateError } from '../base/errors.ts';
-import type { ClusterOptions, LocalCluster, QuorateTarget } from './driver/cluster.ts';
-import { DEFAULT_NODE_COUNT, portsOf, startCluster } from './driver/cluster.ts';
+import type { ClusterOptions, LocalCluster, Ports, QuorateTarget } from './driver/cluster.ts';
+import { DEFAULT_NODE_COUNT, PORT_FLAGS, startCluster } from './driver/cluster.ts';
 import { stopOnSignal } from './driver/interruption.ts';
 import { cannotDelay, latencyOf } from './driver/latency.ts';
 import { measure, withSession } from './driver/measure.ts';
@@ -20,13 +20,11 @@ import { temporaryDirectory } from './peers/programs.ts';
 import type { Session, Workload } from './workload.ts';
 import { SqlFailure } from './workload.ts';
 
-export type RunnerFlags = Parameters<typeof portsOf>[0] &
+export type RunnerFlags = Ports &
   Partial<LatencyFlags & Record<'postgres-port' | 'etcd-port', number>>;
 
 /** How a Quorate cluster differs from the default: three nodes of this build, with default settings. */
-export type Variant = Partial<
-  Pick<ClusterOptions, 'nodes' | 'flags' | 'isDemo' | 'node' | 'program' | 'latency'>
->;
+export type Variant = Partial<ClusterOptions>;
 
 /** Tables that several measurements share. Every `Workload` is such a data set. */
 export interface Data {
@@ -75,7 +73,7 @@ export class Runner {
     return this.once(JSON.stringify(variant), () => {
       const flags = { ...this.#flags };
       const step = ++this.#variantCount * VARIANT_PORT_STEP;
-      for (const port of ['sql-port', 'http-port', 'peer-port'] as const) flags[port] += step;
+      for (const port of PORT_FLAGS) flags[port] += step;
       const runner = this.keep(new Runner(flags, variant));
       this.#checks.push(() => runner.check());
       return runner;
@@ -107,9 +105,8 @@ export class Runner {
   /** `options` apply if this call starts the cluster. */
   cluster(options: Variant = {}): Promise<LocalCluster> {
     return this.once('Quorate', async () => {
-      const usual = { ...portsOf(this.#flags), latency: latencyOf(this.#flags) };
-      const shape = { nodes: DEFAULT_NODE_COUNT, ...options, ...this.#variant };
-      return this.keep(await startCluster({ ...usual, ...shape }));
+      const usual = { nodes: DEFAULT_NODE_COUNT, latency: latencyOf(this.#flags) };
+      return this.keep(await startCluster(this.#flags, { ...usual, ...options, ...this.#variant }));
     });
   }
 

@@ -4,6 +4,10 @@ export function sumBy<Item>(items: readonly Item[], valueOf: (item: Item) => num
   return items.reduce((sum, item) => sum + valueOf(item), 0);
 }
 
+export function meanOf(values: readonly number[]): number {
+  return sumBy(values, Number) / values.length;
+}
+
 export interface Spread {
   readonly count: number;
   readonly median: number;
@@ -27,8 +31,7 @@ export interface Estimate {
 }
 
 export function estimateOf(values: readonly number[]): Estimate {
-  const count = values.length;
-  const mean = sumBy(values, Number) / count;
+  const [count, mean] = [values.length, meanOf(values)];
   const squares = sumBy(values, (value) => (value - mean) ** 2);
   return { mean, margin: count < 2 ? Infinity : 2 * Math.sqrt(squares / (count - 1) / count) };
 }

@@ -72,7 +72,7 @@ export interface Workload {
   readonly name: string;
   /** Creates and fills the tables, dropping any that an earlier run left. Call it once, before the clients. */
   load(session: Session): Promise<void>;
-  client(index: number, count: number, random: Random): Client;
+  client(index: number, random: Random): Client;
   /** Checks the data after the clients have stopped. Returns one sentence per violation, or an empty list. */
   check(session: Session): Promise<readonly string[]>;
 }

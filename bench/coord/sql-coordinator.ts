@@ -5,7 +5,6 @@ import type { DriverSession, Target } from '../driver/target.ts';
 import { rangesOf } from '../layouts/layouts.ts';
 import type { Field, Session, Statement } from '../workload.ts';
 import type { Coordinator, OnFailure, Watcher } from './coordinator.ts';
-import { MEMBERS } from './coordinator.ts';
 
 /** The table that is watched. Leased keys have their own, so that other writes do not pay for the foreign key. */
 export type KeyTable = 'bench_keys' | 'bench_leased';
@@ -32,7 +31,7 @@ const UNLOCK = { name: 'unlock', text: 'SELECT coord.unlock($1, $2)' };
 export function sqlCoordinator(target: Target, table: KeyTable, onFailure: OnFailure): Coordinator {
   const opened: Promise<DriverSession>[] = [];
   const connect = (member: number): Promise<DriverSession> => {
-    const opening = target.connect(member, MEMBERS);
+    const opening = target.connect(member);
     opened.push(opening);
     return opening;
   };

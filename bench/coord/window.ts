@@ -26,7 +26,7 @@ export class Window {
   readonly warmUpSeconds: number;
   readonly seconds: number;
   /** Has one entry for each measured operation. */
-  readonly latencies = LatencyHistogram.empty();
+  readonly latencies = new LatencyHistogram();
   readonly #serverPids: readonly number[];
   #start: Reading | undefined;
   #end: Reading | undefined;

@@ -65,7 +65,7 @@ async function measureCosts(names: readonly string[]): Promise<Cost[]> {
     counter.take();
     await loop.run(runs);
     const calls = perRun(counter.take(), runs);
-    const counters = perRun(totalCounters(usageBetween(before, machines.observe(), [])), runs);
+    const counters = perRun(totalCounters(usageBetween(before, machines.observe())), runs);
     await loop.stop();
     const regular = Object.entries(calls).filter(([, count]) => count >= REGULAR_SHARE);
     const functions = Object.fromEntries(regular.map(([each]) => [each, 1]));

@@ -34,7 +34,7 @@ const SPLIT_PGBENCH: CostDatabase = async (session) => {
 
 function pgbench(name: string, script: Script, database: CostDatabase, runs: number): CostWorkload {
   const workload = new Pgbench(script, PGBENCH_SHAPE);
-  return { name, database, runs, client: (index, random) => workload.client(index, 0, random) };
+  return { name, database, runs, client: (index, random) => workload.client(index, random) };
 }
 
 function scriptsOf(application: Application, runs: Record<string, number>): CostWorkload[] {
@@ -52,7 +52,7 @@ function scriptsOf(application: Application, runs: Record<string, number>): Cost
 /** Three small warehouses, with five clients each. */
 function tpcc(name: string, isPartitioned: boolean): CostWorkload {
   const workload = smallTpcc(3, { isPartitioned });
-  const client: CostWorkload['client'] = (index, random) => workload.client(index, 0, random);
+  const client = workload.client.bind(workload);
   return { name, database: (session) => workload.load(session), client, runs: 150 };
 }
 

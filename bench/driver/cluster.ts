@@ -30,11 +30,12 @@ export interface ClusterNode {
   readonly login?: Endpoint;
 }
 
+export const PORT_FLAGS = ['sql-port', 'http-port', 'peer-port'] as const;
+/** The ports of the first node. */
+export type Ports = Readonly<Record<(typeof PORT_FLAGS)[number], number>>;
+
 export interface ClusterOptions {
   readonly nodes: number;
-  readonly sqlPort: number;
-  readonly httpPort: number;
-  readonly peerPort: number;
   /** If false, the cluster is started with `quorate start --nodes-per-host` instead of `quorate demo`. */
   readonly isDemo?: boolean;
   /** Additional flags that are passed unchanged to the cluster's command, such as `['--raft-batch', 'off']`. */
@@ -53,12 +54,6 @@ export type ClusterFinder = (
 ) => Promise<QuorateTarget>;
 
 export const DEFAULT_NODE_COUNT = 3;
-
-export function portsOf(
-  flags: Readonly<Record<'sql-port' | 'http-port' | 'peer-port', number>>,
-): Pick<ClusterOptions, 'sqlPort' | 'httpPort' | 'peerPort'> {
-  return { sqlPort: flags['sql-port'], httpPort: flags['http-port'], peerPort: flags['peer-port'] };
-}
 
 export interface QuorateTarget extends Target {
   readonly nodes: readonly ClusterNode[];
@@ -99,7 +94,7 @@ export interface LocalCluster {
 }
 
 /** Starts a cluster in a new temporary directory. If it fails to start, rejects with the cluster's output. */
-export async function startCluster(options: ClusterOptions): Promise<LocalCluster> {
+export async function startCluster(ports: Ports, options: ClusterOptions): Promise<LocalCluster> {
   const { node = process.execPath, program = programPath() } = options;
   const dir = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-bench-'));
   const args = [
@@ -107,9 +102,7 @@ export async function startCluster(options: ClusterOptions): Promise<LocalCluste
     String(options.nodes),
     `--data=${dir}`,
     '--restart-after=0',
-    `--sql-port=${options.sqlPort}`,
-    `--http-port=${options.httpPort}`,
-    `--peer-port=${options.peerPort}`,
+    ...PORT_FLAGS.map((flag) => `--${flag}=${ports[flag]}`),
     ...delayArguments(options.latency ?? NO_LATENCY),
     ...(options.flags ?? []),
   ];

@@ -1,5 +1,4 @@
 /** A minimal SQL interface that real and simulated clusters both offer, so that the same transactions run on both. */
-import { performance } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Session, Statement } from '../workload.ts';
 import type { Target } from './target.ts';
@@ -22,7 +21,7 @@ export interface Clock {
 
 /** A real or a simulated database, with the clock of its clients. */
 export interface Database extends Clock {
-  connect(client: number, clients: number): Promise<Connection>;
+  connect(client: number): Promise<Connection>;
 }
 
 export const REAL_CLOCK: Clock = { nowMs: () => performance.now(), sleep };
@@ -34,8 +33,8 @@ export function sqlStateOf(error: unknown): string | undefined {
 }
 
 export function databaseOf(target: Target): Database {
-  const connect = async (client: number, clients: number): Promise<Connection> => {
-    const session = await target.connect(client, clients);
+  const connect = async (client: number): Promise<Connection> => {
+    const session = await target.connect(client);
     return { sql: sqlOf(session), close: () => session.close() };
   };
   return { connect, ...REAL_CLOCK };

@@ -17,10 +17,6 @@ export class LatencyHistogram {
     numberOfSignificantValueDigits: 3,
   });
 
-  static empty(): LatencyHistogram {
-    return new LatencyHistogram();
-  }
-
   get count(): number {
     return this.#histogram.totalCount;
   }
@@ -56,7 +52,7 @@ export class LatencyHistogram {
 }
 
 export function mergeDistributions(parts: readonly Distribution[]): Distribution {
-  const merged = LatencyHistogram.empty();
+  const merged = new LatencyHistogram();
   for (const part of parts) merged.add(part);
   return merged.toDistribution();
 }

@@ -14,6 +14,7 @@ import { SqlFailure } from '../workload.ts';
 import type { Clock } from './database.ts';
 import { REAL_CLOCK } from './database.ts';
 import type { Recorder } from './recorder.ts';
+import type { MeasureOptions } from './target.ts';
 
 /** One simulated user, as the load generator sees it. */
 export interface Worker {
@@ -26,12 +27,9 @@ export interface Worker {
   rewind(): void;
 }
 
-export interface LoadOptions {
-  /** Total operations per second for an open loop. Undefined selects a closed loop. */
-  readonly rate: number | undefined;
+/** Without `operationsEach`, the workers run until `stop`. */
+export interface LoadOptions extends Pick<MeasureOptions, 'rate' | 'operationsEach'> {
   readonly retriesMax: number;
-  /** Number of operations after which each worker ends. If undefined, workers run until `stop`. */
-  readonly operationsEach?: number | undefined;
   /** Returns a uniform number in [0, 1), used to draw the gaps between arrivals. */
   readonly random: () => number;
 }

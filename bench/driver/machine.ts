@@ -5,29 +5,22 @@ import os from 'node:os';
 import path from 'node:path';
 import process from 'node:process';
 import { packageRoot, packageVersion } from '../../src/app/host/package.ts';
-import type { Build, Machine, RunResult } from './result.ts';
+import type { RunResult } from './result.ts';
 
 /** Returns the fields that every result file has, for a run that starts now. */
 export function describeRun(
   command: readonly string[],
 ): Pick<RunResult, 'date' | 'machine' | 'build' | 'command'> {
-  const date = new Date().toISOString();
-  return { date, machine: describeMachine(), build: describeBuild(), command };
-}
-
-export function describeMachine(): Machine {
   const cpus = os.cpus();
-  return {
+  const machine = {
     cpus: cpus.length,
     cpuModel: cpus[0]?.model ?? 'unknown',
     memoryBytes: os.totalmem(),
     os: `${os.type()} ${os.release()} ${os.arch()}`,
     node: process.version,
   };
-}
-
-export function describeBuild(): Build {
-  return { version: packageVersion(), commit: commitOf(packageRoot()) };
+  const build = { version: packageVersion(), commit: commitOf(packageRoot()) };
+  return { date: new Date().toISOString(), machine, build, command };
 }
 
 function commitOf(root: string): string | undefined {

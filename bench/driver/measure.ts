@@ -27,7 +27,7 @@ const SCHEDULE_STREAM = 1_000_000;
 export const measure: Measure = async (target, workload, options) => {
   if (options.isLoading !== false) await withSession(target, (session) => workload.load(session));
   const { clients, connections } = options;
-  const own = (index: number) => target.connect(index, connections ?? clients);
+  const own = (index: number) => target.connect(index);
   const connect = connections === undefined ? own : sharedSessions(connections, own);
   const workers: SessionWorker[] = [];
   const seed = (options.seed ?? 1) + (options.repetition ?? 1) - 1;
@@ -35,7 +35,7 @@ export const measure: Measure = async (target, workload, options) => {
   try {
     for (let i = 0; i < clients; i++) {
       const random = new SeededRandom(seed, i);
-      const client = workload.client(i, clients, random);
+      const client = workload.client(i, random);
       workers.push(new SessionWorker(client, random, await connect(i), () => connect(i)));
     }
     windowed = await runWindow(target, workers, options, new SeededRandom(seed, SCHEDULE_STREAM));

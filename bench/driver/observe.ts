@@ -131,7 +131,7 @@ function gcBetween(
 export function usageBetween(
   before: readonly Observation[],
   after: readonly Observation[],
-  rssMax: readonly (number | undefined)[],
+  rssMax: readonly (number | undefined)[] = [],
 ): readonly NodeUsage[] {
   return after.map((node, i) => {
     const first = before[i];

@@ -9,14 +9,14 @@ export class Recorder {
   readonly errors: Record<string, number> = {};
   readonly retries: Record<string, number> = {};
   /** How late operations started although a client was idle and waiting for them. */
-  readonly delay = LatencyHistogram.empty();
+  readonly delay = new LatencyHistogram();
   readonly #latency: Histograms = {};
   readonly #serviceTime: Histograms = {};
 
   succeeded(kind: string, latencyUs: number, serviceUs: number): void {
     this.operations++;
-    (this.#latency[kind] ??= LatencyHistogram.empty()).record(latencyUs);
-    (this.#serviceTime[kind] ??= LatencyHistogram.empty()).record(serviceUs);
+    (this.#latency[kind] ??= new LatencyHistogram()).record(latencyUs);
+    (this.#serviceTime[kind] ??= new LatencyHistogram()).record(serviceUs);
   }
 
   failed(sqlState: string, isRetried: boolean): void {

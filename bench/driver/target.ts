@@ -4,7 +4,7 @@
  * bench/peers for other databases.
  */
 import type { Session, Workload } from '../workload.ts';
-import type { Measurement, Settings, Units } from './result.ts';
+import type { Measurement, NodeUsage, Settings, Units } from './result.ts';
 import type { ConnectOptions } from '../../src/app/client/login.ts';
 
 /** A session with the extra state that the driver needs to clean it up and close it. */
@@ -18,15 +18,10 @@ export interface DriverSession extends Session {
 }
 
 /** A node's resource usage and counters, cumulative since its processes started. Missing values are unknown. */
-export interface Observation {
-  readonly name: string;
+export interface Observation extends Omit<NodeUsage, 'rssMaxBytes' | 'gc'> {
   /** The process whose resident memory is sampled. */
   readonly pid?: number | undefined;
-  readonly cpuSeconds?: number | undefined;
-  readonly mainThreadSeconds?: number | undefined;
   readonly rssBytes?: number | undefined;
-  readonly counters: Readonly<Record<string, number>>;
-  readonly gauges: Readonly<Record<string, number>>;
   readonly pauses?: Pauses | undefined;
 }
 
@@ -51,11 +46,8 @@ export interface Target {
    * protocol.
    */
   readonly endpoints: readonly Endpoint[];
-  /**
-   * Connects client number `index` of `count`. A target with several nodes spreads the clients evenly. Rejects with a
-   * `SqlFailure`.
-   */
-  connect(index: number, count?: number): Promise<DriverSession>;
+  /** Connects client number `index`. The clients are spread evenly over the nodes. Rejects with a `SqlFailure`. */
+  connect(index: number): Promise<DriverSession>;
   /**
    * Returns one observation per node, always in the same order. It never rejects, and omits values that are
    * unavailable.

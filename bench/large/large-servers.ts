@@ -117,7 +117,12 @@ export async function runChange(
 }
 
 /** Adds a violation to the sample unless the query returns true. */
-export async function checked({ target }: Setting, sample: Sample, what: string, query: string): Promise<Sample> {
+export async function checked(
+  { target }: Setting,
+  sample: Sample,
+  what: string,
+  query: string,
+): Promise<Sample> {
   const found = await withSession(target, (session) => failedChecks(session, { [what]: query }));
   return { ...sample, violations: found.concat(sample.violations ?? []) };
 }

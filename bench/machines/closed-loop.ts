@@ -70,7 +70,7 @@ export class ClosedLoop {
       operations: this.#succeeded - succeeded,
       conflicts: this.#conflicts - conflicts,
       simulatedMs: simulated.nowMs() - fromMs,
-      nodes: usageBetween(before, this.#machines.observe(), []),
+      nodes: usageBetween(before, this.#machines.observe()),
     };
   }
 

@@ -89,7 +89,7 @@ async function measurePattern(
   counts: readonly number[],
   flags: NoRetryFlags,
 ): Promise<Phase[]> {
-  const connections = [await database.connect(0, 1)];
+  const connections = [await database.connect(0)];
   try {
     const admin = must(connections[0]).sql;
     const run = new PatternRun(pattern, admin);
@@ -98,7 +98,7 @@ async function measurePattern(
     const phases: Phase[] = [];
     for (const clients of [...counts.slice(0, 1), ...counts]) {
       const isCold = phases.length === 0;
-      for (let i = 0; i < clients; i++) connections.push(await database.connect(i, clients));
+      for (let i = 0; i < clients; i++) connections.push(await database.connect(i));
       const startMs = database.nowMs();
       const elapsed = (): number => (database.nowMs() - startMs) / 1000;
       const outcome = await run.run(

@@ -1,6 +1,6 @@
 /** Splits the tables of a pattern, so that its transactions span ranges with different leaders. */
 import type { Clock, Sql } from '../driver/database.ts';
-import { evenLeaders, placeLeaders } from '../layouts/layouts.ts';
+import { spreadLeaders } from '../layouts/layouts.ts';
 
 /** Lists the tables of the current schema, with the name and type of the first column of the primary key. */
 const KEYS = `SELECT c.relname, a.attname, a.atttypid::regtype::text
@@ -24,6 +24,5 @@ export async function splitTables(clock: Clock, sql: Sql): Promise<void> {
     );
     await sql(`ALTER TABLE ${table} SPLIT AT VALUES ('${lowest}'), ('${middle ?? ifEmpty}')`);
   }
-  const nodes = (await sql('SHOW NODES')).length;
-  await placeLeaders(clock, sql, (ranges) => evenLeaders(ranges, nodes));
+  await spreadLeaders(clock, sql, (await sql('SHOW NODES')).length);
 }

@@ -1,6 +1,6 @@
 /** The flags of `quorate bench pipeline` and `quorate bench report`. */
 import type { FlagValues, Flags } from '../../src/app/flags/definition.ts';
-import { LATENCY_FLAGS, integer, portFlags } from '../flags/common-flags.ts';
+import { LATENCY_FLAGS, integer, portFlags, text } from '../flags/common-flags.ts';
 
 export const PIPELINE_FLAGS = {
   quick: { description: 'Measure fewer points.' },
@@ -31,10 +31,10 @@ export const PIPELINE_FLAGS = {
     description: 'Directory for `bench-report.html` and `bench-report.json`.',
     default: '.',
   },
-  readme: {
-    value: 'file',
-    description: "Update the chart and its caption in this copy of the project's `README.md`.",
-  },
+  readme: text(
+    'file',
+    "Update the chart and its caption in this copy of the project's `README.md`.",
+  ),
   ...LATENCY_FLAGS,
   ...portFlags(65_000),
 } as const satisfies Flags;
@@ -42,10 +42,6 @@ export const PIPELINE_FLAGS = {
 export type PipelineFlags = FlagValues<typeof PIPELINE_FLAGS>;
 
 export const REPORT_FLAGS = {
-  out: {
-    value: 'file',
-    description: 'HTML file to write.',
-    shownDefault: "the result's name with .html",
-  },
+  out: { ...text('file', 'HTML file to write.'), shownDefault: "the result's name with .html" },
   readme: PIPELINE_FLAGS.readme,
 } as const satisfies Flags;

@@ -12,7 +12,6 @@ import type { Measurement } from '../driver/result.ts';
 import type { MeasureOptions } from '../driver/target.ts';
 import { spreadLeaders } from '../layouts/layouts.ts';
 import { SimulatedCluster } from '../layouts/simulated-cluster.ts';
-import type { Load } from '../machines/closed-loop.ts';
 import { ClosedLoop } from '../machines/closed-loop.ts';
 import { CostModel } from '../machines/cost-model.ts';
 import { Machines } from '../machines/machines.ts';
@@ -81,15 +80,14 @@ async function measureSteadyState(
   { clients, parameters, units }: Shape,
   operationsMin: number,
 ): Promise<Measurement> {
-  const client: Load['client'] = (index, random) => workload.client(index, clients, random);
-  const loop = new ClosedLoop(machines, { clients, client });
-  let latency = LatencyHistogram.empty().toDistribution();
+  const loop = new ClosedLoop(machines, { clients, client: workload.client.bind(workload) });
+  let latency = new LatencyHistogram().toDistribution();
   let nodes: Measurement['nodes'] = [];
   const errors: Record<string, number> = {};
   const retries: Record<string, number> = {};
   try {
     await loop.run(WARM_UP_RUNS_PER_CLIENT * clients);
-    const histogram = LatencyHistogram.empty();
+    const histogram = new LatencyHistogram();
     loop.onSuccess = (ms) => histogram.record(1000 * ms);
     const sample = await loop.measure(Math.max(operationsMin, RUNS_PER_CLIENT * clients));
     [latency, nodes] = [histogram.toDistribution(), sample.nodes];

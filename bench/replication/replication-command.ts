@@ -46,11 +46,8 @@ function memoryTargets(flags: ReplicationBenchFlags): Group {
   const target = (name: string, how: string, transfer: Transfer, needs: string[] = []) => {
     const title = `peak memory with ${write} MiB ${how}`;
     const measure = () => withRunner(flags, (runner) => transferOn(runner, transfer));
-    return limitedTo(
-      memory,
-      { name, title, unit: 'MiB', needs },
-      { isMeasuredOnce: true, measure },
-    );
+    const cell = { isMeasuredOnce: true, measure };
+    return limitedTo(memory, { name, title, unit: 'MiB', needs }, cell);
   };
   return [
     target('memory-slot', 'for a stalled consumer', toStalledConsumer),

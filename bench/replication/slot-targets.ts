@@ -118,7 +118,7 @@ async function runWithSlot(database: Target, flags: ReplicationBenchFlags): Prom
 
 function lagOf(probes: readonly Probe[], arrivalsMs: readonly number[]): Sample {
   const since = (event: keyof Probe): LatencyHistogram => {
-    const histogram = LatencyHistogram.empty();
+    const histogram = new LatencyHistogram();
     probes.forEach((probe, i) => histogram.record(((arrivalsMs[i] ?? NaN) - probe[event]) * 1000));
     return histogram;
   };

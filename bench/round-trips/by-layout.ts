@@ -58,7 +58,7 @@ export async function connectRunner(
   { nodes, rttMs, rounding = 0.5 }: Timing,
 ): Promise<TransactionRunner> {
   const gateways: Connection[] = [];
-  for (let i = 0; i < nodes; i++) gateways.push(await database.connect(i, nodes));
+  for (let i = 0; i < nodes; i++) gateways.push(await database.connect(i));
   const half = schema.rows / 2;
   let [drawn, lastUnique] = [0, schema.rows];
   const drawOf = (isUpper: Halves): Draw => {
@@ -94,8 +94,4 @@ export async function connectRunner(
     runOnce,
     close: () => gateways.forEach((gateway) => gateway.close()),
   };
-}
-
-export function meanOf(trips: readonly number[]): number {
-  return trips.reduce((sum, each) => sum + each, 0) / trips.length;
 }

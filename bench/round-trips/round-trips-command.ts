@@ -11,8 +11,9 @@ import { LAYOUTS, REPLICAS, rangesOf, setReplicas, spreadLeaders } from '../layo
 import type { Schema, Transaction } from '../layouts/schema.ts';
 import { loadSchema } from '../layouts/schema.ts';
 import { withRunner } from '../runner.ts';
+import { meanOf } from '../statistics.ts';
 import { aligned, print } from '../table.ts';
-import { SCHEMAS, SETTLE_MS, connectRunner, meanOf } from './by-layout.ts';
+import { SCHEMAS, SETTLE_MS, connectRunner } from './by-layout.ts';
 import type { Costs } from './by-leader.ts';
 import { PLACES, SCHEMA_CHANGES, TRANSACTIONS, measureRoundTrips } from './by-leader.ts';
 import { SIMULATED_RTT_MS, placesOf, simulateLayout } from './simulated-layout.ts';
@@ -105,7 +106,7 @@ const printReal: Print = (schema, { nodes, isSplit }, flags, transactions) => {
     const cluster = await servers.cluster({ nodes: REPLICAS, flags: FIXED_LAYOUT });
     for (let count = REPLICAS; count < nodes; count++) await cluster.addNode();
     const database = databaseOf(cluster.target);
-    const admin = await database.connect(0, nodes);
+    const admin = await database.connect(0);
     await loadSchema(admin.sql, schema, isSplit);
     // Balancing would take minutes, because a range rests after each move. A change of the replica count takes effect
     // at once and prefers the same nodes, so the count is raised and then lowered again.

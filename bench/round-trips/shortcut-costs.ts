@@ -14,7 +14,8 @@ import { spreadLeaders } from '../layouts/layouts.ts';
 import type { Draw } from '../layouts/schema.ts';
 import { loadSchema } from '../layouts/schema.ts';
 import { SimulatedCluster } from '../layouts/simulated-cluster.ts';
-import { RUNS_PER_GATEWAY, SETTLE_MS, connectRunner, meanOf } from './by-layout.ts';
+import { meanOf } from '../statistics.ts';
+import { RUNS_PER_GATEWAY, SETTLE_MS, connectRunner } from './by-layout.ts';
 import type { Workload } from './shortcut-workloads.ts';
 import { CLIENTS } from './shortcut-workloads.ts';
 

@@ -26,7 +26,7 @@ const HEADER = [
 ];
 
 /** Returns a mean per transaction, on all nodes together. */
-export function meanOf(
+export function perTransaction(
   { nodes, operations }: { readonly nodes: readonly NodeUsage[]; readonly operations: number },
   valueOf: (node: NodeUsage) => number | undefined,
 ): number {
@@ -52,20 +52,20 @@ export async function calibrate(
         const workload: Workload = {
           name: scenario.name,
           load: () => Promise.resolve(),
-          client: (index, _count, random) => scenario.client(index, random, partsOf(nodes)),
+          client: (index, random) => scenario.client(index, random, partsOf(nodes)),
           check: () => Promise.resolve([]),
         };
         const real = await measure(target, workload, load);
-        const realMs = 1000 * meanOf(real, (node) => node.mainThreadSeconds);
-        const simulatedMs = 1000 * meanOf(sample, (node) => node.cpuSeconds);
+        const realMs = 1000 * perTransaction(real, (node) => node.mainThreadSeconds);
+        const simulatedMs = 1000 * perTransaction(sample, (node) => node.cpuSeconds);
         rows.push([
           scenario.name,
           String(nodes),
           realMs.toFixed(3),
           simulatedMs.toFixed(3),
           `${Math.round(100 * (simulatedMs / realMs - 1))}%`,
-          meanOf(real, (node) => node.counters['logSyncs']).toFixed(2),
-          meanOf(sample, (node) => node.counters['diskSyncs']).toFixed(2),
+          perTransaction(real, (node) => node.counters['logSyncs']).toFixed(2),
+          perTransaction(sample, (node) => node.counters['diskSyncs']).toFixed(2),
         ]);
       }
     });

@@ -2,7 +2,6 @@
 import { must } from '../../base/assert.ts';
 import type { Sql } from '../driver/database.ts';
 import { sqlOf } from '../driver/database.ts';
-import { SeededRandom } from '../driver/random.ts';
 import type { RangePlace } from '../layouts/layouts.ts';
 import { rangesOf } from '../layouts/layouts.ts';
 import type { Transaction } from '../layouts/schema.ts';
@@ -173,12 +172,12 @@ export function smallTpcc(
   warehouses: number,
   layout: { isPartitioned?: boolean; hasItemCopies?: boolean },
 ): Tpcc {
-  const [scale, random] = [{ ...SMALL_SCALE, warehouses }, new SeededRandom(1)];
-  return new Tpcc({ scale, random, isPipelined: true, isSplit: false, ...layout });
+  const scale = { ...SMALL_SCALE, warehouses };
+  return new Tpcc({ scale, isPipelined: true, isSplit: false, ...layout });
 }
 
 const TPCC_SCENARIOS = tenantScenarios('tpcc', 'TPC-C by warehouse', (index, random, parts) =>
-  smallTpcc(parts, {}).client(index, 0, random),
+  smallTpcc(parts, {}).client(index, random),
 );
 
 const WAREHOUSES: DataSet = {
@@ -191,7 +190,7 @@ const WAREHOUSES: DataSet = {
       baseline: must(TPCC_SCENARIOS[0]),
       isAtLeader: true,
       client: (index, random, parts) =>
-        smallTpcc(parts, { hasItemCopies: true }).client(index, 0, random),
+        smallTpcc(parts, { hasItemCopies: true }).client(index, random),
     },
   ],
   load: async (session, parts, layout) => {

@@ -12,9 +12,9 @@ import { TRAFFIC } from '../machines/machines.ts';
 import type { Chart } from '../pipeline/chart.ts';
 import { renderImage } from '../pipeline/chart.ts';
 import { writeText } from '../result-file.ts';
-import { sumBy } from '../statistics.ts';
+import { meanOf } from '../statistics.ts';
 import { aligned, print, reportViolations } from '../table.ts';
-import { calibrate, meanOf } from './calibration.ts';
+import { calibrate, perTransaction } from './calibration.ts';
 import type { DataSet, Scenario } from './data-sets.ts';
 import { DATA_SETS } from './data-sets.ts';
 import type { ClusterResult, RunOptions } from './simulated-run.ts';
@@ -117,15 +117,15 @@ export function formatScenario(samples: ReadonlyMap<string, Sample>): string {
   const rows = [...samples].map(([layout, sample]) => {
     const { conflicts, simulatedMs, nodes } = sample;
     const busy = nodes.map(({ cpuSeconds = NaN }) => (1000 * cpuSeconds) / simulatedMs);
-    const shares = [sumBy(busy, Number) / busy.length, Math.max(...busy)];
-    const counts = Object.values(TRAFFIC).map((name) => meanOf(sample, (n) => n.counters[name]));
+    const shares = [meanOf(busy), Math.max(...busy)];
+    const countOf = (name: string) => perTransaction(sample, (node) => node.counters[name]);
     return [
       layout,
       rateOf(sample).toFixed(0) + (conflicts === 0 ? '' : ` (${conflicts} retried)`),
       (rateOf(sample) / baseline).toFixed(2),
       shares.map((share) => `${Math.round(100 * share)}%`).join(', '),
-      (1000 * meanOf(sample, (node) => node.cpuSeconds)).toFixed(2),
-      ...counts.map((count) => count.toFixed(2)),
+      (1000 * perTransaction(sample, (node) => node.cpuSeconds)).toFixed(2),
+      ...Object.values(TRAFFIC).map((name) => countOf(name).toFixed(2)),
     ];
   });
   return aligned([HEADER, ...rows]);

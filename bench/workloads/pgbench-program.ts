@@ -87,7 +87,7 @@ export function failuresIn(output: string): Record<string, number> {
  * transaction failed. With `-R`, it is measured from the scheduled start.
  */
 async function readLogs(dir: string): Promise<LatencyHistogram> {
-  const histogram = LatencyHistogram.empty();
+  const histogram = new LatencyHistogram();
   for (const file of fs.readdirSync(dir)) {
     const lines = readline.createInterface({ input: fs.createReadStream(path.join(dir, file)) });
     for await (const line of lines) {

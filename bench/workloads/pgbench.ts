@@ -97,7 +97,7 @@ export class Pgbench implements Workload {
     await fill('accounts', accounts, (aid) => `${aid}\t${Math.ceil(aid / accounts)}\t0\t${filler}`);
   }
 
-  client(_index: number, _count: number, random: Random): Client {
+  client(_index: number, random: Random): Client {
     return { run: (session) => this.#run(session, random).then(() => this.script) };
   }
 

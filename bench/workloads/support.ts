@@ -31,7 +31,7 @@ export function padded(text: string, characters: number): string {
 export function clientsRunning(
   run: (session: Session, random: Random) => Promise<string>,
 ): Workload['client'] {
-  return (_index, _count, random) => ({ run: (session) => run(session, random) });
+  return (_index, random) => ({ run: (session) => run(session, random) });
 }
 
 export async function recreateTable(

@@ -4,7 +4,7 @@ import type { ScriptItem } from '../../src/app/client/statement-splitter.ts';
 import { StatementSplitter } from '../../src/app/client/statement-splitter.ts';
 import { SeededRandom } from '../driver/random.ts';
 import { readText } from '../result-file.ts';
-import type { Client, Random, Workload } from '../workload.ts';
+import type { Workload } from '../workload.ts';
 import { SqlFailure } from '../workload.ts';
 import { scriptClient } from './pgbench-script.ts';
 
@@ -25,9 +25,9 @@ export function userScript(file: string, initFile: string | undefined): Workload
   const end = /(?:;|\\.*)$/.test(body) ? '' : ';';
   const textOf = (index: number): string =>
     `\\set scale 1\n\\set client_id ${index}\n${body}${end}`;
-  const client = (index: number, _count: number, random: Random): Client =>
+  const client: Workload['client'] = (index, random) =>
     scriptClient({ name: 'script', text: textOf(index) }, 'prepared', random);
-  client(0, 1, new SeededRandom(1));
+  client(0, new SeededRandom(1));
   checkVariables(file, textOf(0));
   const statements = initFile === undefined ? [] : statementsOf(readText(initFile));
   return {

@@ -7,8 +7,9 @@ import path from 'node:path';
 import { expect, it } from 'vitest';
 import { must } from '../../base/assert.ts';
 import { LAYOUTS } from '../../bench/layouts/layouts.ts';
-import { SCHEMAS, meanOf } from '../../bench/round-trips/by-layout.ts';
+import { SCHEMAS } from '../../bench/round-trips/by-layout.ts';
 import { SIMULATED_RTT_MS, simulateLayout } from '../../bench/round-trips/simulated-layout.ts';
+import { meanOf } from '../../bench/statistics.ts';
 import { aligned } from '../../bench/table.ts';
 import { ROOT } from '../support/project-root.ts';
 

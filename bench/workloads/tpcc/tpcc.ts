@@ -33,8 +33,6 @@ import type { Step, Terminal } from './terminal.ts';
 
 export interface TpccOptions {
   readonly scale: Scale;
-  /** The random source for the initial table contents. */
-  readonly random: Random;
   /** If true, independent statements are pipelined in one round trip. */
   readonly isPipelined: boolean;
   /** If true, each warehouse gets its own ranges, with leaders spread over the nodes. This works only on Quorate. */
@@ -77,7 +75,6 @@ export const tpcc = define({
   make: ({ warehouses, size, pipeline, split }) =>
     new Tpcc({
       scale: { ...(size === 'full' ? FULL_SCALE : TEST_SCALE), warehouses },
-      random: new SeededRandom(1),
       isPipelined: pipeline === 'on',
       isSplit: split === 'on',
     }),
@@ -92,7 +89,7 @@ export class Tpcc implements Workload {
   }
 
   async load(session: Session): Promise<void> {
-    const { scale, random, isSplit, isPartitioned = false, hasItemCopies = false } = this.#options;
+    const { scale, isSplit, isPartitioned = false, hasItemCopies = false } = this.#options;
     for (const table of [...TABLES_BY_WAREHOUSE.toReversed(), 'item', 'item_copy'])
       await session.query(`drop table if exists ${table}`);
     const statements = [...CREATE_TABLES, ...(hasItemCopies ? [CREATE_ITEM_COPIES] : [])];
@@ -102,13 +99,13 @@ export class Tpcc implements Workload {
       : statements;
     for (const statement of schema) await session.query(statement);
     if (isSplit) await splitByWarehouse(session, scale.warehouses);
-    await loadRows(session, scale, random);
+    await loadRows(session, scale, new SeededRandom(1));
     if (hasItemCopies) await session.query(FILL_ITEM_COPIES);
     await session.query('analyze');
   }
 
   /** Returns a terminal. Terminals are assigned round-robin to warehouses, and then to districts. */
-  client(index: number, _count: number, random: Random): Client {
+  client(index: number, random: Random): Client {
     const { scale, isPipelined, hasItemCopies = false } = this.#options;
     const district = 1 + (Math.floor(index / scale.warehouses) % scale.districtsPerWarehouse);
     const warehouse = 1 + (index % scale.warehouses);

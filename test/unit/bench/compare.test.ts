@@ -14,7 +14,7 @@ function measured(
   repetition: number,
   more: Partial<Measurement> = {},
 ): Measurement {
-  const histogram = LatencyHistogram.empty();
+  const histogram = new LatencyHistogram();
   for (let us = 1000; us <= 2000; us += 10) histogram.record(us);
   return {
     workload: 'w',

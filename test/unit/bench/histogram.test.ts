@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { LatencyHistogram, mergeDistributions } from '../../../bench/driver/histogram.ts';
 
 function of(values: Iterable<number>): LatencyHistogram {
-  const histogram = LatencyHistogram.empty();
+  const histogram = new LatencyHistogram();
   for (const value of values) histogram.record(value);
   return histogram;
 }

@@ -50,7 +50,7 @@ describe('the patterns', () => {
 it('the simulator shows that reservations prevent failures, unless they are switched off', async () => {
   const failures = (contentionOff: Mechanism[]): Promise<number> =>
     simulate(1, { contentionOff }, async (database) => {
-      const connections = await Promise.all([0, 1, 2, 3].map((i) => database.connect(i, 4)));
+      const connections = await Promise.all([0, 1, 2, 3].map((i) => database.connect(i)));
       const clients = connections.map(({ sql }) => sql);
       const run = new PatternRun(
         must(PATTERNS.find(({ name }) => name === 'slots')),

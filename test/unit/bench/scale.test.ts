@@ -70,7 +70,7 @@ it("a client at its tenant's leader commits without a request to another node", 
 
 it("the tenants' shop keeps its invariants, and they notice a lost write", () =>
   simulate(1, {}, async (database) => {
-    const { sql } = await database.connect(0, 1);
+    const { sql } = await database.connect(0);
     for (const text of setUp(2, true)) await sql(text);
     const random = new SeededRandom(1);
     const kinds = new Set<string>();
@@ -89,7 +89,7 @@ it("the tenants' shop keeps its invariants, and they notice a lost write", () =>
 
 it('split tables have two ranges with different leaders', () =>
   simulate(1, {}, async (database) => {
-    const { sql } = await database.connect(0, 1);
+    const { sql } = await database.connect(0);
     await sql(`CREATE TABLE filled (id int, n int, PRIMARY KEY (id, n));
       CREATE TABLE empty (id uuid PRIMARY KEY);
       INSERT INTO filled SELECT generate_series(1, 10), 0`);

@@ -25,7 +25,7 @@ let server: LocalServer;
 let session: WireSession;
 
 function tpcc(isPipelined: boolean): Tpcc {
-  return new Tpcc({ scale: SCALE, random: new SeededRandom(7), isPipelined, isSplit: false });
+  return new Tpcc({ scale: SCALE, isPipelined, isSplit: false });
 }
 
 async function one(sql: string): Promise<string> {
@@ -59,7 +59,7 @@ describe('TPC-C, loaded', () => {
 
 describe('TPC-C, run', () => {
   it.each([true, false])('stays consistent, pipelined: %s', async (isPipelined) => {
-    const client = tpcc(isPipelined).client(1, 4, new SeededRandom(11));
+    const client = tpcc(isPipelined).client(1, new SeededRandom(11));
     const closed = await connectSession({
       host: '127.0.0.1',
       port: server.port,
@@ -86,7 +86,7 @@ describe('TPC-C, run', () => {
     expect(Number(sold)).toBeGreaterThan(30);
     expect(await one('select sum(d_next_o_id - 21) from district where d_w_id = 1')).toBe('0');
     const random = new SeededRandom(3);
-    const client = tpcc(true).client(0, 1, random);
+    const client = tpcc(true).client(0, random);
     let newOrders = 0;
     for (let i = 0; i < 230; i++) if ((await client.run(session)) === 'neworder') newOrders++;
     const kept = Number(await one('select sum(d_next_o_id - 21) from district where d_w_id = 1'));

@@ -40,7 +40,7 @@ async function answerTo({ number, sql }: TpchQuery, from: DriverSession): Promis
 async function askPostgres(): Promise<void> {
   const postgres = await startPostgres({ port: POSTGRES_PORT, standbys: 0 });
   try {
-    const asked = await postgres.target('postgres', '').connect(0, 1);
+    const asked = await postgres.target('postgres', '').connect(0);
     await loadTpch(asked, SCALE, SEED);
     const answers: string[] = [];
     for (const query of tpchQueries(SCALE)) answers.push(await answerTo(query, asked));

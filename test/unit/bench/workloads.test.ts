@@ -106,7 +106,7 @@ async function violationsOf(workload: Workload, lie: Lie): Promise<readonly stri
   await workload.load(own);
   await Promise.all(
     others.map(async (session, i) => {
-      const client = workload.client(i, clients, new SeededRandom(5, i));
+      const client = workload.client(i, new SeededRandom(5, i));
       const lying = new LyingSession(session, lie);
       for (let n = 0; n < operations; n++) {
         await client.run(lying).catch(async (error: unknown) => {
