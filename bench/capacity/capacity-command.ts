@@ -5,25 +5,76 @@
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { QuorateError } from '../../base/errors.ts';
 import { chosen } from '../chosen.ts';
 import type { LocalCluster } from '../driver/cluster.ts';
-import { restartingCluster } from '../driver/node-faults.ts';
+import { sqlOf } from '../driver/database.ts';
+import { withSession } from '../driver/measure.ts';
+import { loseDisk, restartNode, restartingCluster, untilHealthy } from '../driver/node-faults.ts';
 import { anonymousBytesOf } from '../driver/observe.ts';
 import { MIB } from '../driver/peak-memory.ts';
+import { runSql } from '../driver/queries.ts';
 import { percentileOf } from '../driver/scheduled-latency.ts';
+import { timeMs, waitFor } from '../driver/wait.ts';
 import type { CapacityBenchFlags } from '../flags/workload-flags.ts';
+import type { RangePlace } from '../layouts/layouts.ts';
+import { rangesOf } from '../layouts/layouts.ts';
 import { withRunner } from '../runner.ts';
 import { startTable } from '../table.ts';
-import type { Setting, Step } from './capacity-steps.ts';
-import { REBUILT_NODE, STEPS, checkSums } from './capacity-steps.ts';
 import { Documents } from './documents.ts';
-import { SteadyWorkload } from './steady-workload.ts';
 
 /** Disk space for each byte of rows: four nodes and a backup, with room for compactions. */
 const DISK_FACTOR = 4;
 const SAMPLE_MS = 250;
 const COLUMNS = ['seconds', 'p50 ms', 'p99 ms', 'max ms', 'elections', 'peak MiB', 'disk GB'];
+const QUIET_MS = 20_000;
+const REBUILT_NODE = 3;
+const ADDED_NODE = 4;
+/** A new node counts as filled with this share of the ranges. Its even share is three quarters. */
+const FILLED_SHARE = 0.6;
+const RANGES_POLL_MS = 2000;
+
+/** Resolves to a remark for the report, which may be empty. */
+type Step = (cluster: LocalCluster, documents: Documents) => Promise<string>;
+
+const load: Step = (_cluster, documents) => documents.load();
+
+/** The operations beside the steady workload, in the order in which they run. */
+const STEPS: Readonly<Record<string, Step>> = {
+  quiet: () => sleep(QUIET_MS, ''),
+  restart: (cluster) => restartLeader(cluster, 'SIGTERM'),
+  kill: (cluster) => restartLeader(cluster, 'SIGKILL'),
+  index: async (cluster, documents) => {
+    await runSql(cluster.target, 'CREATE INDEX ON documents (title)');
+    const id = documents.rows - 1;
+    const lookup = `SELECT id FROM documents WHERE title = 'Document ${id}'`;
+    if ((await runSql(cluster.target, lookup)).join() !== String(id))
+      throw new Error('the new index lacks a row');
+    return '';
+  },
+  backup: async (cluster) => {
+    const [row] = await runSql(cluster.target, "BACKUP TO 'file:capacity' WITH (standalone)");
+    return `${(Number(row?.[3]) / 1e9).toFixed(1)} GB`;
+  },
+  rebuild: async (cluster) => {
+    await loseDisk(cluster, REBUILT_NODE);
+    await untilHealthy(cluster, REBUILT_NODE);
+    return '';
+  },
+  add: async (cluster) => {
+    await cluster.addNode();
+    let remark = '';
+    await waitFor('the new node to be filled', async () => {
+      await sleep(RANGES_POLL_MS);
+      const ranges = await rangesIn(cluster);
+      const own = ranges.filter(({ replicas }) => replicas.includes(ADDED_NODE));
+      remark = `${own.length} of ${ranges.length} ranges`;
+      return own.length >= Math.floor(ranges.length * FILLED_SHARE);
+    });
+    return remark;
+  },
+};
 
 export async function runCapacityCommand(flags: CapacityBenchFlags): Promise<number> {
   const bytes = flags.megabytes * 1e6;
@@ -32,18 +83,17 @@ export async function runCapacityCommand(flags: CapacityBenchFlags): Promise<num
   requireDiskSpace(bytes * DISK_FACTOR);
   return withRunner(flags, async (runner) => {
     const cluster = await runner.cluster(restartingCluster(flags.memory, runner.directory()));
-    const documents = new Documents(bytes);
-    const setting = { cluster, documents, workload: new SteadyWorkload(cluster.target, documents) };
+    const documents = new Documents(cluster.target, bytes);
     const printRow = startTable(['operation', ...COLUMNS, 'remarks']);
     const report = async (name: string, step: Step): Promise<boolean> => {
-      const { isOk, cells } = await measure(setting, step);
+      const { isOk, cells } = await measure(cluster, documents, step);
       printRow([name, ...cells]);
       return isOk;
     };
     if (!(await report('load', load))) return 1;
-    const results = [await report('sums', () => checkSums(setting, 1))];
+    const results = [await report('sums', checkSums(1))];
     for (const { name, step } of steps) results.push(await report(name, step));
-    results.push(await report('sums', () => checkSums(setting, REBUILT_NODE)));
+    results.push(await report('sums', checkSums(REBUILT_NODE)));
     return results.includes(false) ? 1 : 0;
   });
 }
@@ -55,38 +105,24 @@ function requireDiskSpace(bytes: number): void {
   throw new QuorateError('config', `${needs}: set TMPDIR, or lower --megabytes`);
 }
 
-async function load({ cluster, documents }: Setting): Promise<string> {
-  const seconds: string[] = [];
-  let sinceMs = performance.now();
-  await documents.load(cluster.target, (rows) => {
-    if (rows * 5 < (seconds.length + 1) * documents.rows) return;
-    seconds.push(((performance.now() - sinceMs) / 1000).toFixed(0));
-    sinceMs = performance.now();
-  });
-  return `${documents.rows} rows; seconds for each fifth: ${seconds.join(', ')}`;
-}
-
 /** Runs a step and returns its row. Memory and disk space are those of the largest node. */
-async function measure(setting: Setting, step: Step): Promise<{ isOk: boolean; cells: string[] }> {
-  const { cluster, workload } = setting;
+async function measure(cluster: LocalCluster, documents: Documents, step: Step) {
   const before = await electionsByProcess(cluster);
   let peakBytes = 0;
   const sampler = setInterval(() => {
     for (const { pid = 0 } of cluster.target.nodes)
       peakBytes = Math.max(peakBytes, anonymousBytesOf(pid) ?? 0);
   }, SAMPLE_MS);
-  let [isOk, remark, seconds] = [true, '', 0];
-  const work = async (): Promise<void> => {
-    const startMs = performance.now();
-    remark = await step(setting).catch((error: unknown) => {
-      isOk = false;
-      return `FAILED: ${String(error)}`;
-    });
-    seconds = (performance.now() - startMs) / 1000;
+  let [isOk, remark, ms] = [true, '', 0];
+  const failed = (error: unknown): string => {
+    isOk = false;
+    return `FAILED: ${String(error)}`;
   };
+  const run = async () => (remark = await step(cluster, documents).catch(failed));
+  const work = async () => (ms = await timeMs(run));
   const { times, failures } = await (step === load
     ? work().then(() => ({ times: [], failures: [] }))
-    : workload.runBeside(work));
+    : documents.runBeside(work));
   clearInterval(sampler);
   let elections = 0;
   for (const [pid, count] of await electionsByProcess(cluster))
@@ -95,14 +131,14 @@ async function measure(setting: Setting, step: Step): Promise<{ isOk: boolean; c
   const latencies = [percentileOf(times, 50), percentileOf(times, 99), longest];
   const disk = cluster.target.nodes.map((_, i) => bytesIn(path.join(cluster.dir, `node${i + 1}`)));
   const cells = [
-    seconds.toFixed(0),
+    (ms / 1000).toFixed(0),
     ...latencies.map((time) => (times.length === 0 ? '-' : (time / 1000).toFixed(0))),
     String(elections),
     (peakBytes / MIB).toFixed(0),
     (Math.max(...disk) / 1e9).toFixed(1),
   ];
-  const failed = `${failures.length} of ${times.length} failed (${[...new Set(failures)].join(', ')})`;
-  const remarks = [remark, failures.length > 0 ? failed : ''].filter(Boolean).join('; ');
+  const errors = `${failures.length} of ${times.length} failed (${[...new Set(failures)].join(', ')})`;
+  const remarks = [remark, failures.length > 0 ? errors : ''].filter(Boolean).join('; ');
   return { isOk, cells: [...cells, remarks] };
 }
 
@@ -117,4 +153,28 @@ function bytesIn(dir: string): number {
   for (const name of fs.readdirSync(dir, { recursive: true, encoding: 'utf8' }))
     bytes += fs.statSync(path.join(dir, name), { throwIfNoEntry: false })?.size ?? 0;
   return bytes;
+}
+
+/** Returns a step that checks all rows through one node. */
+function checkSums(nodeId: number): Step {
+  return async (cluster, documents) => {
+    await withSession(cluster.target, (session) => documents.check(session), nodeId - 1);
+    return `${(await rangesIn(cluster)).length} ranges`;
+  };
+}
+
+function rangesIn({ target }: LocalCluster): Promise<readonly RangePlace[]> {
+  return withSession(target, (session) => rangesOf(sqlOf(session)));
+}
+
+/** Restarts the node that leads the most ranges. */
+async function restartLeader(cluster: LocalCluster, signal: 'SIGTERM' | 'SIGKILL') {
+  const ranges = await rangesIn(cluster);
+  const ledBy = (id: number): number => ranges.filter(({ leader }) => leader === id).length;
+  const counts = cluster.target.nodes.map((_, i) => ledBy(i + 1));
+  const most = Math.max(...counts);
+  const nodeId = counts.indexOf(most) + 1;
+  await restartNode(cluster, nodeId, signal);
+  const seconds = (await timeMs(() => untilHealthy(cluster, nodeId))) / 1000;
+  return `led ${most} ranges; healthy ${seconds.toFixed(0)} s after its start`;
 }

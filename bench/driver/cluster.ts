@@ -11,20 +11,12 @@ import process from 'node:process';
 import { QuorateError } from '../../base/errors.ts';
 import { NO_LATENCY, delayArguments } from '../../src/app/flags/delay-flags.ts';
 import { programPath } from '../../src/app/host/package.ts';
-import { killOnExit, runProgram } from '../peers/programs.ts';
+import { endProcess, killOnExit, runProgram } from '../peers/programs.ts';
 import { stopOnSignal } from './interruption.ts';
 import type { Latency } from './latency.ts';
-import {
-  countersOf,
-  cpuSecondsOf,
-  fetchStatus,
-  mainThreadSecondsOf,
-  pausesOf,
-  rssBytesOf,
-} from './observe.ts';
-import { endpointOf } from './queries.ts';
-import { connectSession } from './session.ts';
-import type { DriverSession, Endpoint, Observation, Target } from './target.ts';
+import { observeNode } from './observe.ts';
+import { targetAt } from './queries.ts';
+import type { Endpoint, Target } from './target.ts';
 
 export interface ClusterNode {
   readonly name: string;
@@ -38,11 +30,12 @@ export interface ClusterNode {
   readonly login?: Endpoint;
 }
 
+export const PORT_FLAGS = ['sql-port', 'http-port', 'peer-port'] as const;
+/** The ports of the first node. */
+export type Ports = Readonly<Record<(typeof PORT_FLAGS)[number], number>>;
+
 export interface ClusterOptions {
   readonly nodes: number;
-  readonly sqlPort: number;
-  readonly httpPort: number;
-  readonly peerPort: number;
   /** If false, the cluster is started with `quorate start --nodes-per-host` instead of `quorate demo`. */
   readonly isDemo?: boolean;
   /** Additional flags that are passed unchanged to the cluster's command, such as `['--raft-batch', 'off']`. */
@@ -62,54 +55,21 @@ export type ClusterFinder = (
 
 export const DEFAULT_NODE_COUNT = 3;
 
-export function portsOf(
-  flags: Readonly<Record<'sql-port' | 'http-port' | 'peer-port', number>>,
-): Pick<ClusterOptions, 'sqlPort' | 'httpPort' | 'peerPort'> {
-  return { sqlPort: flags['sql-port'], httpPort: flags['http-port'], peerPort: flags['peer-port'] };
-}
-
-export class QuorateTarget implements Target {
-  readonly name = 'quorate';
+export interface QuorateTarget extends Target {
   readonly nodes: readonly ClusterNode[];
-
-  constructor(nodes: readonly ClusterNode[]) {
-    this.nodes = nodes;
-  }
-
-  get endpoints(): readonly Endpoint[] {
-    return this.nodes.map(
-      ({ host, sqlPort, login }) =>
-        login ?? {
-          host,
-          port: sqlPort,
-          user: 'quorate',
-          database: 'quorate',
-        },
-    );
-  }
-
-  connect(index: number): Promise<DriverSession> {
-    return connectSession(endpointOf(this, index));
-  }
-
-  observe(): Promise<readonly Observation[]> {
-    return Promise.all(this.nodes.map((node) => observeNode(node)));
-  }
-
-  sampleRss(): readonly (number | undefined)[] {
-    return this.nodes.map(({ pid }) => (pid === undefined ? undefined : rssBytesOf(pid)));
-  }
 }
 
-async function observeNode({ name, host, httpPort, pid }: ClusterNode): Promise<Observation> {
-  const status = httpPort === undefined ? undefined : await fetchStatus(host, httpPort);
+export function quorateTarget(nodes: readonly ClusterNode[]): QuorateTarget {
+  const usual = { user: 'quorate', database: 'quorate' };
+  const endpoints = nodes.map(
+    ({ host, sqlPort: port, login }) => login ?? { ...usual, host, port },
+  );
+  const observe = ({ name, host, httpPort, pid }: ClusterNode) =>
+    observeNode(name, httpPort === undefined ? undefined : `http://${host}:${httpPort}`, pid);
   return {
-    name,
-    cpuSeconds: pid === undefined ? undefined : cpuSecondsOf(pid),
-    mainThreadSeconds: pid === undefined ? undefined : mainThreadSecondsOf(pid),
-    rssBytes: pid === undefined ? undefined : rssBytesOf(pid),
-    ...countersOf(status),
-    pauses: pausesOf(status),
+    ...targetAt('quorate', endpoints),
+    nodes,
+    observe: () => Promise.all(nodes.map(observe)),
   };
 }
 
@@ -119,7 +79,7 @@ function clusterIn(dir: string): QuorateTarget {
   const { nodes } = JSON.parse(text) as {
     nodes: { id: number; pid: number; host: string; sqlPort: number; httpPort: number }[];
   };
-  return new QuorateTarget(nodes.map(({ id, ...node }) => ({ name: `node ${id}`, ...node })));
+  return quorateTarget(nodes.map(({ id, ...node }) => ({ name: `node ${id}`, ...node })));
 }
 
 export interface LocalCluster {
@@ -134,7 +94,7 @@ export interface LocalCluster {
 }
 
 /** Starts a cluster in a new temporary directory. If it fails to start, rejects with the cluster's output. */
-export async function startCluster(options: ClusterOptions): Promise<LocalCluster> {
+export async function startCluster(ports: Ports, options: ClusterOptions): Promise<LocalCluster> {
   const { node = process.execPath, program = programPath() } = options;
   const dir = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-bench-'));
   const args = [
@@ -142,15 +102,13 @@ export async function startCluster(options: ClusterOptions): Promise<LocalCluste
     String(options.nodes),
     `--data=${dir}`,
     '--restart-after=0',
-    `--sql-port=${options.sqlPort}`,
-    `--http-port=${options.httpPort}`,
-    `--peer-port=${options.peerPort}`,
+    ...PORT_FLAGS.map((flag) => `--${flag}=${ports[flag]}`),
     ...delayArguments(options.latency ?? NO_LATENCY),
     ...(options.flags ?? []),
   ];
   let child: ChildProcess;
   const stop = async (): Promise<void> => {
-    await ended(child);
+    await endProcess(child, 'SIGTERM');
     fs.rmSync(dir, { recursive: true, force: true });
   };
   const start = async (): Promise<void> => {
@@ -167,17 +125,10 @@ export async function startCluster(options: ClusterOptions): Promise<LocalCluste
       return clusterIn(dir);
     },
     dir,
-    restart: (data) => (data === 'empty' ? stop() : ended(child)).then(start),
+    restart: (data) => (data === 'empty' ? stop() : endProcess(child, 'SIGTERM')).then(start),
     addNode: () => runProgram(node, [program, 'node', 'add', '--data', dir]),
     stop,
   };
-}
-
-async function ended(child: ChildProcess): Promise<void> {
-  if (child.exitCode !== null || child.signalCode !== null) return;
-  const exited = new Promise((resolve) => child.once('exit', resolve));
-  child.kill('SIGTERM');
-  await exited;
 }
 
 /**

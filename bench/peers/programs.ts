@@ -2,8 +2,9 @@
  * Finds and runs third-party programs, which are optional. Servers run as children of this process and are killed when
  * it exits.
  */
-import type { ChildProcess, SpawnOptions } from 'node:child_process';
-import { spawn, spawnSync } from 'node:child_process';
+import type { ChildProcess, ExecFileOptions, SpawnOptions } from 'node:child_process';
+import { execFile, spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
@@ -11,7 +12,7 @@ import process from 'node:process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { QuorateError } from '../../base/errors.ts';
 
-const OUTPUT_LENGTH_MAX = 1 << 20;
+const OUTPUT_BYTES_MAX = 64 << 20;
 const START_MAX_MS = 60_000;
 const START_POLL_MS = 50;
 const STOP_MAX_MS = 15_000;
@@ -19,10 +20,8 @@ const STOP_MAX_MS = 15_000;
 /** Returns the path of an executable, searching `directories` first and then PATH. */
 export function findProgram(name: string, directories: readonly string[] = []): string | undefined {
   const searched = [...directories, ...(process.env['PATH'] ?? '').split(path.delimiter)];
-  return searched
-    .filter((directory) => directory !== '')
-    .map((directory) => path.join(directory, name))
-    .find((file) => isExecutable(file));
+  const files = searched.filter(Boolean).map((directory) => path.join(directory, name));
+  return files.find(isExecutable);
 }
 
 export function whyNotInstalled(program: string): string | undefined {
@@ -44,30 +43,23 @@ function isExecutable(file: string): boolean {
 }
 
 /**
- * Runs a program to completion and returns its combined stdout and stderr. Unless it exits with one of `exitCodes`,
+ * Runs a program to completion and returns its stdout, followed by its stderr. Unless it exits with one of `exitCodes`,
  * rejects with the end of that output.
  */
 export function runProgram(
   file: string,
   args: readonly string[],
-  options: SpawnOptions = {},
+  options: ExecFileOptions = {},
   exitCodes: readonly unknown[] = [0],
 ): Promise<string> {
   return new Promise((resolve, reject) => {
-    const child = spawn(file, args, { ...options, stdio: ['ignore', 'pipe', 'pipe'] });
-    const end = killOnExit(child);
-    let output = '';
-    const hear = (chunk: Buffer): void => {
-      if (output.length < OUTPUT_LENGTH_MAX) output += chunk.toString();
-    };
-    child.stdout.on('data', hear);
-    child.stderr.on('data', hear);
-    child.once('error', (cause) => reject(failure(file, cause.message)));
-    child.once('close', (code) => {
-      end();
-      if (exitCodes.includes(code)) resolve(output);
-      else reject(failure(file, output.trim().slice(-2000)));
+    const how = { ...options, encoding: 'utf8', maxBuffer: OUTPUT_BYTES_MAX } as const;
+    const child = execFile(file, args, how, (error, stdout, stderr) => {
+      const output = stdout + stderr;
+      if (exitCodes.includes(error === null ? 0 : error.code)) resolve(output);
+      else reject(failure(file, output.trim().slice(-2000) || (error?.message ?? '')));
     });
+    child.once('close', killOnExit(child)).stdin?.end();
   });
 }
 
@@ -83,11 +75,13 @@ export function killOnExit(child: ChildProcess, signal: NodeJS.Signals = 'SIGKIL
   return () => void process.off('exit', onExit);
 }
 
+/** Sends the signal unless the child has ended, and waits for its exit. */
+export async function endProcess(child: ChildProcess, signal: NodeJS.Signals): Promise<void> {
+  if (child.pid !== undefined && child.kill(signal)) await once(child, 'exit');
+}
+
 /** Creates a temporary directory. It is removed by `remove`, or when this process exits. */
-export function temporaryDirectory(prefix: string): {
-  readonly dir: string;
-  readonly remove: () => void;
-} {
+export function temporaryDirectory(prefix: string): { dir: string; remove: () => void } {
   const dir = fs.mkdtempSync(path.join(os.tmpdir(), prefix));
   const onExit = (): void => fs.rmSync(dir, { recursive: true, force: true, maxRetries: 5 });
   process.once('exit', onExit);
@@ -100,7 +94,6 @@ export function temporaryDirectory(prefix: string): {
 
 export class Server {
   readonly #child: ChildProcess;
-  readonly #name: string;
   readonly #log: string;
   readonly #stopSignal: NodeJS.Signals;
 
@@ -114,7 +107,6 @@ export class Server {
     const fd = fs.openSync(log, 'a');
     this.#child = spawn(file, args, { ...spawnOptions, stdio: ['ignore', fd, fd] });
     fs.closeSync(fd);
-    this.#name = path.basename(file);
     this.#log = log;
     this.#stopSignal = stopSignal;
     this.#child.once('error', () => undefined);
@@ -136,7 +128,7 @@ export class Server {
         const hasEnded = this.#child.pid === undefined || this.#child.exitCode !== null;
         if (hasEnded || performance.now() > deadline) {
           const output = fs.readFileSync(this.#log, 'utf8').trim().slice(-2000);
-          throw failure(this.#name, output === '' ? String(cause) : output);
+          throw failure(this.#child.spawnfile, output === '' ? String(cause) : output);
         }
       }
       await sleep(START_POLL_MS);
@@ -144,12 +136,26 @@ export class Server {
   }
 
   async stop(): Promise<void> {
-    const child = this.#child;
-    if (child.pid === undefined || child.exitCode !== null || child.signalCode !== null) return;
-    const exited = new Promise((resolve) => child.once('exit', resolve));
-    child.kill(this.#stopSignal);
-    const timer = setTimeout(() => child.kill('SIGKILL'), STOP_MAX_MS);
-    await exited;
-    clearTimeout(timer);
+    const timer = setTimeout(() => this.#child.kill('SIGKILL'), STOP_MAX_MS);
+    await endProcess(this.#child, this.#stopSignal).finally(() => clearTimeout(timer));
+  }
+}
+
+/**
+ * Lets `start` run servers in a new temporary directory, and add them to the list. Returns its result, with a function
+ * that stops the servers and removes the directory. That also happens if `start` fails.
+ */
+export async function startServers<T>(
+  name: string,
+  start: (dir: string, servers: Server[]) => Promise<T>,
+): Promise<T & { stop(): Promise<void> }> {
+  const { dir, remove } = temporaryDirectory(`quorate-bench-${name}-`);
+  const servers: Server[] = [];
+  const stop = () => Promise.all(servers.map((server) => server.stop())).then(remove);
+  try {
+    return { ...(await start(dir, servers)), stop };
+  } catch (error) {
+    await stop();
+    throw error;
   }
 }

@@ -1,7 +1,7 @@
 /** The workloads of `quorate bench shortcuts`, and the workloads and layouts in which each shortcut can matter. */
 import type { Shortcuts } from '../../base/shortcuts.ts';
 import type { Schema, Transaction } from '../layouts/schema.ts';
-import { block, found } from '../layouts/schema.ts';
+import { autocommit, block, found } from '../layouts/schema.ts';
 import { shopOf } from '../layouts/shop.ts';
 import { tpcbOf } from '../layouts/tpcb.ts';
 import { createPartitions } from '../workloads/partitions.ts';
@@ -18,17 +18,9 @@ export interface Workload extends Transaction {
   readonly usesPlacement?: boolean;
 }
 
-function workloadOf(
-  name: string,
-  setUp: readonly string[],
-  splits: Schema['splits'],
-  run: Transaction['run'],
-): Workload {
-  const transaction = { name, title: name, run };
-  return {
-    ...transaction,
-    schema: { name, rows: ROWS, setUp, splits, transactions: [transaction] },
-  };
+/** Returns a workload with tables of its own. */
+function workloadOf(tables: Pick<Schema, 'setUp' | 'splits'>, transaction: Transaction): Workload {
+  return { ...transaction, schema: { ...tables, name: 'own', rows: ROWS, transactions: [] } };
 }
 
 const SHOP = shopOf(ROWS);
@@ -36,49 +28,47 @@ const STANDARD: readonly Workload[] = [SHOP, tpcbOf(ROWS)].flatMap((schema) =>
   schema.transactions.map((transaction) => ({ ...transaction, schema })),
 );
 
-const READ_UPDATE = workloadOf('read-update', SHOP.setUp, SHOP.splits, async (sql, draw) => {
+const READ_UPDATE = autocommit('read-update', 'a read and an update', async (sql, draw) => {
   await found(sql('SELECT price FROM products WHERE id = $1', draw.row()));
   await sql('UPDATE products SET price = price + 1 WHERE id = $1', draw.row());
 });
 
-const TENANT = workloadOf(
-  'tenant',
-  [
+const NOTES = {
+  setUp: [
     'CREATE TABLE notes (tenant int, id int, PRIMARY KEY (tenant, id)) PARTITION BY LIST (tenant)',
     ...createPartitions(['notes'], 2),
   ],
-  { notes_1: '(0)', notes_2: '(0)' },
-  (sql, draw) =>
-    sql('INSERT INTO notes VALUES ($1, $2)', draw.row() > ROWS / 2 ? 2 : 1, draw.unique()),
+  splits: { notes_1: '(0)', notes_2: '(0)' },
+};
+const ADD_NOTE = autocommit('tenant', 'insert into a partition', (sql, draw) =>
+  sql('INSERT INTO notes VALUES ($1, $2)', draw.row() > ROWS / 2 ? 2 : 1, draw.unique()),
 );
 
-/** Clients scan and extend the same part of an index, but no client's row matches another client's query. */
-const BOOKING = workloadOf(
-  'booking',
-  [
+const BOOKINGS = {
+  setUp: [
     'CREATE TABLE bookings (id int PRIMARY KEY, room int, guest int)',
     'CREATE INDEX ON bookings (room)',
   ],
-  { bookings: '(0), (1000000000)' },
-  block(async (sql, draw) => {
-    const guest = draw.row();
-    const room = Math.ceil(guest / CLIENTS);
-    await sql('SELECT count(*) FROM bookings WHERE room = $1 AND guest = $2', room, guest);
-    await sql('INSERT INTO bookings VALUES ($1, $2, $3)', draw.unique(), room, guest);
-  }),
-);
+  splits: { bookings: '(0), (1000000000)' },
+};
+/** Clients scan and extend the same part of an index, but no client's row matches another client's query. */
+const BOOK = block('booking', 'a check and an insert', async (sql, draw) => {
+  const guest = draw.row();
+  const room = Math.ceil(guest / CLIENTS);
+  await sql('SELECT count(*) FROM bookings WHERE room = $1 AND guest = $2', room, guest);
+  await sql('INSERT INTO bookings VALUES ($1, $2, $3)', draw.unique(), room, guest);
+});
 
-const MIGRATION = workloadOf(
-  'migration',
-  Array.from({ length: CLIENTS }, (_, i) => `CREATE TABLE t${i} (id int PRIMARY KEY)`),
-  { t0: '(0)', t8: '(0)' },
-  block(async (sql, draw) => {
-    const [table, column] = [`t${draw.row() % CLIENTS}`, `c${draw.unique()}`];
-    await sql(`ALTER TABLE ${table} ADD ${column} int`);
-    await sql(`ALTER TABLE ${table} ALTER ${column} SET DEFAULT 0`);
-    await sql(`ALTER TABLE ${table} ALTER ${column} SET NOT NULL`);
-  }),
-);
+const EMPTY_TABLES = {
+  setUp: Array.from({ length: CLIENTS }, (_, i) => `CREATE TABLE t${i} (id int PRIMARY KEY)`),
+  splits: { t0: '(0)', t8: '(0)' },
+};
+const MIGRATE = block('migration', 'three changes of a table', async (sql, draw) => {
+  const [table, column] = [`t${draw.row() % CLIENTS}`, `c${draw.unique()}`];
+  await sql(`ALTER TABLE ${table} ADD ${column} int`);
+  await sql(`ALTER TABLE ${table} ALTER ${column} SET DEFAULT 0`);
+  await sql(`ALTER TABLE ${table} ALTER ${column} SET NOT NULL`);
+});
 
 export const WORKLOADS: readonly Workload[] = [
   ...STANDARD,
@@ -87,10 +77,10 @@ export const WORKLOADS: readonly Workload[] = [
     name: `placed-${each.name}`,
     usesPlacement: true,
   })),
-  READ_UPDATE,
-  TENANT,
-  BOOKING,
-  { ...MIGRATION, runs: 2 * CLIENTS },
+  workloadOf(SHOP, READ_UPDATE),
+  workloadOf(NOTES, ADD_NOTE),
+  workloadOf(BOOKINGS, BOOK),
+  { ...workloadOf(EMPTY_TABLES, MIGRATE), runs: 2 * CLIENTS },
 ];
 
 const SIX = ['6-split'];

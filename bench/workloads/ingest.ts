@@ -6,8 +6,9 @@
  * The check verifies that acknowledged batches are complete, that rejected batches are absent, and that batches with an
  * unknown outcome are one or the other.
  */
+import { integer } from '../flags/common-flags.ts';
 import type { Client, Field, Result, Session, Workload } from '../workload.ts';
-import { define } from './definition.ts';
+import { choice, define } from './definition.ts';
 import {
   Violations,
   allRows,
@@ -21,80 +22,52 @@ const TABLE = 'bench_ingest';
 /** Distance between the key ranges of two clients with `--order own`. */
 const CLIENT_STRIDE = 1_000_000_000_000;
 
-interface Shape {
-  readonly batch: number;
-  readonly bytes: number;
-  readonly order: string;
+function ingestion(name: string, summary: string, usualBatch: number, batchMax: number) {
+  return define({
+    name,
+    summary,
+    parameters: {
+      batch: integer('rows per statement', usualBatch, 1, batchMax),
+      bytes: integer('bytes of text in each row', 100, 1, 1_000_000),
+      order: choice("append to each client's own key span, or to the table", 'own', 'end'),
+    },
+    make: ({ batch, bytes, order }) => ingest(name, batch, bytes, order),
+    units: ({ batch }) => ({ name: 'rows', perOperation: batch }),
+  });
 }
 
-const BYTES = { default: 100, min: 1, max: 1_000_000, meaning: 'bytes of text in each row' };
-const ORDER = {
-  default: 'own',
-  choices: ['own', 'end'],
-  meaning:
-    'own: each client appends to its own key span; end: all clients append at the end of the table',
-} as const;
+export const ingestWorkloads = [
+  ingestion('batch-insert', 'INSERT of several new rows, autocommit.', 100, 10_000),
+  ingestion('copy', 'COPY ... FROM STDIN of new rows, each COPY a transaction.', 1000, 1_000_000),
+];
 
-export const batchInsert = define({
-  name: 'batch-insert',
-  summary: 'INSERT of several new rows in one statement, autocommit.',
-  parameters: {
-    batch: { default: 100, min: 1, max: 10_000, meaning: 'rows per INSERT' },
-    bytes: BYTES,
-    order: ORDER,
-  },
-  make: (shape) => ingest('batch-insert', shape, inserter(shape.batch)),
-  units: ({ batch }) => ({ name: 'rows', perOperation: batch }),
-});
-
-export const copyIn = define({
-  name: 'copy',
-  summary: 'COPY ... FROM STDIN of new rows, each COPY a transaction.',
-  parameters: {
-    batch: { default: 1000, min: 1, max: 1_000_000, meaning: 'rows per COPY' },
-    bytes: BYTES,
-    order: ORDER,
-  },
-  make: (shape) => ingest('copy', shape, copyBatch),
-  units: ({ batch }) => ({ name: 'rows', perOperation: batch }),
-});
-
-interface Batch {
-  readonly number: number;
-  readonly firstId: number;
-  readonly rows: number;
-  readonly value: string;
-}
-
-type Write = (session: Session, batch: Batch) => Promise<Result>;
+type Write = (session: Session, firstId: number, batch: number, value: string) => Promise<Result>;
 
 function inserter(rows: number): Write {
   const places = numbered(0, rows, (i) => `($${3 * i + 1}, $${3 * i + 2}, $${3 * i + 3})`);
   const text = `INSERT INTO ${TABLE} (id, batch, value) VALUES ${[...places].join(', ')}`;
   const statement = { name: `ingest_${rows}`, text };
-  return (session, { firstId, number, value }) => {
+  return (session, firstId, batch, value) => {
     const values: Field[] = [];
-    for (let i = 0; i < rows; i++) values.push(String(firstId + i), String(number), value);
+    for (let i = 0; i < rows; i++) values.push(String(firstId + i), String(batch), value);
     return session.execute(statement, values);
   };
 }
 
-const copyBatch: Write = (session, { firstId, number, rows, value }) => {
-  const lines = numbered(firstId, rows, (id) => `${id}\t${number}\t${value}\n`);
-  return session.copyIn(`COPY ${TABLE} FROM STDIN`, lines);
-};
+function copier(rows: number): Write {
+  return (session, firstId, batch, value) => {
+    const lines = numbered(firstId, rows, (id) => `${id}\t${batch}\t${value}\n`);
+    return session.copyIn(`COPY ${TABLE} FROM STDIN`, lines);
+  };
+}
 
-function ingest(name: string, { batch: rows, bytes, order }: Shape, write: Write): Workload {
+function ingest(name: string, rows: number, bytes: number, order: string): Workload {
+  const write = name === 'copy' ? copier(rows) : inserter(rows);
   const violations = new Violations();
   /** The outcome of each batch that was not rejected. */
   const outcomes = new Map<number, 'acknowledged' | 'unknown'>();
   let lastNumber = 0;
-
-  const load = (session: Session): Promise<void> => {
-    outcomes.clear();
-    const columns = 'id bigint PRIMARY KEY, batch bigint NOT NULL, value text NOT NULL';
-    return recreateTable(session, TABLE, columns);
-  };
+  const columns = 'id bigint PRIMARY KEY, batch bigint NOT NULL, value text NOT NULL';
 
   const client = (index: number): Client => ({
     run: async (session) => {
@@ -103,7 +76,7 @@ function ingest(name: string, { batch: rows, bytes, order }: Shape, write: Write
       const firstId = (order === 'own' ? index * CLIENT_STRIDE : 0) + number * rows;
       const value = padded(`${number}`, bytes).slice(0, bytes);
       try {
-        const { tag } = await write(session, { number, firstId, rows, value });
+        const { tag } = await write(session, firstId, number, value);
         if (!tag.endsWith(` ${rows}`)) violations.add(`a batch returned the command tag ${tag}`);
       } catch (error) {
         if (isOutcomeUnknown(error)) outcomes.set(number, 'unknown');
@@ -130,5 +103,5 @@ function ingest(name: string, { batch: rows, bytes, order }: Shape, write: Write
     return [...violations.list, ...found.list];
   };
 
-  return { name, summary: 'Batches of new rows.', load, client, check };
+  return { name, load: (session) => recreateTable(session, TABLE, columns), client, check };
 }

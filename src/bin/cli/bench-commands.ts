@@ -94,7 +94,7 @@ export const BENCH: CommandDefinition = {
       name: 'list',
       summary: 'List the workloads and their parameters',
       examples: ['bench list'],
-      run: async () => (await import('../../../bench/list-command.ts')).runListCommand(),
+      run: async () => (await import('../../../bench/run-command.ts')).runListCommand(),
     }),
     command({
       name: 'compare',
@@ -125,7 +125,7 @@ export const BENCH: CommandDefinition = {
       examples: ['bench report bench-report.json'],
       flags: REPORT_FLAGS,
       run: async ({ flags, operands: [file = ''] }) =>
-        (await import('../../../bench/pipeline/report-command.ts')).runReportCommand(file, flags),
+        (await import('../../../bench/pipeline/pipeline-command.ts')).runReportCommand(file, flags),
     }),
     command({
       name: 'placement',
@@ -250,7 +250,7 @@ export const BENCH: CommandDefinition = {
       examples: ['bench inserts --repeat 5'],
       flags: INSERTS_FLAGS,
       run: async ({ flags }) =>
-        (await import('../../../bench/embedded/inserts-command.ts')).runInsertsCommand(flags),
+        (await import('../../../bench/embedded/embedded-command.ts')).runInsertsCommand(flags),
     }),
     command({
       name: 'cost',

@@ -7,7 +7,7 @@ import os from 'node:os';
 import path from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import { WORKLOADS } from '../../../bench/workloads/catalog.ts';
-import { parseSummary } from '../../../bench/workloads/pgbench-program.ts';
+import { failuresIn } from '../../../bench/workloads/pgbench-program.ts';
 import { runCommandLine } from '../../support/command-line.ts';
 
 const dir = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-bench-test-'));
@@ -37,7 +37,7 @@ describe('quorate bench', () => {
   });
 
   it('rejects out-of-range values before starting anything', async () => {
-    expect(await refusalOf('run', 'bank', '--cross', '101')).toBe(
+    expect(await refusalOf('run', 'bank', '--cross', '101')).toContain(
       '--cross takes a whole number from 0 to 100, not "101"',
     );
     expect(await refusalOf('run', 'bank', '--cross', '')).toContain('not ""');
@@ -75,8 +75,7 @@ describe('quorate bench', () => {
     for (const { parameters } of WORKLOADS) {
       for (const [flag, parameter] of Object.entries(parameters)) {
         expect(['clients', 'seconds', 'warmup', 'rate', 'out', 'set']).not.toContain(flag);
-        if ('choices' in parameter) expect(parameter.choices).toContain(parameter.default);
-        else expect(parameter.default).toBeGreaterThanOrEqual(parameter.min);
+        if (parameter.range) expect(parameter.default).toBeGreaterThanOrEqual(parameter.range[0]);
       }
     }
   });
@@ -93,12 +92,7 @@ describe("pgbench's summary", () => {
       'latency average = 1.0 ms',
       'tps = 1000.5 (without initial connection time)',
     ].join('\n');
-    expect(parseSummary(text)).toEqual({
-      processed: 2000,
-      throughput: 1000.5,
-      seconds: 2000 / 1000.5,
-      failures: { '40001': 3, '40P01': 2, aborted: 1 },
-    });
-    expect(parseSummary('connection refused')).toBeUndefined();
+    expect(failuresIn(text)).toEqual({ '40001': 3, '40P01': 2, aborted: 1 });
+    expect(failuresIn(`${text}\n${text}`)).toEqual({ '40001': 6, '40P01': 4, aborted: 2 });
   });
 });

@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Sql, Value } from '../../../bench/driver/database.ts';
 import { PatternRun } from '../../../bench/no-retry/pattern.ts';
-import { PATTERNS } from '../../../bench/no-retry/all-patterns.ts';
+import { PATTERNS } from '../../../bench/no-retry/no-retry-command.ts';
 import { MECHANISM_PATTERNS } from '../../../bench/no-retry/mechanism-patterns.ts';
 import { simulate } from '../../../bench/layouts/simulated-cluster.ts';
 import type { Phase } from '../../../bench/no-retry/report.ts';
@@ -50,7 +50,7 @@ describe('the patterns', () => {
 it('the simulator shows that reservations prevent failures, unless they are switched off', async () => {
   const failures = (contentionOff: Mechanism[]): Promise<number> =>
     simulate(1, { contentionOff }, async (database) => {
-      const connections = await Promise.all([0, 1, 2, 3].map((i) => database.connect(i, 4)));
+      const connections = await Promise.all([0, 1, 2, 3].map((i) => database.connect(i)));
       const clients = connections.map(({ sql }) => sql);
       const run = new PatternRun(
         must(PATTERNS.find(({ name }) => name === 'slots')),
