@@ -31,8 +31,7 @@ const RETRIES_MAX = 100;
 /** A client's first run prepares its statements, and does not meet a full queue. */
 const WARM_UP_RUNS_PER_CLIENT = 2;
 const RUNS_PER_CLIENT = 3;
-/** The SQLSTATEs of requests that time out in a long queue. */
-const OVERLOAD = /^(?:40003|57|58)/;
+const CHECKS_MAX = 10;
 
 type Shape = Pick<MeasureOptions, 'clients' | 'parameters' | 'units'>;
 
@@ -70,7 +69,7 @@ export async function simulateCells(experiment: Experiment): Promise<Measurement
     const operations = STATEMENTS_MIN / cell.pipeline;
     measurements.push(await measureSteadyState(machines, workload, options, operations));
   }
-  return checked(measurements, await simulated.run(workload.check(session)));
+  return checked(measurements, () => simulated.run(workload.check(session)));
 }
 
 /** Reports a simulated closed loop as a real measurement. One that an overload has ended has no operations. */
@@ -94,7 +93,7 @@ async function measureSteadyState(
     retries['40001'] = sample.conflicts;
     await loop.stop();
   } catch (error) {
-    if (!(error instanceof SqlFailure) || !OVERLOAD.test(error.sqlState)) throw error;
+    if (!isOverload(error)) throw error;
     errors[error.sqlState] = 1;
     // This call rejects with the same error, once the other clients have ended.
     await loop.stop().catch(() => undefined);
@@ -149,7 +148,7 @@ export function measureProcesses(
       const warmUp = warmUpSecondsOf(cell, measurements.at(-1));
       if (warmUp !== undefined) measurements.push(await run(cell, warmUp, flags.seconds ?? 2));
     }
-    return checked(measurements, await withSession(cluster.target, (each) => workload.check(each)));
+    return checked(measurements, () => withSession(cluster.target, (each) => workload.check(each)));
   });
 }
 
@@ -165,6 +164,21 @@ function configure(workload: Workload, cell: Cell, latency: Latency | undefined)
   return { clients: cell.clients, parameters: { ...cell, ...latencySettings(latency) }, units };
 }
 
-function checked(all: readonly Measurement[], violations: readonly string[]): Measurement[] {
-  return all.with(-1, { ...must(all.at(-1)), violations });
+/** Adds the result of the data check. It can time out until the backlog of an overloaded setting has drained. */
+async function checked(
+  all: readonly Measurement[],
+  check: () => Promise<readonly string[]>,
+): Promise<Measurement[]> {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return all.with(-1, { ...must(all.at(-1)), violations: await check() });
+    } catch (error) {
+      if (!isOverload(error) || attempt === CHECKS_MAX) throw error;
+    }
+  }
+}
+
+/** Returns whether a request has timed out in a long queue. */
+function isOverload(error: unknown): error is SqlFailure {
+  return error instanceof SqlFailure && /^(?:40003|57|58)/.test(error.sqlState);
 }

@@ -51,6 +51,11 @@ it('a burst of requests does not merge the clients into one batch', async () => 
   expect(rate).toBeGreaterThan(8000);
 });
 
+it('the data check outlasts the backlog of an overloaded setting', async () => {
+  const cell = { ...SETTINGS.neither.cell, ranges: 6, pipeline: 2 };
+  expect(await ratesOf('regions', cell, [1, 4, 16, 64])).toHaveLength(4);
+});
+
 it.each([
   ['clients / (R + S)', 'regions', {}, 64 / (60.2 + 1.5)],
   ['B / S', 'zones', { 'raft-batch': 'off' }, 1 / 1.5],
