@@ -1,6 +1,8 @@
 /**
  * Drops, renames and alters every object of random catalog graphs, and compares Quorate with PostgreSQL 15.
- * docs/internals/testing.md describes the environment variables.
+ *
+ * `GRAPH_SEEDS=3,10..20` selects the graphs, and `GRAPH_EXAMPLES` how many differences are printed. `GRAPH_POSTGRES`
+ * names an existing server, on which the test creates and drops the database `object_graphs` and two roles.
  */
 import process from 'node:process';
 import { expect, it, onTestFinished } from 'vitest';
