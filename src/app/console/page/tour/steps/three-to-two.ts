@@ -15,9 +15,11 @@ import { leaderAfter, replicaAt, settledOf } from '../observations.ts';
 
 export async function threeToTwo(guide: Guide, bank: Bank): Promise<void> {
   await guide.injectFault({ kind: 'fiveNodes' });
+  // The write also needs range 1, which has the catalog and whose voters are the clock's acceptors.
   await guide.until(
-    'the range to have five replicas',
-    (snapshot) => settledOf(snapshot, bank.ada)?.followers.length === 4,
+    'all ranges to have five replicas',
+    (snapshot) =>
+      snapshot.ranges.every(({ voters }) => voters.length === 5) && settledOf(snapshot, bank.ada),
   );
   guide.narrate(
     'The range has five replicas, so a quorum is three. A network partition will separate the leader and one follower from the other three nodes. Then each side receives a write.',
