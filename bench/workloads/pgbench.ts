@@ -26,7 +26,7 @@ const TELLERS = 10;
 const ACCOUNTS = 100_000;
 const DELTA_MAX = 5000;
 
-/** The same tables as those of `pgbench -i`. */
+/** The tables that `pgbench -i` creates. */
 const TABLES = {
   pgbench_history: 'tid int, bid int, aid int, delta int, mtime timestamp, filler char(22)',
   pgbench_accounts: 'aid int PRIMARY KEY, bid int, abalance int, filler char(84)',
