@@ -386,8 +386,8 @@ export interface KvTxn {
 
   /**
    * Takes the `share` table locks of the partitioned tables through which a statement writes or locks rows (RANGE-8).
-   * It changes neither the snapshot nor the read set, and usually sends no request. Of `options`, only the timeout
-   * counts.
+   * It changes neither the snapshot nor the read set, and usually sends no request. It ignores all `options` except
+   * the timeout.
    */
   shareParents(tableIds: readonly number[], options: LockOptions): MaybePromise<void>;
 
