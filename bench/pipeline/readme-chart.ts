@@ -47,6 +47,6 @@ function captionOf(title: string, curves: readonly Summary[]): string {
     return `- **${summary.sweep.layout}.** Batching multiplies throughput by ${batching}, and pipelining by ${pipelining}.`;
   });
   const image = `![Throughput by clients with batching, pipelining, both and neither](${CHART_FILE})`;
-  const method = `${title}.\nA transaction upserts one row, or two rows across ranges. The gains depend on the number of clients:`;
+  const method = `${title}.\nA transaction upserts one row, or two rows across ranges. Each gain below is measured while the other technique stays\non, and depends on the number of clients. The chart also shows the rate with both off, which can be many times lower.`;
   return `\n${image}\n\n${method}\n\n${findings.join('\n')}\n\n`;
 }
