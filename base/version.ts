@@ -2,7 +2,7 @@
  * Release versions. One number names a release, its stored format and its protocol between nodes. The manual lists the
  * releases. Raise it with the first change after a release that the previous one would misread or not understand.
  */
-export const RELEASE_VERSION = 6;
+export const RELEASE_VERSION = 7;
 
 /**
  * The release to which a node can return until the upgrade is finalized. Until then, a node must store nothing that

@@ -16,7 +16,10 @@ import { builtInsOf } from './registries.ts';
 import { storedFieldsOf } from './stored-fields.ts';
 
 /** Each release from `OLDEST_PEER_VERSION` on. */
-const RELEASES = [{ version: 5, commit: 'de3ea9ad0' }];
+const RELEASES = [
+  { version: 5, commit: 'de3ea9ad0' },
+  { version: 6, commit: 'f4040381f' },
+];
 
 const MODULES = [
   'catalog/system/system-table',

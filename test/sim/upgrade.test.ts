@@ -54,26 +54,6 @@ it('one node holds the upgrade back, until a superuser finalizes it at any node'
   expect(await run(3, FINALIZE)).toBe('ALTER CLUSTER');
 });
 
-it('a concurrency mode can be set only after the upgrade is finalized', async () => {
-  const { run } = await startHeld(1);
-  const table = 'CREATE TABLE t () WITH (concurrency_mode = serial)';
-  const database = 'ALTER DATABASE postgres SET concurrency_mode = serial';
-  expect([await run(1, table), await run(1, database)]).toEqual(['0A000', '0A000']);
-  await run(1, FINALIZE);
-  expect([await run(1, table), await run(1, database)]).toEqual(['CREATE TABLE', 'ALTER DATABASE']);
-});
-
-it('a trace has the events of remote leaders only after the upgrade is finalized', async () => {
-  const { run } = await startHeld(1);
-  await run(1, 'CREATE TABLE t (n int)');
-  await run(1, 'ALTER RANGE 1 TRANSFER LEADER TO 1');
-  const traced = `SET transaction_trace = on; BEGIN; INSERT INTO t VALUES (1); COMMIT;
-    SELECT bool_or(event = 'vote'), bool_or(event IN ('sync', 'replicate')) FROM quorate_trace WHERE node_id = 1`;
-  expect(await run(2, traced)).toMatch(/t f$/);
-  await run(1, FINALIZE);
-  expect(await run(2, traced)).toMatch(/t t$/);
-});
-
 it('a member that is down prevents finalization, which is automatic once the hold is gone', async () => {
   const { world, cluster, finalizeAt, formats, versions } = await startHeld(2);
   cluster.crash(3);

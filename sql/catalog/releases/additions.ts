@@ -47,10 +47,15 @@ const RELEASE_6: Release = {
   field: { 'table.storageId': 'a table that has moved into a partition group' },
 };
 
+const RELEASE_7: Release = {};
+
 /** The additions to each registry, by name. */
 export const additions = lazy(() => {
   const all = new Map<Registry, Map<string, Addition>>();
-  for (const [since, release] of [[6, RELEASE_6]] as const) {
+  for (const [since, release] of [
+    [6, RELEASE_6],
+    [7, RELEASE_7],
+  ] as const) {
     for (const [registry, listed] of Object.entries(release) as [Registry, Names | Fields][]) {
       const byName = all.get(registry) ?? new Map<string, Addition>();
       const entries =
