@@ -26,6 +26,7 @@ const docs = [
   ...fs.readdirSync(root).filter((name) => name.endsWith('.md')),
   ...['docs', 'bench', 'test'].flatMap((dir) => filesUnder(dir, /\.md$/)),
 ];
+const decisions = filesUnder('docs/internals/adr', /\d{4}-.+\.md$/);
 const texts = new Map<string, string>();
 
 function read(file: string): string {
@@ -234,6 +235,23 @@ describe('tidy', () => {
         .map((line) => `${file}: ${line.slice(0, 60)}`),
     );
     expect(wrong).toEqual([]);
+  });
+
+  it('every decision record states its context, decision and consequences', () => {
+    const parts = ['Context', 'Decision', 'Consequences'];
+    const missing = decisions.flatMap((file) =>
+      parts
+        .filter((part) => !read(file).includes(`\n\n**${part}.**`))
+        .map((part) => `${file}: ${part}`),
+    );
+    expect(missing).toEqual([]);
+  });
+
+  it('the index lists every decision record by its title', () => {
+    const entries = decisions.map(
+      (file) => `- [${/^# (.+)/.exec(read(file))?.[1]}](${path.basename(file)})`,
+    );
+    expect(read('docs/internals/adr/README.md').match(/^- .+/gm)).toEqual(entries);
   });
 
   it('every source file that a document names exists', () => {
