@@ -60,7 +60,6 @@ export function resultGroups(flags: ResultsFlags, nodes: ReadonlyMap<string, str
         return { ...target, name: name + suffix, title: shown, ours, theirs, isPeerFirst: true };
       };
       const first = rowOf('', title, target.ours);
-      // The versions do not alternate, because V8 discards optimized code in a process that is idle for a minute or two.
       const others = (ON_ALL_VERSIONS.includes(name) ? [...nodes] : []).map(([version, node]) => {
         const cell = { ...target.ours, variant: { node } };
         return rowOf(`-node-${version}`, `${title}, on Node.js ${version}`, cell);

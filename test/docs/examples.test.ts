@@ -15,13 +15,29 @@ import { cellsOf, examplesOf, statementsOf } from './examples.ts';
 const DEMO_URL = 'postgres://quorate@127.0.0.1:7432/postgres';
 const AS_TEXT = { getTypeParser: () => (text: string) => text };
 
+const FIRST_PAGES = [
+  'README.md',
+  'docs/guide/getting-started.md',
+  'docs/guide/tracing.md',
+  'docs/guide/transactions-and-retries.md',
+];
+
+interface Page {
+  readonly file: string;
+  readonly examples: readonly Example[];
+}
+
+function readPage(file: string): Page {
+  return { file, examples: examplesOf(fs.readFileSync(path.join(ROOT, file), 'utf8')) };
+}
+
 const pages = fs
   .readdirSync(path.join(ROOT, 'docs'), { recursive: true, encoding: 'utf8' })
   .filter((name) => name.endsWith('.md'))
   .map((name) => path.join('docs', name))
   .concat('README.md')
   .sort()
-  .map((file) => ({ file, examples: examplesOf(fs.readFileSync(path.join(ROOT, file), 'utf8')) }))
+  .map(readPage)
   .filter(({ examples }) => examples.length > 0);
 
 async function runSql(client: pg.Client, { code, output }: Example, place: string): Promise<void> {
@@ -69,18 +85,26 @@ it('finds examples in the README and in every part of the manual', () => {
   ]);
 });
 
-it.each(pages)('runs the examples of $file', async ({ file, examples }) => {
-  const cluster = await (examples.some(usesBackups) ? startWithBackups() : createCluster());
+/** Runs the examples of the pages, one page after the other, in one new database. */
+async function runPages(chosen: readonly Page[]): Promise<void> {
+  const hasBackups = chosen.some(({ examples }) => examples.some(usesBackups));
+  const cluster = await (hasBackups ? startWithBackups() : createCluster());
   const client = new pg.Client({ connectionString: cluster.url, types: AS_TEXT });
   try {
     await client.connect();
-    for (const example of examples) {
-      const place = `${file}:${example.line}`;
-      if (example.language === 'sql') await runSql(client, example, place);
-      else await runProgram(cluster.url, example, place);
+    for (const { file, examples } of chosen) {
+      for (const example of examples) {
+        const place = `${file}:${example.line}`;
+        if (example.language === 'sql') await runSql(client, example, place);
+        else await runProgram(cluster.url, example, place);
+      }
     }
   } finally {
     await client.end();
     await cluster.close();
   }
-});
+}
+
+it.each(pages)('runs the examples of $file', (page) => runPages([page]));
+
+it('runs the first pages of a new user in one database', () => runPages(FIRST_PAGES.map(readPage)));
