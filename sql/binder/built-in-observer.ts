@@ -1,4 +1,5 @@
 /** Learns which built-in objects a text uses. The bound tree cannot show that, because the binder folds constants. */
+import type { RoutineCall } from '../algebra/routine-call.ts';
 import type { Cast } from '../types/casts/casts.ts';
 import type { Collation, SqlType } from '../types/sql-type.ts';
 
@@ -8,6 +9,8 @@ export interface BuiltInObserver {
   cast(cast: Cast): void;
   /** A string literal that is read as `type`. */
   literal(type: SqlType, text: string): void;
-  /** A pattern match or a substring search. */
-  matcher(collation: Collation | undefined): void;
+  /** The collation of the arguments of a function or an operator. */
+  collated(name: string, collation: Collation): void;
+  /** A user-defined routine. What its body uses depends on the types and the collation of the call. */
+  routine(call: RoutineCall): void;
 }

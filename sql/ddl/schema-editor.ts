@@ -31,7 +31,7 @@ import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import { SchemaNames } from './names/schema-names.ts';
 import { hasParentLock } from '../catalog/partitions/partition-groups.ts';
-import { storableDescriptor } from './upgrade/storable-descriptor.ts';
+import { requireStorable } from './upgrade/storable-descriptor.ts';
 import type { Collation } from '../types/text/collation.ts';
 import { isSameBehavior } from '../types/text/collation.ts';
 import { defaultCollationIn } from '../catalog/roles/database-locale.ts';
@@ -111,7 +111,7 @@ export class SchemaEditor extends SchemaNames implements ObjectSource {
   /** Replaces the result of `rolesInTxn`, and locks the roles descriptor until the transaction ends. */
   *writeRoles(roles: RolesDescriptor): Steps<void> {
     const { roleDependencies } = this.catalog;
-    yield* storableDescriptor(this, yield* this.catalog.roles(), roles);
+    yield* requireStorable(this, yield* this.catalog.roles(), roles);
     if (roleDependencies.hasPendingConditions) roleDependencies.replayOn(yield* this.lockedRoles());
     yield* this.#writeLocked(roles);
   }
@@ -120,7 +120,8 @@ export class SchemaEditor extends SchemaNames implements ObjectSource {
   *editRoles(edit: RolesEdit): Steps<void> {
     const { catalog } = this.ports;
     const roles = yield* this.roles();
-    const edited = yield* storableDescriptor(this, roles, edit(roles));
+    const edited = edit(roles);
+    yield* requireStorable(this, roles, edited);
     if (edited === roles) {
       this.dependOn(roles, `unchanged ${this.ports.uniqueInt()}`, (now) => edit(now) === now);
       return;
@@ -208,8 +209,8 @@ export class SchemaEditor extends SchemaNames implements ObjectSource {
     // The schema fence must be written before the descriptor. Writing the fence waits for other schema changes and
     // moves the snapshot past them.
     yield* wait(txn.bumpFence({ tableId, version, keepsReads, skipsLock, reusesLock }, lock));
-    const storable = yield* storableDescriptor(this, before, descriptor);
-    const after = yield* withNamedRelations(catalog, storable, before);
+    yield* requireStorable(this, before, descriptor);
+    const after = yield* withNamedRelations(catalog, descriptor, before);
     yield* catalog.write(after);
     this.ports.journal?.writes.push({ before, after });
     yield* updateGraph(this, before, after);

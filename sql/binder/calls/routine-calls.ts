@@ -163,11 +163,9 @@ function bindArguments(
     return own[0] ?? bindParameterDefault(binder, parameter, type);
   });
   const collated = types.map((type) => withCollationOf(ctx, type, values));
-  return {
-    call: { ...call, types: collated, isInPolicy: ctx.isInPolicy, asOf: ctx.asOf },
-    args,
-    places,
-  };
+  const bound = { ...call, types: collated, isInPolicy: ctx.isInPolicy, asOf: ctx.asOf };
+  ctx.observer?.routine(bound);
+  return { call: bound, args, places };
 }
 
 function bindDefault(
@@ -176,6 +174,7 @@ function bindDefault(
 ): { readonly ctx: BindContext; readonly value: Placed } {
   const sql = must(defaultSql);
   const ctx = binder.ctx.inStoredText(sql, defaultUses);
+  ctx.observer = binder.ctx.observer;
   const scope = new Scope().in('DEFAULT expressions');
   return { ctx, value: binder.within(scope, ctx).placed(parseExpression(sql)) };
 }

@@ -50,6 +50,7 @@ function bindCallee(
   });
   const args = columns.map(({ name }): Expr => ({ kind: 'column ref', parts: [name], position }));
   const inner = binder.within(new Scope({ columns }), ctx.inText(ctx.text));
+  inner.ctx.observer = ctx.observer;
   if (callee.name !== undefined)
     return inner.bind(plainCall('pg_catalog', callee.name, args, position));
   const routine = ctx.catalog.byId(callee.oid);

@@ -217,6 +217,7 @@ export function collatedOperator(
 ): { readonly operator: BinaryOperator; readonly operands: readonly [Scalar, Scalar] } {
   const { symbol, leftType, rightType } = operator;
   if (!holdsText(leftType) || !holdsText(rightType)) return { operator, operands };
+  observeCollation(ctx, symbol, operands);
   const isContainment = leftType.name === 'array' && ['@>', '<@', '&&'].includes(symbol);
   if (!COMPARISONS.has(symbol) && !isContainment) {
     const impl = refusal(ctx, symbol, operands);
@@ -239,6 +240,7 @@ export function collatedFunction(
   fn: ResolvedFunction,
   args: readonly Scalar[],
 ): ResolvedFunction {
+  observeCollation(ctx, fn.name, args);
   if (dependsOnCollation(fn)) {
     const { collation: own } = merge(ctx, args);
     const collation = own === undefined || isDefaultCollation(own) ? ctx.defaultCollation : own;
@@ -260,10 +262,7 @@ function matchingCollation(
   args: readonly Scalar[],
 ): Collation | undefined {
   if (!isMatcher(name) || args[0]?.type.name === 'citext') return undefined;
-  const collation =
-    equalityCollation(ctx, args) ?? merge(ctx, args).collation ?? ctx.defaultCollation;
-  ctx.observer?.matcher(collation);
-  return collation;
+  return equalityCollation(ctx, args) ?? merge(ctx, args).collation ?? ctx.defaultCollation;
 }
 
 /** Builds the call of a set-returning function, whose column has the collation of the arguments. */
@@ -273,13 +272,17 @@ export function collatedSetCall(
   fn: SetCallRel['fn'],
   args: readonly Scalar[],
 ): SetCallRel {
+  observeCollation(ctx, fn.name, args);
   const column = ctx.newColumn(name, withCollationOf(ctx, fn.resultType, args));
   const collation = fn.name === 'string_to_table' ? equalityCollation(ctx, args) : undefined;
-  ctx.observer?.matcher(collation);
   if (collation?.isNondeterministic === true)
     return { column, fn: setFunctionInCollation(fn, collation), args };
   const rows = fn.routine === undefined ? refusal(ctx, fn.name, args) : undefined;
   return { column, fn: rows === undefined ? fn : { ...fn, rows }, args };
+}
+
+export function observeCollation(ctx: BindContext, name: string, args: readonly Scalar[]): void {
+  ctx.observer?.collated(name, merge(ctx, args).collation ?? ctx.defaultCollation ?? C_ORDER);
 }
 
 function refusal(

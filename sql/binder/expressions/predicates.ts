@@ -40,7 +40,7 @@ import type { Work } from '../../../base/work.ts';
 import { withDomainChecks } from './domain-values.ts';
 import { boundAhead, isLiteral } from './long-lists.ts';
 import { withCollation } from '../../algebra/collated.ts';
-import { comparedBy, equalityCollation, collatedFunction } from './collations.ts';
+import { comparedBy, equalityCollation, collatedFunction, observeCollation } from './collations.ts';
 
 export function and(operands: readonly Scalar[]): Scalar {
   return logical('and', operands);
@@ -282,16 +282,16 @@ export function bindLike(binder: ExprBinder, expr: Like): Scalar {
   const { ctx } = binder;
   const left = binder.placed(expr.operand);
   const right = binder.placed(expr.pattern);
-  if (expr.escape === undefined) {
-    const symbol = `${expr.negated ? '!' : ''}~~${expr.caseInsensitive ? '*' : ''}`;
-    return bindOperator(ctx, symbol, { left, right }, expr.position);
-  }
+  const symbol = `${expr.negated ? '!' : ''}~~${expr.caseInsensitive ? '*' : ''}`;
+  if (expr.escape === undefined) return bindOperator(ctx, symbol, { left, right }, expr.position);
   const type = left.scalar.type.name === 'bytea' ? BYTEA : TEXT;
   const fn = must(resolveFunction(ESCAPE_FUNCTIONS[`${expr.caseInsensitive}`], [type, type, type]));
   // Trailing spaces of a `bpchar` matter for LIKE, and a cast to text would strip them.
   const subject =
     left.scalar.type.name === 'bpchar' ? left.scalar : coerceArgument(ctx, left, type);
   const args = [right, binder.placed(expr.escape)];
+  ctx.observer?.call('operator', symbol, [type, type]);
+  observeCollation(ctx, symbol, [subject, right.scalar]);
   return not(
     {
       kind: 'call',

@@ -37,5 +37,7 @@ export function applyUserCast(
   const routine = ctx.catalog.byId(by.oid);
   if (routine?.kind !== 'routine') return undefined;
   ctx.catalog.dependOn?.(routine);
-  return routineScalar(ctx, { routine, types: [from], result: type }, [value]);
+  const call = { routine, types: [from], result: type };
+  ctx.observer?.routine(call);
+  return routineScalar(ctx, call, [value]);
 }

@@ -4,9 +4,11 @@
  * Binding leaves a statement at the first name or type that is known only at run time, and goes on with the next one.
  */
 import { must } from '../../../base/assert.ts';
+import type { RoutineCall } from '../../algebra/routine-call.ts';
 import type { Scalar } from '../../algebra/scalar.ts';
 import { BindContext } from '../../binder/bind-context.ts';
 import { statementsOf } from '../../binder/calls/inlining.ts';
+import { bindProcedureCall } from '../../binder/calls/routine-calls.ts';
 import { bindChange } from '../../binder/changes/any-change.ts';
 import { bindVariableType } from '../../binder/declared-types.ts';
 import { ExpressionBinder } from '../../binder/expressions/expression-binder.ts';
@@ -41,6 +43,7 @@ import { TrackedVariables } from '../../routines/site.ts';
 import { typeOfTarget } from '../../routines/targets.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { BOOL, INT4, NAME, OID, RECORD, TEXT } from '../../types/sql-type.ts';
+import { isCollatable } from '../../types/text/collation.ts';
 import { arrayOf } from '../../types/type-registry.ts';
 
 /** A trigger that calls the routine, with the type of its NEW and OLD. */
@@ -70,6 +73,7 @@ class KnownVariables extends TrackedVariables {
 
 export class BodyBinder {
   readonly #routine: RoutineDescriptor;
+  readonly #call: Pick<RoutineCall, 'types' | 'result'>;
   readonly #catalog: CatalogNames;
   readonly #newNotes: () => QueryNotes;
   /** The types of the variables, by slot. The array has a hole where a type is unknown. */
@@ -82,8 +86,20 @@ export class BodyBinder {
   readonly #tables = new Map<string, number>();
   #conflict: TrackedVariables['conflict'] = 'use_column';
 
-  /** Each statement gets its own notes, because column ids are distinct only within a statement. */
-  constructor(routine: RoutineDescriptor, catalog: CatalogNames, newNotes: () => QueryNotes) {
+  /**
+   * Each statement gets its own notes, because column ids are distinct only within a statement. Without `call`, the
+   * parameters have their declared types.
+   */
+  constructor(
+    routine: RoutineDescriptor,
+    catalog: CatalogNames,
+    newNotes: () => QueryNotes,
+    call?: RoutineCall,
+  ) {
+    this.#call = call ?? {
+      types: routine.parameters.map(({ type }) => type),
+      result: routine.result,
+    };
     this.#routine = routine;
     this.#catalog = catalog;
     this.#newNotes = newNotes;
@@ -91,18 +107,19 @@ export class BodyBinder {
 
   bind(use?: TriggerUse): void {
     const routine = this.#routine;
+    const { types, result } = this.#call;
     if (routine.language === 'sql') {
       const inputs = routine.parameters.filter(isInput);
-      inputs.forEach(({ type }, slot) => this.#declare(slot, type));
+      inputs.forEach((each, slot) => this.#declare(slot, types[routine.parameters.indexOf(each)]));
       const names = parameterNames(routine, inputs);
       for (const statement of statementsOf(routine)) this.#row({ ...statement, names });
       return;
     }
     const given = isTriggerFunction(routine)
       ? this.#triggerTypes(use)
-      : initialVariables(routine).map((_, slot) => routine.parameters[slot]?.type ?? TEXT);
+      : initialVariables(routine).map((_, slot) => types[slot] ?? TEXT);
     // FOUND and `$0` follow the initial variables.
-    [...given, BOOL, routine.result].forEach((type, slot) => this.#declare(slot, type));
+    [...given, BOOL, result].forEach((type, slot) => this.#declare(slot, type));
     const { block, conflict = 'use_column' } = bodyOf(routine);
     this.#conflict = conflict;
     this.#visit(block);
@@ -175,10 +192,13 @@ export class BodyBinder {
 
   #declaration({ variable, type: written, collation: clause, value }: Declaration): void {
     const type = unlessInvalid(() => this.#declaredType(written));
-    const collation = clause && this.#value(clause)?.collation;
+    const ofCall = this.#call.types.find((each) => each.collation)?.collation;
+    const collation = (clause && this.#value(clause)?.collation) ?? type?.collation ?? ofCall;
     this.#declare(
       variable.slot,
-      type && collation ? { ...type, collation: { ...collation, isExplicit: false } } : type,
+      type && collation && isCollatable(type)
+        ? { ...type, collation: { ...collation, isExplicit: false } }
+        : type,
     );
     if (value !== undefined) this.#assign([{ variable, fields: [] }], this.#value(value));
     this.#declareCursor(variable);
@@ -232,7 +252,10 @@ export class BodyBinder {
   /** Binds a statement, and returns the type of its rows. */
   #row(sql: Sql): SqlType | undefined {
     const { statement } = sql.parsed;
-    if (statement.kind === 'call') this.#expressions(sql, statement.call.args);
+    if (statement.kind === 'call')
+      unlessInvalid(() =>
+        bindProcedureCall(new ExpressionBinder(this.#context(sql), new Scope()), statement.call),
+      );
     const planned = plannedOf(statement);
     if (planned === undefined) return undefined;
     const ctx = this.#context(sql, planned.with);

@@ -7,7 +7,6 @@ import { additionOf, fieldAdditions, visitObjects } from '../../catalog/releases
 import type { RoleSettings } from '../../catalog/roles/roles-descriptor.ts';
 import type { RoutineDescriptor } from '../../catalog/routines/routines.ts';
 import { functionWithOid } from '../../catalog/system/function-rows.ts';
-import { definitionOf } from '../../catalog/tables/table-kinds.ts';
 import type { Addition } from '../../errors/upgraded.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { hasTypeDefinition } from '../../types/sql-type.ts';
@@ -15,8 +14,6 @@ import { catalogNameOf, typeOfOid } from '../../types/type-registry.ts';
 import { namedCallAddition, overloadAddition } from './built-in-additions.ts';
 
 type Found = (Addition | undefined)[];
-
-const EMPTY_VIEW: Addition = { what: 'a view without columns', since: 6 };
 
 export function descriptorAdditions(descriptor: Descriptor, clusterVersion: number): Addition[] {
   const found = ofKind(descriptor, clusterVersion);
@@ -32,8 +29,6 @@ function ofKind(descriptor: Descriptor, clusterVersion: number): Found {
   switch (descriptor.kind) {
     case 'table':
       return ofTable(descriptor, clusterVersion);
-    case 'view':
-      return descriptor.columns.length === 0 ? [EMPTY_VIEW] : [];
     case 'routine':
       return ofRoutine(descriptor);
     default:
@@ -75,7 +70,6 @@ function ofTable(table: TableDescriptor, clusterVersion: number): Found {
   return [
     ...columns.map(({ type, missing }) => addedValueFinder(type, clusterVersion)?.(missing)),
     ...(family?.children ?? []).flatMap(({ bound }) => ofBound(family?.key, bound)),
-    definitionOf(table)?.columns.length === 0 ? EMPTY_VIEW : undefined,
     // A storage parameter with the name of a setting was added together with it.
     ...Object.keys(table.parameters ?? {}).map(ofSetting),
   ];

@@ -7,24 +7,22 @@
 import type { Steps } from '../../../base/steps.ts';
 import { RELEASE_VERSION } from '../../../base/version.ts';
 import type { Descriptor } from '../../catalog/descriptors.ts';
-import { mapNodes } from '../../catalog/store/descriptor-nodes.ts';
 import { isTemporary } from '../../catalog/temporary/temporary-ids.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { requireUpgraded } from '../../errors/upgraded.ts';
-import { C_ORDER, POSIX_OID } from '../../types/text/collation.ts';
 import type { SchemaEditor } from '../schema-editor.ts';
 import { descriptorAdditions } from './descriptor-additions.ts';
-import type { Finding } from './built-in-additions.ts';
+import type { Finding } from '../../catalog/releases/changed-calls.ts';
 import { textAdditions } from './text-additions.ts';
 
-/** Returns `after` in the form of the cluster version. Throws 0A000 if it has none. */
-export function* storableDescriptor<D extends Descriptor>(
+/** Throws 0A000 if `after` gains something that is too new for the cluster version. */
+export function* requireStorable(
   editor: SchemaEditor,
   before: Descriptor | undefined,
-  after: D,
-): Steps<D> {
+  after: Descriptor,
+): Steps<void> {
   const clusterVersion = editor.ports.clusterVersion();
-  if (clusterVersion >= RELEASE_VERSION || isTemporary(after)) return after;
+  if (clusterVersion >= RELEASE_VERSION || isTemporary(after)) return;
   const findingsOf = function* (one: Descriptor, other: Descriptor | undefined): Steps<Finding[]> {
     const all = [
       ...descriptorAdditions(one, clusterVersion),
@@ -40,7 +38,6 @@ export function* storableDescriptor<D extends Descriptor>(
     else if (finding.isCorrection === true) warnOfCorrection(editor, finding);
     else requireUpgraded(clusterVersion, finding);
   }
-  return clusterVersion < 6 ? mapNodes(after, withoutPosix) : after;
 }
 
 function warnOfCorrection({ ports }: SchemaEditor, { what }: Finding): void {
@@ -49,12 +46,4 @@ function warnOfCorrection({ ports }: SchemaEditor, { what }: Finding): void {
     `nodes of an older release compute other results of ${what} for some values`,
     'Drop the index or the generated column and create it again after the upgrade is finalized.',
   );
-}
-
-/** Release 5 stores the collation `POSIX` as `C`, and would report a conflict between the two. */
-function withoutPosix(node: object): object {
-  if ('collationId' in node && node.collationId === POSIX_OID)
-    return { ...node, collationId: C_ORDER.oid };
-  const isPosix = 'oid' in node && node.oid === POSIX_OID && 'schema' in node;
-  return isPosix ? { ...node, ...C_ORDER } : node;
 }

@@ -7,7 +7,6 @@ import type { Addition } from '../../errors/upgraded.ts';
 import type { Expr, TypeName } from '../../parser/ast/ast.ts';
 import { typeByName } from '../../types/type-registry.ts';
 import { literalAddition, namedCallAddition } from './built-in-additions.ts';
-import { signedNumber } from '../../parser/ast/nodes.ts';
 
 export interface SyntaxFinding extends Addition {
   /** Set if the finding is a call without a schema, which may also mean a user-defined routine of this name. */
@@ -42,12 +41,6 @@ function ofNode(node: Expr): SyntaxFinding | undefined {
       const { operand, type: name } = node;
       const type = isSystem(name) && name.arrayDimensions === 0 ? typeByName(name.name) : undefined;
       return type && operand.kind === 'string' ? literalAddition(type, operand.value) : undefined;
-    }
-    case 'unary': {
-      // Release 5 applies only the innermost sign to the literal, so `- -2147483648` overflows there.
-      const text = node.operand.kind === 'unary' ? signedNumber(node)?.literal.text : undefined;
-      const isAtLimit = text === '2147483648' || text === '9223372036854775808';
-      return isAtLimit ? { what: `several signs before ${text}`, since: 6 } : undefined;
     }
     default:
       return undefined;

@@ -1,6 +1,8 @@
 /**
  * Finds the additions in the SQL texts of a descriptor. Each text is parsed and, where possible, bound. Binding stops at
  * a name that does not resolve, which a routine's body may have. The syntax tree is then the only evidence.
+ *
+ * The body of a called routine is bound as part of the calling text, with the types and the collation of that call.
  */
 import type { Steps } from '../../../base/steps.ts';
 import type { BuiltInObserver } from '../../binder/built-in-observer.ts';
@@ -15,17 +17,20 @@ import { isOwnable } from '../../catalog/descriptors.ts';
 import { additionOf } from '../../catalog/releases/additions.ts';
 import type { RoutineDescriptor } from '../../catalog/routines/routines.ts';
 import { resolvedBodyOf } from '../../catalog/routines/routines.ts';
+import { namesInBody } from '../../catalog/stored-names.ts';
 import { rowTypeOf } from '../../catalog/types/row-types.ts';
 import { contextOf, domainBinder, rowBinder } from '../../compile/row-expressions.ts';
 import { parseExpression } from '../../parser/parse.ts';
 import { mapStoredSql, withoutInheritance } from '../../plan/stored-texts.ts';
 import { bodyOf } from '../../routines/compile-plpgsql.ts';
 import type { Embedded, SqlType } from '../../types/sql-type.ts';
+import { typeOid } from '../../types/sql-type.ts';
+import { descriptorsReferring } from '../dependency-graph.ts';
 import { bindInTxn } from '../names/names-in-txn.ts';
 import { routinesNamed } from '../names/overloads.ts';
 import type { SchemaEditor } from '../schema-editor.ts';
 import { BodyBinder, unlessInvalid } from './body-binder.ts';
-import type { Finding } from './built-in-additions.ts';
+import type { Finding } from '../../catalog/releases/changed-calls.ts';
 import { BuiltInAdditions } from './built-in-additions.ts';
 import { syntaxAdditions } from './syntax-additions.ts';
 
@@ -39,6 +44,9 @@ interface Text {
   bind?(names: CatalogNames, newNotes: () => QueryNotes): unknown;
 }
 
+type Bindable = Omit<Text, 'sql' | 'parse'>;
+type Found = (Finding | undefined)[];
+
 /** Skips the texts that have the same meaning in `other`, which is another version of the descriptor. */
 export function* textAdditions(
   editor: SchemaEditor,
@@ -48,7 +56,7 @@ export function* textAdditions(
   const keyOf = ({ sql, isStored = false }: Text): string => `${isStored} ${sql}`;
   const isComparable = other !== undefined && keepsColumnTypes(descriptor, other);
   const known = isComparable ? (yield* textsOf(editor, other)).map(keyOf) : [];
-  const found: (Finding | undefined)[] = [];
+  const found: Found = [];
   for (const text of yield* textsOf(editor, descriptor)) {
     const at = known.indexOf(keyOf(text));
     if (at >= 0) {
@@ -56,7 +64,18 @@ export function* textAdditions(
       continue;
     }
     yield* editor.ports.yieldIfDue();
-    found.push(...(yield* ofSyntax(editor, text)), ...(yield* ofBinding(editor, text)));
+    found.push(
+      ...(yield* ofSyntax(editor, text)),
+      ...(yield* ofTextAndCallees(editor, text, descriptor)),
+    );
+  }
+  if (
+    descriptor.kind === 'routine' &&
+    other?.kind === 'routine' &&
+    descriptor.body !== other.body
+  ) {
+    for (const text of yield* textsOfCallers(editor, descriptor))
+      found.push(...(yield* ofTextAndCallees(editor, text, descriptor)));
   }
   return found.filter((each) => each !== undefined);
 }
@@ -84,8 +103,52 @@ function* ofSyntax(editor: SchemaEditor, text: Text): Steps<Finding[]> {
   return found;
 }
 
-function* ofBinding(editor: SchemaEditor, text: Text): Steps<(Finding | undefined)[]> {
-  if (text.bind === undefined) return [];
+/** `checked` replaces the catalog's version of itself, if it is one of the called routines. */
+function* ofTextAndCallees(editor: SchemaEditor, root: Text, checked: Descriptor): Steps<Found> {
+  const all: Found = [];
+  const texts = new Map<string, Bindable>([['', root]]);
+  // The loop also visits the entries that it adds. Each kind of call is added once, so recursion ends.
+  for (const text of texts.values()) {
+    yield* editor.ports.yieldIfDue();
+    const { found, routineCalls } = yield* ofBinding(editor, text);
+    all.push(...found);
+    for (const call of routineCalls) {
+      const isChecked = checked.kind === 'routine' && checked.id === call.routine.id;
+      const routine = isChecked ? checked : call.routine;
+      if (routine.language === 'internal') continue;
+      texts.set(`${routine.id} ${call.types.map(keyOfType).join()}`, {
+        isStored: root.isStored === true,
+        bind: (names, newNotes) =>
+          new BodyBinder(routine, namesInBody(routine)?.(names) ?? names, newNotes, call).bind(),
+      });
+    }
+  }
+  return all;
+}
+
+/** Anonymous rows share one OID. Only their outermost fields count, because recursion can nest them without end. */
+function keyOfType(type: SqlType): string {
+  const parts = [type, ...(type.fields ?? []).map((field) => field.type)];
+  return parts.map((part) => `${typeOid(part)}:${part.collation?.oid}`).join(' ');
+}
+
+/** Returns the texts of the objects that depend on a routine, directly or through other routines. */
+function* textsOfCallers(editor: SchemaEditor, routine: RoutineDescriptor): Steps<Text[]> {
+  const texts: Text[] = [];
+  const reached = new Map<number, Descriptor>([[routine.id, routine]]);
+  for (const each of reached.values()) {
+    if (each.id !== routine.id) texts.push(...(yield* textsOf(editor, each)));
+    if (each.kind !== 'routine') continue;
+    for (const caller of yield* descriptorsReferring(editor, each.id, () => true))
+      reached.set(caller.id, caller);
+  }
+  return texts;
+}
+
+function* ofBinding(
+  editor: SchemaEditor,
+  text: Bindable,
+): Steps<Pick<BuiltInAdditions, 'found' | 'routineCalls'>> {
   const { bound } = yield* bindInTxn(editor, (names) => {
     const observer = new BuiltInAdditions(text.isStored, text.bodyOf?.name);
     const all: QueryNotes[] = [];
@@ -101,7 +164,7 @@ function* ofBinding(editor: SchemaEditor, text: Text): Steps<(Finding | undefine
         additionOf('relation', `${schema}.${name}`),
         ...columns.map((column) => additionOf('column', `${name}.${column}`)),
       ]);
-    return [...observer.found, ...ofRelations];
+    return { found: [...observer.found, ...ofRelations], routineCalls: observer.routineCalls };
   });
   return bound;
 }

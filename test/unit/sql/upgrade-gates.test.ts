@@ -1,16 +1,18 @@
 /** Checks that nothing which an older release would misread is stored before an upgrade is finalized. */
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
-import { RELEASE_VERSION } from '../../../base/version.ts';
+import { PREVIOUS_VERSION as OLD, RELEASE_VERSION as NEW } from '../../../base/version.ts';
 import { LocalKv } from '../../support/local-kv.ts';
 import { VirtualTime, linesOf, sessionWith, virtualEnv } from '../../support/sql-harness.ts';
 import { CollectingSink } from '../../../src/app/sim/collecting-sink.ts';
 import { ADDED_VALUES } from '../../../sql/catalog/releases/added-values.ts';
 import type { Registry } from '../../../sql/catalog/releases/additions.ts';
 import { additions } from '../../../sql/catalog/releases/additions.ts';
+import type { ChangedCall } from '../../../sql/catalog/releases/changed-calls.ts';
+import { CHANGED_CALLS } from '../../../sql/catalog/releases/changed-calls.ts';
 import type { Interval } from '../../../sql/types/datum.ts';
 import { infiniteSign } from '../../../sql/types/intervals/interval.ts';
 
-/** A release need not add to every registry, so these tests also list some older features as additions of release 6. */
+/** A release need not add to every registry, so these tests also list some older features as additions of this one. */
 const SAMPLES: readonly (readonly [Registry, ...string[]])[] = [
   ['function', 'any_value', 'casefold', 'crc32', 'erf', 'gamma', 'uuidv7'],
   ['function', 'min(bytea)', 'reverse(bytea)', 'timezone(timestamptz)'],
@@ -24,17 +26,34 @@ const SAMPLES: readonly (readonly [Registry, ...string[]])[] = [
   ['field', 'publication.sendsGenerated'],
   ['syntax', 'is json.kind', 'cases.match=not matched by source'],
 ];
+const CHANGES: readonly ChangedCall[] = [
+  {
+    what: 'matching',
+    since: NEW,
+    names: ['~~', 'strpos', 'string_to_table'],
+    inCollation: (each) => each.isNondeterministic === true,
+  },
+  { what: 'initcap()', since: NEW, names: ['initcap'], isCorrection: true },
+  {
+    what: 'ILIKE',
+    since: NEW,
+    names: ['~~*'],
+    isCorrection: true,
+    inCollation: ({ locale }) => locale === 'tr',
+  },
+];
 const LISTED = new Map(additions());
 
 beforeAll(() => {
   for (const [registry, ...names] of SAMPLES) {
     const byName = new Map(additions().get(registry));
-    for (const name of names) byName.set(name, { what: `${registry} ${name}`, since: 6 });
+    for (const name of names) byName.set(name, { what: `${registry} ${name}`, since: NEW });
     additions().set(registry, byName);
   }
+  CHANGED_CALLS.push(...CHANGES);
   ADDED_VALUES.push({
     what: 'an infinite interval',
-    since: 6,
+    since: NEW,
     type: 'interval',
     matches: (value) => infiniteSign(value as Interval) !== 0,
   });
@@ -43,6 +62,7 @@ beforeAll(() => {
 afterAll(() => {
   additions().clear();
   for (const [registry, byName] of LISTED) additions().set(registry, byName);
+  CHANGED_CALLS.splice(-CHANGES.length);
   ADDED_VALUES.pop();
 });
 
@@ -86,10 +106,10 @@ async function exceptions(
   return found;
 }
 
-async function expectGated(since: number, setup: string, statements: readonly string[]) {
-  const run = await openAt(since - 1, setup);
+async function expectGated(setup: string, statements: readonly string[]) {
+  const run = await openAt(OLD, setup);
   expect(await exceptions(run, statements, 'refused')).toEqual([]);
-  setClusterVersion(since);
+  setClusterVersion(NEW);
   expect(await exceptions(run, statements, 'accepted')).toEqual([]);
 }
 
@@ -133,12 +153,10 @@ describe('definitions', () => {
     `1::bytea = 'a'`,
     `interval '1 day' < 'infinity'`,
     `'1' IS JSON`,
-  ])('cannot use the addition in %s', (condition) =>
-    expectGated(6, TABLE, inEveryPlace(condition)),
-  );
+  ])('cannot use the addition in %s', (condition) => expectGated(TABLE, inEveryPlace(condition)));
 
   it('cannot use the other kinds of additions', () =>
-    expectGated(6, TABLE, [
+    expectGated(TABLE, [
       'ALTER TABLE t ADD v int GENERATED ALWAYS AS (a)',
       'ALTER TABLE t ADD u uuid DEFAULT uuidv7()',
       'ALTER TABLE t ADD u pg_snapshot[]',
@@ -159,28 +177,8 @@ describe('definitions', () => {
        CREATE EVENT TRIGGER e ON sql_drop EXECUTE FUNCTION e()`,
     ]));
 
-  it('cannot use the additions of release 6 beside release 5', () =>
-    expectGated(
-      6,
-      `${TABLE}; CREATE COLLATION any_case (provider = icu, locale = 'und-u-ks-level2', deterministic = false);
-       ALTER TABLE t ADD n text COLLATE any_case`,
-      [
-        `CREATE INDEX ON t (a) WHERE z > '2026-01-01 00:00+00'`,
-        `CREATE INDEX ON t ((z > '2026-01-01'))`,
-        `CREATE INDEX ON t (a) WHERE z <@ '[2026-01-01,)'::tstzrange`,
-        `CREATE INDEX ON t (a) WHERE daterange(NULL, NULL) <> 'empty'`,
-        `CREATE INDEX ON t (a) WHERE date '2026-01-01' + a = ANY ('{2026-01-02,NULL}')`,
-        `ALTER TABLE t ADD c bool GENERATED ALWAYS AS (z < 'infinity') STORED`,
-        `ALTER TABLE t ADD CHECK (n LIKE 'a%')`,
-        `CREATE VIEW w AS SELECT strpos(n, 'a') FROM t`,
-        plpgsql(`PERFORM FROM t WHERE n LIKE 'a%'`),
-        'CREATE VIEW w AS SELECT',
-        'ALTER TABLE t ADD CHECK (a < - -2147483648)',
-      ],
-    ));
-
   it('can use what the older release has', async () => {
-    const run = await openAt(5, TABLE);
+    const run = await openAt(OLD, TABLE);
     const statements = [
       ...inEveryPlace(`reverse('a') = lower('A') AND date '2026-01-01' + 1 < '2027-01-01'`),
       `ALTER TABLE t ADD CHECK (z > '2026-01-01'), ALTER z SET DEFAULT 'infinity'`,
@@ -197,31 +195,15 @@ describe('definitions', () => {
   });
 
   it('keep an addition that they already have, but gain no second one', async () => {
-    const run = await openAt(RELEASE_VERSION, `${TABLE}; CREATE INDEX i ON t (crc32(y))`);
-    setClusterVersion(5);
+    const run = await openAt(NEW, `${TABLE}; CREATE INDEX i ON t (crc32(y))`);
+    setClusterVersion(OLD);
     const changes = ['ALTER TABLE t RENAME y TO x', 'ALTER TABLE t ADD c int', 'DROP INDEX i'];
     expect(await exceptions(run, changes, 'accepted')).toEqual([]);
     expect(await exceptions(run, ['CREATE INDEX ON t (crc32(y))'], 'refused')).toEqual([]);
   });
 
-  it('store POSIX as C beside release 5', async () => {
-    const run = await openAt(5, 'CREATE TABLE t (old text COLLATE "POSIX")');
-    setClusterVersion(6);
-    await run('ALTER TABLE t ADD new text COLLATE "POSIX"');
-    const collations = `SELECT attcollation FROM pg_attribute WHERE attrelid = 't'::regclass AND attnum > 0`;
-    expect(await run(`${collations} ORDER BY attnum`)).toEqual(['950', '951']);
-  });
-
-  it('get a warning if an index uses a corrected function', async () => {
-    const sql = 'CREATE TABLE t (s text CHECK (s = initcap(s))); CREATE INDEX ON t (initcap(s))';
-    expect(await noticesAt(5, sql)).toEqual([
-      'nodes of an older release compute other results of initcap() for some values',
-    ]);
-    expect(await noticesAt(6, sql)).toEqual([]);
-  });
-
   it('are refused with the way to finish the upgrade', async () => {
-    const run = await openAt(5, TABLE);
+    const run = await openAt(OLD, TABLE);
     await expect(run('CREATE INDEX ON t (casefold(s))')).rejects.toMatchObject({
       sqlState: '0A000',
       message: 'cannot use function casefold while a node may run an older release',
@@ -254,7 +236,7 @@ describe('routine bodies', () => {
     `${TRIGGER}; ${replaced(`PERFORM reverse(${column}) FROM added`)}`,
   ];
 
-  it('cannot use a new overload', () => expectGated(6, TABLE, reversing('bytea', 'y')));
+  it('cannot use a new overload', () => expectGated(TABLE, reversing('bytea', 'y')));
 
   it('can use the same names with their older meanings', async () => {
     const statements = [
@@ -265,8 +247,72 @@ describe('routine bodies', () => {
       `CREATE FUNCTION f(x anyelement) RETURNS text LANGUAGE plpgsql AS 'BEGIN RETURN min(x); END'`,
       `CREATE FUNCTION gamma(x float8) RETURNS float8 LANGUAGE plpgsql AS 'BEGIN RETURN gamma(x - 1); END'`,
     ];
-    expect(await exceptions(await openAt(5, TABLE), statements, 'accepted')).toEqual([]);
+    expect(await exceptions(await openAt(OLD, TABLE), statements, 'accepted')).toEqual([]);
   });
+});
+
+describe('calls', () => {
+  const SETUP = `${TABLE};
+    CREATE COLLATION any_case (provider = icu, locale = 'und-u-ks-level2', deterministic = false);
+    ALTER TABLE t ADD n text COLLATE any_case;
+    CREATE FUNCTION inlined(x text) RETURNS bool IMMUTABLE LANGUAGE sql AS $$ SELECT x LIKE '%@%' $$;
+    CREATE FUNCTION nested(x text) RETURNS bool IMMUTABLE RETURN inlined(x);
+    CREATE FUNCTION looping(x text) RETURNS bool IMMUTABLE LANGUAGE plpgsql AS $$
+      DECLARE copy text := x; BEGIN IF x = '' THEN RETURN looping(x || '@'); END IF; RETURN strpos(copy, '@') > 0; END $$;
+    CREATE FUNCTION fits(x text, y text) RETURNS bool IMMUTABLE RETURN x LIKE y;
+    CREATE OPERATOR =~ (function = fits, leftarg = text, rightarg = text);
+    CREATE FUNCTION parts(x text) RETURNS SETOF text LANGUAGE sql AS $$ SELECT string_to_table(x, ',') $$;
+    CREATE PROCEDURE p(x text) LANGUAGE sql AS 'SELECT nested(x)';
+    CREATE FUNCTION mirrored(x anyelement) RETURNS bool IMMUTABLE LANGUAGE sql AS 'SELECT reverse(x) = x';
+    CREATE FUNCTION later(x text) RETURNS bool IMMUTABLE RETURN true;
+    CREATE FUNCTION via(x text) RETURNS bool IMMUTABLE RETURN later(x)`;
+  const REPLACE = `CREATE OR REPLACE FUNCTION later(x text) RETURNS bool IMMUTABLE RETURN x LIKE 'a%'`;
+  const callers = (condition: string): string[] => [
+    `ALTER TABLE t ADD CHECK (${condition})`,
+    `CREATE INDEX ON t (a) WHERE ${condition}`,
+    `CREATE VIEW w AS SELECT ${condition} FROM t`,
+    `CREATE POLICY p ON t USING (${condition})`,
+  ];
+  const matching = (column: string, collation: string): string[] => [
+    ...callers(`${column} LIKE 'a%'`),
+    `ALTER TABLE t ADD CHECK (${column} LIKE 'a%' ESCAPE '!')`,
+    ...['inlined', 'nested', 'looping'].flatMap((name) => callers(`${name}(${column})`)),
+    ...callers(`via(${column})`).map((caller) => `${caller}; ${REPLACE}`),
+    `CREATE VIEW w AS SELECT ${column} =~ 'a%' FROM t`,
+    `CREATE VIEW w AS SELECT parts FROM t, parts(${column})`,
+    `CREATE DOMAIN d text COLLATE ${collation} CHECK (nested(VALUE))`,
+    `ALTER TABLE t ADD CHECK (nested(s)); ALTER TABLE t ALTER s TYPE text COLLATE ${collation}`,
+    plpgsql(`DECLARE x t.${column}%TYPE; BEGIN CALL p(x); END`),
+  ];
+
+  it('are followed with the collation and the types of their arguments', () =>
+    expectGated(SETUP, [...matching('n', 'any_case'), ...callers('mirrored(y)')]));
+
+  it('are accepted with arguments that the older release can handle', async () => {
+    const statements = [...matching('s', '"C"'), ...callers('mirrored(s)')];
+    expect(await exceptions(await openAt(OLD, SETUP), statements, 'accepted')).toEqual([]);
+  });
+
+  it.each([
+    ['CREATE INDEX ON t (initcap(s))', ['initcap()']],
+    ['CREATE INDEX ON t (title(s))', ['initcap()']],
+    ['ALTER TABLE t ADD g text GENERATED ALWAYS AS (title(s)) STORED', ['initcap()']],
+    [`CREATE UNIQUE INDEX ON t (s) WHERE turkish ILIKE 'i%'`, ['ILIKE']],
+    [`CREATE UNIQUE INDEX ON t (s) WHERE s ILIKE 'i%'`, []],
+    ['ALTER TABLE t ADD CHECK (title(s) = initcap(s))', []],
+  ])(
+    'of corrected functions get a warning if their results are stored: %s',
+    async (statement, names) => {
+      const sql = `CREATE TABLE t (s text, turkish text COLLATE "tr-x-icu");
+      CREATE FUNCTION title(x text) RETURNS text IMMUTABLE RETURN initcap(x); ${statement}`;
+      expect(await noticesAt(OLD, sql)).toEqual(
+        names.map(
+          (name) => `nodes of an older release compute other results of ${name} for some values`,
+        ),
+      );
+      expect(await noticesAt(NEW, sql)).toEqual([]);
+    },
+  );
 });
 
 describe('values', () => {
@@ -281,7 +327,7 @@ describe('values', () => {
     CREATE TABLE parts (i interval) PARTITION BY RANGE (i); CREATE TABLE rest PARTITION OF parts DEFAULT`;
 
   it.each(['off', 'always'])('stay readable by the older release with row_programs = %s', (mode) =>
-    expectGated(6, `${SETUP}; SET row_programs = ${mode}`, [
+    expectGated(`${SETUP}; SET row_programs = ${mode}`, [
       `INSERT INTO t (k, i) VALUES (2, '-infinity')`,
       `INSERT INTO t (k, i) SELECT n, ${FOREVER} FROM generate_series(2, 300) n`,
       `INSERT INTO t (k) VALUES (1) ON CONFLICT (k) DO UPDATE SET i = 'infinity'`,
@@ -307,7 +353,7 @@ describe('values', () => {
 
   it('are checked in COPY', async () => {
     const copied = noticesAt(
-      5,
+      OLD,
       'CREATE TABLE t (i interval); COPY t FROM STDIN',
       '1 day\ninfinity\n',
     );
@@ -315,7 +361,7 @@ describe('values', () => {
   });
 
   it.each(['off', 'always'])('are checked outside a block with row_programs = %s', async (mode) => {
-    const run = await openAt(5, `${SETUP}; SET row_programs = ${mode}`);
+    const run = await openAt(OLD, `${SETUP}; SET row_programs = ${mode}`);
     for (const sql of [
       `INSERT INTO t (k, i) VALUES (2, 'infinity')`,
       `UPDATE t SET i = 'infinity' WHERE k = 1`,
