@@ -120,16 +120,16 @@ export class UpgradeFinalizer {
     return members.flatMap((id, i) => {
       const state = states[i];
       const isHeld = isAutomatic && state?.isHeld === true;
-      const problem = isHeld ? 'holds it back' : this.#problemOf(id, state, record);
+      const problem = isHeld ? 'holds it back' : this.#problemOf(state, record);
       return problem === undefined ? [] : `node ${id} ${problem}`;
     });
   }
 
-  #problemOf(id: NodeId, state: UpgradeState | undefined, record: number): string | undefined {
-    if (state === undefined) {
-      const isOlder = this.#ports.transport.isUp(id) && this.#runsOlderRelease(id);
-      return isOlder ? `runs version ${this.#ports.version.of(id)}` : 'does not answer';
-    }
+  #problemOf(state: UpgradeState | undefined, record: number): string | undefined {
+    if (state === undefined) return 'does not answer';
+    // An older release answers too, but prepares only for its own version.
+    const { release = PREVIOUS_VERSION } = state;
+    if (release < RELEASE_VERSION) return `runs version ${release}`;
     if (!state.isVotingMember) return 'is being rebuilt';
     // A newer record may list a member that has not been asked.
     return state.record > record ? 'reports a change of membership' : undefined;
@@ -166,6 +166,7 @@ export class UpgradeFinalizer {
       await prepared;
     }
     return {
+      release: RELEASE_VERSION,
       isVotingMember: isVotingMember(),
       isHeld,
       mayCommit: this.#coordinating > 0 || this.#isFinalized,

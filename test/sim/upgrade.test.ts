@@ -3,6 +3,7 @@ import { expect, it } from 'vitest';
 import { must } from '../../base/assert.ts';
 import { nodeId } from '../../base/ids.ts';
 import { PREVIOUS_VERSION as OLD, RELEASE_VERSION as NEW } from '../../base/version.ts';
+import { MESSAGES } from '../../cluster/protocol/peer-messages.ts';
 import { decodeCheckedJson } from '../../src/app/node/checked-json.ts';
 import type { MemberRecord } from '../../src/app/node/member-record.ts';
 import { writeRecord } from '../../src/app/node/member-record.ts';
@@ -52,6 +53,15 @@ it('one node holds the upgrade back, until a superuser finalizes it at any node'
   expect(await run(2, FINALIZE)).toBe('ALTER CLUSTER');
   expect([...versions(), ...(await formats())]).toEqual(Array(6).fill(NEW));
   expect(await run(3, FINALIZE)).toBe('ALTER CLUSTER');
+});
+
+it('a member of the previous release prevents finalization, although it answers', async () => {
+  const { world, nodeAt, finalizeAt, formats, versions } = await startHeld(1);
+  const state = { isVotingMember: true, isHeld: false, mayCommit: true, record: 0 };
+  nodeAt(3).transport.register(MESSAGES.memberUpgrade, () => state);
+  await expect(world.settle(finalizeAt(2))).rejects.toThrow(`node 3 runs version ${OLD}`);
+  await world.run(3000);
+  expect([...(await formats()), ...versions()]).toEqual(Array(6).fill(OLD));
 });
 
 it('a member that is down prevents finalization, which is automatic once the hold is gone', async () => {

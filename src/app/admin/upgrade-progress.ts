@@ -29,7 +29,9 @@ export interface UpgradeProgress {
 }
 
 /** Returns undefined if no node has reported its version. */
-export function upgradeProgressOf(queried: readonly QueriedNode[]): UpgradeProgress | undefined {
+export function upgradeProgressOf(
+  queried: readonly Pick<QueriedNode, 'status'>[],
+): UpgradeProgress | undefined {
   const statuses = queried.flatMap(({ status }) => (status?.version === undefined ? [] : status));
   if (statuses.length === 0) return undefined;
   const clusterVersion = Math.max(...statuses.map((status) => status.clusterVersion ?? 0));
