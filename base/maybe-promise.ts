@@ -36,11 +36,6 @@ export function abandon(read: Promise<unknown>): void {
   read.catch(() => undefined);
 }
 
-/** Like `Promise.all`, but returns the values synchronously if none of them is a promise. */
-export function allMaybe<T>(values: readonly MaybePromise<T>[]): MaybePromise<readonly T[]> {
-  return values.some(isPromise) ? Promise.all(values) : (values as readonly T[]);
-}
-
 /**
  * Like `Promise.all`, but waits for all the promises even if one rejects, so that no work goes on behind the caller.
  */

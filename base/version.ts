@@ -11,16 +11,12 @@ export const RELEASE_VERSION = 7;
 export const PREVIOUS_VERSION = RELEASE_VERSION - 1;
 
 /** The oldest release that can be in a cluster with this one. The cluster version is never below it. */
-export const OLDEST_PEER_VERSION = 5;
+export const OLDEST_PEER_VERSION = 6;
 
-/** The cluster version from which each feature may be used. No member runs a release below that version. */
-export const SINCE = {
-  /** An older node cannot decode the range requests and replies of range-codec.ts. */
-  rangeCodec: 6,
-  /** An older replica would forget the outcome of a participant that votes last (TXN-12). */
-  lastVotes: 6,
-  /** An older node would look for the rows of a moved table under its OID. */
-  storageIds: 6,
-  /** An older leader cannot report what it observes for a trace. */
-  tracedRequests: 6,
-} as const;
+/**
+ * The cluster version from which each feature may be used. No member runs a release below that version. An entry is
+ * deleted when `OLDEST_PEER_VERSION` reaches it.
+ *
+ * @public
+ */
+export const SINCE = {} as const;

@@ -127,15 +127,11 @@ export function record<T>(fields: NoInfer<Fields<T>>, kind?: string): RecordFiel
   return make(fields);
 }
 
-export interface Union<T> extends RecordField<T> {
-  readAfter(this: void, tag: number, reader: ByteReader): T;
-}
-
 /** Encodes a tag and the fields of that kind. The tags count from `firstTag`, so a new kind must come last. */
 export function union<T extends { readonly kind: string }>(
   firstTag: number,
   table: NoInfer<{ readonly [Each in T as Each['kind']]: Fields<Omit<Each, 'kind' | 'observer'>> }>,
-): Union<T> {
+): RecordField<T> {
   const kinds = Object.entries(table).map(([kind, fields], i) => ({
     kind,
     tag: firstTag + i,
@@ -147,18 +143,16 @@ export function union<T extends { readonly kind: string }>(
     if (found === undefined) throw new ByteDecodeError('unknown kind of message');
     return found;
   };
-  const readAfter = (tag: number, reader: ByteReader): T =>
-    oneOf(kinds, tag - firstTag)
-      .field()
-      .read(reader);
   return {
     write(out, message) {
       const { tag, field } = of(message);
       out.u8(tag);
       field().write(out, message);
     },
-    read: (reader) => readAfter(reader.u8(), reader),
-    readAfter,
+    read: (reader) =>
+      oneOf(kinds, reader.u8() - firstTag)
+        .field()
+        .read(reader),
     copy: (message, route) =>
       of(message as T)
         .field()

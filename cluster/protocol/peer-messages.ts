@@ -22,13 +22,7 @@ import type {
   CoalescedHeartbeat,
   CoalescedHeartbeatReply,
 } from './bodies/heartbeats.ts';
-import type {
-  CensusBody,
-  ParentLockNotice,
-  Confirmation,
-  Relayed,
-  SentReport,
-} from './bodies/locks.ts';
+import type { CensusBody, ParentLockNotice, Confirmation, SentReport } from './bodies/locks.ts';
 import type {
   MarkAnswer,
   MarkRequest,
@@ -76,7 +70,6 @@ export const MESSAGES = {
   }),
   tracedRange: call<RangeRequest, TracedReply>({
     name: 'range.traced',
-    since: 6,
     timeoutMs: 8000,
     request: REQUEST,
     reply: TRACED_REPLY,
@@ -202,11 +195,6 @@ export const MESSAGES = {
     route: 'between gateways',
     purpose: 'Check the next edge of a cycle.',
   }),
-  deadlockRelay: cast<Relayed>({
-    name: 'deadlock.relay',
-    route: 'between gateways',
-    purpose: 'Forward a deadlock message through a third node.',
-  }),
   lockCensus: cast<CensusBody>({
     name: 'lock.census',
     route: 'leader to gateway',
@@ -291,7 +279,6 @@ export const MESSAGES = {
   }),
   memberUpgrade: call<UpgradeRequest, UpgradeState>({
     name: 'member.upgrade',
-    since: 6,
     timeoutMs: 5000,
     route: 'node to all',
     purpose: 'Check or prepare the finalization of an upgrade.',
@@ -304,13 +291,11 @@ export const MESSAGES = {
   }),
   checkCalls: cast<readonly number[]>({
     name: 'calls.check',
-    since: 6,
     route: 'node to node',
     purpose: 'List the calls that have waited another second for a reply.',
   }),
   lostCalls: cast<readonly number[]>({
     name: 'calls.lost',
-    since: 6,
     isUnanswered: true,
     route: 'node to node',
     purpose:

@@ -62,29 +62,29 @@ import type {
 import type { EarlyReply, LockedValue, LogPosition, RangeReply, TracedReply } from './replies.ts';
 import { PACKED_PART, ROWS } from './row-fields.ts';
 
-/** Lower tags belong to version 5. */
-export const FIRST_TAG = 64;
+/** A node of version 6 sends lower tags until it learns that the cluster version is above 5. They do not decode. */
+const FIRST_TAG = 64;
 
-export const STRENGTH = choice<LockStrength>('update', 'share', 'no key update', 'key share');
-export const WAIT = choice<LockRequest['wait']>('block', 'nowait', 'skip');
-export const TABLE_IDS: Field<readonly number[]> = { write: writeNumbers, read: readNumbers };
-export const FENCES: Field<readonly TableFence[]> = { write: writeFences, read: readFences };
-export const NEW_FENCES: Field<readonly NewFence[]> = {
+const STRENGTH = choice<LockStrength>('update', 'share', 'no key update', 'key share');
+const WAIT = choice<LockRequest['wait']>('block', 'nowait', 'skip');
+const TABLE_IDS: Field<readonly number[]> = { write: writeNumbers, read: readNumbers };
+const FENCES: Field<readonly TableFence[]> = { write: writeFences, read: readFences };
+const NEW_FENCES: Field<readonly NewFence[]> = {
   write: writeNewFences,
   read: readNewFences,
 };
-export const WRITES: Field<readonly Write[]> = { write: writeWrites, read: readWrites };
-export const ROW_LOCKS = list(record<RowLock>({ key: KEY, strength: STRENGTH }));
-export const GRANT = record<LockGrant>({
+const WRITES: Field<readonly Write[]> = { write: writeWrites, read: readWrites };
+const ROW_LOCKS = list(record<RowLock>({ key: KEY, strength: STRENGTH }));
+const GRANT = record<LockGrant>({
   rangeId: UINT,
   generation: UINT,
   term: UINT,
   epoch: UINT,
 });
-export const DEFERRED = list(record<DeferredProgram>({ key: KEY, run: LOCAL, bytes: BYTES }));
+const DEFERRED = list(record<DeferredProgram>({ key: KEY, run: LOCAL, bytes: BYTES }));
 /** A program for another node is always encoded. */
-export const PROGRAM = record<{ readonly bytes: Uint8Array }>({ bytes: BYTES });
-export const POSITION: Field<LogPosition | undefined> = {
+const PROGRAM = record<{ readonly bytes: Uint8Array }>({ bytes: BYTES });
+const POSITION: Field<LogPosition | undefined> = {
   write: writePosition,
   read: readPosition,
 };

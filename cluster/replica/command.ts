@@ -36,7 +36,7 @@ export interface CommitCommand {
   readonly writes: readonly Write[];
   /** Number of parts staged earlier for this attempt. They commit together with `writes`. */
   readonly stagedParts: number;
-  /** The spans of all participants, if the others have prepared and this entry decides for them (`SINCE.lastVotes`). */
+  /** The spans of all participants, if the others have prepared and this entry decides for them (TXN-12). */
   readonly participants?: readonly Span[] | undefined;
 }
 /**

@@ -26,8 +26,6 @@ const PROBES_MAX = 4;
 const STEADY_TICKS = 4;
 /** A check is larger than a jumbo frame, so that a link that drops only large packets does not pass it. */
 const PADDING = new Uint8Array(10_000);
-/** The first release that understands envelopes. */
-const RELAY_RELEASE = 6;
 
 export interface RelayPorts {
   readonly env: Pick<Env, 'counters' | 'log'>;
@@ -37,7 +35,6 @@ export interface RelayPorts {
   /** The random id of this process. */
   readonly epoch: number;
   peers(): readonly NodeId[];
-  versionOf(peer: NodeId): number;
   introduction(): Introduction;
   /** Receives a frame that other nodes have forwarded. */
   onFrame(from: NodeId, frame: Uint8Array): void;
@@ -191,8 +188,7 @@ export class Relay {
   /** Returns whether this node can send envelopes to the peer over their own link. */
   #isDirect(peer: NodeId): boolean {
     const { monitor } = this.#ports;
-    const canRelay = this.#ports.versionOf(peer) >= RELAY_RELEASE;
-    return canRelay && monitor.isUp(peer) && !this.#routes.has(peer);
+    return monitor.isUp(peer) && !this.#routes.has(peer);
   }
 
   #greet(kind: Exclude<Envelope['kind'], 'frame' | 'check'>, to: NodeId, via: NodeId): void {

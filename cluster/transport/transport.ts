@@ -109,7 +109,7 @@ const KIND_ANSWER = 3;
 const KIND_FAILURE = 4;
 const KIND_CAST = 5;
 const KIND_CANCEL = 6;
-/** A ping without gossip. Version 5 sends it until it learns that the cluster version is above 4. */
+/** A ping without gossip. */
 const KIND_PING = 7;
 
 const OUTSTANDING_MAX = 100_000;
@@ -188,7 +188,6 @@ export class Transport {
       self: ports.self,
       epoch,
       peers: () => ports.peers(),
-      versionOf: (peer) => ports.versionOf(peer),
       introduction: () => this.introduction,
       onFrame: (from, frame) => this.#onFrame(from, frame, true),
     });
@@ -517,7 +516,10 @@ export class Transport {
         const id = reader.varint();
         const body = reader.sized();
         const codec = this.#outstanding.get(id)?.codec;
-        if (codec !== undefined) this.#take(id)?.resolve(codec.read(body));
+        if (codec === undefined) return;
+        // If decoding fails, the call must stay outstanding, so that it ends like one whose reply was lost.
+        const reply = codec.read(body);
+        this.#take(id)?.resolve(reply);
         return;
       }
       case KIND_FAILURE: {

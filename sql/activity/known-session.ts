@@ -44,7 +44,7 @@ export interface SessionActivity {
   readonly queryMs: number;
   readonly transactionMs: number | undefined;
   readonly transaction: ReportedTransaction | undefined;
-  /** The progress of any online schema change. Release 5 sends it under this name. */
+  /** The progress of any online schema change. The name is part of the peer protocol. */
   readonly indexBuild: SchemaProgress | undefined;
   readonly clientWait?: ClientWait | undefined;
   readonly isReplication?: boolean | undefined;

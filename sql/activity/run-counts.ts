@@ -17,7 +17,7 @@ export interface RunCounts {
   failedMs: number;
   maxFailedMs: number;
   rowsRead: number;
-  /** The time for which all executions were suspended. Version 5 does not report it, which makes a sum NaN. */
+  /** The time for which all executions were suspended. */
   waitMs: number;
   /** The histogram of all executions, from the bucket `firstBucket` on. */
   buckets: number[];

@@ -76,9 +76,7 @@ function columnsOf(counts: RunCounts) {
     calls: BigInt(counts.calls),
     failures: BigInt(counts.failures),
     time: spentMs(counts),
-    wait: Number.isFinite(counts.waitMs)
-      ? Math.min(Math.max(0, counts.waitMs), spentMs(counts))
-      : null,
+    wait: Math.min(Math.max(0, counts.waitMs), spentMs(counts)),
     p50: percentileMs(counts, 0.5),
     p95: percentileMs(counts, 0.95),
     p99: percentileMs(counts, 0.99),

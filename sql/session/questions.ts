@@ -20,7 +20,6 @@ export const QUESTIONS = {
   }),
   sqlAddress: question<object, SqlAddress | undefined>({
     kind: 'sql address',
-    since: 6,
     purpose: 'Report where SQL clients can reach the node.',
   }),
   statements: question<{ readonly selection: StatementSelection }, NodeStatementStats>({

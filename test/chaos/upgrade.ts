@@ -3,11 +3,12 @@
  * node, returns to the previous release, is upgraded again, and finalizes. Meanwhile nodes are killed and paused.
  */
 import { setTimeout as pause } from 'node:timers/promises';
-import { RELEASE_VERSION } from '../../base/version.ts';
+import { PREVIOUS_VERSION, RELEASE_VERSION } from '../../base/version.ts';
 import type { NodeStatus } from '../../src/app/admin/status.ts';
 import type { HostNetwork } from '../hosts/host-network.ts';
 import { Command } from '../support/command.ts';
 import { MAIN } from '../support/process-cluster.ts';
+import { commitOfRelease } from '../support/released-program.ts';
 import { connect } from './clients.ts';
 import { NODES, without } from './network-faults.ts';
 import { killing, pausing } from './process-faults.ts';
@@ -15,7 +16,10 @@ import { pick, shuffled } from './random-choice.ts';
 import type { Rounds } from './rounds.ts';
 import type { Stage } from './stage.ts';
 
-export const PREVIOUS_RELEASE = { commit: 'de3ea9ad0', version: 5 };
+export const PREVIOUS_RELEASE = {
+  commit: commitOfRelease(PREVIOUS_VERSION),
+  version: PREVIOUS_VERSION,
+};
 export const UPGRADE_ROWS = [
   'upgrade: node shut down',
   'upgrade: node killed',

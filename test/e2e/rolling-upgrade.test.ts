@@ -1,22 +1,18 @@
 /**
  * Tests rolling upgrades while clients at every node transfer money. The current build runs beside the previous
- * release, every node returns to that release with its data, and a second upgrade is finalized. A cluster of version 4
+ * release, every node returns to that release with its data, and a second upgrade is finalized. An older cluster
  * is upgraded with a full stop, or in two steps.
  */
 import fs from 'node:fs';
 import path from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
 import { MAIN, ProcessCluster, until } from '../support/process-cluster.ts';
-import { releasedProgram } from '../support/released-program.ts';
+import { commitOfRelease, releasedProgram } from '../support/released-program.ts';
 import { BankWorkload } from './bank-workload.ts';
 import { PREVIOUS_VERSION, RELEASE_VERSION } from '../../base/version.ts';
 import type { Printed } from '../support/command-line.ts';
 import { quorate } from '../support/command-line.ts';
 
-/** The commit of the last release below `OLDEST_PEER_VERSION`. */
-const REFUSED_RELEASE = '5eff1fb8';
-/** The commit of `PREVIOUS_VERSION`. */
-const PREVIOUS_RELEASE = 'de3ea9ad0';
 const HOLD = ['--auto-finalize', 'off'];
 const NODES = [1, 2, 3];
 
@@ -184,7 +180,7 @@ it(
   'is upgraded, taken back and upgraded again without losing data',
   { timeout: 400_000 },
   async ({ skip }) => {
-    const previous = await releasedProgram(PREVIOUS_RELEASE);
+    const previous = await releasedProgram(commitOfRelease(PREVIOUS_VERSION));
     if (previous === undefined) skip('this clone has no history back to that release');
     const running = (cluster = await ProcessCluster.start({
       program: previous,
@@ -208,27 +204,32 @@ it(
     bank.start();
     await bank.progress(10, ...NODES);
 
-    await restart(1, MAIN, { flags: HOLD });
+    await restart(1, MAIN);
     await alternatesWrites(running);
     await breaksDeadlock(running);
     await alternatesSchemaChanges(running, 'beside_previous');
+    // Only the older nodes have prevented automatic finalization so far.
+    expect(await running.status(1)).toMatchObject({ clusterVersion: PREVIOUS_VERSION });
 
-    for (const id of [2, 3]) await restart(id, MAIN);
+    await restart(2, MAIN, { flags: HOLD });
+    await restart(3, MAIN);
     const held = (await commandAt(running, 2, 'upgrade', 'status')).stdout;
     expect(held).toContain('run "quorate upgrade finalize"');
-    expect(held.match(/can return to version 5/g)).toHaveLength(3);
+    expect(held.match(new RegExp(`can return to version ${PREVIOUS_VERSION}`, 'g'))).toHaveLength(
+      3,
+    );
     await queryAt(running, 2, "BACKUP TO 'file:held'");
 
     // After SIGKILL the previous release replays the new one's log. After SIGTERM it reads the new one's checkpoint.
     await restart(3, previous, { signal: 'SIGKILL' });
-    expect((await finalizeAt(1)).stderr).toContain('node 3 runs version 5');
+    expect((await finalizeAt(1)).stderr).toContain(`node 3 runs version ${PREVIOUS_VERSION}`);
     expect((await finalizeAt(3)).stderr).toContain('the connected node runs an older version');
     for (const id of [2, 1]) await restart(id, previous);
     expect(await queryAt(running, 1, 'SELECT * FROM quorate_check_catalog()')).toEqual([]);
     await queryAt(running, 1, "RESTORE TABLE account AS restored FROM 'file:held'");
     expect(await queryAt(running, 1, 'SELECT sum(balance) FROM restored')).toEqual([['40000']]);
 
-    // The previous release has kept the hold in the settings of node 1.
+    // The previous release has kept the hold in the settings of node 2.
     for (const id of NODES) await restart(id, MAIN);
     expect((await commandAt(running, 3, 'status')).stdout).toContain(
       'run "quorate upgrade finalize"',
@@ -242,9 +243,9 @@ it(
   },
 );
 
-describe('a cluster of version 4', { timeout: 400_000 }, () => {
-  async function startWithBank(skip: (note: string) => void) {
-    const program = await releasedProgram(REFUSED_RELEASE);
+describe('a cluster', { timeout: 400_000 }, () => {
+  async function startWithBank(version: number, skip: (note: string) => void) {
+    const program = await releasedProgram(commitOfRelease(version));
     if (program === undefined) skip('this clone has no history back to that release');
     const running = (cluster = await ProcessCluster.start({ program }));
     const bank = new BankWorkload(running);
@@ -254,8 +255,10 @@ describe('a cluster of version 4', { timeout: 400_000 }, () => {
     return { running, bank };
   }
 
-  it('is refused as a peer, and starts on this release after a full stop', async ({ skip }) => {
-    const { running, bank } = await startWithBank(skip);
+  it('of version 4 is refused as a peer, and starts on this release after a full stop', async ({
+    skip,
+  }) => {
+    const { running, bank } = await startWithBank(4, skip);
     await queryAt(running, 1, SCHEMA_OF_VERSION_4);
     await running.kill(1, 'SIGTERM');
     running.startNode(1, MAIN);
@@ -273,19 +276,23 @@ describe('a cluster of version 4', { timeout: 400_000 }, () => {
     await usesSchemaOfVersion4(running);
   });
 
-  it('is upgraded through version 5, whose cluster version may still be 4', async ({ skip }) => {
-    const previous = await releasedProgram(PREVIOUS_RELEASE);
-    const { running, bank } = await startWithBank(skip);
+  it('of version 5 is upgraded through version 6, even if that step is not finalized', async ({
+    skip,
+  }) => {
+    const previous = await releasedProgram(commitOfRelease(6));
+    const { running, bank } = await startWithBank(5, skip);
     for (const id of NODES) {
       await running.kill(id, 'SIGTERM');
       if (id === 3)
-        expect(await running.status(1)).toMatchObject({ version: 5, clusterVersion: 4 });
-      running.startNode(id, id === 3 ? MAIN : previous);
+        expect(await running.status(1)).toMatchObject({ version: 6, clusterVersion: 5 });
+      running.startNode(id, id === 3 ? MAIN : previous, HOLD);
       await bank.progress(5, ...NODES);
     }
-    await untilClusterVersion(running, PREVIOUS_VERSION);
+    await untilClusterVersion(running, 6);
+    await running.kill(3);
+    running.startNode(3, previous);
+    await bank.progress(5, ...NODES);
     await bank.stop();
     await expectIntact(bank);
-    expect(logOf(running, 3)).not.toContain('cannot be decoded');
   });
 });

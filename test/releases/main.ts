@@ -8,18 +8,13 @@ import path from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { build } from 'rolldown';
 import { must } from '../../base/assert.ts';
+import { OLDEST_PEER_VERSION, RELEASE_VERSION } from '../../base/version.ts';
 import { writeFormatted } from '../support/formatted-file.ts';
 import { ROOT } from '../support/project-root.ts';
-import { sourceOf } from '../support/released-program.ts';
+import { commitOfRelease, sourceOf } from '../support/released-program.ts';
 import type { Registries } from './registries.ts';
 import { builtInsOf } from './registries.ts';
 import { storedFieldsOf } from './stored-fields.ts';
-
-/** Each release from `OLDEST_PEER_VERSION` on. */
-const RELEASES = [
-  { version: 5, commit: 'de3ea9ad0' },
-  { version: 6, commit: 'f4040381f' },
-];
 
 const MODULES = [
   'catalog/system/system-table',
@@ -63,7 +58,8 @@ async function namesIn(commit: string): Promise<Record<string, string[]>> {
 
 const releases = [];
 let previous: Record<string, string[]> = {};
-for (const { version, commit } of RELEASES) {
+for (let version = OLDEST_PEER_VERSION; version < RELEASE_VERSION; version++) {
+  const commit = commitOfRelease(version);
   const all = await namesIn(commit);
   const added = Object.entries(all).map(([kind, names]) => {
     const known = new Set(previous[kind]);

@@ -4,7 +4,6 @@ import { assert, must } from '../../base/assert.ts';
 import { groupStartOf, indexPrefix, tablePrefix, tableSpan } from '../../base/kv/keyspace.ts';
 import type { KvClient } from '../../base/kv/kv-client.ts';
 import { run as runSteps, wait, type Steps } from '../../base/steps.ts';
-import { SINCE } from '../../base/version.ts';
 import { storageIdOf } from '../../sql/catalog/descriptors.ts';
 import { newestById, rowsIn } from '../../sql/catalog/store/catalog-reads.ts';
 import { CopyJob } from '../../sql/objects/table/online/copy-job.ts';
@@ -141,7 +140,6 @@ it.each([
 });
 
 it.each([
-  ['not finalized', () => vi.spyOn(kv, 'clusterVersion').mockReturnValue(SINCE.storageIds - 1)],
   ['lock timeout', () => afterCopy(() => other.run('BEGIN; DELETE FROM t'))],
   ['user request', () => afterCopy(() => Promise.resolve().then(() => client.session.cancel()))],
 ])('attaches in place with a notice: %s', async (reason, obstruct) => {

@@ -117,8 +117,8 @@ it('detects a deadlock between clients of two nodes that are partitioned from ea
   await world.settle(setUp.query('INSERT INTO t VALUES (1, 0), (2, 0)'));
   await world.settle(setUp.query('ALTER RANGE 1 TRANSFER LEADER TO 3'));
   const [one, two] = [await open(1), await open(2)];
-  cluster.net.cut(cluster.at(1).id, cluster.at(2).id);
-  cluster.net.cut(cluster.at(2).id, cluster.at(1).id);
+  cluster.net.breakLink(cluster.at(1).id, cluster.at(2).id);
+  cluster.net.breakLink(cluster.at(2).id, cluster.at(1).id);
   await world.run(4000);
   const update = (client: SimClient, id: number): Promise<unknown> =>
     client.query(`UPDATE t SET n = n + 1 WHERE id = ${id}`);

@@ -24,11 +24,7 @@ function cutWhere(net: SimSwitch, size: number, isCut: (a: number, b: number) =>
 /** Starts bare transports that answer `peerEcho` with their id, and record when a peer goes up or down. */
 async function mesh(
   size: number,
-  {
-    seed = 1,
-    versionOf = (_id: number): number => RELEASE_VERSION,
-    isStuck = (_from: number, _to: number, _frame: Uint8Array): boolean => false,
-  } = {},
+  { seed = 1, isStuck = (_from: number, _to: number, _frame: Uint8Array): boolean => false } = {},
 ) {
   const world = new SimWorld(seed);
   const net = new SimSwitch(world);
@@ -48,7 +44,7 @@ async function mesh(
     const transport = new Transport(env, network, {
       self,
       peers: () => idsTo(size).filter((each) => each !== self),
-      versionOf,
+      versionOf: () => RELEASE_VERSION,
       readHlc: () => 1000 as Timestamp,
       onStamp: () => undefined,
     });
@@ -179,12 +175,11 @@ it.each([
   expect(events).toEqual([]);
 });
 
-it('sends no envelope to an older release', async () => {
-  const versionOf = (id: number) => (id === 3 ? 5 : RELEASE_VERSION);
-  const { world, net, reaches } = await mesh(3, { versionOf });
-  cutWhere(net, 3, (a, b) => a + b === 3);
-  await world.run(5000);
-  expect(await reaches(1, 2)).toBe(false);
+it('ends a call whose reply cannot be decoded', async () => {
+  const { world, at } = await mesh(2);
+  const mismatched = { ...MESSAGES.peerEcho, reply: MESSAGES.range.reply, timeoutMs: 60_000 };
+  const call = at(1).call(nodeId(2), mismatched, null);
+  await expect(world.settle(call, 2000)).rejects.toMatchObject({ code: 'lost' });
 });
 
 it('does not relay between nodes that would refuse each other', async () => {

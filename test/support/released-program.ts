@@ -6,7 +6,15 @@ import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
 import { build } from 'rolldown';
+import { must } from '../../base/assert.ts';
 import { ROOT } from './project-root.ts';
+
+/** The commit of each release that tests run, by version. */
+const COMMITS: Readonly<Record<number, string>> = { 4: '5eff1fb8', 5: 'de3ea9ad0', 6: 'f4040381f' };
+
+export function commitOfRelease(version: number): string {
+  return must(COMMITS[version], `the commit of release ${version} is not listed`);
+}
 
 /** Returns the path of that commit's `quorate.js`, or undefined if the clone does not contain the commit. */
 export async function releasedProgram(commit: string): Promise<string | undefined> {

@@ -20,7 +20,6 @@ import { reached } from '../../../base/sim-hooks/probe.ts';
 import type { Key } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import { TS_ZERO } from '../../../base/timestamp.ts';
-import { SINCE } from '../../../base/version.ts';
 import { filtered } from '../../../base/short-list.ts';
 import { describeAt } from '../routing/by-range.ts';
 import { meterRound } from '../routing/metering.ts';
@@ -162,9 +161,7 @@ function mayRunPrograms({ footprint, services }: Txn, list: readonly Participant
   if (footprint.deferred.isEmpty) return true;
   if (footprint.writes.isLarge || footprint.fences.hasBumps) return false;
   if (list.length === 1) return true;
-  const mayVoteLast =
-    services.shortcuts['last-vote'] && services.version.current >= SINCE.lastVotes;
-  return mayVoteLast && list.filter(hasPrograms).length === 1;
+  return services.shortcuts['last-vote'] && list.filter(hasPrograms).length === 1;
 }
 
 function firstKeyOf({ footprint }: Txn, { range, prepare }: Participant): Key {

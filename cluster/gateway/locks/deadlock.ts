@@ -28,7 +28,6 @@ import type { Cycle } from './wait-graph.ts';
 import type { WaitReport, Confirmation, SentReport } from '../../protocol/bodies/locks.ts';
 import { findCycles, hasWaits } from './wait-graph.ts';
 import type { Grants } from './grants.ts';
-import { deadlockCasts } from '../../protocol/version-5.ts';
 import { MESSAGES } from '../../protocol/peer-messages.ts';
 import type { TxnServices } from '../txn-services.ts';
 
@@ -52,7 +51,6 @@ export type GatewayLockPorts = Pick<
 
 export class DeadlockDetector {
   readonly #ports: GatewayLockPorts;
-  readonly #cast: ReturnType<typeof deadlockCasts>;
   readonly #waiters: LockWaiters;
   /** The newest report of each gateway that has waiters, including this gateway. */
   readonly #reports = new Map<NodeId, { readonly report: WaitReport; readonly atMs: number }>();
@@ -63,7 +61,6 @@ export class DeadlockDetector {
 
   constructor(ports: GatewayLockPorts) {
     this.#ports = ports;
-    this.#cast = deadlockCasts(ports.transport);
     this.#waiters = new LockWaiters(ports.env.clock, ports.router, ports.census);
     ports.transport.register(MESSAGES.deadlockWaits, (body) => this.#onReport(body));
     ports.transport.register(MESSAGES.deadlockConfirm, (body) => void this.#confirm(body));
@@ -110,7 +107,8 @@ export class DeadlockDetector {
     if (this.#waiters.count === 0 && !this.#reports.has(self)) return;
     const report: SentReport = { ...this.#waiters.report(), from: self };
     if (!hasWaits(report) && !this.#reports.has(self)) return;
-    for (const gateway of peers()) this.#cast(gateway, MESSAGES.deadlockWaits, report);
+    for (const gateway of peers())
+      this.#ports.transport.cast(gateway, MESSAGES.deadlockWaits, report);
     this.#onReport(report);
   }
 
@@ -138,7 +136,7 @@ export class DeadlockDetector {
     const reservationCycle = isForReservation ? cycle : undefined;
     if (reservationCycle?.join() === waiter.reservationCycle?.join()) {
       if (waiter.confirmingUntilMs > nowMs) return;
-      // The cycle has outlasted its check. Gateways of version 5 do not confirm waits for reservations.
+      // The cycle has outlasted its check. Giving up a reservation aborts nothing, so it needs no confirmation.
       if (isForReservation) {
         this.#waiters.leaveCycle(waiter);
         return;
@@ -165,7 +163,7 @@ export class DeadlockDetector {
     } else if ((await this.#waiters.blockersOf(waiter, isForReservation)).includes(next)) {
       const confirmation: Confirmation = { rest, length, wait, isForReservation };
       if (txnNode(next) === this.#ports.self) void this.#confirm(confirmation);
-      else this.#cast(txnNode(next), MESSAGES.deadlockConfirm, confirmation);
+      else this.#ports.transport.cast(txnNode(next), MESSAGES.deadlockConfirm, confirmation);
     }
   }
 

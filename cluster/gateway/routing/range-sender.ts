@@ -22,7 +22,6 @@ import { MESSAGES } from '../../protocol/peer-messages.ts';
 import { REQUEST_TRAITS, waitsForLocks } from '../../protocol/request-traits.ts';
 import type { Trace } from '../../../base/trace.ts';
 import type { LeaderReport } from '../../protocol/bodies/traces.ts';
-import { SINCE } from '../../../base/version.ts';
 import { traceReply, traceRequest } from './request-events.ts';
 import type { Meter } from '../../../base/meter.ts';
 
@@ -38,10 +37,7 @@ interface SenderPorts {
     request: RangeRequest,
     cancellation: Cancellation | undefined,
   ) => MaybePromise<TracedReply>;
-  /** The cluster version. */
-  readonly version: { readonly current: number };
   readonly transport: Transport;
-  readonly message: typeof MESSAGES.range;
 }
 
 export class RangeSender {
@@ -51,20 +47,12 @@ export class RangeSender {
   readonly #deadlines: Deadlines;
   readonly #local: LocalRanges;
   readonly #transport: Transport;
-  readonly #message: typeof MESSAGES.range;
   readonly #handleTraced: SenderPorts['handleTraced'];
-  readonly #version: SenderPorts['version'];
   /** The open traces by transaction id and attempt id, for requests that carry no meter, such as a decision. */
   readonly #traces = new Map<string, Trace>();
 
-  constructor(
-    env: Env,
-    self: NodeId,
-    { local, transport, message, handleTraced, version }: SenderPorts,
-  ) {
+  constructor(env: Env, self: NodeId, { local, transport, handleTraced }: SenderPorts) {
     this.#handleTraced = handleTraced;
-    this.#version = version;
-    this.#message = message;
     this.#clock = env.clock;
     this.#counters = env.counters;
     this.#deadlines = new Deadlines(env);
@@ -112,7 +100,7 @@ export class RangeSender {
     if (to !== this.self) {
       const called =
         unwrap === undefined
-          ? this.#transport.call(to, this.#message, request, options)
+          ? this.#transport.call(to, MESSAGES.range, request, options)
           : this.#transport.call(to, MESSAGES.tracedRange, request, options).then(unwrap);
       return called.then(onAnswer, onFailure);
     }
@@ -153,8 +141,7 @@ export class RangeSender {
       report = traced.report;
       return traced.reply;
     };
-    const canReport = to === this.self || this.#version.current >= SINCE.tracedRequests;
-    return thenMaybe(this.#send(to, request, options, canReport ? unwrap : undefined), (result) => {
+    return thenMaybe(this.#send(to, request, options, unwrap), (result) => {
       if (result.kind === 'reply') traceReply(trace, event, result.reply, report);
       else trace.finish(event, result.kind === 'unsent' ? 'not sent' : 'no reply');
       return result;
@@ -200,7 +187,7 @@ export class RangeSender {
     const trace = this.#traces.size === 0 ? undefined : this.#traceOf(request);
     if (trace !== undefined) traceRequest(trace, to, request, 'one-way');
     if (to === this.self) void this.#local.handle(request, undefined);
-    else this.#transport.cast(to, this.#message, request);
+    else this.#transport.cast(to, MESSAGES.range, request);
   }
 }
 

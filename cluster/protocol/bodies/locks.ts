@@ -20,16 +20,8 @@ export interface Confirmation {
   readonly length: number;
   /** Identifies the victim's wait, so that a later wait of the same transaction is not aborted. */
   readonly wait: number;
-  /** True if waits for reservations count as edges. Version 5 ignores it. */
+  /** True if waits for reservations count as edges. */
   readonly isForReservation?: boolean;
-}
-
-/** A deadlock message that a third node forwards (version-5.ts). */
-export interface Relayed {
-  /** A transaction id that names the receiving gateway. */
-  readonly lockId: string;
-  readonly method: string;
-  readonly body: unknown;
 }
 
 export interface CensusBody {

@@ -34,28 +34,12 @@ interface Release {
 
 export type Registry = keyof Release;
 
-/** Its other additions are rules in sql/ddl/upgrade. */
-const RELEASE_6: Release = {
-  function: 'quorate_get_table_modes quorate_get_trace quorate_leader',
-  relation: 'pg_catalog.quorate_table_modes pg_catalog.quorate_trace',
-  column: `quorate_table_modes.defers_updates quorate_table_modes.mode quorate_table_modes.reason
-    quorate_table_modes.relid quorate_table_modes.relname quorate_table_modes.schemaname
-    quorate_trace.detail quorate_trace.duration_ms quorate_trace.event quorate_trace.node_id quorate_trace.range_id
-    quorate_trace.sent_by quorate_trace.start_ms quorate_trace.step
-    pg_stat_queries.recent_wait_time pg_stat_queries.wait_time`,
-  setting: 'concurrency_mode transaction_trace',
-  field: { 'table.storageId': 'a table that has moved into a partition group' },
-};
-
 const RELEASE_7: Release = {};
 
 /** The additions to each registry, by name. */
 export const additions = lazy(() => {
   const all = new Map<Registry, Map<string, Addition>>();
-  for (const [since, release] of [
-    [6, RELEASE_6],
-    [7, RELEASE_7],
-  ] as const) {
+  for (const [since, release] of [[7, RELEASE_7]] as const) {
     for (const [registry, listed] of Object.entries(release) as [Registry, Names | Fields][]) {
       const byName = all.get(registry) ?? new Map<string, Addition>();
       const entries =

@@ -28,7 +28,6 @@ import type { RangeLocator } from '../../../cluster/membership/range-locator.ts'
 import type { MembershipManager } from '../../../cluster/membership/membership-manager.ts';
 import { isBootstrapVersion } from '../../../cluster/membership/membership-record.ts';
 import type { Placement } from '../../../cluster/placement/placement.ts';
-import { rangeMessages } from '../../../cluster/protocol/version-5.ts';
 import type { DiskMonitor } from '../../../cluster/space/disk-monitor.ts';
 import type { ClosedTimestamps } from '../../../cluster/store/closed-timestamps.ts';
 import { RangeCloser } from '../../../cluster/store/range-closer.ts';
@@ -93,9 +92,7 @@ export function makeGateway(parts: GatewayParts): Gateway {
   const sender = new RangeSender(env, self, {
     local: store,
     handleTraced: (request, cancellation) => handleTraced(store, env.clock, request, cancellation),
-    version: parts.version,
     transport,
-    message: rangeMessages(() => parts.version.current).range,
   });
   const router = makeRouter(parts, sender);
   const recovery = new Recovery(env, router, clock, shortcuts['batched-decisions']);

@@ -20,7 +20,6 @@ import { QuorumClock } from '../../../cluster/clock/quorum-clock.ts';
 import { RelayedGathers } from '../../../cluster/clock/relayed-gathers.ts';
 import { SuspendDetector } from '../../../cluster/clock/suspend-detector.ts';
 import { confirmsCommit, waitsForLocks } from '../../../cluster/protocol/request-traits.ts';
-import { rangeMessages } from '../../../cluster/protocol/version-5.ts';
 import type { GroupLog } from '../../../cluster/store/raft-group.ts';
 import { SnapshotTransfer } from '../../../cluster/store/snapshot-transfer.ts';
 import { VersionAges } from '../../../cluster/replica/age-marks.ts';
@@ -75,7 +74,7 @@ import { shortcutsWithout } from '../../../base/shortcuts.ts';
 import type { RangeRequest } from '../../../cluster/protocol/requests.ts';
 import type { RangeReply } from '../../../cluster/protocol/replies.ts';
 import type { CallContext } from '../../../cluster/transport/transport.ts';
-import { allMaybe, type MaybePromise } from '../../../base/maybe-promise.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { handleTraced } from '../../../cluster/store/traced-requests.ts';
 
 /**
@@ -504,18 +503,14 @@ export abstract class KvNode {
       const cancellation = waitsForLocks(request) ? context.cancellation() : undefined;
       return store.handle(request, cancellation, context.from);
     };
-    const messages = rangeMessages(() => this.version.current);
     const mayDelay = shortcutsWithout(settings.shortcutsOff)['batched-decisions']
       ? confirmsCommit
       : undefined;
-    transport.register(messages.range, handle, mayDelay);
+    transport.register(MESSAGES.range, handle, mayDelay);
     transport.register(MESSAGES.tracedRange, (request, context) => {
       const cancellation = waitsForLocks(request) ? context.cancellation() : undefined;
       return handleTraced(store, env.clock, request, cancellation, context.from);
     });
-    transport.register(messages.ranges, (requests, context) =>
-      allMaybe(requests.map((request) => handle(request, context))),
-    );
     transport.onPeerChange((peer, isUp) => {
       if (!isUp) store.onPeerDown(peer);
     });

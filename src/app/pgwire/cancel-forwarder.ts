@@ -16,7 +16,6 @@ interface CancelKey {
 
 export const CANCEL_QUESTION: PeerQuestion<CancelKey, true> = {
   kind: 'cancel request',
-  since: 6,
   timeoutMs: 5000,
   purpose: "Deliver a client's cancel request to the node of its session.",
 };

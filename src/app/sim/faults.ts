@@ -189,7 +189,7 @@ export class FaultInjector {
         return;
       case 'one-way cut':
         this.#note(kind, `messages from node ${id} to node ${other.id} are dropped`);
-        // Half of the pairs get no relay, like the nodes of an older release.
+        // Half of the pairs get no relay.
         if (id < other.id) net.breakLink(id, other.id);
         else net.cut(id, other.id);
         return;

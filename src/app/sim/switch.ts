@@ -56,7 +56,7 @@ export class SimSwitch extends MemoryNetwork {
     this.#cut.add(linkOf(from, to));
   }
 
-  /** Breaks the link, and also prevents a relay between the two nodes, as if the other nodes ran an older release. */
+  /** Breaks the link, and also prevents a relay between the two nodes. */
   cut(from: NodeId, to: NodeId): void {
     this.breakLink(from, to);
     this.#unrelayed.add(linkOf(from, to)).add(linkOf(to, from));

@@ -3,9 +3,10 @@ import { expect, it } from 'vitest';
 import { ClusterVersion } from '../../../cluster/membership/cluster-version.ts';
 import { bootstrapMembership } from '../../../cluster/membership/membership-record.ts';
 import { nodeId } from '../../../base/ids.ts';
+import { PREVIOUS_VERSION as OLD, RELEASE_VERSION as NEW } from '../../../base/version.ts';
 
 const [B, C] = [nodeId(2), nodeId(3)];
-const runs = (release: number, record = 0, cluster = 5) => ({ release, cluster, record });
+const runs = (release: number, record = 0, cluster = OLD) => ({ release, cluster, record });
 
 function start(stored?: number) {
   const founders = [1, 2, 3].map((id) => ({ id, host: 'h', peerPort: id }));
@@ -17,42 +18,46 @@ function start(stored?: number) {
 
 it('does not rise to this release without a finalization', () => {
   const { version } = start();
-  for (const peer of [B, C]) version.note(peer, runs(6));
-  expect(version.current).toBe(5);
+  for (const peer of [B, C]) version.note(peer, runs(NEW));
+  expect(version.current).toBe(OLD);
 });
 
 it('assumes that a restarted peer has returned to the previous release, until it announces itself', () => {
-  const { version, epochs } = start(5);
-  version.note(B, runs(6));
-  expect([version.of(B), version.releaseOf(B)]).toEqual([6, 6]);
+  const { version, epochs } = start(OLD);
+  version.note(B, runs(NEW));
+  expect([version.of(B), version.releaseOf(B)]).toEqual([NEW, NEW]);
   epochs.set(B, 2);
-  expect([version.of(B), version.releaseOf(B)]).toEqual([5, undefined]);
-  version.note(B, runs(5));
-  expect([version.of(B), version.releaseOf(B)]).toEqual([5, 5]);
+  expect([version.of(B), version.releaseOf(B)]).toEqual([OLD, undefined]);
+  version.note(B, runs(OLD));
+  expect([version.of(B), version.releaseOf(B)]).toEqual([OLD, OLD]);
 });
 
-it('is announced as 5 at least, so that peers of version 5 refuse older members', () => {
-  const { membership, version } = start(4);
-  membership.current = { ...membership.current, version: 1, clusterVersion: 4 };
-  version.note(B, runs(5, 1, 4));
-  expect(version.own.cluster).toBe(5);
+it('is announced as the oldest peer version at least, so that the peers refuse older members', () => {
+  const { membership, version } = start(OLD - 1);
+  membership.current = { ...membership.current, version: 1, clusterVersion: OLD - 1 };
+  version.note(B, runs(OLD, 1, OLD - 1));
+  expect(version.own.cluster).toBe(OLD);
 });
 
 it('is learned from a peer or from the record, and never falls', () => {
   const informed = start();
-  informed.version.note(B, runs(6, 0, 6));
-  informed.version.note(C, runs(5));
+  informed.version.note(B, runs(NEW, 0, NEW));
+  informed.version.note(C, runs(OLD));
   const joined = start();
-  joined.membership.current = { ...joined.membership.current, version: 1, clusterVersion: 6 };
-  expect([informed, joined, start(6)].map(({ version }) => version.current)).toEqual([6, 6, 6]);
+  joined.membership.current = { ...joined.membership.current, version: 1, clusterVersion: NEW };
+  expect([informed, joined, start(NEW)].map(({ version }) => version.current)).toEqual([
+    NEW,
+    NEW,
+    NEW,
+  ]);
 });
 
 it('starts at the lowest release among the nodes that bootstrap', () => {
-  const versions = [6, 5].map((release) => {
+  const versions = [NEW, OLD].map((release) => {
     const { version } = start();
     version.note(B, runs(release));
     version.bootstrap();
     return version.current;
   });
-  expect(versions).toEqual([6, 5]);
+  expect(versions).toEqual([NEW, OLD]);
 });

@@ -13,7 +13,7 @@ import { freePort } from '../../support/free-ports.ts';
 import { LOOPBACK, startEndpoint, stopEndpoints, until } from '../../support/tcp-endpoints.ts';
 import type { JoinRequest } from '../../../base/env/node/peers/join-protocol.ts';
 import { requestJoin } from '../../../base/env/node/peers/join-protocol.ts';
-import { RELEASE_VERSION } from '../../../base/version.ts';
+import { OLDEST_PEER_VERSION, PREVIOUS_VERSION, RELEASE_VERSION } from '../../../base/version.ts';
 
 const A = nodeId(1);
 const B = nodeId(2);
@@ -111,7 +111,7 @@ describe('peers', () => {
     }
     const rest =
       `which cannot run beside version ${RELEASE_VERSION} of node 1: stop all nodes, then start them all with version ${RELEASE_VERSION}; ` +
-      'or upgrade all older nodes to version 5 first';
+      `or upgrade all older nodes to version ${OLDEST_PEER_VERSION} first`;
     expect(a.logLines).toEqual([
       `network: refused 127.0.0.1: node 2 runs version 1, ${rest}`,
       `network: refused 127.0.0.1: node 2 runs version 4, ${rest}`,
@@ -142,7 +142,7 @@ describe('peers', () => {
     await startEndpoint(B, at, { introduction });
     await until(a, () => a.events.includes('up 2'));
     const socket = await connect(a.network.port);
-    socket.write(framed(Buffer.from('quorate2\none\n2\n1\ntheirs\n5')));
+    socket.write(framed(Buffer.from(`quorate2\none\n2\n1\ntheirs\n${RELEASE_VERSION}`)));
     const [answer] = (await once(socket, 'data')) as [Buffer];
     expect(answer.subarray(4).toString()).toBe('refused\nnot "theirs"');
     await closed(socket);
@@ -244,16 +244,16 @@ describe('membership changes', () => {
       text: '9',
     });
     const older = await connect(a.network.port);
-    older.write(Buffer.concat([hello('one', 2, 5, 4), framed(Buffer.from('here'))]));
+    older.write(Buffer.concat([hello('one', 2, PREVIOUS_VERSION), framed(Buffer.from('here'))]));
     await until(a, () => a.frames.length === 1);
     expect((await requestJoin(member, undefined, application)).kind).toBe('admitted');
-    a.network.setClusterVersion(6);
+    a.network.setClusterVersion(RELEASE_VERSION);
     await closed(older);
     const again = await connect(a.network.port);
-    again.write(hello('one', 2, 5, 4));
+    again.write(hello('one', 2, PREVIOUS_VERSION));
     const [answer] = (await once(again, 'data')) as [Buffer];
     expect(answer.toString()).toContain(
-      'node 2 runs version 5, but the cluster needs version 6: upgrade node 2',
+      `node 2 runs version ${PREVIOUS_VERSION}, but the cluster needs version ${RELEASE_VERSION}: upgrade node 2`,
     );
     again.destroy();
   });

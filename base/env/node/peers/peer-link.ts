@@ -52,8 +52,6 @@ interface LinkHost {
   readonly refusals: RefusalLog;
   /** Responsive time, so that a stall of this node is not the peer's silence. */
   readonly nowMs: () => number;
-  /** False if the peer's release is unknown, or sends no acknowledgements. */
-  readonly isAcknowledging: () => boolean;
   readonly onTimeout: () => void;
   readonly protocol: () => number;
   readonly introduction: () => string;
@@ -85,14 +83,13 @@ export class PeerLink {
   }
 
   get isUp(): boolean {
-    return this.#isConnected && !(this.#wasSilent && this.#host.isAcknowledging());
+    return this.#isConnected && !this.#wasSilent;
   }
 
   /** Closes the connection if an answer is overdue. It is then opened again. */
   check(): void {
     if (this.#awaitedMs === undefined || this.#host.nowMs() - this.#awaitedMs < ANSWER_MAX_MS)
       return;
-    if (this.#isConnected && !this.#host.isAcknowledging()) return;
     if (this.isUp) this.#host.onTimeout();
     this.#wasSilent = true;
     this.#socket?.destroy();

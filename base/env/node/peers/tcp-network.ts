@@ -65,8 +65,6 @@ const FRAME_BYTES_MAX = 256 * 1024 * 1024;
 const HIGH_WATER_BYTES = 1 << 20;
 /** The interval at which received bytes are acknowledged, and links are checked. */
 const TICK_MS = 250;
-/** The first release that sends and accepts acknowledgements. */
-const ACKNOWLEDGING_RELEASE = 6;
 const ONLY_NODES =
   'this port is for the other nodes of the cluster: connect SQL clients to the port set by --sql-port ' +
   '(7432 by default), and HTTP clients to the port set by --http-port';
@@ -135,12 +133,7 @@ export class TcpNetwork implements Network {
 
   #acknowledge(peer: NodeId): void {
     const socket = this.#inbound.get(peer);
-    if (socket?.writableLength === 0 && this.#isAcknowledging(peer))
-      writeDirectly(socket, ACKNOWLEDGEMENT);
-  }
-
-  #isAcknowledging(peer: NodeId): boolean {
-    return (this.#releases.get(peer) ?? this.#clusterVersion) >= ACKNOWLEDGING_RELEASE;
+    if (socket?.writableLength === 0) writeDirectly(socket, ACKNOWLEDGEMENT);
   }
 
   #disconnect(peer: NodeId): void {
@@ -184,7 +177,6 @@ export class TcpNetwork implements Network {
       const link = new PeerLink(peer, this.#options, {
         refusals: this.#refusals,
         nowMs: () => clock.nowMs(),
-        isAcknowledging: () => this.#isAcknowledging(peer.id),
         onTimeout: () => {
           this.#log.info({ peer: peer.id }, 'network: replacing a silent connection to a peer');
           onTimeout?.();

@@ -8,7 +8,6 @@
 import { isGroupId } from '../../../../base/kv/keyspace.ts';
 import type { Steps } from '../../../../base/steps.ts';
 import { wait } from '../../../../base/steps.ts';
-import { SINCE } from '../../../../base/version.ts';
 import type { TableDescriptor } from '../../../catalog/descriptors.ts';
 import { storageIdOf } from '../../../catalog/descriptors.ts';
 import { partitionGroupOf } from '../../../catalog/partitions/partition-groups.ts';
@@ -56,8 +55,6 @@ export function* tryMove(
   editor: SchemaEditor,
   { table, group }: Move,
 ): Steps<{ readonly after: TableDescriptor } | { readonly obstacle: string }> {
-  if (editor.ports.clusterVersion() < SINCE.storageIds)
-    return { obstacle: `the upgrade to version ${SINCE.storageIds} is not finalized` };
   // A backfill keeps its position as a key.
   const unfinished = table.indexes.find(({ isBuilding }) => isBuilding);
   if (unfinished !== undefined) return { obstacle: `index "${unfinished.name}" is being built` };

@@ -35,7 +35,7 @@ export interface StatementSummary {
   /** The name of that SQLSTATE. */
   readonly lastCondition: string | undefined;
   readonly totalMs: number;
-  /** The part of `totalMs` that the statement waited. Undefined if a node of version 5 ran it. */
+  /** The part of `totalMs` that the statement waited. */
   readonly waitMs: number | undefined;
   readonly p50Ms: number | undefined;
   readonly p95Ms: number | undefined;

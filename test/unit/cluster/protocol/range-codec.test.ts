@@ -5,7 +5,6 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ByteDecodeError, ByteReader } from '../../../../base/bytes.ts';
 import { MESSAGES } from '../../../../cluster/protocol/peer-messages.ts';
-import { rangeMessages } from '../../../../cluster/protocol/version-5.ts';
 import {
   earlyReads,
   encode,
@@ -16,17 +15,12 @@ import {
   requests,
 } from '../../../support/range-messages.ts';
 
-const old = rangeMessages(() => 5).range;
-
 describe.each([
   ['requests', MESSAGES.range.request, requests],
   ['early reads', MESSAGES.range.request, earlyReads],
   ['opening requests', MESSAGES.openSnapshot.request, openingRequests],
   ['opening replies', MESSAGES.openSnapshot.reply, openingReplies],
   ['answers', MESSAGES.range.reply, replies],
-  ['requests of version 5', old.request, requests],
-  ['early reads of version 5', old.request, earlyReads],
-  ['answers of version 5', old.reply, replies],
 ] as const)('%s', (_name, codec, bodies) => {
   it('round-trip through the codec', () => {
     fc.assert(
