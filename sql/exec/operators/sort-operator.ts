@@ -21,6 +21,8 @@ import { MergeOperator } from './merge-operator.ts';
 import { LimitOperator, RowsOperator } from './row-operators.ts';
 import type { ScratchFiles } from '../../../base/scratch.ts';
 import type { Steps } from '../../../base/steps.ts';
+import { BULK_STEPS, stepsDone } from '../../../base/work-budget.ts';
+import { RowStore } from '../spill/row-store.ts';
 
 interface Entry {
   readonly row: Row;
@@ -59,9 +61,13 @@ export class SortOperator implements Operator {
   #last: Entry | undefined;
   #sorted: Operator | undefined;
   #widestBytes = 0;
+  /** The rows that a small top-N sort could not insert without yielding. */
+  #postponed: RowStore | undefined;
+  readonly #ports: ExecPorts;
 
   constructor(input: Operator, keys: readonly SortKey[], ports: ExecPorts, limit = Infinity) {
     this.#input = input;
+    this.#ports = ports;
     this.#keys = keys;
     this.#limit = limit;
     this.#compare = entryComparator(keys);
@@ -80,6 +86,7 @@ export class SortOperator implements Operator {
   close(): void {
     this.#input.close();
     this.#sorted?.close();
+    this.#postponed?.close();
     for (const { file } of this.#runs) file.close();
     this.#entries = [];
     this.#budget.reset();
@@ -87,7 +94,7 @@ export class SortOperator implements Operator {
 
   *#sort(): Steps<Operator> {
     const yielder = this.#yielder;
-    yield* this.#limit <= SMALL_LIMIT_MAX ? this.#takeFew() : this.#takeMany();
+    yield* this.#limit <= SMALL_LIMIT_MAX ? this.#takeFew() : this.#takeMany(this.#input);
     const rows = new Array<Row>(this.#entries.length);
     yield* yielder.each(this.#entries, ({ row }, i) => (rows[i] = row));
     this.#entries = [];
@@ -97,19 +104,42 @@ export class SortOperator implements Operator {
 
   /**
    * Reads the input for a small limit. Most rows are rejected without being copied. A visitor cannot yield, so it
-   * keeps the entries sorted, which takes only a few comparisons for each row.
+   * keeps the entries sorted, which takes only a few comparisons for each row. If even those are too expensive, the row
+   * is sorted afterward. So are all later rows that precede the cutoff, which keeps the sort stable.
    */
-  #takeFew(): Steps<void> {
+  *#takeFew(): Steps<void> {
     const take = (row: Row): void => {
       const keys = this.#keysOf(row);
-      if (this.#isWanted(keys)) this.#insert({ row: row.slice(), keys });
+      const endSteps = stepsDone() + BULK_STEPS;
+      if (!this.#isWanted(keys)) return;
+      const entry = { row: row.slice(), keys };
+      const place = this.#postponed === undefined ? this.#placeOf(entry, endSteps) : undefined;
+      if (place !== undefined) this.#insert(entry, place);
+      else
+        (this.#postponed ??= new RowStore(new MemoryBudget('sort', this.#ports), this.#ports)).add(
+          entry.row,
+        );
     };
-    return visitRows(this.#input, take, this.#yielder, (selection) => {
+    yield* visitRows(this.#input, take, this.#yielder, (selection) => {
       keepFirstRows(selection, this.#keys, this.#last?.keys, this.#limit);
     });
+    if (this.#postponed !== undefined) yield* this.#takeMany(this.#postponed.reader());
   }
 
-  #insert(entry: Entry): void {
+  /** Returns the sorted position of a new entry, or undefined if the search is unfinished at `endSteps`. */
+  #placeOf(entry: Entry, endSteps: number): number | undefined {
+    const entries = this.#entries;
+    let low = 0;
+    for (let high = Math.min(entries.length, this.#limit - 1); low < high;) {
+      if (stepsDone() >= endSteps) return undefined;
+      const middle = (low + high) >>> 1;
+      if (this.#compare(entry, must(entries[middle])) < 0) high = middle;
+      else low = middle + 1;
+    }
+    return low;
+  }
+
+  #insert(entry: Entry, place: number): void {
     const entries = this.#entries;
     // The new entry precedes the cutoff, and so replaces it.
     if (entries.length === this.#limit) {
@@ -121,20 +151,16 @@ export class SortOperator implements Operator {
       runToCompletion(this.#spill());
       this.#budget.add(entryBytes(entry));
     }
-    let low = 0;
-    for (let high = entries.length; low < high;) {
-      const middle = (low + high) >>> 1;
-      if (this.#compare(entry, must(entries[middle])) < 0) high = middle;
-      else low = middle + 1;
-    }
+    // A spill has emptied the entries.
+    const low = Math.min(place, entries.length);
     for (let at = entries.length; at > low; at--) entries[at] = must(entries[at - 1]);
     entries[low] = entry;
     if (entries.length === this.#limit) this.#last = entries.at(-1);
   }
 
-  *#takeMany(): Steps<void> {
+  *#takeMany(input: Operator): Steps<void> {
     const yielder = this.#yielder;
-    for (let b = yield* this.#input.next(); b !== undefined; b = yield* this.#input.next()) {
+    for (let b = yield* input.next(); b !== undefined; b = yield* input.next()) {
       for (const row of b) {
         const entry = { row, keys: this.#keysOf(row) };
         if (this.#isWanted(entry.keys) && !this.#tryAdd(entry)) {

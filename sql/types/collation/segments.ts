@@ -36,6 +36,13 @@ interface Segment {
   readonly elements: readonly Element[];
 }
 
+interface Continuation {
+  readonly prefix: string;
+  readonly next: string;
+  readonly text: string;
+  readonly hasWeights: boolean;
+}
+
 /** Characters below this code, which include the European alphabets, are cached in an array. */
 const LOW_CODES = 0x800;
 const CACHED_SEGMENTS_MAX = 4096;
@@ -58,6 +65,7 @@ export class Segments {
   readonly #cached = new Map<string, Segment>();
   /** The elements of single characters and contractions, of which a long segment has many. */
   readonly #matches = new Map<string, readonly Element[]>();
+  #lastContinuation: Continuation | undefined;
 
   constructor(rules: LocaleRules) {
     this.#rules = rules;
@@ -101,10 +109,12 @@ export class Segments {
     // Cached segments cost nothing, so that a budget does not depend on the state of the cache.
     if (text.length > CACHED_LENGTH_MAX) spend(text.length * STEPS_PER_CHARACTER);
     const pending = decompose(text).reverse();
+    const classes = pending.map(combiningClassOf);
     const elements: Element[] = [];
     for (let char = pending.at(-1); char !== undefined; char = pending.at(-1)) {
       if (this.#isDigit(char)) elements.push(this.#takeNumber(pending));
-      else for (const each of this.#elementsOf(this.#takeMatch(pending))) elements.push(each);
+      else
+        for (const each of this.#elementsOf(this.#takeMatch(pending, classes))) elements.push(each);
     }
     return {
       length: text.length,
@@ -125,24 +135,45 @@ export class Segments {
     return elements;
   }
 
-  /** Removes the longest string that has weights from `pending`, whose last character is the next one. */
-  #takeMatch(pending: string[]): string {
+  /**
+   * Removes the longest string that has weights from `pending`, whose last character is the next one. `classes` has the
+   * combining classes of its characters.
+   */
+  #takeMatch(pending: string[], classes: number[]): string {
     let match = must(pending.pop());
+    if (!this.#isPrefix(match)) return match;
     for (let tried = match, at = pending.length - 1; at >= 0 && this.#isPrefix(tried); at--) {
-      tried += must(pending[at]);
-      if (this.#weightsOf(tried) === undefined) continue;
+      const { text, hasWeights } = this.#continued(tried, must(pending[at]));
+      tried = text;
+      if (!hasWeights) continue;
       match = tried;
       pending.length = at;
     }
-    const end = pending.length - SKIPPED_MAX;
-    for (let at = pending.length - 1, skipped = 0; at >= end && this.#isPrefix(match); at--) {
-      const combining = combiningClassOf(pending[at]);
+    if (!this.#isPrefix(match)) return match;
+    const end = Math.max(0, pending.length - SKIPPED_MAX);
+    for (let at = pending.length - 1, skipped = 0; at >= end; at--) {
+      const combining = classes[at] ?? 0;
       if (combining === 0) break;
-      if (combining > skipped && this.#weightsOf(match + must(pending[at])) !== undefined)
+      if (combining > skipped && this.#continued(match, must(pending[at])).hasWeights) {
+        classes.copyWithin(at, at + 1, pending.length);
         match += pending.splice(at, 1).join('');
-      else skipped = combining;
+        if (!this.#isPrefix(match)) break;
+      } else skipped = combining;
     }
     return match;
+  }
+
+  /** Looks up a possible contraction. A run of accents asks for the same one many times. */
+  #continued(prefix: string, next: string): Continuation {
+    const last = this.#lastContinuation;
+    if (last?.prefix === prefix && last.next === next) return last;
+    const text = prefix + next;
+    return (this.#lastContinuation = {
+      prefix,
+      next,
+      text,
+      hasWeights: this.#weightsOf(text) !== undefined,
+    });
   }
 
   #takeNumber(pending: string[]): Element {

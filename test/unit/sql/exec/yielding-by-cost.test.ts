@@ -141,3 +141,18 @@ it.each(['text', 'bpchar', 'bytea', 'varbit', 'jsonb', 'tsquery', 'int4multirang
     }
   },
 );
+
+it('yields within the insertion of one row into a top-N sort, which stays stable', async () => {
+  await linesOf(
+    session,
+    `CREATE TABLE marks (id int PRIMARY KEY, s text COLLATE loose);
+     INSERT INTO marks SELECT i, i * 7 % 10 || repeat(chr(3953), 2500) FROM generate_series(1, 20) i`,
+  );
+  const all = await linesOf(session, 'SELECT id FROM marks ORDER BY id * 7 % 10, id LIMIT 17');
+  endTurn();
+  longestMs = 0;
+  expect(await linesOf(session, 'SELECT id FROM marks ORDER BY s LIMIT 17')).toEqual(all);
+  endTurn();
+  // One comparison counts as 10 ms.
+  expect(longestMs).toBeLessThan(30);
+});
