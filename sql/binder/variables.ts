@@ -1,4 +1,5 @@
 /** Resolves references to a routine's variables in the SQL statements of its body. */
+import type { Rel } from '../algebra/rel.ts';
 import type { Scalar } from '../algebra/scalar.ts';
 import type { CatalogNames } from '../catalog/catalog-names.ts';
 import { SqlError } from '../errors/sql-error.ts';
@@ -18,6 +19,8 @@ export interface Variables {
   readonly namesIn?: ((today: CatalogNames) => CatalogNames) | undefined;
   /** Resolves a variable or a field of a variable. `$1` also counts as a name. */
   named(parts: readonly string[]): Scalar | undefined;
+  /** Receives the bound statement. */
+  noteStatement?(statement: Rel): void;
 }
 
 /** Prefix that turns the name of a transition table into the name of the variable that holds its rows as an array. */

@@ -145,6 +145,7 @@ export class Planner extends ConstantPlanner implements StatementPlanner {
 function secure(ctx: BindContext, rel: Rel): Rel {
   const secured = withAccessControl(ctx, rel);
   checkStoredCalls(ctx, rel);
+  ctx.variables?.noteStatement?.(rel);
   const mayUseXmin = mentionsVersion(ctx.text) || ctx.views.length > 0;
   return withVirtualColumns(ctx, mayUseXmin ? checkXminUses(secured) : secured);
 }

@@ -14,6 +14,7 @@ import type { SqlType } from '../types/sql-type.ts';
 import { TEXT } from '../types/sql-type.ts';
 import type { Address, Program } from './code.ts';
 import type { MemoryCharge, RoutineHost, Subtransaction } from './host.ts';
+import { noteBytes } from '../../base/work-budget.ts';
 
 /** A loop, subtransaction or exception handler that the routine has entered and not yet left. */
 export interface OpenConstruct {
@@ -55,8 +56,15 @@ export class ActiveHandler implements OpenConstruct {
   }
 }
 
+interface OwnedElements {
+  readonly elements: Datum[];
+  /** The number of leading elements that the query of a FOR loop may still read. */
+  frozenCount: number;
+}
+
 /** Variable values smaller than this size are not charged to the memory budget. */
 const COUNTED_BYTES = 16_384;
+const REFERENCE_BYTES = 8;
 const BEYOND_LATIN1 = /[\u0100-\uffff]/;
 
 export class Activation {
@@ -92,7 +100,7 @@ export class Activation {
   /** By slot, the length of the last text that `#isFoundWide` has checked. */
   #checkedLengths: number[] | undefined;
   /** By slot, the array elements that only this variable references. They may be modified in place. */
-  #ownedElements: (Datum[] | undefined)[] | undefined;
+  #ownedElements: (OwnedElements | undefined)[] | undefined;
   /** The error last re-raised by a bare RAISE. It already has its context, so none is added. */
   #raisedAgain: SqlError | undefined;
 
@@ -173,13 +181,25 @@ export class Activation {
   }
 
   /**
-   * Returns the elements of the array in `slot` for in-place modification. Copies them first unless the variable
-   * already owns them (copy-on-write).
+   * Returns the elements of the array in `slot` for in-place modification from the offset `from` on. Copies them first
+   * unless the variable already owns them (copy-on-write).
    */
-  ownElements(slot: number, elements: readonly Datum[]): Datum[] {
-    const own = (this.#ownedElements ??= []);
-    if (own[slot] !== elements) own[slot] = elements.slice();
-    return own[slot];
+  ownElements(slot: number, elements: readonly Datum[], from: number): Datum[] {
+    const owned = (this.#ownedElements ??= []);
+    const own = owned[slot];
+    if (own?.elements === elements && from >= own.frozenCount) return own.elements;
+    noteBytes(REFERENCE_BYTES * elements.length);
+    return (owned[slot] = { elements: elements.slice(), frozenCount: 0 }).elements;
+  }
+
+  get ownsArrays(): boolean {
+    return this.#ownedElements !== undefined;
+  }
+
+  /** Marks the present elements of the array in `slot` as shared. Appending to it still needs no copy. */
+  freezeElements(slot: number): void {
+    const own = this.#ownedElements?.[slot];
+    if (own !== undefined) own.frozenCount = own.elements.length;
   }
 
   /**

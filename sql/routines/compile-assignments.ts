@@ -1,10 +1,9 @@
 /**
- * Compiles PL/pgSQL assignments. Values are immutable, with one exception: an array that is filled by `a[i] := x`, `a
- * := a || x` or `array_append` is modified in place as long as it is not shared. This avoids copying the array in each
- * iteration of a loop.
+ * Compiles PL/pgSQL assignments. Values are immutable, with one exception: an array that is filled by `a[i] := x`,
+ * `a := a || x`, `array_append` or `array_cat` is modified in place as long as it is not shared. This avoids copying
+ * the array in each iteration of a loop.
  */
 import type { Scalar } from '../algebra/scalar.ts';
-import { isVolatile } from '../algebra/walk.ts';
 import type { BindContext } from '../binder/bind-context.ts';
 import { tryCoerce } from '../binder/expressions/coerce.ts';
 import { ExpressionBinder } from '../binder/expressions/expression-binder.ts';
@@ -17,11 +16,9 @@ import {
   writtenPartType,
 } from '../binder/changes/written-parts.ts';
 import { SqlError } from '../errors/sql-error.ts';
-import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { Expr } from '../parser/ast/ast.ts';
 import type { Command, Target } from '../parser/plpgsql/ast-plpgsql.ts';
-import { checkCount, listArray } from '../types/arrays/array.ts';
-import type { ArrayValue, Datum } from '../types/datum.ts';
+import type { ArrayValue } from '../types/datum.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { INT4 } from '../types/sql-type.ts';
 import type { Activation } from './activation.ts';
@@ -31,6 +28,8 @@ import type { Closure } from './expression.ts';
 import { closureOf } from './expression.ts';
 import { Site, noField } from './site.ts';
 import { assign, requireSameShape } from './targets.ts';
+import { requireNonNullBounds } from '../binder/expressions/arrays.ts';
+import { appendArray, appendElement, setElement } from './array-writes.ts';
 
 type Assignment = Extract<Command, { kind: 'assignment' }>;
 
@@ -46,8 +45,8 @@ export function compileAssignment(compiler: Compiler, assignment: Assignment, sp
       ? Site.of(value, conflict, (ctx) => appendedBy(ctx, expr, slot))
       : undefined;
     code.emit((activation) => {
-      const element = appended?.get(activation);
-      if (element && isList(activation, slot)) append(activation, slot, element);
+      const tails = appended?.get(activation);
+      if (tails) append(activation, slot, tails);
       else assign(activation, target, expression.typed(activation));
     });
     return;
@@ -63,15 +62,18 @@ export function compileAssignment(compiler: Compiler, assignment: Assignment, sp
     const given = { kind: 'parameter', index: spare, type } as const;
     const written = withPartWritten(binder, whole, part.column, given);
     const changed = closureOf(checkedIfDomain(ctx, written, whole.type));
-    return { type, changed, index: compileSingleSubscript(binder, assignment, whole.type) };
+    return { type, changed, subscripts: compileSubscripts(binder, assignment, whole.type) };
   });
   code.emit((activation) => {
-    const { type, changed, index } = site.get(activation);
+    const { type, changed, subscripts } = site.get(activation);
     const typed = expression.typed(activation);
     requireSameShape(typed, type);
     const given = convert(typed.value, typed.type, type, activation.host.evalContext);
-    const at = index !== undefined && isList(activation, slot) ? index.evaluate(activation) : null;
-    if (at !== null && trySet(activation, slot, at as number, given)) return;
+    const indexes = subscripts?.map((each) => each.evaluate(activation));
+    if (indexes !== undefined) {
+      setElement(activation, slot, requireNonNullBounds(indexes), given);
+      return;
+    }
     activation.values[spare] = given;
     assign(activation, target, { type: changed.type, value: changed.evaluate(activation) });
   });
@@ -81,20 +83,24 @@ function isPlainArray({ name, domain }: SqlType): boolean {
   return name === 'array' && domain === undefined;
 }
 
-/** Returns true if the expression is syntactically `||` or `array_append`, and the target is a whole variable. */
+const APPENDING: ReadonlySet<string> = new Set(['array_append', 'array_cat']);
+
+/** Returns true if the expression is syntactically a concatenation, and the target is a whole variable. */
 function mayAppend(expr: Expr | undefined, { fields }: Target): expr is Expr {
   if (fields.length > 0) return false;
-  if (expr?.kind === 'function call') return expr.name === 'array_append';
+  if (expr?.kind === 'function call') return APPENDING.has(expr.name);
   return expr?.kind === 'binary' && expr.operator === '||';
 }
 
-/** Returns the compiled element if `expr` appends one element to the array in `slot`, and null otherwise. */
-function appendedBy(ctx: BindContext, expr: Expr, slot: number): Closure | null {
+/** Compiles what `expr` appends to the array in `slot`: one array, or some elements. Returns null for other forms. */
+function appendedBy(ctx: BindContext, expr: Expr, slot: number): readonly Closure[] | null {
   try {
-    const [array, element] = operandsOfAppend(new ExpressionBinder(ctx, new Scope()).bind(expr));
+    const [array, ...tails] = concatenated(new ExpressionBinder(ctx, new Scope()).bind(expr));
     const isOwn = array?.kind === 'parameter' && array.index === slot && isPlainArray(array.type);
-    return isOwn && element !== undefined && element.type.name !== 'array'
-      ? closureOf(element)
+    if (!isOwn || array.type.element?.name === 'array') return null;
+    // An array can have the wrong dimensions, and a failed assignment must not have appended anything.
+    return tails.length === 1 || tails.every(({ type }) => type.name !== 'array')
+      ? tails.map(closureOf)
       : null;
   } catch (error) {
     if (error instanceof SqlError) return null;
@@ -102,58 +108,40 @@ function appendedBy(ctx: BindContext, expr: Expr, slot: number): Closure | null 
   }
 }
 
-function operandsOfAppend(scalar: Scalar): readonly Scalar[] {
-  if (scalar.kind === 'binary') return [scalar.left, scalar.right];
-  return scalar.kind === 'call' && scalar.fn.name === 'array_append' ? scalar.args : [];
+/** Returns the operands of built-in concatenations that are nested on the left, such as `a || x || y`. */
+function concatenated(scalar: Scalar): readonly Scalar[] {
+  if (scalar.kind === 'binary' && scalar.operator.symbol === '||')
+    return [...concatenated(scalar.left), scalar.right];
+  if (scalar.kind !== 'call' || scalar.fn.routine !== undefined || !APPENDING.has(scalar.fn.name))
+    return [scalar];
+  return scalar.args.flatMap((arg, i) => (i === 0 ? concatenated(arg) : arg));
 }
 
-/**
- * Compiles the subscript of an assignment to `a[index]`. Returns undefined for other targets, and for a volatile
- * subscript, because it may be evaluated twice.
- */
-function compileSingleSubscript(
+/** Compiles the subscripts of an assignment to `a[i]` or `a[i][j]`. Returns undefined for other targets. */
+function compileSubscripts(
   binder: ExpressionBinder,
   { target, part }: Assignment,
   type: SqlType,
-): Closure | undefined {
-  const [first, second] = part?.column.subscripts ?? [];
-  const isOnly =
-    second === undefined && part?.column.field === undefined && target.fields.length === 0;
-  if (!isOnly || !isPlainArray(type) || first?.upper === undefined || first.isSlice)
+): readonly Closure[] | undefined {
+  if (part?.column.field !== undefined || target.fields.length > 0 || !isPlainArray(type))
     return undefined;
-  const index = tryCoerce(binder.ctx, binder.placed(first.upper), INT4, 'assignment');
-  return index === undefined || isVolatile(index) ? undefined : closureOf(index);
+  const indexes = part?.column.subscripts?.map(({ upper, isSlice }) =>
+    upper === undefined || isSlice
+      ? undefined
+      : tryCoerce(binder.ctx, binder.placed(upper), INT4, 'assignment'),
+  );
+  return indexes?.every((index) => index !== undefined) === true
+    ? indexes.map(closureOf)
+    : undefined;
 }
 
-function isList({ values }: Activation, slot: number): boolean {
-  return (values[slot] as ArrayValue | null)?.lengths.length === 1;
+function append(activation: Activation, slot: number, tails: readonly Closure[]): void {
+  const declared = activation.declaredTypes[slot];
+  const isArray = tails[0]?.type.name === 'array';
+  const wanted = isArray ? declared : declared?.element;
+  const values = tails.map(({ type, evaluate }) =>
+    convert(evaluate(activation), type, wanted ?? type, activation.host.evalContext),
+  );
+  if (isArray) appendArray(activation, slot, values[0] as ArrayValue | null);
+  else for (const value of values) appendElement(activation, slot, value);
 }
-
-function append(activation: Activation, slot: number, { type, evaluate }: Closure): void {
-  const wanted = activation.declaredTypes[slot]?.element ?? type;
-  const element = convert(evaluate(activation), type, wanted, activation.host.evalContext);
-  const { lowerBounds, elements } = activation.values[slot] as ArrayValue;
-  const at = (lowerBounds[0] ?? 1) + elements.length;
-  if (trySet(activation, slot, at, element)) return;
-  throw new SqlError(SQLSTATE.NUMERIC_VALUE_OUT_OF_RANGE, 'integer out of range');
-}
-
-/**
- * Sets or appends an element of a one-dimensional array in place. Returns false if `index` is neither inside the array
- * nor directly after its end.
- */
-function trySet(activation: Activation, slot: number, index: number, element: Datum): boolean {
-  const { lowerBounds, elements } = activation.values[slot] as ArrayValue;
-  const [lowerBound = 1] = lowerBounds;
-  const at = index - lowerBound;
-  if (at < 0 || at > elements.length || index >= INDEX_END) return false;
-  checkCount(at + 1);
-  const own = activation.ownElements(slot, elements);
-  activation.countElement(element, own[at]);
-  own[at] = element;
-  // Store a new array object, because other code caches information by the identity of a value.
-  activation.values[slot] = listArray(own, lowerBound);
-  return true;
-}
-
-const INDEX_END = 2 ** 31 - 1;

@@ -26,6 +26,7 @@ import type { Conflict } from './site.ts';
 import { Site } from './site.ts';
 import type { Typed } from './statement.ts';
 import { StaticStatement, inStatement, outcomeOf } from './statement.ts';
+import { ArrayUses } from './array-uses.ts';
 
 export interface Closure {
   readonly type: SqlType;
@@ -48,12 +49,10 @@ export function closureOf(scalar: Scalar): Closure {
   const { type } = scalar;
   if (type.element === undefined && type.fields === undefined && !mayWait(scalar))
     return { type, evaluate };
-  // The result may be or contain a variable's array, so the variables that the expression reads are marked as shared.
-  const slots: number[] = [];
-  someScalar(scalar, (part) => {
-    if (part.kind === 'parameter') slots.push(part.index);
-    return false;
-  });
+  // The result may be or contain a variable's array.
+  const uses = new ArrayUses();
+  uses.add(scalar);
+  const slots = [...uses.whole];
   return {
     type,
     evaluate(activation): Datum {

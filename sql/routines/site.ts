@@ -18,6 +18,8 @@ import { isAlike, isAnyRecord } from './conversions.ts';
 import type { CachedBinding } from './host.ts';
 import { TRANSITION_TABLE_PREFIX } from '../binder/variables.ts';
 import { must } from '../../base/assert.ts';
+import type { Rel } from '../algebra/rel.ts';
+import { ArrayUses } from './array-uses.ts';
 
 /**
  * Maximum number of cached bindings per site. Different search paths, users or record types need different bindings.
@@ -33,6 +35,8 @@ export class TrackedVariables implements Variables {
   readonly conflict: Variables['conflict'];
   readonly namesIn: Variables['namesIn'];
   readonly used = new Set<number>();
+  /** Set once a statement has been bound that references an array. */
+  arrayUses: ArrayUses | undefined;
   readonly #names: Names;
   readonly #tables: Activation['tables'];
 
@@ -66,6 +70,11 @@ export class TrackedVariables implements Variables {
     }, this.slot(variable.slot));
   }
 
+  noteStatement(statement: Rel): void {
+    if ([...this.used].some((slot) => this.types[slot]?.name === 'array'))
+      (this.arrayUses ??= new ArrayUses()).addStatement(statement);
+  }
+
   slot(index: number): Scalar {
     this.used.add(index);
     return { kind: 'parameter', index, type: this.types[index] as SqlType };
@@ -86,6 +95,7 @@ interface Variant<T> {
   readonly conflict: Conflict;
   readonly slots: readonly number[];
   readonly types: readonly SqlType[];
+  readonly arrayUses: ArrayUses | undefined;
   readonly held: CachedBinding<T>;
 }
 
@@ -139,7 +149,8 @@ export class Site<T> {
     const conflict = this.#conflict ?? activation.host.options.conflict;
     const variables = new TrackedVariables(activation, this.#names, conflict);
     const held = yield* this.#make(activation, variables);
-    const variant = { conflict, slots: [...variables.used], types: variables.types, held };
+    const { used, types, arrayUses } = variables;
+    const variant = { conflict, slots: [...used], types, arrayUses, held };
     this.#variants = [variant, ...this.#variants.slice(0, VARIANTS_MAX - 1)];
     return held.value;
   }
@@ -147,6 +158,16 @@ export class Site<T> {
   /** Returns the slots of the variables that the site references. Empty if the site has no valid binding yet. */
   slotsIn(activation: Activation): readonly number[] {
     return this.#find(activation)?.slots ?? [];
+  }
+
+  /** Protects the arrays that the site's statement may keep, or may still read while the routine continues. */
+  shareArrays(activation: Activation, isInterleaved: boolean): void {
+    const variant = this.#find(activation);
+    if (variant === undefined) activation.share();
+    for (const slot of variant?.slots ?? []) {
+      if (variant?.arrayUses?.readsOnlyParts(slot) !== true) activation.share([slot]);
+      else if (isInterleaved) activation.freezeElements(slot);
+    }
   }
 
   #find({ host, types }: Activation): Variant<T> | undefined {

@@ -16,6 +16,7 @@ import type { Activation } from './activation.ts';
 import type { Conflict } from './site.ts';
 import { TrackedVariables, Site } from './site.ts';
 import { hidePasswords } from '../../base/hide-passwords.ts';
+import type { Scalar } from '../algebra/scalar.ts';
 
 export interface Typed {
   readonly type: SqlType;
@@ -45,23 +46,28 @@ export class StaticStatement {
 
   in(activation: Activation): Runnable {
     const { text, parsed, names } = this.#sql;
-    const variables = (): Variables =>
-      new TrackedVariables(activation, names, this.#conflict ?? activation.host.options.conflict);
+    const variables = (): Variables => new SharingVariables(activation, names, this.#conflict);
     const parameters = activation.values.slice();
-    activation.share();
     const withCursor = withCursorNamed(parsed.statement, names, parameters);
     const unplanned = (statement: Statement): Runnable =>
       plannedOnce(activation, { text, parsed: { ...parsed, statement } }, variables(), parameters);
     if (withCursor !== undefined) return unplanned(withCursor);
-    const plan = (mustRebind: boolean): Steps<HostPlan> =>
-      mustRebind ? this.#plans.rebind(activation) : this.#plans.findOrBind(activation);
     return {
       text,
       parsed,
-      open: (isInterleaved, instead) =>
-        instead === undefined
-          ? activation.host.execute({ text, parsed, variables, parameters, plan, isInterleaved })
-          : unplanned(instead).open(isInterleaved),
+      open: (isInterleaved, instead) => {
+        if (instead !== undefined) return unplanned(instead).open(isInterleaved);
+        const plan = (mustRebind: boolean): Steps<HostPlan> =>
+          this.#plan(activation, mustRebind, isInterleaved);
+        return activation.host.execute({
+          text,
+          parsed,
+          variables,
+          parameters,
+          plan,
+          isInterleaved,
+        });
+      },
       given: () =>
         this.#plans
           .slotsIn(activation)
@@ -71,6 +77,28 @@ export class StaticStatement {
             return name === undefined ? [] : { name, type, value: parameters[slot] ?? null };
           }),
     };
+  }
+
+  *#plan(activation: Activation, mustRebind: boolean, isInterleaved: boolean): Steps<HostPlan> {
+    const plans = this.#plans;
+    const plan = yield* mustRebind ? plans.rebind(activation) : plans.findOrBind(activation);
+    if (activation.ownsArrays) plans.shareArrays(activation, isInterleaved);
+    return plan;
+  }
+}
+
+/** The variables of a statement that is bound on every run, such as a cursor. It may keep any array that it names. */
+class SharingVariables extends TrackedVariables {
+  readonly #activation: Activation;
+
+  constructor(activation: Activation, names: Names, conflict: Conflict) {
+    super(activation, names, conflict ?? activation.host.options.conflict);
+    this.#activation = activation;
+  }
+
+  override slot(index: number): Scalar {
+    this.#activation.share([index]);
+    return super.slot(index);
   }
 }
 

@@ -57,7 +57,10 @@ function elementsBytes(elements: Row): number {
   const known = arraySizes.get(elements);
   // The length is compared because PL/pgSQL appends to its arrays in place.
   if (known?.length === length) return known.bytes;
-  const bytes = rowBytes(elements);
+  const hasGrown = known !== undefined && known.length < length;
+  const bytes = hasGrown
+    ? known.bytes + rowBytes(elements.slice(known.length)) - ROW_BYTES
+    : rowBytes(elements);
   arraySizes.set(elements, { length, bytes });
   return bytes;
 }

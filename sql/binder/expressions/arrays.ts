@@ -203,7 +203,7 @@ export function bindSubscriptAssignment(
   return callOf(name, whole.type, args, impl, false);
 }
 
-function requireNonNullBounds(bounds: readonly (Datum | undefined)[]): readonly number[] {
+export function requireNonNullBounds(bounds: readonly (Datum | undefined)[]): readonly number[] {
   if (!bounds.includes(null)) return bounds as readonly number[];
   const message = 'array subscript in assignment must not be null';
   throw new SqlError(SQLSTATE.NULL_VALUE_NOT_ALLOWED, message);

@@ -68,7 +68,10 @@ const DIMENSION_FUNCTIONS: readonly FunctionEntry[] = [
   ofDimension('array_upper', ({ length, lower }) => lower + length - 1),
   entry('array_dims', ['anyarray'], TEXT, (array) => formatDimensions(array)),
   entry('array_ndims', ['anyarray'], INT4, (array) => array.lengths.length || null),
-  entry('cardinality', ['anyarray'], INT4, (array) => array.elements.length),
+  // PL/pgSQL may have appended to `elements` in place since it passed the array to a query.
+  entry('cardinality', ['anyarray'], INT4, ({ lengths }) =>
+    lengths.reduce((count, length) => count * length, Math.sign(lengths.length)),
+  ),
 ];
 
 // -- elements -----------------------------------------------------------------------------------------------------
