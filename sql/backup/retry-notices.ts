@@ -13,7 +13,6 @@ export function* withRetryNotices<T>(
   const stop = ctx.shared.backups?.onRetry?.(location, (reason) => {
     const message = `${reason}; retrying`;
     ctx.notice(sink, { severity: 'NOTICE', sqlState: SQLSTATE.SUCCESSFUL_COMPLETION, message });
-    sink.flush?.();
   });
   try {
     return yield* statement;

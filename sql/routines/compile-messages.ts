@@ -19,6 +19,7 @@ export function compileRaise(compiler: Compiler, statement: Raise): void {
     return { name, value: compiler.expression(value) };
   });
   compiler.code.emit((activation) => {
+    activation.host.waitForClient?.();
     const given = new Map<string, string>();
     if (condition !== undefined) given.set('errcode', condition.name);
     if (format !== undefined) {

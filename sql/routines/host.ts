@@ -110,6 +110,8 @@ export interface RoutineHost {
    */
   writeBuffered(): void;
   notice(notice: Notice): void;
+  /** Waits while the client is slow to read its notices. Must be called inside an evaluation. */
+  waitForClient?(): void;
   /** Generates an unused cursor name. */
   cursorName(): string;
   /** Closes the cursor if it is still open. */

@@ -44,9 +44,10 @@ export interface ResultSink {
   suspended(): void;
   /** Reports that the query string was empty. */
   empty(): void;
+  /** Sends a notice without waiting for the end of the statement. It does not count for `hasSentResults`. */
   notice(notice: Notice): void;
-  /** Sends what is buffered now, so that a notice does not wait for the end of a long statement. */
-  flush?(): void;
+  /** Returns a promise if the client is slow to read its notices. The statement should then wait. */
+  whenNoticesRead?(): Promise<void> | undefined;
   /** Sends ParameterStatus for a reported setting that has changed. */
   parameter(name: string, value: string): void;
   /** Marks the start of the results of a retry unit, which is a transaction block or an autocommit statement. */

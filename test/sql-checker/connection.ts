@@ -7,6 +7,7 @@ import type { BackendMessage, DatabaseError } from 'pg-protocol/dist/messages.js
 import { Parser } from 'pg-protocol/dist/parser.js';
 import type { DialedSocket, Dialer } from '../../base/env/dialer.ts';
 import type { Scheduler } from '../../base/env/env.ts';
+import type { Statement } from './script.ts';
 
 export interface Endpoint {
   readonly dialer: Dialer;
@@ -100,6 +101,8 @@ export class Connection {
     const [reply] = this.#awaited;
     if (reply === undefined) return;
     if (message.name === 'dataRow') this.#response.rows.push(fields);
+    else if (message.name === 'notice' && code === '40000')
+      this.#withdraw(reply, Number(/\d+/.exec(words)));
     else if (message.name === 'notice' && severity === 'NOTICE') this.#response.notices.push(words);
     else if (message.name === 'commandComplete') this.#finish(reply, { tag: text });
     else if (message.name === 'error') {
@@ -111,6 +114,12 @@ export class Connection {
       this.#awaited.shift();
       if (this.#awaited.length === 0) this.#onDone?.();
     }
+  }
+
+  /** Forgets the last notices, which came from a run that the node has repeated. */
+  #withdraw({ responses }: Reply, count: number): void {
+    for (let i = 0; i < count; i++)
+      [...responses, this.#response].findLast(({ notices }) => notices.length > 0)?.notices.pop();
   }
 
   #finish(reply: Reply, end: Pick<Response, 'tag' | 'error'>): void {
@@ -125,6 +134,14 @@ export function errorOf({ responses }: Reply): Response['error'] {
 
 export function isSuccess(reply: Reply): boolean {
   return reply.status !== undefined && errorOf(reply) === undefined;
+}
+
+/** Moves each notice to the response of its statement, because it can arrive before the results of earlier ones. */
+export function assignNotices({ responses }: Reply, statements: readonly Statement[]): void {
+  const raising = responses.filter((_, i) => statements[i]?.raisesNotice === true);
+  if (!statements.some(({ raisesNotice }) => raisesNotice === true)) return;
+  const all = responses.flatMap(({ notices }) => notices.splice(0));
+  for (const [i, notice] of all.entries()) (raising[i] ?? responses.at(-1))?.notices.push(notice);
 }
 
 /** The response of a statement as one line. Two responses are the same if these lines are. */

@@ -6,7 +6,7 @@
 import type { Model, Prefix } from '../../src/app/sim/serial-order.ts';
 import { isReady, searchSerialOrder } from '../../src/app/sim/serial-order.ts';
 import type { Endpoint, Reply, Response } from './connection.ts';
-import { Connection, formatResponse } from './connection.ts';
+import { assignNotices, Connection, formatResponse } from './connection.ts';
 import type { Step, Txn } from './history.ts';
 import { findForbidden, isInterrupted, transactionsOf } from './history.ts';
 import type { Recording } from './player.ts';
@@ -177,6 +177,10 @@ class SerialRun implements Model<Txn, State> {
       if (group.length === 0 || difference !== undefined) break;
       const sql = group.map((step) => this.#sqlOf(step, txn)).join('; ');
       const reply = await this.#oracle.query(txn.session, sql);
+      assignNotices(
+        reply,
+        group.map(({ statement }) => statement),
+      );
       status = reply.status;
       const tag = reply.responses.at(-1)?.tag;
       mayHaveCommitted = status === 'I' && tag !== undefined && tag !== 'ROLLBACK';

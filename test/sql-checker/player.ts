@@ -2,7 +2,7 @@
 import { serialize } from 'pg-protocol';
 import type { Random } from '../../base/env/env.ts';
 import type { Endpoint, Reply } from './connection.ts';
-import { Connection, errorOf, isSuccess } from './connection.ts';
+import { assignNotices, Connection, errorOf, isSuccess } from './connection.ts';
 import type { Fixture, Form, Message, Program, Round, SessionScript, Statement } from './script.ts';
 import { changesSchema, control, statementsOf, withLiterals, withParameters } from './script.ts';
 
@@ -220,6 +220,7 @@ class Client {
     const received = this.#log.tick();
     for (const [i, reply] of replies.entries()) {
       const statements = groups[i] ?? [];
+      assignNotices(reply, statements);
       this.#log.requests.push({ session: this.#index, form, statements, reply, sent, received });
       this.#status = reply.status;
       for (const { rows } of reply.responses)

@@ -22,6 +22,8 @@ export interface Statement {
   readonly locksFoundRows?: boolean;
   /** It stores a sequence number or a clock reading, whose order among the rows is checked only at the commit. */
   readonly storesDraw?: boolean;
+  /** It raises exactly one notice, unless it fails first. */
+  readonly raisesNotice?: boolean;
   readonly queue?: QueueAccess;
 }
 

@@ -505,6 +505,12 @@ export class RoutineRunner implements SessionRoutines {
     if (sink !== undefined && this.event?.isRepeated !== true) this.#ctx.notice(sink, notice);
   }
 
+  waitForClient(): void {
+    this.#ctx.throwIfAborted();
+    const reading = this.#ctx.whenNoticesRead();
+    if (reading !== undefined) waitFor(wait(reading));
+  }
+
   cursorName(): string {
     return this.#ctx.portals.generateName();
   }

@@ -130,6 +130,8 @@ export class StatementLifecycle {
   *#parseAndRun(text: string, sink: ResultSink): Steps<void> {
     const statements = yield* parsedText(this.#ctx, text);
     this.#ctx.reportTruncatedNames(sink, statements);
+    // A retry does not repeat the parser's notices, so it must not withdraw them.
+    sink.beginResults();
     const jobs = statements.map((parsed): Job => ({ text, parsed, parameters: NO_PARAMETERS }));
     yield* this.runMessage(jobs, sink, true, 0);
   }

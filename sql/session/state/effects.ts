@@ -37,8 +37,8 @@ export class Effects {
   }
 
   /**
-   * Called for a notice or a changed setting that is reported to the client. A retry or a replay discards the message
-   * if it has not left the node. A restart cannot do that, and it would forget the reads that the message came from.
+   * Called for a notice or a changed setting that is reported to the client. A retry or a replay withdraws the
+   * message. A restart cannot do that, and it would forget the reads that the message came from.
    */
   noteMessage(): void {
     this.#add(1, 0);

@@ -162,6 +162,8 @@ export interface SessionContext {
   readonly closing: AbortSignal;
   /** Sends a notice, unless `client_min_messages` suppresses it. */
   notice(sink: Pick<ResultSink, 'notice'>, notice: Notice): void;
+  /** Returns a promise if the client is slow to read its notices. It also resolves if the statement is canceled. */
+  whenNoticesRead(): Promise<void> | undefined;
   /** Sends a warning to the client, for code that has no sink of its own, such as an expression. */
   warn(sqlState: SqlState, message: string): void;
   /** Sends the parser's notices about identifiers that were truncated. */
@@ -256,6 +258,7 @@ type Stateless =
   | 'inputEnd'
   | 'closing'
   | 'notice'
+  | 'whenNoticesRead'
   | 'warn'
   | 'reportTruncatedNames'
   | 'kvOfPlans'

@@ -3,7 +3,7 @@
  * All other code has the interface, through which no field can be assigned.
  */
 import { BulkPacer } from '../../../base/bulk-pacer.ts';
-import { Cancellation, cancellationOf } from '../../../base/cancellation.ts';
+import { Cancellation, cancellationOf, untilAborted } from '../../../base/cancellation.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import type { ScratchFiles } from '../../../base/scratch.ts';
 import type { DeferredPorts } from '../../exec/constraints/deferred-constraints.ts';
@@ -133,7 +133,7 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
   readonly related: RelatedTables;
   readonly pause = (): Promise<void> => {
     if (isHeapExhausted()) this.abort(heapExhausted());
-    return this.#bulkPacer()?.pause() ?? this.shared.runQueue.nextTurn();
+    return this.whenNoticesRead() ?? this.#bulkPacer()?.pause() ?? this.shared.runQueue.nextTurn();
   };
   readonly slice: TimeSlice;
   readonly offloader: SessionOffloader | undefined;
@@ -479,6 +479,12 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
     if (MESSAGE_LEVELS.indexOf(level) < MESSAGE_LEVELS.indexOf(min)) return;
     this.effects.noteMessage();
     sink.notice(notice);
+  }
+
+  whenNoticesRead(): Promise<void> | undefined {
+    const reading = this.clientSink?.whenNoticesRead?.();
+    if (reading === undefined || this.signal.aborted) return undefined;
+    return untilAborted(reading, this.signal).catch(() => undefined);
   }
 
   /** Returns a pacer once a statement that changes data or the schema has turned out to be long. */

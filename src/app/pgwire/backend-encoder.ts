@@ -39,6 +39,12 @@ export interface ErrorFields {
   readonly routine?: string | undefined;
 }
 
+/** The output between two marks. */
+export interface OutputSpan {
+  readonly start: number;
+  readonly end: number;
+}
+
 const INITIAL_BYTES = 8192;
 const SHORT_TEXT = 24;
 const VIEWS_MAX = 16;
@@ -111,6 +117,28 @@ export class BackendEncoder {
     this.#length = 0;
     this.#spare = this.#buffer.length > KEEP_BYTES_MAX ? undefined : this.#buffer;
     this.#buffer = EMPTY;
+    return bytes;
+  }
+
+  /**
+   * Takes the output before `mark`, and the later `spans`, which must be in order. The rest stays buffered and now
+   * follows them in the stream, so all marks become invalid.
+   */
+  takeAhead(mark: number, spans: readonly OutputSpan[]): Buffer {
+    const [buffer, base, last] = [this.#buffer, this.#taken, this.mark()];
+    const taken = [{ start: base, end: mark }, ...spans];
+    const bytes = Buffer.concat(
+      taken.map(({ start, end }) => buffer.subarray(start - base, end - base)),
+    );
+    this.#length = 0;
+    for (const [i, { end }] of taken.entries())
+      this.#length += buffer.copy(
+        buffer,
+        this.#length,
+        end - base,
+        (spans[i]?.start ?? last) - base,
+      );
+    this.#taken += bytes.length;
     return bytes;
   }
 

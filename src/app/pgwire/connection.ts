@@ -126,6 +126,9 @@ export class Connection {
       encoder: this.#encoder,
       socket,
       flush: () => this.#flush(),
+      write: (bytes) => void this.#write(bytes),
+      sendNoticesLater: () => host.flushLater(this),
+      isSocketFull: () => this.#writeTimer !== undefined,
       nextMessage: (mergesCopyData) => this.#nextMessage(mergesCopyData),
       disconnect: () => this.#flushAndClose(),
       lastType: () => this.#decoder.lastType,
@@ -276,7 +279,7 @@ export class Connection {
   #ready(session: Session | undefined): void {
     const status = session?.status ?? 'I';
     if (status === 'I') this.#notify(session);
-    this.#encoder.readyForQuery(status);
+    this.#sink.ready(status);
   }
 
   #notify(session: Session | undefined): void {
@@ -346,6 +349,7 @@ export class Connection {
   /** Sends the output whose flush was postponed to the end of the event-loop iteration. */
   flush(): void {
     if (this.#isFlushDue) this.#flush();
+    this.#sink.sendNotices();
   }
 
   readonly #onHandled = (): void => this.#resume();
@@ -528,6 +532,7 @@ export class Connection {
     if (!this.#isClosed && this.#socket.isUntracked?.() !== true)
       this.#host.statistics.countError(fields.sqlState, this.#login.names(!isLogin), isLogin);
     this.#encoder.abandon();
+    if (fields.severity !== 'FATAL') this.#sink.beginResults();
     this.#encoder.report('E', fields);
     if (fields.severity === 'FATAL') this.#flushAndClose();
   }
@@ -535,14 +540,18 @@ export class Connection {
   #flush(): boolean {
     this.#isFlushDue = false;
     if (this.#isClosed || this.#encoder.length === 0) return true;
-    this.#applyTimeouts();
-    const bytes = this.#encoder.take();
     if (!this.#isHandling && !Number.isNaN(this.#requestStartMs)) this.#countAnswer();
+    const isRoom = this.#write(this.#encoder.take());
+    if (this.#socket.bufferedBytes() === 0) this.#encoder.giveBack();
+    return isRoom;
+  }
+
+  #write(bytes: Buffer): boolean {
+    this.#applyTimeouts();
     this.#host.counters.sqlFlushes++;
     this.#host.counters.sqlBytesSent += bytes.length;
     const isRoom = this.#socket.write(bytes);
     if (!isRoom) this.#waitForClient();
-    if (this.#socket.bufferedBytes() === 0) this.#encoder.giveBack();
     return isRoom;
   }
 

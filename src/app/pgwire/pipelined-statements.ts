@@ -108,7 +108,7 @@ export class PipelinedStatements {
       end: (error) => {
         if (error !== undefined) this.#ports.report(error);
         if (this.#ports.isClosed()) return false;
-        out.readyForQuery(session.status);
+        sink.ready(session.status);
         return true;
       },
     });

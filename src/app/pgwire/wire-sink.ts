@@ -1,7 +1,7 @@
 /**
  * The `ResultSink` that sends a session's results to the client through the connection's encoder and socket. Rows are
  * encoded as they are produced, and flushed when the buffer is large. If the client does not read, the producer waits
- * (backpressure).
+ * (backpressure). Notices are sent as soon as the statement waits or yields (notice-writer.ts).
  */
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import type { Work } from '../../../base/work.ts';
@@ -19,6 +19,7 @@ import { RowEncoder } from './row-encoder.ts';
 import { requireHeap } from '../../../sql/errors/out-of-memory.ts';
 import { rowBytes } from '../../../sql/types/datum-size.ts';
 import { CopyBoth } from './copy-both.ts';
+import { NoticeWriter } from './notice-writer.ts';
 
 /** Buffered output is flushed in the middle of a result once it reaches this size. */
 const OUTPUT_BYTES_HIGH = 64 * 1024;
@@ -31,6 +32,11 @@ export interface WireSinkPorts {
   readonly log: Logger;
   /** Writes the buffered output to the socket. Returns false if the caller should wait for the socket to drain. */
   flush(): boolean;
+  /** Writes output that was taken from the encoder to the socket. */
+  write(bytes: Buffer): void;
+  /** Schedules a call of `sendNotices` for the end of the event-loop iteration. */
+  sendNoticesLater(): void;
+  isSocketFull(): boolean;
   nextMessage(mergesCopyData?: boolean): FrontendMessage | undefined;
   /** Returns the type byte of the message that `nextMessage` returned last. */
   lastType(): number;
@@ -51,6 +57,9 @@ export class WireSink implements ResultSink {
   #isFunctionCall = false;
   #formats: readonly number[] = [];
   #resultMark = 0;
+  /** Set if there has been a notice since `#resultMark`. */
+  #notices: NoticeWriter | undefined;
+  #areNoticesDue = false;
   #drainWaiters: (() => void)[] = [];
   #inputWaiter: (() => void) | undefined;
   /** Set during CopyBoth, which reads messages while it writes. */
@@ -111,6 +120,27 @@ export class WireSink implements ResultSink {
     this.onInput();
   }
 
+  /** Writes ReadyForQuery. No later notice is sent ahead of it. */
+  ready(status: Session['status']): void {
+    if (this.#notices !== undefined) this.beginResults();
+    this.#out.readyForQuery(status);
+    this.#resultMark = this.#out.mark();
+  }
+
+  /** Sends the buffered notices, and all output that a retry cannot withdraw. */
+  sendNotices(): void {
+    if (!this.#areNoticesDue) return;
+    this.#areNoticesDue = false;
+    const spans = this.#notices?.takeUnsent() ?? [];
+    if (this.hasSentResults()) {
+      this.#ports.flush();
+      return;
+    }
+    const bytes = this.#out.takeAhead(this.#resultMark, spans);
+    this.#resultMark = this.#out.mark() - this.#out.length;
+    if (bytes.length > 0 && !this.#isClosed) this.#ports.write(bytes);
+  }
+
   /* ---------- ResultSink ---------- */
 
   columns(columns: readonly ResultColumn[], isBinary = false): void {
@@ -151,11 +181,18 @@ export class WireSink implements ResultSink {
   }
 
   notice(notice: Notice): void {
-    this.#out.report('N', notice);
+    if (this.#isClosed) return;
+    const notices = (this.#notices ??= new NoticeWriter(this.#out));
+    notices.add(notice);
+    if (!this.#areNoticesDue) this.#ports.sendNoticesLater();
+    this.#areNoticesDue = true;
+    if (notices.unsentBytes >= OUTPUT_BYTES_HIGH) this.sendNotices();
   }
 
-  flush(): void {
-    this.#ports.flush();
+  whenNoticesRead(): Promise<void> | undefined {
+    if (this.#notices === undefined || this.#isClosed || !this.#ports.isSocketFull())
+      return undefined;
+    return new Promise((resolve) => this.#drainWaiters.push(resolve));
   }
 
   parameter(name: string, value: string): void {
@@ -164,6 +201,8 @@ export class WireSink implements ResultSink {
   }
 
   beginResults(): void {
+    this.#notices?.withdrawUnrepeated();
+    this.#notices = undefined;
     this.#resultMark = this.#out.mark();
   }
 
@@ -172,6 +211,8 @@ export class WireSink implements ResultSink {
   }
 
   discardResults(): void {
+    this.sendNotices();
+    this.#notices?.beginRerun();
     this.#out.truncate(this.#resultMark);
   }
 

@@ -15,6 +15,10 @@ const thenToggle = (d: Dice, ...statements: Statement[]): Statement[] => [
   toggle(d),
 ];
 
+function announce(d: Dice, napMs: number): Statement {
+  return { ...read(`SELECT announce(${worker(d)}, {${napMs}})`), raisesNotice: true };
+}
+
 export const ERRORS: Theme = {
   name: 'errors',
   create: `${NAP};
@@ -50,9 +54,9 @@ export const ERRORS: Theme = {
       toggle(d),
     ],
     'catch a duplicate key': (d) => write(`SELECT take_badge(${worker(d)})`),
-    'send a notice': (d) => [read(`SELECT announce(${worker(d)}, {0})`), toggle(d)],
+    'send a notice': (d) => [announce(d, 0), toggle(d)],
     'time out after a notice': (d) =>
-      thenToggle(d, tune('statement_timeout = 15'), read(`SELECT announce(${worker(d)}, {40})`)),
+      thenToggle(d, tune('statement_timeout = 15'), announce(d, 40)),
     'divide by zero': (d) =>
       thenToggle(d, read(`SELECT 1 / load FROM worker WHERE id = ${worker(d)}`)),
     'violate a check': (d) =>
